@@ -12,9 +12,16 @@ grep -rnoE --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*' . | sed -E 's#^\./(.*
   grep -E "${FUZZ:-.}" | sort >"$out/targets"
 echo "fuzz: $(wc -l <"$out/targets") targets, $time each"
 
+# ended_on_time LOG: succeeds if the only failure in LOG is the end of -fuzztime. Go's fuzzer sometimes reports its own
+# deadline as an error, because it races with the cancellation of its workers. A real finding names a failing input.
+ended_on_time() {
+  [ "$(sed -n '/^--- FAIL/,/^FAIL$/{//!p}' "$1")" = '    context deadline exceeded' ]
+}
+
 one() {
   log=$3/$(echo "$1.$2" | tr '/' '_').log
-  if go test "$1" -run '^$' -fuzz "^$2\$" -fuzztime "$4" -fuzzminimizetime 1s -parallel 1 >"$log" 2>&1; then
+  if go test "$1" -run '^$' -fuzz "^$2\$" -fuzztime "$4" -fuzzminimizetime 1s -parallel 1 >"$log" 2>&1 ||
+    ended_on_time "$log"; then
     echo "ok    $1 $2 ($(grep -oE 'execs: [0-9]+' "$log" | tail -1))"
   else
     echo "FAIL  $1 $2"
@@ -22,7 +29,7 @@ one() {
     touch "$3/failed"
   fi
 }
-export -f one
+export -f one ended_on_time
 set -m # start a separate process group, so that no process survives this script
 xargs -a "$out/targets" -n 2 -P 2 bash -c 'one "$0" "$1" '"'$out' '$time'" &
 trap 'kill -- -$!; exit 130' INT TERM
