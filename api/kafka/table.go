@@ -11,7 +11,8 @@ import (
 // api is a line of the dispatch table. The comment of each flag says what the flag means if it is set.
 type api struct {
 	key      int16
-	min, max int16 // the first and last version, as Kafka 4.4.0 announces them
+	min, max int16 // the first and last version that kcoord serves
+	current  int16 // the first version that Kafka 4 serves; only old clients send earlier ones (KIP-896)
 	flexible int16 // the first version whose header has tags
 
 	// handle decodes a request, passes it to the coordinator and sets the function that builds the response. An error
@@ -53,12 +54,12 @@ func apiName(key int16) string { return kafkaNames.Replace(kmsg.NameForKey(key))
 // Produce has fewer versions with transaction version 1, because its latest versions need transaction version 2.
 func served(transactionVersion int16) []api {
 	apis := []api{
-		{key: 0, min: 0, max: 13, route: routeProduce},
-		{key: 1, min: 4, max: 18, polls: true}, // Fetch
-		{key: 2, min: 1, max: 11},              // ListOffsets
-		{key: 3, min: 0, max: 13},              // Metadata
-		{key: 8, min: 2, max: 10, handle: (*call).offsetCommit, pipelined: true},
-		{key: 9, min: 1, max: 10, handle: (*call).offsetFetch, pipelined: true},
+		{key: 0, min: 0, current: 3, max: 13, route: routeProduce},
+		{key: 1, min: 0, current: 4, max: 18, polls: true}, // Fetch
+		{key: 2, min: 0, current: 1, max: 11},              // ListOffsets
+		{key: 3, min: 0, max: 13},                          // Metadata
+		{key: 8, min: 0, current: 2, max: 10, handle: (*call).offsetCommit, pipelined: true},
+		{key: 9, min: 0, current: 1, max: 10, handle: (*call).offsetFetch, pipelined: true},
 		{key: 10, min: 0, max: 6, handle: (*call).findCoordinator},
 		{key: 11, min: 0, max: 9, handle: (*call).joinGroup, parks: true},
 		{key: 12, min: 0, max: 4, handle: (*call).heartbeat, pipelined: true},
@@ -68,29 +69,29 @@ func served(transactionVersion int16) []api {
 		{key: 16, min: 0, max: 5, handle: (*call).listGroups},
 		{key: 17, min: 0, max: 1}, // SaslHandshake: the broker answers that it does not expect one
 		{key: 18, min: 0, max: 5, handle: (*call).apiVersions},
-		{key: 19, min: 2, max: 7, topics: true},                // CreateTopics
-		{key: 20, min: 1, max: 6, topics: true, deletes: true}, // DeleteTopics
-		{key: 21, min: 0, max: 2},                              // DeleteRecords
+		{key: 19, min: 0, current: 2, max: 7, topics: true},                // CreateTopics
+		{key: 20, min: 0, current: 1, max: 6, topics: true, deletes: true}, // DeleteTopics
+		{key: 21, min: 0, max: 2},                                          // DeleteRecords
 		{key: 22, min: 0, max: 5, route: routeInitProducerID, routeByAll: true, handle: (*call).initProducerID, pipelined: true},
-		{key: 23, min: 2, max: 4}, // OffsetForLeaderEpoch
+		{key: 23, min: 0, current: 2, max: 4}, // OffsetForLeaderEpoch
 		{key: 24, min: 0, max: 5, handle: (*call).addPartitionsToTxn},
 		{key: 25, min: 0, max: 4, handle: (*call).addOffsetsToTxn},
 		{key: 26, min: 0, max: 5, handle: (*call).endTxn},
 		{key: 27, min: 1, max: 2, route: routeWriteTxnMarkers, routeByAll: true, handle: (*call).writeTxnMarkers},
 		{key: 28, min: 0, max: 6, handle: (*call).txnOffsetCommit},
-		{key: 29, min: 1, max: 3},               // DescribeAcls
-		{key: 30, min: 1, max: 3},               // CreateAcls
-		{key: 31, min: 1, max: 3},               // DeleteAcls
-		{key: 32, min: 1, max: 4},               // DescribeConfigs
+		{key: 29, min: 0, current: 1, max: 3},   // DescribeAcls
+		{key: 30, min: 0, current: 1, max: 3},   // CreateAcls
+		{key: 31, min: 0, current: 1, max: 3},   // DeleteAcls
+		{key: 32, min: 0, current: 1, max: 4},   // DescribeConfigs
 		{key: 33, min: 0, max: 2},               // AlterConfigs
-		{key: 34, min: 1, max: 2},               // AlterReplicaLogDirs
-		{key: 35, min: 1, max: 5},               // DescribeLogDirs
+		{key: 34, min: 0, current: 1, max: 2},   // AlterReplicaLogDirs
+		{key: 35, min: 0, current: 1, max: 5},   // DescribeLogDirs
 		{key: 36, min: 0, max: 2},               // SaslAuthenticate
 		{key: 37, min: 0, max: 3, topics: true}, // CreatePartitions
-		{key: 38, min: 1, max: 3},               // CreateDelegationToken
-		{key: 39, min: 1, max: 2},               // RenewDelegationToken
-		{key: 40, min: 1, max: 2},               // ExpireDelegationToken
-		{key: 41, min: 1, max: 3},               // DescribeDelegationToken
+		{key: 38, min: 0, current: 1, max: 3},   // CreateDelegationToken
+		{key: 39, min: 0, current: 1, max: 2},   // RenewDelegationToken
+		{key: 40, min: 0, current: 1, max: 2},   // ExpireDelegationToken
+		{key: 41, min: 0, current: 1, max: 3},   // DescribeDelegationToken
 		{key: 42, min: 0, max: 3, handle: (*call).deleteGroups},
 		{key: 43, min: 0, max: 2}, // ElectLeaders
 		{key: 44, min: 0, max: 1}, // IncrementalAlterConfigs
