@@ -11,4 +11,13 @@
 // allocation. Errors contain the batch's position.
 //
 // Decoded keys and values share the input's memory.
+//
+// # Old formats
+//
+// Clients from before Kafka 0.11 use message sets (magic 0 and 1). UpConvert and DownConvert translate between those and
+// v2, with all of Kafka's codecs. In a message set, each uncompressed message stands alone. Compressed messages are the
+// value of a wrapper message, which has the offset of the last of them. The inner offsets are absolute in magic 0 and
+// relative in magic 1 (KIP-31). Only magic 1 has timestamps (KIP-32).
+//
+// A conversion decompresses one batch at a time, up to the caller's limit, and allocates nothing per record.
 package recordbatch

@@ -3,7 +3,9 @@ package recordbatch
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/klauspost/compress/s2"
 )
@@ -104,10 +106,8 @@ func (b *Batch) AppendUncompressed(dst []byte) (Batch, []byte, error) {
 	err = b.blocks(func(block []byte, size int) error {
 		at := len(dst)
 		dst = dst[:at+size]
-		if _, err := s2.Decode(dst[at:], block); err != nil {
-			return corrupt(b.pos, "snappy block: %v", err)
-		}
-		return nil
+		_, err := s2.Decode(dst[at:], block)
+		return err
 	})
 	if err != nil {
 		return plain, dst[:start], err
@@ -124,31 +124,74 @@ func (b *Batch) blocks(visit func(block []byte, plain int) error) error {
 	if b.Attributes&CompressionMask != Snappy {
 		return ErrCompressed
 	}
-	rest, framed := bytes.CutPrefix(b.data[HeaderSize:], snappyHeader)
-	if !framed {
-		return corrupt(b.pos, "the snappy header is missing")
-	}
-	for len(rest) > 0 {
-		if len(rest) < 4 {
-			return corrupt(b.pos, "a snappy block's length is truncated")
-		}
-		size := binary.BigEndian.Uint32(rest)
-		rest = rest[4:]
-		if uint64(size) > uint64(len(rest)) {
-			return corrupt(b.pos, "a snappy block has %d bytes, but only %d are left", size, len(rest))
-		}
-		block := rest[:size]
-		rest = rest[size:]
-		plain, err := s2.DecodedLen(block)
-		if err == nil && plain > maxSnappyRatio*len(block)+64 {
-			err = fmt.Errorf("%d bytes cannot expand to %d", len(block), plain)
-		}
-		if err != nil {
-			return corrupt(b.pos, "snappy block: %v", err)
-		}
-		if err := visit(block, plain); err != nil {
-			return err
-		}
+	if err := snappyBlocks(b.data[HeaderSize:], visit); err != nil {
+		return corrupt(b.pos, "snappy: %v", err)
 	}
 	return nil
+}
+
+// snappyBlocks calls visit for each block of data, which has snappy-java's framing or is a single block.
+func snappyBlocks(data []byte, visit func(block []byte, plain int) error) error {
+	if !hasSnappyHeader(data) {
+		return visitSnappyBlock(data, visit)
+	}
+	for len(data) > 0 {
+		if hasSnappyHeader(data) { // snappy-java also reads concatenated streams
+			data = data[len(snappyHeader):]
+			continue
+		}
+		if len(data) < 4 {
+			return errors.New("a block's length is truncated")
+		}
+		size := binary.BigEndian.Uint32(data)
+		data = data[4:]
+		if uint64(size) > uint64(len(data)) {
+			return fmt.Errorf("a block has %d bytes, but only %d are left", size, len(data))
+		}
+		if err := visitSnappyBlock(data[:size], visit); err != nil {
+			return err
+		}
+		data = data[size:]
+	}
+	return nil
+}
+
+// hasSnappyHeader ignores the two version numbers in the header, because clients disagree about their byte order.
+func hasSnappyHeader(data []byte) bool {
+	return len(data) >= len(snappyHeader) && bytes.HasPrefix(data, snappyHeader[:8])
+}
+
+func visitSnappyBlock(block []byte, visit func(block []byte, plain int) error) error {
+	plain, err := s2.DecodedLen(block)
+	if err != nil {
+		return err
+	}
+	if plain > maxSnappyRatio*len(block)+64 {
+		return fmt.Errorf("a block of %d bytes cannot expand to %d", len(block), plain)
+	}
+	return visit(block, plain)
+}
+
+// decodeSnappy decompresses data into c.plain.
+func (c *codecs) decodeSnappy(data []byte, limit int) error {
+	return snappyBlocks(data, func(block []byte, size int) error {
+		if size > limit-len(c.plain) {
+			return ErrTooLarge
+		}
+		_, err := s2.Decode(c.reserve(size, limit), block)
+		c.plain = c.plain[:len(c.plain)+size]
+		return err
+	})
+}
+
+// appendSnappy compresses plain with the framing and the block size of Kafka's own clients.
+func appendSnappy(dst, plain []byte) []byte {
+	dst = append(dst, snappyHeader...)
+	for chunk := range slices.Chunk(plain, 32<<10) {
+		dst = slices.Grow(dst, 4+s2.MaxEncodedLen(len(chunk)))
+		at := len(dst) + 4
+		size := len(s2.EncodeSnappy(dst[at:cap(dst)], chunk))
+		dst = binary.BigEndian.AppendUint32(dst, uint32(size))[:at+size]
+	}
+	return dst
 }

@@ -1,0 +1,145 @@
+package recordbatch
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
+	"github.com/pierrec/lz4/v4"
+)
+
+// Kafka's codecs besides Snappy.
+const (
+	codecNone = 0
+	codecGzip = 1
+	codecLZ4  = 3
+	codecZstd = 4
+)
+
+var codecNames = [...]string{"none", "gzip", "snappy", "lz4", "zstd"}
+
+// codecs holds the reusable state of the compression libraries. Each part is created on first use.
+type codecs struct {
+	plain []byte // the result of the last decompression
+
+	gzipIn     bytes.Reader
+	gzipOut    appendWriter
+	gzipReader gzip.Reader
+	gzipWriter *gzip.Writer
+	lz4        *lz4.Compressor
+	zstd       *zstd.Decoder
+}
+
+// decompress returns at most limit bytes, which are valid until the next call.
+func (c *codecs) decompress(data []byte, codec int16, magic int8, limit int) ([]byte, error) {
+	c.plain = c.plain[:0]
+	var err error
+	switch codec {
+	case codecGzip:
+		err = c.decodeGzip(data, limit)
+	case Snappy:
+		err = c.decodeSnappy(data, limit)
+	case codecLZ4:
+		err = c.decodeLZ4(data, magic, limit)
+	case codecZstd:
+		err = c.decodeZstd(data, limit)
+	default:
+		return nil, fmt.Errorf("%w %d", ErrCodec, codec)
+	}
+	if len(c.plain) > limit || errors.Is(err, ErrTooLarge) {
+		return nil, fmt.Errorf("%w: %s data expands to more than %d bytes", ErrTooLarge, codecNames[codec], limit)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s: %w", ErrCorrupt, codecNames[codec], err)
+	}
+	return c.plain, nil
+}
+
+// reserve returns the n bytes after the end of c.plain. If they are missing, it doubles the buffer, up to limit.
+func (c *codecs) reserve(n, limit int) []byte {
+	end := len(c.plain) + n
+	if end > cap(c.plain) {
+		c.plain = append(make([]byte, 0, max(end, min(2*cap(c.plain), limit))), c.plain...)
+	}
+	return c.plain[len(c.plain):end:end]
+}
+
+func (c *codecs) decodeGzip(data []byte, limit int) error {
+	c.gzipIn.Reset(data)
+	defer c.gzipIn.Reset(nil)
+	if err := c.gzipReader.Reset(&c.gzipIn); err != nil {
+		return err
+	}
+	for len(c.plain) <= limit {
+		// One byte beyond the limit shows that the data is too large.
+		n, err := c.gzipReader.Read(c.reserve(min(32<<10, limit-len(c.plain))+1, max(limit, limit+1)))
+		c.plain = c.plain[:len(c.plain)+n]
+		if errors.Is(err, io.EOF) || errors.Is(err, gzip.ErrHeader) { // Java ignores padding after the stream
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return ErrTooLarge
+}
+
+// decodeZstd retries with larger buffers, because a streaming decoder would allocate any window that a frame asks for.
+func (c *codecs) decodeZstd(data []byte, limit int) (err error) {
+	if c.zstd == nil {
+		c.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true))
+		if err != nil {
+			return err
+		}
+	}
+	for size := max(cap(c.plain), 4*len(data), 256<<10); ; size *= 4 {
+		size = min(size, limit)
+		plain, err := c.zstd.DecodeAll(data, c.reserve(size, limit)[:0])
+		switch {
+		case err == nil:
+			c.plain = append(c.plain, plain...) // usually the same memory
+			return nil
+		case !errors.Is(err, zstd.ErrDecoderSizeExceeded):
+			return err
+		case size == limit:
+			return ErrTooLarge
+		}
+	}
+}
+
+// compress appends the compressed form of plain to dst.
+//
+// REQUIRES: the codec is gzip, snappy or lz4. Old formats have no others.
+func (c *codecs) compress(dst, plain []byte, codec int16, magic int8) []byte {
+	switch codec {
+	case codecGzip:
+		return c.appendGzip(dst, plain)
+	case Snappy:
+		return appendSnappy(dst, plain)
+	case codecLZ4:
+		return c.appendLZ4(dst, plain, magic)
+	}
+	panic(fmt.Sprintf("recordbatch: cannot compress with codec %d", codec))
+}
+
+func (c *codecs) appendGzip(dst, plain []byte) []byte {
+	if c.gzipWriter == nil {
+		c.gzipWriter = gzip.NewWriter(nil)
+	}
+	c.gzipOut = dst
+	c.gzipWriter.Reset(&c.gzipOut)
+	_, _ = c.gzipWriter.Write(plain) // an appendWriter never fails
+	_ = c.gzipWriter.Close()
+	dst, c.gzipOut = c.gzipOut, nil
+	return dst
+}
+
+type appendWriter []byte
+
+func (w *appendWriter) Write(p []byte) (int, error) {
+	*w = append(*w, p...)
+	return len(p), nil
+}
