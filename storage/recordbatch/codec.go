@@ -74,13 +74,16 @@ func (c *codecs) decodeGzip(data []byte, limit int) error {
 		return err
 	}
 	for len(c.plain) <= limit {
+		c.gzipReader.Multistream(false)
 		// One byte beyond the limit shows that the data is too large.
 		n, err := c.gzipReader.Read(c.reserve(min(32<<10, limit-len(c.plain))+1, max(limit, limit+1)))
 		c.plain = c.plain[:len(c.plain)+n]
-		if errors.Is(err, io.EOF) || errors.Is(err, gzip.ErrHeader) { // Java ignores padding after the stream
-			return nil
-		}
-		if err != nil {
+		if errors.Is(err, io.EOF) {
+			// Like Java, read a following stream and ignore any other bytes.
+			if hasNext := c.gzipReader.Reset(&c.gzipIn) == nil; !hasNext {
+				return nil
+			}
+		} else if err != nil {
 			return err
 		}
 	}
@@ -95,14 +98,17 @@ func (c *codecs) decodeZstd(data []byte, limit int) (err error) {
 			return err
 		}
 	}
-	for size := max(cap(c.plain), 4*len(data), 256<<10); ; size *= 4 {
+	// The library may report a block as damaged if it does not fit. With space for two more blocks, that happens only
+	// after the output has exceeded size.
+	const spare = 2 * 128 << 10
+	for size := max(cap(c.plain)-spare, 4*len(data), 256<<10); ; size *= 4 {
 		size = min(size, limit)
-		plain, err := c.zstd.DecodeAll(data, c.reserve(size, limit)[:0])
+		plain, err := c.zstd.DecodeAll(data, c.reserve(size+spare, limit)[:0])
 		switch {
 		case err == nil:
 			c.plain = append(c.plain, plain...) // usually the same memory
 			return nil
-		case !errors.Is(err, zstd.ErrDecoderSizeExceeded):
+		case len(plain) <= size && !errors.Is(err, zstd.ErrDecoderSizeExceeded):
 			return err
 		case size == limit:
 			return ErrTooLarge

@@ -111,7 +111,7 @@ func copyRecords(dst []byte, h *Header, in *reader) []byte {
 		in.fail(fmt.Errorf("%w: %d records have the offsets %d to %d", ErrInvalid, b.Count, b.BaseOffset, b.NextOffset()-1))
 	default:
 		h.Attributes |= b.Attributes & LogAppendTime
-		h.Count, h.BaseTimestamp = b.Count, b.BaseTimestamp
+		h.Count, h.BaseTimestamp, h.MaxTimestamp = b.Count, b.BaseTimestamp, b.MaxTimestamp
 		for r := range in.records {
 			h.MaxTimestamp = max(h.MaxTimestamp, r.Timestamp)
 		}
