@@ -47,6 +47,7 @@ type Options struct {
 	Coordinator Coordinator
 	Versions    Versions
 	Broker      *Broker
+	Listener    Listener
 	Node        *adminpb.DescribeNodeResponse
 	Log         zerolog.Logger // gets a line for each change
 }
@@ -66,6 +67,7 @@ func New(o Options) *Server {
 	adminpb.RegisterOffsetsServer(s, &offsets{coordinator: o.Coordinator, broker: o.Broker, log: o.Log})
 	adminpb.RegisterTransactionsServer(s, &transactions{coordinator: o.Coordinator, broker: o.Broker, log: o.Log})
 	adminpb.RegisterVersionsServer(s, &versions{versions: o.Versions, draining: s.draining})
+	adminpb.RegisterClientsServer(s, &kafkaClients{listener: o.Listener})
 	adminpb.RegisterNodeServer(s, &node{description: o.Node})
 	grpc_health_v1.RegisterHealthServer(s, s.health)
 	reflection.Register(s)

@@ -45,6 +45,7 @@ func (k *call) apiVersions(body []byte) error {
 		k.completeWith(resp)
 		return nil
 	}
+	k.c.setSoftware(req)
 	up := k.c.srv.o.Upstream
 	if up.Versions() == nil {
 		wait := time.NewTimer(maxBrokerWait)
@@ -59,7 +60,7 @@ func (k *call) apiVersions(body []byte) error {
 	if req.ClientSoftwareName == upstream.SoftwareName && k.version >= 3 {
 		k.respond = apiVersionsWithInstance
 	}
-	k.complete(k.c.announcement(), nil)
+	k.complete(k.c.withoutDenied(k.c.announcement()), nil)
 	return nil
 }
 

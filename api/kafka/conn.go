@@ -9,10 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kcoord/kcoord/api/clients"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/internal/clienthost"
-	"github.com/kcoord/kcoord/internal/recordbin"
 )
 
 // window is how many requests of a connection may be in flight. If a client sends more, or does not read its responses,
@@ -59,6 +59,7 @@ type conn struct {
 	closeErr  error             // why the connection was closed
 	done      chan struct{}     // closed together with the connection
 	broker    *proxy.BrokerConn // nil until a request is forwarded
+	client    clients.Connected // only the reader changes it
 }
 
 func newConn(s *Server, nc net.Conn, p *port) *conn {
@@ -101,7 +102,7 @@ func (c *conn) read() error {
 func (c *conn) readError(err error, size int) error {
 	switch {
 	case errors.Is(err, wire.ErrNegativeSize), errors.Is(err, wire.ErrTooLarge), errors.Is(err, wire.ErrMemory), errors.Is(err, wire.ErrMalformed),
-		errors.Is(err, errVersion), errors.Is(err, errUnknownAPI), errors.Is(err, errRefused):
+		errors.Is(err, errVersion), errors.Is(err, errUnknownAPI), errors.Is(err, errRefused), errors.Is(err, errDenied):
 		return &badRequest{err, size}
 	}
 	if cause := c.endError(); cause != nil { // err is only a consequence of this cause
@@ -134,6 +135,11 @@ func (c *conn) request(n int) error {
 	case h.Key == 18 && (h.Version > a.max || h.Version < a.min): // ApiVersions: the handler answers in version 0
 	case h.Version < a.min || h.Version > a.max:
 		return &unsupported{errVersion, h.Key, h.Version}
+	}
+	if a.isOld(h.Version) || !c.isIdentified() {
+		if err := c.identify(a, &h); err != nil {
+			return err
+		}
 	}
 	if a.isLocal() {
 		return c.own(a, &h, n)
@@ -185,9 +191,7 @@ func (c *conn) own(a *api, h *wire.Header, n int) error {
 	if err != nil {
 		return err
 	}
-	if c.clientID != string(h.ClientID) {
-		c.clientID = recordbin.JavaString(h.ClientID)
-	}
+	c.setClientID(h.ClientID)
 	elements := 0
 	if n > freeElements && h.Version <= a.max { // a shorter request cannot have more elements than this
 		var ok bool

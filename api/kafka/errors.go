@@ -32,6 +32,7 @@ var (
 var (
 	errUnknownAPI = errors.New("kcoord does not serve this API")
 	errVersion    = errors.New("kcoord does not serve this version of the API")
+	errDenied     = errors.New("the client must not use request versions that Kafka 4 removed")
 	errBrokerIdle = fmt.Errorf("%w while it was idle", proxy.ErrBroker)
 	errSockets    = errors.New("too many connections for the limit of open files: raise the limit (LimitNOFILE, ulimit -n), or set max.connections")
 	errLimit      = errors.New("too many connections (max.connections or max.connections.per.ip)")

@@ -3,6 +3,8 @@ package kafka
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/kcoord/kcoord/api/clients"
 )
 
 // Limits can change while the server runs. A limit of zero stands for Kafka's default.
@@ -11,6 +13,8 @@ type Limits struct {
 	MaxConnections      int           // max.connections
 	MaxConnectionsPerIP int           // max.connections.per.ip
 	MaxIdle             time.Duration // connections.max.idle.ms
+
+	OldClients clients.Policy
 }
 
 func (l *Limits) defaults() {

@@ -43,8 +43,9 @@ func (r *logLimit) allow(now time.Time) (dropped int, ok bool) {
 func (c *conn) caller() audit.Caller { return audit.Caller{Address: c.remote, ClientID: c.clientID} }
 
 // warn logs why a connection was closed. It is normal that idle connections are closed, so they do not cause a warning.
+// Denied clients have their own warning; see conn.warnOld.
 func (s *Server) warn(c *conn, err error) {
-	if errors.Is(err, errIdle) || errors.Is(err, errBrokerIdle) {
+	if errors.Is(err, errIdle) || errors.Is(err, errBrokerIdle) || errors.Is(err, errDenied) {
 		s.o.Log.Debug().Err(err).Str("client", c.remote).Msg("connection closed")
 		return
 	}

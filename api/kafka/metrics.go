@@ -23,7 +23,8 @@ import (
 //	kafka_server_socketserver_connections                          open connections
 //	kafka_server_socketserver_connections_total                    accepted connections
 //	kafka_server_socketserver_connections_refused_total            connections over max.connections or max.connections.per.ip
-//	kcoord_listener_connections_closed_total{reason}               closed by kcoord: malformed, too_large, unsupported, idle, upstream, stale
+//	kcoord_listener_connections_closed_total{reason}               closed by kcoord: malformed, too_large, unsupported, idle, upstream, stale, denied
+//	kcoord_listener_legacy_requests_total{request,version,outcome} requests in versions that Kafka 4 removed: allowed, warned, denied
 //	kcoord_transactions_legacy_commits_total{outcome}              transactional commits that name no member: allowed, warned, denied
 //	kcoord_transactions_stale_requests_total                       requests whose producer has a newer connection
 type metrics struct {
@@ -34,6 +35,7 @@ type metrics struct {
 	closed         *prometheus.CounterVec
 	staleRequests  prometheus.Counter
 	legacy         *prometheus.CounterVec
+	oldRequests    *prometheus.CounterVec
 }
 
 // apiMetrics contains the metrics of one API. They are looked up once, and not for each request.
@@ -70,6 +72,8 @@ func newMetrics(r prometheus.Registerer, served []api) *metrics {
 		closed:   counter("kcoord_listener_connections_closed_total", "Connections closed by kcoord, by reason.", "reason"),
 	}
 	m.legacy = counter("kcoord_transactions_legacy_commits_total", "Transactional offset commits that name no group member.", "outcome")
+	m.oldRequests = counter("kcoord_listener_legacy_requests_total",
+		"Requests in versions that Kafka 4 removed: allowed, warned or denied. `kcoord clients list --old` names their clients.", "request", "version", "outcome")
 	m.staleRequests = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "kcoord_transactions_stale_requests_total", Help: "Late requests refused because their producer has a newer connection.",
 	})
@@ -119,7 +123,7 @@ func (m *metrics) disconnected(err error) {
 	}{
 		{wire.ErrMalformed, "malformed"}, {wire.ErrNegativeSize, "malformed"}, {wire.ErrTooLarge, "too_large"}, {wire.ErrMemory, "too_large"}, {errUnknownAPI, "unsupported"},
 		{errVersion, "unsupported"}, {errIdle, "idle"}, {proxy.ErrBroker, "upstream"}, {wire.ErrMismatch, "upstream"},
-		{errStale, "stale"}, {errRefused, "malformed"},
+		{errStale, "stale"}, {errRefused, "malformed"}, {errDenied, "denied"},
 	} {
 		if errors.Is(err, r.err) {
 			m.closed.WithLabelValues(r.reason).Inc()

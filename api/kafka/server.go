@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/kcoord/kcoord/api/clients"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 )
@@ -59,6 +60,9 @@ type Server struct {
 	memory    memory
 	produce   *proxy.ProduceChecker
 	limits    atomic.Pointer[Limits]
+
+	oldClients    clients.Registry
+	oldClientsLog logLimit // limits the log lines about old clients
 
 	mu        sync.Mutex
 	listeners map[net.Listener]struct{}

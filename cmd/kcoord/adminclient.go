@@ -48,6 +48,7 @@ type api struct {
 	adminpb.NodeClient
 	adminpb.TransactionsClient
 	adminpb.VersionsClient
+	adminpb.ClientsClient
 }
 
 // callAPI runs f with a client of the admin API. f must return within callTimeout.
@@ -71,7 +72,7 @@ func (a *adminFlags) streamAPI(ctx context.Context, f func(context.Context, api)
 	ctx = metadata.AppendToOutgoingContext(ctx, admin.UserKey, userName())
 	return a.convertError(f(ctx, api{
 		adminpb.NewGroupsClient(conn), adminpb.NewOffsetsClient(conn), adminpb.NewNodeClient(conn), adminpb.NewTransactionsClient(conn),
-		adminpb.NewVersionsClient(conn),
+		adminpb.NewVersionsClient(conn), adminpb.NewClientsClient(conn),
 	}))
 }
 

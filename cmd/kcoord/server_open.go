@@ -216,9 +216,6 @@ func (s *server) serveClients(l listeners, node *coordinator.Node, advertised st
 		s.onClose(func(context.Context) error { return h.Close() }) // does not wait for requests: monitoring repeats them
 		s.serve("http", func() error { return h.Serve(limitConnections(l.http, s.fileLimits.http)) })
 	}
-	if l.admin != nil {
-		s.serveAdmin(l, node, broker, advertised)
-	}
 	k := kafka.New(kafka.Options{
 		Coordinator: node, Transactions: node, Versions: node.Versions, OffsetsPartitions: node.Partitions(),
 		TransactionVersion: s.config.Txn.TransactionVersion, Embedded: s.config.Upstream == "" && s.gateway == nil,
@@ -226,6 +223,9 @@ func (s *server) serveClients(l listeners, node *coordinator.Node, advertised st
 		Limits: kafkaLimits(s.config), MaxSockets: s.fileLimits.sockets, Log: s.log, Metrics: s.metrics,
 	})
 	s.kafka = k
+	if l.admin != nil {
+		s.serveAdmin(l, node, broker, advertised)
+	}
 	s.onClose(func(ctx context.Context) error {
 		if err := k.Shutdown(ctx); err != nil {
 			s.log.Warn().Msg("closed connections with pending requests, because shutdown.timeout.ms had passed")
@@ -238,7 +238,7 @@ func (s *server) serveClients(l listeners, node *coordinator.Node, advertised st
 }
 
 func (s *server) serveAdmin(l listeners, node *coordinator.Node, broker *admin.Broker, advertised string) {
-	a := admin.New(admin.Options{Coordinator: node, Versions: node.Versions, Broker: broker, Log: s.log, Node: &adminpb.DescribeNodeResponse{
+	a := admin.New(admin.Options{Coordinator: node, Versions: node.Versions, Broker: broker, Listener: s.kafka, Log: s.log, Node: &adminpb.DescribeNodeResponse{
 		Version: version, Listen: l.kafka.Addr().String(), Advertised: advertised, Upstream: s.config.Upstream, Instance: s.instance,
 	}})
 	s.onClose(func(ctx context.Context) error { a.Drain(ctx); return nil })

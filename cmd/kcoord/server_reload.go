@@ -3,6 +3,7 @@ package main
 import (
 	"github.com/rs/zerolog"
 
+	"github.com/kcoord/kcoord/api/clients"
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/internal/config"
 )
@@ -44,5 +45,6 @@ func kafkaLimits(c config.Config) kafka.Limits {
 	return kafka.Limits{
 		MaxRequestBytes: c.MaxRequestBytes, MaxIdle: c.MaxIdle,
 		MaxConnections: c.MaxConnections, MaxConnectionsPerIP: c.MaxConnectionsPerIP,
+		OldClients: clients.Policy{Default: c.LegacyClients, ByID: c.LegacyClientIDs},
 	}
 }

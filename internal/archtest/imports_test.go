@@ -67,6 +67,7 @@ var rules = []rule{
 		of: []string{"api/kafka/proxy"}, only: []string{"api/kafka/wire", "api/kafka/upstream", "coordinator/txn", "storage/recordbatch"},
 		why: "the proxy gets a reader and a writer from the client's connection, which owns the order of responses",
 	},
+	{of: []string{"api/clients"}, only: []string{}, std: true, why: "the Kafka listener and the admin API share it"},
 	{of: []string{"api/client"}, only: []string{"api/admin/adminpb"}, why: "other programs import it, so it must not depend on the server"},
 	{of: []string{"internal/config"}, never: []string{"api/...", "cmd/...", "coordinator/shard", "storage/..."}, why: "settings are only data"},
 }

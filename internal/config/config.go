@@ -41,6 +41,9 @@ type Config struct {
 	MaxConnections      int
 	MaxConnectionsPerIP int
 
+	LegacyClients   string            // the policy for request versions that Kafka 4 removed: "allow", "warn" or "deny"
+	LegacyClientIDs map[string]string // exceptions from LegacyClients, by client id
+
 	NumPartitions    int  // partitions of new topics in the embedded broker
 	AutoCreateTopics bool // the embedded broker creates topics when clients use them
 

@@ -29,26 +29,47 @@ func legacyCommitKeys() []Key {
 	}}
 }
 
-// parseLegacyGroups parses GROUP=POLICY,… It splits each entry at the last =, because a group id may contain this
-// character.
-func parseLegacyGroups(c *Config, s string) error {
-	c.Group.LegacyTxnCommitOf = nil
-	if s == "" {
-		return nil
+func parseLegacyGroups(c *Config, s string) (err error) {
+	c.Group.LegacyTxnCommitOf, err = parseExceptions(s, legacyPolicies)
+	if _, hasEmptyID := c.Group.LegacyTxnCommitOf[""]; hasEmptyID {
+		return errValue
 	}
-	of := map[string]group.LegacyPolicy{}
+	return err
+}
+
+// legacyClientKeys returns the keys for the request versions that Kafka 4 removed.
+func legacyClientKeys() []Key {
+	policy := choice("legacy.clients", func(c *Config) *string { return &c.LegacyClients },
+		"What kcoord does with request versions that Kafka 4 removed (KIP-896). `allow` serves them. `warn` serves them and logs the client. "+
+			"`deny` acts like Kafka 4: kcoord does not announce these versions, and closes a connection that uses one. "+
+			"`kcoord clients list --old` shows the clients.", "allow", "warn", "deny")
+	return []Key{policy, {
+		Name: "legacy.clients.ids", Allowed: "a comma-separated list of CLIENT-ID=POLICY, or empty; the policies are allow, warn and deny",
+		Doc: "Exceptions from `legacy.clients` for single client ids, such as `netscaler=allow,billing=warn`. The entry `=allow` applies to clients without an id.",
+		parse: func(c *Config, s string) (err error) {
+			c.LegacyClientIDs, err = parseExceptions(s, map[string]string{"allow": "allow", "warn": "warn", "deny": "deny"})
+			return err
+		},
+	}}
+}
+
+// parseExceptions parses ID=POLICY,… It splits each entry at the last =, because an id may contain this character.
+func parseExceptions[P any](s string, policies map[string]P) (map[string]P, error) {
+	if s == "" {
+		return nil, nil
+	}
+	of := map[string]P{}
 	for entry := range strings.SplitSeq(s, ",") {
 		entry = strings.TrimSpace(entry)
 		at := strings.LastIndexByte(entry, '=')
-		if at <= 0 {
-			return errValue
+		if at < 0 {
+			return nil, errValue
 		}
-		p, is := legacyPolicies[strings.ToLower(entry[at+1:])]
+		p, is := policies[strings.ToLower(entry[at+1:])]
 		if _, twice := of[entry[:at]]; !is || twice {
-			return errValue
+			return nil, errValue
 		}
 		of[entry[:at]] = p
 	}
-	c.Group.LegacyTxnCommitOf = of
-	return nil
+	return of, nil
 }

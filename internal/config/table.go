@@ -9,7 +9,7 @@ import (
 // table contains all keys in the order of the documentation. Kafka's keys have the defaults and limits of Apache Kafka
 // 4.4.0.
 var table = func() []Key {
-	all := slices.Concat(ownKeys(), legacyCommitKeys(), kafkaKeys())
+	all := slices.Concat(ownKeys(), legacyCommitKeys(), legacyClientKeys(), kafkaKeys())
 	for i := range all {
 		all[i].Reloads = slices.Contains(reloadable, all[i].Name)
 	}
@@ -22,7 +22,7 @@ var reloadable = []string{
 	"socket.request.max.bytes", "connections.max.idle.ms", "max.connections", "max.connections.per.ip",
 	"group.min.session.timeout.ms", "group.max.session.timeout.ms", "group.initial.rebalance.delay.ms", "group.max.size",
 	"offset.metadata.max.bytes", "offsets.retention.minutes", "offsets.retention.check.interval.ms",
-	"transaction.offset.commit.legacy", "transaction.offset.commit.legacy.groups",
+	"transaction.offset.commit.legacy", "transaction.offset.commit.legacy.groups", "legacy.clients", "legacy.clients.ids",
 }
 
 // byName contains all keys by their names.

@@ -1,0 +1,32 @@
+package clients
+
+// Outcome says what kcoord does with an old request.
+type Outcome string
+
+// The outcomes of the policies allow, warn and deny.
+const (
+	Allowed Outcome = "allowed"
+	Warned  Outcome = "warned" // allowed, with a warning in the log
+	Denied  Outcome = "denied"
+)
+
+// Policy decides about old requests. Its values are "allow", "warn" and "deny". The zero Policy allows all requests.
+type Policy struct {
+	Default string            // legacy.clients
+	ByID    map[string]string // legacy.clients.ids
+}
+
+// Decide returns the outcome of the old requests with a client id.
+func (p Policy) Decide(id string) Outcome {
+	policy, isException := p.ByID[id]
+	if !isException {
+		policy = p.Default
+	}
+	switch policy {
+	case "deny":
+		return Denied
+	case "warn":
+		return Warned
+	}
+	return Allowed
+}

@@ -1,0 +1,122 @@
+package kafka
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/clients"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/internal/recordbin"
+)
+
+// Clients returns the connected clients. A connection has the client id of its first request.
+func (s *Server) Clients() []clients.Connected {
+	var all []clients.Connected
+	for _, c := range s.connections() {
+		c.mu.Lock()
+		if c.isIdentified() {
+			all = append(all, c.client)
+		}
+		c.mu.Unlock()
+	}
+	return clients.Merge(all)
+}
+
+// OldClients returns the old requests since the start of the server.
+func (s *Server) OldClients() *clients.Registry { return &s.oldClients }
+
+// isIdentified reports whether conn.client is set. REQUIRES mu, except for the reader.
+func (c *conn) isIdentified() bool { return c.client.Connections > 0 }
+
+// identify reads the client id of a connection's first request or of an old request. It returns errDenied if the client
+// must not send the request.
+func (c *conn) identify(a *api, h *wire.Header) error {
+	b, err := c.in.Peek(h.Size)
+	if err != nil {
+		return err
+	}
+	c.setClientID(b[wire.MinHeaderSize:])
+	isOld := a.isOld(h.Version)
+	c.mu.Lock()
+	if !c.isIdentified() {
+		c.client = clients.Connected{Client: clients.Client{ID: clients.Shorten(c.clientID), Host: c.host}, Connections: 1, Since: time.Now()}
+	}
+	c.client.IsOld = isOld
+	c.mu.Unlock()
+	if !isOld {
+		return nil
+	}
+	return c.admitOld(a, h.Version)
+}
+
+// isOld reports whether Kafka 4 has removed a version of the API.
+func (a *api) isOld(version int16) bool { return a.min <= version && version < a.current }
+
+func (c *conn) setClientID(id []byte) {
+	if c.clientID != string(id) {
+		c.clientID = recordbin.JavaString(id)
+	}
+}
+
+// setSoftware keeps the name and version of the client's library, if the request contains them.
+func (c *conn) setSoftware(req *kmsg.ApiVersionsRequest) {
+	if req.ClientSoftwareName == "" {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.client.Software = clients.Shorten(req.ClientSoftwareName + " " + req.ClientSoftwareVersion)
+}
+
+// oldOutcome applies the policy for old clients to the latest client id. Only the reader may call it.
+func (c *conn) oldOutcome() clients.Outcome { return c.srv.limits.Load().OldClients.Decide(c.clientID) }
+
+// admitOld counts an old request, and returns errDenied if the policy denies it.
+func (c *conn) admitOld(a *api, version int16) error {
+	outcome := c.oldOutcome()
+	req := clients.OldRequest{Client: clients.Client{ID: c.clientID, Host: c.host}, API: c.srv.m.apis[a.key].name, Version: version}
+	c.srv.m.oldRequests.WithLabelValues(req.API, strconv.Itoa(int(version)), string(outcome)).Inc()
+	if c.srv.oldClients.Record(req, outcome, time.Now()) {
+		c.warnOld(req, outcome)
+	}
+	if outcome == clients.Denied {
+		return errDenied
+	}
+	return nil
+}
+
+func (c *conn) warnOld(req clients.OldRequest, outcome clients.Outcome) {
+	dropped, ok := c.srv.oldClientsLog.allow(time.Now())
+	if !ok {
+		return
+	}
+	e := c.srv.o.Log.Warn().Str("clientId", clients.Shorten(req.ID)).Str("client", c.remote).Str("name", req.API).Int16("version", req.Version)
+	if dropped > 0 {
+		e = e.Int("unlogged", dropped)
+	}
+	if outcome == clients.Denied {
+		e.Msg("denied a request version that Kafka 4 removed, and closed the connection: upgrade the client, or allow it in legacy.clients.ids")
+		return
+	}
+	e.Msg("served a request version that Kafka 4 removed: upgrade the client, or allow it in legacy.clients.ids to stop this warning")
+}
+
+// withoutDenied returns the announcement without the old versions if the client must not use them. Produce keeps them,
+// as in Kafka 4, because librdkafka turns off compression if version 0 is missing (KAFKA-18659).
+func (c *conn) withoutDenied(all *announcement) *announcement {
+	if c.oldOutcome() != clients.Denied {
+		return all
+	}
+	a := *all
+	keys := slices.Clone(a.resp.ApiKeys)
+	for i, v := range keys {
+		if v.ApiKey != int16(kmsg.Produce) {
+			keys[i].MinVersion = max(v.MinVersion, c.srv.table[v.ApiKey].current)
+		}
+	}
+	a.resp.ApiKeys = slices.DeleteFunc(keys, func(v kmsg.ApiVersionsResponseApiKey) bool { return v.MinVersion > v.MaxVersion })
+	return &a
+}

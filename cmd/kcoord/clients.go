@@ -1,0 +1,59 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+type clientsCommand struct {
+	adminFlags
+
+	List clientsListCommand `cmd:"" help:"List connected clients, or with --old the clients that Kafka 4 would refuse."`
+}
+
+type clientsListCommand struct {
+	Old bool `help:"List the clients that have sent request versions that Kafka 4 removed, even if they have disconnected."`
+}
+
+// Run lists clients.
+func (l *clientsListCommand) Run(ctx context.Context, a *adminFlags) error {
+	if l.Old {
+		return a.callAPI(ctx, a.listOldClients)
+	}
+	return a.callAPI(ctx, a.listConnectedClients)
+}
+
+func (a *adminFlags) listConnectedClients(ctx context.Context, api api) error {
+	resp, err := api.ListClients(ctx, &adminpb.ListClientsRequest{})
+	if err != nil {
+		return err
+	}
+	t := table.New("CLIENT-ID", "HOST", "SOFTWARE", ">CONNECTIONS", "SINCE", "OLD")
+	for _, c := range resp.GetClients() {
+		old := "no"
+		if c.GetOld() {
+			old = "yes"
+		}
+		t.Row(c.GetClientId(), c.GetHost(), c.GetSoftware(), fmt.Sprint(c.GetConnections()), formatTime(c.GetSinceMs()), old)
+	}
+	return a.print(resp, t, "no clients are connected")
+}
+
+func (a *adminFlags) listOldClients(ctx context.Context, api api) error {
+	resp, err := api.ListOldClients(ctx, &adminpb.ListOldClientsRequest{})
+	if err != nil {
+		return err
+	}
+	t := table.New("CLIENT-ID", "HOST", "REQUEST", ">COUNT", "OUTCOME", "FIRST-SEEN", "LAST-SEEN")
+	for _, c := range resp.GetClients() {
+		t.Row(c.GetClientId(), c.GetHost(), fmt.Sprintf("%s v%d", c.GetApi(), c.GetVersion()), fmt.Sprint(c.GetRequests()),
+			c.GetOutcome(), formatTime(c.GetFirstSeenMs()), formatTime(c.GetLastSeenMs()))
+	}
+	if err := a.print(resp, t, "no old clients since kcoord has started"); err != nil || resp.GetEvicted() == 0 {
+		return err
+	}
+	return a.printNote(fmt.Sprintf("The list is full, so kcoord has evicted %s.", table.Count(resp.GetEvicted(), "idle row")))
+}
