@@ -169,7 +169,10 @@ func newAnnouncement(apis []api, brokerResponse *kmsg.ApiVersionsResponse, trans
 			if !ok {
 				continue
 			}
-			minVersion, maxVersion = max(minVersion, v.MinVersion), min(maxVersion, v.MaxVersion)
+			maxVersion = min(maxVersion, v.MaxVersion)
+			if v.MinVersion > l.current { // otherwise kcoord can translate the earlier versions
+				minVersion = max(minVersion, v.MinVersion)
+			}
 		} else if !l.isLocal() && l.optional {
 			continue
 		}

@@ -32,7 +32,7 @@ func TestAnnouncedVersions(t *testing.T) {
 		got := do[*kmsg.ApiVersionsResponse](c, v, apiVersionsRequest())
 		m := announcedVersions(got)
 		for key, want := range map[int16][2]int16{
-			8: {2, 10}, 9: {1, 10}, 10: {0, 6}, 11: {0, 9}, 12: {0, 4}, 13: {0, 5}, 14: {0, 5}, 15: {0, 6}, 16: {0, 5}, 18: {0, 5}, 42: {0, 3}, 47: {0, 0},
+			8: {0, 10}, 9: {0, 10}, 10: {0, 6}, 11: {0, 9}, 12: {0, 4}, 13: {0, 5}, 14: {0, 5}, 15: {0, 6}, 16: {0, 5}, 18: {0, 5}, 42: {0, 3}, 47: {0, 0},
 		} {
 			if m[key] != want {
 				t.Errorf("v%d: %s is announced as %v", v, kmsg.NameForKey(key), m[key])
@@ -135,7 +135,7 @@ func TestApiVersionsInUnknownVersions(t *testing.T) {
 func TestAnnouncedTransactionVersion1(t *testing.T) {
 	s := newNodeServer(t, func(o *Options, no *coordinator.Options) { o.TransactionVersion, no.Txn.TransactionVersion = 1, 1 })
 	got := do[*kmsg.ApiVersionsResponse](s.client(), 4, apiVersionsRequest())
-	if r := announcedVersions(got)[0]; r != [2]int16{3, 11} {
+	if r := announcedVersions(got)[0]; r != [2]int16{0, 11} {
 		t.Errorf("Produce %v", r)
 	}
 	for _, f := range got.FinalizedFeatures {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/clients"
+	"github.com/kcoord/kcoord/api/kafka/legacy"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/internal/clienthost"
@@ -102,13 +103,13 @@ func (c *conn) read() error {
 func (c *conn) readError(err error, size int) error {
 	switch {
 	case errors.Is(err, wire.ErrNegativeSize), errors.Is(err, wire.ErrTooLarge), errors.Is(err, wire.ErrMemory), errors.Is(err, wire.ErrMalformed),
-		errors.Is(err, errVersion), errors.Is(err, errUnknownAPI), errors.Is(err, errRefused), errors.Is(err, errDenied):
+		errors.Is(err, errVersion), errors.Is(err, errUnknownAPI), errors.Is(err, errRefused), errors.Is(err, errDenied), errors.Is(err, legacy.ErrRefused):
 		return &badRequest{err, size}
 	}
 	if cause := c.endError(); cause != nil { // err is only a consequence of this cause
 		return cause
 	}
-	if errors.Is(err, proxy.ErrBroker) || errors.Is(err, errSockets) {
+	if errors.Is(err, proxy.ErrBroker) || errors.Is(err, wire.ErrMismatch) || errors.Is(err, errSockets) {
 		return err
 	}
 	return errors.Join(errClientGone, err)
@@ -342,6 +343,9 @@ func (c *conn) drain() {
 			k.abandon()
 		}
 	}
+	if c.isTranslating() && c.handling.api.polls {
+		c.broker.Close()
+	}
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // fails only if the connection is closed
 	c.changed.Signal()
 }
@@ -400,7 +404,7 @@ func (c *conn) close(err error) {
 func (c *conn) isWaiting() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.calls) > 0 && !c.calls[0].ready && !c.calls[0].forwarded
+	return len(c.calls) > 0 && !c.calls[0].ready && !c.calls[0].forwarded && !c.isTranslating()
 }
 
 // activity is a value of the counter conn.activity, with the time when the connection was last known to be in use.

@@ -2,7 +2,8 @@
 // broker.
 //
 // A connection reads requests in conn.go and finds their handlers in table.go. Each handler has its own file, named
-// after the request. forward.go passes other requests to package proxy.
+// after the request. forward.go passes other requests to package proxy. translate.go passes versions that Kafka 4
+// removed to package legacy.
 //
 // # Order
 //

@@ -28,6 +28,9 @@ const maxRouteBytes = 64 << 10
 
 // dispatch handles a request of n bytes that may be for the broker.
 func (c *conn) dispatch(a *api, h *wire.Header, n int) error {
+	if h.Version < a.current {
+		return c.translate(a, h, n)
+	}
 	to := toBroker
 	if a.route != nil {
 		var err error
@@ -80,10 +83,8 @@ func (c *conn) route(a *api, h *wire.Header, n int) (route, error) {
 // transaction, or nil.
 func (c *conn) forward(a *api, h *wire.Header, n int, silent bool, p *proxy.Produce) error {
 	c.srv.m.request(a.key, h.Version, n)
-	if c.broker == nil {
-		if err := c.connectToBroker(); err != nil {
-			return err
-		}
+	if err := c.connectToBroker(); err != nil {
+		return err
 	}
 	var k *call // nil: the request has no response
 	if !silent {
@@ -107,8 +108,11 @@ func (c *conn) forward(a *api, h *wire.Header, n int, silent bool, p *proxy.Prod
 	return err
 }
 
-// connectToBroker opens this client's connection to the broker.
+// connectToBroker opens this client's connection to the broker, unless it has one.
 func (c *conn) connectToBroker() error {
+	if c.broker != nil {
+		return nil
+	}
 	if !c.srv.sockets.take() {
 		return errSockets
 	}
@@ -200,7 +204,7 @@ func (c *conn) BrokerLost(err error) {
 func (c *conn) brokerLostError(err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if errors.Is(err, io.EOF) && c.forwarded == 0 {
+	if errors.Is(err, io.EOF) && c.forwarded == 0 && !c.isTranslating() {
 		return errBrokerIdle
 	}
 	return fmt.Errorf("%w: %w", proxy.ErrBroker, err)

@@ -74,7 +74,7 @@ func TestForwardUnchanged(t *testing.T) {
 		if a.handle != nil {
 			continue
 		}
-		for v := a.min; v <= a.max; v++ {
+		for v := a.current; v <= a.max; v++ {
 			body := make([]byte, sizes[n%len(sizes)])
 			random.Read(body)
 			if a.key == 0 { // with acks, and without a transactional id
@@ -146,7 +146,6 @@ func TestProduceWithoutAcks(t *testing.T) {
 	b := s.forwardTo()
 	c := s.client()
 	for _, sent := range [][]byte{
-		headed(0, 0, 0, 0, 0, 0, 0, 0),
 		headed(0, 3, 0xff, 0xff, 0, 0, 9),
 		headed(0, 9, append([]byte{0, 0, 0, 0}, make([]byte, 1000)...)...),
 	} {

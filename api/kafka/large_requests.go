@@ -51,3 +51,19 @@ func (m *memory) reserve(ctx context.Context, elements int) (release func(), err
 	}
 	return func() { m.elements.Release(n) }, nil
 }
+
+// gatherValid reads a whole request of n bytes, checks its layout, and reserves memory for its elements like
+// memory.reserve.
+func (c *conn) gatherValid(a *api, h *wire.Header, n int) (body []byte, release func(), err error) {
+	b, err := c.gather(a, h, n)
+	if err != nil {
+		return nil, nil, err
+	}
+	c.clientID = wire.Intern(c.clientID, h.ClientID)
+	elements, ok := wire.Validate(a.key, h.Version, h.Version >= a.flexible, b[h.Size:])
+	if !ok {
+		return nil, nil, wire.ErrMalformed
+	}
+	release, err = c.srv.memory.reserve(c.context(), elements)
+	return b[h.Size:], release, err
+}

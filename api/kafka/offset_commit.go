@@ -11,6 +11,8 @@ import (
 
 // offsetCommit handles OffsetCommit requests. Differences between versions:
 //
+//	0     no member and no generation; Kafka kept these offsets in ZooKeeper
+//	1     a commit time for each partition
 //	2–4   a retention time; in later versions, the setting of the server counts
 //	6     leader epochs
 //	7     instance ids

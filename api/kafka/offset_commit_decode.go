@@ -90,11 +90,14 @@ func (k *call) decodeCommit(body []byte) error {
 	d := wire.NewDecoder(body, v >= k.api.flexible)
 	req := &m.request
 	c.group = wire.Intern(c.group, d.RequiredString())
-	generation := d.Int32()
-	c.member = wire.Intern(c.member, d.RequiredString())
+	generation, member := int32(-1), []byte(nil)
+	if v >= 1 {
+		generation, member = d.Int32(), d.RequiredString()
+	}
+	c.member = wire.Intern(c.member, member)
 	c.instance = stringSince(v, 7, c.instance, &d)
 	retention := int64(-1)
-	if v <= 4 {
+	if v >= 2 && v <= 4 {
 		retention = d.Int64()
 	}
 	req.Version, req.Group, req.Generation, req.MemberID = v, c.group, generation, c.member
@@ -139,6 +142,9 @@ func (k *call) decodeCommitTopic(d *wire.Decoder) {
 	first := len(m.partitions)
 	for ; n > 0 && !d.Malformed; n-- {
 		p := kmsg.OffsetCommitRequestTopicPartition{Partition: d.Int32(), Offset: d.Int64(), Timestamp: -1, LeaderEpoch: -1}
+		if k.version == 1 {
+			p.Timestamp = d.Int64()
+		}
 		if k.version >= 6 {
 			p.LeaderEpoch = d.Int32()
 		}

@@ -10,6 +10,7 @@ import (
 
 // offsetFetch handles OffsetFetch requests. Differences between versions:
 //
+//	0     UNKNOWN_TOPIC_OR_PARTITION for a partition without an offset, as when Kafka kept them in ZooKeeper
 //	1     error codes only in partitions
 //	2     null instead of topics asks for all offsets
 //	5     leader epochs
@@ -96,6 +97,9 @@ func (k *call) moveGroupToTop(out *kmsg.OffsetFetchResponse) {
 		t.Topic = g.Topics[i].Topic
 		t.Partitions = make([]kmsg.OffsetFetchResponseTopicPartition, 0, len(g.Topics[i].Partitions))
 		for _, p := range g.Topics[i].Partitions {
+			if k.version == 0 && p.Offset == -1 && p.ErrorCode == 0 {
+				p.ErrorCode = codeUnknownTopicOrPartition
+			}
 			t.Partitions = append(t.Partitions, kmsg.OffsetFetchResponseTopicPartition{
 				Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata, ErrorCode: p.ErrorCode,
 			})
@@ -104,7 +108,7 @@ func (k *call) moveGroupToTop(out *kmsg.OffsetFetchResponse) {
 	}
 }
 
-// errorPartitions returns all requested partitions with an error code, for version 1.
+// errorPartitions returns all requested partitions with an error code, for versions 0 and 1.
 func (k *call) errorPartitions(code int16) (topics []kmsg.OffsetFetchResponseGroupTopic) {
 	for _, t := range k.fetch.groups[0].Topics {
 		rt := kmsg.NewOffsetFetchResponseGroupTopic()

@@ -44,16 +44,7 @@ func routeProduce(version int16, body []byte) (route, bool) {
 
 // produceInTxn checks a Produce of a transaction and forwards what the transaction accepts.
 func (c *conn) produceInTxn(a *api, h *wire.Header, n int, silent bool) error {
-	b, err := c.gather(a, h, n)
-	if err != nil {
-		return err
-	}
-	c.clientID = wire.Intern(c.clientID, h.ClientID)
-	elements, ok := wire.Validate(a.key, h.Version, h.Version >= a.flexible, b[h.Size:])
-	if !ok {
-		return wire.ErrMalformed
-	}
-	release, err := c.srv.memory.reserve(c.context(), elements)
+	body, release, err := c.gatherValid(a, h, n)
 	if err != nil {
 		return err
 	}
@@ -61,7 +52,7 @@ func (c *conn) produceInTxn(a *api, h *wire.Header, n int, silent bool) error {
 		defer release()
 	}
 	from := proxy.Client{Client: c.txnClient(), Context: c.context(), Closed: c.done, Retries: &c.retries}
-	p, err := c.srv.produce.Check(from, h.Version, b[h.Size:])
+	p, err := c.srv.produce.Check(from, h.Version, body)
 	if err != nil {
 		return err
 	}

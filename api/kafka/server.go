@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/clients"
+	"github.com/kcoord/kcoord/api/kafka/legacy"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 )
@@ -63,6 +64,8 @@ type Server struct {
 
 	oldClients    clients.Registry
 	oldClientsLog logLimit // limits the log lines about old clients
+	translator    *legacy.Translator
+	refusedLog    logLimit // limits the log lines about records that cannot be converted
 
 	mu        sync.Mutex
 	listeners map[net.Listener]struct{}
@@ -85,7 +88,7 @@ func New(o Options) *Server {
 	s := &Server{
 		o: o, apis: apis, table: make(map[int16]*api, len(apis)), m: newMetrics(o.Metrics, apis), stop: make(chan struct{}),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{}, perIP: map[string]int{},
-		memory: newMemory(),
+		memory: newMemory(), translator: legacy.NewTranslator(),
 		produce: &proxy.ProduceChecker{
 			Transactions: o.Transactions, Topics: o.Upstream.Topics(), OffsetsPartitions: o.OffsetsPartitions, Embedded: o.Embedded,
 			ErrorCode: code, ProduceCode: func(version, code int16) int16 { return txnCodeFor(apiProduce, version, code) },

@@ -12,7 +12,7 @@ import (
 func TestServedRequestsHaveLayouts(t *testing.T) {
 	for _, a := range served(2) {
 		if a.handle == nil && a.route == nil {
-			continue
+			a.max = a.current - 1 // only old versions are decoded
 		}
 		req := kmsg.RequestForKey(a.key)
 		for v := a.min; v <= a.max; v++ {

@@ -89,9 +89,9 @@ func (m *Machine) checkBy(e *entry, at time.Time) {
 func (m *Machine) checkSoon(e *entry) { m.checkBy(e, m.now) }
 
 // checkCommitted makes sure that a group is checked when a newly committed offset expires.
-func (m *Machine) checkCommitted(e *entry, expires time.Time) {
+func (m *Machine) checkCommitted(e *entry, committed, expires time.Time) {
 	if e.members != nil {
-		at, _ := m.expiresAt(e, state.Offset{Committed: m.now, Expires: expires})
+		at, _ := m.expiresAt(e, state.Offset{Committed: committed, Expires: expires})
 		m.checkBy(e, at)
 	}
 }

@@ -28,7 +28,7 @@ func (m *Machine) commit(e *entry, r Commit, out *output) *kmsg.OffsetCommitResp
 	if g := e.classic(); g != nil {
 		g.RenewSession(&m.step, r.MemberID)
 	}
-	expires := expiry(m.now, r.RetentionTimeMillis)
+	oldest, expires := m.now, expiry(m.now, r.RetentionTimeMillis)
 	n := 0
 	for i := range r.Topics {
 		n += len(r.Topics[i].Partitions)
@@ -52,6 +52,11 @@ func (m *Machine) commit(e *entry, r Commit, out *output) *kmsg.OffsetCommitResp
 			o := &rec.Offset
 			o.Offset, o.LeaderEpoch, o.Metadata = p.Offset, p.LeaderEpoch, strings.Clone(metadata)
 			o.Committed, o.Expires, o.TopicID = m.now, expires, t.TopicID
+			if p.Timestamp > 0 && p.Timestamp < m.now.UnixMilli() { // only version 1 of OffsetCommit has this time
+				if o.Committed = time.UnixMilli(p.Timestamp).UTC(); o.Committed.Before(oldest) {
+					oldest = o.Committed
+				}
+			}
 			if !expires.IsZero() { // records with an expiry time cannot store the two fields below
 				o.LeaderEpoch, o.TopicID = -1, [16]byte{}
 			}
@@ -60,7 +65,7 @@ func (m *Machine) commit(e *entry, r Commit, out *output) *kmsg.OffsetCommitResp
 	if n = len(out.Records) - n; n > 0 {
 		m.counts.OffsetCommits += int64(n)
 		m.create(e)
-		m.checkCommitted(e, expires)
+		m.checkCommitted(e, oldest, expires)
 	}
 	return resp
 }

@@ -239,6 +239,9 @@ func (s *script) commit() {
 			epoch, _ := strconv.Atoi(parts[3])
 			cp.LeaderEpoch = int32(epoch)
 		}
+		if age := s.Duration("age", 0); age != 0 {
+			cp.Timestamp = s.h.Now.Add(-age).UnixMilli()
+		}
 		if n := s.Int("long", 0); n > 0 {
 			long := strings.Repeat(s.Str("of", "x"), int(n))
 			cp.Metadata = &long

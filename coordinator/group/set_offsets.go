@@ -131,7 +131,7 @@ func (m *Machine) writeOffsets(e *entry, hard *state.Group, changes []OffsetChan
 	m.counts.OffsetsDeleted += int64(deleted)
 	if written > 0 {
 		m.create(e)
-		m.checkCommitted(e, time.Time{})
+		m.checkCommitted(e, m.now, time.Time{})
 	}
 	if deleted > 0 {
 		m.checkSoon(e) // a group without offsets may expire

@@ -68,6 +68,7 @@ var rules = []rule{
 		why: "the proxy gets a reader and a writer from the client's connection, which owns the order of responses",
 	},
 	{of: []string{"api/clients"}, only: []string{}, std: true, why: "the Kafka listener and the admin API share it"},
+	{of: []string{"api/kafka/legacy"}, only: []string{"api/kafka/wire", "storage/recordbatch"}, why: "a translation sees only requests and responses"},
 	{of: []string{"api/client"}, only: []string{"api/admin/adminpb"}, why: "other programs import it, so it must not depend on the server"},
 	{of: []string{"internal/config"}, never: []string{"api/...", "cmd/...", "coordinator/shard", "storage/..."}, why: "settings are only data"},
 }

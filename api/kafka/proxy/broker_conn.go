@@ -36,12 +36,16 @@ type BrokerConn struct {
 	relayed chan struct{} // signals that a response has been relayed
 	stop    chan struct{} // closed when the client's connection ends
 	stopped chan struct{} // closed when ReadResponses has returned
+
+	asking  atomic.Bool       // the next response is for Exchange.Ask
+	answers chan responseHead // passes that response to Exchange.Ask
 }
 
 // NewBrokerConn returns a BrokerConn that uses the connection nc. It increases the counter activity with each read. The
 // caller must close the channel stop when the client's connection ends.
 func NewBrokerConn(nc net.Conn, gateway *Gateway, activity *atomic.Uint64, stop chan struct{}) *BrokerConn {
 	b := &BrokerConn{nc: nc, gateway: gateway, relayed: make(chan struct{}), stop: stop, stopped: make(chan struct{})}
+	b.answers = make(chan responseHead, 1)
 	b.in.Src, b.in.Activity = nc, activity
 	return b
 }
@@ -58,7 +62,9 @@ func (b *BrokerConn) ReadResponses(r Responses) {
 		}
 		size, correlationID := int32(binary.BigEndian.Uint32(head)), int32(binary.BigEndian.Uint32(head[4:]))
 		b.in.Discard(8)
-		if !r.Arrived(size, correlationID) {
+		if b.asking.CompareAndSwap(true, false) {
+			b.answers <- responseHead{size, correlationID}
+		} else if !r.Arrived(size, correlationID) {
 			r.BrokerLost(wire.ErrMismatch)
 			return
 		}
@@ -67,6 +73,14 @@ func (b *BrokerConn) ReadResponses(r Responses) {
 		case <-b.stop:
 			return
 		}
+	}
+}
+
+// readNext lets ReadResponses continue after a response was read completely.
+func (b *BrokerConn) readNext() {
+	select {
+	case b.relayed <- struct{}{}:
+	case <-b.stop:
 	}
 }
 

@@ -10,6 +10,8 @@
 //   - A Produce of a transaction is checked by ProduceChecker, because brokers would ask their own coordinator about
 //     the transaction. Refused partitions are taken out, and the request may be sent in an older version.
 //
+// An Exchange sends requests that kcoord has built itself, such as the translations of old requests.
+//
 // The coordinator knows which transactional Produce requests are in flight. When the broker has answered one, or its
 // connection has broken, the shard of the transaction must be told before the client gets the response
 // (Produce.TakeEnded). Otherwise an abort could end the transaction while records may still arrive.

@@ -45,10 +45,7 @@ func (b *BrokerConn) Relay(r Response, client net.Conn, out *[]byte) error {
 	if err != nil {
 		return relayError(err)
 	}
-	select {
-	case b.relayed <- struct{}{}:
-	case <-b.stop:
-	}
+	b.readNext()
 	return nil
 }
 

@@ -26,10 +26,11 @@ import (
 //	[…]         a list, with the fields of its elements
 //	[…]?        a list that may be null
 //
-// A field may exist only in some versions: @3 stands for version 3 and later, @-3 for version 3 and earlier.
+// A field may exist only in some versions: @3 stands for version 3 and later, @-3 for version 3 and earlier, and
+// @2@-4 for versions 2 to 4.
 var layouts = map[int16][]field{
 	0:  layout("s@3 h i [s@-12 u@13 [i n]]"),                          // Produce
-	8:  layout("s i s s@7 l@-4 [s@-9 u@10 [i l i@6 s]]"),              // OffsetCommit
+	8:  layout("s i@1 s@1 s@7 l@2@-4 [s@-9 u@10 [i l l@1@-1 i@6 s]]"), // OffsetCommit
 	9:  layout("s@-7 [s [i]]?@-7 [s s@9 i@9 [s@-9 u@10 [i]]?]@8 z@7"), // OffsetFetch
 	10: layout("s@-3 z@1 [s]@4"),                                      // FindCoordinator
 	11: layout("s i i@1 s s@5 s [s b] s@8"),                           // JoinGroup
@@ -50,6 +51,23 @@ var layouts = map[int16][]field{
 	57: layout("i [s h z@-0 z@1] z@1"),                                // UpdateFeatures
 	65: layout("[s]"),                                                 // DescribeTransactions
 	66: layout("[s] [l] l@1 s@2"),                                     // ListTransactions
+
+	// These layouts describe only the versions that Kafka 4 removed. kcoord does not decode later ones.
+	1:  layout("i i i i@3 [s [i l i]]"),       // Fetch
+	2:  layout("i [s [i l i]]"),               // ListOffsets
+	19: layout("[s i h [i [i]] [s s]] i z@1"), // CreateTopics
+	20: layout("[s] i"),                       // DeleteTopics
+	23: layout("[s [i i]]"),                   // OffsetForLeaderEpoch
+	29: layout("z s s s z z"),                 // DescribeAcls
+	30: layout("[z s s s z z]"),               // CreateAcls
+	31: layout("[z s s s z z]"),               // DeleteAcls
+	32: layout("[z s [s]?]"),                  // DescribeConfigs
+	34: layout("[s [s [i]]]"),                 // AlterReplicaLogDirs
+	35: layout("[s [i]]?"),                    // DescribeLogDirs
+	38: layout("[s s] l"),                     // CreateDelegationToken
+	39: layout("b l"),                         // RenewDelegationToken
+	40: layout("b l"),                         // ExpireDelegationToken
+	41: layout("[s s]?"),                      // DescribeDelegationToken
 }
 
 // field is a field of a layout.
@@ -79,8 +97,8 @@ func parseFields(text string) (fields []field, rest string) {
 			f.elements, text = parseFields(text)
 			text, f.nullable = strings.CutPrefix(strings.TrimPrefix(text, "]"), "?")
 		}
-		if versions, limited := strings.CutPrefix(text, "@"); limited {
-			text = f.parseVersions(versions)
+		for strings.HasPrefix(text, "@") {
+			text = f.parseVersions(text[1:])
 		}
 		fields = append(fields, f)
 		text = strings.TrimPrefix(text, " ")

@@ -10,15 +10,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// oldest contains the first version that Kafka 4 supports, by API. For APIs that are not in the map, it is 0.
-var oldest = map[int16]int16{8: 2, 9: 1, 27: 1}
+// newest returns the last version of a request that its layout describes.
+func newest(req kmsg.Request) int16 {
+	removed := map[int16]int16{1: 3, 2: 0, 19: 1, 20: 0, 23: 1, 29: 0, 30: 0, 31: 0, 32: 0, 34: 0, 35: 0, 38: 0, 39: 0, 40: 0, 41: 0}
+	if v, ok := removed[req.Key()]; ok {
+		return v
+	}
+	return req.MaxVersion()
+}
 
 // TestLayouts compares the layouts with the requests that kmsg writes, in all versions.
 func TestLayouts(t *testing.T) {
 	for key, fields := range layouts {
 		req := kmsg.RequestForKey(key)
 		fill(reflect.ValueOf(req).Elem())
-		for v := oldest[key]; v <= req.MaxVersion(); v++ {
+		for v := range newest(req) + 1 {
 			req.SetVersion(v)
 			d := Decoder{body: req.AppendTo(nil), flexible: req.IsFlexible()}
 			d.skipFields(fields, v)
@@ -56,7 +62,7 @@ func TestRequiredListsAreNotNull(t *testing.T) {
 	for key, fields := range layouts {
 		req := kmsg.RequestForKey(key)
 		fill(reflect.ValueOf(req).Elem())
-		for v := oldest[key]; v <= req.MaxVersion(); v++ {
+		for v := range newest(req) + 1 {
 			req.SetVersion(v)
 			body := req.AppendTo(nil)
 			d, null := Decoder{body: body, flexible: req.IsFlexible()}, []byte{0xff, 0xff, 0xff, 0xff}

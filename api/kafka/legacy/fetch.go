@@ -1,0 +1,244 @@
+package legacy
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/storage/recordbatch"
+)
+
+const (
+	// fetchVersion is the first version in which brokers send zstd. Later ones may refer the client to a follower.
+	fetchVersion = 10
+	// firstWithMaxBytes is the first version with a limit for the whole response. Since this version, the first message
+	// of a response may exceed the limits (KIP-74).
+	firstWithMaxBytes = 3
+	// maxFetchBytes limits the records of one response, apart from a larger first message.
+	maxFetchBytes = 8 << 20
+	// refetchBytes is the smallest limit for a partition that is fetched again. It makes long runs of markers pass quickly.
+	refetchBytes = 256 << 10
+)
+
+// fetch is the translation of a Fetch of version 0 to 3.
+type fetch struct {
+	*translation
+	old        *kmsg.FetchRequest
+	partitions []*fetchPartition // in the order of the request
+	maxBytes   int               // limit for all message sets
+	size       int               // size of all message sets so far
+	isFull     bool              // a message did not fit into maxBytes
+	throttle   int32             // the broker's longest throttle time, in milliseconds
+}
+
+// fetchPartition is the progress of a fetch in one partition.
+type fetchPartition struct {
+	topicPartition
+	offset   int64 // the next offset to fetch from the broker
+	maxBytes int
+	answered bool // result is set
+	done     bool // the broker has sent a message or an error
+	result   kmsg.FetchResponseTopicPartition
+}
+
+// fetch translates Fetch 0 to 3. An old client advances only when it gets a message. So if the broker's response has
+// none for a partition, for example because it has only markers, kcoord fetches the following offsets itself.
+func (t *translation) fetch(old *kmsg.FetchRequest) (kmsg.Response, error) {
+	f := newFetch(t, old)
+	wait := time.Duration(old.MaxWaitMillis) * time.Millisecond
+	deadline := time.Now().Add(wait)
+	order := f.fairOrder()
+	for next, minLimit := order, 0; len(next) > 0; minLimit = refetchBytes {
+		progressed, err := f.round(next, wait, minLimit)
+		if err != nil && (f.size == 0 || !errors.Is(err, wire.ErrMemory)) {
+			return nil, err
+		}
+		if err != nil || !progressed || f.isFull {
+			break
+		}
+		next, wait = behind(order), 0
+		if len(next) == 0 && f.hasNoNews() && time.Now().Before(deadline) {
+			next, wait = order, time.Until(deadline) // otherwise the client would fetch a final marker in a busy loop
+		}
+	}
+	return f.response(), nil
+}
+
+func newFetch(t *translation, old *kmsg.FetchRequest) *fetch {
+	f := &fetch{translation: t, old: old, maxBytes: maxFetchBytes}
+	if old.Version >= firstWithMaxBytes {
+		f.maxBytes = min(max(int(old.MaxBytes), 0), maxFetchBytes)
+	}
+	byName := map[topicPartition]*fetchPartition{}
+	for _, topic := range old.Topics {
+		for _, p := range topic.Partitions {
+			tp := topicPartition{topic.Topic, p.Partition}
+			if byName[tp] == nil { // if a request names a partition twice, the last entry counts, as in Kafka
+				byName[tp] = &fetchPartition{topicPartition: tp}
+				f.partitions = append(f.partitions, byName[tp])
+			}
+			byName[tp].offset, byName[tp].maxBytes = p.FetchOffset, max(int(p.PartitionMaxBytes), 0)
+		}
+	}
+	return f
+}
+
+// fairOrder returns the order in which the partitions fill the response. Clients rotate their partitions only if they
+// have set a limit for the response themselves. For the others kcoord does it, so that maxFetchBytes starves none.
+func (f *fetch) fairOrder() []*fetchPartition {
+	if f.maxBytes < maxFetchBytes || requested(f.partitions) <= maxFetchBytes {
+		return f.partitions
+	}
+	first := rand.N(len(f.partitions))
+	return slices.Concat(f.partitions[first:], f.partitions[:first])
+}
+
+// requested returns the sum of the partitions' limits.
+func requested(partitions []*fetchPartition) (sum int64) {
+	for _, p := range partitions {
+		sum += int64(p.maxBytes)
+	}
+	return sum
+}
+
+// behind returns the partitions that have no message yet, although their log goes on.
+func behind(partitions []*fetchPartition) []*fetchPartition {
+	return slices.DeleteFunc(slices.Clone(partitions), func(p *fetchPartition) bool {
+		return p.done || !p.answered || p.offset >= p.result.HighWatermark
+	})
+}
+
+// hasNoNews reports whether the broker has sent neither a message nor an error so far.
+func (f *fetch) hasNoNews() bool {
+	return !slices.ContainsFunc(f.partitions, func(p *fetchPartition) bool { return p.done })
+}
+
+// round fetches some partitions once. It reports whether one of them is done now, or has advanced its offset.
+func (f *fetch) round(partitions []*fetchPartition, wait time.Duration, minLimit int) (progressed bool, err error) {
+	// Each message set takes memory twice: once by itself, and once in the frame.
+	defer func() { f.memory.tryResize(2 * f.size) }()
+	resp, err := f.Broker.Ask(f.request(partitions, wait, minLimit), func(size int) error {
+		room := min(requested(partitions), int64(max(f.maxBytes-f.size, 0)), maxGrowth*int64(size))
+		return f.memory.resize(f.ctx, size+2*(f.size+int(room)))
+	})
+	if err != nil {
+		return false, err
+	}
+	fetched := f.byPartition(resp.(*kmsg.FetchResponse))
+	for _, p := range partitions {
+		from, result := p.offset, fetched[p.topicPartition]
+		if result == nil { // a broker that throttles the client sends no partitions
+			continue
+		}
+		if err := f.add(p, result); err != nil {
+			f.isFull = true
+			if f.size == 0 {
+				return false, err
+			}
+		}
+		progressed = progressed || p.done || p.offset > from
+	}
+	return progressed, nil
+}
+
+// maxGrowth is how much larger than the broker's response the message sets are expected to be. Only decompressed
+// records can grow more. They get more memory if it is available.
+const maxGrowth = 5
+
+func (f *fetch) request(partitions []*fetchPartition, wait time.Duration, minLimit int) *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.Version, req.ReplicaID, req.SessionEpoch = fetchVersion, f.old.ReplicaID, -1
+	req.MaxWaitMillis, req.MinBytes = int32(max(wait.Milliseconds(), 0)), f.old.MinBytes
+	req.MaxBytes = int32(max(f.maxBytes-f.size, minLimit))
+	for i, p := range partitions {
+		if i == 0 || p.topic != partitions[i-1].topic {
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: p.topic})
+		}
+		out := kmsg.NewFetchRequestTopicPartition()
+		out.Partition, out.FetchOffset, out.PartitionMaxBytes = p.partition, p.offset, int32(max(p.maxBytes, minLimit))
+		topic := &req.Topics[len(req.Topics)-1]
+		topic.Partitions = append(topic.Partitions, out)
+	}
+	return req
+}
+
+// byPartition returns the partitions of the broker's response, and keeps its throttle time.
+func (f *fetch) byPartition(resp *kmsg.FetchResponse) map[topicPartition]*kmsg.FetchResponseTopicPartition {
+	f.throttle = max(f.throttle, resp.ThrottleMillis)
+	all := map[topicPartition]*kmsg.FetchResponseTopicPartition{}
+	for _, topic := range resp.Topics {
+		for i := range topic.Partitions {
+			all[topicPartition{topic.Topic, topic.Partitions[i].Partition}] = &topic.Partitions[i]
+		}
+	}
+	return all
+}
+
+// add converts what the broker has sent for a partition. It fails only if there is no memory for the result.
+func (f *fetch) add(p *fetchPartition, from *kmsg.FetchResponseTopicPartition) error {
+	p.result = kmsg.FetchResponseTopicPartition{
+		Partition: p.partition, ErrorCode: oldCode(from.ErrorCode), HighWatermark: from.HighWatermark,
+		RecordBatches: []byte{}, // old clients cannot read null
+	}
+	p.answered, p.done = true, from.ErrorCode != 0
+	if p.done || f.isFull || len(from.RecordBatches) == 0 {
+		return nil
+	}
+	to := recordbatch.Down{Magic: int8(f.old.Version / 2), From: p.offset, MaxBytes: f.room(p), MaxPlain: maxPlainBytes}
+	var set []byte
+	var err error
+	f.convert(func() { set, p.offset, err = recordbatch.DownConvert(nil, from.RecordBatches, to) })
+	if p.done = len(set) > 0 || err != nil; len(set) == 0 {
+		if err != nil { // if messages precede a bad batch, the client's next request reports the error
+			p.result.ErrorCode = f.refuse(p.topicPartition, err)
+		}
+		return nil
+	}
+	set = f.cut(p, set)
+	if !f.memory.covers(2 * (f.size + len(set))) {
+		return wire.ErrMemory
+	}
+	p.result.RecordBatches = bytes.Clone(set) // the rest of the array is not reserved
+	f.size += len(set)
+	return nil
+}
+
+// room returns how many bytes a partition may add to the response.
+func (f *fetch) room(p *fetchPartition) int { return max(min(p.maxBytes, f.maxBytes-f.size), 0) }
+
+// cut returns the part of a message set that the client gets, and sets isFull if the response has no room for more.
+func (f *fetch) cut(p *fetchPartition, set []byte) []byte {
+	room := f.room(p)
+	f.isFull = len(set) >= room && room < p.maxBytes
+	whole, first := recordbatch.Cut(set, room)
+	switch {
+	case len(whole) > 0:
+		return whole
+	case f.old.Version >= firstWithMaxBytes && f.size == 0:
+		return set[:first]
+	case f.old.Version >= firstWithMaxBytes, f.isFull && f.size > 0:
+		return set[:0] // the partition gets its turn in a later response
+	}
+	return set[:min(first, p.maxBytes)] // the beginning of a message tells the client to raise its limit
+}
+
+// response lists the partitions in the order of the request.
+func (f *fetch) response() *kmsg.FetchResponse {
+	resp := &kmsg.FetchResponse{ThrottleMillis: f.throttle}
+	for _, p := range f.partitions {
+		if !p.answered {
+			continue
+		}
+		if n := len(resp.Topics); n == 0 || resp.Topics[n-1].Topic != p.topic {
+			resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{Topic: p.topic})
+		}
+		topic := &resp.Topics[len(resp.Topics)-1]
+		topic.Partitions = append(topic.Partitions, p.result)
+	}
+	return resp
+}

@@ -1,0 +1,143 @@
+package legacy
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/storage/recordbatch"
+)
+
+// ErrRefused is the error of a Produce without a response whose records were refused. As in Kafka, only the end of the
+// connection tells the client about it.
+var ErrRefused = errors.New("an old client sent invalid records with acks=0, and such requests have no response")
+
+// produceResults contains the response for each partition of a Produce.
+type produceResults map[topicPartition]kmsg.ProduceResponseTopicPartition
+
+// produce translates Produce 0 to 2. The broker gets one batch for each partition whose message set is valid and not
+// empty. kcoord answers for the other partitions.
+func (t *translation) produce(old *kmsg.ProduceRequest) (kmsg.Response, error) {
+	req, results, err := t.upConvert(old)
+	if err != nil {
+		return nil, err
+	}
+	if old.Acks == 0 {
+		return nil, t.produceSilently(req, results)
+	}
+	out := kmsg.NewPtrProduceResponse()
+	if len(req.Topics) > 0 {
+		resp, err := t.ask(req)
+		if err != nil {
+			return nil, err
+		}
+		out = resp.(*kmsg.ProduceResponse)
+	}
+	for _, topic := range out.Topics {
+		for _, p := range topic.Partitions {
+			results[topicPartition{topic.Topic, p.Partition}] = p
+		}
+	}
+	out.Topics = results.inOrderOf(old)
+	return out, nil
+}
+
+func (t *translation) produceSilently(req *kmsg.ProduceRequest, results produceResults) error {
+	if len(req.Topics) > 0 {
+		if err := t.Broker.Tell(req); err != nil {
+			return err
+		}
+	}
+	for _, p := range results {
+		if p.ErrorCode != 0 {
+			return ErrRefused
+		}
+	}
+	return nil
+}
+
+// upConvert returns the request for the broker, and the results of the partitions that are not in it.
+func (t *translation) upConvert(old *kmsg.ProduceRequest) (*kmsg.ProduceRequest, produceResults, error) {
+	sets, size := messageSets(old)
+	if err := t.memory.resize(t.ctx, 2*size); err != nil { // the batches, and their copies in the frame
+		return nil, nil, err
+	}
+	req := &kmsg.ProduceRequest{Version: t.Current, Acks: old.Acks, TimeoutMillis: old.TimeoutMillis}
+	results, converted := produceResults{}, 0
+	for _, topic := range old.Topics {
+		var valid []kmsg.ProduceRequestTopicPartition
+		for _, p := range topic.Partitions {
+			tp := topicPartition{topic.Topic, p.Partition}
+			set, pending := sets[tp]
+			if !pending {
+				continue
+			}
+			delete(sets, tp)
+			batch, code := t.batchOf(tp, set, old.Acks)
+			if converted += len(batch); converted > totalBytes || !t.memory.covers(2*converted) {
+				return nil, nil, wire.ErrMemory
+			}
+			if len(batch) == 0 {
+				results[tp] = kmsg.ProduceResponseTopicPartition{Partition: p.Partition, ErrorCode: code, BaseOffset: -1, LogAppendTime: -1}
+			} else {
+				valid = append(valid, kmsg.ProduceRequestTopicPartition{Partition: p.Partition, Records: batch})
+			}
+			if err := t.ctx.Err(); err != nil {
+				return nil, nil, err
+			}
+		}
+		if len(valid) > 0 {
+			req.Topics = append(req.Topics, kmsg.ProduceRequestTopic{Topic: topic.Topic, Partitions: valid})
+		}
+	}
+	return req, results, nil
+}
+
+// messageSets returns the set of each partition, and the size of all sets. If a request names a partition twice, the
+// last set counts, as in Kafka.
+func messageSets(req *kmsg.ProduceRequest) (sets map[topicPartition][]byte, size int) {
+	sets = map[topicPartition][]byte{}
+	for _, topic := range req.Topics {
+		for _, p := range topic.Partitions {
+			sets[topicPartition{topic.Topic, p.Partition}] = p.Records
+			size += len(p.Records)
+		}
+	}
+	return sets, size
+}
+
+// batchOf converts a message set. A set without messages gives neither a batch nor an error code.
+func (t *translation) batchOf(tp topicPartition, set []byte, acks int16) (batch []byte, code int16) {
+	if acks < -1 || acks > 1 {
+		return nil, kerr.InvalidRequiredAcks.Code
+	}
+	var err error
+	if t.convert(func() { batch, err = recordbatch.UpConvert(nil, set, maxPlainBytes) }); err != nil {
+		return nil, t.refuse(tp, err)
+	}
+	return batch, 0
+}
+
+// inOrderOf removes all results, and returns them in the order of a request. Each topic appears once.
+func (r produceResults) inOrderOf(req *kmsg.ProduceRequest) (topics []kmsg.ProduceResponseTopic) {
+	index := map[string]int{}
+	for _, topic := range req.Topics {
+		for _, p := range topic.Partitions {
+			tp := topicPartition{topic.Topic, p.Partition}
+			result, ok := r[tp]
+			if !ok {
+				continue
+			}
+			delete(r, tp)
+			if _, ok := index[tp.topic]; !ok {
+				index[tp.topic] = len(topics)
+				topics = append(topics, kmsg.ProduceResponseTopic{Topic: tp.topic})
+			}
+			out := &topics[index[tp.topic]]
+			out.Partitions = append(out.Partitions, result)
+		}
+	}
+	return topics
+}

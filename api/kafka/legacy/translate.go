@@ -1,0 +1,145 @@
+package legacy
+
+import (
+	"context"
+	"errors"
+	"runtime"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/kcoord/kcoord/storage/recordbatch"
+)
+
+// Broker is a client's connection to its broker.
+type Broker interface {
+	// Ask sends a request and returns the response. Before it reads the response, it calls admit with its size. If
+	// admit fails, Ask skips the response and returns that error.
+	Ask(req kmsg.Request, admit func(size int) error) (kmsg.Response, error)
+	// Tell sends a request that has no response.
+	Tell(req kmsg.Request) error
+}
+
+// Translator translates the old requests of all clients, and limits the memory that they take.
+type Translator struct {
+	memory      *semaphore.Weighted
+	conversions chan struct{} // has an element for each running conversion
+}
+
+// NewTranslator returns a Translator.
+func NewTranslator() *Translator {
+	return &Translator{
+		memory:      semaphore.NewWeighted(totalBytes),
+		conversions: make(chan struct{}, min(runtime.GOMAXPROCS(0), maxConversions)),
+	}
+}
+
+// Request is an old request of a client.
+type Request struct {
+	kmsg.Request
+	Current int16 // the first version of the API that Kafka 4 serves
+	Broker  Broker
+	// Refused is called for each partition whose records cannot be converted, with the code that the client gets.
+	Refused func(topic string, partition int32, code int16, cause error)
+}
+
+// translation is the work on one request.
+type translation struct {
+	Request
+	ctx         context.Context
+	memory      reservation
+	conversions chan struct{}
+}
+
+// Translate answers an old request with the help of the broker. It calls send with the response, unless the request has
+// none. The response's memory stays reserved until send returns. After an error, close the client's connection.
+func (tr *Translator) Translate(ctx context.Context, r Request, send func(kmsg.Response)) error {
+	t := translation{Request: r, ctx: ctx, memory: reservation{total: tr.memory}, conversions: tr.conversions}
+	defer t.memory.tryResize(0)
+	version := r.GetVersion()
+	resp, err := t.run()
+	if err == nil && resp != nil {
+		resp.SetVersion(version)
+		send(resp)
+	}
+	return err
+}
+
+func (t *translation) run() (kmsg.Response, error) {
+	switch req := t.Request.Request.(type) {
+	case *kmsg.ProduceRequest:
+		return t.produce(req)
+	case *kmsg.FetchRequest:
+		return t.fetch(req)
+	case *kmsg.ListOffsetsRequest:
+		return t.listOffsets(req)
+	case *kmsg.DescribeConfigsRequest:
+		return t.describeConfigs(req)
+	default: // later versions only add fields, and the defaults of these fields keep the old meaning
+		return t.ask(req)
+	}
+}
+
+// decodedFactor estimates how many bytes of memory each byte of a response without records takes after decoding.
+const decodedFactor = 8
+
+// ask sends a request in the first version that Kafka 4 serves. Its response replaces all that the translation holds.
+func (t *translation) ask(req kmsg.Request) (kmsg.Response, error) {
+	req.SetVersion(t.Current)
+	return t.Broker.Ask(req, func(size int) error {
+		t.memory.tryResize(0)
+		return t.memory.resize(t.ctx, decodedFactor*size)
+	})
+}
+
+// describeConfigs translates version 0, which has a flag for default values instead of their source (KIP-226).
+func (t *translation) describeConfigs(req *kmsg.DescribeConfigsRequest) (kmsg.Response, error) {
+	resp, err := t.ask(req)
+	if err != nil {
+		return nil, err
+	}
+	for _, resource := range resp.(*kmsg.DescribeConfigsResponse).Resources {
+		for i := range resource.Configs {
+			resource.Configs[i].IsDefault = resource.Configs[i].Source == kmsg.ConfigSourceDefaultConfig
+		}
+	}
+	return resp, nil
+}
+
+// convert runs a conversion when fewer than maxConversions others are running.
+func (t *translation) convert(conversion func()) {
+	t.conversions <- struct{}{}
+	defer func() { <-t.conversions }()
+	conversion()
+}
+
+// topicPartition names a partition.
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+// refuse reports that the records of a partition cannot be converted, and returns the error code for the client.
+func (t *translation) refuse(tp topicPartition, err error) int16 {
+	code := kerr.CorruptMessage.Code
+	switch {
+	case errors.Is(err, recordbatch.ErrInvalid):
+		code = kerr.InvalidRecord.Code
+	case errors.Is(err, recordbatch.ErrTooLarge):
+		code = kerr.MessageTooLarge.Code
+	case errors.Is(err, recordbatch.ErrCodec):
+		code = kerr.UnsupportedCompressionType.Code
+	}
+	t.Refused(tp.topic, tp.partition, code, err)
+	return code
+}
+
+// oldCode replaces error codes that old clients do not know by one after which they look for the leader and retry.
+func oldCode(code int16) int16 {
+	switch code {
+	case kerr.KafkaStorageError.Code, kerr.OffsetNotAvailable.Code, kerr.FencedLeaderEpoch.Code, kerr.UnknownLeaderEpoch.Code:
+		return kerr.NotLeaderForPartition.Code
+	}
+	return code
+}

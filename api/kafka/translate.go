@@ -1,0 +1,71 @@
+package kafka
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/legacy"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+)
+
+// translate handles a request of n bytes for the broker, in a version that Kafka 4 removed. It is the only request in
+// flight on its connection.
+func (c *conn) translate(a *api, h *wire.Header, n int) error {
+	body, release, err := c.gatherValid(a, h, n)
+	if err != nil {
+		return err
+	}
+	if release != nil {
+		defer release()
+	}
+	req := kmsg.RequestForKey(a.key)
+	req.SetVersion(h.Version)
+	if err := wire.DecodeRequest(req, body); err != nil {
+		return err
+	}
+	c.srv.m.request(a.key, h.Version, n)
+	if err := c.connectToBroker(); err != nil {
+		return err
+	}
+	c.flushed()
+	k, err := c.begin(a, h, windowBytes, false)
+	if err != nil {
+		return err
+	}
+	defer c.withdraw(k) // does nothing if the call has a response
+	if err := c.endError(); err != nil && a.polls {
+		return err // conn.drain has not seen this call
+	}
+	defer c.in.Discard(n)
+	old := legacy.Request{Request: req, Current: a.current, Broker: c.broker.Exchange(h), Refused: k.logRefused}
+	return c.srv.translator.Translate(c.context(), old, k.sendTranslated)
+}
+
+// sendTranslated returns when the response is written, or the connection is closed.
+func (k *call) sendTranslated(resp kmsg.Response) {
+	c := k.c
+	if k.api.topics {
+		c.srv.o.Upstream.Topics().Changed(k.api.deletes)
+	}
+	limit := time.AfterFunc(legacy.MaxWriteTime, func() { c.close(errSlowReader) })
+	defer limit.Stop()
+	k.completeWith(resp)
+	c.handled(k)
+	c.flushed()
+}
+
+// logRefused logs why records cannot be converted, because old responses have no place for an error message.
+func (k *call) logRefused(topic string, partition int32, code int16, cause error) {
+	k.countError(code)
+	if dropped, ok := k.c.srv.refusedLog.allow(time.Now()); ok {
+		k.c.srv.o.Log.Warn().Err(cause).Str("client", k.c.remote).Str("client_id", k.c.clientID).Str("name", apiName(k.api.key)).
+			Str("topic", topic).Int32("partition", partition).Int("unlogged", dropped).Msg("cannot convert records for an old client")
+	}
+}
+
+// isTranslating reports whether the reader is translating a request. REQUIRES mu.
+func (c *conn) isTranslating() bool {
+	k := c.handling
+	return k != nil && !k.api.isLocal() && k.version < k.api.current
+}

@@ -1,0 +1,88 @@
+package kafka
+
+import (
+	"context"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/wire"
+)
+
+// request returns the broker's next request, decoded and as a frame.
+func (b *rawBroker) request(t *testing.T) (kmsg.Request, []byte) {
+	t.Helper()
+	var h wire.Header
+	f := <-b.came
+	h.Parse(f)
+	req := kmsg.RequestForKey(h.Key)
+	req.SetVersion(h.Version)
+	if err := req.ReadFrom(f[h.Size:]); err != nil || string(h.ClientID) != "tester" {
+		t.Fatalf("%s of %q: %v", apiName(h.Key), h.ClientID, err)
+	}
+	return req, f
+}
+
+// TestOldVersionsAreReencoded sends each old request between two forwarded ones, without waiting for responses.
+func TestOldVersionsAreReencoded(t *testing.T) {
+	s := newTestServer(t, replyOK)
+	b, c := s.forwardTo(), s.client()
+	for _, a := range served(2) {
+		if a.isLocal() || a.key <= int16(kmsg.ListOffsets) {
+			continue
+		}
+		for v := range a.current {
+			reqs := []kmsg.Request{kmsg.NewPtrMetadataRequest(), kmsg.RequestForKey(a.key), kmsg.NewPtrMetadataRequest()}
+			first := c.send(1, reqs[0])
+			c.send(v, reqs[1])
+			c.send(1, reqs[2])
+			nc := <-b.nc
+			b.nc <- nc
+			for i, version := range []int16{1, a.current, 1} {
+				got, f := b.request(t)
+				if got.Key() != reqs[i].Key() || got.GetVersion() != version {
+					t.Fatalf("%s v%d: the broker got %s v%d", apiName(a.key), v, apiName(got.Key()), got.GetVersion())
+				}
+				nc.Write(answerTo(f, got.ResponseKind().AppendTo(nil)))
+				recv[kmsg.Response](c, first+int32(i), reqs[i])
+			}
+		}
+	}
+}
+
+// TestOldACLsAreLiteral checks that an old request cannot create, show or delete prefixed ACLs (KIP-290).
+func TestOldACLsAreLiteral(t *testing.T) {
+	s := newTestServer(t, replyOK)
+	b := s.forwardTo()
+	sent := func(req kmsg.Request) kmsg.Request {
+		s.client().send(0, req)
+		got, _ := b.request(t)
+		return got
+	}
+	for i, pattern := range []kmsg.ACLResourcePatternType{
+		sent(&kmsg.DescribeACLsRequest{}).(*kmsg.DescribeACLsRequest).ResourcePatternType,
+		sent(&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{}}}).(*kmsg.CreateACLsRequest).Creations[0].ResourcePatternType,
+		sent(&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{}}}).(*kmsg.DeleteACLsRequest).Filters[0].ResourcePatternType,
+	} {
+		if pattern != kmsg.ACLResourcePatternTypeLiteral {
+			t.Errorf("request %d: %v", i, pattern)
+		}
+	}
+}
+
+func TestOldFetchIsInterrupted(t *testing.T) {
+	for name, interrupt := range map[string]func(*testServer, *rawBroker){
+		"shutdown":       func(s *testServer, _ *rawBroker) { <-s.shutdown(context.Background()) },
+		"broker closes":  func(_ *testServer, b *rawBroker) { (<-b.nc).Close() },
+		"wrong response": func(_ *testServer, b *rawBroker) { (<-b.nc).Write(answerTo(make([]byte, 8), nil)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newTestServer(t, replyOK)
+			b, c := s.forwardTo(), s.client()
+			c.send(0, &kmsg.FetchRequest{Topics: []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{}}}}})
+			<-b.came
+			interrupt(s, b)
+			c.closed()
+		})
+	}
+}
