@@ -75,7 +75,8 @@ run_clients() {
   for name in $clients; do
     grep "^PASS $name " "$tmp/clients.out" && continue
     failed=yes
-    grep " $name:" "$tmp/clients.out" || echo "FAIL $name: no result"
+    grep "^SKIP $name:" "$tmp/clients.out" && continue # its log is from an earlier run
+    grep "^FAIL $name:" "$tmp/clients.out" || echo "FAIL $name: no result"
     tail -n 10 "$CLIENTS_CACHE/logs/$name.log" 2>/dev/null || true
   done
 }
