@@ -51,6 +51,9 @@ type fetchPartition struct {
 func (t *translation) fetch(old *kmsg.FetchRequest) (kmsg.Response, error) {
 	f := newFetch(t, old)
 	wait := time.Duration(old.MaxWaitMillis) * time.Millisecond
+	if t.memory.wanted > 0 {
+		wait = 0 // the first attempt has waited already
+	}
 	deadline := time.Now().Add(wait)
 	order := f.fairOrder()
 	for next, minLimit := order, 0; len(next) > 0; minLimit = refetchBytes {
@@ -66,7 +69,7 @@ func (t *translation) fetch(old *kmsg.FetchRequest) (kmsg.Response, error) {
 			next, wait = order, time.Until(deadline) // otherwise the client would fetch a final marker in a busy loop
 		}
 	}
-	return f.response(), nil
+	return f.response(), nil //nolint:nilerr // without more memory, the client gets the messages so far
 }
 
 func newFetch(t *translation, old *kmsg.FetchRequest) *fetch {
@@ -124,7 +127,7 @@ func (f *fetch) round(partitions []*fetchPartition, wait time.Duration, minLimit
 	defer func() { f.memory.tryResize(2 * f.size) }()
 	resp, err := f.Broker.Ask(f.request(partitions, wait, minLimit), func(size int) error {
 		room := min(requested(partitions), int64(max(f.maxBytes-f.size, 0)), maxGrowth*int64(size))
-		return f.memory.resize(f.ctx, size+2*(f.size+int(room)))
+		return f.memory.resize(f.ctx, size+max(2*(f.size+int(room)), f.memory.wanted))
 	})
 	if err != nil {
 		return false, err
@@ -147,7 +150,7 @@ func (f *fetch) round(partitions []*fetchPartition, wait time.Duration, minLimit
 }
 
 // maxGrowth is how much larger than the broker's response the message sets are expected to be. Only decompressed
-// records can grow more. They get more memory if it is available.
+// records can grow more. See errOutgrown.
 const maxGrowth = 5
 
 func (f *fetch) request(partitions []*fetchPartition, wait time.Duration, minLimit int) *kmsg.FetchRequest {
@@ -200,8 +203,8 @@ func (f *fetch) add(p *fetchPartition, from *kmsg.FetchResponseTopicPartition) e
 		return nil
 	}
 	set = f.cut(p, set)
-	if !f.memory.covers(2 * (f.size + len(set))) {
-		return wire.ErrMemory
+	if err := f.memory.cover(2 * (f.size + len(set))); err != nil {
+		return err
 	}
 	p.result.RecordBatches = bytes.Clone(set) // the rest of the array is not reserved
 	f.size += len(set)

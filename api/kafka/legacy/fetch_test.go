@@ -30,7 +30,7 @@ func translate[R kmsg.Response](t rapid.TB, req kmsg.Request, current int16, bro
 	tr := NewTranslator()
 	r := Request{Request: req, Current: current, Broker: broker, Refused: func(string, int32, int16, error) {}}
 	err = tr.Translate(context.Background(), r, func(r kmsg.Response) { resp = r.(R) })
-	if !tr.memory.TryAcquire(totalBytes) {
+	if !tr.memory.TryAcquire(totalBytes) || !tr.fetchMemory.TryAcquire(totalBytes) {
 		t.Error("memory is still reserved")
 	}
 	return resp, err

@@ -1,6 +1,8 @@
 package legacy
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/wire"
@@ -10,6 +12,7 @@ import (
 const (
 	latest   = -1
 	earliest = -2
+	anyTime  = 0 // finds the first record that has a timestamp; messages of magic 0 have none
 )
 
 // offsetQuery asks for the first offset of a partition at or after a timestamp.
@@ -48,7 +51,7 @@ func neededFor(timestamp int64) []int64 {
 	if timestamp < 0 {
 		return []int64{earliest, timestamp}
 	}
-	return []int64{earliest, latest, timestamp}
+	return []int64{earliest, latest, anyTime, timestamp}
 }
 
 // offsetQueries returns the queries of each request to the broker. A request may name each partition only once.
@@ -112,10 +115,12 @@ func (r offsetResults) list(tp topicPartition, timestamp int64) ([]int64, int16)
 	start, found := r[offsetQuery{tp, earliest}].Offset, r[offsetQuery{tp, timestamp}]
 	switch {
 	case timestamp < 0:
-	case found.Offset < 0: // all records are older
-		found = r[offsetQuery{tp, latest}]
 	case found.Offset == start && found.Timestamp > timestamp: // all records are newer
 		return nil, 0
+	case found.Offset == r[offsetQuery{tp, anyTime}].Offset && timestamp < time.Now().UnixMilli():
+		found.Offset = start // the search has passed only records without a timestamp, and they may be newer
+	case found.Offset < 0: // all records are older
+		found = r[offsetQuery{tp, latest}]
 	}
 	if found.Offset <= start {
 		return []int64{start}, 0

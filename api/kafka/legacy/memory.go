@@ -2,6 +2,7 @@ package legacy
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -10,7 +11,8 @@ import (
 )
 
 const (
-	// totalBytes limits the records and responses that all translations hold together.
+	// totalBytes limits the records and responses that all fetches hold together. The other translations share the
+	// same amount again, so that consumers that read slowly cannot stop producers.
 	totalBytes = 256 << 20
 	// freeBytes is how much a translation may hold without a reservation.
 	freeBytes = 64 << 10
@@ -23,10 +25,15 @@ const (
 // MaxWriteTime is how long a client may take to read a translated response. Other clients may wait for its memory.
 const MaxWriteTime = time.Minute
 
+// errOutgrown means that converted records need more memory than was reserved, and that it is not available now.
+// Waiting for it while holding memory could deadlock, so the translation frees everything and starts again.
+var errOutgrown = errors.New("converted records exceed the reserved memory")
+
 // reservation is the part of totalBytes that one translation holds.
 type reservation struct {
-	total *semaphore.Weighted
-	bytes int64
+	total  *semaphore.Weighted
+	bytes  int64
+	wanted int // the least to reserve for records after errOutgrown
 }
 
 // resize changes the reservation to n bytes. It waits for them only if nothing is reserved yet.
@@ -59,8 +66,14 @@ func (r *reservation) tryResize(n int) bool {
 	return true
 }
 
-// covers reports whether at least n bytes are reserved. It tries to reserve the missing ones first.
-func (r *reservation) covers(n int) bool { return counted(n) <= r.bytes || r.tryResize(n) }
+// cover grows the reservation to at least n bytes without waiting, or returns errOutgrown.
+func (r *reservation) cover(n int) error {
+	if counted(n) <= r.bytes || r.tryResize(n) {
+		return nil
+	}
+	r.wanted = 2 * n // doubling limits the number of attempts
+	return errOutgrown
+}
 
 // counted returns how many of n bytes count against totalBytes. One translation may exceed the limit if it is alone.
 func counted(n int) int64 {

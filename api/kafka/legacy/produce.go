@@ -61,7 +61,8 @@ func (t *translation) produceSilently(req *kmsg.ProduceRequest, results produceR
 // upConvert returns the request for the broker, and the results of the partitions that are not in it.
 func (t *translation) upConvert(old *kmsg.ProduceRequest) (*kmsg.ProduceRequest, produceResults, error) {
 	sets, size := messageSets(old)
-	if err := t.memory.resize(t.ctx, 2*size); err != nil { // the batches, and their copies in the frame
+	size += len(sets) * recordbatch.HeaderSize
+	if err := t.memory.resize(t.ctx, max(2*size, t.memory.wanted)); err != nil { // the batches, and their copies in the frame
 		return nil, nil, err
 	}
 	req := &kmsg.ProduceRequest{Version: t.Current, Acks: old.Acks, TimeoutMillis: old.TimeoutMillis}
@@ -76,8 +77,11 @@ func (t *translation) upConvert(old *kmsg.ProduceRequest) (*kmsg.ProduceRequest,
 			}
 			delete(sets, tp)
 			batch, code := t.batchOf(tp, set, old.Acks)
-			if converted += len(batch); converted > totalBytes || !t.memory.covers(2*converted) {
+			if converted += len(batch); converted > totalBytes {
 				return nil, nil, wire.ErrMemory
+			}
+			if err := t.memory.cover(2 * converted); err != nil {
+				return nil, nil, err
 			}
 			if len(batch) == 0 {
 				results[tp] = kmsg.ProduceResponseTopicPartition{Partition: p.Partition, ErrorCode: code, BaseOffset: -1, LogAppendTime: -1}

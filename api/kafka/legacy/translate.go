@@ -23,13 +23,15 @@ type Broker interface {
 
 // Translator translates the old requests of all clients, and limits the memory that they take.
 type Translator struct {
-	memory      *semaphore.Weighted
-	conversions chan struct{} // has an element for each running conversion
+	fetchMemory *semaphore.Weighted
+	memory      *semaphore.Weighted // for all other APIs
+	conversions chan struct{}       // has an element for each running conversion
 }
 
 // NewTranslator returns a Translator.
 func NewTranslator() *Translator {
 	return &Translator{
+		fetchMemory: semaphore.NewWeighted(totalBytes),
 		memory:      semaphore.NewWeighted(totalBytes),
 		conversions: make(chan struct{}, min(runtime.GOMAXPROCS(0), maxConversions)),
 	}
@@ -56,9 +58,16 @@ type translation struct {
 // none. The response's memory stays reserved until send returns. After an error, close the client's connection.
 func (tr *Translator) Translate(ctx context.Context, r Request, send func(kmsg.Response)) error {
 	t := translation{Request: r, ctx: ctx, memory: reservation{total: tr.memory}, conversions: tr.conversions}
+	if r.Key() == kmsg.Fetch.Int16() {
+		t.memory.total = tr.fetchMemory
+	}
 	defer t.memory.tryResize(0)
 	version := r.GetVersion()
 	resp, err := t.run()
+	for errors.Is(err, errOutgrown) { // nothing has been written to the log yet
+		t.memory.tryResize(0)
+		resp, err = t.run()
+	}
 	if err == nil && resp != nil {
 		resp.SetVersion(version)
 		send(resp)

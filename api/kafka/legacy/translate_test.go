@@ -49,12 +49,24 @@ func TestProduceMergesResults(t *testing.T) {
 
 // TestListOffsets asks a log with the offsets 5 to 9, whose timestamps are 105 to 109.
 func TestListOffsets(t *testing.T) {
-	offsets := map[int64]int64{earliest: 5, latest: 10, 50: 5, 105: 5, 107: 7, 200: -1}
+	offsets := map[int64]int64{earliest: 5, latest: 10, anyTime: 5, 50: 5, 105: 5, 107: 7, 200: -1}
+	want := map[int64][]int64{earliest: {5}, latest: {10, 5}, 50: nil, 105: {5}, 107: {7, 5}, 200: {10, 5}}
+	checkOffsetLists(t, offsets, want)
+}
+
+func TestListOffsetsKeepsRecordsWithoutTimestamps(t *testing.T) {
+	const future = 1 << 60
+	checkOffsetLists(t, map[int64]int64{earliest: 5, latest: 10, anyTime: -1, 50: -1, future: -1}, map[int64][]int64{50: {5}, future: {10, 5}})
+	checkOffsetLists(t, map[int64]int64{earliest: 5, latest: 10, anyTime: 7, 50: 7, 108: 8}, map[int64][]int64{50: {5}, 108: {8, 5}})
+}
+
+// checkOffsetLists checks the list for each timestamp in want. The broker answers from offsets.
+func checkOffsetLists(t *testing.T, offsets map[int64]int64, want map[int64][]int64) {
+	t.Helper()
 	broker := func(r kmsg.Request) kmsg.Response {
 		offset := offsets[r.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp]
 		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: offset, Timestamp: 100 + offset}}}}}
 	}
-	want := map[int64][]int64{earliest: {5}, latest: {10, 5}, 50: nil, 105: {5}, 107: {7, 5}, 200: {10, 5}}
 	var asked []kmsg.ListOffsetsRequestTopicPartition
 	for timestamp := range want {
 		asked = append(asked, kmsg.ListOffsetsRequestTopicPartition{Timestamp: timestamp, MaxNumOffsets: 9})
