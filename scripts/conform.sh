@@ -22,6 +22,10 @@ shared=$(cd "$shared" && pwd)
 ordinary='^(group|offsets|txn)/|^(bugs|better)/[^/]*$'
 without='^offsets/fetch-as-member-of-consumer-group$|^bugs/crash/deleted-stays-deleted$|^crash/consumer-group-goes-on$'
 crashing='^crash/|^(bugs|better)/crash/'
+# Only `kcoord dev` runs legacy/ here; old-clients-test.sh runs it in front of a real Kafka. The embedded broker ignores
+# message.timestamp.type.
+ordinary_dev="$ordinary|^legacy/"
+without_dev="$without|^legacy/log-append-time\$"
 
 tmp=$(mktemp -d "${TMPDIR:-/tmp}/kcoord-conform-XXXXXX")
 broker=''
@@ -117,6 +121,7 @@ scenarios() {
 
 play() {
   echo "conform: against kcoord $1"
+  [ "$1" != dev ] || local ordinary=$ordinary_dev without=$without_dev
   port=$(free_port)
   server "$1"
   if [ -n "${RUN:-}" ]; then

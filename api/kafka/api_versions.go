@@ -119,6 +119,7 @@ func (c *conn) announcement() *announcement {
 	a.addFeatures(finalized, c.srv.transactionVersion(finalized), c.srv.o.Embedded)
 	if c.srv.o.Embedded {
 		a.hideFromJava()
+		a.addOldLeaderEpochs()
 	}
 	c.port.announced.Store(a)
 	return a
@@ -184,6 +185,16 @@ func newAnnouncement(apis []api, brokerResponse *kmsg.ApiVersionsResponse, trans
 		}
 	}
 	return a
+}
+
+// addOldLeaderEpochs announces OffsetForLeaderEpoch from version 0. The embedded broker serves version 2, to which
+// kcoord translates the earlier ones, but does not announce it.
+func (a *announcement) addOldLeaderEpochs() {
+	for i := range a.resp.ApiKeys {
+		if v := &a.resp.ApiKeys[i]; v.ApiKey == int16(kmsg.OffsetForLeaderEpoch) {
+			v.MinVersion = 0
+		}
+	}
 }
 
 // hideFromJava removes some API versions from the response. In these versions, the embedded broker sends null instead

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"sync"
 	"testing"
@@ -33,8 +34,13 @@ func FuzzRequests(f *testing.F) {
 			f.Add(append(frame(1, req), frame(2, req)...))
 		}
 	}
+	longPoll := &kmsg.FetchRequest{Version: 3, ReplicaID: -1, MaxWaitMillis: math.MaxInt32, MinBytes: 1, Topics: []kmsg.FetchRequestTopic{
+		{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{PartitionMaxBytes: 1}}},
+	}}
+	f.Add(append(frame(1, longPoll), frame(2, longPoll)...))
 	s := newTestServer(f, replyToAll)
 	s.topic("t")
+	// Without a broker, no Fetch can wait for records.
 	refused := func() (net.Conn, error) { return nil, errors.New("refused") }
 	s.dialBroker.Store(&refused)
 	var once sync.Mutex

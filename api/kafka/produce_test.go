@@ -42,7 +42,7 @@ func TestProduceToKafka(t *testing.T) {
 	if d := describe(c, x); d.State != "Ongoing" || !reflect.DeepEqual(d.Topics[0].Partitions, []int32{0, 1}) {
 		t.Errorf("%+v", d)
 	}
-	// Requests of old clients are forwarded unchanged.
+	// Versions 3 to 11 are forwarded unchanged.
 	for v := int16(3); v <= 11; v++ {
 		req := produce(&x, records(p, true), to("t", id, 0))
 		corr := c.send(v, req)

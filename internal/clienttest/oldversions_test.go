@@ -7,8 +7,7 @@ import (
 )
 
 // TestSarama0_10_2 sends the group requests that sarama uses with Kafka 0.10.2 (JoinGroup v1, SyncGroup v0,
-// OffsetCommit v2, OffsetFetch v2). sarama's own consumer cannot be used, because it sends Fetch v3, which current
-// brokers no longer support.
+// OffsetCommit v2, OffsetFetch v2).
 func TestSarama0_10_2(t *testing.T) {
 	t.Parallel()
 	v := sarama.V0_10_2_0

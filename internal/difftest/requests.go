@@ -280,12 +280,17 @@ func (d *draw) find() kmsg.Request {
 	return r
 }
 
-// unserved builds a request with a version that Kafka no longer supports, or does not support yet.
+// unserved builds a request with a version that neither Kafka nor kcoord supports.
 func (d *draw) unserved() kmsg.Request {
 	build := requests()
 	known := slices.DeleteFunc(slices.Concat(kinds, txnKinds), func(k opKind) bool { return build[k.name] == nil || k.name == "unserved" })
 	k := known[d.IntN(len(known))]
 	req := build[k.name](d)
-	req.SetVersion(pick(d, k.min-1, k.max+1, 1<<15-1))
+	below := k.min - 1
+	switch kmsg.Key(req.Key()) {
+	case kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetCommit, kmsg.OffsetFetch:
+		below = -1 // kcoord serves the versions that Kafka 4 removed
+	}
+	req.SetVersion(pick(d, below, k.max+1, 1<<15-1))
 	return req
 }

@@ -69,7 +69,7 @@ func TestJavaTools(t *testing.T) {
 	for _, id := range brokers {
 		has(t, versions, fmt.Sprintf(`(?m)^127\.0\.0\.1:%d \(id: %d rack: rack%d .*\) -> \(`, cluster.in[id], id, id))
 	}
-	has(t, versions, `OffsetCommit\(8\): 2 to 10`)
+	has(t, versions, `OffsetCommit\(8\): 0 to 10`)
 	has(t, tool(t, clusterTool, "list-endpoints"), fmt.Sprintf(`2\s+127\.0\.0\.1\s+%d\s+rack2`, cluster.in[2]))
 	has(t, tool(t, offsetTool, "--topic", "tools"), `tools:0:100`, `tools:1:100`, `tools:2:100`)
 

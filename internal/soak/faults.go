@@ -39,7 +39,8 @@ var faults = []fault{
 	{"HTTP request", 1, 50 * time.Millisecond, bytesAndRead([]byte("GET / HTTP/1.1\r\nHost: kcoord\r\nUser-Agent: curl/8\r\n\r\n"))},
 	{"SSH banner", 1, 50 * time.Millisecond, bytesAndRead([]byte("SSH-2.0-OpenSSH_9.6\r\n"))},
 	{"unknown APIs", 1, 20 * time.Millisecond, header(9999, 0)},
-	{"unsupported old versions", 1, 20 * time.Millisecond, header(8, 0)},
+	{"old versions without a body", 1, 20 * time.Millisecond, header(8, 0)},
+	{"unsupported old versions", 1, 20 * time.Millisecond, header(27, 0)},
 	{"unsupported new versions", 1, 20 * time.Millisecond, header(11, 99)},
 	{"APIs for brokers only", 1, 20 * time.Millisecond, header(52, 0)},
 
