@@ -25,6 +25,8 @@ type Config struct {
 	GatewayListen    Ports // a port for each broker of the cluster; empty for a sidecar
 	GatewayAdvertise Ports // addresses that clients get for the brokers; by default those of GatewayListen
 
+	Quorum Quorum
+
 	LogLevel  string
 	LogFormat string
 
@@ -126,7 +128,7 @@ func newConfig(settings map[string]Setting) (Config, error) {
 	if err := checkOrder(settings); err != nil {
 		return Config{}, err
 	}
-	return c, c.checkAddresses()
+	return c, cmp.Or(c.checkAddresses(), c.Quorum.check())
 }
 
 // settings returns the settings of all sources. Later ones override earlier ones.

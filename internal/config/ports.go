@@ -118,7 +118,7 @@ func (c *Config) checkAddresses() error {
 		return nil
 	}
 	var used []namedAddress
-	for _, one := range []struct{ setting, address string }{{"listen", c.Listen}, {"admin", c.Admin}, {"http", c.HTTP}} {
+	for _, one := range []struct{ setting, address string }{{"listen", c.Listen}, {"admin", c.Admin}, {"http", c.HTTP}, {"quorum.listen", c.Quorum.Listen}} {
 		if at, err := parseAddress(one.address); err == nil {
 			used = append(used, namedAddress{one.setting, at})
 		}
@@ -164,6 +164,5 @@ func (p Ports) checkDistinct(setting string, used []namedAddress) error {
 
 // overlaps reports whether two listeners would conflict. Port 0 chooses a free port and never conflicts.
 func (p Address) overlaps(other Address) bool {
-	anywhere := func(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
-	return p.Port != 0 && p.Port == other.Port && (p.Host == other.Host || anywhere(p.Host) || anywhere(other.Host))
+	return p.Port != 0 && p.Port == other.Port && (p.Host == other.Host || isWildcard(p.Host) || isWildcard(other.Host))
 }

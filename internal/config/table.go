@@ -9,7 +9,7 @@ import (
 // table contains all keys in the order of the documentation. Kafka's keys have the defaults and limits of Apache Kafka
 // 4.4.0.
 var table = func() []Key {
-	all := slices.Concat(ownKeys(), legacyCommitKeys(), legacyClientKeys(), kafkaKeys())
+	all := slices.Concat(ownKeys(), legacyCommitKeys(), legacyClientKeys(), quorumKeys(), kafkaKeys())
 	for i := range all {
 		all[i].Reloads = slices.Contains(reloadable, all[i].Name)
 	}

@@ -40,6 +40,9 @@ func isBrokerKey(key string) bool {
 
 // unknownKeyError explains why a key is not accepted, and suggests a similar one.
 func unknownKeyError(s Setting) error {
+	if own := strings.TrimPrefix(s.Key, "controller."); byName[own] != nil {
+		return fmt.Errorf("config: %s %s only concerns the broker: did you mean %s?", s.Key, s.Source, own)
+	}
 	if isBrokerKey(s.Key) {
 		return fmt.Errorf("config: %s %s only concerns the broker: remove it", s.Key, s.Source)
 	}

@@ -91,7 +91,7 @@ func (y *yamlFile) add(key, value string, n *yaml.Node) error {
 	}
 	y.lines[key] = n.Line
 	// Paths in the file are relative to its folder.
-	if (key == "data" || key == "properties") && value != "" && !filepath.IsAbs(value) {
+	if (key == "data" || key == "properties" || strings.HasSuffix(key, ".location")) && value != "" && !filepath.IsAbs(value) {
 		value = filepath.Join(filepath.Dir(y.name), value)
 	}
 	y.settings = append(y.settings, Setting{Key: key, Value: value, Source: fmt.Sprintf("in %s line %d", y.name, n.Line)})
