@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/internal/check"
+	"github.com/kcoord/kcoord/internal/datafolder"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -27,7 +28,7 @@ func (c *checkCommand) Run(ctx context.Context) error {
 	if !isHostPort(c.Upstream) {
 		return userError{fmt.Errorf("--upstream %s: use the form HOST:PORT", c.Upstream)}
 	}
-	cluster, err := clusterOf(c.Data)
+	cluster, err := datafolder.ClusterOf(c.Data)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/embedded"
 	"github.com/kcoord/kcoord/internal/config"
+	"github.com/kcoord/kcoord/internal/server"
 )
 
 type devCommand struct{ serverFlags }
@@ -45,7 +46,7 @@ func (d *devCommand) Run(ctx context.Context) (err error) {
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(c.Data)) }()
 	}
-	return runServer(ctx, c, load, startEmbedded)
+	return server.Run(ctx, server.Options{Config: c, Load: load, Version: version, StartBroker: startEmbedded})
 }
 
 // startEmbedded starts the embedded broker. It keeps its topics in the data folder, next to the coordinator's log.

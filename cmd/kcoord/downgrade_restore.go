@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/kcoord/kcoord/internal/datafolder"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
@@ -34,19 +35,19 @@ func (r *downgradeRestoreCommand) Run(ctx context.Context) error {
 	if data, err = filepath.Abs(data); err != nil {
 		return userError{err}
 	}
-	if _, err := os.Stat(filepath.Join(data, shardsFile)); errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(data, datafolder.ShardsFile)); errors.Is(err, os.ErrNotExist) {
 		return userError{fmt.Errorf("%s is not a data folder of kcoord: set the data folder with --data", data)}
 	}
-	log := filepath.Join(data, logFolder)
+	log := filepath.Join(data, datafolder.LogFolder)
 	if err := pebblelog.CheckRestore(vfs.Default, checkpoint, log); err != nil {
-		return openLogError(err)
+		return datafolder.OpenLogError(err)
 	}
 	fmt.Printf("Replace the groups, offsets and transactions in %s\nwith those of the checkpoint %s.\nAll later commits will be lost. Transactional producers that are still running will be fenced.\n", data, checkpoint)
 	if ok, err := r.confirm(ctx, &adminFlags{}, "restore the checkpoint"); !ok {
 		return err
 	}
 	if err := pebblelog.Restore(vfs.Default, checkpoint, log); err != nil {
-		return openLogError(err)
+		return datafolder.OpenLogError(err)
 	}
 	fmt.Printf("Restored the checkpoint.\nStart kcoord again with the data folder %s.\nThen restart transactional producers that are still running.\n", data)
 	return nil

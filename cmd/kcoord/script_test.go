@@ -21,6 +21,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/datafolder"
 	"github.com/kcoord/kcoord/internal/launch"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
@@ -221,7 +222,7 @@ func awaitReady(ts *testscript.TestScript, _ bool, _ []string) {
 }
 
 func openLog(ts *testscript.TestScript, folder string) *pebblelog.Backend {
-	ts.Check(claimShards(ts.MkAbs(folder), shardsFile, 50))
+	ts.Check(datafolder.ClaimShards(ts.MkAbs(folder), datafolder.ShardsFile, 50))
 	b, err := pebblelog.Open(filepath.Join(ts.MkAbs(folder), "coordinator"), coordinator.Index, pebblelog.Options{})
 	ts.Check(err)
 	return b

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/kcoord/kcoord/internal/config"
+	"github.com/kcoord/kcoord/internal/server"
 )
 
 type serveCommand struct {
@@ -25,5 +26,5 @@ func (s *serveCommand) Run(ctx context.Context) error {
 	if c.Data == "" {
 		return userError{errors.New("set the data folder with --data DIR")}
 	}
-	return runServer(ctx, c, load, nil)
+	return server.Run(ctx, server.Options{Config: c, Load: load, Version: version})
 }

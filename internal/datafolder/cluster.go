@@ -1,4 +1,4 @@
-package main
+package datafolder
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 // metaFile contains the id of the cluster that a data folder belongs to. Kafka's data folders have a file with the same
@@ -16,8 +17,8 @@ const metaFile = "meta.properties"
 
 const clusterKey = "cluster.id="
 
-// clusterOf returns the id of the cluster that a data folder belongs to; "" if no cluster has used it yet.
-func clusterOf(folder string) (string, error) {
+// ClusterOf returns the id of the cluster that a data folder belongs to; "" if no cluster has used it yet.
+func ClusterOf(folder string) (string, error) {
 	if folder == "" {
 		return "", nil
 	}
@@ -33,22 +34,22 @@ func clusterOf(folder string) (string, error) {
 	return "", nil
 }
 
-// claimCluster assigns a data folder to the first cluster that it is used with. It refuses other clusters, because
+// ClaimCluster assigns a data folder to the first cluster that it is used with. It refuses other clusters, because
 // producer ids, topic ids and offsets are only valid in one cluster.
 //
 // An operator can assign the folder to another cluster with the setting cluster.id, which is passed as the argument
-// configured. Then claimCluster retires the producer ids in the folder, because the new cluster may give them to other
+// configured. Then ClaimCluster retires the producer ids in the folder, because the new cluster may give them to other
 // producers.
-func claimCluster(folder, configured, cluster string, retireProducers func(reason string) error) error {
-	owner, err := clusterOf(folder)
+func ClaimCluster(folder, configured, cluster string, retireProducers func(reason string) error) error {
+	owner, err := ClusterOf(folder)
 	switch {
 	case err != nil:
 		return err
 	case configured != "" && configured != cluster:
-		return userError{fmt.Errorf("%w: its cluster id is %s, but the setting cluster.id is %s: correct upstream or cluster.id", upstream.ErrOtherCluster, cluster, configured)}
+		return usererror.Errorf("%w: its cluster id is %s, but the setting cluster.id is %s: correct upstream or cluster.id", upstream.ErrOtherCluster, cluster, configured)
 	case configured == "" && owner != "" && owner != cluster:
-		return userError{fmt.Errorf("%w: its cluster id is %s, but the data folder %s belongs to cluster %s: use another folder with --data, or keep these offsets for the new cluster with --set cluster.id=%s",
-			upstream.ErrOtherCluster, cluster, folder, owner, cluster)}
+		return usererror.Errorf("%w: its cluster id is %s, but the data folder %s belongs to cluster %s: use another folder with --data, or keep these offsets for the new cluster with --set cluster.id=%s",
+			upstream.ErrOtherCluster, cluster, folder, owner, cluster)
 	case owner == cluster:
 		return nil
 	case owner != "":

@@ -1,4 +1,4 @@
-package main
+package datafolder
 
 import (
 	"errors"
@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 // TestClaimShards opens data folders again after parts of them were changed or lost.
@@ -15,24 +17,24 @@ func TestClaimShards(t *testing.T) {
 		want   string // "" if there is no error
 	}{
 		"untouched":      {func(string) error { return nil }, ""},
-		"another number": {func(f string) error { return os.WriteFile(filepath.Join(f, shardsFile), []byte("7\n"), 0o600) }, "=7, but the setting is now 50"},
-		"an empty file":  {func(f string) error { return os.WriteFile(filepath.Join(f, shardsFile), nil, 0o600) }, `contains "" instead of a number`},
-		"no log":         {func(f string) error { return os.Remove(filepath.Join(f, logFolder)) }, `subfolder "coordinator" is missing`},
+		"another number": {func(f string) error { return os.WriteFile(filepath.Join(f, ShardsFile), []byte("7\n"), 0o600) }, "=7, but the setting is now 50"},
+		"an empty file":  {func(f string) error { return os.WriteFile(filepath.Join(f, ShardsFile), nil, 0o600) }, `contains "" instead of a number`},
+		"no log":         {func(f string) error { return os.Remove(filepath.Join(f, LogFolder)) }, `subfolder "coordinator" is missing`},
 		"no file": {func(f string) error {
-			return errors.Join(os.Remove(filepath.Join(f, shardsFile)), os.WriteFile(filepath.Join(f, logFolder, "FORMAT"), nil, 0o600))
+			return errors.Join(os.Remove(filepath.Join(f, ShardsFile)), os.WriteFile(filepath.Join(f, LogFolder, "FORMAT"), nil, 0o600))
 		}, `file "offsets.topic.num.partitions" with the number of shards is missing`},
 		"deleted":              {os.RemoveAll, ""},
-		"interrupted creation": {func(f string) error { return os.Remove(filepath.Join(f, shardsFile)) }, ""},
+		"interrupted creation": {func(f string) error { return os.Remove(filepath.Join(f, ShardsFile)) }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			folder := filepath.Join(t.TempDir(), "data")
-			if err := claimShards(folder, shardsFile, 50); err != nil {
+			if err := ClaimShards(folder, ShardsFile, 50); err != nil {
 				t.Fatal(err)
 			}
 			if err := tc.damage(folder); err != nil {
 				t.Fatal(err)
 			}
-			err := claimShards(folder, shardsFile, 50)
+			err := ClaimShards(folder, ShardsFile, 50)
 			if tc.want == "" {
 				if err != nil {
 					t.Fatal(err)
@@ -51,8 +53,8 @@ func TestFolderErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	for folder, want := range map[string]string{file: "not a directory: choose another folder with --data", "/proc/kcoord": ": choose another folder with --data"} {
-		err := claimShards(folder, shardsFile, 50)
-		if !errors.As(err, &userError{}) || !strings.HasPrefix(err.Error(), "the data folder: ") || !strings.HasSuffix(err.Error(), want) {
+		err := ClaimShards(folder, ShardsFile, 50)
+		if !usererror.Is(err) || !strings.HasPrefix(err.Error(), "the data folder: ") || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("%s: %v", folder, err)
 		}
 	}

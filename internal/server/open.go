@@ -1,11 +1,10 @@
-package main
+package server
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"maps"
-	"net"
 	"path/filepath"
 	"slices"
 	"time"
@@ -17,15 +16,13 @@ import (
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/datafolder"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
-// listeners are the listeners for clients; admin and http may be nil.
-type listeners struct{ kafka, admin, http net.Listener }
-
 // open opens the listeners, storage, the broker and the coordinator, and starts to serve clients. The listeners are
 // opened first, because a port in use is the most frequent reason for a failed start.
-func (s *server) open(startBroker brokerStarter) error {
+func (s *server) open(startBroker BrokerStarter) error {
 	l, err := s.openListeners()
 	if err != nil {
 		return err
@@ -47,7 +44,7 @@ func (s *server) open(startBroker brokerStarter) error {
 		return s.deleteOffsets(node, topics)
 	}
 	o.CheckCluster = func(cluster string) error {
-		return claimCluster(s.config.Data, s.config.ClusterID, cluster, func(reason string) error {
+		return datafolder.ClaimCluster(s.config.Data, s.config.ClusterID, cluster, func(reason string) error {
 			if <-opened; node == nil {
 				return errors.New("the coordinator was not started")
 			}
@@ -94,29 +91,6 @@ func (s *server) open(startBroker brokerStarter) error {
 	return nil
 }
 
-func (s *server) openListeners() (l listeners, err error) {
-	for _, one := range []struct {
-		listener *net.Listener
-		address  string
-		flag     string
-	}{{&l.kafka, s.config.Listen, "--listen"}, {&l.admin, s.config.Admin, "--admin"}, {&l.http, s.config.HTTP, "--http"}} {
-		if one.address == "" {
-			continue
-		}
-		opened, err := listen(one.address, one.flag)
-		if err != nil && one.listener == &l.admin && s.config.IsDefault("admin") {
-			s.log.Warn().Err(err).Msg("the admin API is off")
-			continue
-		}
-		if err != nil {
-			return l, err
-		}
-		*one.listener = opened
-		s.onClose(func(context.Context) error { opened.Close(); return nil }) // needed if the start fails before the listener is served
-	}
-	return l, nil
-}
-
 // upstreamOptions returns how to connect to the broker.
 func (s *server) upstreamOptions(advertised string) upstream.Options {
 	c := s.config
@@ -136,21 +110,21 @@ func (s *server) upstreamOptions(advertised string) upstream.Options {
 
 // openBackend opens the coordinator's log.
 func (s *server) openBackend() (*pebblelog.Backend, error) {
-	if err := claimShards(s.config.Data, shardsFile, s.config.Shards); err != nil {
+	if err := datafolder.ClaimShards(s.config.Data, datafolder.ShardsFile, s.config.Shards); err != nil {
 		return nil, err
 	}
-	if err := claimShards(s.config.Data, txnShardsFile, s.config.TxnShards); err != nil {
+	if err := datafolder.ClaimShards(s.config.Data, datafolder.TxnShardsFile, s.config.TxnShards); err != nil {
 		return nil, err
 	}
-	backend, err := pebblelog.Open(filepath.Join(s.config.Data, logFolder), coordinator.Index, pebblelog.Options{
+	backend, err := pebblelog.Open(filepath.Join(s.config.Data, datafolder.LogFolder), coordinator.Index, pebblelog.Options{
 		MaxOpenFiles: s.fileLimits.tables,
 		Logf:         func(format string, args ...any) { s.log.Debug().Str("part", "pebble").Msgf(format, args...) },
 	})
 	if err != nil {
-		return nil, openLogError(err)
+		return nil, datafolder.OpenLogError(err)
 	}
 	s.onClose(func(context.Context) error { return backend.Close() })
-	if err := pebblelog.RemovePartial(vfs.Default, filepath.Join(s.config.Data, downgradesFolder)); err != nil {
+	if err := pebblelog.RemovePartial(vfs.Default, filepath.Join(s.config.Data, datafolder.DowngradesFolder)); err != nil {
 		s.log.Warn().Err(err).Msg("an incomplete checkpoint could not be removed and takes up space")
 	}
 	return backend, nil
@@ -158,7 +132,7 @@ func (s *server) openBackend() (*pebblelog.Backend, error) {
 
 // openNode opens the coordinator.
 func (s *server) openNode(backend *pebblelog.Backend, embedded bool) (*coordinator.Node, error) {
-	raiseEpoch := func() (int32, error) { return nextEpoch(s.config.Data, time.Now()) }
+	raiseEpoch := func() (int32, error) { return datafolder.NextEpoch(s.config.Data, time.Now()) }
 	epoch, err := raiseEpoch()
 	if err != nil {
 		return nil, err
@@ -167,7 +141,7 @@ func (s *server) openNode(backend *pebblelog.Backend, embedded bool) (*coordinat
 	s.onClose(func(context.Context) error { ids.Close(); markers.Close(); return nil })
 	node, err := coordinator.Open(coordinator.Options{
 		Backend: backend, Shards: s.config.Shards, Group: s.config.Group, Log: s.log,
-		Checkpoint: backend.Checkpoint, Downgrades: filepath.Join(s.config.Data, downgradesFolder),
+		Checkpoint: backend.Checkpoint, Downgrades: filepath.Join(s.config.Data, datafolder.DowngradesFolder),
 		TxnShards: s.config.TxnShards, Txn: s.config.Txn, ProducerIDs: ids, Brokers: markers, CoordinatorEpoch: epoch, RaiseEpoch: raiseEpoch,
 	})
 	if err != nil {
@@ -239,7 +213,7 @@ func (s *server) serveClients(l listeners, node *coordinator.Node, advertised st
 
 func (s *server) serveAdmin(l listeners, node *coordinator.Node, broker *admin.Broker, advertised string) {
 	a := admin.New(admin.Options{Coordinator: node, Versions: node.Versions, Broker: broker, Listener: s.kafka, Log: s.log, Node: &adminpb.DescribeNodeResponse{
-		Version: version, Listen: l.kafka.Addr().String(), Advertised: advertised, Upstream: s.config.Upstream, Instance: s.instance,
+		Version: s.version, Listen: l.kafka.Addr().String(), Advertised: advertised, Upstream: s.config.Upstream, Instance: s.instance,
 	}})
 	s.onClose(func(ctx context.Context) error { a.Drain(ctx); return nil })
 	s.serve("admin", func() error { return a.Serve(limitConnections(l.admin, s.fileLimits.admin)) })

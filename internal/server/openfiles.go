@@ -1,4 +1,4 @@
-package main
+package server
 
 // fileLimits divides the process's limit of open files. Clients get most of it, but never the part that the log needs.
 // 0 means no limit.

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/internal/config"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 // openGateway opens a port for each broker in gateway.listen. Without that setting kcoord is a sidecar.
@@ -17,7 +18,7 @@ func (s *server) openGateway() error {
 	}
 	g, err := proxy.OpenGateway(gatewayPorts(s.config.GatewayListen), gatewayPorts(s.config.GatewayAdvertise), s.log)
 	if err != nil {
-		return userError{err}
+		return usererror.Mark(err)
 	}
 	s.gateway = g
 	s.onClose(func(context.Context) error { g.Close(); return nil }) // needed if the start fails before the gateway is served

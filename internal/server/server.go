@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"context"
@@ -32,6 +32,7 @@ import (
 type server struct {
 	load       func() (config.Config, error) // reads the settings again
 	config     config.Config                 // settings at the start
+	version    string
 	fileLimits fileLimits
 	systemd    *systemdNotifier
 	kafka      *kafka.Server
@@ -49,17 +50,26 @@ type server struct {
 	current config.Config // settings after the latest reload
 }
 
-// brokerStarter starts the embedded broker of kcoord dev.
-type brokerStarter func(c config.Config, advertised string, log zerolog.Logger) (*embedded.Broker, error)
+// Options are what a command passes to Run.
+type Options struct {
+	Config  config.Config
+	Load    func() (config.Config, error) // reads the settings again after SIGHUP
+	Version string                        // the release of kcoord
+	// StartBroker is nil if the broker is another process.
+	StartBroker BrokerStarter
+}
 
-// runServer runs kcoord until ctx is canceled, and then shuts it down. startBroker is nil if the broker is another
-// process.
-func runServer(ctx context.Context, c config.Config, load func() (config.Config, error), startBroker brokerStarter) (err error) {
+// BrokerStarter starts the embedded broker of kcoord dev.
+type BrokerStarter func(c config.Config, advertised string, log zerolog.Logger) (*embedded.Broker, error)
+
+// Run runs kcoord until ctx is canceled, and then shuts it down.
+func Run(ctx context.Context, o Options) (err error) {
+	c := o.Config
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP) // before anything else, because an unhandled SIGHUP ends the process
 	defer signal.Stop(hangup)
 	s := &server{
-		load: load, systemd: newSystemdNotifier(), config: c, fileLimits: divideFileLimit(openFileLimit()), current: c, log: newLog(c),
+		load: o.Load, version: o.Version, systemd: newSystemdNotifier(), config: c, fileLimits: divideFileLimit(openFileLimit()), current: c, log: newLog(c),
 		metrics: prometheus.NewRegistry(), failed: make(chan error, 3), instance: rand.Text(),
 	}
 	s.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -70,7 +80,7 @@ func runServer(ctx context.Context, c config.Config, load func() (config.Config,
 		s.log.Info().Msgf("ignoring settings that kcoord does not support yet: %s", strings.Join(c.Unsupported, " "))
 	}
 	defer func() { err = errors.Join(err, s.shutdown()) }()
-	if err := s.open(startBroker); err != nil {
+	if err := s.open(o.StartBroker); err != nil {
 		return err
 	}
 	if c.Upstream != "" {

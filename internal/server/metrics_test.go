@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"flag"
@@ -21,6 +21,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
+
+var update = flag.Bool("update", false, "update docs/metrics.md")
 
 // descPattern finds the fields of a prometheus.Desc in its text, because there is no other access to them.
 var descPattern = regexp.MustCompile(`fqName: "([^"]*)", help: "([^"]*)", unit: "[^"]*", constLabels: \{\}, variableLabels: \{([^}]*)\}`)
@@ -94,14 +96,14 @@ func TestMetricsAreDocumented(t *testing.T) {
 		}
 		want += fmt.Sprintf("| `%s` |%s | %s | %s |\n", cells[0], labels, kafkaNames[cells[0]], cells[2])
 	}
-	if flag.Lookup("update").Value.String() == "true" {
+	if *update {
 		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		return
 	}
 	if string(raw) != want {
-		t.Errorf("docs/metrics.md is out of date (go test ./cmd/kcoord -run Metrics -update); want\n%s", want)
+		t.Errorf("docs/metrics.md is out of date (go test ./internal/server -run Metrics -update); want\n%s", want)
 	}
 }
 

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"github.com/rs/zerolog"
@@ -6,6 +6,7 @@ import (
 	"github.com/kcoord/kcoord/api/clients"
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/internal/config"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 // reload applies settings that can change while kcoord runs, and logs all changes. If a setting is invalid, nothing
@@ -15,7 +16,7 @@ func (s *server) reload() {
 	defer s.systemd.ready()
 	next, err := s.load()
 	if err != nil {
-		s.log.Error().Msgf("SIGHUP: no setting was changed: %s", oneLine(err))
+		s.log.Error().Msgf("SIGHUP: no setting was changed: %s", usererror.OneLine(err))
 		return
 	}
 	s.mu.Lock()
