@@ -1,37 +1,19 @@
 package datafolder
 
 import (
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/internal/usererror"
 )
-
-// metaFile contains the id of the cluster that a data folder belongs to. Kafka's data folders have a file with the same
-// name and format.
-const metaFile = "meta.properties"
-
-const clusterKey = "cluster.id="
 
 // ClusterOf returns the id of the cluster that a data folder belongs to; "" if no cluster has used it yet.
 func ClusterOf(folder string) (string, error) {
 	if folder == "" {
 		return "", nil
 	}
-	meta, err := os.ReadFile(filepath.Join(folder, metaFile))
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return "", dataFolderError(err)
-	}
-	for line := range strings.Lines(string(meta)) {
-		if id, is := strings.CutPrefix(line, clusterKey); is {
-			return strings.TrimSpace(id), nil
-		}
-	}
-	return "", nil
+	meta, err := readMeta(folder)
+	return meta[meta.brokersKey()], err
 }
 
 // ClaimCluster assigns a data folder to the first cluster that it is used with. It refuses other clusters, because
@@ -60,22 +42,12 @@ func ClaimCluster(folder, configured, cluster string, retireProducers func(reaso
 	return writeCluster(folder, cluster)
 }
 
-// writeCluster replaces the cluster id in metaFile and keeps the other lines.
+// writeCluster stores the id of the brokers' cluster.
 func writeCluster(folder, cluster string) error {
-	file := filepath.Join(folder, metaFile)
-	meta, err := os.ReadFile(file)
-	if errors.Is(err, os.ErrNotExist) {
-		meta, err = []byte("version=1\n"), nil
-	}
+	meta, err := readMeta(folder)
 	if err != nil {
-		return dataFolderError(err)
+		return err
 	}
-	var text strings.Builder
-	for line := range strings.Lines(string(meta)) {
-		if !strings.HasPrefix(line, clusterKey) {
-			text.WriteString(strings.TrimRight(line, "\r\n") + "\n")
-		}
-	}
-	text.WriteString(clusterKey + cluster + "\n")
-	return writeDurably(file, text.String())
+	meta[meta.brokersKey()] = cluster
+	return meta.write(folder)
 }

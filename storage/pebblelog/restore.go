@@ -62,6 +62,11 @@ func CheckRestore(fs vfs.FS, checkpoint, dir string) error {
 	if err := checkCheckpoint(fs, checkpoint); err != nil {
 		return err
 	}
+	return CheckUnlocked(fs, dir)
+}
+
+// CheckUnlocked returns ErrLocked if a data folder is open.
+func CheckUnlocked(fs vfs.FS, dir string) error {
 	release, err := lockFolder(fs, dir)
 	if err != nil {
 		return err

@@ -1,0 +1,64 @@
+package datafolder
+
+import (
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// metaFile says which cluster and which quorum a data folder belongs to. Kafka's data folders have a file with the same
+// name and format, and `kafka-metadata-quorum add-controller` reads it.
+const metaFile = "meta.properties"
+
+// The keys of metaFile. Kafka has the first three.
+const (
+	clusterKey   = "cluster.id" // the quorum's id in a formatted folder, and otherwise that of the brokers
+	nodeKey      = "node.id"
+	directoryKey = "directory.id"
+	upstreamKey  = "upstream.cluster.id"   // the id of the brokers' cluster in a formatted folder
+	votersKey    = "quorum.initial.voters" // a list of voters or one of the words below; only a formatted folder has it
+
+	standaloneVoters = "standalone"
+	staticVoters     = "static"
+	noVoters         = "none"
+)
+
+// meta is the content of metaFile.
+type meta map[string]string
+
+func readMeta(folder string) (meta, error) {
+	text, err := os.ReadFile(filepath.Join(folder, metaFile))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, dataFolderError(err)
+	}
+	m := meta{"version": "1"}
+	for line := range strings.Lines(string(text)) {
+		if key, value, ok := strings.Cut(line, "="); ok {
+			m[strings.TrimSpace(key)] = strings.TrimSpace(value)
+		}
+	}
+	return m, nil
+}
+
+func (m meta) write(folder string) error {
+	var text strings.Builder
+	for _, key := range slices.Sorted(maps.Keys(m)) {
+		if m[key] != "" {
+			text.WriteString(key + "=" + m[key] + "\n")
+		}
+	}
+	return writeDurably(filepath.Join(folder, metaFile), text.String())
+}
+
+func (m meta) isFormatted() bool { return m[votersKey] != "" }
+
+// brokersKey returns the key that has the id of the brokers' cluster.
+func (m meta) brokersKey() string {
+	if m.isFormatted() {
+		return upstreamKey
+	}
+	return clusterKey
+}
