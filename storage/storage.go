@@ -12,6 +12,9 @@ type ShardID int32
 // Offset is the position of a record in its shard's log, from 0.
 type Offset int64
 
+// Term is the number of a leadership in a quorum. Each election raises it.
+type Term uint64
+
 // Record is a record with Kafka's own key and value bytes. A nil Value is a tombstone.
 type Record struct {
 	Key, Value []byte
@@ -73,6 +76,9 @@ var (
 	ErrFormat = errors.New("storage: unknown on-disk format")
 	// ErrClosed means that the backend was closed, or that the shard was opened again, which fences its earlier Log.
 	ErrClosed = errors.New("storage: closed")
+	// ErrDeposed means that this node no longer leads its quorum. Records that were not reported as durable may still
+	// be committed by the next leader.
+	ErrDeposed = errors.New("storage: this node no longer leads the quorum")
 	// ErrCorrupt means that the stored bytes differ from those that were written.
 	ErrCorrupt = errors.New("storage: corrupt")
 )
@@ -102,6 +108,13 @@ type Log interface {
 	// Append adds records as one atomic step: after a crash, either all or none of them exist. The log does not keep
 	// recs or their bytes.
 	Append(recs []Record) error
+	// Current reports whether it is certain that no other node has taken over the log. Outside a quorum it is always
+	// true. State that was read before Current returned true is not stale.
+	Current() bool
+	// Confirm asks the quorum whether this node still leads it. If so, the backend calls the function confirmed.
+	// Otherwise the function durable gets an error. Confirmations arrive in order, and the rules for the function
+	// durable apply to them.
+	Confirm(confirmed func())
 	// Load visits the latest durable record of each key of an entity, without tombstones: first the headers, then the
 	// bodies, each in key order. Then it visits the pending records in offset order. Records of a committed transaction
 	// are reported as plain records.

@@ -156,7 +156,7 @@ func changeStatus(ctx context.Context, err error) error {
 		return status.FromContextError(ctx.Err()).Err()
 	case errors.As(err, &lossy):
 		return lossyStatus(lossy.Plan)
-	case errors.Is(err, upgrade.ErrRewriting), errors.Is(err, upgrade.ErrNoCheckpoint):
+	case errors.Is(err, upgrade.ErrRewriting), errors.Is(err, upgrade.ErrNoCheckpoint), errors.Is(err, upgrade.ErrUnsupported):
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return status.Error(codes.Internal, err.Error())

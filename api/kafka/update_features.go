@@ -179,7 +179,7 @@ func (u featureUpdate) withResult(err error) featureUpdate {
 	default:
 		if errors.Is(err, context.DeadlineExceeded) {
 			u.code = kerr.RequestTimedOut.Code
-		} else if !errors.Is(err, upgrade.ErrRewriting) {
+		} else if !errors.Is(err, upgrade.ErrRewriting) && !errors.Is(err, upgrade.ErrUnsupported) {
 			u.code = kerr.FeatureUpdateFailed.Code
 		}
 		u.refuse(u.mainFeature, "%s", errorText(err))

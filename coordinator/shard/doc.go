@@ -8,6 +8,12 @@
 // that are not durable yet. So a reply never depends on anything that a crash could undo. Replies leave in no other
 // way.
 //
+// In a quorum, another node may have become the leader, so the machine's state may be stale. A step with records needs
+// no check, because only the leader can make them durable. After a step without records, the shard checks the lease
+// (Log.Current). The check comes after the step, because the process may be paused at any time. Without a lease, the
+// replies and effects are also gated until the quorum confirms its leader (Log.Confirm). Records of earlier steps cannot
+// replace the confirmation: the other nodes may have accepted them long ago.
+//
 // # Locking
 //
 // The caller runs the step and holds the shard's lock. A goroutine for each shard would add two handovers to every
@@ -30,5 +36,5 @@
 //
 // After a failed append it is unknown whether the records were written, so the shard does not roll back. It drops the
 // machine and ends all pending requests with ErrFailed. The next request opens the shard again from the log, as after a
-// crash.
+// crash. After storage.ErrDeposed the shard stays closed.
 package shard

@@ -72,9 +72,9 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureOpen() error {
 		return s.unreadable(fmt.Errorf("listing the stored entities: %w", err))
 	}
 	s.m, s.log, s.progress, s.required, s.loads = m, log, p, first, map[string]*load{}
-	s.end = log.End()
+	s.end = position{offset: log.End()}
 	s.durable = s.end
-	p.end.Store(int64(s.end))
+	p.end.Store(int64(s.end.offset))
 	s.setTimer(s.m.NextTimer())
 	if s.o.Opened != nil {
 		s.o.Opened(s.o.Now().Sub(began))
@@ -211,8 +211,13 @@ func (s *Shard[Req, Rec, Resp, Eff]) applyAll(recs []located[Rec]) {
 	}
 }
 
-// unreadable reports an error to Options.Failed, and returns it as an ErrLoading.
+// unreadable reports an error to Options.Failed, and returns it as an ErrLoading. At the end of a term it closes
+// the shard instead, so that clients look for the next leader.
 func (s *Shard[Req, Rec, Resp, Eff]) unreadable(err error) error {
+	if errors.Is(err, storage.ErrDeposed) {
+		s.failed(err)
+		return ErrFailed
+	}
 	err = fmt.Errorf("shard %d: %w", s.o.ID, err)
 	// Every request tries to read again. Do not report the same error each time.
 	if now, text := s.o.Now(), err.Error(); text != s.failure || !now.Before(s.repeatAt) {

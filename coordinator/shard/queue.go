@@ -6,6 +6,16 @@ import "github.com/kcoord/kcoord/storage"
 // there are more, the whole slice is handed over.
 const maxCopied = 2
 
+// position measures what a shard has asked of its log, or how much of that the log has done.
+type position struct {
+	offset        storage.Offset
+	confirmations int64 // calls of Log.Confirm since the shard opened
+}
+
+func (p position) reaches(gate position) bool {
+	return p.offset >= gate.offset && p.confirmations >= gate.confirmations
+}
+
 // queue holds gated deliveries, ordered by their gates.
 type queue[Resp, Eff any] struct {
 	items []delivery[Resp, Eff]
@@ -17,9 +27,9 @@ func (q *queue[Resp, Eff]) len() int { return len(q.items) - q.head }
 func (q *queue[Resp, Eff]) push(d delivery[Resp, Eff]) { q.items = append(q.items, d) }
 
 // popTo removes the deliveries whose gate is at most end, appends them to out, and returns the result.
-func (q *queue[Resp, Eff]) popTo(end storage.Offset, out []delivery[Resp, Eff]) []delivery[Resp, Eff] {
+func (q *queue[Resp, Eff]) popTo(end position, out []delivery[Resp, Eff]) []delivery[Resp, Eff] {
 	n := q.head
-	for n < len(q.items) && q.items[n].gate <= end {
+	for n < len(q.items) && end.reaches(q.items[n].gate) {
 		n++
 	}
 	if n == len(q.items) && len(out) == 0 && n-q.head > maxCopied { // hand over a long queue without a copy

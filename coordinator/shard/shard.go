@@ -60,8 +60,8 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 	log    storage.Log
 	// end is the log's end after the shard's own appends. It differs from the log's End after a failed append, until
 	// the log has reported the failure. Replies of steps that saw the failed records must stay gated.
-	end     storage.Offset
-	durable storage.Offset
+	end     position
+	durable position
 	now     time.Time // the time of the latest step
 
 	token    machine.Token // of the latest request
@@ -87,7 +87,7 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 
 // delivery is a reply or an effect. It is gated until its records are durable.
 type delivery[Resp, Eff any] struct {
-	gate  storage.Offset // it is released when the log is durable up to this offset
+	gate  position // it is released when the log has reached this position
 	kind  kind
 	reply func(Resp, error)
 	resp  Resp
@@ -162,7 +162,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) Evict(before time.Time) (oldest, latest tim
 	if s.m == nil {
 		return oldest, latest, false
 	}
-	return s.m.Evict(s.durable, before)
+	return s.m.Evict(s.durable.offset, before)
 }
 
 // tick begins a step. Machines see whole milliseconds, as in records. Otherwise the state in memory would differ from
@@ -196,7 +196,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) Reopen(before func(end storage.Offset)) err
 	if err := s.ensureOpen(); err != nil {
 		return err
 	}
-	before(s.end)
+	before(s.end.offset)
 	s.drop()
 	return nil
 }
@@ -239,13 +239,16 @@ func (s *Shard[Req, Rec, Resp, Eff]) finish(in *machine.Input[Req], reply func(R
 			return
 		}
 	}
+	if len(s.out.Records) == 0 && len(s.out.Replies)+len(s.out.Effects) > 0 && !s.log.Current() {
+		s.confirm()
+	}
 	answered := reply == nil
 	for _, r := range s.out.Replies {
 		fn := reply
 		if !answered && r.Token == in.Token {
 			answered = true
 		} else if fn = s.parked[r.Token]; fn == nil {
-			panic(fmt.Sprintf("shard %d, offset %d: more than one reply to request %d", s.o.ID, s.end, r.Token))
+			panic(fmt.Sprintf("shard %d, offset %d: more than one reply to request %d", s.o.ID, s.end.offset, r.Token))
 		} else {
 			delete(s.parked, r.Token)
 		}
@@ -261,10 +264,10 @@ func (s *Shard[Req, Rec, Resp, Eff]) finish(in *machine.Input[Req], reply func(R
 	s.stepped()
 }
 
-// send gates a delivery until everything that was appended so far is durable.
+// send gates a delivery until everything that was appended so far is durable, and all confirmations have arrived.
 func (s *Shard[Req, Rec, Resp, Eff]) send(d delivery[Resp, Eff]) {
 	d.gate = s.end
-	if s.durable >= d.gate {
+	if s.durable.reaches(d.gate) {
 		s.released = append(s.released, d)
 	} else {
 		s.gated.push(d)
@@ -287,24 +290,28 @@ func (s *Shard[Req, Rec, Resp, Eff]) write(in *machine.Input[Req]) error {
 		return nil
 	}
 	for i := range recs {
-		s.m.Apply(s.end+storage.Offset(i), &s.out.Records[i])
+		s.m.Apply(s.end.offset+storage.Offset(i), &s.out.Records[i])
 	}
 	if err := s.log.Append(recs); err != nil {
 		return err
 	}
-	s.end += storage.Offset(len(recs))
+	s.end.offset += storage.Offset(len(recs))
 	return nil
 }
 
 // failed drops the machine after a failed append.
 func (s *Shard[Req, Rec, Resp, Eff]) failed(err error) {
-	s.o.Failed(fmt.Errorf("shard %d: append: %w", s.o.ID, err))
+	if errors.Is(err, storage.ErrDeposed) {
+		s.closed = true // the next term has its own shards
+	} else {
+		s.o.Failed(fmt.Errorf("shard %d: append: %w", s.o.ID, err))
+	}
 	s.drop()
 }
 
 // drop drops the machine and ends all pending requests with ErrFailed.
 func (s *Shard[Req, Rec, Resp, Eff]) drop() {
-	for _, d := range s.gated.popTo(math.MaxInt64, nil) {
+	for _, d := range s.gated.popTo(s.end, nil) {
 		if d.kind == response {
 			s.released = append(s.released, delivery[Resp, Eff]{kind: failure, reply: d.reply})
 		}

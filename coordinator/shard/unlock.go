@@ -10,8 +10,9 @@ import (
 // progress is the latest report of a log. The shard gets a new progress each time it opens, so that late reports of an
 // earlier log have no effect.
 type progress struct {
-	end     atomic.Int64
-	failure atomic.Pointer[error]
+	end           atomic.Int64
+	confirmations atomic.Int64
+	failure       atomic.Pointer[error]
 }
 
 // report is the log's callback. It never waits for the shard's lock, because the callbacks of all shards share a
@@ -23,6 +24,21 @@ func (s *Shard[Req, Rec, Resp, Eff]) report(p *progress, end storage.Offset, err
 	} else {
 		p.end.Store(int64(end))
 	}
+	s.notify()
+}
+
+// confirm gates the deliveries of this step, and of later ones, until the quorum has confirmed its leader.
+func (s *Shard[Req, Rec, Resp, Eff]) confirm() {
+	s.end.confirmations++
+	p := s.progress
+	s.log.Confirm(func() {
+		p.confirmations.Add(1)
+		s.notify()
+	})
+}
+
+// notify handles a change of the progress, or leaves it to the holder of the lock.
+func (s *Shard[Req, Rec, Resp, Eff]) notify() {
 	s.reported.Store(true)
 	if s.mu.TryLock() {
 		s.unlock()
@@ -74,11 +90,11 @@ func (s *Shard[Req, Rec, Resp, Eff]) pause() {
 func (s *Shard[Req, Rec, Resp, Eff]) openGate() {
 	failure := s.progress.failure.Load() // must be read before end: after a failure, end does not change any more
 	end := storage.Offset(s.progress.end.Load())
-	if end < s.durable || end > s.end {
-		panic(fmt.Sprintf("shard %d: the log reports offset %d as durable, but it must be between %d and %d", s.o.ID, end, s.durable, s.end))
+	if end < s.durable.offset || end > s.end.offset {
+		panic(fmt.Sprintf("shard %d: the log reports offset %d as durable, but it must be between %d and %d", s.o.ID, end, s.durable.offset, s.end.offset))
 	}
-	s.durable = end
-	s.released = s.gated.popTo(end, s.released)
+	s.durable = position{end, s.progress.confirmations.Load()}
+	s.released = s.gated.popTo(s.durable, s.released)
 	if failure != nil {
 		s.failed(*failure)
 	}

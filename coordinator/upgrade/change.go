@@ -18,6 +18,8 @@ import (
 var (
 	// ErrRewriting means that the records are still being rewritten for another version.
 	ErrRewriting = errors.New("records are still being rewritten for the version that was set last")
+	// ErrUnsupported means that a node of the quorum does not know the version.
+	ErrUnsupported = errors.New("not every node of the quorum supports the version")
 	// ErrNoCheckpoint means that a lossy downgrade was forced, but Options do not allow checkpoints.
 	ErrNoCheckpoint = errors.New("this coordinator has no folder for checkpoints, and a lossy downgrade needs one")
 )
@@ -66,6 +68,12 @@ func (v *Versions) Change(ctx context.Context, c Change) (*Result, error) {
 	}
 	v.changing.Lock()
 	defer v.changing.Unlock()
+	if _, replicated := v.o.Backend.(interface{ Current() bool }); replicated {
+		// Some answers write nothing. A deposed leader must not give them, so they pass a shard's gate first.
+		if err := flush(v.shards[:1]); err != nil {
+			return nil, err
+		}
+	}
 	from := v.Finalized().Target()
 	res := &Result{From: from, To: c.To}
 	if s := v.RewriteStatus(); s.Running {
@@ -74,6 +82,9 @@ func (v *Versions) Change(ctx context.Context, c Change) (*Result, error) {
 		}
 		res.Checkpoint, res.CheckpointBytes, res.Report, res.Rewriting = s.Checkpoint, s.CheckpointBytes, s.Report, true
 		return res, nil
+	}
+	if err := v.checkVersion(c.To); err != nil {
+		return nil, err
 	}
 	if !lowers(from, c.To) {
 		if c.DryRun || from == c.To {

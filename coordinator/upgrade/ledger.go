@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -59,6 +60,19 @@ func (r *Rewrite) clone() *Rewrite {
 	c := *r
 	c.Done, c.Lost = slices.Clone(r.Done), maps.Clone(r.Lost)
 	return &c
+}
+
+// locate moves the paths of the checkpoint and the report into a folder. The stored ledger has paths relative to
+// Options.Folder, because each node of a quorum has its own. Earlier releases stored full paths. r may be nil.
+func (r *Rewrite) locate(folder string) {
+	if r == nil {
+		return
+	}
+	for _, path := range []*string{&r.Checkpoint, &r.Report} {
+		if *path != "" {
+			*path = filepath.Join(folder, filepath.Base(filepath.Dir(*path)), filepath.Base(*path))
+		}
+	}
 }
 
 // Finalized is the version in which records are written, and the levels of the features.
@@ -126,6 +140,24 @@ func readLedger(b storage.Backend) (*ledger, error) {
 	if err != nil || value == nil {
 		return nil, err
 	}
+	return parseLedger(value)
+}
+
+// ReadFinalized returns the stored version without opening a log, so it also works on a follower. The argument is
+// storage.Compactor's method Latest. found is false if no version was stored yet.
+func ReadFinalized(latest func(storage.ShardID, func(storage.Offset, storage.Record) error) error) (f Finalized, found bool, err error) {
+	err = latest(LedgerShard, func(_ storage.Offset, r storage.Record) error {
+		l, err := parseLedger(r.Value)
+		if err == nil {
+			f, err = l.finalized()
+		}
+		found = err == nil
+		return err
+	})
+	return f, found, err
+}
+
+func parseLedger(value []byte) (*ledger, error) {
 	l := &ledger{}
 	if err := json.Unmarshal(value, l); err != nil {
 		return nil, fmt.Errorf("%w: the finalized version: %w", storage.ErrCorrupt, err)
@@ -135,7 +167,11 @@ func readLedger(b storage.Backend) (*ledger, error) {
 
 // write stores the ledger and waits until it is durable. If the context is canceled, it stops waiting.
 func (l *ledger) write(closing context.Context, b storage.Backend) error {
-	value, err := json.Marshal(l)
+	stored := *l
+	stored.Rewrite, stored.Last = l.Rewrite.clone(), l.Last.clone()
+	stored.Rewrite.locate("")
+	stored.Last.locate("")
+	value, err := json.Marshal(stored)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,8 @@ type Options struct {
 	// Folder receives the checkpoints, and reports of what downgrades lose. A lossy downgrade needs both Checkpoint and
 	// Folder.
 	Folder string
+	// CheckVersion returns an error if a node of the quorum does not know the target. It may be nil.
+	CheckVersion func(metadataversion.Target) error
 }
 
 // Versions keeps the finalized version and changes it.
@@ -49,8 +52,9 @@ func Open(o Options) (*Versions, error) {
 	}
 	v := &Versions{o: o}
 	v.closing, v.close = context.WithCancel(context.Background())
-	f := Finalized{Version: metadataversion.Latest, Levels: metadataversion.Defaults(metadataversion.Latest), Epoch: 1}
+	var f Finalized
 	if l == nil {
+		f = v.firstVersion()
 		l = l.with(f)
 		err = l.write(v.closing, o.Backend)
 	} else {
@@ -59,9 +63,31 @@ func Open(o Options) (*Versions, error) {
 	if err != nil {
 		return nil, err
 	}
+	l.Rewrite.locate(o.Folder)
+	l.Last.locate(o.Folder)
 	v.ledger = l
 	v.finalized.Store(&f)
 	return v, nil
+}
+
+// firstVersion returns the latest version that all nodes know. If CheckVersion accepts none, it returns the latest one.
+func (v *Versions) firstVersion() Finalized {
+	for version := metadataversion.Latest; version > 0; version-- {
+		if f := (Finalized{version, metadataversion.Defaults(version), 1}); v.checkVersion(f.Target()) == nil {
+			return f
+		}
+	}
+	return Finalized{metadataversion.Latest, metadataversion.Defaults(metadataversion.Latest), 1}
+}
+
+func (v *Versions) checkVersion(to metadataversion.Target) error {
+	if v.o.CheckVersion == nil {
+		return nil
+	}
+	if err := v.o.CheckVersion(to); err != nil {
+		return fmt.Errorf("%w: %w", ErrUnsupported, err)
+	}
+	return nil
 }
 
 // Start sets the shards and continues a rewrite that an earlier process did not finish. It must be called before all

@@ -241,3 +241,21 @@ func testCrash(t *testing.T, f Factory) {
 		s = s.Crash()
 	}
 }
+
+// testConfirm checks that confirmations arrive in order, with and without records between them.
+func testConfirm(t *testing.T, f Factory) {
+	log, d := open(t, f(t), 0)
+	confirmed := make(chan int, 20)
+	for i := range cap(confirmed) {
+		log.Confirm(func() { confirmed <- i })
+		if i%4 == 1 {
+			d.Append(t, log, []storage.Record{rec(storage.Body, "e", "k", "v")})
+		}
+	}
+	for want := range cap(confirmed) {
+		if got := <-confirmed; got != want {
+			t.Fatalf("confirmation %d arrived instead of %d", got, want)
+		}
+	}
+	d.Wait(t, 5)
+}

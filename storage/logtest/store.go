@@ -166,6 +166,7 @@ func Run(t *testing.T, f Factory) {
 		{"TimesAndNils", testTimesAndNils},
 		{"VisitErrors", testVisitErrors},
 		{"ShardsAreIndependent", testShardsAreIndependent},
+		{"Confirm", testConfirm},
 		{"Fencing", testFencing},
 		{"Closed", testClosed},
 		{"CloseMakesDurable", testCloseMakesDurable},

@@ -46,6 +46,9 @@ func (b *Backend) FailNext(err error, written bool) {
 	b.faults.next, b.faults.written = err, written
 }
 
+// SetCurrent sets the result of Log.Current, as if a leader lost or renewed its lease.
+func (b *Backend) SetCurrent(current bool) { b.leaseExpired.Store(!current) }
+
 // OnLoad sets a function that every Load calls before each record and at the end. The function gets the entity and the
 // number of records read so far. If it returns an error, the Load fails. It may use the backend and its logs. After
 // OnLoad(nil), no function is called.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kcoord/kcoord/storage"
@@ -16,6 +17,8 @@ type Backend struct {
 	index  storage.Index
 	manual bool
 	pump   sync.WaitGroup // the goroutine that New starts
+
+	leaseExpired atomic.Bool
 
 	// delivering is held while callbacks run, so that they are called one at a time and in order.
 	delivering sync.Mutex
@@ -34,6 +37,8 @@ type step struct {
 	end     storage.Offset
 	err     error // nil unless the append fails
 	written bool  // the records are in the log although the append fails
+	// confirmed is only set in a step without records that stands for a call of Confirm.
+	confirmed func()
 }
 
 type shard struct {
@@ -162,6 +167,23 @@ func (l *Log) Append(recs []storage.Record) error {
 	b.queue = append(b.queue, st)
 	b.work.Signal()
 	return nil
+}
+
+// Current implements storage.Log. It is true unless a test has called SetCurrent.
+func (l *Log) Current() bool { return !l.b.leaseExpired.Load() }
+
+// Confirm implements storage.Log. A confirmation waits and fails like an Append.
+func (l *Log) Confirm(confirmed func()) {
+	b := l.b
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if l.usable("confirm") != nil || l.failed != nil {
+		return
+	}
+	st := step{log: l, end: l.shard.end, confirmed: confirmed}
+	b.faults.strike(&st)
+	b.queue = append(b.queue, st)
+	b.work.Signal()
 }
 
 // clone copies a record. It cuts the time to milliseconds, as every log does.

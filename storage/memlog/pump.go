@@ -48,7 +48,11 @@ func (b *Backend) deliver() {
 			b.drop(st.log)
 		}
 		b.mu.Unlock()
-		st.log.durable(st.end, st.err)
+		if st.confirmed != nil && st.err == nil {
+			st.confirmed()
+		} else {
+			st.log.durable(st.end, st.err)
+		}
 	}
 }
 

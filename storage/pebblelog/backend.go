@@ -33,6 +33,9 @@ type Backend struct {
 	cleanQueue   queue[*shard]        // shards with many superseded records
 	allTailBytes atomic.Int64         // sum of the shards' tailBytes
 
+	leader  atomic.Pointer[Leader] // the latest leader, until its uncommitted records are dropped
+	decoded decodedEntry           // memory that Apply reuses
+
 	compactions     compactionScheduler
 	compactionTimer *time.Timer // starts the compactions
 
@@ -78,6 +81,11 @@ func Open(dir string, index storage.Index, opts Options) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
+	return openLocked(dir, index, opts, lock, isNew)
+}
+
+// openLocked opens a folder whose lock the caller holds. It releases the lock if it fails.
+func openLocked(dir string, index storage.Index, opts Options, lock io.Closer, isNew bool) (*Backend, error) {
 	b := &Backend{dir: dir, index: index, opts: opts, lock: lock, shards: map[storage.ShardID]*shard{}}
 	b.builders.New = func() any { return new(recordbatch.Builder) }
 	b.opening.Store(true)
@@ -136,6 +144,14 @@ func (b *Backend) shard(id storage.ShardID) *shard {
 // Open implements storage.Backend. It waits until the records of the shard's earlier Log are durable and reported, and
 // folds the tail that a crash has left.
 func (b *Backend) Open(id storage.ShardID, durable func(storage.Offset, error)) (storage.Log, error) {
+	if b.opts.Replicated {
+		return nil, fmt.Errorf("open shard %d: in a quorum, only a Leader opens shards", id)
+	}
+	return b.open(id, durable, nil)
+}
+
+// open opens a shard. Outside a quorum, leader is nil.
+func (b *Backend) open(id storage.ShardID, durable func(storage.Offset, error), leader *Leader) (storage.Log, error) {
 	if id < 0 || id > maxShard {
 		return nil, fmt.Errorf("open shard %d: ids are 0 to %d", id, maxShard)
 	}
@@ -146,15 +162,18 @@ func (b *Backend) Open(id storage.ShardID, durable func(storage.Offset, error)) 
 	s := b.shard(id)
 	s.opening.Lock()
 	defer s.opening.Unlock()
-	if err := s.fence(); err != nil {
+	if err := s.fence(leader); err != nil {
 		return nil, fmt.Errorf("open shard %d: %w", id, err)
 	}
 	if err := s.load(); err != nil {
 		return nil, fmt.Errorf("open shard %d: %w", id, err)
 	}
-	log := &Log{shard: s, durable: durable}
+	log := &Log{shard: s, durable: durable, leader: leader}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if err := leader.Err(); err != nil { // Depose may already have notified the Logs
+		return nil, fmt.Errorf("open shard %d: %w", id, err)
+	}
 	if b.stopping.Load() { // Close may already have closed the Logs
 		return nil, fmt.Errorf("open shard %d: %w", id, storage.ErrClosed)
 	}
@@ -163,7 +182,14 @@ func (b *Backend) Open(id storage.ShardID, durable func(storage.Offset, error)) 
 }
 
 // Close implements storage.Backend. It also folds all tails, so that the next Open has less to do.
-func (b *Backend) Close() error {
+func (b *Backend) Close() error { return b.close(b.lock.Close) }
+
+// close closes the database and then calls unlock.
+func (b *Backend) close(unlock func() error) error {
+	if l := b.leader.Load(); l != nil {
+		l.Depose()
+		l.proposing.Wait()
+	}
 	b.mu.Lock()
 	if b.closed {
 		b.mu.Unlock()
@@ -193,7 +219,7 @@ func (b *Backend) Close() error {
 	if !b.pebblePanicked.Load() {
 		err = errors.Join(err, b.db.Close())
 	}
-	if err = errors.Join(err, b.lock.Close()); err != nil {
+	if err = errors.Join(err, unlock()); err != nil {
 		return fmt.Errorf("close %s: %w", b.dir, err)
 	}
 	return nil

@@ -20,7 +20,14 @@ const partialSuffix = ".partial"
 //
 // Most of its files are hard links to files that never change. So a checkpoint is fast, and needs little space until
 // the backend deletes those files.
+//
+// The checkpoint of a replica belongs to no quorum.
 func (b *Backend) Checkpoint(dir string) (bytes int64, err error) {
+	return b.CheckpointAndView(dir, func(pebble.Reader) error { return nil })
+}
+
+// CheckpointAndView is like Checkpoint. It also calls view while the database has exactly the checkpoint's content.
+func (b *Backend) CheckpointAndView(dir string, view func(pebble.Reader) error) (bytes int64, err error) {
 	if !b.beginUse() {
 		return 0, fmt.Errorf("checkpoint: %w", storage.ErrClosed)
 	}
@@ -38,7 +45,7 @@ func (b *Backend) Checkpoint(dir string) (bytes int64, err error) {
 		_, err = beginFormat(fs, partial)
 	}
 	if err == nil {
-		err = b.copyDatabase(fs.PathJoin(partial, dbFolder))
+		err = b.copyDatabase(fs.PathJoin(partial, dbFolder), view)
 	}
 	if err == nil {
 		err = finishFormat(fs, partial)
@@ -58,13 +65,13 @@ func (b *Backend) Checkpoint(dir string) (bytes int64, err error) {
 // copyDatabase copies pebble's database while nothing is written to its WAL. Pebble copies the WAL block by block. If
 // the WAL grew meanwhile, the copy could miss the end of one block and contain the next block. To pebble this looks
 // like a damaged disk, so it refuses to open the checkpoint.
-func (b *Backend) copyDatabase(dir string) error {
+func (b *Backend) copyDatabase(dir string, view func(pebble.Reader) error) error {
 	if err := b.db.Flush(); err != nil { // this makes the WAL short, so that writes wait only for a moment
 		return err
 	}
 	b.walCopy.Lock()
 	defer b.walCopy.Unlock()
-	return b.db.Checkpoint(dir, pebble.WithFlushedWAL())
+	return errors.Join(view(b.db), b.db.Checkpoint(dir, pebble.WithFlushedWAL()))
 }
 
 // RemovePartial removes incomplete checkpoints from the subfolders of a folder. Otherwise their hard links would keep

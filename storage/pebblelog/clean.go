@@ -60,7 +60,7 @@ func (b *Backend) cleanLoop() {
 // A cleaning writes several pebble batches, from the start of the log to its end. So a tombstone never disappears
 // before the records that it deletes, even after a crash. In the same way, an abort marker never disappears before the
 // aborted records.
-func (s *shard) clean(now time.Time, forget func(key []byte) bool) error {
+func (s *shard) clean(now time.Time, forget func(at storage.Offset, key []byte) bool) error {
 	began := time.Now()
 	s.cleaning.Lock()
 	defer s.cleaning.Unlock()
@@ -96,7 +96,7 @@ type expiredRow struct {
 
 // liveOffsets scans the shard's key table. It returns the sorted offsets of live records below the fold position, and
 // the expired tombstones.
-func (s *shard) liveOffsets(folded storage.Offset, expiry int64, forget func([]byte) bool) (live []int64, expired []expiredRow, err error) {
+func (s *shard) liveOffsets(folded storage.Offset, expiry int64, forget func(storage.Offset, []byte) bool) (live []int64, expired []expiredRow, err error) {
 	prefix := shardKey(nil, spaceKeys, s.id)
 	iter, err := s.b.db.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(bytes.Clone(prefix))})
 	if err != nil {
@@ -122,7 +122,7 @@ func (s *shard) liveOffsets(folded storage.Offset, expiry int64, forget func([]b
 		}
 		switch {
 		case r.offset >= int64(folded):
-		case r.kind == rowTombstone && (r.timestamp < expiry || forget != nil && forgetsRow(iter.Key(), forget)):
+		case r.kind == rowTombstone && (r.timestamp < expiry || forget != nil && forgetsRow(iter.Key(), r.offset, forget)):
 			expired = append(expired, expiredRow{bytes.Clone(iter.Key()), r.offset})
 		default:
 			live = append(live, r.offset)
@@ -133,9 +133,9 @@ func (s *shard) liveOffsets(folded storage.Offset, expiry int64, forget func([]b
 }
 
 // forgetsRow returns what the function forget returns for the record key of a row. The row must not be a pending one.
-func forgetsRow(row []byte, forget func([]byte) bool) bool {
+func forgetsRow(row []byte, offset int64, forget func(storage.Offset, []byte) bool) bool {
 	_, key, _, err := splitRow(row, nil)
-	return err == nil && forget(key)
+	return err == nil && forget(storage.Offset(offset), key)
 }
 
 // dropRows deletes the rows of expired tombstones, except those that a fold has replaced meanwhile.

@@ -3,6 +3,7 @@ package pebblelog
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -19,7 +20,8 @@ type writeSet struct {
 	shard       *shard
 	log         *Log
 	batches     []*recordbatch.Builder
-	tailBatches []*tailBatch // the same batches in the shard's tail index
+	tailBatches []*tailBatch     // the same batches in the shard's tail index
+	superseded  []storage.Offset // see tailIndex.superseded
 	end         storage.Offset
 	began       time.Time // when its first record was appended
 }
@@ -56,21 +58,39 @@ func (b *Backend) commitLoop() {
 			return
 		}
 		clear(sets)
-		if b.allTailBytes.Load() > maxTailFactor*b.opts.FoldTotalBytes {
-			b.foldLongest() // slow down to the speed of the folds
-		}
+		b.limitTails()
 	}
 }
 
-// takeWriteSet takes the shard's write set and leaves an empty one.
+// limitTails slows the caller down to the speed of the folds.
+func (b *Backend) limitTails() {
+	if b.allTailBytes.Load() > maxTailFactor*b.opts.FoldTotalBytes {
+		b.foldLongest()
+	}
+}
+
+// takeWriteSet takes the shard's oldest write set.
 func (s *shard) takeWriteSet() writeSet {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(s.fullSets) == 0 {
+		return s.cutWriteSet()
+	}
+	w := s.fullSets[0]
+	s.fullSets = slices.Delete(s.fullSets, 0, 1)
+	return w
+}
+
+// cutWriteSet returns the shard's current write set and leaves an empty one.
+//
+// REQUIRES: shard.mu held.
+func (s *shard) cutWriteSet() writeSet {
 	all := s.tail.batches
 	w := writeSet{
 		shard: s, log: s.writeSetLog, batches: s.writeSet, tailBatches: all[len(all)-len(s.writeSet):], end: s.end, began: s.writeSetBegan,
+		superseded: s.tail.superseded,
 	}
-	s.writeSet = nil
+	s.writeSet, s.tail.superseded = nil, nil
 	return w
 }
 
@@ -104,16 +124,21 @@ func (b *Backend) commit(batch *pebble.Batch, sets []writeSet) error {
 	if err := b.write(batch, true); err != nil {
 		return err
 	}
+	batch.Reset()
+	b.committed(sets, size, began)
+	return nil
+}
+
+// committed counts a commit and publishes its write sets.
+func (b *Backend) committed(sets []writeSet, size int, began time.Time) {
 	now := time.Now()
 	b.counts.flush.observe(now.Sub(began).Seconds())
 	b.counts.batch.observe(float64(size))
-	batch.Reset()
 	b.commitCount.Add(1)
 	for i := range sets {
 		b.counts.append.observe(now.Sub(sets[i].began).Seconds())
 		b.publish(&sets[i])
 	}
-	return nil
 }
 
 // publish makes a durable write set visible to readers and queues its report.
@@ -123,16 +148,16 @@ func (b *Backend) publish(w *writeSet) {
 	for _, builder := range w.batches {
 		b.builders.Put(builder)
 	}
-	b.reportQueue.add(durableReport{w.log, w.end})
-	if s.tailBytes.Load() >= b.opts.FoldBytes || b.allTailBytes.Load() >= b.opts.FoldTotalBytes {
-		b.queueFold(s)
-	}
+	b.reportQueue.add(durableReport{log: w.log, end: w.end})
+	b.queueFold(s)
 }
 
 // durableReport is a call of a Log's durable callback that is due.
 type durableReport struct {
-	log *Log
-	end storage.Offset
+	log       *Log
+	end       storage.Offset
+	err       error
+	confirmed func() // if set, it is called instead of the durable callback
 }
 
 // reportLoop calls the durable callbacks while the next commit runs. After a failure, it reports the failure once to
@@ -158,10 +183,17 @@ func (b *Backend) reportLoop() {
 
 // report calls the durable callback of a Log. The Log is not fenced yet, because fence waits for the report.
 func (b *Backend) report(r durableReport) {
-	r.log.durable(r.end, nil)
+	switch {
+	case r.log.failed: // a commit was published during Depose
+	case r.confirmed != nil:
+		r.confirmed()
+	default:
+		r.log.failed = r.err != nil
+		r.log.durable(r.end, r.err)
+	}
 	s := r.log.shard
 	s.mu.Lock()
-	s.reportedEnd = r.end
+	s.reportedEnd = max(s.reportedEnd, r.end)
 	s.reported.Broadcast()
 	s.mu.Unlock()
 }
@@ -171,7 +203,7 @@ func (b *Backend) reportFailure(err error) {
 		s.mu.Lock()
 		log := s.log
 		s.mu.Unlock()
-		if log != nil {
+		if log != nil && !log.failed {
 			log.durable(0, err)
 		}
 	}

@@ -21,10 +21,7 @@ func (b *Backend) useShard(id storage.ShardID, operation string) (s *shard, done
 		return nil, nil, fmt.Errorf("%s shard %d: %w", operation, id, storage.ErrClosed)
 	}
 	s = b.shard(id)
-	s.opening.Lock()
-	err = s.load()
-	s.opening.Unlock()
-	if err == nil {
+	if err = s.ensureLoaded(); err == nil {
 		err = s.fold()
 	}
 	if err != nil {
@@ -32,6 +29,16 @@ func (b *Backend) useShard(id storage.ShardID, operation string) (s *shard, done
 		return nil, nil, fmt.Errorf("%s shard %d: %w", operation, id, err)
 	}
 	return s, b.uses.Done, nil
+}
+
+// DurableEnd returns the offset after the last durable record of a shard.
+func (b *Backend) DurableEnd(id storage.ShardID) (storage.Offset, error) {
+	s, done, err := b.useShard(id, "read")
+	if err != nil {
+		return 0, err
+	}
+	defer done()
+	return storage.Offset(s.durable.Load()), nil
 }
 
 // Latest implements storage.Compactor with one scan of the key table.
@@ -93,6 +100,11 @@ func (s *shard) latestAt(iter *pebble.Iterator, scratch *[]byte, visit func(stor
 
 // Purge implements storage.Compactor.
 func (b *Backend) Purge(id storage.ShardID, forget func(key []byte) bool) error {
+	return b.PurgeAt(id, func(_ storage.Offset, key []byte) bool { return forget(key) })
+}
+
+// PurgeAt is like Purge, but the function forget also gets the tombstone's offset.
+func (b *Backend) PurgeAt(id storage.ShardID, forget func(at storage.Offset, key []byte) bool) error {
 	s, done, err := b.useShard(id, "purge")
 	if err != nil {
 		return err

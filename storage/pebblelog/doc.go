@@ -43,6 +43,19 @@
 // record as long as the row exists. A control record in the tail can concern any entity with pending records, so Load
 // folds before it reads such an entity.
 //
+// # Replicas
+//
+// In a quorum, a Leader takes the place of the commit loop. It encodes the write sets as an entry and proposes it. When
+// a majority has the entry on disk, every replica passes it to Apply. Package raftlog stores the entries.
+//
+//   - Only Apply writes records. So the log and the key table never contain uncommitted records.
+//   - Apply needs no sync: after a crash, the entry is applied again. "Durable" means committed and applied.
+//   - A Leader and its Logs end with their term. Their uncommitted steps are only in memory: in the write sets and in
+//     the tail index. The next Apply or Lead drops them, together with their marks on superseded batches. Otherwise a
+//     fold would delete acknowledged records once other records had reached the same offsets.
+//   - Each replica folds and cleans by itself. An entry names the batches that it supersedes, so followers skip them
+//     too. A follower's tail index has no entities, so a Leader folds a shard when it opens it.
+//
 // # Locks
 //
 // The commit loop owns its pebble batch and the write sets that it has taken. Only the report loop calls the durable

@@ -36,6 +36,9 @@ func (b *Backend) fail(cause error) {
 
 // wakeAll wakes all goroutines that wait for work or for a durable offset, so that they see the failure.
 func (b *Backend) wakeAll() {
+	if l := b.leader.Load(); l != nil {
+		l.end(b.err())
+	}
 	b.commitQueue.wakeAll()
 	b.reportQueue.wakeAll()
 	b.foldQueue.wakeAll()

@@ -10,8 +10,10 @@ import (
 // maxFoldChunk is the size of a chunk: the part of a tail that a fold reads into memory and writes as one pebble batch.
 const maxFoldChunk = 4 << 20
 
+// queueFold queues a shard if its tail, or all tails together, are too long.
 func (b *Backend) queueFold(s *shard) {
-	if s.foldQueued.CompareAndSwap(false, true) {
+	long := s.tailBytes.Load() >= b.opts.FoldBytes || b.allTailBytes.Load() >= b.opts.FoldTotalBytes
+	if long && s.foldQueued.CompareAndSwap(false, true) {
 		b.foldQueue.add(s)
 	}
 }

@@ -19,13 +19,17 @@ import (
 // Files in a data folder. FORMAT gets its final name after db has been created. So if FORMAT exists and db does not,
 // the stored data is lost.
 const (
-	formatFile = "FORMAT"     // the version of the folder's format
-	formatTemp = "FORMAT.new" // the name of FORMAT until db exists
-	lockFile   = "LOCK"       // locked by a running kcoord
-	dbFolder   = "db"         // pebble's database
+	formatFile   = "FORMAT"     // the version of the folder's format
+	formatTemp   = "FORMAT.new" // the name of FORMAT until db exists
+	lockFile     = "LOCK"       // locked by a running kcoord
+	dbFolder     = "db"         // pebble's database
+	nextDBFolder = "db.next"    // a complete database that is about to replace db
 
-	formatPrefix  = "kcoord storage format "
-	formatVersion = 1
+	formatPrefix = "kcoord storage format "
+	formatAlone  = 1
+	// formatReplica is formatAlone with the keys of ReplicaSpace. It has its own number, so that releases without
+	// quorums refuse the folder.
+	formatReplica = 2
 )
 
 // claimFolder checks that the folder is a data folder of a known format, and locks it. It writes nothing to folders of
@@ -107,29 +111,30 @@ func checkFormat(fs vfs.FS, dir string) error {
 		}
 		return nil
 	}
-	return readFormat(fs, dir)
+	_, err = readFormat(fs, dir)
+	return err
 }
 
-func readFormat(fs vfs.FS, dir string) error {
+func readFormat(fs vfs.FS, dir string) (int, error) {
 	path := fs.PathJoin(dir, formatFile)
 	f, err := fs.Open(path)
 	if err != nil {
-		return fmt.Errorf("storage: read %s: %w", path, err)
+		return 0, fmt.Errorf("storage: read %s: %w", path, err)
 	}
 	text, err := io.ReadAll(io.LimitReader(f, 1024))
 	if err = errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("storage: read %s: %w", path, err)
+		return 0, fmt.Errorf("storage: read %s: %w", path, err)
 	}
 	first, _, _ := strings.Cut(string(text), "\n")
 	number, ok := strings.CutPrefix(first, formatPrefix)
 	version, err := strconv.Atoi(strings.TrimSpace(number))
 	if !ok || err != nil {
-		return fmt.Errorf("%w: %s contains %q, this build knows %q: restore the file, or give kcoord a folder of its own", storage.ErrFormat, path, first, formatPrefix+"1")
+		return 0, fmt.Errorf("%w: %s contains %q, this build knows %q: restore the file, or give kcoord a folder of its own", storage.ErrFormat, path, first, formatPrefix+"1")
 	}
-	if version != formatVersion {
-		return fmt.Errorf("%w: %s has format %d, this build knows format %d: start the release of kcoord that wrote it, or a newer one", storage.ErrFormat, dir, version, formatVersion)
+	if version != formatAlone && version != formatReplica {
+		return 0, fmt.Errorf("%w: %s has format %d, this build knows formats up to %d: start the release of kcoord that wrote it, or a newer one", storage.ErrFormat, dir, version, formatReplica)
 	}
-	return nil
+	return version, nil
 }
 
 // beginFormat writes FORMAT under its temporary name, before anything else is stored.
@@ -137,19 +142,24 @@ func beginFormat(fs vfs.FS, dir string) (isNew bool, err error) {
 	if _, err := fs.Stat(fs.PathJoin(dir, formatFile)); err == nil {
 		return false, nil
 	}
+	return true, writeFormat(fs, dir, formatAlone)
+}
+
+// writeFormat writes FORMAT under its temporary name.
+func writeFormat(fs vfs.FS, dir string, version int) error {
 	temp := fs.PathJoin(dir, formatTemp)
 	f, err := fs.Create(temp, vfs.WriteCategoryUnspecified)
 	if err != nil {
-		return false, fmt.Errorf("storage: write %s: %w", temp, err)
+		return fmt.Errorf("storage: write %s: %w", temp, err)
 	}
-	_, err = fmt.Fprintf(f, "%s%d\nThis folder belongs to kcoord. Do not change its files: the data cannot be recreated.\n", formatPrefix, formatVersion)
+	_, err = fmt.Fprintf(f, "%s%d\nThis folder belongs to kcoord. Do not change its files: the data cannot be recreated.\n", formatPrefix, version)
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
 		err = syncFolder(fs, dir)
 	}
 	if err != nil {
-		return false, fmt.Errorf("storage: write %s: %w", temp, err)
+		return fmt.Errorf("storage: write %s: %w", temp, err)
 	}
-	return true, nil
+	return nil
 }
 
 // finishFormat gives FORMAT its final name, after db has been created.

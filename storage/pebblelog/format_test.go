@@ -22,7 +22,7 @@ func TestFormat(t *testing.T) {
 		{"no folder", nil, nil},
 		{"a fresh volume", map[string]string{"lost+found": ""}, nil},
 		{"a first start that was cut off", map[string]string{"LOCK": "", "FORMAT.new": "kcoord sto"}, nil},
-		{"a later format", map[string]string{"FORMAT": "kcoord storage format 2\nwhatever"}, []string{"format 2", "knows format 1", "newer"}},
+		{"a later format", map[string]string{"FORMAT": "kcoord storage format 3\nwhatever"}, []string{"format 3", "knows formats up to 2", "newer"}},
 		{"an unreadable format", map[string]string{"FORMAT": "\x00\x01\x02"}, []string{`"\x00\x01\x02"`, "restore the file"}},
 		{"an empty format", map[string]string{"FORMAT": ""}, []string{`""`}},
 		{"somebody else's folder", map[string]string{"notes.txt": "mine"}, []string{`"notes.txt"`, "folder of its own"}},
@@ -116,7 +116,7 @@ func TestFormatIsDurable(t *testing.T) {
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := readFormat(after, "parent/data"); err != nil {
+	if _, err := readFormat(after, "parent/data"); err != nil {
 		t.Fatal(err)
 	}
 	if err := mustOpen(t, "parent/data", noFoldOptions(after)).Close(); err != nil {

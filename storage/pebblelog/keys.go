@@ -19,6 +19,7 @@ import (
 //	k shard 2 (no entity) key          → row: the latest orphan record of the key
 //	k shard 3 entity class key producer→ row: a producer's pending record of the key
 //	m shard                            → meta, such as the fold position
+//	r …                                → see ReplicaSpace
 //
 // An entity is escaped (00 becomes 00 ff) and ends with 00 01. So no entity is a
 // prefix of another, and the order of bytes is kept. Presence rows and headers are

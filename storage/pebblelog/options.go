@@ -12,6 +12,10 @@ type Options struct {
 	// because it knows more of them. A shard's key table is then rebuilt when the shard is opened.
 	IndexVersion uint64
 
+	// Replicated opens the folder as a replica in a quorum: records are written through Lead and Apply. From then on,
+	// the folder cannot be opened without this option. Only package raftlog sets it.
+	Replicated bool
+
 	// FoldBytes is how much of a shard's log may be missing in the key table before it is folded. The default is 1 MiB.
 	// FoldTotalBytes is the same limit for all shards together. The default is 8 MiB. Batches count with their
 	// uncompressed size. Superseded batches count with their size in the log, because a fold deletes them without

@@ -134,7 +134,7 @@ func (b *Backend) ForgetRestore() error {
 
 // checkCheckpoint returns an error if the folder is not a checkpoint.
 func checkCheckpoint(fs vfs.FS, dir string) error {
-	if err := readFormat(fs, dir); errors.Is(err, os.ErrNotExist) {
+	if _, err := readFormat(fs, dir); errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%w: %s is no checkpoint: it has no file %s", storage.ErrFormat, dir, formatFile)
 	} else if err != nil {
 		return err

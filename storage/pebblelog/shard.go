@@ -1,6 +1,7 @@
 package pebblelog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
@@ -22,8 +23,8 @@ type shard struct {
 	b  *Backend
 	id storage.ShardID
 
-	opening sync.Mutex // held while the shard is opened or loaded
-	loaded  bool       // guarded by opening
+	opening sync.Mutex  // held while the shard is opened or loaded
+	loaded  atomic.Bool // set while opening is held
 
 	durable atomic.Int64 // the end of the last synced write set
 
@@ -38,6 +39,8 @@ type shard struct {
 	writeSet      []*recordbatch.Builder // no batch is empty
 	writeSetLog   *Log                   // the Log that appended the records
 	writeSetBegan time.Time              // when the first record was appended
+	// fullSets are earlier write sets that wait for their own entries. Only a quorum has them.
+	fullSets []writeSet
 
 	tailBytes   atomic.Int64 // sum of tailBatch.weight for all durable batches that are not folded
 	foldQueued  atomic.Bool
@@ -53,26 +56,40 @@ type shard struct {
 func newShard(b *Backend, id storage.ShardID) *shard {
 	s := &shard{b: b, id: id}
 	s.tail.init(func(key []byte) ([]byte, storage.Class) { return b.index(id, key) })
+	s.tail.replicated = b.opts.Replicated
 	s.reported.L = &s.mu
 	return s
 }
 
 // fence closes the shard's open Log. When it returns, all records of that Log are durable and reported.
-func (s *shard) fence() error {
+func (s *shard) fence(leader *Leader) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if err := leader.Err(); err != nil {
+		return err // the open Log may belong to a later term
+	}
 	s.log = nil
-	for s.reportedEnd < s.end && s.b.err() == nil {
+	for s.reportedEnd < s.end && s.b.err() == nil && leader.Err() == nil {
 		s.reported.Wait()
 	}
-	return s.b.err()
+	return cmp.Or(s.b.err(), leader.Err())
+}
+
+// ensureLoaded loads the shard. For a loaded shard it does not lock shard.opening, whose holder may wait for Apply.
+func (s *shard) ensureLoaded() error {
+	if s.loaded.Load() {
+		return nil
+	}
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	return s.load()
 }
 
 // load finds the end of the log and folds its tail. Only the first call does anything.
 //
 // REQUIRES: shard.opening held.
 func (s *shard) load() error {
-	if s.loaded {
+	if s.loaded.Load() {
 		return nil
 	}
 	if err := s.loadMeta(); err != nil {
@@ -93,7 +110,7 @@ func (s *shard) load() error {
 	if err := s.foldTail(tailBytes); err != nil {
 		return err
 	}
-	s.loaded = true
+	s.loaded.Store(true)
 	return nil
 }
 
@@ -192,13 +209,15 @@ func checkBatch(base storage.Offset, value []byte) (recordbatch.Batch, error) {
 type Log struct {
 	shard   *shard
 	durable func(storage.Offset, error)
+	leader  *Leader // nil outside a quorum
+	failed  bool    // durable got an error; owned by the report loop
 }
 
 // checkUsable returns an error if the backend has failed or the log is closed.
 //
 // REQUIRES: shard.mu held.
 func (l *Log) checkUsable(operation string) error {
-	if err := l.shard.b.err(); err != nil {
+	if err := cmp.Or(l.shard.b.err(), l.leader.Err()); err != nil {
 		return fmt.Errorf("%s shard %d: %w", operation, l.shard.id, err)
 	}
 	if l.shard.log != l {
@@ -214,6 +233,19 @@ func (l *Log) End() storage.Offset {
 	return l.shard.end
 }
 
+// Current implements storage.Log.
+func (l *Log) Current() bool { return l.leader == nil || l.leader.Current() }
+
+// Confirm implements storage.Log.
+func (l *Log) Confirm(confirmed func()) {
+	r := durableReport{log: l, confirmed: confirmed}
+	if l.leader == nil {
+		l.shard.b.reportQueue.add(r)
+	} else {
+		l.leader.queue.add(request{confirmation: r})
+	}
+}
+
 // Append implements storage.Log. It encodes the records into the shard's write set, which becomes part of the next
 // commit.
 func (l *Log) Append(recs []storage.Record) error {
@@ -226,9 +258,16 @@ func (l *Log) Append(recs []storage.Record) error {
 	if len(recs) == 0 {
 		return nil
 	}
+	if l.leader != nil && sizeOfBatches(s.writeSet) >= fullEntry {
+		s.fullSets = append(s.fullSets, s.cutWriteSet())
+	}
 	if len(s.writeSet) == 0 {
 		s.writeSetBegan = time.Now()
-		s.b.commitQueue.add(s)
+		if l.leader == nil {
+			s.b.commitQueue.add(s)
+		} else {
+			l.leader.queue.add(request{shard: s})
+		}
 	}
 	s.writeSetLog = l
 	step := s.tail.beginStep(recs)

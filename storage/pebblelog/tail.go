@@ -2,7 +2,9 @@ package pebblelog
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
+	"slices"
 
 	"github.com/kcoord/kcoord/storage"
 )
@@ -21,6 +23,11 @@ type tailIndex struct {
 	// control is the offset of the last control record, or -1. A control record may concern any entity.
 	control storage.Offset
 	batches []*tailBatch // in log order, including those that are not committed yet
+
+	// superseded contains the base offsets of the batches that the current write set has superseded. Followers get them
+	// with the write set, so that they need not look at the records. It stays empty unless replicated is set.
+	superseded []storage.Offset
+	replicated bool
 
 	// The entity of the previous record. Records of one step mostly belong to the same entity.
 	lastName   []byte
@@ -129,6 +136,9 @@ func (x *tailIndex) endStep(s *step, recs []storage.Record, end storage.Offset) 
 		lighter = previous.weight()
 		if previous.liveSteps--; previous.liveSteps == 0 {
 			previous.supersededAt = end
+			if x.replicated {
+				x.superseded = append(x.superseded, previous.base)
+			}
 		}
 		lighter -= previous.weight()
 	case s.repeatable:
@@ -195,4 +205,27 @@ func (x *tailIndex) dropFolded(folded storage.Offset) (weight int64) {
 		x.batches = x.batches[1:]
 	}
 	return weight
+}
+
+// search returns the index of the first batch that begins at an offset or later, and whether it begins exactly there.
+func (x *tailIndex) search(base storage.Offset) (int, bool) {
+	return slices.BinarySearchFunc(x.batches, base, func(b *tailBatch, base storage.Offset) int { return cmp.Compare(b.base, base) })
+}
+
+// dropUncommitted forgets the steps from an offset on. The batches that these steps have superseded are live again. It
+// also forgets all entities, so the tail must be folded before the next Load. It returns by how much the weight of the
+// tail has increased.
+func (x *tailIndex) dropUncommitted(from storage.Offset) (heavier int64) {
+	n, _ := x.search(from)
+	x.batches = slices.Delete(x.batches, n, len(x.batches)) // they have no weight yet
+	for _, b := range x.batches {
+		if b.liveSteps == 0 && b.supersededAt > from {
+			heavier -= b.weight()
+			b.liveSteps = 1
+			heavier += b.weight()
+		}
+	}
+	clear(x.entities)
+	x.lastEntity, x.control, x.superseded = nil, -1, nil
+	return heavier
 }

@@ -1,0 +1,198 @@
+package pebblelog
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/kcoord/kcoord/storage"
+)
+
+// ReplicaSpace is the first byte of the keys that belong to package raftlog. They share pebble's WAL with the records.
+const ReplicaSpace = 'r'
+
+// becomeReplica marks the folder as a replica. If the folder is a checkpoint, it still has the votes and entries of the
+// node that took it. They are deleted first.
+func (b *Backend) becomeReplica() error {
+	if err := b.db.DeleteRange([]byte{ReplicaSpace}, []byte{ReplicaSpace + 1}, pebble.Sync); err != nil {
+		return fmt.Errorf("storage: prepare %s for a quorum: %w", b.dir, err)
+	}
+	if err := writeFormat(b.opts.FS, b.dir, formatReplica); err != nil {
+		return err
+	}
+	return finishFormat(b.opts.FS, b.dir)
+}
+
+// View calls a function that reads keys of ReplicaSpace.
+func (b *Backend) View(view func(pebble.Reader) error) error {
+	if err := b.err(); err != nil {
+		return err
+	}
+	if !b.beginUse() {
+		return storage.ErrClosed
+	}
+	defer b.uses.Done()
+	return view(b.db)
+}
+
+// Update changes keys of ReplicaSpace atomically. Any error ends the backend.
+func (b *Backend) Update(sync bool, fill func(*pebble.Batch) error) error {
+	if !b.beginUse() {
+		return storage.ErrClosed
+	}
+	defer b.uses.Done()
+	batch := b.db.NewBatch()
+	err := fill(batch)
+	if err == nil {
+		err = b.write(batch, sync)
+	}
+	if err != nil {
+		b.fail(err)
+		return b.err()
+	}
+	return batch.Close()
+}
+
+// HasRecords reports whether a record was ever written to the folder.
+func (b *Backend) HasRecords() (found bool, err error) {
+	err = b.View(func(db pebble.Reader) error {
+		iter, err := db.NewIter(&pebble.IterOptions{LowerBound: []byte{spaceLog}, UpperBound: []byte{spaceMeta + 1}})
+		if err != nil {
+			return err
+		}
+		found = iter.First()
+		return iter.Close()
+	})
+	return found, err
+}
+
+// Apply writes the write sets of a committed entry, without a sync. The function fill adds keys of ReplicaSpace to the
+// same pebble batch. Any error ends the backend.
+//
+// REQUIRES: no other Apply, Lead or Close is running. The Leader was deposed unless it proposed these sets.
+func (b *Backend) Apply(sets []byte, fill func(*pebble.Batch) error) error {
+	var p *proposal
+	l := b.leader.Load()
+	if l != nil && l.Err() == nil {
+		p = l.inFlight.Swap(nil)
+	}
+	if p == nil {
+		b.dropUncommitted()
+	}
+	err := b.Update(false, func(batch *pebble.Batch) error { return errors.Join(b.putSets(batch, sets), fill(batch)) })
+	if err != nil {
+		return err
+	}
+	for i := range b.decoded.sets {
+		w := &b.decoded.sets[i]
+		w.shard.applied(w)
+		b.queueFold(w.shard)
+	}
+	if p != nil {
+		l.committed(p, len(sets))
+	}
+	b.limitTails()
+	return nil
+}
+
+// putSets decodes write sets into Backend.decoded, and adds them to a pebble batch.
+func (b *Backend) putSets(batch *pebble.Batch, sets []byte) error {
+	if err := b.decoded.decode(sets); err != nil {
+		return err
+	}
+	var key [logKeySize]byte
+	for i := range b.decoded.sets {
+		w := &b.decoded.sets[i]
+		w.shard = b.shard(w.id)
+		if err := w.shard.ensureLoaded(); err != nil {
+			return err
+		}
+		if end := w.shard.durable.Load(); int64(w.base) != end {
+			return fmt.Errorf("%w: shard %d ends at offset %d, but the quorum continues it at %d", storage.ErrCorrupt, w.id, end, w.base)
+		}
+		for _, r := range w.batches {
+			if err := batch.Set(logKey(key[:0], w.id, r.base), r.data, nil); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// applied adds a write set to the tail index, and makes it visible. The leader's index already has the batches, but not
+// their sizes: uncommitted batches must have no weight, because no fold can remove them.
+func (s *shard) applied(w *decodedSet) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	x := &s.tail
+	if s.end < w.end { // a follower
+		s.end, s.reportedEnd = w.end, w.end
+		for _, r := range w.batches {
+			x.batches = append(x.batches, &tailBatch{base: r.base, liveSteps: 1})
+		}
+	}
+	var weight int64
+	first, _ := x.search(w.base)
+	for i, r := range w.batches {
+		b := x.batches[first+i]
+		b.records, b.size, b.stored = r.records, r.size, int32(len(r.data))
+		weight += b.weight()
+	}
+	for _, base := range w.superseded {
+		if i, found := x.search(base); found && x.batches[i].liveSteps > 0 {
+			b := x.batches[i]
+			weight -= b.weight()
+			b.liveSteps, b.supersededAt = 0, w.end
+			weight += b.weight()
+		}
+	}
+	s.durable.Store(int64(w.end))
+	s.addTailBytes(weight)
+}
+
+// Replace closes the backend, moves the database of another data folder into its folder, and opens that. The other
+// folder must be closed and on the same file system. After a crash, the folder has either the old or the new database.
+// Any error ends the backend.
+func (b *Backend) Replace(from string) (*Backend, error) {
+	fs := b.opts.FS
+	if !b.beginUse() {
+		return nil, storage.ErrClosed
+	}
+	b.uses.Done()
+	err := b.close(func() error { return nil })
+	if err == nil {
+		err = fs.Rename(fs.PathJoin(from, dbFolder), fs.PathJoin(b.dir, nextDBFolder))
+	}
+	var next *Backend
+	if err == nil {
+		next, err = openLocked(b.dir, b.index, b.opts, b.lock, false)
+	} else {
+		err = errors.Join(err, b.lock.Close())
+	}
+	if err != nil {
+		b.fail(fmt.Errorf("install a snapshot: %w", err))
+	}
+	return next, err
+}
+
+// finishReplace replaces the database with the next one, if there is one.
+func finishReplace(fs vfs.FS, dir string) error {
+	db, next := fs.PathJoin(dir, dbFolder), fs.PathJoin(dir, nextDBFolder)
+	_, err := fs.Stat(next)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		err = syncFolder(fs, dir)
+	}
+	if err == nil {
+		err = fs.RemoveAll(db)
+	}
+	if err == nil {
+		err = fs.Rename(next, db)
+	}
+	return errors.Join(err, syncFolder(fs, dir))
+}

@@ -1,0 +1,70 @@
+package raftlog
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/kcoord/kcoord/storage"
+)
+
+// Purge implements storage.Compactor for all nodes. It returns when this node has purged the shard.
+//
+// The entry lists the tombstones that stay, not those to delete. Nodes clean at different times, so a follower may have
+// tombstones that the leader no longer sees.
+func (t *Term) Purge(shard storage.ShardID, forget func(key []byte) bool) error {
+	end, err := t.backend.DurableEnd(shard)
+	if err != nil {
+		return err
+	}
+	var kept []storage.Offset
+	err = t.Latest(shard, func(at storage.Offset, r storage.Record) error {
+		if r.Value == nil && at < end && !forget(r.Key) {
+			kept = append(kept, at)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	slices.Sort(kept)
+	data := binary.BigEndian.AppendUint16([]byte{kindPurge}, uint16(shard))
+	var previous storage.Offset
+	for _, at := range append(kept, end) {
+		data, previous = binary.AppendUvarint(data, uint64(at-previous)), at
+	}
+	_, err = t.run(data)
+	return err
+}
+
+// purge carries out an entry of kindPurge. Its body is the shard in 2 bytes, and ascending offsets as varints, each as
+// the distance from the previous one. The tombstones at these offsets stay, and so do all after the last offset.
+func (s *Store) purge(body []byte) error {
+	if len(body) < 2 {
+		return fmt.Errorf("%w: a purge names no shard", storage.ErrCorrupt)
+	}
+	shard := storage.ShardID(binary.BigEndian.Uint16(body))
+	var kept []storage.Offset
+	var end storage.Offset
+	for body = body[2:]; len(body) > 0; {
+		distance, n := binary.Uvarint(body)
+		if n <= 0 {
+			return fmt.Errorf("%w: the purge of shard %d has an invalid offset", storage.ErrCorrupt, shard)
+		}
+		end += storage.Offset(distance)
+		kept, body = append(kept, end), body[n:]
+	}
+	deleted := 0
+	err := s.backend.PurgeAt(shard, func(at storage.Offset, _ []byte) bool {
+		if _, stays := slices.BinarySearch(kept, at); stays || at > end {
+			return false
+		}
+		deleted++
+		return true
+	})
+	if err == nil && deleted > 0 {
+		s.o.Logger.Info().Str("audit", "downgrade").Int32("shard", int32(shard)).Int("tombstones", deleted).
+			Msg("this node has deleted tombstones that the target cannot read")
+	}
+	return err
+}

@@ -1,0 +1,81 @@
+package raftlog
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/kcoord/kcoord/storage/pebblelog"
+)
+
+// snapshotsFolder contains the snapshots that are being sent or received. It is in the data folder. Open removes it.
+const snapshotsFolder = "snapshots"
+
+// Snapshot is a copy of the applied records on this node's disk.
+type Snapshot struct {
+	At         Position // the last applied entry
+	Membership []byte
+	Size       int64 // of all files, in bytes
+
+	epoch int32
+	fs    vfs.FS
+	dir   string
+}
+
+func (s *Store) newSnapshot() *Snapshot {
+	return &Snapshot{fs: s.fs, dir: s.fs.PathJoin(s.dir, snapshotsFolder, strconv.FormatInt(s.snapshots.Add(1), 10))}
+}
+
+// Snapshot takes a snapshot. Append and Apply wait only while its files are linked. The caller must close it.
+func (s *Store) Snapshot() (*Snapshot, error) {
+	s.replacing.RLock()
+	defer s.replacing.RUnlock()
+	snap := s.newSnapshot()
+	var st State
+	size, err := s.backend.CheckpointAndView(snap.dir, st.read)
+	if err != nil {
+		return nil, err
+	}
+	snap.At, snap.Membership, snap.epoch, snap.Size = st.Applied, st.Membership, st.Epoch, size
+	return snap, nil
+}
+
+// Close deletes the snapshot's files.
+func (s *Snapshot) Close() error { return s.fs.RemoveAll(s.dir) }
+
+// Install replaces all records and entries with a received snapshot, and stores a vote. A zero Vote keeps the stored
+// one. After a crash, the Store has either its old or its new state.
+func (s *Store) Install(snap *Snapshot, v Vote) error {
+	if err := s.install(snap, v); err != nil {
+		return fmt.Errorf("install the snapshot at entry %d: %w", snap.At.Index, err)
+	}
+	return nil
+}
+
+func (s *Store) install(snap *Snapshot, v Vote) error {
+	s.replacing.Lock()
+	defer s.replacing.Unlock()
+	var st State
+	if err := s.backend.View(st.read); err != nil {
+		return err
+	}
+	if v != (Vote{}) {
+		st.Vote = v
+	}
+	st.Applied, st.Membership, st.Epoch = snap.At, snap.Membership, snap.epoch
+	staged, err := pebblelog.Open(snap.dir, s.index, s.o.Log) // deletes the sender's vote and entries
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(startAt(staged, st), staged.Close()); err != nil {
+		return err
+	}
+	next, err := s.backend.Replace(snap.dir)
+	if err != nil {
+		return err
+	}
+	s.backend, s.term = next, nil
+	return s.load()
+}
