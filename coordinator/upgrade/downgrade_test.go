@@ -183,7 +183,7 @@ func crashAtEachStep(t *testing.T, to metadataversion.Target, recs []storedRecor
 		if err != nil {
 			t.Fatal(err)
 		}
-		n := openNode(t, b, b.Checkpoint)
+		n := openNode(t, b, b.Checkpoint, inFolder(filepath.Dir(filepath.Dir(path))))
 		if n.Versions.Finalized().Version != metadataversion.Latest {
 			began++
 			n.Versions.AwaitRewrite()

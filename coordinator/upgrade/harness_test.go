@@ -29,20 +29,28 @@ func eachShard(visit func(metadataversion.Log, storage.ShardID)) {
 	}
 }
 
-func openNode(t testing.TB, b storage.Backend, checkpoint func(string) (int64, error)) *coordinator.Node {
+func openNode(t testing.TB, b storage.Backend, checkpoint func(string) (int64, error), changes ...func(*coordinator.Options)) *coordinator.Node {
 	t.Helper()
-	n, err := coordinator.Open(coordinator.Options{
+	o := coordinator.Options{
 		Backend: b, Shards: testShards, TxnShards: testShards, Log: zerolog.Nop(), Checkpoint: checkpoint, Downgrades: t.TempDir(),
 		Group: group.Config{
 			MinSessionTimeout: time.Second, MaxSessionTimeout: time.Hour, MaxSize: 1 << 20, MetadataMaxChars: 4096, LegacyTxnCommit: group.AllowLegacy,
 			Retention: 1 << 60, RetentionCheckInterval: 1 << 60,
 		},
 		Txn: txn.Config{MaxTimeout: 1 << 60, AbortInterval: 1 << 60, Expiration: 1 << 60, RemoveInterval: 1 << 60, TransactionVersion: 2},
-	})
+	}
+	for _, change := range changes {
+		change(&o)
+	}
+	n, err := coordinator.Open(o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return n
+}
+
+func inFolder(downgrades string) func(*coordinator.Options) {
+	return func(o *coordinator.Options) { o.Downgrades = downgrades }
 }
 
 // newDowngradeTest returns an empty node and 3.3.2 as the target. That release can read none of the records that the

@@ -68,19 +68,21 @@ type report struct {
 
 // openReport opens the report of a rewrite, and continues it if it exists. It counts the losses in r again, because the
 // ledger may lack the last ones. An incomplete line, which a crash may have left, is overwritten later.
+//
+// In a quorum, each leader writes its own file. The ledger counts the losses of all leaders, so its counts never shrink.
 func openReport(r *Rewrite, shards []*Shard) (*report, error) {
 	out := &report{path: r.Report, reported: map[place]bool{}}
+	if r.Lost == nil {
+		r.Lost = map[string]int64{}
+	}
 	f, err := os.OpenFile(r.Report, os.O_RDWR, 0)
 	if errors.Is(err, os.ErrNotExist) {
-		if r.Lost == nil {
-			r.Lost = map[string]int64{}
-		}
 		return out, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	r.Lost = map[string]int64{}
+	listed := map[string]int64{}
 	in := bufio.NewReaderSize(f, 1<<16)
 	for {
 		line, err := in.ReadBytes('\n')
@@ -95,11 +97,14 @@ func openReport(r *Rewrite, shards []*Shard) (*report, error) {
 		if json.Unmarshal(line, &l) != nil {
 			continue // not written by kcoord
 		}
-		count(r.Lost, l)
+		count(listed, l)
 		shard := shardOf(l, shards)
 		if !slices.Contains(r.Done, shard) {
 			out.reported[place{shard, l.Offset}] = true
 		}
+	}
+	for what, n := range listed {
+		r.Lost[what] = max(r.Lost[what], n)
 	}
 	out.f = f
 	return out, nil
