@@ -24,6 +24,8 @@ type Vote struct {
 	Term   storage.Term
 	For    uint64 // the raft id of the node that got this node's vote in Term, or 0
 	Commit uint64 // the entries up to this index are committed
+	// Recovering means that this node has lost entries or votes, and has not caught up since.
+	Recovering bool
 }
 
 // State describes a Store. It is zero until the folder becomes part of a quorum.
@@ -34,17 +36,15 @@ type State struct {
 	Applied         Position
 	Membership      []byte // as of Applied
 	Epoch           int32  // the coordinator epoch as of Applied
-	Local           []byte // see SetLocal
 }
 
 // Keys of the database. Numbers have 8 bytes and are big endian.
 var (
 	appliedKey    = []byte{pebblelog.ReplicaSpace, 'a'} // term, index
 	epochKey      = []byte{pebblelog.ReplicaSpace, 'c'} // coordinator epoch
-	localKey      = []byte{pebblelog.ReplicaSpace, 'l'}
 	membershipKey = []byte{pebblelog.ReplicaSpace, 'm'}
 	truncatedKey  = []byte{pebblelog.ReplicaSpace, 't'} // term, index
-	voteKey       = []byte{pebblelog.ReplicaSpace, 'v'} // term, for, commit
+	voteKey       = []byte{pebblelog.ReplicaSpace, 'v'} // term, for, commit, one byte for Recovering
 )
 
 // entryKey returns the key of an entry. Its value is the term, one byte for the type, and the data.
@@ -55,11 +55,14 @@ func entryKey(index uint64) []byte {
 }
 
 func setNumbers(batch *pebble.Batch, key []byte, numbers ...uint64) error {
-	value := make([]byte, 0, 24)
+	return batch.Set(key, appendNumbers(make([]byte, 0, 16), numbers...), nil)
+}
+
+func appendNumbers(value []byte, numbers ...uint64) []byte {
 	for _, n := range numbers {
 		value = binary.BigEndian.AppendUint64(value, n)
 	}
-	return batch.Set(key, value, nil)
+	return value
 }
 
 func (p Position) put(batch *pebble.Batch, key []byte) error {
@@ -67,19 +70,23 @@ func (p Position) put(batch *pebble.Batch, key []byte) error {
 }
 
 func (v Vote) put(batch *pebble.Batch) error {
-	return setNumbers(batch, voteKey, uint64(v.Term), v.For, v.Commit)
+	value := appendNumbers(make([]byte, 0, 25), uint64(v.Term), v.For, v.Commit)
+	if v.Recovering {
+		return batch.Set(voteKey, append(value, 1), nil)
+	}
+	return batch.Set(voteKey, append(value, 0), nil)
 }
 
 // startAt replaces the state with one that has no entries, and continues after st.Applied.
 func startAt(b *pebblelog.Backend, st State) error {
 	if st.Vote.Term < st.Applied.Term {
-		st.Vote = Vote{Term: st.Applied.Term}
+		st.Vote.Term, st.Vote.For = st.Applied.Term, 0
 	}
 	st.Vote.Commit = st.Applied.Index
 	return b.Update(true, func(batch *pebble.Batch) error {
 		return errors.Join(
 			st.Vote.put(batch), st.Applied.put(batch, appliedKey), st.Applied.put(batch, truncatedKey),
-			setNumbers(batch, epochKey, uint64(st.Epoch)), batch.Set(membershipKey, st.Membership, nil), batch.Set(localKey, st.Local, nil),
+			setNumbers(batch, epochKey, uint64(st.Epoch)), batch.Set(membershipKey, st.Membership, nil),
 		)
 	})
 }
@@ -96,7 +103,7 @@ func (st *State) read(db pebble.Reader) error {
 	r.numbers(appliedKey, &st.Applied)
 	var epoch int64
 	r.numbers(epochKey, &epoch)
-	st.Epoch, st.Membership, st.Local = int32(epoch), r.bytes(membershipKey), r.bytes(localKey)
+	st.Epoch, st.Membership = int32(epoch), r.bytes(membershipKey)
 	st.Vote.Commit = max(st.Vote.Commit, st.Applied.Index)
 	st.Last = st.Truncated
 	iter.SetBounds(entryKey(st.Truncated.Index+1), entryKey(math.MaxUint64))

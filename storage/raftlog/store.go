@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/rs/zerolog"
 
@@ -103,13 +102,6 @@ func (s *Store) Bootstrap(at Position, membership []byte) error {
 		return err
 	}
 	return s.load()
-}
-
-// SetLocal stores and syncs a value that belongs to this node alone. Install keeps it.
-func (s *Store) SetLocal(value []byte) error {
-	s.replacing.RLock()
-	defer s.replacing.RUnlock()
-	return s.backend.Update(true, func(batch *pebble.Batch) error { return batch.Set(localKey, value, nil) })
 }
 
 // HasRecords reports whether a record was ever written to the folder.

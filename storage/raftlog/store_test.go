@@ -56,14 +56,14 @@ func TestEntries(t *testing.T) {
 	s := open(t, fs)
 	entry := func(term storage.Term, index uint64) Entry { return Entry{Position{term, index}, 7, []byte{1, 2}} }
 	must(s.Bootstrap(Position{1, 1}, []byte{1}))
-	must(s.Append(Vote{3, 9, 1}, []Entry{entry(2, 2), entry(2, 3), entry(2, 4), entry(2, 5)}, true))
+	must(s.Append(Vote{3, 9, 1, false}, []Entry{entry(2, 2), entry(2, 3), entry(2, 4), entry(2, 5)}, true))
 	must(s.Apply(Position{2, 2}, nil, []byte{2}))
 	must(s.Truncate(Position{2, 2}))
 	must(s.Append(Vote{}, []Entry{entry(3, 4)}, false))
 	must(s.Append(Vote{}, nil, true))
 
 	s = open(t, crashed(fs, 0))
-	want := State{Vote: Vote{3, 9, 2}, Truncated: Position{2, 2}, Last: Position{3, 4}, Applied: Position{2, 2}, Membership: []byte{2}}
+	want := State{Vote: Vote{3, 9, 2, false}, Truncated: Position{2, 2}, Last: Position{3, 4}, Applied: Position{2, 2}, Membership: []byte{2}}
 	if got := get(s.State()); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -193,8 +193,7 @@ func TestCrashAtEveryWrite(t *testing.T) {
 		}
 		return nil
 	})))
-	must(s.SetLocal([]byte("own")))
-	must(s.Append(Vote{Term: 5, For: 7}, nil, true))
+	must(s.Append(Vote{Term: 5, For: 7, Recovering: true}, nil, true))
 	follow := func(lo, hi uint64) {
 		for _, e := range get(c.stores[0].Entries(lo, hi, math.MaxUint64)) {
 			must(s.Append(Vote{}, []Entry{e}, true))
@@ -218,7 +217,7 @@ func checkRestart(t *testing.T, fs vfs.FS, acknowledged uint64) {
 	defer s.Close()
 	replay(s)
 	st := get(s.State())
-	if st.Applied.Index < acknowledged || acknowledged > 0 && (st.Vote.Term != 5 || st.Vote.For != 7 || string(st.Local) != "own") {
+	if st.Applied.Index < acknowledged || acknowledged > 0 && (st.Vote.Term != 5 || st.Vote.For != 7 || !st.Vote.Recovering) {
 		t.Fatalf("after entry %d was acknowledged: %+v", acknowledged, st)
 	}
 	if got := values(s.Latest); st.Applied.Index > 1 && got != fmt.Sprintf("map[a:%d]", st.Applied.Index) {
