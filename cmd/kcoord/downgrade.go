@@ -121,7 +121,7 @@ func (d *downgradeToCommand) apply(ctx context.Context, api api) error {
 			bar.clear()
 			return d.printResult(latest)
 		case err != nil && latest != nil && status.Code(err) == codes.Unavailable:
-			return fmt.Errorf("the connection to kcoord on %s broke: the downgrade continues when kcoord runs again (see kcoord downgrade status)", d.Admin)
+			return fmt.Errorf("the connection to kcoord on %s broke: the downgrade continues when kcoord runs again, or on the next leader of its quorum (see kcoord downgrade status)", d.Admin)
 		case err != nil:
 			return err
 		}

@@ -19,6 +19,12 @@ type downgradeRestoreCommand struct {
 	changeFlags
 }
 
+const rejoinAdvice = `Give each other node an empty data folder, start it, and make it a voter:
+  kcoord storage format --data DIR --set quorum.node.id=ID \
+    --cluster-id %s --no-initial-controllers
+  kcoord quorum add ID
+`
+
 // Run replaces the coordinator's log with the checkpoint.
 func (r *downgradeRestoreCommand) Run(ctx context.Context) error {
 	checkpoint, err := filepath.Abs(r.Checkpoint)
@@ -43,12 +49,19 @@ func (r *downgradeRestoreCommand) Run(ctx context.Context) error {
 		return datafolder.OpenLogError(err)
 	}
 	fmt.Printf("Replace the groups, offsets and transactions in %s\nwith those of the checkpoint %s.\nAll later commits will be lost. Transactional producers that are still running will be fenced.\n", data, checkpoint)
+	if datafolder.IsFormatted(data) {
+		fmt.Println("This node becomes the only voter of a new quorum. Stop all other nodes first:\notherwise the old quorum keeps serving clients.")
+	}
 	if ok, err := r.confirm(ctx, &adminFlags{}, "restore the checkpoint"); !ok {
 		return err
 	}
-	if err := pebblelog.Restore(vfs.Default, checkpoint, log); err != nil {
-		return datafolder.OpenLogError(err)
+	quorum, err := datafolder.Restore(data, checkpoint)
+	if err != nil {
+		return err
 	}
 	fmt.Printf("Restored the checkpoint.\nStart kcoord again with the data folder %s.\nThen restart transactional producers that are still running.\n", data)
+	if quorum != nil {
+		fmt.Printf(rejoinAdvice, quorum.ClusterID)
+	}
 	return nil
 }

@@ -68,7 +68,7 @@ func (v *Versions) Change(ctx context.Context, c Change) (*Result, error) {
 	}
 	v.changing.Lock()
 	defer v.changing.Unlock()
-	if _, replicated := v.o.Backend.(interface{ Current() bool }); replicated {
+	if _, replicated := v.o.Backend.(term); replicated {
 		// Some answers write nothing. A deposed leader must not give them, so they pass a shard's gate first.
 		if err := flush(v.shards[:1]); err != nil {
 			return nil, err

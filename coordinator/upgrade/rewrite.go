@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/metadataversion"
-	"github.com/kcoord/kcoord/storage"
 )
 
 // retryInterval is the time between two attempts to rewrite the shards that could not be finished.
@@ -71,7 +70,7 @@ func (v *Versions) rewrite(r *Rewrite) bool {
 	for {
 		waiting, err := w.rewriteShards()
 		switch {
-		case v.isClosing(), errors.Is(err, storage.ErrDeposed):
+		case v.isClosing():
 			return false
 		case len(r.Done) == len(v.shards):
 			return true
@@ -140,8 +139,6 @@ func (w *rewriter) rewriteShards() (waiting int, problem error) {
 		switch {
 		case w.v.isClosing():
 			return waiting, problem
-		case errors.Is(err, storage.ErrDeposed):
-			return waiting, err
 		case err != nil:
 			problem = err
 			w.v.o.Log.Warn().Err(err).Int32("shard", int32(s.ID)).Msg("a shard could not be rewritten and is retried")

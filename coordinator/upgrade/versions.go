@@ -105,7 +105,13 @@ func (v *Versions) Close() {
 	v.rewriting.Wait()
 }
 
-func (v *Versions) isClosing() bool { return v.closing.Err() != nil }
+// term is a backend that ends when its node no longer leads the quorum.
+type term interface{ Err() error }
+
+func (v *Versions) isClosing() bool {
+	t, replicated := v.o.Backend.(term)
+	return v.closing.Err() != nil || replicated && t.Err() != nil
+}
 
 // sleep waits for the given time. It returns false if Close is called first.
 func (v *Versions) sleep(d time.Duration) bool {

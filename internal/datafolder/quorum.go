@@ -44,6 +44,9 @@ func ReadMembership(folder string) (*Membership, error) {
 	if err != nil || !meta.isFormatted() {
 		return nil, err
 	}
+	if meta[restoreKey] != "" {
+		return nil, usererror.Errorf("%s is being restored, or its restore was interrupted: finish `kcoord downgrade restore` first", folder)
+	}
 	m, err := parseMembership(meta)
 	if err != nil {
 		return nil, usererror.Errorf("%s is damaged: %w: restore the file, or replace this node's disk (docs/quorum.md)", filepath.Join(folder, metaFile), err)
@@ -98,16 +101,6 @@ func IsUsed(folder string) bool {
 	return len(entries) > 0 || err != nil && !errors.Is(err, os.ErrNotExist)
 }
 
-// Restart makes a formatted folder the only voter of a new quorum, for a restore. The quorum gets a new cluster id, so
-// the nodes of the old one refuse it. Restart does nothing if the folder is not formatted.
-func Restart(folder string) error {
-	old, err := ReadMembership(folder)
-	if old == nil {
-		return err
-	}
-	return writeMembership(folder, Membership{ClusterID: FormatUUID(RandomUUID()), NodeID: old.NodeID, DirectoryID: RandomUUID(), Standalone: true})
-}
-
 func writeMembership(folder string, m Membership) error {
 	meta, err := readMeta(folder)
 	if err != nil {
@@ -118,5 +111,6 @@ func writeMembership(folder string, m Membership) error {
 	meta[nodeKey] = strconv.Itoa(int(m.NodeID))
 	meta[directoryKey] = FormatUUID(m.DirectoryID)
 	meta[votersKey] = m.Voters()
+	delete(meta, restoreKey)
 	return meta.write(folder)
 }

@@ -38,6 +38,19 @@ func (b *Backend) View(view func(pebble.Reader) error) error {
 	return view(b.db)
 }
 
+// ViewFolder is like View for a closed data folder. It does not change the folder, and damaged data is not fatal.
+func ViewFolder(fs vfs.FS, dir string, view func(pebble.Reader) error) error {
+	b := &Backend{dir: dir, opts: Options{FS: fs, Fatal: func(error) {}}}
+	b.opts.setDefaults()
+	o := b.pebbleOptions()
+	o.ReadOnly = true
+	db, err := pebble.Open(fs.PathJoin(dir, dbFolder), o)
+	if err != nil {
+		return err
+	}
+	return errors.Join(view(db), db.Close(), b.err())
+}
+
 // Update changes keys of ReplicaSpace atomically. Any error ends the backend.
 func (b *Backend) Update(sync bool, fill func(*pebble.Batch) error) error {
 	if !b.beginUse() {

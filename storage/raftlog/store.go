@@ -85,6 +85,12 @@ func (s *Store) State() (st State, err error) {
 	return st, err
 }
 
+// ReadState reads the state of a closed data folder without changing it.
+func ReadState(fs vfs.FS, dir string) (st State, err error) {
+	err = pebblelog.ViewFolder(fs, dir, st.read)
+	return st, err
+}
+
 // Bootstrap begins a quorum, as if the entries up to a position had been applied and truncated. Nodes that join later
 // therefore get a snapshot, which includes the records that the folder already has.
 func (s *Store) Bootstrap(at Position, membership []byte) error {
