@@ -1,0 +1,123 @@
+package quorum
+
+import (
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// step gives a message to raft. Raft's only errors are about senders that it does not know, which is normal around a
+// change of the membership.
+func (r *Replica) step(m *pb.Message) { _ = r.raft.Step(m) }
+
+// advance carries out raft's output: it sends messages, and queues work for the disk.
+func (r *Replica) advance() { r.advanceWith(true) }
+
+// advanceAfterAck is like advance, but drops the messages with which raft only announces a new commit index. The next
+// entry or heartbeat contains that index too. This halves the messages per entry.
+func (r *Replica) advanceAfterAck() { r.advanceWith(r.log.lastChange > r.log.applied) }
+
+func (r *Replica) advanceWith(sendsEmptyAppends bool) {
+	for r.ctx.Err() == nil && r.raft.HasReady() {
+		ready := r.raft.Ready()
+		r.log.observe(&ready)
+		r.observeState(&ready)
+		for _, m := range ready.Messages {
+			switch {
+			case m.GetTo() == raft.LocalAppendThread:
+				r.queueAppend(m, ready.MustSync)
+			case m.GetTo() == raft.LocalApplyThread:
+				r.queueApply(m)
+			case sendsEmptyAppends || m.GetType() != pb.MsgApp || len(m.Entries) > 0:
+				r.send(m)
+			}
+		}
+	}
+	if r.advanced != nil {
+		close(r.advanced)
+		r.advanced = nil
+	}
+}
+
+// observeState follows changes of the role and the term. It runs before messages are sent, so a leader's lease has ended
+// before the leader votes for another node.
+func (r *Replica) observeState(ready *raft.Ready) {
+	term := max(r.term, ready.HardState.GetTerm())
+	if ready.SoftState == nil && term == r.term {
+		return
+	}
+	r.term = term
+	if ready.SoftState != nil {
+		r.state, r.leaderID = ready.RaftState, ready.Lead
+	}
+	r.endLeadership()
+	switch r.state {
+	case raft.StateLeader:
+		r.beginLeadership()
+	case raft.StateCandidate:
+		r.beginCandidacy()
+	}
+	if r.leaderID != raft.None {
+		r.election.attempts = 0
+	}
+	r.publish()
+}
+
+// deliver passes on the messages that have waited for the disk.
+func (r *Replica) deliver(responses []*pb.Message) {
+	for _, m := range responses {
+		if m.GetTo() == r.id {
+			r.step(m)
+		} else {
+			r.send(m)
+		}
+	}
+}
+
+// receive handles a message from another node. An error is fatal.
+func (r *Replica) receive(m *pb.Message, n *note) error {
+	r.resignWithoutMajority() // the process may have been stopped for a long time
+	switch m.GetType() {
+	case pb.MsgApp, pb.MsgHeartbeat:
+		return r.receiveFromLeader(m, n)
+	case pb.MsgAppResp, pb.MsgHeartbeatResp:
+		r.receiveFromFollower(m, n)
+	case pb.MsgPreVote, pb.MsgVote:
+		r.receiveVoteRequest(m)
+	case pb.MsgPreVoteResp, pb.MsgVoteResp:
+		r.receiveVote(m, n)
+	case pb.MsgTimeoutNow:
+		r.election.takeOver = m
+		r.applies.wake.send()
+	}
+	return nil
+}
+
+// following is what this node has heard from leaders.
+type following struct {
+	heardAt instant
+	// committed and cut are from the latest heartbeat.
+	committed, cut uint64
+	// stamp is from the heartbeat that is being answered.
+	stamp uint64
+	// catchUpTo is the first commit index that this process has heard of.
+	catchUpTo uint64
+}
+
+func (r *Replica) receiveFromLeader(m *pb.Message, n *note) error {
+	if m.GetTerm() >= r.term {
+		f := &r.following
+		f.heardAt = r.now()
+		r.promise()
+		if m.GetType() == pb.MsgHeartbeat {
+			f.stamp, f.committed, f.cut = n.stamp, n.committed, n.cut
+			if f.catchUpTo == 0 {
+				f.catchUpTo = n.committed
+			}
+			if err := r.checkHeartbeat(m, n); err != nil {
+				return err
+			}
+		}
+	}
+	r.step(m)
+	return nil
+}

@@ -1,0 +1,133 @@
+package quorum
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// floorInterval is how often the leader records how much of the log each member has, if the log grows.
+const floorInterval = 10 * time.Second
+
+// change is a proposed change of the membership. There is one at a time.
+type change struct {
+	roster roster
+	voters []uint64
+	// isRequested distinguishes requests from the leader's own changes, such as adding an observer.
+	isRequested bool
+	// needsBarrier means that one more entry must be committed after the change. A majority has then stored that the
+	// change is committed. Otherwise the others may be unable to elect a leader (etcd issue 12359).
+	needsBarrier bool
+	barrier      uint64
+	isCommitted  bool
+}
+
+// isChanging also covers a change that an earlier leader has begun.
+func (r *Replica) isChanging() bool { return r.log.lastChange > r.log.applied || r.members.isJoint() }
+
+// proposeChange appends a change of one member to the log.
+//
+// REQUIRES: l is ready, and no change is pending.
+func (r *Replica) proposeChange(l *leadership, kind pb.ConfChangeType, id uint64, m Member) *change {
+	c := &change{roster: r.nextRoster(l), voters: slices.Clone(r.members.Voters)}
+	c.roster.Members[id] = m
+	switch kind {
+	case pb.ConfChangeAddNode:
+		c.voters = append(c.voters, id)
+	case pb.ConfChangeAddLearnerNode:
+		c.voters = slices.DeleteFunc(c.voters, func(v uint64) bool { return v == id })
+	case pb.ConfChangeRemoveNode:
+		delete(c.roster.Members, id)
+		delete(c.roster.Floors, id)
+	}
+	entry := &pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{{Type: kind.Enum(), NodeId: new(id)}}}
+	if len(c.voters) != len(r.members.Voters) {
+		entry.Transition, c.needsBarrier = pb.ConfChangeTransitionJointImplicit.Enum(), true
+	}
+	l.change, l.rosterAt = c, r.now()
+	var err error
+	if entry.Context, err = json.Marshal(c.roster); err == nil {
+		err = r.raft.ProposeConfChange(entry)
+	}
+	r.advance()
+	if err != nil || r.log.lastChange != r.log.last {
+		r.resign("raft has dropped a change of the members")
+	}
+	return c
+}
+
+// nextRoster returns a copy of the roster with current floors.
+func (r *Replica) nextRoster(l *leadership) roster {
+	next := r.members.roster
+	next.Origin = cmp.Or(next.Origin, rand.Text())
+	next.Members, next.Floors = maps.Clone(next.Members), map[uint64]uint64{r.id: r.log.applied}
+	for id, f := range l.followers {
+		next.Floors[id] = max(r.members.Floors[id], min(f.match, r.log.applied))
+	}
+	return next
+}
+
+// maintainMembers completes the pending change, and starts the next of the leader's own changes.
+func (r *Replica) maintainMembers(l *leadership) {
+	c := l.change
+	switch {
+	case !l.isReady || r.isChanging():
+	case !r.members.isVoter(r.id):
+		if c != nil {
+			c.isCommitted = true
+		}
+		if to, isPossible := r.successor(l, anyNode); to != 0 {
+			r.handOver(to, "it is no longer a voter")
+		} else if !isPossible {
+			r.resign("it is no longer a voter")
+		}
+	case c != nil && c.needsBarrier:
+		_ = r.raft.Propose(nil)
+		r.advance()
+		c.needsBarrier, c.barrier = false, r.log.last
+	case c == nil || r.log.applied >= c.barrier:
+		if c != nil {
+			c.isCommitted, l.change = true, nil
+		}
+		if !l.isHandingOver && !l.isProbing {
+			r.proposeOwnChange(l)
+		}
+	}
+}
+
+// proposeOwnChange registers a member, drops a silent observer or raises the floors, if any of this is due.
+func (r *Replica) proposeOwnChange(l *leadership) {
+	if !r.members.Members[r.id].equal(r.self) || r.members.Origin == "" {
+		r.proposeChange(l, pb.ConfChangeUpdateNode, r.id, r.self)
+		return
+	}
+	for id, m := range l.registrations {
+		delete(l.registrations, id)
+		if known, ok := r.members.Members[id]; !ok {
+			r.o.Logger.Info().Stringer("member", m).Msg("a new observer follows the quorum")
+			r.proposeChange(l, pb.ConfChangeAddLearnerNode, id, m)
+			return
+		} else if !known.equal(m) {
+			r.proposeChange(l, pb.ConfChangeUpdateNode, id, m)
+			return
+		}
+	}
+	raisesFloors := !r.isRecent(l.rosterAt, floorInterval) && r.log.applied > r.log.lastChange+1
+	for id, f := range l.followers {
+		if r.members.isVoter(id) {
+			raisesFloors = raisesFloors || r.members.Floors[id] <= bootstrapIndex && f.match > bootstrapIndex
+		} else if !r.isRecent(max(f.trackedAt, f.heardAt), r.o.ObserverTimeout) {
+			r.o.Logger.Info().Stringer("member", r.members.Members[id]).Msg("dropping a silent observer")
+			r.proposeChange(l, pb.ConfChangeRemoveNode, id, Member{})
+			return
+		}
+	}
+	if raisesFloors {
+		r.proposeChange(l, pb.ConfChangeUpdateNode, r.id, r.self)
+	}
+}

@@ -1,0 +1,59 @@
+// Package quorum replicates a raftlog.Store with go.etcd.io/raft, and changes its voters as Kafka's KIP-853 does.
+//
+// # The path of an entry
+//
+// Raft has no goroutine of its own. A goroutine with a proposal, a message or a timeout locks Replica.mu, steps raft and
+// calls advance, which sends raft's messages and queues its writes. Unexported methods require that lock, unless they
+// lock it themselves or use the disk or the network. appendLoop syncs entries and votes. applyLoop applies committed
+// entries, which releases the leader's replies. The leader's sync runs in parallel with those of the followers. An
+// entry costs one message to each follower and one back.
+//
+// # Terms
+//
+//   - Options.Lead is called only after the term's first entry is applied, so the leader has all acknowledged records.
+//   - The backend of a term is deposed before this node sends any message of a later term. It is never used again.
+//   - A proposal is appended exactly once in its term, or the term ends.
+//   - A leader resigns when it hears no majority, and hands over when its disk is stalled.
+//
+// # The lease
+//
+// A leader may answer without writing only while no other leader can exist. Each heartbeat has a stamp from the leader's
+// monotonic clock. The follower returns the stamp with a promise: the time for which it neither votes nor campaigns. The
+// lease ends at the latest stamp plus 90 % of the promise that a majority has returned.
+//
+//   - The follower names the time, so nodes may have different timeouts.
+//   - The stamp is older than the promise, so delays and SIGSTOP only shorten the lease.
+//   - A node that starts does not vote for maxPromise.
+//   - Voters ignore their promises only in a handover. The leader resigns before it asks for one.
+//   - The lease is computed again when the voters change.
+//
+// The wall clock plays no part. The monotonic clock must keep running, which is not true for a suspended machine. Such a
+// leader can answer stale reads for the rest of its lease after it resumes. It still cannot commit.
+//
+// # Members
+//
+// A raft id is a hash of the node id and the directory id, so a new disk cannot vote a second time. In a static quorum it
+// derives from the node id alone. Observers are raft's learners. Each change carries the whole roster, and only one is
+// pending at a time.
+//
+// Voters change through a joint configuration, which needs majorities of both the old and the new voters. Kafka needs
+// only the new ones. A leader that is being removed appends no more records: with the longest log, it would refuse its
+// vote to a successor that may still need it.
+//
+// # Logs that went back
+//
+// Raft assumes that a node keeps the entries that it has acknowledged. A folder from a backup breaks this rule, and so
+// does an empty folder with the old raft id. A node notices the loss in two ways. Each heartbeat names the last entry that
+// the node has acknowledged in the term. Each new connection names the node's floor from the roster, which is at most
+// floorInterval old. The node then recovers until it has caught up with a leader, also across restarts. Meanwhile it does
+// not campaign, and its vote counts only if all voters agree.
+//
+// This is a safety net with gaps. A loss stays unnoticed if no reachable node knows of the lost entries, and a node cannot
+// recall the votes that it has lost. Only a new directory id is always safe.
+//
+// # Truncation and snapshots
+//
+// All nodes truncate the entries that every member has, and keep up to Options.RetainBytes for members that lag. The
+// remaining entries are also in memory. A member that needs older ones gets a snapshot on a separate connection. It
+// stages the snapshot on disk first, so raft sees only complete snapshots.
+package quorum

@@ -1,0 +1,133 @@
+package quorum
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// maxPromise is the longest promise that a lease may rely on. A node that starts has forgotten its last promise, and its
+// settings may have changed, so it does not vote for this long. No release may lower the value.
+const maxPromise = 500 * time.Millisecond
+
+// transferVote is the context of raft's vote requests after a handover.
+const transferVote = "CampaignTransfer"
+
+// election has the timeouts of elections. Raft's own timeouts count ticks, which can be late or come in bursts.
+type election struct {
+	// promisedUntil is when this node may vote again, even for itself. campaignAt is when it starts an election.
+	promisedUntil, campaignAt instant
+	// attempts counts this node's elections since it last knew a leader, and total since it started.
+	attempts, total uint64
+	// takeOver is the leader's request to take over, until this node has applied all committed entries.
+	takeOver *pb.Message
+}
+
+func (r *Replica) delayFirstElection() {
+	if len(r.members.Members) != 1 {
+		r.election.promisedUntil = r.now() + maxPromise
+		r.election.campaignAt = r.election.promisedUntil + rand.N(r.o.ElectionTimeout)
+	}
+}
+
+// promise keeps this node out of elections for one fetch timeout.
+func (r *Replica) promise() {
+	e := &r.election
+	e.promisedUntil = max(e.promisedUntil, r.now()+r.o.FetchTimeout)
+	e.campaignAt = e.promisedUntil + rand.N(r.o.ElectionTimeout)
+}
+
+// delayElection leaves time for an election to finish. The time grows if elections fail, because disks may be slow.
+func (r *Replica) delayElection() {
+	e := &r.election
+	delay := r.o.ElectionTimeout << min(e.attempts/2, 4)
+	e.campaignAt = max(e.promisedUntil, r.now()+delay) + rand.N(delay)
+}
+
+func (r *Replica) beginCandidacy() {
+	r.election.attempts++
+	r.election.total++
+	r.delayElection()
+}
+
+func (r *Replica) timerLoop() {
+	timer := time.NewTimer(0)
+	for wait(r.ctx, timer.C) {
+		r.mu.Lock()
+		timer.Reset(r.tick())
+		r.unlock()
+	}
+}
+
+// tick does the work that depends on time, and returns the delay until the next call.
+func (r *Replica) tick() time.Duration {
+	r.resignWithoutMajority()
+	if l := r.leading; l != nil {
+		r.tickLeader(l)
+		return r.o.heartbeat()
+	}
+	if len(r.applies.messages) > 0 {
+		r.applies.wake.send()
+	}
+	if r.now() >= r.election.campaignAt {
+		r.delayElection()
+		_ = r.raft.ForgetLeader()
+		if r.mayLead() && r.appends.isIdle() {
+			clear(r.recovery.votes)
+			_ = r.raft.Campaign()
+		}
+	}
+	return min(r.o.heartbeat(), r.election.campaignAt-r.now())
+}
+
+func (r *Replica) mayLead() bool {
+	return r.members.hasVote(r.id) && !r.isRetired && !r.recovery.isActive
+}
+
+// takeOver starts the election of a handover. Raft refuses it while a change of the membership is not applied.
+func (r *Replica) takeOver() {
+	if m := r.election.takeOver; m != nil && r.log.applied >= r.log.committed {
+		r.election.takeOver = nil
+		if r.mayLead() {
+			r.step(m)
+		}
+	}
+}
+
+// receiveVoteRequest ignores a request while a lease may depend on this node. In a handover, the leader has ended its
+// lease already.
+func (r *Replica) receiveVoteRequest(m *pb.Message) {
+	if string(m.Context) != transferVote && (r.leading != nil || r.now() < r.election.promisedUntil) {
+		return
+	}
+	r.step(m)
+	r.advance()
+	if m.GetType() == pb.MsgVote && r.appends.vote.For == m.GetFrom() {
+		r.delayElection()
+	}
+}
+
+// receiveVote counts a vote once this node's own term and vote are durable. Otherwise the node could lead, crash, and
+// lead the same term again. This also keeps a node with a stalled disk from winning.
+func (r *Replica) receiveVote(m *pb.Message, n *note) {
+	if m.GetReject() {
+		r.step(m)
+		return
+	}
+	r.deliverWhenDurable(r.trustedVotes(m, n)...)
+}
+
+// resign makes the leader a follower.
+func (r *Replica) resign(reason string) {
+	r.o.Logger.Info().Uint64("term", r.term).Str("reason", reason).Msg("this node gives up the leadership")
+	// Raft has no call for this. Its first check marks all followers as silent, so the second one fails.
+	for range 2 {
+		r.step(&pb.Message{Type: pb.MsgCheckQuorum.Enum(), From: new(raft.LocalAppendThread)})
+	}
+	if r.raft.BasicStatus().RaftState == raft.StateLeader { // a sole voter yields only to a higher term
+		r.step(&pb.Message{Type: pb.MsgForgetLeader.Enum(), Term: new(r.term + 1)})
+	}
+	r.advance()
+}

@@ -1,0 +1,127 @@
+package quorum
+
+import (
+	"math"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/raftlog"
+)
+
+// entryLog is raft's view of the log: a copy in memory of all durable entries, so raft never waits for the disk.
+type entryLog struct {
+	*raft.MemoryStorage
+	// last includes entries that are not durable yet. lastChange is the latest entry that changes the membership.
+	last, lastChange, committed, applied uint64
+	// retained is the size of the applied entries. truncateAt is the size at which the next truncation is tried.
+	retained, truncateAt int64
+}
+
+// entrySize returns roughly the memory that an entry needs.
+func entrySize(e *pb.Entry) int64 { return int64(len(e.Data)) + 150 }
+
+func position(e *pb.Entry) raftlog.Position {
+	return raftlog.Position{Term: storage.Term(e.GetTerm()), Index: e.GetIndex()}
+}
+
+// load reads the log from the disk. At the first start, it bootstraps the log.
+func (r *Replica) load() error {
+	st, err := r.o.Log.State()
+	if err == nil && st.Last.Index == 0 {
+		if err = bootstrap(&r.o, r.id); err == nil {
+			st, err = r.o.Log.State()
+		}
+	}
+	if err != nil {
+		return err
+	}
+	r.term, r.appends.vote = uint64(st.Vote.Term), st.Vote
+	r.recovery.isActive = st.Vote.Recovering
+	r.log = entryLog{MemoryStorage: raft.NewMemoryStorage(), last: st.Last.Index, committed: st.Vote.Commit, applied: st.Applied.Index}
+	err = r.log.SetHardState(&pb.HardState{Term: new(r.term), Vote: new(st.Vote.For), Commit: new(st.Vote.Commit)})
+	if err != nil || st.Last.Index == 0 {
+		return err
+	}
+	var start *pb.Snapshot
+	if start, r.members, err = raftSnapshot(st.Truncated, st.Membership); err != nil {
+		return err
+	}
+	if err := r.log.ApplySnapshot(start); err != nil {
+		return err
+	}
+	stored, err := r.o.Log.Entries(st.Truncated.Index+1, st.Last.Index+1, math.MaxUint64)
+	if err != nil {
+		return err
+	}
+	entries := make([]*pb.Entry, len(stored))
+	for i, e := range stored {
+		entries[i] = &pb.Entry{Term: new(uint64(e.Term)), Index: new(e.Index), Type: pb.EntryType(e.Type).Enum(), Data: e.Data}
+		if e.Index <= r.log.applied {
+			r.log.retained += entrySize(entries[i])
+		}
+	}
+	return r.log.Append(entries)
+}
+
+// Snapshot returns a placeholder. The real snapshot is taken when it is sent, at this position or a later one.
+func (l *entryLog) Snapshot() (*pb.Snapshot, error) {
+	return &pb.Snapshot{Metadata: &pb.SnapshotMetadata{Index: new(l.applied), Term: new(l.termOf(l.applied))}}, nil
+}
+
+// termOf returns the term of a durable entry, or 0 if the log does not have the entry.
+func (l *entryLog) termOf(index uint64) uint64 {
+	term, _ := l.Term(index)
+	return term
+}
+
+// durable returns the index of the last durable entry.
+func (l *entryLog) durable() uint64 {
+	index, _ := l.LastIndex()
+	return index
+}
+
+func (l *entryLog) observe(ready *raft.Ready) {
+	l.committed = max(l.committed, ready.HardState.GetCommit())
+	if !raft.IsEmptySnap(ready.Snapshot) {
+		l.last, l.lastChange = ready.Snapshot.GetMetadata().GetIndex(), 0
+	}
+	for _, e := range ready.Entries {
+		l.last = e.GetIndex()
+		if e.GetType() != pb.EntryNormal || l.lastChange > l.last {
+			l.lastChange = l.last
+		}
+	}
+}
+
+// truncate drops the applied entries that all members have, and those beyond Options.RetainBytes. It returns the last
+// dropped position, or zero. Entries that are dropped early never reach one of pebble's tables.
+func (r *Replica) truncate() (through raftlog.Position, err error) {
+	l := &r.log
+	first, _ := l.FirstIndex()
+	if l.retained < l.truncateAt || first > l.applied || r.snapshots.installing != nil {
+		return through, nil
+	}
+	cut, needed := r.following.cut, uint64(math.MaxUint64)
+	if r.leading != nil {
+		cut, needed = r.leading.cut(), r.neededAfterSnapshots()
+	}
+	entries, err := l.Entries(first, l.applied+1, math.MaxUint64)
+	for _, e := range entries {
+		limit := r.o.RetainBytes
+		if e.GetIndex() > needed {
+			limit *= snapshotRetainFactor
+		}
+		if e.GetIndex() > cut && l.retained <= limit {
+			break
+		}
+		l.retained -= entrySize(e)
+		through = position(e)
+	}
+	l.truncateAt = l.retained + max(r.o.RetainBytes/64, l.retained/8)
+	if through.Index == 0 {
+		return through, err
+	}
+	return through, l.Compact(through.Index)
+}

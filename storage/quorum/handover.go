@@ -1,0 +1,124 @@
+package quorum
+
+import (
+	"context"
+	"fmt"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+const anyNode = -1
+
+// applyStallFactor extends Options.StallTimeout for applying entries, because a purge or a checkpoint takes long.
+const applyStallFactor = 20
+
+// Transfer hands the leadership to a voter and waits until that voter leads. With the node id -1, it chooses the first
+// voter that has the whole log.
+func (r *Replica) Transfer(ctx context.Context, node int32) error {
+	r.mu.Lock()
+	defer r.unlock()
+	l, err := r.checkLeader()
+	if err != nil || node == r.self.Node {
+		return err
+	}
+	if _, ok := r.members.voterWithNode(node); !ok && node != anyNode {
+		return fmt.Errorf("%w: node %d is not a voter", ErrVoterNotFound, node)
+	}
+	return r.transfer(ctx, l, node)
+}
+
+// Retire hands over the leadership if this node leads, and keeps the node from being elected again. The node still
+// follows and votes. If no other voter can take over, the node leads until Close.
+func (r *Replica) Retire(ctx context.Context) error {
+	r.mu.Lock()
+	defer r.unlock()
+	wasRetired := r.isRetired
+	r.isRetired = true
+	if wasRetired || r.leading == nil || len(r.members.Voters) == 1 && r.members.isVoter(r.id) {
+		return nil
+	}
+	return r.transfer(ctx, r.leading, anyNode)
+}
+
+// transfer holds back proposals until a successor has the whole log. If none gets that far, the term continues.
+func (r *Replica) transfer(ctx context.Context, l *leadership, node int32) error {
+	ctx, cancel := context.WithTimeout(ctx, r.o.RequestTimeout)
+	defer cancel()
+	if err := r.await(ctx, func() bool { return !l.isHandingOver }); err != nil {
+		return err
+	}
+	l.isHandingOver = true
+	defer r.releaseProposals(l)
+	if r.leading == l && r.members.isVoter(r.id) {
+		_ = r.raft.Propose(nil) // the successor must acknowledge this entry, which shows that it is still running
+		r.advance()
+	}
+	var to uint64
+	err := r.await(ctx, func() bool {
+		if r.leading != l {
+			return true
+		}
+		var isPossible bool
+		to, isPossible = r.successor(l, node)
+		return !isPossible || to != 0 && r.log.applied == r.log.last
+	})
+	switch {
+	case r.leading != l:
+		return ErrNotLeader
+	case err != nil || to == 0:
+		return fmt.Errorf("%w: the next leader must be a voter that is running and has caught up", ErrTimedOut)
+	}
+	r.handOver(to, "a handover was requested")
+	if err := r.awaitNextLeader(ctx); err != nil {
+		return err
+	}
+	if r.leaderID != to && node != anyNode {
+		return fmt.Errorf("%w: another node than %d has won the election", ErrTimedOut, node)
+	}
+	return nil
+}
+
+// awaitNextLeader waits until this node has stored an entry of the next leader.
+func (r *Replica) awaitNextLeader(ctx context.Context) error {
+	return r.await(ctx, func() bool { return r.leaderID != raft.None && r.log.termOf(r.log.durable()) == r.term })
+}
+
+func (r *Replica) releaseProposals(l *leadership) {
+	held := l.held
+	l.isHandingOver, l.held = false, nil
+	for _, data := range held {
+		r.propose(l, data)
+	}
+}
+
+// successor returns a voter that can lead and has the whole log, or 0. It also reports whether one may still get there.
+func (r *Replica) successor(l *leadership, node int32) (to uint64, isPossible bool) {
+	for _, id := range r.members.Voters {
+		f := l.followers[id]
+		if f == nil || f.flags&(flagRetired|flagRecovering) != 0 || !r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout) ||
+			node != anyNode && r.members.Members[id].Node != node {
+			continue
+		}
+		isPossible = true
+		if f.match == r.log.last && (to == 0 || f.heardAt > l.followers[to].heardAt) {
+			to = id
+		}
+	}
+	return to, isPossible
+}
+
+// handOver ends the term and asks a voter to start an election at once. Voters break their promises for that election,
+// so the lease must end first, and must not resume if the election is late.
+func (r *Replica) handOver(to uint64, reason string) {
+	term := r.term
+	r.raft.Tick() // announces the commit index
+	r.advance()
+	r.resign(reason)
+	r.send(&pb.Message{Type: pb.MsgTimeoutNow.Enum(), From: new(r.id), To: new(to), Term: new(term)})
+}
+
+func (r *Replica) isStalled() bool {
+	return r.appends.busySince != 0 && !r.isRecent(r.appends.busySince, r.o.StallTimeout) ||
+		r.applies.busySince != 0 && !r.isRecent(r.applies.busySince, applyStallFactor*r.o.StallTimeout)
+}

@@ -1,0 +1,239 @@
+package quorum
+
+import (
+	"errors"
+	"maps"
+	"math"
+	"sync/atomic"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/raftlog"
+)
+
+// leadership is the state of one term in which this node leads.
+type leadership struct {
+	term uint64
+	// first is the index of the term's first entry. isReady means that it is applied.
+	first   uint64
+	isReady bool
+	backend *raftlog.Term // nil until leadLoop has opened it
+	ended   chan struct{}
+
+	followers map[uint64]*follower // all other members
+	// leaseUntil is an instant. It is read without r.mu.
+	leaseUntil atomic.Int64
+	// majorityHeardAt is the time since which a majority has answered.
+	majorityHeardAt instant
+
+	isHandingOver bool
+	held          [][]byte // proposals that wait during a handover
+
+	change        *change           // the pending change of the membership
+	isProbing     bool              // AddVoter is checking the new voter
+	registrations map[uint64]Member // not proposed yet
+	rosterAt      instant           // when the latest roster was proposed
+}
+
+// follower is what the leader knows about another member.
+type follower struct {
+	trackedAt, heardAt, caughtUpAt, leaseUntil instant
+	match, applied                             uint64
+	// target was the commit index at the time targetAt. Under load, a follower never reaches the current one.
+	target   uint64
+	targetAt instant
+	flags    uint64 // from its latest note
+	// isGettingSnapshot is true during the transfer. The follower needs the entries after snapshotIndex until it has
+	// caught up.
+	isGettingSnapshot bool
+	snapshotIndex     uint64
+}
+
+func (r *Replica) beginLeadership() {
+	r.leading = &leadership{
+		term: r.term, first: r.log.last, ended: make(chan struct{}), rosterAt: r.now(),
+		followers: map[uint64]*follower{}, registrations: map[uint64]Member{},
+	}
+	r.trackMembers(r.leading)
+	r.applies.wake.send()
+	r.raft.Tick() // the first heartbeat begins the lease
+}
+
+func (r *Replica) endLeadership() {
+	l := r.leading
+	if l == nil {
+		return
+	}
+	r.leading = nil
+	l.leaseUntil.Store(0)
+	if l.backend != nil {
+		l.backend.Depose()
+	}
+	close(l.ended)
+	r.delayElection()
+}
+
+// trackMembers adjusts the leader to the current membership.
+func (r *Replica) trackMembers(l *leadership) {
+	maps.DeleteFunc(l.followers, func(id uint64, _ *follower) bool {
+		_, ok := r.members.Members[id]
+		return !ok
+	})
+	for id := range r.members.Members {
+		if id != r.id && l.followers[id] == nil {
+			l.followers[id] = &follower{trackedAt: r.now(), target: r.log.last, targetAt: r.now()}
+		}
+	}
+	r.countMajority(l)
+}
+
+// countMajority computes the lease, and the time at which a majority has last answered.
+func (r *Replica) countMajority(l *leadership) {
+	of := func(value func(*follower) instant) instant {
+		return r.members.majority(func(id uint64) instant {
+			if id == r.id {
+				return forever
+			}
+			return value(l.followers[id])
+		})
+	}
+	l.leaseUntil.Store(int64(of(func(f *follower) instant { return f.leaseUntil })))
+	l.majorityHeardAt = of(func(f *follower) instant { return max(f.trackedAt, f.heardAt) })
+}
+
+func (r *Replica) resignWithoutMajority() {
+	if l := r.leading; l != nil && !r.isRecent(l.majorityHeardAt, r.o.FetchTimeout*3/2) {
+		r.resign("a majority of the voters has not answered")
+	}
+}
+
+func (r *Replica) receiveFromFollower(m *pb.Message, n *note) {
+	l := r.leading
+	if l == nil || m.GetTerm() != l.term {
+		r.step(m)
+		return
+	}
+	f := l.followers[m.GetFrom()]
+	if f == nil || m.GetIndex() > r.log.last {
+		return
+	}
+	f.heardAt, f.applied, f.flags = r.now(), n.applied, n.flags
+	if m.GetType() == pb.MsgHeartbeatResp {
+		// A tenth of the promise allows for clocks that run at different speeds.
+		f.leaseUntil = max(f.leaseUntil, instant(n.stamp+n.promise*9/10))
+		if n.flags&flagLacksMatch != 0 {
+			r.resetProgress()
+			return
+		}
+	}
+	r.countMajority(l)
+	r.step(m)
+	if isAck(m) {
+		f.match = max(f.match, m.GetIndex())
+		r.advanceAfterAck()
+	}
+	f.checkCaughtUp(r.log.committed)
+}
+
+func (f *follower) checkCaughtUp(committed uint64) {
+	switch {
+	case f.match >= committed:
+		f.caughtUpAt, f.snapshotIndex = f.heardAt, 0
+	case f.match >= f.target:
+		f.caughtUpAt = f.targetAt
+	default:
+		return
+	}
+	f.target, f.targetAt = committed, f.heardAt
+}
+
+// cut returns the index up to which all members have the log.
+func (l *leadership) cut() uint64 {
+	cut := uint64(math.MaxUint64)
+	for _, f := range l.followers {
+		cut = min(cut, f.match)
+	}
+	return cut
+}
+
+func (r *Replica) tickLeader(l *leadership) {
+	r.raft.Tick()
+	r.advance()
+	if r.isStalled() {
+		if to, _ := r.successor(l, anyNode); to != 0 {
+			r.handOver(to, "its disk is stalled")
+			return
+		}
+	}
+	r.maintainMembers(l)
+}
+
+func (r *Replica) leadAfterApply(l *leadership) {
+	wasReady := l.isReady
+	if l.isReady = r.log.applied >= l.first; l.isReady && !wasReady {
+		r.following.catchUpTo, r.recovery.hasLed = l.first, true
+		r.leadWake.send()
+	}
+	if !wasReady || l.change != nil {
+		r.maintainMembers(l)
+	}
+}
+
+// propose appends data to the log exactly once, or the term ends.
+func (r *Replica) propose(l *leadership, data []byte) {
+	switch {
+	case r.leading != l:
+	case l.isHandingOver || !r.members.isVoter(r.id):
+		l.held = append(l.held, data)
+	case r.raft.Propose(data) != nil:
+		r.resign("raft has dropped a proposal")
+	}
+}
+
+// leadLoop calls Options.Lead and its stop function for one term after the other.
+func (r *Replica) leadLoop() {
+	for wait(r.ctx, r.leadWake) {
+		r.mu.Lock()
+		if l := r.leading; l != nil && l.isReady {
+			r.isServing = true
+			r.mu.Unlock()
+			err := r.serve(l)
+			r.mu.Lock()
+			r.isServing = false
+			if r.leading == l {
+				r.o.Logger.Error().Err(err).Msg("this node was elected, but cannot serve")
+				r.resign("it cannot serve")
+				r.election.campaignAt += 2 * r.o.FetchTimeout // let another node win
+			}
+		}
+		r.unlock()
+	}
+}
+
+// serve returns when the term has ended, or with an error.
+func (r *Replica) serve(l *leadership) error {
+	propose := func(data []byte) {
+		r.mu.Lock()
+		defer r.unlock()
+		r.propose(l, data)
+	}
+	hasLease := func() bool { return r.now() < instant(l.leaseUntil.Load()) }
+	backend, err := r.o.Log.Lead(storage.Term(l.term), propose, hasLease)
+	if err != nil {
+		return err
+	}
+	r.mu.Lock()
+	l.backend = backend
+	isLeading := r.leading == l
+	r.mu.Unlock()
+	if isLeading {
+		var stop func()
+		if stop, err = r.o.Lead(storage.Term(l.term), backend); err == nil {
+			<-l.ended
+			stop()
+		}
+	}
+	backend.Depose()
+	return errors.Join(err, backend.Close())
+}

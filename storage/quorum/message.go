@@ -1,0 +1,134 @@
+package quorum
+
+import (
+	"encoding/binary"
+	"errors"
+	"net"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kcoord/kcoord/storage/quorum/link"
+)
+
+// note accompanies each raft message. It is encoded as a count and that many varints. A later release may append
+// fields: unknown ones are skipped, and missing ones are zero.
+type note struct {
+	flags, applied uint64
+	// stamp is the leader's clock in a heartbeat. The response repeats it, and promises not to vote for some
+	// nanoseconds.
+	stamp, promise uint64
+	// The other fields are only in heartbeats. match and matchTerm are the last entry that the follower has
+	// acknowledged. All members have the log up to cut.
+	match, matchTerm, committed, last, cut uint64
+}
+
+const (
+	flagRetired = 1 << iota
+	flagRecovering
+	flagLacksMatch
+)
+
+func (n *note) fields() [9]*uint64 {
+	return [...]*uint64{&n.flags, &n.applied, &n.stamp, &n.promise, &n.match, &n.matchTerm, &n.committed, &n.last, &n.cut}
+}
+
+func encodeMessage(to []byte, m *pb.Message, n *note) ([]byte, error) {
+	fields := n.fields()
+	to = append(to, byte(len(fields)))
+	for _, f := range fields {
+		to = binary.AppendUvarint(to, *f)
+	}
+	return proto.MarshalOptions{}.MarshalAppend(to, m)
+}
+
+var errMalformed = errors.New("malformed message")
+
+func decodeMessage(b []byte) (m *pb.Message, n note, err error) {
+	if len(b) == 0 {
+		return nil, n, errMalformed
+	}
+	fields, count, b := n.fields(), int(b[0]), b[1:]
+	for i := range count {
+		value, size := binary.Uvarint(b)
+		if size <= 0 {
+			return nil, n, errMalformed
+		}
+		if b = b[size:]; i < len(fields) {
+			*fields[i] = value
+		}
+	}
+	m = new(pb.Message)
+	return m, n, proto.Unmarshal(b, m)
+}
+
+func (r *Replica) noteFor(m *pb.Message) note {
+	n := note{applied: r.log.applied}
+	if r.isRetired {
+		n.flags |= flagRetired
+	}
+	if r.recovery.isActive {
+		n.flags |= flagRecovering
+	}
+	switch m.GetType() {
+	case pb.MsgHeartbeat:
+		n.stamp, n.committed, n.last = uint64(r.now()), r.log.committed, r.log.last
+		if l := r.leading; l != nil && l.followers[m.GetTo()] != nil {
+			n.cut, n.match = l.cut(), l.followers[m.GetTo()].match
+			if n.matchTerm = l.term; n.match < l.first {
+				n.matchTerm = r.log.termOf(n.match)
+			}
+		}
+	case pb.MsgHeartbeatResp:
+		n.stamp, n.promise = r.following.stamp, uint64(min(r.o.FetchTimeout, maxPromise))
+		if r.recovery.lacksMatch {
+			n.flags |= flagLacksMatch
+		}
+	}
+	return n
+}
+
+// send passes a message to the network, which may lose it.
+func (r *Replica) send(m *pb.Message) {
+	if r.ctx.Err() != nil {
+		return
+	}
+	if m.GetType() == pb.MsgSnap {
+		r.startSnapshot(m.GetTo())
+		return
+	}
+	n := r.noteFor(m)
+	var err error
+	if r.encoded, err = encodeMessage(r.encoded[:0], m, &n); err == nil {
+		r.senderTo(m.GetTo()).Send(r.encoded)
+	}
+}
+
+// serveMessages receives a node's messages. It replaces that node's earlier connection.
+func (r *Replica) serveMessages(c net.Conn, from *hello) error {
+	r.mu.Lock()
+	p := r.peer(from.ID)
+	earlier := p.incoming
+	p.incoming = c
+	r.mu.Unlock()
+	if earlier != nil {
+		go earlier.Close() // TLS may wait for the network
+	}
+	return link.Receive(c, func(b []byte) error {
+		m, n, err := decodeMessage(b)
+		if err != nil || m.GetFrom() != from.ID || m.GetTo() != r.id || m.GetTerm() == 0 {
+			return errMalformed
+		}
+		r.mu.Lock()
+		if r.ctx.Err() != nil || p.incoming != c || r.isOtherQuorum(from) {
+			r.mu.Unlock()
+			return net.ErrClosed
+		}
+		err = r.receive(m, &n)
+		r.unlock()
+		if err != nil {
+			r.fail(err)
+		}
+		return err
+	})
+}

@@ -1,0 +1,96 @@
+package quorum
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/raftlog"
+)
+
+// Options configure a Replica. The defaults are for production.
+type Options struct {
+	// Self is this node. Nodes reach each other at the endpoint that has the name of Self's first endpoint.
+	Self Member
+	// ClusterID and Settings must be equal on all nodes. Nodes that differ refuse each other. Settings is readable text,
+	// such as "offsets.topic.num.partitions=50".
+	ClusterID, Settings string
+	// Voters are the first voters of the quorum, from `kcoord storage format`. They are used only at the first start.
+	// A node that joins an existing quorum has none.
+	Voters []Member
+	// Static means that the voters never change. They are then identified by their node id alone.
+	Static bool
+	// Bootstrap has addresses at which this node asks for the leader, in addition to those of the members it knows.
+	Bootstrap []string
+	// AutoJoin makes this node a voter once it has caught up. It replaces a voter with the same node id.
+	AutoJoin bool
+
+	// Log is this node's log. The caller closes it after the Replica.
+	Log *raftlog.Store
+	// Dial connects to another node, which passes the connection to its ServeConn.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Lead is called when this node leads and has applied all entries of earlier terms. The backend fails with
+	// storage.ErrDeposed when the term ends, even if Lead has not returned yet. Then stop is called. The calls of Lead
+	// and stop never overlap. If Lead returns an error, this node gives up the leadership.
+	Lead func(term storage.Term, backend *raftlog.Term) (stop func(), err error)
+	// Finalized returns the finalized metadata version, or 0 if it is unknown. AddVoter refuses nodes that do not
+	// support it. The function is optional.
+	Finalized func() int16
+	// Fatal is called once if the Replica cannot continue. The Replica can then only be closed.
+	Fatal  func(error)
+	Logger zerolog.Logger
+
+	// FetchTimeout is how long a voter waits for the leader before it starts an election. A leader resigns after 1.5
+	// times as long without a majority. The default is 300 ms.
+	FetchTimeout time.Duration
+	// ElectionTimeout limits the random delay before an election, and before the next one if it fails. The default is
+	// half of FetchTimeout, and at most 1 s.
+	ElectionTimeout time.Duration
+	// RequestTimeout limits connection attempts, changes of voters and transfers. The default is 2 s.
+	RequestTimeout time.Duration
+	// StallTimeout is how long a write of the leader may take before it resigns. The default is 10 × FetchTimeout.
+	StallTimeout time.Duration
+	// ObserverTimeout is how long the leader keeps a silent observer. The default is 5 min.
+	ObserverTimeout time.Duration
+	// RetainBytes is how much of the applied log is kept for nodes that lag. The default is 64 MiB.
+	RetainBytes int64
+	// SnapshotBytesPerSecond limits the speed at which the leader sends snapshots. The default is 64 MiB.
+	SnapshotBytesPerSecond int64
+
+	// beforeSync lets tests slow down the disk. Fake time stands still if pebble waits with a lock held.
+	beforeSync func()
+}
+
+func (o *Options) setDefaults() {
+	o.FetchTimeout = cmp.Or(o.FetchTimeout, 300*time.Millisecond)
+	o.ElectionTimeout = cmp.Or(o.ElectionTimeout, min(o.FetchTimeout/2, time.Second))
+	o.RequestTimeout = cmp.Or(o.RequestTimeout, 2*time.Second)
+	o.StallTimeout = cmp.Or(o.StallTimeout, 10*o.FetchTimeout)
+	o.ObserverTimeout = cmp.Or(o.ObserverTimeout, 5*time.Minute)
+	o.RetainBytes = cmp.Or(o.RetainBytes, 64<<20)
+	o.SnapshotBytesPerSecond = cmp.Or(o.SnapshotBytesPerSecond, 64<<20)
+	if o.Finalized == nil {
+		o.Finalized = func() int16 { return 0 }
+	}
+}
+
+func (o *Options) check() error {
+	switch {
+	case o.Log == nil || o.Dial == nil || o.Lead == nil || o.Fatal == nil:
+		return errors.New("quorum: the options Log, Dial, Lead and Fatal are required")
+	case o.Self.Node < 0 || !o.Self.hasDirectory() || len(o.Self.Endpoints) == 0:
+		return fmt.Errorf("quorum: %v needs a node id, a directory id and an endpoint", o.Self)
+	case o.FetchTimeout < time.Millisecond || o.ElectionTimeout <= 0:
+		return errors.New("quorum: the fetch timeout and the election timeout must be positive")
+	}
+	return nil
+}
+
+// heartbeat returns the interval of the leader's heartbeats.
+func (o *Options) heartbeat() time.Duration { return min(o.FetchTimeout/6, 100*time.Millisecond) }

@@ -1,0 +1,107 @@
+package quorum
+
+import (
+	"errors"
+	"slices"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+var errDiverged = errors.New("this node's log contradicts the quorum's, probably because its data folder is from a backup: " +
+	"move the folder away, format an empty one with --no-initial-controllers, and add the node again")
+
+// recovery is the state of a node that has lost entries which it had acknowledged. See doc.go.
+type recovery struct {
+	isActive bool
+	// until is the end of a leader's log after the loss, or 0 if no leader was heard yet.
+	until uint64
+	// lacksMatch is the verdict on the heartbeat that is being answered.
+	lacksMatch bool
+	// hasLed means that this process has committed entries as a leader.
+	hasLed bool
+	// votes has the latest vote that each node has granted to this one.
+	votes map[uint64]*pb.Message
+}
+
+// beginRecovery fails if the node has already built on its incomplete log.
+func (r *Replica) beginRecovery() error {
+	if r.recovery.hasLed {
+		return errDiverged
+	}
+	if r.recovery.isActive {
+		return nil
+	}
+	r.o.Logger.Warn().Msg("this node has lost log entries that it once had, because its data folder was emptied or is from a backup: " +
+		"it cannot lead until it has caught up")
+	r.setRecovering(true)
+	if r.leading != nil {
+		r.resign("it has lost log entries")
+	}
+	return nil
+}
+
+func (r *Replica) setRecovering(isActive bool) {
+	r.recovery.isActive, r.recovery.until, r.appends.vote.Recovering = isActive, 0, isActive
+	r.appends.add(write{vote: r.appends.vote})
+}
+
+// checkHeartbeat compares the log with the last entry that this node has acknowledged to the leader. Raft trusts the
+// commit index of a heartbeat. If the entry is missing, it would panic or commit the wrong entries.
+func (r *Replica) checkHeartbeat(m *pb.Message, n *note) error {
+	c := &r.recovery
+	term := r.log.termOf(n.match)
+	isComparable := term != 0 && n.matchTerm != 0
+	differs := isComparable && term != n.matchTerm
+	if differs && n.match <= r.log.applied {
+		return errDiverged
+	}
+	if c.lacksMatch = differs || n.match > r.log.durable(); c.lacksMatch || !isComparable {
+		m.Commit = nil
+	}
+	if c.lacksMatch {
+		return r.beginRecovery()
+	}
+	if c.isActive && c.until == 0 {
+		c.until = n.last
+	}
+	if c.isActive && r.log.applied >= c.until {
+		r.o.Logger.Info().Msg("this node has fetched the log entries that it had lost")
+		r.setRecovering(false)
+	}
+	return nil
+}
+
+// resetProgress makes the leader forget what a follower has acknowledged. Raft does this only in a new term, so the
+// leader hands over to itself.
+func (r *Replica) resetProgress() {
+	r.resign("a follower has lost log entries, which needs a new term")
+	r.election.takeOver = &pb.Message{Type: pb.MsgTimeoutNow.Enum(), From: new(r.id), Term: new(r.term)}
+	r.applies.wake.send()
+}
+
+// trustedVotes records a granted vote and returns the votes that may be counted now. The votes of recovering nodes count
+// only if all voters agree, because no voter has a better log than this node then.
+func (r *Replica) trustedVotes(m *pb.Message, n *note) []*pb.Message {
+	c := &r.recovery
+	if c.isActive {
+		return nil
+	}
+	if c.votes == nil {
+		c.votes = map[uint64]*pb.Message{}
+	}
+	c.votes[m.GetFrom()] = m
+	var all []*pb.Message
+	for _, id := range slices.Concat(r.members.Voters, r.members.Outgoing) {
+		switch v := c.votes[id]; {
+		case id == r.id:
+		case v.GetType() == m.GetType() && v.GetTerm() == m.GetTerm():
+			all = append(all, v)
+		case n.flags&flagRecovering != 0:
+			r.warn("the election needs all voters", errors.New("a voter has lost log entries, and a missing voter may have the only copy"))
+			return nil
+		default:
+			return []*pb.Message{m}
+		}
+	}
+	return all
+}

@@ -1,0 +1,103 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+// registerLoop tells the leader about this node whenever the node hears no leader, is missing in the roster or is
+// described wrongly there, or wants to become a voter.
+func (r *Replica) registerLoop() {
+	var calling sync.Map // addresses; one that hangs must not delay the others
+	ticks := time.Tick(4 * r.o.heartbeat())
+	for ok := true; ok; ok = wait(r.ctx, ticks) {
+		for _, address := range r.registrationAddresses() {
+			if _, isCalling := calling.LoadOrStore(address, nil); !isCalling {
+				r.running.Go(func() {
+					defer calling.Delete(address)
+					r.register(address)
+				})
+			}
+		}
+	}
+}
+
+// registrationAddresses returns the addresses that may lead to the leader, or none if there is nothing to register.
+func (r *Replica) registrationAddresses() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.leading != nil || r.isRetired {
+		return nil
+	}
+	if r.leaderID != 0 && r.isRecent(r.following.heardAt, r.o.FetchTimeout) {
+		if r.log.applied < r.following.catchUpTo || r.members.Members[r.id].equal(r.self) && !r.wantsVote() {
+			return nil
+		}
+		return r.addressesOf(r.leaderID)
+	}
+	addresses := slices.Clone(r.o.Bootstrap)
+	for _, m := range r.o.Voters {
+		if r.o.Static || len(r.members.Members) == 0 {
+			addresses = append(addresses, r.addressOf(m))
+		}
+	}
+	for id := range r.members.Members {
+		if id != r.id {
+			addresses = append(addresses, r.addressesOf(id)...)
+		}
+	}
+	slices.Sort(addresses)
+	return slices.DeleteFunc(slices.Compact(addresses), func(a string) bool { return a == "" || a == r.addressOf(r.self) })
+}
+
+func (r *Replica) wantsVote() bool {
+	return r.o.AutoJoin && !r.members.Static && !r.members.hasVote(r.id) && r.isCaughtUp()
+}
+
+func (r *Replica) register(address string) {
+	reply, err := r.call(r.ctx, address, purposeRegister)
+	if err == nil && reply.Leader != "" && reply.Leader != address {
+		address = reply.Leader
+		_, err = r.call(r.ctx, address, purposeRegister)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err != nil && r.leaderID == 0 && r.now()-r.following.heardAt > r.o.RequestTimeout {
+		r.warnUnreachable(address, err)
+	}
+}
+
+// serveRegistration queues a node's description for the roster, and makes the node a voter if it asks for that.
+func (r *Replica) serveRegistration(h *hello) {
+	r.mu.Lock()
+	l := r.leading
+	if l == nil {
+		r.mu.Unlock()
+		return
+	}
+	l.registrations[h.ID] = h.Member
+	oldID, hasOld := r.members.voterWithNode(h.Member.Node)
+	old := r.members.Members[oldID]
+	f := l.followers[oldID]
+	isOldSilent := f != nil && !r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout)
+	r.maintainMembers(l)
+	r.unlock()
+	if !h.WantsVote || oldID == h.ID {
+		return
+	}
+	var err error
+	if hasOld && isOldSilent { // two running nodes with one node id must not replace each other forever
+		err = r.RemoveVoter(r.ctx, old.Node, old.Directory)
+	}
+	if err == nil {
+		err = r.AddVoter(r.ctx, h.Member, true)
+	}
+	if errors.Is(err, ErrInvalid) || errors.Is(err, ErrDuplicateVoter) && hasOld {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.warn(fmt.Sprintf("%v cannot become a voter", h.Member), err)
+	}
+}
