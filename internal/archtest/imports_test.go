@@ -69,6 +69,7 @@ var rules = []rule{
 		of: []string{"api/kafka/proxy"}, only: []string{"api/kafka/wire", "api/kafka/upstream", "coordinator/txn", "storage/recordbatch"},
 		why: "the proxy gets a reader and a writer from the client's connection, which owns the order of responses",
 	},
+	{of: []string{"api/controller"}, only: []string{"api/audit", "api/kafka/wire", "storage/quorum"}, why: "the quorum port works without a coordinator"},
 	{of: []string{"api/clients"}, only: []string{}, std: true, why: "the Kafka listener and the admin API share it"},
 	{of: []string{"api/kafka/legacy"}, only: []string{"api/kafka/wire", "storage/recordbatch"}, why: "a translation sees only requests and responses"},
 	{of: []string{"api/client"}, only: []string{"api/admin/adminpb"}, why: "other programs import it, so it must not depend on the server"},

@@ -23,6 +23,8 @@ import (
 //	n           bytes that may be null
 //	z, h, i, l  a number of 1, 2, 4 or 8 bytes
 //	u           an id of 16 bytes
+//	t           the tagged fields of a struct that is not in a list
+//	_           no bytes; [i _] is a list of structs with one field, and [i] a list of numbers
 //	[…]         a list, with the fields of its elements
 //	[…]?        a list that may be null
 //
@@ -51,6 +53,13 @@ var layouts = map[int16][]field{
 	57: layout("i [s h z@-0 z@1] z@1"),                                // UpdateFeatures
 	65: layout("[s]"),                                                 // DescribeTransactions
 	66: layout("[s] [l] l@1 s@2"),                                     // ListTransactions
+
+	// These are the requests of the quorum port.
+	55: layout("[s [i _]]"),             // DescribeQuorum
+	60: layout("z z@1 z@2"),             // DescribeCluster
+	80: layout("s i i u [s s h] z@1"),   // AddRaftVoter
+	81: layout("s i u"),                 // RemoveRaftVoter
+	82: layout("s i i u [s s h] h h t"), // UpdateRaftVoter
 
 	// These layouts describe only the versions that Kafka 4 removed. kcoord does not decode later ones.
 	1:  layout("i i i i@3 [s [i l i]]"),       // Fetch
@@ -134,6 +143,8 @@ func (d *Decoder) skipFields(fields []field, version int16) {
 			d.skipBytes(false)
 		case f.kind == 'n':
 			d.skipBytes(true)
+		case f.kind == 't':
+			d.SkipTags()
 		case f.kind == '[':
 			d.skipList(f, version)
 		default:

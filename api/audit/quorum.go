@@ -1,0 +1,26 @@
+package audit
+
+import (
+	"fmt"
+
+	"github.com/rs/zerolog"
+)
+
+// VoterAdded logs that a node has become a voter.
+func VoterAdded(log zerolog.Logger, by Caller, node int32) {
+	quorumChange(log, by, "remove", node).Msgf("added node %d to the voters", node)
+}
+
+// VoterRemoved logs that a node is no longer a voter.
+func VoterRemoved(log zerolog.Logger, by Caller, node int32) {
+	quorumChange(log, by, "add", node).Msgf("removed node %d from the voters", node)
+}
+
+// Transfer logs that the leadership was handed to another node.
+func Transfer(log zerolog.Logger, by Caller, from, to int32) {
+	quorumChange(log, by, "transfer", from).Msgf("transferred the leadership to node %d", to)
+}
+
+func quorumChange(log zerolog.Logger, by Caller, undoCommand string, node int32) *zerolog.Event {
+	return log.Info().Str("audit", "quorum").EmbedObject(by).Str("undo", fmt.Sprintf("kcoord quorum %s %d", undoCommand, node))
+}

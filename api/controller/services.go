@@ -1,0 +1,94 @@
+package controller
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+)
+
+// Service is a protocol between the nodes of a quorum. Its number is sent over the network.
+type Service byte
+
+// The services of the quorum port.
+const (
+	Raft  Service = 1 // replication, elections and snapshots
+	Calls Service = 2 // calls of a follower to the leader's coordinator
+	Admin Service = 3 // calls of the admin API that a follower forwards
+)
+
+// servicePrefix precedes the number of the service at the start of a connection.
+const servicePrefix = "\xffKQ"
+
+func parseService(first []byte) (s Service, ok bool) {
+	return Service(first[len(servicePrefix)]), bytes.HasPrefix(first, []byte(servicePrefix))
+}
+
+// Dial connects to a service of the node whose quorum port has the given address.
+func (p *Port) Dial(ctx context.Context, address string, service Service) (net.Conn, error) {
+	dialer := net.Dialer{Control: p.checkAddress}
+	conn, err := dialer.DialContext(ctx, "tcp", address)
+	if err != nil {
+		if errors.Is(err, errNeedsTLS) {
+			p.refusals.Warn().Err(err).Msg("cannot connect to another node")
+		}
+		return nil, err
+	}
+	if config := p.tls.Load().Clone(); config != nil {
+		config.ServerName, _, _ = net.SplitHostPort(address)
+		if conn, err = handshake(ctx, tls.Client(conn, config)); err != nil {
+			if _, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err); isUntrusted {
+				p.refusals.Warn().Err(err).Msgf("refused the certificate of the node at %s", address)
+			}
+			return nil, fmt.Errorf("connecting to %s: %w", address, err)
+		}
+	}
+	if _, err := conn.Write(append([]byte(servicePrefix), byte(service))); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+// Listener returns the connections that other nodes open to a service. Call it before Serve, once for each service
+// except Raft.
+func (p *Port) Listener(service Service) net.Listener {
+	ctx, cancel := context.WithCancel(p.ctx)
+	p.services[service] = &serviceListener{address: p.Addr(), conns: make(chan net.Conn), closed: ctx.Done(), cancel: cancel}
+	return p.services[service]
+}
+
+type serviceListener struct {
+	address net.Addr
+	conns   chan net.Conn
+	closed  <-chan struct{}
+	cancel  func()
+}
+
+// deliver waits until the service accepts a connection.
+func (l *serviceListener) deliver(conn net.Conn) error {
+	select {
+	case l.conns <- conn:
+		return nil
+	case <-l.closed:
+		return conn.Close()
+	}
+}
+
+func (l *serviceListener) Accept() (net.Conn, error) {
+	select {
+	case conn := <-l.conns:
+		return conn, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *serviceListener) Close() error {
+	l.cancel()
+	return nil
+}
+
+func (l *serviceListener) Addr() net.Addr { return l.address }
