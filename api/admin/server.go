@@ -48,6 +48,7 @@ type Options struct {
 	Versions    Versions
 	Broker      *Broker
 	Listener    Listener
+	Quorum      Quorum // nil if kcoord runs alone
 	Node        *adminpb.DescribeNodeResponse
 	Log         zerolog.Logger // gets a line for each change
 }
@@ -68,6 +69,7 @@ func New(o Options) *Server {
 	adminpb.RegisterTransactionsServer(s, &transactions{coordinator: o.Coordinator, broker: o.Broker, log: o.Log})
 	adminpb.RegisterVersionsServer(s, &versions{versions: o.Versions, draining: s.draining})
 	adminpb.RegisterClientsServer(s, &kafkaClients{listener: o.Listener})
+	adminpb.RegisterQuorumServer(s, &quorumService{replica: o.Quorum, log: o.Log})
 	adminpb.RegisterNodeServer(s, &node{description: o.Node})
 	grpc_health_v1.RegisterHealthServer(s, s.health)
 	reflection.Register(s)

@@ -49,6 +49,7 @@ type api struct {
 	adminpb.TransactionsClient
 	adminpb.VersionsClient
 	adminpb.ClientsClient
+	adminpb.QuorumClient
 }
 
 // callAPI runs f with a client of the admin API. f must return within callTimeout.
@@ -72,7 +73,7 @@ func (a *adminFlags) streamAPI(ctx context.Context, f func(context.Context, api)
 	ctx = metadata.AppendToOutgoingContext(ctx, admin.UserKey, userName())
 	return a.convertError(f(ctx, api{
 		adminpb.NewGroupsClient(conn), adminpb.NewOffsetsClient(conn), adminpb.NewNodeClient(conn), adminpb.NewTransactionsClient(conn),
-		adminpb.NewVersionsClient(conn), adminpb.NewClientsClient(conn),
+		adminpb.NewVersionsClient(conn), adminpb.NewClientsClient(conn), adminpb.NewQuorumClient(conn),
 	}))
 }
 

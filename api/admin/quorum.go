@@ -1,0 +1,244 @@
+package admin
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/rs/zerolog"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/api/controller"
+	"github.com/kcoord/kcoord/storage/quorum"
+)
+
+// Quorum is this node's part of a quorum. It is a *quorum.Replica.
+type Quorum interface {
+	Status() quorum.Status
+	Describe(context.Context) (quorum.Description, error)
+	AddVoter(ctx context.Context, m quorum.Member, ackWhenCommitted bool) error
+	RemoveVoter(ctx context.Context, node int32, directory [16]byte) error
+	Transfer(ctx context.Context, node int32) error
+}
+
+const (
+	// voterChangeTimeout is how long a change of the voters waits for the previous change, or for a node to catch up.
+	voterChangeTimeout = 5 * time.Second
+	voterChangeBackoff = 50 * time.Millisecond
+)
+
+var errAlone = status.Error(codes.FailedPrecondition, "this kcoord runs alone: docs/quorum.md shows how to make it the first node of a quorum")
+
+type quorumService struct {
+	adminpb.UnimplementedQuorumServer
+	replica Quorum // nil if kcoord runs alone
+	log     zerolog.Logger
+}
+
+// DescribeQuorum returns the leader's view, or this node's own if it does not lead.
+func (q *quorumService) DescribeQuorum(ctx context.Context, _ *adminpb.DescribeQuorumRequest) (*adminpb.DescribeQuorumResponse, error) {
+	if q.replica == nil {
+		return nil, errAlone
+	}
+	own := q.replica.Status()
+	d, err := q.replica.Describe(ctx)
+	if errors.Is(err, quorum.ErrNotLeader) {
+		d = quorum.Description{Leader: -1, Term: own.Term, HighWatermark: -1, Voters: withoutProgress(own.Voters), Observers: withoutProgress(own.Observers)}
+	} else if err != nil {
+		return nil, quorumStatus(err)
+	}
+	return &adminpb.DescribeQuorumResponse{
+		LeaderId: d.Leader, LeaderEpoch: int64(d.Term), HighWatermark: d.HighWatermark, Static: own.Static,
+		Voters: quorumMembers(d.Voters, d.HighWatermark), Observers: quorumMembers(d.Observers, d.HighWatermark),
+	}, nil
+}
+
+func withoutProgress(members []quorum.Member) (all []quorum.Progress) {
+	for _, m := range members {
+		all = append(all, quorum.Progress{Member: m, End: -1})
+	}
+	return all
+}
+
+func quorumMembers(members []quorum.Progress, highWatermark int64) (all []*adminpb.QuorumMember) {
+	for _, p := range members {
+		m := &adminpb.QuorumMember{NodeId: p.Node, DirectoryId: directoryID(p.Member), LogEnd: p.End, Lag: -1, SilentMs: -1}
+		if e, ok := p.Endpoint(controller.ListenerName); ok {
+			m.Address = e.Address()
+		}
+		if p.End >= 0 && highWatermark >= 0 {
+			m.Lag = max(highWatermark-p.End, 0)
+		}
+		if !p.LastFetch.IsZero() {
+			m.SilentMs = max(time.Since(p.LastFetch).Milliseconds(), 0)
+		}
+		all = append(all, m)
+	}
+	return all
+}
+
+func directoryID(m quorum.Member) string {
+	if m.Directory == [16]byte{} {
+		return ""
+	}
+	return base64.RawURLEncoding.EncodeToString(m.Directory[:])
+}
+
+// AddVoter makes an observer a voter, with the endpoints that the observer has registered.
+func (q *quorumService) AddVoter(ctx context.Context, req *adminpb.VoterRequest) (resp *adminpb.VoterResponse, err error) {
+	err = q.changeVoters(ctx, func(d quorum.Description) error {
+		if voter, ok := findMember(d.Voters, &adminpb.VoterRequest{NodeId: req.GetNodeId()}); ok {
+			if resp != nil {
+				return errUnconfirmed
+			}
+			return status.Errorf(codes.FailedPrecondition, "%v is already a voter: if the node has a new disk, run kcoord quorum remove %d first", voter, voter.Node)
+		}
+		m, ok := findMember(d.Observers, req)
+		if !ok {
+			return retriable{status.Errorf(codes.NotFound, "%s is not an observer: start it with quorum.bootstrap.servers, and check its log", requestedNode(req))}
+		}
+		resp = &adminpb.VoterResponse{NodeId: m.Node, DirectoryId: directoryID(m), Voters: int32(len(d.Voters) + 1)}
+		return q.replica.AddVoter(ctx, m, true)
+	})
+	if err != nil {
+		return nil, err
+	}
+	audit.VoterAdded(q.log, auditCaller(ctx), req.GetNodeId())
+	return resp, nil
+}
+
+// RemoveVoter makes a voter an observer.
+func (q *quorumService) RemoveVoter(ctx context.Context, req *adminpb.VoterRequest) (resp *adminpb.VoterResponse, err error) {
+	began := time.Now()
+	err = q.changeVoters(ctx, func(d quorum.Description) error {
+		m, ok := findMember(d.Voters, req)
+		switch {
+		case !ok && resp != nil:
+			return errUnconfirmed
+		case !ok:
+			return status.Errorf(codes.NotFound, "%s is not a voter: kcoord quorum describe lists the voters", requestedNode(req))
+		}
+		if err := checkRemainingVoters(d, m.Node, began); err != nil {
+			return err
+		}
+		resp = &adminpb.VoterResponse{NodeId: m.Node, DirectoryId: directoryID(m), Voters: int32(len(d.Voters) - 1)}
+		return q.replica.RemoveVoter(ctx, m.Node, m.Directory)
+	})
+	if err != nil {
+		return nil, err
+	}
+	audit.VoterRemoved(q.log, auditCaller(ctx), req.GetNodeId())
+	return resp, nil
+}
+
+// checkRemainingVoters refuses a removal that would stop the quorum. A majority of the other voters must have responded
+// to the leader since the given time.
+func checkRemainingVoters(d quorum.Description, removed int32, since time.Time) error {
+	remaining := len(d.Voters) - 1
+	if remaining == 0 {
+		return status.Errorf(codes.FailedPrecondition, "node %d is the last voter: add another one first", removed)
+	}
+	var silent []string
+	for _, v := range d.Voters {
+		if v.Node != removed && v.Node != d.Leader && v.LastFetch.Before(since) {
+			silent = append(silent, fmt.Sprint("node ", v.Node))
+		}
+	}
+	if 2*len(silent) < remaining {
+		return nil
+	}
+	return retriable{status.Errorf(codes.FailedPrecondition, "the quorum would have no majority without node %d: first start or remove the voters that do not respond (%s)",
+		removed, strings.Join(silent, ", "))}
+}
+
+// retriable marks an error that may disappear within seconds.
+type retriable struct{ error }
+
+// errUnconfirmed is the result of a retry that finds its change in the log, because an earlier attempt has timed out.
+var errUnconfirmed = status.Error(codes.Unavailable, "the change is in the leader's log, but was not committed in time: check the voters with kcoord quorum describe")
+
+// changeVoters attempts a change until the leader is ready for it.
+func (q *quorumService) changeVoters(ctx context.Context, attempt func(quorum.Description) error) error {
+	if q.replica == nil {
+		return errAlone
+	}
+	if q.replica.Status().Static {
+		return quorumStatus(quorum.ErrStatic)
+	}
+	for deadline := time.Now().Add(voterChangeTimeout); ; {
+		d, err := q.replica.Describe(ctx)
+		if err == nil {
+			err = attempt(d)
+		}
+		marked, isRetriable := errors.AsType[retriable](err)
+		if isRetriable {
+			err = marked.error
+		}
+		if !isRetriable && !errors.Is(err, quorum.ErrTimedOut) || time.Now().After(deadline) {
+			return quorumStatus(err)
+		}
+		select {
+		case <-time.After(voterChangeBackoff):
+		case <-ctx.Done():
+			return status.FromContextError(ctx.Err()).Err()
+		}
+	}
+}
+
+// findMember returns the member that a request names. Among several disks of a node, it takes the one that responded
+// last.
+func findMember(members []quorum.Progress, req *adminpb.VoterRequest) (m quorum.Member, ok bool) {
+	var latest time.Time
+	for _, p := range members {
+		matches := p.Node == req.GetNodeId() && (req.GetDirectoryId() == "" || req.GetDirectoryId() == directoryID(p.Member))
+		if matches && !p.LastFetch.Before(latest) {
+			m, ok, latest = p.Member, true, p.LastFetch
+		}
+	}
+	return m, ok
+}
+
+func requestedNode(req *adminpb.VoterRequest) string {
+	if req.GetDirectoryId() == "" {
+		return fmt.Sprint("node ", req.GetNodeId())
+	}
+	return fmt.Sprintf("node %d (directory %s)", req.GetNodeId(), req.GetDirectoryId())
+}
+
+// TransferLeadership makes another voter the leader.
+func (q *quorumService) TransferLeadership(ctx context.Context, req *adminpb.TransferLeadershipRequest) (*adminpb.TransferLeadershipResponse, error) {
+	if q.replica == nil {
+		return nil, errAlone
+	}
+	to := int32(-1)
+	if req.NodeId != nil {
+		to = req.GetNodeId()
+	}
+	if err := q.replica.Transfer(ctx, to); err != nil {
+		return nil, quorumStatus(err)
+	}
+	now := q.replica.Status()
+	audit.Transfer(q.log, auditCaller(ctx), now.Self.Node, now.Leader.Node)
+	return &adminpb.TransferLeadershipResponse{LeaderId: now.Leader.Node}, nil
+}
+
+// quorumStatus converts an error of the replica to a gRPC status.
+func quorumStatus(err error) error {
+	switch _, isStatus := status.FromError(err); {
+	case isStatus:
+		return err
+	case errors.Is(err, quorum.ErrNotLeader):
+		return status.Error(codes.Unavailable, "the quorum has no leader, or the leader has changed: check with kcoord quorum describe, and try again")
+	case errors.Is(err, quorum.ErrVoterNotFound):
+		return status.Error(codes.NotFound, err.Error())
+	case errors.Is(err, quorum.ErrInvalid), errors.Is(err, quorum.ErrStatic), errors.Is(err, quorum.ErrDuplicateVoter):
+		return status.Error(codes.FailedPrecondition, err.Error())
+	}
+	return status.Error(codes.Unavailable, err.Error())
+}

@@ -1,0 +1,78 @@
+package admin
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/storage/quorum"
+)
+
+// brokenDisk is the leader of voters 1 to 3. Node 3 is silent. Observer 4 has a silent old disk and a new one.
+type brokenDisk struct {
+	Quorum
+	busy    int // how many changes are refused first
+	changed quorum.Member
+}
+
+func (*brokenDisk) Status() quorum.Status { return quorum.Status{} }
+
+func (*brokenDisk) Describe(context.Context) (quorum.Description, error) {
+	node := func(id int32, disk byte, silence time.Duration) quorum.Progress {
+		return quorum.Progress{Member: quorum.Member{Node: id, Directory: [16]byte{disk}}, LastFetch: time.Now().Add(-silence)}
+	}
+	const heartbeat = 70 * time.Millisecond
+	return quorum.Description{
+		Leader: 1, Voters: []quorum.Progress{node(1, 1, 0), node(2, 2, heartbeat), node(3, 3, time.Minute)},
+		Observers: []quorum.Progress{node(4, 5, heartbeat), node(4, 4, time.Minute)},
+	}, nil
+}
+
+func (b *brokenDisk) AddVoter(_ context.Context, m quorum.Member, _ bool) error {
+	if b.busy--; b.busy >= 0 {
+		return quorum.ErrTimedOut
+	}
+	b.changed = m
+	return nil
+}
+
+func (b *brokenDisk) RemoveVoter(ctx context.Context, node int32, directory [16]byte) error {
+	return b.AddVoter(ctx, quorum.Member{Node: node, Directory: directory}, true)
+}
+
+func TestChangeVoters(t *testing.T) {
+	for name, tc := range map[string]struct {
+		remove    bool
+		node      int32
+		directory string
+		busy      int
+		wantDisk  byte
+		wantError string
+	}{
+		"add the disk that responds": {node: 4, busy: 3, wantDisk: 5},
+		"add a node that lags":       {node: 4, busy: 1000, wantError: "Unavailable"},
+		"add a voter":                {node: 3, wantError: "run kcoord quorum remove 3 first"},
+		"add an unknown node":        {node: 9, wantError: "node 9 is not an observer"},
+		"remove the silent voter":    {remove: true, node: 3, busy: 1, wantDisk: 3},
+		"remove the wrong voter":     {remove: true, node: 2, wantError: "do not respond (node 3)"},
+		"remove another disk":        {remove: true, node: 3, directory: "other", wantError: "is not a voter"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			replica := &brokenDisk{busy: tc.busy}
+			service := &quorumService{replica: replica, log: zerolog.Nop()}
+			change := service.AddVoter
+			if tc.remove {
+				change = service.RemoveVoter
+			}
+			_, err := change(t.Context(), &adminpb.VoterRequest{NodeId: tc.node, DirectoryId: tc.directory})
+			if replica.changed.Directory[0] != tc.wantDisk || (err == nil) != (tc.wantError == "") || err != nil && !strings.Contains(err.Error(), tc.wantError) {
+				t.Errorf("%s: changed %v, error %v", name, replica.changed, err)
+			}
+		})
+	}
+}
