@@ -44,6 +44,7 @@ const MaxMessage = 128 << 20
 
 // Options configures a Server.
 type Options struct {
+	Router      Router // nil if kcoord runs alone
 	Coordinator Coordinator
 	Versions    Versions
 	Broker      *Broker
@@ -55,15 +56,15 @@ type Options struct {
 
 // New returns a server that reports itself as healthy until Drain is called.
 func New(o Options) *Server {
-	s := &Server{
-		Server: grpc.NewServer(
-			grpc.MaxRecvMsgSize(MaxMessage), grpc.MaxSendMsgSize(MaxMessage),
-			// Detect clients that disappear without closing their connection. Otherwise their streams would stay open.
-			grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second}),
-		),
-		health:   health.NewServer(),
-		draining: make(chan struct{}),
+	options := []grpc.ServerOption{
+		grpc.MaxRecvMsgSize(MaxMessage), grpc.MaxSendMsgSize(MaxMessage),
+		// Detect clients that disappear without closing their connection. Otherwise their streams would stay open.
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second}),
 	}
+	if o.Router != nil {
+		options = append(options, grpc.UnaryInterceptor(o.Router.unary), grpc.StreamInterceptor(o.Router.stream))
+	}
+	s := &Server{Server: grpc.NewServer(options...), health: health.NewServer(), draining: make(chan struct{})}
 	adminpb.RegisterGroupsServer(s, &groups{coordinator: o.Coordinator, broker: o.Broker, log: o.Log, draining: s.draining, watching: make(chan struct{}, maxWatching)})
 	adminpb.RegisterOffsetsServer(s, &offsets{coordinator: o.Coordinator, broker: o.Broker, log: o.Log})
 	adminpb.RegisterTransactionsServer(s, &transactions{coordinator: o.Coordinator, broker: o.Broker, log: o.Log})

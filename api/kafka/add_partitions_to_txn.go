@@ -61,7 +61,7 @@ func (k *call) addPartitions(all []kmsg.AddPartitionsToTxnRequestTransaction, lo
 		if !r.Broker {
 			r.Client = k.c.controlClient(t.TransactionalID)
 		}
-		k.c.srv.o.Transactions.Txn(r, func(resp txn.Response, err error) {
+		k.c.transactions().Txn(r, func(resp txn.Response, err error) {
 			if _, stale := resp.(txn.Stale); stale && err == nil {
 				k.completeTxn(resp, nil)
 				return

@@ -46,6 +46,7 @@ func (k *call) apiVersions(body []byte) error {
 		return nil
 	}
 	k.c.setSoftware(req)
+	k.c.needsStandbys.Store(needsStandbys(req.ClientSoftwareName))
 	up := k.c.srv.o.Upstream
 	if up.Versions() == nil {
 		wait := time.NewTimer(maxBrokerWait)

@@ -48,6 +48,10 @@ type conn struct {
 	retries      proxy.Retries // used by the reader
 	controlledID string        // the transactional id of the latest control request (see txn.Machine); used by the reader
 
+	role          *Role       // the role for the current request; nil outside a quorum; used by the reader
+	isRelayed     bool        // the connection carries one request from a follower
+	needsStandbys atomic.Bool // see the function needsStandbys
+
 	mu        sync.Mutex
 	changed   sync.Cond         // wakes the reader
 	calls     []*call           // in the order of the requests
@@ -89,7 +93,7 @@ func (c *conn) read() error {
 		if err := c.endError(); err != nil {
 			return err
 		}
-		n, err := c.in.FrameSize(c.srv.limits.Load().MaxRequestBytes)
+		n, err := c.nextFrame()
 		if err != nil {
 			return c.readError(err, n)
 		}
@@ -211,7 +215,9 @@ func (c *conn) own(a *api, h *wire.Header, n int) error {
 	release, err := c.srv.memory.reserve(c.context(), elements)
 	if err == nil {
 		c.srv.m.request(a.key, k.version, n)
-		err = a.handle(k, b[h.Size:])
+		if !k.relayToLeader(b) {
+			err = a.handle(k, b[h.Size:])
+		}
 	}
 	if err != nil {
 		c.withdraw(k)

@@ -36,13 +36,13 @@ type responseFunc func(k *call, resp group.Response, err error) kmsg.Response
 // ask sends a request to the shard of its group.
 func (k *call) ask(req group.Request, respond responseFunc) {
 	k.respond = respond
-	k.c.srv.o.Coordinator.Group(req, k.reply)
+	k.c.groups().Group(req, k.reply)
 }
 
 // askTxn sends a request to the shard of its transactional id.
 func (k *call) askTxn(req txn.Request, respond responseFunc) {
 	k.respond = respond
-	k.c.srv.o.Transactions.Txn(req, k.completeTxn)
+	k.c.transactions().Txn(req, k.completeTxn)
 }
 
 // completeTxn completes a call with the reply of a transactional id's shard. A stale request gets no response: its
@@ -66,7 +66,7 @@ type part struct {
 func (k *call) askAll(reqs []group.Request, respond responseFunc) {
 	k.expectParts(len(reqs), respond)
 	for i, req := range reqs {
-		k.c.srv.o.Coordinator.Group(req, func(resp group.Response, err error) { k.completePart(i, resp, err) })
+		k.c.groups().Group(req, func(resp group.Response, err error) { k.completePart(i, resp, err) })
 	}
 }
 
@@ -74,7 +74,7 @@ func (k *call) askAll(reqs []group.Request, respond responseFunc) {
 func (k *call) askAllTxns(reqs []txn.Request, respond responseFunc) {
 	k.expectParts(len(reqs), respond)
 	for i, req := range reqs {
-		k.c.srv.o.Transactions.Txn(req, func(resp txn.Response, err error) { k.completePart(i, resp, err) })
+		k.c.transactions().Txn(req, func(resp txn.Response, err error) { k.completePart(i, resp, err) })
 	}
 }
 

@@ -72,6 +72,12 @@ func (c *conn) coordinatorAddress(typ int8) (code int16, at nodeAddress) {
 	if typ != groupCoordinator && typ != transactionCoordinator {
 		return codeInvalidRequest, none
 	}
+	if c.srv.o.Quorum != nil {
+		if at, ok := c.srv.leaderAddress(); ok {
+			return 0, at
+		}
+		return codeNotAvailable, none
+	}
 	if c.srv.o.Gateway != nil {
 		if id := c.coordinatorNode(); id >= 0 {
 			host, _, _ := net.SplitHostPort(c.nc.LocalAddr().String())

@@ -7,6 +7,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
@@ -154,11 +156,11 @@ func (c *conn) Arrived(size, correlationID int32) bool {
 		return false
 	}
 	k.takeWriteEnded()(false) // report the end of a Produce before the client can end the transaction
+	if k.api.topics {
+		c.srv.topicsChanged(k.api.deletes)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if k.api.topics {
-		c.srv.o.Upstream.Topics().Changed(k.api.deletes)
-	}
 	c.forwarded--
 	c.markReady(k)
 	return true
@@ -215,6 +217,9 @@ func (c *conn) brokerLostError(err error) error {
 func (c *conn) relay(k *call, out *[]byte) bool {
 	before := len(*out)
 	r := proxy.Response{Key: k.api.key, Version: k.version, CorrelationID: k.correlation, Size: int(k.size), Produce: k.produce}
+	if kmsg.Key(r.Key) == kmsg.Metadata {
+		r.ExtraBrokers = c.extraBrokers()
+	}
 	if err := c.broker.Relay(r, c.nc, out); err != nil {
 		*out = (*out)[:min(before, len(*out))] // keep the earlier responses, which are complete
 		c.flush(out)

@@ -20,7 +20,7 @@ func (k *call) listGroups(body []byte) error {
 	}
 	list := group.List{States: req.StatesFilter, Types: req.TypesFilter}
 	k.respond = listGroupsResponse
-	k.c.srv.o.Coordinator.EachGroup(list, func(resps []group.Response, err error) { k.reply(resps, err) })
+	k.c.groups().EachGroup(list, func(resps []group.Response, err error) { k.reply(resps, err) })
 	return nil
 }
 

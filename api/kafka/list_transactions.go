@@ -34,7 +34,7 @@ func (k *call) listTransactions(body []byte) error {
 		}
 	}
 	k.respond = listTransactionsResponse
-	k.c.srv.o.Transactions.EachTxn(list, func(resps []txn.Response, err error) { k.complete(resps, err) })
+	k.c.transactions().EachTxn(list, func(resps []txn.Response, err error) { k.complete(resps, err) })
 	return nil
 }
 

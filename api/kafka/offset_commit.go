@@ -62,6 +62,9 @@ func (k *call) removeUnknownTopics() {
 // If the broker does not answer, lookUpTopics returns the error code for those that are still unknown. After this error
 // code, clients repeat their request.
 func (k *call) lookUpTopics() int16 {
+	if k.c.isFollower() {
+		return codeNotCoordinator
+	}
 	m, view := &k.commit, k.c.srv.o.Upstream.Topics()
 	var names []string
 	var ids [][16]byte

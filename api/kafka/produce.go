@@ -52,7 +52,7 @@ func (c *conn) produceInTxn(a *api, h *wire.Header, n int, silent bool) error {
 		defer release()
 	}
 	from := proxy.Client{Client: c.txnClient(), Context: c.context(), Closed: c.done, Retries: &c.retries}
-	p, err := c.srv.produce.Check(from, h.Version, body)
+	p, err := c.srv.produceChecker().Check(from, h.Version, body)
 	if err != nil {
 		return err
 	}

@@ -22,6 +22,8 @@ type Options struct {
 	Coordinator  Coordinator
 	Transactions Transactions
 	Versions     Versions // nil: no version is finalized
+	// Quorum replaces Coordinator and Transactions. It is nil if kcoord runs alone.
+	Quorum Quorum
 	// OffsetsPartitions is the number of partitions of __consumer_offsets.
 	OffsetsPartitions int32
 	// TransactionVersion limits the transaction.version that clients see: 2, or 1 without KIP-890. 0 means 2.
@@ -149,7 +151,7 @@ func (s *Server) serve(p *port) error {
 		nc, err := l.Accept()
 		if err == nil {
 			wait = 0
-			s.accept(nc, p)
+			s.start(newConn(s, nc, p))
 			continue
 		}
 		if s.isDraining() {
@@ -178,12 +180,11 @@ func temporary(err error) bool {
 	return ok && te.Temporary()
 }
 
-// accept starts to serve a connection, or closes it if there are too many connections.
-func (s *Server) accept(nc net.Conn, p *port) {
-	c := newConn(s, nc, p)
+// start begins to serve a connection, or closes it if there are too many connections.
+func (s *Server) start(c *conn) {
 	c.number = s.accepted.Add(1)
 	if err := s.admit(c); err != nil {
-		nc.Close()
+		c.nc.Close()
 		s.m.refused()
 		s.warn(c, err)
 		return

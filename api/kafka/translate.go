@@ -46,7 +46,7 @@ func (c *conn) translate(a *api, h *wire.Header, n int) error {
 func (k *call) sendTranslated(resp kmsg.Response) {
 	c := k.c
 	if k.api.topics {
-		c.srv.o.Upstream.Topics().Changed(k.api.deletes)
+		c.srv.topicsChanged(k.api.deletes)
 	}
 	limit := time.AfterFunc(legacy.MaxWriteTime, func() { c.close(errSlowReader) })
 	defer limit.Stop()

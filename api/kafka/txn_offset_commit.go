@@ -37,7 +37,7 @@ func (k *call) txnOffsetCommit(body []byte) error {
 		k.complete(kmsg.NewPtrTxnOffsetCommitResponse(), nil)
 		return nil
 	}
-	k.c.srv.o.Transactions.CommitInTxn(
+	k.c.transactions().CommitInTxn(
 		coordinator.TxnCommit{
 			Client: k.c.txnClient(), TxnCommit: group.TxnCommit{TxnOffsetCommitRequest: req, HasMember: k.version >= 3}, Implicit: k.version >= 5,
 			Control: k.c.controlledID == req.TransactionalID,

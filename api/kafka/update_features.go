@@ -40,9 +40,12 @@ func (k *call) updateFeatures(body []byte) error {
 		return err
 	}
 	v := k.c.srv.o.Versions
-	if v == nil {
+	if v == nil || k.c.isFollower() {
 		resp := kmsg.NewPtrUpdateFeaturesResponse()
 		resp.ErrorCode = codeUnsupportedVersion
+		if v != nil { // the leader could not be asked; clients retry after this code
+			resp.ErrorCode = kerr.NotController.Code
+		}
 		k.completeWith(resp)
 		return nil
 	}

@@ -74,7 +74,7 @@ func (k *call) writeTxnMarkers(body []byte) error {
 			Producer: marker.ProducerID, Epoch: marker.ProducerEpoch, Commit: marker.Committed, CoordinatorEpoch: marker.CoordinatorEpoch,
 			TransactionVersion: int16(marker.TransactionVersion),
 		}
-		k.c.srv.o.Transactions.Marker(marker.Topics[0].Partitions[0], m, func(resp group.Response, err error) { k.completePart(i, resp, err) })
+		k.c.transactions().Marker(marker.Topics[0].Partitions[0], m, func(resp group.Response, err error) { k.completePart(i, resp, err) })
 	}
 	return nil
 }

@@ -38,11 +38,18 @@ func hasAddresses(key, version int16) bool {
 type addresses struct {
 	gateway *Gateway
 	host    string // the host that the client has connected to
+	extra   []ExtraBroker
+}
+
+// ExtraBroker is an entry in Metadata that is not a broker of the cluster. It has no partitions and no rack.
+type ExtraBroker struct {
+	ID      int32
+	Address Address
 }
 
 func (b *BrokerConn) addresses(client net.Conn) addresses {
 	host, _, _ := net.SplitHostPort(client.LocalAddr().String())
-	return addresses{b.gateway, host}
+	return addresses{gateway: b.gateway, host: host}
 }
 
 // brokerList describes how a list of brokers is encoded.
@@ -82,23 +89,34 @@ func (a addresses) rewrite(l brokerList, w *wire.Walker, out []byte) []byte {
 		return out
 	}
 	original := w.Walked()
-	if l.flexible {
-		out = binary.AppendUvarint(out, uint64(len(all)+1))
+	if count := len(all) + len(a.extra); l.flexible {
+		out = binary.AppendUvarint(out, uint64(count+1))
 	} else {
-		out = binary.BigEndian.AppendUint32(out, uint32(len(all)))
+		out = binary.BigEndian.AppendUint32(out, uint32(count))
 	}
 	for _, b := range all {
-		out = binary.BigEndian.AppendUint32(out, uint32(b.id))
+		out = append(l.appendAddress(out, b.id, b.address), original[b.rest:b.end]...)
+	}
+	for _, b := range a.extra {
+		out = l.appendAddress(out, b.ID, b.Address)
 		if l.flexible {
-			out = binary.AppendUvarint(out, uint64(len(b.address.Host)+1))
-		} else {
-			out = binary.BigEndian.AppendUint16(out, uint16(len(b.address.Host)))
+			out = append(out, 0, 0) // a null rack, no tags
+		} else if l.hasRack {
+			out = append(out, 0xff, 0xff)
 		}
-		out = append(out, b.address.Host...)
-		out = binary.BigEndian.AppendUint32(out, uint32(b.address.Port))
-		out = append(out, original[b.rest:b.end]...)
 	}
 	return out
+}
+
+// appendAddress appends the fields of a broker up to its port.
+func (l brokerList) appendAddress(out []byte, id int32, at Address) []byte {
+	out = binary.BigEndian.AppendUint32(out, uint32(id))
+	if l.flexible {
+		out = binary.AppendUvarint(out, uint64(len(at.Host)+1))
+	} else {
+		out = binary.BigEndian.AppendUint16(out, uint16(len(at.Host)))
+	}
+	return binary.BigEndian.AppendUint32(append(out, at.Host...), uint32(at.Port))
 }
 
 // appendHead reads the start of a Metadata or DescribeCluster response, up to the end of the list of brokers. It

@@ -19,8 +19,9 @@ const (
 type Response struct {
 	Key, Version  int16
 	CorrelationID int32
-	Size          int      // size of its frame without the first four bytes
-	Produce       *Produce // nil: the broker got the request as the client sent it
+	Size          int           // size of its frame without the first four bytes
+	Produce       *Produce      // nil: the broker got the request as the client sent it
+	ExtraBrokers  []ExtraBroker // a gateway adds them to a Metadata response
 }
 
 // Relay passes a response on to the client. The buffer out contains earlier responses, which have not been written yet.
@@ -81,7 +82,9 @@ func (b *BrokerConn) relayUnchanged(client net.Conn, out *[]byte, size int) erro
 func (b *BrokerConn) relayBrokers(r Response, client net.Conn, out *[]byte, size int) error {
 	w := &wire.Walker{In: &b.in, Left: size}
 	start := len(*out)
-	*out = b.addresses(client).appendHead(r.Key, r.Version, w, r.appendHead(*out, 0))
+	a := b.addresses(client)
+	a.extra = r.ExtraBrokers
+	*out = a.appendHead(r.Key, r.Version, w, r.appendHead(*out, 0))
 	if w.Err != nil {
 		return w.Err
 	}

@@ -95,6 +95,14 @@ func (r *Reader) makeRoom() error {
 // HasBuffered reports whether bytes have been read that are not consumed.
 func (r *Reader) HasBuffered() bool { return r.start < r.end }
 
+// HasArrived reports whether the next read would return at once with bytes. It does not wait.
+func (r *Reader) HasArrived() bool {
+	if !r.HasBuffered() {
+		r.start, r.end = 0, r.readArrived(r.buf)
+	}
+	return r.HasBuffered()
+}
+
 // Discard consumes n bytes that Peek has returned.
 func (r *Reader) Discard(n int) { r.start += n }
 

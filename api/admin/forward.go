@@ -1,0 +1,199 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+)
+
+// Route tells a node of a quorum where calls are served.
+type Route struct {
+	Leader *grpc.ClientConn // from DialLeader; nil if this node leads
+	Term   context.Context  // ends when the route is out of date
+}
+
+// Router waits for a leader and returns the route to it. It returns false if ctx ends first.
+type Router func(ctx context.Context) (Route, bool)
+
+const (
+	// leaderTimeout is how long a call waits for an election.
+	leaderTimeout = 3 * time.Second
+	// callerKey is the metadata with the address of the client of a forwarded call.
+	callerKey = "kcoord-caller"
+	// answeredKey is a trailer that distinguishes the leader's errors from those of the connection.
+	answeredKey = "kcoord-answered"
+)
+
+var (
+	errNoLeader   = status.Error(codes.Unavailable, "this node cannot reach a leader of its quorum: check that a majority of the voters is running (kcoord quorum describe)")
+	errLeaderLost = status.Error(codes.Unavailable, "the quorum's leader changed or failed during the call: check whether a change was made, and try again")
+)
+
+// DialLeader returns a connection to a node that runs ServeFollowers. The function dial takes care of TLS.
+func DialLeader(dial func(context.Context) (net.Conn, error)) (*grpc.ClientConn, error) {
+	return grpc.NewClient("passthrough:///leader",
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return dial(ctx) }),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(MaxMessage), grpc.MaxCallSendMsgSize(MaxMessage)))
+}
+
+// ServeFollowers serves the calls that other nodes forward. Only they may name another caller than themselves.
+func (s *Server) ServeFollowers(l net.Listener) error { return s.Serve(followerListener{l}) }
+
+// These types mark the address of a connection that comes from another node.
+type (
+	followerListener struct{ net.Listener }
+	followerConn     struct{ net.Conn }
+	followerAddr     struct{ net.Addr }
+)
+
+func (l followerListener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return followerConn{nc}, nil
+}
+
+func (c followerConn) RemoteAddr() net.Addr { return followerAddr{c.Conn.RemoteAddr()} }
+
+// acceptForwarded reports whether another node has forwarded a call. Then the peer of the result is the original client.
+func acceptForwarded(ctx context.Context) (context.Context, bool) {
+	p, ok := peer.FromContext(ctx)
+	if ok {
+		_, ok = p.Addr.(followerAddr)
+	}
+	if !ok {
+		return ctx, false
+	}
+	_ = grpc.SetTrailer(ctx, metadata.Pairs(answeredKey, "true")) // fails only if the call is over
+	for _, caller := range metadata.ValueFromIncomingContext(ctx, callerKey) {
+		if at, err := netip.ParseAddrPort(caller); err == nil {
+			ctx = peer.NewContext(ctx, &peer.Peer{Addr: net.TCPAddrFromAddrPort(at)})
+		}
+	}
+	return ctx, true
+}
+
+// withCaller returns the context for a forwarded call.
+func withCaller(ctx context.Context) context.Context {
+	by := auditCaller(ctx)
+	return metadata.AppendToOutgoingContext(ctx, callerKey, by.Address, UserKey, by.User)
+}
+
+func belongsTo(method string, service *grpc.ServiceDesc) bool {
+	return strings.HasPrefix(method, "/"+service.ServiceName+"/")
+}
+
+// isLocal reports whether a method is about the node that gets the call.
+func isLocal(method string) bool {
+	return strings.HasPrefix(method, "/grpc.") || belongsTo(method, &adminpb.Node_ServiceDesc) || belongsTo(method, &adminpb.Clients_ServiceDesc)
+}
+
+// find returns the route of a call. A call is forwarded only once.
+func (r Router) find(ctx context.Context, isForwarded bool) (Route, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
+	defer cancel()
+	route, ok := r(ctx)
+	switch {
+	case !ok:
+		return route, errNoLeader
+	case isForwarded && route.Leader != nil:
+		return route, errLeaderLost
+	}
+	return route, nil
+}
+
+// unary serves or forwards a call. Without a leader, the node answers calls about the quorum from its own view.
+func (r Router) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, serve grpc.UnaryHandler) (any, error) {
+	if isLocal(info.FullMethod) {
+		return serve(ctx, req)
+	}
+	ctx, isForwarded := acceptForwarded(ctx)
+	route, err := r.find(ctx, isForwarded)
+	isAboutQuorum := strings.Contains(info.FullMethod, ".Quorum/")
+	switch {
+	case err != nil && !isAboutQuorum:
+		return nil, err
+	case err != nil, route.Leader == nil:
+		return serve(ctx, req)
+	}
+	var trailer metadata.MD
+	resp := &emptypb.Empty{} // keeps all fields as unknown ones
+	err = leaderError(route.Leader.Invoke(withCaller(ctx), info.FullMethod, req, resp, grpc.Trailer(&trailer)), &trailer)
+	return resp, err
+}
+
+// leaderError replaces errors of the connection to the leader, which clients would mistake for errors of their own.
+func leaderError(err error, trailer *metadata.MD) error {
+	if code := status.Code(err); (code == codes.Unavailable || code == codes.Canceled) && len(trailer.Get(answeredKey)) == 0 {
+		return errLeaderLost
+	}
+	return err
+}
+
+// stream serves or forwards a call with a stream of responses. The stream ends with the leader's term.
+func (r Router) stream(service any, stream grpc.ServerStream, info *grpc.StreamServerInfo, serve grpc.StreamHandler) error {
+	if isLocal(info.FullMethod) {
+		return serve(service, stream)
+	}
+	ctx, isForwarded := acceptForwarded(stream.Context())
+	route, err := r.find(ctx, isForwarded)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(route.Term, cancel)()
+	if route.Leader == nil {
+		err = serve(service, termStream{stream, ctx})
+	} else {
+		err = forwardStream(ctx, route.Leader, info.FullMethod, stream)
+	}
+	if err != nil && route.Term.Err() != nil {
+		return errLeaderLost
+	}
+	return err
+}
+
+type termStream struct {
+	grpc.ServerStream
+	ctx context.Context
+}
+
+func (s termStream) Context() context.Context { return s.ctx }
+
+func forwardStream(ctx context.Context, leader *grpc.ClientConn, method string, client grpc.ServerStream) error {
+	req := &emptypb.Empty{}
+	if err := client.RecvMsg(req); err != nil {
+		return err
+	}
+	var trailer metadata.MD
+	responses, err := leader.NewStream(withCaller(ctx), &grpc.StreamDesc{ServerStreams: true}, method, grpc.Trailer(&trailer))
+	if err == nil {
+		err = responses.SendMsg(req)
+	}
+	for err == nil {
+		resp := &emptypb.Empty{}
+		if err = responses.RecvMsg(resp); errors.Is(err, io.EOF) {
+			return nil
+		} else if err == nil {
+			err = client.SendMsg(resp)
+		}
+	}
+	return leaderError(err, &trailer)
+}

@@ -1,0 +1,215 @@
+package kafka
+
+import (
+	"context"
+
+	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/txn"
+)
+
+// Quorum tells a Server which node of a quorum coordinates.
+type Quorum interface {
+	// Role returns the current role of this node. The pointer changes with each term.
+	Role() *Role
+	// Leader returns the leader, if there is one and its address is known.
+	Leader() (Peer, bool)
+	// Standbys returns voters that may take over from the leader.
+	Standbys() []Peer
+}
+
+// Role is the part that this node plays during one term. Both fields are nil while it cannot reach a leader.
+type Role struct {
+	Node   Node   // set on the leader
+	Leader Leader // set on a follower
+}
+
+// Node is a *coordinator.Node.
+type Node interface {
+	Coordinator
+	Transactions
+}
+
+// Leader is a follower's connection to the leader: a *leader.Session. Its methods wait for the response.
+type Leader interface {
+	proxy.Transactions
+	Marker(partition int32, m group.Marker, reply func(group.Response, error))
+	TopicsChanged(deleted bool)
+	Answer(ctx context.Context, client string, frame []byte) ([]byte, error)
+}
+
+// Peer is a node of the quorum, as clients see it.
+type Peer struct {
+	Node    int32 // its id in the quorum
+	Broker  int32 // the broker behind a sidecar; -1 for a gateway, or if the broker is unknown
+	Address proxy.Address
+}
+
+// nextFrame waits for the next request, and returns its size. It also sets the role in which the request is handled.
+//
+// A request that has waited behind another one keeps the role of that one. The client may have given up on it, and sent
+// newer offsets to another leader since. If a later term accepted the request, these offsets would go back.
+func (c *conn) nextFrame() (int, error) {
+	q := c.srv.o.Quorum
+	keepsRole := q == nil || c.isRelayed || c.role != nil && c.role != q.Role() && c.in.HasArrived()
+	n, err := c.in.FrameSize(c.srv.limits.Load().MaxRequestBytes)
+	if !keepsRole {
+		c.role = q.Role()
+	}
+	return n, err
+}
+
+// isFollower reports whether the current request has reached a node of a quorum that does not lead.
+func (c *conn) isFollower() bool { return c.role != nil && c.role.Node == nil }
+
+// groups returns the coordinator of groups for the current request.
+func (c *conn) groups() Coordinator {
+	if c.role == nil {
+		return c.srv.o.Coordinator
+	}
+	return c.node()
+}
+
+// transactions returns the coordinator of transactions for the current request.
+func (c *conn) transactions() Transactions {
+	if c.role == nil {
+		return c.srv.o.Transactions
+	}
+	return c.node()
+}
+
+func (c *conn) node() Node {
+	if c.role.Node != nil {
+		return c.role.Node
+	}
+	return follower{leader: c.role.Leader, listsNothing: c.role.Leader != nil && c.srv.hasLeaderAtOtherBroker()}
+}
+
+// produceChecker returns the checker for one Produce. The end of the Produce is reported to the term that allowed it.
+func (s *Server) produceChecker() *proxy.ProduceChecker {
+	if s.o.Quorum == nil {
+		return s.produce
+	}
+	checker := *s.produce
+	switch role := s.o.Quorum.Role(); {
+	case role.Node != nil:
+		checker.Transactions = role.Node
+	case role.Leader != nil:
+		checker.Transactions = role.Leader
+	default:
+		checker.Transactions = follower{}
+	}
+	return &checker
+}
+
+// topicsChanged refreshes the view of topics here and on the leader. Otherwise the leader could store a commit for a
+// new topic with the id of a deleted one.
+func (s *Server) topicsChanged(deleted bool) {
+	s.o.Upstream.Topics().Changed(deleted)
+	if s.o.Quorum == nil {
+		return
+	}
+	if leader := s.o.Quorum.Role().Leader; leader != nil {
+		leader.TopicsChanged(deleted)
+	}
+}
+
+// hasLeaderAtOtherBroker reports whether the leader is the sidecar of another broker.
+func (s *Server) hasLeaderAtOtherBroker() bool {
+	leader, ok := s.o.Quorum.Leader()
+	cluster, _ := s.o.Upstream.Cluster()
+	return ok && s.o.Gateway == nil && leader.Broker >= 0 && leader.Broker != cluster.NodeID
+}
+
+// follower takes the place of the coordinator on a node that does not lead.
+type follower struct {
+	leader Leader // may be nil
+	// listsNothing is true if clients get the lists of groups and transactions from another broker. They ask all.
+	listsNothing bool
+}
+
+func (follower) Group(_ group.Request, reply func(group.Response, error)) {
+	reply(nil, coordinator.ErrNotCoordinator)
+}
+
+func (follower) Txn(_ txn.Request, reply func(txn.Response, error)) {
+	reply(nil, coordinator.ErrNotCoordinator)
+}
+
+func (follower) CommitInTxn(_ coordinator.TxnCommit, reply func(group.TxnCommitted, error)) {
+	reply(group.TxnCommitted{}, coordinator.ErrNotCoordinator)
+}
+
+func (f follower) EachGroup(_ group.Request, reply func([]group.Response, error)) {
+	reply(nil, f.listError())
+}
+
+func (f follower) EachTxn(_ txn.Request, reply func([]txn.Response, error)) {
+	reply(nil, f.listError())
+}
+
+// listError returns an error after which clients ask again, unless an empty list is right.
+func (f follower) listError() error {
+	if f.listsNothing {
+		return nil
+	}
+	return coordinator.ErrLoading
+}
+
+func (f follower) Marker(partition int32, m group.Marker, reply func(group.Response, error)) {
+	if f.leader == nil {
+		reply(nil, coordinator.ErrNotCoordinator)
+		return
+	}
+	f.leader.Marker(partition, m, reply)
+}
+
+// firstGatewayID is the node id under which clients see node 0 of a quorum of gateways.
+const firstGatewayID = 1_000_000_000
+
+// asBroker returns a gateway as a broker without partitions. The ids stay below half of the highest int32, because
+// Java's consumer numbers its connections to coordinators downwards from there.
+func (p Peer) asBroker() proxy.ExtraBroker {
+	return proxy.ExtraBroker{ID: firstGatewayID + p.Node%50_000_000, Address: p.Address}
+}
+
+// leaderAddress returns where clients find the leader.
+func (s *Server) leaderAddress() (nodeAddress, bool) {
+	leader, ok := s.o.Quorum.Leader()
+	id := leader.Broker
+	if s.o.Gateway != nil {
+		id = leader.asBroker().ID
+	}
+	return nodeAddress{id, leader.Address.Host, int32(leader.Address.Port)}, ok && id >= 0
+}
+
+// extraBrokers returns the gateways that a Metadata response lists in addition to the brokers. Many clients look up the
+// coordinator's address there, and the brokers' entries name the ports of this node.
+func (c *conn) extraBrokers() (extra []proxy.ExtraBroker) {
+	q := c.srv.o.Quorum
+	if q == nil || c.srv.o.Gateway == nil {
+		return nil
+	}
+	leader, hasLeader := q.Leader()
+	if hasLeader {
+		extra = append(extra, leader.asBroker())
+	}
+	if c.needsStandbys.Load() {
+		for _, p := range q.Standbys() {
+			if !hasLeader || p.Node != leader.Node {
+				extra = append(extra, p.asBroker())
+			}
+		}
+	}
+	return extra
+}
+
+// needsStandbys reports whether a client must learn about other gateways from Metadata, by the name in its ApiVersions
+// request. Java before 4.0 and aiokafka never return to their bootstrap servers; aiokafka and old Java send no name.
+//
+// Other clients do return, and standbys would harm them. Each gateway names its own ports, and these clients close
+// their connection to a broker whenever its address changes.
+func needsStandbys(software string) bool {
+	return software == "" || software == "apache-kafka-java" || software == "kafka-python"
+}

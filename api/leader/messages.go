@@ -1,0 +1,114 @@
+package leader
+
+import (
+	"bufio"
+	"context"
+	"encoding/gob"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/txn"
+)
+
+const (
+	pingInterval = 500 * time.Millisecond
+	maxSilence   = 3 * time.Second
+)
+
+// request has its ID and one other field set.
+type request struct {
+	ID            uint64
+	Ping          bool
+	AddImplicit   *txn.AddImplicit
+	BeginWrite    *txn.BeginWrite
+	EndWrite      *txn.EndWrite
+	Marker        *marker
+	TopicsChanged *topicsChanged
+	Kafka         *kafkaRequest
+}
+
+type marker struct {
+	Partition int32
+	Marker    group.Marker
+}
+
+type topicsChanged struct{ Deleted bool }
+
+type kafkaRequest struct {
+	Client string // host:port
+	Frame  []byte
+}
+
+type response struct {
+	ID      uint64
+	Failed  bool // the request may have taken effect
+	Code    int16
+	Verdict txn.WriteVerdict
+	Frame   []byte
+}
+
+// link sends and receives the messages of one connection.
+type link struct {
+	nc    net.Conn
+	in    *gob.Decoder
+	ctx   context.Context // ends together with the connection
+	close context.CancelFunc
+	added chan struct{}
+
+	mu    sync.Mutex
+	queue []any
+}
+
+func newLink(ctx context.Context, nc net.Conn) *link {
+	l := &link{nc: nc, in: gob.NewDecoder(nc), added: make(chan struct{}, 1)}
+	l.ctx, l.close = context.WithCancel(ctx)
+	context.AfterFunc(l.ctx, func() { nc.Close() })
+	go l.write()
+	return l
+}
+
+// send queues a message. Concurrent messages share a write. The queue is short, because a client's connection
+// waits for the response to each call.
+func (l *link) send(message any) {
+	l.mu.Lock()
+	l.queue = append(l.queue, message)
+	l.mu.Unlock()
+	select {
+	case l.added <- struct{}{}:
+	default:
+	}
+}
+
+func (l *link) write() {
+	defer l.close()
+	buffer := bufio.NewWriter(l.nc)
+	out := gob.NewEncoder(buffer)
+	for {
+		select {
+		case <-l.added:
+		case <-l.ctx.Done():
+			return
+		}
+		l.mu.Lock()
+		queue := l.queue
+		l.queue = nil
+		l.mu.Unlock()
+		for _, message := range queue {
+			if out.Encode(message) != nil {
+				return
+			}
+		}
+		if buffer.Flush() != nil {
+			return
+		}
+	}
+}
+
+func (l *link) receive(message any) error {
+	if err := l.nc.SetReadDeadline(time.Now().Add(maxSilence)); err != nil {
+		return err
+	}
+	return l.in.Decode(message)
+}

@@ -1,0 +1,143 @@
+package leader
+
+import (
+	"context"
+	"net"
+	"sync"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/txn"
+)
+
+// Coordinator is the *coordinator.Node of one term.
+type Coordinator interface {
+	Txn(req txn.Request, reply func(txn.Response, error))
+	Marker(partition int32, m group.Marker, reply func(group.Response, error))
+	Partitions() int32
+}
+
+// Term answers the calls of followers during one term. Its functions are the other ends of Session's methods.
+type Term struct {
+	Coordinator   Coordinator
+	TopicsChanged func(deleted bool)
+	Answer        func(ctx context.Context, client string, frame []byte) ([]byte, error)
+}
+
+// Serve serves a follower's session until ctx ends or the connection breaks. It closes the connection.
+func (t Term) Serve(ctx context.Context, nc net.Conn) {
+	f := &follower{term: t, link: newLink(ctx, nc), writes: map[writer]int{}}
+	for {
+		var req request
+		if f.link.receive(&req) != nil {
+			break
+		}
+		f.handling.Go(func() { // a shard may have to load a transactional id first
+			resp := f.handle(req)
+			resp.ID = req.ID
+			f.link.send(resp)
+		})
+	}
+	f.link.close()
+	f.handling.Wait()
+	for w, count := range f.writes {
+		for range count {
+			f.endWrite(txn.EndWrite{TransactionalID: w.id, Producer: w.producer, Unanswered: true})
+		}
+	}
+}
+
+// follower is the leader's end of a session.
+type follower struct {
+	term     Term
+	link     *link
+	handling sync.WaitGroup
+
+	mu     sync.Mutex
+	writes map[writer]int // the writes that shards count as in flight
+}
+
+type writer struct {
+	id       string
+	producer txn.Producer
+}
+
+func (f *follower) handle(req request) response {
+	switch {
+	case req.Ping:
+	case req.AddImplicit != nil:
+		result, ok := f.askTxn(*req.AddImplicit).(txn.Result)
+		return response{Code: result.Code, Failed: !ok}
+	case req.BeginWrite != nil:
+		return f.beginWrite(*req.BeginWrite)
+	case req.EndWrite != nil:
+		f.endWrite(*req.EndWrite)
+	case req.Marker != nil:
+		return f.writeMarker(*req.Marker)
+	case req.TopicsChanged != nil:
+		f.term.TopicsChanged(req.TopicsChanged.Deleted)
+	case req.Kafka != nil:
+		frame, err := f.term.Answer(f.link.ctx, req.Kafka.Client, req.Kafka.Frame)
+		return response{Frame: frame, Failed: err != nil}
+	default: // a call of a later release
+		return response{Failed: true}
+	}
+	return response{}
+}
+
+func (f *follower) beginWrite(req txn.BeginWrite) response {
+	switch resp := f.askTxn(req).(type) {
+	case txn.WriteVerdict:
+		if resp.Counted {
+			f.mu.Lock()
+			f.writes[writer{req.TransactionalID, req.Producer}]++
+			f.mu.Unlock()
+		}
+		return response{Verdict: resp}
+	case txn.Result:
+		return response{Verdict: txn.WriteVerdict{Code: resp.Code}}
+	}
+	return response{Failed: true}
+}
+
+// endWrite ends a write of this session. It does not wait for the shard's gated reply: the follower only needs to know
+// that the shard gets the request before the producer's EndTxn.
+func (f *follower) endWrite(req txn.EndWrite) {
+	w := writer{req.TransactionalID, req.Producer}
+	f.mu.Lock()
+	count := f.writes[w]
+	if count > 1 {
+		f.writes[w]--
+	} else {
+		delete(f.writes, w)
+	}
+	f.mu.Unlock()
+	if count > 0 {
+		f.term.Coordinator.Txn(req, func(txn.Response, error) {})
+	}
+}
+
+func (f *follower) writeMarker(m marker) response {
+	c := f.term.Coordinator
+	if m.Partition < 0 || m.Partition >= c.Partitions() {
+		return response{Failed: true}
+	}
+	marked, ok := await(func(reply func(group.Response, error)) { c.Marker(m.Partition, m.Marker, reply) }).(group.Marked)
+	return response{Code: marked.ErrorCode, Failed: !ok}
+}
+
+func (f *follower) askTxn(req txn.Request) any {
+	return await(func(reply func(txn.Response, error)) { f.term.Coordinator.Txn(req, reply) })
+}
+
+// await sends a request to the coordinator, and returns its response or its error.
+func await[T any](send func(reply func(T, error))) any {
+	result := make(chan any, 1)
+	send(func(resp T, err error) {
+		if err != nil {
+			result <- err
+		} else {
+			result <- resp
+		}
+	})
+	return <-result
+}

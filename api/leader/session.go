@@ -1,0 +1,131 @@
+package leader
+
+import (
+	"bytes"
+	"context"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/txn"
+)
+
+// Session is a follower's connection to the leader. Its methods wait for the leader's response. They fail with
+// coordinator.ErrNotCoordinator after the session has ended.
+type Session struct {
+	link *link
+
+	mu      sync.Mutex
+	lastID  uint64
+	waiting map[uint64]chan<- response
+}
+
+// Open starts a session that lasts until ctx ends or the connection breaks. It fails if the other node does not lead.
+func Open(ctx context.Context, nc net.Conn) (*Session, error) {
+	s := &Session{link: newLink(ctx, nc), waiting: map[uint64]chan<- response{}}
+	go s.read()
+	if _, err := s.call(request{Ping: true}); err != nil {
+		s.link.close()
+		return nil, err
+	}
+	go s.ping()
+	return s, nil
+}
+
+// Done returns a channel that is closed when the session ends.
+func (s *Session) Done() <-chan struct{} { return s.link.ctx.Done() }
+
+func (s *Session) ping() {
+	tick := time.NewTicker(pingInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			s.link.send(request{Ping: true})
+		case <-s.Done():
+			return
+		}
+	}
+}
+
+func (s *Session) read() {
+	defer s.link.close()
+	for {
+		var resp response
+		if s.link.receive(&resp) != nil {
+			return
+		}
+		if caller := s.takeCaller(resp.ID); caller != nil {
+			caller <- resp
+		}
+	}
+}
+
+func (s *Session) takeCaller(id uint64) chan<- response {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	caller := s.waiting[id]
+	delete(s.waiting, id)
+	return caller
+}
+
+func (s *Session) call(req request) (response, error) { return s.callUntil(nil, req) }
+
+// callUntil sends a request and waits until its response arrives, the session ends or the channel stop is closed.
+func (s *Session) callUntil(stop <-chan struct{}, req request) (response, error) {
+	arrived := make(chan response, 1)
+	s.mu.Lock()
+	s.lastID++
+	req.ID = s.lastID
+	s.waiting[req.ID] = arrived
+	s.mu.Unlock()
+	s.link.send(req)
+	select {
+	case resp := <-arrived:
+		if !resp.Failed {
+			return resp, nil
+		}
+	case <-s.Done():
+	case <-stop:
+	}
+	s.takeCaller(req.ID)
+	return response{}, coordinator.ErrNotCoordinator
+}
+
+// Txn passes the requests that a Produce needs to the leader, and refuses all others.
+func (s *Session) Txn(req txn.Request, reply func(txn.Response, error)) {
+	switch req := req.(type) {
+	case txn.AddImplicit:
+		req.Conn = 0 // the numbers of two nodes cannot be compared
+		resp, err := s.call(request{AddImplicit: &req})
+		reply(txn.Result{Code: resp.Code}, err)
+	case txn.BeginWrite:
+		req.Conn = 0
+		resp, err := s.call(request{BeginWrite: &req})
+		reply(resp.Verdict, err)
+	case txn.EndWrite:
+		_, err := s.call(request{EndWrite: &req})
+		reply(txn.Result{}, err)
+	default:
+		reply(nil, coordinator.ErrNotCoordinator)
+	}
+}
+
+// Marker writes a marker to one of the leader's shards of groups.
+func (s *Session) Marker(partition int32, m group.Marker, reply func(group.Response, error)) {
+	resp, err := s.call(request{Marker: &marker{partition, m}})
+	reply(group.Marked{ErrorCode: resp.Code}, err)
+}
+
+// TopicsChanged tells the leader that a client has changed topics through this node.
+func (s *Session) TopicsChanged(deleted bool) {
+	_, _ = s.call(request{TopicsChanged: &topicsChanged{deleted}}) // after a failure, the leader's next refresh finds the change
+}
+
+// Answer returns the leader's response to a Kafka request of the client at host:port. The frames have no length.
+func (s *Session) Answer(ctx context.Context, client string, frame []byte) ([]byte, error) {
+	resp, err := s.callUntil(ctx.Done(), request{Kafka: &kafkaRequest{client, bytes.Clone(frame)}})
+	return resp.Frame, err
+}
