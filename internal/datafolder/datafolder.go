@@ -68,6 +68,15 @@ var firstEpoch = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 // markers with a lower epoch than they have seen. The epoch is at least the number of seconds since 2020, so that it is
 // also higher after the data folder was restored from a backup. This works until 2088.
 func NextEpoch(folder string, now time.Time) (int32, error) {
+	next, err := LowestEpoch(folder, now)
+	if err != nil {
+		return 0, err
+	}
+	return next, writeDurably(filepath.Join(folder, epochFile), strconv.Itoa(int(next))+"\n")
+}
+
+// LowestEpoch returns the result of NextEpoch without storing it. A quorum stores its epoch in its log.
+func LowestEpoch(folder string, now time.Time) (int32, error) {
 	file := filepath.Join(folder, epochFile)
 	text, err := os.ReadFile(file)
 	latest := int64(-1)
@@ -84,7 +93,7 @@ func NextEpoch(folder string, now time.Time) (int32, error) {
 	if next > math.MaxInt32 {
 		return 0, usererror.Errorf("%s contains the highest possible coordinator epoch: use another data folder", file)
 	}
-	return int32(next), writeDurably(file, strconv.FormatInt(next, 10)+"\n")
+	return int32(next), nil
 }
 
 // writeDurably replaces a file atomically and syncs it.

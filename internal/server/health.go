@@ -24,15 +24,32 @@ func (s *server) checkReady() error {
 	case err != nil:
 		return errors.New("the broker does not respond")
 	}
-	if opened, total := s.node.Opened(); opened < total {
+	if s.quorum != nil {
+		return s.quorum.checkReady()
+	}
+	if opened, total := s.nodes.opened(); opened < total {
 		return fmt.Errorf("%d of %d shards are open", opened, total)
 	}
 	return nil
 }
 
-// warning names brokers that clients of a gateway cannot see. kcoord is ready nevertheless: clients can reach the other
-// brokers, and would lose these too if a load balancer took kcoord out of service.
+// checkReady fails until the node has caught up with its quorum, so that a rolling restart waits for it.
+func (q *quorumNode) checkReady() error {
+	switch s := q.replica.Status(); {
+	case s.SnapshotSize > 0:
+		return fmt.Errorf("this node has received %d of the %d bytes of a snapshot", s.SnapshotReceived, s.SnapshotSize)
+	case !s.CaughtUp || !q.roles.hasBegun.Load():
+		return errors.New("this node has not caught up with a leader of its quorum yet")
+	}
+	return nil
+}
+
+// warning reports a missing leader, or brokers that clients of a gateway cannot see. kcoord is ready nevertheless: it
+// still forwards requests, which would end if a load balancer took kcoord out of service.
 func (s *server) warning() string {
+	if s.quorum != nil && !s.quorum.roles.hasLeader() {
+		return "this node cannot reach a leader of its quorum"
+	}
 	if s.gateway == nil {
 		return ""
 	}
@@ -46,6 +63,6 @@ func (s *server) warning() string {
 // isAlive reports whether the coordinator still works. It takes the lock of every shard, so it does not return if a
 // shard hangs.
 func (s *server) isAlive() bool {
-	opened, _ := s.node.Opened()
+	opened, _ := s.nodes.opened()
 	return opened >= 0
 }

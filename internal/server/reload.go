@@ -26,7 +26,14 @@ func (s *server) reload() {
 	s.mu.Unlock()
 	s.kafka.Limit(kafkaLimits(current))
 	s.upstream.Configure(current.TopicsRefresh, current.TopicsMaxAge)
-	s.node.Configure(current.Group)
+	if node := s.nodes.open.Load(); node != nil {
+		node.Configure(current.Group)
+	}
+	if s.quorum != nil {
+		if err := s.quorum.port.ReloadTLS(); err != nil {
+			s.log.Error().Msgf("SIGHUP: the quorum port keeps its certificates: %s", usererror.OneLine(err))
+		}
+	}
 	// Log a change of the log level if the old or the new level allows it.
 	zerolog.SetGlobalLevel(min(logLevel(previous), logLevel(current)))
 	for _, c := range changes {

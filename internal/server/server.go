@@ -14,7 +14,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -24,8 +23,8 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/embedded"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/config"
+	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
 // server is a running kcoord.
@@ -38,7 +37,11 @@ type server struct {
 	kafka      *kafka.Server
 	log        zerolog.Logger
 	metrics    *prometheus.Registry
-	node       *coordinator.Node
+	nodes      nodes
+	backend    *pebblelog.Backend // nil in a quorum
+	quorum     *quorumNode        // nil if kcoord runs alone
+	logStats   func() pebblelog.Stats
+	isEmbedded bool // the broker runs in this process
 	upstream   *upstream.Broker
 	gateway    *proxy.Gateway // nil for a sidecar
 	failed     chan error     // errors that end the process
@@ -70,7 +73,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	defer signal.Stop(hangup)
 	s := &server{
 		load: o.Load, version: o.Version, systemd: newSystemdNotifier(), config: c, fileLimits: divideFileLimit(openFileLimit()), current: c, log: newLog(c),
-		metrics: prometheus.NewRegistry(), failed: make(chan error, 3), instance: rand.Text(),
+		metrics: prometheus.NewRegistry(), failed: make(chan error, 3), instance: rand.Text(), isEmbedded: o.StartBroker != nil,
 	}
 	s.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	if len(c.Ignored) > 0 {
@@ -101,7 +104,7 @@ func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 			s.reload()
 		case <-ctx.Done():
 			s.systemd.stopping()
-			s.log.Info().Msgf("%v: shutting down, completing pending requests for up to %s", context.Cause(ctx), s.shutdownTimeout())
+			s.log.Info().Msgf("%v: shutting down, completing pending requests for up to %s", context.Cause(ctx), s.currentConfig().ShutdownTimeout)
 			return nil
 		case err := <-s.failed:
 			return err
@@ -118,9 +121,17 @@ func (s *server) serve(name string, serve func() error) {
 	go func() {
 		err := serve()
 		if err != nil && !errors.Is(err, kafka.ErrClosed) && !errors.Is(err, http.ErrServerClosed) {
-			s.failed <- fmt.Errorf("the %s listener failed: %w", name, err)
+			s.fail(fmt.Errorf("the %s listener failed: %w", name, err))
 		}
 	}()
+}
+
+// fail ends the process with an error.
+func (s *server) fail(err error) {
+	select {
+	case s.failed <- err:
+	default: // the process already ends because of another error
+	}
 }
 
 // logStarted logs the addresses of kcoord. Scripts read them from this line.
@@ -136,43 +147,23 @@ func (s *server) logStarted(l listeners, advertised string) {
 	if s.config.Upstream != "" {
 		e = e.Str("upstream", s.config.Upstream)
 	}
+	if s.quorum != nil {
+		e = e.Stringer("quorum", s.quorum.port.Addr()).Int32("node", s.quorum.membership.NodeID)
+	}
 	e.Msg("kcoord has started")
 }
 
-// upstreamTimeout is how long kcoord waits for the first response of the broker before it logs a warning.
-const upstreamTimeout = 3 * time.Second
-
-// logUpstream logs a warning if the broker does not respond in time, and a message once it responds. Until then kcoord
-// asks clients to retry requests that need the broker.
-func (s *server) logUpstream(ctx context.Context) {
-	timeout := time.NewTimer(upstreamTimeout)
-	defer timeout.Stop()
-	for waiting := true; waiting; {
-		select {
-		case <-s.upstream.Ready():
-			waiting = false
-		case <-timeout.C:
-			s.log.Warn().Msgf("the broker at %s does not respond: check that it is running and that --upstream is right; kcoord keeps trying", s.config.Upstream)
-		case <-ctx.Done():
-			return
-		}
-	}
-	if c, ok := s.upstream.Cluster(); ok {
-		s.log.Info().Str("cluster", c.ID).Int32("node", c.NodeID).Msgf("the broker at %s responds", s.config.Upstream)
-	}
-}
-
-// shutdownTimeout returns the current value of shutdown.timeout.ms.
-func (s *server) shutdownTimeout() time.Duration {
+// currentConfig returns the settings after the latest reload.
+func (s *server) currentConfig() config.Config {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.current.ShutdownTimeout
+	return s.current
 }
 
 // shutdown closes everything within the shutdown timeout.
 func (s *server) shutdown() error {
 	s.listening.Store(false)
-	ctx, cancel := context.WithTimeout(context.Background(), s.shutdownTimeout())
+	ctx, cancel := context.WithTimeout(context.Background(), s.currentConfig().ShutdownTimeout)
 	defer cancel()
 	var errs []error
 	for _, f := range slices.Backward(s.closers) {

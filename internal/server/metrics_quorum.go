@@ -1,0 +1,79 @@
+package server
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kcoord/kcoord/storage/quorum"
+)
+
+// quorumMetrics collects the metrics of a node of a quorum.
+type quorumMetrics struct {
+	status   func() quorum.Status
+	describe func() (quorum.Description, bool)
+}
+
+var (
+	descIsLeader      = desc("kcoord_quorum_leader", "1 if this node leads its quorum, otherwise 0.")
+	descHasLeader     = desc("kcoord_quorum_has_leader", "1 if this node knows a leader. It stays 0 while a majority of the voters is missing.")
+	descTerm          = desc("kcoord_quorum_term", "The current term, which Kafka calls the leader epoch.")
+	descMembers       = desc("kcoord_quorum_members", "Number of voters and of observers.", "kind")
+	descCommitted     = desc("kcoord_quorum_committed_index", "Index of the last entry that this node knows to be committed.")
+	descOwnLag        = desc("kcoord_quorum_lag_entries", "Committed entries that this node has not applied yet.")
+	descElections     = desc("kcoord_quorum_elections_total", "Elections that this node has started.")
+	descLeaderChanges = desc("kcoord_quorum_leader_changes_total", "New leaders that this node has seen.")
+	descSnapshots     = desc("kcoord_quorum_snapshots_total", "Snapshots that this node has sent or installed.", "what")
+	descSnapshotBytes = desc("kcoord_quorum_snapshot_bytes", "Received and total size of the snapshot that is arriving, or 0.", "part")
+	descVoterLag      = desc("kcoord_quorum_voter_lag_entries", "Committed entries that a voter does not have on disk. Only on the leader.", "node")
+	descVoterUp       = desc("kcoord_quorum_voter_up", "1 if a voter has answered in the last two seconds. Only on the leader.", "node")
+)
+
+// Describe implements prometheus.Collector.
+func (m *quorumMetrics) Describe(ch chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{
+		descIsLeader, descHasLeader, descTerm, descMembers, descCommitted, descOwnLag, descElections, descLeaderChanges, descSnapshots,
+		descSnapshotBytes, descVoterLag, descVoterUp,
+	} {
+		ch <- d
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (m *quorumMetrics) Collect(ch chan<- prometheus.Metric) {
+	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
+		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
+	}
+	count := func(d *prometheus.Desc, v uint64, labels ...string) {
+		ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
+	}
+	s := m.status()
+	gauge(descIsLeader, oneIf(s.Role == quorum.Leader))
+	gauge(descHasLeader, oneIf(s.HasLeader))
+	gauge(descTerm, float64(s.Term))
+	gauge(descMembers, float64(len(s.Voters)), "voter")
+	gauge(descMembers, float64(len(s.Observers)), "observer")
+	gauge(descCommitted, float64(s.Committed))
+	gauge(descOwnLag, float64(s.Lag))
+	count(descElections, s.Elections)
+	count(descLeaderChanges, s.LeaderChanges)
+	count(descSnapshots, s.SnapshotsSent, "sent")
+	count(descSnapshots, s.SnapshotsInstalled, "installed")
+	gauge(descSnapshotBytes, float64(s.SnapshotReceived), "received")
+	gauge(descSnapshotBytes, float64(s.SnapshotSize), "total")
+
+	d, _ := m.describe() // empty on a follower
+	for _, v := range d.Voters {
+		node := strconv.Itoa(int(v.Node))
+		gauge(descVoterLag, float64(max(d.HighWatermark-max(v.End, 0), 0)), node)
+		gauge(descVoterUp, oneIf(v.Node == d.Leader || time.Since(v.LastFetch) < maxVoterSilence), node)
+	}
+}
+
+func oneIf(is bool) float64 {
+	if is {
+		return 1
+	}
+	return 0
+}

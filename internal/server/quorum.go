@@ -1,0 +1,140 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/controller"
+	"github.com/kcoord/kcoord/api/kafka"
+	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/datafolder"
+	"github.com/kcoord/kcoord/internal/usererror"
+	"github.com/kcoord/kcoord/metadataversion"
+	"github.com/kcoord/kcoord/storage/quorum"
+	"github.com/kcoord/kcoord/storage/raftlog"
+)
+
+// quorumNode is the part of a server that exists only in a quorum.
+type quorumNode struct {
+	s          *server
+	membership *datafolder.Membership
+	port       *controller.Port
+	store      *raftlog.Store
+	replica    *quorum.Replica
+	opened     chan struct{} // closed when replica is set
+	address    proxy.Address // where clients reach this node
+	roles      *roles
+
+	finalized  atomic.Pointer[upgrade.Finalized] // as this node's log has it
+	leaderInfo atomic.Pointer[parsedInfo]
+	standbys   atomic.Pointer[[]kafka.Peer]
+}
+
+// openQuorumStorage opens the quorum port and the replicated log.
+func (s *server) openQuorumStorage(m *datafolder.Membership) (err error) {
+	c := s.config.Quorum
+	q := &quorumNode{s: s, membership: m, roles: newRoles(), opened: make(chan struct{})}
+	q.port, err = controller.Listen(controller.Options{
+		Address: c.Listen, TLS: controller.TLSFiles{Keystore: c.Keystore, Key: c.Key, Truststore: c.Truststore}, Log: s.log,
+	})
+	if err != nil {
+		return usererror.Mark(err)
+	}
+	s.onClose(func(context.Context) error { return q.port.Close() })
+	q.store, err = raftlog.Open(s.path(datafolder.LogFolder), coordinator.Index, raftlog.Options{
+		Log: s.logOptions(), Checkpoints: s.path(datafolder.DowngradesFolder), Logger: s.log,
+	})
+	if err != nil {
+		return datafolder.OpenLogError(err)
+	}
+	s.onClose(func(context.Context) error { return q.store.Close() })
+	s.quorum, s.logStats = q, q.store.Stats
+	return q.readFinalized()
+}
+
+// join starts the replica. The argument advertised is this node's address for clients.
+func (q *quorumNode) join(advertised string) error {
+	s := q.s
+	o, err := quorumOptions(s.config, q.membership, q.port)
+	if err != nil {
+		return err
+	}
+	if q.address, err = clientAddress(advertised, o.Self.Endpoints[0].Host); err != nil {
+		return err
+	}
+	o.Self.Info = q.ownInfo().encode()
+	o.Self.Versions = quorum.Range{Min: int16(metadataversion.Lowest), Max: int16(metadataversion.Latest)}
+	o.Settings = fmt.Sprintf("offsets.topic.num.partitions=%d transaction.state.log.num.partitions=%d", s.config.Shards, s.config.TxnShards)
+	o.Log, o.Lead, o.Fatal, o.Logger = q.store, q.lead, s.fail, s.log
+	o.Finalized = func() int16 { return int16(q.Finalized().Version) }
+	if q.replica, err = quorum.Open(o); err != nil {
+		return err
+	}
+	close(q.opened)
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { q.followLeaders(ctx) })
+	running.Go(func() { q.watch(ctx) })
+	s.onClose(func(context.Context) error {
+		cancel()
+		running.Wait()
+		return q.replica.Close()
+	})
+	s.metrics.MustRegister(&quorumMetrics{q.replica.Status, q.describe})
+	return nil
+}
+
+// serve serves the quorum port. Call it last: the handover that it registers must be the first step of the shutdown, so
+// that clients find the next leader while this node drains.
+func (q *quorumNode) serve(a *admin.Server) {
+	calls, forwarded := q.port.Listener(controller.Calls), q.port.Listener(controller.Admin)
+	go q.serveFollowers(calls)
+	q.s.serve("forwarded admin", func() error { return a.ServeFollowers(forwarded) })
+	q.s.serve("quorum", func() error { return q.port.Serve(q.membership.ClusterID, q.replica) })
+	q.s.onClose(func(ctx context.Context) error {
+		if err := q.replica.Retire(ctx); err != nil {
+			q.s.log.Warn().Err(err).Msg("could not hand over the leadership: the other voters must elect a leader")
+		}
+		return nil
+	})
+}
+
+// readFinalized reads the finalized version from this node's log. A new quorum gets the latest version.
+func (q *quorumNode) readFinalized() error {
+	f, exists, err := upgrade.ReadFinalized(q.store.Latest)
+	if err != nil {
+		return err
+	}
+	if !exists {
+		f = upgrade.Finalized{Version: metadataversion.Latest, Levels: metadataversion.Defaults(metadataversion.Latest)}
+	}
+	q.finalized.Store(&f)
+	return nil
+}
+
+// Finalized implements kafka.Versions.
+func (q *quorumNode) Finalized() upgrade.Finalized {
+	f := *q.finalized.Load()
+	if node := q.s.nodes.latest.Load(); node != nil {
+		if own := node.Versions.Finalized(); own.Epoch > f.Epoch {
+			return own
+		}
+	}
+	return f
+}
+
+// Change implements kafka.Versions. Only a node that leads or has led gets this call.
+func (q *quorumNode) Change(ctx context.Context, c upgrade.Change) (*upgrade.Result, error) {
+	return q.s.nodes.Change(ctx, c)
+}
+
+// checkVersion refuses a version that the build of a member does not know.
+func (q *quorumNode) checkVersion(to metadataversion.Target) error {
+	<-q.opened
+	return q.replica.CheckVersion(int16(to.Version))
+}

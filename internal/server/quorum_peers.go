@@ -1,0 +1,195 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/kcoord/kcoord/api/kafka"
+	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/internal/usererror"
+	"github.com/kcoord/kcoord/storage/quorum"
+)
+
+// info is what a node tells the others in quorum.Member.Info. Other releases read it, so fields can only be added.
+type info struct {
+	Host      string `json:"host"` // the address for clients
+	Port      int    `json:"port"`
+	Broker    int32  `json:"broker"`    // the broker behind a sidecar, or -1
+	Cluster   string `json:"cluster"`   // the brokers' cluster id, if it is known
+	HasBroker bool   `json:"hasBroker"` // the node's broker responds
+}
+
+// parsedInfo saves parsing the leader's info for each request.
+type parsedInfo struct {
+	raw []byte
+	info
+}
+
+func (i info) encode() []byte {
+	raw, _ := json.Marshal(i) // cannot fail for these types
+	return raw
+}
+
+// infoOf returns a member's info. Its port is 0 if the member has not registered yet.
+func infoOf(m quorum.Member) (i info) {
+	if json.Unmarshal(m.Info, &i) != nil {
+		return info{}
+	}
+	return i
+}
+
+func (i info) peer(node int32) kafka.Peer {
+	return kafka.Peer{Node: node, Broker: i.Broker, Address: proxy.Address{Host: i.Host, Port: i.Port}}
+}
+
+// clientAddress returns the address that other nodes give to clients. They cannot use the host that the client has
+// connected to, so the host of the quorum port replaces 0.0.0.0.
+func clientAddress(advertised, quorumHost string) (proxy.Address, error) {
+	host, port, err := net.SplitHostPort(advertised)
+	number, portErr := strconv.Atoi(port)
+	if err != nil || portErr != nil {
+		return proxy.Address{}, usererror.Errorf("--advertise %s: use the form HOST:PORT", advertised)
+	}
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = quorumHost
+	}
+	return proxy.Address{Host: host, Port: number}, nil
+}
+
+func (q *quorumNode) ownInfo() info {
+	i := info{Host: q.address.Host, Port: q.address.Port, Broker: -1}
+	if c, known := q.s.upstream.Cluster(); known {
+		i.Broker, i.Cluster = c.NodeID, c.ID
+		i.HasBroker = q.s.upstream.Down() == nil && (q.s.gateway != nil || c.NodeID >= 0)
+	}
+	return i
+}
+
+// Leader implements kafka.Quorum.
+func (q *quorumNode) Leader() (kafka.Peer, bool) {
+	if q.Role().Node != nil {
+		return q.ownInfo().peer(q.membership.NodeID), true
+	}
+	m, _, ok := q.replica.Leader()
+	parsed := q.leaderInfo.Load()
+	if parsed == nil || !bytes.Equal(parsed.raw, m.Info) {
+		parsed = &parsedInfo{m.Info, infoOf(m)}
+		q.leaderInfo.Store(parsed)
+	}
+	return parsed.peer(m.Node), ok && parsed.Port != 0
+}
+
+// Standbys implements kafka.Quorum. A dead voter in Metadata would make clients fail to list groups, and only the leader
+// knows which voters run. So a follower names none: its clients know the leader as their second gateway.
+func (q *quorumNode) Standbys() []kafka.Peer {
+	if q.Role().Leader != nil {
+		return nil
+	}
+	if live := q.standbys.Load(); live != nil && q.Role().Node != nil {
+		return *live
+	}
+	return peersOf(q.replica.Status().Voters)
+}
+
+func peersOf(members []quorum.Member) (peers []kafka.Peer) {
+	for _, m := range members {
+		if i := infoOf(m); i.Port != 0 {
+			peers = append(peers, i.peer(m.Node))
+		}
+	}
+	return peers
+}
+
+const (
+	watchInterval = 100 * time.Millisecond
+	// maxWithoutBroker is how long a node leads without its broker if another voter has one.
+	maxWithoutBroker = 2 * time.Second
+	// maxVoterSilence is how long a silent voter counts as running.
+	maxVoterSilence = 2 * time.Second
+)
+
+// watch keeps the facts up to date that this node shares with the others, until ctx ends.
+func (q *quorumNode) watch(ctx context.Context) {
+	tick := time.NewTicker(watchInterval)
+	defer tick.Stop()
+	var published info
+	for hadBroker := time.Now(); ; {
+		select {
+		case <-tick.C:
+		case <-q.replica.Changed():
+		case <-ctx.Done():
+			return
+		}
+		if own := q.ownInfo(); own != published {
+			published = own
+			q.replica.SetInfo(own.encode())
+		}
+		if err := q.readFinalized(); err != nil {
+			q.s.log.Debug().Err(err).Msg("cannot read the finalized version; trying again")
+		}
+		q.checkLeaderCluster(published.Cluster)
+		live := q.updateStandbys()
+		if published.HasBroker {
+			hadBroker = time.Now()
+		} else if time.Since(hadBroker) > maxWithoutBroker {
+			q.transferToBroker(ctx, live)
+			hadBroker = time.Now()
+		}
+	}
+}
+
+// describe returns the leader's view of the quorum, or false if this node does not lead.
+func (q *quorumNode) describe() (quorum.Description, bool) {
+	if q.Role().Node == nil {
+		return quorum.Description{}, false
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	d, err := q.replica.Describe(ctx)
+	return d, err == nil
+}
+
+// updateStandbys stores and returns the other voters that answer this leader.
+func (q *quorumNode) updateStandbys() (live []quorum.Member) {
+	d, leads := q.describe()
+	if !leads {
+		q.standbys.Store(nil)
+		return nil
+	}
+	for _, v := range d.Voters {
+		if v.Node != d.Leader && time.Since(v.LastFetch) < maxVoterSilence {
+			live = append(live, v.Member)
+		}
+	}
+	q.standbys.Store(new(peersOf(live)))
+	return live
+}
+
+// transferToBroker hands the leadership to a voter whose broker responds. A leader without a broker cannot end
+// transactions, and many clients cannot find a sidecar whose broker is missing in Metadata.
+func (q *quorumNode) transferToBroker(ctx context.Context, voters []quorum.Member) {
+	for _, v := range voters {
+		if infoOf(v).HasBroker {
+			err := q.replica.Transfer(ctx, v.Node)
+			q.s.log.Warn().Err(err).Msgf("the broker does not respond: asked node %d to take over the leadership", v.Node)
+			if err == nil {
+				return
+			}
+		}
+	}
+}
+
+// checkLeaderCluster ends the process if its broker belongs to another cluster than the leader's. As the next leader it
+// would send markers to the wrong cluster.
+func (q *quorumNode) checkLeaderCluster(own string) {
+	m, _, ok := q.replica.Leader()
+	if other := infoOf(m).Cluster; ok && m.Node != q.membership.NodeID && own != "" && other != "" && own != other {
+		q.s.fail(usererror.Errorf("%w: its cluster id is %s, but the quorum's leader (node %d) serves cluster %s: correct upstream, and format a new data folder for this node",
+			upstream.ErrOtherCluster, own, m.Node, other))
+	}
+}
