@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -81,6 +82,8 @@ func (b *brokerClient) dial(ctx context.Context, network, to string) (net.Conn, 
 		return nil, err
 	case to == b.address:
 		return nil, userError{fmt.Errorf("%s is kcoord itself: use the broker's own listener (kcoord's upstream is %s)", to, b.kcoord.GetUpstream())}
+	case strings.HasPrefix(instance, upstream.QuorumPrefix):
+		return nil, userError{fmt.Errorf("a broker advertises its sidecar, %s: instead of %s, use a listener on which the brokers advertise their own addresses", to, b.address)}
 	}
 	return dialer.DialContext(ctx, network, b.address)
 }

@@ -47,6 +47,10 @@ func TestDialBehindKcoord(t *testing.T) {
 		}
 		nc.Close()
 	}
+	b.kcoord = &adminpb.DescribeNodeResponse{Instance: upstream.QuorumPrefix + "a"}
+	if _, err := b.dial(t.Context(), "tcp", startAs(t, b.kcoord.Instance)); !errors.As(err, &userError{}) {
+		t.Errorf("the sidecar of another broker was accepted: %v", err)
+	}
 	b = &brokerClient{address: front, kcoord: kcoord}
 	if _, err := b.dial(t.Context(), "tcp", front); !errors.As(err, &userError{}) {
 		t.Errorf("kcoord was accepted as a broker: %v", err)

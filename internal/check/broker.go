@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 )
 
 // versions checks that the broker supports the requests that kcoord sends.
@@ -44,12 +47,13 @@ func (c *checker) versions(ctx context.Context) {
 
 // advertised checks the address to which clients connect. They look up the coordinator's node id in Metadata and
 // connect to that node's address.
-func (c *checker) advertised(context.Context) {
+func (c *checker) advertised(ctx context.Context) {
 	var at []string
 	for _, b := range c.meta.Brokers {
 		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 		if address == c.o.Advertise {
 			c.add(OK, "Broker %d advertises kcoord's address, %s.", b.NodeID, address)
+			c.otherSidecars(ctx)
 			return
 		}
 		at = append(at, fmt.Sprintf("%d at %s", b.NodeID, address))
@@ -60,6 +64,32 @@ func (c *checker) advertised(context.Context) {
 	}
 	c.add(Fail, "None of the brokers (%s) advertises kcoord's address, %s, so clients would bypass kcoord. Set advertised.listeners of the broker behind kcoord to this address, or run kcoord as a gateway (gateway.listen).",
 		strings.Join(at, ", "), c.o.Advertise)
+}
+
+// otherSidecars checks that all other brokers have a sidecar, and that the sidecars are one quorum.
+func (c *checker) otherSidecars(ctx context.Context) {
+	if len(c.meta.Brokers) == 1 {
+		return
+	}
+	var without []string
+	quorum, isOneQuorum := "", true
+	for _, b := range c.meta.Brokers {
+		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+		if instance := instanceAt(ctx, address); instance != "" {
+			quorum = cmp.Or(quorum, instance)
+			isOneQuorum = isOneQuorum && instance == quorum && strings.HasPrefix(instance, upstream.QuorumPrefix)
+		} else if address != c.o.Advertise {
+			without = append(without, fmt.Sprintf("%d at %s", b.NodeID, address))
+		}
+	}
+	switch {
+	case !isOneQuorum:
+		c.add(Fail, "The sidecars of the brokers are not nodes of one quorum, so each has its own groups. Format their data folders with kcoord storage format and the same --cluster-id.")
+	case len(without) > 0:
+		c.add(Warn, "No kcoord responds at the addresses of these brokers: %s. Give each broker a sidecar of the same quorum before clients connect.", firstNames(without))
+	default:
+		c.add(OK, "All other brokers have sidecars of one quorum.")
+	}
 }
 
 // settings checks the broker's configuration.

@@ -100,16 +100,19 @@ func (c *checker) port(ctx context.Context) {
 }
 
 // isKcoord reports whether a kcoord accepts Kafka clients on an address.
-func isKcoord(ctx context.Context, address string) bool {
+func isKcoord(ctx context.Context, address string) bool { return instanceAt(ctx, address) != "" }
+
+// instanceAt returns the instance of the kcoord on an address, or "" if there is none.
+func instanceAt(ctx context.Context, address string) string {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	nc, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
 	if err != nil {
-		return false
+		return ""
 	}
 	defer nc.Close()
-	instance, err := upstream.Instance(ctx, nc)
-	return err == nil && instance != ""
+	instance, _ := upstream.Instance(ctx, nc) // empty after an error
+	return instance
 }
 
 // connect connects to the broker and reads its cluster id. A broker that is already configured for kcoord advertises

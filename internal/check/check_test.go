@@ -2,6 +2,7 @@ package check
 
 import (
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 )
 
 // freePort returns an address on which nothing listens.
@@ -163,4 +166,30 @@ func TestBrokerWithoutRights(t *testing.T) {
 	expect(t, all, Warn, "neither ClusterAction nor Alter")
 	expect(t, all, Warn, "The data folder was not checked")
 	expect(t, all, OK, "The broker has no groups")
+}
+
+// TestOtherSidecars checks a cluster whose brokers are behind kcoords with the given instances.
+func TestOtherSidecars(t *testing.T) {
+	for instances, want := range map[[2]string]Level{
+		{"quorum-a", "quorum-a"}: OK, {"quorum-a", ""}: Warn, {"quorum-a", "quorum-b"}: Fail, {"alone", ""}: Fail,
+	} {
+		c := &checker{}
+		for _, instance := range instances {
+			fake, err := kfake.NewCluster(kfake.NumBrokers(1))
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(fake.Close)
+			fake.ControlKey(int16(kmsg.ApiVersions), func(req kmsg.Request) (kmsg.Response, error, bool) {
+				resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
+				upstream.SetInstance(resp, instance)
+				return resp, nil, true
+			})
+			at := netip.MustParseAddrPort(fake.ListenAddrs()[0])
+			c.meta.Brokers = append(c.meta.Brokers, kgo.BrokerMetadata{Host: at.Addr().String(), Port: int32(at.Port())})
+		}
+		if c.otherSidecars(t.Context()); c.found[0].Level != want {
+			t.Errorf("%q: %v", instances, c.found)
+		}
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/kcoord/kcoord/api/controller"
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/datafolder"
@@ -53,7 +54,7 @@ func (s *server) openQuorumStorage(m *datafolder.Membership) (err error) {
 		return datafolder.OpenLogError(err)
 	}
 	s.onClose(func(context.Context) error { return q.store.Close() })
-	s.quorum, s.logStats = q, q.store.Stats
+	s.quorum, s.logStats, s.instance = q, q.store.Stats, upstream.QuorumPrefix+m.ClusterID
 	return q.readFinalized()
 }
 

@@ -1,0 +1,134 @@
+package leader
+
+import (
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/txn"
+)
+
+// counter allows all writes, and records their ends.
+type counter struct {
+	ended   chan txn.EndWrite
+	release chan struct{} // if set, BeginWrite waits for it
+}
+
+func (c *counter) Txn(req txn.Request, reply func(txn.Response, error)) {
+	switch req := req.(type) {
+	case txn.BeginWrite:
+		if c.release != nil {
+			<-c.release
+		}
+		reply(txn.WriteVerdict{Counted: true, Missing: req.Topics}, nil)
+	case txn.EndWrite:
+		c.ended <- req
+		reply(txn.Result{}, nil)
+	default:
+		reply(txn.Result{Code: 51}, nil)
+	}
+}
+
+func (*counter) Marker(_ int32, m group.Marker, reply func(group.Response, error)) {
+	reply(group.Marked{ErrorCode: m.Epoch}, nil)
+}
+
+func (*counter) Partitions() int32 { return 2 }
+
+// lossyConn drops what is written to it while it is cut.
+type lossyConn struct {
+	net.Conn
+	isCut atomic.Bool
+}
+
+func (c *lossyConn) Write(b []byte) (int, error) {
+	if c.isCut.Load() {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+func connect(t *testing.T) (*Session, *counter, *lossyConn) {
+	c := &counter{ended: make(chan txn.EndWrite, 9)}
+	near, far := net.Pipe()
+	nc := &lossyConn{Conn: near}
+	go Term{Coordinator: c}.Serve(t.Context(), far)
+	s, err := Open(t.Context(), nc)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s, c, nc
+}
+
+func ask(s *Session, req txn.Request) any {
+	return await(func(reply func(txn.Response, error)) { s.Txn(req, reply) })
+}
+
+var (
+	begin = txn.BeginWrite{TransactionalID: "a\xff", Producer: txn.Producer{ID: 7}, Topics: []txn.Topic{{Name: "t", Partitions: []int32{0}}}}
+	end   = txn.EndWrite{TransactionalID: begin.TransactionalID, Producer: begin.Producer}
+	lost  = txn.EndWrite{TransactionalID: begin.TransactionalID, Producer: begin.Producer, Unanswered: true}
+)
+
+func TestCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, c, _ := connect(t)
+		time.Sleep(time.Minute) // pings keep an idle session open
+		if ask(s, end); len(c.ended) != 0 {
+			t.Error("a write of another session was ended")
+		}
+		if v := ask(s, begin).(txn.WriteVerdict); !v.Counted || !v.Missing.Has("t", 0) {
+			t.Errorf("BeginWrite: %+v", v)
+		}
+		if got := ask(s, txn.AddImplicit{}); got != (txn.Result{Code: 51}) {
+			t.Errorf("AddImplicit: %v", got)
+		}
+		if _, refused := ask(s, txn.End{}).(error); !refused {
+			t.Error("EndTxn was passed on")
+		}
+		for partition, want := range map[int32]any{0: group.Marked{ErrorCode: 3}, 2: coordinator.ErrNotCoordinator} {
+			if got := await(func(reply func(group.Response, error)) { s.Marker(partition, group.Marker{Epoch: 3}, reply) }); got != want {
+				t.Errorf("marker for shard %d: %v", partition, got)
+			}
+		}
+	})
+}
+
+func TestWritesOfLostFollower(t *testing.T) {
+	for _, fail := range []func(*lossyConn){func(c *lossyConn) { c.Close() }, func(c *lossyConn) { c.isCut.Store(true) }} {
+		synctest.Test(t, func(t *testing.T) {
+			s, c, nc := connect(t)
+			for _, req := range []txn.Request{begin, begin, begin, end} {
+				ask(s, req)
+			}
+			fail(nc)
+			for _, want := range []txn.EndWrite{end, lost, lost} {
+				if got := <-c.ended; got != want {
+					t.Errorf("got %+v, want %+v", got, want)
+				}
+			}
+			if _, failed := ask(s, end).(error); !failed || len(c.ended) != 0 {
+				t.Error("a write was ended twice")
+			}
+		})
+	}
+}
+
+func TestWriteAllowedAfterSessionEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, c, nc := connect(t)
+		c.release = make(chan struct{})
+		go ask(s, begin)
+		synctest.Wait()
+		nc.Close()
+		synctest.Wait()
+		close(c.release)
+		if got := <-c.ended; got != lost {
+			t.Errorf("got %+v", got)
+		}
+	})
+}
