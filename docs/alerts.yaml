@@ -71,3 +71,39 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses connections because of a connection limit."
           description: Raise max.connections, max.connections.per.ip or the limit of open files, or find the client that opens so many connections.
+
+      - alert: KcoordQuorumNoLeader
+        expr: kcoord_quorum_has_leader == 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has no leader. If all nodes report this, a majority is missing, and groups and transactions have stopped."
+          description: Start the voters that are down, and check the network between their quorum ports.
+
+      - alert: KcoordQuorumVoterDown
+        expr: kcoord_quorum_voter_up == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Voter {{ $labels.node }} does not answer the leader, {{ $labels.instance }}."
+          description: Start or replace the voter before another one fails. `kcoord quorum describe` shows all voters.
+
+      - alert: KcoordQuorumVoterLags
+        expr: kcoord_quorum_voter_lag_entries > 10000
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Voter {{ $labels.node }} is {{ $value | humanize }} entries behind the leader."
+          description: Check the voter's disk and network. If another voter fails, commits wait until this one has caught up.
+
+      - alert: KcoordQuorumElections
+        expr: increase(kcoord_quorum_leader_changes_total[15m]) > 5
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has seen {{ $value | humanize }} new leaders in 15 minutes."
+          description: Look for overloaded machines, slow disks and lost packets, or raise quorum.fetch.timeout.ms.

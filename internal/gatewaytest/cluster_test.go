@@ -31,6 +31,9 @@ type setup struct {
 	upstream, in     map[int32]int // ports of the brokers, and kcoord's port for each broker
 	own              int           // kcoord's own port
 	log              *os.File
+
+	// Each broker has a second listener, which advertises the port of a sidecar.
+	behindSidecar, sidecar, quorum map[int32]int
 }
 
 var cluster setup
@@ -48,11 +51,14 @@ func run(m *testing.M) (code int, err error) {
 	cluster = setup{
 		home: os.Getenv("KAFKA_HOME"), sh: os.Getenv("KAFKA_SH"), kcoord: os.Getenv("KCOORD"),
 		upstream: map[int32]int{}, in: map[int32]int{},
+		behindSidecar: map[int32]int{}, sidecar: map[int32]int{}, quorum: map[int32]int{},
 	}
-	ports := freePorts(2 + 2*len(brokers))
+	ports := freePorts(2 + 5*len(brokers))
 	cluster.controller, cluster.own = ports[0], ports[1]
 	for i, id := range brokers {
-		cluster.upstream[id], cluster.in[id] = ports[2+2*i], ports[3+2*i]
+		for j, of := range []map[int32]int{cluster.upstream, cluster.in, cluster.behindSidecar, cluster.sidecar, cluster.quorum} {
+			of[id] = ports[2+5*i+j]
+		}
 	}
 	defer func() {
 		for _, id := range brokers {
@@ -99,17 +105,17 @@ func (s *setup) properties(id int32) string {
 	return fmt.Sprintf(`process.roles=%s
 node.id=%d
 controller.quorum.bootstrap.servers=127.0.0.1:%d
-listeners=%s
-advertised.listeners=%[4]s
+listeners=%s,SIDECAR://127.0.0.1:%d
+advertised.listeners=%[4]s,SIDECAR://127.0.0.1:%[6]d
 controller.listener.names=CONTROLLER
-listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
+listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SIDECAR:PLAINTEXT
 log.dirs=data%[2]d
 broker.rack=rack%[2]d
 transaction.partition.verification.enable=false
 broker.session.timeout.ms=3000
 broker.heartbeat.interval.ms=500
 offsets.topic.replication.factor=1
-`, roles, id, s.controller, listeners)
+`, roles, id, s.controller, listeners, s.behindSidecar[id], s.sidecar[id])
 }
 
 // startBrokers formats and starts all brokers. kafka.sh would format the folder of each broker as a quorum of its own.
