@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Runs a job of a consumer group with each of these client libraries: franz-go, sarama, confluent-kafka-python, aiokafka
 # and kafkajs (internal/groupjob, scripts/clients). They connect to kcoord, which runs as a sidecar of a real Apache
-# Kafka 4.4.0.
+# Kafka 4.4.0. With the argument "quorum", they connect to a follower of three gateways, and the leader is killed while
+# they run.
 #
 # The script installs the libraries into a temporary folder. It needs Java 17, Maven and ../shared/kafka, and is skipped
 # without them. The jobs for Python and Node are skipped if these are missing. If ../shared is elsewhere, set SHARED to
@@ -17,26 +18,27 @@ libs=$("$kafka" fetch)
 tmp=$(mktemp -d "${TMPDIR:-/tmp}/kcoord-clients-XXXXXX")
 cleanup() {
   [ ! -f "$tmp/node.pid" ] || kill -9 "$(cat "$tmp/node.pid")" 2>/dev/null || true
-  if [ -f "$tmp/kcoord.pid" ]; then
-    kill "$(cat "$tmp/kcoord.pid")" 2>/dev/null || true
-    wait "$(cat "$tmp/kcoord.pid")" || true
-  fi
+  kill -9 $(jobs -p) 2>/dev/null || true
+  wait 2>/dev/null
   rm -rf "$tmp"
 }
 trap cleanup EXIT
 trap 'exit 130' INT TERM
 
 . scripts/free-port.sh
+. scripts/gateway-quorum.sh
 
 ln -s "$libs" "$tmp/$(basename "$libs")"
 export KAFKA_HOME=$tmp
 broker=$(free_port) controller=$(free_port) sidecar=$(free_port)
+mode=${1:-sidecar} advertised=$sidecar
+[ "$mode" != quorum ] || advertised=$broker
 cat >"$tmp/node.properties" <<END
 process.roles=broker,controller
 node.id=1
 controller.quorum.bootstrap.servers=127.0.0.1:$controller
 listeners=PLAINTEXT://127.0.0.1:$broker,CONTROLLER://127.0.0.1:$controller
-advertised.listeners=PLAINTEXT://127.0.0.1:$sidecar,CONTROLLER://127.0.0.1:$controller
+advertised.listeners=PLAINTEXT://127.0.0.1:$advertised,CONTROLLER://127.0.0.1:$controller
 controller.listener.names=CONTROLLER
 listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
 log.dirs=data
@@ -63,9 +65,12 @@ fi
 "$kafka" start "$tmp/node.properties" >/dev/null
 go build -o "$tmp/kcoord-bin" ./cmd/kcoord
 go build -o "$tmp/groupjob" ./internal/groupjob
-"$tmp/kcoord-bin" serve --listen "127.0.0.1:$sidecar" --upstream "127.0.0.1:$broker" --data "$tmp/kcoord" --log-format json \
-  >"$tmp/kcoord.log" 2>&1 </dev/null &
-echo $! >"$tmp/kcoord.pid"
+if [ "$mode" = quorum ]; then
+  start_gateways "$tmp/kcoord-bin" "$tmp" "$sidecar" --upstream "127.0.0.1:$broker"
+else
+  "$tmp/kcoord-bin" serve --listen "127.0.0.1:$sidecar" --upstream "127.0.0.1:$broker" --data "$tmp/kcoord" --log-format json \
+    >"$tmp/kcoord.log" 2>&1 </dev/null &
+fi
 for _ in $(seq 100); do
   (exec 3<>"/dev/tcp/127.0.0.1/$sidecar") 2>/dev/null && break
   sleep 0.1
@@ -85,6 +90,13 @@ job sarama "$tmp/groupjob" sarama
 [ -z "$python" ] || job confluent "$tmp/python/bin/python" scripts/clients/confluent_job.py
 [ -z "$python" ] || job aiokafka "$tmp/python/bin/python" scripts/clients/aiokafka_job.py
 [ -z "$node" ] || job kafkajs node "$tmp/js/kafkajs_job.js"
+if [ "$mode" = quorum ]; then
+  for _ in $(seq 300); do # until every job has a group
+    [ "$("$tmp/kcoord-bin" groups list --admin "$follower_admin" | grep -c job-)" -lt ${#jobs[@]} ] || break
+    sleep 0.2
+  done
+  kill -9 "$leader_pid"
+fi
 failed=0
 for j in "${jobs[@]}"; do
   wait "${j#*:}" || failed=$((failed + 1))

@@ -2,7 +2,9 @@
 # Tests the request versions that Kafka 4 removed, with kcoord in front of a real Apache Kafka 4.4.0. It runs the legacy/
 # scenarios of ../shared/conform and the real clients of ../shared/legacy-clients. A skipped client is a failure.
 #
-#   scripts/old-clients-test.sh sidecar|gateway
+#   scripts/old-clients-test.sh sidecar|gateway|quorum
+#
+# In a quorum, the clients know only a follower. The scenarios are left out, because they expect a single node.
 #
 # Needs Java 17, Maven, Python and Node. The clients are installed once, into the user's cache folder. Variables:
 #
@@ -12,10 +14,11 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 mode=${1:-}
-[ "$mode" = sidecar ] || [ "$mode" = gateway ] || { echo "usage: $0 sidecar|gateway" >&2; exit 2; }
+[[ $mode =~ ^(sidecar|gateway|quorum)$ ]] || { echo "usage: $0 sidecar|gateway|quorum" >&2; exit 2; }
 shared=${SHARED:-../shared}
 . scripts/skip.sh
 . scripts/free-port.sh
+. scripts/gateway-quorum.sh
 needs java mvn python3 node npm "$shared/kafka/kafka.sh" "$shared/conform" "$shared/legacy-clients"
 shared=$(cd "$shared" && pwd)
 run_all=$shared/legacy-clients/run-all.sh
@@ -86,10 +89,15 @@ starting=$!
 go build -o "$tmp/kcoord" ./cmd/kcoord
 go -C "$shared/conform" build -buildvcs=false -o "$tmp/conform" .
 wait "$starting"
-start_kcoord
 
 failed=''
-"$tmp/conform" -target "127.0.0.1:$port" -golden "$shared/conform/golden" -run "${RUN:-^legacy/}" || failed=yes
+if [ "$mode" = quorum ]; then
+  start_gateways "$tmp/kcoord" "$tmp" "$port" --upstream "127.0.0.1:$broker" --properties "$shared/conform/server.properties"
+  admin=${follower_admin##*:}
+else
+  start_kcoord
+  "$tmp/conform" -target "127.0.0.1:$port" -golden "$shared/conform/golden" -run "${RUN:-^legacy/}" || failed=yes
+fi
 run_clients
 "$tmp/kcoord" clients list --old --admin "127.0.0.1:$admin" || failed=yes
 if [ -n "$failed" ]; then

@@ -125,7 +125,7 @@ func (r Router) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, 
 	}
 	ctx, isForwarded := acceptForwarded(ctx)
 	route, err := r.find(ctx, isForwarded)
-	isAboutQuorum := strings.Contains(info.FullMethod, ".Quorum/")
+	isAboutQuorum := belongsTo(info.FullMethod, &adminpb.Quorum_ServiceDesc)
 	switch {
 	case err != nil && !isAboutQuorum:
 		return nil, err

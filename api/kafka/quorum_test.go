@@ -21,7 +21,7 @@ func (*fakeQuorum) Leader() (Peer, bool) {
 	return Peer{Node: 2, Broker: 5, Address: proxy.Address{Host: "leader", Port: 9}}, true
 }
 
-type fakeNode struct {
+type termNode struct {
 	Coordinator
 	Transactions
 }
@@ -57,13 +57,13 @@ func TestWaitingRequestKeepsItsTerm(t *testing.T) {
 	s, q := newQuorumServer(t)
 	commit, join := commitOf(topicOf("t", s.topic("t"), 0)), joinOf("g")
 	commit.Version, join.Version = 8, 5
-	q.role.Store(&Role{Node: fakeNode{Coordinator: s.coordinator}})
+	q.role.Store(&Role{Node: termNode{Coordinator: s.coordinator}})
 	c := s.client()
 	if _, err := c.nc.Write(append(frame(1, join), frame(2, commit)...)); err != nil {
 		t.Fatal(err)
 	}
 	first, next := <-s.coordinator.parked, newRecordingCoordinator(replyOK)
-	q.role.Store(&Role{Node: fakeNode{Coordinator: next}})
+	q.role.Store(&Role{Node: termNode{Coordinator: next}})
 	first.reply(nil, coordinator.ErrNotCoordinator)
 	recv[*kmsg.JoinGroupResponse](c, 1, join)
 	recv[*kmsg.OffsetCommitResponse](c, 2, commit)

@@ -80,7 +80,7 @@ func startQuorum(t *testing.T, settings ...string) (all []*testNode) {
 	for i, s := range settings {
 		dir := t.TempDir()
 		m := datafolder.Membership{ClusterID: "AAAAAAAAAAAAAAAAAAAAAQ", NodeID: int32(i), DirectoryID: [16]byte{1, byte(i)}, Standalone: i == 0}
-		if err := datafolder.Format(dir, &m); err != nil {
+		if err := datafolder.Format(dir, m); err != nil {
 			t.Fatal(err)
 		}
 		all = append(all, startNode(t, "data="+dir+" "+s+bootstrap))
