@@ -37,9 +37,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c.Group != s.current.Group { // SIGHUP has arrived meanwhile
-		node.Configure(s.current.Group)
-	}
+	node.Configure(s.current.Group) // SIGHUP may have arrived meanwhile
 	s.nodes.latest.Store(node)
 	s.nodes.open.Store(node)
 	return node, func() {
