@@ -116,15 +116,16 @@ func TestFailover(t *testing.T) {
 			seeds := []string{followers[0].Kafka, followers[1].Kafka}
 			writer := kadm.NewClient(must(kgo.NewClient(kgo.SeedBrokers(seeds...))))
 			defer writer.Close()
-			reader := must(sarama.NewClusterAdmin(seeds, sarama.NewConfig()))
+			client := must(sarama.NewClient(seeds, sarama.NewConfig()))
+			reader := must(sarama.NewClusterAdminFromClient(client))
 			defer reader.Close()
 			write := func(offset int64) error {
 				return writer.CommitAllOffsets(t.Context(), "g", kadm.Offsets{"orders": {0: {Topic: "orders", At: offset}}})
 			}
 			read := func() error {
 				resp, err := reader.ListConsumerGroupOffsets("g", map[string][]int32{"orders": {0}})
-				if err != nil {
-					return err
+				if err != nil { // unlike sarama's consumers, its admin client keeps a coordinator that refuses connections
+					return errors.Join(err, client.RefreshCoordinator("g"))
 				}
 				return expect("the offset", resp.GetBlock("orders", 0).Offset, 1)
 			}
