@@ -150,7 +150,7 @@ func (b *broker) serve(nc net.Conn) {
 		b.got, b.raw = append(b.got, req), append(b.raw, body)
 		mute := b.mute
 		b.mu.Unlock()
-		if mute {
+		if mute && req.Acks != 0 { // a request with acks=0 may have been sent before stopAnswering
 			b.came <- struct{}{}
 		}
 		if req.Acks == 0 || mute {
