@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/controller"
@@ -97,12 +98,26 @@ func (q *quorumNode) serve(a *admin.Server) {
 	go q.serveFollowers(calls)
 	q.s.serve("forwarded admin", func() error { return a.ServeFollowers(forwarded) })
 	q.s.serve("quorum", func() error { return q.port.Serve(q.membership.ClusterID, q.replica) })
-	q.s.onClose(func(ctx context.Context) error {
-		if err := q.replica.Retire(ctx); err != nil {
-			q.s.log.Warn().Err(err).Msg("could not hand over the leadership: the other voters must elect a leader")
+	q.s.onClose(func(ctx context.Context) error { q.handOver(ctx); return nil })
+}
+
+// gatewayLinger is how long a gateway keeps serving after it has handed over.
+const gatewayLinger = time.Second
+
+// handOver passes the leadership to another voter. A gateway then gives its clients time to find that voter, because all
+// addresses in their metadata may belong to this node.
+func (q *quorumNode) handOver(ctx context.Context) {
+	led := q.Role().Node != nil
+	if err := q.replica.Retire(ctx); err != nil {
+		q.s.log.Warn().Err(err).Msg("could not hand over the leadership: the other voters must elect a leader")
+		return
+	}
+	if led && q.replica.Status().Role != quorum.Leader && q.s.gateway != nil && len(q.s.kafka.Clients()) > 0 {
+		select {
+		case <-time.After(min(gatewayLinger, q.s.currentConfig().ShutdownTimeout/2)):
+		case <-ctx.Done():
 		}
-		return nil
-	})
+	}
 }
 
 // readFinalized reads the finalized version from this node's log. A new quorum gets the latest version.
