@@ -50,7 +50,7 @@ func (f *franz) consume(ctx context.Context, assigned, note func(int)) error {
 	defer cl.Close()
 	for ctx.Err() == nil {
 		got := cl.PollFetches(ctx)
-		if err := got.Err(); err != nil && !errors.Is(err, context.Canceled) {
+		if err := got.Err(); err != nil && !errors.Is(err, context.Canceled) && !isFailover(err) {
 			return err
 		}
 		if got.NumRecords() > 0 {

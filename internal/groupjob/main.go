@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"sync"
 	"time"
@@ -142,4 +144,10 @@ func group(ctx context.Context, l library, members, lo, hi int) (lowest int, err
 	enough()
 	all.Wait()
 	return w.lowest, errors.Join(append(failed, err)...)
+}
+
+// isFailover reports whether an error comes from a killed kcoord. Applications keep consuming after such errors.
+func isFailover(err error) bool {
+	_, isNetwork := errors.AsType[*net.OpError](err)
+	return isNetwork || errors.Is(err, io.EOF)
 }

@@ -9,8 +9,8 @@ import (
 )
 
 type saramaJob struct {
-	name string
-	cl   sarama.Client
+	addr, name string
+	cl         sarama.Client
 }
 
 func newSarama(addr, name string) (library, error) {
@@ -20,7 +20,7 @@ func newSarama(addr, name string) (library, error) {
 	c.Producer.Partitioner = sarama.NewManualPartitioner
 	c.Consumer.Offsets.Initial = sarama.OffsetOldest
 	cl, err := sarama.NewClient([]string{addr}, c)
-	return &saramaJob{name, cl}, err
+	return &saramaJob{addr, name, cl}, err
 }
 
 func (s *saramaJob) close() { _ = s.cl.Close() }
@@ -46,17 +46,12 @@ func (s *saramaJob) produce(_ context.Context, lo, hi int) error {
 }
 
 func (s *saramaJob) consume(ctx context.Context, assigned, note func(int)) error {
-	c := s.cl.Config()
-	var addrs []string
-	for _, b := range s.cl.Brokers() {
-		addrs = append(addrs, b.Addr())
-	}
-	g, err := sarama.NewConsumerGroup(addrs, s.name, c)
+	g, err := sarama.NewConsumerGroup([]string{s.addr}, s.name, s.cl.Config())
 	if err != nil {
 		return err
 	}
 	for ctx.Err() == nil {
-		if err = g.Consume(ctx, []string{s.name}, &claims{assigned, note}); err != nil && ctx.Err() == nil {
+		if err = g.Consume(ctx, []string{s.name}, &claims{assigned, note}); err != nil && !isFailover(err) {
 			break
 		}
 	}
