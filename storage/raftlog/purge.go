@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -14,8 +15,8 @@ import (
 // tombstones that the leader no longer sees.
 func (t *Term) Purge(shard storage.ShardID, forget func(key []byte) bool) error {
 	end, err := t.backend.DurableEnd(shard)
-	if err != nil {
-		return err
+	if err != nil || end == 0 {
+		return cmp.Or(t.Err(), err)
 	}
 	var kept []storage.Offset
 	err = t.Latest(shard, func(at storage.Offset, r storage.Record) error {
