@@ -15,8 +15,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/rawclient"
 )
 
 // command tells the process of the bad clients what to do. If Report is true, the process only reports. Otherwise it
@@ -97,17 +100,17 @@ func broker() (*kfake.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	w, err := dial(cluster.ListenAddrs()[0])
+	w, err := rawclient.Dial(cluster.ListenAddrs()[0])
 	if err != nil {
 		return nil, err
 	}
 	defer w.Close()
 	for range 16 {
-		resp, err := do(w, produceRequest(topicName, make([]byte, 256<<10)), kmsg.NewPtrProduceResponse())
+		resp, err := rawclient.Do(w, produceRequest(topicName, make([]byte, 256<<10)), kmsg.NewPtrProduceResponse())
 		if err != nil {
 			return nil, err
 		}
-		if err := codeError(resp.Topics[0].Partitions[0].ErrorCode); err != nil {
+		if err := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); err != nil {
 			return nil, fmt.Errorf("soak: filling the broker: %w", err)
 		}
 	}
@@ -146,8 +149,8 @@ func (b *badRun) repeat(ctx context.Context, h fault, client int, n *atomic.Int6
 }
 
 // dial opens a connection that is closed at the end of the phase.
-func (b *badRun) dial(ctx context.Context) (*wire, error) {
-	w, err := dial(b.Addr)
+func (b *badRun) dial(ctx context.Context) (*rawclient.Conn, error) {
+	w, err := rawclient.Dial(b.Addr)
 	if err == nil {
 		context.AfterFunc(ctx, func() { w.Close() })
 	}
@@ -237,7 +240,7 @@ func (g *badClients) begin(ctx context.Context, o command) error {
 		return err
 	}
 	only := regexp.MustCompile(o.Only)
-	return until(ctx, responseTimeout, func() error {
+	return until(ctx, rawclient.ResponseTimeout, func() error {
 		r, err := g.send(command{Report: true})
 		if err != nil {
 			return err

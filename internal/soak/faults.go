@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/rawclient"
 )
 
 // holdTime is how long a useless connection stays open.
@@ -83,16 +85,16 @@ var faults = []fault{
 }
 
 // wait keeps a connection open for holdTime without reading from it.
-func wait(ctx context.Context, w *wire) {
+func wait(ctx context.Context, w *rawclient.Conn) {
 	defer w.Close()
 	pause(ctx, holdTime)
 }
 
 // drain reads until kcoord closes the connection.
-func drain(w *wire) error {
+func drain(w *rawclient.Conn) error {
 	defer w.Close()
 	_ = w.SetDeadline(time.Now().Add(holdTime)) // an error means that the connection is already closed
-	_, err := io.Copy(io.Discard, w.in)
+	_, err := io.Copy(io.Discard, w.In)
 	return err
 }
 
@@ -163,7 +165,7 @@ func sendSlowly(ctx context.Context, b *badRun, _ int) error {
 		return err
 	}
 	defer w.Close()
-	for _, c := range formatter.AppendRequest(nil, fetchRequest("good-0", topicName, 0, 10), 1) {
+	for _, c := range rawclient.Formatter.AppendRequest(nil, rawclient.FetchRequest("good-0", topicName, 0, 10), 1) {
 		if _, err := w.Write([]byte{c}); err != nil {
 			return err
 		}
@@ -201,7 +203,7 @@ func reconnectAll(ctx context.Context, b *badRun, _ int) error {
 		go func() {
 			w, err := b.dial(ctx)
 			if err == nil {
-				_, err = do(w, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
+				_, err = rawclient.Do(w, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
 				_ = w.Conn.(*net.TCPConn).SetLinger(0) // leaves no port in TIME_WAIT
 				w.Close()
 			}
@@ -223,7 +225,7 @@ func halfClose(ctx context.Context, b *badRun, _ int) error {
 	if err != nil {
 		return err
 	}
-	if err := w.send(fetchRequest("good-0", "", 0, 0)); err != nil {
+	if err := w.Send(rawclient.FetchRequest("good-0", "", 0, 0)); err != nil {
 		w.Close()
 		return err
 	}
@@ -236,7 +238,7 @@ func versionsAndWait(ctx context.Context, b *badRun, _ int) error {
 	if err != nil {
 		return err
 	}
-	_, err = do(w, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
+	_, err = rawclient.Do(w, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
 	wait(ctx, w)
 	return err
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/rawclient"
 )
 
 // shortSession is the shortest session timeout that Kafka allows by default.
@@ -22,21 +24,21 @@ func (b *badRun) sendOnce(ctx context.Context, req kmsg.Request) error {
 		return err
 	}
 	defer w.Close()
-	_, err = do(w, req, req.ResponseKind())
+	_, err = rawclient.Do(w, req, req.ResponseKind())
 	return err
 }
 
 // joined joins a group with a member id from kcoord. The parameter instance is the group.instance.id, or empty.
-func (b *badRun) joined(w *wire, group, instance string) (*kmsg.JoinGroupResponse, error) {
-	req := joinRequest(group, "", shortSession)
+func (b *badRun) joined(w *rawclient.Conn, group, instance string) (*kmsg.JoinGroupResponse, error) {
+	req := rawclient.JoinRequest(group, "", shortSession)
 	if instance != "" {
 		req.InstanceID = &instance
 	}
-	resp, err := do(w, req, kmsg.NewPtrJoinGroupResponse())
+	resp, err := rawclient.Do(w, req, kmsg.NewPtrJoinGroupResponse())
 	if err != nil || instance != "" {
 		return resp, err
 	}
-	return do(w, joinRequest(group, resp.MemberID, shortSession), resp)
+	return rawclient.Do(w, rawclient.JoinRequest(group, resp.MemberID, shortSession), resp)
 }
 
 func joinNoSync(ctx context.Context, b *badRun, client int) error {
@@ -59,15 +61,15 @@ func joinAndDisconnect(ctx context.Context, b *badRun, _ int) error {
 	}
 	defer w.Close()
 	group := fmt.Sprintf("vanished-%d", time.Now().UnixMilli()/50%badGroups)
-	resp, err := do(w, joinRequest(group, "", shortSession), kmsg.NewPtrJoinGroupResponse())
+	resp, err := rawclient.Do(w, rawclient.JoinRequest(group, "", shortSession), kmsg.NewPtrJoinGroupResponse())
 	if err != nil {
 		return err
 	}
-	return w.send(joinRequest(group, resp.MemberID, shortSession)) // the connection closes before the response
+	return w.Send(rawclient.JoinRequest(group, resp.MemberID, shortSession)) // the connection closes before the response
 }
 
 func requestMemberID(ctx context.Context, b *badRun, _ int) error {
-	return b.sendOnce(ctx, joinRequest("undecided", "", shortSession))
+	return b.sendOnce(ctx, rawclient.JoinRequest("undecided", "", shortSession))
 }
 
 // sameInstance acts like several processes with the same group.instance.id.
@@ -85,9 +87,9 @@ func sameInstance(ctx context.Context, b *badRun, _ int) error {
 	if resp.LeaderID == resp.MemberID {
 		members = resp.Members
 	}
-	req := syncRequest("twins", resp.MemberID, resp.Generation, members)
+	req := rawclient.SyncRequest("twins", resp.MemberID, resp.Generation, members)
 	req.InstanceID = kmsg.StringPtr("one")
-	_, err = do(w, req, kmsg.NewPtrSyncGroupResponse())
+	_, err = rawclient.Do(w, req, kmsg.NewPtrSyncGroupResponse())
 	return err
 }
 
@@ -102,25 +104,25 @@ func leaveUnknown(ctx context.Context, b *badRun, _ int) error {
 
 func heartbeatUnknown(ctx context.Context, b *badRun, _ int) error {
 	req := kmsg.NewPtrHeartbeatRequest()
-	req.Version, req.Group, req.MemberID, req.Generation = heartbeatVersion, "good-0", "unknown", 1
+	req.Version, req.Group, req.MemberID, req.Generation = rawclient.HeartbeatVersion, "good-0", "unknown", 1
 	return b.sendOnce(ctx, req)
 }
 
 func syncUnknown(ctx context.Context, b *badRun, _ int) error {
-	return b.sendOnce(ctx, syncRequest("good-0", "unknown", 1, nil))
+	return b.sendOnce(ctx, rawclient.SyncRequest("good-0", "unknown", 1, nil))
 }
 
 func commitStale(ctx context.Context, b *badRun, _ int) error {
-	return b.repeatOn(ctx, 200, 10*time.Millisecond, func(w *wire, i int) error {
-		_, err := do(w, commitRequest(fmt.Sprintf("good-%d", i%b.Groups), "unknown", 1, topicName, 0, 10, 1, nil), kmsg.NewPtrOffsetCommitResponse())
+	return b.repeatOn(ctx, 200, 10*time.Millisecond, func(w *rawclient.Conn, i int) error {
+		_, err := rawclient.Do(w, rawclient.CommitRequest(fmt.Sprintf("good-%d", i%b.Groups), "unknown", 1, topicName, 0, 10, 1, nil), kmsg.NewPtrOffsetCommitResponse())
 		return err
 	})
 }
 
 // commitToGood commits without a member id to a group that has members.
 func commitToGood(ctx context.Context, b *badRun, _ int) error {
-	return b.repeatOn(ctx, 200, 10*time.Millisecond, func(w *wire, i int) error {
-		resp, err := do(w, commitRequest(fmt.Sprintf("good-%d", i%b.Groups), "", -1, topicName, 0, 1, 0, nil), kmsg.NewPtrOffsetCommitResponse())
+	return b.repeatOn(ctx, 200, 10*time.Millisecond, func(w *rawclient.Conn, i int) error {
+		resp, err := rawclient.Do(w, rawclient.CommitRequest(fmt.Sprintf("good-%d", i%b.Groups), "", -1, topicName, 0, 1, 0, nil), kmsg.NewPtrOffsetCommitResponse())
 		if err == nil && resp.Topics[0].Partitions[0].ErrorCode == 0 {
 			err = errUnexpected
 		}
@@ -130,49 +132,49 @@ func commitToGood(ctx context.Context, b *badRun, _ int) error {
 
 func hugeMetadata(ctx context.Context, b *badRun, client int) error {
 	long := strings.Repeat("m", 32_000)
-	return b.repeatOn(ctx, 50, 100*time.Millisecond, func(w *wire, _ int) error {
-		_, err := do(w, commitRequest(fmt.Sprintf("talkative-%d", client), "", -1, topicName, 0, 10, 1, &long), kmsg.NewPtrOffsetCommitResponse())
+	return b.repeatOn(ctx, 50, 100*time.Millisecond, func(w *rawclient.Conn, _ int) error {
+		_, err := rawclient.Do(w, rawclient.CommitRequest(fmt.Sprintf("talkative-%d", client), "", -1, topicName, 0, 10, 1, &long), kmsg.NewPtrOffsetCommitResponse())
 		return err
 	})
 }
 
 func commitUnknownTopics(ctx context.Context, b *badRun, _ int) error {
-	return b.repeatOn(ctx, 50, 100*time.Millisecond, func(w *wire, _ int) error {
+	return b.repeatOn(ctx, 50, 100*time.Millisecond, func(w *rawclient.Conn, _ int) error {
 		topic := fmt.Sprintf("not-there-%x", random(8))
-		_, err := do(w, commitRequest("lost", "", -1, topic, 0, 1, 1, nil), kmsg.NewPtrOffsetCommitResponse())
+		_, err := rawclient.Do(w, rawclient.CommitRequest("lost", "", -1, topic, 0, 1, 1, nil), kmsg.NewPtrOffsetCommitResponse())
 		return err
 	})
 }
 
 // commitMany commits offsets for many partitions. Most of these partitions do not exist.
 func commitMany(ctx context.Context, b *badRun, _ int) error {
-	return b.sendOnce(ctx, commitRequest("greedy", "", -1, topicName, 0, 10_000, 1, nil))
+	return b.sendOnce(ctx, rawclient.CommitRequest("greedy", "", -1, topicName, 0, 10_000, 1, nil))
 }
 
 // createAndDelete commits to a group and deletes it, as cleaning jobs do.
 func createAndDelete(ctx context.Context, b *badRun, client int) error {
-	return b.repeatOn(ctx, 100, 20*time.Millisecond, func(w *wire, i int) error {
+	return b.repeatOn(ctx, 100, 20*time.Millisecond, func(w *rawclient.Conn, i int) error {
 		group := fmt.Sprintf("passing-%d-%d", client, i%badGroups)
-		if _, err := do(w, commitRequest(group, "", -1, topicName, 0, 10, 1, nil), kmsg.NewPtrOffsetCommitResponse()); err != nil {
+		if _, err := rawclient.Do(w, rawclient.CommitRequest(group, "", -1, topicName, 0, 10, 1, nil), kmsg.NewPtrOffsetCommitResponse()); err != nil {
 			return err
 		}
 		req := kmsg.NewPtrDeleteGroupsRequest()
 		req.Version, req.Groups = 2, []string{group}
-		_, err := do(w, req, kmsg.NewPtrDeleteGroupsResponse())
+		_, err := rawclient.Do(w, req, kmsg.NewPtrDeleteGroupsResponse())
 		return err
 	})
 }
 
 func requestUnknownGroups(ctx context.Context, b *badRun, _ int) error {
-	return b.repeatOn(ctx, 200, 10*time.Millisecond, func(w *wire, i int) error {
+	return b.repeatOn(ctx, 200, 10*time.Millisecond, func(w *rawclient.Conn, i int) error {
 		group := fmt.Sprintf("never-%d", i) // kcoord remembers for a while that the group does not exist
 		if i%2 == 0 {
-			_, err := do(w, fetchRequest(group, topicName, 0, 10), kmsg.NewPtrOffsetFetchResponse())
+			_, err := rawclient.Do(w, rawclient.FetchRequest(group, topicName, 0, 10), kmsg.NewPtrOffsetFetchResponse())
 			return err
 		}
 		req := kmsg.NewPtrDescribeGroupsRequest()
 		req.Version, req.Groups = 5, []string{group}
-		_, err := do(w, req, kmsg.NewPtrDescribeGroupsResponse())
+		_, err := rawclient.Do(w, req, kmsg.NewPtrDescribeGroupsResponse())
 		return err
 	})
 }
@@ -185,7 +187,7 @@ func txnNeverEnds(ctx context.Context, b *badRun, client int) error {
 	}
 	defer w.Close()
 	id := fmt.Sprintf("endless-%d-%d", client, time.Now().Unix()%5)
-	p, err := do(w, initRequest(id, shortSession), kmsg.NewPtrInitProducerIDResponse())
+	p, err := rawclient.Do(w, initRequest(id, shortSession), kmsg.NewPtrInitProducerIDResponse())
 	if err != nil || p.ErrorCode != 0 {
 		return err
 	}
@@ -194,7 +196,7 @@ func txnNeverEnds(ctx context.Context, b *badRun, client int) error {
 	t := kmsg.NewAddPartitionsToTxnRequestTopic()
 	t.Topic, t.Partitions = topicName, []int32{0, 1, 2}
 	add.Topics = append(add.Topics, t)
-	_, err = do(w, add, kmsg.NewPtrAddPartitionsToTxnResponse())
+	_, err = rawclient.Do(w, add, kmsg.NewPtrAddPartitionsToTxnResponse())
 	return err
 }
 

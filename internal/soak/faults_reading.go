@@ -10,13 +10,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/internal/rawclient"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
 // allOffsets requests all offsets of some good groups.
 func (b *badRun) allOffsets(from, groups int) *kmsg.OffsetFetchRequest {
 	req := kmsg.NewPtrOffsetFetchRequest()
-	req.Version = fetchVersion
+	req.Version = rawclient.FetchVersion
 	for i := range groups {
 		g := kmsg.NewOffsetFetchRequestGroup()
 		g.Group, g.MemberEpoch = fmt.Sprintf("good-%d", (from+i)%b.Groups), -1
@@ -30,7 +31,7 @@ func neverRead(ctx context.Context, b *badRun, _ int) error {
 	if err != nil {
 		return err
 	}
-	err = w.send(b.allOffsets(0, 20))
+	err = w.Send(b.allOffsets(0, 20))
 	wait(ctx, w)
 	return err
 }
@@ -41,7 +42,7 @@ func pipeline(ctx context.Context, b *badRun, _ int) error {
 	if err != nil {
 		return err
 	}
-	one := formatter.AppendRequest(nil, b.allOffsets(0, 5), 1)
+	one := rawclient.Formatter.AppendRequest(nil, b.allOffsets(0, 5), 1)
 	_ = w.SetDeadline(time.Now().Add(holdTime)) // an error means that the connection is already closed
 	for err == nil {
 		_, err = w.Write(bytes.Repeat(one, 100))
@@ -56,7 +57,7 @@ func readSlowly(ctx context.Context, b *badRun, _ int) error {
 		return err
 	}
 	defer w.Close()
-	if err := w.send(b.allOffsets(0, 20)); err != nil {
+	if err := w.Send(b.allOffsets(0, 20)); err != nil {
 		return err
 	}
 	for range 100 {
@@ -71,7 +72,7 @@ func readSlowly(ctx context.Context, b *badRun, _ int) error {
 }
 
 // repeatOn sends a request repeatedly on one connection.
-func (b *badRun) repeatOn(ctx context.Context, n int, every time.Duration, ask func(w *wire, i int) error) error {
+func (b *badRun) repeatOn(ctx context.Context, n int, every time.Duration, ask func(w *rawclient.Conn, i int) error) error {
 	w, err := b.dial(ctx)
 	if err != nil {
 		return err
@@ -89,8 +90,8 @@ func (b *badRun) repeatOn(ctx context.Context, n int, every time.Duration, ask f
 }
 
 func fetchAll(ctx context.Context, b *badRun, client int) error {
-	return b.repeatOn(ctx, 100, 20*time.Millisecond, func(w *wire, i int) error {
-		_, err := do(w, b.allOffsets(client*500+i, 10), kmsg.NewPtrOffsetFetchResponse())
+	return b.repeatOn(ctx, 100, 20*time.Millisecond, func(w *rawclient.Conn, i int) error {
+		_, err := rawclient.Do(w, b.allOffsets(client*500+i, 10), kmsg.NewPtrOffsetFetchResponse())
 		return err
 	})
 }
@@ -103,7 +104,7 @@ func describeAll(ctx context.Context, b *badRun, _ int) error {
 	defer w.Close()
 	list := kmsg.NewPtrListGroupsRequest()
 	list.Version = 4
-	listed, err := do(w, list, kmsg.NewPtrListGroupsResponse())
+	listed, err := rawclient.Do(w, list, kmsg.NewPtrListGroupsResponse())
 	if err != nil {
 		return err
 	}
@@ -112,15 +113,15 @@ func describeAll(ctx context.Context, b *badRun, _ int) error {
 	for _, g := range listed.Groups {
 		req.Groups = append(req.Groups, g.Group)
 	}
-	_, err = do(w, req, kmsg.NewPtrDescribeGroupsResponse())
+	_, err = rawclient.Do(w, req, kmsg.NewPtrDescribeGroupsResponse())
 	return err
 }
 
 func metadataAll(ctx context.Context, b *badRun, _ int) error {
-	return b.repeatOn(ctx, 100, 50*time.Millisecond, func(w *wire, _ int) error {
+	return b.repeatOn(ctx, 100, 50*time.Millisecond, func(w *rawclient.Conn, _ int) error {
 		req := kmsg.NewPtrMetadataRequest()
 		req.Version = 9
-		_, err := do(w, req, kmsg.NewPtrMetadataResponse())
+		_, err := rawclient.Do(w, req, kmsg.NewPtrMetadataResponse())
 		return err
 	})
 }
@@ -144,7 +145,7 @@ func recordsUnread(ctx context.Context, b *badRun, _ int) error {
 		return err
 	}
 	for range 20 {
-		if err = w.send(recordsRequest(topicName, 0, time.Second)); err != nil {
+		if err = w.Send(recordsRequest(topicName, 0, time.Second)); err != nil {
 			break
 		}
 	}
@@ -158,11 +159,11 @@ func waitAndDisconnect(ctx context.Context, b *badRun, _ int) error {
 		return err
 	}
 	defer w.Close()
-	return w.send(recordsRequest(topicName, 16, 30*time.Second))
+	return w.Send(recordsRequest(topicName, 16, 30*time.Second))
 }
 
 func halfProduce(ctx context.Context, b *badRun, _ int) error {
-	f := formatter.AppendRequest(nil, produceRequest(topicName, make([]byte, 100<<10)), 1)
+	f := rawclient.Formatter.AppendRequest(nil, produceRequest(topicName, make([]byte, 100<<10)), 1)
 	return bytesAndWait(f[:len(f)/2])(ctx, b, 0)
 }
 

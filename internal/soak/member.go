@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/rawclient"
 )
 
 // member is a member of a good group. The goroutine of goodClients.run writes to the member's connection, and the
@@ -18,7 +20,7 @@ type member struct {
 	group, id   string
 	generation  int32
 	from, n     int // first partition and number of partitions
-	w           *wire
+	w           *rawclient.Conn
 	out         []byte
 
 	mu     sync.Mutex
@@ -37,15 +39,15 @@ type sent struct {
 
 // join joins the group until it has the expected number of members, and then syncs.
 func (m *member) join(ctx context.Context, addr string, size int) (err error) {
-	if m.w, err = dial(addr); err != nil {
+	if m.w, err = rawclient.Dial(addr); err != nil {
 		return err
 	}
 	for ctx.Err() == nil {
-		resp, err := do(m.w, joinRequest(m.group, m.id, session), kmsg.NewPtrJoinGroupResponse())
+		resp, err := rawclient.Do(m.w, rawclient.JoinRequest(m.group, m.id, session), kmsg.NewPtrJoinGroupResponse())
 		if err != nil {
 			return fmt.Errorf("soak: joining %s: %w", m.group, err)
 		}
-		switch err := codeError(resp.ErrorCode); {
+		switch err := kerr.ErrorForCode(resp.ErrorCode); {
 		case errors.Is(err, kerr.MemberIDRequired):
 			m.id = resp.MemberID
 			continue
@@ -57,11 +59,11 @@ func (m *member) join(ctx context.Context, addr string, size int) (err error) {
 		if resp.LeaderID == m.id && len(members) < size {
 			continue // a member is missing: join again, so that all members rejoin
 		}
-		synced, err := do(m.w, syncRequest(m.group, m.id, m.generation, members), kmsg.NewPtrSyncGroupResponse())
+		synced, err := rawclient.Do(m.w, rawclient.SyncRequest(m.group, m.id, m.generation, members), kmsg.NewPtrSyncGroupResponse())
 		if err != nil {
 			return fmt.Errorf("soak: syncing %s: %w", m.group, err)
 		}
-		switch err := codeError(synced.ErrorCode); {
+		switch err := kerr.ErrorForCode(synced.ErrorCode); {
 		case errors.Is(err, kerr.RebalanceInProgress):
 			continue
 		case err != nil:
@@ -74,21 +76,21 @@ func (m *member) join(ctx context.Context, addr string, size int) (err error) {
 
 func (m *member) sendHeartbeat() {
 	req := kmsg.NewPtrHeartbeatRequest()
-	req.Version, req.Group, req.MemberID, req.Generation = heartbeatVersion, m.group, m.id, m.generation
+	req.Version, req.Group, req.MemberID, req.Generation = rawclient.HeartbeatVersion, m.group, m.id, m.generation
 	m.send(req, sent{kind: heartbeat})
 }
 
 func (m *member) commit() {
 	m.next++
-	m.send(commitRequest(m.group, m.id, m.generation, topicName, m.from, m.n, m.next, nil), sent{kind: commit, offset: m.next})
+	m.send(rawclient.CommitRequest(m.group, m.id, m.generation, topicName, m.from, m.n, m.next, nil), sent{kind: commit, offset: m.next})
 }
 
 func (m *member) fetch() {
-	m.send(fetchRequest(m.group, topicName, m.from, m.n), sent{kind: fetch})
+	m.send(rawclient.FetchRequest(m.group, topicName, m.from, m.n), sent{kind: fetch})
 }
 
 func (m *member) send(req kmsg.Request, s sent) {
-	m.out = formatter.AppendRequest(m.out[:0], req, 1)
+	m.out = rawclient.Formatter.AppendRequest(m.out[:0], req, 1)
 	s.tally = m.goodClients.tally.Load()
 	m.mu.Lock()
 	s.at = time.Now()
@@ -102,7 +104,7 @@ func (m *member) send(req kmsg.Request, s sent) {
 // receive reads responses until the connection ends.
 func (m *member) receive() {
 	for {
-		b, err := answer(m.w.in)
+		b, err := rawclient.ReadResponse(m.w.In)
 		if err != nil {
 			m.goodClients.fail(fmt.Errorf("the connection of a member of %s: %w", m.group, err))
 			return
@@ -133,16 +135,16 @@ func (m *member) checkResponse(s sent, b []byte, acked int64) error {
 	switch s.kind {
 	case heartbeat:
 		resp := kmsg.NewPtrHeartbeatResponse()
-		err := parse(b, heartbeatVersion, resp)
-		return errors.Join(err, codeError(resp.ErrorCode))
+		err := rawclient.Parse(b, rawclient.HeartbeatVersion, resp)
+		return errors.Join(err, kerr.ErrorForCode(resp.ErrorCode))
 	case commit:
 		resp := kmsg.NewPtrOffsetCommitResponse()
-		err := parse(b, commitVersion, resp)
+		err := rawclient.Parse(b, rawclient.CommitVersion, resp)
 		parts := 0
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				parts++
-				err = errors.Join(err, codeError(p.ErrorCode))
+				err = errors.Join(err, kerr.ErrorForCode(p.ErrorCode))
 			}
 		}
 		if err == nil && parts != m.n {
@@ -156,14 +158,14 @@ func (m *member) checkResponse(s sent, b []byte, acked int64) error {
 		return err
 	}
 	resp := kmsg.NewPtrOffsetFetchResponse()
-	err := parse(b, fetchVersion, resp)
+	err := rawclient.Parse(b, rawclient.FetchVersion, resp)
 	parts := 0
 	for _, g := range resp.Groups {
-		err = errors.Join(err, codeError(g.ErrorCode))
+		err = errors.Join(err, kerr.ErrorForCode(g.ErrorCode))
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
 				parts++
-				if err = errors.Join(err, codeError(p.ErrorCode)); err == nil && p.Offset < acked {
+				if err = errors.Join(err, kerr.ErrorForCode(p.ErrorCode)); err == nil && p.Offset < acked {
 					err = fmt.Errorf("the offset is %d, but %d was acknowledged", p.Offset, acked)
 				}
 			}

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/rawclient"
 )
 
 // placement says where the bad clients are in a phase.
@@ -150,7 +152,7 @@ func (r *run) end(ctx context.Context) error {
 	begun := r.bad.begin(ctx, command{Addr: s.Kafka, Groups: r.groups, Only: r.only})
 	r.goodClients.ending.Store(true)
 	began := time.Now()
-	err := s.Stop(responseTimeout)
+	err := s.Stop(rawclient.ResponseTimeout)
 	took := time.Since(began)
 	fmt.Printf("kcoord exited %s after SIGTERM, with all clients active; shutdown.timeout.ms is %s\n", took.Round(time.Millisecond), drainFor)
 	switch {
@@ -178,7 +180,7 @@ func (p plan) faults() (of []string) {
 
 // waitCommitted waits until each member has committed, so that all offsets exist.
 func (f *goodClients) waitCommitted(ctx context.Context) error {
-	return until(ctx, 2*f.commitEvery+responseTimeout, func() error {
+	return until(ctx, 2*f.commitEvery+rawclient.ResponseTimeout, func() error {
 		if err := f.errors(); err != nil {
 			return err
 		}

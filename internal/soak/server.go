@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/launch"
+	"github.com/kcoord/kcoord/internal/rawclient"
 )
 
 // server is a kcoord process.
@@ -46,7 +47,7 @@ func start(ctx context.Context, p plan, upstream, folder string) (*server, error
 	if err != nil {
 		return nil, fmt.Errorf("soak: %w (see %s)", err, s.log)
 	}
-	return s, until(ctx, responseTimeout, func() error {
+	return s, until(ctx, rawclient.ResponseTimeout, func() error {
 		_, err := s.get(ctx, "/readyz")
 		return err
 	})
