@@ -7,6 +7,9 @@
 #   scripts/exactlyonce.sh gateway PROBE...     the same with kcoord as the gateway of three brokers
 #   scripts/exactlyonce.sh sidecar|gateway -seconds 60 -faults cut,kcoord-kill     random faults
 #
+# With QUORUM=1, random faults hit a quorum of three kcoords in front of three brokers, and the leader is killed every
+# few seconds (internal/quorumsoak). kcoord-kill then kills all nodes at once, and kcoord-stop has no effect.
+#
 # Needs Java 17 and Maven. If ../shared is elsewhere, set SHARED to its path.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -31,16 +34,28 @@ chmod -R u+w "$tmp/harness"
 mkdir "$tmp/runs"
 go build -o "$tmp/kcoord" ./cmd/kcoord
 export KCOORD=$tmp/kcoord
+if [ -n "${QUORUM:-}" ]; then
+  go build -o "$tmp/quorumsoak" ./internal/quorumsoak
+  export SOAK_KCOORD=$tmp/kcoord KCOORD=$tmp/quorumsoak
+fi
+
+# check_quorum fails if a node exited by itself, or if no leader was killed.
+check_quorum() {
+  printf 'leaders killed: '
+  cat "$tmp"/runs/*/kcoord.log | grep -c 'killed the leader' && ! grep FAILED "$tmp"/runs/*/kcoord.log
+}
 
 # harness FLAGS... runs the harness once, and shows its log if there was a failure. After a probe, the harness always
 # exits with 0, so this function searches the output for the result.
 harness() {
   [ "$mode" != gateway ] || set -- -brokers 3 "$@"
+  [ -z "${QUORUM:-}" ] || set -- -brokers 3 -keep "$@"
   TMPDIR=$tmp/runs "$tmp/harness/run.sh" -mode "$mode" "$@" >"$tmp/out" 2>&1 &
   running=$!
   local ok=yes
   wait "$running" || ok=''
   running=''
+  [ -z "${QUORUM:-}" ] || check_quorum || ok=''
   if [ -z "$ok" ] || ! grep -qE 'PROBE .* OK|RESULT OK' "$tmp/out"; then
     tail -n 60 "$tmp/out"
     return 1

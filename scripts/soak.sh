@@ -4,11 +4,13 @@
 # notice (internal/soak).
 #
 #   scripts/soak.sh [DURATION [FLAGS OF soak]]
+#   scripts/soak.sh quorum [DURATION [FLAGS]]     tests a quorum under faults instead; see quorum-soak.sh
 #
 # The test takes some minutes longer than DURATION. It compares latencies, so nothing else may run on the machine's two
 # cores.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+[ "${1:-}" != quorum ] || exec scripts/quorum-soak.sh "${@:2}"
 duration=${1:-10m}
 [ $# -eq 0 ] || shift
 files=$(ulimit -Hn)

@@ -67,6 +67,9 @@ func (p *Process) follow(stderr io.Reader, log func([]byte), started chan<- stru
 	_, _ = io.Copy(io.Discard, stderr) // a line above 1 MB ends the loop, but the rest must be read, too
 }
 
+// PID returns the process id.
+func (p *Process) PID() int { return p.cmd.Process.Pid }
+
 // Signal sends a signal.
 func (p *Process) Signal(s os.Signal) error { return p.cmd.Process.Signal(s) }
 
