@@ -76,7 +76,7 @@ func TestScripts(t *testing.T) {
 			"systemd": listenSystemd, "await-systemd": awaitSystemd, "lock": lockFolder, "damage": damageGroup, "damage-txn": damageTxn,
 			"topic": createTopic, "produce": produce, "offsets": commitOffsets, "member": joinGroup, "leave": leaveGroup, "broker": startBroker,
 			"begin": beginTxn, "pending": pendingOffset, "takeover": takeOver, "terminal": runOnTerminal, "docs": runDocumented,
-			"request": sendRequest,
+			"request": sendRequest, "eventually": eventually,
 		},
 	})
 }
