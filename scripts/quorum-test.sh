@@ -25,7 +25,7 @@ go build -o "$KCOORD" ./cmd/kcoord
 conform() {
   cp -R "$shared/conform" "$tmp/conform" # ../shared may be read-only
   chmod -R u+w "$tmp/conform"
-  (cd "$tmp/conform" && TMPDIR=$tmp go run . -cluster "$cluster" -run "${RUN:-^quorum/}" -parallel 4 -timeout 150s)
+  (cd "$tmp/conform" && TMPDIR=$tmp go run . -cluster "$cluster" -run "${RUN:-^quorum/}" -parallel 8 -timeout 150s)
 }
 
 address() { cat "$CLUSTER/address-$1"; }

@@ -76,7 +76,7 @@ func quorumKeys() []Key {
 		duration("quorum.fetch.timeout.ms", 300, 50, 600_000, func(c *Config) *time.Duration { return &c.Quorum.FetchTimeout },
 			"How long a voter waits for a silent leader before an election can begin. A higher value tolerates slower networks and longer pauses, but failover takes longer."),
 		duration("quorum.election.timeout.ms", 150, 10, 600_000, func(c *Config) *time.Duration { return &c.Quorum.ElectionTimeout },
-			"How long a candidate waits for votes before it tries again."),
+			"The longest random delay before an election, and the shortest time between two elections."),
 		duration("quorum.request.timeout.ms", 2_000, 10, maxInt32, func(c *Config) *time.Duration { return &c.Quorum.RequestTimeout },
 			"How long a node waits for the response of another node, and how long the leader waits until a change of the voters is committed."),
 		integer("quorum.snapshot.max.bytes.per.second", 64<<20, 1024, math.MaxInt, func(c *Config) *int { return &c.Quorum.SnapshotRate },
