@@ -20,11 +20,10 @@ type change struct {
 	voters []uint64
 	// isRequested distinguishes requests from the leader's own changes, such as adding an observer.
 	isRequested bool
-	// needsBarrier means that one more entry must be committed after the change. A majority has then stored that the
+	// barrier is the index of one more entry after the change. Once it is committed, a majority has stored that the
 	// change is committed. Otherwise the others may be unable to elect a leader (etcd issue 12359).
-	needsBarrier bool
-	barrier      uint64
-	isCommitted  bool
+	barrier     uint64
+	isCommitted bool
 }
 
 // isChanging also covers a change that an earlier leader has begun.
@@ -47,7 +46,7 @@ func (r *Replica) proposeChange(l *leadership, kind pb.ConfChangeType, id uint64
 	}
 	entry := &pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{{Type: kind.Enum(), NodeId: new(id)}}}
 	if len(c.voters) != len(r.members.Voters) {
-		entry.Transition, c.needsBarrier = pb.ConfChangeTransitionJointImplicit.Enum(), true
+		entry.Transition = pb.ConfChangeTransitionJointImplicit.Enum()
 	}
 	l.change, l.rosterAt = c, r.now()
 	var err error
@@ -86,10 +85,10 @@ func (r *Replica) maintainMembers(l *leadership) {
 		} else if !isPossible {
 			r.resign("it is no longer a voter")
 		}
-	case c != nil && c.needsBarrier:
+	case c != nil && c.barrier == 0:
 		_ = r.raft.Propose(nil)
 		r.advance()
-		c.needsBarrier, c.barrier = false, r.log.last
+		c.barrier = r.log.last
 	case c == nil || r.log.applied >= c.barrier:
 		if c != nil {
 			c.isCommitted, l.change = true, nil

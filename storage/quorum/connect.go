@@ -23,6 +23,8 @@ const (
 	purposeProbe    = "probe"
 )
 
+var errSelf = errors.New("the node has the same identity as this one")
+
 // hello is the first frame in each direction of a connection.
 type hello struct {
 	Protocol  Range  `json:"protocol"`
@@ -204,7 +206,7 @@ func (r *Replica) hello() *hello {
 // accept checks the hello of another node, and learns from it.
 func (r *Replica) accept(h *hello) error {
 	if h.ID == r.id {
-		return errors.New("the node has the same identity as this one")
+		return errSelf
 	}
 	r.mu.Lock()
 	if err := r.checkHello(h); err != nil {

@@ -38,7 +38,8 @@
 //
 // Voters change through a joint configuration, which needs majorities of both the old and the new voters. Kafka needs
 // only the new ones. A leader that is being removed appends no more records: with the longest log, it would refuse its
-// vote to a successor that may still need it.
+// vote to a successor that may still need it. A request returns only when a majority has stored that its change is
+// committed. If the leader dies before that, the next election may still need a majority of the old voters.
 //
 // # Logs that went back
 //

@@ -39,7 +39,7 @@ type leadership struct {
 // follower is what the leader knows about another member.
 type follower struct {
 	trackedAt, heardAt, caughtUpAt, leaseUntil instant
-	match, applied                             uint64
+	match                                      uint64
 	// target was the commit index at the time targetAt. Under load, a follower never reaches the current one.
 	target   uint64
 	targetAt instant
@@ -118,7 +118,7 @@ func (r *Replica) receiveFromFollower(m *pb.Message, n *note) {
 	if f == nil || m.GetIndex() > r.log.last {
 		return
 	}
-	f.heardAt, f.applied, f.flags = r.now(), n.applied, n.flags
+	f.heardAt, f.flags = r.now(), n.flags
 	if m.GetType() == pb.MsgHeartbeatResp {
 		// A tenth of the promise allows for clocks that run at different speeds.
 		f.leaseUntil = max(f.leaseUntil, instant(n.stamp+n.promise*9/10))

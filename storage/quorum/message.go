@@ -14,7 +14,7 @@ import (
 // note accompanies each raft message. It is encoded as a count and that many varints. A later release may append
 // fields: unknown ones are skipped, and missing ones are zero.
 type note struct {
-	flags, applied uint64
+	flags uint64
 	// stamp is the leader's clock in a heartbeat. The response repeats it, and promises not to vote for some
 	// nanoseconds.
 	stamp, promise uint64
@@ -29,8 +29,8 @@ const (
 	flagLacksMatch
 )
 
-func (n *note) fields() [9]*uint64 {
-	return [...]*uint64{&n.flags, &n.applied, &n.stamp, &n.promise, &n.match, &n.matchTerm, &n.committed, &n.last, &n.cut}
+func (n *note) fields() [8]*uint64 {
+	return [...]*uint64{&n.flags, &n.stamp, &n.promise, &n.match, &n.matchTerm, &n.committed, &n.last, &n.cut}
 }
 
 func encodeMessage(to []byte, m *pb.Message, n *note) ([]byte, error) {
@@ -63,7 +63,7 @@ func decodeMessage(b []byte) (m *pb.Message, n note, err error) {
 }
 
 func (r *Replica) noteFor(m *pb.Message) note {
-	n := note{applied: r.log.applied}
+	var n note
 	if r.isRetired {
 		n.flags |= flagRetired
 	}

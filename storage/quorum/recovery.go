@@ -61,7 +61,7 @@ func (r *Replica) checkHeartbeat(m *pb.Message, n *note) error {
 	if c.lacksMatch {
 		return r.beginRecovery()
 	}
-	if c.isActive && c.until == 0 {
+	if c.isActive && (c.until == 0 || n.last < c.until) {
 		c.until = n.last
 	}
 	if c.isActive && r.log.applied >= c.until {

@@ -65,7 +65,7 @@ func (r *Replica) register(address string) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err != nil && r.leaderID == 0 && r.now()-r.following.heardAt > r.o.RequestTimeout {
+	if err != nil && !errors.Is(err, errSelf) && r.leaderID == 0 && r.now()-r.following.heardAt > r.o.RequestTimeout {
 		r.warnUnreachable(address, err)
 	}
 }

@@ -61,8 +61,6 @@ type Progress struct {
 	// answered this leader.
 	End                     int64
 	LastFetch, LastCaughtUp time.Time
-	// Applied is the index of the last entry that the member has carried out.
-	Applied uint64
 }
 
 // view is the part of the state that requests read without a lock.
@@ -178,14 +176,14 @@ func (r *Replica) Describe(context.Context) (Description, error) {
 func (r *Replica) progressOf(id uint64, m Member) Progress {
 	now := time.Now()
 	if id == r.id {
-		return Progress{Member: m, End: int64(r.log.last) + 1, LastFetch: now, LastCaughtUp: now, Applied: r.log.applied}
+		return Progress{Member: m, End: int64(r.log.last) + 1, LastFetch: now, LastCaughtUp: now}
 	}
 	f := r.leading.followers[id]
 	if f == nil || f.heardAt == 0 {
 		return Progress{Member: m, End: -1}
 	}
 	opened := now.Add(-now.Sub(r.opened)) // on the current wall clock
-	p := Progress{Member: m, End: int64(f.match) + 1, LastFetch: opened.Add(f.heardAt), Applied: f.applied}
+	p := Progress{Member: m, End: int64(f.match) + 1, LastFetch: opened.Add(f.heardAt)}
 	if f.caughtUpAt != 0 {
 		p.LastCaughtUp = opened.Add(f.caughtUpAt)
 	}
@@ -213,26 +211,4 @@ func (r *Replica) CheckVersion(version int16) error {
 		}
 	}
 	return nil
-}
-
-// AwaitApplied waits on the leader until all members have applied the entries that are committed now, or until the
-// context ends. It returns the members that have not applied them.
-func (r *Replica) AwaitApplied(ctx context.Context) (behind []Member, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	l, index := r.leading, r.log.committed
-	_ = r.await(ctx, func() bool {
-		if l == nil || r.leading != l {
-			err = ErrNotLeader
-			return true
-		}
-		behind = nil
-		for _, id := range r.members.sorted() {
-			if p := r.progressOf(id, r.members.Members[id]); p.Applied < index {
-				behind = append(behind, p.Member)
-			}
-		}
-		return len(behind) == 0
-	})
-	return behind, err
 }

@@ -1,0 +1,164 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+
+	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/logtest"
+	"github.com/kcoord/kcoord/storage/raftlog"
+)
+
+const registerCount = 3
+
+var errNoAnswer = errors.New("no answer")
+
+// registers stand in for the coordinator. Each shard has one value, and serves one request at a time.
+type registers struct {
+	process *process
+	backend *raftlog.Term
+	shards  [registerCount]struct {
+		sync.Mutex
+		log   storage.Log
+		value string
+		done  chan error
+	}
+}
+
+func record(value string) []storage.Record {
+	return []storage.Record{{Key: logtest.Key(storage.Body, "r", ""), Value: []byte(value), Time: time.Unix(1, 0)}}
+}
+
+func openRegisters(p *process, backend *raftlog.Term) (r *registers, err error) {
+	r = &registers{process: p, backend: backend}
+	for i := range r.shards {
+		s := &r.shards[i]
+		s.done = make(chan error, 4)
+		if s.log, err = backend.Open(storage.ShardID(i), func(_ storage.Offset, err error) { s.done <- err }); err != nil {
+			return nil, err
+		}
+		err = s.log.Load([]byte("r"), func(_ storage.Offset, r storage.Record) error {
+			s.value = string(r.Value)
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return r, nil
+}
+
+func (r *registers) read(shard int) (string, error) { return r.swap(shard, "") }
+
+// swap returns the current value, and stores the new one unless it is empty.
+func (r *registers) swap(shard int, value string) (old string, err error) {
+	s := &r.shards[shard]
+	if !s.TryLock() {
+		return "", errNoAnswer
+	}
+	defer s.Unlock()
+	switch old = s.value; {
+	case value != "":
+		if err = s.log.Append(record(value)); err == nil {
+			err = r.await(s.done)
+		}
+		if err == nil {
+			s.value = value
+		}
+	case !s.log.Current():
+		confirmed := make(chan error, 1)
+		s.log.Confirm(func() { confirmed <- nil })
+		err = r.await(confirmed)
+	}
+	if !r.process.isAlive() {
+		return "", errNoAnswer
+	}
+	return old, err
+}
+
+func (r *registers) await(done <-chan error) error {
+	select {
+	case err := <-done:
+		return err
+	case <-r.backend.Done():
+		return r.backend.Err()
+	}
+}
+
+var registerModel = porcupine.Model{
+	Init: func() any { return "" },
+	Step: func(state, input, output any) (bool, any) {
+		if input == "" {
+			return output == state, state
+		}
+		return output == nil || output == state, input
+	},
+}
+
+// history has the requests of the clients. The output of a write with an unknown result is nil.
+type history struct {
+	clock      atomic.Int64
+	mu         sync.Mutex
+	operations [registerCount][]porcupine.Operation
+	seen       map[any]bool
+}
+
+func (h *history) send(r *registers, shard int, isWrite bool) {
+	op, value := porcupine.Operation{Call: h.clock.Add(1), Return: math.MaxInt64}, ""
+	if isWrite {
+		value = fmt.Sprint(op.Call)
+	}
+	old, err := r.swap(shard, value)
+	if op.Input = value; err == nil {
+		op.Output, op.Return = old, h.clock.Add(1)
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.seen[op.Output] = true
+	if isWrite || err == nil {
+		h.operations[shard] = append(h.operations[shard], op)
+	}
+}
+
+// startClients sends requests to every node that believes that it leads. The returned function stops the clients and
+// checks that the answers are linearizable.
+func (c *cluster) startClients(interval time.Duration) (check func()) {
+	h := &history{seen: map[any]bool{}}
+	var running sync.WaitGroup
+	var isStopped atomic.Bool
+	c.t.Cleanup(func() { isStopped.Store(true); time.Sleep(2 * interval) })
+	running.Go(func() {
+		for ; !isStopped.Load(); time.Sleep(rand.N(2 * interval)) {
+			c.mu.Lock()
+			for _, p := range c.listeners {
+				if r := p.registers.Load(); r != nil && p.isAlive() && r.backend.Err() == nil {
+					// Writes are rare in the first shard. It would otherwise be busy whenever its leader is cut off.
+					shard := rand.N(registerCount)
+					running.Go(func() { h.send(r, shard, rand.N(6) <= 2*shard) })
+				}
+			}
+			c.mu.Unlock()
+		}
+	})
+	return func() {
+		isStopped.Store(true)
+		running.Wait()
+		c.expectEqualRecords()
+		for shard := range registerCount {
+			h.send(c.leader().registers.Load(), shard, false)
+			// A write with an unknown result that nobody has seen explains nothing, and slows down the check.
+			ops := slices.DeleteFunc(h.operations[shard], func(op porcupine.Operation) bool { return op.Output == nil && !h.seen[op.Input] })
+			if !porcupine.CheckOperations(registerModel, ops) {
+				c.t.Errorf("shard %d is not linearizable: %v", shard, ops)
+			}
+		}
+	}
+}
