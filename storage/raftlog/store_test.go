@@ -32,7 +32,7 @@ func leaderStore(c *cluster, node int) *logtest.Store {
 		Clean: func(id storage.ShardID, now time.Time) {
 			expired := map[string]bool{}
 			must(term.Latest(id, func(_ storage.Offset, r storage.Record) error {
-				if r.Value == nil {
+				if r.Txn.Kind == storage.Plain {
 					expired[string(r.Key)] = r.Time.Before(now.Add(-logtest.Retention))
 				}
 				return nil
