@@ -48,7 +48,9 @@ func leaderStore(c *cluster, leader int32, terms chan *raftlog.Term) *logtest.St
 		Clean: func(id storage.ShardID, now time.Time) {
 			expired := map[string]bool{}
 			must(term.Latest(id, func(_ storage.Offset, r storage.Record) error {
-				expired[string(r.Key)] = r.Value == nil && r.Time.Before(now.Add(-logtest.Retention))
+				if r.Txn.Kind == storage.Plain && r.Time.Before(now.Add(-logtest.Retention)) {
+					expired[string(r.Key)] = true
+				}
 				return nil
 			}))
 			must(term.Purge(id, func(key []byte) bool { return expired[string(key)] }))
