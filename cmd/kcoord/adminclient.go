@@ -20,6 +20,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 // defaultAdmin is where commands expect the admin API, and where kcoord dev opens it.
@@ -62,12 +63,12 @@ func (a *adminFlags) callAPI(ctx context.Context, f func(context.Context, api) e
 // streamAPI is like callAPI, but has no time limit.
 func (a *adminFlags) streamAPI(ctx context.Context, f func(context.Context, api) error) error {
 	if !isHostPort(a.Admin) {
-		return userError{fmt.Errorf("--admin %q: use the form HOST:PORT", a.Admin)}
+		return usererror.Errorf("--admin %q: use the form HOST:PORT", a.Admin)
 	}
 	conn, err := grpc.NewClient(a.Admin, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(admin.MaxMessage), grpc.MaxCallSendMsgSize(admin.MaxMessage)))
 	if err != nil {
-		return userError{fmt.Errorf("--admin %s: %w", a.Admin, err)}
+		return usererror.Errorf("--admin %s: %w", a.Admin, err)
 	}
 	defer conn.Close()
 	ctx = metadata.AppendToOutgoingContext(ctx, admin.UserKey, userName())
@@ -100,18 +101,18 @@ func (a *adminFlags) convertError(err error) error {
 	case codes.Unavailable: // in the cases below, the message comes from gRPC; otherwise it comes from kcoord
 		switch text := s.Message(); {
 		case strings.Contains(text, "reading server preface"), strings.HasPrefix(text, "write tcp"):
-			return userError{fmt.Errorf("%s is not the admin API of a kcoord: set its address with --admin", a.Admin)}
+			return usererror.Errorf("%s is not the admin API of a kcoord: set its address with --admin", a.Admin)
 		case strings.Contains(text, "resolver error"), strings.Contains(text, "connect") && strings.Contains(text, "transport"):
-			return userError{fmt.Errorf("no kcoord responds on %s: start it with --admin %s, or set the address of its admin API with --admin", a.Admin, a.Admin)}
+			return usererror.Errorf("no kcoord responds on %s: start it with --admin %s, or set the address of its admin API with --admin", a.Admin, a.Admin)
 		case strings.HasPrefix(text, "error reading from server"), strings.Contains(text, "closing transport"):
 			return fmt.Errorf("the connection to kcoord on %s broke before it responded: check whether the change was made when kcoord runs again", a.Admin)
 		}
 	case codes.Unimplemented:
-		return userError{fmt.Errorf("%s is not the admin API of a kcoord, or kcoord has another version than this command: %w", a.Admin, message)}
+		return usererror.Errorf("%s is not the admin API of a kcoord, or kcoord has another version than this command: %w", a.Admin, message)
 	case codes.DeadlineExceeded:
 		return fmt.Errorf("kcoord on %s did not respond within %s: check later whether the change was made", a.Admin, callTimeout)
 	case codes.InvalidArgument, codes.NotFound:
-		return userError{message}
+		return usererror.Mark(message)
 	case codes.FailedPrecondition:
 		if a.isData() {
 			for _, d := range s.Details() {

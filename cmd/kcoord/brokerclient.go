@@ -18,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/check"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 // brokerClient reads and writes the offsets of a broker's own group coordinator. It bypasses the kcoord in front of the
@@ -33,28 +34,28 @@ type brokerClient struct {
 // connectBroker connects to the broker behind a kcoord.
 func connectBroker(ctx context.Context, address string, kcoord *adminpb.DescribeNodeResponse) (*brokerClient, error) {
 	if !isHostPort(address) {
-		return nil, userError{fmt.Errorf("%s: use the form HOST:PORT", address)}
+		return nil, usererror.Errorf("%s: use the form HOST:PORT", address)
 	}
 	b := &brokerClient{address: address, kcoord: kcoord}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	nc, err := b.dial(ctx, "tcp", address)
-	if errors.As(err, &userError{}) {
+	if usererror.Is(err) {
 		return nil, err
 	}
 	if err != nil {
-		return nil, userError{fmt.Errorf("no broker responds on %s: %s", address, check.ShortError(err))}
+		return nil, usererror.Errorf("no broker responds on %s: %s", address, check.ShortError(err))
 	}
 	nc.Close()
 	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID("kcoord"), kgo.RetryTimeout(5*time.Second), kgo.RequestRetries(3), kgo.Dialer(b.dial))
 	if err != nil {
-		return nil, userError{fmt.Errorf("%s: %w", address, err)}
+		return nil, usererror.Errorf("%s: %w", address, err)
 	}
 	b.client, b.Client = client, kadm.NewClient(client)
 	m, err := b.BrokerMetadata(ctx)
 	if err != nil {
 		client.Close()
-		return nil, userError{fmt.Errorf("no broker responds on %s: %s", address, check.ShortError(err))}
+		return nil, usererror.Errorf("no broker responds on %s: %s", address, check.ShortError(err))
 	}
 	b.singleBroker.Store(len(m.Brokers) == 1)
 	return b, nil
@@ -81,9 +82,9 @@ func (b *brokerClient) dial(ctx context.Context, network, to string) (net.Conn, 
 	case err != nil:
 		return nil, err
 	case to == b.address:
-		return nil, userError{fmt.Errorf("%s is kcoord itself: use the broker's own listener (kcoord's upstream is %s)", to, b.kcoord.GetUpstream())}
+		return nil, usererror.Errorf("%s is kcoord itself: use the broker's own listener (kcoord's upstream is %s)", to, b.kcoord.GetUpstream())
 	case strings.HasPrefix(instance, upstream.QuorumPrefix):
-		return nil, userError{fmt.Errorf("a broker advertises its sidecar, %s: instead of %s, use a listener on which the brokers advertise their own addresses", to, b.address)}
+		return nil, usererror.Errorf("a broker advertises its sidecar, %s: instead of %s, use a listener on which the brokers advertise their own addresses", to, b.address)
 	}
 	return dialer.DialContext(ctx, network, b.address)
 }

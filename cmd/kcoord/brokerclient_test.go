@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 // startAs starts a fake broker. Unless the argument instance is empty, the broker looks like a kcoord: its ApiVersions
@@ -48,11 +48,11 @@ func TestDialBehindKcoord(t *testing.T) {
 		nc.Close()
 	}
 	b.kcoord = &adminpb.DescribeNodeResponse{Instance: upstream.QuorumPrefix + "a"}
-	if _, err := b.dial(t.Context(), "tcp", startAs(t, b.kcoord.Instance)); !errors.As(err, &userError{}) {
+	if _, err := b.dial(t.Context(), "tcp", startAs(t, b.kcoord.Instance)); !usererror.Is(err) {
 		t.Errorf("the sidecar of another broker was accepted: %v", err)
 	}
 	b = &brokerClient{address: front, kcoord: kcoord}
-	if _, err := b.dial(t.Context(), "tcp", front); !errors.As(err, &userError{}) {
+	if _, err := b.dial(t.Context(), "tcp", front); !usererror.Is(err) {
 		t.Errorf("kcoord was accepted as a broker: %v", err)
 	}
 }

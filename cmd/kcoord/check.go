@@ -9,6 +9,7 @@ import (
 	"github.com/kcoord/kcoord/internal/check"
 	"github.com/kcoord/kcoord/internal/datafolder"
 	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type checkCommand struct {
@@ -23,10 +24,10 @@ var levelColors = map[check.Level]table.Color{check.OK: table.Green, check.Warn:
 // Run prints what would not work. It changes nothing.
 func (c *checkCommand) Run(ctx context.Context) error {
 	if strings.Contains(c.Upstream, ",") {
-		return userError{fmt.Errorf("--upstream %s: check one broker at a time", c.Upstream)}
+		return usererror.Errorf("--upstream %s: check one broker at a time", c.Upstream)
 	}
 	if !isHostPort(c.Upstream) {
-		return userError{fmt.Errorf("--upstream %s: use the form HOST:PORT", c.Upstream)}
+		return usererror.Errorf("--upstream %s: use the form HOST:PORT", c.Upstream)
 	}
 	cluster, err := datafolder.ClusterOf(c.Data)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kcoord/kcoord/internal/config"
 	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type configCommand struct {
@@ -38,7 +39,7 @@ func (e *configExplainCommand) Run() error {
 	for _, key := range keys {
 		x, err := c.Explain(key)
 		if err != nil {
-			return userError{err}
+			return usererror.Mark(err)
 		}
 		settings = append(settings, x)
 	}

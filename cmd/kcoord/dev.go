@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/embedded"
 	"github.com/kcoord/kcoord/internal/config"
 	"github.com/kcoord/kcoord/internal/server"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type devCommand struct{ serverFlags }
@@ -32,17 +32,17 @@ func (d *devCommand) Run(ctx context.Context) (err error) {
 		return err
 	}
 	if !c.GatewayListen.Empty() {
-		return userError{errors.New("kcoord dev has an embedded broker and cannot be a gateway: remove gateway.listen, or run kcoord serve")}
+		return usererror.Mark(errors.New("kcoord dev has an embedded broker and cannot be a gateway: remove gateway.listen, or run kcoord serve"))
 	}
 	if c.Upstream != "" {
-		return userError{errors.New("kcoord dev has an embedded broker: remove upstream, or run kcoord serve")}
+		return usererror.Mark(errors.New("kcoord dev has an embedded broker: remove upstream, or run kcoord serve"))
 	}
 	if host, _, _ := net.SplitHostPort(c.Listen); c.Advertise == "" && (host == "" || net.ParseIP(host).IsUnspecified()) {
-		return userError{fmt.Errorf("clients cannot connect to %s: set an address of this machine with --advertise HOST:PORT", c.Listen)}
+		return usererror.Errorf("clients cannot connect to %s: set an address of this machine with --advertise HOST:PORT", c.Listen)
 	}
 	if c.Data == "" {
 		if c.Data, err = os.MkdirTemp("", "kcoord-dev-"); err != nil {
-			return userError{fmt.Errorf("cannot create a temporary folder: %w: set a data folder with --data DIR", err)}
+			return usererror.Errorf("cannot create a temporary folder: %w: set a data folder with --data DIR", err)
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(c.Data)) }()
 	}

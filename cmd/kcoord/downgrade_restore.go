@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kcoord/kcoord/internal/datafolder"
+	"github.com/kcoord/kcoord/internal/usererror"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
@@ -29,20 +30,20 @@ const rejoinAdvice = `Give each other node an empty data folder, start it, and m
 func (r *downgradeRestoreCommand) Run(ctx context.Context) error {
 	checkpoint, err := filepath.Abs(r.Checkpoint)
 	if err != nil {
-		return userError{err}
+		return usererror.Mark(err)
 	}
 	if _, err := os.Stat(checkpoint); err != nil {
-		return userError{fmt.Errorf("%s does not exist: use the folder that kcoord downgrade printed", checkpoint)}
+		return usererror.Errorf("%s does not exist: use the folder that kcoord downgrade printed", checkpoint)
 	}
 	data := r.Data
 	if data == "" { // the checkpoint is in DATA/downgrades/NAME/checkpoint
 		data = filepath.Dir(filepath.Dir(filepath.Dir(checkpoint)))
 	}
 	if data, err = filepath.Abs(data); err != nil {
-		return userError{err}
+		return usererror.Mark(err)
 	}
 	if _, err := os.Stat(filepath.Join(data, datafolder.ShardsFile)); errors.Is(err, os.ErrNotExist) {
-		return userError{fmt.Errorf("%s is not a data folder of kcoord: set the data folder with --data", data)}
+		return usererror.Errorf("%s is not a data folder of kcoord: set the data folder with --data", data)
 	}
 	log := filepath.Join(data, datafolder.LogFolder)
 	if err := pebblelog.CheckRestore(vfs.Default, checkpoint, log); err != nil {

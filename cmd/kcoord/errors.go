@@ -14,14 +14,9 @@ import (
 // Exit codes.
 const (
 	exitFailure   = 1 // something went wrong
-	exitUserError = 2 // the error is a userError
+	exitUserError = 2 // see package usererror
 	exitRefused   = 3 // the error is a refusal
 )
-
-// userError is an error that the user can fix. Its message says how.
-type userError struct{ error }
-
-func (e userError) Unwrap() error { return e.error }
 
 // refusal is the error for a valid command that kcoord refused, because a group is in use or a plan is out of date, for
 // example.
@@ -35,7 +30,7 @@ func printError(err error) int {
 		return 0
 	}
 	fmt.Fprintf(os.Stderr, "kcoord: %s\n", usererror.OneLine(err))
-	if errors.As(err, &userError{}) || usererror.Is(err) {
+	if usererror.Is(err) {
 		return exitUserError
 	}
 	if errors.As(err, &refusal{}) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type groupsDescribeCommand struct {
@@ -24,7 +25,7 @@ type groupsDescribeCommand struct {
 // Run shows the state, members and offsets of groups.
 func (d *groupsDescribeCommand) Run(ctx context.Context, a *adminFlags) error {
 	if (len(d.Groups) == 0) != d.All {
-		return userError{errors.New("name groups, or show all with --all")}
+		return usererror.Mark(errors.New("name groups, or show all with --all"))
 	}
 	return a.callAPI(ctx, func(ctx context.Context, api api) error {
 		if d.All {
@@ -69,7 +70,7 @@ func groupError(g *adminpb.DescribedGroup) error {
 	case g.GetErrorCode() == 0:
 		return nil
 	case g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code):
-		return userError{fmt.Errorf("there is no group %q", g.GetGroup())}
+		return usererror.Errorf("there is no group %q", g.GetGroup())
 	}
 	return fmt.Errorf("group %q: %s", g.GetGroup(), formatState(g))
 }

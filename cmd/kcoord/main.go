@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 // commands defines the commands and flags of the command line.
@@ -57,7 +59,7 @@ func run(args []string) int {
 		if pe := (*kong.ParseError)(nil); errors.As(err, &pe) && pe.Context.Selected() != nil {
 			command += " " + pe.Context.Selected().Path()
 		}
-		return printError(userError{fmt.Errorf("%w (see %s --help)", err, command)})
+		return printError(usererror.Errorf("%w (see %s --help)", err, command))
 	}
 	// The demo always cleans up after an interrupt. That takes about a second.
 	ctx, stop := signalContext(call.Command() != "demo")

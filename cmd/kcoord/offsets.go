@@ -3,11 +3,11 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type offsetsCommand struct {
@@ -31,7 +31,7 @@ type topicFlags struct {
 // partitions returns the selected partitions, or nil for --all-topics.
 func (f *topicFlags) partitions() ([]*adminpb.TopicPartitions, error) {
 	if (len(f.Topic) == 0) != f.AllTopics {
-		return nil, userError{errors.New("select topics with either --topic TOPIC, --topic TOPIC:0,1 or --all-topics")}
+		return nil, usererror.Mark(errors.New("select topics with either --topic TOPIC, --topic TOPIC:0,1 or --all-topics"))
 	}
 	var selected []*adminpb.TopicPartitions
 	for _, arg := range f.Topic {
@@ -43,7 +43,7 @@ func (f *topicFlags) partitions() ([]*adminpb.TopicPartitions, error) {
 			}
 			p, err := strconv.ParseInt(n, 10, 32)
 			if err != nil || p < 0 {
-				return nil, userError{fmt.Errorf("--topic %s: use the form TOPIC or TOPIC:0,1", arg)}
+				return nil, usererror.Errorf("--topic %s: use the form TOPIC or TOPIC:0,1", arg)
 			}
 			tp.Partitions = append(tp.Partitions, int32(p))
 		}

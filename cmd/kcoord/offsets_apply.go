@@ -10,6 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type offsetsApplyCommand struct {
@@ -23,18 +24,18 @@ func (f *offsetsApplyCommand) Run(ctx context.Context, a *adminFlags) error {
 	if f.File != "-" {
 		file, err := os.Open(f.File)
 		if err != nil {
-			return userError{err}
+			return usererror.Mark(err)
 		}
 		defer file.Close()
 		in = file
 	}
 	raw, err := io.ReadAll(in)
 	if err != nil {
-		return userError{err}
+		return usererror.Mark(err)
 	}
 	plan := &adminpb.OffsetsPlan{}
 	if err := readData(raw, plan); err != nil {
-		return userError{fmt.Errorf("%s is not a plan in JSON or YAML (create one with kcoord offsets reset -o json): %w", f.File, err)}
+		return usererror.Errorf("%s is not a plan in JSON or YAML (create one with kcoord offsets reset -o json): %w", f.File, err)
 	}
 	return a.applyPlan(ctx, plan, &f.changeFlags)
 }
@@ -58,7 +59,7 @@ func (a *adminFlags) applyPlan(ctx context.Context, plan *adminpb.OffsetsPlan, f
 		return err
 	}
 	if len(plan.GetChanges()) == 0 {
-		return userError{errors.New("the plan is empty: nothing was changed")}
+		return usererror.Mark(errors.New("the plan is empty: nothing was changed"))
 	}
 	if ok, err := f.confirm(ctx, a, "apply the plan"); !ok {
 		return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 // copyFlags are the flags that `kcoord offsets import` and `kcoord offsets export` have in common.
@@ -112,7 +113,7 @@ func (a *adminFlags) copyOffsets(ctx context.Context, broker string, f copyFlags
 		}
 		for _, id := range f.Group {
 			if !slices.ContainsFunc(copies, func(c groupCopy) bool { return c.plan.GetGroup() == id }) {
-				return userError{fmt.Errorf("there is no group %q to copy", id)}
+				return usererror.Errorf("there is no group %q to copy", id)
 			}
 		}
 		if err := a.printCopies(copies); err != nil {

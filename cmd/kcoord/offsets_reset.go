@@ -3,10 +3,10 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type offsetsResetCommand struct {
@@ -49,11 +49,11 @@ func (r *offsetsResetCommand) setTarget(req *adminpb.PlanOffsetsRequest, now tim
 	case r.ToDatetime != "":
 		at, err := parseTime(r.ToDatetime)
 		if err != nil {
-			return userError{fmt.Errorf("--to-datetime: %w", err)}
+			return usererror.Errorf("--to-datetime: %w", err)
 		}
 		req.Target = &adminpb.PlanOffsetsRequest_Timestamp{Timestamp: at.UnixMilli()}
 	default:
-		return userError{errors.New("choose the new position with --to-earliest, --to-latest, --to-offset, --to-datetime, --by-duration or --shift-by")}
+		return usererror.Mark(errors.New("choose the new position with --to-earliest, --to-latest, --to-offset, --to-datetime, --by-duration or --shift-by"))
 	}
 	return nil
 }

@@ -2,11 +2,11 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type offsetsSetCommand struct {
@@ -41,5 +41,5 @@ func parseOffset(arg string) (*adminpb.OffsetToSet, error) {
 			return &adminpb.OffsetToSet{Topic: place[:colon], Partition: int32(p), Offset: n}, nil
 		}
 	}
-	return nil, userError{fmt.Errorf("%s: use the form TOPIC:PARTITION=OFFSET", arg)}
+	return nil, usererror.Errorf("%s: use the form TOPIC:PARTITION=OFFSET", arg)
 }

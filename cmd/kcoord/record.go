@@ -10,6 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/groupmeta/recordjson"
 	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type recordCommand struct {
@@ -26,7 +27,7 @@ func (d *recordDecodeCommand) Run() error {
 	if d.File != "-" {
 		f, err := os.Open(d.File)
 		if err != nil {
-			return userError{err}
+			return usererror.Mark(err)
 		}
 		defer f.Close()
 		in = f

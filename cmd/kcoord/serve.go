@@ -6,6 +6,7 @@ import (
 
 	"github.com/kcoord/kcoord/internal/config"
 	"github.com/kcoord/kcoord/internal/server"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type serveCommand struct {
@@ -21,10 +22,10 @@ func (s *serveCommand) Run(ctx context.Context) error {
 		return err
 	}
 	if c.Upstream == "" {
-		return userError{errors.New("set the broker's address with --upstream HOST:PORT (kcoord dev needs no broker)")}
+		return usererror.Mark(errors.New("set the broker's address with --upstream HOST:PORT (kcoord dev needs no broker)"))
 	}
 	if c.Data == "" {
-		return userError{errors.New("set the data folder with --data DIR")}
+		return usererror.Mark(errors.New("set the data folder with --data DIR"))
 	}
 	return server.Run(ctx, server.Options{Config: c, Load: load, Version: version})
 }

@@ -1,11 +1,11 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"strings"
 
 	"github.com/kcoord/kcoord/internal/config"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 // serverFlags are the common flags of serve and dev. Most flags set the key with the same name: --log-level sets
@@ -30,7 +30,7 @@ func (f *serverFlags) load(defaults []config.Setting, more ...config.Setting) (c
 	for _, s := range f.Set {
 		key, value, ok := strings.Cut(s, "=")
 		if !ok {
-			return config.Config{}, userError{fmt.Errorf("--set %s: use the form KEY=VALUE", s)}
+			return config.Config{}, usererror.Errorf("--set %s: use the form KEY=VALUE", s)
 		}
 		sources.Flags = append(sources.Flags, config.Setting{Key: strings.TrimSpace(key), Value: value, Source: "as --set"})
 	}
@@ -46,7 +46,7 @@ func (f *serverFlags) load(defaults []config.Setting, more ...config.Setting) (c
 	sources.Flags = append(sources.Flags, more...)
 	c, err := config.Load(sources)
 	if err != nil {
-		return c, userError{err}
+		return c, usererror.Mark(err)
 	}
 	return c, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type txnsAbortCommand struct {
@@ -22,7 +23,7 @@ type txnsAbortCommand struct {
 // Run shows a transaction and aborts exactly this one.
 func (c *txnsAbortCommand) Run(ctx context.Context, a *adminFlags) error {
 	if (c.ID == "") == (c.Topic == "") {
-		return userError{errors.New("name either a transactional id, or a hanging transaction with --topic, --partition, --producer-id and --producer-epoch as kcoord txns find-hanging prints them")}
+		return usererror.Mark(errors.New("name either a transactional id, or a hanging transaction with --topic, --partition, --producer-id and --producer-epoch as kcoord txns find-hanging prints them"))
 	}
 	req := &adminpb.PlanAbortRequest{TransactionalId: c.ID, Topic: c.Topic, Partition: c.Partition, ProducerId: c.ProducerID, ProducerEpoch: c.ProducerEpoch}
 	var plan *adminpb.AbortPlan

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type txnsDescribeCommand struct {
@@ -27,7 +28,7 @@ func (d *txnsDescribeCommand) Run(ctx context.Context, a *adminFlags) error {
 		}
 		for i, x := range resp.GetTransactions() {
 			if !x.GetExists() && !x.GetQuarantined() {
-				errs = append(errs, userError{fmt.Errorf("there is no transactional id %q", x.GetTransactionalId())})
+				errs = append(errs, usererror.Errorf("there is no transactional id %q", x.GetTransactionalId()))
 			}
 			if a.isData() {
 				continue
