@@ -15,6 +15,8 @@ type Quorum interface {
 	Role() *Role
 	// Leader returns the leader, if there is one and its address is known.
 	Leader() (Peer, bool)
+	// AwaitLeader waits for the end of an election, but not for a missing majority.
+	AwaitLeader(ctx context.Context)
 	// Standbys returns voters that may take over from the leader.
 	Standbys() []Peer
 }
@@ -174,8 +176,10 @@ func (p Peer) asBroker() proxy.ExtraBroker {
 	return proxy.ExtraBroker{ID: firstGatewayID + p.Node%50_000_000, Address: p.Address}
 }
 
-// leaderAddress returns where clients find the leader.
+// leaderAddress returns where clients find the leader. It waits during an election, because clients back off after
+// COORDINATOR_NOT_AVAILABLE, and some give up their partitions.
 func (s *Server) leaderAddress() (nodeAddress, bool) {
+	s.o.Quorum.AwaitLeader(s.ctx)
 	leader, ok := s.o.Quorum.Leader()
 	id := leader.Broker
 	if s.o.Gateway != nil {

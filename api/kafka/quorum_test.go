@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 
@@ -15,8 +16,9 @@ import (
 // fakeQuorum has the role that a test gives it. Its leader is the sidecar of broker 5.
 type fakeQuorum struct{ role atomic.Pointer[Role] }
 
-func (q *fakeQuorum) Role() *Role    { return q.role.Load() }
-func (*fakeQuorum) Standbys() []Peer { return nil }
+func (q *fakeQuorum) Role() *Role               { return q.role.Load() }
+func (*fakeQuorum) Standbys() []Peer            { return nil }
+func (*fakeQuorum) AwaitLeader(context.Context) {}
 func (*fakeQuorum) Leader() (Peer, bool) {
 	return Peer{Node: 2, Broker: 5, Address: proxy.Address{Host: "leader", Port: 9}}, true
 }

@@ -76,16 +76,8 @@ func must[T any](value T, err error) T {
 
 // startQuorum starts a node for each list of settings, and waits until all are voters.
 func startQuorum(t *testing.T, settings ...string) (all []*testNode) {
-	bootstrap := ""
-	for i, s := range settings {
-		dir := t.TempDir()
-		m := datafolder.Membership{ClusterID: "AAAAAAAAAAAAAAAAAAAAAQ", NodeID: int32(i), DirectoryID: [16]byte{1, byte(i)}, Standalone: i == 0}
-		if err := datafolder.Format(dir, m); err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, startNode(t, "data="+dir+" "+s+bootstrap))
-		_, rest, _ := strings.Cut(all[0].logged(), `"quorum":"`)
-		bootstrap = " quorum.auto.join.enable=true quorum.bootstrap.servers=" + rest[:strings.IndexByte(rest, '"')]
+	for _, s := range settings {
+		all = append(all, addNode(t, all, s))
 	}
 	for _, n := range all {
 		eventually(t, func() error {
@@ -94,6 +86,21 @@ func startQuorum(t *testing.T, settings ...string) (all []*testNode) {
 		eventually(t, func() error { return n.serves("/readyz", "ok\n") })
 	}
 	return all
+}
+
+// addNode starts a node that joins the given ones.
+func addNode(t *testing.T, all []*testNode, settings string) *testNode {
+	dir, id := t.TempDir(), len(all)
+	m := datafolder.Membership{ClusterID: "AAAAAAAAAAAAAAAAAAAAAQ", NodeID: int32(id), DirectoryID: [16]byte{1, byte(id)}, Standalone: id == 0}
+	if err := datafolder.Format(dir, m); err != nil {
+		t.Fatal(err)
+	}
+	if id > 0 {
+		_, rest, _ := strings.Cut(all[0].logged(), `"quorum":"`)
+		address, _, _ := strings.Cut(rest, `"`)
+		settings += " quorum.auto.join.enable=true quorum.bootstrap.servers=" + address
+	}
+	return startNode(t, "data="+dir+" "+settings)
 }
 
 func startNode(t *testing.T, settings string) *testNode {

@@ -32,10 +32,12 @@ type roles struct {
 	none               role
 	hasBegun           atomic.Bool                   // this process has had a role
 	began              atomic.Pointer[chan struct{}] // closed when the next role begins
+	ended              atomic.Pointer[time.Time]     // when the latest role ended, or the process started
 }
 
 func newRoles() *roles {
 	r := &roles{}
+	r.ended.Store(new(time.Now()))
 	r.began.Store(new(make(chan struct{})))
 	return r
 }
@@ -48,6 +50,11 @@ func (r *roles) begin(kind *atomic.Pointer[role], next *role) {
 	kind.Store(next)
 	r.hasBegun.Store(true)
 	close(*r.began.Swap(new(make(chan struct{}))))
+}
+
+func (r *roles) end(kind *atomic.Pointer[role]) {
+	r.ended.Store(new(time.Now()))
+	kind.Store(nil)
 }
 
 // await waits until the current role meets a condition. It returns false if ctx ends first.
@@ -74,6 +81,20 @@ func (r *roles) route(ctx context.Context) (admin.Route, bool) {
 // Role implements kafka.Quorum.
 func (q *quorumNode) Role() *kafka.Role { return &q.roles.current().kafka }
 
+// maxElection is how long after the loss of a leader FindCoordinator waits for the next one. Later it does not wait,
+// because it would delay the requests for the broker on the same connection.
+const maxElection = 2 * time.Second
+
+// AwaitLeader implements kafka.Quorum.
+func (q *quorumNode) AwaitLeader(ctx context.Context) {
+	if q.roles.hasLeader() {
+		return
+	}
+	ctx, cancel := context.WithDeadline(ctx, q.roles.ended.Load().Add(maxElection))
+	defer cancel()
+	q.roles.route(ctx)
+}
+
 // lead opens the coordinator for one term. No state in memory survives a term: other leaders may have changed the log.
 func (q *quorumNode) lead(_ storage.Term, log *raftlog.Term) (stop func(), err error) {
 	node, closeNode, err := q.s.openNode(coordinator.Options{
@@ -92,7 +113,7 @@ func (q *quorumNode) lead(_ storage.Term, log *raftlog.Term) (stop func(), err e
 	ctx, end := context.WithCancel(context.Background())
 	q.roles.begin(&q.roles.leading, &role{kafka: kafka.Role{Node: node}, admin: admin.Route{Term: ctx}, node: node})
 	return func() {
-		q.roles.leading.Store(nil)
+		q.roles.end(&q.roles.leading)
 		end()
 		closeNode()
 	}, nil
@@ -200,7 +221,7 @@ func (q *quorumNode) runSession(ctx context.Context, address string) error {
 	}
 	q.roles.begin(&q.roles.following, &role{kafka: kafka.Role{Leader: session}, admin: admin.Route{Leader: conn, Term: ctx}})
 	<-session.Done()
-	q.roles.following.Store(nil)
+	q.roles.end(&q.roles.following)
 	time.AfterFunc(forwardGrace, func() { _ = conn.Close() })
 	return nil
 }

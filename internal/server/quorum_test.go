@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/IBM/sarama"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -21,6 +23,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 func startBroker(t *testing.T, cluster string) *kfake.Cluster {
@@ -168,4 +171,39 @@ func TestLeaderLosesBroker(t *testing.T) {
 	leader, followers := findLeader(t, all)
 	brokers[slices.Index(all, leader)].Close()
 	eventually(t, func() error { return commit(t, followers[0], 8, "g", 1) })
+}
+
+func TestNodeOfOtherCluster(t *testing.T) {
+	all := startQuorum(t, gatewayOf(startBroker(t, "one")))
+	all = append(all, addNode(t, all, gatewayOf(startBroker(t, "two"))))
+	eventually(t, func() error { // on a busy machine the new node may lead first
+		return expect("refused", strings.Contains(all[0].logged()+all[1].logged(), "but the quorum's leader"), true)
+	})
+}
+
+func TestDevRefusesQuorum(t *testing.T) {
+	s := &server{isEmbedded: true}
+	s.config.Data, s.config.Quorum.Listen = t.TempDir(), "127.0.0.1:0"
+	if err := s.openStorage(); !usererror.Is(err) || !strings.Contains(err.Error(), "run kcoord serve") {
+		t.Error(err)
+	}
+}
+
+func TestAwaitLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := &quorumNode{roles: newRoles()}
+		waits := func(want time.Duration) {
+			t.Helper()
+			began := time.Now()
+			if q.AwaitLeader(t.Context()); time.Since(began) != want {
+				t.Errorf("waited %s, not %s", time.Since(began), want)
+			}
+		}
+		time.AfterFunc(time.Second, func() { q.roles.begin(&q.roles.following, &role{}) })
+		waits(time.Second)
+		waits(0)
+		q.roles.end(&q.roles.following)
+		waits(maxElection)
+		waits(0)
+	})
 }

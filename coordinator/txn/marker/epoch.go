@@ -1,6 +1,11 @@
 package marker
 
-import "time"
+import (
+	"errors"
+	"time"
+
+	"github.com/kcoord/kcoord/storage"
+)
 
 func (s *Sender) coordinatorEpoch() int32 {
 	s.mu.Lock()
@@ -26,7 +31,7 @@ func (s *Sender) raiseEpoch() {
 			s.mu.Unlock()
 			return
 		}
-		if !logged {
+		if !logged && !errors.Is(err, storage.ErrDeposed) { // the next leader sends the markers
 			s.o.Log.Error().Err(err).Msg("the coordinator epoch cannot be raised; transaction markers wait for it")
 		}
 		select {
