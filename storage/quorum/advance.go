@@ -82,8 +82,10 @@ func (r *Replica) receive(m *pb.Message, n *note) error {
 	case pb.MsgAppResp, pb.MsgHeartbeatResp:
 		r.receiveFromFollower(m, n)
 	case pb.MsgPreVote, pb.MsgVote:
+		r.learnChange(n)
 		r.receiveVoteRequest(m)
 	case pb.MsgPreVoteResp, pb.MsgVoteResp:
+		r.learnChange(n)
 		r.receiveVote(m, n)
 	case pb.MsgTimeoutNow:
 		r.election.takeOver = m
@@ -118,6 +120,9 @@ func (r *Replica) receiveFromLeader(m *pb.Message, n *note) error {
 			}
 		}
 	}
-	r.step(m)
+	// Entries stay in memory until they are applied. The leader sends dropped ones again after a heartbeat.
+	if m.GetType() != pb.MsgApp || r.applies.backlog < r.o.maxBacklog {
+		r.step(m)
+	}
 	return nil
 }

@@ -16,6 +16,8 @@ const applyBatch = 16
 // applyQueue has raft's MsgStorageApply messages. Their entries are committed, and durable on this node.
 type applyQueue struct {
 	messages []*pb.Message
+	// backlog is the size of the queued entries, and of those that are being applied.
+	backlog int64
 	// busySince is when the current messages began, or 0.
 	busySince instant
 	wake      signal
@@ -26,7 +28,11 @@ func (q *applyQueue) isIdle() bool { return q.busySince == 0 && len(q.messages) 
 func (r *Replica) queueApply(m *pb.Message) {
 	q := &r.applies
 	q.messages = append(q.messages, m)
-	if r.leading != nil || len(q.messages) >= applyBatch || r.log.lastChange > r.log.applied || r.election.takeOver != nil {
+	for _, e := range m.Entries {
+		q.backlog += entrySize(e)
+	}
+	isFull := len(q.messages) >= applyBatch || q.backlog >= r.o.maxBacklog/4
+	if r.leading != nil || isFull || r.log.lastChange > r.log.applied || r.election.takeOver != nil {
 		q.wake.send()
 	}
 }
@@ -47,6 +53,9 @@ func (r *Replica) applyLoop() {
 }
 
 func (r *Replica) apply(messages []*pb.Message) error {
+	if r.o.beforeApply != nil {
+		r.o.beforeApply()
+	}
 	var size int64
 	for _, m := range messages {
 		for _, e := range m.Entries {
@@ -63,6 +72,7 @@ func (r *Replica) apply(messages []*pb.Message) error {
 		r.deliver(m.Responses)
 	}
 	r.log.retained += size
+	r.applies.backlog -= size
 	r.advance()
 	if l := r.leading; l != nil {
 		r.leadAfterApply(l)

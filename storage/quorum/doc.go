@@ -40,14 +40,15 @@
 // only the new ones. A leader that is being removed appends no more records: with the longest log, it would refuse its
 // vote to a successor that may still need it. A request returns only when a majority has stored that its change is
 // committed. If the leader dies before that, the next election may still need a majority of the old voters.
+// Without a leader, nodes learn from pre-votes that a change is committed.
 //
 // # Logs that went back
 //
 // Raft assumes that a node keeps the entries that it has acknowledged. A folder from a backup breaks this rule, and so
 // does an empty folder with the old raft id. A node notices the loss in two ways. Each heartbeat names the last entry that
 // the node has acknowledged in the term. Each new connection names the node's floor from the roster, which is at most
-// floorInterval old. The node then recovers until it has caught up with a leader, also across restarts. Meanwhile it does
-// not campaign, and its vote counts only if all voters agree.
+// floorInterval old. The node then recovers until it has caught up with a leader, also across restarts. Meanwhile its vote
+// counts only if all voters agree, even its vote for itself.
 //
 // This is a safety net with gaps. A loss stays unnoticed if no reachable node knows of the lost entries, and a node cannot
 // recall the votes that it has lost. Only a new directory id is always safe.

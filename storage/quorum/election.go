@@ -83,7 +83,9 @@ func (r *Replica) tick() time.Duration {
 }
 
 func (r *Replica) mayLead() bool {
-	return r.members.hasVote(r.id) && !r.isRetired && !r.recovery.isActive
+	// A recovering node needs the votes of other nodes. See trustedVotes.
+	needsVotes := len(r.members.Voters) > 1 || r.members.isJoint()
+	return r.members.hasVote(r.id) && !r.isRetired && (needsVotes || !r.recovery.isActive)
 }
 
 // takeOver starts the election of a handover. Raft refuses it while a change of the membership is not applied.
@@ -93,6 +95,19 @@ func (r *Replica) takeOver() {
 		if r.mayLead() {
 			r.step(m)
 		}
+	}
+}
+
+// learnChange commits a pending change of the membership if another node has applied it. Raft learns this only from a
+// leader. But nodes that disagree about the voters may never elect one: a node that considers itself an observer does not
+// campaign, and refuses its vote if it has the longest log.
+func (r *Replica) learnChange(n *note) {
+	isNews := r.log.committed < r.log.lastChange && r.log.lastChange <= n.applied
+	hasEntry := r.appends.isIdle() && n.appliedTerm != 0 && r.log.termOf(n.applied) == n.appliedTerm
+	if isNews && hasEntry && r.leading == nil && r.now() >= r.election.promisedUntil {
+		// The heartbeat has no sender. It carries the other node's term, because earlier leaders may lack the entry.
+		r.step(&pb.Message{Type: pb.MsgHeartbeat.Enum(), Term: new(max(r.term, n.term)), Commit: new(n.applied)})
+		r.advance()
 	}
 }
 

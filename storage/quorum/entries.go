@@ -60,6 +60,8 @@ func (r *Replica) load() error {
 		entries[i] = &pb.Entry{Term: new(uint64(e.Term)), Index: new(e.Index), Type: pb.EntryType(e.Type).Enum(), Data: e.Data}
 		if e.Index <= r.log.applied {
 			r.log.retained += entrySize(entries[i])
+		} else if entries[i].GetType() != pb.EntryNormal {
+			r.log.lastChange = e.Index
 		}
 	}
 	return r.log.Append(entries)

@@ -51,6 +51,9 @@ type follower struct {
 }
 
 func (r *Replica) beginLeadership() {
+	if r.recovery.isActive { // no voter has a better log
+		r.setRecovering(false)
+	}
 	r.leading = &leadership{
 		term: r.term, first: r.log.last, ended: make(chan struct{}), rosterAt: r.now(),
 		followers: map[uint64]*follower{}, registrations: map[uint64]Member{},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 
+	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
@@ -18,9 +19,11 @@ type note struct {
 	// stamp is the leader's clock in a heartbeat. The response repeats it, and promises not to vote for some
 	// nanoseconds.
 	stamp, promise uint64
-	// The other fields are only in heartbeats. match and matchTerm are the last entry that the follower has
+	// These fields are only in heartbeats. match and matchTerm are the last entry that the follower has
 	// acknowledged. All members have the log up to cut.
 	match, matchTerm, committed, last, cut uint64
+	// These fields are only in pre-votes and their responses: the sender's term, and its last applied entry.
+	term, applied, appliedTerm uint64
 }
 
 const (
@@ -29,8 +32,8 @@ const (
 	flagLacksMatch
 )
 
-func (n *note) fields() [8]*uint64 {
-	return [...]*uint64{&n.flags, &n.stamp, &n.promise, &n.match, &n.matchTerm, &n.committed, &n.last, &n.cut}
+func (n *note) fields() [11]*uint64 {
+	return [...]*uint64{&n.flags, &n.stamp, &n.promise, &n.match, &n.matchTerm, &n.committed, &n.last, &n.cut, &n.term, &n.applied, &n.appliedTerm}
 }
 
 func encodeMessage(to []byte, m *pb.Message, n *note) ([]byte, error) {
@@ -71,6 +74,8 @@ func (r *Replica) noteFor(m *pb.Message) note {
 		n.flags |= flagRecovering
 	}
 	switch m.GetType() {
+	case pb.MsgPreVote, pb.MsgPreVoteResp:
+		n.term, n.applied, n.appliedTerm = r.term, r.log.applied, r.log.termOf(r.log.applied)
 	case pb.MsgHeartbeat:
 		n.stamp, n.committed, n.last = uint64(r.now()), r.log.committed, r.log.last
 		if l := r.leading; l != nil && l.followers[m.GetTo()] != nil {
@@ -90,7 +95,7 @@ func (r *Replica) noteFor(m *pb.Message) note {
 
 // send passes a message to the network, which may lose it.
 func (r *Replica) send(m *pb.Message) {
-	if r.ctx.Err() != nil {
+	if r.ctx.Err() != nil || m.GetTo() == raft.None {
 		return
 	}
 	if m.GetType() == pb.MsgSnap {

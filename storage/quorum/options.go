@@ -63,8 +63,11 @@ type Options struct {
 	// SnapshotBytesPerSecond limits the speed at which the leader sends snapshots. The default is 64 MiB.
 	SnapshotBytesPerSecond int64
 
-	// beforeSync lets tests slow down the disk. Fake time stands still if pebble waits with a lock held.
-	beforeSync func()
+	// beforeSync and beforeApply let tests slow down the disk. Fake time stands still if pebble waits with a lock held.
+	beforeSync, beforeApply func()
+	// maxBacklog is the size of the committed entries that may wait to be applied before a follower takes no more. It
+	// must be below raft's MaxCommittedSizePerReady.
+	maxBacklog int64
 }
 
 func (o *Options) setDefaults() {
@@ -75,6 +78,7 @@ func (o *Options) setDefaults() {
 	o.ObserverTimeout = cmp.Or(o.ObserverTimeout, 5*time.Minute)
 	o.RetainBytes = cmp.Or(o.RetainBytes, 64<<20)
 	o.SnapshotBytesPerSecond = cmp.Or(o.SnapshotBytesPerSecond, 64<<20)
+	o.maxBacklog = cmp.Or(o.maxBacklog, 32<<20)
 	if o.Finalized == nil {
 		o.Finalized = func() int16 { return 0 }
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
@@ -20,7 +21,12 @@ type recovery struct {
 	// hasLed means that this process has committed entries as a leader.
 	hasLed bool
 	// votes has the latest vote that each node has granted to this one.
-	votes map[uint64]*pb.Message
+	votes map[uint64]grantedVote
+}
+
+type grantedVote struct {
+	*pb.Message
+	isRecovering bool // the voter
 }
 
 // beginRecovery fails if the node has already built on its incomplete log.
@@ -36,6 +42,8 @@ func (r *Replica) beginRecovery() error {
 	r.setRecovering(true)
 	if r.leading != nil {
 		r.resign("it has lost log entries")
+	} else if r.state == raft.StateCandidate { // a higher term discards the votes that are already counted or queued
+		r.step(&pb.Message{Type: pb.MsgForgetLeader.Enum(), Term: new(r.term + 1)})
 	}
 	return nil
 }
@@ -80,28 +88,30 @@ func (r *Replica) resetProgress() {
 }
 
 // trustedVotes records a granted vote and returns the votes that may be counted now. The votes of recovering nodes count
-// only if all voters agree, because no voter has a better log than this node then.
+// only if all voters agree, because no voter has a better log than this node then. That includes this node's own vote. At
+// least one voter must have an intact log.
 func (r *Replica) trustedVotes(m *pb.Message, n *note) []*pb.Message {
 	c := &r.recovery
-	if c.isActive {
-		return nil
-	}
 	if c.votes == nil {
-		c.votes = map[uint64]*pb.Message{}
+		c.votes = map[uint64]grantedVote{}
 	}
-	c.votes[m.GetFrom()] = m
+	c.votes[m.GetFrom()] = grantedVote{m, n.flags&flagRecovering != 0}
 	var all []*pb.Message
+	hasIntactLog := !c.isActive
 	for _, id := range slices.Concat(r.members.Voters, r.members.Outgoing) {
 		switch v := c.votes[id]; {
 		case id == r.id:
 		case v.GetType() == m.GetType() && v.GetTerm() == m.GetTerm():
-			all = append(all, v)
-		case n.flags&flagRecovering != 0:
+			all, hasIntactLog = append(all, v.Message), hasIntactLog || !v.isRecovering
+		case c.isActive || n.flags&flagRecovering != 0:
 			r.warn("the election needs all voters", errors.New("a voter has lost log entries, and a missing voter may have the only copy"))
 			return nil
 		default:
 			return []*pb.Message{m}
 		}
+	}
+	if !hasIntactLog {
+		return nil
 	}
 	return all
 }

@@ -119,6 +119,9 @@ func (r *Replica) sendSnapshot(ctx context.Context, to, term uint64) (err error)
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
+	if _, current, _ := r.Leader(); uint64(current) != term { // the snapshot may have entries of later terms
+		return ErrNotLeader
+	}
 	out := &upload{ctx: ctx, conn: c, bytesPerSecond: r.o.SnapshotBytesPerSecond}
 	if err := link.WriteJSON(out, snapshotHeader{Term: term, Size: s.Size}); err != nil {
 		return err
@@ -160,6 +163,7 @@ type download struct {
 	conn       net.Conn
 	size       int64
 	received   atomic.Int64
+	isStaged   atomic.Bool
 	report     func()
 	reportedAt time.Time
 }
@@ -176,6 +180,9 @@ func (d *download) Read(p []byte) (int, error) {
 }
 
 func (r *Replica) receiveSnapshot(c net.Conn, from *hello) error {
+	if d := r.snapshots.receiving.Load(); d != nil && d.isStaged.Load() { // each retry would leave another copy on the disk
+		return errors.New("the previous snapshot is still being installed")
+	}
 	var header snapshotHeader
 	_ = c.SetDeadline(time.Now().Add(snapshotTimeout))
 	if err := link.ReadJSON(c, &header); err != nil {
@@ -191,6 +198,7 @@ func (r *Replica) receiveSnapshot(c net.Conn, from *hello) error {
 	if err != nil {
 		return err
 	}
+	d.isStaged.Store(true)
 	err = r.install(staged, from, header.Term)
 	if errors.Is(err, ErrShuttingDown) {
 		return err // the append loop may still use the files; the next start removes them
