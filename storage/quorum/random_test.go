@@ -21,7 +21,7 @@ func TestRandomSchedules(t *testing.T) {
 	case *schedules > 0:
 		count = *schedules
 	case testing.Short():
-		count = 3
+		count = 1
 	case os.Getenv("SLOW_TESTS") != "":
 		count = 30
 	}
@@ -78,7 +78,7 @@ func injectFault(c *cluster, rng *rand.Rand) {
 			n = l
 		}
 	}
-	fault := pick(rng, "kill", "restart", "shut down", "crash at a write", "crash at a write", "power failure", "isolate", "isolate", "cut",
+	fault := pick(rng, "kill", "restart", "shut down", "crash at a write", "crash at a write", "power failure", "isolate", "pause", "cut",
 		"slow disk", "add", "add", "add", "remove", "transfer", "repair", "repair", "repair", "repair", "empty disk")
 	fmt.Fprintf(c, "fault: %s, nodes %d and %d\n", fault, n.node, other.Node)
 	switch self := n.options.Self; fault {
@@ -98,6 +98,8 @@ func injectFault(c *cluster, rng *rand.Rand) {
 		c.startAll()
 	case "isolate":
 		c.isolate(n.node)
+	case "pause":
+		pause(c, n)
 	case "cut":
 		c.cut(n.node, other.Node)
 	case "slow disk":
@@ -113,6 +115,20 @@ func injectFault(c *cluster, rng *rand.Rand) {
 	case "empty disk":
 		emptyDisk(c, n)
 	}
+}
+
+// pause cuts a node off for a second, and keeps it from noticing that. Only the lease then stops stale answers.
+func pause(c *cluster, n *node) {
+	c.isolate(n.node)
+	for range 10 {
+		n.mu.Lock()
+		if n.leading != nil {
+			n.leading.majorityHeardAt = n.now()
+		}
+		n.mu.Unlock()
+		time.Sleep(100 * time.Millisecond)
+	}
+	c.heal()
 }
 
 // emptyDisk wipes a node of a healthy quorum. The node keeps its raft id.

@@ -21,15 +21,16 @@ const registerCount = 3
 
 var errNoAnswer = errors.New("no answer")
 
-// registers stand in for the coordinator. Each shard has one value, and serves one request at a time.
+// registers stand in for the coordinator. Each shard has one value, and serves one write at a time.
 type registers struct {
 	process *process
 	backend *raftlog.Term
 	shards  [registerCount]struct {
 		sync.Mutex
-		log   storage.Log
-		value string
-		done  chan error
+		log       storage.Log
+		value     string
+		isWriting bool
+		done      chan error
 	}
 }
 
@@ -61,22 +62,23 @@ func (r *registers) read(shard int) (string, error) { return r.swap(shard, "") }
 // swap returns the current value, and stores the new one unless it is empty.
 func (r *registers) swap(shard int, value string) (old string, err error) {
 	s := &r.shards[shard]
-	if !s.TryLock() {
-		return "", errNoAnswer
-	}
+	s.Lock()
 	defer s.Unlock()
 	switch old = s.value; {
+	case value != "" && s.isWriting:
+		return "", errNoAnswer
 	case value != "":
+		s.isWriting = true
 		if err = s.log.Append(record(value)); err == nil {
-			err = r.await(s.done)
+			err = r.await(s, s.done)
 		}
-		if err == nil {
+		if s.isWriting = false; err == nil {
 			s.value = value
 		}
 	case !s.log.Current():
 		confirmed := make(chan error, 1)
 		s.log.Confirm(func() { confirmed <- nil })
-		err = r.await(confirmed)
+		err = r.await(s, confirmed)
 	}
 	if !r.process.isAlive() {
 		return "", errNoAnswer
@@ -84,7 +86,9 @@ func (r *registers) swap(shard int, value string) (old string, err error) {
 	return old, err
 }
 
-func (r *registers) await(done <-chan error) error {
+func (r *registers) await(shard sync.Locker, done <-chan error) error {
+	shard.Unlock()
+	defer shard.Lock()
 	select {
 	case err := <-done:
 		return err
@@ -140,9 +144,7 @@ func (c *cluster) startClients(interval time.Duration) (check func()) {
 			c.mu.Lock()
 			for _, p := range c.listeners {
 				if r := p.registers.Load(); r != nil && p.isAlive() && r.backend.Err() == nil {
-					// Writes are rare in the first shard. It would otherwise be busy whenever its leader is cut off.
-					shard := rand.N(registerCount)
-					running.Go(func() { h.send(r, shard, rand.N(6) <= 2*shard) })
+					running.Go(func() { h.send(r, rand.N(registerCount), rand.N(2) == 0) })
 				}
 			}
 			c.mu.Unlock()
