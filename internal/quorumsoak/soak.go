@@ -61,6 +61,9 @@ func (s *soakRun) replaceNodes() {
 		logf("replace %s with %s; %s leads", old, next, s.awaitHealthy())
 		s.join(next)
 		s.remove(old)
+		// Clients need time to find the next leader. franz-go reports an error if it picks the dead one twice in a row.
+		s.workers.awaitTransactions()
+		s.workers.awaitTransactions()
 		s.stop(old)
 		s.offsets.awaitCommits()
 		s.workers.awaitTransactions()
