@@ -97,11 +97,11 @@ func (q *quorumService) AddVoter(ctx context.Context, req *adminpb.VoterRequest)
 			if resp != nil {
 				return errUnconfirmed
 			}
-			return status.Errorf(codes.FailedPrecondition, "%v is already a voter: if the node has a new disk, run kcoord quorum remove %d first", voter, voter.Node)
+			return status.Errorf(codes.FailedPrecondition, "%v is already a voter: to replace its disk, run kcoord quorum remove %d first; an additional node needs its own quorum.node.id", voter, voter.Node)
 		}
 		m, ok := findMember(d.Observers, req)
 		if !ok {
-			return retriable{status.Errorf(codes.NotFound, "%s is not an observer: start it with quorum.bootstrap.servers, and check its log", requestedNode(req))}
+			return retriable{status.Errorf(codes.NotFound, "%s is not an observer: check that it is running with quorum.bootstrap.servers set, and read its log", requestedNode(req))}
 		}
 		resp = &adminpb.VoterResponse{NodeId: m.Node, DirectoryId: directoryID(m), Voters: int32(len(d.Voters) + 1)}
 		return q.replica.AddVoter(ctx, m, true)

@@ -78,7 +78,8 @@ func readFrame(in io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	if size > maxRequest {
-		return nil, fmt.Errorf("the request has %d bytes, but the limit is %d", size, maxRequest)
+		return nil, fmt.Errorf("the client sent %q, which does not begin a Kafka request of at most %d bytes: this port serves only other nodes and kafka-metadata-quorum",
+			binary.BigEndian.AppendUint32(nil, size), maxRequest)
 	}
 	frame := make([]byte, size)
 	_, err := io.ReadFull(in, frame)

@@ -34,9 +34,9 @@ func (quorumDescribeCommand) Run(ctx context.Context, a *adminFlags) error {
 			return err
 		}
 		if resp.GetLeaderId() < 0 {
-			return errors.New("this node cannot reach a leader: check that a majority of the voters runs, and that they reach each other's quorum ports")
+			return errors.New("this node cannot reach a leader: check that a majority of the voters is running, and that they can reach each other's quorum ports")
 		}
-		return a.printNote(fmt.Sprintf("\nNode %d leads in epoch %d. %s", resp.GetLeaderId(), resp.GetLeaderEpoch(), majorityNote(len(resp.GetVoters()))))
+		return a.printNote(fmt.Sprintf("\nNode %d leads in term %d. %s", resp.GetLeaderId(), resp.GetLeaderEpoch(), majorityNote(len(resp.GetVoters()))))
 	})
 }
 
@@ -69,7 +69,7 @@ func majorityNote(voters int) string {
 // voterArguments name a node with one of its data folders.
 type voterArguments struct {
 	Node        int32  `arg:"" help:"Id of the node."`
-	DirectoryID string `placeholder:"ID" help:"Change the node only if it has this directory id."`
+	DirectoryID string `placeholder:"ID" help:"Directory id of the node, from kcoord quorum describe (default: any)."`
 }
 
 func (v voterArguments) request() *adminpb.VoterRequest {

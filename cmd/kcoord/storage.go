@@ -9,7 +9,7 @@ import (
 )
 
 type storageCommand struct {
-	Format     storageFormatCommand `cmd:"" help:"Make a data folder a node of a quorum. A kcoord that runs alone does not need this."`
+	Format     storageFormatCommand `cmd:"" help:"Prepare a data folder for a node of a quorum. A kcoord that runs alone does not need this."`
 	Info       storageInfoCommand   `cmd:"" help:"Show the ids of a data folder."`
 	RandomUUID randomUUIDCommand    `cmd:"" name:"random-uuid" help:"Print a new cluster id or directory id."`
 }
@@ -34,7 +34,7 @@ func (f *storageFlags) load() (config.Config, error) {
 type storageFormatCommand struct {
 	storageFlags
 	ClusterID            string  `short:"t" placeholder:"ID" help:"Id of the quorum, the same on all nodes (default with --standalone: a new one)."`
-	Standalone           bool    `short:"s" xor:"voters" help:"Begin a new quorum with this node as its only voter. A used folder keeps its data."`
+	Standalone           bool    `short:"s" xor:"voters" help:"Begin a new quorum with this node as its only voter. Existing data is kept."`
 	InitialControllers   *string `short:"I" xor:"voters" placeholder:"LIST" help:"Begin a new quorum with these voters: ID@HOST:PORT:DIRECTORY-ID, separated by commas. Use the same list on all of them."`
 	NoInitialControllers bool    `short:"N" xor:"voters" help:"Join an existing quorum as an observer."`
 	IgnoreFormatted      bool    `short:"g" help:"Do nothing if the folder is already formatted for this node."`
@@ -88,11 +88,11 @@ func (f *storageFormatCommand) membership(c config.Config) (m datafolder.Members
 	case m.Static && hasVoters:
 		return m, usererror.Errorf("quorum.voters makes the quorum static: replace it with quorum.bootstrap.servers to use --standalone or --initial-controllers")
 	case !m.Static && !hasVoters && !f.NoInitialControllers:
-		return m, usererror.Errorf("choose --standalone, --initial-controllers or --no-initial-controllers, or set quorum.voters for a static quorum")
+		return m, usererror.Errorf("choose --standalone or --initial-controllers to begin a quorum, or --no-initial-controllers to join one; for a static quorum, set quorum.voters")
 	case m.NodeID < 0:
 		return m, usererror.Errorf("set the id of this node with --set quorum.node.id=NUMBER")
 	case m.ClusterID == "":
-		return m, usererror.Errorf("set the id of the quorum with --cluster-id: kcoord storage info shows it on another node, and kcoord storage random-uuid creates a new one")
+		return m, usererror.Errorf("set the id of the quorum with --cluster-id: run kcoord storage info on one of its nodes, or kcoord storage random-uuid for a new quorum")
 	case f.InitialControllers == nil:
 		return m, nil
 	}

@@ -82,7 +82,7 @@ func Format(folder string, m Membership) (err error) {
 		return dataFolderError(err)
 	}
 	if existing, err := ReadMembership(folder); err != nil || existing != nil {
-		return cmp.Or(err, usererror.Errorf("the data folder %s is already formatted: use --ignore-formatted to accept that", folder))
+		return cmp.Or(err, usererror.Errorf("the data folder %s is already formatted: kcoord storage info shows its ids, and --ignore-formatted skips a formatted folder", folder))
 	}
 	if IsUsed(folder) {
 		if !m.Standalone {

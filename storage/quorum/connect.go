@@ -23,7 +23,11 @@ const (
 	purposeProbe    = "probe"
 )
 
-var errSelf = errors.New("the node has the same identity as this one")
+var (
+	errSelf      = errors.New("the node has the same identity as this one")
+	errDuplicate = errors.New("two processes with one identity can lose data: " +
+		"stop the newer one, and format an empty folder for it with its own quorum.node.id")
+)
 
 // hello is the first frame in each direction of a connection.
 type hello struct {
@@ -205,10 +209,14 @@ func (r *Replica) hello() *hello {
 
 // accept checks the hello of another node, and learns from it.
 func (r *Replica) accept(h *hello) error {
+	r.mu.Lock()
 	if h.ID == r.id {
+		if address := r.addressOf(h.Member); address != r.addressOf(r.self) {
+			r.warn(fmt.Sprintf("%v also runs at %s", h.Member, address), errDuplicate)
+		}
+		r.mu.Unlock()
 		return errSelf
 	}
-	r.mu.Lock()
 	if err := r.checkHello(h); err != nil {
 		r.warn(fmt.Sprintf("refusing %v at %s", h.Member, r.addressOf(h.Member)), err)
 		r.mu.Unlock()
@@ -236,7 +244,7 @@ func (r *Replica) checkHello(h *hello) error {
 		return fmt.Errorf("it speaks the quorum protocols %d to %d, and this node %d to %d: upgrade one release at a time",
 			h.Protocol.Min, h.Protocol.Max, protocol.Min, protocol.Max)
 	case h.ClusterID != r.o.ClusterID:
-		return fmt.Errorf("it has the cluster id %s, and this node has %s: format all nodes with the same --cluster-id", h.ClusterID, r.o.ClusterID)
+		return fmt.Errorf("it has the cluster id %s, and this node has %s: give the new node an empty folder, and format it with the quorum's --cluster-id", h.ClusterID, r.o.ClusterID)
 	case h.Settings != r.o.Settings:
 		return fmt.Errorf("it has the settings %q, and this node has %q: they must be equal on all nodes", h.Settings, r.o.Settings)
 	case h.Member.Node < 0 || r.addressOf(h.Member) == "" || h.ID != raftID(h.Member, false) && h.ID != raftID(h.Member, true):

@@ -66,6 +66,7 @@ func (r *Replica) register(address string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil && !errors.Is(err, errSelf) && r.leaderID == 0 && r.now()-r.following.heardAt > r.o.RequestTimeout {
+		r.warn("this node has no leader", errors.New("groups and transactions need a majority of the voters: see kcoord quorum describe"))
 		r.warnUnreachable(address, err)
 	}
 }
