@@ -108,12 +108,12 @@ type Log interface {
 	// Append adds records as one atomic step: after a crash, either all or none of them exist. The log does not keep
 	// recs or their bytes.
 	Append(recs []Record) error
-	// Current reports whether it is certain that no other node has taken over the log. Outside a quorum it is always
+	// Current reports whether this node certainly still leads its quorum. Outside a quorum it is always
 	// true. State that was read before Current returned true is not stale.
 	Current() bool
 	// Confirm asks the quorum whether this node still leads it. If so, the backend calls the function confirmed.
-	// Otherwise the function durable gets an error. Confirmations arrive in order, and the rules for the function
-	// durable apply to them.
+	// Otherwise the function durable gets an error. Confirmations arrive in order, and confirmed must follow the same
+	// rules as durable.
 	Confirm(confirmed func())
 	// Load visits the latest durable record of each key of an entity, without tombstones: first the headers, then the
 	// bodies, each in key order. Then it visits the pending records in offset order. Records of a committed transaction

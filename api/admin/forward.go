@@ -40,7 +40,7 @@ const (
 
 var (
 	errNoLeader   = status.Error(codes.Unavailable, "this node cannot reach a leader of its quorum: check that a majority of the voters is running (kcoord quorum describe)")
-	errLeaderLost = status.Error(codes.Unavailable, "the quorum's leader changed or failed during the call: check whether a change was made, and try again")
+	errLeaderLost = status.Error(codes.Unavailable, "the quorum's leader changed or failed during the call: check whether the call took effect before you try again")
 )
 
 // DialLeader returns a connection to a node that runs ServeFollowers. The function dial takes care of TLS.
@@ -51,7 +51,7 @@ func DialLeader(dial func(context.Context) (net.Conn, error)) (*grpc.ClientConn,
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(MaxMessage), grpc.MaxCallSendMsgSize(MaxMessage)))
 }
 
-// ServeFollowers serves the calls that other nodes forward. Only they may name another caller than themselves.
+// ServeFollowers serves the calls that other nodes forward. Only nodes may make a call on behalf of a client.
 func (s *Server) ServeFollowers(l net.Listener) error { return s.Serve(followerListener{l}) }
 
 // These types mark the address of a connection that comes from another node.
@@ -71,7 +71,8 @@ func (l followerListener) Accept() (net.Conn, error) {
 
 func (c followerConn) RemoteAddr() net.Addr { return followerAddr{c.Conn.RemoteAddr()} }
 
-// acceptForwarded reports whether another node has forwarded a call. Then the peer of the result is the original client.
+// acceptForwarded reports whether another node has forwarded a call. If so, the returned context has the original
+// client as its peer.
 func acceptForwarded(ctx context.Context) (context.Context, bool) {
 	p, ok := peer.FromContext(ctx)
 	if ok {

@@ -160,7 +160,7 @@ func checkRemainingVoters(d quorum.Description, removed int32, since time.Time) 
 // retriable marks an error that may disappear within seconds.
 type retriable struct{ error }
 
-// errUnconfirmed is the result of a retry that finds its change in the log, because an earlier attempt has timed out.
+// errUnconfirmed means that an attempt timed out, and the retry found the change already in the log.
 var errUnconfirmed = status.Error(codes.Unavailable, "the change is in the leader's log, but was not committed in time: check the voters with kcoord quorum describe")
 
 // changeVoters attempts a change until the leader is ready for it.

@@ -38,7 +38,7 @@ type Usage struct {
 type Registry struct {
 	mu      sync.Mutex
 	usages  map[OldRequest]*list.Element
-	recent  list.List // of *Usage, beginning with that of the latest request
+	recent  list.List // of *Usage, most recently used first
 	evicted int64
 }
 

@@ -1,5 +1,4 @@
-// Package controller is the quorum port: the one address at which a node is reached by the other nodes of its quorum,
-// and by Kafka's tools for controllers.
+// Package controller is the quorum port: it serves the other nodes of the quorum and Kafka's tools for controllers.
 //
 // The first four bytes of a connection say what it carries. A Kafka client begins with the length of a request. Another
 // node begins with bytes that would be a negative length, and that name a Service. The port hands such a connection to

@@ -69,7 +69,7 @@ func handshake(ctx context.Context, conn *tls.Conn) (net.Conn, error) {
 	return tlsConn{conn}, nil
 }
 
-// tlsConn is a TLS connection whose Close never blocks. That of tls.Conn waits five seconds for a paused node.
+// tlsConn is a TLS connection whose Close never blocks. tls.Conn.Close waits five seconds for a paused node.
 type tlsConn struct{ *tls.Conn }
 
 func (c tlsConn) Close() error { return c.NetConn().Close() }

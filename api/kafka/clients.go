@@ -28,7 +28,7 @@ func (s *Server) Clients() []clients.Connected {
 // OldClients returns the old requests since the start of the server.
 func (s *Server) OldClients() *clients.Registry { return &s.oldClients }
 
-// isIdentified reports whether conn.client is set. REQUIRES mu, except for the reader.
+// isIdentified reports whether conn.client is set. All goroutines except the reader must hold mu.
 func (c *conn) isIdentified() bool { return c.client.Connections > 0 }
 
 // identify reads the client id of a connection's first request or of an old request. It returns errDenied if the client

@@ -15,7 +15,7 @@ type Quorum interface {
 	Role() *Role
 	// Leader returns the leader, if there is one and its address is known.
 	Leader() (Peer, bool)
-	// AwaitLeader waits for the end of an election, but not for a missing majority.
+	// AwaitLeader waits briefly for an election. It returns at once if the quorum has had no leader for a while.
 	AwaitLeader(ctx context.Context)
 	// Standbys returns voters that may take over from the leader.
 	Standbys() []Peer
@@ -50,8 +50,8 @@ type Peer struct {
 
 // nextFrame waits for the next request, and returns its size. It also sets the role in which the request is handled.
 //
-// A request that has waited behind another one keeps the role of that one. The client may have given up on it, and sent
-// newer offsets to another leader since. If a later term accepted the request, these offsets would go back.
+// A queued request gets the same role as the request before it. Its client may have timed out and sent newer offsets to
+// another leader. If a later term accepted the queued request, it would overwrite these offsets.
 func (c *conn) nextFrame() (int, error) {
 	q := c.srv.o.Quorum
 	keepsRole := q == nil || c.isRelayed || c.role != nil && c.role != q.Role() && c.in.HasArrived()
@@ -127,7 +127,8 @@ func (s *Server) hasLeaderAtOtherBroker() bool {
 // follower takes the place of the coordinator on a node that does not lead.
 type follower struct {
 	leader Leader // may be nil
-	// listsNothing is true if clients get the lists of groups and transactions from another broker. They ask all.
+	// listsNothing is true if clients get the lists of groups and transactions from another broker. Clients ask every
+	// broker.
 	listsNothing bool
 }
 
@@ -151,7 +152,7 @@ func (f follower) EachTxn(_ txn.Request, reply func([]txn.Response, error)) {
 	reply(nil, f.listError())
 }
 
-// listError returns an error after which clients ask again, unless an empty list is right.
+// listError returns a retriable error, or nil if the follower should answer with an empty list.
 func (f follower) listError() error {
 	if f.listsNothing {
 		return nil
@@ -209,8 +210,9 @@ func (c *conn) extraBrokers() (extra []proxy.ExtraBroker) {
 	return extra
 }
 
-// needsStandbys reports whether a client must learn about other gateways from Metadata, by the name in its ApiVersions
-// request. Java before 4.0 and aiokafka never return to their bootstrap servers; aiokafka and old Java send no name.
+// needsStandbys reports whether a client must learn about other gateways from Metadata. It uses the software name in
+// the ApiVersions request. Java before 4.0 and aiokafka never return to their bootstrap servers; aiokafka and old Java
+// send no name.
 //
 // Other clients do return, and standbys would harm them. Each gateway names its own ports, and these clients close
 // their connection to a broker whenever its address changes.

@@ -47,7 +47,7 @@ func (k *call) relayToLeader(frame []byte) bool {
 	return true
 }
 
-// Answer handles a request that a follower got from the client at host:port. The frames have no length.
+// Answer handles a request that a follower got from the client at host:port. The frames have no length prefix.
 func (s *Server) Answer(ctx context.Context, role *Role, client string, frame []byte) ([]byte, error) {
 	from, err := netip.ParseAddrPort(client)
 	if err != nil {

@@ -3,7 +3,7 @@
 //
 // A Session is one connection to one term of a leader. It never reconnects. Two rules follow from this:
 //
-//   - An EndWrite reaches the term that has counted the write, or nobody. A later term assumes by itself that writes of
+//   - An EndWrite can only reach the term that counted the write. A later term always assumes that writes of
 //     open transactions are unanswered.
 //   - When a session ends, the leader counts its open writes as unanswered, because the follower may still pass them to
 //     a broker. Both sides end a session that is silent for three seconds.

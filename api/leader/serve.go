@@ -16,7 +16,7 @@ type Coordinator interface {
 	Partitions() int32
 }
 
-// Term answers the calls of followers during one term. Its functions are the other ends of Session's methods.
+// Term answers the calls of followers during one term. Each function serves a method of Session.
 type Term struct {
 	Coordinator   Coordinator
 	TopicsChanged func(deleted bool)

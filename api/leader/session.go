@@ -124,7 +124,7 @@ func (s *Session) TopicsChanged(deleted bool) {
 	_, _ = s.call(request{TopicsChanged: &topicsChanged{deleted}}) // after a failure, the leader's next refresh finds the change
 }
 
-// Answer returns the leader's response to a Kafka request of the client at host:port. The frames have no length.
+// Answer returns the leader's response to a Kafka request of the client at host:port. The frames have no length prefix.
 func (s *Session) Answer(ctx context.Context, client string, frame []byte) ([]byte, error) {
 	resp, err := s.callUntil(ctx.Done(), request{Kafka: &kafkaRequest{client, bytes.Clone(frame)}})
 	return resp.Frame, err

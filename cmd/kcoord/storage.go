@@ -14,7 +14,7 @@ type storageCommand struct {
 	RandomUUID randomUUIDCommand    `cmd:"" name:"random-uuid" help:"Print a new cluster id or directory id."`
 }
 
-// storageFlags are those flags of kcoord serve that lead to the data folder and the settings of the quorum.
+// storageFlags are the flags of kcoord serve that select the data folder and the quorum's settings.
 type storageFlags struct {
 	Data       *string  `placeholder:"DIR" help:"Data folder."`
 	Properties string   `short:"c" placeholder:"FILE" help:"File with settings in Kafka's format."`

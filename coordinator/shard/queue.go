@@ -6,7 +6,7 @@ import "github.com/kcoord/kcoord/storage"
 // there are more, the whole slice is handed over.
 const maxCopied = 2
 
-// position measures what a shard has asked of its log, or how much of that the log has done.
+// position counts the records and confirmations that a shard has requested, or that its log has completed.
 type position struct {
 	offset        storage.Offset
 	confirmations int64 // calls of Log.Confirm since the shard opened

@@ -69,7 +69,7 @@ func (v *Versions) Change(ctx context.Context, c Change) (*Result, error) {
 	v.changing.Lock()
 	defer v.changing.Unlock()
 	if _, replicated := v.o.Backend.(term); replicated {
-		// Some answers write nothing. A deposed leader must not give them, so they pass a shard's gate first.
+		// A deposed leader must not answer, even if the request writes nothing. So each request passes a shard's gate first.
 		if err := flush(v.shards[:1]); err != nil {
 			return nil, err
 		}

@@ -17,7 +17,7 @@
 // more records to rewrite and the obsolete ones were removed from its log.
 //
 // In a quorum, only the leader has a Versions. The ledger is replicated like any record, so the next leader continues a
-// rewrite in the same way as the next process. The backend makes every node take the checkpoint and purge its logs.
+// rewrite as if kcoord had restarted. The backend makes every node take the checkpoint and purge its logs.
 //
 // The package does not know what a shard stores. It uses shards only through the type Shard.
 package upgrade

@@ -40,8 +40,8 @@ func newReplicas(t *testing.T) *replicas {
 	return r
 }
 
-// lead runs a function during a term. The term ends early when it has committed a number of entries below the latest
-// version. A negative number is no limit.
+// lead runs a function during a term. Once the version is below the latest one, the term ends after the given number of
+// entries. A negative number means no limit.
 func (r *replicas) lead(node, entries int, run func(*raftlog.Term)) {
 	r.at.Term++
 	proposals, ended := make(chan []byte, 2), make(chan struct{})

@@ -58,7 +58,7 @@ func isQuorumKey(k *Key) bool { return strings.HasPrefix(k.Name, "quorum.") }
 func quorumKeys() []Key {
 	return []Key{
 		integer("quorum.node.id", -1, -1, maxInt32, func(c *Config) *int { return &c.Quorum.NodeID },
-			"The id of this node in the quorum. `kcoord storage format` stores it in the data folder. -1: the stored id; to format a folder, the value of `node.id`."),
+			"The id of this node in the quorum. `kcoord storage format` stores it in the data folder. With -1, `kcoord serve` uses the stored id, and `kcoord storage format` uses `node.id`."),
 		address("quorum.listen", "", func(c *Config) *string { return &c.Quorum.Listen },
 			"The address of the quorum port, for the other nodes and for `kafka-metadata-quorum`. Without TLS it must be a loopback address. Empty: kcoord runs alone."),
 		address("quorum.advertise", "", func(c *Config) *string { return &c.Quorum.Advertise },

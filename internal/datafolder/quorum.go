@@ -72,8 +72,8 @@ func parseMembership(meta meta) (*Membership, error) {
 
 var clusterIDPattern = regexp.MustCompile(`^[\w.-]{1,255}$`)
 
-// Format makes a data folder a node of a quorum. A used folder keeps its data, but must be the only first voter. If
-// there were others, they could elect a leader that lacks the data.
+// Format makes a data folder a node of a quorum. A used folder keeps its data, but must begin as the only voter. Other
+// voters could elect a leader that lacks the data.
 func Format(folder string, m Membership) (err error) {
 	if !clusterIDPattern.MatchString(m.ClusterID) {
 		return usererror.Errorf("%q is not a cluster id: create one with kcoord storage random-uuid", m.ClusterID)

@@ -32,7 +32,7 @@ func Restore(folder, checkpoint string) (*Membership, error) {
 	}
 	if err := pebblelog.Restore(vfs.Default, checkpoint, log); err != nil {
 		if next != nil {
-			return nil, usererror.Errorf("%w; but the node does not start until you repeat the restore", err)
+			return nil, usererror.Errorf("%w; the node does not start until you repeat the restore", err)
 		}
 		return nil, OpenLogError(err)
 	}

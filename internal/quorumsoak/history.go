@@ -34,8 +34,8 @@ func (o operation) String() string {
 	return fmt.Sprintf("%s of offset %d at node%d (%s to %s)", o.kind, o.offset, o.node, o.call.Format(layout), o.response.Format(layout))
 }
 
-// checkOrder finds reads that go back behind an earlier read or acknowledged commit. Linearizability alone would allow
-// an abandoned commit to overwrite newer ones at any later time.
+// checkOrder finds reads that return an older offset than an earlier read or acknowledged commit. Linearizability alone
+// would allow an abandoned commit to overwrite newer ones at any later time.
 func checkOrder(history []operation) error {
 	for _, later := range history {
 		if later.kind != read {

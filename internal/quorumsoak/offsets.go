@@ -21,7 +21,7 @@ const (
 )
 
 // offsetLoad commits and reads offsets, and records the results. Each group has one writer, whose offsets grow. Each
-// node has a reader, which asks it whether or not it leads.
+// node has a reader, which reads from that node even if it is a follower.
 type offsetLoad struct {
 	*cluster
 	pools   []*pool

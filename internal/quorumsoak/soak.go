@@ -51,8 +51,8 @@ func soak(ctx context.Context, p plan) error {
 	return c.err()
 }
 
-// replaceNodes replaces each voter with a node at a new address. It runs before the faults, whose late effects on
-// clients would count as its errors.
+// replaceNodes replaces each voter with a node at a new address. It runs before the faults, because their delayed
+// client errors would be blamed on the replacement.
 func (s *soakRun) replaceNodes() {
 	s.workers.mustSucceed.Store(true)
 	defer s.workers.mustSucceed.Store(false)

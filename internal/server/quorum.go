@@ -32,7 +32,7 @@ type quorumNode struct {
 	address    proxy.Address // where clients reach this node
 	roles      *roles
 
-	finalized  atomic.Pointer[upgrade.Finalized] // as this node's log has it
+	finalized  atomic.Pointer[upgrade.Finalized] // read from this node's log
 	leaderInfo atomic.Pointer[parsedInfo]
 	standbys   atomic.Pointer[[]kafka.Peer]
 }

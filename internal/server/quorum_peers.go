@@ -113,7 +113,7 @@ const (
 	maxVoterSilence = 2 * time.Second
 )
 
-// watch keeps the facts up to date that this node shares with the others, until ctx ends.
+// watch refreshes the information that this node shares with the others, until ctx ends.
 func (q *quorumNode) watch(ctx context.Context) {
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()

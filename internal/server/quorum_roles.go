@@ -26,7 +26,8 @@ type role struct {
 	node  *coordinator.Node // nil on a follower
 }
 
-// roles has the current role. The old role may end after the new one has begun, so each kind has its own place.
+// roles has the current role. The old role may end after the new one has begun, so the leader's role and the follower's
+// role are stored separately.
 type roles struct {
 	leading, following atomic.Pointer[role]
 	none               role

@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// fullEntry is the uncompressed size at which a write set takes no further step, and an entry no further write set. So
+// fullEntry is the uncompressed size at which a write set or an entry is full. So
 // an entry has at most twice this size, plus one step. It contains at most one write set of each shard.
 const fullEntry = 1 << 20
 
@@ -48,8 +48,8 @@ type proposal struct {
 }
 
 // Lead begins a term, and ends the previous one. The Leader calls propose with encoded write sets, which are valid only
-// during the call. It proposes the next ones after they were passed to Apply. The function current checks the lease.
-// Neither function may block.
+// during the call. It proposes again only after Apply has received the previous proposal. The function current checks
+// the lease. Neither function may block.
 //
 // REQUIRES: all earlier entries were applied, and Apply is not running.
 func (b *Backend) Lead(propose func(sets []byte), current func() bool) (*Leader, error) {

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// applyBatch is how many messages a follower collects before it applies them. No client waits for a follower, so it
-// saves wake-ups. The timer applies the rest.
+// applyBatch is how many messages a follower collects before it applies them. Batching saves wake-ups, and no client
+// waits for a follower to apply. The timer applies the rest.
 const applyBatch = 16
 
 // applyQueue has raft's MsgStorageApply messages. Their entries are committed, and durable on this node.

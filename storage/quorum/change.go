@@ -20,8 +20,8 @@ type change struct {
 	voters []uint64
 	// isRequested distinguishes requests from the leader's own changes, such as adding an observer.
 	isRequested bool
-	// barrier is the index of one more entry after the change. Once it is committed, a majority has stored that the
-	// change is committed. Otherwise the others may be unable to elect a leader (etcd issue 12359).
+	// barrier is the index of one more entry after the change. Once it is committed, a majority has stored a commit index
+	// that covers the change. Otherwise the others may be unable to elect a leader (etcd issue 12359).
 	barrier     uint64
 	isCommitted bool
 }

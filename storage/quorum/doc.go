@@ -18,12 +18,13 @@
 // # The lease
 //
 // A leader may answer without writing only while no other leader can exist. Each heartbeat has a stamp from the leader's
-// monotonic clock. The follower returns the stamp with a promise: the time for which it neither votes nor campaigns. The
-// lease ends at the latest stamp plus 90 % of the promise that a majority has returned.
+// monotonic clock. The follower returns the stamp with a promise: the time for which it neither votes nor campaigns.
+// Each response is valid until its stamp plus 90 % of its promise. The lease lasts while a majority has valid
+// responses.
 //
-//   - The follower names the time, so nodes may have different timeouts.
+//   - The follower chooses the length of its promise, so nodes may have different timeouts.
 //   - The stamp is older than the promise, so delays and SIGSTOP only shorten the lease.
-//   - A node that starts does not vote for maxPromise.
+//   - A node casts no vote until maxPromise has passed since its start.
 //   - Voters ignore their promises only in a handover. The leader resigns before it asks for one.
 //   - The lease is computed again when the voters change.
 //
@@ -37,18 +38,18 @@
 // pending at a time.
 //
 // Voters change through a joint configuration, which needs majorities of both the old and the new voters. Kafka needs
-// only the new ones. A leader that is being removed appends no more records: with the longest log, it would refuse its
-// vote to a successor that may still need it. A request returns only when a majority has stored that its change is
-// committed. If the leader dies before that, the next election may still need a majority of the old voters.
-// Without a leader, nodes learn from pre-votes that a change is committed.
+// only the new ones. A leader that is being removed appends no more records. Otherwise its log could be the longest,
+// and it would refuse a vote that its successor may need. A request returns only when a majority has stored a commit
+// index that covers its change. If the leader dies before that, the next election may still need a majority of the old
+// voters. Without a leader, nodes learn from pre-votes that a change is committed.
 //
-// # Logs that went back
+// # Lost entries
 //
 // Raft assumes that a node keeps the entries that it has acknowledged. A folder from a backup breaks this rule, and so
 // does an empty folder with the old raft id. A node notices the loss in two ways. Each heartbeat names the last entry that
-// the node has acknowledged in the term. Each new connection names the node's floor from the roster, which is at most
-// floorInterval old. The node then recovers until it has caught up with a leader, also across restarts. Meanwhile its vote
-// counts only if all voters agree, even its vote for itself.
+// the node has acknowledged in the term. Each new connection names the node's floor: an index that the node once had on
+// disk. The leader updates the floors every floorInterval. The node then recovers until it has caught up with a leader,
+// also across restarts. Meanwhile its vote counts only if all voters agree, even its vote for itself.
 //
 // This is a safety net with gaps. A loss stays unnoticed if no reachable node knows of the lost entries, and a node cannot
 // recall the votes that it has lost. Only a new directory id is always safe.

@@ -8,8 +8,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// maxPromise is the longest promise that a lease may rely on. A node that starts has forgotten its last promise, and its
-// settings may have changed, so it does not vote for this long. No release may lower the value.
+// maxPromise is the longest promise that a lease may rely on. A node that starts has forgotten its last promise, and
+// its settings may have changed. So it waits for maxPromise before it votes. No release may lower the value.
 const maxPromise = 500 * time.Millisecond
 
 // transferVote is the context of raft's vote requests after a handover.
@@ -21,7 +21,7 @@ type election struct {
 	promisedUntil, campaignAt instant
 	// attempts counts this node's elections since it last knew a leader, and total since it started.
 	attempts, total uint64
-	// takeOver is the leader's request to take over, until this node has applied all committed entries.
+	// takeOver holds the leader's handover request until this node has applied all committed entries.
 	takeOver *pb.Message
 }
 

@@ -74,7 +74,7 @@ func (r *Replica) transfer(ctx context.Context, l *leadership, node int32) error
 		return err
 	}
 	if r.leaderID != to && node != anyNode {
-		return fmt.Errorf("%w: another node than %d has won the election", ErrTimedOut, node)
+		return fmt.Errorf("%w: node %d did not win the election", ErrTimedOut, node)
 	}
 	return nil
 }
@@ -92,7 +92,8 @@ func (r *Replica) releaseProposals(l *leadership) {
 	}
 }
 
-// successor returns a voter that can lead and has the whole log, or 0. It also reports whether one may still get there.
+// successor returns a voter that can lead and has the whole log, or 0. It also reports whether a voter may still catch
+// up.
 func (r *Replica) successor(l *leadership, node int32) (to uint64, isPossible bool) {
 	for _, id := range r.members.Voters {
 		f := l.followers[id]

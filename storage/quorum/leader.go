@@ -24,7 +24,7 @@ type leadership struct {
 	followers map[uint64]*follower // all other members
 	// leaseUntil is an instant. It is read without r.mu.
 	leaseUntil atomic.Int64
-	// majorityHeardAt is the time since which a majority has answered.
+	// majorityHeardAt is when the leader last heard from a majority.
 	majorityHeardAt instant
 
 	isHandingOver bool
@@ -123,7 +123,7 @@ func (r *Replica) receiveFromFollower(m *pb.Message, n *note) {
 	}
 	f.heardAt, f.flags = r.now(), n.flags
 	if m.GetType() == pb.MsgHeartbeatResp {
-		// A tenth of the promise allows for clocks that run at different speeds.
+		// The lease leaves out a tenth of the promise, because clocks run at different speeds.
 		f.leaseUntil = max(f.leaseUntil, instant(n.stamp+n.promise*9/10))
 		if n.flags&flagLacksMatch != 0 {
 			r.resetProgress()

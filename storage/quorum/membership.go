@@ -28,7 +28,7 @@ type roster struct {
 	Founders []uint64          `json:"founders"`
 	Origin   string            `json:"origin"`
 	Members  map[uint64]Member `json:"members"`
-	// Floors has a committed index that each member once had on disk.
+	// Floors maps each member to a committed index that it once had on disk.
 	Floors map[uint64]uint64 `json:"floors"`
 }
 

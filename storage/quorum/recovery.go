@@ -16,7 +16,7 @@ type recovery struct {
 	isActive bool
 	// until is the end of a leader's log after the loss, or 0 if no leader was heard yet.
 	until uint64
-	// lacksMatch is the verdict on the heartbeat that is being answered.
+	// lacksMatch means that the log lacks the acknowledged entry that the current heartbeat names.
 	lacksMatch bool
 	// hasLed means that this process has committed entries as a leader.
 	hasLed bool
@@ -82,14 +82,14 @@ func (r *Replica) checkHeartbeat(m *pb.Message, n *note) error {
 // resetProgress makes the leader forget what a follower has acknowledged. Raft does this only in a new term, so the
 // leader hands over to itself.
 func (r *Replica) resetProgress() {
-	r.resign("a follower has lost log entries, which needs a new term")
+	r.resign("a follower has lost log entries, and can only catch up in a new term")
 	r.election.takeOver = &pb.Message{Type: pb.MsgTimeoutNow.Enum(), From: new(r.id), Term: new(r.term)}
 	r.applies.wake.send()
 }
 
 // trustedVotes records a granted vote and returns the votes that may be counted now. The votes of recovering nodes count
-// only if all voters agree, because no voter has a better log than this node then. That includes this node's own vote. At
-// least one voter must have an intact log.
+// only if all voters agree, which proves that no voter has a newer log than this node. That includes this node's own
+// vote. At least one voter must have an intact log.
 func (r *Replica) trustedVotes(m *pb.Message, n *note) []*pb.Message {
 	c := &r.recovery
 	if c.votes == nil {

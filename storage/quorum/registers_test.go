@@ -156,7 +156,7 @@ func (c *cluster) startClients(interval time.Duration) (check func()) {
 		c.expectEqualRecords()
 		for shard := range registerCount {
 			h.send(c.leader().registers.Load(), shard, false)
-			// A write with an unknown result that nobody has seen explains nothing, and slows down the check.
+			// Skip a write with an unknown result if no read has seen it. It would only slow down the check.
 			ops := slices.DeleteFunc(h.operations[shard], func(op porcupine.Operation) bool { return op.Output == nil && !h.seen[op.Input] })
 			if !porcupine.CheckOperations(registerModel, ops) {
 				c.t.Errorf("shard %d is not linearizable: %v", shard, ops)

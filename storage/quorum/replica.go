@@ -130,7 +130,7 @@ func (r *Replica) SetInfo(info []byte) {
 
 func (r *Replica) now() instant { return time.Since(r.opened) }
 
-// isRecent reports whether something has happened, and at most the given time ago.
+// isRecent reports whether an instant is set and no older than the given duration.
 func (r *Replica) isRecent(at instant, within time.Duration) bool {
 	return at != 0 && r.now()-at <= within
 }
@@ -164,7 +164,7 @@ func (r *Replica) await(ctx context.Context, condition func() bool) error {
 	return nil
 }
 
-// warn logs a problem, but the same one at most once a minute.
+// warn logs a problem, and repeats it at most once a minute.
 func (r *Replica) warn(message string, err error) {
 	key := message + err.Error()
 	if r.isRecent(r.warned[key], time.Minute) || r.ctx.Err() != nil {

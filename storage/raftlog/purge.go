@@ -65,7 +65,7 @@ func (s *Store) purge(body []byte) error {
 	})
 	if err == nil && deleted > 0 {
 		s.o.Logger.Info().Str("audit", "downgrade").Int32("shard", int32(shard)).Int("tombstones", deleted).
-			Msg("this node has deleted tombstones that the target cannot read")
+			Msg("this node has deleted tombstones that the target version cannot read")
 	}
 	return err
 }

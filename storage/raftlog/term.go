@@ -34,7 +34,7 @@ var (
 // The Term calls propose from any goroutine. The caller must append the data exactly once, as an entry of this term, or
 // call Depose. It must ignore proposals after Depose. The function current checks the lease. Neither function may block.
 //
-// REQUIRES: all entries that earlier Terms of any node have added to this node's log were applied.
+// REQUIRES: this node has applied all entries of earlier terms.
 func (s *Store) Lead(t storage.Term, propose func(data []byte), current func() bool) (*Term, error) {
 	s.replacing.RLock()
 	defer s.replacing.RUnlock()

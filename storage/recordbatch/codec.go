@@ -58,7 +58,7 @@ func (c *codecs) decompress(data []byte, codec int16, magic int8, limit int) ([]
 	return c.plain, nil
 }
 
-// reserve returns the n bytes after the end of c.plain. If they are missing, it doubles the buffer, up to limit.
+// reserve returns the n bytes after the end of c.plain. If the buffer is too small, reserve doubles it, up to limit.
 func (c *codecs) reserve(n, limit int) []byte {
 	end := len(c.plain) + n
 	if end > cap(c.plain) {

@@ -1,6 +1,6 @@
 package recordbatch
 
-// maxWrapped is the most bytes of messages that are compressed together, unless a single message is larger. It bounds
+// maxWrapped limits the uncompressed size of the messages in one wrapper, unless a single message is larger. It bounds
 // the memory for batches of tiny records, which are several times as large in the old formats.
 const maxWrapped = 1 << 20
 
@@ -103,7 +103,8 @@ func (w *setWriter) addPending(m message) {
 	w.pending = m.appendTo(w.pending)
 }
 
-// flush writes the pending messages in a wrapper. It writes them uncompressed if they fit into MaxBytes only that way.
+// flush writes the pending messages in a wrapper. It writes them uncompressed if they fit into MaxBytes but their
+// wrapper does not.
 func (w *setWriter) flush() {
 	if len(w.pending) == 0 {
 		return

@@ -32,7 +32,7 @@ func (c *converter) release() {
 	}
 }
 
-// UpConvert appends one v2 batch with the messages that a Produce request of version 0 to 2 has for one partition. The
+// UpConvert appends one v2 batch with one partition's messages from a Produce request of version 0 to 2. The
 // batch has consecutive offsets from 0, the codec of the set, and no producer. A compressed set may expand to at most
 // maxPlain bytes. UpConvert is safe for concurrent use.
 //

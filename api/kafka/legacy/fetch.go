@@ -21,7 +21,8 @@ const (
 	firstWithMaxBytes = 3
 	// maxFetchBytes limits the records of one response, apart from a larger first message.
 	maxFetchBytes = 8 << 20
-	// refetchBytes is the smallest limit for a partition that is fetched again. It makes long runs of markers pass quickly.
+	// refetchBytes is the smallest limit for a partition that is fetched again. It lets kcoord skip many markers with few
+	// requests.
 	refetchBytes = 256 << 10
 )
 
@@ -92,7 +93,8 @@ func newFetch(t *translation, old *kmsg.FetchRequest) *fetch {
 }
 
 // fairOrder returns the order in which the partitions fill the response. Clients rotate their partitions only if they
-// have set a limit for the response themselves. For the others kcoord does it, so that maxFetchBytes starves none.
+// have set a limit for the response themselves. kcoord rotates them for the other clients, so that maxFetchBytes
+// starves no partition.
 func (f *fetch) fairOrder() []*fetchPartition {
 	if f.maxBytes < maxFetchBytes || requested(f.partitions) <= maxFetchBytes {
 		return f.partitions
@@ -109,7 +111,7 @@ func requested(partitions []*fetchPartition) (sum int64) {
 	return sum
 }
 
-// behind returns the partitions that have no message yet, although their log goes on.
+// behind returns the partitions that have no message yet, although the broker has later offsets.
 func behind(partitions []*fetchPartition) []*fetchPartition {
 	return slices.DeleteFunc(slices.Clone(partitions), func(p *fetchPartition) bool {
 		return p.done || !p.answered || p.offset >= p.result.HighWatermark

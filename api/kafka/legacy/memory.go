@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// totalBytes limits the records and responses that all fetches hold together. The other translations share the
-	// same amount again, so that consumers that read slowly cannot stop producers.
+	// totalBytes limits the records and responses that all fetches hold together. The other translations have a separate
+	// limit of the same size, so that slow consumers cannot block producers.
 	totalBytes = 256 << 20
 	// freeBytes is how much a translation may hold without a reservation.
 	freeBytes = 64 << 10
@@ -33,7 +33,7 @@ var errOutgrown = errors.New("converted records exceed the reserved memory")
 type reservation struct {
 	total  *semaphore.Weighted
 	bytes  int64
-	wanted int // the least to reserve for records after errOutgrown
+	wanted int // minimum reservation for the retry after errOutgrown
 }
 
 // resize changes the reservation to n bytes. It waits for them only if nothing is reserved yet.

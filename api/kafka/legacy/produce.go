@@ -10,8 +10,8 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// ErrRefused is the error of a Produce without a response whose records were refused. As in Kafka, only the end of the
-// connection tells the client about it.
+// ErrRefused means that kcoord refused the records of a Produce with acks=0. As in Kafka, the client only sees that its
+// connection closes.
 var ErrRefused = errors.New("an old client sent invalid records with acks=0, and such requests have no response")
 
 // produceResults contains the response for each partition of a Produce.

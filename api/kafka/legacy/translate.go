@@ -93,7 +93,7 @@ func (t *translation) run() (kmsg.Response, error) {
 // decodedFactor estimates how many bytes of memory each byte of a response without records takes after decoding.
 const decodedFactor = 8
 
-// ask sends a request in the first version that Kafka 4 serves. Its response replaces all that the translation holds.
+// ask sends a request in the first version that Kafka 4 serves. It resizes the reservation to fit only the response.
 func (t *translation) ask(req kmsg.Request) (kmsg.Response, error) {
 	req.SetVersion(t.Current)
 	return t.Broker.Ask(req, func(size int) error {
@@ -144,7 +144,7 @@ func (t *translation) refuse(tp topicPartition, err error) int16 {
 	return code
 }
 
-// oldCode replaces error codes that old clients do not know by one after which they look for the leader and retry.
+// oldCode replaces error codes that old clients do not know. The replacement makes them look for the leader and retry.
 func oldCode(code int16) int16 {
 	switch code {
 	case kerr.KafkaStorageError.Code, kerr.OffsetNotAvailable.Code, kerr.FencedLeaderEpoch.Code, kerr.UnknownLeaderEpoch.Code:

@@ -12,7 +12,7 @@ import (
 // request, its response contains the random id of its process, which is called its instance.
 const SoftwareName = "kcoord"
 
-// QuorumPrefix begins the instance of a quorum. All its nodes have the same instance, because they have the same groups.
+// QuorumPrefix is the prefix of a quorum's instance id. All nodes share this id, because they have the same groups.
 const QuorumPrefix = "quorum-"
 
 // instanceTag is the tagged field that contains the instance in ApiVersions responses. Kafka's own tags are small
