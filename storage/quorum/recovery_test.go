@@ -150,3 +150,20 @@ func TestHealthyQuorumKeepsFewEntries(t *testing.T) {
 		}
 	})
 }
+
+func TestDuplicateIdentityIsLogged(t *testing.T) {
+	simulate(t, 3, nil, func(c *cluster) {
+		twin := c.newNode()
+		twin.options.Self.Node = 0
+		c.start(twin)
+		c.awaitLog("also runs at n3:1")
+	})
+}
+
+func TestMissingLeaderIsLogged(t *testing.T) {
+	simulate(t, 3, nil, func(c *cluster) {
+		c.kill(c.nodes[0])
+		c.kill(c.nodes[1])
+		c.awaitLog("this node has no leader")
+	})
+}
