@@ -48,8 +48,8 @@
 // Raft assumes that a node keeps the entries that it has acknowledged. A folder from a backup breaks this rule, and so
 // does an empty folder with the old raft id. A node notices the loss in two ways. Each heartbeat names the last entry that
 // the node has acknowledged in the term. Each new connection names the node's floor: an index that the node once had on
-// disk. The leader updates the floors every floorInterval. The node then recovers until it has caught up with a leader,
-// also across restarts. Meanwhile its vote counts only if all voters agree, even its vote for itself.
+// disk. The leader updates the floors every floorInterval. After a loss, the node recovers until it has caught up with
+// a leader, also across restarts. Meanwhile its vote counts only if all voters agree, even its vote for itself.
 //
 // This is a safety net with gaps. A loss stays unnoticed if no reachable node knows of the lost entries, and a node cannot
 // recall the votes that it has lost. Only a new directory id is always safe.

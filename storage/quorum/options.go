@@ -65,8 +65,8 @@ type Options struct {
 
 	// beforeSync and beforeApply let tests slow down the disk. Fake time stands still if pebble waits with a lock held.
 	beforeSync, beforeApply func()
-	// maxBacklog is the size of the committed entries that may wait to be applied before a follower takes no more. It
-	// must be below raft's MaxCommittedSizePerReady.
+	// maxBacklog limits the size of the committed entries that wait to be applied. Above it, a follower drops new entries.
+	// It must be below raft's MaxCommittedSizePerReady.
 	maxBacklog int64
 }
 
