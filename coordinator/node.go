@@ -162,4 +162,16 @@ func (n *Node) Close() {
 	n.producerIDs.close() // must come after the shards are closed: the pool may wait for a reply from one of them
 	n.workers.close()
 	n.done.Wait()
+	n.releaseMachines()
+}
+
+// releaseMachines frees the memory of all groups and transactional ids. In a quorum, idle connections refer to the node
+// long after its term.
+func (n *Node) releaseMachines() {
+	for i, s := range n.groups {
+		s.Look(func(groupMachine) { n.groupTallies[i].begin(nil) })
+	}
+	for i, s := range n.txns {
+		s.Look(func(txnMachine) { n.txnTallies[i].begin(nil) })
+	}
 }

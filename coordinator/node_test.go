@@ -3,9 +3,11 @@ package coordinator
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -226,5 +228,27 @@ func TestCloseEndsPendingRequests(t *testing.T) {
 			t.Errorf("a request after Close returned %v", err)
 		}
 		b.Close()
+	})
+}
+
+func TestClosedNodeReleasesItsState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := memlog.New(Index)
+		defer b.Close()
+		n := openTest(t, b)
+		for i := range 20 {
+			do[*kmsg.OffsetCommitResponse](t, n, commit(fmt.Sprint("g", i), "t", 1))
+		}
+		synctest.Wait()
+		groups, txns := weak.Make(n.groupTallies[0].machine), weak.Make(n.txnTallies[0].machine)
+		n.Close()
+		synctest.Wait()
+		runtime.GC()
+		if groups.Value() != nil || txns.Value() != nil {
+			t.Error("the closed node keeps its state machines in memory")
+		}
+		if commits := n.Stats().Counters.OffsetCommits; commits != 20 {
+			t.Errorf("the closed node has counted %d commits", commits)
+		}
 	})
 }
