@@ -132,7 +132,9 @@ func (q *quorumNode) watch(ctx context.Context) {
 		if err := q.readFinalized(); err != nil {
 			q.s.log.Debug().Err(err).Msg("cannot read the finalized version; trying again")
 		}
-		q.checkLeaderCluster(published.Cluster)
+		if err := checkCluster(published.Cluster, q.replica.Status()); err != nil {
+			q.s.fail(err)
+		}
 		live := q.updateStandbys()
 		if published.HasBroker {
 			hadBroker = time.Now()
@@ -184,12 +186,30 @@ func (q *quorumNode) transferToBroker(ctx context.Context, voters []quorum.Membe
 	}
 }
 
-// checkLeaderCluster ends the process if its broker belongs to another cluster than the leader's. As the next leader it
-// would send markers to the wrong cluster.
-func (q *quorumNode) checkLeaderCluster(own string) {
-	m, _, ok := q.replica.Leader()
-	if other := infoOf(m).Cluster; ok && m.Node != q.membership.NodeID && own != "" && other != "" && own != other {
-		q.s.fail(usererror.Errorf("%w: its cluster id is %s, but the quorum's leader (node %d) serves cluster %s: correct upstream, and format a new data folder for this node",
-			upstream.ErrOtherCluster, own, m.Node, other))
+// checkCluster returns an error if this node's broker belongs to the wrong cluster, to which the node would send markers
+// as a leader. The cluster of most voters is the right one. The leader only breaks a tie: otherwise one misconfigured
+// node that wins an election would stop all others.
+func checkCluster(own string, s quorum.Status) error {
+	if own == "" || !s.HasLeader {
+		return nil
 	}
+	clusters := map[int32]string{} // by node
+	for _, v := range s.Voters {
+		clusters[v.Node] = infoOf(v).Cluster
+	}
+	clusters[s.Leader.Node] = infoOf(s.Leader).Cluster
+	if s.Role != quorum.Observer {
+		clusters[s.Self.Node] = own
+	}
+	votes := map[string]int{}
+	for _, cluster := range clusters {
+		votes[cluster]++
+	}
+	for other, count := range votes {
+		if other != "" && other != own && (count > votes[own] || count == votes[own] && other == clusters[s.Leader.Node]) {
+			return usererror.Errorf("%w: its cluster id is %s, but the quorum serves cluster %s: correct upstream, and format a new data folder for this node",
+				upstream.ErrOtherCluster, own, other)
+		}
+	}
+	return nil
 }

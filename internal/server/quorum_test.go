@@ -24,6 +24,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/usererror"
+	"github.com/kcoord/kcoord/storage/quorum"
 )
 
 func startBroker(t *testing.T, cluster string) *kfake.Cluster {
@@ -177,8 +178,27 @@ func TestNodeOfOtherCluster(t *testing.T) {
 	all := startQuorum(t, gatewayOf(startBroker(t, "one")))
 	all = append(all, addNode(t, all, gatewayOf(startBroker(t, "two"))))
 	eventually(t, func() error { // on a busy machine the new node may lead first
-		return expect("refused", strings.Contains(all[0].logged()+all[1].logged(), "but the quorum's leader"), true)
+		return expect("refused", strings.Contains(all[0].logged()+all[1].logged(), "but the quorum serves"), true)
 	})
+}
+
+func TestMostVotersDecideTheCluster(t *testing.T) {
+	// The keys are the clusters of the voters, beginning with the leader. The values are the nodes that must stop.
+	for clusters, want := range map[string][]int{"a,a,a": nil, "a,a,b": {2}, "b,a,a": {0}, "a,b": {1}, "a,,": nil, ",a,b": nil} {
+		s := quorum.Status{HasLeader: true}
+		for i, cluster := range strings.Split(clusters, ",") {
+			s.Voters = append(s.Voters, quorum.Member{Node: int32(i), Info: info{Cluster: cluster}.encode()})
+		}
+		var stopped []int
+		for i, v := range s.Voters {
+			if s.Self, s.Leader = v, s.Voters[0]; checkCluster(infoOf(v).Cluster, s) != nil {
+				stopped = append(stopped, i)
+			}
+		}
+		if !slices.Equal(stopped, want) {
+			t.Errorf("%s: nodes %v stop, not %v", clusters, stopped, want)
+		}
+	}
 }
 
 func TestDevRefusesQuorum(t *testing.T) {
