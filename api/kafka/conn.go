@@ -49,6 +49,7 @@ type conn struct {
 	controlledID string        // the transactional id of the latest control request (see txn.Machine); used by the reader
 
 	role          *Role       // the role for the current request; nil outside a quorum; used by the reader
+	predatesTerm  bool        // the connection was accepted in an earlier role; used by the reader
 	isRelayed     bool        // the connection carries one request from a follower
 	needsStandbys atomic.Bool // see the function needsStandbys
 
@@ -71,6 +72,9 @@ func newConn(s *Server, nc net.Conn, p *port) *conn {
 	c := &conn{srv: s, nc: nc, port: p, remote: nc.RemoteAddr().String(), done: make(chan struct{})}
 	c.host = clienthost.Of(nc.RemoteAddr())
 	c.changed.L = &c.mu
+	if s.o.Quorum != nil {
+		c.role = s.o.Quorum.Role()
+	}
 	return c
 }
 

@@ -19,6 +19,7 @@ func (k *call) endTxn(body []byte) error {
 	end := txn.End{Client: k.c.controlClient(req.TransactionalID), EndTxnRequest: req, TransactionVersion: 1}
 	if k.version >= 5 {
 		end.TransactionVersion = 2
+		end.PredatesTerm = false // the epoch shows whether the request is late
 	}
 	k.askTxn(end, func(k *call, resp group.Response, err error) kmsg.Response {
 		out, ok := resp.(*kmsg.EndTxnResponse)

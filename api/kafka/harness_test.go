@@ -209,6 +209,7 @@ type testServer struct {
 	log         *logLines
 	broker      *embedded.Broker
 	dialBroker  atomic.Pointer[func() (net.Conn, error)] // if set, kcoord uses it to connect to another broker
+	closeNode   func()                                   // set by newNodeServer
 }
 
 func newTestServer(t testing.TB, decide func(group.Request) (group.Response, error, bool), change ...func(*Options)) *testServer {

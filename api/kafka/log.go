@@ -45,7 +45,7 @@ func (c *conn) caller() audit.Caller { return audit.Caller{Address: c.remote, Cl
 // warn logs why a connection was closed. It is normal that idle connections are closed, so they do not cause a warning.
 // Denied clients have their own warning; see conn.warnOld.
 func (s *Server) warn(c *conn, err error) {
-	if errors.Is(err, errIdle) || errors.Is(err, errBrokerIdle) || errors.Is(err, errDenied) {
+	if errors.Is(err, errIdle) || errors.Is(err, errBrokerIdle) || errors.Is(err, errDenied) || errors.Is(err, errPredatesTerm) {
 		s.o.Log.Debug().Err(err).Str("client", c.remote).Msg("connection closed")
 		return
 	}

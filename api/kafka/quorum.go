@@ -54,10 +54,10 @@ type Peer struct {
 // another leader. If a later term accepted the queued request, it would overwrite these offsets.
 func (c *conn) nextFrame() (int, error) {
 	q := c.srv.o.Quorum
-	keepsRole := q == nil || c.isRelayed || c.role != nil && c.role != q.Role() && c.in.HasArrived()
+	keepsRole := q == nil || c.isRelayed || c.role != q.Role() && c.in.HasArrived()
 	n, err := c.in.FrameSize(c.srv.limits.Load().MaxRequestBytes)
-	if !keepsRole {
-		c.role = q.Role()
+	if !keepsRole && c.role != q.Role() {
+		c.role, c.predatesTerm = q.Role(), true
 	}
 	return n, err
 }

@@ -117,3 +117,48 @@ func TestSidecarFollows(t *testing.T) {
 		t.Error("the leader was not told about DeleteTopics")
 	}
 }
+
+// TestLateRequestFromEarlierTerm delivers requests over connections that their producer has abandoned before an election.
+// The new term has not seen the producer's current connection.
+func TestLateRequestFromEarlierTerm(t *testing.T) {
+	q := &fakeQuorum{}
+	var options *coordinator.Options
+	s := newNodeServer(t, func(o *Options, no *coordinator.Options) { o.Quorum, options = q, no })
+	q.role.Store(&Role{Node: s.srv.o.Coordinator.(Node)})
+	s.topic("t")
+	ender, committer, versionTwo := s.client(), s.client(), s.client()
+	p, other := begin(ender, "x"), begin(versionTwo, "y")
+	add := &kmsg.AddOffsetsToTxnRequest{TransactionalID: "x", Group: "g", ProducerID: p.ProducerID}
+	for _, c := range []*client{committer, s.client()} {
+		do[*kmsg.AddOffsetsToTxnResponse](c, 3, add)
+	}
+
+	s.closeNode()
+	second, err := coordinator.Open(*options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer second.Close()
+	q.role.Store(&Role{Node: second})
+	for _, c := range []*client{ender, committer, versionTwo} {
+		for describe(c, "x").ErrorCode != 0 { // until the connection has joined the new term
+			continue
+		}
+	}
+
+	topics := []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}}
+	end := &kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: p.ProducerID, Commit: true}
+	ender.send(3, end)
+	ender.closed()
+	committer.send(3, &kmsg.TxnOffsetCommitRequest{TransactionalID: "x", Group: "g", ProducerID: p.ProducerID, Generation: -1, Topics: topics})
+	committer.closed()
+	if state := describe(versionTwo, "x").State; state != "Ongoing" {
+		t.Errorf("after a late EndTxn, the transaction is %s", state)
+	}
+	if code := do[*kmsg.EndTxnResponse](s.client(), 3, end).ErrorCode; code != 0 {
+		t.Errorf("over a new connection: error %d", code)
+	}
+	if code := do[*kmsg.EndTxnResponse](versionTwo, 5, &kmsg.EndTxnRequest{TransactionalID: "y", ProducerID: other.ProducerID}).ErrorCode; code != 0 {
+		t.Errorf("in transaction version 2: error %d", code)
+	}
+}

@@ -9,9 +9,16 @@ import (
 // errStale is the reason for closing a connection whose producer has a newer connection.
 var errStale = errors.New("the producer has a newer connection (transaction.stale.connection.fencing)")
 
+// errPredatesTerm is the reason for closing a connection whose producer may have used a newer one in an earlier term.
+var errPredatesTerm = errors.New("the producer must connect again after an election (transaction.stale.connection.fencing)")
+
 // refuseStale closes the connection of a late request.
 func (k *call) refuseStale(s txn.Stale) {
 	c := k.c
+	if s.PredatesTerm {
+		c.close(errPredatesTerm)
+		return
+	}
 	c.srv.m.staleRequests.Inc()
 	c.srv.o.Log.Warn().Str("client", c.remote).Str("request", apiName(k.api.key)).
 		Str("newerClientId", s.Client.ID).Str("newerClient", s.Client.Host).Msg("refused a transactional request, because the producer has a newer connection: the request is late, or another client uses the same transactional id")
@@ -20,7 +27,7 @@ func (k *call) refuseStale(s txn.Stale) {
 
 // txnClient returns the sender of a transactional request.
 func (c *conn) txnClient() txn.Client {
-	return txn.Client{ID: c.clientID, Host: c.host, Conn: c.number}
+	return txn.Client{ID: c.clientID, Host: c.host, Conn: c.number, PredatesTerm: c.predatesTerm}
 }
 
 // controlClient returns the sender of a control request, such as EndTxn. It records that the connection controls the

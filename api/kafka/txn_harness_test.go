@@ -23,6 +23,7 @@ func newNodeServer(t *testing.T, change ...func(*Options, *coordinator.Options))
 	t.Helper()
 	b := memlog.New(coordinator.Index)
 	var node *coordinator.Node
+	closeNode := sync.OnceFunc(func() { node.Close() })
 	s := newTestServer(t, replyOK, func(o *Options) {
 		ids, markers := o.Upstream.ProducerIDs(true), o.Upstream.Markers()
 		no := coordinator.Options{
@@ -43,12 +44,13 @@ func newNodeServer(t *testing.T, change ...func(*Options, *coordinator.Options))
 		}
 		o.Coordinator, o.Transactions, o.OffsetsPartitions = node, node, node.Partitions()
 		t.Cleanup(func() {
-			node.Close()
+			closeNode()
 			ids.Close()
 			markers.Close()
 			b.Close()
 		})
 	})
+	s.closeNode = closeNode
 	return s
 }
 

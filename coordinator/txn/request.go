@@ -43,6 +43,8 @@ type Client struct {
 	// Conn is the number of the connection. Newer connections have higher numbers. If Conn is 0, the request is never
 	// stale.
 	Conn uint64
+	// PredatesTerm is true if the connection was opened before the current term of a quorum's leader.
+	PredatesTerm bool
 }
 
 // Init is an InitProducerId with a transactional id. The response is a *kmsg.InitProducerIDResponse. After
@@ -191,6 +193,8 @@ type NeedProducerID struct{}
 // request belongs to an earlier transaction. Nothing has changed. The connection must be closed without an answer.
 type Stale struct {
 	Client Client // the owner of the newer connection
+	// PredatesTerm means that no newer connection is known, but an earlier leader may have seen one.
+	PredatesTerm bool
 }
 
 // Error makes Stale an error, for Node.CommitInTxn.

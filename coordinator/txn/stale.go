@@ -5,6 +5,9 @@ package txn
 // transaction. In version 2 each transaction has its own epoch. In version 1 only the connection shows that a request
 // is late: a producer sends all requests of a kind over one connection. Once it has used a newer connection, requests
 // on older ones are late.
+//
+// The latest connection is soft state. A restart loses it, but also closes all connections. An election does not close
+// them, so the leader refuses connections from before its term. The producer then repeats the request over a new one.
 
 // checkControl stores the connection of a control request (AddPartitionsToTxn, AddOffsetsToTxn, EndTxn), unless the
 // request is late. It ignores requests of fenced producers.
@@ -46,10 +49,13 @@ func (m *Machine) checkCommitter(e *entry, r VerifyOffsets) (Stale, bool) {
 }
 
 func (m *Machine) isLate(by, latest Client) bool {
-	return m.cfg.FenceStale && by.Conn != 0 && by.Conn < latest.Conn
+	return m.cfg.FenceStale && (by.PredatesTerm || by.Conn != 0 && by.Conn < latest.Conn)
 }
 
 func (m *Machine) noteStale(e *entry, request string, by Client, p Producer, latest Client) Stale {
+	if by.Conn >= latest.Conn { // this is normal after an election
+		return Stale{PredatesTerm: true}
+	}
 	m.counts.Stale++
 	m.note(e, Event{Rule: RuleStale, By: by, Request: request, Before: p, After: p})
 	return Stale{Client: latest}
