@@ -15,6 +15,21 @@ step() {
   fi
 }
 
+# begin COMMAND... starts a command in the background. `step NAME collect` waits for it and shows its output.
+begin() {
+  background_log=$(mktemp)
+  "$@" >"$background_log" 2>&1 </dev/null &
+  background=$!
+}
+
+collect() {
+  local status=0
+  wait "$background" || status=$?
+  cat "$background_log"
+  rm "$background_log"
+  return $status
+}
+
 # finish reports the failed steps, and exits.
 finish() {
   printf '\n'
