@@ -56,6 +56,11 @@ func (m meta) write(folder string) error {
 
 func (m meta) isFormatted() bool { return m[votersKey] != "" }
 
+// belongsToKafka reports whether Kafka wrote the file. kcoord stores a node id only together with the voters.
+func (m meta) belongsToKafka() bool {
+	return !m.isFormatted() && (m[nodeKey] != "" || m["broker.id"] != "")
+}
+
 // brokersKey returns the key that has the id of the brokers' cluster.
 func (m meta) brokersKey() string {
 	if m.isFormatted() {

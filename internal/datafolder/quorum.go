@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -74,7 +75,7 @@ var clusterIDPattern = regexp.MustCompile(`^[\w.-]{1,255}$`)
 
 // Format makes a data folder a node of a quorum. A used folder keeps its data, but must begin as the only voter. Other
 // voters could elect a leader that lacks the data.
-func Format(folder string, m Membership) (err error) {
+func Format(folder string, m Membership) error {
 	if !clusterIDPattern.MatchString(m.ClusterID) {
 		return usererror.Errorf("%q is not a cluster id: create one with kcoord storage random-uuid", m.ClusterID)
 	}
@@ -98,6 +99,7 @@ func Format(folder string, m Membership) (err error) {
 // IsUsed reports whether a kcoord has run on a data folder.
 func IsUsed(folder string) bool {
 	entries, err := os.ReadDir(filepath.Join(folder, LogFolder))
+	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return e.Name() == "lost+found" }) // exists on new volumes
 	return len(entries) > 0 || err != nil && !errors.Is(err, os.ErrNotExist)
 }
 
@@ -105,6 +107,9 @@ func writeMembership(folder string, m Membership) error {
 	meta, err := readMeta(folder)
 	if err != nil {
 		return err
+	}
+	if meta.belongsToKafka() {
+		return usererror.Errorf("%s belongs to a Kafka broker or controller: choose another folder with --data", filepath.Join(folder, metaFile))
 	}
 	meta[upstreamKey] = meta[meta.brokersKey()]
 	meta[clusterKey] = m.ClusterID
