@@ -124,6 +124,8 @@ func (q *quorumService) RemoveVoter(ctx context.Context, req *adminpb.VoterReque
 		case !ok:
 			return status.Errorf(codes.NotFound, "%s is not a voter: kcoord quorum describe lists the voters", requestedNode(req))
 		}
+		// A retry must not remove the node's next disk, which may have joined meanwhile.
+		req = &adminpb.VoterRequest{NodeId: m.Node, DirectoryId: directoryID(m)}
 		if err := checkRemainingVoters(d, m.Node, began); err != nil {
 			return err
 		}
@@ -161,7 +163,7 @@ func checkRemainingVoters(d quorum.Description, removed int32, since time.Time) 
 type retriable struct{ error }
 
 // errUnconfirmed means that an attempt timed out, and the retry found the change already in the log.
-var errUnconfirmed = status.Error(codes.Unavailable, "the change is in the leader's log, but was not committed in time: check the voters with kcoord quorum describe")
+var errUnconfirmed = status.Error(codes.Unavailable, "the change is in the leader's log, but may not be committed yet: check the voters with kcoord quorum describe")
 
 // changeVoters attempts a change until the leader is ready for it.
 func (q *quorumService) changeVoters(ctx context.Context, attempt func(quorum.Description) error) error {

@@ -76,3 +76,24 @@ func TestChangeVoters(t *testing.T) {
 		})
 	}
 }
+
+// autoJoin makes a new disk of node 3 a voter while it refuses a change.
+type autoJoin struct{ brokenDisk }
+
+func (a *autoJoin) Describe(ctx context.Context) (quorum.Description, error) {
+	d, err := a.brokenDisk.Describe(ctx)
+	if a.busy == 0 {
+		d.Voters[2].Directory = [16]byte{9}
+	}
+	return d, err
+}
+
+func TestRetryOfRemovalKeepsNewDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		replica := &autoJoin{brokenDisk{busy: 1}}
+		service := &quorumService{replica: replica, log: zerolog.Nop()}
+		if _, err := service.RemoveVoter(t.Context(), &adminpb.VoterRequest{NodeId: 3}); replica.changed.Node != 0 {
+			t.Errorf("removed %v, error %v", replica.changed, err)
+		}
+	})
+}
