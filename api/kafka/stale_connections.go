@@ -9,7 +9,7 @@ import (
 // errStale is the reason for closing a connection whose producer has a newer connection.
 var errStale = errors.New("the producer has a newer connection (transaction.stale.connection.fencing)")
 
-// errPredatesTerm is the reason for closing a connection whose producer may have used a newer one in an earlier term.
+// errPredatesTerm is the reason for closing a connection from an earlier term. Its producer may have a newer one.
 var errPredatesTerm = errors.New("the producer must connect again after an election (transaction.stale.connection.fencing)")
 
 // refuseStale closes the connection of a late request.

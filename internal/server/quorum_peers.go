@@ -186,9 +186,9 @@ func (q *quorumNode) transferToBroker(ctx context.Context, voters []quorum.Membe
 	}
 }
 
-// checkCluster returns an error if this node's broker belongs to the wrong cluster, to which the node would send markers
-// as a leader. The cluster of most voters is the right one. The leader only breaks a tie: otherwise one misconfigured
-// node that wins an election would stop all others.
+// checkCluster returns an error if this node's broker belongs to the wrong cluster. As a leader, the node would send
+// markers there. The right cluster is the one that most voters use. The leader only breaks a tie: otherwise one
+// misconfigured node that wins an election would stop all others.
 func checkCluster(own string, s quorum.Status) error {
 	if own == "" || !s.HasLeader {
 		return nil
