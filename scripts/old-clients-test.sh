@@ -35,8 +35,7 @@ cleanup() {
 trap cleanup EXIT
 trap 'exit 130' INT TERM
 
-# free_port may print the same port twice.
-read -r broker controller port admin broker_front _ < <(for _ in $(seq 8); do free_port; done | sort -u | xargs)
+broker=$(free_port) controller=$(free_port) port=$(free_port) admin=$(free_port) broker_front=$(free_port)
 advertised=$port gateway=''
 [ "$mode" = sidecar ] || advertised=$broker gateway="1=127.0.0.1:$broker_front"
 
@@ -64,6 +63,19 @@ start_kcoord() {
   return 1
 }
 
+# run_library NAME... runs clients one after the other. It repeats a failed installation, but never a client that has run.
+run_library() {
+  local name out
+  for name; do
+    for _ in 1 2 3; do
+      out=$("$run_all" "127.0.0.1:$port" "$name" 2>&1) || true
+      [[ $out == *"SKIP $name: cannot be"* ]] || break
+      sleep 2
+    done
+    echo "$out"
+  done
+}
+
 # run_clients: runs the libraries at the same time. The versions of one library run one after the other, because they
 # share their installation.
 run_clients() {
@@ -71,7 +83,7 @@ run_clients() {
   local -A versions=()
   for name in $clients; do versions[${name%%-[0-9]*}]+=" $name"; done
   for library in "${!versions[@]}"; do
-    "$run_all" "127.0.0.1:$port" ${versions[$library]} >>"$tmp/clients.out" 2>&1 &
+    run_library ${versions[$library]} >>"$tmp/clients.out" 2>&1 &
     running+=($!)
   done
   [ ${#running[@]} = 0 ] || wait "${running[@]}" || true

@@ -34,7 +34,8 @@ directory() { sed -n 's/^directory.id=//p' "$CLUSTER/$1/data/meta.properties"; }
 # expect PATTERN NODE ARGS… runs Kafka's tool against a node until the output matches. It tries again because a node may
 # still be catching up.
 expect() {
-  for _ in 1 2 3 4 5; do
+  local deadline=$((SECONDS + 120))
+  while ((SECONDS < deadline)); do
     timeout 90 java -Xmx128m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$libs/*" -Dorg.slf4j.simpleLogger.defaultLogLevel=off \
       org.apache.kafka.tools.MetadataQuorumCommand --bootstrap-controller "$(address "$2")" "${@:3}" >"$tmp/out" 2>&1 || true
     if grep -qE "$1" "$tmp/out"; then

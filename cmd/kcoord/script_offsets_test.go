@@ -116,7 +116,7 @@ func consumersOf(ts *testscript.TestScript) []*kgo.Client {
 }
 
 func startBroker(ts *testscript.TestScript, _ bool, args []string) {
-	front, err := net.Listen("tcp", "127.0.0.1:0")
+	front, err := listenOnUnusedPort()
 	ts.Check(err)
 	ts.Check(front.Close())
 	ts.Setenv("FRONT", front.Addr().String())

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -63,7 +64,7 @@ func TestScripts(t *testing.T) {
 			env.Setenv("DOCS", docs)
 			env.Setenv("BUSY", busy.Addr().String())
 			env.Setenv("ODD", "odd\x1b[31m\n\u009bname")
-			free, err := net.Listen("tcp", "127.0.0.1:0")
+			free, err := listenOnUnusedPort()
 			if err != nil {
 				return err
 			}
@@ -79,6 +80,24 @@ func TestScripts(t *testing.T) {
 			"request": sendRequest, "eventually": eventually,
 		},
 	})
+}
+
+// usedPorts contains the ports that listenOnUnusedPort has tried.
+var usedPorts sync.Map
+
+// listenOnUnusedPort chooses a port that stays free after the listener is closed. No other script gets it, and it is
+// below the range from which the kernel assigns ports.
+func listenOnUnusedPort() (net.Listener, error) {
+	for range 1000 {
+		port := 30000 + rand.N(2700) // internal/clienttest uses lower ports
+		if _, isUsed := usedPorts.LoadOrStore(port, nil); isUsed {
+			continue
+		}
+		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
+			return l, nil
+		}
+	}
+	return nil, errors.New("found no free port")
 }
 
 // running contains what the commands of a script share, such as its kcoord process and its consumers.

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -28,6 +30,7 @@ func startQuorum(t *testing.T, flags func(broker int32) []string) (nodes []*laun
 		common := []string{
 			"--data", t.TempDir(), "--set", fmt.Sprint("quorum.node.id=", id), "--set", "quorum.voters=" + strings.Join(voters, ","),
 			"--set", fmt.Sprint("quorum.listen=127.0.0.1:", cluster.quorum[id]), "--set", "group.initial.rebalance.delay.ms=0",
+			"--set", "quorum.fetch.timeout.ms=1000", // a starting JVM must not cause an election
 		}
 		if out, err := cluster.command(cluster.kcoord, append([]string{"storage", "format", "--cluster-id", "AAAAAAAAAAAAAAAAAAAAAg"}, common...)...).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
@@ -43,13 +46,27 @@ func startQuorum(t *testing.T, flags func(broker int32) []string) (nodes []*laun
 	return nodes, seeds
 }
 
+// quorumClient returns a client that retries for a minute. All addresses in its metadata can belong to a dead gateway,
+// and the default back-off could use up that time before the client returns to a running seed.
 func quorumClient(t *testing.T, seeds []string, opts ...kgo.Opt) *kgo.Client {
-	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(250*time.Millisecond))...)
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(250*time.Millisecond),
+		kgo.Dialer(dialRetriably), kgo.AlwaysRetryEOF(), kgo.RetryTimeout(time.Minute), kgo.RequestRetries(600),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }))...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(cl.Close)
 	return cl
+}
+
+// dialRetriably reports a refused connection as a timeout. Otherwise franz-go gives up if it picks the same dead node
+// twice in a row.
+func dialRetriably(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	if op, ok := errors.AsType[*net.OpError](err); ok && ctx.Err() == nil {
+		op.Err = os.ErrDeadlineExceeded
+	}
+	return conn, err
 }
 
 // transact writes a record to each of three partitions in one transaction. It calls meanwhile before the end.
@@ -130,6 +147,13 @@ func TestQuorumOfGateways(t *testing.T) {
 	})
 	transact(t, cl, "gateways", "after", kgo.TryCommit, nodes[leader].Kill)
 	has(t, <-consumed, `(?s)(before.*){3}`, `(?s)(after.*){3}<nil>`)
-	out, err := cluster.java(groupTool, "--bootstrap-server", seeds[(leader+1)%3], "--describe", "--all-groups")
-	has(t, fmt.Sprint(out, err), `gateways +gateways +2 +[34] `)
+	var out string
+	await(t, "the list of groups", func(context.Context) (err error) { // it fails while Metadata names the dead gateway
+		out, err = cluster.java(groupTool, "--bootstrap-server", seeds[(leader+1)%3], "--describe", "--all-groups")
+		if err == nil && !strings.Contains(out, "CURRENT-OFFSET") {
+			return errors.New(out)
+		}
+		return err
+	})
+	has(t, out, `gateways +gateways +2 +[34] `)
 }
