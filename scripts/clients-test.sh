@@ -66,6 +66,7 @@ fi
 go build -o "$tmp/kcoord-bin" ./cmd/kcoord
 go build -o "$tmp/groupjob" ./internal/groupjob
 if [ "$mode" = quorum ]; then
+  export QUORUM=1 # the jobs then tolerate the connection errors that docs/gateway.md describes
   start_gateways "$tmp/kcoord-bin" "$tmp" "$sidecar" --upstream "127.0.0.1:$broker"
 else
   "$tmp/kcoord-bin" serve --listen "127.0.0.1:$sidecar" --upstream "127.0.0.1:$broker" --data "$tmp/kcoord" --log-format json \

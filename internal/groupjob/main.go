@@ -146,8 +146,9 @@ func group(ctx context.Context, l library, members, lo, hi int) (lowest int, err
 	return w.lowest, errors.Join(append(failed, err)...)
 }
 
-// isFailover reports whether an error comes from a killed kcoord. Applications keep consuming after such errors.
+// isFailover reports whether an error comes from a killed node of a quorum. Applications keep consuming after such
+// errors.
 func isFailover(err error) bool {
 	_, isNetwork := errors.AsType[*net.OpError](err)
-	return isNetwork || errors.Is(err, io.EOF)
+	return os.Getenv("QUORUM") != "" && (isNetwork || errors.Is(err, io.EOF))
 }

@@ -1,8 +1,10 @@
 """Runs a consumer group job with confluent-kafka: produce, consume with two members, commit, join again, check the offsets."""
+import os
 import sys
 import time
 
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer
+from confluent_kafka.error import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 
 address, name = sys.argv[1], sys.argv[2]
@@ -47,8 +49,19 @@ def consume(consumers, first, until):
     return seen
 
 
+def create_topic():
+    """In a quorum, the broker's address may change during the request, and librdkafka does not retry (docs/gateway.md)."""
+    for is_retry in (False, True):
+        try:
+            return admin.create_topics([NewTopic(name, 4, 1)])[name].result(60)
+        except KafkaException as e:
+            expected = KafkaError.TOPIC_ALREADY_EXISTS if is_retry else KafkaError._TRANSPORT
+            if not os.environ.get("QUORUM") or e.args[0].code() != expected:
+                raise
+
+
 admin = AdminClient({"bootstrap.servers": address})
-admin.create_topics([NewTopic(name, 4, 1)])[name].result(60)
+create_topic()
 two = [consumer(), consumer()]
 consume(two, 0, 1000)
 for c in two:
