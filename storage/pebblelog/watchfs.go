@@ -44,8 +44,16 @@ func (w watchFS) file(f vfs.File, path string, err error) (vfs.File, error) {
 	return watchFile{f, w, path}, nil
 }
 
+// Create also syncs the folder for a manifest or a marker. Pebble creates a manifest, creates the marker that names it,
+// and removes the old marker, with only one sync of the folder at the end. A file system may store these changes in any
+// order. After a power failure, pebble would then not find its manifest.
 func (w watchFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := w.FS.Create(name, c)
+	if base := w.PathBase(name); err == nil && (strings.HasPrefix(base, "MANIFEST-") || strings.HasPrefix(base, "marker.")) {
+		if err = syncFolder(w.FS, w.PathDir(name)); err != nil {
+			err = errors.Join(err, f.Close())
+		}
+	}
 	return w.file(f, name, w.check("create", name, err))
 }
 
