@@ -23,8 +23,9 @@ tmp=$(mktemp -d "${TMPDIR:-/tmp}/kcoord-exactlyonce-XXXXXX")
 set -m # a process group for each run, so that none outlives this script
 running=''
 cleanup() {
+  local status=$?
   [ -z "$running" ] || kill -9 -- "-$running" 2>/dev/null || true
-  rm -rf "$tmp"
+  [ "$status" != 0 ] || rm -rf "$tmp" # after a failure, the harness names the folder with its logs
 }
 trap cleanup EXIT
 trap 'exit 130' INT TERM
