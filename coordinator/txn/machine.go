@@ -58,6 +58,7 @@ func New(cfg Config) *Machine {
 	m := &Machine{cfg: cfg, hard: state.NewTxns()}
 	m.dir = directory.New(newEntry, m.unload)
 	m.aborts.Interval, m.expiry.Interval = cfg.AbortInterval, cfg.RemoveInterval
+	m.aborts.CatchUp = true
 	return m
 }
 

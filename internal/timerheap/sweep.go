@@ -7,7 +7,10 @@ import "time"
 type Sweep[T any] struct {
 	Heap[T]
 	Interval time.Duration // 0: no timer fires
-	start    time.Time     // start of the first interval
+	// CatchUp fires timers at the start if they are a whole interval overdue. Otherwise they would never fire if each
+	// sweep is replaced within its first interval, for example because of frequent elections.
+	CatchUp bool
+	start   time.Time // start of the first interval
 }
 
 // Begin sets the start of the first interval. Later calls do nothing.
@@ -28,6 +31,9 @@ func (s *Sweep[T]) Next() (time.Time, bool) {
 	}
 	const far = 100 * 365 * 24 * time.Hour // a longer duration would overflow
 	in := min(first.When().Sub(s.start), far)
+	if s.CatchUp && in <= -s.Interval {
+		return s.start, true
+	}
 	n := max((in+s.Interval-1)/s.Interval, 1)
 	return s.start.Add(n * s.Interval), true
 }
