@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -34,6 +36,9 @@ func serve(ctx context.Context, p plan, args []string) error {
 	}
 	c.startQuorum()
 	for sleep(c.ctx, 3*time.Second+rand.N(5*time.Second)) {
+		if c.faultsAreOver() {
+			continue
+		}
 		leader := c.awaitHealthy()
 		c.kill(leader)
 		logf("killed the leader, %s", leader)
@@ -41,6 +46,13 @@ func serve(ctx context.Context, p plan, args []string) error {
 		c.start(leader)
 	}
 	return c.err()
+}
+
+// faultsAreOver reports whether the harness has begun its last phase. The workers must then catch up within a time limit
+// that assumes no further faults.
+func (c *cluster) faultsAreOver() bool {
+	log, err := os.ReadFile(filepath.Join(filepath.Dir(c.dir), "run.log"))
+	return c.check(err) && strings.Contains(string(log), "faults are over")
 }
 
 // placeSidecars puts a node next to each broker. The harness names only one sidecar's address, but it reserves three
