@@ -37,7 +37,7 @@ func openNode(t testing.TB, b storage.Backend, checkpoint func(string) (int64, e
 			MinSessionTimeout: time.Second, MaxSessionTimeout: time.Hour, MaxSize: 1 << 20, MetadataMaxChars: 4096, LegacyTxnCommit: group.AllowLegacy,
 			Retention: 1 << 60, RetentionCheckInterval: 1 << 60,
 		},
-		Txn: txn.Config{MaxTimeout: 1 << 60, AbortInterval: 1 << 60, Expiration: 1 << 60, RemoveInterval: 1 << 60, TransactionVersion: 2},
+		Txn: txn.Config{MaxTimeout: 1 << 60, Expiration: 1 << 60, RemoveInterval: 1 << 60, TransactionVersion: 2},
 	}
 	for _, change := range changes {
 		change(&o)
