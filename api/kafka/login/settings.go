@@ -1,0 +1,18 @@
+// Package login turns the SASL settings of a Kafka client into a mechanism with which kcoord logs in to the brokers.
+// Errors name settings and options, but never contain a password or a token.
+package login
+
+// Settings are the sasl.* settings of a Kafka client. The comments give their keys.
+type Settings struct {
+	Prefix string // precedes the keys in errors, such as "upstream."
+
+	Mechanism  string // sasl.mechanism
+	JAASConfig string // sasl.jaas.config, a secret
+	Username   string // sasl.username
+	Password   string // sasl.password, a secret
+
+	TokenEndpointURL string // sasl.oauthbearer.token.endpoint.url
+	ClientID         string // sasl.oauthbearer.client.credentials.client.id
+	ClientSecret     string // sasl.oauthbearer.client.credentials.client.secret, a secret
+	Scope            string // sasl.oauthbearer.scope
+}
