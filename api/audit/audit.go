@@ -13,16 +13,20 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 )
 
-// Caller is the client that asked for a change. kcoord has no authentication yet, so the name of the user may be wrong.
+// Caller is the client that asked for a change. Only Principal is verified; the client chooses the other names.
 type Caller struct {
-	Address  string // host:port
-	User     string // user of the operating system who runs the kcoord command
-	ClientID string // client id, if the change came through Kafka's protocol
+	Address   string // host:port
+	Principal string // authenticated identity, such as "User:alice"; empty without authentication
+	User      string // user of the operating system who runs the kcoord command
+	ClientID  string // client id, if the change came through Kafka's protocol
 }
 
 // MarshalZerologObject implements zerolog.LogObjectMarshaler.
 func (c Caller) MarshalZerologObject(e *zerolog.Event) {
 	e.Str("client", c.Address)
+	if c.Principal != "" {
+		e.Str("principal", c.Principal)
+	}
 	if c.User != "" {
 		e.Str("user", c.User)
 	}
