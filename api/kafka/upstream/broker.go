@@ -29,6 +29,7 @@ type Broker struct {
 	cancel context.CancelFunc
 	done   chan struct{} // closed when Broker.run has returned
 	ready  chan struct{}
+	tried  chan struct{} // closed when a refresh has succeeded, or has failed once for each seed
 
 	questions chan *question
 	intervals chan intervals
@@ -41,6 +42,7 @@ type Broker struct {
 	// Only Broker.run uses these fields.
 	second     *link  // link to a second broker, which may know more topics; see moveToBetter
 	isReady    bool   // whether the channel ready is closed
+	tries      int    // number of refreshes until the channel tried was closed
 	refusals   int    // number of responses in a row that came from another cluster
 	bypassAddr string // the address that the last bypass warning named, or unknownBroker; empty: no warning
 }
@@ -50,7 +52,7 @@ func Open(o Options) *Broker {
 	o.setDefaults()
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &Broker{
-		o: o, cancel: cancel, done: make(chan struct{}), ready: make(chan struct{}),
+		o: o, cancel: cancel, done: make(chan struct{}), ready: make(chan struct{}), tried: make(chan struct{}),
 		questions: make(chan *question), intervals: make(chan intervals, 1), changed: make(chan struct{}, 1),
 	}
 	b.topics.init(b)
@@ -98,20 +100,28 @@ func (b *Broker) Dial(ctx context.Context) (net.Conn, error) {
 }
 
 // awaitCluster waits until the first refresh has checked the cluster. A broker of another cluster must not get
-// requests: it would apply markers and records to its own topics of the same names.
+// requests: it would apply markers and records to its own topics of the same names. If all seeds have failed,
+// awaitCluster returns the latest error.
 func (b *Broker) awaitCluster(ctx context.Context) error {
 	select {
 	case <-b.ready:
 		return nil
 	default:
 	}
+	ctx, cancel := context.WithTimeout(ctx, b.o.Timeout)
+	defer cancel()
+	if err := b.await(ctx, b.tried); err != nil {
+		return err
+	}
 	if err := b.Down(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, b.o.Timeout)
-	defer cancel()
+	return b.await(ctx, b.ready)
+}
+
+func (b *Broker) await(ctx context.Context, event <-chan struct{}) error {
 	select {
-	case <-b.ready:
+	case <-event:
 		return nil
 	case <-b.done:
 		return ErrUnavailable
@@ -159,7 +169,7 @@ func (b *Broker) run(ctx context.Context) {
 	fastLeft := 0
 	for refresh := true; ; {
 		if first := !b.isReady; refresh {
-			_ = b.refresh(ctx, l) // logs its error; the next tick tries again
+			b.countTry(b.refresh(ctx, l)) // refresh logs its error; the next tick tries again
 			if first && b.isReady {
 				tick.Reset(b.o.Refresh)
 			}
@@ -187,6 +197,17 @@ func (b *Broker) run(ctx context.Context) {
 		case q := <-b.questions:
 			refresh = false
 			b.answer(ctx, l, append(b.takeQuestions(), q))
+		}
+	}
+}
+
+// countTry records the result of a refresh. One refresh asks only the first seed that accepts a connection.
+func (b *Broker) countTry(err error) {
+	select {
+	case <-b.tried:
+	default:
+		if b.tries++; err == nil || errors.Is(err, errNoneReachable) || b.tries >= len(b.o.Seeds) {
+			close(b.tried)
 		}
 	}
 }

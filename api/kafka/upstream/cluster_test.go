@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // TestServesOneCluster checks that kcoord only forwards requests to brokers of its own cluster. kcoord stops if no such
@@ -88,6 +89,25 @@ func TestServesOneCluster(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestDialAwaitsAllSeeds checks that a failed seed does not fail Dial while another seed has not been tried.
+func TestDialAwaitsAllSeeds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(2)
+		f[1].odd = func(*kmsg.MetadataRequest, *kmsg.MetadataResponse) bool { return false }
+		up := Open(Options{Log: zerolog.Nop(), Seeds: []string{"node:1", "node:2"}, DialTo: f.dial})
+		defer up.Close()
+		synctest.Wait()
+		if up.Down() == nil {
+			t.Fatal("the first seed has not failed")
+		}
+		nc, err := up.Dial(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		nc.Close()
+	})
 }
 
 // dial connects to a broker of the fleet at "node:ID".
