@@ -59,7 +59,7 @@ func newKcoord(t *testing.T) *kcoord {
 		Coordinator: node, Transactions: node, OffsetsPartitions: node.Partitions(), TransactionVersion: 2, Embedded: true, Upstream: up,
 		Limits: kafka.Limits{MaxRequestBytes: 1 << 20, MaxIdle: time.Hour, MaxConnections: 100, MaxConnectionsPerIP: 100}, Log: zerolog.Nop(),
 	})
-	go func() { _ = k.Serve(l) }() // ends with Shutdown
+	go func() { _ = k.Serve(l, &kafka.Listener{}) }() // ends with Shutdown
 	broker, err := admin.NewBroker(address, up.Dial)
 	must(t, err)
 	t.Cleanup(broker.Close)

@@ -90,7 +90,7 @@ func (k *call) checkClient(req *kmsg.ApiVersionsRequest) int16 {
 // the broker with the id sidecarNode. If that id is negative, it is unknown, and isBroker returns true.
 func (c *conn) isBroker(id, sidecarNode int32) bool {
 	node := sidecarNode
-	if c.srv.o.Gateway != nil {
+	if c.port.listener.Gateway != nil {
 		node = c.port.node
 	}
 	return node < 0 || id == node

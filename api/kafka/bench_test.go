@@ -59,7 +59,7 @@ func dialTCP(s *testServer) net.Conn { return s.client().nc }
 
 func dialPipe(s *testServer) net.Conn {
 	ours, theirs := net.Pipe()
-	s.srv.start(newConn(s.srv, theirs, &port{node: -1}))
+	s.srv.start(newConn(s.srv, theirs, &port{listener: &Listener{}, node: -1}))
 	return ours
 }
 

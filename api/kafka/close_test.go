@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
@@ -207,11 +208,11 @@ func TestResponsesBeforeInvalidBrokerResponse(t *testing.T) {
 		"malformed and long":          {1, 16, answerTo(headed(1, 16)[4:], garbage), true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newTestServer(t, parkAll, func(o *Options) {
-				if tc.gateway {
-					o.Gateway, _ = proxy.OpenGateway(proxy.Ports{}, proxy.Ports{}, o.Log)
-				}
-			})
+			var l Listener
+			if tc.gateway {
+				l.Gateway, _ = proxy.OpenGateway(proxy.Ports{}, proxy.Ports{}, zerolog.Nop())
+			}
+			s := newListenerServer(t, &l, parkAll)
 			b := s.forwardTo()
 			c := s.client()
 			corr := c.send(4, heartbeatOf("g"))

@@ -3,6 +3,7 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"net"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/clients"
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/legacy"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
@@ -48,6 +50,10 @@ type conn struct {
 	retries      proxy.Retries // used by the reader
 	controlledID string        // the transactional id of the latest control request (see txn.Machine); used by the reader
 
+	certificate *x509.Certificate // the client's verified certificate, or nil
+	session     *access.Session   // nil on a listener without SASL
+	saslErr     error             // ends the connection after the response that reports it; used by the reader
+
 	role          *Role       // the role for the current request; nil outside a quorum; used by the reader
 	predatesTerm  bool        // the connection was accepted in an earlier role; used by the reader
 	isRelayed     bool        // the connection carries one request from a follower
@@ -80,12 +86,9 @@ func newConn(s *Server, nc net.Conn, p *port) *conn {
 
 // serve reads requests until the connection ends.
 func (c *conn) serve() {
-	nc, err := secure(c.nc)
+	err := c.secure()
 	if err == nil {
-		c.mu.Lock()
-		c.nc = nc
-		c.mu.Unlock()
-		c.in.Src, c.in.Activity, c.in.Memory = nc, &c.activity, c.srv.memory.buffers
+		c.in.Src, c.in.Activity, c.in.Memory = c.nc, &c.activity, c.srv.memory.buffers
 		err = c.read()
 	}
 	c.finish(err)
@@ -94,8 +97,11 @@ func (c *conn) serve() {
 
 func (c *conn) read() error {
 	for {
-		if err := c.endError(); err != nil {
+		if err := cmp.Or(c.saslErr, c.endError()); err != nil {
 			return err
+		}
+		if err := c.readRawTokens(); err != nil {
+			return c.readError(err, 0)
 		}
 		n, err := c.nextFrame()
 		if err != nil {
@@ -113,6 +119,8 @@ func (c *conn) readError(err error, size int) error {
 	case errors.Is(err, wire.ErrNegativeSize), errors.Is(err, wire.ErrTooLarge), errors.Is(err, wire.ErrMemory), errors.Is(err, wire.ErrMalformed),
 		errors.Is(err, errVersion), errors.Is(err, errUnknownAPI), errors.Is(err, errRefused), errors.Is(err, errDenied), errors.Is(err, legacy.ErrRefused):
 		return &badRequest{err, size}
+	case errors.Is(err, access.ErrAuthentication), errors.Is(err, access.ErrExpired):
+		return err
 	}
 	if cause := c.endError(); cause != nil { // err is only a consequence of this cause
 		return cause
@@ -138,6 +146,9 @@ func (c *conn) request(n int) error {
 		return err
 	}
 	a := c.srv.table[h.Key]
+	if c.session != nil && (h.Key == 17 || h.Key == 36) {
+		a = saslAPIs[h.Key]
+	}
 	switch {
 	case a == nil:
 		return &unsupported{errUnknownAPI, h.Key, h.Version}
@@ -164,10 +175,14 @@ type unsupported struct {
 
 func (e *unsupported) Unwrap() error { return e.error }
 
-// header reads the header of a request of n bytes, without its tagged fields.
+// header reads the header of a request of n bytes, without its tagged fields. It returns an error if the client must
+// authenticate first.
 func (c *conn) header(h *wire.Header, n int) error {
 	if n < wire.MinHeaderSize {
 		return wire.ErrMalformed
+	}
+	if err := c.admitSize(n); err != nil {
+		return err
 	}
 	b, err := c.in.Peek(wire.MinHeaderSize)
 	if err != nil {
@@ -176,7 +191,7 @@ func (c *conn) header(h *wire.Header, n int) error {
 	if h.Parse(b) > n {
 		return wire.ErrMalformed
 	}
-	return nil
+	return c.admit(h.Key, n)
 }
 
 // gather reads a whole request and the tagged fields of its header.
@@ -204,7 +219,7 @@ func (c *conn) own(a *api, h *wire.Header, n int) error {
 	elements := 0
 	if n > freeElements && h.Version <= a.max { // a shorter request cannot have more elements than this
 		var ok bool
-		if elements, ok = wire.Validate(a.key, h.Version, h.Version >= a.flexible, b[h.Size:]); !ok {
+		if elements, ok = wire.Validate(a.key, h.Version, h.Version >= a.flexible, b[h.Size:]); !ok || elements > freeElements && c.isStranger() {
 			return wire.ErrMalformed
 		}
 	}
@@ -386,6 +401,9 @@ func (c *conn) finish(err error) {
 	c.flushed()
 	c.close(err)
 	c.flushed()
+	if c.session != nil {
+		c.session.Close()
+	}
 	if c.broker != nil {
 		c.broker.Wait()
 	}

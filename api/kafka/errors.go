@@ -34,6 +34,7 @@ var (
 	errVersion    = errors.New("kcoord does not serve this version of the API")
 	errDenied     = errors.New("the client must not use request versions that Kafka 4 removed")
 	errBrokerIdle = fmt.Errorf("%w while it was idle", proxy.ErrBroker)
+	errBrokerSlow = fmt.Errorf("%w: it did not answer within %s", proxy.ErrBroker, askTimeout)
 	errSockets    = errors.New("too many connections for the limit of open files: raise the limit (LimitNOFILE, ulimit -n), or set max.connections")
 	errLimit      = errors.New("too many connections (max.connections or max.connections.per.ip)")
 	errIdle       = errors.New("the connection was idle for connections.max.idle.ms")

@@ -73,15 +73,15 @@ func (c *conn) coordinatorAddress(typ int8) (code int16, at nodeAddress) {
 		return codeInvalidRequest, none
 	}
 	if c.srv.o.Quorum != nil {
-		if at, ok := c.srv.leaderAddress(); ok {
+		if at, ok := c.leaderAddress(); ok {
 			return 0, at
 		}
 		return codeNotAvailable, none
 	}
-	if c.srv.o.Gateway != nil {
+	if c.port.listener.Gateway != nil {
 		if id := c.coordinatorNode(); id >= 0 {
 			host, _, _ := net.SplitHostPort(c.nc.LocalAddr().String())
-			if at, ok := c.srv.o.Gateway.Address(id, host); ok {
+			if at, ok := c.port.listener.Gateway.Address(id, host); ok {
 				return 0, nodeAddress{id, at.Host, int32(at.Port)}
 			}
 		}
@@ -91,7 +91,7 @@ func (c *conn) coordinatorAddress(typ int8) (code int16, at nodeAddress) {
 	if !known || cluster.NodeID < 0 {
 		return codeNotAvailable, none
 	}
-	address := c.srv.o.Advertised
+	address := c.port.listener.Advertised
 	if address == "" {
 		address = c.nc.LocalAddr().String()
 	}
@@ -112,7 +112,7 @@ func (c *conn) coordinatorNode() int32 {
 		return c.port.node
 	}
 	for _, id := range live {
-		if c.srv.o.Gateway.HasPort(id) {
+		if c.port.listener.Gateway.HasPort(id) {
 			return id
 		}
 	}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
@@ -123,7 +125,7 @@ func (c *conn) connectToBroker() error {
 		c.srv.sockets.give()
 		return fmt.Errorf("%w: %w", proxy.ErrBroker, err)
 	}
-	b := proxy.NewBrokerConn(nc, c.srv.o.Gateway, &c.activity, c.done)
+	b := proxy.NewBrokerConn(nc, c.port.listener.Gateway, &c.activity, c.done)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closeErr != nil {
@@ -138,6 +140,9 @@ func (c *conn) connectToBroker() error {
 
 // dialBroker connects to the broker of the port that the client has connected to.
 func (c *conn) dialBroker() (net.Conn, error) {
+	if dial := c.port.listener.Dial; dial != nil {
+		return dial(c.context(), c.port.node, c.certificate)
+	}
 	up := c.srv.o.Upstream
 	if c.port.node < 0 {
 		return up.Dial(c.context())
@@ -147,6 +152,44 @@ func (c *conn) dialBroker() (net.Conn, error) {
 		return nil, fmt.Errorf("broker %d was not seen yet", c.port.node)
 	}
 	return n.Dial(c.context())
+}
+
+// askTimeout limits a request that kcoord sends for a client. It is the default request.timeout.ms of Kafka's clients.
+const askTimeout = 30 * time.Second
+
+// ownRequests sends requests that kcoord has built over a client's connection to the broker.
+type ownRequests struct {
+	c        *conn
+	clientID string
+}
+
+// askBroker returns the client's own connection to the broker. Only the reader may use it.
+func (c *conn) askBroker() access.Broker { return ownRequests{c, c.clientID} }
+
+// Ask implements access.Broker. It first waits until the broker has answered all forwarded requests.
+func (o ownRequests) Ask(req kmsg.Request) (kmsg.Response, error) {
+	c := o.c
+	if err := c.connectToBroker(); err != nil {
+		return nil, err
+	}
+	if err := c.awaitForwarded(); err != nil {
+		return nil, err
+	}
+	limit := time.AfterFunc(askTimeout, func() { c.close(errBrokerSlow) })
+	defer limit.Stop()
+	return c.broker.Exchange(&wire.Header{ClientID: []byte(o.clientID)}).Ask(req, func(int) error { return nil })
+}
+
+func (c *conn) awaitForwarded() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.forwarded > 0 && c.closeErr == nil && c.brokerErr == nil {
+		if c.draining {
+			return errDrained
+		}
+		c.changed.Wait()
+	}
+	return cmp.Or(c.closeErr, c.brokerErr)
 }
 
 // Arrived implements proxy.Responses.
@@ -187,7 +230,7 @@ func (c *conn) markAnswered(size, correlationID int32) *call {
 // directly. Earlier requests for kcoord still get their responses, unless they are parked.
 func (c *conn) BrokerLost(err error) {
 	if !errors.Is(err, wire.ErrMismatch) {
-		if n := c.srv.o.Upstream.Node(c.port.node); n != nil {
+		if n := c.srv.o.Upstream.Node(c.port.node); n != nil && !c.isStranger() { // a failed login says nothing about the broker
 			n.Lost()
 		}
 		err = c.brokerLostError(err)

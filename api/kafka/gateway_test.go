@@ -64,14 +64,14 @@ func newCluster(t *testing.T, rest *proxy.Address, mapped ...int32) *cluster {
 	}
 	c.up = upstream.Open(upstream.Options{Seeds: []string{c.nodes[1].l.Addr().String(), c.nodes[2].l.Addr().String()}, Log: log, Refresh: 50 * time.Millisecond, OnBrokers: c.gw.See})
 	<-c.up.Ready()
-	c.srv = New(Options{Coordinator: newRecordingCoordinator(replyOK), Upstream: c.up, Gateway: c.gw, Log: log})
+	c.srv = New(Options{Coordinator: newRecordingCoordinator(replyOK), Upstream: c.up, Log: log})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	c.own = l.Addr().String()
 	served := make(chan error, 1)
-	go func() { served <- c.srv.Serve(l) }()
+	go func() { served <- c.srv.Serve(l, &Listener{Gateway: c.gw}) }()
 	t.Cleanup(func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()

@@ -214,6 +214,11 @@ type testServer struct {
 
 func newTestServer(t testing.TB, decide func(group.Request) (group.Response, error, bool), change ...func(*Options)) *testServer {
 	t.Helper()
+	return newListenerServer(t, &Listener{}, decide, change...)
+}
+
+func newListenerServer(t testing.TB, listener *Listener, decide func(group.Request) (group.Response, error, bool), change ...func(*Options)) *testServer {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -236,7 +241,7 @@ func newTestServer(t testing.TB, decide func(group.Request) (group.Response, err
 	}
 	s.srv = New(o)
 	served := make(chan error, 1)
-	go func() { served <- s.srv.Serve(l) }()
+	go func() { served <- s.srv.Serve(l, listener) }()
 	t.Cleanup(func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel() // do not wait for requests; some tests have called Shutdown before

@@ -2,6 +2,8 @@ package kafka
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -28,6 +30,7 @@ const (
 type memory struct {
 	elements *semaphore.Weighted
 	buffers  *semaphore.Weighted
+	logins   largeLogins
 }
 
 func newMemory() memory {
@@ -50,6 +53,24 @@ func (m *memory) reserve(ctx context.Context, elements int) (release func(), err
 		return nil, wire.ErrMemory
 	}
 	return func() { m.elements.Release(n) }, nil
+}
+
+// largeLogins contains the strangers that have sent a frame of more than smallLoginBytes.
+type largeLogins struct {
+	mu    sync.Mutex
+	conns []*conn
+}
+
+// add returns false if there are too many such strangers.
+func (l *largeLogins) add(c *conn) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.conns = slices.DeleteFunc(l.conns, func(o *conn) bool { return o == c || !o.isStranger() || o.endError() != nil })
+	if len(l.conns) >= maxLargeLogins {
+		return false
+	}
+	l.conns = append(l.conns, c)
+	return true
 }
 
 // gatherValid reads a whole request of n bytes, checks its layout, and reserves memory for its elements like

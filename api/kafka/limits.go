@@ -14,6 +14,10 @@ type Limits struct {
 	MaxConnectionsPerIP int           // max.connections.per.ip
 	MaxIdle             time.Duration // connections.max.idle.ms
 
+	AuthenticationTimeout time.Duration // authentication.timeout.ms
+	MaxSASLBytes          int           // sasl.server.max.receive.size
+	AllowFor, DenyFor     time.Duration // how long the broker's decisions are cached; 0: not at all
+
 	OldClients clients.Policy
 }
 
@@ -26,6 +30,12 @@ func (l *Limits) defaults() {
 	}
 	if l.MaxConnectionsPerIP <= 0 {
 		l.MaxConnectionsPerIP = 1<<31 - 1
+	}
+	if l.AuthenticationTimeout <= 0 {
+		l.AuthenticationTimeout = 10 * time.Second
+	}
+	if l.MaxSASLBytes <= 0 {
+		l.MaxSASLBytes = 512 << 10
 	}
 	if l.MaxIdle <= 0 {
 		l.MaxIdle = 10 * time.Minute

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
@@ -23,7 +24,7 @@ import (
 //	kafka_server_socketserver_connections                          open connections
 //	kafka_server_socketserver_connections_total                    accepted connections
 //	kafka_server_socketserver_connections_refused_total            connections over max.connections or max.connections.per.ip
-//	kcoord_listener_connections_closed_total{reason}               closed by kcoord: malformed, too_large, unsupported, idle, upstream, stale, denied
+//	kcoord_listener_connections_closed_total{reason}               closed by kcoord: malformed, too_large, unsupported, idle, upstream, stale, denied, authentication, expired
 //	kcoord_listener_legacy_requests_total{request,version,outcome} requests in versions that Kafka 4 removed: allowed, warned, denied
 //	kcoord_transactions_legacy_commits_total{outcome}              transactional commits that name no member: allowed, warned, denied
 //	kcoord_transactions_stale_requests_total                       requests whose producer has a newer connection
@@ -124,6 +125,7 @@ func (m *metrics) disconnected(err error) {
 		{wire.ErrMalformed, "malformed"}, {wire.ErrNegativeSize, "malformed"}, {wire.ErrTooLarge, "too_large"}, {wire.ErrMemory, "too_large"}, {errUnknownAPI, "unsupported"},
 		{errVersion, "unsupported"}, {errIdle, "idle"}, {proxy.ErrBroker, "upstream"}, {wire.ErrMismatch, "upstream"},
 		{errStale, "stale"}, {errRefused, "malformed"}, {errDenied, "denied"},
+		{access.ErrAuthentication, "authentication"}, {access.ErrExpired, "expired"},
 	} {
 		if errors.Is(err, r.err) {
 			m.closed.WithLabelValues(r.reason).Inc()

@@ -43,9 +43,29 @@ type Leader interface {
 
 // Peer is a node of the quorum, as clients see it.
 type Peer struct {
-	Node    int32 // its id in the quorum
-	Broker  int32 // the broker behind a sidecar; -1 for a gateway, or if the broker is unknown
-	Address proxy.Address
+	Node    int32         // its id in the quorum
+	Broker  int32         // the broker behind a sidecar; -1 for a gateway, or if the broker is unknown
+	Address proxy.Address // the address of its first listener
+	// Listeners contains its addresses by the names of its listeners. It is empty for releases without named listeners.
+	Listeners map[string]proxy.Address
+}
+
+// on returns the peer as the clients of a listener see it. It returns false if the peer has no listener of that name.
+func (p Peer) on(l *Listener) (Peer, bool) {
+	ok := true
+	if len(p.Listeners) > 0 {
+		p.Address, ok = p.Listeners[l.Name]
+	}
+	return p, ok
+}
+
+// leader returns the leader, if the client can reach it.
+func (c *conn) leader() (Peer, bool) {
+	leader, ok := c.srv.o.Quorum.Leader()
+	if !ok {
+		return Peer{}, false
+	}
+	return leader.on(c.port.listener)
 }
 
 // nextFrame waits for the next request, and returns its size. It also sets the role in which the request is handled.
@@ -121,7 +141,7 @@ func (s *Server) topicsChanged(deleted bool) {
 func (s *Server) hasLeaderAtOtherBroker() bool {
 	leader, ok := s.o.Quorum.Leader()
 	cluster, _ := s.o.Upstream.Cluster()
-	return ok && s.o.Gateway == nil && leader.Broker >= 0 && leader.Broker != cluster.NodeID
+	return ok && leader.Broker >= 0 && leader.Broker != cluster.NodeID
 }
 
 // follower takes the place of the coordinator on a node that does not lead.
@@ -179,11 +199,11 @@ func (p Peer) asBroker() proxy.ExtraBroker {
 
 // leaderAddress returns where clients find the leader. It waits during an election, because clients back off after
 // COORDINATOR_NOT_AVAILABLE, and some give up their partitions.
-func (s *Server) leaderAddress() (nodeAddress, bool) {
-	s.o.Quorum.AwaitLeader(s.ctx)
-	leader, ok := s.o.Quorum.Leader()
+func (c *conn) leaderAddress() (nodeAddress, bool) {
+	c.srv.o.Quorum.AwaitLeader(c.context())
+	leader, ok := c.leader()
 	id := leader.Broker
-	if s.o.Gateway != nil {
+	if c.port.listener.Gateway != nil {
 		id = leader.asBroker().ID
 	}
 	return nodeAddress{id, leader.Address.Host, int32(leader.Address.Port)}, ok && id >= 0
@@ -193,16 +213,16 @@ func (s *Server) leaderAddress() (nodeAddress, bool) {
 // coordinator's address there, and the brokers' entries name the ports of this node.
 func (c *conn) extraBrokers() (extra []proxy.ExtraBroker) {
 	q := c.srv.o.Quorum
-	if q == nil || c.srv.o.Gateway == nil {
+	if q == nil || c.port.listener.Gateway == nil {
 		return nil
 	}
-	leader, hasLeader := q.Leader()
+	leader, hasLeader := c.leader()
 	if hasLeader {
 		extra = append(extra, leader.asBroker())
 	}
 	if c.needsStandbys.Load() {
 		for _, p := range q.Standbys() {
-			if !hasLeader || p.Node != leader.Node {
+			if p, ok := p.on(c.port.listener); ok && (!hasLeader || p.Node != leader.Node) {
 				extra = append(extra, p.asBroker())
 			}
 		}

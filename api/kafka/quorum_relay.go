@@ -56,7 +56,7 @@ func (s *Server) Answer(ctx context.Context, role *Role, client string, frame []
 	near, far := net.Pipe()
 	defer near.Close()
 	defer context.AfterFunc(ctx, func() { near.Close() })()
-	c := newConn(s, relayedConn{far, net.TCPAddrFromAddrPort(from)}, &port{node: -1})
+	c := newConn(s, relayedConn{far, net.TCPAddrFromAddrPort(from)}, &port{listener: &Listener{}, node: -1})
 	c.role, c.isRelayed = role, true
 	s.start(c)
 	if _, err := near.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...)); err != nil {

@@ -32,11 +32,6 @@ type Options struct {
 	Embedded bool
 
 	Upstream *upstream.Broker
-	// Gateway has a port for each broker of a cluster. nil: kcoord is a sidecar of one broker.
-	Gateway *proxy.Gateway
-	// Advertised is the host:port where clients find the coordinator. If it is empty, each client gets the address that
-	// it has connected to.
-	Advertised string
 	// Instance identifies this process; see upstream.Instance.
 	Instance string
 
@@ -104,17 +99,7 @@ func New(o Options) *Server {
 	s.Limit(o.Limits)
 	s.running.Add(1)
 	go s.sweep()
-	if o.Gateway != nil {
-		o.Gateway.Serve(func(p *proxy.Port) { s.serveBroker(&port{node: p.Node, l: p.Listener}) })
-	}
 	return s
-}
-
-// port is a listener of the server.
-type port struct {
-	node      int32 // the broker whose clients use it; -1: kcoord's own port
-	l         net.Listener
-	announced atomic.Pointer[announcement]
 }
 
 // serveBroker serves a broker's port until the server is shut down.
@@ -134,8 +119,13 @@ func (s *Server) serveBroker(p *port) {
 	}()
 }
 
-// Serve accepts connections until the listener fails or the server is shut down.
-func (s *Server) Serve(l net.Listener) error { return s.serve(&port{node: -1, l: l}) }
+// Serve accepts the connections of a listener until its socket l fails or the server is shut down.
+func (s *Server) Serve(l net.Listener, listener *Listener) error {
+	if listener.Gateway != nil {
+		listener.Gateway.Serve(func(p *proxy.Port) { s.serveBroker(&port{listener: listener, node: p.Node, l: p.Listener}) })
+	}
+	return s.serve(&port{listener: listener, node: -1, l: l})
+}
 
 func (s *Server) serve(p *port) error {
 	l := p.l

@@ -67,7 +67,7 @@ func served(transactionVersion int16) []api {
 		{key: 14, min: 0, max: 5, handle: (*call).syncGroup, parks: true},
 		{key: 15, min: 0, max: 6, handle: (*call).describeGroups},
 		{key: 16, min: 0, max: 5, handle: (*call).listGroups},
-		{key: 17, min: 0, max: 1}, // SaslHandshake: the broker answers that it does not expect one
+		{key: 17, min: 0, max: 1}, // SaslHandshake; see saslAPIs
 		{key: 18, min: 0, max: 5, handle: (*call).apiVersions},
 		{key: 19, min: 0, current: 2, max: 7, topics: true},                // CreateTopics
 		{key: 20, min: 0, current: 1, max: 6, topics: true, deletes: true}, // DeleteTopics

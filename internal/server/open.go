@@ -139,7 +139,9 @@ func (s *server) serveClients(l listeners, advertised string) error {
 		}
 		return nil
 	})
-	s.serve("kafka", func() error { return s.kafka.Serve(l.kafka) })
+	s.serve("kafka", func() error {
+		return s.kafka.Serve(l.kafka, &kafka.Listener{Gateway: s.gateway, Advertised: s.config.Advertise})
+	})
 	if s.quorum != nil {
 		s.quorum.serve(a)
 	}
@@ -164,7 +166,7 @@ func (s *server) serveHTTP(l net.Listener, broker *admin.Broker) {
 func (s *server) newKafka() *kafka.Server {
 	o := kafka.Options{
 		OffsetsPartitions: int32(s.config.Shards), TransactionVersion: s.config.Txn.TransactionVersion, Embedded: s.isEmbedded,
-		Upstream: s.upstream, Gateway: s.gateway, Advertised: s.config.Advertise, Instance: s.instance,
+		Upstream: s.upstream, Instance: s.instance,
 		Limits: kafkaLimits(s.config), MaxSockets: s.fileLimits.sockets, Log: s.log, Metrics: s.metrics,
 	}
 	if s.quorum != nil {

@@ -31,8 +31,8 @@ func (e Exchange) Tell(req kmsg.Request) error {
 	return e.b.Send(e.format.AppendRequest(nil, req, e.correlationID))
 }
 
-// Ask sends a request in a version without tagged fields, and returns the response. Before it reads the response, it
-// calls admit with its size. If admit fails, Ask skips the response and returns that error.
+// Ask sends a request and returns the response. Before it reads the response, it calls admit with its size.
+// If admit fails, Ask skips the response and returns that error.
 func (e Exchange) Ask(req kmsg.Request, admit func(size int) error) (kmsg.Response, error) {
 	e.b.asking.Store(true)
 	if err := e.Tell(req); err != nil {
@@ -52,8 +52,8 @@ func (e Exchange) Ask(req kmsg.Request, admit func(size int) error) (kmsg.Respon
 	if err != nil {
 		return nil, err
 	}
-	if resp.ReadFrom(body) != nil {
-		return nil, wire.ErrMismatch
+	if err := wire.DecodeResponse(resp, body); err != nil {
+		return nil, err
 	}
 	return resp, nil
 }

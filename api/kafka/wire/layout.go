@@ -41,6 +41,7 @@ var layouts = map[int16][]field{
 	14: layout("s i s s@3 s@5 s@5 [s b]"),                             // SyncGroup
 	15: layout("[s] z@3"),                                             // DescribeGroups
 	16: layout("[s]@4 [s]@5"),                                         // ListGroups
+	17: layout("s"),                                                   // SaslHandshake
 	18: layout("s@3 s@3 s@5 i@5"),                                     // ApiVersions
 	22: layout("s i l@3 h@3"),                                         // InitProducerId
 	24: layout("[s l h z [s [i]]]@4 s@-3 l@-3 h@-3 [s [i]]@-3"),       // AddPartitionsToTxn
@@ -48,6 +49,7 @@ var layouts = map[int16][]field{
 	26: layout("s l h z"),                                             // EndTxn
 	27: layout("[l h z [s [i]] i z@2]"),                               // WriteTxnMarkers
 	28: layout("s s l h i@3 s@3 s@3 [s@-5 u@6 [i l i@2 s]]"),          // TxnOffsetCommit
+	36: layout("b"),                                                   // SaslAuthenticate
 	42: layout("[s]"),                                                 // DeleteGroups
 	47: layout("s [s [i]]"),                                           // OffsetDelete
 	57: layout("i [s h z@-0 z@1] z@1"),                                // UpdateFeatures

@@ -18,3 +18,12 @@ func AppendResponse(out []byte, correlationID int32, resp kmsg.Response) []byte 
 	binary.BigEndian.PutUint32(out[start:], uint32(len(out)-start-4))
 	return out
 }
+
+// DecodeResponse reads a response in the version that resp has. The bytes begin after the correlation id.
+func DecodeResponse(resp kmsg.Response, b []byte) error {
+	d := NewDecoder(b, resp.IsFlexible() && resp.Key() != int16(kmsg.ApiVersions))
+	if d.SkipTags(); d.Malformed || resp.ReadFrom(d.body) != nil {
+		return ErrMismatch
+	}
+	return nil
+}

@@ -1,0 +1,140 @@
+package kafka
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+)
+
+// Most frames before authentication are short. Only maxLargeLogins connections at a time may send longer ones, so that
+// many strangers together cannot fill the memory.
+const (
+	smallLoginBytes = 16 << 10
+	maxLargeLogins  = 32
+)
+
+var (
+	errLoginTooLarge = fmt.Errorf("%w: the client sent more than sasl.server.max.receive.size bytes in one request", access.ErrAuthentication)
+	errLargeLogins   = fmt.Errorf("%w: too many other clients are sending large SASL tokens", access.ErrAuthentication)
+)
+
+// secure runs before the first request. It completes the TLS handshake, and starts the SASL session.
+func (c *conn) secure() error {
+	l, timeout := c.port.listener, c.srv.limits.Load().AuthenticationTimeout
+	if l.SASL {
+		c.session = access.NewSession(ownRequests{c, "kcoord"}, timeout, c.close)
+	}
+	return nil
+}
+
+// isStranger reports whether the client still has to authenticate with SASL.
+func (c *conn) isStranger() bool { return c.session != nil && !c.session.IsAuthenticated() }
+
+// readRawTokens handles the tokens that follow SaslHandshake 0. It returns when a request arrives.
+func (c *conn) readRawTokens() error {
+	for c.session != nil && c.session.AcceptsTokens() {
+		b, err := c.in.Peek(4)
+		if err != nil {
+			return err
+		}
+		n := int(int32(binary.BigEndian.Uint32(b)))
+		if n < 0 {
+			return wire.ErrNegativeSize
+		}
+		if b, err = c.in.Peek(4 + min(n, 1)); err != nil || !c.session.IsToken(b[4:]) {
+			return err
+		}
+		c.in.Discard(4)
+		if err := c.rawToken(n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rawToken answers a token of n bytes.
+func (c *conn) rawToken(n int) error {
+	if err := c.admitLogin(n); err != nil {
+		return err
+	}
+	token, err := c.in.Peek(n)
+	if err != nil {
+		return err
+	}
+	c.flushed()
+	answer, err := c.session.Token(token)
+	if err != nil {
+		return err
+	}
+	c.in.Discard(n)
+	_, err = c.nc.Write(answer)
+	return err
+}
+
+// admitSize refuses a stranger's request by its size, without waiting for its bytes.
+func (c *conn) admitSize(n int) error {
+	if !c.isStranger() || n <= c.srv.limits.Load().MaxSASLBytes {
+		return nil
+	}
+	err := c.session.Confirm()
+	if errors.Is(err, access.ErrAuthentication) {
+		return errLoginTooLarge
+	}
+	return err
+}
+
+// admit returns an error if the SASL session does not allow a request of n bytes. Only its header has been read.
+func (c *conn) admit(key int16, n int) error {
+	if c.session == nil {
+		return nil
+	}
+	if err := c.session.Admit(key); err != nil {
+		return err
+	}
+	if c.isStranger() {
+		return c.admitLogin(n)
+	}
+	return nil
+}
+
+// admitLogin returns an error if there is no room for a stranger's frame of n bytes.
+func (c *conn) admitLogin(n int) error {
+	switch {
+	case n > c.srv.limits.Load().MaxSASLBytes:
+		return errLoginTooLarge
+	case n > smallLoginBytes && !c.srv.memory.logins.add(c):
+		return errLargeLogins
+	}
+	return nil
+}
+
+// saslAPIs replace their lines of the dispatch table on a listener with SASL.
+var saslAPIs = map[int16]*api{
+	17: {key: 17, max: 1, flexible: 2, handle: (*call).sasl},
+	36: {key: 36, max: 2, flexible: 2, handle: (*call).sasl},
+}
+
+// sasl handles SaslHandshake and SaslAuthenticate requests.
+func (k *call) sasl(body []byte) error {
+	req := kmsg.RequestForKey(k.api.key)
+	req.SetVersion(k.version)
+	if err := wire.DecodeRequest(req, body); err != nil {
+		return err
+	}
+	k.c.forgetRights() // a new token may have other rights
+	resp, err := k.c.session.Handle(req)
+	if resp == nil {
+		return err
+	}
+	k.c.saslErr = err
+	k.completeWith(resp)
+	return nil
+}
+
+// forgetRights empties the connection's cache of rights.
+func (c *conn) forgetRights() {}

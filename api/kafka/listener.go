@@ -1,0 +1,36 @@
+package kafka
+
+import (
+	"context"
+	"crypto/x509"
+	"net"
+	"sync/atomic"
+
+	"github.com/kcoord/kcoord/api/kafka/proxy"
+)
+
+// Listener is one entry of the setting listeners. It stands in front of one listener of the brokers.
+type Listener struct {
+	Name string
+	// Advertised is the host:port where clients find the coordinator. If it is empty, each client gets the address that
+	// it has connected to.
+	Advertised string
+	// Gateway has a port for each broker of a cluster. nil: kcoord is a sidecar of one broker.
+	Gateway *proxy.Gateway
+
+	SASL      bool // clients must authenticate with SASL
+	Authorize bool // kcoord asks the broker about the rights of clients
+
+	// Dial opens a client's own connection to a broker, or to any broker if node is negative. The connection must not
+	// have the identity of kcoord's account. The certificate is nil if the client has none. Default: a plain connection
+	// from Options.Upstream.
+	Dial func(ctx context.Context, node int32, client *x509.Certificate) (net.Conn, error)
+}
+
+// port is a socket of a listener. A gateway's listener has one for each broker.
+type port struct {
+	listener  *Listener
+	node      int32 // the broker whose clients use it; -1: kcoord's own port
+	l         net.Listener
+	announced atomic.Pointer[announcement]
+}
