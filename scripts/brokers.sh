@@ -17,6 +17,12 @@ listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,ROUTED:P
 log.dirs=broker$1
 transaction.partition.verification.enable=false
 PROPERTIES
+  run_broker "$1"
+}
+
+# run_broker ID formats and starts a broker with the settings in $KAFKA_HOME/brokerID.properties.
+run_broker() {
+  local file=$KAFKA_HOME/broker$1.properties
   # kafka.sh would format each broker as a controller.
   [ "$1" = 1 ] || (cd "$KAFKA_HOME" &&
     "$kafka" run kafka.tools.StorageTool format --no-initial-controllers -t AAAAAAAAAAAAAAAAAAAAAQ -c "$file" >/dev/null)
