@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -25,18 +24,12 @@ type Broker struct {
 
 const brokerTimeout = 5 * time.Second
 
-// NewBroker returns a Broker. The function dial connects to the broker that advertises kcoord's own address. Other
-// brokers of the cluster are dialed by the address that they advertise.
-func NewBroker(advertised string, dial func(context.Context) (net.Conn, error)) (*Broker, error) {
-	client, err := kgo.NewClient(
-		kgo.ClientID("kcoord-admin"), kgo.SeedBrokers(advertised), kgo.RequestRetries(2), kgo.RetryTimeout(brokerTimeout),
-		kgo.MetadataMinAge(100*time.Millisecond), // operators ask for topics that they have just created
-		kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-			if address == advertised {
-				return dial(ctx)
-			}
-			return (&net.Dialer{Timeout: brokerTimeout}).DialContext(ctx, network, address)
-		}))
+// NewBroker returns a Broker. The options say how to reach the brokers and how to log in.
+func NewBroker(options ...kgo.Opt) (*Broker, error) {
+	client, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.ClientID("kcoord-admin"), kgo.RequestRetries(2), kgo.RetryTimeout(brokerTimeout),
+		kgo.MetadataMinAge(100 * time.Millisecond), // operators ask for topics that they have just created
+	}, options...)...)
 	if err != nil {
 		return nil, fmt.Errorf("admin: a client for the broker: %w", err)
 	}

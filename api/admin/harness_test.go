@@ -1,10 +1,8 @@
 package admin
 
 import (
-	"context"
 	"crypto/rand"
 	"fmt"
-	"net"
 	"testing"
 	"time"
 
@@ -78,9 +76,7 @@ func newHarness(t *testing.T) *harness {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { w.node.Close(); b.Close() })
-	w.apiBroker, err = NewBroker(w.cluster.ListenAddrs()[0], func(ctx context.Context) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, "tcp", w.cluster.ListenAddrs()[0])
-	})
+	w.apiBroker, err = NewBroker(kgo.SeedBrokers(w.cluster.ListenAddrs()[0]))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -60,7 +60,7 @@ func newKcoord(t *testing.T) *kcoord {
 		Limits: kafka.Limits{MaxRequestBytes: 1 << 20, MaxIdle: time.Hour, MaxConnections: 100, MaxConnectionsPerIP: 100}, Log: zerolog.Nop(),
 	})
 	go func() { _ = k.Serve(l, &kafka.Listener{}) }() // ends with Shutdown
-	broker, err := admin.NewBroker(address, up.Dial)
+	broker, err := admin.NewBroker(up.ClientOptions()...)
 	must(t, err)
 	t.Cleanup(broker.Close)
 	server := admin.New(admin.Options{Coordinator: node, Broker: broker, Node: &adminpb.DescribeNodeResponse{}})

@@ -123,7 +123,7 @@ func (s *server) coordinateAlone() error {
 
 // serveClients starts to serve all listeners.
 func (s *server) serveClients(l listeners, advertised string) error {
-	broker, err := admin.NewBroker(advertised, s.upstream.Dial)
+	broker, err := admin.NewBroker(s.upstream.ClientOptions()...)
 	if err != nil {
 		return err
 	}

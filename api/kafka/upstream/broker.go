@@ -38,6 +38,8 @@ type Broker struct {
 	cluster   atomic.Pointer[Cluster]
 	nodes     atomic.Pointer[nodes]
 	current   atomic.Pointer[string] // in gateway mode: address of the broker that answered the last refresh
+	localAddr atomic.Pointer[string] // in sidecar mode: address that the broker behind kcoord advertises
+	denials   denials
 
 	// Only Broker.run uses these fields.
 	second     *link  // link to a second broker, which may know more topics; see moveToBetter
@@ -56,6 +58,7 @@ func Open(o Options) *Broker {
 		questions: make(chan *question), intervals: make(chan intervals, 1), changed: make(chan struct{}, 1),
 	}
 	b.topics.init(b)
+	b.denials.log, b.denials.latest = o.Log, map[Right]denial{}
 	b.nodes.Store(&nodes{})
 	go b.run(ctx)
 	return b
@@ -91,13 +94,8 @@ func (b *Broker) Down() error {
 	return b.topics.down
 }
 
-// Dial connects to a broker of the cluster that kcoord serves.
-func (b *Broker) Dial(ctx context.Context) (net.Conn, error) {
-	if err := b.awaitCluster(ctx); err != nil {
-		return nil, err
-	}
-	return b.dial(ctx)
-}
+// Dial connects a client without TLS.
+func (b *Broker) Dial(ctx context.Context) (net.Conn, error) { return b.DialClient(ctx, -1, nil) }
 
 // awaitCluster waits until the first refresh has checked the cluster. A broker of another cluster must not get
 // requests: it would apply markers and records to its own topics of the same names. If all seeds have failed,
@@ -130,16 +128,6 @@ func (b *Broker) await(ctx context.Context, event <-chan struct{}) error {
 	}
 }
 
-func (b *Broker) dial(ctx context.Context) (net.Conn, error) {
-	if b.gateway() {
-		nc, _, err := b.dialAny(ctx, "")
-		return nc, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, b.o.Timeout)
-	defer cancel()
-	return b.o.Dial(ctx)
-}
-
 // Versions returns the broker's latest ApiVersions response, or nil if there was none yet. Do not change it.
 func (b *Broker) Versions() *kmsg.ApiVersionsResponse { return b.versions.Load() }
 
@@ -152,14 +140,7 @@ func (b *Broker) run(ctx context.Context) {
 	defer close(b.done)
 	l := b.anyLink()
 	l.onVersions = b.versions.Store
-	dial := l.dial
-	l.dial = func(ctx context.Context) (net.Conn, error) {
-		nc, err := dial(ctx)
-		if err == nil {
-			b.o.OnConnect()
-		}
-		return nc, err
-	}
+	l.onConnect = b.o.OnConnect
 	defer l.close()
 	b.second = b.anyLink()
 	defer b.second.close()

@@ -68,6 +68,11 @@ func (b *Broker) setCluster(resp *kmsg.MetadataResponse) {
 			}
 		}
 	}
+	for _, br := range resp.Brokers {
+		if br.NodeID == c.NodeID {
+			b.localAddr.Store(new(hostPort(br.Host, br.Port)))
+		}
+	}
 	b.cluster.Store(c)
 	b.warnOfBypass(resp, c)
 }

@@ -37,4 +37,12 @@
 // to the controller, it gives no producer ids and never learns about new topics. So no question depends on a single
 // broker. A link stays with a broker while its responses help. After an error, a timeout or a useless response, it
 // continues with the next broker of the cluster.
+//
+// # kcoord's account
+//
+// Links log in with Options.Account; the connections of DialClient never do. A link renews its session on the same
+// connection before it sends a request, so an expired session never looks like a restarted broker or a lost marker.
+//
+// A topic that the account may not describe is missing in complete responses. A question for its name gets
+// TOPIC_AUTHORIZATION_FAILED, whether the topic exists or not. So its offsets remain, and its markers wait.
 package upstream

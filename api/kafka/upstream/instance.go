@@ -27,7 +27,7 @@ func SetInstance(resp *kmsg.ApiVersionsResponse, instance string) {
 
 // Instance returns the instance of the kcoord at the other end of a new connection, or "" if it is not a kcoord.
 // Addresses cannot identify a kcoord, because it can have many addresses: several names, networks, mapped ports and
-// gateway ports. The connection can be used afterwards.
+// gateway ports. Close the connection afterwards: a broker accepts only one ApiVersions request before a SASL login.
 func Instance(ctx context.Context, nc net.Conn) (instance string, err error) {
 	l := &link{nc: nc, timeout: 3 * time.Second, onVersions: func(resp *kmsg.ApiVersionsResponse) {
 		resp.UnknownTags.Each(func(tag uint32, value []byte) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"time"
 
@@ -91,8 +90,7 @@ func (b *Broker) confirmReplaced(ctx context.Context, l *link, resp *kmsg.Metada
 // askEach asks the brokers at some addresses for topics, and checks each response. It stops at the first error.
 func (b *Broker) askEach(ctx context.Context, addrs, names []string, check func(*kmsg.MetadataResponse) error) error {
 	for _, addr := range addrs {
-		l := &link{timeout: b.o.Timeout, onVersions: ignoreVersions}
-		l.dial = func(ctx context.Context) (net.Conn, error) { return b.dialTo(ctx, addr) }
+		l := b.linkTo(addr)
 		resp, err := l.metadata(ctx, names, nil)
 		l.close()
 		if err == nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
 )
 
 // versionsAge is how long a broker's versions and features are used before they are requested again.
@@ -27,37 +28,50 @@ type link struct {
 	dial            func(ctx context.Context) (net.Conn, error)
 	timeout         time.Duration
 	onVersions      func(*kmsg.ApiVersionsResponse) // called with each ApiVersions response
+	await           func(context.Context) error     // must succeed before the link connects; may be nil
+	onConnect       func()                          // called after the login on a new connection; may be nil
+	denials         *denials                        // may be nil
 	nc              net.Conn
+	isNew           bool // the connection was used only for ApiVersions and the login so far
 	correlationID   int32
 	versionsAt      time.Time // when the versions were requested
 	metadataVersion int16     // the highest version of Metadata that both sides support
+
+	mechanism   sasl.Mechanism // nil: no login
+	saslVersion int16          // the version of SaslAuthenticate; -1 if the broker does not have it
+	renewAt     time.Time      // when the session must be renewed; zero: never
+	backoff     loginBackoff
 
 	// Only used in gateway mode, in which the link can connect to any broker of the cluster.
 	addr    string          // address of the current broker, or of the one to try first
 	brokers func() []string // returns the addresses of all brokers; nil if there is only one
 }
 
+// newLink returns a link that logs in with kcoord's account.
+func (b *Broker) newLink(dial func(context.Context) (net.Conn, error)) *link {
+	return &link{dial: dial, timeout: b.o.Timeout, onVersions: ignoreVersions, mechanism: b.o.Account.SASL, denials: &b.denials}
+}
+
+// linkTo returns a link to an address from Metadata.
+func (b *Broker) linkTo(addr string) *link {
+	return b.newLink(func(ctx context.Context) (net.Conn, error) { return b.dialAdvertised(ctx, addr) })
+}
+
 // link returns a link for requests that any broker can answer. In gateway mode, it stays with one broker until that one
 // fails or moveOn is called.
 func (b *Broker) link() *link {
 	l := b.anyLink()
-	dial := l.dial
-	l.dial = func(ctx context.Context) (net.Conn, error) {
-		if err := b.awaitCluster(ctx); err != nil {
-			return nil, err
-		}
-		return dial(ctx)
-	}
+	l.await = b.awaitCluster
 	return l
 }
 
 // anyLink does the same as the method link, but the result also connects to brokers whose cluster is not known yet.
 func (b *Broker) anyLink() *link {
-	l := &link{dial: b.dial, timeout: b.o.Timeout, onVersions: ignoreVersions}
+	l := b.newLink(b.dialUpstream)
 	if b.gateway() {
 		l.brokers = b.addresses
 		l.dial = func(ctx context.Context) (nc net.Conn, err error) {
-			nc, l.addr, err = b.dialAny(ctx, l.addr)
+			nc, l.addr, err = b.dialAny(ctx, l.addr, b.o.Account.TLS)
 			return nc, err
 		}
 	}
@@ -140,24 +154,56 @@ func (l *link) topics(ctx context.Context, names []string, ids [][16]byte) (*kms
 	return resp, nil
 }
 
-// open connects if necessary. It requests the broker's versions if the known ones are too old.
+// open makes the link ready for a request. If necessary, it connects, renews the session, and requests the broker's
+// versions again.
 func (l *link) open(ctx context.Context) error {
 	if l.nc != nil {
-		if time.Since(l.versionsAt) < versionsAge {
-			return nil
-		}
 		// Brokers close idle connections. So after a failure, try a new connection. If the broker hangs, do not ask it
 		// again.
-		if err := l.requestVersions(ctx); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		if err := l.renew(ctx); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			return err
 		}
 	}
+	if time.Now().Before(l.backoff.until) {
+		return l.backoff.err
+	}
+	if l.await != nil {
+		if err := l.await(ctx); err != nil {
+			return fmt.Errorf("upstream: connect to the broker: %w", err)
+		}
+	}
+	return l.backOff(l.connect(ctx))
+}
+
+// renew logs in again first, because a broker accepts nothing else once the session has expired.
+func (l *link) renew(ctx context.Context) error {
+	if !l.renewAt.IsZero() && time.Now().After(l.renewAt) {
+		if err := l.logIn(ctx); err != nil {
+			return err
+		}
+	}
+	if time.Since(l.versionsAt) < versionsAge {
+		return nil
+	}
+	return l.requestVersions(ctx)
+}
+
+func (l *link) connect(ctx context.Context) error {
 	nc, err := l.dial(ctx)
 	if err != nil {
 		return fmt.Errorf("upstream: connect to the broker: %w", err)
 	}
-	l.nc = nc
-	return l.requestVersions(ctx)
+	l.nc, l.isNew = nc, true
+	if err := l.requestVersions(ctx); err != nil {
+		return err
+	}
+	if err := l.logIn(ctx); err != nil {
+		return err
+	}
+	if l.onConnect != nil {
+		l.onConnect()
+	}
+	return nil
 }
 
 func (l *link) requestVersions(ctx context.Context) error {
@@ -178,9 +224,13 @@ func (l *link) requestVersions(ctx context.Context) error {
 		return fmt.Errorf("upstream: ApiVersions: %w", err)
 	}
 	l.metadataVersion = 4 // the first version that can request topics without creating them
+	l.saslVersion = -1
 	for _, k := range resp.ApiKeys {
-		if k.ApiKey == 3 {
+		switch k.ApiKey {
+		case kmsg.Metadata.Int16():
 			l.metadataVersion = min(k.MaxVersion, 12)
+		case kmsg.SASLAuthenticate.Int16():
+			l.saslVersion = min(k.MaxVersion, 1)
 		}
 	}
 	l.onVersions(resp)
@@ -192,12 +242,27 @@ func (l *link) requestVersion(ctx context.Context, version int16) (*kmsg.ApiVers
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = version, SoftwareName, "1"
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
-	return resp, l.ask(ctx, req, resp)
+	return resp, l.exchange(ctx, req, resp)
 }
 
-// ask sends a request and reads its response. After any error it closes the connection, because a late response would
-// look like the response to the next request.
-func (l *link) ask(ctx context.Context, req kmsg.Request, resp kmsg.Response) (err error) {
+// ask sends a request that needs a login, and reads its response. Call open first.
+func (l *link) ask(ctx context.Context, req kmsg.Request, resp kmsg.Response) error {
+	if err := l.exchange(ctx, req, resp); err != nil {
+		if l.isNew && req.Key() == kmsg.Metadata.Int16() {
+			return l.backOff(l.explainMissingLogin(ctx, err))
+		}
+		return err
+	}
+	l.isNew, l.backoff = false, loginBackoff{}
+	if l.denials != nil {
+		l.denials.observe(resp)
+	}
+	return nil
+}
+
+// exchange sends a request and reads its response. After any error it closes the connection, because a late response
+// would look like the response to the next request.
+func (l *link) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Response) (err error) {
 	nc := l.nc
 	defer func() {
 		if err != nil {
@@ -224,7 +289,7 @@ func (l *link) ask(ctx context.Context, req kmsg.Request, resp kmsg.Response) (e
 	}
 	buf = req.AppendTo(buf)
 	binary.BigEndian.PutUint32(buf, uint32(len(buf)-4))
-	if _, err := nc.Write(buf); err != nil {
+	if _, err := nc.Write(buf); err != nil && !wasClosed(err) { // after a close, the read may find a TLS alert
 		return err
 	}
 	body, err := l.response(nc)
@@ -248,7 +313,11 @@ func (l *link) ask(ctx context.Context, req kmsg.Request, resp kmsg.Response) (e
 // response reads the response to the latest request.
 func (l *link) response(nc net.Conn) ([]byte, error) {
 	var head [8]byte
-	if _, err := io.ReadFull(nc, head[:]); err != nil {
+	_, err := io.ReadFull(nc, head[:])
+	if l.isNew {
+		err = explainAlert(head[:], err)
+	}
+	if err != nil {
 		return nil, err
 	}
 	size := int32(binary.BigEndian.Uint32(head[:]))

@@ -144,7 +144,8 @@ func (m *Markers) node(id int32) *markerLink {
 	n := m.nodes[id]
 	if n == nil {
 		n = &markerLink{max: 1}
-		n.l = &link{timeout: markerTimeout, dial: func(ctx context.Context) (net.Conn, error) { return m.dial(ctx, id) }}
+		n.l = m.b.newLink(func(ctx context.Context) (net.Conn, error) { return m.dial(ctx, id) })
+		n.l.timeout, n.l.await = markerTimeout, m.b.awaitCluster
 		n.l.onVersions = func(resp *kmsg.ApiVersionsResponse) {
 			for _, k := range resp.ApiKeys {
 				switch k.ApiKey {
@@ -169,11 +170,11 @@ func (m *Markers) dial(ctx context.Context, id int32) (net.Conn, error) {
 	c, _ := m.b.Cluster()
 	switch {
 	case !m.b.gateway() && (alone || id == c.NodeID):
-		return m.b.Dial(ctx)
+		return m.b.dialUpstream(ctx)
 	case !known:
 		return nil, fmt.Errorf("upstream: the address of broker %d is not known yet", id)
 	}
-	return m.b.dialTo(ctx, addr)
+	return m.b.dialAdvertised(ctx, addr)
 }
 
 // Close closes the connections. No other call may be running.

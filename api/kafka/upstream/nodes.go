@@ -79,14 +79,8 @@ func (n *Node) Addr() string {
 	return n.addr
 }
 
-// Dial opens a connection for forwarded requests.
-func (n *Node) Dial(ctx context.Context) (net.Conn, error) {
-	nc, err := n.b.dialTo(ctx, n.Addr())
-	if err != nil {
-		n.Lost()
-	}
-	return nc, err
-}
+// Dial connects a client without TLS.
+func (n *Node) Dial(ctx context.Context) (net.Conn, error) { return n.b.DialClient(ctx, n.ID, nil) }
 
 // Lost must be called when a connection breaks. The broker may have been upgraded when it returns, so its versions are
 // requested again.
@@ -110,8 +104,9 @@ func (n *Node) Versions(ctx context.Context) *kmsg.ApiVersionsResponse {
 	if !old {
 		return cmp.Or(known, n.b.Versions())
 	}
-	l := &link{timeout: n.b.o.Timeout, onVersions: func(r *kmsg.ApiVersionsResponse) { known = r }}
-	l.dial = func(ctx context.Context) (net.Conn, error) { return n.b.dialTo(ctx, n.Addr()) }
+	l := n.b.linkTo(n.Addr())
+	l.mechanism = nil // brokers answer ApiVersions before the login
+	l.onVersions = func(r *kmsg.ApiVersionsResponse) { known = r }
 	err := l.open(ctx)
 	l.close()
 	n.mu.Lock()
@@ -124,22 +119,15 @@ func (n *Node) Versions(ctx context.Context) *kmsg.ApiVersionsResponse {
 	return cmp.Or(known, n.b.Versions())
 }
 
-// dialTo connects to an address.
-func (b *Broker) dialTo(ctx context.Context, addr string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, b.o.Timeout)
-	defer cancel()
-	return b.o.DialTo(ctx, addr)
-}
-
 // dialAny connects to any broker of the cluster. If the argument first is an address, dialAny tries it before all
 // others. It also returns the address of the broker that it has connected to.
-func (b *Broker) dialAny(ctx context.Context, first string) (net.Conn, string, error) {
+func (b *Broker) dialAny(ctx context.Context, first string, tls Handshake) (net.Conn, string, error) {
 	if at := b.current.Load(); first == "" && at != nil {
 		first = *at
 	}
 	var errs []error
 	for _, addr := range startingWith(first, b.addresses()) {
-		nc, err := b.dialTo(ctx, addr)
+		nc, err := b.dialTo(ctx, addr, tls)
 		if err == nil {
 			return nc, addr, nil
 		}

@@ -8,6 +8,8 @@ import (
 	"github.com/rs/zerolog"
 )
 
+const defaultTimeout = 3 * time.Second
+
 // Options configure a Broker.
 type Options struct {
 	Addr string                                      // host:port of the broker
@@ -17,6 +19,12 @@ type Options struct {
 	Seeds []string
 	// DialTo connects to a broker of a cluster. Default: over TCP.
 	DialTo func(ctx context.Context, addr string) (net.Conn, error)
+	// Account is used for kcoord's own requests, never for those of clients.
+	Account Account
+	// HasSidecars means that the other brokers advertise the addresses of their sidecars. Connections to them use
+	// SidecarTLS instead of Account.TLS.
+	HasSidecars bool
+	SidecarTLS  Handshake
 	// IsSelf reports whether a connection leads back to kcoord itself. Default: this is not checked.
 	IsSelf func(net.Conn) bool
 	// CheckCluster returns an error if kcoord must not serve the cluster with this id. Until it has accepted a cluster,
@@ -56,7 +64,7 @@ func (o *Options) setDefaults() {
 		o.MaxAge = 5 * time.Minute
 	}
 	if o.Timeout <= 0 {
-		o.Timeout = 3 * time.Second
+		o.Timeout = defaultTimeout
 	}
 	if o.OnDeleted == nil {
 		o.OnDeleted = func(map[string][16]byte) error { return nil }

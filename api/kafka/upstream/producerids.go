@@ -60,9 +60,6 @@ func (p *ProducerIDs) Fresh(ctx context.Context, n int) (ids []txn.ProducerID, e
 
 // fromOne requests n ids from one broker. After an error, it also returns the ids that it got before.
 func (p *ProducerIDs) fromOne(ctx context.Context, n int) (ids []txn.ProducerID, err error) {
-	if err := p.l.open(ctx); err != nil {
-		return nil, err
-	}
 	for len(ids) < n {
 		id, err := p.one(ctx)
 		if err != nil {
@@ -76,6 +73,9 @@ func (p *ProducerIDs) fromOne(ctx context.Context, n int) (ids []txn.ProducerID,
 }
 
 func (p *ProducerIDs) one(ctx context.Context) (txn.ProducerID, error) {
+	if err := p.l.open(ctx); err != nil {
+		return 0, err
+	}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.Version = min(p.max, 4)
 	req.TransactionTimeoutMillis, req.ProducerID, req.ProducerEpoch = math.MaxInt32, -1, -1

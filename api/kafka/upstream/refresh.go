@@ -24,7 +24,7 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 	if err != nil {
 		l.moveOn()
 		if b.topics.setDown(time.Now(), err) && ctx.Err() == nil {
-			b.o.Log.Warn().Err(err).Str("broker", b.logName()).Msg("the topics of the broker cannot be read; trying again")
+			b.logDown(err)
 		}
 		return err
 	}
@@ -47,6 +47,14 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 		close(b.ready)
 	}
 	return nil
+}
+
+func (b *Broker) logDown(err error) {
+	if login, ok := errors.AsType[*LoginError](err); ok {
+		b.o.Log.Error().Err(login).Str("broker", b.logName()).Msg("kcoord cannot log in to the broker with its upstream.* settings; trying again")
+		return
+	}
+	b.o.Log.Warn().Err(err).Str("broker", b.logName()).Msg("the topics of the broker cannot be read; trying again")
 }
 
 var errNoBrokers = errors.New("upstream: the Metadata response contains no brokers")

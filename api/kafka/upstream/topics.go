@@ -11,6 +11,10 @@ const (
 	confirmAfterNoTopic = 5 // if the responses contain no topics at all
 )
 
+// deniedPause is how many refreshes pass before kcoord asks again for a topic that its account may not describe. The
+// broker logs each denied question.
+const deniedPause = 30
+
 // Topic is one of the broker's topics.
 type Topic struct {
 	Name       string

@@ -100,7 +100,8 @@ func (t *Topics) updateAll(resp *kmsg.MetadataResponse, now time.Time, changes u
 // updateSuspects updates the view with a response about topics that may have been deleted. It returns the topics whose
 // name has another id now, and those that do not exist. The others still exist, or are checked again later.
 func (t *Topics) updateSuspects(resp *kmsg.MetadataResponse, suspects []string) (replaced, deleted map[string][16]byte) {
-	found, absent := parseTopics(resp, &unknownTopics{})
+	var unknown unknownTopics
+	found, absent := parseTopics(resp, &unknown)
 	replaced, deleted = map[string][16]byte{}, map[string][16]byte{}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -114,6 +115,9 @@ func (t *Topics) updateSuspects(resp *kmsg.MetadataResponse, suspects []string) 
 			deleted[name] = [16]byte{}
 		} else if m != nil {
 			m.responses = 0
+			if errors.Is(unknown.names[name], kerr.TopicAuthorizationFailed) {
+				m.responses = -deniedPause
+			}
 		}
 	}
 	return replaced, deleted
@@ -148,7 +152,7 @@ func (t *Topics) deletingAmong(names []string) (unknown unknownTopics) {
 }
 
 // setDown stores the error of a failed refresh. It reports whether the error should be logged. That is the case for the
-// first error after a successful refresh, and for the first one that concerns another cluster.
+// first error after a successful refresh, and for the first one that concerns another cluster or the login.
 func (t *Topics) setDown(now time.Time, err error) (isNew bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -156,7 +160,8 @@ func (t *Topics) setDown(now time.Time, err error) (isNew bool) {
 		t.stale = true
 	}
 	t.refreshedChanges, t.namesUncertain = t.changes, false // continue to use the old view, but not longer than MaxAge
-	isNew = t.down == nil || errors.Is(err, ErrOtherCluster) && !errors.Is(t.down, ErrOtherCluster)
+	isNew = t.down == nil || errors.Is(err, ErrOtherCluster) && !errors.Is(t.down, ErrOtherCluster) ||
+		isLoginError(err) && !isLoginError(t.down)
 	t.down = err
 	return isNew
 }

@@ -1,0 +1,145 @@
+package upstream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+)
+
+// handshakeTimeout limits a TLS handshake. A busy broker needs longer for it than for accepting the connection.
+const handshakeTimeout = 10 * time.Second
+
+// Handshake starts TLS on a new connection to an address. A nil Handshake means that TLS is not used.
+type Handshake func(ctx context.Context, nc net.Conn, addr string) (net.Conn, error)
+
+// run returns the secured connection. After a failure it closes nc.
+func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
+	if h == nil {
+		return nc, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	secured, err := h(ctx, nc, addr)
+	if err == nil {
+		return secured, nil
+	}
+	nc.Close()
+	switch {
+	case ctx.Err() != nil:
+		return nil, err
+	case wasClosed(err):
+		return nil, loginErrorf("the broker closed the connection during the TLS handshake: check that its listener uses TLS, or correct security.protocol")
+	}
+	return nil, &LoginError{err}
+}
+
+// wasClosed reports whether the other side has closed the connection.
+func wasClosed(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+// Account is the identity of kcoord's own connections. The zero value means PLAINTEXT.
+type Account struct {
+	TLS  Handshake
+	SASL sasl.Mechanism // nil: no login
+}
+
+// Dial connects to an address and starts TLS. It does not log in.
+func (a Account) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	nc, err := (&net.Dialer{Timeout: defaultTimeout}).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	return a.TLS.run(ctx, nc, addr)
+}
+
+// ClientOptions returns the options with which a franz-go client logs in. The function dial must start TLS.
+func (a Account) ClientOptions(seed string, dial func(ctx context.Context, addr string) (net.Conn, error)) []kgo.Opt {
+	options := []kgo.Opt{
+		kgo.SeedBrokers(seed),
+		kgo.Dialer(func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }),
+	}
+	if a.SASL != nil {
+		options = append(options, kgo.SASL(a.SASL))
+	}
+	return options
+}
+
+// ClientOptions returns the options with which a franz-go client reaches all brokers with kcoord's account.
+func (b *Broker) ClientOptions() []kgo.Opt {
+	const seed = "upstream.invalid:9092" // never resolved
+	return b.o.Account.ClientOptions(seed, func(ctx context.Context, addr string) (net.Conn, error) {
+		if err := b.awaitCluster(ctx); err != nil {
+			return nil, err
+		}
+		if local := b.localAddr.Load(); addr == seed || local != nil && addr == *local {
+			return b.dialUpstream(ctx)
+		}
+		return b.dialAdvertised(ctx, addr)
+	})
+}
+
+// DialClient opens a connection for a client's requests. It never uses kcoord's account. The node id -1 means the
+// broker behind a sidecar, or any broker in gateway mode.
+func (b *Broker) DialClient(ctx context.Context, node int32, tls Handshake) (net.Conn, error) {
+	if node < 0 {
+		if err := b.awaitCluster(ctx); err != nil {
+			return nil, err
+		}
+		return b.dial(ctx, tls)
+	}
+	n := b.Node(node)
+	if n == nil {
+		return nil, fmt.Errorf("broker %d was not seen yet", node)
+	}
+	nc, err := b.dialTo(ctx, n.Addr(), tls)
+	if err != nil {
+		n.Lost()
+	}
+	return nc, err
+}
+
+// dialUpstream connects kcoord itself to the broker behind a sidecar, or to any broker in gateway mode.
+func (b *Broker) dialUpstream(ctx context.Context) (net.Conn, error) {
+	return b.dial(ctx, b.o.Account.TLS)
+}
+
+// dialAdvertised connects kcoord itself to an address from Metadata, which may belong to another sidecar.
+func (b *Broker) dialAdvertised(ctx context.Context, addr string) (net.Conn, error) {
+	if b.o.HasSidecars {
+		return b.dialTo(ctx, addr, b.o.SidecarTLS)
+	}
+	return b.dialTo(ctx, addr, b.o.Account.TLS)
+}
+
+func (b *Broker) dial(ctx context.Context, tls Handshake) (net.Conn, error) {
+	if b.gateway() {
+		nc, _, err := b.dialAny(ctx, "", tls)
+		return nc, err
+	}
+	limited, cancel := context.WithTimeout(ctx, b.o.Timeout)
+	defer cancel()
+	nc, err := b.o.Dial(limited)
+	if err != nil {
+		return nil, err
+	}
+	return tls.run(ctx, nc, b.o.Addr)
+}
+
+// dialTo connects to an address.
+func (b *Broker) dialTo(ctx context.Context, addr string, tls Handshake) (net.Conn, error) {
+	limited, cancel := context.WithTimeout(ctx, b.o.Timeout)
+	defer cancel()
+	nc, err := b.o.DialTo(limited, addr)
+	if err != nil {
+		return nil, err
+	}
+	return tls.run(ctx, nc, addr)
+}

@@ -1,0 +1,45 @@
+package upstream
+
+import (
+	"context"
+	"net"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Conn is a command's connection to one broker. It is not safe for concurrent use.
+type Conn struct {
+	l *link
+
+	Versions *kmsg.ApiVersionsResponse
+	Metadata *kmsg.MetadataResponse // without topics
+}
+
+// Connect logs in to a broker, and checks that it answers requests. If TLS or SASL is the reason for a failure, the
+// error wraps a LoginError.
+func Connect(ctx context.Context, addr string, a Account) (*Conn, error) {
+	c := &Conn{l: &link{timeout: handshakeTimeout, mechanism: a.SASL}}
+	c.l.dial = func(ctx context.Context) (net.Conn, error) { return a.Dial(ctx, addr) }
+	c.l.onVersions = func(resp *kmsg.ApiVersionsResponse) { c.Versions = resp }
+	if err := c.l.open(ctx); err != nil {
+		return nil, err
+	}
+	resp, err := c.Request(ctx, &kmsg.MetadataRequest{Version: c.l.metadataVersion, Topics: []kmsg.MetadataRequestTopic{}})
+	if err != nil {
+		return nil, err
+	}
+	c.Metadata = resp.(*kmsg.MetadataResponse)
+	return c, nil
+}
+
+// Request sends a request and returns its response. The caller sets the version.
+func (c *Conn) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if err := c.l.open(ctx); err != nil {
+		return nil, err
+	}
+	resp := req.ResponseKind()
+	return resp, c.l.ask(ctx, req, resp)
+}
+
+// Close closes the connection.
+func (c *Conn) Close() { c.l.close() }

@@ -1,0 +1,125 @@
+package upstream
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Right is a right that kcoord's account needs.
+type Right struct {
+	Operation string // as kafka-acls.sh names it
+	OnTopics  bool   // false: on the cluster
+	Without   string // the effect if it is missing
+}
+
+// The rights of kcoord's account.
+var (
+	DescribeTopics = Right{"Describe", true, "commits and transactions cannot complete"}
+	ReadTopics     = Right{"Read", true, "kcoord cannot detect a restored data folder or hanging transactions"}
+	WriteMarkers   = Right{"ClusterAction", false, "transactions cannot end"}
+	GetProducerIDs = Right{"IdempotentWrite", false, "new transactional producers cannot start"}
+)
+
+// topicDenialAge is how long a denied right on a topic is reported. kcoord may never ask about that topic again.
+const topicDenialAge = 5 * time.Minute
+
+// denials tracks the rights that brokers have denied to kcoord's account.
+type denials struct {
+	log zerolog.Logger
+
+	mu     sync.Mutex
+	latest map[Right]denial
+}
+
+type denial struct {
+	topic string
+	at    time.Time
+}
+
+func (d denial) isCurrent(r Right) bool { return !r.OnTopics || time.Since(d.at) < topicDenialAge }
+
+// MissingRights describes the rights that brokers have denied to kcoord's account, or returns "". It names no topics.
+func (b *Broker) MissingRights() string {
+	b.denials.mu.Lock()
+	defer b.denials.mu.Unlock()
+	var missing []string
+	for r, d := range b.denials.latest {
+		if d.isCurrent(r) {
+			missing = append(missing, r.describeDenial())
+		}
+	}
+	slices.Sort(missing)
+	return strings.Join(missing, "; ")
+}
+
+func (r Right) describeDenial() string {
+	on := "the cluster"
+	if r.OnTopics {
+		on = "some topics"
+	}
+	return fmt.Sprintf("kcoord's account lacks the right %s on %s, so %s", r.Operation, on, r.Without)
+}
+
+// observe records the error codes of a response to kcoord's account.
+func (d *denials) observe(resp kmsg.Response) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch resp := resp.(type) {
+	case *kmsg.MetadataResponse:
+		for i := range resp.Topics {
+			t := &resp.Topics[i]
+			if t.Topic != nil {
+				d.record(DescribeTopics, *t.Topic, t.ErrorCode)
+			}
+			// The denial of a question by id has no name, so only the id can clear it.
+			if t.Topic == nil || len(d.latest) > 0 && t.ErrorCode == 0 {
+				d.record(DescribeTopics, fmt.Sprintf("%x", t.TopicID), t.ErrorCode)
+			}
+		}
+	case *kmsg.InitProducerIDResponse:
+		d.record(GetProducerIDs, "", resp.ErrorCode)
+	case *kmsg.DescribeProducersResponse:
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				d.record(ReadTopics, t.Topic, p.ErrorCode)
+			}
+		}
+	case *kmsg.WriteTxnMarkersResponse:
+		for _, m := range resp.Markers {
+			for _, t := range m.Topics {
+				for _, p := range t.Partitions {
+					d.record(WriteMarkers, "", p.ErrorCode)
+				}
+			}
+		}
+	}
+}
+
+// record logs the first denial of a right, and forgets the denial once the broker allows the same request.
+//
+// REQUIRES: mu held.
+func (d *denials) record(r Right, topic string, code int16) {
+	previous, wasDenied := d.latest[r]
+	if code != kerr.TopicAuthorizationFailed.Code && code != kerr.ClusterAuthorizationFailed.Code {
+		if wasDenied && previous.topic == topic {
+			delete(d.latest, r)
+		}
+		return
+	}
+	d.latest[r] = denial{topic, time.Now()}
+	if wasDenied && previous.isCurrent(r) {
+		return
+	}
+	e := d.log.Error()
+	if r.OnTopics {
+		e = e.Str("topic", topic)
+	}
+	e.Msg(r.describeDenial() + ": run kcoord check for the command that grants it")
+}
