@@ -1,0 +1,86 @@
+package access
+
+import (
+	"strings"
+	"time"
+)
+
+const (
+	// maxCacheBytes limits the memory of a Cache. It is enough for a consumer of about 4,000 topics.
+	maxCacheBytes = 512 << 10
+	// entryBytes estimates the memory of an entry without its name.
+	entryBytes = 96
+)
+
+// Cache remembers the broker's decisions for one connection. The zero value is empty. Only one goroutine may use it.
+type Cache struct {
+	decisions [rightCount]map[string]decision
+	bytes     int
+}
+
+type decision struct {
+	asked     time.Time
+	isAllowed bool
+}
+
+// Freshness selects the cached decisions that are still valid.
+type Freshness struct {
+	Now               time.Time
+	AllowFor, DenyFor time.Duration
+}
+
+// Allows reports whether the cache contains a valid permission. It neither allocates nor asks the broker.
+func (c *Cache) Allows(f Freshness, r Right, name string) bool {
+	d := c.decisions[r][name]
+	return d.isAllowed && f.Now.Sub(d.asked) < f.AllowFor
+}
+
+func (c *Cache) denies(f Freshness, r Right, name string) bool {
+	d, ok := c.decisions[r][name]
+	return ok && !d.isAllowed && f.Now.Sub(d.asked) < f.DenyFor
+}
+
+// Denied returns the names on which the client lacks a right. It asks the broker about names without a valid decision.
+// After an error, the result contains all names that it had to ask about.
+func (c *Cache) Denied(b Broker, f Freshness, r Right, names []string) (map[string]bool, error) {
+	denied := map[string]bool{}
+	var unknown []string
+	for _, name := range names {
+		if denied[name] || c.Allows(f, r, name) {
+			continue
+		}
+		denied[name] = true
+		if !c.denies(f, r, name) {
+			unknown = append(unknown, name)
+		}
+	}
+	allowed, err := decide(b, r, unknown)
+	if err != nil {
+		return denied, err
+	}
+	for _, name := range unknown {
+		c.store(r, name, decision{f.Now, allowed[name]})
+		if allowed[name] {
+			delete(denied, name)
+		}
+	}
+	return denied, nil
+}
+
+// store adds a decision. A full cache starts again empty, because deleting entries would not shrink its maps.
+func (c *Cache) store(r Right, name string, d decision) {
+	if _, ok := c.decisions[r][name]; !ok {
+		size := entryBytes + len(name)
+		if size > maxCacheBytes {
+			return
+		}
+		if c.bytes+size > maxCacheBytes {
+			*c = Cache{}
+		}
+		c.bytes += size
+	}
+	if c.decisions[r] == nil {
+		c.decisions[r] = map[string]decision{}
+	}
+	c.decisions[r][strings.Clone(name)] = d // the name may point into a request
+}
