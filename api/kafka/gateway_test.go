@@ -18,6 +18,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/internal/freeport"
 )
 
 // cluster is a gateway in front of several test brokers.
@@ -283,12 +284,7 @@ func TestGatewayNewBroker(t *testing.T) {
 		}
 	})
 	t.Run("with a rule", func(t *testing.T) {
-		free, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		base := free.Addr().(*net.TCPAddr).Port - 4
-		free.Close()
+		base := freeport.Number() - 4
 		c := newCluster(t, &proxy.Address{Host: "127.0.0.1", Port: base}, 1, 2, 3)
 		c.with(func() { c.shown = append(c.shown, 4) })
 		if got := fmt.Sprint(brokers(c)); got != "[1 2 3 4]" {
@@ -317,7 +313,7 @@ func TestGatewayPortInUse(t *testing.T) {
 
 // TestGatewayPortIsFreed adds a broker whose port is in use. The gateway opens the port as soon as it is free.
 func TestGatewayPortIsFreed(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", freeport.Address())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/internal/freeport"
 )
 
 // Commands of scripts for offsets:
@@ -116,15 +118,14 @@ func consumersOf(ts *testscript.TestScript) []*kgo.Client {
 }
 
 func startBroker(ts *testscript.TestScript, _ bool, args []string) {
-	front, err := listenOnUnusedPort()
+	front, err := net.ResolveTCPAddr("tcp", freeport.Address())
 	ts.Check(err)
-	ts.Check(front.Close())
-	ts.Setenv("FRONT", front.Addr().String())
+	ts.Setenv("FRONT", front.String())
 	b, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(strings.Join(append(args, "kfake")[:1], "")), kfake.SeedTopics(2, "orders"), kfake.ListenFn(func(network, _ string) (net.Listener, error) {
 		l, err := net.Listen(network, "127.0.0.1:0")
 		if err == nil {
 			ts.Setenv("BROKER", l.Addr().String())
-			l = advertisedListener{l, front.Addr()}
+			l = advertisedListener{l, front}
 		}
 		return l, err
 	}))

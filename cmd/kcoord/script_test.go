@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -23,6 +22,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/datafolder"
+	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/internal/launch"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
@@ -64,13 +64,10 @@ func TestScripts(t *testing.T) {
 			env.Setenv("DOCS", docs)
 			env.Setenv("BUSY", busy.Addr().String())
 			env.Setenv("ODD", "odd\x1b[31m\n\u009bname")
-			free, err := listenOnUnusedPort()
-			if err != nil {
-				return err
-			}
-			env.Setenv("FREE", free.Addr().String())
-			env.Setenv("FREE_BY_NAME", fmt.Sprint("localhost:", free.Addr().(*net.TCPAddr).Port))
-			return free.Close()
+			free := freeport.Number()
+			env.Setenv("FREE", fmt.Sprint("127.0.0.1:", free))
+			env.Setenv("FREE_BY_NAME", fmt.Sprint("localhost:", free))
+			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"start": start, "shutdown": shutdown, "hangup": hangup, "await-log": awaitLog, "await-ready": awaitReady, "get": get,
@@ -80,24 +77,6 @@ func TestScripts(t *testing.T) {
 			"request": sendRequest, "eventually": eventually,
 		},
 	})
-}
-
-// usedPorts contains the ports that listenOnUnusedPort has tried.
-var usedPorts sync.Map
-
-// listenOnUnusedPort chooses a port that stays free after the listener is closed. No other script gets it, and it is
-// below the range from which the kernel assigns ports.
-func listenOnUnusedPort() (net.Listener, error) {
-	for range 1000 {
-		port := 30000 + rand.N(2700) // internal/clienttest uses lower ports
-		if _, isUsed := usedPorts.LoadOrStore(port, nil); isUsed {
-			continue
-		}
-		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
-			return l, nil
-		}
-	}
-	return nil, errors.New("found no free port")
 }
 
 // running contains what the commands of a script share, such as its kcoord process and its consumers.

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/internal/launch"
 )
 
@@ -101,15 +102,7 @@ func kafkaClient(t *testing.T, at string) *kgo.Client {
 // TestDrainWithSilentClients shuts kcoord down while clients of its admin and HTTP ports send nothing, or wait for a
 // long request.
 func TestDrainWithSilentClients(t *testing.T) {
-	ports := map[string]string{}
-	for _, name := range []string{"admin", "http"} {
-		free, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		ports[name] = free.Addr().String()
-		free.Close()
-	}
+	ports := map[string]string{"admin": freeport.Address(), "http": freeport.Address()}
 	_, end := startKcoord(t, "dev", "--listen", "127.0.0.1:0", "--data", t.TempDir(), "--admin", ports["admin"], "--http", ports["http"],
 		"--set", "shutdown.timeout.ms=3600000")
 	for name, request := range map[string]string{"admin": "", "http": "GET /debug/pprof/profile?seconds=600 HTTP/1.1\r\nHost: x\r\n\r\n"} {

@@ -15,18 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/internal/freeport"
 )
-
-// freePort returns an address on which nothing listens.
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
 
 func startBroker(t *testing.T, opts ...kfake.Opt) *kfake.Cluster {
 	t.Helper()
@@ -59,7 +49,7 @@ func TestNoBroker(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	all := All(t.Context(), Options{Upstream: freePort(t), Listen: busy.Addr().String(), Advertise: "0.0.0.0:9092", Data: "/proc/kcoord"})
+	all := All(t.Context(), Options{Upstream: freeport.Address(), Listen: busy.Addr().String(), Advertise: "0.0.0.0:9092", Data: "/proc/kcoord"})
 	expect(t, all, Fail, "kcoord cannot listen on "+busy.Addr().String())
 	expect(t, all, Fail, "Clients cannot connect to 0.0.0.0:9092")
 	expect(t, all, Fail, "/proc cannot be written")
@@ -109,7 +99,7 @@ func TestBrokerWithDefaultSettings(t *testing.T) {
 		}
 		joined = listed["reading"].State != "" && listed["reading"].State != "Empty"
 	}
-	all := All(t.Context(), Options{Upstream: b.ListenAddrs()[0], Listen: freePort(t), Data: filepath.Join(t.TempDir(), "a", "b")})
+	all := All(t.Context(), Options{Upstream: b.ListenAddrs()[0], Listen: freeport.Address(), Data: filepath.Join(t.TempDir(), "a", "b")})
 	expect(t, all, OK, "kcoord can listen on ")
 	expect(t, all, OK, "does not exist yet, but can be created")
 	expect(t, all, OK, "for a sync (median of ")
@@ -136,7 +126,7 @@ func TestUnsupportedGroups(t *testing.T) {
 		}
 		return resp, nil, true
 	})
-	all := All(t.Context(), Options{Upstream: b.ListenAddrs()[0], Listen: freePort(t)})
+	all := All(t.Context(), Options{Upstream: b.ListenAddrs()[0], Listen: freeport.Address()})
 	expect(t, all, OK, "None of the broker's groups (4) has members")
 	expect(t, all, Warn, "(2) use a protocol that kcoord does not support yet: new (consumer), queue (share). Set group.protocol=classic")
 }
@@ -160,7 +150,7 @@ func TestBrokerWithoutRights(t *testing.T) {
 		resp.ClusterAuthorizedOperations = 1 << 8 // Describe
 		return resp
 	})
-	all := All(t.Context(), Options{Upstream: b.ListenAddrs()[0], Listen: freePort(t)})
+	all := All(t.Context(), Options{Upstream: b.ListenAddrs()[0], Listen: freeport.Address()})
 	expect(t, all, Fail, "None of the brokers (")
 	expect(t, all, Warn, "The broker's settings cannot be read (CLUSTER_AUTHORIZATION_FAILED)")
 	expect(t, all, Warn, "neither ClusterAction nor Alter")

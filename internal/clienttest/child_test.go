@@ -3,8 +3,6 @@ package clienttest
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os/exec"
 	"strings"
 	"sync"
@@ -13,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/internal/launch"
 )
 
@@ -45,27 +44,13 @@ func start(t testing.TB, settings ...string) *child {
 		}
 	})
 	for range 10 {
-		k.address = freeAddress(t)
+		k.address = freeport.Address()
 		if k.run() == nil {
 			return k
 		}
 	}
 	t.Fatal("kcoord does not start")
 	return nil
-}
-
-// freeAddress returns an address whose port is outside of the kernel's range for outgoing connections. Otherwise an
-// outgoing connection could take the port while kcoord is not running.
-func freeAddress(t testing.TB) string {
-	for range 100 {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 10_000+rand.IntN(20_000)))
-		if err == nil {
-			defer l.Close()
-			return l.Addr().String()
-		}
-	}
-	t.Fatal("no free port")
-	return ""
 }
 
 // restart starts kcoord again with the same folder.

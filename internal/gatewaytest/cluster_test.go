@@ -19,6 +19,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/internal/freeport"
 )
 
 // brokers contains the node ids of all brokers.
@@ -53,11 +55,10 @@ func run(m *testing.M) (code int, err error) {
 		upstream: map[int32]int{}, in: map[int32]int{},
 		behindSidecar: map[int32]int{}, sidecar: map[int32]int{}, quorum: map[int32]int{},
 	}
-	ports := freePorts(2 + 5*len(brokers))
-	cluster.controller, cluster.own = ports[0], ports[1]
-	for i, id := range brokers {
-		for j, of := range []map[int32]int{cluster.upstream, cluster.in, cluster.behindSidecar, cluster.sidecar, cluster.quorum} {
-			of[id] = ports[2+5*i+j]
+	cluster.controller, cluster.own = freeport.Number(), freeport.Number()
+	for _, id := range brokers {
+		for _, of := range []map[int32]int{cluster.upstream, cluster.in, cluster.behindSidecar, cluster.sidecar, cluster.quorum} {
+			of[id] = freeport.Number()
 		}
 	}
 	defer func() {
@@ -79,18 +80,6 @@ func run(m *testing.M) (code int, err error) {
 		fmt.Fprintf(os.Stderr, "kcoord's log:\n%s", log)
 	}
 	return code, nil
-}
-
-// freePorts returns ports below the range for outgoing connections. Otherwise an outgoing connection could take a
-// broker's port before the broker restarts.
-func freePorts(n int) (ports []int) {
-	for p := 20000 + os.Getpid()%1000*10; len(ports) < n; p++ {
-		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", p)); err == nil {
-			l.Close()
-			ports = append(ports, p)
-		}
-	}
-	return ports
 }
 
 func (s *setup) file(id int32) string {

@@ -5,12 +5,13 @@ package kafkatest
 import (
 	"bytes"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kcoord/kcoord/internal/freeport"
 )
 
 // broker is an Apache Kafka broker, started by ../shared/kafka/kafka.sh ($KAFKA_SH).
@@ -22,16 +23,6 @@ type broker struct {
 	running    bool
 }
 
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
 func newBroker(t *testing.T) *broker {
 	t.Helper()
 	if os.Getenv("KAFKA_SH") == "" {
@@ -39,7 +30,7 @@ func newBroker(t *testing.T) *broker {
 	}
 	// kafka.sh stores the log and the process id in its folder under this name.
 	name := fmt.Sprintf("kcoord-test-%d.properties", os.Getpid())
-	b := &broker{t: t, at: freePort(t), controller: freePort(t), properties: filepath.Join(t.TempDir(), name)}
+	b := &broker{t: t, at: freeport.Address(), controller: freeport.Address(), properties: filepath.Join(t.TempDir(), name)}
 	t.Cleanup(func() {
 		if b.running {
 			_, _ = b.sh("stop", b.properties, "KILL")

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kcoord/kcoord/internal/freeport"
 )
 
 // TestKafkaFeatures runs Kafka's command line tool kafka-features against `kcoord dev`, and against kcoord in front of
@@ -16,7 +18,7 @@ func TestKafkaFeatures(t *testing.T) {
 	o := &operator{t: t, dir: t.TempDir(), env: os.Environ()}
 	o.build()
 	t.Run("dev", func(t *testing.T) {
-		front := freePort(t)
+		front := freeport.Address()
 		kcoord := o.start("dev", "--listen", front, "--data", o.dir+"/dev")
 		features(t, o, b, front)
 		// Change all features to those of a release, and back.
@@ -26,7 +28,7 @@ func TestKafkaFeatures(t *testing.T) {
 		kcoord.stop()
 	})
 	t.Run("serve", func(t *testing.T) {
-		front := freePort(t)
+		front := freeport.Address()
 		b.start(front, "transaction.partition.verification.enable=false")
 		kcoord := o.start("serve", "--listen", front, "--upstream", b.at, "--data", o.dir+"/serve")
 		features(t, o, b, front)

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
@@ -74,8 +75,8 @@ func newSidecar(t *testing.T) (*broker, *operator, *reader) {
 	b := newBroker(t)
 	o := &operator{t: t, dir: t.TempDir()}
 	o.build()
-	front := freePort(t)
-	o.admin = freePort(t)
+	front := freeport.Address()
+	o.admin = freeport.Address()
 	o.env = append(os.Environ(), "KCOORD_ADMIN="+o.admin)
 	b.start(front, "transaction.partition.verification.enable=false")
 	o.serve = []string{"serve", "--listen", front, "--upstream", b.at, "--data", filepath.Join(o.dir, "data"), "--properties", b.properties, "--admin", o.admin}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/internal/lateproxy"
 )
 
@@ -24,7 +25,7 @@ func TestLateRequestsToTheBroker(t *testing.T) {
 	b := newBroker(t)
 	o := &operator{t: t, dir: t.TempDir(), env: os.Environ()}
 	o.build()
-	front := freePort(t)
+	front := freeport.Address()
 	b.start(front, "transaction.partition.verification.enable=false")
 	toBroker := lateproxy.Start(t, b.at)
 	serve := func() *process {

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/internal/launch"
 )
 
@@ -28,7 +29,7 @@ func TestMigration(t *testing.T) {
 	b := newBroker(t)
 	o := &operator{t: t, dir: t.TempDir()}
 	o.build()
-	front, adminAt, httpAt := freePort(t), freePort(t), freePort(t)
+	front, adminAt, httpAt := freeport.Address(), freeport.Address(), freeport.Address()
 	o.env = append(os.Environ(), "KCOORD_ADMIN="+adminAt)
 
 	// Start with a plain Kafka and a group that reads from it.

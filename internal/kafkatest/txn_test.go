@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/internal/lateproxy"
 )
 
@@ -28,7 +29,7 @@ func TestJavaExactlyOnce(t *testing.T) {
 	b := newBroker(t)
 	o := &operator{t: t, dir: t.TempDir(), env: os.Environ()}
 	o.build()
-	front := freePort(t)
+	front := freeport.Address()
 	b.start(front, "transaction.partition.verification.enable=false", "transaction.abort.timed.out.transaction.cleanup.interval.ms=500")
 	toBroker := lateproxy.Start(t, b.at)
 	serve := func() *process {
