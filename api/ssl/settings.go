@@ -1,5 +1,11 @@
 package ssl
 
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
 // The values of ssl.client.auth.
 const (
 	ClientAuthNone      = "none"
@@ -11,7 +17,7 @@ const (
 type Settings struct {
 	Prefix string // precedes "ssl." in errors, such as "upstream."
 
-	KeystoreType             string // ssl.keystore.type: PEM, PKCS12 or JKS; "" detects it
+	KeystoreType             string // ssl.keystore.type: PEM, PKCS12 or JKS; the content decides
 	KeystoreLocation         string // ssl.keystore.location
 	KeystorePassword         string // ssl.keystore.password; a secret
 	KeystoreKey              string // ssl.keystore.key: PEM text; a secret
@@ -19,7 +25,7 @@ type Settings struct {
 	KeyLocation              string // ssl.key.location: a PEM file with the key, if the key store has only certificates
 	KeyPassword              string // ssl.key.password; a secret
 
-	TruststoreType         string // ssl.truststore.type: PEM, PKCS12 or JKS; "" detects it
+	TruststoreType         string // ssl.truststore.type: PEM, PKCS12 or JKS; the content decides
 	TruststoreLocation     string // ssl.truststore.location
 	TruststorePassword     string // ssl.truststore.password; a secret
 	TruststoreCertificates string // ssl.truststore.certificates: PEM text
@@ -46,3 +52,32 @@ func (s Settings) HasTruststore() bool {
 
 // ChecksClients reports whether a listener asks its clients for certificates.
 func (s Settings) ChecksClients() bool { return s.ClientAuth != "" && s.ClientAuth != ClientAuthNone }
+
+// errorf returns an error in which each "$" of the format stands for the start of the settings' names.
+func (s Settings) errorf(format string, args ...any) error {
+	return fmt.Errorf(strings.ReplaceAll(format, "$", strings.ReplaceAll(s.Prefix, "%", "%%")+"ssl."), args...)
+}
+
+// check refuses unknown values, and settings that contradict each other.
+func (s Settings) check() error {
+	isType := func(t string) bool { return slices.Contains([]string{"", "PEM", "PKCS12", "JKS"}, strings.ToUpper(t)) }
+	switch {
+	case !isType(s.KeystoreType):
+		return s.errorf("$keystore.type %q is not supported: use PEM, PKCS12 or JKS", s.KeystoreType)
+	case !isType(s.TruststoreType):
+		return s.errorf("$truststore.type %q is not supported: use PEM, PKCS12 or JKS", s.TruststoreType)
+	case s.KeystoreLocation != "" && s.KeystoreKey+s.KeystoreCertificateChain != "":
+		return s.errorf("$keystore.location is set together with $keystore.key or $keystore.certificate.chain: use only one form")
+	case s.KeyLocation != "" && s.KeystoreKey != "":
+		return s.errorf("$key.location and $keystore.key are both set: remove one of them")
+	case s.HasKeystore() && s.KeystoreLocation+s.KeystoreCertificateChain == "":
+		return s.errorf("the key has no certificate: set $keystore.certificate.chain or $keystore.location")
+	case s.TruststoreLocation != "" && s.TruststoreCertificates != "":
+		return s.errorf("$truststore.location and $truststore.certificates are both set: remove one of them")
+	case s.ChecksClients() && s.ClientAuth != ClientAuthRequested && s.ClientAuth != ClientAuthRequired:
+		return s.errorf("$client.auth %q is unknown: use required, requested or none", s.ClientAuth)
+	case s.ChecksClients() && !s.HasTruststore(): // with the system's authorities, anybody could buy a certificate
+		return s.errorf("client certificates cannot be checked without a trust store: set $truststore.location")
+	}
+	return nil
+}

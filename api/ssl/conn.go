@@ -1,0 +1,119 @@
+package ssl
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"syscall"
+)
+
+// Conn is a TLS connection after its handshake.
+type Conn struct {
+	*tls.Conn
+	socket *socket
+}
+
+// Accept runs a listener's handshake, until ctx ends. If that fails, it closes nc.
+func (s *Stores) Accept(ctx context.Context, nc net.Conn) (*Conn, error) {
+	sock := newSocket(nc)
+	return s.handshake(ctx, &Conn{tls.Server(sock, s.serverConfig()), sock})
+}
+
+// Connect runs a client's handshake with the key store's certificate, and returns a *Conn. If that fails, it closes nc.
+// In TLSv1.3, only the first read shows that the server has refused the certificate.
+func (s *Stores) Connect(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
+	return s.connect(ctx, nc, s.ClientConfig(addr))
+}
+
+// ConnectAs is like Connect, but it presents cert. If cert is nil, it presents no certificate.
+func (s *Stores) ConnectAs(ctx context.Context, nc net.Conn, addr string, cert *tls.Certificate) (net.Conn, error) {
+	cfg := s.ClientConfig(addr)
+	cfg.Certificates = nil
+	if cert != nil {
+		// Otherwise Go would connect anonymously to a server that does not trust the issuer.
+		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return cert, nil }
+	}
+	return s.connect(ctx, nc, cfg)
+}
+
+func (s *Stores) connect(ctx context.Context, nc net.Conn, cfg *tls.Config) (net.Conn, error) {
+	sock := newSocket(nc)
+	c, err := s.handshake(ctx, &Conn{tls.Client(sock, cfg), sock})
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func (s *Stores) handshake(ctx context.Context, c *Conn) (*Conn, error) {
+	err := c.HandshakeContext(ctx)
+	if err == nil {
+		return c, nil
+	}
+	c.Close()
+	switch {
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		err = s.settings.errorf("%w: to trust it, add its authority to $truststore.location", err)
+	case errors.As(err, new(x509.HostnameError)):
+		err = s.settings.errorf("%w: add the host to the certificate, or set $endpoint.identification.algorithm to an empty value", err)
+	case errors.As(err, new(tls.RecordHeaderError)):
+		err = fmt.Errorf("%w: use the same security protocol on both sides", err)
+	}
+	return nil, fmt.Errorf("the TLS handshake failed: %w", err)
+}
+
+// Close closes the socket at once. tls.Conn.Close would wait five seconds for a peer that does not read.
+func (c *Conn) Close() error { return c.socket.Close() }
+
+// Peer returns the verified certificate of the other side, or nil if it has presented none.
+func (c *Conn) Peer() *x509.Certificate {
+	if chain := c.ConnectionState().PeerCertificates; len(chain) > 0 {
+		return chain[0]
+	}
+	return nil
+}
+
+// ReadArrived reads the plain text of the records that have arrived completely, and does not wait for more. It leaves
+// errors to the next Read. It must not run concurrently with Read.
+func (c *Conn) ReadArrived(b []byte) (n int) {
+	c.socket.isPolling = true
+	defer func() { c.socket.isPolling = false }()
+	for n < len(b) {
+		got, err := c.Read(b[n:])
+		if n += got; err != nil {
+			break
+		}
+	}
+	return n
+}
+
+// socket is the connection below TLS.
+type socket struct {
+	net.Conn
+	raw       syscall.RawConn // nil if Conn is not a socket of the operating system
+	isPolling bool            // Read does not wait
+}
+
+func newSocket(nc net.Conn) *socket {
+	s := &socket{Conn: nc}
+	if sc, ok := nc.(syscall.Conn); ok {
+		if raw, err := sc.SyscallConn(); err == nil {
+			s.raw = raw
+		}
+	}
+	return s
+}
+
+func (s *socket) Read(b []byte) (int, error) {
+	if !s.isPolling {
+		return s.Conn.Read(b)
+	}
+	if n := s.readArrived(b); n > 0 {
+		return n, nil
+	}
+	return 0, os.ErrDeadlineExceeded // after a timeout, crypto/tls keeps a partial record for the next read
+}

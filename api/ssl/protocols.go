@@ -1,0 +1,76 @@
+package ssl
+
+import (
+	"cmp"
+	"crypto/tls"
+	"slices"
+	"strings"
+)
+
+// protocols contains the versions of TLS and the cipher suites that connections may use.
+type protocols struct {
+	min, max  uint16
+	clientMax uint16   // as in Kafka, ssl.protocol limits only clients
+	suites    []uint16 // nil: Go's defaults
+}
+
+func (s Settings) parseProtocols() (p protocols, err error) {
+	versions, err := s.enabledVersions()
+	if err != nil {
+		return p, err
+	}
+	var withSuites []uint16 // versions
+	supported := tls.CipherSuites()
+	for _, name := range splitList(s.CipherSuites) {
+		i := slices.IndexFunc(supported, func(c *tls.CipherSuite) bool { return c.Name == name })
+		if i < 0 {
+			return p, s.errorf("$cipher.suites: %s is not supported: use suites of TLSv1.3, or ECDHE with GCM or CHACHA20", name)
+		}
+		p.suites, withSuites = append(p.suites, supported[i].ID), append(withSuites, supported[i].SupportedVersions...)
+	}
+	if p.suites != nil {
+		versions = slices.DeleteFunc(versions, func(v uint16) bool { return !slices.Contains(withSuites, v) })
+	}
+	if len(versions) == 0 {
+		return p, s.errorf("$cipher.suites has no suite for the versions in $enabled.protocols: add a suite or a version")
+	}
+	p.min, p.max = slices.Min(versions), slices.Max(versions)
+	switch s.Protocol {
+	case "", "TLS", "SSL", "TLSv1.3":
+		p.clientMax = p.max
+	case "TLSv1.2":
+		p.clientMax = p.min // TLSv1.3 if only that is enabled
+	default:
+		return p, s.errorf("$protocol %q is not supported: use TLSv1.3 or TLSv1.2", s.Protocol)
+	}
+	return p, nil
+}
+
+func (s Settings) enabledVersions() (versions []uint16, err error) {
+	for _, name := range splitList(cmp.Or(s.EnabledProtocols, "TLSv1.2,TLSv1.3")) {
+		switch name {
+		case "TLSv1.2":
+			versions = append(versions, tls.VersionTLS12)
+		case "TLSv1.3":
+			versions = append(versions, tls.VersionTLS13)
+		case "TLSv1", "TLSv1.1": // Kafka's old default lists them; Java also accepts the names and never uses them
+		default:
+			return nil, s.errorf("$enabled.protocols: %s is not supported: use TLSv1.2 or TLSv1.3", name)
+		}
+	}
+	if len(versions) == 0 {
+		return nil, s.errorf("$enabled.protocols %q has no supported version: add TLSv1.2 or TLSv1.3", s.EnabledProtocols)
+	}
+	return versions, nil
+}
+
+func splitList(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
+
+// checkSuite refuses a connection whose suite is not listed. Go ignores the list when it negotiates TLSv1.3.
+func (s *Stores) checkSuite(state tls.ConnectionState) error {
+	if listed := s.protocols.suites; listed != nil && !slices.Contains(listed, state.CipherSuite) {
+		return s.settings.errorf("%s was negotiated but is not in $cipher.suites: add it there, or disable it on the other side",
+			tls.CipherSuiteName(state.CipherSuite))
+	}
+	return nil
+}

@@ -1,0 +1,175 @@
+package ssl
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+)
+
+// Stores is a key store and a trust store, with the protocols that connections may use. Both stores are optional. It is
+// safe for concurrent use.
+type Stores struct {
+	settings  Settings
+	protocols protocols
+	isIssuer  bool // the key store must contain a certificate authority
+
+	reloading sync.Mutex
+	current   atomic.Pointer[content]
+}
+
+// content is the result of one load. It never changes.
+type content struct {
+	sources sources
+	own     *tls.Certificate // nil without a key store
+	trusted *x509.CertPool   // nil: the system's authorities
+}
+
+// sources contains the stores before they are decoded.
+type sources struct{ keystore, key, truststore source }
+
+// source is the content of a file, or the PEM text of a setting.
+type source struct {
+	name string // the setting and the file, for errors
+	data string
+}
+
+// Open checks the settings and loads the stores.
+func Open(settings Settings) (*Stores, error) { return open(settings, false) }
+
+func open(settings Settings, isIssuer bool) (*Stores, error) {
+	if err := settings.check(); err != nil {
+		return nil, err
+	}
+	protocols, err := settings.parseProtocols()
+	if err != nil {
+		return nil, err
+	}
+	s := &Stores{settings: settings, protocols: protocols, isIssuer: isIssuer}
+	if _, err := s.Reload(); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// Reload reads the files, and decodes them if they have changed. After an error, the old content stays in use.
+func (s *Stores) Reload() (changed bool, err error) {
+	s.reloading.Lock()
+	defer s.reloading.Unlock()
+	var next content
+	if next.sources, err = s.settings.read(); err != nil {
+		return false, err
+	}
+	if old := s.current.Load(); old != nil && old.sources == next.sources {
+		return false, nil
+	}
+	if s.settings.HasKeystore() {
+		if next.own, err = s.settings.decodeKeystore(next.sources.keystore, next.sources.key); err != nil {
+			return false, err
+		}
+	}
+	if s.isIssuer && !canSign(next.own.Leaf) {
+		return false, s.settings.errorf("%s: the certificate may not sign others: use one with CA:TRUE and keyCertSign", next.sources.keystore.name)
+	}
+	if s.settings.HasTruststore() {
+		if next.trusted, err = s.settings.decodeTruststore(next.sources.truststore); err != nil {
+			return false, err
+		}
+	}
+	s.current.Store(&next)
+	return true, nil
+}
+
+func (s Settings) read() (all sources, err error) {
+	read := func(fileSetting, path, textSetting, text string) source {
+		if path == "" {
+			return source{s.Prefix + "ssl." + textSetting, text}
+		}
+		data, readErr := os.ReadFile(path)
+		if readErr != nil && err == nil {
+			err = s.errorf("$%s: %w", fileSetting, readErr)
+		}
+		return source{s.Prefix + "ssl." + fileSetting + " " + path, string(data)}
+	}
+	all.keystore = read("keystore.location", s.KeystoreLocation, "keystore.certificate.chain", s.KeystoreCertificateChain)
+	all.key = read("key.location", s.KeyLocation, "keystore.key", s.KeystoreKey)
+	all.truststore = read("truststore.location", s.TruststoreLocation, "truststore.certificates", s.TruststoreCertificates)
+	return all, err
+}
+
+// Certificate returns the key store's certificate, or nil if there is no key store.
+func (s *Stores) Certificate() *x509.Certificate {
+	if own := s.current.Load().own; own != nil {
+		return own.Leaf
+	}
+	return nil
+}
+
+// ServerConfig returns the configuration of a listener. It follows reloads.
+func (s *Stores) ServerConfig() *tls.Config {
+	cfg := s.serverConfig()
+	cfg.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return s.serverConfig(), nil }
+	return cfg
+}
+
+func (s *Stores) serverConfig() *tls.Config {
+	cfg := s.config()
+	if s.settings.ClientAuth == ClientAuthRequested {
+		cfg.ClientAuth = tls.VerifyClientCertIfGiven
+	} else if s.settings.ChecksClients() {
+		cfg.ClientAuth = tls.RequireAndVerifyClientCert
+	}
+	return cfg
+}
+
+// ClientConfig returns the configuration of a connection to addr (HOST:PORT). It does not follow reloads.
+func (s *Stores) ClientConfig(addr string) *tls.Config {
+	cfg := s.config()
+	cfg.MaxVersion, cfg.ServerName = s.protocols.clientMax, addr
+	if host, _, err := net.SplitHostPort(addr); err == nil {
+		cfg.ServerName = host
+	}
+	if s.settings.SkipEndpointIdentification {
+		// Go checks the chain and the name together, or not at all.
+		cfg.InsecureSkipVerify = true
+		cfg.VerifyConnection = func(state tls.ConnectionState) error {
+			if err := verifyChain(state.PeerCertificates, cfg.RootCAs); err != nil {
+				return err
+			}
+			return s.checkSuite(state)
+		}
+	}
+	return cfg
+}
+
+// config returns the part that listeners and clients have in common.
+func (s *Stores) config() *tls.Config {
+	c := s.current.Load()
+	cfg := &tls.Config{
+		MinVersion: s.protocols.min, MaxVersion: s.protocols.max, CipherSuites: s.protocols.suites,
+		RootCAs: c.trusted, ClientCAs: c.trusted, VerifyConnection: s.checkSuite, SessionTicketsDisabled: true,
+		DynamicRecordSizingDisabled: true, // small records help only browsers, and each costs a system call
+	}
+	if c.own != nil {
+		cfg.Certificates = []tls.Certificate{*c.own}
+	}
+	return cfg
+}
+
+// verifyChain checks a server's certificates, but not its name. crypto/tls refuses empty chains earlier.
+func verifyChain(chain []*x509.Certificate, trusted *x509.CertPool) error {
+	if _, err := chain[0].Verify(x509.VerifyOptions{Roots: trusted, Intermediates: newPool(chain[1:])}); err != nil {
+		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
+	}
+	return nil
+}
+
+func newPool(certs []*x509.Certificate) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, c := range certs {
+		pool.AddCert(c)
+	}
+	return pool
+}
