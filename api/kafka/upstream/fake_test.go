@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -37,6 +38,7 @@ type broker struct {
 	// request.
 	producers map[string][]kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 	nodes     []int32 // ids of the brokers in its Metadata, whose addresses are "node:ID"; nil: only itself
+	password  string  // empty: no SASL
 }
 
 func newBroker(topics ...Topic) *broker {
@@ -99,6 +101,7 @@ func (b *broker) hangUp() {
 
 func (b *broker) serve(nc net.Conn) {
 	defer nc.Close()
+	var expires time.Time
 	for {
 		var size [4]byte
 		if _, err := io.ReadFull(nc, size[:]); err != nil {
@@ -119,7 +122,7 @@ func (b *broker) serve(nc net.Conn) {
 		if err := req.ReadFrom(r.Src); err != nil {
 			return
 		}
-		resp := b.answer(req)
+		resp := b.authenticate(req, &expires)
 		if resp == nil {
 			return
 		}
