@@ -31,7 +31,7 @@ func (e *configExplainCommand) Run() error {
 	if err != nil {
 		return err
 	}
-	keys := config.Keys()
+	keys := c.Keys()
 	if e.Key != "" {
 		keys = []string{e.Key}
 	}

@@ -31,14 +31,8 @@ func (d *devCommand) Run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if !c.GatewayListen.Empty() {
-		return usererror.Mark(errors.New("kcoord dev has an embedded broker and cannot be a gateway: remove gateway.listen, or run kcoord serve"))
-	}
-	if c.Upstream != "" {
-		return usererror.Mark(errors.New("kcoord dev has an embedded broker: remove upstream, or run kcoord serve"))
-	}
-	if host, _, _ := net.SplitHostPort(c.Listen); c.Advertise == "" && (host == "" || net.ParseIP(host).IsUnspecified()) {
-		return usererror.Errorf("clients cannot connect to %s: set an address of this machine with --advertise HOST:PORT", c.Listen)
+	if err := checkDevSettings(c); err != nil {
+		return err
 	}
 	if c.Data == "" {
 		if c.Data, err = os.MkdirTemp("", "kcoord-dev-"); err != nil {
@@ -47,6 +41,32 @@ func (d *devCommand) Run(ctx context.Context) (err error) {
 		defer func() { err = errors.Join(err, os.RemoveAll(c.Data)) }()
 	}
 	return server.Run(ctx, server.Options{Config: c, Load: load, Version: version, StartBroker: startEmbedded})
+}
+
+// checkDevSettings refuses the settings that need a real broker.
+func checkDevSettings(c config.Config) error {
+	for _, l := range c.Listeners {
+		host, _, _ := net.SplitHostPort(l.Listen)
+		switch {
+		case !l.GatewayListen.Empty():
+			return usererror.Errorf("kcoord dev has an embedded broker and cannot be a gateway: remove gateway.listen, or run kcoord serve")
+		case l.Upstream.Servers != nil:
+			return usererror.Errorf("kcoord dev has an embedded broker: remove upstream, or run kcoord serve")
+		case l.Upstream.Protocol != config.Plaintext, c.Account.Protocol != config.Plaintext:
+			return usererror.Errorf("kcoord dev has an embedded broker: remove upstream.security.protocol, or run kcoord serve")
+		case l.Protocol.HasSASL():
+			return usererror.Errorf("the embedded broker of kcoord dev has no users for SASL: make listener %s PLAINTEXT or SSL, or run kcoord serve", l.Name)
+		case c.Authorize:
+			return usererror.Errorf("the embedded broker of kcoord dev has no ACLs: remove authorization.enable, or run kcoord serve")
+		case l.Advertise == "" && (host == "" || net.ParseIP(host).IsUnspecified()):
+			setting := "--advertise HOST:PORT"
+			if len(c.Listeners) > 1 {
+				setting = "advertised.listeners"
+			}
+			return usererror.Errorf("clients cannot connect to %s: set an address of this machine with %s", l.Listen, setting)
+		}
+	}
+	return nil
 }
 
 // startEmbedded starts the embedded broker. It keeps its topics in the data folder, next to the coordinator's log.

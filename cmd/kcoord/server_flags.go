@@ -30,7 +30,7 @@ func (f *serverFlags) load(defaults []config.Setting, more ...config.Setting) (c
 	for _, s := range f.Set {
 		key, value, ok := strings.Cut(s, "=")
 		if !ok {
-			return config.Config{}, usererror.Errorf("--set %s: use the form KEY=VALUE", s)
+			return config.Config{}, usererror.Errorf("--set %s: use the form KEY=VALUE", config.ShownKey(s))
 		}
 		sources.Flags = append(sources.Flags, config.Setting{Key: strings.TrimSpace(key), Value: value, Source: "as --set"})
 	}

@@ -77,7 +77,7 @@ var rules = []rule{
 	{of: []string{"api/clients"}, only: []string{}, std: true, why: "the Kafka listener and the admin API share it"},
 	{of: []string{"api/kafka/legacy"}, only: []string{"api/kafka/wire", "storage/recordbatch"}, why: "a translation sees only requests and responses"},
 	{of: []string{"api/client"}, only: []string{"api/admin/adminpb"}, why: "other programs import it, so it must not depend on the server"},
-	{of: []string{"internal/config"}, never: []string{"api/...", "cmd/...", "coordinator/shard", "storage/..."}, why: "settings are only data"},
+	{of: []string{"internal/config"}, only: []string{"api/ssl", "api/kafka/login", "coordinator/group", "coordinator/txn"}, why: "settings are only data"},
 }
 
 // exempt lists packages that the patterns in rule.never do not forbid. Package storage is one of them, because records

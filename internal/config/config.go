@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
@@ -24,6 +26,18 @@ type Config struct {
 
 	GatewayListen    Ports // a port for each broker of the cluster; empty for a sidecar
 	GatewayAdvertise Ports // addresses that clients get for the brokers; by default those of GatewayListen
+
+	// Listeners is never empty. Listen, Advertise and the gateway's ports above are those of the first one.
+	Listeners []Listener
+	Account   Upstream // the keys upstream.* without a listener's prefix
+
+	Authorize             bool          // the broker is asked for the rights of clients
+	AllowFor, DenyFor     time.Duration // how long its answers are cached
+	AuthenticationTimeout time.Duration
+	MaxSASLBytes          int // the largest request before a client has logged in
+
+	AdminSSL    ssl.Settings
+	AdminTokens string // path of the file with the admin API's tokens, or ""
 
 	Quorum Quorum
 
@@ -58,6 +72,14 @@ type Config struct {
 	Ignored []string
 	// Unsupported lists keys that were set but that kcoord does not use yet.
 	Unsupported []string
+	// Warnings describes valid settings that may not have the intended effect.
+	Warnings []string
+
+	// Listeners and Authorize are computed from these values.
+	listeners, advertised []namedAddress
+	protocolOf            map[string]Protocol
+	ssl                   ssl.Settings
+	authorization         string
 
 	settings map[string]Setting // the setting with the highest precedence for each key
 }
@@ -67,6 +89,8 @@ type Setting struct {
 	Key, Value string
 	Source     string // for messages: "in FILE line 3", "in the environment as KCOORD_LISTEN" or "as --listen"; "" for a default
 	properties bool   // the setting is from a properties file, which may contain the broker's settings
+	isFromFile bool
+	precedence int // of the source; 0 for a default
 }
 
 // Sources are all places from which Load reads settings.
@@ -87,19 +111,22 @@ func Load(sources Sources) (Config, error) {
 	settings := map[string]Setting{}
 	ignored := map[string]bool{}
 	for _, s := range all {
+		k, name := findKey(s.Key)
 		if s.properties && isBrokerKey(s.Key) {
+			if k != nil && k.isPerListener() && !strings.HasPrefix(k.Name, "ssl.") {
+				return Config{}, fmt.Errorf("config: %s %s: the listeners in a properties file are the broker's: move kcoord's listeners to a YAML file (--config)", s.Key, s.Source)
+			}
 			ignored[s.Key] = true
 			continue
 		}
-		k, ok := byName[s.Key]
-		if !ok {
+		if k == nil {
 			return Config{}, unknownKeyError(s)
 		}
 		// This also checks settings that are overridden.
-		if err := k.apply(&Config{}, s.Value); err != nil {
-			return Config{}, fmt.Errorf("config: %s = %q %s: %w", s.Key, s.Value, s.Source, err)
+		if err := k.apply(&Config{}, s); err != nil {
+			return Config{}, err
 		}
-		settings[s.Key] = s
+		settings[name] = s
 	}
 	c, err := newConfig(settings)
 	if err != nil {
@@ -107,7 +134,7 @@ func Load(sources Sources) (Config, error) {
 	}
 	c.Ignored = slices.Sorted(maps.Keys(ignored))
 	for name := range settings {
-		if byName[name].Unsupported {
+		if k, _ := findKey(name); k.Unsupported {
 			c.Unsupported = append(c.Unsupported, name)
 		}
 	}
@@ -120,15 +147,16 @@ func newConfig(settings map[string]Setting) (Config, error) {
 	c := Config{settings: settings}
 	for i := range table {
 		k := &table[i]
-		s := effective(settings, k.Name)
-		if err := k.apply(&c, s.Value); err != nil {
-			return Config{}, fmt.Errorf("config: %s = %q %s: %w", s.Key, s.Value, s.Source, err)
+		if err := k.apply(&c, effective(settings, k.Name)); err != nil {
+			return Config{}, err
 		}
 	}
-	if err := checkOrder(settings); err != nil {
+	c.setPrefixes()
+	if err := cmp.Or(checkOrder(settings), c.resolveListeners()); err != nil {
 		return Config{}, err
 	}
-	return c, cmp.Or(c.checkAddresses(), c.Quorum.check())
+	c.Authorize = c.needsAuthorization()
+	return c, cmp.Or(c.checkUpstreams(), c.checkPorts(), c.Quorum.check(), c.checkAdminSSL())
 }
 
 // settings returns the settings of all sources. Later ones override earlier ones.
@@ -149,7 +177,14 @@ func (sources Sources) settings() ([]Setting, error) {
 			return nil, err
 		}
 	}
-	return slices.Concat(sources.Defaults, properties, yaml, env, sources.Flags), nil
+	var all []Setting
+	for precedence, source := range [][]Setting{sources.Defaults, properties, yaml, env, sources.Flags} {
+		for _, s := range source {
+			s.precedence = precedence
+			all = append(all, s)
+		}
+	}
+	return all, nil
 }
 
 // take removes a setting from a list, and returns its value and the rest of the list. It is used for settings that name
@@ -181,12 +216,17 @@ func checkOrder(settings map[string]Setting) error {
 	return nil
 }
 
-// effective returns the setting of a key. If the key is not set, it returns the default, which has no source.
+// effective returns the setting of a key. If the key is not set, it returns the default, which has no source. The
+// key of a listener falls back to the key without the prefix.
 func effective(settings map[string]Setting, key string) Setting {
 	if s, ok := settings[key]; ok {
 		return s
 	}
-	return Setting{Key: key, Value: byName[key].Default}
+	k, _ := findKey(key)
+	if s, ok := settings[k.Name]; ok {
+		return s
+	}
+	return Setting{Key: key, Value: k.Default}
 }
 
 // mustNumber parses a number that was checked before.

@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -29,20 +30,22 @@ func Document(w io.Writer) error {
 	d.line("")
 	d.line("- ↻ SIGHUP reloads this setting. The log shows what changed, and what needs a restart.")
 	d.line("- ° kcoord checks this setting but does not use it yet.")
+	d.line("- † This is a secret. Errors, logs and `kcoord config explain` show `[hidden]`. Do not use `--set` for it: `ps` shows the command line.")
 	d.line("")
 	d.line("## kcoord's own settings")
-	d.section(func(k *Key) bool { return !k.Kafka && !isQuorumKey(k) })
+	d.section(slices.Concat(ownKeys(), legacyCommitKeys(), legacyClientKeys()))
+	d.security()
 	d.line("")
 	d.line("## Settings of a quorum")
 	d.line("")
 	d.line("[A quorum](quorum.md) uses Kafka's names without `controller.`, and has shorter timeouts. kcoord ignores `controller.quorum.*` in a")
 	d.line("properties file, because the file may be the broker's.")
-	d.section(isQuorumKey)
+	d.section(quorumKeys())
 	d.line("")
 	d.line("## Kafka's settings")
 	d.line("")
 	d.line("Names, defaults and limits are the same as in Apache Kafka 4.4.0, except that `max.connections` and `max.connections.per.ip` cannot be 0.")
-	d.section(func(k *Key) bool { return k.Kafka })
+	d.section(kafkaKeys())
 	return d.err
 }
 
@@ -57,19 +60,46 @@ func (d *document) line(s string) {
 	}
 }
 
-// section writes a table of the selected keys.
-func (d *document) section(selected func(*Key) bool) {
+func (d *document) security() {
+	d.line("")
+	d.line("## Security")
+	d.line("")
+	d.line("Put `listeners`, `advertised.listeners`, `listener.*`, `ssl.*` and `sasl.*` into the YAML file, the environment or the command line.")
+	d.line("kcoord ignores them in a properties file, because the file may be the broker's.")
+	d.line("")
+	d.line("The prefix `listener.name.NAME.` sets `ssl.*`, `upstream`, `upstream.*` or `gateway.*` for one listener. A key without the prefix applies")
+	d.line("to all other listeners, except that `gateway.*` applies only to the first one.")
+	d.section(securityKeys())
+	d.line("")
+	d.line("## TLS")
+	d.line("")
+	d.line("The same keys configure all uses of TLS. Their prefix selects the use:")
+	d.line("")
+	d.line("| Keys | Use |")
+	d.line("|---|---|")
+	d.line("| `ssl.*` | The listeners for Kafka clients |")
+	d.line("| `upstream.ssl.*` | Connections to the brokers. The key store is that of kcoord's own account. There is no `client.auth` |")
+	d.line("| `upstream.issuer.ssl.*` | The certificate authority that signs short-lived certificates for clients. Only `keystore.*` and `key.*` |")
+	d.line("| `quorum.ssl.*` | The quorum port. It needs a key store and a trust store. `client.auth` is always `required` |")
+	d.line("| `admin.ssl.*` | The admin API. A key store turns TLS on |")
+	d.line("")
+	d.line("kcoord reloads the files when they change. A change of the settings needs a restart.")
+	d.section(listenerSSL.keys("none", "requested", "required"))
+}
+
+// section writes a table of keys.
+func (d *document) section(keys []Key) {
 	d.line("")
 	d.line("| Key | Default | Allowed | Description |")
 	d.line("|---|---|---|---|")
-	for i := range table {
-		k := &table[i]
-		if !selected(k) {
-			continue
-		}
+	for _, key := range keys {
+		k := byName[key.Name]
 		name, def := "`"+k.Name+"`", ""
 		if k.Unsupported {
 			name += " °"
+		}
+		if k.Secret {
+			name += " †"
 		}
 		if k.Reloads {
 			name += " ↻"

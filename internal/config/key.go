@@ -21,14 +21,15 @@ type Key struct {
 	Unsupported bool // kcoord checks the value but does not use it yet
 	Reloads     bool // can change while kcoord runs
 	Literal     bool // the value is a number, or true or false
+	Secret      bool // the value is never shown
 
 	parse func(*Config, string) error
 }
 
-// apply checks a value and stores it in c.
-func (k *Key) apply(c *Config, value string) error {
-	if err := k.parse(c, strings.TrimSpace(value)); err != nil {
-		return fmt.Errorf("must be %s", k.Allowed)
+// apply checks a setting and stores its value in c.
+func (k *Key) apply(c *Config, s Setting) error {
+	if err := k.parse(c, strings.TrimSpace(s.Value)); err != nil {
+		return fmt.Errorf("config: %s = %q %s: must be %s", s.Key, k.shown(s.Value), s.Source, k.Allowed)
 	}
 	return nil
 }
@@ -122,16 +123,20 @@ func boolean(name string, def bool, field func(*Config) *bool, doc string) Key {
 }
 
 // choice returns a key with several allowed values. The first one is the default.
-func choice(name string, field func(*Config) *string, doc string, words ...string) Key {
+func choice[T ~string](name string, field func(*Config) *T, doc string, values ...T) Key {
+	var words []string
+	for _, v := range values {
+		words = append(words, string(v))
+	}
 	return Key{
 		Name: name, Default: words[0], Allowed: "one of " + strings.Join(words, ", "), Doc: doc, Unsupported: field == nil,
 		parse: func(c *Config, s string) error {
-			s = strings.ToLower(s)
-			if !slices.Contains(words, s) {
+			i := slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, s) })
+			if i < 0 {
 				return errValue
 			}
 			if field != nil {
-				*field(c) = s
+				*field(c) = values[i]
 			}
 			return nil
 		},
@@ -185,4 +190,33 @@ func text(name, allowed string, field func(*Config) *string, doc string) Key {
 		*field(c) = s
 		return nil
 	}}
+}
+
+// secret returns a key for a string that is never shown.
+func secret(name, allowed string, field func(*Config) *string, doc string) Key {
+	k := text(name, allowed, field, doc)
+	k.Secret = true
+	return k
+}
+
+// path returns a key for the path of a file. It refuses PEM text, which errors about the file would show.
+func path(name string, field func(*Config) *string, doc string) Key {
+	return Key{Name: name, Allowed: "a path or empty", Doc: doc, parse: func(c *Config, s string) error {
+		if strings.Contains(s, "-----BEGIN") {
+			return errValue
+		}
+		*field(c) = s
+		return nil
+	}}
+}
+
+// split returns the items of a list without the spaces around them. An empty string has no items.
+func split(list, separator string) (items []string) {
+	if list == "" {
+		return nil
+	}
+	for item := range strings.SplitSeq(list, separator) {
+		items = append(items, strings.TrimSpace(item))
+	}
+	return items
 }

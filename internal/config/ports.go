@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net"
@@ -85,48 +86,89 @@ func parseAddress(s string) (Address, error) {
 // upstream returns the key for the addresses of brokers.
 func upstream(doc string) Key {
 	return Key{
-		Name: "upstream", Allowed: "a comma-separated list of HOST:PORT, or empty", Doc: doc,
+		Name: "upstream.bootstrap.servers", Allowed: "a comma-separated list of HOST:PORT, or empty", Doc: doc,
 		parse: func(c *Config, s string) error {
 			c.Upstream, c.Upstreams = s, nil
-			if s == "" {
-				return nil
-			}
-			for one := range strings.SplitSeq(s, ",") {
-				address, err := parseAddress(strings.TrimSpace(one))
+			for _, one := range split(s, ",") {
+				address, err := parseAddress(one)
 				if err != nil {
 					return err
 				}
 				c.Upstreams = append(c.Upstreams, address.String())
 			}
+			c.Account.Servers = c.Upstreams
 			return nil
 		},
 	}
 }
 
-// checkAddresses checks that the settings with addresses do not contradict each other.
-func (c *Config) checkAddresses() error {
-	if slices.Contains(c.Upstreams, c.Listen) {
-		return fmt.Errorf("config: listen and upstream are both %s, but upstream must be the broker's address: choose another port with listen", c.Listen)
+// keyOf returns the name of a listener's key for errors.
+func (c *Config) keyOf(l Listener, key string) string {
+	if len(c.Listeners) == 1 {
+		return key
 	}
-	if c.GatewayListen.Empty() {
-		if !c.GatewayAdvertise.Empty() {
+	return l.Prefix() + key
+}
+
+// nameOf returns the name of a listener for errors.
+func (c *Config) nameOf(l Listener) string {
+	if c.listeners == nil {
+		return "listen"
+	}
+	return "listener " + l.Name
+}
+
+// checkUpstreams checks that the addresses of the brokers fit a sidecar or a gateway.
+func (c *Config) checkUpstreams() error {
+	isGateway := slices.ContainsFunc(c.Listeners, func(l Listener) bool { return !l.GatewayListen.Empty() })
+	for _, l := range c.Listeners {
+		isUpstreamOf := func(other Listener) bool { return slices.Contains(other.Upstream.Servers, l.Listen) }
+		switch {
+		case slices.Contains(c.Upstreams, l.Listen), slices.ContainsFunc(c.Listeners, isUpstreamOf):
+			return fmt.Errorf("config: %s and upstream are both %s, but upstream must be the broker's address: choose another port with %[1]s", c.nameOf(l), l.Listen)
+		case c.Upstreams != nil && l.Upstream.Servers == nil:
+			return fmt.Errorf("config: %supstream is empty: set it to the broker's address, or remove it", l.Prefix())
+		case isGateway && l.GatewayListen.Empty():
+			return fmt.Errorf("config: each listener of a gateway needs its own ports for the brokers: set %s", c.keyOf(l, "gateway.listen"))
+		case !isGateway && !l.GatewayAdvertise.Empty():
 			return fmt.Errorf("config: gateway.advertise has no effect without gateway.listen: set gateway.listen too")
-		}
-		if len(c.Upstreams) > 1 {
+		case !isGateway && max(len(c.Upstreams), len(l.Upstream.Servers)) > 1:
 			return fmt.Errorf("config: upstream names several brokers, but a sidecar has only one: set gateway.listen to run a gateway")
 		}
-		return nil
 	}
-	var used []namedAddress
-	for _, one := range []struct{ setting, address string }{{"listen", c.Listen}, {"admin", c.Admin}, {"http", c.HTTP}, {"quorum.listen", c.Quorum.Listen}} {
-		if at, err := parseAddress(one.address); err == nil {
-			used = append(used, namedAddress{one.setting, at})
+	return nil
+}
+
+// checkPorts checks that no port is used twice.
+func (c *Config) checkPorts() error {
+	var used, advertised []namedAddress
+	use := func(name, address string) {
+		if at, err := parseAddress(address); err == nil {
+			used = append(used, namedAddress{name, at})
 		}
 	}
-	if err := c.GatewayListen.checkDistinct("gateway.listen", used); err != nil {
-		return err
+	for _, l := range c.Listeners {
+		use(c.nameOf(l), l.Listen)
 	}
-	return c.GatewayAdvertise.checkDistinct("gateway.advertise", nil)
+	if c.setting("admin").precedence > 0 { // kcoord dev runs without its default port if that is taken
+		use("admin", c.Admin)
+	}
+	use("http", c.HTTP)
+	use("quorum.listen", c.Quorum.Listen)
+	for i, a := range used {
+		for _, b := range used[i+1:] {
+			if a.overlaps(b.Address) {
+				return fmt.Errorf("config: %s and %s both use port %d: choose another port for one of them", a.name, b.name, a.Port)
+			}
+		}
+	}
+	for _, l := range c.Listeners {
+		err := cmp.Or(l.GatewayListen.reserve(c.keyOf(l, "gateway.listen"), &used), l.GatewayAdvertise.reserve(c.keyOf(l, "gateway.advertise"), &advertised))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // reservedIDs is the number of node ids, starting with 0, for which *=HOST:PORT reserves ports. Brokers with higher ids
@@ -139,10 +181,10 @@ type namedAddress struct {
 	Address
 }
 
-// checkDistinct returns an error if two brokers would get the same address, or an address that is already in use.
-func (p Ports) checkDistinct(setting string, used []namedAddress) error {
+// reserve adds the addresses of the brokers to the used ones. It fails if an address is already in use.
+func (p Ports) reserve(setting string, used *[]namedAddress) error {
 	ids := slices.Sorted(maps.Keys(p.Nodes))
-	for id := int32(0); p.Rest != nil && id < reservedIDs; id++ {
+	for id := int32(0); p.Rest != nil && p.Rest.Port != 0 && id < reservedIDs; id++ {
 		if _, named := p.Nodes[id]; !named {
 			ids = append(ids, id)
 		}
@@ -152,12 +194,12 @@ func (p Ports) checkDistinct(setting string, used []namedAddress) error {
 		if !named {
 			at = Address{p.Rest.Host, p.Rest.Port + int(id)}
 		}
-		for _, other := range used {
+		for _, other := range *used {
 			if at.overlaps(other.Address) {
 				return fmt.Errorf("config: %s gives broker %d the address %s, but %s uses that port: choose another port for one of them", setting, id, at, other.name)
 			}
 		}
-		used = append(used, namedAddress{fmt.Sprintf("broker %d", id), at})
+		*used = append(*used, namedAddress{fmt.Sprintf("broker %d", id), at})
 	}
 	return nil
 }

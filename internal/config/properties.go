@@ -25,7 +25,7 @@ func readProperties(file string) ([]Setting, error) {
 		if err != nil {
 			return nil, fmt.Errorf("config: %s line %d: %w", file, l.number, err)
 		}
-		all = append(all, Setting{Key: key, Value: v, Source: fmt.Sprintf("in %s line %d", file, l.number), properties: true})
+		all = append(all, Setting{Key: key, Value: v, Source: fmt.Sprintf("in %s line %d", file, l.number), properties: true, isFromFile: true})
 	}
 	return all, nil
 }
@@ -107,7 +107,7 @@ func unescape(s string) (string, error) {
 			}
 			n, err := strconv.ParseUint(s[i+1:i+5], 16, 16)
 			if err != nil {
-				return "", fmt.Errorf(`\u needs four hexadecimal digits, not %q`, s[i+1:i+5])
+				return "", fmt.Errorf(`\u needs four hexadecimal digits`)
 			}
 			b.WriteRune(rune(n))
 			i += 4

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kcoord/kcoord/api/ssl"
 )
 
 // Quorum contains the settings for a node of a quorum.
@@ -26,7 +28,8 @@ type Quorum struct {
 	RequestTimeout  time.Duration
 	SnapshotRate    int // bytes per second
 
-	Keystore, Key, Truststore string // paths of PEM files; all empty without TLS
+	SSL            ssl.Settings
+	NodePrincipals []string // the principals of the nodes' certificates
 }
 
 // Voter is a node id with the address of the node's quorum port.
@@ -52,8 +55,6 @@ func isReachable(address string) bool {
 }
 
 func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
-
-func isQuorumKey(k *Key) bool { return strings.HasPrefix(k.Name, "quorum.") }
 
 func quorumKeys() []Key {
 	return []Key{
@@ -81,13 +82,19 @@ func quorumKeys() []Key {
 			"How long a node waits for the response of another node, and how long the leader waits until a change of the voters is committed."),
 		integer("quorum.snapshot.max.bytes.per.second", 64<<20, 1024, math.MaxInt, func(c *Config) *int { return &c.Quorum.SnapshotRate },
 			"How fast a node sends snapshots to nodes that are new or far behind."),
-		text("quorum.ssl.keystore.location", "a path or empty", func(c *Config) *string { return &c.Quorum.Keystore },
-			"Turns on mutual TLS for the quorum port: a PEM file with this node's certificate chain and unencrypted private key. SIGHUP reads the TLS files again."),
-		text("quorum.ssl.key.location", "a path or empty", func(c *Config) *string { return &c.Quorum.Key },
-			"A PEM file with the private key, if the key is not in the keystore."),
-		text("quorum.ssl.truststore.location", "a path or empty", func(c *Config) *string { return &c.Quorum.Truststore },
-			"A PEM file with the trusted certificate authorities. Each certificate that they sign gives full access to the quorum."),
+		{
+			Name: "quorum.node.principals", Allowed: "a list of User:SUBJECT, separated by semicolons, or empty", parse: parseNodePrincipals,
+			Doc: "The subjects of the certificates that the nodes use on the quorum port, such as `User:CN=node1;User:CN=node2`.",
+		},
 	}
+}
+
+func parseNodePrincipals(c *Config, s string) error {
+	c.Quorum.NodePrincipals = split(s, ";")
+	if slices.ContainsFunc(c.Quorum.NodePrincipals, func(p string) bool { return !strings.HasPrefix(p, "User:") }) {
+		return errValue
+	}
+	return nil
 }
 
 func parseBootstrapServers(c *Config, s string) error {
@@ -121,7 +128,7 @@ func parseVoters(c *Config, s string) error {
 func (q *Quorum) check() error {
 	listen, _ := parseAddress(q.Listen)
 	switch {
-	case q.Keystore+q.Key+q.Truststore != "" && (q.Keystore == "" || q.Truststore == ""):
+	case q.SSL.HasKeystore() != q.SSL.HasTruststore():
 		return errors.New("config: mutual TLS needs quorum.ssl.keystore.location and quorum.ssl.truststore.location: set both")
 	case q.Advertise != "" && !isReachable(q.Advertise):
 		return fmt.Errorf("config: other nodes cannot connect to %s: set quorum.advertise to an address of this machine", q.Advertise)

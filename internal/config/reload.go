@@ -1,11 +1,14 @@
 package config
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Change is a setting whose value has changed.
 type Change struct {
 	Key       string
-	Old, New  string
+	Old, New  string // secrets are hidden
 	Source    string // where the new value was set; "" if it is the default
 	Effective bool   // false if the change needs a restart
 }
@@ -28,16 +31,24 @@ func (c Change) String() string {
 func (c Config) Reload(next Config) (Config, []Change) {
 	merged := map[string]Setting{}
 	var changes []Change
-	for i := range table {
-		k := &table[i]
-		was, is := c.setting(k.Name), next.setting(k.Name)
-		if was.Value != is.Value {
-			changes = append(changes, Change{k.Name, was.Value, is.Value, is.Source, k.Reloads})
+	keys := c.Keys()
+	for _, key := range next.Keys() {
+		if !slices.Contains(keys, key) {
+			keys = append(keys, key)
 		}
-		if !k.Reloads {
-			is = was
+	}
+	for _, key := range keys {
+		k, _ := findKey(key)
+		if was, is := c.setting(key), next.setting(key); was.Value != is.Value {
+			changes = append(changes, Change{key, k.shown(was.Value), k.shown(is.Value), is.Source, k.Reloads})
 		}
-		merged[k.Name] = is
+		from := c.settings
+		if k.Reloads {
+			from = next.settings
+		}
+		if s, ok := from[key]; ok {
+			merged[key] = s
+		}
 	}
 	running, err := newConfig(merged)
 	if err != nil {
@@ -56,7 +67,7 @@ func (c Config) IsDefault(key string) bool { return c.setting(key).Source == "" 
 // Explanation describes a key and its effective setting.
 type Explanation struct {
 	Name, Default, Allowed, Doc string
-	Value                       string
+	Value                       string // a secret is hidden
 	Source                      string // where the value was set; "" if it is the default
 	Reloads                     bool   // can change while kcoord runs
 	Unsupported                 bool   // kcoord checks the value but does not use it yet
@@ -66,19 +77,19 @@ type Explanation struct {
 
 // Explain describes a key. For an unknown key it returns an error that suggests a similar one.
 func (c Config) Explain(key string) (Explanation, error) {
-	k, ok := byName[key]
-	if !ok {
+	k, key := findKey(key)
+	if k == nil {
 		return Explanation{}, unknownKeyError(Setting{Key: key, Source: "as an argument"})
 	}
 	s := c.setting(key)
-	return Explanation{k.Name, k.Default, k.Allowed, k.Doc, s.Value, s.Source, k.Reloads, k.Unsupported, k.Kafka, k.Literal}, nil
+	return Explanation{key, k.Default, k.Allowed, k.Doc, k.shown(s.Value), s.Source, k.Reloads, k.Unsupported, k.Kafka, k.Literal}, nil
 }
 
-// Keys returns the names of all keys in the order of the documentation.
-func Keys() []string {
+// Keys returns the names of all keys in the order of the documentation, and then those set for single listeners.
+func (c Config) Keys() []string {
 	names := make([]string, len(table))
 	for i := range table {
 		names[i] = table[i].Name
 	}
-	return names
+	return append(names, keysOfListeners(c.settings)...)
 }

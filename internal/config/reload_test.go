@@ -52,7 +52,7 @@ func TestExplain(t *testing.T) {
 	if _, err = c.Explain("group.max.sise"); err == nil || !strings.Contains(err.Error(), "did you mean group.max.size?") {
 		t.Error(err)
 	}
-	for _, k := range Keys() {
+	for _, k := range c.Keys() {
 		if _, err := c.Explain(k); err != nil {
 			t.Error(err)
 		}

@@ -9,7 +9,7 @@ import (
 // table contains all keys in the order of the documentation. Kafka's keys have the defaults and limits of Apache Kafka
 // 4.4.0.
 var table = func() []Key {
-	all := slices.Concat(ownKeys(), legacyCommitKeys(), legacyClientKeys(), quorumKeys(), kafkaKeys())
+	all := slices.Concat(ownKeys(), legacyCommitKeys(), legacyClientKeys(), securityKeys(), sslKeys(), quorumKeys(), kafkaKeys())
 	for i := range all {
 		all[i].Reloads = slices.Contains(reloadable, all[i].Name)
 	}
@@ -23,6 +23,8 @@ var reloadable = []string{
 	"group.min.session.timeout.ms", "group.max.session.timeout.ms", "group.initial.rebalance.delay.ms", "group.max.size",
 	"offset.metadata.max.bytes", "offsets.retention.minutes", "offsets.retention.check.interval.ms",
 	"transaction.offset.commit.legacy", "transaction.offset.commit.legacy.groups", "legacy.clients", "legacy.clients.ids",
+	"authorization.cache.allow.ms", "authorization.cache.deny.ms", "authentication.timeout.ms", "sasl.server.max.receive.size",
+	"quorum.node.principals",
 }
 
 // byName contains all keys by their names.
@@ -52,7 +54,7 @@ func ownKeys() []Key {
 		address("advertise", "", func(c *Config) *string { return &c.Advertise },
 			"The address that kcoord gives to clients. Empty: the value of `listen`."),
 		address("admin", "", func(c *Config) *string { return &c.Admin },
-			"The address of the gRPC admin API. Empty: off. The default for `dev` is `127.0.0.1:9094`."),
+			"The address of the gRPC admin API. Beyond loopback, it needs `admin.ssl.*` or `admin.tokens.file`. Empty: off. The default for `dev` is `127.0.0.1:9094`."),
 		address("http", "", func(c *Config) *string { return &c.HTTP },
 			"The address of `/metrics`, `/livez`, `/readyz` and `/debug/pprof/`. Empty: off."),
 		text("data", "a path", func(c *Config) *string { return &c.Data },
@@ -60,7 +62,7 @@ func ownKeys() []Key {
 		text("cluster.id", "an id or empty", func(c *Config) *string { return &c.ClusterID },
 			"The id of the Kafka cluster that the data folder belongs to. Empty: the first cluster that kcoord serves from this folder. kcoord refuses to serve "+
 				"any other cluster. To keep the offsets for a new cluster, set its id here."),
-		upstream("The broker that `kcoord serve` forwards requests to. In gateway mode: one or more brokers of the cluster. `dev` has its own broker."),
+		upstream("The broker that `kcoord serve` forwards requests to. In gateway mode: one or more brokers of the cluster. `dev` has its own broker. The short form of this key is `upstream`."),
 		ports("gateway.listen", func(c *Config) *Ports { return &c.GatewayListen },
 			"Turns on gateway mode: one address for each broker, by node id, such as `1=0.0.0.0:9101,2=0.0.0.0:9102`. "+
 				"`*=0.0.0.0:9200` covers all other brokers: broker 7 gets port 9207. "+

@@ -3,11 +3,12 @@ package config
 import (
 	_ "embed"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
-// brokerKeys lists those settings of Apache Kafka 4.4.0 and older versions that are not in kcoord's own table. An entry
-// that ends with * is a prefix.
+// brokerKeys lists those settings of Apache Kafka 4.4.0 and older versions that kcoord ignores in a properties file.
+// An entry that ends with * is a prefix.
 //
 //go:embed brokerkeys.txt
 var brokerKeys string
@@ -25,7 +26,7 @@ var brokerNames, brokerPrefixes = func() (names map[string]bool, prefixes []stri
 	return names, prefixes
 }()
 
-// isBrokerKey reports whether a key only concerns the broker.
+// isBrokerKey reports whether a key in a properties file only concerns the broker.
 func isBrokerKey(key string) bool {
 	if brokerNames[key] {
 		return true
@@ -38,27 +39,63 @@ func isBrokerKey(key string) bool {
 	return false
 }
 
+// refusals explains why kcoord lacks some of Kafka's security settings. The first match applies.
+var refusals = []struct {
+	keys   *regexp.Regexp
+	reason string
+}{
+	{regexp.MustCompile(`ssl\.principal\.mapping\.rules$|principal\.builder\.class$`), "the broker maps clients to principals: set it there"},
+	{regexp.MustCompile(`^(authorizer\.class\.name|super\.users|allow\.everyone\.if\.no\.acl\.found)$`), "the broker decides who may do what: set it there"},
+	{
+		regexp.MustCompile(`ssl\.(provider|engine\.factory\.class|(key|trust)manager\.algorithm|secure\.random\.implementation)$|security\.providers$|upstream\.sasl\..*\.class$`),
+		"it selects Java code, which kcoord cannot run: remove it",
+	},
+	{regexp.MustCompile(`ssl\.allow\.(dn|san)\.changes$`), "kcoord always allows other names in a reloaded certificate: remove it"},
+	{regexp.MustCompile(`upstream\.sasl\.kerberos\.`), "kcoord's own account cannot use Kerberos: use SCRAM, PLAIN, OAUTHBEARER or a certificate"},
+	{regexp.MustCompile(`upstream\.sasl\.login\.(refresh|retry|connect|read)\.`), "kcoord chooses the timing of its logins itself: remove it"},
+	{regexp.MustCompile(`upstream\.sasl\.oauthbearer\.assertion\.`), "kcoord cannot get tokens with assertions: use a client id and a secret"},
+	{regexp.MustCompile(`^(listener\.name\..*\.)?(sasl\.(enabled|jaas|kerberos|login|server\.callback)\.|connections\.max\.reauth\.ms$)`), "the broker checks the logins of clients: set it there"},
+}
+
 // unknownKeyError explains why a key is not accepted, and suggests a similar one.
 func unknownKeyError(s Setting) error {
+	key := ShownKey(s.Key)
 	if own := strings.TrimPrefix(s.Key, "controller."); byName[own] != nil {
-		return fmt.Errorf("config: %s %s only concerns the broker: did you mean %s?", s.Key, s.Source, own)
+		return fmt.Errorf("config: %s %s only concerns the broker: did you mean %s?", key, s.Source, own)
 	}
-	if isBrokerKey(s.Key) {
-		return fmt.Errorf("config: %s %s only concerns the broker: remove it", s.Key, s.Source)
+	if own := "upstream." + s.Key; byName[own] != nil {
+		return fmt.Errorf("config: %s %s is not a setting of kcoord: for kcoord's own connections to the broker, set %s", key, s.Source, own)
 	}
-	hint := "docs/configuration.md lists the keys"
-	if near := nearest(s.Key); near != "" {
+	for _, r := range refusals {
+		if r.keys.MatchString(s.Key) {
+			return fmt.Errorf("config: %s %s is not supported, because %s", key, s.Source, r.reason)
+		}
+	}
+	near, hint := nearest(s.Key), "docs/configuration.md lists the keys"
+	if near != "" {
 		hint = "did you mean " + near + "?"
 	}
-	return fmt.Errorf("config: unknown key %q %s: %s", s.Key, s.Source, hint)
+	switch {
+	case brokerNames[s.Key]:
+		return fmt.Errorf("config: %s %s only concerns the broker: remove it", s.Key, s.Source)
+	case s.isFragment():
+		return fmt.Errorf("config: unknown key without a value %s: %s", s.Source, hint)
+	}
+	return fmt.Errorf("config: unknown key %q %s: %s", key, s.Source, hint)
 }
+
+var prefixOfListener = regexp.MustCompile(`^listener\.name\.[\w-]+\.`)
 
 // nearest returns the most similar key, or "" if no key is similar.
 func nearest(name string) string {
+	prefix := prefixOfListener.FindString(name)
+	name = name[len(prefix):]
 	best, at := "", max(2, len(name)/4)+1
-	for i := range table {
-		if d := editDistance(name, table[i].Name); d < at {
-			best, at = table[i].Name, d
+	for _, key := range append(Config{}.Keys(), "upstream") {
+		if k, _ := findKey(prefix + key); k != nil {
+			if d := editDistance(name, key); d < at {
+				best, at = prefix+key, d
+			}
 		}
 	}
 	return best

@@ -66,7 +66,7 @@ func (y *yamlFile) flatten(prefix string, n *yaml.Node) error {
 		var items []string
 		for _, item := range n.Content {
 			if item.Kind != yaml.ScalarNode {
-				return y.errorAt(item, "the items of %s must be plain values", prefix)
+				return y.errorAt(item, "the items of %s must be plain values", ShownKey(prefix))
 			}
 			items = append(items, item.Value)
 		}
@@ -86,19 +86,23 @@ func (y *yamlFile) flatten(prefix string, n *yaml.Node) error {
 
 // add adds a setting. It refuses duplicate keys, because with nested keys it is not obvious which one comes last.
 func (y *yamlFile) add(key, value string, n *yaml.Node) error {
-	if line, duplicate := y.lines[key]; duplicate {
-		return y.errorAt(n, "%s was already set in line %d", key, line)
+	_, name := findKey(key)
+	if line, duplicate := y.lines[name]; duplicate {
+		return y.errorAt(n, "%s was already set in line %d", ShownKey(key), line)
 	}
-	y.lines[key] = n.Line
+	y.lines[name] = n.Line
 	// Paths in the file are relative to its folder.
-	if (key == "data" || key == "properties" || strings.HasSuffix(key, ".location")) && value != "" && !filepath.IsAbs(value) {
+	if (key == "data" || key == "properties" || key == "admin.tokens.file" || strings.HasSuffix(key, ".location")) && value != "" && !filepath.IsAbs(value) {
 		value = filepath.Join(filepath.Dir(y.name), value)
 	}
-	y.settings = append(y.settings, Setting{Key: key, Value: value, Source: fmt.Sprintf("in %s line %d", y.name, n.Line)})
+	y.settings = append(y.settings, Setting{Key: key, Value: value, Source: fmt.Sprintf("in %s line %d", y.name, n.Line), isFromFile: true})
 	return nil
 }
 
 func (y *yamlFile) parseError(err error) error {
+	if strings.Contains(err.Error(), "unknown anchor") { // the error quotes the value, which may be a password
+		return fmt.Errorf("config: %s: a value begins with *, but names no anchor: put the value in quotes", y.name)
+	}
 	return fmt.Errorf("config: %s: %s", y.name, strings.ReplaceAll(strings.TrimPrefix(err.Error(), "yaml: "), "\n", " "))
 }
 

@@ -42,7 +42,7 @@ func (s *server) openQuorumStorage(m *datafolder.Membership) (err error) {
 	c := s.config.Quorum
 	q := &quorumNode{s: s, membership: m, roles: newRoles(), opened: make(chan struct{})}
 	q.port, err = controller.Listen(controller.Options{
-		Address: c.Listen, TLS: controller.TLSFiles{Keystore: c.Keystore, Key: c.Key, Truststore: c.Truststore}, Log: s.log,
+		Address: c.Listen, TLS: controller.TLSFiles{Keystore: c.SSL.KeystoreLocation, Key: c.SSL.KeyLocation, Truststore: c.SSL.TruststoreLocation}, Log: s.log,
 	})
 	if err != nil {
 		return usererror.Mark(err)

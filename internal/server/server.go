@@ -82,6 +82,9 @@ func Run(ctx context.Context, o Options) (err error) {
 	if len(c.Unsupported) > 0 {
 		s.log.Info().Msgf("ignoring settings that kcoord does not support yet: %s", strings.Join(c.Unsupported, " "))
 	}
+	for _, warning := range c.Warnings {
+		s.log.Warn().Msg(warning)
+	}
 	defer func() { err = errors.Join(err, s.shutdown()) }()
 	if err := s.open(o.StartBroker); err != nil {
 		return err

@@ -1,0 +1,34 @@
+package config
+
+import (
+	"regexp"
+	"strings"
+)
+
+// hidden replaces a secret in all output. Kafka uses the same text.
+const hidden = "[hidden]"
+
+// misplacedSecret matches a secret in the value of an ordinary key: after lines were joined by mistake, or in a URL.
+var misplacedSecret = regexp.MustCompile(`(?i)(password|secret|token)\s*[=:]|PRIVATE KEY|:[^/,]*@`)
+
+// shown returns a value as errors, logs and commands may show it.
+func (k *Key) shown(value string) string {
+	if k.Secret && value != "" || misplacedSecret.MatchString(value) {
+		return hidden
+	}
+	return value
+}
+
+// keyStart matches a text up to the first place where a value could begin.
+var keyStart = regexp.MustCompile(`^([\w.-]*?(password|secret)|[\w.-]*)`)
+
+// ShownKey returns a mistyped key as errors may show it. If the separator is wrong, the key contains the value.
+func ShownKey(key string) string {
+	if start := keyStart.FindString(key); start != key {
+		return start + "…"
+	}
+	return key
+}
+
+// isFragment reports whether an unknown key may be the rest of the previous value, such as a line of a private key.
+func (s Setting) isFragment() bool { return s.isFromFile && strings.Trim(s.Value, "= ") == "" }

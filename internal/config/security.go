@@ -1,0 +1,131 @@
+package config
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/api/kafka/login"
+	"github.com/kcoord/kcoord/api/ssl"
+)
+
+// Protocol is one of Kafka's security protocols.
+type Protocol string
+
+// The security protocols.
+const (
+	Plaintext     Protocol = "PLAINTEXT"
+	SSL           Protocol = "SSL"
+	SASLPlaintext Protocol = "SASL_PLAINTEXT"
+	SASLSSL       Protocol = "SASL_SSL"
+)
+
+var protocols = []Protocol{Plaintext, SSL, SASLPlaintext, SASLSSL}
+
+// HasTLS reports whether connections are encrypted.
+func (p Protocol) HasTLS() bool { return p == SSL || p == SASLSSL }
+
+// HasSASL reports whether clients log in with SASL.
+func (p Protocol) HasSASL() bool { return p == SASLPlaintext || p == SASLSSL }
+
+// Upstream describes one listener of the brokers, and kcoord's account on it.
+type Upstream struct {
+	Servers        []string
+	Protocol       Protocol
+	SSL            ssl.Settings
+	Issuer         ssl.Settings // the certificate authority that signs certificates for clients
+	IssuedValidity time.Duration
+	SASL           login.Settings
+}
+
+func securityKeys() []Key {
+	return slices.Concat(listenerKeys(), accountKeys(), []Key{
+		duration("upstream.issuer.validity.ms", 600_000, 1_000, maxInt32, func(c *Config) *time.Duration { return &c.Account.IssuedValidity },
+			"How long a certificate that kcoord issues for a client is valid."),
+		choice("authorization.enable", func(c *Config) *string { return &c.authorization },
+			"Whether kcoord asks the broker for a client's rights before it answers. `auto` is `true` unless all listeners and upstreams are PLAINTEXT. "+
+				"For `dev`, `auto` is `false`.", "auto", "true", "false"),
+		duration("authorization.cache.allow.ms", 30_000, 0, maxInt32, func(c *Config) *time.Duration { return &c.AllowFor },
+			"How long a connection remembers that it has a right. A revoked right works for this long."),
+		duration("authorization.cache.deny.ms", 1_000, 0, maxInt32, func(c *Config) *time.Duration { return &c.DenyFor },
+			"How long a connection remembers that it lacks a right."),
+		duration("authentication.timeout.ms", 10_000, 1, maxInt32, func(c *Config) *time.Duration { return &c.AuthenticationTimeout },
+			"How long a new client may take for the TLS handshake and the SASL login."),
+		integer("sasl.server.max.receive.size", 524288, 1, maxInt32, func(c *Config) *int { return &c.MaxSASLBytes },
+			"The largest request in bytes before a client has logged in."),
+		path("admin.tokens.file", func(c *Config) *string { return &c.AdminTokens },
+			"Makes the admin API require tokens: a file with lines `ROLE NAME TOKEN-HASH`. `kcoord token create` adds one. kcoord notices changes of the file within seconds."),
+	})
+}
+
+// oauthHandler is the Java class that gets tokens from sasl.oauthbearer.token.endpoint.url.
+const oauthHandler = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler"
+
+func accountKeys() []Key {
+	const sasl, oauth = "upstream.sasl.", "upstream.sasl.oauthbearer."
+	return []Key{
+		choice("upstream.security.protocol", func(c *Config) *Protocol { return &c.Account.Protocol },
+			"The security protocol of the brokers' listener.", protocols...),
+		text(sasl+"mechanism", "a mechanism or empty", func(c *Config) *string { return &c.Account.SASL.Mechanism },
+			"How kcoord's own account logs in: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512` or `OAUTHBEARER`. Clients can use every mechanism of the broker."),
+		secret(sasl+"jaas.config", "a JAAS entry or empty", func(c *Config) *string { return &c.Account.SASL.JAASConfig },
+			"The account's login, as for a Java client."),
+		text(sasl+"username", "a name or empty", func(c *Config) *string { return &c.Account.SASL.Username },
+			"The account's name, instead of a JAAS entry."),
+		secret(sasl+"password", "a password or empty", func(c *Config) *string { return &c.Account.SASL.Password },
+			"The account's password, instead of a JAAS entry."),
+		text(oauth+"token.endpoint.url", "a URL or empty", func(c *Config) *string { return &c.Account.SASL.TokenEndpointURL },
+			"Where the account gets its OAuth tokens."),
+		text(oauth+"client.credentials.client.id", "an id or empty", func(c *Config) *string { return &c.Account.SASL.ClientID },
+			"The client id for the token endpoint."),
+		secret(oauth+"client.credentials.client.secret", "a secret or empty", func(c *Config) *string { return &c.Account.SASL.ClientSecret },
+			"The client secret for the token endpoint."),
+		text(oauth+"scope", "a scope or empty", func(c *Config) *string { return &c.Account.SASL.Scope },
+			"The scope of the requested tokens."),
+		{
+			Name: sasl + "login.callback.handler.class", Allowed: "Kafka's OAuthBearerLoginCallbackHandler or empty",
+			Doc: "Has no effect. kcoord accepts it so that you can copy the OAuth settings of a Java client.",
+			parse: func(_ *Config, s string) error {
+				if s != "" && strings.Replace(s, ".secured.", ".", 1) != oauthHandler {
+					return errValue
+				}
+				return nil
+			},
+		},
+	}
+}
+
+// needsAuthorization evaluates authorization.enable. Without an upstream, the broker is embedded and has no ACLs.
+func (c *Config) needsAuthorization() bool {
+	if c.authorization != "auto" {
+		return c.authorization == "true"
+	}
+	isSecured := func(l Listener) bool { return l.Protocol != Plaintext || l.Upstream.Protocol != Plaintext }
+	return c.Upstream != "" && (c.Account.Protocol != Plaintext || slices.ContainsFunc(c.Listeners, isSecured))
+}
+
+func (c *Config) checkAdminSSL() error {
+	if s := c.AdminSSL; !s.HasKeystore() && (s.ChecksClients() || s.HasTruststore()) {
+		return errors.New("config: mutual TLS for the admin API needs a key store: set admin.ssl.keystore.location")
+	}
+	return nil
+}
+
+// ReadClientProperties reads the address and the security settings from the properties file of a Kafka client. Like
+// Kafka's tools, it ignores unknown keys.
+func ReadClientProperties(file string) (Upstream, error) {
+	settings, err := readProperties(file)
+	if err != nil {
+		return Upstream{}, err
+	}
+	c := Config{Account: Upstream{Protocol: Plaintext}}
+	for _, s := range settings {
+		if k := byName["upstream."+s.Key]; k != nil {
+			if err := k.apply(&c, s); err != nil {
+				return Upstream{}, err
+			}
+		}
+	}
+	return c.Account, nil
+}

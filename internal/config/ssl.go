@@ -1,0 +1,97 @@
+package config
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kcoord/kcoord/api/ssl"
+)
+
+// sslFamily defines Kafka's ssl.* keys behind a prefix. Package ssl checks the files, protocols and cipher suites when
+// it opens them.
+type sslFamily struct {
+	prefix string
+	of     func(*Config) *ssl.Settings
+}
+
+var (
+	listenerSSL = sslFamily{"", func(c *Config) *ssl.Settings { return &c.ssl }}
+	upstreamSSL = sslFamily{"upstream.", func(c *Config) *ssl.Settings { return &c.Account.SSL }}
+	issuerSSL   = sslFamily{"upstream.issuer.", func(c *Config) *ssl.Settings { return &c.Account.Issuer }}
+	quorumSSL   = sslFamily{"quorum.", func(c *Config) *ssl.Settings { return &c.Quorum.SSL }}
+	adminSSL    = sslFamily{"admin.", func(c *Config) *ssl.Settings { return &c.AdminSSL }}
+)
+
+func sslKeys() []Key {
+	return slices.Concat(
+		listenerSSL.keys("none", "requested", "required"), upstreamSSL.keys(), issuerSSL.keystoreKeys(),
+		quorumSSL.keys("required"), adminSSL.keys("none", "requested", "required"))
+}
+
+// setPrefixes lets the errors of packages ssl and login name complete keys.
+func (c *Config) setPrefixes() {
+	for _, f := range []sslFamily{upstreamSSL, issuerSSL, quorumSSL, adminSSL} {
+		f.of(c).Prefix = f.prefix
+	}
+	c.Account.SASL.Prefix = upstreamSSL.prefix
+}
+
+func (f sslFamily) keystoreKeys() []Key {
+	p := f.prefix + "ssl."
+	return []Key{
+		path(p+"keystore.location", func(c *Config) *string { return &f.of(c).KeystoreLocation },
+			"The key store: a file with the certificate chain and its private key."),
+		storeType(p+"keystore.type", func(c *Config) *string { return &f.of(c).KeystoreType }),
+		secret(p+"keystore.password", "a password or empty", func(c *Config) *string { return &f.of(c).KeystorePassword },
+			"The password of a PKCS12 or JKS key store."),
+		secret(p+"keystore.key", "PEM text or empty", func(c *Config) *string { return &f.of(c).KeystoreKey },
+			"The private key itself, instead of a file."),
+		secret(p+"keystore.certificate.chain", "PEM text or empty", func(c *Config) *string { return &f.of(c).KeystoreCertificateChain },
+			"The certificate chain itself, instead of a file."),
+		path(p+"key.location", func(c *Config) *string { return &f.of(c).KeyLocation },
+			"A PEM file with the private key, if the key is not in the key store. Kafka does not have this setting."),
+		secret(p+"key.password", "a password or empty", func(c *Config) *string { return &f.of(c).KeyPassword },
+			"The password of an encrypted private key."),
+	}
+}
+
+// keys returns the whole family. The parameter lists the values of ssl.client.auth, which only servers have.
+func (f sslFamily) keys(clientAuth ...string) []Key {
+	p := f.prefix + "ssl."
+	keys := append(f.keystoreKeys(),
+		path(p+"truststore.location", func(c *Config) *string { return &f.of(c).TruststoreLocation },
+			"The trust store: a file with the certificate authorities that may sign the other side's certificate."),
+		storeType(p+"truststore.type", func(c *Config) *string { return &f.of(c).TruststoreType }),
+		secret(p+"truststore.password", "a password or empty", func(c *Config) *string { return &f.of(c).TruststorePassword },
+			"The password of a PKCS12 or JKS trust store."),
+		secret(p+"truststore.certificates", "PEM text or empty", func(c *Config) *string { return &f.of(c).TruststoreCertificates },
+			"The trusted certificates themselves, instead of a file."),
+		text(p+"protocol", "a TLS version or empty", func(c *Config) *string { return &f.of(c).Protocol },
+			"The highest TLS version: `TLSv1.2` or `TLSv1.3`. Empty: `TLSv1.3`."),
+		text(p+"enabled.protocols", "a comma-separated list, or empty", func(c *Config) *string { return &f.of(c).EnabledProtocols },
+			"The allowed TLS versions. Empty: `TLSv1.2,TLSv1.3`."),
+		text(p+"cipher.suites", "a comma-separated list, or empty", func(c *Config) *string { return &f.of(c).CipherSuites },
+			"The allowed cipher suites, by Java's names. Empty: Go's defaults."),
+		Key{
+			Name: p + "endpoint.identification.algorithm", Default: "https", Allowed: "https or empty",
+			Doc: "With `https`, the certificate of a server must name the host that kcoord connects to. Empty: it may name any host.",
+			parse: func(c *Config, s string) error {
+				if s != "" && !strings.EqualFold(s, "https") {
+					return errValue
+				}
+				f.of(c).SkipEndpointIdentification = s == ""
+				return nil
+			},
+		})
+	if clientAuth == nil {
+		return keys
+	}
+	return append(keys, choice(p+"client.auth", func(c *Config) *string { return &f.of(c).ClientAuth },
+		"Whether clients need a certificate (mutual TLS). As in Kafka, a SASL_SSL listener uses only `listener.name.NAME.ssl.client.auth`.", clientAuth...))
+}
+
+func storeType(name string, field func(*Config) *string) Key {
+	k := choice(name, field, "The format of the store. Empty: kcoord detects it.", "", "PEM", "PKCS12", "JKS")
+	k.Allowed = "PEM, PKCS12, JKS or empty"
+	return k
+}
