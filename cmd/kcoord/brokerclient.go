@@ -7,7 +7,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -15,9 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/account"
 	"github.com/kcoord/kcoord/internal/check"
+	"github.com/kcoord/kcoord/internal/config"
 	"github.com/kcoord/kcoord/internal/usererror"
 )
 
@@ -25,72 +28,109 @@ import (
 // broker.
 type brokerClient struct {
 	*kadm.Client
-	client       *kgo.Client
+	account      upstream.Account
+	conn         *upstream.Conn
 	address      string                        // set by the user
 	kcoord       *adminpb.DescribeNodeResponse // the kcoord that offsets are copied from or to
-	singleBroker atomic.Bool                   // the cluster has only this broker
+	singleBroker bool                          // the cluster has only this broker
+}
+
+// readAccount returns the account in the properties file of a Kafka client. Without a file, it is PLAINTEXT.
+func readAccount(commandConfig string) (upstream.Account, error) {
+	if commandConfig == "" {
+		return upstream.Account{}, nil
+	}
+	settings, err := config.ReadClientProperties(commandConfig)
+	if err != nil {
+		return upstream.Account{}, usererror.Mark(err)
+	}
+	return account.Open(settings, ssl.Open)
 }
 
 // connectBroker connects to the broker behind a kcoord.
-func connectBroker(ctx context.Context, address string, kcoord *adminpb.DescribeNodeResponse) (*brokerClient, error) {
+func connectBroker(ctx context.Context, address, commandConfig string, kcoord *adminpb.DescribeNodeResponse) (b *brokerClient, err error) {
 	if !isHostPort(address) {
 		return nil, usererror.Errorf("%s: use the form HOST:PORT", address)
 	}
-	b := &brokerClient{address: address, kcoord: kcoord}
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	nc, err := b.dial(ctx, "tcp", address)
-	if usererror.Is(err) {
+	b = &brokerClient{address: address, kcoord: kcoord}
+	if b.account, err = readAccount(commandConfig); err != nil {
 		return nil, err
 	}
+	if _, err := b.behind(ctx, address); usererror.Is(err) { // Connect explains other errors
+		return nil, err
+	}
+	b.conn, err = upstream.Connect(ctx, address, b.account)
+	if login, ok := errors.AsType[*upstream.LoginError](err); ok {
+		return nil, usererror.Errorf("cannot log in on %s: %w (use --command-config FILE)", address, login)
+	}
 	if err != nil {
 		return nil, usererror.Errorf("no broker responds on %s: %s", address, check.ShortError(err))
 	}
-	nc.Close()
-	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID("kcoord"), kgo.RetryTimeout(5*time.Second), kgo.RequestRetries(3), kgo.Dialer(b.dial))
-	if err != nil {
+	b.singleBroker = len(b.conn.Metadata.Brokers) == 1
+	options := append(b.account.ClientOptions(address, b.dial), kgo.ClientID("kcoord"), kgo.RetryTimeout(5*time.Second), kgo.RequestRetries(3))
+	if b.Client, err = kadm.NewOptClient(options...); err != nil {
+		b.conn.Close()
 		return nil, usererror.Errorf("%s: %w", address, err)
 	}
-	b.client, b.Client = client, kadm.NewClient(client)
-	m, err := b.BrokerMetadata(ctx)
-	if err != nil {
-		client.Close()
-		return nil, usererror.Errorf("no broker responds on %s: %s", address, check.ShortError(err))
-	}
-	b.singleBroker.Store(len(m.Brokers) == 1)
 	return b, nil
 }
 
-// dial connects to a broker of the cluster. The broker behind a sidecar advertises kcoord's address. If dial used that
-// address, it would connect to kcoord, and kcoord's offsets would be copied to kcoord itself. So dial uses the address
-// that the user gave.
-func (b *brokerClient) dial(ctx context.Context, network, to string) (net.Conn, error) {
-	if b.singleBroker.Load() {
-		to = b.address
-	}
-	dialer := net.Dialer{Timeout: 3 * time.Second}
-	nc, err := dialer.DialContext(ctx, network, to)
+// Close closes all connections.
+func (b *brokerClient) Close() {
+	b.Client.Close()
+	b.conn.Close()
+}
+
+// dial connects to a broker of the cluster.
+func (b *brokerClient) dial(ctx context.Context, to string) (net.Conn, error) {
+	to, err := b.behind(ctx, to)
 	if err != nil {
 		return nil, err
 	}
-	instance, err := upstream.Instance(ctx, nc)
-	if err == nil && (instance == "" || instance != b.kcoord.GetInstance()) {
-		return nc, nil
+	return b.account.Dial(ctx, to)
+}
+
+// behind returns the address of the broker that advertises an address. The broker behind a sidecar advertises kcoord's
+// address. With that address, kcoord's offsets would be copied to kcoord itself. So the user's address replaces it.
+func (b *brokerClient) behind(ctx context.Context, to string) (string, error) {
+	if b.singleBroker {
+		return b.address, nil
 	}
-	nc.Close()
-	switch {
+	nc, err := b.account.Dial(ctx, to)
+	if err != nil {
+		return "", err
+	}
+	defer nc.Close()
+	switch instance, err := upstream.Instance(ctx, nc); {
 	case err != nil:
-		return nil, err
+		return "", err
+	case instance == "" || instance != b.kcoord.GetInstance():
+		return to, nil
 	case to == b.address:
-		return nil, usererror.Errorf("%s is kcoord itself: use the broker's own listener (kcoord's upstream is %s)", to, b.kcoord.GetUpstream())
+		return "", usererror.Errorf("%s is kcoord itself: use the broker's own listener (kcoord's upstream is %s)", to, b.kcoord.GetUpstream())
 	case strings.HasPrefix(instance, upstream.QuorumPrefix):
-		return nil, usererror.Errorf("a broker advertises its sidecar, %s: instead of %s, use a listener on which the brokers advertise their own addresses", to, b.address)
+		return "", usererror.Errorf("a broker advertises its sidecar, %s: instead of %s, use a listener on which the brokers advertise their own addresses", to, b.address)
 	}
-	return dialer.DialContext(ctx, network, b.address)
+	return b.address, nil
+}
+
+// checkVisible fails if the user may not describe all groups and topics. The broker would leave out their offsets
+// without an error.
+func (b *brokerClient) checkVisible() error {
+	for _, right := range []access.Right{access.GroupDescribe, access.TopicDescribe} {
+		// Old brokers do not have the test requests, so an error proves nothing.
+		if allowed, err := check.AllowsAll(b.conn, right); err == nil && !allowed {
+			return usererror.Errorf("%s would hide some offsets: use --command-config with a user that has Describe on all groups and all topics", b.address)
+		}
+	}
+	return nil
 }
 
 // listGroups returns the selected groups that can have offsets. Share groups have none.
 func (b *brokerClient) listGroups(ctx context.Context, selected func(id string) bool) ([]kadm.ListedGroup, error) {
+	if err := b.checkVisible(); err != nil {
+		return nil, err
+	}
 	if err := b.awaitCoordinator(ctx); err != nil {
 		return nil, err
 	}
@@ -162,6 +202,9 @@ func (b *brokerClient) commit(ctx context.Context, plan *adminpb.OffsetsPlan) er
 	committed, err := b.CommitOffsets(ctx, plan.GetGroup(), offsets)
 	if err == nil {
 		err = committed.Error()
+	}
+	if errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return refusal{fmt.Errorf("%s refused the offsets of group %q: use --command-config with a user that has Read on the group and its topics", b.address, plan.GetGroup())}
 	}
 	if err != nil {
 		return refusal{fmt.Errorf("%s refused the offsets of group %q (does the group still have members?): %s", b.address, plan.GetGroup(), check.ShortError(err))}

@@ -38,7 +38,7 @@ func TestDialBehindKcoord(t *testing.T) {
 	kcoord := &adminpb.DescribeNodeResponse{Instance: "front"}
 	b := &brokerClient{address: broker, kcoord: kcoord}
 	for to, want := range map[string]string{front: broker, other: other, broker: broker} {
-		nc, err := b.dial(t.Context(), "tcp", to)
+		nc, err := b.dial(t.Context(), to)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,11 +48,11 @@ func TestDialBehindKcoord(t *testing.T) {
 		nc.Close()
 	}
 	b.kcoord = &adminpb.DescribeNodeResponse{Instance: upstream.QuorumPrefix + "a"}
-	if _, err := b.dial(t.Context(), "tcp", startAs(t, b.kcoord.Instance)); !usererror.Is(err) {
+	if _, err := b.dial(t.Context(), startAs(t, b.kcoord.Instance)); !usererror.Is(err) {
 		t.Errorf("the sidecar of another broker was accepted: %v", err)
 	}
 	b = &brokerClient{address: front, kcoord: kcoord}
-	if _, err := b.dial(t.Context(), "tcp", front); !usererror.Is(err) {
+	if _, err := b.dial(t.Context(), front); !usererror.Is(err) {
 		t.Errorf("kcoord was accepted as a broker: %v", err)
 	}
 }

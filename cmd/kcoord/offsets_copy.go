@@ -15,8 +15,9 @@ import (
 
 // copyFlags are the flags that `kcoord offsets import` and `kcoord offsets export` have in common.
 type copyFlags struct {
-	Group     []string `sep:"none" placeholder:"GROUP" help:"Copy only this group. May be repeated."`
-	Overwrite bool     `help:"Also copy offsets that are lower than the target's."`
+	Group         []string `sep:"none" placeholder:"GROUP" help:"Copy only this group. May be repeated."`
+	Overwrite     bool     `help:"Also copy offsets that are lower than the target's."`
+	CommandConfig string   `placeholder:"FILE" help:"Properties file with the settings for a secured broker, as for Kafka's tools."`
 	changeFlags
 }
 
@@ -102,11 +103,11 @@ func (a *adminFlags) copyOffsets(ctx context.Context, broker string, f copyFlags
 		if err != nil {
 			return err
 		}
-		b, err := connectBroker(ctx, broker, node)
+		b, err := connectBroker(ctx, broker, f.CommandConfig, node)
 		if err != nil {
 			return err
 		}
-		defer b.client.Close()
+		defer b.Close()
 		copies, err := plan(ctx, api, b)
 		if err != nil {
 			return err

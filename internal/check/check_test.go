@@ -1,12 +1,14 @@
 package check
 
 import (
+	"crypto/x509"
 	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/api/ssl/ssltest"
+	"github.com/kcoord/kcoord/internal/config"
 	"github.com/kcoord/kcoord/internal/freeport"
 )
 
@@ -26,6 +30,21 @@ func startBroker(t *testing.T, opts ...kfake.Opt) *kfake.Cluster {
 	}
 	t.Cleanup(b.Close)
 	return b
+}
+
+// run runs all checks with settings of the form KEY=VALUE.
+func run(t *testing.T, settings ...string) []Finding {
+	t.Helper()
+	var sources config.Sources
+	for _, s := range settings {
+		key, value, _ := strings.Cut(s, "=")
+		sources.Flags = append(sources.Flags, config.Setting{Key: key, Value: value})
+	}
+	planned, err := config.Load(sources)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return All(t.Context(), planned, "")
 }
 
 // expect checks that one of the findings has this level and contains this text.
@@ -49,7 +68,7 @@ func TestNoBroker(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	all := All(t.Context(), Options{Upstream: freeport.Address(), Listen: busy.Addr().String(), Advertise: "0.0.0.0:9092", Data: "/proc/kcoord"})
+	all := run(t, "upstream="+freeport.Address(), "listen="+busy.Addr().String(), "advertise=0.0.0.0:9092", "data=/proc/kcoord")
 	expect(t, all, Fail, "kcoord cannot listen on "+busy.Addr().String())
 	expect(t, all, Fail, "Clients cannot connect to 0.0.0.0:9092")
 	expect(t, all, Fail, "/proc cannot be written")
@@ -73,9 +92,9 @@ func TestOtherService(t *testing.T) {
 			nc.Close()
 		}
 	}()
-	all := All(t.Context(), Options{Upstream: other.Addr().String(), Listen: other.Addr().String()})
+	all := run(t, "upstream="+freeport.Address(), "listen="+other.Addr().String())
 	expect(t, all, Fail, "kcoord cannot listen on "+other.Addr().String())
-	expect(t, all, Fail, "No broker responds on ")
+	expect(t, run(t, "upstream="+other.Addr().String(), "listen=127.0.0.1:0"), Fail, "No broker responds on ")
 }
 
 func TestBrokerWithDefaultSettings(t *testing.T) {
@@ -99,7 +118,7 @@ func TestBrokerWithDefaultSettings(t *testing.T) {
 		}
 		joined = listed["reading"].State != "" && listed["reading"].State != "Empty"
 	}
-	all := All(t.Context(), Options{Upstream: b.ListenAddrs()[0], Listen: freeport.Address(), Data: filepath.Join(t.TempDir(), "a", "b")})
+	all := run(t, "upstream="+b.ListenAddrs()[0], "listen="+freeport.Address(), "data="+filepath.Join(t.TempDir(), "a", "b"))
 	expect(t, all, OK, "kcoord can listen on ")
 	expect(t, all, OK, "does not exist yet, but can be created")
 	expect(t, all, OK, "for a sync (median of ")
@@ -126,7 +145,7 @@ func TestUnsupportedGroups(t *testing.T) {
 		}
 		return resp, nil, true
 	})
-	all := All(t.Context(), Options{Upstream: b.ListenAddrs()[0], Listen: freeport.Address()})
+	all := run(t, "upstream="+b.ListenAddrs()[0], "listen="+freeport.Address())
 	expect(t, all, OK, "None of the broker's groups (4) has members")
 	expect(t, all, Warn, "(2) use a protocol that kcoord does not support yet: new (consumer), queue (share). Set group.protocol=classic")
 }
@@ -145,15 +164,14 @@ func TestBrokerWithoutRights(t *testing.T) {
 		}
 		return resp
 	})
-	refuse(60, func(r kmsg.Request) kmsg.Response {
-		resp := r.ResponseKind().(*kmsg.DescribeClusterResponse)
-		resp.ClusterAuthorizedOperations = 1 << 8 // Describe
-		return resp
+	refuse(22, func(r kmsg.Request) kmsg.Response {
+		return &kmsg.InitProducerIDResponse{Version: r.GetVersion(), ErrorCode: kerr.ClusterAuthorizationFailed.Code}
 	})
-	all := All(t.Context(), Options{Upstream: b.ListenAddrs()[0], Listen: freeport.Address()})
+	all := run(t, "upstream="+b.ListenAddrs()[0], "listen="+freeport.Address())
 	expect(t, all, Fail, "None of the brokers (")
 	expect(t, all, Warn, "The broker's settings cannot be read (CLUSTER_AUTHORIZATION_FAILED)")
-	expect(t, all, Warn, "neither ClusterAction nor Alter")
+	expect(t, all, Fail, "lacks IdempotentWrite on the cluster")
+	expect(t, all, Warn, "Set authorization.enable=true")
 	expect(t, all, Warn, "The data folder was not checked")
 	expect(t, all, OK, "The broker has no groups")
 }
@@ -164,6 +182,7 @@ func TestOtherSidecars(t *testing.T) {
 		{"quorum-a", "quorum-a"}: OK, {"quorum-a", ""}: Warn, {"quorum-a", "quorum-b"}: Fail, {"alone", ""}: Fail,
 	} {
 		c := &checker{}
+		var brokers []kmsg.MetadataResponseBroker
 		for _, instance := range instances {
 			fake, err := kfake.NewCluster(kfake.NumBrokers(1))
 			if err != nil {
@@ -176,10 +195,19 @@ func TestOtherSidecars(t *testing.T) {
 				return resp, nil, true
 			})
 			at := netip.MustParseAddrPort(fake.ListenAddrs()[0])
-			c.meta.Brokers = append(c.meta.Brokers, kgo.BrokerMetadata{Host: at.Addr().String(), Port: int32(at.Port())})
+			brokers = append(brokers, kmsg.MetadataResponseBroker{Host: at.Addr().String(), Port: int32(at.Port())})
 		}
-		if c.otherSidecars(t.Context()); c.found[0].Level != want {
+		if c.otherSidecars(t.Context(), config.Listener{}, brokers); c.found[0].Level != want {
 			t.Errorf("%q: %v", instances, c.found)
 		}
+	}
+}
+
+func TestCertificateExpiry(t *testing.T) {
+	ca := ssltest.NewCA(t, "ca")
+	for left, want := range map[time.Duration]Level{-time.Minute: Fail, time.Hour: Warn, 2 * expiryNotice: OK} {
+		keystore := ca.Sign(t, &x509.Certificate{NotAfter: time.Now().Add(left)}).Keystore
+		all := run(t, "upstream="+freeport.Address(), "listeners=SSL://127.0.0.1:0", "ssl.keystore.location="+keystore)
+		expect(t, all, want, "The certificate in ssl.keystore")
 	}
 }

@@ -14,20 +14,20 @@ import (
 // folder checks that the data folder is writable. It also measures how long a sync of the disk takes, because each
 // commit waits for one.
 func (c *checker) folder() {
-	if c.o.Data == "" {
+	if c.config.Data == "" {
 		c.add(Warn, "The data folder was not checked. Set it with --data DIR.")
 		return
 	}
-	at, made := existingParent(c.o.Data)
+	at, made := existingParent(c.config.Data)
 	syncs, err := syncTimes(at)
 	if err != nil {
 		c.add(Fail, "%s cannot be written: %v.", at, err)
 		return
 	}
 	if made {
-		c.add(OK, "%s can be written.", c.o.Data)
+		c.add(OK, "%s can be written.", c.config.Data)
 	} else {
-		c.add(OK, "%s does not exist yet, but can be created in %s.", c.o.Data, at)
+		c.add(OK, "%s does not exist yet, but can be created in %s.", c.config.Data, at)
 	}
 	median := syncs[len(syncs)/2]
 	text := fmt.Sprintf("Its disk needs %s for a sync (median of %d; the slowest took %s). Each commit waits for one sync.",

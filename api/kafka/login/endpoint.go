@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/kcoord/kcoord/api/ssl"
 )
 
 const (
@@ -40,10 +42,35 @@ func endpointTokens(s Settings, u *url.URL, options map[string]string) (tokenSou
 		return nil, fmt.Errorf("the token endpoint needs credentials: set %ssasl.oauthbearer.client.credentials.client.id and %[1]ssasl.oauthbearer.client.credentials.client.secret", s.Prefix)
 	}
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+	if err := trustEndpoint(transport, s, u, withPrefix(options, "ssl.")); err != nil {
+		return nil, err
+	}
 	e.client = &http.Client{Transport: transport, Timeout: endpointTimeout, CheckRedirect: func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse // the credentials are only for this URL
 	}}
 	return e.current, nil
+}
+
+// trustEndpoint applies the ssl.* options of sasl.jaas.config, with which Kafka's clients reach the token endpoint.
+func trustEndpoint(transport *http.Transport, s Settings, u *url.URL, options map[string]string) error {
+	settings := ssl.Settings{Prefix: s.Prefix + "sasl.jaas.config: "}
+	fields := map[string]*string{
+		"truststore.type": &settings.TruststoreType, "truststore.location": &settings.TruststoreLocation,
+		"truststore.password": &settings.TruststorePassword, "truststore.certificates": &settings.TruststoreCertificates,
+		"keystore.type": &settings.KeystoreType, "keystore.location": &settings.KeystoreLocation,
+		"keystore.password": &settings.KeystorePassword, "key.password": &settings.KeyPassword, "protocol": &settings.Protocol,
+	}
+	for name, value := range options {
+		if fields[name] == nil {
+			return fmt.Errorf("%sssl.%s is not supported for the token endpoint: remove it", settings.Prefix, name)
+		}
+		*fields[name] = value
+	}
+	stores, err := ssl.Open(settings)
+	if err == nil {
+		transport.TLSClientConfig = stores.ClientConfig(u.Hostname())
+	}
+	return err
 }
 
 // current returns a token. It requests a new one after half of the token's lifetime. If that fails, it returns the

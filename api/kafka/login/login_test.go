@@ -2,6 +2,7 @@ package login
 
 import (
 	"encoding/base64"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -62,17 +63,19 @@ func TestFirstMessage(t *testing.T) {
 	if err := os.WriteFile(file, []byte("stored\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, secret, _ := r.BasicAuth()
 		fmt.Fprintf(w, `{"access_token": "%s.%s.%s.%s"}`, id, secret, r.FormValue("grant_type"), r.FormValue("scope"))
 	}))
 	defer server.Close()
+	trusted := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	for want, s := range map[string]Settings{
 		"\x00u\x00p":               {Mechanism: "PLAIN", Username: "u", Password: "p"},
 		",tokenauth=true":          {Mechanism: "SCRAM-SHA-512", JAASConfig: `M required username="u" password="p" tokenauth="true";`},
 		"Bearer stored\x01a=b\x01": {Mechanism: "OAUTHBEARER", TokenEndpointURL: "file://" + file, JAASConfig: `M required extension_a="b";`},
 		"Bearer i.s.client_credentials.all\x01": {
-			Mechanism: "OAUTHBEARER", TokenEndpointURL: server.URL, Scope: "all", JAASConfig: `M required clientId="i" clientSecret="s";`,
+			Mechanism: "OAUTHBEARER", TokenEndpointURL: server.URL, Scope: "all",
+			JAASConfig: fmt.Sprintf(`M required clientId="i" clientSecret="s" ssl.truststore.certificates=%q;`, trusted),
 		},
 	} {
 		if got := firstMessage(t, s); !strings.Contains(got, want) {

@@ -9,22 +9,24 @@ import (
 
 // Conn is a command's connection to one broker. It is not safe for concurrent use.
 type Conn struct {
-	l *link
+	ctx context.Context
+	l   *link
 
+	Addr     string
 	Versions *kmsg.ApiVersionsResponse
 	Metadata *kmsg.MetadataResponse // without topics
 }
 
 // Connect logs in to a broker, and checks that it answers requests. If TLS or SASL is the reason for a failure, the
-// error wraps a LoginError.
+// error wraps a LoginError. The context also limits all later requests.
 func Connect(ctx context.Context, addr string, a Account) (*Conn, error) {
-	c := &Conn{l: &link{timeout: handshakeTimeout, mechanism: a.SASL}}
+	c := &Conn{ctx: ctx, Addr: addr, l: &link{timeout: handshakeTimeout, mechanism: a.SASL}}
 	c.l.dial = func(ctx context.Context) (net.Conn, error) { return a.Dial(ctx, addr) }
 	c.l.onVersions = func(resp *kmsg.ApiVersionsResponse) { c.Versions = resp }
 	if err := c.l.open(ctx); err != nil {
 		return nil, err
 	}
-	resp, err := c.Request(ctx, &kmsg.MetadataRequest{Version: c.l.metadataVersion, Topics: []kmsg.MetadataRequestTopic{}})
+	resp, err := c.Ask(&kmsg.MetadataRequest{Version: c.l.metadataVersion, Topics: []kmsg.MetadataRequestTopic{}})
 	if err != nil {
 		return nil, err
 	}
@@ -32,13 +34,13 @@ func Connect(ctx context.Context, addr string, a Account) (*Conn, error) {
 	return c, nil
 }
 
-// Request sends a request and returns its response. The caller sets the version.
-func (c *Conn) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	if err := c.l.open(ctx); err != nil {
+// Ask sends a request and returns its response. The caller sets the version.
+func (c *Conn) Ask(req kmsg.Request) (kmsg.Response, error) {
+	if err := c.l.open(c.ctx); err != nil {
 		return nil, err
 	}
 	resp := req.ResponseKind()
-	return resp, c.l.ask(ctx, req, resp)
+	return resp, c.l.ask(c.ctx, req, resp)
 }
 
 // Close closes the connection.
