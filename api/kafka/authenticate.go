@@ -68,10 +68,10 @@ func (c *conn) rawToken(n int) error {
 	}
 	c.flushed()
 	answer, err := c.session.Token(token)
-	if err != nil {
+	c.in.Discard(n)
+	if err != nil || len(answer) == 0 {
 		return err
 	}
-	c.in.Discard(n)
 	_, err = c.nc.Write(answer)
 	return err
 }

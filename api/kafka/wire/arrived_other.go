@@ -2,5 +2,5 @@
 
 package wire
 
-// readArrived returns 0, because this system has no reads that do not wait.
-func (r *Reader) readArrived([]byte) int { return 0 }
+// readSocket returns 0, because this system has no reads that do not wait.
+func (r *Reader) readSocket([]byte) int { return 0 }

@@ -4,9 +4,8 @@ package wire
 
 import "syscall"
 
-// readArrived reads bytes that have already arrived, without waiting for more. So slow senders do not occupy a large
-// buffer. It leaves errors and the end of the stream to the next ordinary read.
-func (r *Reader) readArrived(b []byte) (n int) {
+// readSocket reads from a socket without waiting. It returns 0 for other sources.
+func (r *Reader) readSocket(b []byte) (n int) {
 	if r.raw == nil {
 		sc, ok := r.Src.(syscall.Conn)
 		if !ok {
@@ -27,9 +26,6 @@ func (r *Reader) readArrived(b []byte) (n int) {
 	})
 	if err != nil {
 		return 0
-	}
-	if n > 0 {
-		r.Activity.Add(1)
 	}
 	return n
 }

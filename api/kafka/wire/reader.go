@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"bufio"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -27,7 +28,7 @@ type Reader struct {
 	Activity *atomic.Uint64      // counts reads, so that idle connections can be found
 	Memory   *semaphore.Weighted // limits the large buffers of all connections; nil: no limit
 
-	raw      syscall.RawConn // gives access to the socket Src; nil until readArrived needs it
+	raw      syscall.RawConn // gives access to the socket Src; nil until readSocket needs it
 	buf      []byte
 	start    int // index of the first byte in buf that is not consumed
 	end      int
@@ -101,6 +102,20 @@ func (r *Reader) HasArrived() bool {
 		r.start, r.end = 0, r.readArrived(r.buf)
 	}
 	return r.HasBuffered()
+}
+
+// readArrived reads bytes that have already arrived, without waiting for more. So slow senders do not occupy a large
+// buffer. It leaves errors and the end of the stream to the next ordinary read.
+func (r *Reader) readArrived(b []byte) (n int) {
+	if tls, ok := r.Src.(interface{ ReadArrived([]byte) int }); ok {
+		n = tls.ReadArrived(b)
+	} else {
+		n = r.readSocket(b)
+	}
+	if n > 0 {
+		r.Activity.Add(1)
+	}
+	return n
 }
 
 // Discard consumes n bytes that Peek has returned.
@@ -203,13 +218,24 @@ func (r *Reader) writeArrived(dst io.Writer, prefix []byte, n int) (int, error) 
 	return len(b), writeAll(dst, prefix, b)
 }
 
-// writeAll writes several buffers, with one system call if dst is a socket.
+// writeAll writes several buffers, with as few system calls as possible.
 func writeAll(dst io.Writer, all ...[]byte) error {
 	bufs := slices.DeleteFunc(net.Buffers(all), func(b []byte) bool { return len(b) == 0 })
 	if len(bufs) == 1 {
 		_, err := dst.Write(bufs[0])
 		return err
 	}
-	_, err := bufs.WriteTo(dst)
-	return err
+	if _, isSocket := dst.(*net.TCPConn); isSocket {
+		_, err := bufs.WriteTo(dst)
+		return err
+	}
+	w := recordWriters.Get().(*bufio.Writer)
+	defer recordWriters.Put(w)
+	defer w.Reset(nil)
+	w.Reset(dst)
+	_, _ = bufs.WriteTo(w) // Flush returns the error
+	return w.Flush()
 }
+
+// recordWriters gather short buffers into one TLS record.
+var recordWriters = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 16<<10) }}
