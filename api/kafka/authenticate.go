@@ -1,9 +1,14 @@
 package kafka
 
 import (
+	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
+	"syscall"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -26,9 +31,30 @@ var (
 // secure runs before the first request. It completes the TLS handshake, and starts the SASL session.
 func (c *conn) secure() error {
 	l, timeout := c.port.listener, c.srv.limits.Load().AuthenticationTimeout
+	if l.TLS != nil {
+		if err := c.acceptTLS(timeout); err != nil {
+			return err
+		}
+	}
 	if l.SASL {
 		c.session = access.NewSession(ownRequests{c, "kcoord"}, timeout, c.close)
 	}
+	return nil
+}
+
+func (c *conn) acceptTLS(timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(c.context(), timeout)
+	defer cancel()
+	nc, err := c.port.listener.TLS.Accept(ctx, c.nc)
+	switch {
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET): // health checks connect and close
+		return errClientGone
+	case err != nil:
+		return cmp.Or(c.endError(), fmt.Errorf("%w: %w", access.ErrAuthentication, err))
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.nc, c.certificate = nc, nc.Peer()
 	return nil
 }
 

@@ -143,15 +143,7 @@ func (c *conn) dialBroker() (net.Conn, error) {
 	if dial := c.port.listener.Dial; dial != nil {
 		return dial(c.context(), c.port.node, c.certificate)
 	}
-	up := c.srv.o.Upstream
-	if c.port.node < 0 {
-		return up.Dial(c.context())
-	}
-	n := up.Node(c.port.node)
-	if n == nil {
-		return nil, fmt.Errorf("broker %d was not seen yet", c.port.node)
-	}
-	return n.Dial(c.context())
+	return c.srv.o.Upstream.DialClient(c.context(), c.port.node, nil)
 }
 
 // askTimeout limits a request that kcoord sends for a client. It is the default request.timeout.ms of Kafka's clients.

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/api/ssl"
 )
 
 // Listener is one entry of the setting listeners. It stands in front of one listener of the brokers.
@@ -18,8 +19,9 @@ type Listener struct {
 	// Gateway has a port for each broker of a cluster. nil: kcoord is a sidecar of one broker.
 	Gateway *proxy.Gateway
 
-	SASL      bool // clients must authenticate with SASL
-	Authorize bool // kcoord asks the broker about the rights of clients
+	TLS       *ssl.Stores // nil: connections are not encrypted
+	SASL      bool        // clients must authenticate with SASL
+	Authorize bool        // kcoord asks the broker about the rights of clients
 
 	// Dial opens a client's own connection to a broker, or to any broker if node is negative. The connection must not
 	// have the identity of kcoord's account. The certificate is nil if the client has none. Default: a plain connection

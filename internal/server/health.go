@@ -13,16 +13,13 @@ func (s *server) checkReady() error {
 	if !s.listening.Load() {
 		return errors.New("kcoord does not accept clients")
 	}
-	select {
-	case <-s.upstream.Ready():
-	default:
-		return errors.New("the broker has not responded yet")
-	}
-	switch err := s.upstream.Down(); {
-	case errors.Is(err, upstream.ErrOtherCluster):
+	if err := checkBroker(s.upstream); err != nil {
 		return err
-	case err != nil:
-		return errors.New("the broker does not respond")
+	}
+	for _, l := range s.clientListeners {
+		if err := checkBroker(l.brokers); err != nil {
+			return fmt.Errorf("listener %s: %w", l.Name, err)
+		}
 	}
 	if s.quorum != nil {
 		return s.quorum.checkReady()
@@ -31,6 +28,19 @@ func (s *server) checkReady() error {
 		return fmt.Errorf("%d of %d shards are open", opened, total)
 	}
 	return nil
+}
+
+func checkBroker(b *upstream.Broker) error {
+	select {
+	case <-b.Ready():
+	default:
+		return errors.New("the broker has not responded yet")
+	}
+	err := b.Down()
+	if err == nil || errors.Is(err, upstream.ErrOtherCluster) {
+		return err
+	}
+	return errors.New("the broker does not respond")
 }
 
 // checkReady fails until the node has caught up with its quorum, so that a rolling restart waits for it.
@@ -50,14 +60,15 @@ func (s *server) warning() string {
 	if s.quorum != nil && !s.quorum.roles.hasLeader() {
 		return "this node cannot reach a leader of its quorum"
 	}
-	if s.gateway == nil {
-		return ""
+	for _, l := range s.clientListeners {
+		if l.Gateway == nil {
+			continue
+		}
+		if hidden := l.Gateway.Hidden(s.upstream.Live()); len(hidden) > 0 {
+			return fmt.Sprintf("clients cannot see brokers %v, because gateway.listen has no port for them (see the log)", hidden)
+		}
 	}
-	hidden := s.gateway.Hidden(s.upstream.Live())
-	if len(hidden) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("clients cannot see brokers %v, because gateway.listen has no port for them (see the log)", hidden)
+	return ""
 }
 
 // isAlive reports whether the coordinator still works. It takes the lock of every shard, so it does not return if a

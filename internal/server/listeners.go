@@ -9,15 +9,21 @@ import (
 	"github.com/kcoord/kcoord/internal/usererror"
 )
 
-// listeners are the listeners for clients; admin and http may be nil.
+// listeners are the open ports. kafka belongs to the first client listener; admin and http may be nil.
 type listeners struct{ kafka, admin, http net.Listener }
 
 func (s *server) openListeners() (l listeners, err error) {
+	for _, c := range s.config.Listeners {
+		if err := s.openClientListener(c); err != nil {
+			return l, err
+		}
+	}
+	l.kafka = s.clientListeners[0].socket
 	for _, one := range []struct {
 		listener *net.Listener
 		address  string
 		flag     string
-	}{{&l.kafka, s.config.Listen, "--listen"}, {&l.admin, s.config.Admin, "--admin"}, {&l.http, s.config.HTTP, "--http"}} {
+	}{{&l.admin, s.config.Admin, "--admin"}, {&l.http, s.config.HTTP, "--http"}} {
 		if one.address == "" {
 			continue
 		}

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"net"
 	"path/filepath"
@@ -25,19 +24,16 @@ func (s *server) open(startBroker BrokerStarter) error {
 	if err != nil {
 		return err
 	}
-	if err := s.openGateway(); err != nil {
-		return err
-	}
-	advertised := cmp.Or(s.config.Advertise, l.kafka.Addr().String())
+	advertised := s.clientListeners[0].address()
 	if err := s.openStorage(); err != nil {
 		return err
 	}
 	opened := make(chan struct{})
-	if err := s.openUpstream(l, advertised, startBroker, opened); err != nil {
+	if err := s.openUpstream(advertised, startBroker, opened); err != nil {
 		return err
 	}
 	if s.quorum != nil {
-		err = s.quorum.join(advertised)
+		err = s.quorum.join()
 	} else {
 		err = s.coordinateAlone()
 	}
@@ -123,6 +119,11 @@ func (s *server) coordinateAlone() error {
 
 // serveClients starts to serve all listeners.
 func (s *server) serveClients(l listeners, advertised string) error {
+	for _, l := range s.clientListeners {
+		if err := s.findBrokers(l); err != nil {
+			return err
+		}
+	}
 	broker, err := admin.NewBroker(s.upstream.ClientOptions()...)
 	if err != nil {
 		return err
@@ -139,9 +140,9 @@ func (s *server) serveClients(l listeners, advertised string) error {
 		}
 		return nil
 	})
-	s.serve("kafka", func() error {
-		return s.kafka.Serve(l.kafka, &kafka.Listener{Gateway: s.gateway, Advertised: s.config.Advertise})
-	})
+	for _, l := range s.clientListeners {
+		s.serve(l.Name, func() error { return s.kafka.Serve(l.socket, &l.Listener) })
+	}
 	if s.quorum != nil {
 		s.quorum.serve(a)
 	}

@@ -28,8 +28,8 @@ type quorumNode struct {
 	port       *controller.Port
 	store      *raftlog.Store
 	replica    *quorum.Replica
-	opened     chan struct{} // closed when replica is set
-	address    proxy.Address // where clients reach this node
+	opened     chan struct{}            // closed when replica is set
+	addresses  map[string]proxy.Address // where clients reach this node, by listener
 	roles      *roles
 
 	finalized  atomic.Pointer[upgrade.Finalized] // read from this node's log
@@ -59,15 +59,18 @@ func (s *server) openQuorumStorage(m *datafolder.Membership) (err error) {
 	return q.readFinalized()
 }
 
-// join starts the replica. The argument advertised is this node's address for clients.
-func (q *quorumNode) join(advertised string) error {
+// join starts the replica.
+func (q *quorumNode) join() error {
 	s := q.s
 	o, err := quorumOptions(s.config, q.membership, q.port)
 	if err != nil {
 		return err
 	}
-	if q.address, err = clientAddress(advertised, o.Self.Endpoints[0].Host); err != nil {
-		return err
+	q.addresses = map[string]proxy.Address{}
+	for _, l := range s.clientListeners {
+		if q.addresses[l.Name], err = clientAddress(l.address(), o.Self.Endpoints[0].Host); err != nil {
+			return err
+		}
 	}
 	o.Self.Info = q.ownInfo().encode()
 	o.Self.Versions = quorum.Range{Min: int16(metadataversion.Lowest), Max: int16(metadataversion.Latest)}
@@ -112,7 +115,7 @@ func (q *quorumNode) handOver(ctx context.Context) {
 		q.s.log.Warn().Err(err).Msg("could not hand over the leadership: the other voters must elect a leader")
 		return
 	}
-	if led && q.replica.Status().Role != quorum.Leader && q.s.gateway != nil && len(q.s.kafka.Clients()) > 0 {
+	if led && q.replica.Status().Role != quorum.Leader && q.s.isGateway() && len(q.s.kafka.Clients()) > 0 {
 		select {
 		case <-time.After(min(gatewayLinger, q.s.currentConfig().ShutdownTimeout/2)):
 		case <-ctx.Done():

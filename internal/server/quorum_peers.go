@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"net"
+	"reflect"
 	"strconv"
 	"time"
 
@@ -17,11 +18,13 @@ import (
 
 // info is what a node tells the others in quorum.Member.Info. Other releases read it, so fields can only be added.
 type info struct {
-	Host      string `json:"host"` // the address for clients
+	Host      string `json:"host"` // the address of the first client listener
 	Port      int    `json:"port"`
 	Broker    int32  `json:"broker"`    // the broker behind a sidecar, or -1
 	Cluster   string `json:"cluster"`   // the brokers' cluster id, if it is known
 	HasBroker bool   `json:"hasBroker"` // the node's broker responds
+
+	Listeners map[string]proxy.Address `json:"listeners"` // the addresses of all client listeners, by name
 }
 
 // parsedInfo saves parsing the leader's info for each request.
@@ -44,7 +47,7 @@ func infoOf(m quorum.Member) (i info) {
 }
 
 func (i info) peer(node int32) kafka.Peer {
-	return kafka.Peer{Node: node, Broker: i.Broker, Address: proxy.Address{Host: i.Host, Port: i.Port}}
+	return kafka.Peer{Node: node, Broker: i.Broker, Address: proxy.Address{Host: i.Host, Port: i.Port}, Listeners: i.Listeners}
 }
 
 // clientAddress returns the address that other nodes give to clients. They cannot use the host that the client has
@@ -62,10 +65,11 @@ func clientAddress(advertised, quorumHost string) (proxy.Address, error) {
 }
 
 func (q *quorumNode) ownInfo() info {
-	i := info{Host: q.address.Host, Port: q.address.Port, Broker: -1}
+	first := q.addresses[q.s.clientListeners[0].Name]
+	i := info{Host: first.Host, Port: first.Port, Listeners: q.addresses, Broker: -1}
 	if c, known := q.s.upstream.Cluster(); known {
 		i.Broker, i.Cluster = c.NodeID, c.ID
-		i.HasBroker = q.s.upstream.Down() == nil && (q.s.gateway != nil || c.NodeID >= 0)
+		i.HasBroker = q.s.upstream.Down() == nil && (q.s.isGateway() || c.NodeID >= 0)
 	}
 	return i
 }
@@ -125,7 +129,7 @@ func (q *quorumNode) watch(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if own := q.ownInfo(); own != published {
+		if own := q.ownInfo(); !reflect.DeepEqual(own, published) {
 			published = own
 			q.replica.SetInfo(own.encode())
 		}

@@ -14,6 +14,7 @@ import (
 func (s *server) reload() {
 	s.systemd.reloading()
 	defer s.systemd.ready()
+	s.reloadFiles()
 	next, err := s.load()
 	if err != nil {
 		s.log.Error().Msgf("SIGHUP: no setting was changed: %s", usererror.OneLine(err))
@@ -53,6 +54,7 @@ func kafkaLimits(c config.Config) kafka.Limits {
 	return kafka.Limits{
 		MaxRequestBytes: c.MaxRequestBytes, MaxIdle: c.MaxIdle,
 		MaxConnections: c.MaxConnections, MaxConnectionsPerIP: c.MaxConnectionsPerIP,
+		AuthenticationTimeout: c.AuthenticationTimeout, MaxSASLBytes: c.MaxSASLBytes, AllowFor: c.AllowFor, DenyFor: c.DenyFor,
 		OldClients: clients.Policy{Default: c.LegacyClients, ByID: c.LegacyClientIDs},
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -21,8 +22,8 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/api/kafka/embedded"
-	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/internal/config"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
@@ -43,11 +44,14 @@ type server struct {
 	logStats   func() pebblelog.Stats
 	isEmbedded bool // the broker runs in this process
 	upstream   *upstream.Broker
-	gateway    *proxy.Gateway // nil for a sidecar
-	failed     chan error     // errors that end the process
-	instance   string         // random id by which kcoord's commands recognize this process
-	listening  atomic.Bool    // true while kcoord accepts Kafka clients
+	failed     chan error  // errors that end the process
+	instance   string      // random id by which kcoord's commands recognize this process
+	listening  atomic.Bool // true while kcoord accepts Kafka clients
 	closers    []func(context.Context) error
+
+	clientListeners []*clientListener
+	stores          map[ssl.Settings]*ssl.Stores
+	watched         []*watchedFiles
 
 	mu      sync.Mutex
 	current config.Config // settings after the latest reload
@@ -95,14 +99,18 @@ func Run(ctx context.Context, o Options) (err error) {
 	return s.wait(ctx, hangup)
 }
 
-// wait reloads the settings on SIGHUP. It returns when ctx is canceled or a listener fails.
+// wait reloads changed files, and the settings on SIGHUP. It returns when ctx is canceled or a listener fails.
 func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 	s.systemd.ready()
 	ended := make(chan struct{})
 	defer close(ended)
 	go s.systemd.runWatchdog(ended, s.isAlive)
+	tick := time.NewTicker(reloadInterval)
+	defer tick.Stop()
 	for {
 		select {
+		case <-tick.C:
+			s.reloadFiles()
 		case <-hangup:
 			s.reload()
 		case <-ctx.Done():
@@ -147,6 +155,13 @@ func (s *server) logStarted(l listeners, advertised string) {
 	}
 	e := s.log.Info().Str("kafka", l.kafka.Addr().String()).Str("advertised", advertised).Str("admin", address(l.admin)).
 		Str("http", address(l.http)).Str("data", s.config.Data)
+	if !s.config.IsDefault("listeners") {
+		var all []string
+		for _, l := range s.clientListeners {
+			all = append(all, l.Name+"://"+l.socket.Addr().String())
+		}
+		e = e.Str("listeners", strings.Join(all, ","))
+	}
 	if s.config.Upstream != "" {
 		e = e.Str("upstream", s.config.Upstream)
 	}

@@ -7,17 +7,23 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kcoord/kcoord/api/kafka/login"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/config"
 	"github.com/kcoord/kcoord/internal/datafolder"
 	"github.com/kcoord/kcoord/internal/usererror"
 	"github.com/kcoord/kcoord/storage"
 )
 
 // openUpstream starts to watch the broker. The channel opened is closed when the coordinator was opened, or has failed.
-func (s *server) openUpstream(l listeners, advertised string, startBroker BrokerStarter, opened <-chan struct{}) error {
+func (s *server) openUpstream(advertised string, startBroker BrokerStarter, opened <-chan struct{}) error {
 	o := s.upstreamOptions(advertised)
-	o.IsSelf, o.OnWrongCluster = s.isSelf(l.kafka.Addr()), s.fail
+	o.IsSelf, o.OnWrongCluster = s.isSelf, s.fail
+	var err error
+	if o.Account, err = s.openAccount(s.config.Account); err != nil {
+		return err
+	}
 	o.OnDeleted = func(topics map[string][16]byte) error {
 		<-opened
 		return s.deleteOffsets(topics)
@@ -46,14 +52,31 @@ func (s *server) openUpstream(l listeners, advertised string, startBroker Broker
 	return nil
 }
 
+// openAccount returns kcoord's own identity at a listener of the brokers.
+func (s *server) openAccount(c config.Upstream) (a upstream.Account, err error) {
+	if c.Protocol.HasTLS() {
+		stores, err := s.openStores(c.SSL)
+		if err != nil {
+			return a, err
+		}
+		a.TLS = stores.Connect
+	}
+	if c.Protocol.HasSASL() {
+		if a.SASL, err = login.Mechanism(c.SASL); err != nil {
+			return a, usererror.Mark(err)
+		}
+	}
+	return a, nil
+}
+
 // upstreamOptions returns how to connect to the broker.
 func (s *server) upstreamOptions(advertised string) upstream.Options {
 	c := s.config
 	o := upstream.Options{
 		Addr: c.Upstream, Advertised: advertised, Log: s.log, Refresh: c.TopicsRefresh, MaxAge: c.TopicsMaxAge,
 	}
-	if s.gateway != nil {
-		o.Seeds, o.OnBrokers = c.Upstreams, s.gateway.See
+	if s.isGateway() {
+		o.Seeds, o.OnBrokers = c.Upstreams, s.seeBrokers
 		return o
 	}
 	if c.NodeID >= 0 {

@@ -106,6 +106,14 @@ func (b *Broker) DialClient(ctx context.Context, node int32, tls Handshake) (net
 	return nc, err
 }
 
+// DialClientAt is like DialClient, but connects to one of the listeners of the broker behind a sidecar.
+func (b *Broker) DialClientAt(ctx context.Context, addr string, tls Handshake) (net.Conn, error) {
+	if err := b.awaitCluster(ctx); err != nil {
+		return nil, err
+	}
+	return b.dialTo(ctx, addr, tls)
+}
+
 // dialUpstream connects kcoord itself to the broker behind a sidecar, or to any broker in gateway mode.
 func (b *Broker) dialUpstream(ctx context.Context) (net.Conn, error) {
 	return b.dial(ctx, b.o.Account.TLS)

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"context"
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,6 +24,17 @@ func (b *Broker) Cluster() (Cluster, bool) {
 		return *c, true
 	}
 	return Cluster{}, false
+}
+
+// CheckSameCluster returns an error unless kcoord serves the cluster with this id.
+func (b *Broker) CheckSameCluster(id string) error {
+	if err := b.awaitCluster(context.Background()); err != nil {
+		return err
+	}
+	if c, _ := b.Cluster(); c.ID != id {
+		return ErrOtherCluster
+	}
+	return nil
 }
 
 // checkCluster checks that a response comes from the cluster that kcoord serves.

@@ -115,6 +115,9 @@ func (l *link) metadata(ctx context.Context, names []string, ids [][16]byte) (*k
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = l.metadataVersion
 	req.AllowAutoTopicCreation = false
+	if names != nil {
+		req.Topics = make([]kmsg.MetadataRequestTopic, 0, len(names))
+	}
 	for i := range names {
 		t := kmsg.NewMetadataRequestTopic()
 		t.Topic = &names[i]

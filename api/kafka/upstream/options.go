@@ -44,6 +44,8 @@ type Options struct {
 	// NodeID is the id of the broker behind kcoord. Default: the id of the only broker, or of the one that advertises
 	// kcoord's address.
 	NodeID *int32
+	// WithoutTopics means that only the brokers' addresses are needed. The view of the topics stays empty.
+	WithoutTopics bool
 	// Refresh is the time between two refreshes of all topics. Default: 1 s.
 	Refresh time.Duration
 	// MaxAge is how long the view of the topics is used while the broker cannot be reached. Default: 5 min.

@@ -11,7 +11,11 @@ import (
 // refresh gets all topics and updates the view.
 func (b *Broker) refresh(ctx context.Context, l *link) error {
 	changes := b.topics.changeCount()
-	resp, err := l.metadata(ctx, nil, nil)
+	var names []string // all topics
+	if b.o.WithoutTopics {
+		names = []string{}
+	}
+	resp, err := l.metadata(ctx, names, nil)
 	switch {
 	case err != nil:
 	case len(resp.Brokers) == 0:
