@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
@@ -37,23 +38,35 @@ func (k *call) addPartitionsToTxn(body []byte) error {
 		}
 		all = []kmsg.AddPartitionsToTxnRequestTransaction{one}
 	}
+	k.respond = func(k *call, _ group.Response, err error) kmsg.Response { return k.addPartitionsResponse(all, err) }
+	right, name := access.TxnWrite, req.TransactionalID
+	if k.version >= 4 {
+		right, name = access.ClusterAction, access.Cluster
+	}
+	if !k.authorize(right, name, k.respond) {
+		return nil
+	}
+	// Brokers need no rights on topics: req.Topics is empty since version 4.
+	denied := deniedOf(k, access.TopicWrite, req.Topics, func(t *kmsg.AddPartitionsToTxnRequestTopic) string { return t.Topic })
 	lookup := k.c.srv.lookupTopics()
 	for i := range all {
 		for _, t := range all[i].Topics {
-			lookup.AddName(t.Topic, t.Partitions...)
+			if !denied[t.Topic] {
+				lookup.AddName(t.Topic, t.Partitions...)
+			}
 		}
 	}
 	lookup.Ask(k.c.context())
-	k.addPartitions(all, lookup)
+	k.addPartitions(all, lookup, denied)
 	return nil
 }
 
 // addPartitions passes a transaction to the coordinator if all of its partitions exist. Other transactions are refused.
-func (k *call) addPartitions(all []kmsg.AddPartitionsToTxnRequestTransaction, lookup *upstream.Lookup) {
-	k.expectParts(len(all), func(k *call, _ group.Response, err error) kmsg.Response { return k.addPartitionsResponse(all, err) })
+func (k *call) addPartitions(all []kmsg.AddPartitionsToTxnRequestTransaction, lookup *upstream.Lookup, denied map[string]bool) {
+	k.expectParts(len(all), k.respond)
 	for i := range all {
 		t := &all[i]
-		if refused := missingPartitionsResponse(t, k.version >= 4, lookup); refused != nil {
+		if refused := missingPartitionsResponse(t, k.version >= 4, lookup, denied); refused != nil {
 			k.completePart(i, refused, nil)
 			continue
 		}
@@ -73,10 +86,10 @@ func (k *call) addPartitions(all []kmsg.AddPartitionsToTxnRequestTransaction, lo
 
 // missingPartitionsResponse returns the response for a transaction with partitions that do not exist, or that clients
 // cannot write to. If the transaction has no such partitions, it returns nil.
-func missingPartitionsResponse(t *kmsg.AddPartitionsToTxnRequestTransaction, broker bool, lookup *upstream.Lookup) *kmsg.AddPartitionsToTxnResponseTransaction {
+func missingPartitionsResponse(t *kmsg.AddPartitionsToTxnRequestTransaction, broker bool, lookup *upstream.Lookup, denied map[string]bool) *kmsg.AddPartitionsToTxnResponseTransaction {
 	missing := false
 	resp := txn.AnswerOnce(t, func(topic string, partition int32) int16 {
-		if !broker && internalTopic(topic) {
+		if denied[topic] || !broker && internalTopic(topic) {
 			missing = true
 			return codeTopicAuthorizationFailed
 		}
@@ -97,6 +110,10 @@ func missingPartitionsResponse(t *kmsg.AddPartitionsToTxnRequestTransaction, bro
 
 func (k *call) addPartitionsResponse(all []kmsg.AddPartitionsToTxnRequestTransaction, err error) kmsg.Response {
 	out := kmsg.NewPtrAddPartitionsToTxnResponse()
+	if code(err) == codeClusterAuthorizationFailed {
+		out.ErrorCode = k.txnCode(code(err))
+		return out
+	}
 	for i := range all {
 		p := k.partOr(i, err)
 		t, ok := p.resp.(*kmsg.AddPartitionsToTxnResponseTransaction)

@@ -181,7 +181,7 @@ func newAnnouncement(apis []api, brokerResponse *kmsg.ApiVersionsResponse, trans
 		if l.key == 0 && transactionVersion < 2 {
 			maxVersion = min(maxVersion, proxy.MaxProduceOfTV1)
 		}
-		if minVersion <= maxVersion {
+		if minVersion <= maxVersion && !l.unannounced {
 			a.resp.ApiKeys = append(a.resp.ApiKeys, apiRange(l.key, minVersion, maxVersion))
 		}
 	}

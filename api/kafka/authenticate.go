@@ -161,6 +161,3 @@ func (k *call) sasl(body []byte) error {
 	k.completeWith(resp)
 	return nil
 }
-
-// forgetRights empties the connection's cache of rights.
-func (c *conn) forgetRights() {}

@@ -89,14 +89,17 @@ func (k *call) abandon() {
 // isLarge reports whether the response may be large. In that case, the call takes the whole window (windowBytes).
 func (k *call) isLarge() bool { return k.weight >= windowBytes }
 
+// response builds the response of a completed call.
+func (k *call) response() kmsg.Response {
+	if k.respond != nil {
+		return k.respond(k, k.resp, k.err)
+	}
+	return k.resp.(kmsg.Response)
+}
+
 // appendResponse appends the frame of the response.
 func (k *call) appendResponse(out []byte) []byte {
-	var resp kmsg.Response
-	if k.respond != nil {
-		resp = k.respond(k, k.resp, k.err)
-	} else {
-		resp = k.resp.(kmsg.Response)
-	}
+	resp := k.response()
 	resp.SetVersion(k.version)
 	return wire.AppendResponse(out, k.correlation, resp)
 }

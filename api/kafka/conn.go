@@ -52,6 +52,8 @@ type conn struct {
 
 	certificate *x509.Certificate // the client's verified certificate, or nil
 	session     *access.Session   // nil on a listener without SASL
+	rights      access.Cache      // used by the reader
+	principal   string            // empty until the log of changes needs it; used by the reader
 	saslErr     error             // ends the connection after the response that reports it; used by the reader
 
 	role          *Role       // the role for the current request; nil outside a quorum; used by the reader
@@ -119,7 +121,7 @@ func (c *conn) readError(err error, size int) error {
 	case errors.Is(err, wire.ErrNegativeSize), errors.Is(err, wire.ErrTooLarge), errors.Is(err, wire.ErrMemory), errors.Is(err, wire.ErrMalformed),
 		errors.Is(err, errVersion), errors.Is(err, errUnknownAPI), errors.Is(err, errRefused), errors.Is(err, errDenied), errors.Is(err, legacy.ErrRefused):
 		return &badRequest{err, size}
-	case errors.Is(err, access.ErrAuthentication), errors.Is(err, access.ErrExpired):
+	case errors.Is(err, access.ErrAuthentication), errors.Is(err, access.ErrExpired), errors.Is(err, access.ErrUndecided):
 		return err
 	}
 	if cause := c.endError(); cause != nil { // err is only a consequence of this cause
@@ -150,7 +152,7 @@ func (c *conn) request(n int) error {
 		a = saslAPIs[h.Key]
 	}
 	switch {
-	case a == nil:
+	case a == nil, a.unannounced && !c.authorizes():
 		return &unsupported{errUnknownAPI, h.Key, h.Version}
 	case h.Key == 18 && (h.Version > a.max || h.Version < a.min): // ApiVersions: the handler answers in version 0
 	case h.Version < a.min || h.Version > a.max:
@@ -234,9 +236,7 @@ func (c *conn) own(a *api, h *wire.Header, n int) error {
 	release, err := c.srv.memory.reserve(c.context(), elements)
 	if err == nil {
 		c.srv.m.request(a.key, k.version, n)
-		if !k.relayToLeader(b) {
-			err = a.handle(k, b[h.Size:])
-		}
+		err = a.handle(k, b[h.Size:])
 	}
 	if err != nil {
 		c.withdraw(k)

@@ -70,14 +70,6 @@ func (k *call) askAll(reqs []group.Request, respond responseFunc) {
 	}
 }
 
-// askAllTxns does the same as askAll for transactional ids.
-func (k *call) askAllTxns(reqs []txn.Request, respond responseFunc) {
-	k.expectParts(len(reqs), respond)
-	for i, req := range reqs {
-		k.c.transactions().Txn(req, func(resp txn.Response, err error) { k.completePart(i, resp, err) })
-	}
-}
-
 // expectParts prepares a call for n parts. Without parts, it completes the call.
 func (k *call) expectParts(n int, respond responseFunc) {
 	k.respond = respond

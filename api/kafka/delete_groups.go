@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
@@ -23,11 +24,15 @@ func (k *call) deleteGroups(body []byte) error {
 		seen[id] = true
 		return again
 	})
+	groups, denied := k.splitDenied(access.GroupDelete, groups)
 	reqs := make([]group.Request, len(groups))
 	for i, id := range groups {
 		reqs[i] = group.Delete{Group: id}
 	}
-	by := k.c.caller()
+	by, err := k.c.caller()
+	if err != nil {
+		return err
+	}
 	k.askAll(reqs, func(k *call, _ group.Response, err error) kmsg.Response {
 		out := kmsg.NewPtrDeleteGroupsResponse()
 		for i, id := range groups {
@@ -41,6 +46,10 @@ func (k *call) deleteGroups(body []byte) error {
 			}
 			k.countError(g.ErrorCode)
 			out.Groups = append(out.Groups, g)
+		}
+		for _, id := range denied {
+			k.countError(codeGroupAuthorizationFailed)
+			out.Groups = append(out.Groups, kmsg.DeleteGroupsResponseGroup{Group: id, ErrorCode: codeGroupAuthorizationFailed})
 		}
 		return out
 	})

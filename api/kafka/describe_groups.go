@@ -2,9 +2,11 @@ package kafka
 
 import (
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
@@ -26,22 +28,58 @@ func (k *call) describeGroups(body []byte) error {
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
-	reqs := make([]group.Request, len(req.Groups))
-	for i, id := range req.Groups {
-		reqs[i] = group.Describe{Group: id}
-	}
+	allowed, denied := k.splitDenied(access.GroupDescribe, req.Groups)
 	include := k.version >= 3 && req.IncludeAuthorizedOperations
-	k.askAll(reqs, func(k *call, _ group.Response, err error) kmsg.Response {
+	k.askAll(describeRequests(allowed), func(k *call, _ group.Response, err error) kmsg.Response {
 		out := kmsg.NewPtrDescribeGroupsResponse()
 		out.Groups = make([]kmsg.DescribeGroupsResponseGroup, 0, len(req.Groups))
-		for i, id := range req.Groups {
-			p := k.partOr(i, err)
+		for i, id := range slices.Concat(denied, allowed) {
+			p := part{err: access.GroupDescribe.Denial()}
+			if i >= len(denied) {
+				p = k.partOr(i-len(denied), err)
+			}
 			out.Groups = append(out.Groups, describedGroupResponse(k.version, id, p, include))
 			k.countError(out.Groups[i].ErrorCode)
 		}
 		return out
 	})
+	if include {
+		filterResponse(k, k.removeDeniedOperations)
+	}
 	return nil
+}
+
+func describeRequests(groups []string) []group.Request {
+	reqs := make([]group.Request, len(groups))
+	for i, id := range groups {
+		reqs[i] = group.Describe{Group: id}
+	}
+	return reqs
+}
+
+// optionalOperations are the groupOperations that a client can lack although it may describe the group.
+var optionalOperations = map[kmsg.ACLOperation]access.Right{
+	kmsg.ACLOperationRead:            access.GroupRead,
+	kmsg.ACLOperationDelete:          access.GroupDelete,
+	kmsg.ACLOperationDescribeConfigs: access.GroupDescribeConfigs,
+	kmsg.ACLOperationAlterConfigs:    access.GroupAlterConfigs,
+}
+
+func (k *call) removeDeniedOperations(resp *kmsg.DescribeGroupsResponse) {
+	var described []string
+	for i := range resp.Groups {
+		if g := &resp.Groups[i]; g.ErrorCode == 0 {
+			described = append(described, g.Group)
+		}
+	}
+	for operation, right := range optionalOperations {
+		denied := k.denied(right, described...)
+		for i := range resp.Groups {
+			if g := &resp.Groups[i]; denied[g.Group] {
+				g.AuthorizedOperations &^= 1 << operation
+			}
+		}
+	}
 }
 
 func describedGroupResponse(version int16, id string, p part, include bool) kmsg.DescribeGroupsResponseGroup {

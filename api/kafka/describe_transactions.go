@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -15,11 +16,8 @@ func (k *call) describeTransactions(body []byte) error {
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
-	reqs := make([]txn.Request, len(req.TransactionalIDs))
-	for i, id := range req.TransactionalIDs {
-		reqs[i] = txn.Describe{TransactionalID: id}
-	}
-	k.askAllTxns(reqs, func(k *call, _ group.Response, err error) kmsg.Response {
+	denied := k.denied(access.TxnDescribe, req.TransactionalIDs...)
+	k.expectParts(len(req.TransactionalIDs), func(k *call, _ group.Response, err error) kmsg.Response {
 		out := kmsg.NewPtrDescribeTransactionsResponse()
 		for i, id := range req.TransactionalIDs {
 			t := kmsg.NewDescribeTransactionsResponseTransactionState()
@@ -33,5 +31,20 @@ func (k *call) describeTransactions(body []byte) error {
 		}
 		return out
 	})
+	for i, id := range req.TransactionalIDs {
+		if denied[id] {
+			k.completePart(i, nil, access.TxnDescribe.Denial())
+			continue
+		}
+		k.c.transactions().Txn(txn.Describe{TransactionalID: id}, func(resp txn.Response, err error) { k.completePart(i, resp, err) })
+	}
+	filterResponse(k, k.hideTxnTopics)
 	return nil
+}
+
+func (k *call) hideTxnTopics(resp *kmsg.DescribeTransactionsResponse) {
+	for i := range resp.TransactionStates {
+		s := &resp.TransactionStates[i]
+		s.Topics = onlyAllowed(k, access.TopicDescribe, s.Topics, func(t *kmsg.DescribeTransactionsResponseTransactionStateTopic) string { return t.Topic })
+	}
 }

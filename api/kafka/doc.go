@@ -16,6 +16,11 @@
 // SyncGroup, which may be parked. Kafka does the same, because it handles one request of a connection at a time. A
 // request for the coordinator also waits until the broker has answered earlier requests.
 //
+// # Rights
+//
+// Each handler checks the client's rights before it asks the coordinator, in the same order as Kafka (authorize.go). If
+// a response has names that its request did not have, the handler waits for the response and filters it.
+//
 // # Memory
 //
 // A connection does not trust the length of a request. Forwarded requests are streamed. Requests for the coordinator

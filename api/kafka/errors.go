@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/coordinator"
@@ -13,19 +14,21 @@ import (
 
 // Error codes that this package sets. The coordinator sets the error codes of groups.
 var (
-	codeUnknownTopicOrPartition  = kerr.UnknownTopicOrPartition.Code
-	codeUnknownTopicID           = kerr.UnknownTopicID.Code
-	codeNotAvailable             = kerr.CoordinatorNotAvailable.Code
-	codeLoading                  = kerr.CoordinatorLoadInProgress.Code
-	codeNotCoordinator           = kerr.NotCoordinator.Code
-	codeGroupNotFound            = kerr.GroupIDNotFound.Code
-	codeIllegalGeneration        = kerr.IllegalGeneration.Code
-	codeUnknownMember            = kerr.UnknownMemberID.Code
-	codeInconsistentProtocol     = kerr.InconsistentGroupProtocol.Code
-	codeInvalidRequest           = kerr.InvalidRequest.Code
-	codeUnsupportedVersion       = kerr.UnsupportedVersion.Code
-	codeTopicAuthorizationFailed = kerr.TopicAuthorizationFailed.Code
-	codeRebootstrap              = kerr.RebootstrapRequired.Code
+	codeUnknownTopicOrPartition    = kerr.UnknownTopicOrPartition.Code
+	codeUnknownTopicID             = kerr.UnknownTopicID.Code
+	codeNotAvailable               = kerr.CoordinatorNotAvailable.Code
+	codeLoading                    = kerr.CoordinatorLoadInProgress.Code
+	codeNotCoordinator             = kerr.NotCoordinator.Code
+	codeGroupNotFound              = kerr.GroupIDNotFound.Code
+	codeIllegalGeneration          = kerr.IllegalGeneration.Code
+	codeUnknownMember              = kerr.UnknownMemberID.Code
+	codeInconsistentProtocol       = kerr.InconsistentGroupProtocol.Code
+	codeInvalidRequest             = kerr.InvalidRequest.Code
+	codeUnsupportedVersion         = kerr.UnsupportedVersion.Code
+	codeTopicAuthorizationFailed   = kerr.TopicAuthorizationFailed.Code
+	codeGroupAuthorizationFailed   = kerr.GroupAuthorizationFailed.Code
+	codeClusterAuthorizationFailed = kerr.ClusterAuthorizationFailed.Code
+	codeRebootstrap                = kerr.RebootstrapRequired.Code
 )
 
 // Errors that end a connection.
@@ -44,7 +47,7 @@ var (
 	errDrained    = errors.New("kcoord is shutting down")
 )
 
-// code returns Kafka's code for an error of the coordinator.
+// code returns Kafka's code for an error of the coordinator, or for a missing right.
 func code(err error) int16 {
 	switch {
 	case err == nil:
@@ -57,6 +60,9 @@ func code(err error) int16 {
 		return codeUnsupportedVersion
 	case errors.Is(err, upstream.ErrUnavailable):
 		return codeNotAvailable
+	}
+	if denial, ok := errors.AsType[*access.Denial](err); ok {
+		return denial.Code
 	}
 	return kerr.UnknownServerError.Code
 }

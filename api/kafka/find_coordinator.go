@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
@@ -32,31 +33,56 @@ func (k *call) findCoordinator(body []byte) error {
 	if req.Version == 0 {
 		req.CoordinatorType = groupCoordinator
 	}
+	if k.version < 4 {
+		req.CoordinatorKeys = []string{req.CoordinatorKey}
+	}
+	denied, denial := k.deniedKeys(req)
 	code, at := k.c.coordinatorAddress(req.CoordinatorType)
+	message := k.coordinatorMessage(req.CoordinatorType, code)
+	if k.version >= 6 && req.CoordinatorType == shareCoordinator && !k.may(access.ClusterAction, access.Cluster) {
+		code, message = codeClusterAuthorizationFailed, access.ClusterAction.Denial().Message
+	}
 	k.countError(code)
 	resp := kmsg.NewPtrFindCoordinatorResponse()
-	if k.version < 4 {
-		// Without an error, Kafka sends the message "NONE".
-		resp.ErrorCode, resp.NodeID, resp.Host, resp.Port = code, at.id, at.host, at.port
-		resp.ErrorMessage = kmsg.StringPtr("NONE")
-		if e := kerr.TypedErrorForCode(code); e != nil {
-			resp.ErrorMessage = &e.Description
-		}
-		k.completeWith(resp)
-		return nil
-	}
-	message := "" // since version 4, Kafka explains only unknown types
-	if req.CoordinatorType < 0 || req.CoordinatorType > shareCoordinator {
-		message = kerr.InvalidRequest.Description
-	}
 	for _, key := range req.CoordinatorKeys {
-		c := kmsg.NewFindCoordinatorResponseCoordinator()
-		c.Key, c.ErrorCode, c.NodeID, c.Host, c.Port = key, code, at.id, at.host, at.port
-		c.ErrorMessage = &message
+		c := kmsg.FindCoordinatorResponseCoordinator{Key: key, ErrorCode: code, ErrorMessage: &message, NodeID: at.id, Host: at.host, Port: at.port}
+		if denied[key] {
+			c.ErrorCode, c.NodeID, c.Host, c.Port = denial.Code, -1, "", -1
+			k.countError(denial.Code)
+		}
 		resp.Coordinators = append(resp.Coordinators, c)
+	}
+	if k.version < 4 {
+		c := resp.Coordinators[0]
+		resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = c.ErrorCode, c.ErrorMessage, c.NodeID, c.Host, c.Port
+		if denied[c.Key] {
+			resp.ErrorMessage = &denial.Message
+		}
 	}
 	k.completeWith(resp)
 	return nil
+}
+
+// deniedKeys returns the groups or transactional ids that the client may not describe, and their error.
+func (k *call) deniedKeys(req *kmsg.FindCoordinatorRequest) (map[string]bool, *access.Denial) {
+	switch req.CoordinatorType {
+	case groupCoordinator:
+		return k.denied(access.GroupDescribe, req.CoordinatorKeys...), access.GroupDescribe.Denial()
+	case transactionCoordinator:
+		return k.denied(access.TxnDescribe, req.CoordinatorKeys...), access.TxnDescribe.Denial()
+	}
+	return nil, nil
+}
+
+// coordinatorMessage returns Kafka's message for an error code. Since version 4, Kafka explains only unknown types.
+func (k *call) coordinatorMessage(typ int8, code int16) string {
+	switch {
+	case k.version >= 4 && typ >= 0 && typ <= shareCoordinator:
+		return ""
+	case code == 0:
+		return "NONE"
+	}
+	return kerr.TypedErrorForCode(code).Description
 }
 
 // nodeAddress is the address of a coordinator.

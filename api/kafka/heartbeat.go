@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
@@ -20,6 +21,9 @@ func (k *call) heartbeat(body []byte) error {
 		return wire.ErrMalformed
 	}
 	req.Version, req.Group, req.Generation, req.MemberID, req.InstanceID = k.version, c.group, generation, c.member, c.instance
+	if !k.authorize(access.GroupRead, req.Group, heartbeatResponse) {
+		return nil
+	}
 	k.ask(group.Heartbeat{HeartbeatRequest: req}, heartbeatResponse)
 	return nil
 }

@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -32,20 +33,39 @@ func (k *call) initProducerID(body []byte) error {
 		return err
 	}
 	if req.TransactionalID == nil {
-		out := kmsg.NewPtrInitProducerIDResponse()
-		out.ErrorCode, out.ProducerID, out.ProducerEpoch = codeInvalidRequest, -1, -1
-		k.countError(out.ErrorCode)
-		k.completeWith(out)
-		return nil
+		return k.refuseIdempotent(req)
 	}
-	k.askTxn(txn.Init{Client: k.c.controlClient(*req.TransactionalID), InitProducerIDRequest: req}, func(k *call, resp group.Response, err error) kmsg.Response {
-		out, ok := resp.(*kmsg.InitProducerIDResponse)
-		if err != nil || !ok {
-			out = kmsg.NewPtrInitProducerIDResponse()
-			out.ErrorCode, out.ProducerID, out.ProducerEpoch = code(err), -1, -1
+	if k.authorize(access.TxnWrite, *req.TransactionalID, initProducerIDResponse) {
+		k.askTxn(txn.Init{Client: k.c.controlClient(*req.TransactionalID), InitProducerIDRequest: req}, initProducerIDResponse)
+	}
+	return nil
+}
+
+func initProducerIDResponse(k *call, resp group.Response, err error) kmsg.Response {
+	out, ok := resp.(*kmsg.InitProducerIDResponse)
+	if err != nil || !ok {
+		out = kmsg.NewPtrInitProducerIDResponse()
+		out.ErrorCode, out.ProducerID, out.ProducerEpoch = code(err), -1, -1
+	}
+	out.ErrorCode = k.txnCode(out.ErrorCode)
+	return out
+}
+
+// refuseIdempotent answers an invalid request without a transactional id. As in Kafka, missing rights come first. WRITE
+// on any topic is enough, so the request itself is the only test for them.
+func (k *call) refuseIdempotent(req *kmsg.InitProducerIDRequest) error {
+	out := kmsg.NewPtrInitProducerIDResponse()
+	out.ErrorCode, out.ProducerID, out.ProducerEpoch = codeInvalidRequest, -1, -1
+	if k.c.authorizes() {
+		resp, err := k.c.askBroker().Ask(req)
+		if err != nil {
+			return err
 		}
-		out.ErrorCode = k.txnCode(out.ErrorCode)
-		return out
-	})
+		if resp.(*kmsg.InitProducerIDResponse).ErrorCode == codeClusterAuthorizationFailed {
+			out.ErrorCode = codeClusterAuthorizationFailed
+		}
+	}
+	k.countError(out.ErrorCode)
+	k.completeWith(out)
 	return nil
 }

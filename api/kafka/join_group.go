@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
@@ -22,6 +23,9 @@ func (k *call) joinGroup(body []byte) error {
 	}
 	if k.version == 0 {
 		req.RebalanceTimeoutMillis = req.SessionTimeoutMillis
+	}
+	if !k.authorize(access.GroupRead, req.Group, joinGroupResponse) {
+		return nil
 	}
 	k.ask(group.Join{
 		Client:           group.Client{ID: k.c.clientID, Host: k.c.host},

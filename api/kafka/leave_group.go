@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
@@ -19,6 +20,9 @@ func (k *call) leaveGroup(body []byte) error {
 		m := kmsg.NewLeaveGroupRequestMember()
 		m.MemberID = req.MemberID
 		req.Members = []kmsg.LeaveGroupRequestMember{m}
+	}
+	if !k.authorize(access.GroupRead, req.Group, leaveGroupResponse) {
+		return nil
 	}
 	k.ask(group.Leave{LeaveGroupRequest: req}, leaveGroupResponse)
 	return nil

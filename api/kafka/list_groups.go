@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
@@ -19,8 +20,15 @@ func (k *call) listGroups(body []byte) error {
 		return err
 	}
 	list := group.List{States: req.StatesFilter, Types: req.TypesFilter}
-	k.respond = listGroupsResponse
-	k.c.groups().EachGroup(list, func(resps []group.Response, err error) { k.reply(resps, err) })
+	if !k.relayToLeader(req) {
+		k.respond = listGroupsResponse
+		k.c.groups().EachGroup(list, func(resps []group.Response, err error) { k.reply(resps, err) })
+	}
+	filterResponse(k, func(resp *kmsg.ListGroupsResponse) {
+		if len(resp.Groups) > 0 && !k.may(access.ClusterDescribe, access.Cluster) {
+			resp.Groups = onlyAllowed(k, access.GroupDescribe, resp.Groups, func(g *kmsg.ListGroupsResponseGroup) string { return g.Group })
+		}
+	})
 	return nil
 }
 

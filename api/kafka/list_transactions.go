@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -33,8 +34,14 @@ func (k *call) listTransactions(body []byte) error {
 			return nil
 		}
 	}
-	k.respond = listTransactionsResponse
-	k.c.transactions().EachTxn(list, func(resps []txn.Response, err error) { k.complete(resps, err) })
+	if !k.relayToLeader(req) {
+		k.respond = listTransactionsResponse
+		k.c.transactions().EachTxn(list, func(resps []txn.Response, err error) { k.complete(resps, err) })
+	}
+	filterResponse(k, func(resp *kmsg.ListTransactionsResponse) {
+		id := func(t *kmsg.ListTransactionsResponseTransactionState) string { return t.TransactionalID }
+		resp.TransactionStates = onlyAllowed(k, access.TxnDescribe, resp.TransactionStates, id)
+	})
 	return nil
 }
 

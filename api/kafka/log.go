@@ -4,8 +4,6 @@ import (
 	"errors"
 	"sync"
 	"time"
-
-	"github.com/kcoord/kcoord/api/audit"
 )
 
 // A flood of bad requests logs at most maxLines lines per logPeriod. The next line contains the number of omitted
@@ -38,9 +36,6 @@ func (r *logLimit) allow(now time.Time) (dropped int, ok bool) {
 	dropped, r.dropped = r.dropped, 0
 	return dropped, true
 }
-
-// caller returns the client, as the log of changes shows it. Only the connection's reader may call it.
-func (c *conn) caller() audit.Caller { return audit.Caller{Address: c.remote, ClientID: c.clientID} }
 
 // warn logs why a connection was closed. It is normal that idle connections are closed, so they do not cause a warning.
 // Denied clients have their own warning; see conn.warnOld.

@@ -125,7 +125,7 @@ func (m *metrics) disconnected(err error) {
 		{wire.ErrMalformed, "malformed"}, {wire.ErrNegativeSize, "malformed"}, {wire.ErrTooLarge, "too_large"}, {wire.ErrMemory, "too_large"}, {errUnknownAPI, "unsupported"},
 		{errVersion, "unsupported"}, {errIdle, "idle"}, {proxy.ErrBroker, "upstream"}, {wire.ErrMismatch, "upstream"},
 		{errStale, "stale"}, {errRefused, "malformed"}, {errDenied, "denied"},
-		{access.ErrAuthentication, "authentication"}, {access.ErrExpired, "expired"},
+		{access.ErrAuthentication, "authentication"}, {access.ErrExpired, "expired"}, {access.ErrUndecided, "upstream"},
 	} {
 		if errors.Is(err, r.err) {
 			m.closed.WithLabelValues(r.reason).Inc()

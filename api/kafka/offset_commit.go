@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
@@ -25,9 +26,18 @@ func (k *call) offsetCommit(body []byte) error {
 	if err := k.decodeCommit(body); err != nil {
 		return err
 	}
-	k.removeUnknownTopics()
+	if !k.authorize(access.GroupRead, k.commit.request.Group, offsetCommitResponse) {
+		return nil
+	}
+	k.respond = offsetCommitResponse
+	if k.isForLeader() {
+		k.removeDeniedTopics()
+		if k.relayToLeader(&k.commit.request) {
+			return nil
+		}
+	}
+	k.removeRefusedTopics()
 	if len(k.commit.request.Topics) == 0 {
-		k.respond = offsetCommitResponse
 		k.complete(kmsg.NewPtrOffsetCommitResponse(), nil)
 		return nil
 	}
@@ -35,8 +45,29 @@ func (k *call) offsetCommit(body []byte) error {
 	return nil
 }
 
-// removeUnknownTopics removes the topics and partitions that the broker does not have, and records their errors.
-func (k *call) removeUnknownTopics() {
+func (k *call) deniedCommitTopics() map[string]bool {
+	return deniedOf(k, access.TopicRead, k.commit.request.Topics, func(t *kmsg.OffsetCommitRequestTopic) string { return t.Topic })
+}
+
+// removeDeniedTopics removes the topics that the client may not read, and records their errors. A follower leaves the
+// other checks to the leader.
+func (k *call) removeDeniedTopics() {
+	m, denied, kept := &k.commit, k.deniedCommitTopics(), 0
+	for i, t := range m.request.Topics {
+		if denied[t.Topic] {
+			k.removeUnknownPartitions(&t, nil, codeTopicAuthorizationFailed)
+			continue
+		}
+		m.request.Topics[kept], m.knownTopics[kept] = t, m.knownTopics[i]
+		kept++
+	}
+	clear(m.request.Topics[kept:])
+	m.request.Topics = m.request.Topics[:kept]
+}
+
+// removeRefusedTopics removes the topics and partitions that the client may not read, or that the broker does not have.
+// It records their errors. A denied name gets the same error whether the topic exists or not.
+func (k *call) removeRefusedTopics() {
 	m := &k.commit
 	var lookupCode int16
 	for i := range m.request.Topics {
@@ -45,10 +76,14 @@ func (k *call) removeUnknownTopics() {
 			break
 		}
 	}
-	kept := 0
+	denied, kept := k.deniedCommitTopics(), 0
 	for i := range m.request.Topics {
 		t := m.request.Topics[i]
-		t.Partitions = k.removeUnknownPartitions(&t, m.knownTopics[i], lookupCode)
+		known, errorCode := m.knownTopics[i], lookupCode
+		if denied[t.Topic] && (known != nil || k.version < 10) { // an unknown id has no name to authorize
+			known, errorCode = nil, codeTopicAuthorizationFailed
+		}
+		t.Partitions = k.removeUnknownPartitions(&t, known, errorCode)
 		if len(t.Partitions) > 0 {
 			m.request.Topics[kept] = t
 			kept++
@@ -96,7 +131,7 @@ func (k *call) lookUpTopics() int16 {
 }
 
 // removeUnknownPartitions returns those partitions of a request that the topic has, and records errors for the others.
-// If the broker could not be asked, their error code is lookupCode.
+// Their error code is lookupCode, unless that is 0.
 func (k *call) removeUnknownPartitions(t *kmsg.OffsetCommitRequestTopic, known *upstream.Topic, lookupCode int16) []kmsg.OffsetCommitRequestTopicPartition {
 	if hasAllPartitions(known, t.Partitions) {
 		return t.Partitions

@@ -1,9 +1,12 @@
 package kafka
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
@@ -17,14 +20,17 @@ func (k *call) offsetDelete(body []byte) error {
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
-	failures := k.removeUnknownDeletions(req)
-	by := k.c.caller()
+	if !k.authorize(access.GroupDelete, req.Group, offsetDeleteError) {
+		return nil
+	}
+	by, err := k.c.caller()
+	if err != nil {
+		return err
+	}
+	failures := k.removeRefusedDeletions(req)
 	k.ask(group.DeleteOffsets{OffsetDeleteRequest: req}, func(k *call, resp group.Response, err error) kmsg.Response {
 		if err != nil {
-			out := kmsg.NewPtrOffsetDeleteResponse()
-			out.ErrorCode = code(err)
-			k.countError(out.ErrorCode)
-			return out
+			return offsetDeleteError(k, nil, err)
 		}
 		deleted := resp.(group.OffsetsDeleted)
 		audit.Offsets(k.c.srv.o.Log, by, req.Group, deleted.Changes, "deleted offsets")
@@ -43,32 +49,36 @@ func (k *call) offsetDelete(body []byte) error {
 	return nil
 }
 
-// removeUnknownDeletions removes partitions that the broker does not have. If the broker could not be asked, it removes
-// those that the local view does not have.
-func (k *call) removeUnknownDeletions(req *kmsg.OffsetDeleteRequest) (failures []failure) {
+func offsetDeleteError(k *call, _ group.Response, err error) kmsg.Response {
+	out := kmsg.NewPtrOffsetDeleteResponse()
+	out.ErrorCode = code(err)
+	k.countError(out.ErrorCode)
+	return out
+}
+
+// removeRefusedDeletions removes partitions that the client may not read, or that the broker does not have. If the
+// broker could not be asked, it removes those that the local view does not have.
+func (k *call) removeRefusedDeletions(req *kmsg.OffsetDeleteRequest) (failures []failure) {
 	view := k.c.srv.o.Upstream.Topics()
 	var names []string
 	for _, t := range req.Topics {
 		names = append(names, t.Topic)
 	}
+	denied := k.denied(access.TopicRead, names...)
 	// These requests are rare, so the broker is always asked.
 	err := view.Ask(k.c.context(), names, nil)
-	errorCode := code(err)
-	if errorCode == 0 {
-		errorCode = codeUnknownTopicOrPartition
-	}
-	has := func(topic string, partition int32) bool {
-		t := view.Result(topic, err)
-		return t != nil && t.Has(partition)
-	}
 	topics := req.Topics[:0]
 	for _, t := range req.Topics {
-		if len(t.Partitions) == 0 && view.Result(t.Topic, err) == nil {
+		known, errorCode := view.Result(t.Topic, err), cmp.Or(code(err), codeUnknownTopicOrPartition)
+		if denied[t.Topic] {
+			known, errorCode = nil, codeTopicAuthorizationFailed
+		}
+		if len(t.Partitions) == 0 && known == nil {
 			failures = append(failures, failure{topic: t.Topic, empty: true})
 		}
 		parts := t.Partitions[:0]
 		for _, p := range t.Partitions {
-			if has(t.Topic, p.Partition) {
+			if known != nil && known.Has(p.Partition) {
 				parts = append(parts, p)
 			} else {
 				failures = append(failures, failure{topic: t.Topic, partition: p.Partition, code: errorCode})

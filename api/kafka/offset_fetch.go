@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
 
@@ -26,25 +27,92 @@ func (k *call) offsetFetch(body []byte) error {
 		return err
 	}
 	f := &k.fetch
+	denied := deniedOf(k, access.GroupDescribe, f.groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
 	if k.version >= 10 {
-		k.resolveTopicIDs()
+		k.resolveTopicIDs(denied)
 	}
-	if slices.ContainsFunc(f.groups, func(g kmsg.OffsetFetchRequestGroup) bool { return g.Topics == nil }) {
-		k.c.fillWindow(k)
+	for i := range f.groups {
+		if !denied[f.groups[i].Group] {
+			k.removeRefusedFetchTopics(i)
+		}
 	}
-	if len(f.groups) == 1 {
-		k.ask(group.Fetch{OffsetFetchRequestGroup: &f.groups[0], RequireStable: f.requireStable, Memory: &f.groupMemory}, offsetFetchResponse)
+	if len(denied) == 0 && k.isForLeader() && k.relayFetch() {
 		return nil
 	}
-	reqs := make([]group.Request, 0, len(f.groups))
+	wantsAll := slices.ContainsFunc(f.groups, func(g kmsg.OffsetFetchRequestGroup) bool { return g.Topics == nil })
+	if wantsAll {
+		k.c.fillWindow(k)
+	}
+	k.askForOffsets(denied)
+	if wantsAll {
+		filterResponse(k, k.hideFetchedTopics)
+	}
+	return nil
+}
+
+// askForOffsets sends the request to the groups that are not denied.
+func (k *call) askForOffsets(denied map[string]bool) {
+	f := &k.fetch
+	if len(f.groups) == 1 && len(denied) == 0 {
+		k.ask(group.Fetch{OffsetFetchRequestGroup: &f.groups[0], RequireStable: f.requireStable, Memory: &f.groupMemory}, offsetFetchResponse)
+		return
+	}
 	f.groupMemories = make([]*group.FetchMemory, 0, len(f.groups))
+	k.expectParts(len(f.groups), offsetFetchResponse)
 	for i := range f.groups {
+		if denied[f.groups[i].Group] {
+			k.completePart(i, nil, access.GroupDescribe.Denial())
+			continue
+		}
 		m := groupMemories.Get().(*group.FetchMemory)
 		f.groupMemories = append(f.groupMemories, m)
-		reqs = append(reqs, group.Fetch{OffsetFetchRequestGroup: &f.groups[i], RequireStable: f.requireStable, Memory: m})
+		req := group.Fetch{OffsetFetchRequestGroup: &f.groups[i], RequireStable: f.requireStable, Memory: m}
+		k.c.groups().Group(req, func(resp group.Response, err error) { k.completePart(i, resp, err) })
 	}
-	k.askAll(reqs, offsetFetchResponse)
-	return nil
+}
+
+// removeRefusedFetchTopics removes unknown ids and denied topics from the group with index i, and records their errors.
+func (k *call) removeRefusedFetchTopics(i int) {
+	f, g := &k.fetch, &k.fetch.groups[i]
+	denied := deniedOf(k, access.TopicDescribe, g.Topics, func(t *kmsg.OffsetFetchRequestGroupTopic) string { return t.Topic })
+	g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) bool {
+		errorCode := codeTopicAuthorizationFailed
+		if k.version >= 10 && t.Topic == "" {
+			errorCode = codeUnknownTopicID
+		} else if !denied[t.Topic] {
+			return false
+		}
+		if f.refused == nil {
+			f.refused = map[int][]kmsg.OffsetFetchResponseGroupTopic{}
+		}
+		f.refused[i] = append(f.refused[i], errorTopic(t, errorCode))
+		return true
+	})
+}
+
+// relayFetch calls relayToLeader with the remaining topics of a request in version 0.
+func (k *call) relayFetch() bool {
+	g := &k.fetch.groups[0]
+	req := &kmsg.OffsetFetchRequest{Group: g.Group}
+	for _, t := range g.Topics {
+		req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: t.Topic, Partitions: t.Partitions})
+	}
+	k.respond = func(k *call, resp group.Response, _ error) kmsg.Response {
+		out := resp.(*kmsg.OffsetFetchResponse)
+		k.addTopicsToTop(out, k.fetch.refused[0])
+		return out
+	}
+	return k.relayToLeader(req)
+}
+
+// hideFetchedTopics removes denied topics from the groups that were asked for all their offsets.
+func (k *call) hideFetchedTopics(resp *kmsg.OffsetFetchResponse) {
+	resp.Topics = onlyAllowed(k, access.TopicDescribe, resp.Topics, func(t *kmsg.OffsetFetchResponseTopic) string { return t.Topic })
+	for i := range resp.Groups {
+		if g := &resp.Groups[i]; k.fetch.groups[i].Topics == nil {
+			g.Topics = onlyAllowed(k, access.TopicDescribe, g.Topics, func(t *kmsg.OffsetFetchResponseGroupTopic) string { return t.Topic })
+		}
+	}
 }
 
 func offsetFetchResponse(k *call, resp group.Response, err error) kmsg.Response {
@@ -74,6 +142,9 @@ func (k *call) groupResponse(i int, p part) kmsg.OffsetFetchResponseGroup {
 	if k.version >= 10 && g.ErrorCode == 0 {
 		k.addTopicIDs(i, &g)
 	}
+	if g.ErrorCode == 0 {
+		g.Topics = append(slices.Clip(g.Topics), k.fetch.refused[i]...)
+	}
 	k.countError(g.ErrorCode)
 	return g
 }
@@ -92,11 +163,15 @@ func (k *call) moveGroupToTop(out *kmsg.OffsetFetchResponse) {
 	if k.version < 2 && g.ErrorCode != 0 {
 		g.Topics = k.errorPartitions(g.ErrorCode)
 	}
-	for i := range g.Topics {
+	k.addTopicsToTop(out, g.Topics)
+}
+
+func (k *call) addTopicsToTop(out *kmsg.OffsetFetchResponse, topics []kmsg.OffsetFetchResponseGroupTopic) {
+	for i := range topics {
 		t := kmsg.NewOffsetFetchResponseTopic()
-		t.Topic = g.Topics[i].Topic
-		t.Partitions = make([]kmsg.OffsetFetchResponseTopicPartition, 0, len(g.Topics[i].Partitions))
-		for _, p := range g.Topics[i].Partitions {
+		t.Topic = topics[i].Topic
+		t.Partitions = make([]kmsg.OffsetFetchResponseTopicPartition, 0, len(topics[i].Partitions))
+		for _, p := range topics[i].Partitions {
 			if k.version == 0 && p.Offset == -1 && p.ErrorCode == 0 {
 				p.ErrorCode = codeUnknownTopicOrPartition
 			}
@@ -111,12 +186,15 @@ func (k *call) moveGroupToTop(out *kmsg.OffsetFetchResponse) {
 // errorPartitions returns all requested partitions with an error code, for versions 0 and 1.
 func (k *call) errorPartitions(code int16) (topics []kmsg.OffsetFetchResponseGroupTopic) {
 	for _, t := range k.fetch.groups[0].Topics {
-		rt := kmsg.NewOffsetFetchResponseGroupTopic()
-		rt.Topic = t.Topic
-		for _, n := range t.Partitions {
-			rt.Partitions = append(rt.Partitions, emptyPartition(n, code))
-		}
-		topics = append(topics, rt)
+		topics = append(topics, errorTopic(t, code))
 	}
-	return topics
+	return append(topics, k.fetch.refused[0]...)
+}
+
+func errorTopic(t kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetFetchResponseGroupTopic {
+	out := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID}
+	for _, n := range t.Partitions {
+		out.Partitions = append(out.Partitions, emptyPartition(n, code))
+	}
+	return out
 }

@@ -16,18 +16,12 @@ type fetchMemory struct {
 	partitions    []int32                             // the partitions of all topics
 	requireStable bool
 
-	unknownIDs [][]unknownTopicID // the unknown topics of each group
-	idErrors   []int16            // by group: the error code if the broker could not be asked for ids
+	refused  map[int][]kmsg.OffsetFetchResponseGroupTopic // by group: the topics that it is not asked for
+	idErrors []int16                                      // by group: the error code if the broker could not be asked for ids
 
 	response      kmsg.OffsetFetchResponse
 	groupMemory   group.FetchMemory    // for the reply of a single group
 	groupMemories []*group.FetchMemory // for the replies of several groups
-}
-
-// unknownTopicID is a topic that the broker does not have. The group is not asked for it.
-type unknownTopicID struct {
-	id         [16]byte
-	partitions []int32
 }
 
 // groupMemories holds unused memory for requests with several groups.

@@ -6,33 +6,29 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 )
 
-// resolveTopicIDs adds the names of topics to a request that has their ids. It removes topics that the broker does not
-// have.
-func (k *call) resolveTopicIDs() {
+// resolveTopicIDs adds the names of topics to a request that has their ids. Unknown topics keep an empty name.
+func (k *call) resolveTopicIDs(deniedGroups map[string]bool) {
 	f := &k.fetch
-	f.unknownIDs, f.idErrors = make([][]unknownTopicID, len(f.groups)), make([]int16, len(f.groups))
+	f.idErrors = make([]int16, len(f.groups))
 	lookup := k.c.srv.lookupTopics()
 	for i := range f.groups {
+		if deniedGroups[f.groups[i].Group] {
+			continue
+		}
 		for j := range f.groups[i].Topics {
 			lookup.AddID(f.groups[i].Topics[j].TopicID)
 		}
 	}
 	lookup.Ask(k.c.context())
 	for i := range f.groups {
-		g := &f.groups[i]
-		kept := g.Topics[:0]
-		for _, t := range g.Topics {
-			switch topic := lookup.ByID[t.TopicID]; {
-			case topic != nil:
+		for j := range f.groups[i].Topics {
+			t := &f.groups[i].Topics[j]
+			if topic := lookup.ByID[t.TopicID]; topic != nil {
 				t.Topic = topic.Name
-				kept = append(kept, t)
-			case lookup.Err != nil:
+			} else if lookup.Err != nil {
 				f.idErrors[i] = codeLoading
-			default:
-				f.unknownIDs[i] = append(f.unknownIDs[i], unknownTopicID{t.TopicID, t.Partitions})
 			}
 		}
-		g.Topics = kept
 	}
 }
 
@@ -60,7 +56,7 @@ func (k *call) addTopicIDs(i int, g *kmsg.OffsetFetchResponseGroup) {
 			return
 		}
 	}
-	topics := make([]kmsg.OffsetFetchResponseGroupTopic, 0, len(g.Topics)+len(k.fetch.unknownIDs[i]))
+	topics := make([]kmsg.OffsetFetchResponseGroupTopic, 0, len(g.Topics))
 	for j, t := range g.Topics {
 		if t.TopicID = ids[j]; t.TopicID == ([16]byte{}) {
 			if known := view.Asked(t.Topic); known != nil {
@@ -70,9 +66,6 @@ func (k *call) addTopicIDs(i int, g *kmsg.OffsetFetchResponseGroup) {
 		if t.TopicID != ([16]byte{}) {
 			topics = append(topics, t)
 		}
-	}
-	for _, unknown := range k.fetch.unknownIDs[i] {
-		topics = append(topics, unknownIDResponse(unknown))
 	}
 	g.Topics = topics
 }
@@ -87,13 +80,4 @@ func responseTopicID(view *upstream.Topics, t *kmsg.OffsetFetchResponseGroupTopi
 		return known.ID
 	}
 	return [16]byte{}
-}
-
-func unknownIDResponse(unknown unknownTopicID) kmsg.OffsetFetchResponseGroupTopic {
-	t := kmsg.NewOffsetFetchResponseGroupTopic()
-	t.TopicID = unknown.id
-	for _, n := range unknown.partitions {
-		t.Partitions = append(t.Partitions, emptyPartition(n, codeUnknownTopicID))
-	}
-	return t
 }

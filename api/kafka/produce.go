@@ -51,7 +51,7 @@ func (c *conn) produceInTxn(a *api, h *wire.Header, n int, silent bool) error {
 	if release != nil {
 		defer release()
 	}
-	from := proxy.Client{Client: c.txnClient(), Context: c.context(), Closed: c.done, Retries: &c.retries}
+	from := proxy.Client{Client: c.txnClient(), Context: c.context(), Closed: c.done, Retries: &c.retries, Rights: c.authorizer()}
 	p, err := c.srv.produceChecker().Check(from, h.Version, body)
 	if err != nil {
 		return err

@@ -38,7 +38,7 @@ type Leader interface {
 	proxy.Transactions
 	Marker(partition int32, m group.Marker, reply func(group.Response, error))
 	TopicsChanged(deleted bool)
-	Answer(ctx context.Context, client string, frame []byte) ([]byte, error)
+	Answer(ctx context.Context, client, principal string, frame []byte) ([]byte, error)
 }
 
 // Peer is a node of the quorum, as clients see it.

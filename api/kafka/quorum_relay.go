@@ -9,11 +9,16 @@ import (
 	"net/netip"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
 // isForLeader reports whether a follower passes a request on to the leader. Clients send these requests to any broker,
 // without FindCoordinator, so they would not recover from NOT_COORDINATOR.
 func (k *call) isForLeader() bool {
+	if k.c.role == nil || k.c.role.Leader == nil {
+		return false
+	}
 	switch kmsg.Key(k.api.key) {
 	case kmsg.OffsetCommit, kmsg.OffsetFetch:
 		return k.version == 0 // Kafka kept these offsets in ZooKeeper
@@ -28,27 +33,27 @@ func (k *call) isForLeader() bool {
 
 // relayToLeader completes a call with the leader's response, if the request is for the leader and the leader answers.
 // It reports whether it has completed the call.
-func (k *call) relayToLeader(frame []byte) bool {
+//
+// The leader cannot ask the broker about the client's rights. So the handler must authorize the request before, and
+// filter the response afterwards.
+func (k *call) relayToLeader(req kmsg.Request) bool {
 	c := k.c
-	if c.role == nil || c.role.Leader == nil || !k.isForLeader() {
+	if !k.isForLeader() {
 		return false
 	}
-	answer, err := c.role.Leader.Answer(c.context(), c.remote, frame)
-	resp := kmsg.ResponseForKey(k.api.key)
-	resp.SetVersion(k.version)
-	header := 4
-	if resp.IsFlexible() {
-		header++ // kcoord's response headers have no tags
-	}
-	if err != nil || len(answer) < header || resp.ReadFrom(answer[header:]) != nil {
+	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(c.clientID)).AppendRequest(nil, req, k.correlation)
+	answer, err := c.role.Leader.Answer(c.context(), c.remote, c.principal, frame[4:])
+	resp := req.ResponseKind()
+	if err != nil || len(answer) < 4 || wire.DecodeResponse(resp, answer[4:]) != nil {
 		return false
 	}
 	k.completeWith(resp)
 	return true
 }
 
-// Answer handles a request that a follower got from the client at host:port. The frames have no length prefix.
-func (s *Server) Answer(ctx context.Context, role *Role, client string, frame []byte) ([]byte, error) {
+// Answer handles a request that a follower got from the client at host:port. The follower has authorized it. The
+// frames have no length prefix.
+func (s *Server) Answer(ctx context.Context, role *Role, client, principal string, frame []byte) ([]byte, error) {
 	from, err := netip.ParseAddrPort(client)
 	if err != nil {
 		return nil, fmt.Errorf("kafka: the client of a relayed request: %w", err)
@@ -57,7 +62,7 @@ func (s *Server) Answer(ctx context.Context, role *Role, client string, frame []
 	defer near.Close()
 	defer context.AfterFunc(ctx, func() { near.Close() })()
 	c := newConn(s, relayedConn{far, net.TCPAddrFromAddrPort(from)}, &port{listener: &Listener{}, node: -1})
-	c.role, c.isRelayed = role, true
+	c.role, c.isRelayed, c.principal = role, true, principal
 	s.start(c)
 	if _, err := near.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...)); err != nil {
 		return nil, err

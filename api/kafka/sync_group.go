@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
@@ -20,6 +21,9 @@ func (k *call) syncGroup(body []byte) error {
 		resp.ErrorCode = codeInconsistentProtocol
 		k.countError(resp.ErrorCode)
 		k.completeWith(resp)
+		return nil
+	}
+	if !k.authorize(access.GroupRead, req.Group, syncGroupResponse) {
 		return nil
 	}
 	k.ask(group.Sync{SyncGroupRequest: req}, syncGroupResponse)

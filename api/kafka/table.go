@@ -36,6 +36,8 @@ type api struct {
 	deletes bool
 	// optional: some brokers do not have the API. It is announced only if the broker announces it.
 	optional bool
+	// unannounced: kcoord only reports missing rights and other errors. Without authorization, it does not serve the API.
+	unannounced bool
 }
 
 // kafkaNames replaces the spelling of names in package kmsg by Kafka's spelling.
@@ -47,8 +49,7 @@ func apiName(key int16) string { return kafkaNames.Replace(kmsg.NameForKey(key))
 // served returns the dispatch table, with all APIs that kcoord serves. Other APIs are not announced, and a request for
 // them closes its connection, as in Kafka:
 //
-//   - the APIs of consumer, share and streams groups (68, 69, 76–79, 83–93), because kcoord has only classic groups so
-//     far;
+//   - the APIs of share and streams groups (76–79, 83–93), because kcoord has only classic groups so far;
 //   - the APIs that only brokers and controllers use.
 //
 // Produce has fewer versions with transaction version 1, because its latest versions need transaction version 2.
@@ -109,6 +110,8 @@ func served(transactionVersion int16) []api {
 		{key: 64, min: 0, max: 0}, // UnregisterBroker
 		{key: 65, min: 0, max: 0, handle: (*call).describeTransactions},
 		{key: 66, min: 0, max: 2, handle: (*call).listTransactions},
+		{key: 68, min: 0, max: 1, handle: (*call).consumerGroupHeartbeat, unannounced: true},
+		{key: 69, min: 0, max: 1, handle: (*call).consumerGroupDescribe, unannounced: true},
 		{key: 71, min: 0, max: 0, optional: true}, // GetTelemetrySubscriptions
 		{key: 72, min: 0, max: 0, optional: true}, // PushTelemetry
 		{key: 74, min: 0, max: 1},                 // ListConfigResources

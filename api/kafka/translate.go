@@ -38,7 +38,7 @@ func (c *conn) translate(a *api, h *wire.Header, n int) error {
 		return err // conn.drain has not seen this call
 	}
 	defer c.in.Discard(n)
-	old := legacy.Request{Request: req, Current: a.current, Broker: c.broker.Exchange(h), Refused: k.logRefused}
+	old := legacy.Request{Request: req, Current: a.current, Broker: c.broker.Exchange(h), Rights: c.authorizer(), Refused: k.logRefused}
 	return c.srv.translator.Translate(c.context(), old, k.sendTranslated)
 }
 

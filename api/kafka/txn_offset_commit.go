@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
@@ -29,10 +31,14 @@ func (k *call) txnOffsetCommit(body []byte) error {
 	if err := wire.DecodeRequest(req, bytes.Clone(body)); err != nil { // the group keeps the strings of pending offsets
 		return err
 	}
-	failures := k.removeUnknownTxnTopics(req)
+	var failures []failure
 	k.respond = func(k *call, resp group.Response, err error) kmsg.Response {
 		return k.txnOffsetCommitResponse(req, failures, resp, err)
 	}
+	if !k.authorize(access.TxnWrite, req.TransactionalID, k.respond) || !k.authorize(access.GroupRead, req.Group, k.respond) {
+		return nil
+	}
+	failures = k.removeRefusedTxnTopics(req)
 	if len(req.Topics) == 0 {
 		k.complete(kmsg.NewPtrTxnOffsetCommitResponse(), nil)
 		return nil
@@ -83,9 +89,9 @@ func (c *conn) reportLegacyCommit(req *kmsg.TxnOffsetCommitRequest, what group.L
 	e.Msgf("a transactional offset commit without a group member was %s (transaction.offset.commit.legacy): it may come from an instance that has lost its partitions", outcome)
 }
 
-// removeUnknownTxnTopics removes partitions that the broker does not have. It sets the missing names and ids of the
-// other topics.
-func (k *call) removeUnknownTxnTopics(req *kmsg.TxnOffsetCommitRequest) (failures []failure) {
+// findTxnTopics returns each topic of a request, or nil if it is unknown. It sets the missing names and ids in the
+// request. The error says why the broker could not be asked.
+func (k *call) findTxnTopics(req *kmsg.TxnOffsetCommitRequest) (topics []*upstream.Topic, err error) {
 	lookup := k.c.srv.lookupTopics()
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -100,18 +106,36 @@ func (k *call) removeUnknownTxnTopics(req *kmsg.TxnOffsetCommitRequest) (failure
 		}
 	}
 	lookup.Ask(k.c.context())
-	kept := req.Topics[:0]
-	for _, t := range req.Topics {
+	for i := range req.Topics {
+		t := &req.Topics[i]
 		known := lookup.ByName[t.Topic]
 		if k.version >= 6 {
 			known = lookup.ByID[t.TopicID]
 		}
+		if known != nil {
+			t.Topic, t.TopicID = known.Name, known.ID
+		}
+		topics = append(topics, known)
+	}
+	return topics, lookup.Err
+}
+
+// removeRefusedTxnTopics removes partitions that the client may not read, or that the broker does not have.
+func (k *call) removeRefusedTxnTopics(req *kmsg.TxnOffsetCommitRequest) (failures []failure) {
+	topics, err := k.findTxnTopics(req)
+	denied := deniedOf(k, access.TopicRead, req.Topics, func(t *kmsg.TxnOffsetCommitRequestTopic) string { return t.Topic })
+	kept := req.Topics[:0]
+	for i, t := range req.Topics {
+		known := topics[i]
 		missing := codeUnknownTopicOrPartition
 		if known == nil && k.version >= 6 {
 			missing = codeUnknownTopicID
 		}
-		if lookup.Err != nil {
-			missing = code(lookup.Err)
+		if err != nil {
+			missing = code(err)
+		}
+		if denied[t.Topic] && (known != nil || k.version < 6) { // an unknown id has no name to authorize
+			known, missing = nil, codeTopicAuthorizationFailed
 		}
 		// As in Kafka, the response contains unknown topics even without partitions.
 		if known == nil && len(t.Partitions) == 0 {
@@ -124,9 +148,6 @@ func (k *call) removeUnknownTxnTopics(req *kmsg.TxnOffsetCommitRequest) (failure
 			failures = append(failures, failure{topic: t.Topic, id: t.TopicID, partition: p.Partition, code: missing})
 			return true
 		})
-		if known != nil {
-			t.Topic, t.TopicID = known.Name, known.ID
-		}
 		if len(t.Partitions) > 0 {
 			kept = append(kept, t)
 		}
@@ -146,7 +167,9 @@ func (k *call) txnOffsetCommitResponse(req *kmsg.TxnOffsetCommitRequest, failure
 	}
 	for i := range out.Topics {
 		t := &out.Topics[i]
-		t.TopicID = ids[t.Topic]
+		if t.TopicID = ids[t.Topic]; err != nil { // after a denial, the names of the ids are unknown
+			t.TopicID = req.Topics[i].TopicID
+		}
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			if k.version < 6 && p.ErrorCode == codeGroupNotFound {

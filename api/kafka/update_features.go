@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
@@ -39,6 +40,16 @@ func (k *call) updateFeatures(body []byte) error {
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
+	if !k.authorize(access.ClusterAlter, access.Cluster, updateFeaturesResponse) {
+		return nil
+	}
+	by, err := k.c.caller()
+	if err != nil {
+		return err
+	}
+	if k.relayToLeader(req) {
+		return nil
+	}
 	v := k.c.srv.o.Versions
 	if v == nil || k.c.isFollower() {
 		resp := kmsg.NewPtrUpdateFeaturesResponse()
@@ -56,7 +67,7 @@ func (k *call) updateFeatures(body []byte) error {
 		k.complete(u, nil)
 		return nil
 	}
-	change.By = k.c.caller()
+	change.By = by
 	ctx := k.c.context()
 	go func() { // Change reads all stored records, which can take long
 		ctx, cancel := context.WithTimeout(ctx, max(time.Duration(req.TimeoutMillis)*time.Millisecond, time.Second))
@@ -194,7 +205,9 @@ func (u featureUpdate) withResult(err error) featureUpdate {
 func updateFeaturesResponse(k *call, resp group.Response, err error) kmsg.Response {
 	out := kmsg.NewPtrUpdateFeaturesResponse()
 	if err != nil {
-		out.ErrorCode = code(err)
+		if out.ErrorCode = code(err); out.ErrorCode == codeClusterAuthorizationFailed {
+			out.ErrorMessage = new("Request UpdateFeatures needs ALTER permission.")
+		}
 		k.countError(out.ErrorCode)
 		return out
 	}

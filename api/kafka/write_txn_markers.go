@@ -1,13 +1,12 @@
 package kafka
 
 import (
-	"context"
-	"net"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -39,7 +38,19 @@ func (k *call) writeTxnMarkers(body []byte) error {
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
-	codes := k.forwardMarkers(req)
+	codes, err := k.forwardMarkers(req)
+	if denial, ok := errors.AsType[*access.Denial](err); ok {
+		k.completeWith(k.writeTxnMarkersResponse(req, nil, denial.Code))
+		return nil
+	}
+	if err == nil {
+		k.writeGroupMarkers(req, codes)
+	}
+	return err
+}
+
+// writeGroupMarkers writes the markers for kcoord's groups, and adds their results to the broker's codes.
+func (k *call) writeGroupMarkers(req *kmsg.WriteTxnMarkersRequest, codes map[markerKey]int16) {
 	var local []kmsg.WriteTxnMarkersRequestMarker // the markers for kcoord's groups, each for one partition
 	for _, m := range req.Markers {
 		for _, t := range m.Topics {
@@ -67,7 +78,7 @@ func (k *call) writeTxnMarkers(body []byte) error {
 				codes[key] = kerr.NotLeaderForPartition.Code
 			}
 		}
-		return k.writeTxnMarkersResponse(req, codes)
+		return k.writeTxnMarkersResponse(req, codes, 0)
 	})
 	for i, marker := range local {
 		m := group.Marker{
@@ -76,7 +87,6 @@ func (k *call) writeTxnMarkers(body []byte) error {
 		}
 		k.c.transactions().Marker(marker.Topics[0].Partitions[0], m, func(resp group.Response, err error) { k.completePart(i, resp, err) })
 	}
-	return nil
 }
 
 // markerKey identifies a marker in a response. A response does not distinguish several markers of one producer.
@@ -87,26 +97,35 @@ type markerKey struct {
 }
 
 // forwardMarkers sends the request to the broker, and returns the error code of each marker. If a marker is missing in
-// the result, it is unknown whether the broker has written it.
-func (k *call) forwardMarkers(req *kmsg.WriteTxnMarkersRequest) map[markerKey]int16 {
-	codes := map[markerKey]int16{}
-	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
-	if err := upstream.AskOnce(k.c.context(), func(context.Context) (net.Conn, error) { return k.c.dialBroker() }, req, resp); err != nil {
-		return codes
+// the result, it is unknown whether the broker has written it. If the client lacks the rights, the error is a denial.
+func (k *call) forwardMarkers(req *kmsg.WriteTxnMarkersRequest) (map[markerKey]int16, error) {
+	if !k.may(access.ClusterAction, access.Cluster) && !k.may(access.ClusterAlter, access.Cluster) {
+		return nil, access.ClusterAction.Denial()
 	}
-	for _, m := range resp.Markers { // the broker may return them in any order
+	codes := map[markerKey]int16{}
+	if isConnected := k.c.connectToBroker() == nil; !isConnected {
+		return codes, nil
+	}
+	resp, err := k.c.askBroker().Ask(req)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range resp.(*kmsg.WriteTxnMarkersResponse).Markers { // the broker may return them in any order
 		for _, t := range m.Topics {
 			for _, p := range t.Partitions {
+				if p.ErrorCode == codeClusterAuthorizationFailed { // the cached right is stale
+					return nil, access.ClusterAction.Denial()
+				}
 				codes[markerKey{m.ProducerID, t.Topic, p.Partition}] = p.ErrorCode
 			}
 		}
 	}
-	return codes
+	return codes, nil
 }
 
 // writeTxnMarkersResponse returns one code for each producer and partition, as Kafka does. If the result is unknown,
-// the code makes the sender try again.
-func (k *call) writeTxnMarkersResponse(req *kmsg.WriteTxnMarkersRequest, codes map[markerKey]int16) kmsg.Response {
+// the code makes the sender try again. If denial is not 0, all partitions get this code.
+func (k *call) writeTxnMarkersResponse(req *kmsg.WriteTxnMarkersRequest, codes map[markerKey]int16, denial int16) kmsg.Response {
 	out := kmsg.NewPtrWriteTxnMarkersResponse()
 	done := map[markerKey]bool{}
 	response := markersResponse{out: out, markers: map[int64]int{}, topics: map[markerKey]int{}}
@@ -120,6 +139,8 @@ func (k *call) writeTxnMarkersResponse(req *kmsg.WriteTxnMarkersRequest, codes m
 				done[key] = true
 				code, answered := codes[key]
 				switch {
+				case denial != 0:
+					code = denial
 				case answered:
 				case t.Topic == txn.OffsetsTopic:
 					code = codeUnknownTopicOrPartition

@@ -106,11 +106,11 @@ func (c *conn) write() {
 	}
 }
 
-// nextReady returns the first call if its response is ready, or nil.
+// nextReady returns the first call if its response is ready and its handler has returned, or nil.
 func (c *conn) nextReady() *call {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closeErr != nil || len(c.calls) == 0 || !c.calls[0].ready {
+	if c.closeErr != nil || len(c.calls) == 0 || !c.calls[0].ready || c.calls[0] == c.handling {
 		return nil
 	}
 	c.limitWriteTime()

@@ -37,8 +37,9 @@ type marker struct {
 type topicsChanged struct{ Deleted bool }
 
 type kafkaRequest struct {
-	Client string // host:port
-	Frame  []byte
+	Client    string // host:port
+	Principal string // for the log of changes; may be empty
+	Frame     []byte
 }
 
 type response struct {

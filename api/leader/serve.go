@@ -20,7 +20,7 @@ type Coordinator interface {
 type Term struct {
 	Coordinator   Coordinator
 	TopicsChanged func(deleted bool)
-	Answer        func(ctx context.Context, client string, frame []byte) ([]byte, error)
+	Answer        func(ctx context.Context, client, principal string, frame []byte) ([]byte, error)
 }
 
 // Serve serves a follower's session until ctx ends or the connection breaks. It closes the connection.
@@ -76,7 +76,7 @@ func (f *follower) handle(req request) response {
 	case req.TopicsChanged != nil:
 		f.term.TopicsChanged(req.TopicsChanged.Deleted)
 	case req.Kafka != nil:
-		frame, err := f.term.Answer(f.link.ctx, req.Kafka.Client, req.Kafka.Frame)
+		frame, err := f.term.Answer(f.link.ctx, req.Kafka.Client, req.Kafka.Principal, req.Kafka.Frame)
 		return response{Frame: frame, Failed: err != nil}
 	default: // a call of a later release
 		return response{Failed: true}

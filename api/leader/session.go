@@ -125,7 +125,7 @@ func (s *Session) TopicsChanged(deleted bool) {
 }
 
 // Answer returns the leader's response to a Kafka request of the client at host:port. The frames have no length prefix.
-func (s *Session) Answer(ctx context.Context, client string, frame []byte) ([]byte, error) {
-	resp, err := s.callUntil(ctx.Done(), request{Kafka: &kafkaRequest{client, bytes.Clone(frame)}})
+func (s *Session) Answer(ctx context.Context, client, principal string, frame []byte) ([]byte, error) {
+	resp, err := s.callUntil(ctx.Done(), request{Kafka: &kafkaRequest{client, principal, bytes.Clone(frame)}})
 	return resp.Frame, err
 }

@@ -66,7 +66,7 @@ var rules = []rule{
 	{of: []string{"api/..."}, never: []string{"cmd/...", "storage/pebblelog", "storage/memlog", "coordinator/shard", "coordinator/group/state"}, why: "the API uses the node, not the packages below it"},
 	{of: []string{"api/kafka/wire"}, only: []string{"internal/recordbin"}, why: "the protocol's encoding knows neither connections nor the coordinator"},
 	{
-		of: []string{"api/kafka/proxy"}, only: []string{"api/kafka/wire", "api/kafka/upstream", "coordinator/txn", "storage/recordbatch"},
+		of: []string{"api/kafka/proxy"}, only: []string{"api/kafka/access", "api/kafka/wire", "api/kafka/upstream", "coordinator/txn", "storage/recordbatch"},
 		why: "the proxy gets a reader and a writer from the client's connection, which owns the order of responses",
 	},
 	{of: []string{"api/controller"}, only: []string{"api/audit", "api/kafka/wire", "storage/quorum"}, why: "the quorum port works without a coordinator"},
@@ -75,7 +75,7 @@ var rules = []rule{
 	{of: []string{"api/kafka/...", "coordinator/..."}, never: []string{"storage/quorum/...", "storage/raftlog", "api/controller", "api/leader"}, why: "only internal/server connects them to a quorum"},
 	{of: []string{"api/...", "coordinator/...", "storage/...", "internal/config", "internal/datafolder"}, never: []string{"internal/server"}, why: "the server puts the parts together"},
 	{of: []string{"api/clients"}, only: []string{}, std: true, why: "the Kafka listener and the admin API share it"},
-	{of: []string{"api/kafka/legacy"}, only: []string{"api/kafka/wire", "storage/recordbatch"}, why: "a translation sees only requests and responses"},
+	{of: []string{"api/kafka/legacy"}, only: []string{"api/kafka/access", "api/kafka/wire", "storage/recordbatch"}, why: "a translation sees only requests and responses"},
 	{of: []string{"api/client"}, only: []string{"api/admin/adminpb"}, why: "other programs import it, so it must not depend on the server"},
 	{of: []string{"internal/config"}, only: []string{"api/ssl", "api/kafka/login", "coordinator/group", "coordinator/txn"}, why: "settings are only data"},
 }

@@ -142,8 +142,8 @@ func (q *quorumNode) serveFollower(nc net.Conn) {
 	}
 	leader.Term{
 		Coordinator: r.node, TopicsChanged: q.s.upstream.Topics().Changed,
-		Answer: func(ctx context.Context, client string, frame []byte) ([]byte, error) {
-			return q.s.kafka.Answer(ctx, &r.kafka, client, frame)
+		Answer: func(ctx context.Context, client, principal string, frame []byte) ([]byte, error) {
+			return q.s.kafka.Answer(ctx, &r.kafka, client, principal, frame)
 		},
 	}.Serve(r.admin.Term, nc)
 }

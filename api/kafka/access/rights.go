@@ -75,6 +75,12 @@ func (r Right) String() string { return rights[r].name }
 // Denial returns the error for a client that lacks the right.
 func (r Right) Denial() *Denial { return rights[r].denial }
 
+// Authorizer knows the rights of one client.
+type Authorizer interface {
+	// Denied returns the names on which the client lacks a right. After an error, the connection must be closed.
+	Denied(r Right, names []string) (map[string]bool, error)
+}
+
 // ErrUndecided means that the broker's response neither grants nor denies a right.
 var ErrUndecided = errors.New("the broker's response does not show whether the client is authorized")
 

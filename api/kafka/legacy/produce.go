@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
@@ -22,6 +23,9 @@ type produceResults map[topicPartition]kmsg.ProduceResponseTopicPartition
 func (t *translation) produce(old *kmsg.ProduceRequest) (kmsg.Response, error) {
 	req, results, err := t.upConvert(old)
 	if err != nil {
+		return nil, err
+	}
+	if err := t.authorize(results); err != nil {
 		return nil, err
 	}
 	if old.Acks == 0 {
@@ -42,6 +46,25 @@ func (t *translation) produce(old *kmsg.ProduceRequest) (kmsg.Response, error) {
 	}
 	out.Topics = results.inOrderOf(old)
 	return out, nil
+}
+
+// authorize replaces the results of topics that the client may not write. The broker does not see these partitions.
+func (t *translation) authorize(results produceResults) error {
+	if t.Rights == nil || len(results) == 0 {
+		return nil
+	}
+	var topics []string
+	for tp := range results {
+		topics = append(topics, tp.topic)
+	}
+	denied, err := t.Rights.Denied(access.TopicWrite, topics)
+	for tp, result := range results {
+		if denied[tp.topic] {
+			result.ErrorCode = kerr.TopicAuthorizationFailed.Code
+			results[tp] = result
+		}
+	}
+	return err
 }
 
 func (t *translation) produceSilently(req *kmsg.ProduceRequest, results produceResults) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
@@ -42,6 +43,7 @@ type Request struct {
 	kmsg.Request
 	Current int16 // the first version of the API that Kafka 4 serves
 	Broker  Broker
+	Rights  access.Authorizer // nil: the client needs no rights
 	// Refused is called for each partition whose records cannot be converted, with the code that the client gets.
 	Refused func(topic string, partition int32, code int16, cause error)
 }

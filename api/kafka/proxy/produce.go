@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -59,7 +60,8 @@ type Client struct {
 	txn.Client
 	Context context.Context
 	Closed  <-chan struct{}
-	Retries *Retries // the retries of this connection
+	Retries *Retries          // the retries of this connection
+	Rights  access.Authorizer // nil: the client needs no rights
 }
 
 // Produce is a Produce request of a transaction. The client gets the response in the version of its request.
@@ -105,7 +107,13 @@ func (c *ProduceChecker) check(client Client, version int16, p *Produce) error {
 	if keepLastOfEach(req) {
 		p.changed = true
 	}
+	if err := p.refuseDeniedID(client.Rights, version); err != nil {
+		return err
+	}
 	topics := c.findTopics(client.Context, version, p)
+	if err := p.refuseDeniedTopics(client.Rights, version); err != nil {
+		return err
+	}
 	// The transaction must know every partition that is written to, because each one needs a marker at the end. So
 	// unknown partitions are refused, even if the broker has created them in the meantime.
 	c.refuse(p, version, func(topic string, partition *kmsg.ProduceRequestTopicPartition) int16 {
@@ -114,6 +122,12 @@ func (c *ProduceChecker) check(client Client, version int16, p *Produce) error {
 		}
 		return cmp.Or(c.ErrorCode(topics.Err), kerr.UnknownTopicOrPartition.Code)
 	})
+	return c.askTransaction(client, version, p)
+}
+
+// askTransaction adds or verifies the remaining partitions, and takes out those that the transaction refuses.
+func (c *ProduceChecker) askTransaction(client Client, version int16, p *Produce) error {
+	req := p.request
 	var written []txn.Topic
 	var producer txn.Producer
 	hasProducer := false

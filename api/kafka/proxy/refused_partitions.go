@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
 )
 
 // refusedPartition is a partition of a Produce that the broker does not get.
@@ -30,6 +32,48 @@ func (c *ProduceChecker) refuse(p *Produce, version int16, codeOf func(string, *
 		code := c.ProduceCode(version, cause)
 		return code, refusalMessage(cause, code)
 	})
+}
+
+// refuseDeniedID refuses all partitions if the client may not write with the transactional id. As in Kafka, only
+// transactional records need this right.
+func (p *Produce) refuseDeniedID(rights access.Authorizer, version int16) error {
+	if rights == nil || !slices.ContainsFunc(p.request.Topics, hasTransactionalRecords) {
+		return nil
+	}
+	denied, err := rights.Denied(access.TxnWrite, []string{*p.request.TransactionID})
+	if len(denied) > 0 {
+		p.takeOut(version, func(string, *kmsg.ProduceRequestTopicPartition) (int16, string) {
+			return kerr.TransactionalIDAuthorizationFailed.Code, ""
+		})
+	}
+	return err
+}
+
+func hasTransactionalRecords(t kmsg.ProduceRequestTopic) bool {
+	return slices.ContainsFunc(t.Partitions, func(p kmsg.ProduceRequestTopicPartition) bool {
+		_, transactional := producerOf(p.Records)
+		return transactional
+	})
+}
+
+// refuseDeniedTopics refuses the topics that the client may not write. The broker would refuse their records too, but
+// the transaction would still write markers to them.
+func (p *Produce) refuseDeniedTopics(rights access.Authorizer, version int16) error {
+	if rights == nil {
+		return nil
+	}
+	names := make([]string, len(p.request.Topics))
+	for i := range names {
+		names[i] = p.request.Topics[i].Topic
+	}
+	denied, err := rights.Denied(access.TopicWrite, names)
+	p.takeOut(version, func(topic string, _ *kmsg.ProduceRequestTopicPartition) (int16, string) {
+		if denied[topic] {
+			return kerr.TopicAuthorizationFailed.Code, ""
+		}
+		return 0, ""
+	})
+	return err
 }
 
 // refusalMessage returns a message for an error code that does not tell the cause of the error. For other codes it

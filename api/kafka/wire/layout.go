@@ -55,6 +55,8 @@ var layouts = map[int16][]field{
 	57: layout("i [s h z@-0 z@1] z@1"),                                // UpdateFeatures
 	65: layout("[s]"),                                                 // DescribeTransactions
 	66: layout("[s] [l] l@1 s@2"),                                     // ListTransactions
+	68: layout("s s i s s i [s]? s@1 s [u [i]]?"),                     // ConsumerGroupHeartbeat
+	69: layout("[s] z"),                                               // ConsumerGroupDescribe
 
 	// These are the requests of the quorum port.
 	55: layout("[s [i _]]"),             // DescribeQuorum
