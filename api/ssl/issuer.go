@@ -26,7 +26,6 @@ type Issuer struct {
 	stores   *Stores
 	validity time.Duration
 	key      *ecdsa.PrivateKey // of all issued certificates; it never leaves the process
-	now      func() time.Time
 
 	mu     sync.Mutex
 	issued map[[sha256.Size]byte]issued // by the hash of the client's certificate
@@ -50,7 +49,7 @@ func OpenIssuer(settings Settings, validity time.Duration) (*Issuer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("generate the key for issued certificates: %w", err)
 	}
-	return &Issuer{stores: stores, validity: validity, key: key, now: time.Now, issued: map[[sha256.Size]byte]issued{}}, nil
+	return &Issuer{stores: stores, validity: validity, key: key, issued: map[[sha256.Size]byte]issued{}}, nil
 }
 
 // canSign reports whether c may sign certificates. Version 1 has no extensions that could forbid it.
@@ -64,7 +63,7 @@ func (i *Issuer) Reload() (changed bool, err error) { return i.stores.Reload() }
 // Issue returns a certificate with the subject and the alternative names of client, which the caller has verified. It
 // expires no later than client. The same certificate is returned for the first half of its lifetime.
 func (i *Issuer) Issue(client *x509.Certificate) (*tls.Certificate, error) {
-	id, now, authority := sha256.Sum256(client.Raw), i.now(), i.stores.current.Load().own
+	id, now, authority := sha256.Sum256(client.Raw), time.Now(), i.stores.current.Load().own
 	i.mu.Lock()
 	old := i.issued[id]
 	i.mu.Unlock()

@@ -1,0 +1,28 @@
+#!/usr/bin/env bash
+# Writes the stores in this folder with OpenSSL 3 and Java's keytool. The keys protect nothing.
+set -euo pipefail
+cd "$(dirname "$0")"
+rm -f ./*.p12 ./*.jks
+new="openssl req -x509 -noenc -days 36500"
+$new -newkey rsa:2048 -subj /CN=ca -keyout ca.key -out ca.crt
+$new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -CA ca.crt -CAkey ca.key -keyout plain.key -out leaf.crt -utf8 \
+  -subj '/DC=org/O=Müller, "A" \+ B=#1 /OU=x+UID=7/CN=alice/emailAddress=a@b/serialNumber=1' \
+  -addext basicConstraints=CA:FALSE -addext 'subjectAltName=IP:127.0.0.1,otherName:1.2.3;UTF8:alice'
+rm ca.key
+
+openssl pkcs8 -topk8 -in plain.key -passout pass:key-secret -v2 aes256 -out pbes2.key
+openssl pkcs8 -topk8 -in plain.key -passout pass:key-secret -v1 PBE-SHA1-3DES -out pbes1.key
+openssl ec -in plain.key -passout pass:key-secret -aes128 -out traditional.key
+export="openssl pkcs12 -export -inkey plain.key -in leaf.crt -certfile ca.crt -name leaf -passout pass:store-secret"
+$export -out openssl.p12
+$export -legacy -out legacy.p12
+
+copy="keytool -importkeystore -srckeystore openssl.p12 -srcstorepass store-secret -srcalias leaf -deststorepass store-secret"
+trust="keytool -importcert -noprompt -alias CARoot -file ca.crt -storepass store-secret"
+$trust -keystore trust.p12
+$trust -keystore trust.jks -storetype JKS
+$trust -keystore unprotected.p12 -J-Dkeystore.pkcs12.{certProtection,mac}Algorithm=NONE
+cp trust.p12 keytool.p12
+cp trust.jks keytool.jks
+$copy -destkeystore keytool.p12
+$copy -destkeystore keytool.jks -deststoretype JKS -destkeypass key-secret
