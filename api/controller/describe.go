@@ -24,7 +24,7 @@ const (
 
 func (s *session) apiVersions(version int16) kmsg.Response {
 	resp := kmsg.NewPtrApiVersionsResponse()
-	resp.ApiKeys, resp.FinalizedFeaturesEpoch = apis, 0
+	resp.ApiKeys, resp.FinalizedFeaturesEpoch = s.apis(), 0
 	if version >= 4 { // older clients fail on a range that begins with 0 (KAFKA-17011)
 		resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: kraftVersion, MaxVersion: 1}}
 	}

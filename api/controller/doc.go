@@ -4,8 +4,12 @@
 // node begins with bytes that would be a negative length, and that name a Service. The port hands such a connection to
 // the service, and does not look at it again.
 //
-// Each client of the port can read and change all data. So the port needs mutual TLS, unless it is on loopback. The
-// same rule applies to the connections that it opens.
+// A node can read and change all data. So the port needs TLS, unless it is on loopback, and it recognizes nodes by their
+// certificates. The same rules apply to the connections that it opens. No broker takes part in this, so replication and
+// auto-join work while the brokers are down.
+//
+// Other clients are tools, and get only Kafka's requests. The port asks a broker about a tool's rights, on a connection
+// that has the tool's identity. A tool with a node's certificate has all rights, because it could also use the services.
 //
 // Idle or broken clients must not lock out the other nodes. So the port limits the connections that have not yet named
 // a service, and those of Kafka clients. At a limit it closes the oldest connection, instead of refusing the newest.

@@ -3,7 +3,6 @@ package controller
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -16,29 +15,38 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/api/ssl"
 )
 
 const (
-	maxUnidentified  = 64               // connections that have not yet sent their first four bytes
-	maxKafkaClients  = 64               // connections of Kafka's tools
-	handshakeTimeout = 10 * time.Second // for the TLS handshake
-	idleTimeout      = 10 * time.Minute // for the next request and its response
-	acceptBackoff    = 50 * time.Millisecond
+	maxUnidentified = 64               // connections that have not yet sent their first four bytes
+	maxKafkaClients = 64               // connections of Kafka's tools
+	idleTimeout     = 10 * time.Minute // for the next request and its response
+	acceptBackoff   = 50 * time.Millisecond
 )
+
+// tlsRecord is the start of a TLS handshake.
+var tlsRecord = []byte{0x16, 0x03}
 
 // Options configures a Port.
 type Options struct {
-	Address string
-	TLS     TLSFiles // empty: no TLS, and only loopback addresses
-	Log     zerolog.Logger
+	Address               string
+	TLS                   *ssl.Stores   // nil: no TLS, and only loopback addresses
+	AuthenticationTimeout time.Duration // for a TLS handshake, and for a SASL login
+	Log                   zerolog.Logger
+
+	// Authorize is true if a broker decides about the rights of tools.
+	Authorize bool
+	// Nodes lists the principals of the nodes' certificates. If it is empty, every trusted certificate belongs to a node.
+	// With Authorize, only those with this node's subject do.
+	Nodes []string
 }
 
 // Port accepts and opens the connections of a node of a quorum.
 type Port struct {
 	listener net.Listener
-	files    TLSFiles
-	tls      atomic.Pointer[tls.Config] // nil without TLS
-	log      zerolog.Logger
+	options  Options
+	nodes    atomic.Pointer[[]string]
 	refusals zerolog.Logger // rate-limited, because a misconfigured node retries many times a second
 	services map[Service]*serviceListener
 
@@ -51,15 +59,13 @@ type Port struct {
 // Listen opens the port. Connections wait until Serve is called.
 func Listen(o Options) (*Port, error) {
 	p := &Port{
-		files: o.TLS, log: o.Log, refusals: o.Log.Sample(&zerolog.BurstSampler{Burst: 3, Period: 10 * time.Second}),
+		options: o, refusals: o.Log.Sample(&zerolog.BurstSampler{Burst: 3, Period: 10 * time.Second}),
 		services:     map[Service]*serviceListener{},
 		unidentified: connections{limit: maxUnidentified},
 		kafkaClients: connections{limit: maxKafkaClients},
 		replicas:     connections{limit: math.MaxInt},
 	}
-	if err := p.ReloadTLS(); err != nil {
-		return nil, err
-	}
+	p.SetNodes(o.Nodes)
 	config := net.ListenConfig{Control: p.checkAddress}
 	var err error
 	if p.listener, err = config.Listen(context.Background(), "tcp", o.Address); err != nil {
@@ -73,7 +79,7 @@ func Listen(o Options) (*Port, error) {
 func (p *Port) Addr() net.Addr { return p.listener.Addr() }
 
 // Serve serves connections for the replica of a cluster. It returns nil after Close.
-func (p *Port) Serve(clusterID string, replica Replica) error {
+func (p *Port) Serve(clusterID string, replica Replica, brokers Brokers) error {
 	var handlers sync.WaitGroup
 	defer handlers.Wait()
 	for {
@@ -89,12 +95,15 @@ func (p *Port) Serve(clusterID string, replica Replica) error {
 		p.unidentified.add(conn)
 		handlers.Go(func() {
 			client := conn.RemoteAddr().String()
-			err := p.route(conn, &session{clusterID: clusterID, replica: replica, log: p.log, caller: audit.Caller{Address: client}})
+			err := p.route(conn, &session{
+				clusterID: clusterID, replica: replica, log: p.options.Log, caller: audit.Caller{Address: client},
+				brokers: brokers, loginTimeout: p.options.AuthenticationTimeout,
+			})
 			if err == nil {
 				return
 			}
 			conn.Close()
-			if !isDisconnect(err) {
+			if errors.Is(err, errBroker) || !isDisconnect(err) {
 				p.refusals.Warn().Err(err).Str("client", client).Msg("closed a connection to the quorum port")
 			}
 		})
@@ -113,12 +122,16 @@ func (p *Port) route(raw net.Conn, s *session) error {
 	if err != nil {
 		return err
 	}
-	service, isNode := parseService(first)
+	service, isService := parseService(first)
+	nodeErr := p.checkNode(s.peer)
 	switch {
-	case !isNode:
+	case !isService:
 		p.kafkaClients.add(conn)
 		defer p.kafkaClients.remove(conn)
-		return s.serve(p.ctx, io.MultiReader(bytes.NewReader(first), conn), conn)
+		s.conn, s.hasAllRights = conn, nodeErr == nil && (s.peer != nil || !p.options.Authorize)
+		return s.serve(p.ctx, io.MultiReader(bytes.NewReader(first), conn))
+	case nodeErr != nil:
+		return nodeErr
 	case service == Raft:
 		p.replicas.add(conn)
 		defer p.replicas.remove(conn)
@@ -134,12 +147,15 @@ func (p *Port) route(raw net.Conn, s *session) error {
 func (p *Port) identify(raw net.Conn, s *session) (conn net.Conn, first []byte, err error) {
 	defer p.unidentified.remove(raw)
 	conn = raw
-	if config := p.tls.Load(); config != nil {
-		secure := tls.Server(raw, config)
-		if conn, err = handshake(p.ctx, secure); err != nil {
+	if p.options.TLS != nil {
+		ctx, cancel := context.WithTimeout(p.ctx, p.options.AuthenticationTimeout)
+		defer cancel()
+		secure, err := p.options.TLS.Accept(ctx, raw)
+		if err != nil {
 			return nil, nil, err
 		}
-		s.caller.User = secure.ConnectionState().PeerCertificates[0].Subject.String()
+		conn, s.peer = secure, secure.Peer()
+		s.caller.Principal = ssl.Principal(s.peer)
 	}
 	if err := conn.SetDeadline(time.Now().Add(idleTimeout)); err != nil {
 		return nil, nil, err

@@ -1,22 +1,18 @@
 package controller
 
 import (
-	"crypto/ed25519"
-	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"io"
 	"net"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
+
+	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/api/ssl/ssltest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -29,11 +25,14 @@ func check(t *testing.T, err error) {
 }
 
 // open serves a port whose replica echoes all bytes. It also returns the listener of the service Admin.
-func open(t *testing.T, files TLSFiles) (*Port, net.Listener) {
-	p, err := Listen(Options{Address: "127.0.0.1:0", TLS: files, Log: zerolog.Nop()})
+func open(t *testing.T, o Options) (*Port, net.Listener) { return openWith(t, o, Brokers{}) }
+
+func openWith(t *testing.T, o Options, brokers Brokers) (*Port, net.Listener) {
+	o.Address, o.AuthenticationTimeout, o.Log = "127.0.0.1:0", time.Hour, zerolog.Nop()
+	p, err := Listen(o)
 	check(t, err)
 	admin, served := p.Listener(Admin), make(chan error)
-	go func() { served <- p.Serve("cluster", &fakeReplica{}) }()
+	go func() { served <- p.Serve("cluster", &fakeReplica{}, brokers) }()
 	t.Cleanup(func() { check(t, errors.Join(p.Close(), <-served)) })
 	return p, admin
 }
@@ -60,24 +59,13 @@ func send(t *testing.T, p *Port, data string) net.Conn {
 	return conn
 }
 
-// certificate writes a self-signed certificate for 127.0.0.1, and returns files that trust only this certificate.
-func certificate(t *testing.T) TLSFiles {
-	public, private, err := ed25519.GenerateKey(nil)
-	check(t, err)
-	template := &x509.Certificate{NotAfter: time.Now().AddDate(1, 0, 0), IPAddresses: []net.IP{{127, 0, 0, 1}}}
-	cert, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
-	check(t, err)
-	key, err := x509.MarshalPKCS8PrivateKey(private)
-	check(t, err)
-	file := filepath.Join(t.TempDir(), "node.pem")
-	text := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert})...)
-	check(t, os.WriteFile(file, text, 0o600))
-	return TLSFiles{Keystore: file, Truststore: file}
+func withTLS(t *testing.T, settings ssl.Settings) Options {
+	return Options{TLS: ssltest.Open(t, settings)}
 }
 
 func TestServices(t *testing.T) {
-	for _, files := range []TLSFiles{{}, certificate(t)} {
-		p, admin := open(t, files)
+	for _, o := range []Options{{}, {Authorize: true}, withTLS(t, ssltest.NewCA(t, "ca").Settings(t, "node"))} {
+		p, admin := open(t, o)
 		check(t, echo(t, p, p.Addr().String()))
 		out, err := p.Dial(t.Context(), p.Addr().String(), Admin)
 		check(t, err)
@@ -101,45 +89,63 @@ func TestOnlyLoopbackWithoutTLS(t *testing.T) {
 			t.Errorf("listening on %s: %v", address, err)
 		}
 	}
-	p, _ := open(t, TLSFiles{})
+	p, _ := open(t, Options{})
 	if err := echo(t, p, "192.0.2.1:1"); !errors.Is(err, errNeedsTLS) {
 		t.Errorf("connecting: %v", err)
 	}
 }
 
 func TestTLSIsMutual(t *testing.T) {
-	files := certificate(t)
-	node, _ := open(t, files)
-	plain, _ := open(t, TLSFiles{})
-	stranger, _ := open(t, TLSFiles{Keystore: certificate(t).Keystore, Truststore: files.Truststore})
-	anonymous, _ := open(t, files)
-	anonymous.tls.Store(&tls.Config{RootCAs: node.tls.Load().RootCAs})
+	ca := ssltest.NewCA(t, "ca")
+	settings := ca.Settings(t, "node")
+	settings.ClientAuth = ssl.ClientAuthRequested
+	node, _ := open(t, withTLS(t, settings))
+	plain, _ := open(t, Options{})
+	settings.KeystoreLocation = ssltest.NewCA(t, "ca").Issue(t, "node").Keystore
+	stranger, _ := open(t, withTLS(t, settings))
+	anonymous, _ := open(t, withTLS(t, ssl.Settings{TruststoreLocation: ca.Truststore}))
 	for name, other := range map[string]*Port{"no TLS": plain, "another certificate": stranger, "no certificate": anonymous} {
 		if echo(t, other, node.Addr().String()) == nil || echo(t, node, other.Addr().String()) == nil {
 			t.Errorf("a node with %s was accepted", name)
 		}
 	}
-	if _, port, _ := net.SplitHostPort(node.Addr().String()); echo(t, node, "localhost:"+port) == nil {
-		t.Error("a certificate for another host was accepted")
-	}
 }
 
-func TestReloadTLS(t *testing.T) {
-	old, renewed := certificate(t), certificate(t)
-	p, _ := open(t, old)
-	other, _ := open(t, renewed)
-	check(t, os.WriteFile(old.Keystore, nil, 0o600))
-	if p.ReloadTLS() == nil {
-		t.Error("an empty keystore was accepted")
+func TestOnlyNodesUseServices(t *testing.T) {
+	ca := ssltest.NewCA(t, "ca")
+	for _, tc := range []struct {
+		authorize  bool
+		nodes      []string
+		own, other string
+		isNode     bool
+	}{
+		{false, nil, "kc1", "kc2", true},
+		{true, nil, "kc", "kc", true},
+		{true, nil, "kc", "alice", false},
+		{true, nil, "", "", false},
+		{true, []string{"User:CN=kc2"}, "kc1", "kc2", true},
+		{true, []string{"User:CN=kc2"}, "kc1", "kc1", false},
+		{false, []string{"User:CN=kc2"}, "kc1", "alice", false},
+	} {
+		p, _ := open(t, Options{TLS: ssltest.Open(t, ca.Settings(t, tc.own)), Authorize: tc.authorize, Nodes: tc.nodes})
+		other, _ := open(t, withTLS(t, ca.Settings(t, tc.other)))
+		in, out := echo(t, other, p.Addr().String()), echo(t, p, other.Addr().String())
+		if (in == nil) != tc.isNode || (out == nil) != tc.isNode {
+			t.Errorf("%+v: accepting: %v; connecting: %v", tc, in, out)
+		}
+		if !tc.isNode {
+			conn, err := other.Dial(t.Context(), p.Addr().String(), Admin)
+			check(t, err)
+			_, _ = io.ReadAll(conn) // returns when the port closes the connection
+			conn.Close()
+		}
+		p.SetNodes([]string{ssl.Principal(other.options.TLS.Certificate())})
+		check(t, echo(t, other, p.Addr().String()))
 	}
-	check(t, echo(t, p, p.Addr().String()))
-	check(t, os.Rename(renewed.Keystore, old.Keystore))
-	check(t, p.ReloadTLS())
-	check(t, echo(t, other, p.Addr().String()))
 }
 
 func TestGarbageClosesTheConnection(t *testing.T) {
-	p, _ := open(t, TLSFiles{})
+	p, _ := open(t, Options{})
 	for _, data := range []string{"GET / HTTP/1.1\r\n", "\x00\x00\x00\x00", "\xff\xff\xff\xff", servicePrefix + "\x63", string(encode(&kmsg.MetadataRequest{}))} {
 		if got, _ := io.ReadAll(send(t, p, data)); len(got) > 0 {
 			t.Errorf("the response to %q is %q", data, got)
@@ -148,11 +154,11 @@ func TestGarbageClosesTheConnection(t *testing.T) {
 }
 
 func TestIdleClientsDoNotLockOutNodes(t *testing.T) {
-	p, _ := open(t, TLSFiles{})
+	p, _ := open(t, Options{})
 	var tools, silent []net.Conn
 	for range maxKafkaClients + 1 {
 		conn := send(t, p, string(encode(&kmsg.ApiVersionsRequest{})))
-		_, err := readFrame(conn)
+		_, err := readFrame(conn, maxRequest)
 		check(t, err)
 		tools = append(tools, conn)
 	}

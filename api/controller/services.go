@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+
+	"github.com/kcoord/kcoord/api/ssl"
 )
 
 // Service is a protocol between the nodes of a quorum. Its number is sent over the network.
@@ -36,16 +38,30 @@ func (p *Port) Dial(ctx context.Context, address string, service Service) (net.C
 		}
 		return nil, err
 	}
-	if config := p.tls.Load().Clone(); config != nil {
-		config.ServerName, _, _ = net.SplitHostPort(address)
-		if conn, err = handshake(ctx, tls.Client(conn, config)); err != nil {
-			if _, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err); isUntrusted {
+	if p.options.TLS != nil {
+		if conn, err = p.secure(ctx, conn, address); err != nil {
+			if _, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err); isUntrusted || errors.Is(err, errNoNode) {
 				p.refusals.Warn().Err(err).Msgf("refused the certificate of the node at %s", address)
 			}
 			return nil, fmt.Errorf("connecting to %s: %w", address, err)
 		}
 	}
 	if _, err := conn.Write(append([]byte(servicePrefix), byte(service))); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+// secure runs the TLS handshake with another node. If that fails, it closes the connection.
+func (p *Port) secure(ctx context.Context, raw net.Conn, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.options.AuthenticationTimeout)
+	defer cancel()
+	conn, err := p.options.TLS.Connect(ctx, raw, address)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.checkNode(conn.(*ssl.Conn).Peer()); err != nil {
 		conn.Close()
 		return nil, err
 	}

@@ -33,7 +33,7 @@ func (f *fakeReplica) UpdateVoter(context.Context, int64, quorum.Member, quorum.
 func encode(req kmsg.Request) []byte { return kmsg.NewRequestFormatter().AppendRequest(nil, req, 1) }
 
 func newSession(r Replica) *session {
-	return &session{clusterID: "cluster", replica: r, log: zerolog.Nop()}
+	return &session{clusterID: "cluster", replica: r, log: zerolog.Nop(), hasAllRights: true}
 }
 
 // ask reads the response to a request into resp, in the version that resp has.

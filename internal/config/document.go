@@ -80,7 +80,7 @@ func (d *document) security() {
 	d.line("| `ssl.*` | The listeners for Kafka clients |")
 	d.line("| `upstream.ssl.*` | Connections to the brokers. The key store is that of kcoord's own account. There is no `client.auth` |")
 	d.line("| `upstream.issuer.ssl.*` | The certificate authority that signs short-lived certificates for clients. Only `keystore.*` and `key.*` |")
-	d.line("| `quorum.ssl.*` | The quorum port. It needs a key store and a trust store. `client.auth` is always `required` |")
+	d.line("| `quorum.ssl.*` | The quorum port. It needs a key store and a trust store. `client.auth` is `required` by default. With `requested`, tools that use SASL need no certificate |")
 	d.line("| `admin.ssl.*` | The admin API. A key store turns TLS on |")
 	d.line("")
 	d.line("kcoord reloads the files when they change. A change of the settings needs a restart.")

@@ -25,7 +25,7 @@ var (
 func sslKeys() []Key {
 	return slices.Concat(
 		listenerSSL.keys("none", "requested", "required"), upstreamSSL.keys(), issuerSSL.keystoreKeys(),
-		quorumSSL.keys("required"), adminSSL.keys("none", "requested", "required"))
+		quorumSSL.keys("required", "requested"), adminSSL.keys("none", "requested", "required"))
 }
 
 // setPrefixes lets the errors of packages ssl and login name complete keys.

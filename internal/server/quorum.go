@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,10 +42,15 @@ type quorumNode struct {
 func (s *server) openQuorumStorage(m *datafolder.Membership) (err error) {
 	c := s.config.Quorum
 	q := &quorumNode{s: s, membership: m, roles: newRoles(), opened: make(chan struct{})}
-	q.port, err = controller.Listen(controller.Options{
-		Address: c.Listen, TLS: controller.TLSFiles{Keystore: c.SSL.KeystoreLocation, Key: c.SSL.KeyLocation, Truststore: c.SSL.TruststoreLocation}, Log: s.log,
-	})
-	if err != nil {
+	o := controller.Options{
+		Address: c.Listen, Nodes: c.NodePrincipals, Authorize: s.config.Authorize, AuthenticationTimeout: s.config.AuthenticationTimeout, Log: s.log,
+	}
+	if c.SSL.HasKeystore() {
+		if o.TLS, err = s.openStores(c.SSL); err != nil {
+			return err
+		}
+	}
+	if q.port, err = controller.Listen(o); err != nil {
 		return usererror.Mark(err)
 	}
 	s.onClose(func(context.Context) error { return q.port.Close() })
@@ -100,8 +106,22 @@ func (q *quorumNode) serve(a *admin.Server) {
 	calls, forwarded := q.port.Listener(controller.Calls), q.port.Listener(controller.Admin)
 	go q.serveFollowers(calls)
 	q.s.serve("forwarded admin", func() error { return a.ServeFollowers(forwarded) })
-	q.s.serve("quorum", func() error { return q.port.Serve(q.membership.ClusterID, q.replica) })
+	q.s.serve("quorum", func() error { return q.port.Serve(q.membership.ClusterID, q.replica, q.toolBrokers()) })
 	q.s.onClose(func(ctx context.Context) error { q.handOver(ctx); return nil })
+}
+
+// toolBrokers lets tools on the quorum port authenticate as on the first listener with SASL or with mutual TLS.
+func (q *quorumNode) toolBrokers() (b controller.Brokers) {
+	for _, l := range slices.Backward(q.s.clientListeners) {
+		switch {
+		case !l.Authorize:
+		case l.SASL:
+			b.SASL = l.Dial
+		case l.issuer != nil && l.config.SSL.ChecksClients():
+			b.Certificate = l.Dial
+		}
+	}
+	return b
 }
 
 // gatewayLinger is how long a gateway keeps serving after it has handed over.

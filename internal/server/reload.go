@@ -31,9 +31,7 @@ func (s *server) reload() {
 		node.Configure(current.Group)
 	}
 	if s.quorum != nil {
-		if err := s.quorum.port.ReloadTLS(); err != nil {
-			s.log.Error().Msgf("SIGHUP: the quorum port keeps its certificates: %s", usererror.OneLine(err))
-		}
+		s.quorum.port.SetNodes(current.Quorum.NodePrincipals)
 	}
 	// Log a change of the log level if the old or the new level allows it.
 	zerolog.SetGlobalLevel(min(logLevel(previous), logLevel(current)))

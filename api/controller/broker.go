@@ -1,0 +1,73 @@
+package controller
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/wire"
+)
+
+const (
+	brokerTimeout     = 30 * time.Second // for connecting, and for each request
+	maxBrokerResponse = 1 << 20          // bytes; the longest response lists all brokers
+	anyBroker         = -1
+)
+
+// DialFunc opens a tool's own connection to a broker, like kafka.Listener.Dial. The certificate may be nil.
+type DialFunc func(ctx context.Context, node int32, client *x509.Certificate) (net.Conn, error)
+
+// Brokers contains the ways in which a broker can identify a tool. Each one is nil if no listener offers it.
+type Brokers struct {
+	SASL        DialFunc // the broker expects a login
+	Certificate DialFunc // the broker gets a certificate with the tool's subject
+}
+
+// brokerConn implements access.Broker.
+type brokerConn struct {
+	conn  net.Conn
+	close func()
+}
+
+// dialBroker returns a connection that ends with ctx at the latest.
+func dialBroker(ctx context.Context, dial DialFunc, client *x509.Certificate) (*brokerConn, error) {
+	dialCtx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	conn, err := dial(dialCtx, anyBroker, client)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errBroker, err)
+	}
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	return &brokerConn{conn, func() { stop(); conn.Close() }}, nil
+}
+
+// Ask implements access.Broker.
+func (b *brokerConn) Ask(req kmsg.Request) (kmsg.Response, error) {
+	resp := req.ResponseKind()
+	if err := b.exchange(req, resp); err != nil {
+		b.close() // a late response must not answer the next request
+		return nil, fmt.Errorf("%w: %w", errBroker, err)
+	}
+	return resp, nil
+}
+
+func (b *brokerConn) exchange(req kmsg.Request, resp kmsg.Response) error {
+	if err := b.conn.SetDeadline(time.Now().Add(brokerTimeout)); err != nil {
+		return err
+	}
+	if _, err := b.conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("kcoord")).AppendRequest(nil, req, 0)); err != nil {
+		return err
+	}
+	frame, err := readFrame(b.conn, maxBrokerResponse)
+	if err != nil {
+		return err
+	}
+	if len(frame) < 4 {
+		return wire.ErrMismatch
+	}
+	return wire.DecodeResponse(resp, frame[4:])
+}

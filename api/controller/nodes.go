@@ -1,0 +1,45 @@
+package controller
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"syscall"
+
+	"github.com/kcoord/kcoord/api/ssl"
+)
+
+var (
+	errNeedsTLS = errors.New("a quorum needs mutual TLS unless it is on loopback: set quorum.ssl.keystore.location and quorum.ssl.truststore.location")
+	errNoNode   = errors.New("the other side is not a node of the quorum")
+)
+
+// checkAddress allows only loopback addresses without TLS. It gets the address after the host's name was resolved.
+func (p *Port) checkAddress(_, address string, _ syscall.RawConn) error {
+	if at, err := netip.ParseAddrPort(address); p.options.TLS == nil && (err != nil || !at.Addr().IsLoopback()) {
+		return errNeedsTLS
+	}
+	return nil
+}
+
+// SetNodes replaces Options.Nodes for new connections.
+func (p *Port) SetNodes(principals []string) { p.nodes.Store(&principals) }
+
+// checkNode returns an error unless the other side of a connection may act as a node. Its certificate is verified, or
+// nil.
+func (p *Port) checkNode(peer *x509.Certificate) error {
+	if p.options.TLS == nil {
+		return nil
+	}
+	if peer == nil {
+		return fmt.Errorf("%w: it has no certificate from an authority in quorum.ssl.truststore.location", errNoNode)
+	}
+	nodes, principal, own := *p.nodes.Load(), ssl.Principal(peer), p.options.TLS.Certificate()
+	hasOwnSubject := peer.Equal(own) || len(peer.Subject.Names) > 0 && principal == ssl.Principal(own)
+	if slices.Contains(nodes, principal) || len(nodes) == 0 && (hasOwnSubject || !p.options.Authorize) {
+		return nil
+	}
+	return fmt.Errorf("%w: if %q is a node, add it to quorum.node.principals", errNoNode, principal)
+}

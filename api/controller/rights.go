@@ -1,0 +1,94 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+)
+
+var errBroker = errors.New("cannot ask a broker about the client's rights")
+
+// rights contains the right that Kafka's controller needs for each request.
+var rights = map[kmsg.Key]access.Right{
+	kmsg.DescribeQuorum:  access.ClusterDescribe,
+	kmsg.DescribeCluster: access.ClusterAlter,
+	kmsg.AddRaftVoter:    access.ClusterAlter,
+	kmsg.RemoveRaftVoter: access.ClusterAlter,
+	kmsg.UpdateRaftVoter: access.ClusterAction,
+}
+
+// authenticate passes a SASL request to the broker. From then on, the tool's certificate gives it no rights.
+func (s *session) authenticate(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
+	if s.login == nil {
+		s.close()
+		if s.broker, err = dialBroker(ctx, s.brokers.SASL, s.peer); err != nil {
+			return nil, err
+		}
+		s.hasAllRights, s.caller.Principal = false, ""
+		s.login = access.NewSession(s.broker, s.loginTimeout, func(error) { s.conn.Close() })
+	}
+	return s.login.Handle(req)
+}
+
+// authorize returns the response to a request that the tool may not send, or nil. Tools send few requests, so there is
+// no cache.
+func (s *session) authorize(ctx context.Context, req kmsg.Request) (refusal kmsg.Response, err error) {
+	if s.hasAllRights {
+		return nil, nil
+	}
+	if s.broker == nil {
+		if s.peer == nil || s.brokers.Certificate == nil {
+			return refuse(req, "kcoord cannot identify the client: authenticate as on kcoord's listeners, or use a node's certificate."), nil
+		}
+		if s.broker, err = dialBroker(ctx, s.brokers.Certificate, s.peer); err != nil {
+			return nil, err
+		}
+	}
+	key := kmsg.Key(req.Key())
+	isAllowed, err := access.Allowed(s.broker, rights[key], access.Cluster)
+	switch {
+	case err != nil:
+		return nil, err
+	case !isAllowed:
+		return refuse(req, fmt.Sprintf("%s needs the right %s.", key.Name(), rights[key])), nil
+	case key == kmsg.AddRaftVoter || key == kmsg.RemoveRaftVoter: // for the audit line
+		principal, err := access.Principal(s.broker)
+		s.caller.Principal = cmp.Or(principal, s.caller.Principal)
+		return nil, err
+	}
+	return nil, nil
+}
+
+func refuse(req kmsg.Request, reason string) kmsg.Response {
+	code, message := kerr.ClusterAuthorizationFailed.Code, new("Cluster authorization failed. "+reason)
+	resp := req.ResponseKind()
+	switch r := resp.(type) {
+	case *kmsg.DescribeQuorumResponse:
+		r.ErrorCode, r.ErrorMessage = code, message
+	case *kmsg.DescribeClusterResponse:
+		r.ErrorCode, r.ErrorMessage = code, message
+	case *kmsg.AddRaftVoterResponse:
+		r.ErrorCode, r.ErrorMessage = code, message
+	case *kmsg.RemoveRaftVoterResponse:
+		r.ErrorCode, r.ErrorMessage = code, message
+	case *kmsg.UpdateRaftVoterResponse:
+		r.ErrorCode = code
+	}
+	return resp
+}
+
+// close ends the tool's connection to the broker, and its login.
+func (s *session) close() {
+	if s.broker != nil {
+		s.broker.close()
+	}
+	if s.login != nil {
+		s.login.Close()
+	}
+}

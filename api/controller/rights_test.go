@@ -1,0 +1,71 @@
+package controller
+
+import (
+	"context"
+	"crypto/x509"
+	"net"
+	"reflect"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/api/ssl/ssltest"
+)
+
+// internal/securitytest tests the decisions of a real broker.
+
+// connectTool connects a Kafka client. The settings apply if the port has TLS.
+func connectTool(t *testing.T, p *Port, settings ssl.Settings) *brokerConn {
+	conn := send(t, p, "")
+	if p.options.TLS != nil {
+		var err error
+		conn, err = ssltest.Open(t, settings).Connect(t.Context(), conn, p.Addr().String())
+		check(t, err)
+	}
+	return &brokerConn{conn, func() {}}
+}
+
+func TestRightsWithoutABroker(t *testing.T) {
+	ca := ssltest.NewCA(t, "ca")
+	node, alice, anonymous := ca.Settings(t, "node"), ca.Settings(t, "alice"), ssl.Settings{TruststoreLocation: ca.Truststore}
+	node.ClientAuth = ssl.ClientAuthRequested
+	stores := ssltest.Open(t, node)
+	down := func(context.Context, int32, *x509.Certificate) (net.Conn, error) { return nil, net.ErrClosed }
+	for name, tc := range map[string]struct {
+		options Options
+		brokers Brokers
+		tool    ssl.Settings
+		want    string
+	}{
+		"unsecured":                    {want: "served"},
+		"loopback without a login":     {Options{Authorize: true}, Brokers{down, down}, anonymous, "refused"},
+		"no certificate":               {Options{TLS: stores}, Brokers{}, anonymous, "refused"},
+		"any trusted certificate":      {Options{TLS: stores}, Brokers{}, alice, "served"},
+		"not in the list":              {Options{TLS: stores, Nodes: []string{"User:CN=node"}}, Brokers{}, alice, "refused"},
+		"a node":                       {Options{TLS: stores, Authorize: true}, Brokers{down, down}, node, "served"},
+		"no listener for certificates": {Options{TLS: stores, Authorize: true}, Brokers{SASL: down}, alice, "refused"},
+		"the broker is down":           {Options{TLS: stores, Authorize: true}, Brokers{down, down}, alice, "closed"},
+	} {
+		p, _ := openWith(t, tc.options, tc.brokers)
+		for _, api := range apis[1:] {
+			got := "served"
+			if resp, err := connectTool(t, p, tc.tool).Ask(kmsg.RequestForKey(api.ApiKey)); err != nil {
+				got = "closed"
+			} else if reflect.ValueOf(resp).Elem().FieldByName("ErrorCode").Int() == 31 {
+				got = "refused"
+			}
+			if got != tc.want {
+				t.Errorf("%s: %s was %s, want %s", name, kmsg.NameForKey(api.ApiKey), got, tc.want)
+			}
+		}
+	}
+}
+
+func TestEachRequestHasARight(t *testing.T) {
+	for _, api := range apis[1:] {
+		if _, ok := rights[kmsg.Key(api.ApiKey)]; !ok {
+			t.Errorf("%s has no right", kmsg.NameForKey(api.ApiKey))
+		}
+	}
+}
