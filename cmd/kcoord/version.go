@@ -6,8 +6,8 @@ import (
 	"runtime/debug"
 )
 
-// version is the release. CHANGELOG.md lists its changes.
-const version = "0.1.0-dev"
+// version is the release. CHANGELOG.md lists its changes. scripts/release.sh sets it.
+var version = "0.1.0-dev"
 
 type versionCommand struct{}
 

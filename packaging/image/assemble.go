@@ -3,6 +3,7 @@ package main
 import (
 	"archive/tar"
 	"bytes"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
 // user is the id that owns the data folder and runs the process. It has no name and no special rights.
@@ -81,7 +83,20 @@ func image(arch, binary string) (v1.Image, error) {
 	return mutate.ConfigFile(img, config)
 }
 
-// rootfs returns the image's only layer: the binary, the data folder, and /tmp.
+// rootsFile is the first place where Go looks for root certificates on Linux.
+const rootsFile = "etc/ssl/certs/ca-certificates.crt"
+
+// roots returns Mozilla's root certificates as PEM. It leaves out roots with constraints, which PEM cannot express.
+func roots() (all []byte) {
+	for root := range bundle.Roots() {
+		if root.Constraint == nil {
+			all = append(all, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
+		}
+	}
+	return all
+}
+
+// rootfs returns the image's only layer: the binary, root certificates, the data folder, and /tmp.
 func rootfs(binary string) ([]byte, error) {
 	content, err := os.ReadFile(binary)
 	if err != nil {
@@ -95,6 +110,7 @@ func rootfs(binary string) ([]byte, error) {
 		uid  int
 		data []byte
 	}{
+		{"etc/", 0o755, 0, nil}, {"etc/ssl/", 0o755, 0, nil}, {"etc/ssl/certs/", 0o755, 0, nil}, {rootsFile, 0o444, 0, roots()},
 		{"kcoord", 0o555, 0, content}, {"tmp/", 0o1777, 0, nil},
 		{"var/", 0o755, 0, nil}, {"var/lib/", 0o755, 0, nil}, {"var/lib/kcoord/", 0o700, user, nil},
 	} {

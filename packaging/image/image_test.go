@@ -3,6 +3,7 @@ package main
 import (
 	"archive/tar"
 	"bytes"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -120,7 +121,10 @@ func checkImage(t *testing.T, img v1.Image) {
 		t.Error("the data folder is not a volume")
 	}
 	fs := rootOf(t, img)
-	if len(fs) != 5 || fs["kcoord"].Mode != 0o555 || fs["var/lib/kcoord/"].Uid != user || fs["var/lib/kcoord/"].Mode != 0o700 {
+	if !x509.NewCertPool().AppendCertsFromPEM(fs[rootsFile].data) {
+		t.Error("the image has no root certificates")
+	}
+	if len(fs) != 9 || fs["kcoord"].Mode != 0o555 || fs["var/lib/kcoord/"].Uid != user || fs["var/lib/kcoord/"].Mode != 0o700 {
 		t.Errorf("%d files: %+v", len(fs), fs["var/lib/kcoord/"].Header)
 	}
 }
@@ -146,7 +150,7 @@ func TestImageRuns(t *testing.T) {
 		t.Skip("needs SLOW_TESTS=1 and Linux")
 	}
 	out := filepath.Join(t.TempDir(), "kcoord.tar")
-	if err := run(out, "kcoord:test", []string{runtime.GOARCH}); err != nil {
+	if err := run(out, "kcoord:test", "", []string{runtime.GOARCH}); err != nil {
 		t.Fatal(err)
 	}
 	index := load(t, out)

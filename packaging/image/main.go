@@ -3,11 +3,13 @@
 //	go run ./packaging/image -o kcoord.tar
 //	podman load -i kcoord.tar      # or docker, skopeo, crane
 //
-// The file is a tar of an OCI image layout for amd64 and arm64. The image contains only the binary, an empty data
-// folder and /tmp. It runs as an unprivileged user. The same source and toolchain produce the same bytes.
+// The file is a tar of an OCI image layout for amd64 and arm64. The image contains only the binary, root certificates,
+// an empty data folder and /tmp. It runs as an unprivileged user. The same source and toolchain produce the same
+// bytes.
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -21,14 +23,15 @@ func main() {
 	out := flag.String("o", "kcoord.tar", "output file")
 	archs := flag.String("arch", "amd64,arm64", "comma-separated architectures")
 	tag := flag.String("tag", "kcoord:latest", "name of the image after loading it")
+	from := flag.String("binaries", "", "folder with the files kcoord-linux-ARCH; by default they are built")
 	flag.Parse()
-	if err := run(*out, *tag, strings.Split(*archs, ",")); err != nil {
+	if err := run(*out, *tag, *from, strings.Split(*archs, ",")); err != nil {
 		fmt.Fprintln(os.Stderr, "image:", err)
 		os.Exit(1)
 	}
 }
 
-func run(out, tag string, archs []string) (err error) {
+func run(out, tag, from string, archs []string) (err error) {
 	dir, err := os.MkdirTemp("", "kcoord-image-")
 	if err != nil {
 		return err
@@ -36,7 +39,10 @@ func run(out, tag string, archs []string) (err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	binaries := map[string]string{}
 	for _, arch := range archs {
-		binaries[arch] = filepath.Join(dir, "kcoord-"+arch)
+		binaries[arch] = filepath.Join(cmp.Or(from, dir), "kcoord-linux-"+arch)
+		if from != "" {
+			continue
+		}
 		if err := build(arch, binaries[arch]); err != nil {
 			return err
 		}

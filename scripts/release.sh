@@ -1,0 +1,73 @@
+#!/usr/bin/env bash
+# Builds a release into a new folder: binaries, their SBOMs, the image and checksums. See docs/releases.md.
+#
+#   scripts/release.sh VERSION FOLDER
+#
+# PLATFORMS  GOOS/GOARCH pairs, separated by spaces; by default "linux/amd64 linux/arm64"
+# VULNDB     URL of the vulnerability database, or "module" for the copy that the Go module proxy has
+set -euo pipefail
+toolchain=go1.26.12
+govulncheck=golang.org/x/vuln/cmd/govulncheck@v1.11.0
+cyclonedx=github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
+
+fail() {
+  echo "release: $*" >&2
+  exit 1
+}
+
+[[ $# = 2 && $1 =~ ^[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$ ]] || fail "give a version such as 1.2.3, and a new folder"
+version=$1 folder=$(realpath "$2")
+[ ! -e "$folder" ] || fail "$folder exists: choose a new folder"
+cd "$(dirname "$0")/.."
+commit=$(git rev-parse --short=12 HEAD)
+[ -z "$(git status --porcelain)" ] || commit+=.modified
+
+tmp=$(mktemp -d)
+trap 'rm -rf "$tmp"' EXIT
+out=$tmp/release
+mkdir "$out"
+# Personal settings must not change the binaries.
+export GOFLAGS='-mod=readonly -buildvcs=false' GOWORK=off GOAMD64=v1 GOARM64=v8.0
+GOBIN=$tmp go install "$govulncheck"
+GOBIN=$tmp go install "$cyclonedx"
+export GOTOOLCHAIN=$toolchain CGO_ENABLED=0
+
+# find_database sets $database to a URL, and $database_name to its description.
+find_database() {
+  database=${VULNDB:-https://vuln.go.dev}
+  database_name=$database
+  if [ "$database" = module ]; then
+    database_name=$(go list -C "$tmp" -m -f '{{.Path}}@{{.Version}}' golang.org/x/vulndb@latest)
+    go mod download -C "$tmp" "$database_name"
+    database=file://$(go list -C "$tmp" -m -f '{{.Dir}}' "$database_name")/data/osv
+    echo "release: warning: $database_name lacks all reports after the date in its version" >&2
+  fi
+  # govulncheck accepts an empty database, so ask for a release of Go with known vulnerabilities.
+  "$tmp/govulncheck" -db "$database" -mode query -json stdlib@v1.17.0 >"$tmp/known" && grep -q '"osv"' "$tmp/known" ||
+    fail "the scan did not run: $database_name is unreachable or empty; set VULNDB"
+}
+
+# build GOOS GOARCH scans the code of one platform, and writes its binary and SBOM.
+build() {
+  local binary=$out/kcoord-$1-$2 target=(env "GOOS=$1" "GOARCH=$2")
+  {
+    echo "$1/$2, $(go env GOVERSION), ${govulncheck##*/}, $database_name:"
+    "${target[@]}" "$tmp/govulncheck" -db "$database" ./cmd/kcoord
+  } | tee -a "$out/govulncheck.txt" || fail "govulncheck has failed or found vulnerabilities for $1/$2"
+  "${target[@]}" go build -trimpath -ldflags "-s -w -buildid= -X main.version=$version+$commit" -o "$binary" ./cmd/kcoord
+  "${target[@]}" "$tmp/cyclonedx-gomod" bin -json -std -noserial -version "v$version" -output "$binary.cdx.json" "$binary"
+}
+
+find_database
+archs=
+for platform in ${PLATFORMS:-linux/amd64 linux/arm64}; do
+  build "${platform%/*}" "${platform#*/}"
+  [ "${platform%/*}" != linux ] || archs+=,${platform#*/}
+done
+[ -z "$archs" ] ||
+  go run -trimpath ./packaging/image -binaries "$out" -arch "${archs#,}" -tag "kcoord:$version" -o "$out/kcoord-image.tar"
+cp LICENSE "$out"
+(cd "$out" && sha256sum -- * >"$tmp/SHA256SUMS")
+mv "$tmp/SHA256SUMS" "$out"
+mv "$out" "$folder"
+echo "release: $version+$commit is in $folder"
