@@ -42,6 +42,9 @@ func (n *Node) newTxnShard(i int) *txnShard {
 			c.TransactionVersion = n.transactionVersion(n.Versions.Finalized())
 			c.RestoredBefore = storage.Offset(n.history.restored[i].Load())
 			m := txn.New(c)
+			if !n.history.known.Load() {
+				m.HoldMarkers() // checkHistory sends txn.Resume later
+			}
 			n.txnTallies[i].begin(m)
 			return m
 		},
@@ -144,9 +147,7 @@ func (n *Node) runEffect(e txn.Effect) {
 	case txn.Check:
 		n.checks.add(e)
 	case txn.SendMarkers:
-		if n.history.known.Load() { // otherwise checkHistory sends txn.Resume later
-			n.markers.Send(e)
-		}
+		n.markers.Send(e)
 	case txn.WantsProducerID:
 		n.producerIDs.take(func(id txn.ProducerID, err error) {
 			if err == nil { // otherwise the shard repeats the effect

@@ -26,6 +26,8 @@ type Machine struct {
 	expiry timerheap.Sweep[*entry] // expiry of unused ids
 	events list.List               // of *Event, for all ids, in order
 	counts Counters
+
+	holdsMarkers bool // from HoldMarkers until Resume
 }
 
 type output = machine.Output[state.Record, Response, Effect]

@@ -21,7 +21,7 @@ func (m *Machine) advance(e *entry, t *state.Txn, out *output) {
 	case e.writes.inFlight > 0:
 	case len(t.Topics) == 0:
 		m.write(e, t.Completed(m.now), out)
-	default:
+	case !m.holdsMarkers:
 		out.Effect(e.sendMarkers(t))
 	}
 }

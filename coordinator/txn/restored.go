@@ -16,7 +16,11 @@ type Retire struct {
 	Topics          []Topic
 }
 
-// Resume sends all missing markers of the shard again. The response is a Result.
+// HoldMarkers delays all markers until Resume. Call it before the first step.
+func (m *Machine) HoldMarkers() { m.holdsMarkers = true }
+
+// Resume sends the markers that HoldMarkers has delayed. It repeats no markers, because a repeated effect could run
+// after the transaction is complete, and end the producer's next one. The response is a Result.
 type Resume struct{}
 
 // Entity is part of Request.
@@ -38,7 +42,7 @@ func (m *Machine) retire(e *entry, t *state.Txn, topics Topics, out *output) {
 	m.resetSoftState(e)
 	e.initialised = true
 	m.note(e, Event{Rule: RuleRetired, Before: t.Producer, After: n.Producer})
-	if len(topics) > 0 {
+	if len(topics) > 0 && !m.holdsMarkers {
 		out.Effect(e.sendMarkers(&n))
 	}
 }
@@ -53,6 +57,10 @@ func (m *Machine) retireFor(e *entry, r Retire, out *output) Response {
 }
 
 func (m *Machine) resume(out *output) Response {
+	if !m.holdsMarkers {
+		return Result{none}
+	}
+	m.holdsMarkers = false
 	for e := range m.dir.All() {
 		if t := m.hard.Txn(e.id); t != nil && t.Status.Preparing() {
 			m.advance(e, t, out)

@@ -124,6 +124,7 @@ func init() {
 		"retire": func(s *script) {
 			s.ask(Retire{TransactionalID: s.id(), ProducerID: s.producer().ID, Topics: s.topics()})
 		},
+		"hold":   func(s *script) { s.h.Machine.HoldMarkers() },
 		"resume": func(s *script) { s.ask(Resume{}) },
 		"restore": func(s *script) {
 			s.h.Log = s.h.Log[:len(s.h.Log)-int(s.Int("back", 0))]
