@@ -25,7 +25,9 @@ run() {
 
 # plan reads the output of -test.v, and prints each test with the count that fills its share.
 plan() {
-  awk -v seconds="$seconds" '/^--- PASS: Test/ { took[$3] = substr($4, 2) + 0.004; n++ }
+  awk -v seconds="$seconds" '/^--- PASS: Test/ { name = $3; took[name] = substr($4, 2) + 0.004; n++; subtests = 0 }
+    # The time of a test does not include its parallel subtests.
+    /^    --- PASS/ && (subtests += substr($4, 2)) > took[name] { took[name] = subtests }
     END { for (name in took) print name, int(seconds / n / took[name] / 3 + 0.5) }' | sort
 }
 

@@ -173,13 +173,18 @@ func (s *testServer) awaitBrokerResponse() {
 // TestBrokerAnswersHalfARequest has a broker that responds before the request is complete.
 func TestBrokerAnswersHalfARequest(t *testing.T) {
 	s := newTestServer(t, parkAll)
-	b := s.forwardTo()
+	here, there := net.Pipe()
+	dial := func() (net.Conn, error) { return here, nil }
+	s.dialBroker.Store(&dial)
 	c := s.client()
 	corr := c.send(4, heartbeatOf("g"))
 	p := <-s.coordinator.parked
 	half := headed(3, 9, make([]byte, 50)...)[:40]
 	c.nc.Write(half)
-	b.conn(t).Write(answerTo(half[4:], []byte("early")))
+	if _, err := io.CopyN(io.Discard, there, int64(len(half))); err != nil {
+		t.Fatal(err)
+	}
+	go there.Write(answerTo(half[4:], []byte("early")))
 	s.awaitBrokerResponse()
 	if err := c.nc.(*net.TCPConn).CloseWrite(); err != nil {
 		t.Fatal(err)
@@ -233,13 +238,14 @@ func TestResponsesBeforeInvalidBrokerResponse(t *testing.T) {
 
 // TestIdleIsNotTheBrokersFault checks that the log names the real reason if kcoord closes an idle connection.
 func TestIdleIsNotTheBrokersFault(t *testing.T) {
-	s := newTestServer(t, replyOK, func(o *Options) { o.MaxIdle = 150 * time.Millisecond })
+	s := newTestServer(t, replyOK)
 	var all []*client
 	for range 30 {
 		c := s.client()
 		do[*kmsg.MetadataResponse](c, 9, kmsg.NewPtrMetadataRequest())
 		all = append(all, c)
 	}
+	s.srv.Limit(Limits{MaxIdle: shortIdle})
 	for _, c := range all {
 		c.closed()
 	}

@@ -46,7 +46,9 @@ func (l *Limits) defaults() {
 // closed, even if there are too many of them now.
 func (s *Server) Limit(l Limits) {
 	l.defaults()
-	s.limits.Store(&l)
+	if old := s.limits.Swap(&l); old == nil || old.MaxIdle != l.MaxIdle {
+		s.sweeps.Reset(l.sweepInterval())
+	}
 }
 
 // sweepInterval returns how often idle connections are closed.

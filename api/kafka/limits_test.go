@@ -122,27 +122,32 @@ func TestTooManyConnections(t *testing.T) {
 	}
 }
 
+// Tests set shortIdle only after their requests have arrived, because a busy machine can delay any request.
+const shortIdle = 150 * time.Millisecond
+
 // TestIdle checks which connections count as idle. A connection is idle if it sends nothing or only half a frame, or if
 // it reads nothing. A connection that waits for the response to a JoinGroup is not idle.
 func TestIdle(t *testing.T) {
-	s := newTestServer(t, replyOK, func(o *Options) { o.MaxIdle = 150 * time.Millisecond })
+	s := newTestServer(t, replyOK)
 	silent, half, joining := s.client(), s.client(), s.client()
 	half.nc.Write([]byte{0, 0, 0, 50, 0})
 	join := joinOf("g")
 	corr := joining.send(9, join)
 	p := <-s.coordinator.parked
+	s.srv.Limit(Limits{MaxIdle: shortIdle})
 	silent.closed()
 	half.closed()
 	if log := s.log.await(t, "connections.max.idle.ms"); strings.Contains(log, `"level":"warn"`) {
 		t.Errorf("the log is\n%s", log)
 	}
+	s.srv.Limit(Limits{})
 	p.reply(kmsg.NewPtrJoinGroupResponse(), nil)
 	recv[*kmsg.JoinGroupResponse](joining, corr, join)
 }
 
 // TestIdleWhileBrokerIsSilent checks that connections become idle while the broker does not respond.
 func TestIdleWhileBrokerIsSilent(t *testing.T) {
-	s := newTestServer(t, replyOK, func(o *Options) { o.MaxIdle = 150 * time.Millisecond })
+	s := newTestServer(t, replyOK)
 	b := s.forwardTo()
 	waiting, gone, half := s.client(), s.client(), s.client()
 	for _, c := range []*client{waiting, gone} {
@@ -151,6 +156,7 @@ func TestIdleWhileBrokerIsSilent(t *testing.T) {
 	}
 	gone.nc.Close()
 	half.nc.Write(headed(3, 9, make([]byte, 1000)...)[:500])
+	s.srv.Limit(Limits{MaxIdle: shortIdle})
 	waiting.closed()
 	half.closed()
 	for gone := time.After(20 * time.Second); len(s.srv.connections()) > 0; {

@@ -201,14 +201,14 @@ func (s *testServer) shutdown(ctx context.Context) chan error {
 func TestReadyResponsesShareAWrite(t *testing.T) {
 	s := newTestServer(t, parkAll)
 	c := s.client()
-	for range 50 {
+	for range 51 { // the last request shows that the handlers of the others have returned
 		c.send(4, heartbeatOf("g"))
 	}
 	var all []parked
-	for range 50 {
+	for range 51 {
 		all = append(all, <-s.coordinator.parked)
 	}
-	for _, p := range all[1:] {
+	for _, p := range all[1:50] {
 		p.reply(kmsg.NewPtrHeartbeatResponse(), nil)
 	}
 	all[0].reply(kmsg.NewPtrHeartbeatResponse(), nil)
@@ -218,6 +218,7 @@ func TestReadyResponsesShareAWrite(t *testing.T) {
 	if err != nil || n != 50*(4+4+1+4+2+1) {
 		t.Errorf("the first read has %d bytes (%v), not all 50 answers", n, err)
 	}
+	all[50].reply(kmsg.NewPtrHeartbeatResponse(), nil)
 }
 
 // TestHalfClosedClient checks that a client gets all responses after it has closed its sending side.

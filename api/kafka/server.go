@@ -58,6 +58,7 @@ type Server struct {
 	memory    memory
 	produce   *proxy.ProduceChecker
 	limits    atomic.Pointer[Limits]
+	sweeps    *time.Ticker // Limit sets its interval
 
 	oldClients    clients.Registry
 	oldClientsLog logLimit // limits the log lines about old clients
@@ -96,6 +97,7 @@ func New(o Options) *Server {
 	}
 	s.sockets.max = int64(o.MaxSockets)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.sweeps = time.NewTicker(time.Hour)
 	s.Limit(o.Limits)
 	s.running.Add(1)
 	go s.sweep()
@@ -222,19 +224,13 @@ func (s *Server) removeConn(c *conn, err error) {
 // sweep closes idle connections.
 func (s *Server) sweep() {
 	defer s.running.Done()
-	interval := s.limits.Load().sweepInterval()
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
+	defer s.sweeps.Stop()
 	for {
 		select {
 		case <-s.stop:
 			return
-		case now := <-tick.C:
+		case now := <-s.sweeps.C:
 			limits := s.limits.Load()
-			if changed := limits.sweepInterval(); changed != interval {
-				interval = changed
-				tick.Reset(interval)
-			}
 			for _, c := range s.connections() {
 				if c.isIdle(now, limits.MaxIdle) {
 					c.close(errIdle)

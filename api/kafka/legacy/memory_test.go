@@ -3,6 +3,7 @@ package legacy
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"runtime"
 	"testing"
 	"testing/synctest"
 
@@ -30,6 +31,9 @@ func withZstd(t *testing.T, batch []byte) []byte {
 }
 
 func TestGrowingFetchWaitsForMemory(t *testing.T) {
+	// A pooled zstd decoder has a channel that works only in its own bubble. Two collections empty the pool.
+	defer runtime.GC()
+	defer runtime.GC()
 	logs := make([]partitionLog, 1)
 	logs[0].add()
 	logs[0].add(4 * freeBytes)

@@ -67,10 +67,12 @@ func TestTopicCreatedAgain(t *testing.T) {
 		up := b.open(t, Options{Refresh: time.Minute, OnDeleted: d.deleted})
 		<-up.Ready()
 		v := up.Topics()
-		v.Changed(false)
-		if v.Find([]byte("a")) != nil || v.FindID(id(1)) != nil {
-			t.Fatal("a is shown between a change and the next refresh")
-		}
+		b.with(func() { // the lock delays the refresh
+			v.Changed(false)
+			if v.Find([]byte("a")) != nil || v.FindID(id(1)) != nil {
+				t.Fatal("a is shown between a change and the next refresh")
+			}
+		})
 		synctest.Wait()
 		if v.Find([]byte("a")) == nil {
 			t.Fatal("a is not shown after the refresh")
