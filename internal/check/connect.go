@@ -22,7 +22,7 @@ import (
 // connect logs in with kcoord's account, and checks the broker's cluster.
 func (c *checker) connect(ctx context.Context) bool {
 	var a upstream.Account
-	if c.conn, a = c.logIn(ctx, c.config.Account); c.conn == nil {
+	if c.conn, a = c.logIn(ctx, c.config.Account, Fail); c.conn == nil {
 		return false
 	}
 	if err := c.openAdmin(a); err != nil {
@@ -42,11 +42,12 @@ func (c *checker) connect(ctx context.Context) bool {
 	return true
 }
 
-// logIn connects to the first broker that responds. If none does, it adds a finding and returns nil.
-func (c *checker) logIn(ctx context.Context, u config.Upstream) (*upstream.Conn, upstream.Account) {
+// logIn connects to the first broker that responds. If none does, it adds a finding and returns nil. The argument
+// refusal is the level for missing or wrong credentials.
+func (c *checker) logIn(ctx context.Context, u config.Upstream, refusal Level) (*upstream.Conn, upstream.Account) {
 	a, err := account.Open(u, ssl.Open)
 	if err != nil {
-		c.add(Fail, "%v.", err)
+		c.add(refusal, "kcoord cannot log in on %s to check it: %v.", u.Servers[0], err)
 		return nil, a
 	}
 	for i, addr := range u.Servers {
@@ -59,7 +60,7 @@ func (c *checker) logIn(ctx context.Context, u config.Upstream) (*upstream.Conn,
 			return conn, a
 		}
 		if login, ok := errors.AsType[*upstream.LoginError](err); ok {
-			c.add(Fail, "kcoord cannot log in on %s with its upstream.* settings: %v.", addr, login)
+			c.add(refusal, "kcoord cannot log in on %s with its upstream.* settings to check it: %v.", addr, login)
 			break
 		}
 		level := Fail

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,7 +64,11 @@ func instanceAt(ctx context.Context, address string, u config.Upstream) string {
 
 // listener checks the brokers' listener behind one of kcoord's.
 func (c *checker) listener(ctx context.Context, l config.Listener) {
-	conn, a := c.logIn(ctx, l.Upstream)
+	refusal := Fail
+	if l.GatewayListen.Empty() { // a sidecar logs in only at the account's listener
+		refusal = Warn
+	}
+	conn, a := c.logIn(ctx, l.Upstream, refusal)
 	if conn == nil {
 		return
 	}
@@ -77,6 +82,17 @@ func (c *checker) listener(ctx context.Context, l config.Listener) {
 	}
 	if l.GatewayListen.Empty() {
 		c.advertised(ctx, l, conn.Metadata.Brokers)
+	}
+}
+
+// nodeID checks that a sidecar can identify its broker if the account has a listener of its own.
+func (c *checker) nodeID(context.Context) {
+	brokers := c.conn.Metadata.Brokers
+	if _, isShared := account.SharedListener(c.config); isShared || !c.config.GatewayListen.Empty() || c.config.NodeID >= 0 || len(brokers) == 1 {
+		return
+	}
+	if !slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return addressOf(b) == c.conn.Addr }) {
+		c.add(Fail, "No broker advertises %s, so kcoord cannot tell which broker is behind it. Set node.id to that broker's id.", c.conn.Addr)
 	}
 }
 

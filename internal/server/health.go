@@ -31,6 +31,9 @@ func (s *server) checkReady() error {
 }
 
 func checkBroker(b *upstream.Broker) error {
+	if login, ok := errors.AsType[*upstream.LoginError](b.Down()); ok {
+		return fmt.Errorf("kcoord cannot log in to the broker: %w", login)
+	}
 	select {
 	case <-b.Ready():
 	default:
@@ -54,8 +57,8 @@ func (q *quorumNode) checkReady() error {
 	return nil
 }
 
-// warning reports a missing leader, or brokers that clients of a gateway cannot see. kcoord is ready nevertheless: it
-// still forwards requests, which would end if a load balancer took kcoord out of service.
+// warning reports a missing leader, brokers that clients of a gateway cannot see, or missing rights. kcoord is ready
+// nevertheless: it still forwards requests, which would end if a load balancer took kcoord out of service.
 func (s *server) warning() string {
 	if s.quorum != nil && !s.quorum.roles.hasLeader() {
 		return "this node cannot reach a leader of its quorum"
@@ -68,7 +71,7 @@ func (s *server) warning() string {
 			return fmt.Sprintf("clients cannot see brokers %v, because gateway.listen has no port for them (see the log)", hidden)
 		}
 	}
-	return ""
+	return s.upstream.MissingRights()
 }
 
 // isAlive reports whether the coordinator still works. It takes the lock of every shard, so it does not return if a

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kcoord/kcoord/api/kafka/login"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/account"
 	"github.com/kcoord/kcoord/internal/config"
 	"github.com/kcoord/kcoord/internal/datafolder"
 	"github.com/kcoord/kcoord/internal/usererror"
@@ -18,12 +18,11 @@ import (
 
 // openUpstream starts to watch the broker. The channel opened is closed when the coordinator was opened, or has failed.
 func (s *server) openUpstream(advertised string, startBroker BrokerStarter, opened <-chan struct{}) error {
-	o := s.upstreamOptions(advertised)
-	o.IsSelf, o.OnWrongCluster = s.isSelf, s.fail
-	var err error
-	if o.Account, err = s.openAccount(s.config.Account); err != nil {
+	o, err := s.upstreamOptions()
+	if err != nil {
 		return err
 	}
+	o.IsSelf, o.OnWrongCluster = s.isSelf, s.fail
 	o.OnDeleted = func(topics map[string][16]byte) error {
 		<-opened
 		return s.deleteOffsets(topics)
@@ -53,37 +52,32 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 }
 
 // openAccount returns kcoord's own identity at a listener of the brokers.
-func (s *server) openAccount(c config.Upstream) (a upstream.Account, err error) {
-	if c.Protocol.HasTLS() {
-		stores, err := s.openStores(c.SSL)
-		if err != nil {
-			return a, err
-		}
-		a.TLS = stores.Connect
-	}
-	if c.Protocol.HasSASL() {
-		if a.SASL, err = login.Mechanism(c.SASL); err != nil {
-			return a, usererror.Mark(err)
-		}
-	}
-	return a, nil
+func (s *server) openAccount(c config.Upstream) (upstream.Account, error) {
+	return account.Open(c, s.openStores)
 }
 
 // upstreamOptions returns how to connect to the broker.
-func (s *server) upstreamOptions(advertised string) upstream.Options {
+func (s *server) upstreamOptions() (o upstream.Options, err error) {
 	c := s.config
-	o := upstream.Options{
-		Addr: c.Upstream, Advertised: advertised, Log: s.log, Refresh: c.TopicsRefresh, MaxAge: c.TopicsMaxAge,
+	o = upstream.Options{Addr: c.Upstream, Log: s.log, Refresh: c.TopicsRefresh, MaxAge: c.TopicsMaxAge}
+	if o.Account, err = s.openAccount(c.Account); err != nil {
+		return o, err
 	}
 	if s.isGateway() {
 		o.Seeds, o.OnBrokers = c.Upstreams, s.seeBrokers
-		return o
+		return o, nil
 	}
 	if c.NodeID >= 0 {
-		id := int32(c.NodeID)
-		o.NodeID = &id
+		o.NodeID = new(int32(c.NodeID))
 	}
-	return o
+	shared, ok := account.SharedListener(c)
+	if !ok {
+		return o, nil
+	}
+	i := slices.IndexFunc(s.clientListeners, func(l *clientListener) bool { return l.Name == shared.Name })
+	through, err := s.openAccount(account.ThroughSidecar(c.Account, shared))
+	o.Advertised, o.HasSidecars, o.SidecarTLS = s.clientListeners[i].address(), true, through.TLS
+	return o, err
 }
 
 // retireProducers prepares the log for another Kafka cluster.
@@ -136,6 +130,9 @@ func (s *server) logUpstream(ctx context.Context) {
 		case <-s.upstream.Ready():
 			waiting = false
 		case <-timeout.C:
+			if _, isLogged := errors.AsType[*upstream.LoginError](s.upstream.Down()); isLogged {
+				continue
+			}
 			s.log.Warn().Msgf("the broker at %s does not respond: check that it is running and that --upstream is right; kcoord keeps trying", s.config.Upstream)
 		case <-ctx.Done():
 			return

@@ -166,7 +166,7 @@ func TestHandshakes(t *testing.T) {
 			}
 		}
 		up := Open(Options{
-			Addr: "node:1", NodeID: new(int32(1)), DialTo: newFleet(2).dial,
+			Addr: "node:1", DialTo: newFleet(2).dial,
 			Account: Account{TLS: named("account")}, HasSidecars: true, SidecarTLS: named("sidecar"),
 		})
 		defer up.Close()

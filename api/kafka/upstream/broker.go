@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -93,9 +92,6 @@ func (b *Broker) Down() error {
 	defer b.topics.mu.RUnlock()
 	return b.topics.down
 }
-
-// Dial connects a client without TLS.
-func (b *Broker) Dial(ctx context.Context) (net.Conn, error) { return b.DialClient(ctx, -1, nil) }
 
 // awaitCluster waits until the first refresh has checked the cluster. A broker of another cluster must not get
 // requests: it would apply markers and records to its own topics of the same names. If all seeds have failed,

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -75,7 +76,7 @@ func (b *Broker) setCluster(resp *kmsg.MetadataResponse) {
 		c.NodeID = resp.Brokers[0].NodeID
 	default:
 		for _, br := range resp.Brokers {
-			if hostPort(br.Host, br.Port) == b.o.Advertised {
+			if hostPort(br.Host, br.Port) == cmp.Or(b.o.Advertised, b.o.Addr) {
 				c.NodeID = br.NodeID
 			}
 		}
@@ -108,10 +109,14 @@ func (b *Broker) warnOfBypass(resp *kmsg.MetadataResponse, c *Cluster) {
 		return
 	}
 	b.bypassAddr = bypass
-	switch bypass {
-	case "":
+	switch {
+	case b.o.Advertised == "" && bypass == "":
+		b.o.Log.Info().Int32("node", c.NodeID).Msg("the node id of the broker is known now")
+	case b.o.Advertised == "":
+		b.o.Log.Warn().Str("upstream", b.o.Addr).Msg("the node id of the broker behind kcoord is unknown, so clients cannot find the coordinator: set node.id")
+	case bypass == "":
 		b.o.Log.Info().Str("kcoord", b.o.Advertised).Int32("node", c.NodeID).Msg("the broker now advertises kcoord's address")
-	case unknownBroker:
+	case bypass == unknownBroker:
 		b.o.Log.Warn().Str("kcoord", b.o.Advertised).Int("brokers", len(resp.Brokers)).
 			Msg("no broker advertises kcoord's address, so clients cannot find the coordinator: set advertised.listeners of the broker behind kcoord to kcoord's address, or set node.id to its node id")
 	default:

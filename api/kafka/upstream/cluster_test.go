@@ -63,7 +63,7 @@ func TestServesOneCluster(t *testing.T) {
 					up = Open(o)
 					t.Cleanup(up.Close)
 				}
-				nc, err := up.Dial(t.Context())
+				nc, err := up.DialClient(t.Context(), -1, nil)
 				if tc.ready != (err == nil) {
 					t.Fatalf("Dial: %v", err)
 				}
@@ -81,7 +81,7 @@ func TestServesOneCluster(t *testing.T) {
 					}
 				}
 				if !tc.refused {
-					if nc, err = up.Dial(t.Context()); err != nil {
+					if nc, err = up.DialClient(t.Context(), -1, nil); err != nil {
 						t.Fatal(err)
 					}
 					nc.Close()
@@ -102,7 +102,7 @@ func TestDialAwaitsAllSeeds(t *testing.T) {
 		if up.Down() == nil {
 			t.Fatal("the first seed has not failed")
 		}
-		nc, err := up.Dial(t.Context())
+		nc, err := up.DialClient(t.Context(), -1, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

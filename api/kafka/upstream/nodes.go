@@ -79,9 +79,6 @@ func (n *Node) Addr() string {
 	return n.addr
 }
 
-// Dial connects a client without TLS.
-func (n *Node) Dial(ctx context.Context) (net.Conn, error) { return n.b.DialClient(ctx, n.ID, nil) }
-
 // Lost must be called when a connection breaks. The broker may have been upgraded when it returns, so its versions are
 // requested again.
 func (n *Node) Lost() {

@@ -61,10 +61,10 @@ func TestGatewayUsesLiveBrokers(t *testing.T) {
 		if !up.Topics().Find([]byte("b")).Has(0) {
 			t.Error("node 3 is not asked")
 		}
-		if _, err := up.Node(1).Dial(t.Context()); err == nil {
+		if _, err := up.DialClient(t.Context(), 1, nil); err == nil {
 			t.Error("a dead broker was reached")
 		}
-		if nc, err := up.Dial(t.Context()); err != nil {
+		if nc, err := up.DialClient(t.Context(), -1, nil); err != nil {
 			t.Error(err)
 		} else {
 			nc.Close()

@@ -39,7 +39,7 @@ type Options struct {
 	OnBrokers func(ids []int32)
 	Log       zerolog.Logger
 	// Advertised is kcoord's own host:port. If a cluster has several brokers, the one that advertises this address is
-	// the one behind kcoord.
+	// the one behind kcoord. It is empty if no clients use the account's listener. That broker then advertises Addr.
 	Advertised string
 	// NodeID is the id of the broker behind kcoord. Default: the id of the only broker, or of the one that advertises
 	// kcoord's address.
