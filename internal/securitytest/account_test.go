@@ -12,11 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/freeport"
 )
 
 // accountSettings returns the settings of a gateway with one listener, whose account has an identity.
 func accountSettings(t *testing.T, i identity) []string {
-	settings := append(account(brokers[0], i), listeners(brokers[0], addresses{i.listener: freeAddress(t)}, i.listener)...)
+	settings := append(account(brokers[0], i), listeners(brokers[0], addresses{i.listener: freeport.Address()}, i.listener)...)
 	var ports []string
 	for _, b := range brokers {
 		ports = append(ports, fmt.Sprint(b.id, "=127.0.0.1:0"))

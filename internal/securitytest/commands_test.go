@@ -55,7 +55,7 @@ func TestCheckPrintsGrants(t *testing.T) {
 
 func TestCheckListeners(t *testing.T) {
 	t.Parallel()
-	settings := gatewaySettings(t)
+	settings := append(gatewaySettings(t), "upstream.sasl.mechanism=PLAIN")
 	start(t, settings...).awaitReady(t)
 	expectOutput(t, true, "accepts the certificates that kcoord issues", settings, "check")
 	settings = append(settings, "upstream.issuer.ssl.keystore.location="+ssltest.NewCA(t, "stranger").Keystore)
