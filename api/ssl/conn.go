@@ -54,7 +54,7 @@ func (s *Stores) handshake(ctx context.Context, c *Conn) (*Conn, error) {
 	if err == nil {
 		return c, nil
 	}
-	c.Close()
+	c.NetConn().Close()
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		err = s.settings.errorf("%w: to trust it, add its authority to $truststore.location", err)
