@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
@@ -77,7 +78,12 @@ func (t *transactions) ApplyAbort(ctx context.Context, plan *adminpb.AbortPlan) 
 	}
 	err := t.abort(ctx, plan)
 	if err == nil {
-		t.log.Info().Str("audit", "transactions").Str("transactionalId", plan.GetTransactionalId()).
+		line := audit.Line(t.log, "transactions")
+		if plan.GetTransactionalId() == "" {
+			hanging := plan.GetPartitions()[0]
+			line.Str("topic", hanging.GetTopic()).Int32("partition", hanging.GetPartitions()[0])
+		}
+		line.Str("transactionalId", plan.GetTransactionalId()).
 			Int64("producerId", plan.GetProducerId()).Int32("producerEpoch", plan.GetProducerEpoch()).EmbedObject(auditCaller(ctx)).
 			Str("undo", "not possible: the producer has to send its records again").Msg("aborted a transaction")
 	}
@@ -145,7 +151,7 @@ func (t *transactions) abortHanging(ctx context.Context, plan *adminpb.AbortPlan
 		return status.Errorf(codes.FailedPrecondition, "%s-%d: producer %d/%d has another open transaction now, which starts at offset %d",
 			p.topic, p.partition, plan.GetProducerId(), plan.GetProducerEpoch(), h.GetStartOffset())
 	}
-	if err := t.broker.abort(ctx, h); err != nil {
+	if err := t.broker.abort(context.WithoutCancel(ctx), h); err != nil {
 		return status.Errorf(codes.Unavailable, "%s-%d: %v", p.topic, p.partition, err)
 	}
 	return nil

@@ -1,3 +1,7 @@
 // Package admin implements the gRPC API for operators. It has no state of its own. Like Kafka's clients, it sends
 // requests to the Node, so its responses contain only durable state.
+//
+// Every call passes guard.go, which authenticates and authorizes it before the request is read. A follower does that
+// itself, and forwards the call with the principal. The leader believes this only on a second gRPC server, which gets
+// its connections from the quorum port.
 package admin

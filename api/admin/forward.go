@@ -34,6 +34,8 @@ const (
 	leaderTimeout = 3 * time.Second
 	// callerKey is the metadata with the address of the client of a forwarded call.
 	callerKey = "kcoord-caller"
+	// principalKey is the metadata with the principal of that client.
+	principalKey = "kcoord-principal-bin"
 	// answeredKey is a trailer that distinguishes the leader's errors from those of the connection.
 	answeredKey = "kcoord-answered"
 )
@@ -52,48 +54,26 @@ func DialLeader(dial func(context.Context) (net.Conn, error)) (*grpc.ClientConn,
 }
 
 // ServeFollowers serves the calls that other nodes forward. Only nodes may make a call on behalf of a client.
-func (s *Server) ServeFollowers(l net.Listener) error { return s.Serve(followerListener{l}) }
+func (s *Server) ServeFollowers(l net.Listener) error { return s.followers.Serve(l) }
 
-// These types mark the address of a connection that comes from another node.
-type (
-	followerListener struct{ net.Listener }
-	followerConn     struct{ net.Conn }
-	followerAddr     struct{ net.Addr }
-)
-
-func (l followerListener) Accept() (net.Conn, error) {
-	nc, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return followerConn{nc}, nil
+// trustFollower returns the client of a forwarded call. The follower has checked its rights.
+func trustFollower(ctx context.Context) (identity, context.Context, error) {
+	return identity{principal: header(ctx, principalKey), mayWrite: true, isForwarded: true}, context.Background(), nil
 }
 
-func (c followerConn) RemoteAddr() net.Addr { return followerAddr{c.Conn.RemoteAddr()} }
-
-// acceptForwarded reports whether another node has forwarded a call. If so, the returned context has the original
-// client as its peer.
-func acceptForwarded(ctx context.Context) (context.Context, bool) {
-	p, ok := peer.FromContext(ctx)
-	if ok {
-		_, ok = p.Addr.(followerAddr)
-	}
-	if !ok {
-		return ctx, false
-	}
+// acceptForwarded returns a context that has the original client of a forwarded call as its peer.
+func acceptForwarded(ctx context.Context) context.Context {
 	_ = grpc.SetTrailer(ctx, metadata.Pairs(answeredKey, "true")) // fails only if the call is over
-	for _, caller := range metadata.ValueFromIncomingContext(ctx, callerKey) {
-		if at, err := netip.ParseAddrPort(caller); err == nil {
-			ctx = peer.NewContext(ctx, &peer.Peer{Addr: net.TCPAddrFromAddrPort(at)})
-		}
+	if at, err := netip.ParseAddrPort(header(ctx, callerKey)); err == nil {
+		ctx = peer.NewContext(ctx, &peer.Peer{Addr: net.TCPAddrFromAddrPort(at)})
 	}
-	return ctx, true
+	return ctx
 }
 
 // withCaller returns the context for a forwarded call.
 func withCaller(ctx context.Context) context.Context {
 	by := auditCaller(ctx)
-	return metadata.AppendToOutgoingContext(ctx, callerKey, by.Address, UserKey, by.User)
+	return metadata.AppendToOutgoingContext(ctx, callerKey, by.Address, principalKey, by.Principal, UserKey, by.User)
 }
 
 func belongsTo(method string, service *grpc.ServiceDesc) bool {
@@ -106,14 +86,14 @@ func isLocal(method string) bool {
 }
 
 // find returns the route of a call. A call is forwarded only once.
-func (r Router) find(ctx context.Context, isForwarded bool) (Route, error) {
+func (r Router) find(ctx context.Context) (Route, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
 	route, ok := r(ctx)
 	switch {
 	case !ok:
 		return route, errNoLeader
-	case isForwarded && route.Leader != nil:
+	case identityOf(ctx).isForwarded && route.Leader != nil:
 		return route, errLeaderLost
 	}
 	return route, nil
@@ -121,11 +101,10 @@ func (r Router) find(ctx context.Context, isForwarded bool) (Route, error) {
 
 // unary serves or forwards a call. Without a leader, the node answers calls about the quorum from its own view.
 func (r Router) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, serve grpc.UnaryHandler) (any, error) {
-	if isLocal(info.FullMethod) {
+	if r == nil || isLocal(info.FullMethod) {
 		return serve(ctx, req)
 	}
-	ctx, isForwarded := acceptForwarded(ctx)
-	route, err := r.find(ctx, isForwarded)
+	route, err := r.find(ctx)
 	isAboutQuorum := belongsTo(info.FullMethod, &adminpb.Quorum_ServiceDesc)
 	switch {
 	case err != nil && !isAboutQuorum:
@@ -148,12 +127,12 @@ func leaderError(err error, trailer *metadata.MD) error {
 }
 
 // stream serves or forwards a call with a stream of responses. The stream ends with the leader's term.
-func (r Router) stream(service any, stream grpc.ServerStream, info *grpc.StreamServerInfo, serve grpc.StreamHandler) error {
-	if isLocal(info.FullMethod) {
+func (r Router) stream(service any, stream grpc.ServerStream, method string, serve grpc.StreamHandler) error {
+	if r == nil || isLocal(method) {
 		return serve(service, stream)
 	}
-	ctx, isForwarded := acceptForwarded(stream.Context())
-	route, err := r.find(ctx, isForwarded)
+	ctx := stream.Context()
+	route, err := r.find(ctx)
 	if err != nil {
 		return err
 	}
@@ -163,7 +142,7 @@ func (r Router) stream(service any, stream grpc.ServerStream, info *grpc.StreamS
 	if route.Leader == nil {
 		err = serve(service, termStream{stream, ctx})
 	} else {
-		err = forwardStream(ctx, route.Leader, info.FullMethod, stream)
+		err = forwardStream(ctx, route.Leader, method, stream)
 	}
 	if err != nil && route.Term.Err() != nil {
 		return errLeaderLost

@@ -104,7 +104,7 @@ func (q *quorumService) AddVoter(ctx context.Context, req *adminpb.VoterRequest)
 			return retriable{status.Errorf(codes.NotFound, "%s is not an observer: check that it is running with quorum.bootstrap.servers set, and read its log", requestedNode(req))}
 		}
 		resp = &adminpb.VoterResponse{NodeId: m.Node, DirectoryId: directoryID(m), Voters: int32(len(d.Voters) + 1)}
-		return q.replica.AddVoter(ctx, m, true)
+		return q.replica.AddVoter(context.WithoutCancel(ctx), m, true)
 	})
 	if err != nil {
 		return nil, err
@@ -130,7 +130,7 @@ func (q *quorumService) RemoveVoter(ctx context.Context, req *adminpb.VoterReque
 			return err
 		}
 		resp = &adminpb.VoterResponse{NodeId: m.Node, DirectoryId: directoryID(m), Voters: int32(len(d.Voters) - 1)}
-		return q.replica.RemoveVoter(ctx, m.Node, m.Directory)
+		return q.replica.RemoveVoter(context.WithoutCancel(ctx), m.Node, m.Directory)
 	})
 	if err != nil {
 		return nil, err
@@ -222,7 +222,7 @@ func (q *quorumService) TransferLeadership(ctx context.Context, req *adminpb.Tra
 	if req.NodeId != nil {
 		to = req.GetNodeId()
 	}
-	if err := q.replica.Transfer(ctx, to); err != nil {
+	if err := q.replica.Transfer(context.WithoutCancel(ctx), to); err != nil {
 		return nil, quorumStatus(err)
 	}
 	now := q.replica.Status()

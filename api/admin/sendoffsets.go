@@ -9,12 +9,14 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
 
 // SendOffsetsToTransaction works like version 5 of TxnOffsetCommit: it also adds the group to the transaction
-// (KIP-890). Unlike TxnOffsetCommit, it always requires a group member, whatever the settings allow.
+// (KIP-890). Unlike TxnOffsetCommit, it always requires a group member, whatever the settings allow. The broker's
+// ACLs do not apply to it, so it needs the role write and is audited.
 func (t *transactions) SendOffsetsToTransaction(ctx context.Context, req *adminpb.SendOffsetsToTransactionRequest) (*adminpb.SendOffsetsToTransactionResponse, error) {
 	if field := missingField(req); field != "" {
 		return nil, status.Errorf(codes.InvalidArgument, "%s is missing: the request must name a producer, and the group, generation and id of a member (KIP-447)", field)
@@ -38,6 +40,8 @@ func (t *transactions) SendOffsetsToTransaction(ctx context.Context, req *adminp
 			}
 		}
 	}
+	audit.Line(t.log, "transactions").Str("transactionalId", req.GetTransactionalId()).Str("group", commit.Group).Int("partitions", len(req.GetOffsets())).
+		EmbedObject(auditCaller(ctx)).Str("undo", "abort the transaction").Msg("added offsets to a transaction")
 	return &adminpb.SendOffsetsToTransactionResponse{}, nil
 }
 

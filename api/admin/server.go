@@ -35,8 +35,9 @@ type Coordinator interface {
 // Server is the gRPC server of the admin API, with reflection and health.
 type Server struct {
 	*grpc.Server
-	health   *health.Server
-	draining chan struct{}
+	followers *grpc.Server // serves the same API to other nodes, which name the caller themselves
+	health    *health.Server
+	draining  chan struct{}
 }
 
 // MaxMessage is the largest request or response in bytes. A plan for a million partitions fits.
@@ -44,6 +45,7 @@ const MaxMessage = 128 << 20
 
 // Options configures a Server.
 type Options struct {
+	Access      Access
 	Router      Router // nil if kcoord runs alone
 	Coordinator Coordinator
 	Versions    Versions
@@ -61,19 +63,24 @@ func New(o Options) *Server {
 		// Detect clients that disappear without closing their connection. Otherwise their streams would stay open.
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second}),
 	}
-	if o.Router != nil {
-		options = append(options, grpc.UnaryInterceptor(o.Router.unary), grpc.StreamInterceptor(o.Router.stream))
+	s := &Server{
+		Server: grpc.NewServer(append(options, o.Access.serverOptions()...)...), followers: grpc.NewServer(options...),
+		health: health.NewServer(), draining: make(chan struct{}),
 	}
-	s := &Server{Server: grpc.NewServer(options...), health: health.NewServer(), draining: make(chan struct{})}
-	adminpb.RegisterGroupsServer(s, &groups{coordinator: o.Coordinator, broker: o.Broker, log: o.Log, draining: s.draining, watching: make(chan struct{}, maxWatching)})
-	adminpb.RegisterOffsetsServer(s, &offsets{coordinator: o.Coordinator, broker: o.Broker, log: o.Log})
-	adminpb.RegisterTransactionsServer(s, &transactions{coordinator: o.Coordinator, broker: o.Broker, log: o.Log})
-	adminpb.RegisterVersionsServer(s, &versions{versions: o.Versions, draining: s.draining})
-	adminpb.RegisterClientsServer(s, &kafkaClients{listener: o.Listener})
-	adminpb.RegisterQuorumServer(s, &quorumService{replica: o.Quorum, log: o.Log})
-	adminpb.RegisterNodeServer(s, &node{description: o.Node})
-	grpc_health_v1.RegisterHealthServer(s, s.health)
-	reflection.Register(s)
+	watching := make(chan struct{}, maxWatching)
+	refusals := o.Log.Sample(&zerolog.BurstSampler{Burst: 10, Period: time.Minute})
+	for _, g := range []guard{{Server: s.Server, authenticate: o.Access.authenticate}, {Server: s.followers, authenticate: trustFollower}} {
+		g.router, g.log, g.refusals = o.Router, o.Log, refusals
+		adminpb.RegisterGroupsServer(g, &groups{coordinator: o.Coordinator, broker: o.Broker, log: o.Log, draining: s.draining, watching: watching})
+		adminpb.RegisterOffsetsServer(g, &offsets{coordinator: o.Coordinator, broker: o.Broker, log: o.Log})
+		adminpb.RegisterTransactionsServer(g, &transactions{coordinator: o.Coordinator, broker: o.Broker, log: o.Log})
+		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, draining: s.draining})
+		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})
+		adminpb.RegisterQuorumServer(g, &quorumService{replica: o.Quorum, log: o.Log})
+		adminpb.RegisterNodeServer(g, &node{description: o.Node})
+		grpc_health_v1.RegisterHealthServer(g, s.health)
+		reflection.Register(g)
+	}
 	return s
 }
 
@@ -90,12 +97,14 @@ func (s *Server) Drain(ctx context.Context) {
 	defer cancel()
 	stopped := make(chan struct{})
 	go func() {
+		s.followers.GracefulStop()
 		s.GracefulStop()
 		close(stopped)
 	}()
 	select {
 	case <-stopped:
 	case <-ctx.Done():
+		go s.followers.Stop()
 		go s.Stop()
 	}
 }

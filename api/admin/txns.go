@@ -13,12 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
@@ -256,21 +254,6 @@ func txnStatus(code int16, id string) error {
 	default:
 		return status.Errorf(codes.FailedPrecondition, "transactional id %q: %s", id, e.Message)
 	}
-}
-
-// UserKey is the key of the gRPC metadata in which kcoord's commands send the name of their user.
-const UserKey = "kcoord-user-bin"
-
-// auditCaller returns the client of a gRPC call, as the log of changes shows it.
-func auditCaller(ctx context.Context) audit.Caller {
-	var c audit.Caller
-	if p, ok := peer.FromContext(ctx); ok && p.Addr != nil {
-		c.Address = p.Addr.String()
-	}
-	if users := metadata.ValueFromIncomingContext(ctx, UserKey); len(users) > 0 {
-		c.User = users[0]
-	}
-	return c
 }
 
 // caller returns the client of a gRPC call, as the events of a transactional id show it.

@@ -35,6 +35,11 @@ func (c Caller) MarshalZerologObject(e *zerolog.Event) {
 	}
 }
 
+// Line begins an audit line about a subject, such as "offsets". It has the level info, but no log level hides it.
+func Line(log zerolog.Logger, subject string) *zerolog.Event {
+	return log.Log().Str(zerolog.LevelFieldName, zerolog.LevelInfoValue).Str("audit", subject)
+}
+
 // maxChanges is the highest number of partitions in one line of the log. The line also contains a command that restores
 // their offsets, which must not be too long for a shell.
 const maxChanges = 100
@@ -52,7 +57,7 @@ func Offsets(log zerolog.Logger, by Caller, id string, changes []group.OffsetCha
 		for _, c := range part {
 			texts = append(texts, fmt.Sprintf("%s-%d: %s to %s", c.Topic, c.Partition, format(c.Expected), format(c.New)))
 		}
-		log.Info().Str("audit", "offsets").Str("group", id).Strs("changes", texts).EmbedObject(by).Str("undo", undo(id, part)).Msg(message)
+		Line(log, "offsets").Str("group", id).Strs("changes", texts).EmbedObject(by).Str("undo", undo(id, part)).Msg(message)
 	}
 }
 
@@ -62,7 +67,7 @@ func Deletion(log zerolog.Logger, by Caller, deleted group.GroupDeleted) {
 	switch id := deleted.Group; {
 	case deleted.ErrorCode != 0:
 	case len(deleted.Changes) == 0:
-		log.Info().Str("audit", "offsets").Str("group", id).EmbedObject(by).Str("undo", "not needed: the group had no offsets").Msg(message)
+		Line(log, "offsets").Str("group", id).EmbedObject(by).Str("undo", "not needed: the group had no offsets").Msg(message)
 	default:
 		Offsets(log, by, id, deleted.Changes, message)
 	}

@@ -22,5 +22,5 @@ func Transfer(log zerolog.Logger, by Caller, from, to int32) {
 }
 
 func quorumChange(log zerolog.Logger, by Caller, undoCommand string, node int32) *zerolog.Event {
-	return log.Info().Str("audit", "quorum").EmbedObject(by).Str("undo", fmt.Sprintf("kcoord quorum %s %d", undoCommand, node))
+	return Line(log, "quorum").EmbedObject(by).Str("undo", fmt.Sprintf("kcoord quorum %s %d", undoCommand, node))
 }

@@ -13,4 +13,7 @@
 //	producer.Produce(ctx, …)                   // franz-go ends a transaction only if it has records
 //	err = transactions.SendOffsets(ctx, producer, member, offsets)
 //	err = producer.EndTransaction(ctx, kgo.TransactionEndTry(err == nil))
+//
+// Dial connects to the admin API, with TLS and a token if necessary. The broker's ACLs do not apply to SendOffsets, so
+// it needs the role write. That role allows all changes: give it only to applications that you trust like an operator.
 package client

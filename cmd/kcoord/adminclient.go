@@ -12,13 +12,13 @@ import (
 	"github.com/alecthomas/kong"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/client"
 	"github.com/kcoord/kcoord/internal/table"
 	"github.com/kcoord/kcoord/internal/usererror"
 )
@@ -28,8 +28,9 @@ const defaultAdmin = "127.0.0.1:9094"
 
 // adminFlags are the flags of all commands that call the admin API of a running kcoord.
 type adminFlags struct {
-	Admin  string `placeholder:"HOST:PORT" env:"KCOORD_ADMIN" default:"${admin}" help:"Address of kcoord's admin API (default: ${default})."`
+	Admin  string `placeholder:"HOST:PORT" env:"KCOORD_ADMIN" default:"${admin}" help:"Address of kcoord's admin API (default: ${default}). Set a token in KCOORD_TOKEN."`
 	Output string `short:"o" enum:"table,wide,json,yaml" default:"table" help:"Output format: table (as wide as the terminal), wide, json or yaml."`
+	tlsFlags
 }
 
 // AfterApply passes the flags to the Run methods of subcommands.
@@ -65,8 +66,15 @@ func (a *adminFlags) streamAPI(ctx context.Context, f func(context.Context, api)
 	if !isHostPort(a.Admin) {
 		return usererror.Errorf("--admin %q: use the form HOST:PORT", a.Admin)
 	}
-	conn, err := grpc.NewClient(a.Admin, grpc.WithTransportCredentials(insecure.NewCredentials()),
+	credentials, err := a.credentials()
+	if err != nil {
+		return err
+	}
+	conn, err := client.Dial(a.Admin, credentials,
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(admin.MaxMessage), grpc.MaxCallSendMsgSize(admin.MaxMessage)))
+	if errors.Is(err, client.ErrMalformedToken) {
+		return usererror.Errorf("KCOORD_TOKEN contains a line break or an unusual character: set it to the output of kcoord token create")
+	}
 	if err != nil {
 		return usererror.Errorf("--admin %s: %w", a.Admin, err)
 	}
@@ -99,9 +107,12 @@ func (a *adminFlags) convertError(err error) error {
 	message := errors.New(s.Message())
 	switch s.Code() {
 	case codes.Unavailable: // in the cases below, the message comes from gRPC; otherwise it comes from kcoord
+		if err := a.handshakeError(s.Message()); err != nil {
+			return err
+		}
 		switch text := s.Message(); {
 		case strings.Contains(text, "reading server preface"), strings.HasPrefix(text, "write tcp"):
-			return usererror.Errorf("%s is not the admin API of a kcoord: set its address with --admin", a.Admin)
+			return usererror.Errorf("%s is not the admin API of a kcoord: set its address with --admin, or add --tls-ca if it uses TLS", a.Admin)
 		case strings.Contains(text, "resolver error"), strings.Contains(text, "connect") && strings.Contains(text, "transport"):
 			return usererror.Errorf("no kcoord responds on %s: start it with --admin %s, or set the address of its admin API with --admin", a.Admin, a.Admin)
 		case strings.HasPrefix(text, "error reading from server"), strings.Contains(text, "closing transport"):
@@ -111,7 +122,7 @@ func (a *adminFlags) convertError(err error) error {
 		return usererror.Errorf("%s is not the admin API of a kcoord, or kcoord has another version than this command: %w", a.Admin, message)
 	case codes.DeadlineExceeded:
 		return fmt.Errorf("kcoord on %s did not respond within %s: check later whether the change was made", a.Admin, callTimeout)
-	case codes.InvalidArgument, codes.NotFound:
+	case codes.InvalidArgument, codes.NotFound, codes.Unauthenticated, codes.PermissionDenied:
 		return usererror.Mark(message)
 	case codes.FailedPrecondition:
 		if a.isData() {

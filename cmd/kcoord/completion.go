@@ -1,10 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -113,7 +111,10 @@ func candidates(node *kong.Node, flag *kong.Flag, positional int, last string, w
 
 // storedNames returns the names that a running kcoord knows for an argument, or nothing if it does not respond quickly.
 func storedNames(argument string, words []string) (names []string) {
-	a := adminFlags{Admin: cmp.Or(os.Getenv("KCOORD_ADMIN"), defaultAdmin)}
+	var a adminFlags
+	if _, err := kong.Must(&a, kong.Vars{"admin": defaultAdmin}).Parse(nil); err != nil { // reads the environment
+		return nil
+	}
 	if i := slices.Index(words, "--admin"); i >= 0 && i+1 < len(words) {
 		a.Admin = words[i+1]
 	}

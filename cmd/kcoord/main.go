@@ -32,6 +32,7 @@ type commands struct {
 	Upgrade   upgradeCommand   `cmd:"" help:"Upgrade metadata.version. Shows the plan first."`
 	Check     checkCommand     `cmd:"" help:"Check a broker's settings before putting kcoord in front of it."`
 	Config    configCommand    `cmd:"" help:"Explain the settings of kcoord."`
+	Token     tokenCommand     `cmd:"" help:"Create tokens for the admin API."`
 	Record    recordCommand    `cmd:"" help:"Decode Kafka's coordinator records."`
 	Versions  versionsCommand  `cmd:"" help:"List Kafka's metadata versions and what each one changed."`
 	Version   versionCommand   `cmd:"" help:"Print the version of kcoord."`

@@ -26,7 +26,9 @@ func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 	default:
 		undo = fmt.Sprintf("kcoord downgrade --to %s --yes", from.Version)
 	}
-	e := v.o.Log.Info().Str("audit", "versions").Stringer("from", from.Version).Stringer("version", to.Version).Int64("epoch", to.Epoch)
+	// Unlike Info, Log writes at every log level.
+	e := v.o.Log.Log().Str(zerolog.LevelFieldName, zerolog.LevelInfoValue).Str("audit", "versions").
+		Stringer("from", from.Version).Stringer("version", to.Version).Int64("epoch", to.Epoch)
 	if c.By != nil {
 		e = e.EmbedObject(c.By)
 	}

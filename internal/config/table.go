@@ -71,7 +71,7 @@ func ownKeys() []Key {
 			"The address that kcoord gives to clients for each broker, if it differs from `gateway.listen`, for example behind a port mapping. "+
 				"Brokers that are not listed have the address of `gateway.listen`. If its host is 0.0.0.0, clients get the host that they connected to."),
 		choice("log.level", func(c *Config) *string { return &c.LogLevel },
-			"The lowest level that is logged.", "info", "trace", "debug", "warn", "error"),
+			"The lowest level that is logged. Audit lines about changes are always logged.", "info", "trace", "debug", "warn", "error"),
 		choice("log.format", func(c *Config) *string { return &c.LogFormat },
 			"The format of log lines. `auto` is `console` if stderr is a terminal, and `json` otherwise.", "auto", "console", "json"),
 		choice("metrics.group.lag", func(c *Config) *string { return &c.GroupLag },

@@ -2,6 +2,7 @@ package server
 
 import (
 	"container/list"
+	"errors"
 	"net"
 	"sync"
 )
@@ -10,17 +11,17 @@ import (
 // no limit.
 //
 // At the limit, a new connection closes the one that has been silent for the longest time. Therefore clients that send
-// nothing, or half a request, cannot block liveness probes.
-func limitConnections(l net.Listener, limit int) net.Listener {
-	if limit <= 0 {
-		return l
-	}
+// nothing, or half a request, cannot block liveness probes. Trusted connections are closed only if all others are
+// trusted too.
+func limitConnections(l net.Listener, limit int) *limitedListener {
 	return &limitedListener{Listener: l, limit: limit}
 }
 
 type limitedListener struct {
 	net.Listener
 	limit int
+	// maxStrangerBytes limits how much a connection may send before it is trusted. 0 means no limit.
+	maxStrangerBytes int
 
 	mu   sync.Mutex
 	open list.List // of *limitedConn, in the order of their latest reads
@@ -34,19 +35,48 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	c := &limitedConn{Conn: nc, listener: l}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.open.Len() >= l.limit {
-		longestSilent := l.open.Remove(l.open.Front()).(*limitedConn)
-		_ = longestSilent.Conn.Close()
+	if l.limit > 0 && l.open.Len() >= l.limit {
+		evicted := l.find(func(c *limitedConn) bool { return !c.isTrusted })
+		if evicted == nil {
+			evicted = l.open.Front().Value.(*limitedConn)
+		}
+		l.open.Remove(evicted.element)
+		_ = evicted.Conn.Close()
 	}
 	c.element = l.open.PushBack(c)
 	return c, nil
 }
+
+// find returns the matching connection that has been silent for the longest time, or nil. The caller holds l.mu.
+func (l *limitedListener) find(matches func(*limitedConn) bool) *limitedConn {
+	for e := l.open.Front(); e != nil; e = e.Next() {
+		if c := e.Value.(*limitedConn); matches(c) {
+			return c
+		}
+	}
+	return nil
+}
+
+// trust marks the connection of an authenticated client. The address must be the value of its RemoteAddr, not a copy.
+func (l *limitedListener) trust(remote net.Addr) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if c := l.find(func(c *limitedConn) bool { return c.RemoteAddr() == remote }); c != nil {
+		c.isTrusted = true
+	}
+}
+
+var errStrangerBytes = errors.New("the client has sent too much without authentication")
 
 // limitedConn is a connection of a limitedListener.
 type limitedConn struct {
 	net.Conn
 	listener *limitedListener
 	element  *list.Element // in listener.open
+
+	// listener.mu protects these fields.
+	isTrusted     bool
+	strangerBytes int
 }
 
 func (c *limitedConn) Read(b []byte) (int, error) {
@@ -55,6 +85,11 @@ func (c *limitedConn) Read(b []byte) (int, error) {
 		c.listener.mu.Lock()
 		defer c.listener.mu.Unlock()
 		c.listener.open.MoveToBack(c.element) // does nothing if the connection was removed
+		if limit := c.listener.maxStrangerBytes; limit > 0 && !c.isTrusted {
+			if c.strangerBytes += n; c.strangerBytes > limit {
+				return 0, errStrangerBytes
+			}
+		}
 	}
 	return n, err
 }

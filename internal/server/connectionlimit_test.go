@@ -122,3 +122,23 @@ func TestConnectionLimit(t *testing.T) {
 		t.Error("a connection was closed though there was room")
 	}
 }
+
+func TestStrangersCannotDisplaceTrustedConnections(t *testing.T) {
+	l := limitConnections(must(net.Listen("tcp", "127.0.0.1:0")), 2)
+	defer l.Close()
+	l.maxStrangerBytes = 4
+	connect := func() net.Conn {
+		client, accepted := must(net.Dial("tcp", l.Addr().String())), must(l.Accept())
+		t.Cleanup(func() { client.Close(); accepted.Close() })
+		must(io.WriteString(client, "12345"))
+		return accepted
+	}
+	trusted := connect()
+	l.trust(trusted.RemoteAddr())
+	evicted, stranger := connect(), connect()
+	for nc, want := range map[net.Conn]error{trusted: nil, evicted: net.ErrClosed, stranger: errStrangerBytes} {
+		if _, err := io.ReadFull(nc, make([]byte, 5)); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+}

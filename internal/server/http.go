@@ -27,14 +27,14 @@ func newHTTP(metrics prometheus.Gatherer, checkReady func() error, warning func(
 		}
 		fmt.Fprintln(w, "ok")
 	})
-	mux.HandleFunc("/debug/pprof/", pprof.Index)
-	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
+	mux.HandleFunc("/debug/pprof/", pprof.Index) // without pprof.Cmdline: the command line may contain passwords
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
 	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
 	return &http.Server{
-		Handler:     mux,
-		ReadTimeout: 10 * time.Second, // for the whole request including its headers
+		Handler:        http.MaxBytesHandler(mux, 64<<10),
+		MaxHeaderBytes: 32 << 10,
+		ReadTimeout:    10 * time.Second, // for the whole request including its headers
 		// net/http/pprof extends this by the requested duration of a profile.
 		WriteTimeout: 30 * time.Second,
 		IdleTimeout:  time.Minute,
