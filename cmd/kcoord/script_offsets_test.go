@@ -27,8 +27,8 @@ import (
 //	broker [CLUSTER]                  start a broker with its own coordinator at $BROKER. It advertises $FRONT,
 //	                                  a free port for kcoord
 
-// client returns a Kafka client that always connects to $KAFKA, even if the server there advertises another address.
-func client(ts *testscript.TestScript, opts ...kgo.Opt) *kgo.Client {
+// scriptClient returns a Kafka client that always connects to $KAFKA, even if the server there advertises another address.
+func scriptClient(ts *testscript.TestScript, opts ...kgo.Opt) *kgo.Client {
 	at := ts.Getenv("KAFKA")
 	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(at), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.Dialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
@@ -45,7 +45,7 @@ func parseNumber(ts *testscript.TestScript, s string) int64 {
 }
 
 func createTopic(ts *testscript.TestScript, _ bool, args []string) {
-	c := client(ts)
+	c := scriptClient(ts)
 	defer c.Close()
 	partitions := int32(parseNumber(ts, args[1]))
 	_, err := kadm.NewClient(c).CreateTopic(context.Background(), partitions, 1, nil, args[0])
@@ -54,7 +54,7 @@ func createTopic(ts *testscript.TestScript, _ bool, args []string) {
 }
 
 func produce(ts *testscript.TestScript, _ bool, args []string) {
-	c := client(ts)
+	c := scriptClient(ts)
 	defer c.Close()
 	partitions := int32(parseNumber(ts, args[1]))
 	var records []*kgo.Record
@@ -70,7 +70,7 @@ func produce(ts *testscript.TestScript, _ bool, args []string) {
 }
 
 func commitOffsets(ts *testscript.TestScript, _ bool, args []string) {
-	c := client(ts)
+	c := scriptClient(ts)
 	defer c.Close()
 	offsets := kadm.Offsets{}
 	for _, word := range args[2:] {
@@ -82,7 +82,7 @@ func commitOffsets(ts *testscript.TestScript, _ bool, args []string) {
 
 func joinGroup(ts *testscript.TestScript, _ bool, args []string) {
 	assigned := make(chan struct{}, 1)
-	c := client(ts, kgo.ConsumerGroup(args[0]), kgo.ConsumeTopics(args[1]), kgo.ClientID("reader"), kgo.DisableAutoCommit(),
+	c := scriptClient(ts, kgo.ConsumerGroup(args[0]), kgo.ConsumeTopics(args[1]), kgo.ClientID("reader"), kgo.DisableAutoCommit(),
 		kgo.Balancers(kgo.RangeBalancer()), kgo.HeartbeatInterval(100*time.Millisecond),
 		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { notify(assigned) }))
 	running.Store(consumersKey(ts), append(consumersOf(ts), c))

@@ -20,6 +20,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/kcoord/kcoord/api/ssl/ssltest"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/datafolder"
 	"github.com/kcoord/kcoord/internal/freeport"
@@ -56,11 +57,16 @@ func TestScripts(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { busy.Close() }) // the scripts run after this function has returned
+	ca := ssltest.NewCA(t, "ca")
+	alice, stranger := ca.Issue(t, "alice"), ssltest.NewCA(t, "ca").Issue(t, "alice")
 	testscript.Run(t, testscript.Params{
 		Dir:           "testdata/script",
 		UpdateScripts: *update,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("NO_COLOR", "1")
+			env.Setenv("CA", ca.Truststore)
+			env.Setenv("CERT", alice.Keystore)
+			env.Setenv("UNTRUSTED_CERT", stranger.Keystore)
 			env.Setenv("DOCS", docs)
 			env.Setenv("BUSY", busy.Addr().String())
 			env.Setenv("ODD", "odd\x1b[31m\n\u009bname")

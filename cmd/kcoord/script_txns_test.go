@@ -18,7 +18,7 @@ import (
 //	takeover ID             initialize another producer with the same transactional id
 
 func beginTxn(ts *testscript.TestScript, _ bool, args []string) {
-	c := client(ts, kgo.TransactionalID(unescape(ts, args[0])), kgo.ClientID("payer"))
+	c := scriptClient(ts, kgo.TransactionalID(unescape(ts, args[0])), kgo.ClientID("payer"))
 	ts.Defer(c.Close)
 	ts.Check(c.BeginTransaction())
 	ts.Check(c.ProduceSync(context.Background(), &kgo.Record{Topic: args[1], Value: []byte("v")}).FirstErr())
@@ -31,7 +31,7 @@ func beginTxn(ts *testscript.TestScript, _ bool, args []string) {
 func pendingOffset(ts *testscript.TestScript, _ bool, args []string) {
 	id, group, topic := args[0], args[1], args[2]
 	ctx := context.Background()
-	c := client(ts, kgo.TransactionalID(id))
+	c := scriptClient(ts, kgo.TransactionalID(id))
 	ts.Defer(c.Close)
 	producer, epoch, err := c.ProducerID(ctx)
 	ts.Check(err)
@@ -51,7 +51,7 @@ func pendingOffset(ts *testscript.TestScript, _ bool, args []string) {
 }
 
 func takeOver(ts *testscript.TestScript, _ bool, args []string) {
-	c := client(ts, kgo.TransactionalID(args[0]), kgo.ClientID("successor"))
+	c := scriptClient(ts, kgo.TransactionalID(args[0]), kgo.ClientID("successor"))
 	ts.Defer(c.Close)
 	_, _, err := c.ProducerID(context.Background())
 	ts.Check(err)

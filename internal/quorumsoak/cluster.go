@@ -64,6 +64,14 @@ func (n *node) String() string { return fmt.Sprint("node", n.id) }
 
 func (n *node) address(port string) string { return net.JoinHostPort(n.host, port) }
 
+// admin returns the address of the admin API. The API has no tokens, so it stays on the loopback of the node's network.
+func (n *node) admin() string {
+	if net.ParseIP(n.host).IsLoopback() {
+		return n.address(adminPort)
+	}
+	return net.JoinHostPort("127.0.0.1", adminPort)
+}
+
 // newCluster prepares gateways at subnet.1, subnet.2 and so on. The first three are the voters.
 func newCluster(ctx context.Context, p plan, subnet string, nodes int) *cluster {
 	c := &cluster{plan: p}
@@ -72,7 +80,7 @@ func newCluster(ctx context.Context, p plan, subnet string, nodes int) *cluster 
 		n := &node{id: id, host: fmt.Sprint(subnet, ".", id)}
 		n.data = filepath.Join(p.dir, n.String(), "data")
 		n.flags = []string{
-			"--upstream", p.broker, "--listen", n.address(clientPort), "--admin", n.address(adminPort), "--http", n.address(httpPort),
+			"--upstream", p.broker, "--listen", n.address(clientPort), "--admin", n.admin(), "--http", n.address(httpPort),
 			"--set", "gateway.listen=*=" + n.address(gatewayPort), "--set", "group.initial.rebalance.delay.ms=0",
 		}
 		c.nodes = append(c.nodes, n)

@@ -92,7 +92,8 @@ func (c *cluster) awaitHealthy() *node {
 // an election can still have had its effect.
 func (c *cluster) changeVoter(verb string, n *node) {
 	c.await(fmt.Sprint("quorum ", verb, " ", n.id), func() error {
-		_, commandErr := output(c.ctx, c.kcoord, "quorum", verb, strconv.Itoa(n.id), "--admin", c.others(n)[0].address(adminPort))
+		other := c.others(n)[0]
+		_, commandErr := output(c.ctx, slices.Concat(other.enter, []string{c.kcoord, "quorum", verb, strconv.Itoa(n.id), "--admin", other.admin()})...)
 		_, state, err := c.findLeader()
 		isVoter := slices.ContainsFunc(state.CurrentVoters, func(v kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
 			return int(v.ReplicaID) == n.id

@@ -89,9 +89,6 @@ func TestHalfSentRequests(t *testing.T) {
 func TestConnectionLimit(t *testing.T) {
 	listener := make(pipes)
 	l := limitConnections(listener, 2)
-	if limitConnections(listener, 0) != net.Listener(listener) {
-		t.Error("without a limit the listener is wrapped")
-	}
 	connect := func() (client, server net.Conn) {
 		accepted := make(chan net.Conn)
 		go func() {

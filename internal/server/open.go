@@ -9,7 +9,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kcoord/kcoord/api/admin"
-	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/datafolder"
@@ -23,6 +22,11 @@ func (s *server) open(startBroker BrokerStarter) error {
 	l, err := s.openListeners()
 	if err != nil {
 		return err
+	}
+	if l.admin != nil {
+		if s.adminAccess, err = s.openAdminAccess(l.admin.Addr()); err != nil {
+			return err
+		}
 	}
 	advertised := s.clientListeners[0].address()
 	if err := s.openStorage(); err != nil {
@@ -177,20 +181,4 @@ func (s *server) newKafka() *kafka.Server {
 		o.Coordinator, o.Transactions, o.Versions = node, node, node.Versions
 	}
 	return kafka.New(o)
-}
-
-// serveAdmin starts the admin API. Even without a port of its own, it serves the calls that other nodes forward.
-func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string) *admin.Server {
-	o := admin.Options{Coordinator: &s.nodes, Versions: &s.nodes, Broker: broker, Listener: s.kafka, Log: s.log, Node: &adminpb.DescribeNodeResponse{
-		Version: s.version, Listen: l.kafka.Addr().String(), Advertised: advertised, Upstream: s.config.Upstream, Instance: s.instance,
-	}}
-	if q := s.quorum; q != nil {
-		o.Router, o.Quorum = q.roles.route, q.replica
-	}
-	a := admin.New(o)
-	s.onClose(func(ctx context.Context) error { a.Drain(ctx); return nil })
-	if l.admin != nil {
-		s.serve("admin", func() error { return a.Serve(limitConnections(l.admin, s.fileLimits.admin)) })
-	}
-	return a
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/rs/zerolog"
 
+	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/api/kafka/embedded"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
@@ -30,24 +31,25 @@ import (
 
 // server is a running kcoord.
 type server struct {
-	load       func() (config.Config, error) // reads the settings again
-	config     config.Config                 // settings at the start
-	version    string
-	fileLimits fileLimits
-	systemd    *systemdNotifier
-	kafka      *kafka.Server
-	log        zerolog.Logger
-	metrics    *prometheus.Registry
-	nodes      nodes
-	backend    *pebblelog.Backend // nil in a quorum
-	quorum     *quorumNode        // nil if kcoord runs alone
-	logStats   func() pebblelog.Stats
-	isEmbedded bool // the broker runs in this process
-	upstream   *upstream.Broker
-	failed     chan error  // errors that end the process
-	instance   string      // random id by which kcoord's commands recognize this process
-	listening  atomic.Bool // true while kcoord accepts Kafka clients
-	closers    []func(context.Context) error
+	load        func() (config.Config, error) // reads the settings again
+	config      config.Config                 // settings at the start
+	version     string
+	fileLimits  fileLimits
+	systemd     *systemdNotifier
+	kafka       *kafka.Server
+	adminAccess admin.Access
+	log         zerolog.Logger
+	metrics     *prometheus.Registry
+	nodes       nodes
+	backend     *pebblelog.Backend // nil in a quorum
+	quorum      *quorumNode        // nil if kcoord runs alone
+	logStats    func() pebblelog.Stats
+	isEmbedded  bool // the broker runs in this process
+	upstream    *upstream.Broker
+	failed      chan error  // errors that end the process
+	instance    string      // random id by which kcoord's commands recognize this process
+	listening   atomic.Bool // true while kcoord accepts Kafka clients
+	closers     []func(context.Context) error
 
 	clientListeners []*clientListener
 	stores          map[ssl.Settings]*ssl.Stores

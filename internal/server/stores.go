@@ -12,14 +12,15 @@ const reloadInterval = 2 * time.Second
 
 // watchedFiles are files that can change while kcoord runs.
 type watchedFiles struct {
-	setting string
-	reload  func() (changed bool, err error)
-	lastErr string // an error is logged only once
+	setting    string
+	reload     func() (changed bool, err error)
+	afterError string // describes the state after a failed reload
+	lastErr    string // an error is logged only once
 }
 
 // watchFiles registers the files of a setting for reloadFiles. Call it before the start has finished.
 func (s *server) watchFiles(setting string, reload func() (changed bool, err error)) {
-	s.watched = append(s.watched, &watchedFiles{setting: setting, reload: reload})
+	s.watched = append(s.watched, &watchedFiles{setting: setting, reload: reload, afterError: "their old content stays in use"})
 }
 
 // openStores opens a key store and a trust store, and watches their files. Equal settings share their stores.
@@ -49,7 +50,7 @@ func (s *server) reloadFiles() {
 		}
 		switch {
 		case err != nil && problem != w.lastErr:
-			s.log.Error().Msgf("cannot reload the files of %s, so their old content stays in use: %s", w.setting, problem)
+			s.log.Error().Msgf("cannot reload the files of %s, so %s: %s", w.setting, w.afterError, problem)
 		case changed:
 			s.log.Info().Msgf("reloaded the files of %s", w.setting)
 		}
