@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -19,10 +18,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/internal/config"
 	"github.com/kcoord/kcoord/internal/datafolder"
 	"github.com/kcoord/kcoord/internal/launch"
+	"github.com/kcoord/kcoord/internal/rawclient"
 )
 
 // TestMain turns the test binary into a node if it gets settings, so that tests can kill nodes.
@@ -170,8 +169,15 @@ func ask[T kmsg.Response](t *testing.T, n *testNode, version int16, req kmsg.Req
 	t.Helper()
 	req.SetVersion(version)
 	resp := req.ResponseKind()
-	dial := func(context.Context) (net.Conn, error) { return net.Dial("tcp", n.Kafka) }
-	eventually(t, func() error { return upstream.AskOnce(t.Context(), dial, req, resp) })
+	eventually(t, func() error {
+		c, err := rawclient.Dial(n.Kafka)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		_, err = rawclient.Do(c, req, resp)
+		return err
+	})
 	return resp.(T)
 }
 

@@ -54,6 +54,9 @@ func (c *Cache) Denied(b Broker, f Freshness, r Right, names []string) (map[stri
 			unknown = append(unknown, name)
 		}
 	}
+	if unknown == nil {
+		return denied, nil
+	}
 	allowed, err := decide(b, r, unknown)
 	if err != nil {
 		return denied, err
