@@ -106,7 +106,8 @@ func createUsers(t *testing.T) {
 		if brokers[0].hasACLs {
 			all := kmsg.ACLOperationAll
 			grant(t, "alice", onTopic("*", all), onGroup("*", all), onTransaction("*", all))
-			grant(t, "kcoord", onTopic("*", all), onCluster(all))
+			grant(t, "kcoord", onTopic("*", kmsg.ACLOperationRead), // only the rights that docs/security.md asks for
+				onCluster(kmsg.ACLOperationClusterAction), onCluster(kmsg.ACLOperationIdempotentWrite))
 		}
 	})
 }

@@ -30,7 +30,8 @@ import (
 // protocols has the security protocol of each listener. kcoord's listeners have the same names as the brokers'.
 var protocols = map[string]string{
 	"CLIENT": "SASL_PLAINTEXT", "REAUTH": "SASL_PLAINTEXT", "SECURE": "SASL_SSL", "TLS": "SSL",
-	"SIDECAR": "SASL_PLAINTEXT", "SIDECARTLS": "SSL",
+	"SIDECARTLS": "SSL",
+	"SIDECAR":    "SASL_SSL", // TLS ends at kcoord
 }
 
 // identity says who a client is, and how it proves that. Without a mechanism it shows the user's certificate.

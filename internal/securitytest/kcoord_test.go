@@ -16,14 +16,16 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/internal/launch"
 )
 
 // node is a running kcoord.
 type node struct {
 	*launch.Process
-	at      addresses
-	logFile string
+	at       addresses
+	logFile  string
+	settings []string
 }
 
 var build = sync.OnceValues(func() (string, error) {
@@ -46,13 +48,6 @@ func command(t *testing.T, settings []string, args ...string) *exec.Cmd {
 		}
 	}
 	return cmd
-}
-
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	port, err := exec.Command("bash", "-c", ". ../../scripts/free-port.sh && free_port").Output()
-	must(t, err)
-	return "127.0.0.1:" + strings.TrimSpace(string(port))
 }
 
 // account returns the settings with which kcoord logs in at a broker.
@@ -97,8 +92,9 @@ func gatewaySettings(t *testing.T) []string {
 		ports = append(ports, fmt.Sprint(b.id, "=127.0.0.1:0"))
 	}
 	settings := account(brokers[0], withSCRAM.on("SECURE").as("kcoord"))
+	settings = append(settings, "listener.name.reauth.upstream.sasl.mechanism=PLAIN")
 	for _, name := range names {
-		at[name] = freeAddress(t)
+		at[name] = freeport.Address()
 		settings = append(settings, listenerPrefix(name)+"gateway.listen="+strings.Join(ports, ","))
 	}
 	return append(settings, listeners(brokers[0], at, names...)...)
@@ -124,7 +120,7 @@ func start(t *testing.T, settings ...string) *node {
 	log, err := os.Create(filepath.Join(dir, "log"))
 	must(t, err)
 	urls := parsePairs(strings.Join(settings, "\n"), "\n", "=")["listeners"]
-	n := &node{at: parsePairs(urls, ",", "://"), logFile: log.Name()}
+	n := &node{at: parsePairs(urls, ",", "://"), logFile: log.Name(), settings: settings}
 	t.Cleanup(func() {
 		log.Close()
 		if text := n.log(t); t.Failed() {
@@ -173,4 +169,17 @@ func (n *node) metric(t *testing.T, series string) float64 {
 	value, err := strconv.ParseFloat(parsePairs(page, "\n", " ")[series], 64)
 	must(t, err)
 	return value
+}
+
+// ask runs a command that uses the admin API, until it succeeds.
+func (n *node) ask(t *testing.T, args ...string) string {
+	t.Helper()
+	var out []byte
+	await(t, fmt.Sprint("kcoord ", args), func(context.Context) (err error) {
+		if out, err = command(t, nil, append(args, "--admin", n.Admin)...).CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
+	return string(out)
 }

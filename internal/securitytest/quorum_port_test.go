@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/internal/rawclient"
 )
 
@@ -51,7 +52,7 @@ var quorumAPIs = []kmsg.Key{kmsg.DescribeQuorum, kmsg.DescribeCluster, kmsg.AddR
 
 func TestRightsOnTheQuorumPort(t *testing.T) {
 	t.Parallel()
-	port := freeAddress(t)
+	port := freeport.Address()
 	startMember(t, 1, port, "quorum.ssl.keystore.location="+file("server.pem"), "quorum.ssl.truststore.location="+file("ca.crt"),
 		"quorum.ssl.client.auth=requested").awaitReady(t)
 	at := addresses{"SECURE": port, "TLS": port}
@@ -90,11 +91,11 @@ func TestRightsOnTheQuorumPort(t *testing.T) {
 
 func TestVoterChangesOnLoopback(t *testing.T) {
 	t.Parallel()
-	at := addresses{"CLIENT": freeAddress(t)}
+	at := addresses{"CLIENT": freeport.Address()}
 	const noElections = "quorum.fetch.timeout.ms=30000"
 	leader := startMember(t, 1, at["CLIENT"], noElections)
 	leader.awaitReady(t)
-	startMember(t, 2, freeAddress(t), noElections, "quorum.bootstrap.servers="+at["CLIENT"], "quorum.auto.join.enable=true")
+	startMember(t, 2, freeport.Address(), noElections, "quorum.bootstrap.servers="+at["CLIENT"], "quorum.auto.join.enable=true")
 	if got := allowedQuorumAPIs(t, identity{listener: "CLIENT"}.connect(t, at)); got != nil {
 		t.Errorf("a client without a login may use %v", got)
 	}

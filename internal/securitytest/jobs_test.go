@@ -1,0 +1,186 @@
+//go:build kafka
+
+package securitytest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	succeeded        = "succeeded" // the result of a job without an error
+	lastValue        = "last"
+	outputPartitions = 3
+)
+
+// job is a small application. As a member of a group, it reads the input up to the record with lastValue. Without an
+// output, it commits each record's offset. With an output, it runs a transaction for each record: it writes its own name
+// to all partitions, and adds the offset.
+type job struct {
+	identity
+	name                   string // also its group and its transactional id
+	address, input, output string
+	want                   string // a part of the expected result
+}
+
+// runner runs jobs at the same time, and reports the result of each one.
+type runner func(ctx context.Context, jobs []job, report func(j job, result string)) error
+
+// library is a client library.
+type library struct {
+	name string
+	run  runner
+	// The library's errors. A library without transactionDenied has no transactions.
+	groupDenied, transactionDenied, wrongPassword string
+}
+
+// workload runs jobs with and without rights, for each combination of library and identity.
+type workload struct {
+	libraries  []library
+	identities []identity
+	meanwhile  func() // if set, it runs between the jobs' first and last record
+
+	input, output string
+	jobs          []job
+}
+
+func (w *workload) run(t *testing.T, n *node) {
+	w.input, w.output = unique("input"), unique("output")
+	createTopics(t, 1, w.input)
+	createTopics(t, outputPartitions, w.output)
+	w.produce(t, "first")
+
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithCancel(testContext(t))
+	defer cancel()
+	for _, l := range w.libraries {
+		jobs := w.plan(t, l, n.at)
+		w.jobs = append(w.jobs, jobs...)
+		running.Go(func() {
+			err := l.run(ctx, jobs, func(j job, result string) {
+				if !strings.Contains(result, j.want) && !errors.Is(ctx.Err(), context.Canceled) {
+					t.Errorf("%s: got %q, want %q", j.name, result, j.want)
+				}
+			})
+			if err != nil {
+				t.Errorf("%s: %v", l.name, err)
+			}
+		})
+	}
+	w.awaitOffsets(t, n, 1)
+	if w.meanwhile != nil {
+		w.meanwhile()
+	}
+	w.produce(t, lastValue)
+	running.Wait()
+	w.awaitOffsets(t, n, 2)
+	w.checkResults(t, n)
+}
+
+func (w *workload) produce(t *testing.T, value string) {
+	must(t, superUser.ProduceSync(testContext(t), &kgo.Record{Topic: w.input, Value: []byte(value)}).FirstErr())
+}
+
+// plan returns the jobs of a library. The user "none" may read the input, so that only the coordinator refuses its jobs.
+func (w *workload) plan(t *testing.T, l library, at addresses) (jobs []job) {
+	rights := []right{onTopic(w.input, kmsg.ACLOperationRead)}
+	add := func(i identity, output, want string) {
+		name := unique(fmt.Sprint(l.name, "-", i, "-", i.user))
+		jobs = append(jobs, job{i, name, at[i.listener], w.input, output, want})
+		if i.user == "none" && i.mechanism != "PLAIN" { // these jobs get past FindCoordinator
+			rights = append(rights, onGroup(name, kmsg.ACLOperationDescribe), onTransaction(name, kmsg.ACLOperationDescribe))
+		}
+	}
+	for _, i := range w.identities {
+		add(i, "", succeeded)
+		add(i.as("none"), "", l.groupDenied)
+		if l.transactionDenied != "" {
+			add(i, w.output, succeeded)
+			add(i.as("none"), w.output, l.transactionDenied)
+		}
+	}
+	impostor := w.identities[0]
+	impostor.password = "wrong"
+	add(impostor, "", l.wrongPassword)
+	if brokers[0].hasACLs {
+		grant(t, "none", rights...)
+	}
+	return jobs
+}
+
+func (w *workload) awaitOffsets(t *testing.T, n *node, want int64) {
+	t.Helper()
+	adm := kadm.NewClient(w.identities[0].client(t, n.at))
+	for _, j := range w.jobs {
+		if j.want != succeeded {
+			continue
+		}
+		await(t, "the commit of "+j.name, func(ctx context.Context) error {
+			if t.Failed() {
+				t.FailNow()
+			}
+			offsets, err := adm.FetchOffsets(ctx, j.name)
+			if got := offsets[w.input][0].At; err == nil && got != want {
+				return fmt.Errorf("the offset is %d, want %d", got, want)
+			}
+			return err
+		})
+	}
+}
+
+// checkResults checks the output, and that only kcoord knows the jobs, and only those with rights.
+func (w *workload) checkResults(t *testing.T, n *node) {
+	groups, transactions, atBrokers := n.ask(t, "groups", "list"), n.ask(t, "txns", "list"), coordinatedByBrokers(t)
+	records := map[string]int{}
+	for _, j := range w.jobs {
+		isAllowed := j.want == succeeded
+		hasWritten := isAllowed && j.output != ""
+		if strings.Contains(groups, j.name) != isAllowed || strings.Contains(transactions, j.name) != hasWritten {
+			t.Fatalf("kcoord's lists are wrong about %s:\n%s%s", j.name, groups, transactions)
+		}
+		if strings.Contains(atBrokers, j.name) {
+			t.Errorf("a broker coordinates %s", j.name)
+		}
+		if hasWritten {
+			records[j.name] = 2 * outputPartitions
+		}
+	}
+	awaitCommitted(t, w.output, records)
+}
+
+// coordinatedByBrokers returns the groups and transactional ids of the brokers' own coordinators.
+func coordinatedByBrokers(t *testing.T) (names string) {
+	await(t, "the brokers' groups and transactions", func(ctx context.Context) error {
+		groups, err := admin.ListGroups(ctx)
+		if err != nil {
+			return err
+		}
+		transactions, err := admin.ListTransactions(ctx, nil, nil)
+		names = fmt.Sprint(groups.Groups(), transactions.TransactionalIDs())
+		return err
+	})
+	return names
+}
+
+// awaitCommitted reads committed records from the brokers, until it has seen each value as often as wanted.
+func awaitCommitted(t *testing.T, topic string, want map[string]int) {
+	t.Helper()
+	reader := withPlain.client(t, brokers[0].at, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	ctx, got := testContext(t), map[string]int{}
+	for !maps.Equal(got, want) {
+		if ctx.Err() != nil {
+			t.Fatalf("the committed records are %v, want %v", got, want)
+		}
+		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got[string(r.Value)]++ })
+	}
+}

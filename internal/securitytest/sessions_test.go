@@ -1,0 +1,222 @@
+//go:build kafka
+
+package securitytest
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/rawclient"
+)
+
+// commitTopic is the topic of commitOffset. A test must create it first.
+const commitTopic = "commits"
+
+// commitOffset commits an offset, and returns the error of the connection or of the response.
+func commitOffset(c *rawclient.Conn, group string) error {
+	resp, err := rawclient.Do(c, rawclient.CommitRequest(group, "", -1, commitTopic, 0, 1, 7, nil), new(kmsg.OffsetCommitResponse))
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+}
+
+// awaitCommit repeats a commit until it has the wanted result.
+func awaitCommit(t *testing.T, c *rawclient.Conn, group string, want error) {
+	t.Helper()
+	await(t, "a commit", func(context.Context) error {
+		err := commitOffset(c, group)
+		if isClosed(err) {
+			t.Fatalf("the connection is closed: %v", err)
+		}
+		if !errors.Is(err, want) {
+			return errors.New(fmt.Sprint("got ", err, ", want ", want))
+		}
+		return nil
+	})
+}
+
+// isClosed reports whether the other side has closed the connection.
+func isClosed(err error) bool {
+	return err != nil && !errors.As(err, new(*kerr.Error)) && !errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+func checkClosed(t *testing.T, c *rawclient.Conn, when string) {
+	t.Helper()
+	if err := commitOffset(c, "intruder"); !isClosed(err) {
+		t.Errorf("%s, the connection stays open: %v", when, err)
+	}
+}
+
+// awaitExpiry sends requests until kcoord closes the connection. The broker sees none after the first one.
+func awaitExpiry(t *testing.T, c *rawclient.Conn) {
+	t.Helper()
+	await(t, "the end of the session", func(context.Context) error {
+		if _, err := rawclient.Do(c, &kmsg.HeartbeatRequest{Group: "expiring"}, new(kmsg.HeartbeatResponse)); !isClosed(err) {
+			return errors.New("the connection is still open")
+		}
+		return nil
+	})
+}
+
+// startWithBystander starts a gateway. The returned function checks that an early connection still works, and that
+// checkClosed has committed nothing.
+func startWithBystander(t *testing.T, settings ...string) (n *node, check func()) {
+	createTopics(t, 1, commitTopic)
+	n = startGateway(t, settings...)
+	bystander := withPlain.on("SECURE").connect(t, n.at)
+	awaitCommit(t, bystander, "bystander", nil)
+	return n, func() {
+		t.Helper()
+		must(t, commitOffset(bystander, "bystander"))
+		if strings.Contains(n.ask(t, "groups", "list"), "intruder") {
+			t.Error("a refused connection has committed an offset")
+		}
+	}
+}
+
+func TestFailedLogins(t *testing.T) {
+	t.Parallel()
+	n, check := startWithBystander(t)
+	const secret = "a-wrong-password"
+	for _, i := range []identity{
+		{"CLIENT", "PLAIN", "alice", secret}, {"SECURE", "SCRAM-SHA-512", "alice", secret},
+		{"CLIENT", "SCRAM-SHA-512", "unknown", secret}, {"CLIENT", "GSSAPI", "alice", secret},
+	} {
+		c, err := i.open(n.at)
+		must(t, err)
+		defer c.Close()
+		if got, want := i.authenticate(c), i.try(brokers[0].at); got == nil || got.Error() != fmt.Sprint(want) {
+			t.Errorf("%s: got %v, but from Kafka %v", i, got, want)
+		}
+		checkClosed(t, c, "after a failed login")
+	}
+	for when, i := range map[string]identity{
+		"without SASL":                     withPlain,
+		"without a certificate":            withPlain.on("TLS"),
+		"with a certificate of the issuer": withCertificate.as("issuer"),
+		"with a certificate, but no SASL":  withCertificate.on("SECURE"),
+	} {
+		c, err := i.open(n.at)
+		must(t, err)
+		defer c.Close()
+		checkClosed(t, c, when)
+	}
+	if check(); strings.Contains(n.log(t), secret) {
+		t.Error("the log shows a password")
+	}
+}
+
+func TestExpiredSession(t *testing.T) {
+	t.Parallel()
+	n, check := startWithBystander(t, "authorization.cache.allow.ms=600000")
+	alice := withPlain.on("REAUTH")
+	renewed, changed, direct := alice.connect(t, n.at), alice.connect(t, n.at), alice.connect(t, brokers[0].at)
+	awaitExpiry(t, alice.connect(t, n.at))
+
+	must(t, alice.authenticate(renewed))
+	must(t, commitOffset(renewed, "renewed"))
+
+	other := alice.as("admin")
+	if got, want := other.authenticate(changed), other.authenticate(direct); got == nil || got.Error() != fmt.Sprint(want) {
+		t.Errorf("a changed principal got %v, but from Kafka %v", got, want)
+	}
+	checkClosed(t, changed, "after a change of the principal")
+	check()
+}
+
+func TestRevokedRights(t *testing.T) {
+	t.Parallel()
+	n, check := startWithBystander(t, "authorization.cache.allow.ms=300", "authorization.cache.deny.ms=100")
+	user := withOAuth.as(unique("revoked"))
+	c := user.connect(t, n.at)
+	awaitCommit(t, c, "bystander", kerr.GroupAuthorizationFailed)
+	grant(t, user.user, onGroup("bystander", kmsg.ACLOperationRead))
+	awaitCommit(t, c, "bystander", kerr.TopicAuthorizationFailed)
+	grant(t, user.user, onTopic(commitTopic, kmsg.ACLOperationRead))
+	awaitCommit(t, c, "bystander", nil)
+
+	revoke(t, user.user)
+	if err := commitOffset(user.connect(t, n.at), "bystander"); !errors.Is(err, kerr.GroupAuthorizationFailed) {
+		t.Errorf("a new connection got %v", err)
+	}
+	awaitCommit(t, c, "bystander", kerr.GroupAuthorizationFailed)
+	check()
+}
+
+func TestCertificateReload(t *testing.T) {
+	t.Parallel()
+	store := filepath.Join(t.TempDir(), "store.pem")
+	must(t, os.Symlink(file("server.pem"), store))
+	n, check := startWithBystander(t, "ssl.keystore.location="+store)
+	must(t, errors.Join(os.Symlink(file("admin.pem"), store+".new"), os.Rename(store+".new", store), n.Signal(syscall.SIGHUP)))
+	for _, i := range []identity{withCertificate, withPlain.on("SECURE")} {
+		await(t, "the new certificate", func(context.Context) error {
+			c := i.connect(t, n.at)
+			defer c.Close()
+			must(t, commitOffset(c, "reloaded"))
+			if subject := c.Conn.(*tls.Conn).ConnectionState().PeerCertificates[0].Subject; subject.CommonName != "admin" {
+				return fmt.Errorf("%s shows %s", i.listener, subject)
+			}
+			return nil
+		})
+	}
+	check()
+}
+
+// TestStrangers sends garbage and huge requests before authentication.
+func TestStrangers(t *testing.T) {
+	t.Parallel()
+	n, check := startWithBystander(t)
+	const size, allocated = 100_000_000, "go_memstats_alloc_bytes_total"
+	beginnings := [][]byte{[]byte("GET / HTTP/1.1\r\n\r\n"), bytes.Repeat([]byte{0xff}, 64), {0, 0, 0, 3, 1, 2, 3}, {0x16, 3, 1, 0xff, 0xff}}
+	handshake := rawclient.Formatter.AppendRequest(nil, &kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"}, 1)
+	beginnings = append(beginnings, binary.BigEndian.AppendUint32(handshake, size)) // a raw token
+	for _, key := range []kmsg.Key{kmsg.JoinGroup, kmsg.Produce, kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate} {
+		frame := rawclient.Formatter.AppendRequest(nil, key.Request(), 1)
+		binary.BigEndian.PutUint32(frame, size)
+		beginnings = append(beginnings, frame)
+	}
+	before, zeros := n.metric(t, allocated), make([]byte, size)
+	var strangers sync.WaitGroup
+	defer strangers.Wait()
+	for _, target := range []struct {
+		listener string
+		tls      *tls.Config
+	}{{"CLIENT", nil}, {"TLS", nil}, {"SECURE", withPlain.on("SECURE").tls()}} {
+		for _, beginning := range beginnings {
+			nc, err := dialRetriably(t.Context(), n.at[target.listener], target.tls)
+			must(t, err)
+			strangers.Go(func() {
+				defer nc.Close()
+				nc.SetDeadline(time.Now().Add(waitLimit))
+				if _, err := io.Copy(nc, &net.Buffers{beginning, zeros}); !isClosed(err) {
+					t.Errorf("%s does not close the connection after %q: %v", target.listener, beginning, err)
+				}
+			})
+		}
+	}
+	check()
+	strangers.Wait()
+	check()
+	grown := n.metric(t, allocated) - before
+	if t.Logf("kcoord has allocated %.1f MB", grown/1e6); grown > size/2 {
+		t.Error("the strangers cost too much memory")
+	}
+}
