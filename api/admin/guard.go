@@ -56,8 +56,7 @@ func (g guard) handler(method string, serve func(grpc.ServerStream) error) grpc.
 			g.refusals.Warn().Str("call", path.Base(method)).EmbedObject(auditCaller(call.ctx)).Msgf("refused a call of the admin API: %s", s.Message())
 		case codes.Unavailable, codes.Canceled, codes.DeadlineExceeded, codes.Internal, codes.Unknown:
 			if call.isChange {
-				audit.Line(g.log, "unconfirmed").Str("call", path.Base(method)).EmbedObject(auditCaller(call.ctx)).Str("error", s.Message()).
-					Msg("a change ended with an error, but it may have taken effect")
+				audit.Unconfirmed(g.log, auditCaller(call.ctx), path.Base(method), err)
 			}
 		}
 		return err

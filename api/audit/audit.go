@@ -40,6 +40,11 @@ func Line(log zerolog.Logger, subject string) *zerolog.Event {
 	return log.Log().Str(zerolog.LevelFieldName, zerolog.LevelInfoValue).Str("audit", subject)
 }
 
+// Unconfirmed logs a request for a change whose outcome is unknown.
+func Unconfirmed(log zerolog.Logger, by Caller, call string, err error) {
+	Line(log, "unconfirmed").Str("call", call).EmbedObject(by).Err(err).Msg("a change ended with an error, but it may have taken effect")
+}
+
 // maxChanges is the highest number of partitions in one line of the log. The line also contains a command that restores
 // their offsets, which must not be too long for a shell.
 const maxChanges = 100

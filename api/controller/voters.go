@@ -24,6 +24,8 @@ func (s *session) addVoter(ctx context.Context, req *kmsg.AddRaftVoterRequest) k
 	}
 	if err == nil {
 		audit.VoterAdded(s.log, s.caller, m.Node)
+	} else if errors.Is(err, quorum.ErrTimedOut) || errors.Is(err, quorum.ErrNotLeader) {
+		audit.Unconfirmed(s.log, s.caller, "AddRaftVoter", err)
 	}
 	return &kmsg.AddRaftVoterResponse{ErrorCode: errorCode(err), ErrorMessage: errorMessage(err)}
 }
@@ -35,6 +37,8 @@ func (s *session) removeVoter(ctx context.Context, req *kmsg.RemoveRaftVoterRequ
 	}
 	if err == nil {
 		audit.VoterRemoved(s.log, s.caller, req.VoterID)
+	} else if errors.Is(err, quorum.ErrTimedOut) || errors.Is(err, quorum.ErrNotLeader) {
+		audit.Unconfirmed(s.log, s.caller, "RemoveRaftVoter", err)
 	}
 	return &kmsg.RemoveRaftVoterResponse{ErrorCode: errorCode(err), ErrorMessage: errorMessage(err)}
 }
@@ -48,6 +52,9 @@ func (s *session) updateVoter(ctx context.Context, req *kmsg.UpdateRaftVoterRequ
 	if err == nil {
 		versions := quorum.Range{Min: req.KRaftVersionFeature.MinSupportedVersion, Max: req.KRaftVersionFeature.MaxSupportedVersion}
 		err = s.replica.UpdateVoter(ctx, int64(req.CurrentLeaderEpoch), m, versions)
+	}
+	if err == nil {
+		audit.Line(s.log, "quorum").EmbedObject(s.caller).Str("undo", "not needed: a running voter restores its endpoints").Msgf("updated the endpoints of node %d", m.Node)
 	}
 	status := s.replica.Status()
 	leader := kmsg.UpdateRaftVoterResponseCurrentLeader{LeaderID: -1, LeaderEpoch: int32(status.Term)}

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
@@ -38,19 +39,23 @@ func (k *call) writeTxnMarkers(body []byte) error {
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
+	by, err := k.c.caller()
+	if err != nil {
+		return err
+	}
 	codes, err := k.forwardMarkers(req)
 	if denial, ok := errors.AsType[*access.Denial](err); ok {
 		k.completeWith(k.writeTxnMarkersResponse(req, nil, denial.Code))
 		return nil
 	}
 	if err == nil {
-		k.writeGroupMarkers(req, codes)
+		k.writeGroupMarkers(req, codes, by)
 	}
 	return err
 }
 
 // writeGroupMarkers writes the markers for kcoord's groups, and adds their results to the broker's codes.
-func (k *call) writeGroupMarkers(req *kmsg.WriteTxnMarkersRequest, codes map[markerKey]int16) {
+func (k *call) writeGroupMarkers(req *kmsg.WriteTxnMarkersRequest, codes map[markerKey]int16, by audit.Caller) {
 	var local []kmsg.WriteTxnMarkersRequestMarker // the markers for kcoord's groups, each for one partition
 	for _, m := range req.Markers {
 		for _, t := range m.Topics {
@@ -85,6 +90,8 @@ func (k *call) writeGroupMarkers(req *kmsg.WriteTxnMarkersRequest, codes map[mar
 			Producer: marker.ProducerID, Epoch: marker.ProducerEpoch, Commit: marker.Committed, CoordinatorEpoch: marker.CoordinatorEpoch,
 			TransactionVersion: int16(marker.TransactionVersion),
 		}
+		audit.Line(k.c.srv.o.Log, "transactions").Int64("producerId", m.Producer).Bool("commit", m.Commit).Int32("shard", marker.Topics[0].Partitions[0]).
+			EmbedObject(by).Str("undo", "not possible").Msg("passed a client's transaction marker to the groups")
 		k.c.transactions().Marker(marker.Topics[0].Partitions[0], m, func(resp group.Response, err error) { k.completePart(i, resp, err) })
 	}
 }
