@@ -39,7 +39,7 @@ func (*counter) Marker(_ int32, m group.Marker, reply func(group.Response, error
 
 func (*counter) Partitions() int32 { return 2 }
 
-// lossyConn drops what is written to it while it is cut.
+// lossyConn drops all writes while it is cut.
 type lossyConn struct {
 	net.Conn
 	isCut atomic.Bool

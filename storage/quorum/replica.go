@@ -53,7 +53,7 @@ type Replica struct {
 	peers    map[uint64]*peer
 	encoded  []byte             // reused by send
 	warned   map[string]instant // when each recent warning was logged
-	advanced chan struct{}      // closed by the next advance; nil if nobody waits
+	advanced chan struct{}      // closed by the next advance; nil without waiters
 }
 
 // Open starts a replica. Options.Lead may be called before Open returns.
