@@ -122,7 +122,9 @@ func TestRestartStaticMember(t *testing.T) {
 			g.join(c, "instance-of-"+c)
 		}
 		before := g.waitBalanced()
-		g.consumed(records)
+		// A member may not know its generation yet. It does after it has committed new records.
+		must(t, g.kcoord.produce(t.Context(), g.kcoord.client(), topic, partitions, 5))
+		g.consumed(records + 5)
 		generation := g.members["anna"].generation()
 
 		g.leave("ben")
@@ -143,7 +145,7 @@ func TestRestartStaticMember(t *testing.T) {
 		if err := g.kcoord.produce(t.Context(), g.kcoord.client(), topic, partitions, 5); err != nil {
 			t.Fatal(err)
 		}
-		g.consumed(records + 5)
+		g.consumed(records + 10)
 		after := g.waitBalanced()
 		for _, c := range g.clients() {
 			was, is := before.member(t, c), after.member(t, c)

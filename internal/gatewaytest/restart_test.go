@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -121,9 +122,26 @@ func batch() []byte {
 	return recordbatch.Encode(nil, h, []recordbatch.Record{{Value: []byte{}}})
 }
 
+// knownEverywhere waits until each broker has learned about a new topic from the controller.
+func knownEverywhere(t *testing.T, topic string) {
+	t.Helper()
+	cl := client(t)
+	for _, id := range brokers {
+		await(t, fmt.Sprintf("broker %d knows %s", id, topic), func(ctx context.Context) error {
+			req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
+			resp, err := req.RequestWith(ctx, cl.Broker(int(id)))
+			if err != nil {
+				return err
+			}
+			return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+		})
+	}
+}
+
 // TestEndpoints checks that Produce and Fetch responses name a new leader with its address at kcoord.
 func TestEndpoints(t *testing.T) {
 	topic(t, "endpoints", 1, 1)
+	knownEverywhere(t, "endpoints")
 	got, err := kadm.NewClient(client(t)).ListTopics(t.Context(), "endpoints")
 	if err != nil {
 		t.Fatal(err)
