@@ -237,13 +237,18 @@ func TestRetriedProduceStaysInOrder(t *testing.T) {
 	}
 }
 
-// TestProduceNullRecords checks that a request with null for records is forwarded. The broker refuses all of it.
+// TestProduceNullRecords checks that a request with null for records reaches neither the broker nor the transaction.
+// Kafka would write the other records.
 func TestProduceNullRecords(t *testing.T) {
-	c, id, x, p, b := newProducer(t)
+	s := newNodeServer(t, asKafka)
+	id, c, x := s.topic("t"), s.client(), "x"
+	p, b := begin(c, x), s.fakeBroker(t)
 	req := produce(&x, records(p, true), to("t", id, 0, 1))
 	req.Topics[0].Partitions[1].Records = nil
-	do[*kmsg.ProduceResponse](c, 12, req)
-	if got, _ := b.last(); got == nil || len(got.Topics[0].Partitions) != 2 {
+	other := s.client()
+	other.send(12, req)
+	other.closed()
+	if got, _ := b.last(); got != nil {
 		t.Errorf("the broker got %+v", got)
 	}
 	if d := describe(c, x); d.State != "Empty" {

@@ -101,8 +101,9 @@ func (c *ProduceChecker) brokerVersion(version int16) int16 {
 
 func (c *ProduceChecker) check(client Client, version int16, p *Produce) error {
 	req := p.request
-	if hasNullRecords(req) { // the broker refuses the whole request
-		return nil
+	// Kafka may write the other records and never answer. The transaction would then wait for that response.
+	if hasNullRecords(req) && slices.ContainsFunc(req.Topics, hasTransactionalRecords) {
+		return wire.ErrMalformed
 	}
 	if keepLastOfEach(req) {
 		p.changed = true
