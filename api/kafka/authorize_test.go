@@ -140,6 +140,43 @@ func TestDeniedTopicDoesNotReachCoordinator(t *testing.T) {
 	c.closed()
 }
 
+// clientOfScript returns a client, and the broker's end of its connection.
+func (s *testServer) clientOfScript() (*client, net.Conn) {
+	here, there := net.Pipe()
+	toBroker, broker := net.Pipe()
+	s.t.Cleanup(func() { here.Close(); broker.Close() })
+	dial := func(context.Context, int32, *x509.Certificate) (net.Conn, error) { return toBroker, nil }
+	s.srv.start(newConn(s.srv, there, &port{node: -1, listener: &Listener{Authorize: true, Dial: dial}}))
+	return &client{t: s.t, nc: here}, broker
+}
+
+func TestUnansweredTestRequestIsLogged(t *testing.T) {
+	s := newTestServer(t, replyOK)
+	c, broker := s.clientOfScript()
+	c.send(4, heartbeatOf("g"))
+	readFrame(broker)
+	broker.Close()
+	c.closed()
+	if log := s.log.await(t, "has closed the connection"); strings.Contains(log, "idle") {
+		t.Error(log)
+	}
+}
+
+// TestStrayResponseGrantsNothing has a broker that answers an earlier request, such as a Produce with acks=0. The client
+// has chosen the correlation id of the previous test request for it.
+func TestStrayResponseGrantsNothing(t *testing.T) {
+	c, broker := newTestServer(t, replyOK).clientOfScript()
+	permission := (&kmsg.HeartbeatResponse{Version: 2}).AppendTo(nil)
+	id := c.send(4, heartbeatOf("own"))
+	previous, _ := readFrame(broker)
+	broker.Write(answerTo(previous, permission))
+	recv[*kmsg.HeartbeatResponse](c, id, &kmsg.HeartbeatRequest{Version: 4})
+	c.send(4, heartbeatOf("foreign"))
+	readFrame(broker)
+	broker.Write(answerTo(previous, permission))
+	c.closed()
+}
+
 // relayingLeader passes relayed requests to a server.
 type relayingLeader struct {
 	Leader

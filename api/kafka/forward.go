@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"time"
 
@@ -169,7 +170,9 @@ func (o ownRequests) Ask(req kmsg.Request) (kmsg.Response, error) {
 	}
 	limit := time.AfterFunc(askTimeout, func() { c.close(errBrokerSlow) })
 	defer limit.Stop()
-	return c.broker.Exchange(&wire.Header{ClientID: []byte(o.clientID)}).Ask(req, func(int) error { return nil })
+	// The client cannot guess this id. So the response to one of its own requests cannot pass for a permission.
+	h := wire.Header{ClientID: []byte(o.clientID), CorrelationID: rand.Int32()}
+	return c.broker.Exchange(&h).Ask(req, func(int) error { return nil })
 }
 
 func (c *conn) awaitForwarded() error {
@@ -241,7 +244,7 @@ func (c *conn) BrokerLost(err error) {
 func (c *conn) brokerLostError(err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if errors.Is(err, io.EOF) && c.forwarded == 0 && !c.isTranslating() {
+	if errors.Is(err, io.EOF) && c.forwarded == 0 && !c.isTranslating() && !c.broker.IsAsking() {
 		return errBrokerIdle
 	}
 	return fmt.Errorf("%w: %w", proxy.ErrBroker, err)

@@ -26,6 +26,9 @@ func (b *BrokerConn) Exchange(h *wire.Header) Exchange {
 	return Exchange{b, kmsg.NewRequestFormatter(kmsg.FormatterClientID(string(h.ClientID))), h.CorrelationID}
 }
 
+// IsAsking reports whether an Exchange waits for the start of a response.
+func (b *BrokerConn) IsAsking() bool { return b.asking.Load() }
+
 // Tell sends a request that has no response.
 func (e Exchange) Tell(req kmsg.Request) error {
 	return e.b.Send(e.format.AppendRequest(nil, req, e.correlationID))
