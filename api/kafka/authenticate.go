@@ -16,11 +16,11 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// Most frames before authentication are short. Only maxLargeLogins connections at a time may send longer ones, so that
-// many strangers together cannot fill the memory.
+// Most frames before authentication are short. Longer ones share largeLoginBytes, so that many strangers together cannot
+// fill the memory.
 const (
 	smallLoginBytes = 16 << 10
-	maxLargeLogins  = 32
+	largeLoginBytes = 16 << 20
 )
 
 var (
@@ -133,7 +133,7 @@ func (c *conn) admitLogin(n int) error {
 	switch {
 	case n > c.srv.limits.Load().MaxSASLBytes:
 		return errLoginTooLarge
-	case n > smallLoginBytes && !c.srv.memory.logins.add(c):
+	case n > smallLoginBytes && !c.srv.memory.logins.add(c, n):
 		return errLargeLogins
 	}
 	return nil

@@ -177,6 +177,9 @@ func TestSASLErrorsReachTheClient(t *testing.T) {
 		if log := s.log.await(t, "wrong password"); strings.Contains(log, "secret") {
 			t.Errorf("the log shows the token: %s", log)
 		}
+		if code := s.connect().logIn("more").handshake(1, "PLAIN"); code != 34 {
+			t.Errorf("handshake during an exchange: code %d", code)
+		}
 		// After the authentication, these requests fail but do not end the connection.
 		c := s.connect().logIn("more", "ok")
 		if a, h := c.authenticate(1, "ok").ErrorCode, c.handshake(1, "PLAIN"); a != 34 || h != 34 {
@@ -241,6 +244,15 @@ func TestSessionLifetime(t *testing.T) {
 	})
 }
 
+func TestSessionExpiresDuringRequest(t *testing.T) {
+	runWithSASL(t, 5*time.Second, func(t *testing.T, s saslServer) {
+		c, request := s.connect().logIn("ok"), frame(1, heartbeatOf("g"))
+		c.nc.Write(request[:len(request)-1])
+		time.Sleep(6 * time.Second) // fake time
+		c.isClosedBy(request[len(request)-1:])
+	})
+}
+
 func TestLargeFramesOfStrangers(t *testing.T) {
 	runWithSASL(t, 0, func(t *testing.T, s saslServer) {
 		tooLarge := binary.BigEndian.AppendUint32(nil, 512<<10+1)
@@ -251,14 +263,20 @@ func TestLargeFramesOfStrangers(t *testing.T) {
 		raw.isClosedBy(append(tooLarge, 0))
 
 		large := "more" + strings.Repeat(".", smallLoginBytes)
-		var last *client
-		for range maxLargeLogins {
-			last = s.connect().logIn(large)
+		largest := frame(1, &kmsg.ApiVersionsRequest{})
+		binary.BigEndian.PutUint32(largest, 512<<10)
+		for range largeLoginBytes / (512 << 10) {
+			s.connect().nc.Write(largest)
 		}
-		s.connect().logIn().isClosedBy(frame(1, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte(large)}))
+		synctest.Wait()
+		s.connect().isClosedBy(largest)
 		s.connect().logIn("ok").isServed()
-		last.authenticate(1, "ok")
-		last.isServed()
+		synctest.Wait()
+		before := len(s.srv.connections())
+		s.connect().logIn(large, "ok").isServed()
+		if synctest.Wait(); len(s.srv.connections()) != before {
+			t.Error("a client with a long token did not take the place of one stranger")
+		}
 
 		// The first request after the authentication may have any size.
 		sync := &kmsg.SyncGroupRequest{Group: "g", GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberAssignment: make([]byte, 1<<20)}}}

@@ -193,6 +193,11 @@ func (c *conn) gather(a *api, h *wire.Header, n int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.session != nil { // the session may have expired since the header arrived
+		if err := c.session.Admit(h.Key); err != nil {
+			return nil, err
+		}
+	}
 	h.Parse(b) // again, because the buffer may have moved
 	if h.Version >= a.flexible && h.Version <= a.max {
 		if whole, err := h.ParseTags(b); err != nil || !whole {

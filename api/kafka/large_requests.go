@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -34,7 +33,10 @@ type memory struct {
 }
 
 func newMemory() memory {
-	return memory{elements: semaphore.NewWeighted(totalElements), buffers: semaphore.NewWeighted(wire.MaxBufferMemory)}
+	return memory{
+		elements: semaphore.NewWeighted(totalElements), buffers: semaphore.NewWeighted(wire.MaxBufferMemory),
+		logins: largeLogins{sizes: map[*conn]int{}},
+	}
 }
 
 // reserve waits until there is memory for a request with this number of elements. The caller must call release when the
@@ -58,19 +60,28 @@ func (m *memory) reserve(ctx context.Context, elements int) (release func(), err
 // largeLogins contains the strangers that have sent a frame of more than smallLoginBytes.
 type largeLogins struct {
 	mu    sync.Mutex
-	conns []*conn
+	sizes map[*conn]int // of the largest frame
 }
 
-// add returns false if there are too many such strangers.
-func (l *largeLogins) add(c *conn) bool {
+// add reports whether there is room for a frame of n bytes. To make room, it closes the stranger with the largest frame.
+// Otherwise a few strangers could lock out all clients with long tokens.
+func (l *largeLogins) add(c *conn, n int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.conns = slices.DeleteFunc(l.conns, func(o *conn) bool { return o == c || !o.isStranger() || o.endError() != nil })
-	if len(l.conns) >= maxLargeLogins {
-		return false
+	l.sizes[c] = max(l.sizes[c], min(n, largeLoginBytes))
+	total, largest := 0, c
+	for o, size := range l.sizes {
+		if !o.isStranger() || o.endError() != nil {
+			delete(l.sizes, o)
+		} else if total += size; size > l.sizes[largest] {
+			largest = o
+		}
 	}
-	l.conns = append(l.conns, c)
-	return true
+	if total <= largeLoginBytes {
+		return true
+	}
+	largest.close(errLargeLogins)
+	return largest != c
 }
 
 // gatherValid reads a whole request of n bytes, checks its layout, and reserves memory for its elements like

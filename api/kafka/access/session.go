@@ -126,7 +126,10 @@ func (s *Session) Handle(req kmsg.Request) (kmsg.Response, error) {
 
 func (s *Session) handshake(req *kmsg.SASLHandshakeRequest) (kmsg.Response, error) {
 	if s.hasHandshake {
-		if err := s.confirm(); err != nil {
+		switch err := s.confirm(); {
+		case errors.Is(err, errUnfinished):
+			return &kmsg.SASLHandshakeResponse{ErrorCode: kerr.IllegalSaslState.Code}, err
+		case err != nil:
 			return nil, err
 		}
 	}
