@@ -225,7 +225,8 @@ func (c *conn) markAnswered(size, correlationID int32) *call {
 // directly. Earlier requests for kcoord still get their responses, unless they are parked.
 func (c *conn) BrokerLost(err error) {
 	if !errors.Is(err, wire.ErrMismatch) {
-		if n := c.srv.o.Upstream.Node(c.port.node); n != nil && !c.isStranger() { // a failed login says nothing about the broker
+		// A failed login is no sign of a restarted broker. Neither is a connection that kcoord has closed itself.
+		if n := c.srv.o.Upstream.Node(c.port.node); n != nil && !c.isStranger() && !errors.Is(err, net.ErrClosed) {
 			n.Lost()
 		}
 		err = c.brokerLostError(err)
