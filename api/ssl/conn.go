@@ -62,6 +62,8 @@ func (s *Stores) handshake(ctx context.Context, c *Conn) (*Conn, error) {
 		err = s.settings.errorf("%w: add the host to the certificate, or set $endpoint.identification.algorithm to an empty value", err)
 	case errors.As(err, new(tls.RecordHeaderError)):
 		err = fmt.Errorf("%w: use the same security protocol on both sides", err)
+	case err.Error() == "local error: tls: bad record MAC": // OpenSSL does not encrypt its alert about a bad certificate
+		err = fmt.Errorf("%w: check that the other side trusts kcoord's certificate for this host name", err)
 	}
 	return nil, fmt.Errorf("the TLS handshake failed: %w", err)
 }
