@@ -62,6 +62,10 @@ func All(ctx context.Context, planned config.Config, cluster string) []Finding {
 	for _, l := range planned.Listeners {
 		c.port(ctx, l)
 	}
+	for _, warning := range planned.Warnings {
+		c.add(Warn, "Check kcoord's settings: %s.", warning)
+	}
+	c.adminAPI()
 	c.folder()
 	c.keystores()
 	if !c.connect(ctx) {

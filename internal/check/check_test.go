@@ -211,3 +211,13 @@ func TestCertificateExpiry(t *testing.T) {
 		expect(t, all, want, "The certificate in ssl.keystore")
 	}
 }
+
+// TestUnsafeSettings expects the same warnings and refusals as from kcoord serve.
+func TestUnsafeSettings(t *testing.T) {
+	ca, broker := ssltest.NewCA(t, "ca"), "upstream="+freeport.Address()
+	all := run(t, broker, "admin=:0", "listeners=SSL://127.0.0.1:0", "ssl.client.auth=required",
+		"ssl.keystore.location="+ca.Issue(t, "server").Keystore, "ssl.truststore.location="+ca.Truststore)
+	expect(t, all, Warn, "sees all clients of listener SSL as User:ANONYMOUS")
+	expect(t, all, Fail, "would be open to the network")
+	expect(t, run(t, broker, "listen=127.0.0.1:0", "admin.tokens.file="+t.TempDir()), Fail, "admin.tokens.file")
+}

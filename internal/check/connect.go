@@ -45,9 +45,13 @@ func (c *checker) connect(ctx context.Context) bool {
 // logIn connects to the first broker that responds. If none does, it adds a finding and returns nil. The argument
 // refusal is the level for missing or wrong credentials.
 func (c *checker) logIn(ctx context.Context, u config.Upstream, refusal Level) (*upstream.Conn, upstream.Account) {
+	note := ""
+	if refusal == Warn {
+		note = " Only this check needs the login; a sidecar works without it."
+	}
 	a, err := account.Open(u, ssl.Open)
 	if err != nil {
-		c.add(refusal, "kcoord cannot log in on %s to check it: %v.", u.Servers[0], err)
+		c.add(refusal, "kcoord cannot log in on %s: %v.%s", u.Servers[0], err, note)
 		return nil, a
 	}
 	for i, addr := range u.Servers {
@@ -60,7 +64,7 @@ func (c *checker) logIn(ctx context.Context, u config.Upstream, refusal Level) (
 			return conn, a
 		}
 		if login, ok := errors.AsType[*upstream.LoginError](err); ok {
-			c.add(refusal, "kcoord cannot log in on %s with its upstream.* settings to check it: %v.", addr, login)
+			c.add(refusal, "kcoord cannot log in on %s with its upstream.* settings: %v.%s", addr, login, note)
 			break
 		}
 		level := Fail

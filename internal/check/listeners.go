@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/internal/account"
@@ -36,6 +37,22 @@ func (c *checker) port(ctx context.Context, l config.Listener) {
 	}
 	if host, _, err := net.SplitHostPort(advertisedBy(l)); l.GatewayListen.Empty() && (err != nil || host == "" || net.ParseIP(host).IsUnspecified()) {
 		c.add(Fail, "Clients cannot connect to %s. Set the address at which they reach this machine with --advertise HOST:PORT.", advertisedBy(l))
+	}
+}
+
+// adminAPI checks that the admin API is protected if it listens beyond loopback. Otherwise kcoord does not start.
+func (c *checker) adminAPI() {
+	if c.config.AdminTokens != "" {
+		if _, err := admin.OpenTokens(c.config.AdminTokens); err != nil {
+			c.add(Fail, "%v.", err)
+		}
+		return
+	}
+	if c.config.Admin == "" || c.config.AdminSSL.HasKeystore() {
+		return
+	}
+	if at, err := net.ResolveTCPAddr("tcp", c.config.Admin); err == nil && !at.IP.IsLoopback() {
+		c.add(Fail, "The admin API on %s would be open to the network. Use a loopback address with --admin, or set admin.tokens.file and admin.ssl.keystore.location.", c.config.Admin)
 	}
 }
 
@@ -110,7 +127,7 @@ func (c *checker) advertised(ctx context.Context, l config.Listener, brokers []k
 		at = append(at, fmt.Sprintf("%d at %s", b.NodeID, addressOf(b)))
 	}
 	if len(at) == 1 {
-		c.add(Warn, "The broker does not advertise kcoord's address (broker %s), so clients would bypass kcoord. To let kcoord take over, set advertised.listeners=%s://%s at the broker and restart it.", at[0], l.Name, advertisedBy(l))
+		c.add(Warn, "The broker does not advertise kcoord's address (broker %s), so clients would bypass kcoord. To let kcoord take over, replace this address with %s in the broker's advertised.listeners, and restart the broker.", at[0], advertisedBy(l))
 		return
 	}
 	c.add(Fail, "None of the brokers (%s) advertises kcoord's address, %s, so clients would bypass kcoord. Set advertised.listeners of the broker behind kcoord to this address, or run kcoord as a gateway (gateway.listen).",

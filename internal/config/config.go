@@ -133,6 +133,7 @@ func Load(sources Sources) (Config, error) {
 		return Config{}, err
 	}
 	c.Ignored = slices.Sorted(maps.Keys(ignored))
+	c.warnOfIgnoredListeners()
 	for name := range settings {
 		if k, _ := findKey(name); k.Unsupported {
 			c.Unsupported = append(c.Unsupported, name)

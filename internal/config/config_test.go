@@ -92,7 +92,7 @@ func TestInvalidSettings(t *testing.T) {
 			`config: group.min.session.timeout.ms = 1800001 in a.properties line 1: must be at most 1800000, the value of group.max.session.timeout.ms`},
 		"no such file":            {Sources{Properties: "none.properties"}, "", `config: cannot read none.properties: no such file or directory`},
 		"not YAML":                {yaml, "a: b: c", `config: a.yaml: mapping values are not allowed in this context`},
-		"not a mapping":           {yaml, "hello", `config: a.yaml line 1: the file must contain keys with values, for example "listen: 127.0.0.1:9092"`},
+		"not a mapping":           {yaml, "hello", `config: a.yaml line 1: the file must be YAML with keys and values, for example "listen: 127.0.0.1:9092"`},
 		"not an escape":           {properties, `listen=\u12`, `config: a.properties line 1: \u needs four hexadecimal digits`},
 		"duplicate":               {yaml, "group:\n  max.size: 5\n  max:\n    size: 6", `config: a.yaml line 4: group.max.size was already set in line 2`},
 		"two documents":           {yaml, "listen: a:1\n---\nadmin: a:2", `config: a.yaml line 2: the file has a second document: put all settings into one`},

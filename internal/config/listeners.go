@@ -133,6 +133,9 @@ func (c *Config) resolveListeners() error {
 		if err := l.checkSecurity(); err != nil {
 			return err
 		}
+		if l.Protocol == SSL && l.SSL.ChecksClients() && l.Upstream.Servers != nil && l.Upstream.Protocol == Plaintext {
+			c.Warnings = append(c.Warnings, fmt.Sprintf("the broker sees all clients of listener %s as %s, because its upstream is PLAINTEXT", l.Name, ssl.Anonymous))
+		}
 	}
 	if c.listeners == nil && !first.Protocol.HasTLS() && (first.SSL.HasKeystore() || first.SSL.ChecksClients()) {
 		return errors.New("config: the settings ssl.* have no effect without a TLS listener: set listeners to SSL://HOST:PORT or SASL_SSL://HOST:PORT")
@@ -219,7 +222,7 @@ func (l Listener) checkSecurity() error {
 	case !slices.Contains(protocols, l.Protocol):
 		return fmt.Errorf("config: listener %s has no security protocol: add it to listener.security.protocol.map, for example as %[1]s:SASL_SSL", l.Name)
 	case l.Protocol.HasTLS() && !l.SSL.HasKeystore():
-		return fmt.Errorf("config: listener %s uses TLS but has no key store: set ssl.keystore.location, or choose another protocol with listeners", l.Name)
+		return fmt.Errorf("config: listener %s uses TLS but has no key store: set ssl.keystore.location with --config or --set (not --properties), or choose another protocol with listeners", l.Name)
 	case up.Servers == nil: // the command decides whether it needs a broker
 		return nil
 	case l.Protocol.HasSASL() != up.Protocol.HasSASL():
@@ -230,4 +233,13 @@ func (l Listener) checkSecurity() error {
 			"set upstream.issuer.ssl.keystore.location to a certificate authority that the broker trusts", l.Name)
 	}
 	return nil
+}
+
+// warnOfIgnoredListeners warns if a properties file seems to be written for kcoord, because it names the upstream.
+// Its author may expect TLS on a port that has none.
+func (c *Config) warnOfIgnoredListeners() {
+	if c.listeners == nil && c.settings["upstream.bootstrap.servers"].properties && slices.Contains(c.Ignored, "listeners") {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("the settings listeners and ssl.* in a properties file are the broker's, so kcoord listens on %s://%s: "+
+			"if they are meant for kcoord, move them to a YAML file (--config)", c.Listeners[0].Protocol, c.Listen))
+	}
 }

@@ -149,3 +149,11 @@ func TestReadClientProperties(t *testing.T) {
 		t.Errorf("%+v, %v", up, err)
 	}
 }
+
+func TestOwnListenersInPropertiesCauseWarning(t *testing.T) {
+	for text, want := range map[string]int{"listeners=SSL://:1\nupstream=b:1": 1, "listeners=SSL://:1": 0, "upstream=b:1": 0} {
+		if c := load(t, Sources{Properties: write(t, t.TempDir(), "a.properties", text)}); len(c.Warnings) != want {
+			t.Errorf("%q: warnings %q", text, c.Warnings)
+		}
+	}
+}

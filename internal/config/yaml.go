@@ -73,7 +73,7 @@ func (y *yamlFile) flatten(prefix string, n *yaml.Node) error {
 		return y.add(prefix, strings.Join(items, ","), n)
 	case yaml.ScalarNode:
 		if prefix == "" {
-			return y.errorAt(n, "the file must contain keys with values, for example \"listen: 127.0.0.1:9092\"")
+			return y.errorAt(n, "the file must be YAML with keys and values, for example \"listen: 127.0.0.1:9092\"")
 		}
 		value := n.Value
 		if n.Tag == "!!null" {

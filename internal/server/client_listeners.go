@@ -56,9 +56,6 @@ func (s *server) openCertificates(l *clientListener) (err error) {
 		}
 	}
 	if !up.Protocol.HasTLS() {
-		if c.Protocol == config.SSL && c.SSL.ChecksClients() && !s.isEmbedded {
-			s.log.Warn().Msgf("the broker sees all clients of listener %s as %s, because its upstream is PLAINTEXT", c.Name, ssl.Anonymous)
-		}
 		return nil
 	}
 	if l.upstreamTLS, err = s.openStores(up.SSL); err != nil || !up.Issuer.HasKeystore() {
