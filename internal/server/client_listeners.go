@@ -29,7 +29,7 @@ type clientListener struct {
 // openClientListener opens a listener's ports and reads its certificates.
 func (s *server) openClientListener(c config.Listener) (err error) {
 	l := &clientListener{config: c}
-	l.Listener = kafka.Listener{Name: c.Name, Advertised: c.Advertise, SASL: c.Protocol.HasSASL(), Authorize: s.config.Authorize, Dial: l.dial}
+	l.Listener = kafka.Listener{Name: c.Name, SASL: c.Protocol.HasSASL(), Authorize: s.config.Authorize, Dial: l.dial}
 	s.clientListeners = append(s.clientListeners, l)
 	setting := "--listen"
 	if !s.config.IsDefault("listeners") {
@@ -39,6 +39,7 @@ func (s *server) openClientListener(c config.Listener) (err error) {
 		return err
 	}
 	s.onClose(func(context.Context) error { l.socket.Close(); return nil }) // needed if the start fails before the listener is served
+	l.Advertised = cmp.Or(c.Advertise, namedAddress(c.Listen, l.socket.Addr()))
 	if !c.GatewayListen.Empty() {
 		if l.Gateway, err = proxy.OpenGateway(gatewayPorts(c.GatewayListen), gatewayPorts(c.GatewayAdvertise), s.log); err != nil {
 			return usererror.Mark(err)
@@ -46,6 +47,17 @@ func (s *server) openClientListener(c config.Listener) (err error) {
 		s.onClose(func(context.Context) error { l.Gateway.Close(); return nil })
 	}
 	return s.openCertificates(l)
+}
+
+// namedAddress returns a listener's host name with the port of its socket, or "" if the listener has no host name.
+// Clients need the name, because they compare it with the certificate.
+func namedAddress(listen string, socket net.Addr) string {
+	host, _, _ := net.SplitHostPort(listen)
+	if host == "" || net.ParseIP(host) != nil {
+		return ""
+	}
+	_, port, _ := net.SplitHostPort(socket.String())
+	return net.JoinHostPort(host, port)
 }
 
 func (s *server) openCertificates(l *clientListener) (err error) {

@@ -2,12 +2,14 @@ package server
 
 import (
 	"crypto/x509"
+	"fmt"
 	"net"
 	"testing"
 	"time"
 
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
+	"github.com/kcoord/kcoord/internal/config"
 )
 
 // TestClientsNeverGetOwnCertificate checks which principal a broker sees on a client's connection.
@@ -37,5 +39,17 @@ func TestClientsNeverGetOwnCertificate(t *testing.T) {
 		if got := ssl.Principal(nc.Peer()); got != tc.want {
 			t.Errorf("the broker sees %s, not %s", got, tc.want)
 		}
+	}
+}
+
+func TestHostNameIsAdvertised(t *testing.T) {
+	s := &server{}
+	if err := s.openClientListener(config.Listener{Listen: "localhost:0"}); err != nil {
+		t.Fatal(err)
+	}
+	l := s.clientListeners[0]
+	defer l.socket.Close()
+	if want := fmt.Sprint("localhost:", l.socket.Addr().(*net.TCPAddr).Port); l.Advertised != want {
+		t.Errorf("advertised %q, not %q", l.Advertised, want)
 	}
 }
