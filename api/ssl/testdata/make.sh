@@ -3,12 +3,20 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 rm -f ./*.p12 ./*.jks
-new="openssl req -x509 -noenc -days 36500"
-$new -newkey rsa:2048 -subj /CN=ca -keyout ca.key -out ca.crt
-$new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -CA ca.crt -CAkey ca.key -keyout plain.key -out leaf.crt -utf8 \
+tmp=$(mktemp -d)
+trap 'rm -r "$tmp"' EXIT
+touch "$tmp/index"
+printf '%s\n' '[ca]' "database=$tmp/index" rand_serial=yes policy=any copy_extensions=copy '[any]' CN=supplied >"$tmp/config"
+new="openssl req -noenc -out $tmp/request"
+# The dates are fixed, so that the tests also pass on a machine whose clock is behind.
+sign="openssl ca -batch -config $tmp/config -name ca -in $tmp/request -outdir $tmp -keyfile $tmp/ca.key -md sha256
+  -preserveDN -notext -startdate 19700101000000Z -enddate 21991231000000Z"
+$new -newkey rsa:2048 -subj /CN=ca -keyout "$tmp/ca.key" -addext basicConstraints=CA:TRUE
+$sign -selfsign -out ca.crt
+$new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -keyout plain.key -utf8 \
   -subj '/DC=org/O=Müller, "A" \+ B=#1 /OU=x+UID=7/CN=alice/emailAddress=a@b/serialNumber=1' \
   -addext basicConstraints=CA:FALSE -addext 'subjectAltName=IP:127.0.0.1,otherName:1.2.3;UTF8:alice'
-rm ca.key
+$sign -cert ca.crt -out leaf.crt
 
 openssl pkcs8 -topk8 -in plain.key -passout pass:key-secret -v2 aes256 -out pbes2.key
 openssl pkcs8 -topk8 -in plain.key -passout pass:key-secret -v1 PBE-SHA1-3DES -out pbes1.key
