@@ -35,7 +35,7 @@ func (a Access) Identifies() bool {
 	return a.Tokens != nil || a.TLS != nil && a.TLS.ClientAuth != tls.NoClientCert
 }
 
-// serverOptions turns on TLS, and limits the memory and the time that a stranger's connection can take.
+// serverOptions turns on TLS, and limits the memory and the time that an unauthenticated connection can use.
 func (a Access) serverOptions() []grpc.ServerOption {
 	options := []grpc.ServerOption{grpc.ConnectionTimeout(10 * time.Second), grpc.MaxHeaderListSize(8 << 10)}
 	if a.TLS != nil {
@@ -69,7 +69,7 @@ var (
 	errNoCertificate = status.Error(codes.Unauthenticated, "the admin API needs a client certificate that it trusts: set --tls-cert")
 )
 
-// authenticate identifies a client. The context valid ends when the client's token is revoked.
+// authenticate identifies a client. The returned context ends when the client's token is revoked.
 func (a Access) authenticate(ctx context.Context) (id identity, valid context.Context, err error) {
 	client, _ := peer.FromContext(ctx)
 	id, valid = identity{mayWrite: !a.ReadOnly}, context.Background()
@@ -147,7 +147,7 @@ func (id identity) checkWrite() error {
 // UserKey is the key of the gRPC metadata in which kcoord's commands send the name of their user.
 const UserKey = "kcoord-user-bin"
 
-// auditCaller returns the client of a gRPC call, as the log of changes shows it.
+// auditCaller returns the client of a gRPC call, as audit lines show it.
 func auditCaller(ctx context.Context) audit.Caller {
 	c := audit.Caller{Principal: identityOf(ctx).principal, User: header(ctx, UserKey)}
 	if p, ok := peer.FromContext(ctx); ok && p.Addr != nil {

@@ -2,6 +2,6 @@
 // requests to the Node, so its responses contain only durable state.
 //
 // Every call passes guard.go, which authenticates and authorizes it before the request is read. A follower does that
-// itself, and forwards the call with the principal. The leader believes this only on a second gRPC server, which gets
-// its connections from the quorum port.
+// itself, and forwards the call with the principal. The leader accepts forwarded principals only on a second gRPC
+// server, which gets its connections from the quorum port.
 package admin

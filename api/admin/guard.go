@@ -16,13 +16,13 @@ import (
 // guard registers services so that each call is authenticated and authorized before its request is read.
 //
 // gRPC's own hooks do not fit. A unary interceptor runs after up to MaxMessage bytes were received. If a tap handle
-// refuses a call, gRPC keeps the call's timer until a deadline that the stranger chooses.
+// refuses a call, gRPC keeps the call's timer until a deadline that the client chooses.
 type guard struct {
 	*grpc.Server
 	authenticate func(context.Context) (id identity, valid context.Context, err error)
 	router       Router // nil if kcoord runs alone
 	log          zerolog.Logger
-	refusals     zerolog.Logger // sampled, because strangers cause these lines
+	refusals     zerolog.Logger // sampled, because anyone can cause these lines
 }
 
 // RegisterService registers all methods as streams. A unary call is a stream with one message in each direction.

@@ -47,8 +47,8 @@ func OpenTokens(file string) (*Tokens, error) {
 	return t, nil
 }
 
-// Reload reads the file again. Even after an error, only the tokens in its valid lines work. Otherwise a typo would
-// keep a removed token alive.
+// Reload reads the file again. If some lines are invalid, it still applies the others. Otherwise a typo would keep a
+// removed token working.
 func (t *Tokens) Reload() (changed bool, err error) {
 	listed, err := readTokens(t.file)
 	t.mu.Lock()

@@ -33,7 +33,7 @@ type brokerConn struct {
 	close func()
 }
 
-// dialBroker returns a connection that ends with ctx at the latest.
+// dialBroker connects to a broker. The connection is closed when ctx ends.
 func dialBroker(ctx context.Context, dial DialFunc, client *x509.Certificate) (*brokerConn, error) {
 	dialCtx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()

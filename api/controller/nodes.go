@@ -16,7 +16,7 @@ var (
 	errNoNode   = errors.New("the other side is not a node of the quorum")
 )
 
-// checkAddress allows only loopback addresses without TLS. It gets the address after the host's name was resolved.
+// checkAddress refuses non-loopback addresses unless TLS is on. The host name is already resolved.
 func (p *Port) checkAddress(_, address string, _ syscall.RawConn) error {
 	if at, err := netip.ParseAddrPort(address); p.options.TLS == nil && (err != nil || !at.Addr().IsLoopback()) {
 		return errNeedsTLS
@@ -27,8 +27,8 @@ func (p *Port) checkAddress(_, address string, _ syscall.RawConn) error {
 // SetNodes replaces Options.Nodes for new connections.
 func (p *Port) SetNodes(principals []string) { p.nodes.Store(&principals) }
 
-// checkNode returns an error unless the other side of a connection may act as a node. Its certificate is verified, or
-// nil.
+// checkNode returns an error unless the other side of a connection may act as a node. The certificate must be verified
+// already. It is nil if the peer has none.
 func (p *Port) checkNode(peer *x509.Certificate) error {
 	if p.options.TLS == nil {
 		return nil

@@ -35,7 +35,7 @@ type Options struct {
 	AuthenticationTimeout time.Duration // for a TLS handshake, and for a SASL login
 	Log                   zerolog.Logger
 
-	// Authorize is true if a broker decides about the rights of tools.
+	// Authorize is true if a broker authorizes the requests of tools.
 	Authorize bool
 	// Nodes lists the principals of the nodes' certificates. If it is empty, every trusted certificate belongs to a node.
 	// With Authorize, only those with this node's subject do.

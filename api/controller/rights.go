@@ -14,7 +14,7 @@ import (
 
 var errBroker = errors.New("cannot ask a broker about the client's rights")
 
-// rights contains the right that Kafka's controller needs for each request.
+// rights contains the right that Kafka's controller requires for each request.
 var rights = map[kmsg.Key]access.Right{
 	kmsg.DescribeQuorum:  access.ClusterDescribe,
 	kmsg.DescribeCluster: access.ClusterAlter,
@@ -36,8 +36,8 @@ func (s *session) authenticate(ctx context.Context, req kmsg.Request) (resp kmsg
 	return s.login.Handle(req)
 }
 
-// authorize returns the response to a request that the tool may not send, or nil. Tools send few requests, so there is
-// no cache.
+// authorize returns nil if the tool may send the request, and otherwise the error response. Tools send few requests, so
+// there is no cache.
 func (s *session) authorize(ctx context.Context, req kmsg.Request) (refusal kmsg.Response, err error) {
 	if s.hasAllRights {
 		return nil, nil

@@ -16,8 +16,8 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// Most frames before authentication are short. Longer ones share largeLoginBytes, so that many strangers together cannot
-// fill the memory.
+// Most frames before authentication are short. Longer ones share largeLoginBytes, so that unauthenticated clients
+// cannot exhaust the memory.
 const (
 	smallLoginBytes = 16 << 10
 	largeLoginBytes = 16 << 20
@@ -102,7 +102,7 @@ func (c *conn) rawToken(n int) error {
 	return err
 }
 
-// admitSize refuses a stranger's request by its size, without waiting for its bytes.
+// admitSize refuses an oversized request from an unauthenticated client, without reading it.
 func (c *conn) admitSize(n int) error {
 	if !c.isStranger() || n <= c.srv.limits.Load().MaxSASLBytes {
 		return nil
@@ -128,7 +128,7 @@ func (c *conn) admit(key int16, n int) error {
 	return nil
 }
 
-// admitLogin returns an error if there is no room for a stranger's frame of n bytes.
+// admitLogin returns an error if an unauthenticated client's frame of n bytes exceeds a memory limit.
 func (c *conn) admitLogin(n int) error {
 	switch {
 	case n > c.srv.limits.Load().MaxSASLBytes:
@@ -139,7 +139,7 @@ func (c *conn) admitLogin(n int) error {
 	return nil
 }
 
-// saslAPIs replace their lines of the dispatch table on a listener with SASL.
+// saslAPIs override their entries in the dispatch table on a listener with SASL.
 var saslAPIs = map[int16]*api{
 	17: {key: 17, max: 1, flexible: 2, handle: (*call).sasl},
 	36: {key: 36, max: 2, flexible: 2, handle: (*call).sasl},

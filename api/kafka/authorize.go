@@ -13,7 +13,7 @@ import (
 
 // Only the connection's reader may call the functions in this file, because they may ask the broker.
 
-// authorizes reports whether the client needs rights.
+// authorizes reports whether kcoord checks this client's rights.
 func (c *conn) authorizes() bool { return c.port.listener.Authorize }
 
 // forgetRights empties the connection's cache of rights.
@@ -29,7 +29,7 @@ func (c *conn) Denied(r access.Right, names []string) (map[string]bool, error) {
 	return c.rights.Denied(c.askBroker(), c.freshness(time.Now()), r, names)
 }
 
-// authorizer returns nil if the client needs no rights.
+// authorizer returns nil if authorization is off.
 func (c *conn) authorizer() access.Authorizer {
 	if !c.authorizes() {
 		return nil
@@ -118,7 +118,7 @@ func filterResponse[R kmsg.Response](k *call, filter func(R)) {
 	filter(k.resp.(R))
 }
 
-// caller returns the client, as the log of changes shows it.
+// caller returns the client, as audit lines show it.
 func (c *conn) caller() (_ audit.Caller, err error) {
 	if c.authorizes() && c.principal == "" && c.brokerServes(kmsg.CreateDelegationToken) {
 		c.principal, err = access.Principal(c.askBroker())

@@ -170,7 +170,7 @@ func (o ownRequests) Ask(req kmsg.Request) (kmsg.Response, error) {
 	}
 	limit := time.AfterFunc(askTimeout, func() { c.close(errBrokerSlow) })
 	defer limit.Stop()
-	// The client cannot guess this id. So the response to one of its own requests cannot pass for a permission.
+	// The client cannot guess this id. So kcoord cannot mistake the response to a client's request for a permission.
 	h := wire.Header{ClientID: []byte(o.clientID), CorrelationID: rand.Int32()}
 	return c.broker.Exchange(&h).Ask(req, func(int) error { return nil })
 }

@@ -51,8 +51,8 @@ func initProducerIDResponse(k *call, resp group.Response, err error) kmsg.Respon
 	return out
 }
 
-// refuseIdempotent answers an invalid request without a transactional id. As in Kafka, missing rights come first. WRITE
-// on any topic is enough, so the request itself is the only test for them.
+// refuseIdempotent answers an invalid request without a transactional id. As in Kafka, an authorization error takes
+// precedence. WRITE on any topic is enough, and no test request can check that. So the broker gets the request itself.
 func (k *call) refuseIdempotent(req *kmsg.InitProducerIDRequest) error {
 	out := kmsg.NewPtrInitProducerIDResponse()
 	out.ErrorCode, out.ProducerID, out.ProducerEpoch = codeInvalidRequest, -1, -1

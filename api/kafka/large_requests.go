@@ -57,14 +57,14 @@ func (m *memory) reserve(ctx context.Context, elements int) (release func(), err
 	return func() { m.elements.Release(n) }, nil
 }
 
-// largeLogins contains the strangers that have sent a frame of more than smallLoginBytes.
+// largeLogins tracks the unauthenticated clients that have sent a frame of more than smallLoginBytes.
 type largeLogins struct {
 	mu    sync.Mutex
 	sizes map[*conn]int // of the largest frame
 }
 
-// add reports whether there is room for a frame of n bytes. To make room, it closes the stranger with the largest frame.
-// Otherwise a few strangers could lock out all clients with long tokens.
+// add reports whether there is room for a frame of n bytes. To make room, it closes the connection with the largest
+// frame. Otherwise a few attackers could lock out all clients with long tokens.
 func (l *largeLogins) add(c *conn, n int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -16,7 +16,7 @@ type fetchMemory struct {
 	partitions    []int32                             // the partitions of all topics
 	requireStable bool
 
-	refused  map[int][]kmsg.OffsetFetchResponseGroupTopic // by group: the topics that it is not asked for
+	refused  map[int][]kmsg.OffsetFetchResponseGroupTopic // by group: denied topics and unknown ids, with their errors
 	idErrors []int16                                      // by group: the error code if the broker could not be asked for ids
 
 	response      kmsg.OffsetFetchResponse

@@ -34,7 +34,7 @@ func (k *call) isForLeader() bool {
 // relayToLeader completes a call with the leader's response, if the request is for the leader and the leader answers.
 // It reports whether it has completed the call.
 //
-// The leader cannot ask the broker about the client's rights. So the handler must authorize the request before, and
+// The leader cannot ask the broker about the client's rights. So the handler must authorize the request first, and
 // filter the response afterwards.
 func (k *call) relayToLeader(req kmsg.Request) bool {
 	c := k.c

@@ -38,7 +38,7 @@ type topicsChanged struct{ Deleted bool }
 
 type kafkaRequest struct {
 	Client    string // host:port
-	Principal string // for the log of changes; may be empty
+	Principal string // for audit lines; may be empty
 	Frame     []byte
 }
 

@@ -53,7 +53,7 @@ func (s Settings) HasTruststore() bool {
 // ChecksClients reports whether a listener asks its clients for certificates.
 func (s Settings) ChecksClients() bool { return s.ClientAuth != "" && s.ClientAuth != ClientAuthNone }
 
-// errorf returns an error in which each "$" of the format stands for the start of the settings' names.
+// errorf is like fmt.Errorf, but replaces each "$" in the format with Prefix + "ssl.".
 func (s Settings) errorf(format string, args ...any) error {
 	return fmt.Errorf(strings.ReplaceAll(format, "$", strings.ReplaceAll(s.Prefix, "%", "%%")+"ssl."), args...)
 }

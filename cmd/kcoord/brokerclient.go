@@ -90,7 +90,7 @@ func (b *brokerClient) dial(ctx context.Context, to string) (net.Conn, error) {
 	return b.account.Dial(ctx, to)
 }
 
-// behind returns the address of the broker that advertises an address. The broker behind a sidecar advertises kcoord's
+// behind maps an advertised address to the broker's own address. The broker behind a sidecar advertises kcoord's
 // address. With that address, kcoord's offsets would be copied to kcoord itself. So the user's address replaces it.
 func (b *brokerClient) behind(ctx context.Context, to string) (string, error) {
 	if b.singleBroker {

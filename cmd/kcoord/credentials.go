@@ -22,7 +22,7 @@ type tlsFlags struct {
 
 func (f tlsFlags) hasTLS() bool { return f != tlsFlags{} }
 
-// flagsOfSettings makes the errors of package ssl name flags.
+// flagsOfSettings replaces settings with the matching flags in the errors of package ssl.
 var flagsOfSettings = strings.NewReplacer(
 	"ssl.truststore.location", "--tls-ca", "ssl.keystore.location", "--tls-cert", "ssl.key.location", "--tls-key",
 	"ssl.truststore.password", "KCOORD_TLS_PASSWORD", "ssl.keystore.password", "KCOORD_TLS_PASSWORD", "ssl.key.password", "KCOORD_TLS_PASSWORD")
@@ -73,8 +73,8 @@ type tokenCommand struct {
 
 type tokenCreateCommand struct {
 	Role string `arg:"" enum:"read,write" help:"Role of the token: read (includes plans) or write."`
-	Name string `arg:"" help:"Name of the token's owner, for the log of changes."`
-	File string `required:"" placeholder:"FILE" help:"File that the setting admin.tokens.file names. It is created if necessary."`
+	Name string `arg:"" help:"Name of the token's owner, shown in audit lines."`
+	File string `required:"" placeholder:"FILE" help:"Token file (the setting admin.tokens.file). It is created if necessary."`
 }
 
 // Run prints only the token, so that scripts can capture it.

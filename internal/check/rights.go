@@ -86,7 +86,7 @@ func (c *checker) mayGetProducerIDs() (bool, error) {
 	return err == nil && resp.(*kmsg.InitProducerIDResponse).ErrorCode != kerr.ClusterAuthorizationFailed.Code, err
 }
 
-// addGrant adds the command that grants a missing right to the latest finding.
+// addGrant extends the latest finding with the command that grants a missing right.
 func (c *checker) addGrant(r upstream.Right) {
 	resource := "--cluster"
 	if r.OnTopics {

@@ -9,8 +9,8 @@
 // that only concern the broker (brokerkeys.txt) are ignored with a log message. All other unknown keys are errors,
 // because a misspelled key would otherwise have no effect without a warning.
 //
-// Each listener starts with the general settings, and the keys behind listener.name.NAME. override them (listeners.go).
-// Values leave the package in errors, changes and explanations only through Key.shown, which hides secrets.
+// Each listener starts with the general settings, and the keys listener.name.NAME.* override them (listeners.go).
+// Errors, changes and explanations must print values with Key.shown, which hides secrets.
 //
 // The precedence is: flags, environment, YAML file, properties file, default.
 package config

@@ -36,7 +36,7 @@ func nameInKey(name string) string {
 // Prefix returns the beginning of the keys that apply only to this listener.
 func (l Listener) Prefix() string { return listenerPrefix + nameInKey(l.Name) + "." }
 
-// findKey returns the definition of a key, or nil. It also returns the one name that all spellings of the key share.
+// findKey returns the definition of a key, or nil. It also returns the key's canonical spelling.
 func findKey(name string) (k *Key, canonical string) {
 	if name == "upstream" {
 		name = "upstream.bootstrap.servers"

@@ -11,7 +11,7 @@ const hidden = "[hidden]"
 // misplacedSecret matches a secret in the value of an ordinary key: after lines were joined by mistake, or in a URL.
 var misplacedSecret = regexp.MustCompile(`(?i)(password|secret|token)\s*[=:]|PRIVATE KEY|:[^/,]*@`)
 
-// shown returns a value as errors, logs and commands may show it.
+// shown returns a value for errors, logs and commands, with secrets hidden.
 func (k *Key) shown(value string) string {
 	if k.Secret && value != "" || misplacedSecret.MatchString(value) {
 		return hidden
@@ -22,7 +22,7 @@ func (k *Key) shown(value string) string {
 // keyStart matches a text up to the first place where a value could begin.
 var keyStart = regexp.MustCompile(`^([\w.-]*?(password|secret)|[\w.-]*)`)
 
-// ShownKey returns a mistyped key as errors may show it. If the separator is wrong, the key contains the value.
+// ShownKey truncates a mistyped key for an error. After a wrong separator, the key may contain a secret value.
 func ShownKey(key string) string {
 	if start := keyStart.FindString(key); start != key {
 		return start + "…"

@@ -51,11 +51,11 @@ func securityKeys() []Key {
 		duration("authorization.cache.deny.ms", 1_000, 0, maxInt32, func(c *Config) *time.Duration { return &c.DenyFor },
 			"How long a connection remembers that it lacks a right."),
 		duration("authentication.timeout.ms", 10_000, 1, maxInt32, func(c *Config) *time.Duration { return &c.AuthenticationTimeout },
-			"How long a new client may take for the TLS handshake and the SASL login."),
+			"How long a new client may take for the TLS handshake, and again for the SASL login."),
 		integer("sasl.server.max.receive.size", 524288, 1, maxInt32, func(c *Config) *int { return &c.MaxSASLBytes },
 			"The largest request in bytes before a client has logged in."),
 		path("admin.tokens.file", func(c *Config) *string { return &c.AdminTokens },
-			"Makes the admin API require tokens: a file with lines `ROLE NAME TOKEN-HASH`. `kcoord token create` adds one. kcoord notices changes of the file within seconds."),
+			"The file with the admin API's tokens, one `ROLE NAME TOKEN-HASH` per line. If it is set, each call needs a token. `kcoord token create` adds one. Changes to the file apply within seconds."),
 	})
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/kcoord/kcoord/api/ssl"
 )
 
-// sslFamily defines Kafka's ssl.* keys behind a prefix. Package ssl checks the files, protocols and cipher suites when
+// sslFamily defines Kafka's ssl.* keys with a prefix. Package ssl checks the files, protocols and cipher suites when
 // it opens them.
 type sslFamily struct {
 	prefix string
@@ -28,7 +28,7 @@ func sslKeys() []Key {
 		quorumSSL.keys("required", "requested"), adminSSL.keys("none", "requested", "required"))
 }
 
-// setPrefixes lets the errors of packages ssl and login name complete keys.
+// setPrefixes gives packages ssl and login the key prefixes for their errors.
 func (c *Config) setPrefixes() {
 	for _, f := range []sslFamily{upstreamSSL, issuerSSL, quorumSSL, adminSSL} {
 		f.of(c).Prefix = f.prefix
@@ -67,7 +67,7 @@ func (f sslFamily) keys(clientAuth ...string) []Key {
 		secret(p+"truststore.certificates", "PEM text or empty", func(c *Config) *string { return &f.of(c).TruststoreCertificates },
 			"The trusted certificates themselves, instead of a file."),
 		text(p+"protocol", "a TLS version or empty", func(c *Config) *string { return &f.of(c).Protocol },
-			"The highest TLS version: `TLSv1.2` or `TLSv1.3`. Empty: `TLSv1.3`."),
+			"The highest TLS version for connections that kcoord opens: `TLSv1.2` or `TLSv1.3`. Empty: `TLSv1.3`."),
 		text(p+"enabled.protocols", "a comma-separated list, or empty", func(c *Config) *string { return &f.of(c).EnabledProtocols },
 			"The allowed TLS versions. Empty: `TLSv1.2,TLSv1.3`."),
 		text(p+"cipher.suites", "a comma-separated list, or empty", func(c *Config) *string { return &f.of(c).CipherSuites },

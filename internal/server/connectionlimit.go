@@ -11,8 +11,7 @@ import (
 // no limit.
 //
 // At the limit, a new connection closes the one that has been silent for the longest time. Therefore clients that send
-// nothing, or half a request, cannot block liveness probes. Trusted connections are closed only if all others are
-// trusted too.
+// nothing, or half a request, cannot block liveness probes. Untrusted connections are closed before trusted ones.
 func limitConnections(l net.Listener, limit int) *limitedListener {
 	return &limitedListener{Listener: l, limit: limit}
 }

@@ -18,7 +18,7 @@ type watchedFiles struct {
 	lastErr    string // an error is logged only once
 }
 
-// watchFiles registers the files of a setting for reloadFiles. Call it before the start has finished.
+// watchFiles registers the files of a setting for reloadFiles. Call it only during startup.
 func (s *server) watchFiles(setting string, reload func() (changed bool, err error)) {
 	s.watched = append(s.watched, &watchedFiles{setting: setting, reload: reload, afterError: "their old content stays in use"})
 }

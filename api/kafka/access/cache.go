@@ -41,7 +41,7 @@ func (c *Cache) denies(f Freshness, r Right, name string) bool {
 }
 
 // Denied returns the names on which the client lacks a right. It asks the broker about names without a valid decision.
-// After an error, the result contains all names that it had to ask about.
+// After an error, these names count as denied.
 func (c *Cache) Denied(b Broker, f Freshness, r Right, names []string) (map[string]bool, error) {
 	denied := map[string]bool{}
 	var unknown []string
@@ -70,7 +70,7 @@ func (c *Cache) Denied(b Broker, f Freshness, r Right, names []string) (map[stri
 	return denied, nil
 }
 
-// store adds a decision. A full cache starts again empty, because deleting entries would not shrink its maps.
+// store adds a decision. It resets a full cache, because deleting entries would not shrink its maps.
 func (c *Cache) store(r Right, name string, d decision) {
 	if _, ok := c.decisions[r][name]; !ok {
 		size := entryBytes + len(name)

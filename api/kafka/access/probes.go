@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// probe is a test request: the broker authorizes it, and then finds nothing to do. Kafka has had all versions in this
-// file since 3.0, except for that of UpdateFeatures (3.3).
+// probe is a test request: the broker authorizes it, and then finds nothing to do. The request versions in this file
+// need Kafka 3.0, except UpdateFeatures, which needs 3.3.
 type probe struct {
 	// ask sends the request, and adds the error codes of the response to got.
 	ask func(b Broker, names []string, got codes) error
@@ -224,7 +224,7 @@ func askProduce(b Broker, topics []string, got codes) error {
 	return nil
 }
 
-// askListOffsets has a short response. Metadata would list all partitions.
+// askListOffsets tests DESCRIBE. Metadata would work too, but its response lists all partitions.
 func askListOffsets(b Broker, topics []string, got codes) error {
 	req := &kmsg.ListOffsetsRequest{Version: 3, ReplicaID: -1}
 	partitions := []kmsg.ListOffsetsRequestTopicPartition{{Partition: noPartition, Timestamp: -1}}

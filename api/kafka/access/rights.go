@@ -32,7 +32,7 @@ const (
 	rightCount
 )
 
-// Cluster is the name of the only resource to which the rights on the cluster apply.
+// Cluster is the resource name for rights on the cluster.
 const Cluster = "kafka-cluster"
 
 // Denial is the error for a missing right, with Kafka's code and message.
@@ -84,7 +84,7 @@ type Authorizer interface {
 // ErrUndecided means that the broker's response neither grants nor denies a right.
 var ErrUndecided = errors.New("the broker's response does not show whether the client is authorized")
 
-// A test request has at most maxBatch names. It ends with the name that exceeds maxBatchBytes.
+// A test request has at most maxBatch names. It gets no more names once they total maxBatchBytes.
 const (
 	maxBatch      = 500
 	maxBatchBytes = 64 << 10
@@ -96,9 +96,9 @@ func Allowed(b Broker, r Right, name string) (bool, error) {
 	return allowed[name], err
 }
 
-// decide asks the broker for a right on several resources. The names must differ.
+// decide asks the broker for a right on several resources. The names must be unique.
 func decide(b Broker, r Right, names []string) (allowed map[string]bool, err error) {
-	// The broker would read these names as other names. They stay denied.
+	// Overlong names and invalid UTF-8 would change on the way to the broker, so they are always denied.
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return len(name) > math.MaxInt16 || !utf8.ValidString(name) })
 	allowed = make(map[string]bool, len(names))
 	for len(names) > 0 {

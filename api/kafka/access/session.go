@@ -26,9 +26,9 @@ var (
 
 // Session passes a client's SASL exchange to the broker, and watches the outcome.
 //
-// No response tells that the exchange is complete. The first step of SCRAM has no error code, and neither has the
-// rejection of an OAUTHBEARER token. So when the client moves on, the session asks the broker for Metadata. The broker
-// answers this only on an authenticated connection, whatever the mechanism.
+// SASL responses do not show whether the exchange is complete. The first step of SCRAM has no error code, and neither
+// has the rejection of an OAUTHBEARER token. So before the client's first ordinary request, the session asks the broker
+// for Metadata. The broker answers this only on an authenticated connection, whatever the mechanism.
 //
 // Only one goroutine may call the methods, except for IsAuthenticated.
 type Session struct {
@@ -39,7 +39,7 @@ type Session struct {
 	mechanism       string
 	isRaw           bool // after SaslHandshake 0, tokens have no request header
 
-	mu           sync.Mutex // held while the broker is asked, because the deadline asks it too
+	mu           sync.Mutex // held during requests to the broker, because the timer also sends one
 	deadline     *time.Timer
 	hasHandshake bool
 	tokens       int // how many tokens the broker has answered since the latest handshake
@@ -138,7 +138,7 @@ func (s *Session) handshake(req *kmsg.SASLHandshakeRequest) (kmsg.Response, erro
 		return nil, err
 	}
 	switch r := resp.(*kmsg.SASLHandshakeResponse); {
-	case r.ErrorCode == kerr.IllegalSaslState.Code && s.hasHandshake: // the broker wants no re-authentication now
+	case r.ErrorCode == kerr.IllegalSaslState.Code && s.hasHandshake: // the broker refuses to re-authenticate now
 		return resp, nil
 	case r.ErrorCode == kerr.IllegalSaslState.Code:
 		return resp, errNoSASL
@@ -153,7 +153,7 @@ func (s *Session) handshake(req *kmsg.SASLHandshakeRequest) (kmsg.Response, erro
 	return resp, nil
 }
 
-// authenticate always sends version 1, because version 0 does not tell the lifetime of the session. The broker itself
+// authenticate always sends version 1, because version 0 does not report the lifetime of the session. The broker itself
 // refuses a re-authentication that changes the principal.
 func (s *Session) authenticate(token []byte) (kmsg.Response, error) {
 	if !s.hasHandshake {
@@ -176,7 +176,7 @@ func (s *Session) authenticate(token []byte) (kmsg.Response, error) {
 	if r.SessionLifetimeMillis <= 0 {
 		return resp, nil
 	}
-	// Only the last response has a lifetime. Confirm it now, because the session may expire before the client moves on.
+	// Only the last response has a lifetime. Confirm it now, because the session may expire before the next request.
 	s.expires = time.Now().Add(time.Duration(min(r.SessionLifetimeMillis, maxLifetime.Milliseconds())) * time.Millisecond)
 	return resp, s.confirm()
 }
@@ -187,7 +187,7 @@ const maxLifetime = 100 * 365 * 24 * time.Hour
 // AcceptsTokens reports whether the next frame may be a raw token, which can even be empty. IsToken then decides.
 func (s *Session) AcceptsTokens() bool { return s.isRaw && !s.IsAuthenticated() }
 
-// IsToken tells a raw token from a request by the first byte of the frame. Requests begin with a zero, because all API
+// IsToken reports whether a frame is a raw token rather than a request. Requests begin with a zero byte, because all API
 // keys are below 256. Among the tokens of Kafka's mechanisms, only the first one of PLAIN does so.
 func (s *Session) IsToken(start []byte) bool {
 	return s.tokens == 0 || len(start) == 0 || start[0] != 0

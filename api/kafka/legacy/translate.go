@@ -43,7 +43,7 @@ type Request struct {
 	kmsg.Request
 	Current int16 // the first version of the API that Kafka 4 serves
 	Broker  Broker
-	Rights  access.Authorizer // nil: the client needs no rights
+	Rights  access.Authorizer // nil: authorization is off
 	// Refused is called for each partition whose records cannot be converted, with the code that the client gets.
 	Refused func(topic string, partition int32, code int16, cause error)
 }

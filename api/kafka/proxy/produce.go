@@ -61,7 +61,7 @@ type Client struct {
 	Context context.Context
 	Closed  <-chan struct{}
 	Retries *Retries          // the retries of this connection
-	Rights  access.Authorizer // nil: the client needs no rights
+	Rights  access.Authorizer // nil: authorization is off
 }
 
 // Produce is a Produce request of a transaction. The client gets the response in the version of its request.

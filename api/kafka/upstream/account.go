@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 )
 
-// handshakeTimeout limits a TLS handshake. A busy broker needs longer for it than for accepting the connection.
+// handshakeTimeout limits a TLS handshake. On a busy broker, it takes much longer than the TCP connect.
 const handshakeTimeout = 10 * time.Second
 
 // Handshake starts TLS on a new connection to an address. A nil Handshake means that TLS is not used.

@@ -178,7 +178,8 @@ func (l *link) open(ctx context.Context) error {
 	return l.backOff(l.connect(ctx))
 }
 
-// renew logs in again first, because a broker accepts nothing else once the session has expired.
+// renew refreshes the session and the broker's versions when they are due. The session comes first, because a broker
+// accepts only a login after it has expired.
 func (l *link) renew(ctx context.Context) error {
 	if !l.renewAt.IsZero() && time.Now().After(l.renewAt) {
 		if err := l.logIn(ctx); err != nil {

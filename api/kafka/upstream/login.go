@@ -35,7 +35,7 @@ type loginBackoff struct {
 	until    time.Time
 }
 
-// backOff starts a pause if err is a LoginError, and each broker has had its turn. It returns err.
+// backOff starts a pause if err is a LoginError, and all brokers were tried. It returns err.
 func (l *link) backOff(err error) error {
 	if isLoginError(err) {
 		l.backoff.failures++

@@ -78,7 +78,7 @@ func (d *denials) observe(resp kmsg.Response) {
 			if t.Topic != nil {
 				d.record(DescribeTopics, *t.Topic, t.ErrorCode)
 			}
-			// The denial of a question by id has no name, so only the id can clear it.
+			// If a lookup by id is denied, the response has no name. So that denial is recorded and cleared by id.
 			if t.Topic == nil || len(d.latest) > 0 && t.ErrorCode == 0 {
 				d.record(DescribeTopics, fmt.Sprintf("%x", t.TopicID), t.ErrorCode)
 			}
