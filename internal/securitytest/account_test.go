@@ -19,15 +19,11 @@ import (
 // accountSettings returns the settings of a gateway with one listener, whose account has an identity.
 func accountSettings(t *testing.T, i identity) []string {
 	settings := append(account(brokers[0], i), listeners(brokers[0], addresses{i.listener: freeport.Address()}, i.listener)...)
-	var ports []string
-	for _, b := range brokers {
-		ports = append(ports, fmt.Sprint(b.id, "=127.0.0.1:0"))
-	}
 	if i.mechanism == "OAUTHBEARER" {
 		settings = append(settings, "upstream.sasl.username=", "upstream.sasl.password=",
 			fmt.Sprintf("upstream.sasl.jaas.config=OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=%q;", i.user))
 	}
-	return append(settings, "gateway.listen="+strings.Join(ports, ","))
+	return append(settings, "gateway.listen="+gatewayPorts())
 }
 
 // awaitStatus waits until /readyz contains a text.

@@ -4,13 +4,11 @@ package securitytest
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -37,7 +35,7 @@ const recordedTopicID = "9f5ac07b5edc4f14b3e9aec5bd188831"
 // TestACLTable sends each request of acl-table.json through kcoord, as a user with the rights of its line.
 func TestACLTable(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile(filepath.Join(cmp.Or(os.Getenv("SHARED"), "../../../shared"), "security", "acl-table.json"))
+	text, err := os.ReadFile(sharedFile("security/acl-table.json"))
 	must(t, err)
 	topics := topicsWithIDs(t, "t1")
 	var lines []tableLine

@@ -84,18 +84,23 @@ func listeners(b broker, at addresses, names ...string) []string {
 
 func listenerPrefix(name string) string { return "listener.name." + strings.ToLower(name) + "." }
 
-// gatewaySettings returns the settings of a gateway with the listeners CLIENT, SECURE, REAUTH and TLS.
-func gatewaySettings(t *testing.T) []string {
-	names, at := []string{"CLIENT", "SECURE", "REAUTH", "TLS"}, addresses{}
+// gatewayPorts returns a value of gateway.listen with a free port for each broker.
+func gatewayPorts() string {
 	var ports []string
 	for _, b := range brokers {
 		ports = append(ports, fmt.Sprint(b.id, "=127.0.0.1:0"))
 	}
+	return strings.Join(ports, ",")
+}
+
+// gatewaySettings returns the settings of a gateway with the listeners CLIENT, SECURE, REAUTH and TLS.
+func gatewaySettings(t *testing.T) []string {
+	names, at := []string{"CLIENT", "SECURE", "REAUTH", "TLS"}, addresses{}
 	settings := account(brokers[0], withSCRAM.on("SECURE").as("kcoord"))
 	settings = append(settings, "listener.name.reauth.upstream.sasl.mechanism=PLAIN")
 	for _, name := range names {
 		at[name] = freeport.Address()
-		settings = append(settings, listenerPrefix(name)+"gateway.listen="+strings.Join(ports, ","))
+		settings = append(settings, listenerPrefix(name)+"gateway.listen="+gatewayPorts())
 	}
 	return append(settings, listeners(brokers[0], at, names...)...)
 }
