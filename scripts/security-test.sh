@@ -39,6 +39,7 @@ stop_brokers() {
 trap 'wait; stop_brokers; rm -rf "$tmp"' EXIT
 trap 'exit 130' INT TERM
 export SHARED=$shared KCOORD=$tmp/kcoord PYTHON=$venv/bin/python CLIENTS_CACHE=${CLIENTS_CACHE:-$cache/kcoord-old-clients}
+export LL=error # the log level of kafka.sh
 export JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1 # the JVMs run too briefly to gain from the optimizing compiler
 GOFLAGS="-count=1 $(go env GOFLAGS)"
 export GOFLAGS
