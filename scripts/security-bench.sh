@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Measures offset commits and transactions of kcoord and Kafka with PLAINTEXT, SASL and TLS (internal/securitybench).
-# It takes four and a half minutes, and needs Java 17, Maven and ../shared (or SHARED). Nothing else may run on the machine.
+# It takes six minutes, and needs Java 17, Maven and ../shared (or SHARED). Nothing else may run on the machine.
 #
-#   scripts/security-bench.sh [-rounds 21] [-turn 500ms] [-warmup 6s] [-conns 64]
+#   scripts/security-bench.sh [-rounds 161] [-turn 100ms] [-warmup 6s] [-conns 64]
 #
 # Two equal kcoords use PLAINTEXT without authorization: their difference shows the noise. Cached rights do not expire
 # during the run. Kafka's PLAINTEXT clients are super users. kcoord syncs each commit to disk, and Kafka does not.

@@ -28,8 +28,8 @@ var (
 	broker      = flag.String("broker", "", "address of a PLAINTEXT listener of Kafka that allows everything")
 	trusted     = flag.String("trust", "", "PEM file with the certificate of the servers")
 	connections = flag.Int("conns", 64, "connections to each server; each has one request in flight")
-	rounds      = flag.Int("rounds", 21, "rounds of each workload")
-	turn        = flag.Duration("turn", 500*time.Millisecond, "duration of the load on each server in a round")
+	rounds      = flag.Int("rounds", 161, "rounds of each workload")
+	turn        = flag.Duration("turn", 100*time.Millisecond, "duration of the load on each server in a round")
 	warmup      = flag.Duration("warmup", 6*time.Second, "duration of the load on each server before the first round")
 )
 
