@@ -43,7 +43,7 @@ func TestMigration(t *testing.T) {
 	out := o.run(0, "check", "--upstream", b.at, "--listen", front, "--data", o.dir+"/data")
 	o.expect(out, `(?m)^WARN  The broker does not advertise kcoord's address \(broker 1 at `+b.at+`\)`)
 	o.expect(out, `(?m)^WARN  transaction.partition.verification.enable is true`)
-	o.expect(out, `(?m)^OK    This connection may write transaction markers`)
+	o.expect(out, `(?m)^OK    kcoord's account may read all topics, write transaction markers and get producer ids`)
 	o.expect(out, `(?m)^OK    None of the broker's groups \(1\) has members`)
 
 	// 2. Start kcoord next to the broker. No client uses it yet.
