@@ -114,7 +114,7 @@ func TestQuorumOfSidecars(t *testing.T) {
 	w.awaitOffsets(t, others[0], 2)
 }
 
-// TestBrokerRestart restarts the only broker. Meanwhile nobody can log in or gain a right.
+// TestBrokerRestart restarts the only broker. While it is down, clients cannot log in or gain rights.
 func TestBrokerRestart(t *testing.T) {
 	n, _ := startWithBystander(t)
 	control := func(action string) {
