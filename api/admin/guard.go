@@ -55,7 +55,7 @@ func (g guard) handler(method string, serve func(grpc.ServerStream) error) grpc.
 		case codes.Unauthenticated, codes.PermissionDenied:
 			g.refusals.Warn().Str("call", path.Base(method)).EmbedObject(auditCaller(call.ctx)).Msgf("refused a call of the admin API: %s", s.Message())
 		case codes.Unavailable, codes.Canceled, codes.DeadlineExceeded, codes.Internal, codes.Unknown:
-			if call.isChange {
+			if call.isChange && method != adminpb.Backups_SaveBackup_FullMethodName { // a backup needs the role write, but changes nothing
 				audit.Unconfirmed(g.log, auditCaller(call.ctx), path.Base(method), err)
 			}
 		}

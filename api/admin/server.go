@@ -54,6 +54,7 @@ type Options struct {
 	Quorum      Quorum // nil if kcoord runs alone
 	Node        *adminpb.DescribeNodeResponse
 	Log         zerolog.Logger // gets a line for each change
+	Backups     Backups        // nil: SaveBackup is not implemented
 }
 
 // New returns a server that reports itself as healthy until Drain is called.
@@ -68,6 +69,7 @@ func New(o Options) *Server {
 		health: health.NewServer(), draining: make(chan struct{}),
 	}
 	watching := make(chan struct{}, maxWatching)
+	saving := make(chan struct{}, maxSaving)
 	refusals := o.Log.Sample(&zerolog.BurstSampler{Burst: 10, Period: time.Minute})
 	for _, g := range []guard{{Server: s.Server, authenticate: o.Access.authenticate}, {Server: s.followers, authenticate: trustFollower}} {
 		g.router, g.log, g.refusals = o.Router, o.Log, refusals
@@ -77,6 +79,7 @@ func New(o Options) *Server {
 		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, draining: s.draining})
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})
 		adminpb.RegisterQuorumServer(g, &quorumService{replica: o.Quorum, log: o.Log})
+		adminpb.RegisterBackupsServer(g, &backups{source: o.Backups, coordinator: o.Coordinator, log: o.Log, draining: s.draining, saving: saving})
 		adminpb.RegisterNodeServer(g, &node{description: o.Node})
 		grpc_health_v1.RegisterHealthServer(g, s.health)
 		reflection.Register(g)

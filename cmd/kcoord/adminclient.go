@@ -52,6 +52,7 @@ type api struct {
 	adminpb.VersionsClient
 	adminpb.ClientsClient
 	adminpb.QuorumClient
+	adminpb.BackupsClient
 }
 
 // callAPI runs f with a client of the admin API. f must return within callTimeout.
@@ -82,7 +83,7 @@ func (a *adminFlags) streamAPI(ctx context.Context, f func(context.Context, api)
 	ctx = metadata.AppendToOutgoingContext(ctx, admin.UserKey, userName())
 	return a.convertError(f(ctx, api{
 		adminpb.NewGroupsClient(conn), adminpb.NewOffsetsClient(conn), adminpb.NewNodeClient(conn), adminpb.NewTransactionsClient(conn),
-		adminpb.NewVersionsClient(conn), adminpb.NewClientsClient(conn), adminpb.NewQuorumClient(conn),
+		adminpb.NewVersionsClient(conn), adminpb.NewClientsClient(conn), adminpb.NewQuorumClient(conn), adminpb.NewBackupsClient(conn),
 	}))
 }
 

@@ -20,6 +20,8 @@ type downgradeRestoreCommand struct {
 	changeFlags
 }
 
+const newQuorumWarning = "This node becomes the only voter of a new quorum. Stop all other nodes first:\notherwise the old quorum keeps serving clients."
+
 const rejoinAdvice = `Give each other node an empty data folder, start it, and make it a voter:
   kcoord storage format --data DIR --set quorum.node.id=ID \
     --cluster-id %s --no-initial-controllers
@@ -51,7 +53,7 @@ func (r *downgradeRestoreCommand) Run(ctx context.Context) error {
 	}
 	fmt.Printf("Replace the groups, offsets and transactions in %s\nwith those of the checkpoint %s.\nAll later commits will be lost. Transactional producers that are still running will be fenced.\n", data, checkpoint)
 	if datafolder.IsFormatted(data) {
-		fmt.Println("This node becomes the only voter of a new quorum. Stop all other nodes first:\notherwise the old quorum keeps serving clients.")
+		fmt.Println(newQuorumWarning)
 	}
 	if ok, err := r.confirm(ctx, &adminFlags{}, "restore the checkpoint"); !ok {
 		return err

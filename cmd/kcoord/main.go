@@ -26,8 +26,9 @@ type commands struct {
 	Offsets   offsetsCommand   `cmd:"" help:"List, change, import and export committed offsets."`
 	Txns      txnsCommand      `cmd:"" help:"List, explain and abort transactions."`
 	Clients   clientsCommand   `cmd:"" help:"List connected clients and old clients."`
-	Quorum    quorumCommand    `cmd:"" help:"Describe a quorum, and change its voters or its leader."`
+	Quorum    quorumCommand    `cmd:"" help:"Describe a quorum, change its voters or its leader, or recover it."`
 	Storage   storageCommand   `cmd:"" help:"Format a data folder for a quorum."`
+	Backup    backupCommand    `cmd:"" help:"Save, verify and restore backups."`
 	Downgrade downgradeCommand `cmd:"" help:"Downgrade metadata.version. Shows the plan first."`
 	Upgrade   upgradeCommand   `cmd:"" help:"Upgrade metadata.version. Shows the plan first."`
 	Check     checkCommand     `cmd:"" help:"Check a broker's settings before putting kcoord in front of it."`

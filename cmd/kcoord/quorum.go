@@ -19,6 +19,7 @@ type quorumCommand struct {
 	Add      quorumAddCommand      `cmd:"" help:"Make an observer a voter."`
 	Remove   quorumRemoveCommand   `cmd:"" help:"Make a voter an observer."`
 	Transfer quorumTransferCommand `cmd:"" help:"Make another voter the leader."`
+	Recover  quorumRecoverCommand  `cmd:"" help:"Make a stopped node a quorum of one, after the majority is lost. Shows the plan first."`
 }
 
 type quorumDescribeCommand struct{}

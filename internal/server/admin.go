@@ -53,7 +53,7 @@ func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string
 	if q := s.quorum; q != nil {
 		o.Router, o.Quorum = q.roles.route, q.replica
 	}
-	o.Access = s.adminAccess
+	o.Access, o.Backups = s.adminAccess, s
 	limited := limitConnections(l.admin, s.fileLimits.admin)
 	if o.Access.Identifies() {
 		limited.maxStrangerBytes, o.Access.OnAdmit = maxStrangerBytes, limited.trust

@@ -24,6 +24,8 @@ import (
 // An entity is escaped (00 becomes 00 ff) and ends with 00 01. So no entity is a
 // prefix of another, and the order of bytes is kept. Presence rows and headers are
 // adjacent, so that a scan of the entities reads nothing else.
+//
+// Backups contain these keys and values. A new layout also needs a new format of backups.
 const (
 	spaceLog  = 'l'
 	spaceKeys = 'k'

@@ -13,41 +13,106 @@ import (
 
 // Suffixes of files next to a data folder that is being restored.
 const (
-	restoringSuffix = ".restoring" // the copy of the checkpoint, until it replaces the folder
-	replacedSuffix  = ".replaced"  // the old folder, until the copy has replaced it
+	restoringSuffix = ".restoring" // the staged folder, until it replaces the old one
+	replacedSuffix  = ".replaced"  // the old folder, until the staged one has replaced it
 	restoredSuffix  = ".restored"  // an empty file that exists from the restore until ForgetRestore
 )
 
-// Restore replaces a data folder with an exact copy of a checkpoint. It fails with ErrLocked if the folder is open. The
-// checkpoint is not changed.
+// Restoration replaces a data folder with a staged one. It holds the folder's lock until Close.
 //
-// The copy is complete and synced before Restore changes the folder. After a crash between the two renames, the folder
-// is missing. Open then refuses to create a new one, and another Restore completes the work.
-func Restore(fs vfs.FS, checkpoint, dir string) (err error) {
-	if err := checkCheckpoint(fs, checkpoint); err != nil {
-		return err
+// The staged folder is complete and synced before Commit changes anything. After a crash between Commit's two renames,
+// the folder is missing. Open then refuses to create a new one, and the next Restoration puts the old one back first.
+type Restoration struct {
+	fs      vfs.FS
+	dir     string
+	release func() error
+	// keepsStaged means that the staged folder must outlast Close, because it keeps Open from creating an empty log.
+	keepsStaged bool
+}
+
+// BeginRestore locks a data folder and creates an empty staged one. It fails with ErrLocked if the folder is open.
+func BeginRestore(fs vfs.FS, dir string) (*Restoration, error) {
+	if err := undoRename(fs, dir); err != nil {
+		return nil, err
 	}
 	release, err := lockFolder(fs, dir)
 	if err != nil {
+		return nil, err
+	}
+	r := &Restoration{fs: fs, dir: dir, release: release, keepsStaged: IsRestoring(fs, dir)}
+	if err = makeFolder(fs, r.Staged()); err == nil {
+		err = r.emptyStaged()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("restore: %w", errors.Join(err, r.Close()))
+	}
+	return r, nil
+}
+
+// undoRename puts back a folder that an interrupted Commit has moved away. It may be the only copy of the records.
+func undoRename(fs vfs.FS, dir string) error {
+	old := dir + replacedSuffix
+	if !IsRestoring(fs, dir) || !exists(fs, fs.PathJoin(old, formatFile)) {
+		return nil
+	}
+	if err := CheckUnlocked(fs, old); err != nil { // that Commit is still running
 		return err
 	}
-	defer func() { err = errors.Join(err, release()) }()
-	if err := fs.RemoveAll(dir + restoringSuffix); err != nil {
-		return fmt.Errorf("restore: %w", err)
+	return errors.Join(fs.RemoveAll(dir), fs.Rename(old, dir), syncFolder(fs, fs.PathDir(dir)))
+}
+
+func (r *Restoration) emptyStaged() error {
+	names, err := r.fs.List(r.Staged())
+	for _, name := range names {
+		err = errors.Join(err, r.fs.RemoveAll(r.fs.PathJoin(r.Staged(), name)))
 	}
-	err = copyFolder(fs, checkpoint, dir+restoringSuffix)
+	return err
+}
+
+// Staged returns the path of the staged folder.
+func (r *Restoration) Staged() string { return r.dir + restoringSuffix }
+
+// Options returns the options for opening the staged folder. Damaged data is an ordinary error there. A failed write
+// still ends the process, because pebble cannot continue after it.
+func (r *Restoration) Options() Options {
+	return Options{FS: r.fs, Fatal: func(err error) {
+		if !isCorruption(err) {
+			exit(errors.Join(fmt.Errorf("nothing was restored: %w", err), r.emptyStaged()))
+		}
+	}}
+}
+
+// Copy stages a copy of a checkpoint or of a closed data folder. It reports whether that is the folder of a replica.
+func (r *Restoration) Copy(from string) (isReplica bool, err error) {
+	if err := checkCheckpoint(r.fs, from); err != nil {
+		return false, err
+	}
+	if err := copyFolder(r.fs, from, r.Staged()); err != nil {
+		return false, err
+	}
+	format, err := readFormat(r.fs, r.Staged())
+	return format == formatReplica, err
+}
+
+// MarkAlone gives the staged folder the format of a checkpoint, which belongs to no quorum.
+func (r *Restoration) MarkAlone() error {
+	if err := writeFormat(r.fs, r.Staged(), formatAlone); err != nil {
+		return err
+	}
+	return finishFormat(r.fs, r.Staged())
+}
+
+// Commit replaces the data folder with the staged one, which must be closed. It leaves the note for Backend.Restored.
+func (r *Restoration) Commit() error {
+	fs, dir, parent := r.fs, r.dir, r.fs.PathDir(r.dir)
+	err := errors.Join(createSynced(fs, dir+restoredSuffix), fs.RemoveAll(dir+replacedSuffix))
 	if err == nil {
-		err = createSynced(fs, dir+restoredSuffix)
+		r.keepsStaged = true
+		err = errors.Join(fs.Rename(dir, dir+replacedSuffix), syncFolder(fs, parent))
 	}
-	if err != nil {
-		return fmt.Errorf("restore %s: nothing was changed: %w", checkpoint, errors.Join(err, fs.RemoveAll(dir+restoringSuffix)))
+	if err == nil {
+		err = errors.Join(fs.Rename(r.Staged(), dir), syncFolder(fs, parent))
 	}
-	parent := fs.PathDir(dir)
-	err = errors.Join(fs.RemoveAll(dir+replacedSuffix), fs.Rename(dir, dir+replacedSuffix), syncFolder(fs, parent))
-	if err != nil {
-		return fmt.Errorf("restore: %w", err)
-	}
-	err = errors.Join(fs.Rename(dir+restoringSuffix, dir), syncFolder(fs, parent))
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
@@ -57,10 +122,41 @@ func Restore(fs vfs.FS, checkpoint, dir string) (err error) {
 	return nil
 }
 
+// Close deletes the staged records unless they were committed, and unlocks the data folder.
+func (r *Restoration) Close() error {
+	if r.keepsStaged && IsRestoring(r.fs, r.dir) {
+		return errors.Join(r.emptyStaged(), r.release())
+	}
+	return errors.Join(r.fs.RemoveAll(r.Staged()), r.release())
+}
+
+// Restore replaces a data folder with an exact copy of a checkpoint, in one Restoration. The checkpoint is not changed.
+func Restore(fs vfs.FS, checkpoint, dir string) error {
+	if err := checkCheckpoint(fs, checkpoint); err != nil {
+		return err
+	}
+	r, err := BeginRestore(fs, dir)
+	if err != nil {
+		return err
+	}
+	if _, err := r.Copy(checkpoint); err != nil {
+		return fmt.Errorf("restore %s: nothing was changed: %w", checkpoint, errors.Join(err, r.Close()))
+	}
+	return errors.Join(r.Commit(), r.Close())
+}
+
 // CheckRestore returns the error with which Restore would refuse a checkpoint or a data folder. It changes nothing.
 func CheckRestore(fs vfs.FS, checkpoint, dir string) error {
 	if err := checkCheckpoint(fs, checkpoint); err != nil {
 		return err
+	}
+	if checkpoint == dir+restoringSuffix {
+		return fmt.Errorf("%w: %s is no checkpoint: an interrupted restore has left it", storage.ErrFormat, checkpoint)
+	}
+	if exists(fs, fs.PathJoin(checkpoint, lockFile)) { // a node's log, which must not change while it is copied
+		if err := CheckUnlocked(fs, checkpoint); errors.Is(err, storage.ErrLocked) {
+			return err
+		}
 	}
 	return CheckUnlocked(fs, dir)
 }
@@ -95,12 +191,22 @@ func lockFolder(fs vfs.FS, dir string) (release func() error, err error) {
 	}, nil
 }
 
+// IsRestoring reports whether a data folder is missing or empty because of an unfinished restore.
+func IsRestoring(fs vfs.FS, dir string) bool {
+	return !exists(fs, fs.PathJoin(dir, formatFile)) && exists(fs, dir+restoringSuffix)
+}
+
+// HasDatabase reports whether a data folder has a database, even if an unfinished restore has moved it away.
+func HasDatabase(fs vfs.FS, dir string) bool {
+	return exists(fs, fs.PathJoin(dir, formatFile)) || exists(fs, fs.PathJoin(dir+replacedSuffix, formatFile))
+}
+
 // checkRestore returns an error if the folder is missing because of an unfinished restore.
 func checkRestore(fs vfs.FS, dir string) error {
-	if exists(fs, fs.PathJoin(dir, formatFile)) || !exists(fs, dir+restoringSuffix) {
+	if !IsRestoring(fs, dir) {
 		return nil
 	}
-	return fmt.Errorf("%w: %s is being restored, or its restore was interrupted: finish `kcoord downgrade restore` first", storage.ErrLocked, dir)
+	return fmt.Errorf("%w: %s is being restored, or its restore was interrupted: finish `kcoord backup restore` or `kcoord downgrade restore` first", storage.ErrLocked, dir)
 }
 
 func exists(fs vfs.FS, path string) bool {
@@ -139,7 +245,7 @@ func checkCheckpoint(fs vfs.FS, dir string) error {
 	} else if err != nil {
 		return err
 	}
-	if _, err := fs.Stat(fs.PathJoin(dir, dbFolder)); err != nil {
+	if !exists(fs, fs.PathJoin(dir, dbFolder)) && !exists(fs, fs.PathJoin(dir, nextDBFolder)) {
 		return fmt.Errorf("%w: %s is no checkpoint: it has no folder %s", storage.ErrFormat, dir, dbFolder)
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 // ErrTruncated means that an entry is not in the Store, usually because Truncate or Install has deleted it.
 var ErrTruncated = errors.New("raftlog: the entry is not stored")
 
-// Entry is an entry of raft's log. The Store does not interpret Type and Data.
+// Entry is an entry of raft's log. Only ApplyStored interprets Type and Data.
 type Entry struct {
 	Position
 	Type uint8

@@ -131,3 +131,11 @@ func (s *Store) Stats() pebblelog.Stats {
 	defer s.replacing.RUnlock()
 	return s.backend.Stats()
 }
+
+// Export is like the method of pebblelog.Backend, for the records that this node has applied. Install and Close wait for
+// it. The two functions must not use the Store.
+func (s *Store) Export(visit func(key, value []byte) error, progress func(percent int)) error {
+	s.replacing.RLock()
+	defer s.replacing.RUnlock()
+	return s.backend.Export(visit, progress)
+}

@@ -1,0 +1,92 @@
+package admin
+
+import (
+	"bytes"
+	"context"
+	"io"
+
+	"github.com/rs/zerolog"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/coordinator/group"
+)
+
+// Backups is the source of backups.
+type Backups interface {
+	// WriteBackup writes a backup of this node's durable records and returns its checksum. It calls w and progress from
+	// the caller's goroutine, and stops when w fails.
+	WriteBackup(w io.Writer, progress func(percent int)) (checksum string, err error)
+}
+
+// maxSaving limits concurrent backups. Each keeps the log's memory and files from being freed.
+const maxSaving = 4
+
+type backups struct {
+	adminpb.UnimplementedBackupsServer
+	source      Backups
+	coordinator Coordinator
+	log         zerolog.Logger
+	draining    <-chan struct{}
+	saving      chan struct{} // has an element for each running backup
+}
+
+// SaveBackup streams a backup.
+func (b *backups) SaveBackup(req *adminpb.SaveBackupRequest, stream adminpb.Backups_SaveBackupServer) error {
+	if b.source == nil {
+		return b.UnimplementedBackupsServer.SaveBackup(req, stream)
+	}
+	ctx, cancel := context.WithCancel(stream.Context())
+	defer cancel()
+	// Every reply of a shard proves that this node still leads, and so has all acknowledged records.
+	if _, err := askGroup[group.Observed](ctx, b.coordinator, group.Observe{Group: "kcoord-backup"}); err != nil {
+		return err
+	}
+	select {
+	case b.saving <- struct{}{}:
+	default:
+		return status.Errorf(codes.ResourceExhausted, "%d other backups are being saved: wait for them, or stop them", maxSaving)
+	}
+	// Send blocks while the client does not read. So another goroutine reads the log, and releases it when the term ends.
+	w := &chunkWriter{ctx: ctx, draining: b.draining, chunks: make(chan *adminpb.SaveBackupResponse)}
+	var failure error
+	go func() {
+		defer close(w.chunks)
+		var checksum string
+		checksum, failure = b.source.WriteBackup(w, func(percent int) { w.percent = int32(percent) })
+		audit.Backup(b.log, auditCaller(ctx), w.size, checksum, failure)
+		<-b.saving
+	}()
+	for chunk := range w.chunks {
+		if err := stream.Send(chunk); err != nil {
+			return err
+		}
+	}
+	if _, ok := status.FromError(failure); !ok {
+		return coordinatorStatus(failure)
+	}
+	return failure
+}
+
+// chunkWriter turns each write into a response.
+type chunkWriter struct {
+	ctx      context.Context
+	draining <-chan struct{}
+	chunks   chan *adminpb.SaveBackupResponse
+	percent  int32
+	size     int64
+}
+
+func (w *chunkWriter) Write(p []byte) (int, error) {
+	select {
+	case w.chunks <- &adminpb.SaveBackupResponse{Data: bytes.Clone(p), Percent: w.percent}:
+		w.size += int64(len(p))
+		return len(p), nil
+	case <-w.ctx.Done():
+		return 0, status.FromContextError(w.ctx.Err()).Err()
+	case <-w.draining:
+		return 0, status.Error(codes.Unavailable, "kcoord is shutting down")
+	}
+}

@@ -1,0 +1,140 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/mattn/go-isatty"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/kcoord/kcoord/internal/backup"
+	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/usererror"
+)
+
+type backupCommand struct {
+	Save    backupSaveCommand    `cmd:"" help:"Save a backup of a running kcoord or quorum."`
+	Verify  backupVerifyCommand  `cmd:"" help:"Check a backup and describe it."`
+	Restore backupRestoreCommand `cmd:"" help:"Make a new data folder from a backup. With quorum.node.id, it begins a new quorum."`
+}
+
+// backupInput are the arguments of the commands that read a backup.
+type backupInput struct {
+	File   string `arg:"" placeholder:"FILE" help:"The backup, or - for stdin."`
+	Output string `short:"o" enum:"table,wide,json,yaml" default:"table" help:"Output format: table, wide, json or yaml."`
+}
+
+func (b *backupInput) name() string {
+	if b.File == "-" {
+		return "stdin"
+	}
+	return table.Plain(b.File)
+}
+
+// size returns 0 for a stream, which can be read only once.
+func (b *backupInput) size() int64 {
+	if info, err := os.Stat(b.File); b.File != "-" && err == nil && info.Mode().IsRegular() {
+		return info.Size()
+	}
+	return 0
+}
+
+// read passes the backup to a function and shows the progress. An interrupt ends even a read that waits for a pipe.
+func (b *backupInput) read(ctx context.Context, activity string, use func(io.Reader) error) (err error) {
+	f := os.Stdin
+	if b.File != "-" {
+		if f, err = os.Open(b.File); err != nil {
+			return usererror.Errorf("%w: use a file from kcoord backup save", err)
+		}
+		defer f.Close()
+	} else if isatty.IsTerminal(os.Stdin.Fd()) {
+		return usererror.Errorf("stdin is a terminal: pipe a backup into this command, or name a file")
+	}
+	r, w := io.Pipe()
+	defer r.Close()
+	defer context.AfterFunc(ctx, func() { w.CloseWithError(context.Cause(ctx)) })()
+	go func() {
+		_, err := io.Copy(w, f)
+		if err != nil {
+			err = usererror.Mark(err)
+		}
+		w.CloseWithError(err)
+	}()
+	progress := &readProgress{bar: newProgressBar(os.Stderr), activity: activity, total: b.size()}
+	defer progress.bar.clear()
+	if err := use(io.TeeReader(r, progress)); err != nil {
+		return fmt.Errorf("%s %s: %w", activity, b.name(), err)
+	}
+	return nil
+}
+
+// readProgress shows how many bytes were written to it.
+type readProgress struct {
+	bar         *progressBar
+	activity    string
+	done, total int64
+}
+
+func (r *readProgress) Write(p []byte) (int, error) {
+	r.done = min(r.done+int64(len(p)), r.total)
+	r.bar.draw(int(r.done>>10), int(r.total>>10), "%s", r.activity)
+	return len(p), nil
+}
+
+func (b *backupInput) verify(ctx context.Context) (d backup.Description, err error) {
+	err = b.read(ctx, "verifying", func(in io.Reader) (err error) {
+		d, err = backup.Verify(in)
+		return err
+	})
+	return d, err
+}
+
+type backupVerifyCommand struct{ backupInput }
+
+// Run reads the whole backup and describes it.
+func (v *backupVerifyCommand) Run(ctx context.Context) error {
+	d, err := v.verify(ctx)
+	if err != nil {
+		return err
+	}
+	return printResult(os.Stdout, v.Output, d, v.name()+" is intact.\n"+backupText(d))
+}
+
+// printResult prints a struct as JSON or YAML, or else the text for users.
+func printResult(w io.Writer, output string, data any, text string) error {
+	if a := (adminFlags{Output: output}); !a.isData() {
+		_, err := io.WriteString(w, text)
+		return err
+	}
+	var n yaml.Node
+	if err := n.Encode(data); err != nil {
+		return err
+	}
+	return writeData(w, output, &n)
+}
+
+// factLine returns one line of a description.
+func factLine(name, format string, args ...any) string {
+	return fmt.Sprintf("  %-18s %s\n", name, table.Plain(fmt.Sprintf(format, args...)))
+}
+
+func utcTime(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+
+func contentsText(c backup.Contents) string {
+	return factLine("Groups", "%d", c.Groups) + factLine("Offsets", "%d", c.Offsets) +
+		factLine("Transactional ids", "%d", c.TransactionalIDs) + factLine("metadata.version", "%s", cmp.Or(c.MetadataVersion, "not finalized"))
+}
+
+func backupText(d backup.Description) string {
+	source := "a single kcoord"
+	if d.Quorum != "" {
+		source = "quorum " + d.Quorum
+	}
+	return factLine("Saved", "%s from %s", utcTime(d.Saved), source) + factLine("Kafka cluster", "%s", cmp.Or(d.KafkaCluster, "not known yet")) +
+		contentsText(d.Contents) + factLine("Shards", "%d for groups, %d for transactions", d.Shards, d.TxnShards) +
+		factLine("Size", "%s", formatBytes(d.Bytes)) + factLine("SHA-256", "%s", d.SHA256)
+}

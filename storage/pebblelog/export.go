@@ -1,0 +1,93 @@
+package pebblelog
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/kcoord/kcoord/storage"
+)
+
+// Export visits the keys and values of all shards in key order, as of one moment during the call. They include all
+// records that were durable before the call, and nothing of a quorum. Restoration.Import makes a data folder of them.
+//
+// Writes continue meanwhile, and Export creates no files. Close waits for it. The bytes are valid only during visit.
+func (b *Backend) Export(visit func(key, value []byte) error, progress func(percent int)) error {
+	return b.View(func(db pebble.Reader) error {
+		ids, err := b.foldStored()
+		if err != nil {
+			return err
+		}
+		iter, err := db.NewIter(&pebble.IterOptions{UpperBound: []byte{ReplicaSpace}})
+		if err != nil {
+			return err
+		}
+		// Pebble shows a batch before it is synced. A crash must not undo a decision that is in an export.
+		err = b.Update(true, func(batch *pebble.Batch) error { return batch.LogData(nil, nil) })
+		var prefix [3]byte
+		for ok := iter.First(); ok && err == nil; ok = iter.Next() {
+			if key := iter.Key(); [3]byte(key) != prefix {
+				prefix = [3]byte(key)
+				progress(percentAt(key, ids))
+			}
+			var value []byte
+			if value, err = iter.ValueAndErr(); err == nil {
+				err = visit(iter.Key(), value)
+			}
+		}
+		return cmp.Or(err, iter.Close())
+	})
+}
+
+func shardOfKey(key []byte) storage.ShardID { return storage.ShardID(binary.BigEndian.Uint16(key[1:])) }
+
+// percentAt estimates how much of an export precedes a key. The key tables come first, and the logs second.
+func percentAt(key []byte, ids []storage.ShardID) int {
+	before, _ := slices.BinarySearch(ids, shardOfKey(key))
+	return min(50*int(key[0]-spaceKeys)+50*before/max(len(ids), 1), 100)
+}
+
+// foldStored folds all shards that have a log, so that the key table describes them. It returns their sorted ids.
+func (b *Backend) foldStored() (ids []storage.ShardID, err error) {
+	iter, err := b.db.NewIter(&pebble.IterOptions{LowerBound: []byte{spaceLog}, UpperBound: []byte{spaceLog + 1}})
+	if err != nil {
+		return nil, err
+	}
+	for ok := iter.First(); ok && err == nil; {
+		id := shardOfKey(iter.Key())
+		ids = append(ids, id)
+		_, err = b.DurableEnd(id)
+		ok = iter.SeekGE(prefixEnd(shardKey(nil, spaceLog, id)))
+	}
+	return ids, cmp.Or(err, iter.Close())
+}
+
+// Exported is the meaning of a key and value of Export.
+type Exported struct {
+	Shard storage.ShardID
+	// IsEntity is set once for each entity that has a live record.
+	IsEntity bool
+	// Latest is set once for each key in the key table. It is never a pending record.
+	Latest storage.Record
+}
+
+// DecodeExported decodes a key and value of Export. The result shares their memory.
+func DecodeExported(key, value []byte) (e Exported, err error) {
+	if len(key) < 3 || key[0] < spaceKeys || key[0] > spaceMeta || key[0] == spaceKeys && len(key) < regionKeySize {
+		return e, fmt.Errorf("%w: unknown key %.32x", storage.ErrCorrupt, key)
+	}
+	e.Shard = shardOfKey(key)
+	if key[0] != spaceKeys || key[regionKeySize-1] == regionPending {
+		return e, nil
+	}
+	var entity [128]byte
+	if _, key, e.IsEntity, err = splitRow(key, entity[:0]); err != nil || e.IsEntity {
+		return e, err
+	}
+	r, err := parseRow(value)
+	e.Latest = r.record(key)
+	return e, err
+}
