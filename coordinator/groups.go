@@ -23,7 +23,7 @@ func (n *Node) newGroupShard(i int) *groupShard {
 	return shard.New(shard.Options[group.Request, state.Record, group.Response, group.Effect]{
 		ID:      storage.ShardID(i),
 		Backend: n.o.Backend,
-		Codec:   codec,
+		Codec:   topicCodec{codec, &n.topics.topicLog},
 		New: func() groupMachine {
 			m := group.New(*n.groupConfig.Load(), rand.Reader)
 			n.groupTallies[i].begin(m)
@@ -60,6 +60,10 @@ func (n *Node) groupEffect(e group.Effect) {
 // Group sends a request to the shard of its group. reply is called exactly once, possibly before Group returns. It must
 // not block.
 func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
+	if !n.awaitTopics(req) {
+		reply(nil, errTopicReplaced)
+		return
+	}
 	id, _ := req.Entity()
 	n.groups[ShardOf(id, len(n.groups))].Do(req, reply)
 }
@@ -83,23 +87,4 @@ func (n *Node) Configure(c group.Config) {
 			}
 		})
 	}
-}
-
-// DeleteTopicOffsets deletes the offsets of deleted topics in every group, one group after the other. For the argument
-// topics, see group.DeleteTopicOffsets. It returns the number of deleted offsets once the deletions are durable.
-func (n *Node) DeleteTopicOffsets(topics map[string][16]byte) (offsets int, err error) {
-	for _, s := range n.groups {
-		ids, err := ask[[]string](s, group.Request(group.IDs{}))
-		if err != nil {
-			return offsets, err
-		}
-		for _, id := range ids {
-			deleted, err := ask[group.DeletedOffsets](s, group.Request(group.DeleteTopicOffsets{Group: id, Topics: topics}))
-			if err != nil {
-				return offsets, err
-			}
-			offsets += deleted.Offsets
-		}
-	}
-	return offsets, nil
 }

@@ -24,6 +24,8 @@ type Options struct {
 	Shards  int // offsets.topic.num.partitions; it must not change after the data folder was created
 	Group   group.Config
 	Log     zerolog.Logger
+	// Topics lets the node find topics that were deleted and created again before it was opened. It may be nil.
+	Topics Topics
 
 	// Checkpoint and Downgrades are passed on to package upgrade, as Options.Checkpoint and Options.Folder.
 	Checkpoint func(dir string) (bytes int64, err error)
@@ -63,6 +65,8 @@ type Node struct {
 	groupCodecs  []*state.Codec
 	watched      []watchers
 	groupConfig  atomic.Pointer[group.Config]
+
+	topics topics
 
 	// These slices have one element for each shard of transactional ids.
 	txns       []*txnShard
@@ -125,6 +129,10 @@ func Open(o Options) (*Node, error) {
 		n.txns[i] = n.newTxnShard(i)
 	}
 	if err := n.openHistory(); err != nil {
+		n.Close()
+		return nil, fmt.Errorf("coordinator: %w", err)
+	}
+	if err := n.openTopics(); err != nil {
 		n.Close()
 		return nil, fmt.Errorf("coordinator: %w", err)
 	}

@@ -12,7 +12,11 @@ func (m *Machine) deleteTopicOffsets(e *entry, r DeleteTopicOffsets, out *output
 	}
 	// isCurrent reports whether an offset belongs to a new topic that has the name of a deleted one. Such offsets stay.
 	isCurrent := func(topic string, o state.Offset) bool {
-		return o.TopicID != [16]byte{} && o.TopicID == r.Topics[topic]
+		if o.TopicID != ([16]byte{}) {
+			return o.TopicID == r.Topics[topic]
+		}
+		until, isLimited := r.Until[topic]
+		return isLimited && o.Committed.After(until)
 	}
 	pending := map[state.TopicPartition]bool{}
 	g.EachPending(func(p state.Record) {

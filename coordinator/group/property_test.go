@@ -162,7 +162,7 @@ func (w *walk) step() {
 	case "delete":
 		w.h.do("delete", Delete{w.group()})
 	case "delete topic":
-		w.h.do("delete topic", DeleteTopicOffsets{w.group(), map[string][16]byte{w.topic(): {}}})
+		w.h.do("delete topic", DeleteTopicOffsets{Group: w.group(), Topics: map[string][16]byte{w.topic(): {}}})
 	case "list":
 		w.h.do("list", List{})
 		w.h.do("ids", IDs{})

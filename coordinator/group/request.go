@@ -1,6 +1,8 @@
 package group
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group/classic"
@@ -83,6 +85,8 @@ type DeleteTopicOffsets struct {
 	// Topics contains the deleted topics by name. If there is a new topic with the same name, the value is the id of
 	// the new topic, whose offsets stay.
 	Topics map[string][16]byte
+	// Until may contain a time for a topic. Offsets without a topic id stay if they were committed after this time.
+	Until map[string]time.Time
 }
 
 // DeletedOffsets contains the number of deleted offsets.

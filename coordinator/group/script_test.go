@@ -261,7 +261,7 @@ func (s *script) commit() {
 // deleteTopics deletes the offsets of the topics in the argument topics=t,u. The argument id=n means that there are new
 // topics with the same names, which have this topic id.
 func (s *script) deleteTopics() {
-	r := DeleteTopicOffsets{s.group(), map[string][16]byte{}}
+	r := DeleteTopicOffsets{Group: s.group(), Topics: map[string][16]byte{}}
 	for _, t := range s.List("topics") {
 		r.Topics[t] = s.topicID()
 	}

@@ -30,6 +30,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	ids, markers := s.upstream.ProducerIDs(s.isEmbedded), s.upstream.Markers()
 	o.Shards, o.TxnShards, o.Group, o.Txn = s.config.Shards, s.config.TxnShards, c.Group, s.config.Txn
 	o.ProducerIDs, o.Brokers, o.Downgrades, o.Log = ids, markers, s.path(datafolder.DowngradesFolder), s.log
+	o.Topics = s.upstream.Topics()
 	disconnect := func() { ids.Close(); markers.Close() }
 	if node, err = coordinator.Open(o); err != nil {
 		disconnect()

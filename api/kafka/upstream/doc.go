@@ -26,8 +26,8 @@
 // A new topic of the same name is hidden until OnDeleted has succeeded, and commits to it must be retried. So its first
 // offsets are written after the old ones have been deleted.
 //
-// If a topic is deleted while kcoord is down, its offsets remain. They have the old topic id, so they are not returned
-// for a new topic of the same name.
+// If a topic is deleted while kcoord is down, the view never sees it. The coordinator stores topic ids for this case.
+// It deletes the offsets when a new topic has the name, and Confirm shows that the brokers agree on the new id.
 //
 // One goroutine of the Broker sends all questions about topics, one after the other.
 //

@@ -25,6 +25,11 @@ func (c *Codec) writes() metadataversion.RecordVersions {
 	return c.Versions
 }
 
+// HasTopicIDs reports whether offsets without an expiry time keep their topic id in these versions.
+func HasTopicIDs(v metadataversion.RecordVersions) bool {
+	return v.OffsetCommit(false) >= offsetTopicID
+}
+
 // RemoveUnsupported implements machine.Codec. It does not change records that are kept as stored bytes.
 func (c *Codec) RemoveUnsupported(r *Record) {
 	switch {

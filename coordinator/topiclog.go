@@ -1,0 +1,163 @@
+package coordinator
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// topicShard holds one record for each topic name. Kafka's clients never see it. Earlier releases replicate it, but do
+// not read it.
+const topicShard = upgrade.LedgerShard - 1
+
+// topicKeyPrefix does not begin with a type of Kafka's records, so indexes treat the records as orphans.
+const topicKeyPrefix = "kcoord.topic."
+
+// storedTopic says which topic the offsets of a name belong to, if their records have no topic id.
+type storedTopic struct {
+	id [16]byte
+	// until is the latest commit time of these offsets, in Unix milliseconds. Later offsets may belong to a newer topic:
+	// an earlier release may have accepted them, for example as the leader during a rolling upgrade.
+	until   int64
+	cluster string
+
+	isCurrent bool // the brokers have shown this id since the node was opened; not stored
+}
+
+func (t storedTopic) encode() []byte {
+	return append(binary.BigEndian.AppendUint64(t.id[:], uint64(t.until)), t.cluster...)
+}
+
+func decodeTopic(value []byte) (t storedTopic, ok bool) {
+	if len(value) < 24 {
+		return t, false
+	}
+	return storedTopic{id: [16]byte(value), until: int64(binary.BigEndian.Uint64(value[16:])), cluster: string(value[24:])}, true
+}
+
+// topicLog is the log of topicShard. Only replace waits for a sync or reports an error. If another record is lost,
+// offsets of a deleted topic may stay, but none is deleted wrongly.
+type topicLog struct {
+	backend storage.Backend
+
+	mu     sync.RWMutex
+	log    storage.Log
+	byName map[string]storedTopic
+}
+
+func (l *topicLog) open(backend storage.Backend) error {
+	l.backend, l.byName = backend, map[string]storedTopic{}
+	if err := l.reopen(); err != nil {
+		return err
+	}
+	compactor, ok := backend.(storage.Compactor)
+	if !ok {
+		return errors.New("the backend is no storage.Compactor")
+	}
+	return compactor.Latest(topicShard, func(_ storage.Offset, r storage.Record) error {
+		name, isTopic := strings.CutPrefix(string(r.Key), topicKeyPrefix)
+		if t, ok := decodeTopic(r.Value); ok && isTopic {
+			l.byName[name] = t
+		}
+		return nil
+	})
+}
+
+// reopen makes all appended records durable, and recovers the log after a failed append.
+func (l *topicLog) reopen() error {
+	log, err := l.backend.Open(topicShard, func(storage.Offset, error) {})
+	if err == nil {
+		l.log = log
+	}
+	return err
+}
+
+// REQUIRES: mu held.
+func (l *topicLog) append(name string, value []byte) error {
+	return l.log.Append([]storage.Record{{Key: []byte(topicKeyPrefix + name), Value: value, Time: time.Now()}})
+}
+
+func (l *topicLog) get(name string) (storedTopic, bool) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	t, ok := l.byName[name]
+	return t, ok
+}
+
+// see notes the id that the brokers show for a name. It returns false if the name has another stored id. Ids of another
+// cluster do not count, because an operator who moves a data folder wants to keep its offsets.
+func (l *topicLog) see(cluster, name string, id [16]byte) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t, ok := l.byName[name]
+	if !ok || t.cluster != cluster {
+		t = storedTopic{id: id, until: time.Now().UnixMilli(), cluster: cluster}
+		_ = l.append(name, t.encode())
+	}
+	if t.id != id {
+		return false
+	}
+	t.isCurrent = true
+	l.byName[name] = t
+	return true
+}
+
+// extend notes that the offsets of a name up to a commit time belong to its stored id.
+func (l *topicLog) extend(name string, committed time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if t := l.byName[name]; t.isCurrent && t.until < committed.UnixMilli() {
+		t.until = committed.UnixMilli()
+		l.byName[name] = t
+		_ = l.append(name, t.encode())
+	}
+}
+
+// replace stores new ids, and forgets the names whose id is zero. The new ids are durable before a commit can use them.
+func (l *topicLog) replace(cluster string, ids map[string][16]byte) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	next := map[string]storedTopic{}
+	var err error
+	for name, id := range ids {
+		var value []byte
+		if id != ([16]byte{}) {
+			next[name] = storedTopic{id: id, until: time.Now().UnixMilli(), cluster: cluster, isCurrent: true}
+			value = next[name].encode()
+		}
+		if err = l.append(name, value); err != nil {
+			break
+		}
+	}
+	if err = errors.Join(err, l.reopen()); err != nil {
+		return fmt.Errorf("%w: storing topic ids: %w", ErrNotCoordinator, err)
+	}
+	for name := range ids {
+		delete(l.byName, name)
+	}
+	maps.Copy(l.byName, next)
+	return nil
+}
+
+// topicCodec tells the topic log about each offset that is written without a topic id, also by a downgrade. The topic's
+// record is appended just before the offset's, so they normally share a sync.
+type topicCodec struct {
+	*state.Codec
+	topics *topicLog
+}
+
+// Append implements machine.Codec.
+func (c topicCodec) Append(key, value []byte, r *state.Record) (k, v []byte, tombstone bool) {
+	if r.Kind == state.KindOffset && !r.Tombstone && r.Offset.TopicID == ([16]byte{}) {
+		c.topics.extend(r.Topic, r.Offset.Committed)
+	}
+	return c.Codec.Append(key, value, r)
+}
