@@ -29,12 +29,20 @@ type Proxy struct {
 	mu    sync.Mutex
 	conns []net.Conn
 	next  []*Request // the requests that must still be held back
+
+	stall atomic.Pointer[Stall]
 }
 
 // Start starts a proxy that ends with the test.
 func Start(t testing.TB, to string) *Proxy {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	return StartAt(t, "127.0.0.1:0", to)
+}
+
+// StartAt is like Start, but listens on the given address.
+func StartAt(t testing.TB, at, to string) *Proxy {
+	t.Helper()
+	l, err := net.Listen("tcp", at)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,6 +98,16 @@ func (r *Request) Held() {
 	r.await(r.held, "no request of API %d was sent")
 }
 
+// IsHeld reports whether Held would return at once.
+func (r *Request) IsHeld() bool {
+	select {
+	case <-r.held:
+		return true
+	default:
+		return false
+	}
+}
+
 // Arrive delivers the request. It returns when the server has answered it, or has closed the connection instead.
 func (r *Request) Arrive() {
 	r.t.Helper()
@@ -140,7 +158,7 @@ type connection struct {
 func (c *connection) requests(p *Proxy) {
 	for {
 		frame, err := readFrame(c.client)
-		if err != nil {
+		if err != nil || !p.passes(frame) {
 			break
 		}
 		if r := p.take(frame); r != nil {
@@ -161,7 +179,7 @@ func (c *connection) requests(p *Proxy) {
 func (p *Proxy) take(frame []byte) *Request {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	i := slices.IndexFunc(p.next, func(r *Request) bool { return r.key == int16(binary.BigEndian.Uint16(frame[4:])) })
+	i := slices.IndexFunc(p.next, func(r *Request) bool { return r.key == apiKey(frame) })
 	if i < 0 {
 		return nil
 	}
@@ -188,6 +206,8 @@ func (c *connection) responses() {
 		_, _ = c.client.Write(frame) // the client may have disconnected before the response
 	}
 }
+
+func apiKey(request []byte) int16 { return int16(binary.BigEndian.Uint16(request[4:])) }
 
 // readFrame reads a request or response with its size.
 func readFrame(nc net.Conn) ([]byte, error) {

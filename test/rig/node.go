@@ -1,0 +1,157 @@
+package rig
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/kcoord/kcoord/internal/freeport"
+	"github.com/kcoord/kcoord/internal/launch"
+)
+
+// Settings are kcoord's settings by name.
+type Settings map[string]string
+
+// Node is one kcoord. It keeps its addresses and its data folder across restarts.
+type Node struct {
+	Address  // for Kafka's clients
+	ID       int
+	Settings Settings // changes take effect at the next start
+
+	t       testing.TB
+	verb    string // serve or dev
+	process *launch.Process
+	log     transcript
+	logFrom int // where the log of the latest process begins
+}
+
+func newNode(t testing.TB, verb string, id int) *Node {
+	n := &Node{Address: Address(freeport.Address()), ID: id, t: t, verb: verb}
+	n.Settings = Settings{
+		"data": filepath.Join(t.TempDir(), "data"), "listen": string(n.Address), "admin": freeport.Address(), "http": freeport.Address(),
+	}
+	t.Cleanup(func() {
+		if n.Kill(); t.Failed() {
+			t.Logf("the log of %s:\n%s", n, &n.log)
+		}
+	})
+	return n
+}
+
+func (n *Node) String() string { return fmt.Sprint("node ", n.ID) }
+
+// Data returns the data folder.
+func (n *Node) Data() string { return n.Settings["data"] }
+
+// QuorumPort returns the address for other nodes and for Kafka's quorum APIs.
+func (n *Node) QuorumPort() Address { return Address(n.Settings["quorum.listen"]) }
+
+// WithSettings returns the arguments of a command, followed by the node's settings as flags.
+func (n *Node) WithSettings(args ...string) []string {
+	args = slices.Clip(args)
+	for _, name := range slices.Sorted(maps.Keys(n.Settings)) {
+		args = append(args, "--set="+name+"="+n.Settings[name])
+	}
+	return args
+}
+
+// Format runs `kcoord storage format`.
+func (n *Node) Format(flags ...string) {
+	n.t.Helper()
+	MustRun(n.t, append(n.WithSettings("storage", "format", "--cluster-id", "rig"), flags...)...)
+}
+
+// Admin runs a command that uses the node's admin API.
+func (n *Node) Admin(args ...string) (string, error) {
+	n.t.Helper()
+	return Run(n.t, n.withAdmin(args)...)
+}
+
+func (n *Node) withAdmin(args []string) []string {
+	return append(slices.Clip(args), "--admin", n.Settings["admin"])
+}
+
+// Start starts the node, and waits until it accepts connections.
+func (n *Node) Start() {
+	n.t.Helper()
+	Check(n.t, n.TryStart())
+}
+
+// TryStart is like Start, but returns an error if the node exits.
+func (n *Node) TryStart() (err error) {
+	n.t.Helper()
+	cmd := command(context.Background(), n.t, n.WithSettings(n.verb)...)
+	ctx, cancel := context.WithTimeout(n.t.Context(), patience)
+	defer cancel()
+	n.logFrom = len(n.log.String())
+	n.process, err = launch.Start(ctx, cmd, func(line []byte) { fmt.Fprintf(&n.log, "%s\n", line) })
+	return err
+}
+
+// Runs reports whether the node's process runs.
+func (n *Node) Runs() bool {
+	if n.process == nil {
+		return false
+	}
+	select {
+	case <-n.process.Exited:
+		return false
+	default:
+		return true
+	}
+}
+
+// Stop shuts the node down cleanly.
+func (n *Node) Stop() {
+	n.t.Helper()
+	Check(n.t, n.process.Stop(patience))
+}
+
+// Kill ends the node with SIGKILL, if it runs.
+func (n *Node) Kill() {
+	if n.process != nil {
+		n.process.Kill()
+	}
+}
+
+// LoseDisk kills the node and deletes its data folder.
+func (n *Node) LoseDisk() {
+	n.t.Helper()
+	n.Kill()
+	Check(n.t, os.RemoveAll(n.Data()))
+}
+
+// Log returns the node's log since its latest start, as lines of JSON.
+func (n *Node) Log() string { return n.log.String()[n.logFrom:] }
+
+// Probe returns an error unless an HTTP path, such as /readyz, answers with status 200.
+func (n *Node) Probe(path string) error {
+	resp, err := (&http.Client{Timeout: patience}).Get("http://" + n.Settings["http"] + path)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s of %s: %s: %s", path, n, resp.Status, body)
+	}
+	return err
+}
+
+// AwaitReady waits until /readyz succeeds.
+func (n *Node) AwaitReady() {
+	n.t.Helper()
+	Retry(n.t, n.String()+" to be ready", func() error { return n.Probe("/readyz") })
+}
+
+// Leads reports whether the node answers as the coordinator.
+func (n *Node) Leads() bool {
+	_, err := n.Offset("nobody", "nothing")
+	return err == nil
+}
