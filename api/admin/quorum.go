@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -115,7 +114,6 @@ func (q *quorumService) AddVoter(ctx context.Context, req *adminpb.VoterRequest)
 
 // RemoveVoter makes a voter an observer.
 func (q *quorumService) RemoveVoter(ctx context.Context, req *adminpb.VoterRequest) (resp *adminpb.VoterResponse, err error) {
-	began := time.Now()
 	err = q.changeVoters(ctx, func(d quorum.Description) error {
 		m, ok := findMember(d.Voters, req)
 		switch {
@@ -123,12 +121,11 @@ func (q *quorumService) RemoveVoter(ctx context.Context, req *adminpb.VoterReque
 			return errUnconfirmed
 		case !ok:
 			return status.Errorf(codes.NotFound, "%s is not a voter: kcoord quorum describe lists the voters", requestedNode(req))
+		case len(d.Voters) == 1:
+			return status.Errorf(codes.FailedPrecondition, "node %d is the last voter: add another one first", m.Node)
 		}
 		// A retry must not remove the node's next disk, which may have joined meanwhile.
 		req = &adminpb.VoterRequest{NodeId: m.Node, DirectoryId: directoryID(m)}
-		if err := checkRemainingVoters(d, m.Node, began); err != nil {
-			return err
-		}
 		resp = &adminpb.VoterResponse{NodeId: m.Node, DirectoryId: directoryID(m), Voters: int32(len(d.Voters) - 1)}
 		return q.replica.RemoveVoter(context.WithoutCancel(ctx), m.Node, m.Directory)
 	})
@@ -137,26 +134,6 @@ func (q *quorumService) RemoveVoter(ctx context.Context, req *adminpb.VoterReque
 	}
 	audit.VoterRemoved(q.log, auditCaller(ctx), req.GetNodeId())
 	return resp, nil
-}
-
-// checkRemainingVoters refuses a removal that would stop the quorum. A majority of the other voters must have responded
-// to the leader since the given time.
-func checkRemainingVoters(d quorum.Description, removed int32, since time.Time) error {
-	remaining := len(d.Voters) - 1
-	if remaining == 0 {
-		return status.Errorf(codes.FailedPrecondition, "node %d is the last voter: add another one first", removed)
-	}
-	var silent []string
-	for _, v := range d.Voters {
-		if v.Node != removed && v.Node != d.Leader && v.LastFetch.Before(since) {
-			silent = append(silent, fmt.Sprint("node ", v.Node))
-		}
-	}
-	if 2*len(silent) < remaining {
-		return nil
-	}
-	return retriable{status.Errorf(codes.FailedPrecondition, "the quorum would have no majority without node %d: first start or remove the voters that do not respond (%s)",
-		removed, strings.Join(silent, ", "))}
 }
 
 // retriable marks an error that may disappear within seconds.
@@ -182,7 +159,7 @@ func (q *quorumService) changeVoters(ctx context.Context, attempt func(quorum.De
 		if isRetriable {
 			err = marked.error
 		}
-		if !isRetriable && !errors.Is(err, quorum.ErrTimedOut) || time.Now().After(deadline) {
+		if !isRetriable && !errors.Is(err, quorum.ErrTimedOut) && !errors.Is(err, quorum.ErrNoMajority) || time.Now().After(deadline) {
 			return quorumStatus(err)
 		}
 		select {
@@ -239,7 +216,7 @@ func quorumStatus(err error) error {
 		return status.Error(codes.Unavailable, "the quorum has no leader, or the leader has changed: check with kcoord quorum describe, and try again")
 	case errors.Is(err, quorum.ErrVoterNotFound):
 		return status.Error(codes.NotFound, err.Error())
-	case errors.Is(err, quorum.ErrInvalid), errors.Is(err, quorum.ErrStatic), errors.Is(err, quorum.ErrDuplicateVoter):
+	case errors.Is(err, quorum.ErrInvalid), errors.Is(err, quorum.ErrStatic), errors.Is(err, quorum.ErrDuplicateVoter), errors.Is(err, quorum.ErrNoMajority):
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return status.Error(codes.Unavailable, err.Error())

@@ -84,6 +84,7 @@ var errorCodes = []struct {
 	{quorum.ErrShuttingDown, kerr.BrokerNotAvailable},
 	{context.Canceled, kerr.BrokerNotAvailable},
 	{quorum.ErrInvalid, kerr.InvalidRequest},
+	{quorum.ErrNoMajority, kerr.InvalidRequest},
 	{quorum.ErrTimedOut, kerr.RequestTimedOut},
 	{quorum.ErrStatic, kerr.UnsupportedVersion},
 	{quorum.ErrDuplicateVoter, kerr.DuplicateVoter},

@@ -46,13 +46,17 @@ func checkBroker(b *upstream.Broker) error {
 	return errors.New("the broker does not respond")
 }
 
-// checkReady fails until the node has caught up with its quorum, so that a rolling restart waits for it.
+// checkReady fails until the node has caught up with its quorum and has its vote, so that a rolling restart waits.
 func (q *quorumNode) checkReady() error {
 	switch s := q.replica.Status(); {
 	case s.SnapshotSize > 0:
 		return fmt.Errorf("this node has received %d of the %d bytes of a snapshot", s.SnapshotReceived, s.SnapshotSize)
 	case !s.CaughtUp || !q.roles.hasBegun.Load():
 		return errors.New("this node has not caught up with a leader of its quorum yet")
+	case s.AwaitsVote && q.s.config.Quorum.AutoJoin:
+		return errors.New("this node has not become a voter yet")
+	case s.AwaitsVote:
+		return fmt.Errorf("another disk of this node is still a voter: run kcoord quorum remove %[1]d, and then kcoord quorum add %[1]d", s.Self.Node)
 	}
 	return nil
 }

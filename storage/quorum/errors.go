@@ -18,6 +18,8 @@ var (
 	ErrDuplicateVoter = errors.New("duplicate voter")
 	// ErrVoterNotFound is VOTER_NOT_FOUND.
 	ErrVoterNotFound = errors.New("voter not found")
+	// ErrNoMajority is INVALID_REQUEST. Kafka does not refuse such a removal.
+	ErrNoMajority = errors.New("the quorum would have no majority")
 	// ErrFencedTerm is FENCED_LEADER_EPOCH.
 	ErrFencedTerm = errors.New("the leader epoch of the request is over")
 	// ErrUnknownTerm is UNKNOWN_LEADER_EPOCH.

@@ -97,7 +97,7 @@ func (r *Replica) releaseProposals(l *leadership) {
 func (r *Replica) successor(l *leadership, node int32) (to uint64, isPossible bool) {
 	for _, id := range r.members.Voters {
 		f := l.followers[id]
-		if f == nil || f.flags&(flagRetired|flagRecovering) != 0 || !r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout) ||
+		if f == nil || f.flags&flagsUnfit != 0 || !r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout) ||
 			node != anyNode && r.members.Members[id].Node != node {
 			continue
 		}

@@ -31,7 +31,7 @@ type leadership struct {
 	held          [][]byte // proposals that wait during a handover
 
 	change        *change           // the pending change of the membership
-	isProbing     bool              // AddVoter is checking the new voter
+	isProbing     bool              // a request is checking the next voters
 	registrations map[uint64]Member // not proposed yet
 	rosterAt      instant           // when the latest roster was proposed
 }

@@ -30,6 +30,9 @@ const (
 	flagRetired = 1 << iota
 	flagRecovering
 	flagLacksMatch
+
+	// flagsUnfit mark a node on which the quorum cannot rely.
+	flagsUnfit = flagRetired | flagRecovering
 )
 
 func (n *note) fields() [11]*uint64 {

@@ -96,7 +96,7 @@ func (r *Replica) serveRegistration(h *hello) {
 	if err == nil {
 		err = r.AddVoter(r.ctx, h.Member, true)
 	}
-	if errors.Is(err, ErrInvalid) || errors.Is(err, ErrDuplicateVoter) && hasOld {
+	if errors.Is(err, ErrInvalid) || errors.Is(err, ErrNoMajority) || errors.Is(err, ErrDuplicateVoter) && hasOld {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.warn(fmt.Sprintf("%v cannot become a voter", h.Member), err)

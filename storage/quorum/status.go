@@ -38,6 +38,8 @@ type Status struct {
 	LastIndex, Committed, Applied, Lag uint64
 	// CaughtUp means that this node has reached the leader's commit index at least once since it started.
 	CaughtUp bool
+	// AwaitsVote means that auto-join has not finished, or that an earlier disk of this node is still a voter.
+	AwaitsVote bool
 	// The counters start at zero with the process.
 	Elections, LeaderChanges, SnapshotsSent, SnapshotsInstalled uint64
 	// SnapshotReceived and SnapshotSize are the progress of an incoming snapshot in bytes, or zero.
@@ -117,7 +119,7 @@ func (r *Replica) Status() Status {
 	s := Status{
 		Self: r.self, Role: Follower, Static: r.members.Static || r.o.Static, Term: v.term, Leader: v.leader, HasLeader: v.hasLeader,
 		LastIndex: r.log.last, Committed: r.log.committed, Applied: r.log.applied,
-		Lag: max(r.log.committed, r.following.committed) - r.log.applied, CaughtUp: r.isCaughtUp(),
+		Lag: max(r.log.committed, r.following.committed) - r.log.applied, CaughtUp: r.isCaughtUp(), AwaitsVote: r.awaitsVote(),
 		Elections: r.election.total, LeaderChanges: v.leaderChanges, SnapshotsSent: r.snapshots.sent, SnapshotsInstalled: r.snapshots.installed,
 	}
 	switch {

@@ -24,7 +24,7 @@ func TestRemovedVoterHasLongestLog(t *testing.T) {
 		a, b, removed := c.nodes[(l.node+1)%4], c.nodes[(l.node+2)%4], c.nodes[(l.node+3)%4]
 		a.syncDelay.Store(int64(50 * time.Millisecond))
 		b.syncDelay.Store(int64(50 * time.Millisecond))
-		leave := l.Status().LastIndex + 2
+		leave := l.Status().LastIndex + 3 // after the roll call and the joint configuration
 		go l.remove(removed)
 		c.until("the change has arrived", func() bool { return a.Status().LastIndex == leave && b.Status().LastIndex == leave })
 		c.cut(l.node, a.node)
@@ -42,7 +42,7 @@ func TestNewVoterHasLongestLog(t *testing.T) {
 		l.syncDelay.Store(int64(100 * time.Millisecond))
 		must(l.AddVoter(l.alive, n.options.Self, false))
 		change := l.Status().LastIndex
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(110 * time.Millisecond) // the leader has synced the roll call, and is syncing the change
 		go l.registers.Load().swap(0, "only on the new voter")
 		c.until("the new voter is ahead", func() bool { return n.durable() > change })
 		c.cut(l.node, n.node)

@@ -42,6 +42,9 @@ func (r *Replica) AddVoter(ctx context.Context, m Member, ackWhenCommitted bool)
 	case f == nil || f.flags&flagRecovering != 0 || !r.isRecent(f.caughtUpAt, 2*r.o.RequestTimeout):
 		return fmt.Errorf("%w: %v is lagging behind", ErrTimedOut, m)
 	}
+	if err := r.checkAddition(ctx, l, id); err != nil {
+		return err
+	}
 	found.Member.Endpoints = slices.Clone(m.Endpoints)
 	c := r.proposeChange(l, pb.ConfChangeAddNode, id, found.Member)
 	c.isRequested = true
@@ -61,7 +64,8 @@ func (r *Replica) probe(ctx context.Context, l *leadership, m Member) (*hello, e
 	return found, err
 }
 
-// RemoveVoter makes a voter an observer. A leader that removes itself hands over when the change is committed.
+// RemoveVoter makes a voter an observer, unless that would end the majority. A leader that removes itself
+// hands over when the change is committed.
 func (r *Replica) RemoveVoter(ctx context.Context, node int32, directory [16]byte) error {
 	ctx, cancel := context.WithTimeout(ctx, r.o.RequestTimeout)
 	defer cancel()
@@ -79,6 +83,9 @@ func (r *Replica) RemoveVoter(ctx context.Context, node int32, directory [16]byt
 		return fmt.Errorf("%w: %v is not a voter", ErrVoterNotFound, m)
 	case len(r.members.Voters) == 1:
 		return fmt.Errorf("%w: %v is the last voter and cannot be removed", ErrVoterNotFound, m)
+	}
+	if err := r.checkRemoval(ctx, l, id); err != nil {
+		return err
 	}
 	c := r.proposeChange(l, pb.ConfChangeAddLearnerNode, id, r.members.Members[id])
 	c.isRequested = true

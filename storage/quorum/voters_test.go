@@ -88,8 +88,12 @@ func TestChangeStaysPending(t *testing.T) {
 func TestRemovedLeaderDoesNotCount(t *testing.T) {
 	simulate(t, 3, patient, func(c *cluster) {
 		l, a, _ := c.roles()
+		a.syncDelay.Store(int64(100 * time.Millisecond))
+		result := make(chan error, 1)
+		go func() { result <- l.remove(l) }()
+		c.until("the change is proposed", func() bool { return l.counts() != "3 voters, 0 observers" })
 		c.isolate(a.node)
-		c.expectError(l.remove(l), ErrTimedOut)
+		c.expectError(<-result, ErrTimedOut)
 		if l.counts() != "2 voters, 1 observers" {
 			t.Error(l.counts())
 		}

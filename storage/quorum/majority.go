@@ -1,0 +1,71 @@
+package quorum
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// rollCall appends an empty entry, and waits until a majority of the given members has stored it. Unlike a heartbeat,
+// this also tests their disks. If no majority does so in time, rollCall returns the missing members. It unlocks r.mu
+// meanwhile, but lets no other change begin.
+func (r *Replica) rollCall(ctx context.Context, l *leadership, ids []uint64) (missing []uint64, err error) {
+	l.isProbing = true
+	defer func() { l.isProbing = false }()
+	_ = r.raft.Propose(nil)
+	r.advance()
+	entry := r.log.last
+	isPresent := func(id uint64) bool {
+		if id == r.id {
+			return r.log.durable() >= entry
+		}
+		f := l.followers[id]
+		return f != nil && f.match >= entry && f.flags&flagsUnfit == 0
+	}
+	err = r.await(ctx, func() bool {
+		missing = slices.DeleteFunc(slices.Clone(ids), isPresent)
+		return r.leading != l || 2*len(missing) < len(ids)
+	})
+	switch {
+	case r.leading != l || l.isHandingOver:
+		return nil, ErrNotLeader
+	case err != nil:
+		return missing, nil //nolint:nilerr // the timeout is the result
+	}
+	return nil, nil
+}
+
+// checkRemoval refuses to remove a voter unless a majority of the other voters works.
+func (r *Replica) checkRemoval(ctx context.Context, l *leadership, id uint64) error {
+	missing, err := r.rollCall(ctx, l, slices.DeleteFunc(slices.Clone(r.members.Voters), func(v uint64) bool { return v == id }))
+	if len(missing) == 0 {
+		return err
+	}
+	var names []string
+	for _, v := range missing {
+		names = append(names, fmt.Sprint("node ", r.members.Members[v].Node))
+	}
+	slices.Sort(names)
+	return fmt.Errorf("%w without node %d: first start or remove the voters that do not respond (%s)",
+		ErrNoMajority, r.members.Members[id].Node, strings.Join(names, ", "))
+}
+
+// checkAddition refuses to add a voter that does not work. A working one cannot end the majority.
+func (r *Replica) checkAddition(ctx context.Context, l *leadership, id uint64) error {
+	missing, err := r.rollCall(ctx, l, []uint64{id})
+	if len(missing) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w: %v does not store new entries, or is shutting down: read its log", ErrTimedOut, r.members.Members[id])
+}
+
+// awaitsVote reports whether this node is meant to be a voter, but is not a full one yet.
+func (r *Replica) awaitsVote() bool {
+	m := &r.members
+	id, hasVoter := m.voterWithNode(r.self.Node)
+	if r.o.AutoJoin && !m.Static {
+		return id != r.id || m.isJoint() && !slices.Contains(m.Outgoing, r.id)
+	}
+	return hasVoter && id != r.id
+}
