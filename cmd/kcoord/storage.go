@@ -78,6 +78,7 @@ func (f *storageFormatCommand) membership(c config.Config) (m datafolder.Members
 		ClusterID: f.ClusterID, NodeID: int32(c.Quorum.NodeID), DirectoryID: datafolder.RandomUUID(),
 		Standalone: f.Standalone, Static: len(c.Quorum.Voters) > 0,
 	}
+	m.Joins = m.Static && f.NoInitialControllers
 	if m.NodeID < 0 {
 		m.NodeID = int32(c.NodeID)
 	}

@@ -20,6 +20,7 @@ const (
 	directoryKey = "directory.id"
 	upstreamKey  = "upstream.cluster.id"   // the id of the brokers' cluster in a formatted folder
 	votersKey    = "quorum.initial.voters" // a list of voters or one of the words below; only a formatted folder has it
+	joinsKey     = "quorum.joins"          // "true" for Membership.Joins
 	restoreKey   = "quorum.restore"        // exists only during Restore
 
 	standaloneVoters = "standalone"

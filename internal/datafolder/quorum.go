@@ -26,6 +26,8 @@ type Membership struct {
 	Standalone    bool // this node is the only voter
 	Static        bool // the setting quorum.voters lists the voters
 	InitialVoters []Voter
+
+	Joins bool // the static quorum exists already
 }
 
 // Voters returns the first voters as meta.properties has them: a list, or "standalone", "static" or "none".
@@ -62,6 +64,7 @@ func parseMembership(meta meta) (*Membership, error) {
 	}
 	voters := meta[votersKey]
 	m := &Membership{ClusterID: meta[clusterKey], NodeID: int32(node), Standalone: voters == standaloneVoters, Static: voters == staticVoters}
+	m.Joins = meta[joinsKey] == "true"
 	if m.DirectoryID, err = parseUUID(meta[directoryKey]); err != nil {
 		return nil, err
 	}
@@ -116,6 +119,10 @@ func writeMembership(folder string, m Membership) error {
 	meta[nodeKey] = strconv.Itoa(int(m.NodeID))
 	meta[directoryKey] = FormatUUID(m.DirectoryID)
 	meta[votersKey] = m.Voters()
+	delete(meta, joinsKey)
+	if m.Joins {
+		meta[joinsKey] = "true"
+	}
 	delete(meta, restoreKey)
 	return meta.write(folder)
 }

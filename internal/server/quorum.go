@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -40,6 +41,9 @@ type quorumNode struct {
 
 // openQuorumStorage opens the quorum port and the replicated log.
 func (s *server) openQuorumStorage(m *datafolder.Membership) (err error) {
+	if err := datafolder.CheckSecondQuorum(s.config.Data, m); err != nil {
+		return err
+	}
 	c := s.config.Quorum
 	q := &quorumNode{s: s, membership: m, roles: newRoles(), opened: make(chan struct{})}
 	o := controller.Options{
@@ -81,7 +85,7 @@ func (q *quorumNode) join() error {
 	o.Self.Info = q.ownInfo().encode()
 	o.Self.Versions = quorum.Range{Min: int16(metadataversion.Lowest), Max: int16(metadataversion.Latest)}
 	o.Settings = fmt.Sprintf("offsets.topic.num.partitions=%d transaction.state.log.num.partitions=%d", s.config.Shards, s.config.TxnShards)
-	o.Log, o.Lead, o.Fatal, o.Logger = q.store, q.lead, s.fail, s.log
+	o.Log, o.Lead, o.Fatal, o.Logger = q.store, q.lead, q.fail, s.log
 	o.Finalized = func() int16 { return int16(q.Finalized().Version) }
 	if q.replica, err = quorum.Open(o); err != nil {
 		return err
@@ -98,6 +102,14 @@ func (q *quorumNode) join() error {
 	})
 	s.metrics.MustRegister(&quorumMetrics{q.replica.Status, q.describe})
 	return nil
+}
+
+// fail ends the process because the replica has stopped.
+func (q *quorumNode) fail(err error) {
+	if second, ok := errors.AsType[*quorum.SecondQuorumError](err); ok {
+		err = datafolder.MarkSecondQuorum(q.s.config.Data, q.membership, second)
+	}
+	q.s.fail(err)
 }
 
 // serve serves the quorum port. Call it last: the handover that it registers must be the first step of the shutdown, so

@@ -40,7 +40,7 @@ func checkMembership(c config.Config, m *datafolder.Membership) error {
 func quorumOptions(c config.Config, m *datafolder.Membership, port *controller.Port) (quorum.Options, error) {
 	q := c.Quorum
 	o := quorum.Options{
-		ClusterID: m.ClusterID, Static: m.Static, Bootstrap: q.BootstrapServers, AutoJoin: q.AutoJoin,
+		ClusterID: m.ClusterID, Static: m.Static, Joins: m.Joins, Bootstrap: q.BootstrapServers, AutoJoin: q.AutoJoin,
 		FetchTimeout: q.FetchTimeout, ElectionTimeout: q.ElectionTimeout, RequestTimeout: q.RequestTimeout,
 		SnapshotBytesPerSecond: int64(q.SnapshotRate),
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {

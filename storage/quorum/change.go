@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"cmp"
-	"crypto/rand"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -63,7 +62,7 @@ func (r *Replica) proposeChange(l *leadership, kind pb.ConfChangeType, id uint64
 // nextRoster returns a copy of the roster with current floors.
 func (r *Replica) nextRoster(l *leadership) roster {
 	next := r.members.roster
-	next.Origin = cmp.Or(next.Origin, rand.Text())
+	next.Origin = cmp.Or(next.Origin, newOrigin())
 	next.Members, next.Floors = maps.Clone(next.Members), map[uint64]uint64{r.id: r.log.applied}
 	for id, f := range l.followers {
 		next.Floors[id] = max(r.members.Floors[id], min(f.match, r.log.applied))

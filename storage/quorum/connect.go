@@ -42,7 +42,10 @@ type hello struct {
 	To uint64 `json:"to,omitempty"`
 	// Leader is the address of the leader, if the sender follows one.
 	Leader string `json:"leader,omitempty"`
+	// Last is the index at which the sender's log ends. Older releases send neither Last nor Voters.
+	Last uint64 `json:"last,omitempty"`
 	// The other fields are from the sender's roster.
+	Voters   int               `json:"voters,omitempty"`
 	Founders []uint64          `json:"founders"`
 	Origin   string            `json:"origin"`
 	Floors   map[uint64]uint64 `json:"floors"`
@@ -199,7 +202,7 @@ func (r *Replica) hello() *hello {
 	defer r.mu.Unlock()
 	h := &hello{
 		Protocol: protocol, ClusterID: r.o.ClusterID, Settings: r.o.Settings, ID: r.id, Member: r.self, WantsVote: r.wantsVote(),
-		Founders: r.members.Founders, Origin: r.members.Origin, Floors: r.members.Floors,
+		Founders: r.members.Founders, Origin: r.members.Origin, Floors: r.members.Floors, Voters: r.members.countRegisteredVoters(), Last: r.log.last,
 	}
 	if leader, _, ok := r.Leader(); ok && r.leading == nil {
 		h.Leader = r.addressOf(leader)
@@ -216,6 +219,11 @@ func (r *Replica) accept(h *hello) error {
 		}
 		r.mu.Unlock()
 		return errSelf
+	}
+	if err := r.meet(h); err != nil {
+		r.mu.Unlock()
+		r.fail(err)
+		return err
 	}
 	if err := r.checkHello(h); err != nil {
 		r.warn(fmt.Sprintf("refusing %v at %s", h.Member, r.addressOf(h.Member)), err)

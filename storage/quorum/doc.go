@@ -43,6 +43,19 @@
 // index that covers its change. If the leader dies before that, the next election may still need a majority of the old
 // voters. Without a leader, nodes learn from pre-votes that a change is committed.
 //
+// Before a change, the leader holds a roll call. A new voter must store a new entry, and so must a majority of the voters
+// that remain after a removal.
+//
+// # Empty folders
+//
+// A folder that was formatted to begin a quorum cannot know whether that quorum exists already. So a sole voter asks the
+// bootstrap addresses before it leads. Several first voters elect no empty log if a node with their cluster id has a log.
+// They wait foundersTimeout for each other, or without a limit if Options.Joins is set.
+//
+// A second quorum can still begin while the first one is unreachable. The two have different origins, and refuse each
+// other. A node stops if the other quorum is both older and larger: it has more voters, or a longer log than this sole
+// voter. Neither a wrong clock nor growth alone can thus stop the first quorum.
+//
 // # Lost entries
 //
 // Raft assumes that a node keeps the entries that it has acknowledged. A folder from a backup breaks this rule, and so

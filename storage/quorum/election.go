@@ -74,7 +74,7 @@ func (r *Replica) tick() time.Duration {
 	if r.now() >= r.election.campaignAt {
 		r.delayElection()
 		_ = r.raft.ForgetLeader()
-		if r.mayLead() && r.appends.isIdle() {
+		if r.mayLead() && r.mayElect(r.log.last) && r.appends.isIdle() {
 			clear(r.recovery.votes)
 			_ = r.raft.Campaign()
 		}
@@ -114,7 +114,7 @@ func (r *Replica) learnChange(n *note) {
 // receiveVoteRequest ignores a request while a lease may depend on this node. In a handover, the leader has ended its
 // lease already.
 func (r *Replica) receiveVoteRequest(m *pb.Message) {
-	if string(m.Context) != transferVote && (r.leading != nil || r.now() < r.election.promisedUntil) {
+	if string(m.Context) != transferVote && (r.leading != nil || r.now() < r.election.promisedUntil || !r.mayElect(m.GetIndex())) {
 		return
 	}
 	r.step(m)

@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"cmp"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
@@ -23,7 +22,7 @@ const bootstrapIndex = 1
 // Its maps are keyed by raft id, and are copied before they are changed.
 type roster struct {
 	Static bool `json:"static,omitempty"`
-	// Founders are the first voters. Origin is a random name that the first leader gives to the log. Together they tell
+	// Founders are the first voters. Origin is a unique name that the first leader gives to the log. Together they tell
 	// apart quorums that have the same cluster id.
 	Founders []uint64          `json:"founders"`
 	Origin   string            `json:"origin"`
@@ -110,7 +109,7 @@ func bootstrap(o *Options, self uint64) error {
 	case err != nil:
 		return err
 	case len(m.Voters) == 1 && m.isVoter(self):
-		m.Origin, m.Members[self] = rand.Text(), o.Self
+		m.Origin, m.Members[self] = newOrigin(), o.Self
 	case hasRecords:
 		return errors.New("the data folder has records that the other nodes do not have: format it with --standalone to keep them, or use an empty folder")
 	case !m.isVoter(self):

@@ -26,6 +26,8 @@ type Options struct {
 	Voters []Member
 	// Static means that the voters never change. They are then identified by their node id alone.
 	Static bool
+	// Joins means that this voter expects its static quorum to exist. It begins a new one only if all voters are empty.
+	Joins bool
 	// Bootstrap has addresses at which this node asks for the leader, in addition to those of the members it knows.
 	Bootstrap []string
 	// AutoJoin makes this node a voter once it has caught up. It replaces a voter with the same node id.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/logtest"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 	"github.com/kcoord/kcoord/storage/raftlog"
@@ -76,7 +77,8 @@ func TestWipedMajorityElectsSurvivor(t *testing.T) {
 	})
 }
 
-// TestBackupOfSoleVoterStops restores a folder from before the quorum has grown. The node elects itself.
+// TestBackupOfSoleVoterStops restores a folder from before the quorum has grown. The node reaches no other
+// one, and elects itself.
 func TestBackupOfSoleVoterStops(t *testing.T) {
 	simulate(t, 1, nil, func(c *cluster) {
 		l := c.leader()
@@ -84,11 +86,14 @@ func TestBackupOfSoleVoterStops(t *testing.T) {
 		must(l.add(c.observer()))
 		must(l.add(c.observer()))
 		c.write("a")
+		c.isolate(l.node)
+		l.options.Lead = func(storage.Term, *raftlog.Term) (func(), error) { return func() {}, nil }
 		c.restore(l, backup)
+		c.until("the node leads", func() bool { return l.Status().CaughtUp })
+		c.heal()
 		c.until("the node stops", func() bool { return l.fatal.Load() != nil })
 		c.expectError(*l.fatal.Swap(nil), errDiverged)
 		c.kill(l)
-		c.leaders.Clear()
 		c.expect("a")
 	})
 }

@@ -43,6 +43,7 @@ type Replica struct {
 	isRetired bool
 	leadWake  signal
 
+	founding  founding
 	following following
 	election  election
 	recovery  recovery
@@ -66,7 +67,7 @@ func Open(o Options) (*Replica, error) {
 		o: o, id: raftID(o.Self, o.Static), self: o.Self, opened: time.Now().Add(-1),
 		peers: map[uint64]*peer{}, warned: map[string]instant{}, leadWake: make(signal, 1),
 		appends: appendQueue{wake: make(signal, 1)}, applies: applyQueue{wake: make(signal, 1)},
-		snapshots: snapshots{sending: make(chan struct{}, 1)},
+		snapshots: snapshots{sending: make(chan struct{}, 1)}, founding: founding{hasLog: map[int32]bool{}},
 	}
 	if err := r.load(); err != nil {
 		return nil, fmt.Errorf("quorum: %w", err)
@@ -85,7 +86,7 @@ func Open(o Options) (*Replica, error) {
 	r.view.Store(&view{leader: Member{Node: -1}, changed: make(chan struct{})})
 	r.delayFirstElection()
 	r.publish()
-	for _, loop := range []func(){r.appendLoop, r.applyLoop, r.leadLoop, r.timerLoop, r.registerLoop} {
+	for _, loop := range []func(){r.appendLoop, r.applyLoop, r.leadLoop, r.timerLoop, r.registerLoop, r.searchLoop} {
 		r.running.Go(loop)
 	}
 	return r, nil

@@ -1,0 +1,153 @@
+package quorum
+
+import (
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// foundersTimeout is how long the first election waits for all first voters. A missing one may have the log.
+	foundersTimeout = 8 * time.Second
+	// searchInterval is how often a leader looks for another quorum at the bootstrap addresses.
+	searchInterval = time.Second
+	// originTime is the format of the time at the start of an origin. It sorts as text.
+	originTime = "20060102T150405.000"
+)
+
+// SecondQuorumError is passed to Options.Fatal if this node's quorum began while another one with its cluster id
+// existed. The caller must not open the log again, because the other quorum may be unreachable next time.
+type SecondQuorumError struct {
+	Node    int32 // a member of the other quorum
+	Address string
+}
+
+func (e *SecondQuorumError) Error() string {
+	return fmt.Sprintf("node %d at %q belongs to another quorum with the same cluster id", e.Node, e.Address)
+}
+
+// founding keeps empty folders from replacing a quorum. See doc.go.
+type founding struct {
+	// hasLog tells, by node id, whether a node's latest hello came from a quorum that has begun.
+	hasLog map[int32]bool
+	// hasSearched means that each bootstrap address has answered or failed since the start.
+	hasSearched bool
+}
+
+// newOrigin returns a name for a new log. The time is part of the name, because older leaders drop unknown fields.
+func newOrigin() string { return time.Now().UTC().Format(originTime) + "/" + rand.Text() }
+
+// foundedAt returns the time in an origin. It is "" for the quorums of older releases.
+func foundedAt(origin string) string { return origin[:strings.IndexByte(origin, '/')+1] }
+
+// extent returns the number of voters and the last index of the sender. For older releases, the floors give an estimate.
+func (h *hello) extent() (voters int, last uint64) {
+	if h.Last > 0 {
+		return h.Voters, h.Last
+	}
+	for _, floor := range h.Floors {
+		voters, last = voters+1, max(last, floor)
+	}
+	return voters, last
+}
+
+// countRegisteredVoters leaves out first voters that have never joined.
+func (m *membership) countRegisteredVoters() (count int) {
+	for _, id := range m.Voters {
+		if m.Members[id].Versions != (Range{}) {
+			count++
+		}
+	}
+	return count
+}
+
+// meet learns about the log of another node. It returns an error if this node must yield to that node's quorum.
+func (r *Replica) meet(h *hello) error {
+	if h.ClusterID != r.o.ClusterID {
+		return nil
+	}
+	r.founding.hasLog[h.Member.Node] = h.Origin != "" || h.Last > bootstrapIndex
+	if own := r.members.Origin; own != "" && h.Origin != "" && h.Origin != own && r.yieldsTo(h) {
+		return &SecondQuorumError{Node: h.Member.Node, Address: r.addressOf(h.Member)}
+	}
+	return nil
+}
+
+// yieldsTo decides between two quorums. One that has served yields only if the clocks and the sizes both speak against it.
+func (r *Replica) yieldsTo(h *hello) bool {
+	voters, last := h.extent()
+	if r.log.last <= bootstrapIndex {
+		return last > bootstrapIndex || h.Origin < r.members.Origin
+	}
+	own := r.members.countRegisteredVoters()
+	isLarger := voters > own || len(r.members.Voters) == 1 && last > r.log.last
+	return isLarger && foundedAt(h.Origin) <= foundedAt(r.members.Origin)
+}
+
+// mayElect reports whether this node may support a candidate, including itself, whose log ends at an index.
+func (r *Replica) mayElect(last uint64) bool {
+	if len(r.members.Voters) == 1 && r.members.isVoter(r.id) && !r.founding.hasSearched {
+		return false
+	}
+	if max(last, r.log.last) > bootstrapIndex || r.members.Origin != "" {
+		return true
+	}
+	err := r.checkFounders()
+	if err != nil && r.now() > r.o.RequestTimeout {
+		r.warn("this node has an empty log, and does not begin a new quorum", err)
+	}
+	return err == nil
+}
+
+// checkFounders returns an error if the quorum may have begun already.
+func (r *Replica) checkFounders() error {
+	for node, hasLog := range r.founding.hasLog {
+		if hasLog {
+			return fmt.Errorf("node %d has the log of a quorum with this cluster id", node)
+		}
+	}
+	for id, m := range r.members.Members {
+		if _, hasAnswered := r.founding.hasLog[m.Node]; id != r.id && !hasAnswered && (r.o.Joins || r.now() < foundersTimeout) {
+			return fmt.Errorf("node %d may have the data: start it", m.Node)
+		}
+	}
+	return nil
+}
+
+// searchLoop exchanges hellos with the bootstrap addresses at the start, and later with those that are not members.
+func (r *Replica) searchLoop() {
+	for ok := true; ok; ok = wait(r.ctx, time.After(searchInterval)) {
+		var calls sync.WaitGroup
+		for _, address := range r.searchAddresses() {
+			calls.Go(func() { _, _ = r.call(r.ctx, address, purposeProbe) })
+		}
+		calls.Wait()
+		r.mu.Lock()
+		if !r.founding.hasSearched {
+			r.founding.hasSearched = true
+			if len(r.members.Members) == 1 && r.election.promisedUntil == 0 { // a sole node has waited only for this
+				r.election.campaignAt = 0
+				r.tick()
+			}
+		}
+		r.unlock()
+	}
+}
+
+func (r *Replica) searchAddresses() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	known := []string{r.addressOf(r.self)}
+	if r.founding.hasSearched {
+		if r.leading == nil {
+			return nil
+		}
+		for _, m := range r.members.Members {
+			known = append(known, r.addressOf(m))
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(r.o.Bootstrap), func(a string) bool { return slices.Contains(known, a) })
+}
