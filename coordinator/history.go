@@ -4,33 +4,42 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
-	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/storage"
 )
 
 // A log that was restored from a backup lacks all later transactions, and its epochs are outdated: see txn.Retire.
-// `kcoord downgrade restore` leaves a note of the restore, but a volume snapshot does not. So kcoord asks the brokers
+// kcoord's own commands leave a note of the restore, but a volume snapshot does not. So kcoord asks the brokers
 // at each start whether they have seen later epochs. Transactions wait for the answer.
 
 // history stores whether the logs of transactional ids were found to be complete.
 type history struct {
-	restored []atomic.Int64 // by shard: the log's end at the latest restore
-	retiring sync.Mutex     // held by RetireProducers
-	noted    atomic.Bool    // a restore was found since the start
+	restored []atomic.Int64  // by shard: the log's end at the latest restore
+	retiring sync.Mutex      // held by RetireProducers
+	noted    atomic.Bool     // a restore was found since the start
+	proof    string          // kept for the next attempt, because retiring an id removes the proof
+	froze    chan struct{}   // gets a signal after RetireProducers
+	surveyor marker.Surveyor // nil: the brokers cannot be asked
 
 	known   atomic.Bool // transactions are served
 	mu      sync.Mutex
 	waiting []func(error)
 	closed  bool
+}
+
+// hasRestore reports whether any shard has records from before a restore.
+func (h *history) hasRestore() bool {
+	for i := range h.restored {
+		if h.restored[i].Load() > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // This method calls f(nil) as soon as transactions are served. If the brokers do not answer, f gets an error that wraps
@@ -65,6 +74,8 @@ func (h *history) release(err error) {
 
 // openHistory reads the notes about earlier restores, and starts to ask the brokers.
 func (n *Node) openHistory() error {
+	n.history.surveyor, n.history.froze = marker.SurveyorOf(n.o.Brokers), make(chan struct{}, 1)
+	n.history.known.Store(n.history.surveyor == nil)
 	for id, end := range n.Versions.Restored() {
 		if i := int(id - TxnShards); i >= 0 && i < len(n.txns) {
 			n.history.restored[i].Store(int64(end))
@@ -73,20 +84,15 @@ func (n *Node) openHistory() error {
 	if r, can := n.o.Backend.(storage.Restorer); can {
 		restored, err := r.Restored()
 		if err == nil && restored {
-			if err = n.RetireProducers("`kcoord downgrade restore` has restored a checkpoint"); err == nil {
+			if err = n.RetireProducers("the data folder was restored or recovered"); err == nil {
 				err = r.ForgetRestore()
 			}
 		}
 		if err != nil {
-			return fmt.Errorf("handling a restored checkpoint: %w", err)
+			return fmt.Errorf("handling a restored log: %w", err)
 		}
 	}
-	historian, can := n.o.Brokers.(marker.ProducerLister)
-	if !can {
-		n.history.known.Store(true)
-		return nil
-	}
-	n.done.Go(func() { n.checkHistory(historian) })
+	n.done.Go(n.checkHistory)
 	return nil
 }
 
@@ -95,7 +101,12 @@ func (n *Node) openHistory() error {
 func (n *Node) RetireProducers(reason string) error {
 	n.history.retiring.Lock()
 	defer n.history.retiring.Unlock()
-	n.history.noted.Store(true)
+	defer func() {
+		select {
+		case n.history.froze <- struct{}{}:
+		default:
+		}
+	}()
 	ends := map[storage.ShardID]storage.Offset{}
 	for i, s := range n.txns {
 		err := s.Reopen(func(end storage.Offset) {
@@ -109,24 +120,45 @@ func (n *Node) RetireProducers(reason string) error {
 	if err := n.Versions.NoteRestore(ends); err != nil {
 		return err
 	}
+	n.history.noted.Store(true)
 	n.o.Log.Warn().Str("audit", "restore").Str("found", reason).
-		Msg("the log does not match the brokers' partitions: all existing transactional producers are fenced, and their open transactions are aborted")
+		Msg("the log does not match the brokers' partitions: all existing transactional producers are fenced")
 	return nil
 }
 
-// checkHistory asks the brokers until they answer. Then it releases the waiting transactions.
-func (n *Node) checkHistory(h marker.ProducerLister) {
+// checkHistory releases the waiting transactions when the brokers have answered. Then it resolves frozen transactions
+// until the node is closed.
+func (n *Node) checkHistory() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go func() {
-		select {
-		case <-n.stop:
-			cancel()
-		case <-ctx.Done():
-		}
+		<-n.stop
+		cancel()
 	}()
+	if !n.history.known.Load() && !n.awaitBrokers(ctx) {
+		return
+	}
+	for {
+		var retry <-chan time.Time
+		if !n.resolveFrozen(ctx) {
+			retry = time.After(surveyRetry)
+		}
+		select {
+		case <-retry:
+		case <-n.history.froze:
+		case <-n.stop:
+			return
+		}
+	}
+}
+
+// surveyRetry is the pause before the brokers are asked again.
+const surveyRetry = time.Second
+
+// awaitBrokers repeats the comparison until it succeeds. It returns false if the node is closed first.
+func (n *Node) awaitBrokers(ctx context.Context) bool {
 	for logged := false; ; logged = true {
-		err := n.compareHistory(ctx, h)
+		err := n.compareHistory(ctx)
 		if err == nil {
 			break
 		}
@@ -134,108 +166,15 @@ func (n *Node) checkHistory(h marker.ProducerLister) {
 			n.o.Log.Warn().Err(err).Msg("transactions wait until the brokers can be asked for their producers")
 		}
 		n.history.release(fmt.Errorf("%w: %w", ErrLoading, err))
-		if !n.sleep(time.Second) {
+		if !n.sleep(surveyRetry) {
 			n.history.release(ErrNotCoordinator)
-			return
+			return false
 		}
 	}
 	n.history.release(nil)
 	// The shards have also delayed their markers. If a shard fails now, it sends its markers when it opens again.
 	n.EachTxn(txn.Resume{}, func([]txn.Response, error) {})
-}
-
-// compareHistory compares the logs with the brokers once. Transactions wait during that time.
-func (n *Node) compareHistory(ctx context.Context, h marker.ProducerLister) error {
-	for _, s := range n.txns {
-		_ = s.Open() // skip unreadable shards
-	}
-	if len(n.TxnStats().Census) == 0 {
-		return nil
-	}
-	written, err := h.Producers(ctx)
-	if err != nil {
-		return err
-	}
-	d := n.compare(written)
-	if d.epoch != "" {
-		if err := n.RetireProducers(d.epoch); err != nil {
-			return err
-		}
-	}
-	for _, r := range d.open {
-		if _, err := askTxn[txn.Result](n, r); err != nil {
-			return err
-		}
-		n.o.Log.Warn().Str("transactionalId", r.TransactionalID).Msg("aborted a transaction that was open on brokers and is not in the log; its producer is fenced")
-	}
-	if d.unknown > 0 && n.history.noted.Load() {
-		n.o.Log.Warn().Int("producers", d.unknown).Msg("brokers have open transactions of producers that are not in the restored log; run `kcoord txns find-hanging` to see how to abort them")
-	}
-	return nil
-}
-
-// difference lists transactions that brokers know, but that are missing from the log.
-type difference struct {
-	epoch   string       // describes a producer id whose latest epoch is missing in the log; empty: there is none
-	open    []txn.Retire // open transactions of producer ids that are in the log
-	unknown int          // number of producers with open transactions whose producer id is not in the log
-}
-
-// maxCompared is how many producers are always compared with the log. Further ones are compared only if they have an
-// open transaction. The producers that wrote last come first, because a restored log lacks the latest transactions.
-const maxCompared = 100
-
-func (n *Node) compare(written []marker.ProducerState) (d difference) {
-	slices.SortFunc(written, func(a, b marker.ProducerState) int { return b.Last.Compare(a.Last) })
-	producers := make([]txn.ProducerID, len(written))
-	for i, w := range written {
-		producers[i] = w.ID
-	}
-	ids := n.idsOf(producers)
-	compared := 0
-	for _, w := range written {
-		id, logged := ids[w.ID]
-		if !logged && len(w.Open) > 0 {
-			d.unknown++
-		}
-		if !logged || compared >= maxCompared && len(w.Open) == 0 {
-			continue
-		}
-		compared++
-		x, err := askTxn[txn.Explanation](n, txn.Explain{TransactionalID: id})
-		if err != nil || x.Producer.ID != w.ID {
-			continue
-		}
-		if w.Epoch > x.Latest {
-			d.epoch = fmt.Sprintf("brokers have seen producer %v of transactional id %q, but the latest in the log is %v", w.Producer, id, x.Producer)
-		}
-		if topics := txnstate.TopicsOf(w.Open...).Without(x.Topics); len(topics) > 0 {
-			d.open = append(d.open, txn.Retire{TransactionalID: id, ProducerID: w.ID, Topics: topics})
-		}
-	}
-	return d
-}
-
-// idsOf returns the transactional ids of producers, by producer id.
-func (n *Node) idsOf(producers []txn.ProducerID) map[txn.ProducerID]string {
-	list := txn.List{LongerThan: -1}
-	for _, id := range producers {
-		list.ProducerIDs = append(list.ProducerIDs, int64(id))
-	}
-	ids := map[txn.ProducerID]string{}
-	if len(producers) == 0 {
-		return ids
-	}
-	for _, s := range n.txns {
-		r, err := ask[*kmsg.ListTransactionsResponse](s, txn.Request(list))
-		if err != nil {
-			continue
-		}
-		for _, t := range r.TransactionStates {
-			ids[txn.ProducerID(t.ProducerID)] = t.TransactionalID
-		}
-	}
-	return ids
+	return true
 }
 
 // askTxn sends a request to the shard of its transactional id, even before transactions are served.

@@ -43,6 +43,11 @@ type Options struct {
 	// epoch. If it is nil, the epoch is only incremented in memory.
 	CoordinatorEpoch int32
 	RaiseEpoch       func() (int32, error)
+	// PreviousEpoch is the latest coordinator epoch that was stored before this start; 0: unknown. A marker with a later
+	// epoch proves a restore.
+	PreviousEpoch int32
+	// Failover is true if the node takes over in a running quorum. Then its log is complete.
+	Failover bool
 
 	// IdleMemory limits the memory of groups without members and transactional ids without an open transaction, in
 	// bytes. Other groups and ids always stay in memory. 0 stands for 32 MiB.

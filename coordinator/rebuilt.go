@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
@@ -34,4 +36,26 @@ func (n *Node) unusedIDs(fresh []txn.ProducerID) ([]txn.ProducerID, error) {
 		break
 	}
 	return slices.DeleteFunc(fresh, func(id txn.ProducerID) bool { return used[id] != "" }), nil
+}
+
+// idsOf returns the transactional ids of producers, by producer id.
+func (n *Node) idsOf(producers []txn.ProducerID) map[txn.ProducerID]string {
+	list := txn.List{LongerThan: -1}
+	for _, id := range producers {
+		list.ProducerIDs = append(list.ProducerIDs, int64(id))
+	}
+	ids := map[txn.ProducerID]string{}
+	if len(producers) == 0 {
+		return ids
+	}
+	for _, s := range n.txns {
+		r, err := ask[*kmsg.ListTransactionsResponse](s, txn.Request(list))
+		if err != nil {
+			continue
+		}
+		for _, t := range r.TransactionStates {
+			ids[txn.ProducerID(t.ProducerID)] = t.TransactionalID
+		}
+	}
+	return ids
 }

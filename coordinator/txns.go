@@ -41,6 +41,7 @@ func (n *Node) newTxnShard(i int) *txnShard {
 			c := n.o.Txn
 			c.TransactionVersion = n.transactionVersion(n.Versions.Finalized())
 			c.RestoredBefore = storage.Offset(n.history.restored[i].Load())
+			c.HasBrokers = n.o.Brokers != nil
 			m := txn.New(c)
 			if !n.history.known.Load() {
 				m.HoldMarkers() // checkHistory sends txn.Resume later

@@ -27,6 +27,8 @@ func (m *Machine) add(e *entry, request string, by Client, p Producer, topics To
 		return invalidProducerIDMapping // see endV1
 	case t.Status == state.Ongoing && t.Topics.Contain(topics):
 		return none
+	case e.pauses > 0:
+		return concurrentTransactions
 	}
 	m.write(e, t.With(topics, version, m.now), out)
 	return none

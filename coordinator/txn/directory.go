@@ -18,7 +18,7 @@ type entry struct {
 
 	// For List. These fields are valid even if the id is not in memory.
 	status   state.Status
-	producer ProducerID
+	producer Producer
 	started  time.Time
 
 	// Soft state, kept while the id is not in memory.
@@ -27,6 +27,8 @@ type entry struct {
 	exhausted     Producer // the producer in the last epoch of the previous producer id; its requests are fenced
 	abortedItself bool     // the latest abort came from the producer
 	epochOver     bool     // the markers of the latest abort have the producer's next epoch: see endV1
+	pauses        int32    // see Pause
+	abortNext     Topics   // partitions that Retire aborts after the commit is complete
 	writes        writes
 	owner         Client // the sender of the producer's latest control request
 	committer     committer
@@ -72,7 +74,7 @@ func (m *Machine) update(e *entry, rec *state.Record) {
 	}
 	t := rec.Txn
 	if t == nil {
-		e.status, e.producer, e.started = state.Dead, state.NoProducerID, time.Time{}
+		e.status, e.producer, e.started = state.Dead, state.NoProducer, time.Time{}
 		m.aborts.Cancel(&e.aborts)
 		m.expiry.Cancel(&e.expires)
 		if !e.Stored {
@@ -80,7 +82,7 @@ func (m *Machine) update(e *entry, rec *state.Record) {
 		}
 		return
 	}
-	e.status, e.producer, e.started = t.Status, t.Producer.ID, t.Started
+	e.status, e.producer, e.started = t.Status, t.Producer, t.Started
 	switch {
 	case t.Status != state.Ongoing:
 		m.aborts.Cancel(&e.aborts)
@@ -107,13 +109,13 @@ func (m *Machine) Loaded(now time.Time, id string, out *output) {
 	t := m.hard.Txn(id)
 	if t != nil && !e.initialised {
 		e.initialised, e.predecessor = true, t.Predecessor()
-		e.epochOver = t.Version == state.EpochOver && (t.Status == state.PrepareAbort || t.Status == state.CompleteAbort)
+		e.epochOver = t.Version == state.EpochOver && t.Status.Aborted()
 		e.writes.unanswered = t.Status == state.Ongoing // records that were sent before kcoord started may still arrive
 	}
 	switch {
-	case t == nil:
-	case m.needsRetiring(e, t):
-		m.retire(e, t, t.Topics, out)
+	case t == nil, m.isFrozen(e):
+	case m.isRestored(e) && !t.Producer.Epoch.Fences():
+		m.retire(e, Retire{ProducerID: t.Producer.ID}, out)
 	case t.Status.Preparing():
 		m.advance(e, t, out)
 	case t.Status == state.Ongoing:

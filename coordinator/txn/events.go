@@ -54,7 +54,7 @@ type Event struct {
 	Request string // for RuleRefused and RuleStale: the name of the refused request
 	// Before is the producer before the event, or the refused one. After is the producer after the event.
 	Before, After Producer
-	Topics        Topics // for RuleGone
+	Topics        Topics // for RuleGone; for RuleRetired: the partitions in doubt
 	// Count is the number of equal refusals in a row. The field At then has the time of the latest one.
 	Count int
 
@@ -66,6 +66,7 @@ type Explanation struct {
 	TransactionalID string
 	Exists          bool
 	Quarantined     bool
+	Frozen          bool // the transaction is from a restored log, and waits for Retire
 	Status          string
 	Producer        Producer
 	// Latest is the highest epoch of the producer id that partitions may have seen.
@@ -134,7 +135,7 @@ func (m *Machine) noteRefused(e *entry, t *state.Txn, request string, by Client,
 }
 
 func (m *Machine) explain(e *entry) Response {
-	x := Explanation{TransactionalID: e.id, Exists: e.Stored, Quarantined: e.quarantined, Owner: e.owner, LastSeen: e.lastSeen}
+	x := Explanation{TransactionalID: e.id, Exists: e.Stored, Quarantined: e.quarantined, Frozen: m.isFrozen(e), Owner: e.owner, LastSeen: e.lastSeen}
 	if t := m.hard.Txn(e.id); t != nil {
 		x.Status, x.Producer, x.Previous, x.Next = t.Status.String(), t.Producer, t.Previous, t.Next
 		x.Timeout, x.Started, x.Updated = t.Timeout, t.Started, t.Updated
@@ -174,6 +175,9 @@ func (ev Event) String() string {
 	case RuleEpochOver:
 		return fmt.Sprintf("%s aborted the transaction of %v while records might still arrive: it must continue in its next epoch", by, ev.Before)
 	case RuleRetired:
+		if len(ev.Topics) > 0 {
+			return fmt.Sprintf("producer id %d was retired, and its transaction is in doubt: run `kcoord txns find-hanging`", ev.Before.ID)
+		}
 		return fmt.Sprintf("producer id %d was retired, because the log lacks some of its transactions: it was restored from a backup, or records were written late", ev.Before.ID)
 	}
 	return fmt.Sprintf("%d partitions were deleted before they got the markers of %v", ev.Topics.Len(), ev.Before)

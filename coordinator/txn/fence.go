@@ -38,6 +38,10 @@ func (m *Machine) timedOut(e *entry, out *output) {
 		m.aborts.Cancel(&e.aborts)
 		return
 	}
+	if m.holdsMarkers || m.isFrozen(e) { // the log may lack the end of the transaction
+		m.aborts.Postpone(&e.aborts, m.now)
+		return
+	}
 	if m.fence(e, t, RuleTimeout, e.owner, nil, out) {
 		m.counts.TimedOut++
 		return
@@ -55,8 +59,9 @@ func (m *Machine) abort(e *entry, r Abort, out *output) Response {
 		return Result{transactionalIDNotFound}
 	case r.Only != nil && *r.Only != t.Producer:
 		return Result{producerFenced}
-	case t.Status.Preparing():
-		m.advance(e, t, out)
+	case !r.Started.IsZero() && !r.Started.Equal(t.Started):
+		return Result{invalidTxnState}
+	case t.Status.Preparing(): // a repeated marker could end the next transaction
 		return Result{concurrentTransactions}
 	case t.Status != state.Ongoing, r.timedOut && m.deadline(e, t).After(m.now):
 		return Result{invalidTxnState}

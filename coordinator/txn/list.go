@@ -45,13 +45,13 @@ func (m *Machine) list(r List) Response {
 		switch {
 		case !e.Stored,
 			len(r.States) > 0 && (e.quarantined || !states[e.status]),
-			len(r.ProducerIDs) > 0 && !producers[int64(e.producer)],
+			len(r.ProducerIDs) > 0 && !producers[int64(e.producer.ID)],
 			r.LongerThan >= 0 && !e.began(m, r),
 			r.Pattern != nil && !r.Pattern.MatchString(e.id):
 			continue
 		}
 		l := kmsg.NewListTransactionsResponseTransactionState()
-		l.TransactionalID, l.ProducerID, l.TransactionState = e.id, int64(e.producer), e.status.String()
+		l.TransactionalID, l.ProducerID, l.TransactionState = e.id, int64(e.producer.ID), e.status.String()
 		if e.quarantined {
 			l.TransactionState = stateUnknown
 		}

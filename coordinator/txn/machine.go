@@ -91,7 +91,7 @@ func (m *Machine) handle(e *entry, req Request, out *output) Response {
 	if r, is := req.(machine.Rewrite); is { // also for quarantined ids
 		return m.rewrite(e, r, out)
 	}
-	if e.quarantined {
+	if e.quarantined || m.isFrozen(e) && !worksWhileFrozen(req) {
 		return m.refusal(e, req, coordinatorLoadInProgress)
 	}
 	switch r := req.(type) {
@@ -120,7 +120,11 @@ func (m *Machine) handle(e *entry, req Request, out *output) Response {
 	case Abort:
 		return m.abort(e, r, out)
 	case Retire:
-		return m.retireFor(e, r, out)
+		return m.retire(e, r, out)
+	case EndEpoch:
+		return m.endEpoch(e, r)
+	case Pause:
+		return e.pause(r)
 	case Describe:
 		return m.describe(e)
 	case Explain:
@@ -136,6 +140,8 @@ func (m *Machine) handleAll(req Request, out *output) Response {
 		return m.list(r)
 	case Quarantined:
 		return m.quarantined()
+	case Producers:
+		return m.producers()
 	case Resume:
 		return m.resume(out)
 	case machine.Rewrite:

@@ -20,9 +20,20 @@ func (m *Machine) advance(e *entry, t *state.Txn, out *output) {
 	switch {
 	case e.writes.inFlight > 0:
 	case len(t.Topics) == 0:
-		m.write(e, t.Completed(m.now), out)
+		m.complete(e, t, out)
 	case !m.holdsMarkers:
 		out.Effect(e.sendMarkers(t))
+	}
+}
+
+// complete ends a transaction that needs no more markers. Then it begins the abort that had to wait for it, if any.
+func (m *Machine) complete(e *entry, t *state.Txn, out *output) {
+	n := t.Completed(m.now)
+	m.write(e, n, out)
+	if len(e.abortNext) > 0 {
+		n, e.abortNext = n.Retired(e.abortNext, m.now), nil
+		m.write(e, n, out)
+		m.advance(e, &n, out)
 	}
 }
 
@@ -71,7 +82,7 @@ func (m *Machine) removeMarked(e *entry, t *state.Txn, done Topics, out *output)
 	left := t.Topics.Without(done)
 	switch {
 	case len(left) == 0:
-		m.write(e, t.Completed(m.now), out)
+		m.complete(e, t, out)
 	case left.Len() < t.Topics.Len():
 		m.write(e, t.Left(left), out)
 	}

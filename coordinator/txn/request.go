@@ -151,15 +151,17 @@ type PartitionsDeleted struct {
 // Abort aborts an ongoing transaction and fences its producer. The response is a Result with one of these codes:
 //
 //   - TRANSACTIONAL_ID_NOT_FOUND
-//   - INVALID_TXN_STATE: no transaction is open
-//   - CONCURRENT_TRANSACTIONS: the transaction is already decided; its markers are sent again
+//   - INVALID_TXN_STATE: no transaction is open, or not the one in the field Started
+//   - CONCURRENT_TRANSACTIONS: the transaction is already decided
 //   - PRODUCER_FENCED: the current producer is not the one in the field Only
 type Abort struct {
 	Client
 	TransactionalID string
 	// The field Only names the producer whose transaction may be aborted. If it is nil, the producer is not checked.
-	Only  *Producer
-	Fresh *ProducerID
+	Only *Producer
+	// Started identifies the transaction, because those of version 1 share an epoch. If it is zero, it is not checked.
+	Started time.Time
+	Fresh   *ProducerID
 
 	timedOut bool // the transaction timed out, and the abort needed a producer id
 }
@@ -281,6 +283,10 @@ type Config struct {
 	FenceStale bool
 	// RestoredBefore is the log's end when it was last restored from a backup: see Retire.
 	RestoredBefore storage.Offset
+	// KeepUndecided leaves a transaction open after a restore if its decision is unknown (transaction.restore.keep.open).
+	KeepUndecided bool
+	// HasBrokers is false if markers reach only groups, so that a commit may never be complete. The node sets it.
+	HasBrokers bool
 	// Events limits the events that a shard keeps for Explain. 0 stands for 4096.
 	Events int
 }

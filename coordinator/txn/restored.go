@@ -4,19 +4,43 @@ import "github.com/kcoord/kcoord/coordinator/txn/state"
 
 // The epochs in a log that was restored from a backup are outdated. A producer that began after the backup may have an
 // epoch that the log would give to another producer, and brokers refuse epochs that are lower than the latest one. So
-// every producer id from before the restore is retired when its transactional id is loaded. It gets the highest epoch,
-// which fences all of its producers. The next InitProducerId gets a new producer id.
+// every producer id from before the restore is retired. It gets the highest epoch, which fences all of its producers.
+// The next InitProducerId gets a new producer id.
+//
+// An id without an open transaction is retired when it is loaded. An open transaction is frozen until a Retire request
+// arrives, because only the brokers know whether its markers would end a later transaction.
 
-// Retire retires a producer id because brokers have open transactions of this id that are not in the log. It aborts
-// these transactions in the partitions that Topics lists. The response is a Result: INVALID_PRODUCER_ID_MAPPING if the
-// transactional id has another producer id.
+// Retire retires a producer id. If the logged transaction was committed, it stays committed. Otherwise it is aborted.
+// The response is a Result: INVALID_PRODUCER_ID_MAPPING if the transactional id has another producer id.
 type Retire struct {
 	TransactionalID string
 	ProducerID      ProducerID
-	Topics          []Topic
+	// Topics hold records of other transactions than the logged one. They are aborted.
+	Topics []Topic
+	// Skipped are partitions that must not get the marker of the logged transaction.
+	Skipped []Topic
+	// InDoubt are partitions whose transaction is left open for an operator. They get no marker at all.
+	InDoubt []Topic
 }
 
-// HoldMarkers delays all markers until Resume. Call it before the first step.
+// EndEpoch reports that the markers of the producer's latest abort had its next epoch. A record of version 0 cannot
+// store that, but the brokers remember it. The response is a Result.
+type EndEpoch struct {
+	TransactionalID string
+	Producer        Producer
+}
+
+// Producers lists the producer of each readable id, without loading it. The response is a []LoggedProducer.
+type Producers struct{}
+
+// LoggedProducer is the current producer of a transactional id.
+type LoggedProducer struct {
+	Producer
+	TransactionalID string
+	IsOpen          bool // its transaction is not complete
+}
+
+// HoldMarkers delays all markers and timeouts until Resume. Call it before the first step.
 func (m *Machine) HoldMarkers() { m.holdsMarkers = true }
 
 // Resume sends the markers that HoldMarkers has delayed. It repeats no markers, because a repeated effect could run
@@ -27,33 +51,78 @@ type Resume struct{}
 func (r Retire) Entity() (string, bool) { return id(r.TransactionalID) }
 
 // Entity is part of Request.
+func (r EndEpoch) Entity() (string, bool) { return id(r.TransactionalID) }
+
+// Entity is part of Request.
+func (r Producers) Entity() (string, bool) { return "", false }
+
+// Entity is part of Request.
 func (r Resume) Entity() (string, bool) { return "", false }
 
-// needsRetiring reports whether the latest record of an id is from before a restore.
-func (m *Machine) needsRetiring(e *entry, t *state.Txn) bool {
+// isRestored reports whether the latest record of an id is from before a restore.
+func (m *Machine) isRestored(e *entry) bool {
 	at, has := m.hard.At(e.id)
-	return has && at < m.cfg.RestoredBefore && (t.Status.Open() || !t.Producer.Epoch.Fences())
+	return has && at < m.cfg.RestoredBefore
 }
 
-// retire retires an id's producer id, and aborts its transactions in the given partitions.
-func (m *Machine) retire(e *entry, t *state.Txn, topics Topics, out *output) {
-	n := t.Retired(topics, m.now)
-	m.write(e, n, out)
-	m.resetSoftState(e)
-	e.initialised = true
-	m.note(e, Event{Rule: RuleRetired, Before: t.Producer, After: n.Producer})
-	if len(topics) > 0 && !m.holdsMarkers {
-		out.Effect(e.sendMarkers(&n))
+// isFrozen reports whether an id waits for Retire. Any other record would hide that the id is from before the restore.
+func (m *Machine) isFrozen(e *entry) bool {
+	return m.cfg.RestoredBefore > 0 && e.status.Open() && m.isRestored(e)
+}
+
+// worksWhileFrozen reports whether a frozen id accepts a request.
+func worksWhileFrozen(req Request) bool {
+	switch req.(type) {
+	case Retire, Describe, Explain:
+		return true
 	}
+	return false
 }
 
-func (m *Machine) retireFor(e *entry, r Retire, out *output) Response {
+func (m *Machine) retire(e *entry, r Retire, out *output) Response {
 	t := m.hard.Txn(e.id)
 	if t == nil || t.Producer.ID != r.ProducerID {
 		return Result{invalidProducerIDMapping}
 	}
-	m.retire(e, t, t.Topics.With(state.TopicsOf(r.Topics...)), out)
+	others, inDoubt := state.TopicsOf(r.Topics...), state.TopicsOf(r.InDoubt...)
+	marked := t.Topics.Without(state.TopicsOf(r.Skipped...)).Without(inDoubt)
+	var n state.Txn
+	switch {
+	case t.Status == state.PrepareCommit:
+		left := t.Left(marked)
+		n, e.abortNext = left.Retired(nil, m.now), e.abortNext.With(others)
+	case len(inDoubt) > 0:
+		// Unlike Empty, an abort shows later starts that the partitions were examined.
+		n = t.Retired(inDoubt, m.now)
+		n = n.Left(marked.With(others))
+	default:
+		n = t.Retired(marked.With(others), m.now)
+	}
+	m.write(e, n, out)
+	m.resetSoftState(e)
+	e.initialised, e.writes = true, writes{}
+	m.note(e, Event{Rule: RuleRetired, Before: t.Producer, After: n.Producer, Topics: inDoubt})
+	if n.Status.Preparing() {
+		m.advance(e, &n, out)
+	}
 	return Result{none}
+}
+
+func (m *Machine) endEpoch(e *entry, r EndEpoch) Response {
+	if t := m.hard.Txn(e.id); t != nil && t.Producer == r.Producer && t.Status.Aborted() && !t.Producer.Epoch.Fences() {
+		e.epochOver = true
+	}
+	return Result{none}
+}
+
+func (m *Machine) producers() []LoggedProducer {
+	var all []LoggedProducer
+	for e := range m.dir.All() {
+		if e.Stored && !e.quarantined {
+			all = append(all, LoggedProducer{e.producer, e.id, e.status.Open()})
+		}
+	}
+	return all
 }
 
 func (m *Machine) resume(out *output) Response {
@@ -62,8 +131,12 @@ func (m *Machine) resume(out *output) Response {
 	}
 	m.holdsMarkers = false
 	for e := range m.dir.All() {
-		if t := m.hard.Txn(e.id); t != nil && t.Status.Preparing() {
+		switch t := m.hard.Txn(e.id); {
+		case t == nil, !e.InMemory, m.isFrozen(e):
+		case t.Status.Preparing():
 			m.advance(e, t, out)
+		case t.Status == state.Ongoing:
+			m.check(e, out)
 		}
 	}
 	return Result{none}

@@ -5,9 +5,13 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 )
 
-// rewrite replaces the stored record of a transactional id.
+// rewrite replaces the stored record of a transactional id. The rewriter tries again later if the id is frozen, or if a
+// commit would be deleted before its markers are written.
 func (m *Machine) rewrite(e *entry, r machine.Rewrite, out *output) (done machine.Rewritten) {
 	for _, replacement := range r.Records {
+		if m.isFrozen(e) || replacement.Value == nil && e.status == state.PrepareCommit && m.cfg.HasBrokers {
+			continue
+		}
 		if at, has := m.hard.At(e.id); has && at == replacement.At {
 			rec := state.Exactly(replacement.Key, replacement.Value)
 			out.Record(rec)

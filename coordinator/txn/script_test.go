@@ -57,9 +57,11 @@ func (s *script) producer() Producer {
 }
 
 // topics parses the argument t, such as t=a-0,a-1,b-0.
-func (s *script) topics() []Topic {
+func (s *script) topics() []Topic { return s.topicsIn("t") }
+
+func (s *script) topicsIn(argument string) []Topic {
 	var topics []Topic
-	for _, tp := range s.List("t") {
+	for _, tp := range s.List(argument) {
 		topic, partition := s.TopicPartition(tp)
 		if n := len(topics); n == 0 || topics[n-1].Name != topic {
 			topics = append(topics, Topic{Name: topic})
@@ -122,8 +124,9 @@ func init() {
 		"set-clock":   func(s *script) { s.h.Now = s.h.Now.Add(s.Duration("by", 0)) },
 		"crash":       func(s *script) { s.h.open() },
 		"retire": func(s *script) {
-			s.ask(Retire{TransactionalID: s.id(), ProducerID: s.producer().ID, Topics: s.topics()})
+			s.ask(Retire{TransactionalID: s.id(), ProducerID: s.producer().ID, Topics: s.topics(), Skipped: s.topicsIn("skip"), InDoubt: s.topicsIn("doubt")})
 		},
+		"pause":  func(s *script) { s.ask(Pause{TransactionalID: s.id(), End: s.Has("end")}) },
 		"hold":   func(s *script) { s.h.Machine.HoldMarkers() },
 		"resume": func(s *script) { s.ask(Resume{}) },
 		"restore": func(s *script) {

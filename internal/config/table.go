@@ -87,6 +87,9 @@ func ownKeys() []Key {
 			"A late request can end the wrong transaction. So kcoord refuses EndTxn, AddPartitionsToTxn, AddOffsetsToTxn and TxnOffsetCommit (up to version 4) "+
 				"if the producer has a newer connection. The older connection is closed. Set it to false if a proxy between clients and kcoord reorders connections. Applications in which one "+
 				"producer ends the transaction of another, such as Flink, may have to reconnect once; false avoids this."),
+		boolean("transaction.restore.keep.open", false, func(c *Config) *bool { return &c.Txn.KeepUndecided },
+			"A restored log lacks the commits that came after its backup. By default, kcoord aborts an open transaction if neither the log nor the brokers show a decision. "+
+				"With true, it stays open and blocks read_committed consumers until you end it; see `kcoord txns find-hanging`."),
 		integer("transaction.version", 2, 1, 2, func(c *Config) *int16 { return &c.Txn.TransactionVersion },
 			"The highest `transaction.version` that kcoord uses. With 2, the producer epoch grows with each transaction, and Produce adds partitions "+
 				"to the transaction (KIP-890). With 1, clients use Produce up to version 11."),

@@ -112,7 +112,7 @@ func (s *server) openBackend() error {
 // coordinateAlone opens the coordinator for the life of the process.
 func (s *server) coordinateAlone() error {
 	_, closeNode, err := s.openNode(coordinator.Options{
-		Backend: s.backend, Checkpoint: s.backend.Checkpoint,
+		Backend: s.backend, Checkpoint: s.backend.Checkpoint, PreviousEpoch: datafolder.StoredEpoch(s.config.Data),
 		RaiseEpoch: func() (int32, error) { return datafolder.NextEpoch(s.config.Data, time.Now()) },
 	})
 	if err == nil {

@@ -5,10 +5,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
+	"github.com/kcoord/kcoord/coordinator/txn/state"
 )
 
 const (
@@ -18,18 +20,17 @@ const (
 	describedAtOnce = 1000
 )
 
-// Producers implements marker.ProducerLister. It ignores brokers before Kafka 2.8, because they do not have
-// DescribeProducers.
-func (m *Markers) Producers(ctx context.Context) ([]marker.ProducerState, error) {
+// Survey implements marker.Surveyor.
+func (m *Markers) Survey(ctx context.Context) (marker.Survey, error) {
 	m.mu.Lock()
 	resp, err := m.metadata(ctx, nil)
 	m.mu.Unlock()
 	if err != nil {
-		return nil, err
+		return marker.Survey{}, err
 	}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
-	seen := map[txn.ProducerID]*marker.ProducerState{}
+	s := survey{producers: map[txn.ProducerID][]marker.PartitionState{}}
 	for node, requests := range describeRequests(resp) {
 		asking.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, producersTimeout)
@@ -41,17 +42,33 @@ func (m *Markers) Producers(ctx context.Context) ([]marker.ProducerState, error)
 					return
 				}
 				mu.Lock()
-				remember(seen, resp)
+				s.add(req, resp)
 				mu.Unlock()
 			}
 		})
 	}
 	asking.Wait()
-	all := make([]marker.ProducerState, 0, len(seen))
-	for _, w := range seen {
-		all = append(all, *w)
+	return s.result(resp), ctx.Err()
+}
+
+// Producers implements marker.ProducerLister. It sums up a Survey.
+func (m *Markers) Producers(ctx context.Context) ([]marker.ProducerState, error) {
+	s, err := m.Survey(ctx)
+	var all []marker.ProducerState
+	for id, partitions := range s.Producers {
+		sum := marker.ProducerState{Producer: txn.Producer{ID: id, Epoch: state.NoEpoch}}
+		for _, p := range partitions {
+			sum.Epoch = max(sum.Epoch, p.Epoch)
+			if p.Last.After(sum.Last) {
+				sum.Last = p.Last
+			}
+			if p.IsOpen {
+				sum.Open = append(sum.Open, txn.Topic{Name: p.Topic, Partitions: []int32{p.Partition}})
+			}
+		}
+		all = append(all, sum)
 	}
-	return all, ctx.Err()
+	return all, err
 }
 
 // describeRequests returns the DescribeProducers requests for each leader. Together they ask about all partitions that
@@ -94,29 +111,58 @@ func (m *Markers) describe(ctx context.Context, node int32, req *kmsg.DescribePr
 	return resp, n.l.ask(ctx, req, resp)
 }
 
-// remember adds the transactional producers of a response to the map seen. It ignores producers that have neither an
-// open transaction nor a marker.
-func remember(seen map[txn.ProducerID]*marker.ProducerState, resp *kmsg.DescribeProducersResponse) {
+// survey collects the responses of the brokers.
+type survey struct {
+	producers        map[txn.ProducerID][]marker.PartitionState
+	answered, hidden []txn.Topic
+}
+
+func (s *survey) add(req *kmsg.DescribeProducersRequest, resp *kmsg.DescribeProducersResponse) {
+	if len(resp.Topics) == 0 { // a broker before Kafka 2.8
+		for _, t := range req.Topics {
+			s.hidden = append(s.hidden, txn.Topic{Name: t.Topic, Partitions: t.Partitions})
+		}
+	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			for _, a := range p.ActiveProducers {
-				if a.CoordinatorEpoch < 0 && a.CurrentTxnStartOffset < 0 {
-					continue
-				}
-				id := txn.ProducerID(a.ProducerID)
-				w := seen[id]
-				if w == nil {
-					w = &marker.ProducerState{Producer: txn.Producer{ID: id, Epoch: -1}}
-					seen[id] = w
-				}
-				w.Epoch = max(w.Epoch, txn.Epoch(a.ProducerEpoch))
-				if last := time.UnixMilli(a.LastTimestamp); last.After(w.Last) {
-					w.Last = last
-				}
-				if a.CurrentTxnStartOffset >= 0 {
-					w.Open = append(w.Open, txn.Topic{Name: t.Topic, Partitions: []int32{p.Partition}})
-				}
+			partition := txn.Topic{Name: t.Topic, Partitions: []int32{p.Partition}}
+			switch err := kerr.ErrorForCode(p.ErrorCode); {
+			case err == nil:
+				s.answered = append(s.answered, partition)
+				s.addProducers(t.Topic, &p)
+			case !kerr.IsRetriable(err):
+				s.hidden = append(s.hidden, partition)
 			}
 		}
 	}
+}
+
+// addProducers ignores producers that have neither an open transaction nor a marker.
+func (s *survey) addProducers(topic string, p *kmsg.DescribeProducersResponseTopicPartition) {
+	for _, a := range p.ActiveProducers {
+		id, isOpen := txn.ProducerID(a.ProducerID), a.CurrentTxnStartOffset >= 0
+		if isOpen || a.CoordinatorEpoch >= 0 {
+			s.producers[id] = append(s.producers[id], marker.PartitionState{
+				Topic: topic, Partition: p.Partition, Epoch: txn.Epoch(a.ProducerEpoch), HasRecords: isOpen || a.LastSequence >= 0, IsOpen: isOpen,
+				CoordinatorEpoch: a.CoordinatorEpoch, Last: time.UnixMilli(a.LastTimestamp),
+			})
+		}
+	}
+}
+
+// result counts the cluster's partitions without an answer as unavailable.
+func (s *survey) result(cluster *kmsg.MetadataResponse) marker.Survey {
+	var all []txn.Topic
+	for _, t := range cluster.Topics {
+		if t.Topic == nil {
+			continue
+		}
+		topic := txn.Topic{Name: *t.Topic}
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, p.Partition)
+		}
+		all = append(all, topic)
+	}
+	hidden := state.TopicsOf(s.hidden...)
+	return marker.Survey{Producers: s.producers, Hidden: hidden, Unavailable: state.TopicsOf(all...).Without(state.TopicsOf(s.answered...)).Without(hidden)}
 }

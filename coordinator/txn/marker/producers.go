@@ -5,9 +5,39 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/coordinator/txn/state"
 )
 
-// ProducerLister gives access to brokers that can also list producers.
+// Surveyor is implemented by Brokers that can describe the producers of each partition.
+type Surveyor interface {
+	// Survey asks all partitions. An error means that the cluster cannot be reached.
+	Survey(ctx context.Context) (Survey, error)
+}
+
+// Survey is the state of the transactional producers in the cluster's partitions.
+type Survey struct {
+	Producers map[txn.ProducerID][]PartitionState
+	// Unavailable are the partitions that did not answer, but may answer later.
+	Unavailable txn.Topics
+	// Hidden are the partitions that cannot be asked, because the broker is too old or kcoord lacks the right.
+	Hidden txn.Topics
+}
+
+// PartitionState is the state of one producer id in one partition.
+type PartitionState struct {
+	Topic      string
+	Partition  int32
+	Epoch      txn.Epoch // of the latest record or marker
+	HasRecords bool      // the producer has written records in this epoch
+	IsOpen     bool      // records wait for a marker
+	// CoordinatorEpoch is that of the latest marker, or -1 if the partition remembers none.
+	CoordinatorEpoch int32
+	// Last is the time of the latest record or marker. Producers choose the time of records, and brokers that of markers.
+	Last time.Time
+}
+
+// ProducerLister is implemented by Brokers that can list producers. With a Surveyor, a restore leaves fewer
+// transactions in doubt.
 type ProducerLister interface {
 	Brokers
 	// Producers returns the transactional producers in the cluster's partitions, except unavailable partitions. An
@@ -20,4 +50,31 @@ type ProducerState struct {
 	txn.Producer             // the producer id, and the latest epoch that a partition has seen
 	Last         time.Time   // when it last wrote, or got a marker
 	Open         []txn.Topic // partitions with an open transaction; topics may repeat
+}
+
+// SurveyorOf returns a Surveyor for brokers, or nil if they can describe no producers.
+func SurveyorOf(b Brokers) Surveyor {
+	switch b := b.(type) {
+	case Surveyor:
+		return b
+	case ProducerLister:
+		return listedSurvey{b}
+	}
+	return nil
+}
+
+// listedSurvey assumes that each partition has seen a marker and the producer's latest epoch.
+type listedSurvey struct{ ProducerLister }
+
+func (l listedSurvey) Survey(ctx context.Context) (Survey, error) {
+	listed, err := l.Producers(ctx)
+	s := Survey{Producers: map[txn.ProducerID][]PartitionState{}}
+	for _, p := range listed {
+		states := []PartitionState{{Epoch: p.Epoch, Last: p.Last}}
+		for topic, partition := range state.TopicsOf(p.Open...).All() {
+			states = append(states, PartitionState{Topic: topic, Partition: partition, Epoch: p.Epoch, HasRecords: true, IsOpen: true, Last: p.Last})
+		}
+		s.Producers[p.ID] = states
+	}
+	return s, err
 }

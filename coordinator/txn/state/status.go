@@ -26,7 +26,8 @@ const (
 // statusNames are Kafka's names.
 var statusNames = [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence"}
 
-// statusBefore lists the allowed previous states of each state.
+// statusBefore lists the allowed previous states of each state. Every transition passes this table, also after a
+// restore. PrepareCommit leads only to CompleteCommit, so a commit is final.
 var statusBefore = [...][]Status{
 	Empty:   {Empty, CompleteCommit, CompleteAbort},
 	Ongoing: {Ongoing, Empty, CompleteCommit, CompleteAbort},
@@ -48,6 +49,9 @@ func (s Status) Follows(before Status) bool { return slices.Contains(statusBefor
 
 // Preparing reports whether markers are missing. Until they are written, no other transaction can begin.
 func (s Status) Preparing() bool { return s == PrepareCommit || s == PrepareAbort }
+
+// Aborted reports whether the decision was to abort.
+func (s Status) Aborted() bool { return s == PrepareAbort || s == CompleteAbort }
 
 // Open reports whether the transaction blocks consumers with isolation.level=read_committed.
 func (s Status) Open() bool { return s == Ongoing || s.Preparing() }

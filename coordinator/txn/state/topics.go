@@ -1,6 +1,7 @@
 package state
 
 import (
+	"iter"
 	"slices"
 	"strings"
 )
@@ -103,6 +104,22 @@ func (ts Topics) Without(others Topics) Topics {
 		}
 	}
 	return out
+}
+
+// Within returns the partitions of ts that are also in others.
+func (ts Topics) Within(others Topics) Topics { return ts.Without(ts.Without(others)) }
+
+// All returns the topic and number of each partition.
+func (ts Topics) All() iter.Seq2[string, int32] {
+	return func(yield func(string, int32) bool) {
+		for _, t := range ts {
+			for _, p := range t.Partitions {
+				if !yield(t.Name, p) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Len returns the number of partitions.

@@ -124,18 +124,25 @@ func (t *Txn) Completed(now time.Time) Txn {
 }
 
 // Retired returns the state after the producer id was retired. The producer then has the highest epoch, which fences
-// all producers of the id. Open transactions in the given partitions are aborted, even if a commit was already decided.
+// all producers of the id. Open transactions in the given partitions are aborted. But a decided commit is final: it
+// keeps its own partitions, and topics is ignored.
 func (t *Txn) Retired(topics Topics, now time.Time) Txn {
-	n := *t
-	n.Producer.Epoch = lastEpoch.Next()
-	n.Previous, n.Next, n.NextEpoch, n.Version = t.Producer.ID, NoProducerID, NoEpoch, 0
 	if !now.After(t.Updated) { // the time must be unique: see Prepared
 		now = t.Updated.Add(time.Millisecond)
 	}
-	n.Status, n.Topics, n.Started, n.Updated = Empty, nil, time.Time{}, now
-	if len(topics) > 0 {
-		n.Status, n.Topics, n.Started = PrepareAbort, topics, now
+	var n Txn
+	switch {
+	case t.Status == PrepareCommit:
+		n = t.to(PrepareCommit, now)
+	case t.Status.Open() || len(topics) > 0:
+		n = t.to(PrepareAbort, now)
+		n.Topics, n.Started = topics, now
+	default:
+		n = t.to(Empty, now)
+		n.Topics, n.Started = nil, time.Time{}
 	}
+	n.Producer.Epoch = lastEpoch.Next()
+	n.Previous, n.Next, n.NextEpoch, n.Version = t.Producer.ID, NoProducerID, NoEpoch, 0
 	return n
 }
 

@@ -1,0 +1,152 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/coordinator/txn/marker"
+)
+
+// modelBrokers has the partitions of the topic "t". They check epochs like Kafka before 4.2, which accepts the most
+// markers.
+type modelBrokers struct {
+	cluster
+	partitions [3]modelPartition
+	late       []func() // requests that are still in flight
+}
+
+type modelPartition struct {
+	producers     map[txn.ProducerID]*modelProducer
+	delaysMarkers bool
+	isOffline     bool
+}
+
+type modelProducer struct {
+	marker.PartitionState
+	open []*modelRecord
+}
+
+type modelRecord struct {
+	outcome string // "open", "commit" or "abort"
+}
+
+func (b *modelBrokers) producer(partition int32, id txn.ProducerID) *modelProducer {
+	p := &b.partitions[partition]
+	if p.producers == nil {
+		p.producers = map[txn.ProducerID]*modelProducer{}
+	}
+	if p.producers[id] == nil {
+		p.producers[id] = &modelProducer{PartitionState: marker.PartitionState{Topic: "t", Partition: partition, CoordinatorEpoch: -1}}
+	}
+	return p.producers[id]
+}
+
+func (b *modelBrokers) locked(f func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	f()
+}
+
+// produce returns nil if the partition refuses the record. REQUIRES mu.
+func (b *modelBrokers) produce(partition int32, by txn.Producer, created time.Time) *modelRecord {
+	p := b.producer(partition, by.ID)
+	if by.Epoch < p.Epoch {
+		return nil
+	}
+	r := &modelRecord{"open"}
+	p.Epoch, p.HasRecords, p.IsOpen, p.Last, p.open = by.Epoch, true, true, created, append(p.open, r)
+	return r
+}
+
+// mark writes a marker. REQUIRES mu.
+func (b *modelBrokers) mark(partition int32, m kmsg.WriteTxnMarkersRequestMarker) int16 {
+	p, epoch := b.producer(partition, txn.ProducerID(m.ProducerID)), txn.Epoch(m.ProducerEpoch)
+	switch {
+	case epoch < p.Epoch:
+		return kerr.InvalidProducerEpoch.Code
+	case m.CoordinatorEpoch < p.CoordinatorEpoch:
+		return kerr.TransactionCoordinatorFenced.Code
+	}
+	for _, r := range p.open {
+		r.outcome = map[bool]string{true: "commit", false: "abort"}[m.Committed]
+	}
+	p.HasRecords = p.HasRecords && epoch == p.Epoch
+	p.Epoch, p.CoordinatorEpoch, p.IsOpen, p.Last, p.open = epoch, m.CoordinatorEpoch, false, time.Now(), nil
+	return 0
+}
+
+// Route gives each partition its own broker.
+func (b *modelBrokers) Route(context.Context, []string) (map[string]marker.Route, error) {
+	return map[string]marker.Route{"t": {Leaders: map[int32]int32{0: 0, 1: 1, 2: 2}}}, nil
+}
+
+func (b *modelBrokers) Write(_ context.Context, partition int32, req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	resp := kmsg.NewPtrWriteTxnMarkersResponse()
+	write := func() {
+		for _, m := range req.Markers {
+			resp.Markers = append(resp.Markers, kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.ProducerID, Topics: []kmsg.WriteTxnMarkersResponseMarkerTopic{{
+				Topic: "t", Partitions: []kmsg.WriteTxnMarkersResponseMarkerTopicPartition{{Partition: partition, ErrorCode: b.mark(partition, m)}},
+			}}})
+		}
+	}
+	switch p := b.partitions[partition]; {
+	case p.isOffline:
+		return nil, kerr.BrokerNotAvailable
+	case p.delaysMarkers:
+		b.late = append(b.late, write)
+		return nil, marker.ErrUnanswered
+	}
+	write()
+	return resp, nil
+}
+
+func (b *modelBrokers) Survey(context.Context) (marker.Survey, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s := marker.Survey{Producers: map[txn.ProducerID][]marker.PartitionState{}}
+	for i, p := range b.partitions {
+		if p.isOffline {
+			s.Unavailable = s.Unavailable.With(partitionOfT(int32(i)))
+			continue
+		}
+		for id, producer := range p.producers {
+			s.Producers[id] = append(s.Producers[id], producer.PartitionState)
+		}
+	}
+	return s, nil
+}
+
+func partitionOfT(partition int32) txn.Topics {
+	return txn.Topics{{Name: "t", Partitions: []int32{partition}}}
+}
+
+func (b *modelBrokers) delayMarkers(partition int32) {
+	b.locked(func() { b.partitions[partition].delaysMarkers = true })
+}
+
+func (b *modelBrokers) takeOffline(partition int32) {
+	b.locked(func() { b.partitions[partition].isOffline = true })
+}
+
+func (b *modelBrokers) heal() {
+	b.locked(func() {
+		for i := range b.partitions {
+			b.partitions[i].delaysMarkers, b.partitions[i].isOffline = false, false
+		}
+	})
+}
+
+func (b *modelBrokers) deliverLate() {
+	b.locked(func() {
+		for _, deliver := range b.late {
+			deliver()
+		}
+		b.late = nil
+	})
+}

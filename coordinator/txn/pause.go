@@ -1,0 +1,23 @@
+package txn
+
+// Pause keeps an id's producer from adding partitions, while an operator's marker for a hanging transaction is in
+// flight. Otherwise the marker could end the producer's next transaction. The response is a Result.
+//
+// A pause is soft state. If the marker is still missing after a restart, the node retires the producer id.
+type Pause struct {
+	TransactionalID string
+	// End ends one earlier Pause.
+	End bool
+}
+
+// Entity is part of Request.
+func (r Pause) Entity() (string, bool) { return id(r.TransactionalID) }
+
+func (e *entry) pause(r Pause) Response {
+	if r.End {
+		e.pauses = max(e.pauses-1, 0)
+	} else {
+		e.pauses++
+	}
+	return Result{none}
+}
