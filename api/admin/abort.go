@@ -2,7 +2,7 @@ package admin
 
 import (
 	"context"
-	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"google.golang.org/grpc/codes"
@@ -53,7 +53,7 @@ func (t *transactions) planByID(ctx context.Context, req *adminpb.PlanAbortReque
 	case "Ongoing":
 		p.Note = "the producer is fenced, and its records and offsets are discarded"
 	case "PrepareAbort":
-		p.Note = "the transaction is already being aborted, and missing markers are sent again"
+		p.Note = "the transaction is already being aborted, so nothing changes"
 	case "PrepareCommit":
 		return nil, status.Errorf(codes.FailedPrecondition, "the transaction of transactional id %q is being committed and cannot be aborted", id)
 	default:
@@ -70,8 +70,8 @@ func otherProducerError(id string, producer int64, epoch int32) error {
 	return status.Errorf(codes.FailedPrecondition, "producer %d/%d no longer uses transactional id %q", producer, epoch, id)
 }
 
-// ApplyAbort aborts the transaction of a plan. In the same step, the coordinator checks that the transaction still
-// belongs to the producer in the plan.
+// ApplyAbort aborts the transaction of a plan. In the same step, the coordinator checks that the open transaction is
+// the one in the plan.
 func (t *transactions) ApplyAbort(ctx context.Context, plan *adminpb.AbortPlan) (*adminpb.ApplyAbortResponse, error) {
 	if !isEpoch(plan.GetProducerEpoch()) || plan.GetProducerId() < 0 {
 		return nil, status.Error(codes.InvalidArgument, "the plan has no valid producer id and epoch")
@@ -93,10 +93,14 @@ func (t *transactions) ApplyAbort(ctx context.Context, plan *adminpb.AbortPlan) 
 func (t *transactions) abort(ctx context.Context, plan *adminpb.AbortPlan) error {
 	id := plan.GetTransactionalId()
 	if id == "" {
-		return t.abortHanging(ctx, plan)
+		return t.endHanging(ctx, plan, false)
 	}
 	only := txn.Producer{ID: txn.ProducerID(plan.GetProducerId()), Epoch: txn.Epoch(plan.GetProducerEpoch())}
-	r, err := askTxn[txn.Result](context.WithoutCancel(ctx), t.coordinator, txn.Abort{Client: caller(ctx), TransactionalID: id, Only: &only})
+	req := txn.Abort{Client: caller(ctx), TransactionalID: id, Only: &only}
+	if plan.StartedMs != nil {
+		req.Started = time.UnixMilli(plan.GetStartedMs())
+	}
+	r, err := askTxn[txn.Result](context.WithoutCancel(ctx), t.coordinator, req)
 	if err != nil {
 		return err
 	}
@@ -104,55 +108,20 @@ func (t *transactions) abort(ctx context.Context, plan *adminpb.AbortPlan) error
 	case kerr.ProducerFenced:
 		return otherProducerError(id, plan.GetProducerId(), plan.GetProducerEpoch())
 	case kerr.InvalidTxnState:
-		return notOpenError(id, "it has ended")
+		return status.Errorf(codes.FailedPrecondition, "the planned transaction of transactional id %q was not aborted: it has ended", id)
 	case kerr.ConcurrentTransactions:
-		return t.checkAborting(ctx, id)
+		return t.checkAborting(ctx, id, req.Started)
 	}
 	return txnStatus(r.Code, id)
 }
 
 // checkAborting handles a transaction that was already decided when ApplyAbort was called. If the decision was to
-// abort, nothing is left to do, because the coordinator has just sent the missing markers again. Otherwise
-// checkAborting returns an error.
-func (t *transactions) checkAborting(ctx context.Context, id string) error {
+// abort, nothing is left to do. Otherwise checkAborting returns an error.
+func (t *transactions) checkAborting(ctx context.Context, id string, started time.Time) error {
 	d, _, err := t.describe(ctx, id)
-	if err == nil && d.GetState() != "PrepareAbort" && d.GetState() != "CompleteAbort" {
+	isOther := !started.IsZero() && d.GetStartedMs() != started.UnixMilli()
+	if err == nil && (isOther || d.GetState() != "PrepareAbort" && d.GetState() != "CompleteAbort") {
 		return status.Errorf(codes.FailedPrecondition, "the transaction of transactional id %q has ended in the meantime: %s", id, d.GetState())
 	}
 	return err
-}
-
-func (t *transactions) planHanging(ctx context.Context, req *adminpb.PlanAbortRequest) (*adminpb.AbortPlan, error) {
-	h, err := t.hangingOf(ctx, topicPartition{req.GetTopic(), req.GetPartition()}, req.GetProducerId(), req.GetProducerEpoch())
-	if err != nil {
-		return nil, err
-	}
-	return &adminpb.AbortPlan{
-		ProducerId: h.GetProducerId(), ProducerEpoch: h.GetProducerEpoch(), State: "Hanging",
-		Partitions:       []*adminpb.TopicPartitions{{Topic: h.GetTopic(), Partitions: []int32{h.GetPartition()}}},
-		CoordinatorEpoch: h.GetCoordinatorEpoch(), StartOffset: h.GetStartOffset(),
-		Note: fmt.Sprintf("an abort marker is written to %s-%d, because kcoord knows no transaction that would end this one",
-			h.GetTopic(), h.GetPartition()),
-	}, nil
-}
-
-// abortHanging ends a hanging transaction with an abort marker, like Kafka's tool kafka-transactions. It first checks
-// that the transaction is still hanging.
-func (t *transactions) abortHanging(ctx context.Context, plan *adminpb.AbortPlan) error {
-	if len(plan.GetPartitions()) != 1 || len(plan.GetPartitions()[0].GetPartitions()) != 1 {
-		return status.Error(codes.InvalidArgument, "a plan without a transactional id needs exactly one partition")
-	}
-	p := topicPartition{plan.GetPartitions()[0].GetTopic(), plan.GetPartitions()[0].GetPartitions()[0]}
-	h, err := t.hangingOf(ctx, p, plan.GetProducerId(), plan.GetProducerEpoch())
-	switch {
-	case err != nil:
-		return err
-	case h.GetStartOffset() != plan.GetStartOffset():
-		return status.Errorf(codes.FailedPrecondition, "%s-%d: producer %d/%d has another open transaction now, which starts at offset %d",
-			p.topic, p.partition, plan.GetProducerId(), plan.GetProducerEpoch(), h.GetStartOffset())
-	}
-	if err := t.broker.abort(context.WithoutCancel(ctx), h); err != nil {
-		return status.Errorf(codes.Unavailable, "%s-%d: %v", p.topic, p.partition, err)
-	}
-	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -18,6 +19,7 @@ import (
 // Broker asks the brokers for what only they know: which partitions exist, where their logs start and end, and which
 // transactions are open in them.
 type Broker struct {
+	raw     *kgo.Client
 	client  *kadm.Client
 	timeout time.Duration // limits each call of a method
 }
@@ -33,7 +35,7 @@ func NewBroker(options ...kgo.Opt) (*Broker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("admin: a client for the broker: %w", err)
 	}
-	return &Broker{kadm.NewClient(client), brokerTimeout}, nil
+	return &Broker{client, kadm.NewClient(client), brokerTimeout}, nil
 }
 
 // Close closes the connections.
@@ -184,23 +186,30 @@ func (b *Broker) openTxns(ctx context.Context, wanted []*adminpb.TopicPartitions
 	return open, failed, nil
 }
 
-// abort writes an abort marker to the partition of a hanging transaction.
-func (b *Broker) abort(ctx context.Context, h *adminpb.HangingTransaction) error {
+// writeMarker writes a marker to the partition of a hanging transaction. It sends only one request, because a repeated
+// marker could arrive late.
+func (b *Broker) writeMarker(ctx context.Context, h *adminpb.HangingTransaction, commit bool) (mayArrive bool, err error) {
+	once, err := kadm.NewOptClient(append(slices.Clone(b.raw.Opts()), kgo.RequestRetries(0))...)
+	if err != nil {
+		return false, err
+	}
+	defer once.Close()
 	ctx, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
 	set := kadm.TopicsSet{}
 	set.Add(h.GetTopic(), h.GetPartition())
-	written, err := b.client.WriteTxnMarkers(ctx, kadm.TxnMarkers{
-		ProducerID: h.GetProducerId(), ProducerEpoch: int16(h.GetProducerEpoch()), CoordinatorEpoch: h.GetCoordinatorEpoch(), Topics: set,
+	written, err := once.WriteTxnMarkers(ctx, kadm.TxnMarkers{
+		ProducerID: h.GetProducerId(), ProducerEpoch: int16(h.GetProducerEpoch()), Commit: commit, Topics: set,
+		CoordinatorEpoch: max(h.GetCoordinatorEpoch(), 0), // -1 would say that the partition has never had a marker
 	})
 	if err = brokerError(err); err != nil {
-		return err
+		return true, err
 	}
 	p, ok := written[h.GetProducerId()].Topics[h.GetTopic()].Partitions[h.GetPartition()]
 	if !ok {
-		return errors.New("the broker's response does not mention the marker")
+		return false, errors.New("the broker's response does not mention the marker")
 	}
-	return p.Err
+	return false, p.Err
 }
 
 // brokerError explains why a whole request failed. The errors of single partitions are in the response.

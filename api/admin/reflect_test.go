@@ -167,7 +167,7 @@ func TestReflectionListsAllMethods(t *testing.T) {
 		"Groups":  {"ListGroups", "DescribeGroups", "DeleteGroup", "WatchGroup", "ListQuarantined"},
 		"Offsets": {"ListOffsets", "PlanOffsets", "ApplyOffsets"},
 		"Transactions": {
-			"ListTransactions", "DescribeTransactions", "PlanAbort", "ApplyAbort", "FindHanging", "ExplainTransaction", "ListQuarantinedTransactions", "SendOffsetsToTransaction",
+			"ListTransactions", "DescribeTransactions", "PlanAbort", "ApplyAbort", "CommitHanging", "FindHanging", "ExplainTransaction", "ListQuarantinedTransactions", "SendOffsetsToTransaction",
 		},
 	} {
 		d, err := s.files.FindDescriptorByName(protoreflect.FullName("kcoord.admin.v1." + name))

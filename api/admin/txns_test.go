@@ -3,11 +3,13 @@ package admin
 import (
 	"context"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc/codes"
@@ -146,7 +148,7 @@ func TestAbortComparesProducer(t *testing.T) {
 	if want := `producer 1000/0 no longer uses transactional id "pay-1"`; st.Code() != codes.FailedPrecondition || st.Message() != want {
 		t.Errorf("second abort: %v", st)
 	}
-	w.call("Transactions/ApplyAbort", w.call("Transactions/PlanAbort", `{"transactional_id":"pay-1"}`)) // sends missing markers again
+	w.call("Transactions/ApplyAbort", w.call("Transactions/PlanAbort", `{"transactional_id":"pay-1"}`)) // changes nothing
 
 	w.initTxn("idle")
 	p := w.initTxn("done")
@@ -163,6 +165,50 @@ func TestAbortComparesProducer(t *testing.T) {
 	} {
 		if st, _ := w.mustFail("Transactions/PlanAbort", `{`+req+`}`); st.Code() != want {
 			t.Errorf("%.80s: %v, want %v", req, st, want)
+		}
+	}
+}
+
+// Transactions of version 1 share an epoch, so the plan must identify one of them.
+func TestAbortSparesTheNextTransaction(t *testing.T) {
+	w := newHarness(t)
+	p := w.initTxn("pay-1")
+	w.write("pay-1", p, 0)
+	plan := w.call("Transactions/PlanAbort", `{"transactional_id":"pay-1"}`)
+	w.txn(txn.End{EndTxnRequest: &kmsg.EndTxnRequest{TransactionalID: "pay-1", ProducerID: int64(p.ID)}, TransactionVersion: 1})
+	explain := func() txn.Explanation { return w.txn(txn.Explain{TransactionalID: "pay-1"}).(txn.Explanation) }
+	w.txn(txn.MarkersDone{TransactionalID: "pay-1", Attempt: txn.Attempt{Producer: p, Decided: explain().Updated}})
+	w.write("pay-1", p, 0)
+	if st, _ := w.mustFail("Transactions/ApplyAbort", plan); !strings.HasSuffix(st.Message(), "it has ended") || explain().Status != "Ongoing" {
+		t.Errorf("%v; the next transaction is %s", st, explain().Status)
+	}
+}
+
+// While the marker of a hanging transaction is in flight, its producer must not begin the next one in that partition.
+func TestHangingMarkerCannotEndTheNextTransaction(t *testing.T) {
+	for isLost, want := range map[bool]int16{false: 0, true: kerr.ProducerFenced.Code} {
+		w := newHarness(t)
+		foreign := w.writeForeign("orders", 1)
+		ours := w.initTxnAs("ours", &foreign.ID)
+		add := func() int16 {
+			return w.txn(txn.AddImplicit{TransactionalID: "ours", Producer: ours, Topics: []txn.Topic{{Name: "orders", Partitions: []int32{1}}}}).(txn.Result).Code
+		}
+		plan := w.call("Transactions/PlanAbort", fmt.Sprintf(`{"topic":"orders","partition":1,"producer_id":%d,"producer_epoch":%d}`, foreign.ID, foreign.Epoch))
+		meanwhile := make(chan int16, 1)
+		w.cluster.ControlKey(int16(kmsg.WriteTxnMarkers), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			if !req.(*kmsg.WriteTxnMarkersRequest).Markers[0].Committed {
+				t.Error("the marker is an abort")
+			}
+			meanwhile <- add()
+			return nil, io.EOF, isLost
+		})
+		if isLost {
+			w.mustFail("Transactions/CommitHanging", `{"plan":`+plan+`}`)
+		} else {
+			w.call("Transactions/CommitHanging", `{"plan":`+plan+`}`)
+		}
+		if during, after := <-meanwhile, add(); during != kerr.ConcurrentTransactions.Code || after != want {
+			t.Errorf("lost=%t: code %d during the marker, and %d after it", isLost, during, after)
 		}
 	}
 }

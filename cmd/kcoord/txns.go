@@ -15,6 +15,7 @@ type txnsCommand struct {
 	List        txnsListCommand        `cmd:"" help:"List transactional ids."`
 	Describe    txnsDescribeCommand    `cmd:"" help:"Show the producer, partitions and timeout of transactions, and what they wait for."`
 	Abort       txnsAbortCommand       `cmd:"" help:"Abort an open or hanging transaction."`
+	Commit      txnsCommitCommand      `cmd:"" help:"Commit a hanging transaction that a restore has left in doubt."`
 	FindHanging txnsFindHangingCommand `cmd:"" help:"Find open transactions in partitions that no coordinator will end."`
 	Quarantined txnsQuarantinedCommand `cmd:"" help:"List transactional ids with a record that cannot be read."`
 	Explain     txnsExplainCommand     `cmd:"" help:"Show which client fenced a producer, when and why."`

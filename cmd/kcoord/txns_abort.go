@@ -26,15 +26,11 @@ func (c *txnsAbortCommand) Run(ctx context.Context, a *adminFlags) error {
 		return usererror.Mark(errors.New("name either a transactional id, or a hanging transaction with --topic, --partition, --producer-id and --producer-epoch as kcoord txns find-hanging prints them"))
 	}
 	req := &adminpb.PlanAbortRequest{TransactionalId: c.ID, Topic: c.Topic, Partition: c.Partition, ProducerId: c.ProducerID, ProducerEpoch: c.ProducerEpoch}
-	var plan *adminpb.AbortPlan
-	err := a.callAPI(ctx, func(ctx context.Context, api api) (err error) {
-		plan, err = api.PlanAbort(ctx, req)
-		return err
-	})
+	plan, err := a.planAbort(ctx, req)
 	if err != nil {
 		return err
 	}
-	if err := a.printAbortPlan(plan); err != nil {
+	if err := a.printTxnPlan(plan, "abort"); err != nil {
 		return err
 	}
 	if ok, err := c.confirm(ctx, a, "abort the transaction"); !ok {
@@ -50,7 +46,15 @@ func (c *txnsAbortCommand) Run(ctx context.Context, a *adminFlags) error {
 	return a.printNote("Aborted.")
 }
 
-func (a *adminFlags) printAbortPlan(plan *adminpb.AbortPlan) error {
+func (a *adminFlags) planAbort(ctx context.Context, req *adminpb.PlanAbortRequest) (plan *adminpb.AbortPlan, err error) {
+	err = a.callAPI(ctx, func(ctx context.Context, api api) (err error) {
+		plan, err = api.PlanAbort(ctx, req)
+		return err
+	})
+	return plan, err
+}
+
+func (a *adminFlags) printTxnPlan(plan *adminpb.AbortPlan, action string) error {
 	if a.isData() {
 		return a.printData(plan)
 	}
@@ -74,6 +78,6 @@ func (a *adminFlags) printAbortPlan(plan *adminpb.AbortPlan) error {
 	if len(plan.GetGroups()) > 0 {
 		fmt.Printf("It contains offsets of these groups: %s\n", table.Plain(strings.Join(plan.GetGroups(), ", ")))
 	}
-	fmt.Printf("Effect of the abort: %s.\n", table.Plain(plan.GetNote()))
+	fmt.Printf("Effect of the %s: %s.\n", action, table.Plain(plan.GetNote()))
 	return nil
 }

@@ -48,7 +48,8 @@ func (a *adminFlags) printHanging(resp *adminpb.FindHangingResponse) error {
 	}
 	for i, x := range resp.GetHanging() {
 		if i == 0 {
-			fmt.Println("\nTo abort them, run these commands:")
+			fmt.Println("\nAfter a restore, their producers may have committed them. In that case, replace \"abort\" with \"commit\".")
+			fmt.Println("To abort them, run these commands:")
 		}
 		fmt.Println(table.Plain(x.GetAbort()))
 	}

@@ -688,7 +688,7 @@ type AbortPlan struct {
 	TransactionalId string                 `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
 	ProducerId      int64                  `protobuf:"varint,2,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
 	ProducerEpoch   int32                  `protobuf:"varint,3,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
-	// The state when the plan was made. ApplyAbort only compares the producer.
+	// The state when the plan was made. ApplyAbort compares the producer, and started_ms if it is set.
 	State     string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
 	StartedMs *int64 `protobuf:"varint,5,opt,name=started_ms,json=startedMs,proto3,oneof" json:"started_ms,omitempty"`
 	// The partitions that get abort markers.
@@ -840,6 +840,87 @@ func (*ApplyAbortResponse) Descriptor() ([]byte, []int) {
 	return file_admin_txns_proto_rawDescGZIP(), []int{11}
 }
 
+type CommitHangingRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The response of PlanAbort for the hanging transaction.
+	Plan          *AbortPlan `protobuf:"bytes,1,opt,name=plan,proto3" json:"plan,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommitHangingRequest) Reset() {
+	*x = CommitHangingRequest{}
+	mi := &file_admin_txns_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommitHangingRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommitHangingRequest) ProtoMessage() {}
+
+func (x *CommitHangingRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_txns_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommitHangingRequest.ProtoReflect.Descriptor instead.
+func (*CommitHangingRequest) Descriptor() ([]byte, []int) {
+	return file_admin_txns_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *CommitHangingRequest) GetPlan() *AbortPlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
+type CommitHangingResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommitHangingResponse) Reset() {
+	*x = CommitHangingResponse{}
+	mi := &file_admin_txns_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommitHangingResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommitHangingResponse) ProtoMessage() {}
+
+func (x *CommitHangingResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_txns_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommitHangingResponse.ProtoReflect.Descriptor instead.
+func (*CommitHangingResponse) Descriptor() ([]byte, []int) {
+	return file_admin_txns_proto_rawDescGZIP(), []int{13}
+}
+
 type FindHangingRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Search only these partitions. A topic without partitions stands for all its partitions. Empty: all topics.
@@ -850,7 +931,7 @@ type FindHangingRequest struct {
 
 func (x *FindHangingRequest) Reset() {
 	*x = FindHangingRequest{}
-	mi := &file_admin_txns_proto_msgTypes[12]
+	mi := &file_admin_txns_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -862,7 +943,7 @@ func (x *FindHangingRequest) String() string {
 func (*FindHangingRequest) ProtoMessage() {}
 
 func (x *FindHangingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[12]
+	mi := &file_admin_txns_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -875,7 +956,7 @@ func (x *FindHangingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindHangingRequest.ProtoReflect.Descriptor instead.
 func (*FindHangingRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{12}
+	return file_admin_txns_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FindHangingRequest) GetPartitions() []*TopicPartitions {
@@ -896,7 +977,7 @@ type FindHangingResponse struct {
 
 func (x *FindHangingResponse) Reset() {
 	*x = FindHangingResponse{}
-	mi := &file_admin_txns_proto_msgTypes[13]
+	mi := &file_admin_txns_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -908,7 +989,7 @@ func (x *FindHangingResponse) String() string {
 func (*FindHangingResponse) ProtoMessage() {}
 
 func (x *FindHangingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[13]
+	mi := &file_admin_txns_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -921,7 +1002,7 @@ func (x *FindHangingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindHangingResponse.ProtoReflect.Descriptor instead.
 func (*FindHangingResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{13}
+	return file_admin_txns_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FindHangingResponse) GetHanging() []*HangingTransaction {
@@ -959,7 +1040,7 @@ type HangingTransaction struct {
 
 func (x *HangingTransaction) Reset() {
 	*x = HangingTransaction{}
-	mi := &file_admin_txns_proto_msgTypes[14]
+	mi := &file_admin_txns_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -971,7 +1052,7 @@ func (x *HangingTransaction) String() string {
 func (*HangingTransaction) ProtoMessage() {}
 
 func (x *HangingTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[14]
+	mi := &file_admin_txns_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -984,7 +1065,7 @@ func (x *HangingTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HangingTransaction.ProtoReflect.Descriptor instead.
 func (*HangingTransaction) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{14}
+	return file_admin_txns_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *HangingTransaction) GetTopic() string {
@@ -1059,7 +1140,7 @@ type ExplainTransactionRequest struct {
 
 func (x *ExplainTransactionRequest) Reset() {
 	*x = ExplainTransactionRequest{}
-	mi := &file_admin_txns_proto_msgTypes[15]
+	mi := &file_admin_txns_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1071,7 +1152,7 @@ func (x *ExplainTransactionRequest) String() string {
 func (*ExplainTransactionRequest) ProtoMessage() {}
 
 func (x *ExplainTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[15]
+	mi := &file_admin_txns_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1084,7 +1165,7 @@ func (x *ExplainTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainTransactionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{15}
+	return file_admin_txns_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ExplainTransactionRequest) GetTransactionalId() string {
@@ -1105,7 +1186,7 @@ type ExplainTransactionResponse struct {
 
 func (x *ExplainTransactionResponse) Reset() {
 	*x = ExplainTransactionResponse{}
-	mi := &file_admin_txns_proto_msgTypes[16]
+	mi := &file_admin_txns_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1117,7 +1198,7 @@ func (x *ExplainTransactionResponse) String() string {
 func (*ExplainTransactionResponse) ProtoMessage() {}
 
 func (x *ExplainTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[16]
+	mi := &file_admin_txns_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1130,7 +1211,7 @@ func (x *ExplainTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainTransactionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{16}
+	return file_admin_txns_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ExplainTransactionResponse) GetTransaction() *DescribedTransaction {
@@ -1170,7 +1251,7 @@ type TransactionEvent struct {
 
 func (x *TransactionEvent) Reset() {
 	*x = TransactionEvent{}
-	mi := &file_admin_txns_proto_msgTypes[17]
+	mi := &file_admin_txns_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1182,7 +1263,7 @@ func (x *TransactionEvent) String() string {
 func (*TransactionEvent) ProtoMessage() {}
 
 func (x *TransactionEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[17]
+	mi := &file_admin_txns_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1195,7 +1276,7 @@ func (x *TransactionEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionEvent.ProtoReflect.Descriptor instead.
 func (*TransactionEvent) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{17}
+	return file_admin_txns_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TransactionEvent) GetAtMs() int64 {
@@ -1288,7 +1369,7 @@ type SendOffsetsToTransactionRequest struct {
 
 func (x *SendOffsetsToTransactionRequest) Reset() {
 	*x = SendOffsetsToTransactionRequest{}
-	mi := &file_admin_txns_proto_msgTypes[18]
+	mi := &file_admin_txns_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1300,7 +1381,7 @@ func (x *SendOffsetsToTransactionRequest) String() string {
 func (*SendOffsetsToTransactionRequest) ProtoMessage() {}
 
 func (x *SendOffsetsToTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[18]
+	mi := &file_admin_txns_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1313,7 +1394,7 @@ func (x *SendOffsetsToTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendOffsetsToTransactionRequest.ProtoReflect.Descriptor instead.
 func (*SendOffsetsToTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{18}
+	return file_admin_txns_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SendOffsetsToTransactionRequest) GetTransactionalId() string {
@@ -1365,7 +1446,7 @@ type ConsumerGroupMetadata struct {
 
 func (x *ConsumerGroupMetadata) Reset() {
 	*x = ConsumerGroupMetadata{}
-	mi := &file_admin_txns_proto_msgTypes[19]
+	mi := &file_admin_txns_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1377,7 +1458,7 @@ func (x *ConsumerGroupMetadata) String() string {
 func (*ConsumerGroupMetadata) ProtoMessage() {}
 
 func (x *ConsumerGroupMetadata) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[19]
+	mi := &file_admin_txns_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1390,7 +1471,7 @@ func (x *ConsumerGroupMetadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerGroupMetadata.ProtoReflect.Descriptor instead.
 func (*ConsumerGroupMetadata) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{19}
+	return file_admin_txns_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ConsumerGroupMetadata) GetGroup() string {
@@ -1429,7 +1510,7 @@ type SendOffsetsToTransactionResponse struct {
 
 func (x *SendOffsetsToTransactionResponse) Reset() {
 	*x = SendOffsetsToTransactionResponse{}
-	mi := &file_admin_txns_proto_msgTypes[20]
+	mi := &file_admin_txns_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1441,7 +1522,7 @@ func (x *SendOffsetsToTransactionResponse) String() string {
 func (*SendOffsetsToTransactionResponse) ProtoMessage() {}
 
 func (x *SendOffsetsToTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[20]
+	mi := &file_admin_txns_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1454,7 +1535,7 @@ func (x *SendOffsetsToTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendOffsetsToTransactionResponse.ProtoReflect.Descriptor instead.
 func (*SendOffsetsToTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{20}
+	return file_admin_txns_proto_rawDescGZIP(), []int{22}
 }
 
 // A detail of FAILED_PRECONDITION: the refused commit, with Kafka's error code and the name of the error.
@@ -1470,7 +1551,7 @@ type OffsetsRefused struct {
 
 func (x *OffsetsRefused) Reset() {
 	*x = OffsetsRefused{}
-	mi := &file_admin_txns_proto_msgTypes[21]
+	mi := &file_admin_txns_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1482,7 +1563,7 @@ func (x *OffsetsRefused) String() string {
 func (*OffsetsRefused) ProtoMessage() {}
 
 func (x *OffsetsRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[21]
+	mi := &file_admin_txns_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1495,7 +1576,7 @@ func (x *OffsetsRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsRefused.ProtoReflect.Descriptor instead.
 func (*OffsetsRefused) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{21}
+	return file_admin_txns_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *OffsetsRefused) GetGroup() string {
@@ -1610,7 +1691,10 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x04note\x18\n" +
 	" \x01(\tR\x04noteB\r\n" +
 	"\v_started_ms\"\x14\n" +
-	"\x12ApplyAbortResponse\"V\n" +
+	"\x12ApplyAbortResponse\"F\n" +
+	"\x14CommitHangingRequest\x12.\n" +
+	"\x04plan\x18\x01 \x01(\v2\x1a.kcoord.admin.v1.AbortPlanR\x04plan\"\x17\n" +
+	"\x15CommitHangingResponse\"V\n" +
 	"\x12FindHangingRequest\x12@\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\n" +
@@ -1673,13 +1757,14 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x10transactional_id\x18\x02 \x01(\tR\x0ftransactionalId\x12\x1d\n" +
 	"\n" +
 	"error_code\x18\x03 \x01(\x05R\terrorCode\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error2\xdc\x06\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error2\xbc\a\n" +
 	"\fTransactions\x12g\n" +
 	"\x10ListTransactions\x12(.kcoord.admin.v1.ListTransactionsRequest\x1a).kcoord.admin.v1.ListTransactionsResponse\x12s\n" +
 	"\x14DescribeTransactions\x12,.kcoord.admin.v1.DescribeTransactionsRequest\x1a-.kcoord.admin.v1.DescribeTransactionsResponse\x12J\n" +
 	"\tPlanAbort\x12!.kcoord.admin.v1.PlanAbortRequest\x1a\x1a.kcoord.admin.v1.AbortPlan\x12M\n" +
 	"\n" +
-	"ApplyAbort\x12\x1a.kcoord.admin.v1.AbortPlan\x1a#.kcoord.admin.v1.ApplyAbortResponse\x12X\n" +
+	"ApplyAbort\x12\x1a.kcoord.admin.v1.AbortPlan\x1a#.kcoord.admin.v1.ApplyAbortResponse\x12^\n" +
+	"\rCommitHanging\x12%.kcoord.admin.v1.CommitHangingRequest\x1a&.kcoord.admin.v1.CommitHangingResponse\x12X\n" +
 	"\vFindHanging\x12#.kcoord.admin.v1.FindHangingRequest\x1a$.kcoord.admin.v1.FindHangingResponse\x12m\n" +
 	"\x12ExplainTransaction\x12*.kcoord.admin.v1.ExplainTransactionRequest\x1a+.kcoord.admin.v1.ExplainTransactionResponse\x12\x88\x01\n" +
 	"\x1bListQuarantinedTransactions\x123.kcoord.admin.v1.ListQuarantinedTransactionsRequest\x1a4.kcoord.admin.v1.ListQuarantinedTransactionsResponse\x12\x7f\n" +
@@ -1697,7 +1782,7 @@ func file_admin_txns_proto_rawDescGZIP() []byte {
 	return file_admin_txns_proto_rawDescData
 }
 
-var file_admin_txns_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_admin_txns_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_admin_txns_proto_goTypes = []any{
 	(*ListQuarantinedTransactionsRequest)(nil),  // 0: kcoord.admin.v1.ListQuarantinedTransactionsRequest
 	(*ListQuarantinedTransactionsResponse)(nil), // 1: kcoord.admin.v1.ListQuarantinedTransactionsResponse
@@ -1711,54 +1796,59 @@ var file_admin_txns_proto_goTypes = []any{
 	(*PlanAbortRequest)(nil),                    // 9: kcoord.admin.v1.PlanAbortRequest
 	(*AbortPlan)(nil),                           // 10: kcoord.admin.v1.AbortPlan
 	(*ApplyAbortResponse)(nil),                  // 11: kcoord.admin.v1.ApplyAbortResponse
-	(*FindHangingRequest)(nil),                  // 12: kcoord.admin.v1.FindHangingRequest
-	(*FindHangingResponse)(nil),                 // 13: kcoord.admin.v1.FindHangingResponse
-	(*HangingTransaction)(nil),                  // 14: kcoord.admin.v1.HangingTransaction
-	(*ExplainTransactionRequest)(nil),           // 15: kcoord.admin.v1.ExplainTransactionRequest
-	(*ExplainTransactionResponse)(nil),          // 16: kcoord.admin.v1.ExplainTransactionResponse
-	(*TransactionEvent)(nil),                    // 17: kcoord.admin.v1.TransactionEvent
-	(*SendOffsetsToTransactionRequest)(nil),     // 18: kcoord.admin.v1.SendOffsetsToTransactionRequest
-	(*ConsumerGroupMetadata)(nil),               // 19: kcoord.admin.v1.ConsumerGroupMetadata
-	(*SendOffsetsToTransactionResponse)(nil),    // 20: kcoord.admin.v1.SendOffsetsToTransactionResponse
-	(*OffsetsRefused)(nil),                      // 21: kcoord.admin.v1.OffsetsRefused
-	(*UnreadableRecord)(nil),                    // 22: kcoord.admin.v1.UnreadableRecord
-	(*TopicPartitions)(nil),                     // 23: kcoord.admin.v1.TopicPartitions
-	(*OffsetToSet)(nil),                         // 24: kcoord.admin.v1.OffsetToSet
+	(*CommitHangingRequest)(nil),                // 12: kcoord.admin.v1.CommitHangingRequest
+	(*CommitHangingResponse)(nil),               // 13: kcoord.admin.v1.CommitHangingResponse
+	(*FindHangingRequest)(nil),                  // 14: kcoord.admin.v1.FindHangingRequest
+	(*FindHangingResponse)(nil),                 // 15: kcoord.admin.v1.FindHangingResponse
+	(*HangingTransaction)(nil),                  // 16: kcoord.admin.v1.HangingTransaction
+	(*ExplainTransactionRequest)(nil),           // 17: kcoord.admin.v1.ExplainTransactionRequest
+	(*ExplainTransactionResponse)(nil),          // 18: kcoord.admin.v1.ExplainTransactionResponse
+	(*TransactionEvent)(nil),                    // 19: kcoord.admin.v1.TransactionEvent
+	(*SendOffsetsToTransactionRequest)(nil),     // 20: kcoord.admin.v1.SendOffsetsToTransactionRequest
+	(*ConsumerGroupMetadata)(nil),               // 21: kcoord.admin.v1.ConsumerGroupMetadata
+	(*SendOffsetsToTransactionResponse)(nil),    // 22: kcoord.admin.v1.SendOffsetsToTransactionResponse
+	(*OffsetsRefused)(nil),                      // 23: kcoord.admin.v1.OffsetsRefused
+	(*UnreadableRecord)(nil),                    // 24: kcoord.admin.v1.UnreadableRecord
+	(*TopicPartitions)(nil),                     // 25: kcoord.admin.v1.TopicPartitions
+	(*OffsetToSet)(nil),                         // 26: kcoord.admin.v1.OffsetToSet
 }
 var file_admin_txns_proto_depIdxs = []int32{
 	2,  // 0: kcoord.admin.v1.ListQuarantinedTransactionsResponse.transactions:type_name -> kcoord.admin.v1.QuarantinedTransaction
-	22, // 1: kcoord.admin.v1.QuarantinedTransaction.record:type_name -> kcoord.admin.v1.UnreadableRecord
+	24, // 1: kcoord.admin.v1.QuarantinedTransaction.record:type_name -> kcoord.admin.v1.UnreadableRecord
 	5,  // 2: kcoord.admin.v1.ListTransactionsResponse.transactions:type_name -> kcoord.admin.v1.ListedTransaction
 	8,  // 3: kcoord.admin.v1.DescribeTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
-	23, // 4: kcoord.admin.v1.DescribedTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	23, // 5: kcoord.admin.v1.AbortPlan.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	23, // 6: kcoord.admin.v1.FindHangingRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	14, // 7: kcoord.admin.v1.FindHangingResponse.hanging:type_name -> kcoord.admin.v1.HangingTransaction
-	8,  // 8: kcoord.admin.v1.ExplainTransactionResponse.transaction:type_name -> kcoord.admin.v1.DescribedTransaction
-	17, // 9: kcoord.admin.v1.ExplainTransactionResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
-	19, // 10: kcoord.admin.v1.SendOffsetsToTransactionRequest.group:type_name -> kcoord.admin.v1.ConsumerGroupMetadata
-	24, // 11: kcoord.admin.v1.SendOffsetsToTransactionRequest.offsets:type_name -> kcoord.admin.v1.OffsetToSet
-	3,  // 12: kcoord.admin.v1.Transactions.ListTransactions:input_type -> kcoord.admin.v1.ListTransactionsRequest
-	6,  // 13: kcoord.admin.v1.Transactions.DescribeTransactions:input_type -> kcoord.admin.v1.DescribeTransactionsRequest
-	9,  // 14: kcoord.admin.v1.Transactions.PlanAbort:input_type -> kcoord.admin.v1.PlanAbortRequest
-	10, // 15: kcoord.admin.v1.Transactions.ApplyAbort:input_type -> kcoord.admin.v1.AbortPlan
-	12, // 16: kcoord.admin.v1.Transactions.FindHanging:input_type -> kcoord.admin.v1.FindHangingRequest
-	15, // 17: kcoord.admin.v1.Transactions.ExplainTransaction:input_type -> kcoord.admin.v1.ExplainTransactionRequest
-	0,  // 18: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:input_type -> kcoord.admin.v1.ListQuarantinedTransactionsRequest
-	18, // 19: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:input_type -> kcoord.admin.v1.SendOffsetsToTransactionRequest
-	4,  // 20: kcoord.admin.v1.Transactions.ListTransactions:output_type -> kcoord.admin.v1.ListTransactionsResponse
-	7,  // 21: kcoord.admin.v1.Transactions.DescribeTransactions:output_type -> kcoord.admin.v1.DescribeTransactionsResponse
-	10, // 22: kcoord.admin.v1.Transactions.PlanAbort:output_type -> kcoord.admin.v1.AbortPlan
-	11, // 23: kcoord.admin.v1.Transactions.ApplyAbort:output_type -> kcoord.admin.v1.ApplyAbortResponse
-	13, // 24: kcoord.admin.v1.Transactions.FindHanging:output_type -> kcoord.admin.v1.FindHangingResponse
-	16, // 25: kcoord.admin.v1.Transactions.ExplainTransaction:output_type -> kcoord.admin.v1.ExplainTransactionResponse
-	1,  // 26: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:output_type -> kcoord.admin.v1.ListQuarantinedTransactionsResponse
-	20, // 27: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:output_type -> kcoord.admin.v1.SendOffsetsToTransactionResponse
-	20, // [20:28] is the sub-list for method output_type
-	12, // [12:20] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	25, // 4: kcoord.admin.v1.DescribedTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	25, // 5: kcoord.admin.v1.AbortPlan.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	10, // 6: kcoord.admin.v1.CommitHangingRequest.plan:type_name -> kcoord.admin.v1.AbortPlan
+	25, // 7: kcoord.admin.v1.FindHangingRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	16, // 8: kcoord.admin.v1.FindHangingResponse.hanging:type_name -> kcoord.admin.v1.HangingTransaction
+	8,  // 9: kcoord.admin.v1.ExplainTransactionResponse.transaction:type_name -> kcoord.admin.v1.DescribedTransaction
+	19, // 10: kcoord.admin.v1.ExplainTransactionResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
+	21, // 11: kcoord.admin.v1.SendOffsetsToTransactionRequest.group:type_name -> kcoord.admin.v1.ConsumerGroupMetadata
+	26, // 12: kcoord.admin.v1.SendOffsetsToTransactionRequest.offsets:type_name -> kcoord.admin.v1.OffsetToSet
+	3,  // 13: kcoord.admin.v1.Transactions.ListTransactions:input_type -> kcoord.admin.v1.ListTransactionsRequest
+	6,  // 14: kcoord.admin.v1.Transactions.DescribeTransactions:input_type -> kcoord.admin.v1.DescribeTransactionsRequest
+	9,  // 15: kcoord.admin.v1.Transactions.PlanAbort:input_type -> kcoord.admin.v1.PlanAbortRequest
+	10, // 16: kcoord.admin.v1.Transactions.ApplyAbort:input_type -> kcoord.admin.v1.AbortPlan
+	12, // 17: kcoord.admin.v1.Transactions.CommitHanging:input_type -> kcoord.admin.v1.CommitHangingRequest
+	14, // 18: kcoord.admin.v1.Transactions.FindHanging:input_type -> kcoord.admin.v1.FindHangingRequest
+	17, // 19: kcoord.admin.v1.Transactions.ExplainTransaction:input_type -> kcoord.admin.v1.ExplainTransactionRequest
+	0,  // 20: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:input_type -> kcoord.admin.v1.ListQuarantinedTransactionsRequest
+	20, // 21: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:input_type -> kcoord.admin.v1.SendOffsetsToTransactionRequest
+	4,  // 22: kcoord.admin.v1.Transactions.ListTransactions:output_type -> kcoord.admin.v1.ListTransactionsResponse
+	7,  // 23: kcoord.admin.v1.Transactions.DescribeTransactions:output_type -> kcoord.admin.v1.DescribeTransactionsResponse
+	10, // 24: kcoord.admin.v1.Transactions.PlanAbort:output_type -> kcoord.admin.v1.AbortPlan
+	11, // 25: kcoord.admin.v1.Transactions.ApplyAbort:output_type -> kcoord.admin.v1.ApplyAbortResponse
+	13, // 26: kcoord.admin.v1.Transactions.CommitHanging:output_type -> kcoord.admin.v1.CommitHangingResponse
+	15, // 27: kcoord.admin.v1.Transactions.FindHanging:output_type -> kcoord.admin.v1.FindHangingResponse
+	18, // 28: kcoord.admin.v1.Transactions.ExplainTransaction:output_type -> kcoord.admin.v1.ExplainTransactionResponse
+	1,  // 29: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:output_type -> kcoord.admin.v1.ListQuarantinedTransactionsResponse
+	22, // 30: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:output_type -> kcoord.admin.v1.SendOffsetsToTransactionResponse
+	22, // [22:31] is the sub-list for method output_type
+	13, // [13:22] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_admin_txns_proto_init() }
@@ -1771,15 +1861,15 @@ func file_admin_txns_proto_init() {
 	file_admin_txns_proto_msgTypes[8].OneofWrappers = []any{}
 	file_admin_txns_proto_msgTypes[9].OneofWrappers = []any{}
 	file_admin_txns_proto_msgTypes[10].OneofWrappers = []any{}
-	file_admin_txns_proto_msgTypes[18].OneofWrappers = []any{}
-	file_admin_txns_proto_msgTypes[19].OneofWrappers = []any{}
+	file_admin_txns_proto_msgTypes[20].OneofWrappers = []any{}
+	file_admin_txns_proto_msgTypes[21].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_txns_proto_rawDesc), len(file_admin_txns_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

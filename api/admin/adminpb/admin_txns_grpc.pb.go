@@ -23,6 +23,7 @@ const (
 	Transactions_DescribeTransactions_FullMethodName        = "/kcoord.admin.v1.Transactions/DescribeTransactions"
 	Transactions_PlanAbort_FullMethodName                   = "/kcoord.admin.v1.Transactions/PlanAbort"
 	Transactions_ApplyAbort_FullMethodName                  = "/kcoord.admin.v1.Transactions/ApplyAbort"
+	Transactions_CommitHanging_FullMethodName               = "/kcoord.admin.v1.Transactions/CommitHanging"
 	Transactions_FindHanging_FullMethodName                 = "/kcoord.admin.v1.Transactions/FindHanging"
 	Transactions_ExplainTransaction_FullMethodName          = "/kcoord.admin.v1.Transactions/ExplainTransaction"
 	Transactions_ListQuarantinedTransactions_FullMethodName = "/kcoord.admin.v1.Transactions/ListQuarantinedTransactions"
@@ -48,6 +49,9 @@ type TransactionsClient interface {
 	// ApplyAbort aborts the transaction of a plan. FAILED_PRECONDITION: another producer or epoch uses the id now, or the
 	// transaction has ended.
 	ApplyAbort(ctx context.Context, in *AbortPlan, opts ...grpc.CallOption) (*ApplyAbortResponse, error)
+	// CommitHanging commits a hanging transaction in one partition. It is meant for transactions that a restore has left
+	// in doubt. FAILED_PRECONDITION: the producer has another open transaction there now.
+	CommitHanging(ctx context.Context, in *CommitHangingRequest, opts ...grpc.CallOption) (*CommitHangingResponse, error)
 	// FindHanging finds transactions that are open in a partition but unknown to kcoord. They never end by themselves, and
 	// read_committed consumers cannot read past them. UNAVAILABLE: no broker answers.
 	FindHanging(ctx context.Context, in *FindHangingRequest, opts ...grpc.CallOption) (*FindHangingResponse, error)
@@ -115,6 +119,16 @@ func (c *transactionsClient) ApplyAbort(ctx context.Context, in *AbortPlan, opts
 	return out, nil
 }
 
+func (c *transactionsClient) CommitHanging(ctx context.Context, in *CommitHangingRequest, opts ...grpc.CallOption) (*CommitHangingResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CommitHangingResponse)
+	err := c.cc.Invoke(ctx, Transactions_CommitHanging_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *transactionsClient) FindHanging(ctx context.Context, in *FindHangingRequest, opts ...grpc.CallOption) (*FindHangingResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(FindHangingResponse)
@@ -174,6 +188,9 @@ type TransactionsServer interface {
 	// ApplyAbort aborts the transaction of a plan. FAILED_PRECONDITION: another producer or epoch uses the id now, or the
 	// transaction has ended.
 	ApplyAbort(context.Context, *AbortPlan) (*ApplyAbortResponse, error)
+	// CommitHanging commits a hanging transaction in one partition. It is meant for transactions that a restore has left
+	// in doubt. FAILED_PRECONDITION: the producer has another open transaction there now.
+	CommitHanging(context.Context, *CommitHangingRequest) (*CommitHangingResponse, error)
 	// FindHanging finds transactions that are open in a partition but unknown to kcoord. They never end by themselves, and
 	// read_committed consumers cannot read past them. UNAVAILABLE: no broker answers.
 	FindHanging(context.Context, *FindHangingRequest) (*FindHangingResponse, error)
@@ -212,6 +229,9 @@ func (UnimplementedTransactionsServer) PlanAbort(context.Context, *PlanAbortRequ
 }
 func (UnimplementedTransactionsServer) ApplyAbort(context.Context, *AbortPlan) (*ApplyAbortResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ApplyAbort not implemented")
+}
+func (UnimplementedTransactionsServer) CommitHanging(context.Context, *CommitHangingRequest) (*CommitHangingResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CommitHanging not implemented")
 }
 func (UnimplementedTransactionsServer) FindHanging(context.Context, *FindHangingRequest) (*FindHangingResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FindHanging not implemented")
@@ -318,6 +338,24 @@ func _Transactions_ApplyAbort_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Transactions_CommitHanging_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CommitHangingRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionsServer).CommitHanging(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Transactions_CommitHanging_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionsServer).CommitHanging(ctx, req.(*CommitHangingRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Transactions_FindHanging_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(FindHangingRequest)
 	if err := dec(in); err != nil {
@@ -412,6 +450,10 @@ var Transactions_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ApplyAbort",
 			Handler:    _Transactions_ApplyAbort_Handler,
+		},
+		{
+			MethodName: "CommitHanging",
+			Handler:    _Transactions_CommitHanging_Handler,
 		},
 		{
 			MethodName: "FindHanging",
