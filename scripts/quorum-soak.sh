@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests a quorum of three kcoords under load, in front of a real Kafka (internal/quorumsoak). It replaces every node,
 # and then injects faults into processes, disks and the network for DURATION, by default 10m. Each fault runs at least
-# once.
+# once. Forced downgrades and upgrades run during the faults. At the end, the quorum is restored from a backup.
 #
 #   scripts/soak.sh quorum [DURATION [-faults kill,pause] [-seed N] [-replace=false]]
 #

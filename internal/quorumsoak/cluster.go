@@ -42,6 +42,7 @@ type cluster struct {
 	ctx  context.Context
 	fail context.CancelCauseFunc
 
+	id     string  // the quorum's cluster id; a restore changes it
 	nodes  []*node // including those that join later or have left
 	voters []*node
 	tls    *tls.Config // for the quorum port; nil on loopback
@@ -74,7 +75,7 @@ func (n *node) admin() string {
 
 // newCluster prepares gateways at subnet.1, subnet.2 and so on. The first three are the voters.
 func newCluster(ctx context.Context, p plan, subnet string, nodes int) *cluster {
-	c := &cluster{plan: p}
+	c := &cluster{plan: p, id: clusterID}
 	c.ctx, c.fail = context.WithCancelCause(ctx)
 	for id := 1; id <= nodes; id++ {
 		n := &node{id: id, host: fmt.Sprint(subnet, ".", id)}
@@ -109,6 +110,14 @@ func (c *cluster) run(args ...string) string {
 	out, err := output(c.ctx, args...)
 	c.check(err)
 	return out
+}
+
+// administer runs a kcoord command with a node's admin API.
+func (c *cluster) administer(n *node, args ...string) error {
+	ctx, cancel := context.WithTimeout(c.ctx, waitLimit)
+	defer cancel()
+	_, err := output(ctx, slices.Concat(n.enter, []string{c.kcoord}, args, []string{"--admin", n.admin()})...)
+	return err
 }
 
 // await retries a function until it succeeds.

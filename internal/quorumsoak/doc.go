@@ -13,6 +13,11 @@
 // further namespace, which routes between the nodes. Partitions separate only the nodes from each other. Clients still
 // reach a leader that is cut off, so they notice if it answers with stale data.
 //
+// # Downgrades and the backup
+//
+// During every third fault, the soak forces a downgrade or upgrades again. After the faults it saves a backup, deletes
+// all data folders, and grows a new quorum from the backup. The load then continues, and the checks cover the whole run.
+//
 // # What counts as a failure
 //
 //   - A read misses an acknowledged offset, returns an older offset than an earlier read, or sees a part of a commit.

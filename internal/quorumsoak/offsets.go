@@ -35,15 +35,27 @@ type offsetLoad struct {
 }
 
 func startOffsetLoad(c *cluster, pools []*pool) *offsetLoad {
-	ctx, stop := context.WithCancel(c.ctx)
-	l := &offsetLoad{cluster: c, pools: pools, stop: stop, histories: map[string][]operation{}}
+	l := &offsetLoad{cluster: c, pools: pools, histories: map[string][]operation{}}
+	l.resume()
+	return l
+}
+
+func (l *offsetLoad) resume() {
+	var ctx context.Context
+	ctx, l.stop = context.WithCancel(l.ctx)
 	for writer := range writerCount {
 		l.running.Go(func() { l.keepWriting(ctx, writer) })
 	}
-	for _, p := range pools {
+	for _, p := range l.pools {
 		l.running.Go(func() { l.keepReading(ctx, p) })
 	}
-	return l
+}
+
+// pause returns when no request is in flight, or the run has failed.
+func (l *offsetLoad) pause() {
+	if l.stop(); l.err() == nil {
+		l.running.Wait()
+	}
 }
 
 func groupOf(writer int, offset int64) string {
@@ -139,17 +151,23 @@ func (l *offsetLoad) awaitCommits() {
 	})
 }
 
-// finish stops the load, reads all groups once more, and checks their histories.
-func (l *offsetLoad) finish() {
-	if l.stop(); l.err() != nil {
-		return
-	}
-	l.running.Wait()
-	counts := map[kind]int{}
+// readAll adds a read to the history of each group. The load must be paused.
+func (l *offsetLoad) readAll() {
 	for _, group := range slices.Sorted(maps.Keys(l.histories)) {
-		l.await("the last read of "+group, func() error {
+		l.await("a read of "+group, func() error {
 			return onAny(l.pools, func(p *pool) error { return l.read(p, group) })
 		})
+	}
+}
+
+// finish stops the load, reads all groups once more, and checks their histories.
+func (l *offsetLoad) finish() {
+	if l.pause(); l.err() != nil {
+		return
+	}
+	l.readAll()
+	counts := map[kind]int{}
+	for _, group := range slices.Sorted(maps.Keys(l.histories)) {
 		history := l.histories[group]
 		if err := errors.Join(checkOrder(history), checkLinearizable(history)); err != nil {
 			l.fail(fmt.Errorf("group %s: %w", group, err))

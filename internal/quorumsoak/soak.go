@@ -15,6 +15,8 @@ type soakRun struct {
 	pools   []*pool // one for each of cluster.nodes
 	offsets *offsetLoad
 	workers *workers
+
+	isDowngraded bool
 }
 
 func soak(ctx context.Context, p plan) error {
@@ -43,6 +45,7 @@ func soak(ctx context.Context, p plan) error {
 		s.replaceNodes()
 	}
 	count := s.injectFaults(names)
+	s.restoreBackup()
 	s.offsets.finish()
 	s.workers.finish()
 	if c.err() == nil {
@@ -86,7 +89,11 @@ func (s *soakRun) injectFaults(names []string) (count int) {
 			target, role = s.others(target)[s.random.IntN(voterCount-1)], "follower"
 		}
 		logf("%s: %s, the %s (%d transactions so far)", name, target, role, s.workers.transactions.Load())
-		faults[name](s, target)
+		if count%faultsPerVersion == 0 {
+			s.changeVersion(s.others(target)[0], func() { faults[name](s, target) })
+		} else {
+			faults[name](s, target)
+		}
 		s.offsets.awaitCommits()
 	}
 	s.awaitHealthy()

@@ -20,7 +20,7 @@ import (
 
 func (c *cluster) format(n *node, flags ...string) {
 	c.run(append([]string{
-		c.kcoord, "storage", "format", "--data", n.data, "--cluster-id", clusterID, "--set", fmt.Sprint("quorum.node.id=", n.id),
+		c.kcoord, "storage", "format", "--data", n.data, "--cluster-id=" + c.id, "--set", fmt.Sprint("quorum.node.id=", n.id),
 	}, flags...)...)
 }
 
@@ -92,8 +92,7 @@ func (c *cluster) awaitHealthy() *node {
 // an election can still have had its effect.
 func (c *cluster) changeVoter(verb string, n *node) {
 	c.await(fmt.Sprint("quorum ", verb, " ", n.id), func() error {
-		other := c.others(n)[0]
-		_, commandErr := output(c.ctx, slices.Concat(other.enter, []string{c.kcoord, "quorum", verb, strconv.Itoa(n.id), "--admin", other.admin()})...)
+		commandErr := c.administer(c.others(n)[0], "quorum", verb, strconv.Itoa(n.id))
 		_, state, err := c.findLeader()
 		isVoter := slices.ContainsFunc(state.CurrentVoters, func(v kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
 			return int(v.ReplicaID) == n.id

@@ -71,14 +71,27 @@ func newWorkers(c *cluster) (*workers, error) {
 
 // start returns when all workers copy records.
 func (w *workers) start() {
-	var feeding, copying context.Context
+	var feeding context.Context
 	feeding, w.stopFeeding = context.WithCancel(w.ctx)
-	copying, w.stopCopying = context.WithCancel(w.ctx)
 	w.feeding.Go(func() {
 		for ; sleep(feeding, 50*time.Millisecond); w.fed++ {
 			w.appendToAll(inputTopic, strconv.Itoa(w.fed))
 		}
 	})
+	w.resume()
+}
+
+// pause returns when the workers have ended their transactions, or the run has failed. The input still grows.
+func (w *workers) pause() {
+	if w.stopCopying(); w.err() == nil {
+		w.copying.Wait()
+	}
+}
+
+// resume gives each worker a new client, and returns when all of them copy records.
+func (w *workers) resume() {
+	var copying context.Context
+	copying, w.stopCopying = context.WithCancel(w.ctx)
 	for worker := range workerCount {
 		w.copying.Go(func() {
 			for sleep(copying, 100*time.Millisecond) {
@@ -203,10 +216,9 @@ func (w *workers) finish() {
 	w.stopFeeding()
 	w.feeding.Wait()
 	w.awaitOffsets()
-	if w.stopCopying(); w.err() != nil {
+	if w.pause(); w.err() != nil {
 		return
 	}
-	w.copying.Wait()
 	for partition, values := range w.readOutput() {
 		if err := checkCopies(values, w.fed); err != nil {
 			w.fail(fmt.Errorf("partition %d of the output: %w", partition, err))
