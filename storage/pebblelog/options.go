@@ -48,6 +48,9 @@ type Options struct {
 	// Logf gets pebble's own messages. By default they are dropped.
 	Logf func(format string, args ...any)
 
+	// Writes times the writes and syncs of the database. The default is a new timer.
+	Writes *WriteTimer
+
 	// FS is the file system. The default is that of the operating system.
 	FS vfs.FS
 }
@@ -59,6 +62,7 @@ func (o *Options) setDefaults() {
 	setDefault(&o.TombstoneRetention, 24*time.Hour)
 	setDefault(&o.CacheBytes, 32<<20)
 	setDefault(&o.MemTableBytes, 16<<20)
+	setDefault(&o.Writes, new(WriteTimer))
 	if o.Now == nil {
 		o.Now = time.Now
 	}

@@ -46,7 +46,7 @@ func (b *Backend) openDB(isNew bool) (err error) {
 
 func (b *Backend) pebbleOptions() *pebble.Options {
 	events := b.events()
-	watch := watchFS{b.opts.FS, b.opts.FS.PathJoin(b.dir, dbFolder), func(err error) {
+	watch := watchFS{b.opts.FS, b.opts.FS.PathJoin(b.dir, dbFolder), b.opts.Writes, func(err error) {
 		if !b.opening.Load() && !b.closing.Load() {
 			b.fail(err)
 		}

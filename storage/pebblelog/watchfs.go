@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// watchFS watches the writes and syncs in a folder. If one of them fails, it reports the error to a callback before
+// watchFS times the writes and syncs in a folder. If one of them fails, it reports the error to a callback before
 // pebble gets it. Only watchFS knows the cause of every failure, because pebble handles failures in different ways:
 //
 //   - A failed write of the WAL is returned by SyncWait.
@@ -21,6 +21,7 @@ import (
 type watchFS struct {
 	vfs.FS
 	dir    string
+	writes *WriteTimer
 	failed func(error)
 }
 
@@ -48,6 +49,7 @@ func (w watchFS) file(f vfs.File, path string, err error) (vfs.File, error) {
 // and removes the old marker, with only one sync of the folder at the end. A file system may store these changes in any
 // order. After a power failure, pebble would then not find its manifest.
 func (w watchFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	defer w.writes.end(w.writes.begin())
 	f, err := w.FS.Create(name, c)
 	if base := w.PathBase(name); err == nil && (strings.HasPrefix(base, "MANIFEST-") || strings.HasPrefix(base, "marker.")) {
 		if err = syncFolder(w.FS, w.PathDir(name)); err != nil {
@@ -58,11 +60,13 @@ func (w watchFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) 
 }
 
 func (w watchFS) ReuseForWrite(oldName, newName string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	defer w.writes.end(w.writes.begin())
 	f, err := w.FS.ReuseForWrite(oldName, newName, c)
 	return w.file(f, newName, w.check("reuse", newName, err))
 }
 
 func (w watchFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
+	defer w.writes.end(w.writes.begin())
 	f, err := w.FS.OpenReadWrite(name, c, opts...)
 	return w.file(f, name, w.check("open", name, err))
 }
@@ -73,6 +77,7 @@ func (w watchFS) OpenDir(name string) (vfs.File, error) {
 }
 
 func (w watchFS) Rename(oldName, newName string) error {
+	defer w.writes.end(w.writes.begin())
 	err := w.FS.Rename(oldName, newName)
 	if errors.Is(err, os.ErrNotExist) {
 		return err
@@ -88,20 +93,29 @@ type watchFile struct {
 }
 
 func (f watchFile) Write(p []byte) (int, error) {
+	defer f.fs.writes.end(f.fs.writes.begin())
 	n, err := f.File.Write(p)
 	return n, f.fs.check("write", f.path, err)
 }
 
 func (f watchFile) WriteAt(p []byte, off int64) (int, error) {
+	defer f.fs.writes.end(f.fs.writes.begin())
 	n, err := f.File.WriteAt(p, off)
 	return n, f.fs.check("write", f.path, err)
 }
 
-func (f watchFile) Sync() error { return f.fs.check("sync", f.path, f.File.Sync()) }
+func (f watchFile) Sync() error {
+	defer f.fs.writes.end(f.fs.writes.begin())
+	return f.fs.check("sync", f.path, f.File.Sync())
+}
 
-func (f watchFile) SyncData() error { return f.fs.check("sync", f.path, f.File.SyncData()) }
+func (f watchFile) SyncData() error {
+	defer f.fs.writes.end(f.fs.writes.begin())
+	return f.fs.check("sync", f.path, f.File.SyncData())
+}
 
 func (f watchFile) SyncTo(length int64) (bool, error) {
+	defer f.fs.writes.end(f.fs.writes.begin())
 	full, err := f.File.SyncTo(length)
 	return full, f.fs.check("sync", f.path, err)
 }
