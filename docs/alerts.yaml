@@ -63,6 +63,14 @@ groups:
           summary: "Commits on {{ $labels.instance }} wait up to {{ $value | humanizeDuration }} for the disk."
           description: Check the load and the latency of the disk with the data folder.
 
+      - alert: KcoordDiskStalled
+        expr: kcoord_disk_wait_seconds > 10
+        labels:
+          severity: critical
+        annotations:
+          summary: "A write on {{ $labels.instance }} has not finished for {{ $value | humanizeDuration }}."
+          description: Check the disk with the data folder. A single kcoord cannot commit, and a quorum has one voter fewer.
+
       - alert: KcoordConnectionsRefused
         expr: increase(kafka_server_socketserver_connections_refused_total[5m]) > 0
         for: 5m
@@ -87,7 +95,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Voter {{ $labels.node }} does not answer the leader, {{ $labels.instance }}."
+          summary: "Voter {{ $labels.node }} has a stalled disk, or does not answer the leader, {{ $labels.instance }}."
           description: Start or replace the voter before another one fails. `kcoord quorum describe` shows all voters.
 
       - alert: KcoordQuorumVoterLags
@@ -107,3 +115,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has seen {{ $value | humanize }} new leaders in 15 minutes."
           description: Look for overloaded machines, slow disks and lost packets, or raise quorum.fetch.timeout.ms.
+
+      - alert: KcoordQuorumClocksDiffer
+        expr: abs(kcoord_quorum_clock_offset_seconds) > 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The clocks of node {{ $labels.node }} and of the leader differ by {{ $value | humanizeDuration }}."
+          description: Synchronize the clocks. After an election, transactions and offsets would expire too early or too late.
+
+      - alert: KcoordQuorumSettingsDiffer
+        expr: kcoord_quorum_differing_settings > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.node }} has other retention settings than the leader."
+          description: "`kcoord quorum describe` shows the values. Make them equal, because each leader deletes data by its own settings."

@@ -77,6 +77,13 @@ func quorumMembers(members []quorum.Progress, highWatermark int64) (all []*admin
 		if !p.LastFetch.IsZero() {
 			m.SilentMs = max(time.Since(p.LastFetch).Milliseconds(), 0)
 		}
+		m.DiskStalled, m.Warnings, m.DifferingSettings = p.Health.Stalled, p.Health.Warnings(), map[string]string{}
+		if p.Health.HasClock {
+			m.ClockOffsetMs = new(p.Health.ClockOffset.Milliseconds())
+		}
+		for _, d := range p.Health.Differences {
+			m.DifferingSettings[d.Setting] = d.Value
+		}
 		all = append(all, m)
 	}
 	return all

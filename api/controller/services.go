@@ -76,6 +76,14 @@ func (p *Port) Listener(service Service) net.Listener {
 	return p.services[service]
 }
 
+// Deliver passes a connection to the Listener of a service. After an error, the caller closes the connection.
+func (p *Port) Deliver(service Service, conn net.Conn) error {
+	if p.services[service] == nil {
+		return fmt.Errorf("this build of kcoord does not know service %d", service)
+	}
+	return p.services[service].deliver(conn)
+}
+
 type serviceListener struct {
 	address net.Addr
 	conns   chan net.Conn

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -37,7 +39,13 @@ func (quorumDescribeCommand) Run(ctx context.Context, a *adminFlags) error {
 		if resp.GetLeaderId() < 0 {
 			return errors.New("this node cannot reach a leader: check that a majority of the voters is running, and that they can reach each other's quorum ports")
 		}
-		return a.printNote(fmt.Sprintf("\nNode %d leads in term %d. %s", resp.GetLeaderId(), resp.GetLeaderEpoch(), majorityNote(len(resp.GetVoters()))))
+		notes := []string{fmt.Sprintf("\nNode %d leads in term %d. %s", resp.GetLeaderId(), resp.GetLeaderEpoch(), majorityNote(len(resp.GetVoters())))}
+		for _, m := range slices.Concat(resp.GetVoters(), resp.GetObservers()) {
+			for _, warning := range m.GetWarnings() {
+				notes = append(notes, fmt.Sprintf("Warning for node %d: %s.", m.GetNodeId(), warning))
+			}
+		}
+		return a.printNote(strings.Join(notes, "\n"))
 	})
 }
 

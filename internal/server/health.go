@@ -13,6 +13,9 @@ func (s *server) checkReady() error {
 	if !s.listening.Load() {
 		return errors.New("kcoord does not accept clients")
 	}
+	if err := s.checkDisk(); err != nil {
+		return err
+	}
 	if err := checkBroker(s.upstream); err != nil {
 		return err
 	}

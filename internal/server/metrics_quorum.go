@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -27,14 +28,16 @@ var (
 	descSnapshots     = desc("kcoord_quorum_snapshots_total", "Snapshots that this node has sent or installed.", "what")
 	descSnapshotBytes = desc("kcoord_quorum_snapshot_bytes", "Received and total size of the snapshot that is arriving, or 0.", "part")
 	descVoterLag      = desc("kcoord_quorum_voter_lag_entries", "Committed entries that a voter does not have on disk. Only on the leader.", "node")
-	descVoterUp       = desc("kcoord_quorum_voter_up", "1 if a voter has answered in the last two seconds. Only on the leader.", "node")
+	descVoterUp       = desc("kcoord_quorum_voter_up", "1 if a voter has answered in the last two seconds, and its disk is not stalled. Only on the leader.", "node")
+	descClockOffset   = desc("kcoord_quorum_clock_offset_seconds", "How far a node's clock is ahead of the leader's. Only on the leader.", "node")
+	descDifferences   = desc("kcoord_quorum_differing_settings", "Retention settings in which a node differs from the leader. Only on the leader.", "node")
 )
 
 // Describe implements prometheus.Collector.
 func (m *quorumMetrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		descIsLeader, descHasLeader, descTerm, descMembers, descCommitted, descOwnLag, descElections, descLeaderChanges, descSnapshots,
-		descSnapshotBytes, descVoterLag, descVoterUp,
+		descSnapshotBytes, descVoterLag, descVoterUp, descClockOffset, descDifferences,
 	} {
 		ch <- d
 	}
@@ -67,7 +70,20 @@ func (m *quorumMetrics) Collect(ch chan<- prometheus.Metric) {
 	for _, v := range d.Voters {
 		node := strconv.Itoa(int(v.Node))
 		gauge(descVoterLag, float64(max(d.HighWatermark-max(v.End, 0), 0)), node)
-		gauge(descVoterUp, oneIf(v.Node == d.Leader || time.Since(v.LastFetch) < maxVoterSilence), node)
+		gauge(descVoterUp, oneIf(!v.Health.Stalled && (v.Node == d.Leader || time.Since(v.LastFetch) < maxVoterSilence)), node)
+	}
+	latest := map[int32]quorum.Progress{} // a node can have an old disk and a new one
+	for _, p := range slices.Concat(d.Voters, d.Observers) {
+		if !p.LastFetch.Before(latest[p.Node].LastFetch) {
+			latest[p.Node] = p
+		}
+	}
+	for _, p := range latest {
+		node := strconv.Itoa(int(p.Node))
+		gauge(descDifferences, float64(len(p.Health.Differences)), node)
+		if p.Health.HasClock {
+			gauge(descClockOffset, p.Health.ClockOffset.Seconds(), node)
+		}
 	}
 }
 

@@ -35,7 +35,7 @@ func describeMetrics(t *testing.T) []string {
 	t.Cleanup(func() { _ = k.Shutdown(t.Context()) })
 	all.MustRegister(&coordinatorMetrics{
 		func() coordinator.Stats { return coordinator.Stats{} }, func() pebblelog.Stats { return pebblelog.Stats{} },
-	}, &txnMetrics{}, &lagMetrics{}, &quorumMetrics{})
+	}, &txnMetrics{}, &lagMetrics{}, &quorumMetrics{}, diskMetric(nil))
 	var lines []string
 	for _, c := range all.collectors {
 		ch := make(chan *prometheus.Desc, 100)

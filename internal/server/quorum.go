@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,6 +20,7 @@ import (
 	"github.com/kcoord/kcoord/internal/datafolder"
 	"github.com/kcoord/kcoord/internal/usererror"
 	"github.com/kcoord/kcoord/metadataversion"
+	"github.com/kcoord/kcoord/storage/pebblelog"
 	"github.com/kcoord/kcoord/storage/quorum"
 	"github.com/kcoord/kcoord/storage/raftlog"
 )
@@ -29,6 +31,7 @@ type quorumNode struct {
 	membership *datafolder.Membership
 	port       *controller.Port
 	store      *raftlog.Store
+	writes     pebblelog.WriteTimer // of the store
 	replica    *quorum.Replica
 	opened     chan struct{}            // closed when replica is set
 	addresses  map[string]proxy.Address // where clients reach this node, by listener
@@ -48,6 +51,7 @@ func (s *server) openQuorumStorage(m *datafolder.Membership) (err error) {
 	q := &quorumNode{s: s, membership: m, roles: newRoles(), opened: make(chan struct{})}
 	o := controller.Options{
 		Address: c.Listen, Nodes: c.NodePrincipals, Authorize: s.config.Authorize, AuthenticationTimeout: s.config.AuthenticationTimeout, Log: s.log,
+		AdmitsUnchecked: func() bool { return q.replica.HasMemberWithoutServices() },
 	}
 	if c.SSL.HasKeystore() {
 		if o.TLS, err = s.openStores(c.SSL); err != nil {
@@ -58,8 +62,10 @@ func (s *server) openQuorumStorage(m *datafolder.Membership) (err error) {
 		return usererror.Mark(err)
 	}
 	s.onClose(func(context.Context) error { return q.port.Close() })
+	logOptions := s.logOptions()
+	logOptions.Writes = &q.writes
 	q.store, err = raftlog.Open(s.path(datafolder.LogFolder), coordinator.Index, raftlog.Options{
-		Log: s.logOptions(), Checkpoints: s.path(datafolder.DowngradesFolder), Logger: s.log,
+		Log: logOptions, Checkpoints: s.path(datafolder.DowngradesFolder), Logger: s.log,
 	})
 	if err != nil {
 		return datafolder.OpenLogError(err)
@@ -82,7 +88,9 @@ func (q *quorumNode) join() error {
 			return err
 		}
 	}
-	o.Self.Info = q.ownInfo().encode()
+	o.Self.Info = q.sharedInfo().encode()
+	o.SettingsOf = func(m quorum.Member) map[string]string { return infoOf(m).Retention }
+	o.ServeService = func(service byte, c net.Conn) error { return q.port.Deliver(controller.Service(service), c) }
 	o.Self.Versions = quorum.Range{Min: int16(metadataversion.Lowest), Max: int16(metadataversion.Latest)}
 	o.Settings = fmt.Sprintf("offsets.topic.num.partitions=%d transaction.state.log.num.partitions=%d", s.config.Shards, s.config.TxnShards)
 	o.Log, o.Lead, o.Fatal, o.Logger = q.store, q.lead, q.fail, s.log

@@ -66,6 +66,12 @@ func (n *testNode) logged() string {
 	return n.log.String()
 }
 
+func (n *testNode) quorumAddress() string {
+	_, rest, _ := strings.Cut(n.logged(), `"quorum":"`)
+	address, _, _ := strings.Cut(rest, `"`)
+	return address
+}
+
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)
@@ -95,9 +101,7 @@ func addNode(t *testing.T, all []*testNode, settings string) *testNode {
 		t.Fatal(err)
 	}
 	if id > 0 {
-		_, rest, _ := strings.Cut(all[0].logged(), `"quorum":"`)
-		address, _, _ := strings.Cut(rest, `"`)
-		settings += " quorum.auto.join.enable=true quorum.bootstrap.servers=" + address
+		settings += " quorum.auto.join.enable=true quorum.bootstrap.servers=" + all[0].quorumAddress()
 	}
 	return startNode(t, "data="+dir+" "+settings)
 }

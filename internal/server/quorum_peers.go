@@ -24,7 +24,8 @@ type info struct {
 	Cluster   string `json:"cluster"`   // the brokers' cluster id, if it is known
 	HasBroker bool   `json:"hasBroker"` // the node's broker responds
 
-	Listeners map[string]proxy.Address `json:"listeners"` // the addresses of all client listeners, by name
+	Listeners map[string]proxy.Address `json:"listeners"`           // the addresses of all client listeners, by name
+	Retention map[string]string        `json:"retention,omitempty"` // the settings that decide when a leader deletes data
 }
 
 // parsedInfo saves parsing the leader's info for each request.
@@ -70,6 +71,19 @@ func (q *quorumNode) ownInfo() info {
 	if c, known := q.s.upstream.Cluster(); known {
 		i.Broker, i.Cluster = c.NodeID, c.ID
 		i.HasBroker = q.s.upstream.Down() == nil && (q.s.isGateway() || c.NodeID >= 0)
+	}
+	return i
+}
+
+// sharedInfo adds the fields that no request needs to ownInfo.
+func (q *quorumNode) sharedInfo() info {
+	i, c := q.ownInfo(), q.s.currentConfig()
+	in := func(d, unit time.Duration) string { return strconv.FormatInt(int64(d/unit), 10) }
+	i.Retention = map[string]string{
+		"offsets.retention.minutes":                                  in(c.Group.Retention, time.Minute),
+		"offsets.retention.check.interval.ms":                        in(c.Group.RetentionCheckInterval, time.Millisecond),
+		"transactional.id.expiration.ms":                             in(c.Txn.Expiration, time.Millisecond),
+		"transaction.remove.expired.transaction.cleanup.interval.ms": in(c.Txn.RemoveInterval, time.Millisecond),
 	}
 	return i
 }
@@ -129,7 +143,7 @@ func (q *quorumNode) watch(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if own := q.ownInfo(); !reflect.DeepEqual(own, published) {
+		if own := q.sharedInfo(); !reflect.DeepEqual(own, published) {
 			published = own
 			q.replica.SetInfo(own.encode())
 		}

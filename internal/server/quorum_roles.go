@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -207,7 +208,7 @@ func (q *quorumNode) runSession(ctx context.Context, address string) error {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	dialCtx, cancel := context.WithTimeout(ctx, q.s.config.Quorum.RequestTimeout)
-	nc, err := q.port.Dial(dialCtx, address, controller.Calls)
+	nc, err := q.dial(dialCtx, address, controller.Calls)
 	cancel()
 	if err != nil {
 		return err
@@ -216,7 +217,7 @@ func (q *quorumNode) runSession(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	conn, err := admin.DialLeader(func(ctx context.Context) (net.Conn, error) { return q.port.Dial(ctx, address, controller.Admin) })
+	conn, err := admin.DialLeader(func(ctx context.Context) (net.Conn, error) { return q.dial(ctx, address, controller.Admin) })
 	if err != nil {
 		return err
 	}
@@ -225,4 +226,13 @@ func (q *quorumNode) runSession(ctx context.Context, address string) error {
 	q.roles.end(&q.roles.following)
 	time.AfterFunc(forwardGrace, func() { _ = conn.Close() })
 	return nil
+}
+
+// dial connects to a service of another node, if that node belongs to this quorum.
+func (q *quorumNode) dial(ctx context.Context, address string, service controller.Service) (net.Conn, error) {
+	c, err := q.replica.DialService(ctx, address, byte(service))
+	if errors.Is(err, quorum.ErrNoServices) {
+		return q.port.Dial(ctx, address, service)
+	}
+	return c, err
 }

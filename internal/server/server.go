@@ -95,6 +95,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err := s.open(o.StartBroker); err != nil {
 		return err
 	}
+	s.metrics.MustRegister(diskMetric(s.diskWait))
 	if c.Upstream != "" {
 		go s.logUpstream(ctx)
 	}
@@ -107,6 +108,7 @@ func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 	ended := make(chan struct{})
 	defer close(ended)
 	go s.systemd.runWatchdog(ended, s.isAlive)
+	go s.watchDisk(ended)
 	tick := time.NewTicker(reloadInterval)
 	defer tick.Stop()
 	for {

@@ -21,6 +21,7 @@ const (
 	purposeSnapshot = "snapshot"
 	purposeRegister = "register"
 	purposeProbe    = "probe"
+	purposeService  = "service"
 )
 
 var (
@@ -31,15 +32,15 @@ var (
 
 // hello is the first frame in each direction of a connection.
 type hello struct {
+	intent
 	Protocol  Range  `json:"protocol"`
-	Purpose   string `json:"purpose,omitempty"`
 	ClusterID string `json:"cluster"`
 	Settings  string `json:"settings"`
 	ID        uint64 `json:"id"`
 	Member    Member `json:"member"`
 	WantsVote bool   `json:"wantsVote,omitempty"`
-	// To is the raft id that the sender expects at the address, or 0.
-	To uint64 `json:"to,omitempty"`
+	// HasServices means that the sender serves purposeService.
+	HasServices bool `json:"hasServices,omitempty"`
 	// Leader is the address of the leader, if the sender follows one.
 	Leader string `json:"leader,omitempty"`
 	// Last is the index at which the sender's log ends. Older releases send neither Last nor Voters.
@@ -51,6 +52,14 @@ type hello struct {
 	Floors   map[uint64]uint64 `json:"floors"`
 }
 
+// intent is the part of a hello that only the dialing node sends.
+type intent struct {
+	Purpose string `json:"purpose,omitempty"`
+	// To is the raft id that the sender expects at the address, or 0.
+	To      uint64 `json:"to,omitempty"`
+	Service byte   `json:"service,omitempty"`
+}
+
 // peer is another node. It need not be in this node's roster, which may be stale.
 type peer struct {
 	member   Member // from its latest hello
@@ -58,6 +67,8 @@ type peer struct {
 	incoming net.Conn
 	sender   *link.Sender
 	cancel   context.CancelFunc // stops the sender
+
+	lacksServices bool // from its latest hello
 }
 
 func (r *Replica) peer(id uint64) *peer {
@@ -105,7 +116,7 @@ func (r *Replica) connectTo(ctx context.Context, id uint64, purpose string) (net
 	addresses := r.addressesOf(id)
 	r.mu.Unlock()
 	for _, address := range addresses {
-		c, reply, err := r.connect(ctx, address, purpose, id)
+		c, reply, err := r.connect(ctx, address, intent{Purpose: purpose, To: id})
 		if err == nil && reply.ID == id {
 			return c, nil
 		}
@@ -131,14 +142,14 @@ func (r *Replica) warnUnreachable(address string, err error) {
 
 // call only exchanges hellos.
 func (r *Replica) call(ctx context.Context, address, purpose string) (*hello, error) {
-	c, reply, err := r.connect(ctx, address, purpose, 0)
+	c, reply, err := r.connect(ctx, address, intent{Purpose: purpose})
 	if err == nil {
 		c.Close()
 	}
 	return reply, err
 }
 
-func (r *Replica) connect(ctx context.Context, address, purpose string, to uint64) (net.Conn, *hello, error) {
+func (r *Replica) connect(ctx context.Context, address string, in intent) (net.Conn, *hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.o.RequestTimeout)
 	defer cancel()
 	c, err := r.o.Dial(ctx, address)
@@ -147,7 +158,7 @@ func (r *Replica) connect(ctx context.Context, address, purpose string, to uint6
 	}
 	keep := context.AfterFunc(ctx, func() { c.Close() })
 	request, reply := r.hello(), new(hello)
-	request.Purpose, request.To = purpose, to
+	request.intent = in
 	if err = link.WriteJSON(c, request); err == nil {
 		err = link.ReadJSON(c, reply)
 	}
@@ -188,6 +199,8 @@ func (r *Replica) ServeConn(c net.Conn) {
 	switch {
 	case h.Purpose == purposeRegister:
 		r.serveRegistration(&h)
+	case h.Purpose == purposeService && r.o.ServeService != nil:
+		r.serveService(c, h.Service)
 	case h.Purpose == purposeMessages && h.To == r.id:
 		_ = r.serveMessages(c, &h) // the sender reports lost connections
 	case h.Purpose == purposeSnapshot && h.To == r.id:
@@ -203,6 +216,7 @@ func (r *Replica) hello() *hello {
 	h := &hello{
 		Protocol: protocol, ClusterID: r.o.ClusterID, Settings: r.o.Settings, ID: r.id, Member: r.self, WantsVote: r.wantsVote(),
 		Founders: r.members.Founders, Origin: r.members.Origin, Floors: r.members.Floors, Voters: r.members.countRegisteredVoters(), Last: r.log.last,
+		HasServices: r.o.ServeService != nil,
 	}
 	if leader, _, ok := r.Leader(); ok && r.leading == nil {
 		h.Leader = r.addressOf(leader)
@@ -231,7 +245,7 @@ func (r *Replica) accept(h *hello) error {
 		return err
 	}
 	p := r.peer(h.ID)
-	p.member, p.isNewer = h.Member, true
+	p.member, p.isNewer, p.lacksServices = h.Member, true, !h.HasServices
 	if p.sender != nil && h.Purpose != "" {
 		p.sender.Retry()
 	}

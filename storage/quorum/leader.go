@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"sync/atomic"
+	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -48,6 +49,9 @@ type follower struct {
 	// caught up.
 	isGettingSnapshot bool
 	snapshotIndex     uint64
+
+	clockOffset time.Duration
+	hasClock    bool
 }
 
 func (r *Replica) beginLeadership() {
@@ -125,6 +129,9 @@ func (r *Replica) receiveFromFollower(m *pb.Message, n *note) {
 	if m.GetType() == pb.MsgHeartbeatResp {
 		// The lease leaves out a tenth of the promise, because clocks run at different speeds.
 		f.leaseUntil = max(f.leaseUntil, instant(n.stamp+n.promise*9/10))
+		if f.clockOffset, f.hasClock = 0, n.clock != 0; f.hasClock {
+			f.clockOffset = r.clockOffset(n)
+		}
 		if n.flags&flagLacksMatch != 0 {
 			r.resetProgress()
 			return

@@ -24,19 +24,22 @@ type note struct {
 	match, matchTerm, committed, last, cut uint64
 	// These fields are only in pre-votes and their responses: the sender's term, and its last applied entry.
 	term, applied, appliedTerm uint64
+	// clock is the wall clock in the response to a heartbeat, in microseconds since 1970.
+	clock uint64
 }
 
 const (
 	flagRetired = 1 << iota
 	flagRecovering
 	flagLacksMatch
+	flagStalled
 
 	// flagsUnfit mark a node on which the quorum cannot rely.
-	flagsUnfit = flagRetired | flagRecovering
+	flagsUnfit = flagRetired | flagRecovering | flagStalled
 )
 
-func (n *note) fields() [11]*uint64 {
-	return [...]*uint64{&n.flags, &n.stamp, &n.promise, &n.match, &n.matchTerm, &n.committed, &n.last, &n.cut, &n.term, &n.applied, &n.appliedTerm}
+func (n *note) fields() [12]*uint64 {
+	return [...]*uint64{&n.flags, &n.stamp, &n.promise, &n.match, &n.matchTerm, &n.committed, &n.last, &n.cut, &n.term, &n.applied, &n.appliedTerm, &n.clock}
 }
 
 func encodeMessage(to []byte, m *pb.Message, n *note) ([]byte, error) {
@@ -76,6 +79,9 @@ func (r *Replica) noteFor(m *pb.Message) note {
 	if r.recovery.isActive {
 		n.flags |= flagRecovering
 	}
+	if r.isStalled() {
+		n.flags |= flagStalled
+	}
 	switch m.GetType() {
 	case pb.MsgPreVote, pb.MsgPreVoteResp:
 		n.term, n.applied, n.appliedTerm = r.term, r.log.applied, r.log.termOf(r.log.applied)
@@ -89,6 +95,7 @@ func (r *Replica) noteFor(m *pb.Message) note {
 		}
 	case pb.MsgHeartbeatResp:
 		n.stamp, n.promise = r.following.stamp, uint64(min(r.o.FetchTimeout, maxPromise))
+		n.clock = uint64(r.o.wallClock().UnixMicro())
 		if r.recovery.lacksMatch {
 			n.flags |= flagLacksMatch
 		}

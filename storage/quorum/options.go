@@ -37,6 +37,11 @@ type Options struct {
 	Log *raftlog.Store
 	// Dial connects to another node, which passes the connection to its ServeConn.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// ServeService takes over a connection from another node's DialService, unless it returns an error. It is optional.
+	ServeService func(service byte, c net.Conn) error
+	// SettingsOf reads from Member.Info the settings that should be equal on all nodes. Differences cause only warnings,
+	// so that the nodes can change a setting one at a time. The function is optional.
+	SettingsOf func(Member) map[string]string
 	// Lead is called when this node leads and has applied all entries of earlier terms. The backend fails with
 	// storage.ErrDeposed when the term ends, even if Lead has not returned yet. Then stop is called. The calls of Lead
 	// and stop never overlap. If Lead returns an error, this node gives up the leadership.
@@ -56,7 +61,8 @@ type Options struct {
 	ElectionTimeout time.Duration
 	// RequestTimeout limits connection attempts, changes of voters and transfers. The default is 2 s.
 	RequestTimeout time.Duration
-	// StallTimeout is how long a write of the leader may take before it resigns. The default is 10 × FetchTimeout.
+	// StallTimeout is how long a write may take before the node reports a stall, and hands over if it leads.
+	// The default is 10 × FetchTimeout.
 	StallTimeout time.Duration
 	// ObserverTimeout is how long the leader keeps a silent observer. The default is 5 min.
 	ObserverTimeout time.Duration
@@ -67,6 +73,8 @@ type Options struct {
 
 	// beforeSync and beforeApply let tests slow down the disk. Fake time stands still if pebble waits with a lock held.
 	beforeSync, beforeApply func()
+	// wallClock lets tests give each node its own time.
+	wallClock func() time.Time
 	// maxBacklog limits the size of the committed entries that wait to be applied. Above it, a follower drops new entries.
 	// It must be below raft's MaxCommittedSizePerReady.
 	maxBacklog int64
@@ -81,6 +89,12 @@ func (o *Options) setDefaults() {
 	o.RetainBytes = cmp.Or(o.RetainBytes, 64<<20)
 	o.SnapshotBytesPerSecond = cmp.Or(o.SnapshotBytesPerSecond, 64<<20)
 	o.maxBacklog = cmp.Or(o.maxBacklog, 32<<20)
+	if o.wallClock == nil {
+		o.wallClock = time.Now
+	}
+	if o.SettingsOf == nil {
+		o.SettingsOf = func(Member) map[string]string { return nil }
+	}
 	if o.Finalized == nil {
 		o.Finalized = func() int16 { return 0 }
 	}

@@ -86,7 +86,7 @@ func Open(o Options) (*Replica, error) {
 	r.view.Store(&view{leader: Member{Node: -1}, changed: make(chan struct{})})
 	r.delayFirstElection()
 	r.publish()
-	for _, loop := range []func(){r.appendLoop, r.applyLoop, r.leadLoop, r.timerLoop, r.registerLoop, r.searchLoop} {
+	for _, loop := range []func(){r.appendLoop, r.applyLoop, r.leadLoop, r.timerLoop, r.registerLoop, r.searchLoop, r.healthLoop} {
 		r.running.Go(loop)
 	}
 	return r, nil

@@ -63,6 +63,7 @@ type Progress struct {
 	// answered this leader.
 	End                     int64
 	LastFetch, LastCaughtUp time.Time
+	Health                  Health
 }
 
 // view is the part of the state that requests read without a lock.
@@ -163,6 +164,7 @@ func (r *Replica) Describe(context.Context) (Description, error) {
 	}
 	for _, id := range all.sorted() {
 		p := r.progressOf(id, all.Members[id])
+		p.Health = r.healthOf(id, p.Member)
 		if slices.Contains(voters, id) {
 			if all.Static {
 				p.Directory = [16]byte{}

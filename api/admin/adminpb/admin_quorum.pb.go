@@ -157,7 +157,15 @@ type QuorumMember struct {
 	// The number of committed entries that the node lacks.
 	Lag int64 `protobuf:"varint,5,opt,name=lag,proto3" json:"lag,omitempty"`
 	// The milliseconds since the node last responded to the leader.
-	SilentMs      int64 `protobuf:"varint,6,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`
+	SilentMs int64 `protobuf:"varint,6,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`
+	// A write of the node has not finished for seconds.
+	DiskStalled bool `protobuf:"varint,7,opt,name=disk_stalled,json=diskStalled,proto3" json:"disk_stalled,omitempty"`
+	// How far the node's clock is ahead of the leader's. Not set: unknown.
+	ClockOffsetMs *int64 `protobuf:"varint,8,opt,name=clock_offset_ms,json=clockOffsetMs,proto3,oneof" json:"clock_offset_ms,omitempty"`
+	// The node's values of the retention settings in which it differs from the leader.
+	DifferingSettings map[string]string `protobuf:"bytes,9,rep,name=differing_settings,json=differingSettings,proto3" json:"differing_settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// One sentence for each problem of the node's disk, clock or settings.
+	Warnings      []string `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -232,6 +240,34 @@ func (x *QuorumMember) GetSilentMs() int64 {
 		return x.SilentMs
 	}
 	return 0
+}
+
+func (x *QuorumMember) GetDiskStalled() bool {
+	if x != nil {
+		return x.DiskStalled
+	}
+	return false
+}
+
+func (x *QuorumMember) GetClockOffsetMs() int64 {
+	if x != nil && x.ClockOffsetMs != nil {
+		return *x.ClockOffsetMs
+	}
+	return 0
+}
+
+func (x *QuorumMember) GetDifferingSettings() map[string]string {
+	if x != nil {
+		return x.DifferingSettings
+	}
+	return nil
+}
+
+func (x *QuorumMember) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type VoterRequest struct {
@@ -449,14 +485,23 @@ const file_admin_quorum_proto_rawDesc = "" +
 	"\x0ehigh_watermark\x18\x03 \x01(\x03R\rhighWatermark\x12\x16\n" +
 	"\x06static\x18\x04 \x01(\bR\x06static\x125\n" +
 	"\x06voters\x18\x05 \x03(\v2\x1d.kcoord.admin.v1.QuorumMemberR\x06voters\x12;\n" +
-	"\tobservers\x18\x06 \x03(\v2\x1d.kcoord.admin.v1.QuorumMemberR\tobservers\"\xac\x01\n" +
+	"\tobservers\x18\x06 \x03(\v2\x1d.kcoord.admin.v1.QuorumMemberR\tobservers\"\xd7\x03\n" +
 	"\fQuorumMember\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
 	"\fdirectory_id\x18\x02 \x01(\tR\vdirectoryId\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x17\n" +
 	"\alog_end\x18\x04 \x01(\x03R\x06logEnd\x12\x10\n" +
 	"\x03lag\x18\x05 \x01(\x03R\x03lag\x12\x1b\n" +
-	"\tsilent_ms\x18\x06 \x01(\x03R\bsilentMs\"J\n" +
+	"\tsilent_ms\x18\x06 \x01(\x03R\bsilentMs\x12!\n" +
+	"\fdisk_stalled\x18\a \x01(\bR\vdiskStalled\x12+\n" +
+	"\x0fclock_offset_ms\x18\b \x01(\x03H\x00R\rclockOffsetMs\x88\x01\x01\x12c\n" +
+	"\x12differing_settings\x18\t \x03(\v24.kcoord.admin.v1.QuorumMember.DifferingSettingsEntryR\x11differingSettings\x12\x1a\n" +
+	"\bwarnings\x18\n" +
+	" \x03(\tR\bwarnings\x1aD\n" +
+	"\x16DifferingSettingsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x12\n" +
+	"\x10_clock_offset_ms\"J\n" +
 	"\fVoterRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
 	"\fdirectory_id\x18\x02 \x01(\tR\vdirectoryId\"c\n" +
@@ -488,7 +533,7 @@ func file_admin_quorum_proto_rawDescGZIP() []byte {
 	return file_admin_quorum_proto_rawDescData
 }
 
-var file_admin_quorum_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_admin_quorum_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_admin_quorum_proto_goTypes = []any{
 	(*DescribeQuorumRequest)(nil),      // 0: kcoord.admin.v1.DescribeQuorumRequest
 	(*DescribeQuorumResponse)(nil),     // 1: kcoord.admin.v1.DescribeQuorumResponse
@@ -497,23 +542,25 @@ var file_admin_quorum_proto_goTypes = []any{
 	(*VoterResponse)(nil),              // 4: kcoord.admin.v1.VoterResponse
 	(*TransferLeadershipRequest)(nil),  // 5: kcoord.admin.v1.TransferLeadershipRequest
 	(*TransferLeadershipResponse)(nil), // 6: kcoord.admin.v1.TransferLeadershipResponse
+	nil,                                // 7: kcoord.admin.v1.QuorumMember.DifferingSettingsEntry
 }
 var file_admin_quorum_proto_depIdxs = []int32{
 	2, // 0: kcoord.admin.v1.DescribeQuorumResponse.voters:type_name -> kcoord.admin.v1.QuorumMember
 	2, // 1: kcoord.admin.v1.DescribeQuorumResponse.observers:type_name -> kcoord.admin.v1.QuorumMember
-	0, // 2: kcoord.admin.v1.Quorum.DescribeQuorum:input_type -> kcoord.admin.v1.DescribeQuorumRequest
-	3, // 3: kcoord.admin.v1.Quorum.AddVoter:input_type -> kcoord.admin.v1.VoterRequest
-	3, // 4: kcoord.admin.v1.Quorum.RemoveVoter:input_type -> kcoord.admin.v1.VoterRequest
-	5, // 5: kcoord.admin.v1.Quorum.TransferLeadership:input_type -> kcoord.admin.v1.TransferLeadershipRequest
-	1, // 6: kcoord.admin.v1.Quorum.DescribeQuorum:output_type -> kcoord.admin.v1.DescribeQuorumResponse
-	4, // 7: kcoord.admin.v1.Quorum.AddVoter:output_type -> kcoord.admin.v1.VoterResponse
-	4, // 8: kcoord.admin.v1.Quorum.RemoveVoter:output_type -> kcoord.admin.v1.VoterResponse
-	6, // 9: kcoord.admin.v1.Quorum.TransferLeadership:output_type -> kcoord.admin.v1.TransferLeadershipResponse
-	6, // [6:10] is the sub-list for method output_type
-	2, // [2:6] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	7, // 2: kcoord.admin.v1.QuorumMember.differing_settings:type_name -> kcoord.admin.v1.QuorumMember.DifferingSettingsEntry
+	0, // 3: kcoord.admin.v1.Quorum.DescribeQuorum:input_type -> kcoord.admin.v1.DescribeQuorumRequest
+	3, // 4: kcoord.admin.v1.Quorum.AddVoter:input_type -> kcoord.admin.v1.VoterRequest
+	3, // 5: kcoord.admin.v1.Quorum.RemoveVoter:input_type -> kcoord.admin.v1.VoterRequest
+	5, // 6: kcoord.admin.v1.Quorum.TransferLeadership:input_type -> kcoord.admin.v1.TransferLeadershipRequest
+	1, // 7: kcoord.admin.v1.Quorum.DescribeQuorum:output_type -> kcoord.admin.v1.DescribeQuorumResponse
+	4, // 8: kcoord.admin.v1.Quorum.AddVoter:output_type -> kcoord.admin.v1.VoterResponse
+	4, // 9: kcoord.admin.v1.Quorum.RemoveVoter:output_type -> kcoord.admin.v1.VoterResponse
+	6, // 10: kcoord.admin.v1.Quorum.TransferLeadership:output_type -> kcoord.admin.v1.TransferLeadershipResponse
+	7, // [7:11] is the sub-list for method output_type
+	3, // [3:7] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_admin_quorum_proto_init() }
@@ -521,6 +568,7 @@ func file_admin_quorum_proto_init() {
 	if File_admin_quorum_proto != nil {
 		return
 	}
+	file_admin_quorum_proto_msgTypes[2].OneofWrappers = []any{}
 	file_admin_quorum_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -528,7 +576,7 @@ func file_admin_quorum_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_quorum_proto_rawDesc), len(file_admin_quorum_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

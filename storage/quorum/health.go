@@ -1,0 +1,103 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// maxClockOffset is the difference between two wall clocks above which the leader warns.
+	maxClockOffset = time.Second
+	healthInterval = time.Second
+)
+
+// Health has the problems of a member that do not keep it from answering the leader.
+type Health struct {
+	// Stalled means that a write has taken longer than Options.StallTimeout, and has not finished.
+	Stalled bool
+	// ClockOffset is how far the member's wall clock is ahead of the leader's. Older releases report no clock.
+	ClockOffset time.Duration
+	HasClock    bool
+	// Differences are sorted by setting.
+	Differences []Difference
+}
+
+// Difference is a setting from Options.SettingsOf in which a member differs from the leader.
+type Difference struct{ Setting, Value, LeaderValue string }
+
+// Warnings returns one sentence for each problem.
+func (h Health) Warnings() (all []string) {
+	if h.Stalled {
+		all = append(all, "its disk is stalled: check the disk, or replace it")
+	}
+	if h.ClockOffset.Abs() > maxClockOffset {
+		direction := "ahead of"
+		if h.ClockOffset < 0 {
+			direction = "behind"
+		}
+		all = append(all, fmt.Sprintf("its clock is %s %s the leader's: synchronize the clocks", h.ClockOffset.Abs().Round(time.Second), direction))
+	}
+	for _, d := range h.Differences {
+		all = append(all, fmt.Sprintf("its %s is %s, but the leader's is %s: set the same value on all nodes", d.Setting, d.Value, d.LeaderValue))
+	}
+	return all
+}
+
+// clockOffset returns the smallest offset that explains the clock in a heartbeat's response. The follower has read its
+// clock at some time during the round trip, so a delay never looks like an offset.
+func (r *Replica) clockOffset(n *note) time.Duration {
+	lowest := time.UnixMicro(int64(n.clock)).Sub(r.o.wallClock())
+	roundTrip := r.now() - instant(n.stamp)
+	return max(lowest, min(0, lowest+roundTrip))
+}
+
+// differences leaves out the settings that one of the two does not report.
+func (r *Replica) differences(m, leader Member) (all []Difference) {
+	values, leaderValues := r.o.SettingsOf(m), r.o.SettingsOf(leader)
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if want, ok := leaderValues[name]; ok && want != values[name] {
+			all = append(all, Difference{name, values[name], want})
+		}
+	}
+	return all
+}
+
+// healthOf returns the leader's view of a member.
+func (r *Replica) healthOf(id uint64, m Member) Health {
+	if id == r.id {
+		return Health{Stalled: r.isStalled(), HasClock: true}
+	}
+	var h Health
+	f := r.leading.followers[id]
+	isRunning := f != nil && r.isRecent(f.heardAt, r.o.RequestTimeout)
+	if isRunning {
+		h = Health{Stalled: f.flags&flagStalled != 0, ClockOffset: f.clockOffset, HasClock: f.hasClock}
+	}
+	if isRunning || r.members.hasVote(id) {
+		h.Differences = r.differences(m, r.self)
+	}
+	return h
+}
+
+// healthLoop logs the problems of all members on the leader, and a follower's differing settings on that follower.
+func (r *Replica) healthLoop() {
+	report := func(m Member, h Health) {
+		for _, warning := range h.Warnings() {
+			r.warn(fmt.Sprintf("node %d needs attention", m.Node), errors.New(warning))
+		}
+	}
+	for ticks := time.Tick(healthInterval); wait(r.ctx, ticks); {
+		r.mu.Lock()
+		if r.leading != nil {
+			for id, m := range r.members.Members {
+				report(m, r.healthOf(id, m))
+			}
+		} else if leader, _, ok := r.Leader(); ok {
+			report(r.self, Health{Differences: r.differences(r.self, leader)})
+		}
+		r.mu.Unlock()
+	}
+}
