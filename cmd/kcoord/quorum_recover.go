@@ -78,7 +78,7 @@ func (p *recoveryPlan) text() string {
 	if p.LastEntry > 0 {
 		text += factLine("Voters", "%s", strings.Trim(fmt.Sprint(p.Voters), "[]")) +
 			factLine("Last entry", "term %d, index %d", p.LastTerm, p.LastEntry) +
-			factLine("Unconfirmed", "%d of the entries; they are kept, because they may have been acknowledged", p.Unconfirmed)
+			factLine("Unconfirmed", "%d (such entries are kept, because they may have been acknowledged)", p.Unconfirmed)
 	}
 	text += "May be missing: everything that other voters acknowledged after the latest record.\n"
 	switch {

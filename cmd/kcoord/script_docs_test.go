@@ -97,6 +97,7 @@ func runInShell(ts *testscript.TestScript, command string) string {
 var changing = regexp.MustCompile(strings.Join([]string{
 	`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`, `\b\d+(\.\d+)?(ms|µs|s)\b`, `[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`,
 	`\b\d{12,19}\b`, `127\.0\.0\.1:\d+`, ` {2,}`,
+	`\b[0-9a-f]{64}\b`, `(new quorum|--cluster-id) [\w-]{22}`, `Size +\S+ \w+`, `term \d+, index \d+`, `Unconfirmed +\d+`,
 }, "|"))
 
 // withoutVariables replaces the text that differs in each run, so that the output of two runs can be compared.

@@ -70,10 +70,18 @@ func (s *Staged) copyLog(from string) (st raftlog.State, err error) {
 	if st, err = store.State(); err == nil {
 		s.epoch, err = store.ApplyStored()
 	}
-	if err := cmp.Or(err, store.Close()); err != nil {
+	hasRecords, readErr := store.HasRecords()
+	if err := cmp.Or(err, readErr, store.Close()); err != nil {
 		return st, err
 	}
+	if !hasRecords {
+		return st, noRecordsError(from)
+	}
 	return st, s.log.MarkAlone()
+}
+
+func noRecordsError(log string) error {
+	return usererror.Errorf("%s has no records of its quorum: use another node, or run kcoord backup restore", log)
 }
 
 func (s *Staged) readContents() error {

@@ -40,9 +40,8 @@ func StageSurvivor(folder string) (*Survivor, error) {
 		return nil, usererror.Errorf("%s is damaged: %w: recover another node", filepath.Join(folder, metaFile), err)
 	}
 	log := filepath.Join(folder, LogFolder)
-	errEmpty := usererror.Errorf("the data folder %s has no records of its quorum: recover another node, or run kcoord backup restore", folder)
 	if !pebblelog.HasDatabase(vfs.Default, log) {
-		return nil, errEmpty
+		return nil, noRecordsError(log)
 	}
 	v := &Survivor{Membership: *m}
 	v.Staged, err = stage(folder, func(s *Staged) (err error) {
@@ -56,8 +55,6 @@ func StageSurvivor(folder string) (*Survivor, error) {
 		return nil, usererror.Errorf("the data folder %s is in use: stop its kcoord first", folder)
 	case err != nil:
 		return nil, err
-	case v.Contents.LatestRecord == 0:
-		return nil, errors.Join(errEmpty, v.Close())
 	}
 	return v, nil
 }

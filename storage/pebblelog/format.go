@@ -54,6 +54,9 @@ func claimFolder(fs vfs.FS, dir string) (lock io.Closer, isNew bool, err error) 
 	if err != nil {
 		return nil, false, errors.Join(err, lock.Close())
 	}
+	if !isNew && exists(fs, dir+restoringSuffix) {
+		_ = fs.RemoveAll(dir + restoringSuffix) // an abandoned restore only takes up space
+	}
 	return lock, isNew, nil
 }
 
