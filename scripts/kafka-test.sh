@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the tests that need a real Apache Kafka (internal/kafkatest).
+# Runs the tests that need a real Apache Kafka (internal/kafkatest, test/quorum).
 #
 #   scripts/kafka-test.sh [ARGS OF go test]
 #
@@ -13,8 +13,9 @@ needs java mvn "$shared/kafka/kafka.sh"
 KAFKA_SH=$(cd "$shared" && pwd)/kafka/kafka.sh
 export KAFKA_SH
 export KAFKA_HOME=${KAFKA_HOME:-${XDG_CACHE_HOME:-$HOME/.cache}/kcoord-kafka}
-"$KAFKA_SH" fetch >/dev/null || { skip "Kafka could not be fetched"; exit 0; }
+KAFKA_LIBS=$("$KAFKA_SH" fetch | tail -n 1) || { skip "Kafka could not be fetched"; exit 0; }
+export KAFKA_LIBS
 for clients in 3.9.1 2.8.2; do # older Java clients, which the tests of transactions use, too
   KAFKA_VERSION=$clients "$KAFKA_SH" fetch >/dev/null || skip "kafka-clients $clients could not be fetched"
 done
-exec go test -tags kafka -count=1 "$@" ./internal/kafkatest/
+exec go test -tags kafka -count=1 -p 1 "$@" ./internal/kafkatest/ ./test/quorum/

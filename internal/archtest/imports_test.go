@@ -74,6 +74,7 @@ var rules = []rule{
 	{of: []string{"api/leader"}, only: []string{"coordinator", "coordinator/group", "coordinator/txn"}, std: true, why: "a session needs only a connection and the coordinator's requests"},
 	{of: []string{"api/kafka/...", "coordinator/..."}, never: []string{"storage/quorum/...", "storage/raftlog", "api/controller", "api/leader"}, why: "only internal/server connects them to a quorum"},
 	{of: []string{"api/...", "coordinator/...", "storage/...", "internal/config", "internal/datafolder"}, never: []string{"internal/server"}, why: "the server puts the parts together"},
+	{of: []string{"api/...", "cmd/...", "coordinator/...", "internal/...", "storage/..."}, never: []string{"test/..."}, why: "only tests use the rig"},
 	{of: []string{"api/clients"}, only: []string{}, std: true, why: "the Kafka listener and the admin API share it"},
 	{of: []string{"api/kafka/legacy"}, only: []string{"api/kafka/access", "api/kafka/wire", "storage/recordbatch"}, why: "a translation sees only requests and responses"},
 	{of: []string{"api/client"}, only: []string{"api/admin/adminpb"}, why: "other programs import it, so it must not depend on the server"},

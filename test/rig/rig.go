@@ -11,6 +11,7 @@ package rig
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -25,7 +26,7 @@ import (
 )
 
 // patience limits the wait for something that must happen, even on an overloaded machine.
-const patience = time.Minute
+const patience = 2 * time.Minute
 
 // sharedDir holds the files that outlast a test.
 var sharedDir string
@@ -110,7 +111,7 @@ func Await(t testing.TB, goal string, holds func() bool) {
 	t.Helper()
 	Retry(t, goal, func() error {
 		if !holds() {
-			return os.ErrDeadlineExceeded
+			return errors.New("it did not happen")
 		}
 		return nil
 	})

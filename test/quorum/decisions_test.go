@@ -1,0 +1,128 @@
+//go:build kafka
+
+package quorum
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+var offsetsWithoutMember = rig.Settings{"transaction.offset.commit.legacy": "allow"}
+
+// downgrade goes to a version whose records have neither topic ids nor a producer's previous epoch.
+func downgrade(c *rig.Cluster) { c.Admin("downgrade", "--to", "3.9", "--force") }
+
+func expectCommitted(t *testing.T, b *rig.Broker, topic string, want ...string) {
+	t.Helper()
+	if got := b.Committed(topic); !slices.Equal(got, want) {
+		t.Errorf("the committed records are %q, want %q", got, want)
+	}
+}
+
+func failOver(c *rig.Cluster) {
+	c.Leader().Kill()
+	c.Start()
+}
+
+// payAndFailOver commits a record and an offset, and kills the leader before the marker reaches the broker. Both must
+// stay committed.
+func payAndFailOver(t *testing.T, b *rig.Broker, c *rig.Cluster, payer *rig.Producer) {
+	t.Helper()
+	payments := b.NewTopic()
+	payer.Write(payments, "paid")
+	payer.SendOffset(group, payments, 42)
+	markers := b.Proxy.Stall(kmsg.WriteTxnMarkers.Int16())
+	payer.Commit()
+	markers.Held()
+	expectOffset(t, c, payments, 42)
+	c.Leader().Kill()
+	markers.Discard()
+	expectCommitted(t, b, payments, "paid")
+	expectOffset(t, c, payments, 42)
+}
+
+// An abort after an election leaves a higher epoch at the broker. After a downgrade, it must not look like a restore.
+func TestFalseRestore(t *testing.T) {
+	b := rig.Kafka(t)
+	topic, c := b.NewTopic(), rig.StartQuorum(b, offsetsWithoutMember)
+	idle := c.NewProducer("idle", rig.V1)
+	idle.Write(topic, "aborted")
+	failOver(c)
+	idle.Abort()
+	expectCommitted(t, b, topic)
+	downgrade(c)
+
+	bystander := c.NewProducer("bystander", rig.V1)
+	payAndFailOver(t, b, c, c.NewProducer("payer", rig.V1))
+	bystander.Write(topic, "not fenced")
+	bystander.Commit()
+	expectCommitted(t, b, topic, "not fenced")
+}
+
+// A record that arrives after its abort opens a transaction at the broker. Only this record may be aborted.
+func TestLateRecord(t *testing.T) {
+	b := rig.Kafka(t)
+	topic, c := b.NewTopic(), rig.StartQuorum(b, offsetsWithoutMember)
+	downgrade(c)
+	payer := c.NewProducer("payer", rig.V1)
+	payer.Write(topic, "aborted")
+	late := b.Proxy.Hold(kmsg.Produce.Int16())
+	rig.Await(t, "the proxy to hold the record back", func() bool {
+		return payer.WriteOnce(c.Leader().Address, topic, "late") != nil && late.IsHeld()
+	})
+	failOver(c)
+	payer.Abort()
+	expectCommitted(t, b, topic)
+	late.Arrive()
+
+	payAndFailOver(t, b, c, payer)
+	expectCommitted(t, b, topic)
+}
+
+// A checkpoint contains an acknowledged commit whose marker was not written yet.
+func TestRestoreDecided(t *testing.T) {
+	b := rig.Kafka(t)
+	topic, c := b.NewTopic(), rig.StartQuorum(b, nil)
+	payer := c.NewProducer("payer", rig.V2)
+	payer.Write(topic, "paid")
+	markers := b.Proxy.Stall(kmsg.WriteTxnMarkers.Int16())
+	payer.Commit()
+	markers.Held()
+	downgrade(c)
+	n := c.Leader()
+	c.Kill()
+	markers.Discard()
+
+	checkpoints, _ := filepath.Glob(filepath.Join(n.Data(), "downgrades", "*", "checkpoint"))
+	if len(checkpoints) == 0 {
+		t.Fatal("the downgrade took no checkpoint")
+	}
+	rig.MustRun(t, "downgrade", "restore", checkpoints[0], "--yes")
+	n.Start()
+	expectCommitted(t, b, topic, "paid")
+}
+
+// The next transaction begins while the operator reads the plan. In version 1, it has the same epoch.
+func TestAbortNext(t *testing.T) {
+	b := rig.Kafka(t)
+	topic, c := b.NewTopic(), rig.StartQuorum(b, rig.Settings{"quorum.fetch.timeout.ms": "60000"}) // an election would raise the epoch
+	app := c.NewProducer("app", rig.V1)
+	app.Write(topic, "aborted")
+	markers := b.Proxy.Stall(kmsg.WriteTxnMarkers.Int16())
+	app.Abort()
+	answer := c.Leader().Prompt("txns", "abort", "app")
+	markers.Release()
+	app.Write(topic, "next")
+
+	if out := answer("y"); !strings.Contains(out, "has ended") {
+		t.Errorf("the command does not say that the transaction has ended: %s", out)
+	}
+	app.Commit()
+	expectCommitted(t, b, topic, "next")
+}

@@ -1,0 +1,132 @@
+//go:build !kafka
+
+package quorum
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+// startWithOffset starts a quorum whose voters all have offset 1000 of a new topic.
+func startWithOffset(t *testing.T, settings rig.Settings) (c *rig.Cluster, topic string) {
+	t.Helper()
+	b := rig.Dev(t)
+	topic, c = b.NewTopic(), rig.StartQuorum(b, settings)
+	c.Commit(group, topic, 1000)
+	c.AwaitReplication()
+	return c, topic
+}
+
+func TestLostMajority(t *testing.T) {
+	c, topic := startWithOffset(t, nil)
+	survivor := c.Others(c.Leader())[0]
+	for _, n := range c.Others(survivor) {
+		n.LoseDisk()
+	}
+	survivor.Stop()
+
+	rig.MustRun(t, survivor.WithSettings("quorum", "recover", "--yes")...)
+	survivor.Start()
+	expectOffset(t, c, topic, 1000)
+	c.Commit(group, topic, 1001)
+}
+
+// A copy of a node's log is no checkpoint. Its restore must either be refused or give a node that leads.
+func TestRestoreOfCopiedLog(t *testing.T) {
+	c, topic := startWithOffset(t, nil)
+	n, copied := c.Leader(), t.TempDir()
+	c.Kill()
+	rig.Check(t, os.CopyFS(copied, os.DirFS(filepath.Join(n.Data(), "coordinator"))))
+	if _, err := rig.Run(t, "downgrade", "restore", copied, "--data", n.Data(), "--yes"); err != nil {
+		c.Start()
+	} else {
+		n.Start()
+	}
+	expectOffset(t, c, topic, 1000)
+}
+
+// Each node gets a new disk as soon as the previous one is ready, as in a rolling update without persistent volumes.
+func TestRollingNewDisks(t *testing.T) {
+	t.Parallel() // it mostly waits
+	c, topic := startWithOffset(t, rig.Settings{"quorum.auto.join.enable": "true"})
+	for _, n := range slices.Repeat(c.Nodes, 2) {
+		old := c.Voters()[n.ID]
+		n.Stop()
+		n.LoseDisk()
+		n.Format("--no-initial-controllers")
+		n.Start()
+		n.AwaitReady()
+		if now, votes := c.Voters()[n.ID]; !votes || now.ReplicaDirectoryID == old.ReplicaDirectoryID {
+			t.Fatalf("%s is ready before it votes", n)
+		}
+	}
+	expectOffset(t, c, topic, 1000)
+}
+
+// Two new disks are a majority of a static quorum. They must wait for the survivor instead of starting empty.
+func TestStaticNewDisks(t *testing.T) {
+	t.Parallel() // it mostly waits
+	b := rig.Dev(t)
+	topic, c := b.NewTopic(), rig.NewQuorum(b, rig.Settings{"quorum.bootstrap.servers": ""})
+	var voters []string
+	for _, n := range c.Nodes {
+		voters = append(voters, fmt.Sprint(n.ID, "@", n.QuorumPort()))
+	}
+	for _, n := range c.Nodes {
+		n.Settings["quorum.voters"] = strings.Join(voters, ",")
+		n.Format()
+	}
+	c.Start()
+	c.Commit(group, topic, 1000)
+	empty := c.Others(c.Leader())
+	c.Kill()
+
+	for _, n := range empty {
+		n.LoseDisk()
+		n.Format("--no-initial-controllers")
+		n.Start()
+	}
+	rig.Await(t, "the new nodes to report that they wait", func() bool {
+		if slices.ContainsFunc(empty, (*rig.Node).Leads) {
+			t.Fatal("the new nodes have started an empty quorum")
+		}
+		return strings.Contains(empty[0].Log()+empty[1].Log(), "does not begin a new quorum")
+	})
+	c.Start()
+	expectOffset(t, c, topic, 1000)
+}
+
+// The start script of the first node formats its new disk with --standalone again.
+func TestSecondQuorum(t *testing.T) {
+	c, topic := startWithOffset(t, nil)
+	first := c.Nodes[0]
+	first.LoseDisk()
+	first.Format("--standalone", "--ignore-formatted")
+	_ = first.TryStart() // it may exit
+	rig.Await(t, "the node to find the existing quorum", func() bool {
+		found := strings.Contains(first.Log(), "another quorum")
+		if first.Leads() || first.Probe("/readyz") == nil {
+			t.Fatal("the node serves an empty quorum")
+		}
+		return found
+	})
+	expectOffset(t, c, topic, 1000)
+}
+
+func TestStalledDisk(t *testing.T) {
+	t.Parallel() // it mostly waits
+	c, topic := startWithOffset(t, nil)
+	stalled := c.Leader()
+	stalled.StallDisk()
+	c.Commit(group, topic, 1001)
+	rig.Await(t, "the node to report the stall", func() bool {
+		return strings.Contains(stalled.Log(), "the disk is stalled") && stalled.Probe("/readyz") != nil
+	})
+	expectOffset(t, c, topic, 1001)
+}
