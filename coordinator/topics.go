@@ -22,6 +22,9 @@ type Topics interface {
 	ClusterID() string
 	// ID returns the id of a topic, or zero if it is not known. It does not wait.
 	ID(name string) [16]byte
+	// AskID is like ID, but asks the brokers unless they are down. It fails if the context ends while the offsets of a
+	// deleted topic of this name are being deleted.
+	AskID(ctx context.Context, name string) ([16]byte, error)
 	// IDs returns the ids of all topics by name. They may come from a broker that lags.
 	IDs(ctx context.Context) (map[string][16]byte, error)
 	// Confirm returns those of the topics whose id the brokers agree on.
@@ -186,26 +189,27 @@ func (n *Node) awaitTopics(req group.Request) bool {
 }
 
 func (n *Node) hasStoredTopics(req group.Request) bool {
-	ok := true
+	ok, deadline := true, time.Time{}
+	isStored := func(name string, id [16]byte) bool { return n.isStoredTopic(name, id, &deadline) }
 	switch r := req.(type) {
 	case group.Commit:
 		for i := range r.Topics {
-			ok = ok && n.isStoredTopic(r.Topics[i].Topic, r.Topics[i].TopicID)
+			ok = ok && isStored(r.Topics[i].Topic, r.Topics[i].TopicID)
 		}
 	case group.TxnCommit:
 		for i := range r.Topics {
-			ok = ok && n.isStoredTopic(r.Topics[i].Topic, r.Topics[i].TopicID)
+			ok = ok && isStored(r.Topics[i].Topic, r.Topics[i].TopicID)
 		}
 	case group.SetOffsets:
-		for i := range r.Changes {
-			ok = ok && n.isStoredTopic(r.Changes[i].Topic, [16]byte{})
+		for i, c := range r.Changes {
+			ok = ok && (i > 0 && c.Topic == r.Changes[i-1].Topic || isStored(c.Topic, [16]byte{}))
 		}
 	case group.Fetch:
 		if r.Topics == nil {
 			<-n.topics.checked
 		}
 		for i := range r.Topics {
-			ok = ok && n.isStoredTopic(r.Topics[i].Topic, r.Topics[i].TopicID)
+			ok = ok && isStored(r.Topics[i].Topic, r.Topics[i].TopicID)
 		}
 	}
 	return ok
@@ -213,13 +217,27 @@ func (n *Node) hasStoredTopics(req group.Request) bool {
 
 // isStoredTopic returns false if a name has another stored id. The id is zero if the request has none. Offsets stay
 // readable while the brokers are down.
-func (n *Node) isStoredTopic(name string, id [16]byte) bool {
+func (n *Node) isStoredTopic(name string, id [16]byte, deadline *time.Time) bool {
 	if id == ([16]byte{}) {
-		<-n.topics.checked
-		if id = n.o.Topics.ID(name); id == ([16]byte{}) {
-			return true
+		var err error
+		if id, err = n.findTopicID(name, deadline); id == ([16]byte{}) {
+			return err == nil
 		}
 	}
 	stored, _ := n.topics.get(name)
 	return stored.isCurrent && stored.id == id || n.topics.see(n.o.Topics.ClusterID(), name, id)
+}
+
+// findTopicID asks the brokers only for names with a stored id, because a new topic may have just taken the name. The
+// first question of a request sets the deadline for all of them.
+func (n *Node) findTopicID(name string, deadline *time.Time) ([16]byte, error) {
+	if _, isStored := n.topics.get(name); !isStored {
+		return n.o.Topics.ID(name), nil
+	}
+	if deadline.IsZero() {
+		*deadline = time.Now().Add(topicWait)
+	}
+	ctx, cancel := context.WithDeadline(context.Background(), *deadline)
+	defer cancel()
+	return n.o.Topics.AskID(ctx, name)
 }

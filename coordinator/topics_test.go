@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,6 +35,28 @@ func (o oneTopic) Confirm(_ context.Context, ids map[string][16]byte) (map[strin
 		return nil, nil
 	}
 	return ids, nil
+}
+
+func (o oneTopic) AskID(context.Context, string) ([16]byte, error) { return [16]byte{o.id}, nil }
+
+// hiddenTopic shows its topic only after a question.
+type hiddenTopic struct {
+	oneTopic
+	asked atomic.Bool
+}
+
+func (h *hiddenTopic) ID(string) [16]byte { return [16]byte{} }
+
+func (h *hiddenTopic) AskID(ctx context.Context, name string) ([16]byte, error) {
+	h.asked.Store(true)
+	return h.oneTopic.AskID(ctx, name)
+}
+
+func (h *hiddenTopic) IDs(ctx context.Context) (map[string][16]byte, error) {
+	if !h.asked.Load() {
+		return nil, nil
+	}
+	return h.oneTopic.IDs(ctx)
 }
 
 type topicTest struct {
@@ -96,6 +119,10 @@ func TestStoredTopicIDs(t *testing.T) {
 			if len(all.Topics) > 0 {
 				t.Errorf("the group still has offsets: %v", all.Topics)
 			}
+		},
+		"the view lacks the new topic": func(t *topicTest) {
+			t.restart(&hiddenTopic{oneTopic: oneTopic{id: 2}})
+			t.expect("old", -1)
 		},
 		"recreated after a commit": func(t *topicTest) {
 			t.commit("old", 1, 1001)

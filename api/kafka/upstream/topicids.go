@@ -2,9 +2,11 @@ package upstream
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -21,6 +23,23 @@ func (t *Topics) ID(name string) (id [16]byte) {
 		id = topic.ID
 	}
 	return id
+}
+
+// AskID implements coordinator.Topics.
+func (t *Topics) AskID(ctx context.Context, name string) ([16]byte, error) {
+	names := []string{name}
+	for t.Find([]byte(name)) == nil && t.b.Down() == nil {
+		err := t.Ask(ctx, names, nil)
+		if !errors.Is(err, errDeleting) && t.deletingAmong(names).names == nil {
+			break
+		}
+		select {
+		case <-time.After(fastRefresh):
+		case <-ctx.Done():
+			return [16]byte{}, errDeleting
+		}
+	}
+	return t.ID(name), nil
 }
 
 // IDs implements coordinator.Topics. It waits for the first refresh.

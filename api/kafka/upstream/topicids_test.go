@@ -1,9 +1,11 @@
 package upstream
 
 import (
+	"context"
 	"maps"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func TestConfirm(t *testing.T) {
@@ -22,6 +24,27 @@ func TestConfirm(t *testing.T) {
 		f[2].with(func() { f[2].down = true })
 		if got, err := topics.Confirm(t.Context(), ids); err == nil {
 			t.Errorf("one of three brokers confirmed %v", got)
+		}
+	})
+}
+
+// The view hides a recreated topic until its next refresh. AskID must not report it as missing.
+func TestAskIDOfRecreatedTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker(Topic{"a", id(1), 1})
+		deleted := make(chan error)
+		topics := b.open(t, Options{Refresh: time.Hour, OnDeleted: func(map[string][16]byte) error { return <-deleted }}).Topics()
+		synctest.Wait()
+		b.with(func() { b.topics["a"] = Topic{"a", id(2), 1} })
+		topics.Ask(t.Context(), []string{"a"}, nil)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if got, err := topics.AskID(ctx, "a"); err == nil {
+			t.Errorf("got id %v while the old offsets exist", got)
+		}
+		close(deleted)
+		if got, err := topics.AskID(t.Context(), "a"); got != id(2) {
+			t.Errorf("got %v, %v", got, err)
 		}
 	})
 }

@@ -11,6 +11,8 @@ import (
 // not exist.
 var errMissing = errors.New("the response does not contain the topic")
 
+var errDeleting = errors.New("its offsets are still being deleted")
+
 // unknownTopics contains the topics that a response could not describe, with the reason. Only questions about these
 // topics fail. Other questions that share the request do not.
 type unknownTopics struct {
@@ -32,7 +34,7 @@ func (u *unknownTopics) add(name *string, id [16]byte, err error) {
 
 // addDeleting adds a topic that is hidden until the offsets of a deleted topic of the same name have been deleted.
 func (u *unknownTopics) addDeleting(name string, id [16]byte) {
-	u.add(&name, id, fmt.Errorf("topic %q was deleted and its offsets are still being deleted", name))
+	u.add(&name, id, fmt.Errorf("topic %q was deleted and %w", name, errDeleting))
 }
 
 // addMissing adds the topics that a response does not contain.
