@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kcoord/kcoord/coordinator"
@@ -51,6 +52,9 @@ func stage(folder string, fill func(*Staged) error) (*Staged, error) {
 }
 
 func stageError(err error) error {
+	if pebble.IsCorruptionError(err) {
+		return usererror.Errorf("the log is damaged (%w): use another node's, or run kcoord backup restore", err)
+	}
 	if _, ok := errors.AsType[*os.PathError](err); ok && !usererror.Is(err) {
 		return dataFolderError(err)
 	}

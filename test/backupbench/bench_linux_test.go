@@ -33,7 +33,7 @@ const (
 func BenchmarkBackup(b *testing.B) {
 	exe := filepath.Join(b.TempDir(), "kcoord")
 	must(b, launch.Build(exe))
-	for _, c := range []struct{ nodes, offsets int }{{1, 1_000_000}, {1, 4_000_000}, {3, 1_000_000}} {
+	for _, c := range []struct{ nodes, offsets int }{{1, 1_000_000}, {1, 2_000_000}, {3, 1_000_000}} {
 		b.Run(fmt.Sprintf("nodes=%d/offsets=%d", c.nodes, c.offsets), func(b *testing.B) {
 			r := &rig{b: b, exe: exe, dir: b.TempDir(), results: map[string][]float64{}}
 			r.start(c.nodes)
