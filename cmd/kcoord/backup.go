@@ -55,7 +55,7 @@ func (b *backupInput) read(ctx context.Context, activity string, use func(io.Rea
 		return usererror.Errorf("stdin is a terminal: pipe a backup into this command, or name a file")
 	}
 	r, w := io.Pipe()
-	defer r.Close()
+	defer func() { _ = r.Close() }() // ends the copy below
 	defer context.AfterFunc(ctx, func() { w.CloseWithError(context.Cause(ctx)) })()
 	go func() {
 		_, err := io.Copy(w, f)
