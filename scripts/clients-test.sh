@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs a job of a consumer group with each of these client libraries: franz-go, sarama, confluent-kafka-python, aiokafka
-# and kafkajs (internal/groupjob, scripts/clients). They connect to kcoord, which runs as a sidecar of a real Apache
+# and kafkajs (test/groupjob, scripts/clients). They connect to kcoord, which runs as a sidecar of a real Apache
 # Kafka 4.4.0. With the argument "quorum", they connect to a follower of three gateways, and the leader is killed while
 # they run.
 #
@@ -64,7 +64,7 @@ else
 fi
 "$kafka" start "$tmp/node.properties" >/dev/null
 go build -o "$tmp/kcoord-bin" ./cmd/kcoord
-go build -o "$tmp/groupjob" ./internal/groupjob
+go build -o "$tmp/groupjob" ./test/groupjob
 if [ "$mode" = quorum ]; then
   export QUORUM=1 # the jobs then tolerate the connection errors that docs/gateway.md describes
   start_gateways "$tmp/kcoord-bin" "$tmp" "$sidecar" --upstream "127.0.0.1:$broker"

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Sends the same random sequences of requests to a real Kafka and to kcoord in front of another one, and compares the
-# responses (internal/difftest).
+# responses (test/difftest).
 #
-#   scripts/difftest.sh [FLAGS OF internal/difftest]     for example -sequences 2000 -weird
+#   scripts/difftest.sh [FLAGS OF test/difftest]     for example -sequences 2000 -weird
 #
 # Needs Java 17, Maven and ../shared. If ../shared is elsewhere, set SHARED to its path.
 set -euo pipefail
@@ -52,5 +52,5 @@ for _ in $(seq 100); do
   (exec 3<>"/dev/tcp/127.0.0.1/$front") 2>/dev/null && break
   sleep 0.1
 done
-go test -tags kafka -count 1 -timeout 30m ./internal/difftest -run 'TestDifferences' \
+go test -tags kafka -count 1 -timeout 30m ./test/difftest -run 'TestDifferences' \
   -kafka "127.0.0.1:$plain" -kcoord "127.0.0.1:$front" "$@"

@@ -8,7 +8,7 @@
 #   scripts/exactlyonce.sh sidecar|gateway -seconds 60 -faults cut,kcoord-kill     random faults
 #
 # With QUORUM=1, random faults hit a quorum of three kcoords in front of three brokers, and the leader is killed every
-# few seconds (internal/quorumsoak). kcoord-kill then kills all nodes at once, and kcoord-stop has no effect.
+# few seconds (test/quorumsoak). kcoord-kill then kills all nodes at once, and kcoord-stop has no effect.
 #
 # Needs Java 17 and Maven. If ../shared is elsewhere, set SHARED to its path.
 set -euo pipefail
@@ -36,7 +36,7 @@ mkdir "$tmp/runs"
 go build -o "$tmp/kcoord" ./cmd/kcoord
 export KCOORD=$tmp/kcoord
 if [ -n "${QUORUM:-}" ]; then
-  go build -o "$tmp/quorumsoak" ./internal/quorumsoak
+  go build -o "$tmp/quorumsoak" ./test/quorumsoak
   export SOAK_KCOORD=$tmp/kcoord KCOORD=$tmp/quorumsoak
 fi
 

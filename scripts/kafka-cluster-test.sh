@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests kcoord as a gateway in front of a real Apache Kafka 4.4.0 cluster of three brokers (internal/gatewaytest):
+# Tests kcoord as a gateway in front of a real Apache Kafka 4.4.0 cluster of three brokers (test/gatewaytest):
 # Kafka's own tools, Java and Go groups, and brokers that are killed and restarted.
 #
 # It needs Java 17, Maven and ../shared/kafka, and is skipped without them. If ../shared is elsewhere, set SHARED to its
@@ -26,4 +26,4 @@ trap 'exit 130' INT TERM
 ln -s "$libs" "$home/$(basename "$libs")"
 go build -o "$home/kcoord-bin" ./cmd/kcoord
 export KAFKA_HOME=$home KCOORD=$home/kcoord-bin
-go test -tags kafka -count 1 -timeout 8m ${RUN:+-run "$RUN"} ./internal/gatewaytest
+go test -tags kafka -count 1 -timeout 8m ${RUN:+-run "$RUN"} ./test/gatewaytest

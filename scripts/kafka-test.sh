@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the tests that need a real Apache Kafka (internal/kafkatest, test/quorum).
+# Runs the tests that need a real Apache Kafka (test/kafkatest, test/quorum).
 #
 #   scripts/kafka-test.sh [ARGS OF go test]
 #
@@ -18,4 +18,4 @@ export KAFKA_LIBS
 for clients in 3.9.1 2.8.2; do # older Java clients, which the tests of transactions use, too
   KAFKA_VERSION=$clients "$KAFKA_SH" fetch >/dev/null || skip "kafka-clients $clients could not be fetched"
 done
-exec go test -tags kafka -count=1 -p 1 "$@" ./internal/kafkatest/ ./test/quorum/
+exec go test -tags kafka -count=1 -p 1 "$@" ./test/kafkatest/ ./test/quorum/

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures a quorum of three kcoords on loopback (internal/quorumsoak). Nothing else may run on the machine.
+# Measures a quorum of three kcoords on loopback (test/quorumsoak). Nothing else may run on the machine.
 #
 #   scripts/quorum-bench.sh failover [-kills 100] [-handovers 20] [-offsets 1000000]
 #       the time from SIGKILL or SIGTERM for the leader to the next leader's first acknowledged commit
@@ -23,7 +23,7 @@ cleanup() {
 }
 trap cleanup EXIT
 trap 'exit 130' INT TERM
-go build -o "$tmp/" ./cmd/kcoord ./internal/quorumsoak
+go build -o "$tmp/" ./cmd/kcoord ./test/quorumsoak
 
 if [ "$mode" = compare ]; then
   shared=${SHARED:-../shared}

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests a quorum of three kcoords under load, in front of a real Kafka (internal/quorumsoak). It replaces every node,
+# Tests a quorum of three kcoords under load, in front of a real Kafka (test/quorumsoak). It replaces every node,
 # and then injects faults into processes, disks and the network for DURATION, by default 10m. Each fault runs at least
 # once. Forced downgrades and upgrades run during the faults. At the end, the quorum is restored from a backup.
 #
@@ -44,6 +44,6 @@ cleanup() {
 trap cleanup EXIT
 trap 'exit 130' INT TERM
 ln -s "$("$kafka" fetch)" "$tmp/"
-go build -o "$tmp/" ./cmd/kcoord ./internal/quorumsoak
+go build -o "$tmp/" ./cmd/kcoord ./test/quorumsoak
 export tmp kafka KAFKA_HOME=$tmp SOAK_KCOORD=$tmp/kcoord
 unshare --net --mount --pid --fork --kill-child=TERM --mount-proc scripts/quorum-soak.sh in-namespaces "$@"

@@ -1,5 +1,5 @@
 # Scripts that need brokers with SASL, TLS and an authorizer source this file, after brokers.sh and free-port.sh.
-# They set $shared to the path of ../shared. internal/securitytest/doc.go describes the listeners, users and files.
+# They set $shared to the path of ../shared. test/securitytest/doc.go describes the listeners, users and files.
 
 # make_certificate NAME [FLAGS...] writes NAME.crt, NAME.key, and NAME.pem with both.
 make_certificate() {

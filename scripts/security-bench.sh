@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures offset commits and transactions of kcoord and Kafka with PLAINTEXT, SASL and TLS (internal/securitybench).
+# Measures offset commits and transactions of kcoord and Kafka with PLAINTEXT, SASL and TLS (test/securitybench).
 # It takes six minutes, and needs Java 17, Maven and ../shared (or SHARED). Nothing else may run on the machine.
 #
 #   scripts/security-bench.sh [-rounds 161] [-turn 100ms] [-warmup 6s] [-conns 64]
@@ -21,7 +21,7 @@ cleanup() {
 }
 trap cleanup EXIT
 trap 'exit 130' INT TERM
-go build -o "$tmp/" ./cmd/kcoord ./internal/securitybench
+go build -o "$tmp/" ./cmd/kcoord ./test/securitybench
 ln -s "$("$kafka" fetch)" "$tmp/"
 cd "$tmp"
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench -addext subjectAltName=IP:127.0.0.1 \

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests kcoord in front of real Apache Kafka 4.4.0 brokers with SASL, TLS and an authorizer (internal/securitytest).
+# Tests kcoord in front of real Apache Kafka 4.4.0 brokers with SASL, TLS and an authorizer (test/securitytest).
 #
 #   scripts/security-test.sh [all | PART...]
 #
@@ -66,7 +66,7 @@ start_part() {
     start_secured_brokers 1 ;;
   custom)
     tests='^Test(Gateway|Sidecar)$'
-    javac -proc:none -cp "$libs/*" -d "$tmp/classes" internal/securitytest/testdata/NameAuthorizer.java
+    javac -proc:none -cp "$libs/*" -d "$tmp/classes" test/securitytest/testdata/NameAuthorizer.java
     jar -cf "$jars/authorizer.jar" -C "$tmp/classes" .
     start_secured_brokers 1 authorizer.class.name=NameAuthorizer ;;
   old)
@@ -85,7 +85,7 @@ for part in $parts; do
   start_part "$part"
   [ -z "$preparing" ] || wait "$preparing"
   preparing=''
-  go test -tags kafka -timeout 10m -parallel 4 -run "${RUN:-$tests}" -skip "$skipped" ./internal/securitytest ||
+  go test -tags kafka -timeout 10m -parallel 4 -run "${RUN:-$tests}" -skip "$skipped" ./test/securitytest ||
     { failed+=" $part"; tail -n 10 "$KAFKA_HOME"/broker?.log; }
   stop_brokers
 done

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests kcoord for DURATION, by default 10m, with 10,000 connections, 1,000 groups and 100,000 offsets. In every third
 # phase, other clients misbehave in every known way. kcoord must not leak resources, and the good clients must not
-# notice (internal/soak).
+# notice (test/soak).
 #
 #   scripts/soak.sh [DURATION [FLAGS OF soak]]
 #   scripts/soak.sh quorum [DURATION [FLAGS]]     tests a quorum under faults instead; see quorum-soak.sh
@@ -19,5 +19,5 @@ ulimit -n "$files"
 tmp=$(mktemp -d "${TMPDIR:-/tmp}/kcoord-soak-bin-XXXXXX")
 trap 'rm -rf "$tmp"' EXIT
 go build -o "$tmp/kcoord" ./cmd/kcoord
-go build -o "$tmp/soak" ./internal/soak
+go build -o "$tmp/soak" ./test/soak
 "$tmp/soak" -kcoord "$tmp/kcoord" -duration "$duration" "$@"

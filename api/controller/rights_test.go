@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
 )
 
-// internal/securitytest tests the decisions of a real broker.
+// test/securitytest tests the decisions of a real broker.
 
 // connectTool connects a Kafka client. The settings apply if the port has TLS.
 func connectTool(t *testing.T, p *Port, settings ssl.Settings) *brokerConn {

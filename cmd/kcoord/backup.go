@@ -11,9 +11,9 @@ import (
 	"github.com/mattn/go-isatty"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/kcoord/kcoord/internal/backup"
+	"github.com/kcoord/kcoord/cmd/internal/backup"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
-	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type backupCommand struct {

@@ -6,11 +6,11 @@ import (
 	"io"
 	"os"
 
-	"github.com/kcoord/kcoord/internal/backup"
-	"github.com/kcoord/kcoord/internal/config"
-	"github.com/kcoord/kcoord/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/backup"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
-	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type backupRestoreCommand struct {

@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/backup"
+	"github.com/kcoord/kcoord/cmd/internal/backup"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
-	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type backupSaveCommand struct {

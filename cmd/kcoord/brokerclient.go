@@ -17,11 +17,11 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/cmd/internal/account"
+	"github.com/kcoord/kcoord/cmd/internal/check"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/internal/account"
-	"github.com/kcoord/kcoord/internal/check"
-	"github.com/kcoord/kcoord/internal/config"
-	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 // brokerClient reads and writes the offsets of a broker's own group coordinator. It bypasses the kcoord in front of the

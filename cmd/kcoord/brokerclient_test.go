@@ -8,7 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/internal/usererror"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
 // startAs starts a fake broker. Unless the argument instance is empty, the broker looks like a kcoord: its ApiVersions

@@ -6,10 +6,10 @@ import (
 	"os"
 	"strings"
 
-	"github.com/kcoord/kcoord/internal/check"
-	"github.com/kcoord/kcoord/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/check"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
-	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 // checkCommand takes the same settings as kcoord serve.

@@ -9,7 +9,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/client"
 	"github.com/kcoord/kcoord/api/ssl"
-	"github.com/kcoord/kcoord/internal/usererror"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
 // tlsFlags secure the connection to the admin API. Secrets have no flags, because other users can see a command line.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/kcoord/kcoord/internal/demo"
+	"github.com/kcoord/kcoord/cmd/internal/demo"
 )
 
 type demoCommand struct{}

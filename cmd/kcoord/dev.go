@@ -10,9 +10,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/kafka/embedded"
-	"github.com/kcoord/kcoord/internal/config"
-	"github.com/kcoord/kcoord/internal/server"
-	"github.com/kcoord/kcoord/internal/usererror"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/server"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
 type devCommand struct{ serverFlags }

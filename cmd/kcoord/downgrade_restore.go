@@ -9,8 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/kcoord/kcoord/internal/datafolder"
-	"github.com/kcoord/kcoord/internal/usererror"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 

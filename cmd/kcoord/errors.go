@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kcoord/kcoord/internal/usererror"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
 // Exit codes.

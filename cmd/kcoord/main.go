@@ -14,7 +14,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/kcoord/kcoord/internal/usererror"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
 // commands defines the commands and flags of the command line.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/usererror"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
 type offsetsCommand struct {

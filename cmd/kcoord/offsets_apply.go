@@ -9,8 +9,8 @@ import (
 	"strconv"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
-	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type offsetsApplyCommand struct {

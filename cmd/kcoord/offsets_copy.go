@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
-	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 // copyFlags are the flags that `kcoord offsets import` and `kcoord offsets export` have in common.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/usererror"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
 type offsetsResetCommand struct {

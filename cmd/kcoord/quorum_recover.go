@@ -7,9 +7,9 @@ import (
 	"os"
 	"strings"
 
-	"github.com/kcoord/kcoord/internal/backup"
-	"github.com/kcoord/kcoord/internal/datafolder"
-	"github.com/kcoord/kcoord/internal/usererror"
+	"github.com/kcoord/kcoord/cmd/internal/backup"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/storage"
 )
 

@@ -8,9 +8,9 @@ import (
 	"io"
 	"os"
 
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/groupmeta/recordjson"
 	"github.com/kcoord/kcoord/internal/table"
-	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type recordCommand struct {

@@ -21,8 +21,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/internal/datafolder"
 	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/internal/launch"
 	"github.com/kcoord/kcoord/storage"

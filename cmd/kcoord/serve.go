@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/kcoord/kcoord/internal/config"
-	"github.com/kcoord/kcoord/internal/server"
-	"github.com/kcoord/kcoord/internal/usererror"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/server"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
 type serveCommand struct {

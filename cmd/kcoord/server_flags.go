@@ -4,8 +4,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/kcoord/kcoord/internal/config"
-	"github.com/kcoord/kcoord/internal/usererror"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
 // serverFlags are the common flags of serve and dev. Most flags set the key with the same name: --log-level sets

@@ -3,9 +3,9 @@ package main
 import (
 	"fmt"
 
-	"github.com/kcoord/kcoord/internal/config"
-	"github.com/kcoord/kcoord/internal/datafolder"
-	"github.com/kcoord/kcoord/internal/usererror"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
 type storageCommand struct {

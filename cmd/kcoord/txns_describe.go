@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
-	"github.com/kcoord/kcoord/internal/usererror"
 )
 
 type txnsDescribeCommand struct {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/kcoord/kcoord/internal/lateproxy"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/recordbatch"
+	"github.com/kcoord/kcoord/test/lateproxy"
 )
 
 // Broker is a broker for one test. Its methods bypass kcoord and the proxy.

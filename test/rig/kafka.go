@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/freeport"
-	"github.com/kcoord/kcoord/internal/lateproxy"
+	"github.com/kcoord/kcoord/test/lateproxy"
 )
 
 // kafka is the broker that the tests of a package share.

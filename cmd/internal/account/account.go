@@ -1,0 +1,59 @@
+// Package account turns settings into the account with which the server and the commands connect to brokers.
+package account
+
+import (
+	"slices"
+
+	"github.com/kcoord/kcoord/api/kafka/login"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+)
+
+// Open returns the account for one listener of the brokers. The function openStores is ssl.Open, or one that also
+// reloads the stores.
+func Open(u config.Upstream, openStores func(ssl.Settings) (*ssl.Stores, error)) (a upstream.Account, err error) {
+	if u.Protocol.HasTLS() {
+		stores, err := openStores(u.SSL)
+		if err != nil {
+			return a, usererror.Mark(err)
+		}
+		a.TLS = stores.Connect
+	}
+	if u.Protocol.HasSASL() {
+		if a.SASL, err = login.Mechanism(u.SASL); err != nil {
+			return a, usererror.Mark(err)
+		}
+	}
+	return a, nil
+}
+
+// SharedListener returns the listener whose clients use the same listener of the brokers as kcoord's account. It returns
+// false if the account has a listener of its own.
+func SharedListener(c config.Config) (config.Listener, bool) {
+	for _, l := range c.Listeners {
+		if slices.Equal(l.Upstream.Servers, c.Account.Servers) {
+			return l, true
+		}
+	}
+	return config.Listener{}, false
+}
+
+// ThroughSidecar returns the settings with which an account connects to a listener of another sidecar. All sidecars
+// have the same listeners. If the account has no key store or no trust store, it uses that of the listener, as Kafka's
+// brokers do among themselves.
+func ThroughSidecar(u config.Upstream, l config.Listener) config.Upstream {
+	u.Protocol = l.Protocol
+	to, from := &u.SSL, l.SSL
+	if !to.HasTruststore() {
+		to.TruststoreType, to.TruststoreLocation = from.TruststoreType, from.TruststoreLocation
+		to.TruststorePassword, to.TruststoreCertificates = from.TruststorePassword, from.TruststoreCertificates
+	}
+	if !to.HasKeystore() && from.ClientAuth == ssl.ClientAuthRequired {
+		to.KeystoreType, to.KeystoreLocation, to.KeystorePassword = from.KeystoreType, from.KeystoreLocation, from.KeystorePassword
+		to.KeystoreKey, to.KeystoreCertificateChain = from.KeystoreKey, from.KeystoreCertificateChain
+		to.KeyLocation, to.KeyPassword = from.KeyLocation, from.KeyPassword
+	}
+	return u
+}

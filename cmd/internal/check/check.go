@@ -1,0 +1,107 @@
+// Package check finds what would keep kcoord from working in front of a broker, and explains it in plain words. It
+// changes nothing at the broker. On the disk it writes only a temporary file.
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+)
+
+// Level is the severity of a finding.
+type Level string
+
+// Levels.
+const (
+	OK   Level = "OK"
+	Warn Level = "WARN" // kcoord works, but perhaps not as expected
+	Fail Level = "FAIL"
+)
+
+// Finding is the result of one check.
+type Finding struct {
+	Level   Level
+	Text    string
+	Command string // a shell command that fixes the problem, or empty
+}
+
+// checker collects findings.
+type checker struct {
+	config  config.Config
+	cluster string // of the data folder
+	found   []Finding
+	started time.Time
+
+	conn          *upstream.Conn // logged in with kcoord's account
+	admin         *kadm.Client
+	node          int32  // the broker whose settings are checked
+	principal     string // of kcoord's account; empty if it is unknown
+	hasAuthorizer bool
+}
+
+// add adds a finding, unless another listener with the same settings has already caused it.
+func (c *checker) add(l Level, format string, args ...any) {
+	if f := (Finding{Level: l, Text: fmt.Sprintf(format, args...)}); !slices.Contains(c.found, f) {
+		c.found = append(c.found, f)
+	}
+}
+
+// All runs all checks for the planned settings. Their order is the order in which failures should be fixed. The
+// argument cluster is the cluster that the data folder belongs to, or empty.
+func All(ctx context.Context, planned config.Config, cluster string) []Finding {
+	c := &checker{config: planned, cluster: cluster, started: time.Now()}
+	for _, l := range planned.Listeners {
+		c.port(ctx, l)
+	}
+	for _, warning := range planned.Warnings {
+		c.add(Warn, "Check kcoord's settings: %s.", warning)
+	}
+	c.adminAPI()
+	c.folder()
+	c.keystores()
+	if !c.connect(ctx) {
+		return c.found
+	}
+	defer c.conn.Close()
+	defer c.admin.Close()
+	c.versions()
+	for _, l := range planned.Listeners {
+		c.listener(ctx, l)
+	}
+	for _, run := range []func(context.Context){c.nodeID, c.settings, c.rights, c.groups, c.authorizer, c.clock} {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		run(ctx)
+		cancel()
+	}
+	return c.found
+}
+
+// timeout limits each check.
+const timeout = 10 * time.Second
+
+// ShortError returns the text of an error, without the details that the client library adds.
+func ShortError(err error) string {
+	if login, ok := errors.AsType[*upstream.LoginError](err); ok {
+		return login.Error()
+	}
+	var op *net.OpError
+	if errors.As(err, &op) {
+		return op.Err.Error()
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return "no response in time"
+	}
+	if ke := (*kerr.Error)(nil); errors.As(err, &ke) {
+		return ke.Message
+	}
+	return err.Error()
+}

@@ -1,0 +1,223 @@
+package check
+
+import (
+	"crypto/x509"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/api/ssl/ssltest"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/internal/freeport"
+)
+
+func startBroker(t *testing.T, opts ...kfake.Opt) *kfake.Cluster {
+	t.Helper()
+	b, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1), kfake.SeedTopics(1, "t")}, opts...)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(b.Close)
+	return b
+}
+
+// run runs all checks with settings of the form KEY=VALUE.
+func run(t *testing.T, settings ...string) []Finding {
+	t.Helper()
+	var sources config.Sources
+	for _, s := range settings {
+		key, value, _ := strings.Cut(s, "=")
+		sources.Flags = append(sources.Flags, config.Setting{Key: key, Value: value})
+	}
+	planned, err := config.Load(sources)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return All(t.Context(), planned, "")
+}
+
+// expect checks that one of the findings has this level and contains this text.
+func expect(t *testing.T, all []Finding, level Level, text string) {
+	t.Helper()
+	for _, f := range all {
+		if f.Level == level && strings.Contains(f.Text, text) {
+			return
+		}
+	}
+	t.Errorf("no %s with %q in %v", level, text, all)
+}
+
+func TestNoBroker(t *testing.T) {
+	busy, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer busy.Close()
+	file := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	all := run(t, "upstream="+freeport.Address(), "listen="+busy.Addr().String(), "advertise=0.0.0.0:9092", "data=/proc/kcoord")
+	expect(t, all, Fail, "kcoord cannot listen on "+busy.Addr().String())
+	expect(t, all, Fail, "Clients cannot connect to 0.0.0.0:9092")
+	expect(t, all, Fail, "/proc cannot be written")
+	expect(t, all, Fail, "No broker responds on ")
+}
+
+// TestOtherService runs the checks with the address of a service that is neither Kafka nor kcoord. This service
+// closes every connection.
+func TestOtherService(t *testing.T) {
+	other, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	go func() {
+		for {
+			nc, err := other.Accept()
+			if err != nil {
+				return
+			}
+			nc.Close()
+		}
+	}()
+	all := run(t, "upstream="+freeport.Address(), "listen="+other.Addr().String())
+	expect(t, all, Fail, "kcoord cannot listen on "+other.Addr().String())
+	expect(t, run(t, "upstream="+other.Addr().String(), "listen=127.0.0.1:0"), Fail, "No broker responds on ")
+}
+
+func TestBrokerWithDefaultSettings(t *testing.T) {
+	b := startBroker(t, kfake.BrokerConfigs(map[string]string{"transaction.partition.verification.enable": "true"}))
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.ListenAddrs()...), kgo.ConsumerGroup("reading"), kgo.ConsumeTopics("t"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for !client.PollFetches(t.Context()).IsClientClosed() && t.Context().Err() == nil {
+		}
+	}()
+	defer func() { client.Close(); <-done }()
+	for joined := false; !joined; { // wait until the group has a member
+		listed, err := kadm.NewClient(client).ListGroups(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		joined = listed["reading"].State != "" && listed["reading"].State != "Empty"
+	}
+	all := run(t, "upstream="+b.ListenAddrs()[0], "listen="+freeport.Address(), "data="+filepath.Join(t.TempDir(), "a", "b"))
+	expect(t, all, OK, "kcoord can listen on ")
+	expect(t, all, OK, "does not exist yet, but can be created")
+	expect(t, all, OK, "for a sync (median of ")
+	expect(t, all, OK, "responds. It belongs to cluster ")
+	expect(t, all, OK, "versions are new enough")
+	expect(t, all, Warn, "The broker does not advertise kcoord's address")
+	expect(t, all, Warn, "these have members (1): reading.")
+	expect(t, all, OK, "The clock shows ")
+	for _, f := range all {
+		if f.Level == Fail {
+			t.Errorf("%s", f.Text)
+		}
+	}
+}
+
+// TestUnsupportedGroups finds consumer groups (KIP-848) and share groups (KIP-932), which kcoord does not support yet.
+func TestUnsupportedGroups(t *testing.T) {
+	b := startBroker(t)
+	b.ControlKey(16, func(r kmsg.Request) (kmsg.Response, error, bool) {
+		b.KeepControl()
+		resp := r.ResponseKind().(*kmsg.ListGroupsResponse)
+		for name, of := range map[string]string{"old": "classic", "new": "consumer", "queue": "share", "unknown": ""} {
+			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{Group: name, GroupType: of, GroupState: "Empty"})
+		}
+		return resp, nil, true
+	})
+	all := run(t, "upstream="+b.ListenAddrs()[0], "listen="+freeport.Address())
+	expect(t, all, OK, "None of the broker's groups (4) has members")
+	expect(t, all, Warn, "(2) use a protocol that kcoord does not support yet: new (consumer), queue (share). Set group.protocol=classic")
+}
+
+func TestBrokerWithoutRights(t *testing.T) {
+	b := startBroker(t, kfake.NumBrokers(3))
+	refuse := func(key int16, answer func(kmsg.Request) kmsg.Response) {
+		b.ControlKey(key, func(r kmsg.Request) (kmsg.Response, error, bool) { b.KeepControl(); return answer(r), nil, true })
+	}
+	refuse(32, func(r kmsg.Request) kmsg.Response {
+		resp := r.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		for _, of := range r.(*kmsg.DescribeConfigsRequest).Resources {
+			one := kmsg.NewDescribeConfigsResponseResource()
+			one.ErrorCode, one.ResourceType, one.ResourceName = kerr.ClusterAuthorizationFailed.Code, of.ResourceType, of.ResourceName
+			resp.Resources = append(resp.Resources, one)
+		}
+		return resp
+	})
+	refuse(22, func(r kmsg.Request) kmsg.Response {
+		return &kmsg.InitProducerIDResponse{Version: r.GetVersion(), ErrorCode: kerr.ClusterAuthorizationFailed.Code}
+	})
+	all := run(t, "upstream="+b.ListenAddrs()[0], "listen="+freeport.Address())
+	expect(t, all, Fail, "None of the brokers (")
+	expect(t, all, Warn, "The broker's settings cannot be read (CLUSTER_AUTHORIZATION_FAILED)")
+	expect(t, all, Fail, "lacks IdempotentWrite on the cluster")
+	expect(t, all, Warn, "Set authorization.enable=true")
+	expect(t, all, Warn, "The data folder was not checked")
+	expect(t, all, OK, "The broker has no groups")
+}
+
+// TestOtherSidecars checks a cluster whose brokers are behind kcoords with the given instances.
+func TestOtherSidecars(t *testing.T) {
+	for instances, want := range map[[2]string]Level{
+		{"quorum-a", "quorum-a"}: OK, {"quorum-a", ""}: Warn, {"quorum-a", "quorum-b"}: Fail, {"alone", ""}: Fail,
+	} {
+		c := &checker{}
+		var brokers []kmsg.MetadataResponseBroker
+		for _, instance := range instances {
+			fake, err := kfake.NewCluster(kfake.NumBrokers(1))
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(fake.Close)
+			fake.ControlKey(int16(kmsg.ApiVersions), func(req kmsg.Request) (kmsg.Response, error, bool) {
+				resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
+				upstream.SetInstance(resp, instance)
+				return resp, nil, true
+			})
+			at := netip.MustParseAddrPort(fake.ListenAddrs()[0])
+			brokers = append(brokers, kmsg.MetadataResponseBroker{Host: at.Addr().String(), Port: int32(at.Port())})
+		}
+		if c.otherSidecars(t.Context(), config.Listener{}, brokers); c.found[0].Level != want {
+			t.Errorf("%q: %v", instances, c.found)
+		}
+	}
+}
+
+func TestCertificateExpiry(t *testing.T) {
+	ca := ssltest.NewCA(t, "ca")
+	for left, want := range map[time.Duration]Level{-time.Minute: Fail, time.Hour: Warn, 2 * expiryNotice: OK} {
+		keystore := ca.Sign(t, &x509.Certificate{NotAfter: time.Now().Add(left)}).Keystore
+		all := run(t, "upstream="+freeport.Address(), "listeners=SSL://127.0.0.1:0", "ssl.keystore.location="+keystore)
+		expect(t, all, want, "The certificate in ssl.keystore")
+	}
+}
+
+// TestUnsafeSettings expects the same warnings and refusals as from kcoord serve.
+func TestUnsafeSettings(t *testing.T) {
+	ca, broker := ssltest.NewCA(t, "ca"), "upstream="+freeport.Address()
+	all := run(t, broker, "admin=:0", "listeners=SSL://127.0.0.1:0", "ssl.client.auth=required",
+		"ssl.keystore.location="+ca.Issue(t, "server").Keystore, "ssl.truststore.location="+ca.Truststore)
+	expect(t, all, Warn, "sees all clients of listener SSL as User:ANONYMOUS")
+	expect(t, all, Fail, "would be open to the network")
+	expect(t, run(t, broker, "listen=127.0.0.1:0", "admin.tokens.file="+t.TempDir()), Fail, "admin.tokens.file")
+}

@@ -1,0 +1,112 @@
+package config
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+)
+
+// Document writes the text of docs/configuration.md to w.
+func Document(w io.Writer) error {
+	d := document{w: w}
+	d.line("<!-- Generated from the table in cmd/internal/config/table.go: go test ./cmd/internal/config -update -->")
+	d.line("# Configuration")
+	d.line("")
+	d.line("kcoord reads settings from these places. If a setting is in several of them, the first one wins:")
+	d.line("")
+	d.line("1. The command line: `--set group.max.size=20`. The most common settings have flags of their own: `--listen`, `--advertise`,")
+	d.line("   `--admin`, `--http`, `--data`, `--upstream`, `--log-level` and `--log-format`.")
+	d.line("2. The environment: `KCOORD_GROUP_MAX_SIZE=20`.")
+	d.line("3. A YAML file, named by `--config` or `KCOORD_CONFIG`: `group.max.size: 20`. Keys can be nested. The key `properties` can name a")
+	d.line("   properties file (see 4).")
+	d.line("4. A file in Kafka's format, named by `--properties` or `KCOORD_PROPERTIES`: `group.max.size=20`. You can use the broker's own")
+	d.line("   `server.properties`. kcoord ignores settings that only concern the broker, and logs their names.")
+	d.line("")
+	d.line("kcoord does not start if a key is unknown or a value is not allowed. `kcoord config explain KEY` shows the value of a setting and where")
+	d.line("it comes from; without KEY, it shows all settings.")
+	d.line("")
+	d.line("Marks in the tables:")
+	d.line("")
+	d.line("- ↻ SIGHUP reloads this setting. The log shows what changed, and what needs a restart.")
+	d.line("- ° kcoord checks this setting but does not use it yet.")
+	d.line("- † This is a secret. Errors, logs and `kcoord config explain` show `[hidden]`. Do not use `--set` for it: `ps` shows the command line.")
+	d.line("")
+	d.line("## kcoord's own settings")
+	d.section(slices.Concat(ownKeys(), legacyCommitKeys(), legacyClientKeys()))
+	d.security()
+	d.line("")
+	d.line("## Settings of a quorum")
+	d.line("")
+	d.line("[A quorum](quorum.md) uses Kafka's names without `controller.`, and has shorter timeouts. kcoord ignores `controller.quorum.*` in a")
+	d.line("properties file, because the file may be the broker's.")
+	d.section(quorumKeys())
+	d.line("")
+	d.line("## Kafka's settings")
+	d.line("")
+	d.line("Names, defaults and limits are the same as in Apache Kafka 4.4.0, except that `max.connections` and `max.connections.per.ip` cannot be 0.")
+	d.section(kafkaKeys())
+	return d.err
+}
+
+type document struct {
+	w   io.Writer
+	err error
+}
+
+func (d *document) line(s string) {
+	if d.err == nil {
+		_, d.err = fmt.Fprintln(d.w, s)
+	}
+}
+
+func (d *document) security() {
+	d.line("")
+	d.line("## Security")
+	d.line("")
+	d.line("Put `listeners`, `advertised.listeners`, `listener.*`, `ssl.*` and `sasl.*` into the YAML file, the environment or the command line.")
+	d.line("kcoord ignores them in a properties file, because the file may be the broker's.")
+	d.line("")
+	d.line("The prefix `listener.name.NAME.` sets `ssl.*`, `upstream`, `upstream.*` or `gateway.*` for one listener. A key without the prefix applies")
+	d.line("to all other listeners, except that `gateway.*` applies only to the first one.")
+	d.section(securityKeys())
+	d.line("")
+	d.line("## TLS")
+	d.line("")
+	d.line("The same keys configure all uses of TLS. Their prefix selects the use:")
+	d.line("")
+	d.line("| Keys | Use |")
+	d.line("|---|---|")
+	d.line("| `ssl.*` | The listeners for Kafka clients |")
+	d.line("| `upstream.ssl.*` | Connections to the brokers. The key store is that of kcoord's own account. There is no `client.auth` |")
+	d.line("| `upstream.issuer.ssl.*` | The certificate authority that signs short-lived certificates for clients. Only `keystore.*` and `key.*` |")
+	d.line("| `quorum.ssl.*` | The quorum port. It needs a key store and a trust store. `client.auth` is `required` by default. With `requested`, tools that use SASL need no certificate |")
+	d.line("| `admin.ssl.*` | The admin API. A key store turns TLS on |")
+	d.line("")
+	d.line("kcoord reloads the files when they change. A change of the settings needs a restart.")
+	d.section(listenerSSL.keys("none", "requested", "required"))
+}
+
+// section writes a table of keys.
+func (d *document) section(keys []Key) {
+	d.line("")
+	d.line("| Key | Default | Allowed | Description |")
+	d.line("|---|---|---|---|")
+	for _, key := range keys {
+		k := byName[key.Name]
+		name, def := "`"+k.Name+"`", ""
+		if k.Unsupported {
+			name += " °"
+		}
+		if k.Secret {
+			name += " †"
+		}
+		if k.Reloads {
+			name += " ↻"
+		}
+		if k.Default != "" {
+			def = "`" + k.Default + "`"
+		}
+		d.line("| " + strings.Join([]string{name, def, k.Allowed, k.Doc}, " | ") + " |")
+	}
+}

@@ -1,0 +1,53 @@
+package datafolder
+
+import (
+	"fmt"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+)
+
+// ClusterOf returns the id of the cluster that a data folder belongs to; "" if no cluster has used it yet.
+func ClusterOf(folder string) (string, error) {
+	if folder == "" {
+		return "", nil
+	}
+	meta, err := readMeta(folder)
+	return meta[meta.brokersKey()], err
+}
+
+// ClaimCluster assigns a data folder to the first cluster that it is used with. It refuses other clusters, because
+// producer ids, topic ids and offsets are only valid in one cluster.
+//
+// An operator can assign the folder to another cluster with the setting cluster.id, which is passed as the argument
+// configured. Then ClaimCluster retires the producer ids in the folder, because the new cluster may give them to other
+// producers.
+func ClaimCluster(folder, configured, cluster string, retireProducers func(reason string) error) error {
+	owner, err := ClusterOf(folder)
+	switch {
+	case err != nil:
+		return err
+	case configured != "" && configured != cluster:
+		return usererror.Errorf("%w: its cluster id is %s, but the setting cluster.id is %s: correct upstream or cluster.id", upstream.ErrOtherCluster, cluster, configured)
+	case configured == "" && owner != "" && owner != cluster:
+		return usererror.Errorf("%w: its cluster id is %s, but the data folder %s belongs to cluster %s: use another folder with --data, or keep these offsets for the new cluster with --set cluster.id=%s",
+			upstream.ErrOtherCluster, cluster, folder, owner, cluster)
+	case owner == cluster:
+		return nil
+	case owner != "":
+		if err := retireProducers(fmt.Sprintf("the setting cluster.id moved the data folder from cluster %s to cluster %s", owner, cluster)); err != nil {
+			return err
+		}
+	}
+	return writeCluster(folder, cluster)
+}
+
+// writeCluster stores the id of the brokers' cluster.
+func writeCluster(folder, cluster string) error {
+	meta, err := readMeta(folder)
+	if err != nil {
+		return err
+	}
+	meta[meta.brokersKey()] = cluster
+	return meta.write(folder)
+}

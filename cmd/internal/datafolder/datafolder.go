@@ -1,0 +1,120 @@
+// Package datafolder reads and writes the small files that describe a data folder.
+package datafolder
+
+import (
+	"errors"
+	"math"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+)
+
+// Files and folders in the data folder.
+const (
+	// ShardsFile contains the number of shards for groups. This number must not change. It determines, together with
+	// the hash of the group id, in which shard a group is stored.
+	ShardsFile = "offsets.topic.num.partitions"
+	// TxnShardsFile contains the number of shards for transactional ids. It is missing in data folders of early
+	// versions of kcoord, which had no transactions.
+	TxnShardsFile = "transaction.state.log.num.partitions"
+	// LogFolder contains the coordinator's log. It is created before ShardsFile. So if only LogFolder is missing, the
+	// log was lost.
+	LogFolder = "coordinator"
+	// DowngradesFolder contains the checkpoints and reports of downgrades.
+	DowngradesFolder = "downgrades"
+	// epochFile contains the latest coordinator epoch.
+	epochFile = "coordinator.epoch"
+)
+
+// ClaimShards creates the file with the number of shards in a new data folder. In an existing data folder, it checks
+// that the number has not changed.
+func ClaimShards(folder, name string, shards int) error {
+	file := filepath.Join(folder, name)
+	text, err := os.ReadFile(file)
+	if errors.Is(err, os.ErrNotExist) {
+		if _, err := os.Stat(filepath.Join(folder, LogFolder, "FORMAT")); name == ShardsFile && err == nil { // FORMAT is the first file that package storage creates
+			return usererror.Errorf("the data folder %s is not new, but its file %q with the number of shards is missing: restore the file, or write the number into it (50, unless you changed this setting)", folder, name)
+		}
+		if err := os.MkdirAll(filepath.Join(folder, LogFolder), 0o755); err != nil {
+			return dataFolderError(err)
+		}
+		return writeDurably(file, strconv.Itoa(shards)+"\n")
+	}
+	if err != nil {
+		return dataFolderError(err)
+	}
+	existing, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	switch {
+	case err != nil:
+		return usererror.Errorf("%s contains %q instead of a number of shards: restore the file, or use another data folder", file, text)
+	case existing != shards:
+		return usererror.Errorf("the data folder %s was created with %s=%d, but the setting is now %d, and kcoord would not find its data: change the setting back, or use another data folder",
+			folder, name, existing, shards)
+	}
+	if _, err := os.Stat(filepath.Join(folder, LogFolder)); errors.Is(err, os.ErrNotExist) {
+		return usererror.Errorf("the data folder %s is not new, but its subfolder %q is missing: restore it from a backup, or use another data folder", folder, LogFolder)
+	}
+	return nil
+}
+
+// firstEpoch is the time of coordinator epoch 0.
+var firstEpoch = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// NextEpoch returns a coordinator epoch that is higher than all earlier ones, and stores it. Brokers refuse transaction
+// markers with a lower epoch than they have seen. The epoch is at least the number of seconds since 2020, so that it is
+// also higher after the data folder was restored from a backup. This works until 2088.
+func NextEpoch(folder string, now time.Time) (int32, error) {
+	next, err := LowestEpoch(folder, now)
+	if err != nil {
+		return 0, err
+	}
+	return next, writeDurably(filepath.Join(folder, epochFile), strconv.Itoa(int(next))+"\n")
+}
+
+// LowestEpoch returns the result of NextEpoch without storing it. A quorum stores its epoch in its log.
+func LowestEpoch(folder string, now time.Time) (int32, error) {
+	file := filepath.Join(folder, epochFile)
+	text, err := os.ReadFile(file)
+	latest := int64(-1)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+	case err != nil:
+		return 0, dataFolderError(err)
+	default:
+		if latest, err = strconv.ParseInt(strings.TrimSpace(string(text)), 10, 32); err != nil || latest < 0 {
+			return 0, usererror.Errorf("%s contains %q instead of a coordinator epoch: write a number into it that is higher than all earlier epochs", file, text)
+		}
+	}
+	next := max(latest+1, int64(now.Sub(firstEpoch)/time.Second), 0)
+	if next > math.MaxInt32 {
+		return 0, usererror.Errorf("%s contains the highest possible coordinator epoch: use another data folder", file)
+	}
+	return int32(next), nil
+}
+
+// writeDurably replaces a file atomically and syncs it.
+func writeDurably(file, text string) error {
+	f, err := os.CreateTemp(filepath.Dir(file), filepath.Base(file)+".")
+	if err != nil {
+		return dataFolderError(err)
+	}
+	_, err = f.WriteString(text)
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		err = os.Rename(f.Name(), file)
+	}
+	if err != nil {
+		return dataFolderError(errors.Join(err, os.Remove(f.Name())))
+	}
+	dir, err := os.Open(filepath.Dir(file))
+	if err != nil {
+		return dataFolderError(err)
+	}
+	if err := errors.Join(dir.Sync(), dir.Close()); err != nil {
+		return dataFolderError(err)
+	}
+	return nil
+}

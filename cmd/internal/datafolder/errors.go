@@ -1,0 +1,36 @@
+package datafolder
+
+import (
+	"errors"
+	"os"
+	"syscall"
+
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// dataFolderError explains how to fix an error of a file in the data folder. The errors of package storage explain that
+// themselves.
+func dataFolderError(err error) error {
+	advice := "check the disk"
+	switch {
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		advice = "free some space on its disk"
+	case errors.Is(err, syscall.EROFS), errors.Is(err, os.ErrPermission):
+		advice = "kcoord needs write access: check the mount and the owner"
+	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, os.ErrNotExist):
+		advice = "choose another folder with --data"
+	}
+	return usererror.Errorf("the data folder: %w: %s", err, advice)
+}
+
+// OpenLogError handles an error that occurred while the log was opened. If the user can fix it, the result is a
+// user error.
+func OpenLogError(err error) error {
+	for _, fixable := range []error{storage.ErrLocked, storage.ErrFormat, os.ErrPermission} {
+		if errors.Is(err, fixable) {
+			return usererror.Mark(err)
+		}
+	}
+	return err
+}

@@ -1,0 +1,179 @@
+package datafolder
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/kcoord/kcoord/cmd/internal/backup"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/storage/pebblelog"
+	"github.com/kcoord/kcoord/storage/raftlog"
+)
+
+// IsFormatted reports whether a data folder belongs to a quorum. Unlike ReadMembership, it also works during a restore.
+func IsFormatted(folder string) bool {
+	meta, err := readMeta(folder)
+	return err == nil && meta.isFormatted()
+}
+
+// Staged is a log that is ready to replace the log of a data folder. A restored backup, a restored checkpoint and a
+// recovered quorum differ only in the source of this log. The data folder is locked until Close.
+type Staged struct {
+	Contents backup.Contents
+
+	folder string
+	log    *pebblelog.Restoration
+	epoch  int32 // the highest coordinator epoch of the source
+}
+
+// stage lets a function fill a staged log. It then reads the whole log, so that a damaged one replaces nothing.
+func stage(folder string, fill func(*Staged) error) (*Staged, error) {
+	log, err := pebblelog.BeginRestore(vfs.Default, filepath.Join(folder, LogFolder))
+	if err != nil {
+		return nil, stageError(err)
+	}
+	s := &Staged{folder: folder, log: log}
+	if err = fill(s); err == nil {
+		err = s.readContents()
+	}
+	if err != nil {
+		return nil, errors.Join(stageError(err), s.Close())
+	}
+	return s, nil
+}
+
+func stageError(err error) error {
+	if pebble.IsCorruptionError(err) {
+		return usererror.Errorf("the log is damaged (%w): use another node's, or run kcoord backup restore", err)
+	}
+	if _, ok := errors.AsType[*os.PathError](err); ok && !usererror.Is(err) {
+		return dataFolderError(err)
+	}
+	return OpenLogError(err)
+}
+
+// copyLog stages a checkpoint or the log of a stopped node. For a node of a quorum, it returns that node's state.
+func (s *Staged) copyLog(from string) (st raftlog.State, err error) {
+	if isReplica, err := s.log.Copy(from); err != nil || !isReplica {
+		return st, err
+	}
+	o := raftlog.Options{Log: s.log.Options(), Checkpoints: filepath.Join(s.folder, DowngradesFolder)}
+	store, err := raftlog.Open(s.log.Staged(), coordinator.Index, o)
+	if err != nil {
+		return st, err
+	}
+	if st, err = store.State(); err == nil {
+		s.epoch, err = store.ApplyStored()
+	}
+	hasRecords, readErr := store.HasRecords()
+	if err := cmp.Or(err, readErr, store.Close()); err != nil {
+		return st, err
+	}
+	if !hasRecords {
+		return st, noRecordsError(from)
+	}
+	return st, s.log.MarkAlone()
+}
+
+func noRecordsError(log string) error {
+	return usererror.Errorf("%s has no records of its quorum: use another node, or run kcoord backup restore", log)
+}
+
+func (s *Staged) readContents() error {
+	b, err := pebblelog.Open(s.log.Staged(), coordinator.Index, s.log.Options())
+	if err != nil {
+		return err
+	}
+	return cmp.Or(b.Export(s.Contents.Add, func(int) {}), b.Close())
+}
+
+// Commit replaces the log. A formatted folder becomes the only voter of a new quorum, and Commit returns its membership.
+// The quorum has a new cluster id, so it and the nodes of the old one refuse each other.
+func (s *Staged) Commit() (*Membership, error) {
+	if err := keepEpoch(s.folder, s.epoch); err != nil {
+		return nil, err
+	}
+	next, err := leaveQuorum(s.folder)
+	if err != nil {
+		return nil, err
+	}
+	if err = s.log.Commit(); next == nil {
+		return nil, stageError(err)
+	}
+	if err == nil {
+		err = writeMembership(s.folder, *next)
+	}
+	if err != nil {
+		return nil, usererror.Errorf("%w; the node does not start until you repeat this command", err)
+	}
+	return next, nil
+}
+
+// Close deletes the staged log unless it was committed, and unlocks the data folder.
+func (s *Staged) Close() error { return s.log.Close() }
+
+// Restore replaces the log of a data folder with a checkpoint, or with a copy of a node's log. See Staged.Commit.
+func Restore(folder, checkpoint string) (*Membership, error) {
+	if err := pebblelog.CheckRestore(vfs.Default, checkpoint, filepath.Join(folder, LogFolder)); err != nil {
+		return nil, OpenLogError(err)
+	}
+	s, err := stage(folder, func(s *Staged) error {
+		_, err := s.copyLog(checkpoint)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%s was not restored: %w", checkpoint, err)
+	}
+	// An unreadable log must not prevent its restore. The clock then decides the next epoch.
+	if st, err := raftlog.ReadState(vfs.Default, filepath.Join(folder, LogFolder)); err == nil {
+		s.epoch = max(s.epoch, st.Epoch)
+	}
+	next, err := s.Commit()
+	return next, errors.Join(err, s.Close())
+}
+
+// leaveQuorum keeps a formatted folder from starting until its next membership is written, and returns that membership.
+// Otherwise a crash could leave a node with its old identity, but without its vote and its acknowledged entries.
+func leaveQuorum(folder string) (*Membership, error) {
+	meta, err := readMeta(folder)
+	if err != nil || !meta.isFormatted() {
+		return nil, err
+	}
+	old, err := parseMembership(meta)
+	if err != nil {
+		return nil, usererror.Errorf("%s is damaged: %w: restore another node", filepath.Join(folder, metaFile), err)
+	}
+	meta[restoreKey] = "unfinished"
+	if err := meta.write(folder); err != nil {
+		return nil, err
+	}
+	return newQuorum(old.NodeID), nil
+}
+
+func newQuorum(node int32) *Membership {
+	return &Membership{ClusterID: FormatUUID(RandomUUID()), NodeID: node, DirectoryID: RandomUUID(), Standalone: true}
+}
+
+// keepEpoch raises epochFile to a coordinator epoch, which may be ahead of this node's clock.
+func keepEpoch(folder string, epoch int32) error {
+	if epoch <= StoredEpoch(folder) {
+		return nil
+	}
+	return writeDurably(filepath.Join(folder, epochFile), strconv.Itoa(int(epoch))+"\n")
+}
+
+// StoredEpoch returns the coordinator epoch in a data folder's file, or 0. The log of a quorum may have a higher one.
+func StoredEpoch(folder string) int32 {
+	text, _ := os.ReadFile(filepath.Join(folder, epochFile))
+	stored, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 32)
+	return int32(stored)
+}

@@ -1,0 +1,94 @@
+package datafolder
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/kcoord/kcoord/cmd/internal/backup"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/storage/pebblelog"
+)
+
+// describingFiles are the files that a data folder has besides its log.
+var describingFiles = []string{metaFile, ShardsFile, TxnShardsFile, epochFile}
+
+// CheckUnused refuses a folder that was used or formatted. It accepts the remains of an interrupted RestoreBackup.
+func CheckUnused(folder string) error {
+	log := filepath.Join(folder, LogFolder)
+	entries, err := os.ReadDir(log)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return dataFolderError(err)
+	}
+	hasLog := pebblelog.HasDatabase(vfs.Default, log) || slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "LOCK" })
+	isDescribed := slices.ContainsFunc(describingFiles, func(name string) bool { return !isMissing(filepath.Join(folder, name)) })
+	if hasLog || isDescribed && !pebblelog.IsRestoring(vfs.Default, log) {
+		return usererror.Errorf("the data folder %s is already used or formatted: move it away, or choose a new folder with --data", folder)
+	}
+	return nil
+}
+
+func isMissing(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, os.ErrNotExist)
+}
+
+// RestoreBackup makes an unused folder the data folder of a single kcoord. If node is not negative, the folder becomes
+// the only voter of a new quorum instead, and RestoreBackup returns its membership.
+//
+// The log is put in place last. After an earlier crash, kcoord refuses to start and the restore can be repeated.
+func RestoreBackup(folder string, file io.Reader, node int32) (d backup.Description, m *Membership, err error) {
+	if err := CheckUnused(folder); err != nil {
+		return d, nil, err
+	}
+	if isMissing(folder) {
+		defer func() { _ = os.Remove(folder) }() // succeeds only if nothing was restored
+	}
+	s, err := stage(folder, func(s *Staged) error {
+		if err := CheckUnused(folder); err != nil { // again, with the lock
+			return err
+		}
+		return s.log.Import(func(add func(key, value []byte) error) (err error) {
+			d, err = backup.Read(file, add)
+			return err
+		})
+	})
+	if err != nil {
+		return d, nil, err
+	}
+	if node >= 0 {
+		m = newQuorum(node)
+	}
+	if err = describe(folder, d.Source, m); err == nil {
+		err = stageError(s.log.Commit())
+	}
+	if err != nil && pebblelog.IsRestoring(vfs.Default, filepath.Join(folder, LogFolder)) {
+		for _, name := range describingFiles {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(folder, name)))
+		}
+	}
+	return d, m, errors.Join(err, s.Close())
+}
+
+// describe writes the describingFiles of a restored backup. m is nil for a single kcoord.
+func describe(folder string, from backup.Source, m *Membership) error {
+	err := meta{"version": "1", clusterKey: from.KafkaCluster}.write(folder)
+	if err == nil && m != nil {
+		err = writeMembership(folder, *m)
+	}
+	if err == nil {
+		err = writeDurably(filepath.Join(folder, ShardsFile), strconv.Itoa(from.Shards)+"\n")
+	}
+	if err == nil {
+		err = writeDurably(filepath.Join(folder, TxnShardsFile), strconv.Itoa(from.TxnShards)+"\n")
+	}
+	if err == nil {
+		err = keepEpoch(folder, from.CoordinatorEpoch)
+	}
+	return err
+}

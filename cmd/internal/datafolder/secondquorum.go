@@ -1,0 +1,37 @@
+package datafolder
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+)
+
+// secondQuorumFile marks a folder whose quorum has yielded to another one. It contains the folder's directory id and the
+// cause. A restore gives the folder a new directory id, and the mark then no longer applies.
+const secondQuorumFile = "second.quorum"
+
+// MarkSecondQuorum keeps a folder from serving again. It always returns an error for the operator.
+func MarkSecondQuorum(folder string, m *Membership, cause error) error {
+	err := writeDurably(filepath.Join(folder, secondQuorumFile), FormatUUID(m.DirectoryID)+" "+cause.Error()+"\n")
+	return errors.Join(secondQuorumError(folder, cause.Error()), err)
+}
+
+// CheckSecondQuorum returns an error if MarkSecondQuorum has marked the folder.
+func CheckSecondQuorum(folder string, m *Membership) error {
+	text, err := os.ReadFile(filepath.Join(folder, secondQuorumFile))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return dataFolderError(err)
+	}
+	if cause, ok := strings.CutPrefix(string(text), FormatUUID(m.DirectoryID)); ok {
+		return secondQuorumError(folder, strings.TrimSpace(cause))
+	}
+	return nil
+}
+
+func secondQuorumError(folder, cause string) error {
+	return usererror.Errorf("the data folder %s has begun a second quorum (%s): move it away, and format an empty one with --no-initial-controllers; "+
+		"if this folder has the right data, stop the other quorum and delete %s", folder, cause, filepath.Join(folder, secondQuorumFile))
+}

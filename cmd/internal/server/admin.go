@@ -1,0 +1,67 @@
+package server
+
+import (
+	"context"
+	"net"
+
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+)
+
+// maxStrangerBytes is how much a connection may send before its first authenticated call. HTTP/2 lets a client send
+// 64 KiB of each request without waiting.
+const maxStrangerBytes = 256 << 10
+
+// openAdminAccess loads the certificates and tokens of the admin API, and checks that they suffice for its address.
+func (s *server) openAdminAccess(at net.Addr) (a admin.Access, err error) {
+	c := s.config
+	if c.AdminSSL.HasKeystore() {
+		stores, err := s.openStores(c.AdminSSL)
+		if err != nil {
+			return a, err
+		}
+		a.TLS = stores.ServerConfig()
+	}
+	if c.AdminTokens != "" {
+		if a.Tokens, err = admin.OpenTokens(c.AdminTokens); err != nil {
+			return a, usererror.Mark(err)
+		}
+		s.watched = append(s.watched, &watchedFiles{setting: "admin.tokens.file", reload: a.Tokens.Reload, afterError: "only the tokens in valid lines work"})
+	}
+	if a.Identifies() && c.Quorum.Listen != "" && !c.Quorum.SSL.HasKeystore() {
+		s.log.Warn().Msg("users of this machine can bypass the admin API's authentication through the quorum port: set quorum.ssl.*")
+	}
+	switch tcp, ok := at.(*net.TCPAddr); {
+	case ok && tcp.IP.IsLoopback():
+	case a.TLS == nil && a.Tokens == nil:
+		return a, usererror.Errorf("the admin API on %s would be open to the network: use a loopback address with --admin, or set admin.tokens.file and admin.ssl.keystore.location (see docs/security.md)", c.Admin)
+	case a.TLS == nil:
+		s.log.Warn().Msg("the admin API has no TLS, so its tokens cross the network unencrypted: set admin.ssl.keystore.location")
+	case !a.Identifies():
+		a.ReadOnly = true
+		s.log.Warn().Msg("the admin API cannot identify callers, so it lets everyone read and refuses all changes: set admin.tokens.file or admin.ssl.client.auth=required")
+	}
+	return a, nil
+}
+
+// serveAdmin starts the admin API. Even without a port of its own, it serves the calls that other nodes forward.
+func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string) *admin.Server {
+	o := admin.Options{Coordinator: &s.nodes, Versions: &s.nodes, Broker: broker, Listener: s.kafka, Log: s.log, Node: &adminpb.DescribeNodeResponse{
+		Version: s.version, Listen: l.kafka.Addr().String(), Advertised: advertised, Upstream: s.config.Upstream, Instance: s.instance,
+	}}
+	if q := s.quorum; q != nil {
+		o.Router, o.Quorum = q.roles.route, q.replica
+	}
+	o.Access, o.Backups = s.adminAccess, s
+	limited := limitConnections(l.admin, s.fileLimits.admin)
+	if o.Access.Identifies() {
+		limited.maxStrangerBytes, o.Access.OnAdmit = maxStrangerBytes, limited.trust
+	}
+	a := admin.New(o)
+	s.onClose(func(ctx context.Context) error { a.Drain(ctx); return nil })
+	if l.admin != nil {
+		s.serve("admin", func() error { return a.Serve(limited) })
+	}
+	return a
+}

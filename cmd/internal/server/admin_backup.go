@@ -1,0 +1,61 @@
+package server
+
+import (
+	"io"
+	"time"
+
+	"github.com/kcoord/kcoord/cmd/internal/backup"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+)
+
+// A backup pauses after each backupBurst bytes of the log. Otherwise it and its client would each take a whole core from
+// the commits.
+const (
+	backupBurst = 64 << 10
+	backupPause = time.Millisecond
+)
+
+// WriteBackup implements admin.Backups.
+func (s *server) WriteBackup(out io.Writer, progress func(percent int)) (checksum string, err error) {
+	began := time.Now()
+	w, err := backup.NewWriter(out)
+	if err != nil {
+		return "", err
+	}
+	export := s.backend.Export
+	if s.quorum != nil {
+		export = s.quorum.store.Export
+	}
+	burst := 0
+	err = export(func(key, value []byte) error {
+		if burst += len(key) + len(value); burst >= backupBurst {
+			burst = 0
+			time.Sleep(backupPause)
+		}
+		return w.Add(key, value)
+	}, progress)
+	if err != nil {
+		return "", err
+	}
+	source, err := s.backupSource(began) // after the export, so that no record has a later coordinator epoch
+	if err != nil {
+		return "", err
+	}
+	return w.Finish(source)
+}
+
+func (s *server) backupSource(began time.Time) (source backup.Source, err error) {
+	source = backup.Source{
+		Saved: began.UnixMilli(), Release: s.version, Shards: s.config.Shards, TxnShards: s.config.TxnShards,
+		CoordinatorEpoch: datafolder.StoredEpoch(s.config.Data),
+	}
+	if q := s.quorum; q != nil {
+		st, err := q.store.State()
+		if err != nil {
+			return source, err
+		}
+		source.Quorum, source.CoordinatorEpoch = q.membership.ClusterID, max(source.CoordinatorEpoch, st.Epoch)
+	}
+	source.KafkaCluster, err = datafolder.ClusterOf(s.config.Data)
+	return source, err
+}

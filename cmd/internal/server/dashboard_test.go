@@ -1,0 +1,125 @@
+package server
+
+import (
+	"encoding/json"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/VictoriaMetrics/metricsql"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"go.yaml.in/yaml/v3"
+)
+
+// TestDashboard checks that the queries of docs/grafana-dashboard.json are valid and use only metrics and labels that
+// kcoord has.
+func TestDashboard(t *testing.T) {
+	var dashboard struct {
+		Panels []struct {
+			Title   string
+			Targets []struct{ Expr string }
+		}
+	}
+	readDoc(t, "grafana-dashboard.json", json.Unmarshal, &dashboard)
+	metrics := knownMetrics(t)
+	for _, p := range dashboard.Panels {
+		if len(p.Targets) == 0 {
+			t.Errorf("panel %q has no query", p.Title)
+		}
+		for _, target := range p.Targets {
+			metrics.check(t, p.Title, strings.ReplaceAll(target.Expr, "$__rate_interval", "1m"))
+		}
+	}
+}
+
+// TestAlerts checks the queries of docs/alerts.yaml in the same way as TestDashboard checks those of the dashboard.
+func TestAlerts(t *testing.T) {
+	var alerts struct {
+		Groups []struct {
+			Rules []struct{ Alert, Expr string }
+		}
+	}
+	readDoc(t, "alerts.yaml", yaml.Unmarshal, &alerts)
+	metrics := knownMetrics(t)
+	if len(alerts.Groups) == 0 {
+		t.Fatal("there are no alerts")
+	}
+	for _, g := range alerts.Groups {
+		for _, r := range g.Rules {
+			metrics.check(t, r.Alert, r.Expr)
+		}
+	}
+}
+
+func readDoc(t *testing.T, name string, unmarshal func([]byte, any) error, into any) {
+	t.Helper()
+	raw, err := os.ReadFile("../../../docs/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := unmarshal(raw, into); err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+}
+
+// metricLabels contains the labels of each metric.
+type metricLabels map[string][]string
+
+func knownMetrics(t *testing.T) metricLabels {
+	known := metricLabels{}
+	for _, line := range describeMetrics(t) {
+		cells := strings.Split(line, "|")
+		known[cells[0]] = strings.Split(cells[1], ",")
+	}
+	process := make(chan *prometheus.Desc, 100)
+	collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}).Describe(process)
+	close(process)
+	for d := range process {
+		known[descPattern.FindStringSubmatch(d.String())[1]] = nil
+	}
+	return known
+}
+
+// check reports an error if a query is invalid, or uses a metric or label that kcoord does not have.
+func (known metricLabels) check(t *testing.T, name, query string) {
+	t.Helper()
+	parsed, err := metricsql.Parse(query)
+	if err != nil {
+		t.Errorf("%s: %v", name, err)
+		return
+	}
+	var labels, used []string
+	metricsql.VisitAll(parsed, func(e metricsql.Expr) {
+		switch e := e.(type) {
+		case *metricsql.MetricExpr:
+			for _, filters := range e.LabelFilterss {
+				metric := filters[0].Value
+				of, exists := known[metric]
+				for _, suffix := range []string{"_bucket", "_sum", "_count"} { // a histogram has metrics with these suffixes
+					if base, has := strings.CutSuffix(metric, suffix); has && !exists {
+						of, exists = known[base]
+					}
+				}
+				if !exists {
+					t.Errorf("%s: kcoord has no metric %s", name, metric)
+				}
+				labels = append(append(labels, of...), "instance", "le")
+				for _, f := range filters[1:] {
+					used = append(used, f.Label)
+				}
+			}
+		case *metricsql.AggrFuncExpr:
+			used = append(used, e.Modifier.Args...)
+		}
+	})
+	for _, l := range used {
+		if !slices.Contains(labels, l) {
+			t.Errorf("%s: the metrics have no label %s", name, l)
+		}
+	}
+	if labels == nil {
+		t.Errorf("%s uses no metric of kcoord", name)
+	}
+}

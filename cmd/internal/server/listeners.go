@@ -1,0 +1,58 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"net"
+	"syscall"
+
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+)
+
+// listeners are the open ports. kafka belongs to the first client listener; admin and http may be nil.
+type listeners struct{ kafka, admin, http net.Listener }
+
+func (s *server) openListeners() (l listeners, err error) {
+	for _, c := range s.config.Listeners {
+		if err := s.openClientListener(c); err != nil {
+			return l, err
+		}
+	}
+	l.kafka = s.clientListeners[0].socket
+	for _, one := range []struct {
+		listener *net.Listener
+		address  string
+		flag     string
+	}{{&l.admin, s.config.Admin, "--admin"}, {&l.http, s.config.HTTP, "--http"}} {
+		if one.address == "" {
+			continue
+		}
+		opened, err := listen(one.address, one.flag)
+		if err != nil && one.listener == &l.admin && s.config.IsDefault("admin") {
+			s.log.Warn().Err(err).Msg("the admin API is off")
+			continue
+		}
+		if err != nil {
+			return l, err
+		}
+		*one.listener = opened
+		s.onClose(func(context.Context) error { opened.Close(); return nil }) // needed if the start fails before the listener is served
+	}
+	return l, nil
+}
+
+// listen opens a port. If that fails, the error names the flag with which the user can choose another address.
+func listen(address, flag string) (net.Listener, error) {
+	l, err := net.Listen("tcp", address)
+	switch {
+	case err == nil:
+		return l, nil
+	case errors.Is(err, syscall.EADDRINUSE):
+		return nil, usererror.Errorf("%s is in use by another process: stop that process, or choose another port with %s", address, flag)
+	case errors.Is(err, syscall.EACCES):
+		return nil, usererror.Errorf("this user may not listen on %s: choose a port above 1023 with %s", address, flag)
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return nil, usererror.Errorf("%s is not an address of this machine: choose another address with %s", address, flag)
+	}
+	return nil, usererror.Errorf("cannot listen on %s, the address set with %s: %w", address, flag, err)
+}

@@ -1,0 +1,160 @@
+package server
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kcoord/kcoord/api/kafka"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/coordinator/txn/marker"
+	"github.com/kcoord/kcoord/storage/pebblelog"
+)
+
+var update = flag.Bool("update", false, "update docs/metrics.md")
+
+// descPattern finds the fields of a prometheus.Desc in its text, because there is no other access to them.
+var descPattern = regexp.MustCompile(`fqName: "([^"]*)", help: "([^"]*)", unit: "[^"]*", constLabels: \{\}, variableLabels: \{([^}]*)\}`)
+
+// describeMetrics returns all metrics of kcoord as `name|labels|help`.
+func describeMetrics(t *testing.T) []string {
+	t.Helper()
+	all := &recordingRegistry{}
+	k := kafka.New(kafka.Options{Metrics: all, Upstream: &upstream.Broker{}})
+	t.Cleanup(func() { _ = k.Shutdown(t.Context()) })
+	all.MustRegister(&coordinatorMetrics{
+		func() coordinator.Stats { return coordinator.Stats{} }, func() pebblelog.Stats { return pebblelog.Stats{} },
+	}, &txnMetrics{}, &lagMetrics{}, &quorumMetrics{}, diskMetric(nil))
+	var lines []string
+	for _, c := range all.collectors {
+		ch := make(chan *prometheus.Desc, 100)
+		c.Describe(ch)
+		close(ch)
+		for d := range ch {
+			m := descPattern.FindStringSubmatch(d.String())
+			if m == nil {
+				t.Fatalf("%s has an unexpected format", d)
+			}
+			lines = append(lines, m[1]+"|"+m[3]+"|"+m[2])
+		}
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+// recordingRegistry is a registry that keeps the registered collectors.
+type recordingRegistry struct {
+	prometheus.Registry
+	collectors []prometheus.Collector
+}
+
+func (r *recordingRegistry) Register(c prometheus.Collector) error {
+	r.collectors = append(r.collectors, c)
+	return nil
+}
+
+func (r *recordingRegistry) MustRegister(cs ...prometheus.Collector) {
+	r.collectors = append(r.collectors, cs...)
+}
+
+// TestMetricsAreDocumented checks that docs/metrics.md lists all metrics. With -update it rewrites the table, but keeps
+// the column with Kafka's names.
+func TestMetricsAreDocumented(t *testing.T) {
+	file := filepath.Join("..", "..", "..", "docs", "metrics.md")
+	raw, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	head, kafkaNames := "", map[string]string{}
+	for line := range strings.Lines(string(raw)) {
+		cells := strings.Split(line, "|")
+		if !strings.HasPrefix(line, "| `") {
+			head += line
+			continue
+		}
+		kafkaNames[strings.Trim(cells[1], " `")] = strings.TrimSpace(cells[3])
+	}
+	want := head
+	for _, line := range describeMetrics(t) {
+		cells := strings.Split(line, "|")
+		labels := ""
+		for l := range strings.SplitSeq(cells[1], ",") {
+			if l != "" {
+				labels += fmt.Sprintf(" `%s`", l)
+			}
+		}
+		want += fmt.Sprintf("| `%s` |%s | %s | %s |\n", cells[0], labels, kafkaNames[cells[0]], cells[2])
+	}
+	if *update {
+		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	if string(raw) != want {
+		t.Errorf("docs/metrics.md is out of date (go test ./cmd/internal/server -run Metrics -update); want\n%s", want)
+	}
+}
+
+// TestMetricsAreCollected checks that Prometheus accepts the metrics, and that every metric in the result of Describe
+// is collected.
+func TestMetricsAreCollected(t *testing.T) {
+	r := prometheus.NewPedanticRegistry()
+	r.MustRegister(&coordinatorMetrics{
+		func() coordinator.Stats {
+			return coordinator.Stats{Groups: map[group.Kind]int{{Protocol: "classic", State: "Empty"}: 2}}
+		},
+		func() pebblelog.Stats {
+			return pebblelog.Stats{Flush: pebblelog.Histogram{Bounds: []float64{1, 2}, Counts: []uint64{1, 2, 3}, Sum: 9}}
+		},
+	})
+	families, err := r.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := map[string]string{}
+	for _, f := range families {
+		got[f.GetName()] = f.String()
+	}
+	if len(got) != 21 {
+		t.Errorf("%d metrics were collected, not 21", len(got))
+	}
+	flush := got["kafka_coordinator_group_batch_flush_time_seconds"]
+	for _, want := range []string{"sample_count:6", "cumulative_count:1", "cumulative_count:3"} {
+		if !strings.Contains(flush, want) {
+			t.Errorf("%s is not in %s", want, flush)
+		}
+	}
+}
+
+// TestTxnMetricsAreCollected checks that each abort is counted only under its reason.
+func TestTxnMetricsAreCollected(t *testing.T) {
+	now := time.Unix(1000, 0)
+	got := gather(t, &txnMetrics{func() coordinator.TxnStats {
+		return coordinator.TxnStats{
+			Counters: txn.Counters{Committed: 5, Aborted: 10, TimedOut: 1, Fenced: 2, Killed: 3}, Census: txn.Census{"Ongoing": 4},
+			Markers: marker.Counters{Written: 7, Retried: 8}, Waiting: 1, WaitingSince: now.Add(-2 * time.Second),
+		}
+	}, func() time.Time { return now }})
+	for name, want := range map[string]float64{
+		"kcoord_transactions_ended_total committed": 5, "kcoord_transactions_ended_total aborted": 4, "kcoord_transactions_ended_total timeout": 1,
+		"kcoord_transactions_ended_total fenced": 2, "kcoord_transactions_ended_total admin": 3, "kcoord_transactions_ids Ongoing": 4,
+		"kcoord_transactions_markers_total written": 7, "kcoord_transactions_markers_total retried": 8,
+		"kcoord_transactions_marker_wait_seconds": 2, "kcoord_transactions_markers_waiting": 1,
+	} {
+		if got[name] != want {
+			t.Errorf("%s is %v, not %v", name, got[name], want)
+		}
+	}
+}

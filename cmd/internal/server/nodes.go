@@ -1,0 +1,109 @@
+package server
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/metadataversion"
+)
+
+// nodes passes calls to the coordinator. A single kcoord has one coordinator.Node. A node of a quorum has one for each
+// term in which it leads.
+type nodes struct {
+	// latest stays set after its term, because a closed node refuses requests by itself. The admin API uses it only
+	// after this process has led.
+	latest atomic.Pointer[coordinator.Node]
+	open   atomic.Pointer[coordinator.Node] // nil unless this process coordinates
+}
+
+// openNode opens a coordinator. The caller sets the options that concern storage.
+func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeNode func(), err error) {
+	if o.CoordinatorEpoch, err = o.RaiseEpoch(); err != nil {
+		return nil, nil, err
+	}
+	c := s.currentConfig()
+	ids, markers := s.upstream.ProducerIDs(s.isEmbedded), s.upstream.Markers()
+	o.Shards, o.TxnShards, o.Group, o.Txn = s.config.Shards, s.config.TxnShards, c.Group, s.config.Txn
+	o.ProducerIDs, o.Brokers, o.Downgrades, o.Log = ids, markers, s.path(datafolder.DowngradesFolder), s.log
+	o.Topics = s.upstream.Topics()
+	disconnect := func() { ids.Close(); markers.Close() }
+	if node, err = coordinator.Open(o); err != nil {
+		disconnect()
+		return nil, nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	node.Configure(s.current.Group) // SIGHUP may have arrived meanwhile
+	s.nodes.latest.Store(node)
+	s.nodes.open.Store(node)
+	return node, func() {
+		s.nodes.open.Store(nil)
+		node.Close()
+		disconnect()
+	}, nil
+}
+
+func (n *nodes) stats() coordinator.Stats {
+	if node := n.open.Load(); node != nil {
+		return node.Stats()
+	}
+	return coordinator.Stats{}
+}
+
+func (n *nodes) txnStats() coordinator.TxnStats {
+	if node := n.open.Load(); node != nil {
+		return node.TxnStats()
+	}
+	return coordinator.TxnStats{}
+}
+
+// opened returns how many shards of groups were opened. A follower has no shards.
+func (n *nodes) opened() (opened, all int) {
+	if node := n.open.Load(); node != nil {
+		return node.Opened()
+	}
+	return 0, 0
+}
+
+// The other methods implement admin.Coordinator and admin.Versions.
+
+func (n *nodes) Group(req group.Request, reply func(group.Response, error)) {
+	n.latest.Load().Group(req, reply)
+}
+
+func (n *nodes) EachGroup(req group.Request, reply func([]group.Response, error)) {
+	n.latest.Load().EachGroup(req, reply)
+}
+
+func (n *nodes) Watch(id string) (<-chan struct{}, func()) { return n.latest.Load().Watch(id) }
+
+func (n *nodes) Txn(req txn.Request, reply func(txn.Response, error)) {
+	n.latest.Load().Txn(req, reply)
+}
+
+func (n *nodes) EachTxn(req txn.Request, reply func([]txn.Response, error)) {
+	n.latest.Load().EachTxn(req, reply)
+}
+
+func (n *nodes) CommitInTxn(r coordinator.TxnCommit, reply func(group.TxnCommitted, error)) {
+	n.latest.Load().CommitInTxn(r, reply)
+}
+
+func (n *nodes) Finalized() upgrade.Finalized { return n.latest.Load().Versions.Finalized() }
+
+func (n *nodes) RewriteStatus() upgrade.RewriteStatus {
+	return n.latest.Load().Versions.RewriteStatus()
+}
+
+func (n *nodes) Change(ctx context.Context, c upgrade.Change) (*upgrade.Result, error) {
+	return n.latest.Load().Versions.Change(ctx, c)
+}
+
+func (n *nodes) PlanDowngrade(ctx context.Context, to metadataversion.Target, progress func(upgrade.Progress)) (*metadataversion.Plan, error) {
+	return n.latest.Load().Versions.PlanDowngrade(ctx, to, progress)
+}

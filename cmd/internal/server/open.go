@@ -1,0 +1,184 @@
+package server
+
+import (
+	"context"
+	"net"
+	"path/filepath"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/kafka"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/storage/pebblelog"
+)
+
+// open opens the listeners, storage, the broker and the coordinator, and starts to serve clients. The listeners are
+// opened first, because a port in use is the most frequent reason for a failed start.
+func (s *server) open(startBroker BrokerStarter) error {
+	l, err := s.openListeners()
+	if err != nil {
+		return err
+	}
+	if l.admin != nil {
+		if s.adminAccess, err = s.openAdminAccess(l.admin.Addr()); err != nil {
+			return err
+		}
+	}
+	advertised := s.clientListeners[0].address()
+	if err := s.openStorage(); err != nil {
+		return err
+	}
+	opened := make(chan struct{})
+	if err := s.openUpstream(advertised, startBroker, opened); err != nil {
+		return err
+	}
+	if s.quorum != nil {
+		err = s.quorum.join()
+	} else {
+		err = s.coordinateAlone()
+	}
+	close(opened)
+	if err != nil {
+		return err
+	}
+	s.metrics.MustRegister(&coordinatorMetrics{s.nodes.stats, s.logStats}, &txnMetrics{s.nodes.txnStats, time.Now})
+	if s.isEmbedded {
+		s.awaitEmbedded()
+	}
+	if err := s.serveClients(l, advertised); err != nil {
+		return err
+	}
+	s.logStarted(l, advertised)
+	return nil
+}
+
+// path returns the path of a file in the data folder.
+func (s *server) path(name string) string { return filepath.Join(s.config.Data, name) }
+
+// openStorage opens the coordinator's log. The log is replicated if the data folder was formatted for a quorum.
+func (s *server) openStorage() error {
+	m, err := datafolder.ReadMembership(s.config.Data)
+	if err != nil {
+		return err
+	}
+	if s.isEmbedded && (m != nil || s.config.Quorum.Listen != "") {
+		return usererror.Errorf("kcoord dev has an embedded broker and cannot be a node of a quorum: run kcoord serve")
+	}
+	if err := checkMembership(s.config, m); err != nil {
+		return err
+	}
+	if err := datafolder.ClaimShards(s.config.Data, datafolder.ShardsFile, s.config.Shards); err != nil {
+		return err
+	}
+	if err := datafolder.ClaimShards(s.config.Data, datafolder.TxnShardsFile, s.config.TxnShards); err != nil {
+		return err
+	}
+	if m != nil {
+		err = s.openQuorumStorage(m)
+	} else {
+		err = s.openBackend()
+	}
+	if err != nil {
+		return err
+	}
+	if err := pebblelog.RemovePartial(vfs.Default, s.path(datafolder.DowngradesFolder)); err != nil {
+		s.log.Warn().Err(err).Msg("an incomplete checkpoint could not be removed and takes up space")
+	}
+	return nil
+}
+
+func (s *server) logOptions() pebblelog.Options {
+	return pebblelog.Options{
+		MaxOpenFiles: s.fileLimits.tables,
+		Logf:         func(format string, args ...any) { s.log.Debug().Str("part", "pebble").Msgf(format, args...) },
+	}
+}
+
+// openBackend opens the log of a kcoord that runs alone.
+func (s *server) openBackend() error {
+	backend, err := pebblelog.Open(s.path(datafolder.LogFolder), coordinator.Index, s.logOptions())
+	if err != nil {
+		return datafolder.OpenLogError(err)
+	}
+	s.onClose(func(context.Context) error { return backend.Close() })
+	s.backend, s.logStats = backend, backend.Stats
+	return nil
+}
+
+// coordinateAlone opens the coordinator for the life of the process.
+func (s *server) coordinateAlone() error {
+	_, closeNode, err := s.openNode(coordinator.Options{
+		Backend: s.backend, Checkpoint: s.backend.Checkpoint, PreviousEpoch: datafolder.StoredEpoch(s.config.Data),
+		RaiseEpoch: func() (int32, error) { return datafolder.NextEpoch(s.config.Data, time.Now()) },
+	})
+	if err == nil {
+		s.onClose(func(context.Context) error { closeNode(); return nil })
+	}
+	return err
+}
+
+// serveClients starts to serve all listeners.
+func (s *server) serveClients(l listeners, advertised string) error {
+	for _, l := range s.clientListeners {
+		if err := s.findBrokers(l); err != nil {
+			return err
+		}
+	}
+	broker, err := admin.NewBroker(s.upstream.ClientOptions()...)
+	if err != nil {
+		return err
+	}
+	s.onClose(func(context.Context) error { broker.Close(); return nil })
+	if l.http != nil {
+		s.serveHTTP(l.http, broker)
+	}
+	s.kafka = s.newKafka()
+	a := s.serveAdmin(l, broker, advertised)
+	s.onClose(func(ctx context.Context) error {
+		if err := s.kafka.Shutdown(ctx); err != nil {
+			s.log.Warn().Msg("closed connections with pending requests, because shutdown.timeout.ms had passed")
+		}
+		return nil
+	})
+	for _, l := range s.clientListeners {
+		s.serve(l.Name, func() error { return s.kafka.Serve(l.socket, &l.Listener) })
+	}
+	if s.quorum != nil {
+		s.quorum.serve(a)
+	}
+	s.listening.Store(true)
+	return nil
+}
+
+func (s *server) serveHTTP(l net.Listener, broker *admin.Broker) {
+	if s.config.GroupLag != "off" {
+		s.metrics.MustRegister(&lagMetrics{partitions: s.config.GroupLag == "partitions", lags: func(ctx context.Context) (groupLags, error) {
+			if node := s.nodes.open.Load(); node != nil {
+				return admin.AllLags(ctx, node, broker)
+			}
+			return nil, coordinator.ErrNotCoordinator
+		}})
+	}
+	h := newHTTP(s.metrics, s.checkReady, s.warning)
+	s.onClose(func(context.Context) error { return h.Close() }) // does not wait for requests: monitoring repeats them
+	s.serve("http", func() error { return h.Serve(limitConnections(l, s.fileLimits.http)) })
+}
+
+func (s *server) newKafka() *kafka.Server {
+	o := kafka.Options{
+		OffsetsPartitions: int32(s.config.Shards), TransactionVersion: s.config.Txn.TransactionVersion, Embedded: s.isEmbedded,
+		Upstream: s.upstream, Instance: s.instance,
+		Limits: kafkaLimits(s.config), MaxSockets: s.fileLimits.sockets, Log: s.log, Metrics: s.metrics,
+	}
+	if s.quorum != nil {
+		o.Quorum, o.Versions = s.quorum, s.quorum
+	} else {
+		node := s.nodes.open.Load()
+		o.Coordinator, o.Transactions, o.Versions = node, node, node.Versions
+	}
+	return kafka.New(o)
+}

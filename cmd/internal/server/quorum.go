@@ -1,0 +1,199 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/controller"
+	"github.com/kcoord/kcoord/api/kafka"
+	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/metadataversion"
+	"github.com/kcoord/kcoord/storage/pebblelog"
+	"github.com/kcoord/kcoord/storage/quorum"
+	"github.com/kcoord/kcoord/storage/raftlog"
+)
+
+// quorumNode is the part of a server that exists only in a quorum.
+type quorumNode struct {
+	s          *server
+	membership *datafolder.Membership
+	port       *controller.Port
+	store      *raftlog.Store
+	writes     pebblelog.WriteTimer // of the store
+	replica    *quorum.Replica
+	opened     chan struct{}            // closed when replica is set
+	addresses  map[string]proxy.Address // where clients reach this node, by listener
+	roles      *roles
+
+	finalized  atomic.Pointer[upgrade.Finalized] // read from this node's log
+	leaderInfo atomic.Pointer[parsedInfo]
+	standbys   atomic.Pointer[[]kafka.Peer]
+}
+
+// openQuorumStorage opens the quorum port and the replicated log.
+func (s *server) openQuorumStorage(m *datafolder.Membership) (err error) {
+	if err := datafolder.CheckSecondQuorum(s.config.Data, m); err != nil {
+		return err
+	}
+	c := s.config.Quorum
+	q := &quorumNode{s: s, membership: m, roles: newRoles(), opened: make(chan struct{})}
+	o := controller.Options{
+		Address: c.Listen, Nodes: c.NodePrincipals, Authorize: s.config.Authorize, AuthenticationTimeout: s.config.AuthenticationTimeout, Log: s.log,
+		AdmitsUnchecked: func() bool { return q.replica.HasMemberWithoutServices() },
+	}
+	if c.SSL.HasKeystore() {
+		if o.TLS, err = s.openStores(c.SSL); err != nil {
+			return err
+		}
+	}
+	if q.port, err = controller.Listen(o); err != nil {
+		return usererror.Mark(err)
+	}
+	s.onClose(func(context.Context) error { return q.port.Close() })
+	logOptions := s.logOptions()
+	logOptions.Writes = &q.writes
+	q.store, err = raftlog.Open(s.path(datafolder.LogFolder), coordinator.Index, raftlog.Options{
+		Log: logOptions, Checkpoints: s.path(datafolder.DowngradesFolder), Logger: s.log,
+	})
+	if err != nil {
+		return datafolder.OpenLogError(err)
+	}
+	s.onClose(func(context.Context) error { return q.store.Close() })
+	s.quorum, s.logStats, s.instance = q, q.store.Stats, upstream.QuorumPrefix+m.ClusterID
+	return q.readFinalized()
+}
+
+// join starts the replica.
+func (q *quorumNode) join() error {
+	s := q.s
+	o, err := quorumOptions(s.config, q.membership, q.port)
+	if err != nil {
+		return err
+	}
+	q.addresses = map[string]proxy.Address{}
+	for _, l := range s.clientListeners {
+		if q.addresses[l.Name], err = clientAddress(l.address(), o.Self.Endpoints[0].Host); err != nil {
+			return err
+		}
+	}
+	o.Self.Info = q.sharedInfo().encode()
+	o.SettingsOf = func(m quorum.Member) map[string]string { return infoOf(m).Retention }
+	o.ServeService = func(service byte, c net.Conn) error { return q.port.Deliver(controller.Service(service), c) }
+	o.Self.Versions = quorum.Range{Min: int16(metadataversion.Lowest), Max: int16(metadataversion.Latest)}
+	o.Settings = fmt.Sprintf("offsets.topic.num.partitions=%d transaction.state.log.num.partitions=%d", s.config.Shards, s.config.TxnShards)
+	o.Log, o.Lead, o.Fatal, o.Logger = q.store, q.lead, q.fail, s.log
+	o.Finalized = func() int16 { return int16(q.Finalized().Version) }
+	if q.replica, err = quorum.Open(o); err != nil {
+		return err
+	}
+	close(q.opened)
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { q.followLeaders(ctx) })
+	running.Go(func() { q.watch(ctx) })
+	s.onClose(func(context.Context) error {
+		cancel()
+		running.Wait()
+		return q.replica.Close()
+	})
+	s.metrics.MustRegister(&quorumMetrics{q.replica.Status, q.describe})
+	return nil
+}
+
+// fail ends the process because the replica has stopped.
+func (q *quorumNode) fail(err error) {
+	if second, ok := errors.AsType[*quorum.SecondQuorumError](err); ok {
+		err = datafolder.MarkSecondQuorum(q.s.config.Data, q.membership, second)
+	}
+	q.s.fail(err)
+}
+
+// serve serves the quorum port. Call it last: the handover that it registers must be the first step of the shutdown, so
+// that clients find the next leader while this node drains.
+func (q *quorumNode) serve(a *admin.Server) {
+	calls, forwarded := q.port.Listener(controller.Calls), q.port.Listener(controller.Admin)
+	go q.serveFollowers(calls)
+	q.s.serve("forwarded admin", func() error { return a.ServeFollowers(forwarded) })
+	q.s.serve("quorum", func() error { return q.port.Serve(q.membership.ClusterID, q.replica, q.toolBrokers()) })
+	q.s.onClose(func(ctx context.Context) error { q.handOver(ctx); return nil })
+}
+
+// toolBrokers lets tools on the quorum port authenticate as on the first listener with SASL or with mutual TLS.
+func (q *quorumNode) toolBrokers() (b controller.Brokers) {
+	for _, l := range slices.Backward(q.s.clientListeners) {
+		switch {
+		case !l.Authorize:
+		case l.SASL:
+			b.SASL = l.Dial
+		case l.issuer != nil && l.config.SSL.ChecksClients():
+			b.Certificate = l.Dial
+		}
+	}
+	return b
+}
+
+// gatewayLinger is how long a gateway keeps serving after it has handed over.
+const gatewayLinger = time.Second
+
+// handOver passes the leadership to another voter. A gateway then gives its clients time to find that voter, because all
+// addresses in their metadata may belong to this node.
+func (q *quorumNode) handOver(ctx context.Context) {
+	led := q.Role().Node != nil
+	if err := q.replica.Retire(ctx); err != nil {
+		q.s.log.Warn().Err(err).Msg("could not hand over the leadership: the other voters must elect a leader")
+		return
+	}
+	if led && q.replica.Status().Role != quorum.Leader && q.s.isGateway() && len(q.s.kafka.Clients()) > 0 {
+		select {
+		case <-time.After(min(gatewayLinger, q.s.currentConfig().ShutdownTimeout/2)):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// readFinalized reads the finalized version from this node's log. A new quorum gets the latest version.
+func (q *quorumNode) readFinalized() error {
+	f, exists, err := upgrade.ReadFinalized(q.store.Latest)
+	if err != nil {
+		return err
+	}
+	if !exists {
+		f = upgrade.Finalized{Version: metadataversion.Latest, Levels: metadataversion.Defaults(metadataversion.Latest)}
+	}
+	q.finalized.Store(&f)
+	return nil
+}
+
+// Finalized implements kafka.Versions.
+func (q *quorumNode) Finalized() upgrade.Finalized {
+	f := *q.finalized.Load()
+	if node := q.s.nodes.latest.Load(); node != nil {
+		if own := node.Versions.Finalized(); own.Epoch > f.Epoch {
+			return own
+		}
+	}
+	return f
+}
+
+// Change implements kafka.Versions. Only a node that leads or has led gets this call.
+func (q *quorumNode) Change(ctx context.Context, c upgrade.Change) (*upgrade.Result, error) {
+	return q.s.nodes.Change(ctx, c)
+}
+
+// checkVersion refuses a version that the build of a member does not know.
+func (q *quorumNode) checkVersion(to metadataversion.Target) error {
+	<-q.opened
+	return q.replica.CheckVersion(int16(to.Version))
+}

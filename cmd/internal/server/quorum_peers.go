@@ -1,0 +1,233 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"net"
+	"reflect"
+	"strconv"
+	"time"
+
+	"github.com/kcoord/kcoord/api/kafka"
+	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/storage/quorum"
+)
+
+// info is what a node tells the others in quorum.Member.Info. Other releases read it, so fields can only be added.
+type info struct {
+	Host      string `json:"host"` // the address of the first client listener
+	Port      int    `json:"port"`
+	Broker    int32  `json:"broker"`    // the broker behind a sidecar, or -1
+	Cluster   string `json:"cluster"`   // the brokers' cluster id, if it is known
+	HasBroker bool   `json:"hasBroker"` // the node's broker responds
+
+	Listeners map[string]proxy.Address `json:"listeners"`           // the addresses of all client listeners, by name
+	Retention map[string]string        `json:"retention,omitempty"` // the settings that decide when a leader deletes data
+}
+
+// parsedInfo saves parsing the leader's info for each request.
+type parsedInfo struct {
+	raw []byte
+	info
+}
+
+func (i info) encode() []byte {
+	raw, _ := json.Marshal(i) // cannot fail for these types
+	return raw
+}
+
+// infoOf returns a member's info. Its port is 0 if the member has not registered yet.
+func infoOf(m quorum.Member) (i info) {
+	if json.Unmarshal(m.Info, &i) != nil {
+		return info{}
+	}
+	return i
+}
+
+func (i info) peer(node int32) kafka.Peer {
+	return kafka.Peer{Node: node, Broker: i.Broker, Address: proxy.Address{Host: i.Host, Port: i.Port}, Listeners: i.Listeners}
+}
+
+// clientAddress returns the address that other nodes give to clients. They cannot use the host that the client has
+// connected to, so the host of the quorum port replaces 0.0.0.0.
+func clientAddress(advertised, quorumHost string) (proxy.Address, error) {
+	host, port, err := net.SplitHostPort(advertised)
+	number, portErr := strconv.Atoi(port)
+	if err != nil || portErr != nil {
+		return proxy.Address{}, usererror.Errorf("--advertise %s: use the form HOST:PORT", advertised)
+	}
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = quorumHost
+	}
+	return proxy.Address{Host: host, Port: number}, nil
+}
+
+func (q *quorumNode) ownInfo() info {
+	first := q.addresses[q.s.clientListeners[0].Name]
+	i := info{Host: first.Host, Port: first.Port, Listeners: q.addresses, Broker: -1}
+	if c, known := q.s.upstream.Cluster(); known {
+		i.Broker, i.Cluster = c.NodeID, c.ID
+		i.HasBroker = q.s.upstream.Down() == nil && (q.s.isGateway() || c.NodeID >= 0)
+	}
+	return i
+}
+
+// sharedInfo adds the fields that no request needs to ownInfo.
+func (q *quorumNode) sharedInfo() info {
+	i, c := q.ownInfo(), q.s.currentConfig()
+	in := func(d, unit time.Duration) string { return strconv.FormatInt(int64(d/unit), 10) }
+	i.Retention = map[string]string{
+		"offsets.retention.minutes":                                  in(c.Group.Retention, time.Minute),
+		"offsets.retention.check.interval.ms":                        in(c.Group.RetentionCheckInterval, time.Millisecond),
+		"transactional.id.expiration.ms":                             in(c.Txn.Expiration, time.Millisecond),
+		"transaction.remove.expired.transaction.cleanup.interval.ms": in(c.Txn.RemoveInterval, time.Millisecond),
+	}
+	return i
+}
+
+// Leader implements kafka.Quorum.
+func (q *quorumNode) Leader() (kafka.Peer, bool) {
+	if q.Role().Node != nil {
+		return q.ownInfo().peer(q.membership.NodeID), true
+	}
+	m, _, ok := q.replica.Leader()
+	parsed := q.leaderInfo.Load()
+	if parsed == nil || !bytes.Equal(parsed.raw, m.Info) {
+		parsed = &parsedInfo{m.Info, infoOf(m)}
+		q.leaderInfo.Store(parsed)
+	}
+	return parsed.peer(m.Node), ok && parsed.Port != 0
+}
+
+// Standbys implements kafka.Quorum. A dead voter in Metadata would make clients fail to list groups, and only the leader
+// knows which voters run. So a follower names none: its clients know the leader as their second gateway.
+func (q *quorumNode) Standbys() []kafka.Peer {
+	if q.Role().Leader != nil {
+		return nil
+	}
+	if live := q.standbys.Load(); live != nil && q.Role().Node != nil {
+		return *live
+	}
+	return peersOf(q.replica.Status().Voters)
+}
+
+func peersOf(members []quorum.Member) (peers []kafka.Peer) {
+	for _, m := range members {
+		if i := infoOf(m); i.Port != 0 {
+			peers = append(peers, i.peer(m.Node))
+		}
+	}
+	return peers
+}
+
+const (
+	watchInterval = 100 * time.Millisecond
+	// maxWithoutBroker is how long a node leads without its broker if another voter has one.
+	maxWithoutBroker = 2 * time.Second
+	// maxVoterSilence is how long a silent voter counts as running.
+	maxVoterSilence = 2 * time.Second
+)
+
+// watch refreshes the information that this node shares with the others, until ctx ends.
+func (q *quorumNode) watch(ctx context.Context) {
+	tick := time.NewTicker(watchInterval)
+	defer tick.Stop()
+	var published info
+	for hadBroker := time.Now(); ; {
+		select {
+		case <-tick.C:
+		case <-q.replica.Changed():
+		case <-ctx.Done():
+			return
+		}
+		if own := q.sharedInfo(); !reflect.DeepEqual(own, published) {
+			published = own
+			q.replica.SetInfo(own.encode())
+		}
+		if err := q.readFinalized(); err != nil {
+			q.s.log.Debug().Err(err).Msg("cannot read the finalized version; trying again")
+		}
+		if err := checkCluster(published.Cluster, q.replica.Status()); err != nil {
+			q.s.fail(err)
+		}
+		live := q.updateStandbys()
+		if published.HasBroker {
+			hadBroker = time.Now()
+		} else if time.Since(hadBroker) > maxWithoutBroker {
+			q.transferToBroker(ctx, live)
+			hadBroker = time.Now()
+		}
+	}
+}
+
+// describe returns the leader's view of the quorum, or false if this node does not lead.
+func (q *quorumNode) describe() (quorum.Description, bool) {
+	if q.Role().Node == nil {
+		return quorum.Description{}, false
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	d, err := q.replica.Describe(ctx)
+	return d, err == nil
+}
+
+// updateStandbys stores and returns the other voters that answer this leader.
+func (q *quorumNode) updateStandbys() (live []quorum.Member) {
+	d, leads := q.describe()
+	if !leads {
+		q.standbys.Store(nil)
+		return nil
+	}
+	for _, v := range d.Voters {
+		if v.Node != d.Leader && time.Since(v.LastFetch) < maxVoterSilence {
+			live = append(live, v.Member)
+		}
+	}
+	q.standbys.Store(new(peersOf(live)))
+	return live
+}
+
+// transferToBroker hands the leadership to a voter whose broker responds. A leader without a broker cannot end
+// transactions, and many clients cannot find a sidecar whose broker is missing in Metadata.
+func (q *quorumNode) transferToBroker(ctx context.Context, voters []quorum.Member) {
+	for _, v := range voters {
+		if infoOf(v).HasBroker {
+			err := q.replica.Transfer(ctx, v.Node)
+			q.s.log.Warn().Err(err).Msgf("the broker does not respond: asked node %d to take over the leadership", v.Node)
+			if err == nil {
+				return
+			}
+		}
+	}
+}
+
+// checkCluster returns an error if this node's broker belongs to the wrong cluster. As a leader, the node would send
+// markers there. The right cluster is the one that most voters use. The leader only breaks a tie: otherwise one
+// misconfigured node that wins an election would stop all others.
+func checkCluster(own string, s quorum.Status) error {
+	if own == "" || !s.HasLeader {
+		return nil
+	}
+	clusters := map[int32]string{} // by node
+	for _, v := range s.Voters {
+		clusters[v.Node] = infoOf(v).Cluster
+	}
+	clusters[s.Leader.Node] = infoOf(s.Leader).Cluster
+	if s.Role != quorum.Observer {
+		clusters[s.Self.Node] = own
+	}
+	votes := map[string]int{}
+	for _, cluster := range clusters {
+		votes[cluster]++
+	}
+	for other, count := range votes {
+		if other != "" && other != own && (count > votes[own] || count == votes[own] && other == clusters[s.Leader.Node]) {
+			return usererror.Errorf("%w: its cluster id is %s, but the quorum serves cluster %s: correct upstream, and format a new data folder for this node",
+				upstream.ErrOtherCluster, own, other)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,238 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/controller"
+	"github.com/kcoord/kcoord/api/kafka"
+	"github.com/kcoord/kcoord/api/leader"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/quorum"
+	"github.com/kcoord/kcoord/storage/raftlog"
+)
+
+// role is the part that this node plays during one term: leader or follower.
+type role struct {
+	kafka kafka.Role
+	admin admin.Route
+	node  *coordinator.Node // nil on a follower
+}
+
+// roles has the current role. The old role may end after the new one has begun, so the leader's role and the follower's
+// role are stored separately.
+type roles struct {
+	leading, following atomic.Pointer[role]
+	none               role
+	hasBegun           atomic.Bool                   // this process has had a role
+	began              atomic.Pointer[chan struct{}] // closed when the next role begins
+	ended              atomic.Pointer[time.Time]     // when the latest role ended, or the process started
+}
+
+func newRoles() *roles {
+	r := &roles{}
+	r.ended.Store(new(time.Now()))
+	r.began.Store(new(make(chan struct{})))
+	return r
+}
+
+func (r *roles) current() *role { return cmp.Or(r.leading.Load(), r.following.Load(), &r.none) }
+
+func (r *roles) hasLeader() bool { return r.current() != &r.none }
+
+func (r *roles) begin(kind *atomic.Pointer[role], next *role) {
+	kind.Store(next)
+	r.hasBegun.Store(true)
+	close(*r.began.Swap(new(make(chan struct{}))))
+}
+
+func (r *roles) end(kind *atomic.Pointer[role]) {
+	r.ended.Store(new(time.Now()))
+	kind.Store(nil)
+}
+
+// await waits until the current role meets a condition. It returns false if ctx ends first.
+func (r *roles) await(ctx context.Context, isWanted func(*role) bool) (*role, bool) {
+	for {
+		began := *r.began.Load()
+		if now := r.current(); isWanted(now) {
+			return now, true
+		}
+		select {
+		case <-began:
+		case <-ctx.Done():
+			return &r.none, false
+		}
+	}
+}
+
+// route is an admin.Router.
+func (r *roles) route(ctx context.Context) (admin.Route, bool) {
+	now, ok := r.await(ctx, func(now *role) bool { return now != &r.none })
+	return now.admin, ok
+}
+
+// Role implements kafka.Quorum.
+func (q *quorumNode) Role() *kafka.Role { return &q.roles.current().kafka }
+
+// maxElection is how long after the loss of a leader FindCoordinator waits for the next one. Later it does not wait,
+// because it would delay the requests for the broker on the same connection.
+const maxElection = 2 * time.Second
+
+// AwaitLeader implements kafka.Quorum.
+func (q *quorumNode) AwaitLeader(ctx context.Context) {
+	if q.roles.hasLeader() {
+		return
+	}
+	ctx, cancel := context.WithDeadline(ctx, q.roles.ended.Load().Add(maxElection))
+	defer cancel()
+	q.roles.route(ctx)
+}
+
+// lead opens the coordinator for one term. No state in memory survives a term: other leaders may have changed the log.
+func (q *quorumNode) lead(_ storage.Term, log *raftlog.Term) (stop func(), err error) {
+	node, closeNode, err := q.s.openNode(coordinator.Options{
+		Backend: log, Checkpoint: log.Checkpoint, CheckVersion: q.checkVersion, Failover: q.roles.hasBegun.Load(),
+		RaiseEpoch: func() (int32, error) {
+			lowest, err := datafolder.LowestEpoch(q.s.config.Data, time.Now())
+			if err != nil {
+				return 0, err
+			}
+			return log.RaiseEpoch(lowest)
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	ctx, end := context.WithCancel(context.Background())
+	q.roles.begin(&q.roles.leading, &role{kafka: kafka.Role{Node: node}, admin: admin.Route{Term: ctx}, node: node})
+	return func() {
+		q.roles.end(&q.roles.leading)
+		end()
+		closeNode()
+	}, nil
+}
+
+// serveFollowers serves the sessions of followers until the listener is closed.
+func (q *quorumNode) serveFollowers(l net.Listener) {
+	for {
+		nc, err := l.Accept()
+		if err != nil {
+			return
+		}
+		go q.serveFollower(nc)
+	}
+}
+
+func (q *quorumNode) serveFollower(nc net.Conn) {
+	// Followers learn about a leader before it has opened its coordinator.
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	r, leads := q.roles.await(ctx, func(r *role) bool { return r.node != nil })
+	cancel()
+	if !leads {
+		nc.Close()
+		return
+	}
+	leader.Term{
+		Coordinator: r.node, TopicsChanged: q.s.upstream.Topics().Changed,
+		Answer: func(ctx context.Context, client, principal string, frame []byte) ([]byte, error) {
+			return q.s.kafka.Answer(ctx, &r.kafka, client, principal, frame)
+		},
+	}.Serve(r.admin.Term, nc)
+}
+
+// followLeaders keeps a session with each leader, until ctx ends.
+func (q *quorumNode) followLeaders(ctx context.Context) {
+	for ctx.Err() == nil {
+		address, term := q.leaderToFollow()
+		termCtx, end := context.WithCancel(ctx)
+		var following sync.WaitGroup
+		if address != "" {
+			following.Go(func() { q.follow(termCtx, address) })
+		}
+		for ctx.Err() == nil {
+			changed := q.replica.Changed()
+			if a, t := q.leaderToFollow(); a != address || t != term {
+				break
+			}
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+		}
+		end()
+		following.Wait()
+	}
+}
+
+// leaderToFollow returns the address of the leader's quorum port, or "" if no other node leads.
+func (q *quorumNode) leaderToFollow() (string, storage.Term) {
+	m, term, ok := q.replica.Leader()
+	at, hasEndpoint := m.Endpoint(controller.ListenerName)
+	if !ok || !hasEndpoint || m.Node == q.membership.NodeID && q.replica.Status().Role == quorum.Leader {
+		return "", term
+	}
+	return at.Address(), term
+}
+
+const (
+	// sessionBackoff is the pause between two sessions with the same leader.
+	sessionBackoff = 50 * time.Millisecond
+	// forwardGrace is how long forwarded admin calls may outlast their term. A transfer is answered after the term.
+	forwardGrace = 3 * time.Second
+)
+
+func (q *quorumNode) follow(ctx context.Context, address string) {
+	for {
+		if err := q.runSession(ctx, address); err != nil {
+			q.s.log.Debug().Err(err).Str("leader", address).Msg("cannot start a session with the leader; trying again")
+		}
+		select {
+		case <-time.After(sessionBackoff):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// runSession makes this node a follower for as long as one connection to the leader lasts.
+func (q *quorumNode) runSession(ctx context.Context, address string) error {
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	dialCtx, cancel := context.WithTimeout(ctx, q.s.config.Quorum.RequestTimeout)
+	nc, err := q.dial(dialCtx, address, controller.Calls)
+	cancel()
+	if err != nil {
+		return err
+	}
+	session, err := leader.Open(ctx, nc)
+	if err != nil {
+		return err
+	}
+	conn, err := admin.DialLeader(func(ctx context.Context) (net.Conn, error) { return q.dial(ctx, address, controller.Admin) })
+	if err != nil {
+		return err
+	}
+	q.roles.begin(&q.roles.following, &role{kafka: kafka.Role{Leader: session}, admin: admin.Route{Leader: conn, Term: ctx}})
+	<-session.Done()
+	q.roles.end(&q.roles.following)
+	time.AfterFunc(forwardGrace, func() { _ = conn.Close() })
+	return nil
+}
+
+// dial connects to a service of another node, if that node belongs to this quorum.
+func (q *quorumNode) dial(ctx context.Context, address string, service controller.Service) (net.Conn, error) {
+	c, err := q.replica.DialService(ctx, address, byte(service))
+	if errors.Is(err, quorum.ErrNoServices) {
+		return q.port.Dial(ctx, address, service)
+	}
+	return c, err
+}

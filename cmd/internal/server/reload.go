@@ -1,0 +1,58 @@
+package server
+
+import (
+	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/api/clients"
+	"github.com/kcoord/kcoord/api/kafka"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+)
+
+// reload applies settings that can change while kcoord runs, and logs all changes. If a setting is invalid, nothing
+// changes.
+func (s *server) reload() {
+	s.systemd.reloading()
+	defer s.systemd.ready()
+	s.reloadFiles()
+	next, err := s.load()
+	if err != nil {
+		s.log.Error().Msgf("SIGHUP: no setting was changed: %s", usererror.OneLine(err))
+		return
+	}
+	s.mu.Lock()
+	previous := s.current
+	current, changes := previous.Reload(next)
+	s.current = current
+	s.mu.Unlock()
+	s.kafka.Limit(kafkaLimits(current))
+	s.upstream.Configure(current.TopicsRefresh, current.TopicsMaxAge)
+	if node := s.nodes.open.Load(); node != nil {
+		node.Configure(current.Group)
+	}
+	if s.quorum != nil {
+		s.quorum.port.SetNodes(current.Quorum.NodePrincipals)
+	}
+	// Log a change of the log level if the old or the new level allows it.
+	zerolog.SetGlobalLevel(min(logLevel(previous), logLevel(current)))
+	for _, c := range changes {
+		if c.Effective {
+			s.log.Info().Msgf("SIGHUP: %s", c)
+		} else {
+			s.log.Warn().Msgf("SIGHUP: %s", c)
+		}
+	}
+	if len(changes) == 0 {
+		s.log.Info().Msg("SIGHUP: the settings are the same as before")
+	}
+	zerolog.SetGlobalLevel(logLevel(current))
+}
+
+func kafkaLimits(c config.Config) kafka.Limits {
+	return kafka.Limits{
+		MaxRequestBytes: c.MaxRequestBytes, MaxIdle: c.MaxIdle,
+		MaxConnections: c.MaxConnections, MaxConnectionsPerIP: c.MaxConnectionsPerIP,
+		AuthenticationTimeout: c.AuthenticationTimeout, MaxSASLBytes: c.MaxSASLBytes, AllowFor: c.AllowFor, DenyFor: c.DenyFor,
+		OldClients: clients.Policy{Default: c.LegacyClients, ByID: c.LegacyClientIDs},
+	}
+}

@@ -1,0 +1,197 @@
+package server
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/kafka"
+	"github.com/kcoord/kcoord/api/kafka/embedded"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/storage/pebblelog"
+)
+
+// server is a running kcoord.
+type server struct {
+	load        func() (config.Config, error) // reads the settings again
+	config      config.Config                 // settings at the start
+	version     string
+	fileLimits  fileLimits
+	systemd     *systemdNotifier
+	kafka       *kafka.Server
+	adminAccess admin.Access
+	log         zerolog.Logger
+	metrics     *prometheus.Registry
+	nodes       nodes
+	backend     *pebblelog.Backend // nil in a quorum
+	quorum      *quorumNode        // nil if kcoord runs alone
+	logStats    func() pebblelog.Stats
+	isEmbedded  bool // the broker runs in this process
+	upstream    *upstream.Broker
+	failed      chan error  // errors that end the process
+	instance    string      // random id by which kcoord's commands recognize this process
+	listening   atomic.Bool // true while kcoord accepts Kafka clients
+	closers     []func(context.Context) error
+
+	clientListeners []*clientListener
+	stores          map[ssl.Settings]*ssl.Stores
+	watched         []*watchedFiles
+
+	mu      sync.Mutex
+	current config.Config // settings after the latest reload
+}
+
+// Options are what a command passes to Run.
+type Options struct {
+	Config  config.Config
+	Load    func() (config.Config, error) // reads the settings again after SIGHUP
+	Version string                        // the release of kcoord
+	// StartBroker is nil if the broker is another process.
+	StartBroker BrokerStarter
+}
+
+// BrokerStarter starts the embedded broker of kcoord dev.
+type BrokerStarter func(c config.Config, advertised string, log zerolog.Logger) (*embedded.Broker, error)
+
+// Run runs kcoord until ctx is canceled, and then shuts it down.
+func Run(ctx context.Context, o Options) (err error) {
+	c := o.Config
+	hangup := make(chan os.Signal, 1)
+	signal.Notify(hangup, syscall.SIGHUP) // before anything else, because an unhandled SIGHUP ends the process
+	defer signal.Stop(hangup)
+	s := &server{
+		load: o.Load, version: o.Version, systemd: newSystemdNotifier(), config: c, fileLimits: divideFileLimit(openFileLimit()), current: c, log: newLog(c),
+		metrics: prometheus.NewRegistry(), failed: make(chan error, 3), instance: rand.Text(), isEmbedded: o.StartBroker != nil,
+	}
+	s.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	if len(c.Ignored) > 0 {
+		s.log.Info().Msgf("ignoring settings that only concern the broker: %s", strings.Join(c.Ignored, " "))
+	}
+	if len(c.Unsupported) > 0 {
+		s.log.Info().Msgf("ignoring settings that kcoord does not support yet: %s", strings.Join(c.Unsupported, " "))
+	}
+	for _, warning := range c.Warnings {
+		s.log.Warn().Msg(warning)
+	}
+	defer func() { err = errors.Join(err, s.shutdown()) }()
+	if err := s.open(o.StartBroker); err != nil {
+		return err
+	}
+	s.metrics.MustRegister(diskMetric(s.diskWait))
+	if c.Upstream != "" {
+		go s.logUpstream(ctx)
+	}
+	return s.wait(ctx, hangup)
+}
+
+// wait reloads changed files, and the settings on SIGHUP. It returns when ctx is canceled or a listener fails.
+func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
+	s.systemd.ready()
+	ended := make(chan struct{})
+	defer close(ended)
+	go s.systemd.runWatchdog(ended, s.isAlive)
+	go s.watchDisk(ended)
+	tick := time.NewTicker(reloadInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			s.reloadFiles()
+		case <-hangup:
+			s.reload()
+		case <-ctx.Done():
+			s.systemd.stopping()
+			s.log.Info().Msgf("%v: shutting down, completing pending requests for up to %s", context.Cause(ctx), s.currentConfig().ShutdownTimeout)
+			return nil
+		case err := <-s.failed:
+			return err
+		}
+	}
+}
+
+// onClose registers a function for the shutdown. The functions run in reverse order: listeners first, then the
+// coordinator, then storage.
+func (s *server) onClose(f func(context.Context) error) { s.closers = append(s.closers, f) }
+
+// serve runs the server of a listener in the background. If it fails, the process ends.
+func (s *server) serve(name string, serve func() error) {
+	go func() {
+		err := serve()
+		if err != nil && !errors.Is(err, kafka.ErrClosed) && !errors.Is(err, http.ErrServerClosed) {
+			s.fail(fmt.Errorf("the %s listener failed: %w", name, err))
+		}
+	}()
+}
+
+// fail ends the process with an error.
+func (s *server) fail(err error) {
+	select {
+	case s.failed <- err:
+	default: // the process already ends because of another error
+	}
+}
+
+// logStarted logs the addresses of kcoord. Scripts read them from this line.
+func (s *server) logStarted(l listeners, advertised string) {
+	address := func(l net.Listener) string {
+		if l == nil {
+			return "off"
+		}
+		return l.Addr().String()
+	}
+	e := s.log.Info().Str("kafka", l.kafka.Addr().String()).Str("advertised", advertised).Str("admin", address(l.admin)).
+		Str("http", address(l.http)).Str("data", s.config.Data)
+	if !s.config.IsDefault("listeners") {
+		var all []string
+		for _, l := range s.clientListeners {
+			all = append(all, l.Name+"://"+l.socket.Addr().String())
+		}
+		e = e.Str("listeners", strings.Join(all, ","))
+	}
+	if s.config.Upstream != "" {
+		e = e.Str("upstream", s.config.Upstream)
+	}
+	if s.quorum != nil {
+		e = e.Stringer("quorum", s.quorum.port.Addr()).Int32("node", s.quorum.membership.NodeID)
+	}
+	e.Msg("kcoord has started")
+}
+
+// currentConfig returns the settings after the latest reload.
+func (s *server) currentConfig() config.Config {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.current
+}
+
+// shutdown closes everything within the shutdown timeout.
+func (s *server) shutdown() error {
+	s.listening.Store(false)
+	ctx, cancel := context.WithTimeout(context.Background(), s.currentConfig().ShutdownTimeout)
+	defer cancel()
+	var errs []error
+	for _, f := range slices.Backward(s.closers) {
+		if err := f(ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,59 @@
+package server
+
+import (
+	"time"
+
+	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+)
+
+// reloadInterval is how often kcoord looks for changes of certificates and tokens.
+const reloadInterval = 2 * time.Second
+
+// watchedFiles are files that can change while kcoord runs.
+type watchedFiles struct {
+	setting    string
+	reload     func() (changed bool, err error)
+	afterError string // describes the state after a failed reload
+	lastErr    string // an error is logged only once
+}
+
+// watchFiles registers the files of a setting for reloadFiles. Call it only during startup.
+func (s *server) watchFiles(setting string, reload func() (changed bool, err error)) {
+	s.watched = append(s.watched, &watchedFiles{setting: setting, reload: reload, afterError: "their old content stays in use"})
+}
+
+// openStores opens a key store and a trust store, and watches their files. Equal settings share their stores.
+func (s *server) openStores(settings ssl.Settings) (*ssl.Stores, error) {
+	if stores := s.stores[settings]; stores != nil {
+		return stores, nil
+	}
+	stores, err := ssl.Open(settings)
+	if err != nil {
+		return nil, usererror.Mark(err)
+	}
+	if s.stores == nil {
+		s.stores = map[ssl.Settings]*ssl.Stores{}
+	}
+	s.stores[settings] = stores
+	s.watchFiles(settings.Prefix+"ssl.*", stores.Reload)
+	return stores, nil
+}
+
+// reloadFiles reads the watched files that have changed.
+func (s *server) reloadFiles() {
+	for _, w := range s.watched {
+		changed, err := w.reload()
+		problem := ""
+		if err != nil {
+			problem = usererror.OneLine(err)
+		}
+		switch {
+		case err != nil && problem != w.lastErr:
+			s.log.Error().Msgf("cannot reload the files of %s, so %s: %s", w.setting, w.afterError, problem)
+		case changed:
+			s.log.Info().Msgf("reloaded the files of %s", w.setting)
+		}
+		w.lastErr = problem
+	}
+}

@@ -1,0 +1,144 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/account"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// openUpstream starts to watch the broker. The channel opened is closed when the coordinator was opened, or has failed.
+func (s *server) openUpstream(advertised string, startBroker BrokerStarter, opened <-chan struct{}) error {
+	o, err := s.upstreamOptions()
+	if err != nil {
+		return err
+	}
+	o.IsSelf, o.OnWrongCluster = s.isSelf, s.fail
+	o.OnDeleted = func(topics map[string][16]byte) error {
+		<-opened
+		return s.deleteOffsets(topics)
+	}
+	o.CheckCluster = func(cluster string) error {
+		return datafolder.ClaimCluster(s.config.Data, s.config.ClusterID, cluster, func(reason string) error {
+			<-opened
+			return s.retireProducers(reason)
+		})
+	}
+	o.OnConnect = func() {
+		if node := s.nodes.open.Load(); node != nil { // otherwise the node gets producer ids when it opens
+			node.RenewProducerIDs()
+		}
+	}
+	if startBroker != nil {
+		broker, err := startBroker(s.config, advertised, s.log)
+		if err != nil {
+			return err
+		}
+		s.onClose(func(context.Context) error { broker.Close(); return nil })
+		o.Dial = broker.Dial
+	}
+	s.upstream = upstream.Open(o)
+	s.onClose(func(context.Context) error { s.upstream.Close(); return nil })
+	return nil
+}
+
+// openAccount returns kcoord's own identity at a listener of the brokers.
+func (s *server) openAccount(c config.Upstream) (upstream.Account, error) {
+	return account.Open(c, s.openStores)
+}
+
+// upstreamOptions returns how to connect to the broker.
+func (s *server) upstreamOptions() (o upstream.Options, err error) {
+	c := s.config
+	o = upstream.Options{Addr: c.Upstream, Log: s.log, Refresh: c.TopicsRefresh, MaxAge: c.TopicsMaxAge}
+	if o.Account, err = s.openAccount(c.Account); err != nil {
+		return o, err
+	}
+	if s.isGateway() {
+		o.Seeds, o.OnBrokers = c.Upstreams, s.seeBrokers
+		return o, nil
+	}
+	if c.NodeID >= 0 {
+		o.NodeID = new(int32(c.NodeID))
+	}
+	shared, ok := account.SharedListener(c)
+	if !ok {
+		return o, nil
+	}
+	i := slices.IndexFunc(s.clientListeners, func(l *clientListener) bool { return l.Name == shared.Name })
+	through, err := s.openAccount(account.ThroughSidecar(c.Account, shared))
+	o.Advertised, o.HasSidecars, o.SidecarTLS = s.clientListeners[i].address(), true, through.TLS
+	return o, err
+}
+
+// retireProducers prepares the log for another Kafka cluster.
+func (s *server) retireProducers(reason string) error {
+	if s.quorum != nil {
+		return usererror.Errorf("%w, and the setting cluster.id cannot move a quorum to another cluster: correct upstream, or start a new quorum", upstream.ErrOtherCluster)
+	}
+	node := s.nodes.open.Load()
+	if node == nil {
+		return errors.New("the coordinator was not started")
+	}
+	return node.RetireProducers(reason)
+}
+
+// deleteOffsets deletes the offsets of deleted topics in all groups. Followers leave this to the leader, and a deposed
+// leader does not try again in a later term: by then the offsets may belong to a new topic of the same name.
+func (s *server) deleteOffsets(topics map[string][16]byte) error {
+	node := s.nodes.open.Load()
+	if node == nil {
+		return nil
+	}
+	offsets, err := node.DeleteTopicOffsets(topics)
+	if offsets > 0 {
+		s.log.Info().Strs("topics", slices.Sorted(maps.Keys(topics))).Int("offsets", offsets).Msg("deleted the offsets of deleted topics")
+	}
+	if s.quorum != nil && (errors.Is(err, coordinator.ErrNotCoordinator) || errors.Is(err, storage.ErrDeposed)) {
+		return nil
+	}
+	return err
+}
+
+// awaitEmbedded waits for the embedded broker, because the first client would otherwise have to retry FindCoordinator.
+func (s *server) awaitEmbedded() {
+	select {
+	case <-s.upstream.Ready():
+	case <-time.After(upstreamTimeout):
+	}
+}
+
+// upstreamTimeout is how long kcoord waits for the first response of the broker before it logs a warning.
+const upstreamTimeout = 3 * time.Second
+
+// logUpstream logs a warning if the broker does not respond in time, and a message once it responds. Until then kcoord
+// asks clients to retry requests that need the broker.
+func (s *server) logUpstream(ctx context.Context) {
+	timeout := time.NewTimer(upstreamTimeout)
+	defer timeout.Stop()
+	for waiting := true; waiting; {
+		select {
+		case <-s.upstream.Ready():
+			waiting = false
+		case <-timeout.C:
+			if _, isLogged := errors.AsType[*upstream.LoginError](s.upstream.Down()); isLogged {
+				continue
+			}
+			s.log.Warn().Msgf("the broker at %s does not respond: check that it is running and that --upstream is right; kcoord keeps trying", s.config.Upstream)
+		case <-ctx.Done():
+			return
+		}
+	}
+	if c, ok := s.upstream.Cluster(); ok {
+		s.log.Info().Str("cluster", c.ID).Int32("node", c.NodeID).Msgf("the broker at %s responds", s.config.Upstream)
+	}
+}
