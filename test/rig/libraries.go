@@ -1,0 +1,104 @@
+package rig
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+)
+
+// ConfluentKafka is the current Python client on top of librdkafka, as an argument for Python.
+const ConfluentKafka = "confluent-kafka==2.16.1"
+
+// Python returns the path of an interpreter that can import some packages, each given as NAME==VERSION.
+func Python(packages ...string) (string, error) {
+	dir, err := installOnce("python-"+strings.Join(packages, "+"), func(dir string) error {
+		if err := runInstaller("python3", "-m", "venv", dir); err != nil {
+			return err
+		}
+		return runInstaller(filepath.Join(dir, "bin", "python"),
+			append([]string{"-m", "pip", "install", "--quiet", "--disable-pip-version-check"}, packages...)...)
+	})
+	return filepath.Join(dir, "bin", "python"), err
+}
+
+// NodeModules returns a value for NODE_PATH that provides an npm package, given as NAME@VERSION.
+func NodeModules(pkg string) (string, error) {
+	dir, err := installOnce("node-"+pkg, func(dir string) error {
+		return runInstaller("npm", "install", "--no-audit", "--no-fund", "--omit=optional", "--ignore-scripts", "--prefix", dir, pkg)
+	})
+	return filepath.Join(dir, "node_modules"), err
+}
+
+const javaClientProject = `<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>kcoord</groupId><artifactId>client</artifactId><version>1</version><packaging>pom</packaging>
+  <dependencies>
+    <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-clients</artifactId><version>%s</version></dependency>
+    <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>1.7.36</version></dependency>
+  </dependencies>
+</project>`
+
+// JavaClient returns a class path with a version of Kafka's Java client, without the broker and the tools.
+func JavaClient(version string) (string, error) {
+	dir, err := installOnce("java-"+version, func(dir string) error {
+		project := filepath.Join(dir, "pom.xml")
+		if err := os.WriteFile(project, fmt.Appendf(nil, javaClientProject, version), 0o600); err != nil {
+			return err
+		}
+		return runInstaller("mvn", "-q", "-B", "-f", project, "dependency:copy-dependencies", "-DoutputDirectory="+dir)
+	})
+	return filepath.Join(dir, "*"), err
+}
+
+// installerLocks has a mutex for each language, because two Mavens must not write to the same local repository.
+var installerLocks = map[string]*sync.Mutex{"python": {}, "node": {}, "java": {}}
+
+// installOnce returns the folder LANGUAGE-LIBRARY in the user's cache, and fills it first if it is missing. The folder
+// gets its name only when it is complete, so an interrupted installation leaves no broken library.
+func installOnce(name string, fill func(dir string) error) (string, error) {
+	language, _, _ := strings.Cut(name, "-")
+	installerLocks[language].Lock()
+	defer installerLocks[language].Unlock()
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(cache, "kcoord-clients", name)
+	isInstalled := func() bool {
+		_, err := os.Stat(dir)
+		return err == nil
+	}
+	if isInstalled() {
+		return dir, nil
+	}
+	partial := fmt.Sprint(dir, ".partial-", os.Getpid())
+	if err := os.MkdirAll(partial, 0o700); err != nil {
+		return "", err
+	}
+	defer func() { _ = os.RemoveAll(partial) }()
+	if err := fill(partial); err != nil {
+		return "", fmt.Errorf("installing %s: %w", name, err)
+	}
+	if err := os.Rename(partial, dir); err != nil && !isInstalled() { // another process may have been faster
+		return "", err
+	}
+	return dir, nil
+}
+
+// runInstaller tries a command three times, because downloads can fail.
+func runInstaller(program string, args ...string) (err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
+	defer cancel()
+	var out []byte
+	for range 3 {
+		if out, err = exec.CommandContext(ctx, program, args...).CombinedOutput(); err == nil {
+			return nil
+		}
+	}
+	return fmt.Errorf("%s: %w: %s", program, err, out)
+}
