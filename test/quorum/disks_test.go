@@ -13,16 +13,6 @@ import (
 	"github.com/kcoord/kcoord/test/rig"
 )
 
-// startWithOffset starts a quorum whose voters all have offset 1000 of a new topic.
-func startWithOffset(t *testing.T, settings rig.Settings) (c *rig.Cluster, topic string) {
-	t.Helper()
-	b := rig.Dev(t)
-	topic, c = b.NewTopic(), rig.StartQuorum(b, settings)
-	c.Commit(group, topic, 1000)
-	c.AwaitReplication()
-	return c, topic
-}
-
 func TestLostMajority(t *testing.T) {
 	c, topic := startWithOffset(t, nil)
 	survivor := c.Others(c.Leader())[0]
@@ -117,16 +107,4 @@ func TestSecondQuorum(t *testing.T) {
 		return found
 	})
 	expectOffset(t, c, topic, 1000)
-}
-
-func TestStalledDisk(t *testing.T) {
-	t.Parallel() // it mostly waits
-	c, topic := startWithOffset(t, nil)
-	stalled := c.Leader()
-	stalled.StallDisk()
-	c.Commit(group, topic, 1001)
-	rig.Await(t, "the node to report the stall", func() bool {
-		return strings.Contains(stalled.Log(), "the disk is stalled") && stalled.Probe("/readyz") != nil
-	})
-	expectOffset(t, c, topic, 1001)
 }

@@ -16,3 +16,13 @@ func expectOffset(t *testing.T, c *rig.Cluster, topic string, want int64) {
 		t.Errorf("the offset is %d, want %d", got, want)
 	}
 }
+
+// startWithOffset starts a quorum whose voters all have offset 1000 of a new topic.
+func startWithOffset(t *testing.T, settings rig.Settings) (c *rig.Cluster, topic string) {
+	t.Helper()
+	b := rig.Dev(t)
+	topic, c = b.NewTopic(), rig.StartQuorum(b, settings)
+	c.Commit(group, topic, 1000)
+	c.AwaitReplication()
+	return c, topic
+}

@@ -3,7 +3,6 @@ package rig
 import (
 	"cmp"
 	"errors"
-	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -97,7 +96,7 @@ func (a Address) DescribeQuorum() (state kmsg.DescribeQuorumResponseTopicPartiti
 }
 
 // retryLikeClient repeats a request until it succeeds. It fails the test after an error that clients do not retry.
-func retryLikeClient(t testing.TB, goal string, request func() error) {
+func retryLikeClient(t T, goal string, request func() error) {
 	t.Helper()
 	Retry(t, goal, func() error {
 		t.Helper()

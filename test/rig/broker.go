@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -13,23 +12,44 @@ import (
 	"github.com/kcoord/kcoord/test/lateproxy"
 )
 
-// Broker is a broker for one test. Its methods bypass kcoord and the proxy.
+// Broker is a broker. Changes to its fields take effect at the next start. Its methods bypass kcoord and the proxy.
 type Broker struct {
-	// Proxy carries all requests from kcoord to a real Kafka. It is nil for Dev.
-	Proxy *lateproxy.Proxy
+	*Process // of the latest start; nil for Dev
 
-	t          testing.TB
-	id         int
-	direct     Address
-	advertised string
+	ID     int
+	Client *Listener        // for clients and kcoord
+	Direct Address          // leads to the brokers themselves, whatever Client advertises
+	Proxy  *lateproxy.Proxy // carries all requests from kcoord; only the function Kafka sets it
+
+	Settings    Settings
+	ClassPath   string
+	JVM         []string // options
+	ClusterID   string   // optional
+	FormatFlags []string // for kafka-storage format, such as --add-scram
+
+	t         T
+	cluster   Brokers
+	listeners []*Listener
 }
 
 // Dev starts the broker inside `kcoord dev`. It needs no Java, but is no reference for transactions.
-func Dev(t testing.TB) *Broker {
+func Dev(t T) *Broker {
 	t.Helper()
-	n := newNode(t, "dev", 0)
+	n := NewDev(t, nil)
 	n.Start()
-	return &Broker{t: t, direct: n.Address, advertised: string(n.Address)}
+	b := &Broker{t: t, Direct: n.Address, Client: &Listener{Address: string(n.Address), Advertised: string(n.Address)}}
+	b.cluster = Brokers{b}
+	return b
+}
+
+func (b *Broker) String() string { return fmt.Sprint("broker ", b.ID) }
+
+// For returns a view of a shared broker. Its topics and the kcoords in front of it end with the test.
+// Use the original to restart the broker.
+func (b *Broker) For(t T) *Broker {
+	view := *b
+	view.t = t
+	return &view
 }
 
 // NewTopic creates a topic with one partition for the rest of the test, and returns its name.
@@ -51,9 +71,9 @@ func (b *Broker) RecreateTopic(topic string) {
 func (b *Broker) create(topic string) {
 	b.t.Helper()
 	Retry(b.t, "the new topic "+topic, func() error {
-		err := b.direct.CreateTopic(topic)
+		err := b.Direct.CreateTopic(topic)
 		if err == nil || errors.Is(err, kerr.TopicAlreadyExists) {
-			_, err = b.direct.fetch(topic)
+			_, err = b.Direct.fetch(topic)
 		}
 		return err
 	})
@@ -61,9 +81,9 @@ func (b *Broker) create(topic string) {
 
 func (b *Broker) delete(topic string) {
 	b.t.Helper()
-	Check(b.t, b.direct.deleteTopic(topic))
+	Check(b.t, b.Direct.deleteTopic(topic))
 	Await(b.t, "the deletion of topic "+topic, func() bool {
-		_, err := b.direct.fetch(topic)
+		_, err := b.Direct.fetch(topic)
 		return errors.Is(err, kerr.UnknownTopicOrPartition)
 	})
 }
@@ -72,7 +92,7 @@ func (b *Broker) delete(topic string) {
 func (b *Broker) Committed(topic string) (values []string) {
 	b.t.Helper()
 	Retry(b.t, "the markers in topic "+topic, func() error {
-		batches, err := b.direct.fetch(topic)
+		batches, err := b.Direct.fetch(topic)
 		if err == nil {
 			values, err = committedValues(batches)
 		}

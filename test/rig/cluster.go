@@ -3,60 +3,76 @@ package rig
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
-	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/freeport"
 )
 
-// Cluster is a single gateway, or a quorum of gateways.
+// Cluster is a single kcoord or a quorum.
 type Cluster struct {
 	Nodes []*Node // their ids begin at 1
-	t     testing.TB
+	t     T
 }
 
-func newCluster(b *Broker, nodes int) *Cluster {
-	c := &Cluster{t: b.t}
-	for i := range nodes {
-		n := newNode(b.t, "serve", i+1)
-		n.Settings["upstream"], n.Settings["gateway.listen"] = b.advertised, fmt.Sprint(b.id, "=", freeport.Address())
-		c.Nodes = append(c.Nodes, n)
-	}
-	return c
-}
+// Alone returns the cluster of a single kcoord.
+func Alone(n *Node) *Cluster { return &Cluster{Nodes: []*Node{n}, t: n.t} }
 
-// StartAlone starts a single kcoord.
+// StartAlone starts a single gateway.
 func StartAlone(b *Broker) *Cluster {
 	b.t.Helper()
-	c := newCluster(b, 1)
-	c.Nodes[0].Start()
-	return c
+	n := NewGateway(b, nil)
+	n.Start()
+	return Alone(n)
 }
 
-// NewQuorum returns three nodes that are neither formatted nor started. The settings may be nil.
-func NewQuorum(b *Broker, settings Settings) *Cluster {
-	c := newCluster(b, 3)
-	ports := []string{freeport.Address(), freeport.Address(), freeport.Address()}
-	for i, n := range c.Nodes {
-		maps.Copy(n.Settings, Settings{
-			"quorum.node.id": strconv.Itoa(n.ID), "quorum.listen": ports[i], "quorum.bootstrap.servers": strings.Join(ports, ","),
-			"quorum.fetch.timeout.ms": "1500", // with the default, a busy machine causes elections
-		})
-		maps.Copy(n.Settings, settings)
+// QuorumOf gives nodes their ids, and the settings of a quorum that they lack. It neither formats nor starts them.
+func QuorumOf(nodes ...*Node) *Cluster {
+	ports := make([]string, len(nodes))
+	for i, n := range nodes {
+		ports[i] = cmp.Or(n.Settings["quorum.listen"], freeport.Address())
 	}
-	return c
+	for i, n := range nodes {
+		n.ID = i + 1
+		settings := Settings{
+			"quorum.node.id": strconv.Itoa(n.ID), "quorum.listen": ports[i], "quorum.bootstrap.servers": strings.Join(ports, ","),
+			"quorum.fetch.timeout.ms": "2000", // with the default, a busy machine causes elections
+		}
+		maps.Copy(settings, n.Settings)
+		n.Settings = settings
+	}
+	return &Cluster{Nodes: nodes, t: nodes[0].t}
 }
 
-// StartQuorum grows a quorum from one voter to three, as docs/quorum.md describes.
+// NewQuorum returns three gateways that are neither formatted nor started. The settings may be nil.
+func NewQuorum(b *Broker, settings Settings) *Cluster {
+	return QuorumOf(NewGateway(b, settings), NewGateway(b, settings), NewGateway(b, settings))
+}
+
+// NewSidecars is like NewQuorum, with a sidecar for each broker. Call it before the brokers start.
+func NewSidecars(brokers Brokers, settings Settings) *Cluster {
+	nodes := make([]*Node, len(brokers))
+	for i, b := range brokers {
+		nodes[i] = NewSidecar(b, settings)
+	}
+	return QuorumOf(nodes...)
+}
+
+// StartQuorum starts a quorum of three gateways.
 func StartQuorum(b *Broker, settings Settings) *Cluster {
 	b.t.Helper()
 	c := NewQuorum(b, settings)
+	c.Form()
+	return c
+}
+
+// Form formats and starts the nodes. It grows the quorum from one voter, as docs/quorum.md describes.
+func (c *Cluster) Form() {
+	c.t.Helper()
 	c.Nodes[0].Format("--standalone")
 	c.Nodes[0].Start()
 	for _, n := range c.Nodes[1:] {
@@ -73,7 +89,6 @@ func StartQuorum(b *Broker, settings Settings) *Cluster {
 		})
 	}
 	c.AwaitReplication()
-	return c
 }
 
 // Leader waits until a node coordinates, and returns it.

@@ -1,12 +1,16 @@
 package rig
 
 import (
-	"errors"
-	"fmt"
+	"cmp"
+	"context"
+	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,73 +19,157 @@ import (
 	"github.com/kcoord/kcoord/test/lateproxy"
 )
 
-// kafka is the broker that the tests of a package share.
-var kafka struct {
-	inUse              sync.Mutex
-	process            *exec.Cmd
-	log                transcript
-	direct, advertised string
+// Listener is a listener of a broker.
+type Listener struct {
+	Name, Protocol      string
+	Address, Advertised string
 }
 
-// Kafka returns a real Apache Kafka, behind a proxy that can delay requests. The first call starts it. Tests use it one
-// at a time, because their proxies listen on its advertised address. KAFKA_LIBS must name the folder of Kafka's jars.
+// Brokers is a cluster of Apache Kafka. The ids begin at 1, and broker 1 is also the controller.
+type Brokers []*Broker
+
+// NewBrokers returns brokers that are not started, so that the caller can change their fields. The settings may be nil.
+// Each broker has the listener PLAINTEXT for clients, and INTERNAL for the other brokers and the rig.
+//
+// The brokers do not verify the partitions of transactions, as kcoord requires. A Kafka that is a reference needs
+// transaction.partition.verification.enable=true.
+func NewBrokers(t T, count int, settings Settings) Brokers {
+	t.Helper()
+	brokers := make(Brokers, count)
+	replicas := strconv.Itoa(min(count, 3))
+	var controller string
+	for i := range brokers {
+		b := &Broker{ID: i + 1, ClassPath: Jars(t, KafkaVersion), JVM: slices.Clone(quickJVM), t: t, cluster: brokers}
+		b.Client = b.Listen("PLAINTEXT", "PLAINTEXT")
+		b.Direct = Address(b.Listen("INTERNAL", "PLAINTEXT").Address)
+		roles := "broker"
+		if i == 0 {
+			roles, controller = "broker,controller", b.Listen("CONTROLLER", "PLAINTEXT").Address
+		}
+		b.Settings = Settings{
+			"node.id": strconv.Itoa(b.ID), "process.roles": roles, "log.dirs": t.TempDir(),
+			"controller.quorum.bootstrap.servers":       controller,
+			"controller.listener.names":                 "CONTROLLER",
+			"inter.broker.listener.name":                "INTERNAL",
+			"offsets.topic.replication.factor":          replicas,
+			"transaction.state.log.replication.factor":  replicas,
+			"transaction.state.log.min.isr":             strconv.Itoa(min(count, 2)),
+			"transaction.partition.verification.enable": "false",
+			"log.cleaner.dedupe.buffer.size":            "8388608",
+		}
+		maps.Copy(b.Settings, settings)
+		brokers[i] = b
+	}
+	return brokers
+}
+
+// StartBrokers starts the result of NewBrokers.
+func StartBrokers(t T, count int, settings Settings) Brokers {
+	t.Helper()
+	brokers := NewBrokers(t, count, settings)
+	brokers.Start()
+	return brokers
+}
+
+// Start starts the brokers that do not run, all at once, and waits until they serve clients.
+func (brokers Brokers) Start() {
+	for _, b := range brokers {
+		if !b.Runs() {
+			b.Launch()
+		}
+	}
+	for _, b := range brokers {
+		b.awaitReady()
+	}
+}
+
+// Listen adds a listener on a free port. The caller may change it before the broker starts.
+func (b *Broker) Listen(name, protocol string) *Listener {
+	address := freeport.Address()
+	l := &Listener{Name: name, Protocol: protocol, Address: address, Advertised: address}
+	b.listeners = append(b.listeners, l)
+	return l
+}
+
+// Start starts or restarts the broker, and waits until it serves clients.
+func (b *Broker) Start() { Brokers{b}.Start() }
+
+// Launch is like Start, but does not wait.
+func (b *Broker) Launch() {
+	b.t.Helper()
+	file := WriteProperties(b.t, b.properties())
+	if _, err := os.Stat(filepath.Join(b.Settings["log.dirs"], "meta.properties")); err != nil {
+		b.format(file)
+	}
+	// The test's context ends before its cleanups, which may need the broker.
+	b.Process = Background(b.t, b.String(), java(context.Background(), b.JVM, b.ClassPath, "kafka.Kafka", file))
+}
+
+// Stop shuts the broker down cleanly.
+func (b *Broker) Stop() {
+	b.t.Helper()
+	Check(b.t, b.Signal(syscall.SIGTERM))
+	Await(b.t, b.String()+" to stop", func() bool { return !b.Runs() })
+}
+
+func (b *Broker) properties() Settings {
+	var listeners, advertised, protocols []string
+	if b.ID != 1 {
+		protocols = []string{"CONTROLLER:PLAINTEXT"}
+	}
+	for _, l := range b.listeners {
+		listeners = append(listeners, l.Name+"://"+l.Address)
+		advertised = append(advertised, l.Name+"://"+l.Advertised)
+		protocols = append(protocols, l.Name+":"+l.Protocol)
+	}
+	all := Settings{
+		"listeners": strings.Join(listeners, ","), "advertised.listeners": strings.Join(advertised, ","),
+		"listener.security.protocol.map": strings.Join(protocols, ","),
+	}
+	maps.Copy(all, b.Settings)
+	return all
+}
+
+func (b *Broker) format(file string) {
+	b.t.Helper()
+	mode := "--no-initial-controllers"
+	if b.ID == 1 {
+		mode = "--standalone"
+	}
+	args := []string{"kafka.tools.StorageTool", "format", mode, "-t", cmp.Or(b.ClusterID, "AAAAAAAAAAAAAAAAAAAAAQ"), "-c", file}
+	if out, err := Java(b.t.Context(), b.ClassPath, append(args, b.FormatFlags...)...).CombinedOutput(); err != nil {
+		b.t.Fatalf("formatting %s: %v: %s", b, err, out)
+	}
+}
+
+func (b *Broker) awaitReady() {
+	b.t.Helper()
+	Await(b.t, b.String()+" to start", func() bool {
+		if !b.Runs() {
+			b.t.Fatalf("%s exited during the start", b)
+		}
+		resp, _ := Ask[*kmsg.MetadataResponse](b.Direct, &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{}})
+		return slices.ContainsFunc(resp.Brokers, func(known kmsg.MetadataResponseBroker) bool { return int(known.NodeID) == b.ID })
+	})
+}
+
+var (
+	sharedKafkaInUse sync.Mutex
+	sharedKafka      = sync.OnceValue(func() *Broker {
+		b := NewBrokers(Shared(), 1, nil)[0]
+		b.Client.Advertised = freeport.Address()
+		b.Start()
+		return b
+	})
+)
+
+// Kafka returns the Apache Kafka that the tests of a package share, behind a proxy that can delay requests. The first
+// call starts it. Tests use it one at a time, because their proxies listen on its advertised address.
 func Kafka(t testing.TB) *Broker {
 	t.Helper()
-	kafka.inUse.Lock()
-	t.Cleanup(kafka.inUse.Unlock)
-	Check(t, startKafka())
-	b := &Broker{Proxy: lateproxy.StartAt(t, kafka.advertised, kafka.direct), t: t, id: 1, direct: Address(kafka.direct), advertised: kafka.advertised}
-	Retry(t, "Kafka to start", func() error {
-		if _, err := Ask[*kmsg.ApiVersionsResponse](b.direct, kmsg.NewPtrApiVersionsRequest()); err != nil {
-			return fmt.Errorf("%w; its log:\n%s", err, &kafka.log)
-		}
-		return nil
-	})
+	sharedKafkaInUse.Lock()
+	t.Cleanup(sharedKafkaInUse.Unlock)
+	b := sharedKafka().For(t)
+	b.Proxy = lateproxy.StartAt(t, b.Client.Advertised, b.Client.Address)
 	return b
-}
-
-const kafkaProperties = `process.roles=broker,controller
-node.id=1
-listeners=PLAINTEXT://%[1]s,CONTROLLER://%[3]s
-advertised.listeners=PLAINTEXT://%[2]s,CONTROLLER://%[3]s
-controller.listener.names=CONTROLLER
-controller.quorum.bootstrap.servers=%[3]s
-log.dirs=%[4]s/kafka
-transaction.partition.verification.enable=false
-`
-
-var startKafka = sync.OnceValue(func() error {
-	libs := os.Getenv("KAFKA_LIBS")
-	if libs == "" {
-		return errors.New("KAFKA_LIBS is not set: run scripts/kafka-test.sh")
-	}
-	java := func(args ...string) *exec.Cmd {
-		// Java's optimizing compiler would take one of two cores.
-		options := []string{"-cp", libs + "/*", "-Xmx1g", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"}
-		cmd := exec.Command("java", append(options, args...)...)
-		cmd.Stdout, cmd.Stderr = &kafka.log, &kafka.log
-		return cmd
-	}
-	kafka.direct, kafka.advertised = freeport.Address(), freeport.Address()
-	file := filepath.Join(sharedDir, "kafka.properties")
-	if err := os.WriteFile(file, fmt.Appendf(nil, kafkaProperties, kafka.direct, kafka.advertised, freeport.Address(), sharedDir), 0o600); err != nil {
-		return err
-	}
-	if err := java("kafka.tools.StorageTool", "format", "--standalone", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", file).Run(); err != nil {
-		return fmt.Errorf("formatting Kafka's folder: %w: %s", err, &kafka.log)
-	}
-	cmd := java("kafka.Kafka", file)
-	endWithParent(cmd)
-	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("starting Kafka: %w", err)
-	}
-	kafka.process = cmd
-	return nil
-})
-
-func stopKafka() {
-	if kafka.process != nil {
-		_ = kafka.process.Process.Kill() // it may already have exited
-		_ = kafka.process.Wait()
-	}
 }

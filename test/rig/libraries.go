@@ -34,23 +34,10 @@ func NodeModules(pkg string) (string, error) {
 	return filepath.Join(dir, "node_modules"), err
 }
 
-const javaClientProject = `<project>
-  <modelVersion>4.0.0</modelVersion>
-  <groupId>kcoord</groupId><artifactId>client</artifactId><version>1</version><packaging>pom</packaging>
-  <dependencies>
-    <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-clients</artifactId><version>%s</version></dependency>
-    <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>1.7.36</version></dependency>
-  </dependencies>
-</project>`
-
 // JavaClient returns a class path with a version of Kafka's Java client, without the broker and the tools.
 func JavaClient(version string) (string, error) {
 	dir, err := installOnce("java-"+version, func(dir string) error {
-		project := filepath.Join(dir, "pom.xml")
-		if err := os.WriteFile(project, fmt.Appendf(nil, javaClientProject, version), 0o600); err != nil {
-			return err
-		}
-		return runInstaller("mvn", "-q", "-B", "-f", project, "dependency:copy-dependencies", "-DoutputDirectory="+dir)
+		return fetchJars(dir, version, "kafka-clients")
 	})
 	return filepath.Join(dir, "*"), err
 }
@@ -62,13 +49,17 @@ var installerLocks = map[string]*sync.Mutex{"python": {}, "node": {}, "java": {}
 // gets its name only when it is complete, so an interrupted installation leaves no broken library.
 func installOnce(name string, fill func(dir string) error) (string, error) {
 	language, _, _ := strings.Cut(name, "-")
+	return installInto(filepath.Join("kcoord-clients", name), language, fill)
+}
+
+func installInto(name, language string, fill func(dir string) error) (string, error) {
 	installerLocks[language].Lock()
 	defer installerLocks[language].Unlock()
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
 	}
-	dir := filepath.Join(cache, "kcoord-clients", name)
+	dir := filepath.Join(cache, name)
 	isInstalled := func() bool {
 		_, err := os.Stat(dir)
 		return err == nil

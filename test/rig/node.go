@@ -9,33 +9,65 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"testing"
+	"strings"
 
 	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/internal/launch"
 )
 
-// Settings are kcoord's settings by name.
+// Settings are the settings of kcoord or Kafka, by name.
 type Settings map[string]string
 
 // Node is one kcoord. It keeps its addresses and its data folder across restarts.
 type Node struct {
-	Address  // for Kafka's clients
-	ID       int
-	Settings Settings // changes take effect at the next start
+	Address    // for Kafka's clients
+	ID         int
+	Settings   Settings // changes take effect at the next start
+	Flags      []string // more arguments for a start, such as --properties
+	Env        []string // more variables for a start
+	Executable string   // empty for the current build
 
-	t       testing.TB
+	t       T
 	verb    string // serve or dev
 	process *launch.Process
 	log     transcript
 	logFrom int // where the log of the latest process begins
 }
 
-func newNode(t testing.TB, verb string, id int) *Node {
-	n := &Node{Address: Address(freeport.Address()), ID: id, t: t, verb: verb}
-	n.Settings = Settings{
-		"data": filepath.Join(t.TempDir(), "data"), "listen": string(n.Address), "admin": freeport.Address(), "http": freeport.Address(),
+// NewDev returns a `kcoord dev` that is not started. The settings may be nil.
+func NewDev(t T, settings Settings) *Node { return newNode(t, "dev", settings) }
+
+// NewNode returns a `kcoord serve` that is not started. The settings must name its upstream.
+func NewNode(t T, settings Settings) *Node { return newNode(t, "serve", settings) }
+
+// NewSidecar returns a sidecar that is not started. It listens on the broker's advertised address. If that is still the
+// broker's own, NewSidecar changes it, so the broker must start later.
+func NewSidecar(b *Broker, settings Settings) *Node {
+	if b.Client.Advertised == b.Client.Address {
+		b.Client.Advertised = freeport.Address()
 	}
+	return newNode(b.t, "serve", Settings{"upstream": b.Client.Address, "listen": b.Client.Advertised}, settings)
+}
+
+// NewGateway returns a gateway for all brokers of b's cluster. It is not started.
+func NewGateway(b *Broker, settings Settings) *Node {
+	var upstream, ports []string
+	for _, member := range b.cluster {
+		upstream = append(upstream, member.Client.Advertised)
+		ports = append(ports, fmt.Sprint(member.ID, "=", freeport.Address()))
+	}
+	return newNode(b.t, "serve", Settings{"upstream": strings.Join(upstream, ","), "gateway.listen": strings.Join(ports, ",")}, settings)
+}
+
+func newNode(t T, verb string, layers ...Settings) *Node {
+	n := &Node{ID: 1, t: t, verb: verb}
+	n.Settings = Settings{
+		"data": filepath.Join(t.TempDir(), "data"), "listen": freeport.Address(), "admin": freeport.Address(), "http": freeport.Address(),
+	}
+	for _, settings := range layers {
+		maps.Copy(n.Settings, settings)
+	}
+	n.Address = Address(n.Settings["listen"])
 	t.Cleanup(func() {
 		if n.Kill(); t.Failed() {
 			t.Logf("the log of %s:\n%s", n, &n.log)
@@ -64,13 +96,14 @@ func (n *Node) WithSettings(args ...string) []string {
 // Format runs `kcoord storage format`.
 func (n *Node) Format(flags ...string) {
 	n.t.Helper()
-	MustRun(n.t, append(n.WithSettings("storage", "format", "--cluster-id", "rig"), flags...)...)
+	_, err := run(n.t, n.Executable, append(n.WithSettings("storage", "format", "--cluster-id", "rig"), flags...))
+	Check(n.t, err)
 }
 
 // Admin runs a command that uses the node's admin API.
 func (n *Node) Admin(args ...string) (string, error) {
 	n.t.Helper()
-	return Run(n.t, n.withAdmin(args)...)
+	return run(n.t, n.Executable, n.withAdmin(args))
 }
 
 func (n *Node) withAdmin(args []string) []string {
@@ -86,7 +119,8 @@ func (n *Node) Start() {
 // TryStart is like Start, but returns an error if the node exits.
 func (n *Node) TryStart() (err error) {
 	n.t.Helper()
-	cmd := command(context.Background(), n.t, n.WithSettings(n.verb)...)
+	cmd := command(context.Background(), n.t, n.Executable, append(n.WithSettings(n.verb), n.Flags...))
+	cmd.Env = append(cmd.Env, n.Env...)
 	ctx, cancel := context.WithTimeout(n.t.Context(), patience)
 	defer cancel()
 	n.logFrom = len(n.log.String())
@@ -95,17 +129,13 @@ func (n *Node) TryStart() (err error) {
 }
 
 // Runs reports whether the node's process runs.
-func (n *Node) Runs() bool {
-	if n.process == nil {
-		return false
-	}
-	select {
-	case <-n.process.Exited:
-		return false
-	default:
-		return true
-	}
-}
+func (n *Node) Runs() bool { return n.process != nil && !isClosed(n.process.Exited) }
+
+// PID returns the id of the latest process.
+func (n *Node) PID() int { return n.process.PID() }
+
+// Signal sends a signal to the latest process.
+func (n *Node) Signal(s os.Signal) error { return n.process.Signal(s) }
 
 // Stop shuts the node down cleanly.
 func (n *Node) Stop() {

@@ -1,7 +1,15 @@
 // Package rig runs kcoord and Kafka as real processes, for tests.
 //
-// A test gets a Broker from Dev or Kafka, and puts a Cluster of gateways in front of it with StartAlone or StartQuorum.
-// Processes end with the test, and their logs are shown if it fails. The package's TestMain must call Main.
+// A test gets a Broker from Dev, Kafka or NewBrokers, and puts kcoord in front of it with NewSidecar, NewGateway,
+// NewSidecars or NewQuorum. These functions start nothing, so the test can change fields first:
+//
+//	brokers := rig.NewBrokers(t, 3, nil)
+//	sidecars := rig.NewSidecars(brokers, nil)
+//	brokers.Start()
+//	sidecars.Form()
+//
+// Processes end with the test, and their logs are shown if it fails. TestMain must call Main, and a main function must
+// call Program. Apache Kafka needs Java 17 and Maven.
 //
 // Functions without an error result fail the test. An Address sends each request once. A Cluster retries as a client
 // does, so that an unexpected election fails no test.
@@ -28,36 +36,31 @@ import (
 // patience limits the wait for something that must happen, even on an overloaded machine.
 const patience = 2 * time.Minute
 
-// sharedDir holds the files that outlast a test.
-var sharedDir string
-
-// Main runs the tests of a package. Then it removes the executable and the Kafka broker that they share.
-func Main(m *testing.M) {
-	var err error
-	if sharedDir, err = os.MkdirTemp("", "kcoord-rig-"); err != nil {
-		panic(err)
-	}
-	m.Run()
-	stopKafka()
-	_ = os.RemoveAll(sharedDir)
-}
+// Main runs the tests of a package. Then it removes what they share.
+func Main(m *testing.M) { Program(func(T) { m.Run() }) }
 
 var build = sync.OnceValues(func() (string, error) {
 	if file := os.Getenv("KCOORD_BIN"); file != "" {
 		return file, nil
 	}
-	file := filepath.Join(sharedDir, "kcoord")
+	file := filepath.Join(Shared().TempDir(), "kcoord")
 	return file, launch.Build(file)
 })
 
-// command returns a kcoord command that ignores the settings in the environment.
-func command(ctx context.Context, t testing.TB, args ...string) *exec.Cmd {
+// Executable returns the path of the current build of kcoord.
+func Executable(t T) string {
 	t.Helper()
-	if sharedDir == "" {
-		t.Fatal("TestMain must call rig.Main")
-	}
 	file, err := build()
 	Check(t, err)
+	return file
+}
+
+// command returns a kcoord command that ignores the settings in the environment.
+func command(ctx context.Context, t T, file string, args []string) *exec.Cmd {
+	t.Helper()
+	if file == "" {
+		file = Executable(t)
+	}
 	cmd := exec.CommandContext(ctx, file, args...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "KCOORD_") })
 	endWithParent(cmd)
@@ -65,11 +68,19 @@ func command(ctx context.Context, t testing.TB, args ...string) *exec.Cmd {
 }
 
 // Run runs a kcoord command and returns its output. The error contains the output, too.
-func Run(t testing.TB, args ...string) (string, error) {
+func Run(t T, args ...string) (string, error) {
 	t.Helper()
+	return run(t, "", args)
+}
+
+func run(t T, file string, args []string) (string, error) {
+	t.Helper()
+	if file == "" {
+		file = Executable(t) // the build does not count towards the time limit
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	out, err := command(ctx, t, args...).CombinedOutput()
+	out, err := command(ctx, t, file, args).CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("kcoord %s: %w: %s", strings.Join(args, " "), err, out)
 	}
@@ -77,14 +88,14 @@ func Run(t testing.TB, args ...string) (string, error) {
 }
 
 // MustRun runs a kcoord command that must succeed.
-func MustRun(t testing.TB, args ...string) {
+func MustRun(t T, args ...string) {
 	t.Helper()
 	_, err := Run(t, args...)
 	Check(t, err)
 }
 
 // Check ends the test if err is not nil.
-func Check(t testing.TB, err error) {
+func Check(t T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -92,7 +103,7 @@ func Check(t testing.TB, err error) {
 }
 
 // Retry repeats a function until it succeeds. The goal completes the words "waited for".
-func Retry(t testing.TB, goal string, try func() error) {
+func Retry(t T, goal string, try func() error) {
 	t.Helper()
 	tick := time.Tick(20 * time.Millisecond)
 	for began := time.Now(); ; <-tick {
@@ -107,7 +118,7 @@ func Retry(t testing.TB, goal string, try func() error) {
 }
 
 // Await waits until a condition holds. The goal completes the words "waited for".
-func Await(t testing.TB, goal string, holds func() bool) {
+func Await(t T, goal string, holds func() bool) {
 	t.Helper()
 	Retry(t, goal, func() error {
 		if !holds() {

@@ -14,7 +14,7 @@ import (
 func (n *Node) Prompt(args ...string) (answer func(line string) string) {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(n.t.Context(), 2*patience)
-	cmd := command(ctx, n.t, n.withAdmin(args)...)
+	cmd := command(ctx, n.t, n.Executable, n.withAdmin(args))
 	terminal, err := pty.Start(cmd)
 	n.t.Cleanup(cancel)
 	Check(n.t, err)

@@ -1,0 +1,97 @@
+package rig
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// KafkaVersion is the release of Apache Kafka that is the reference.
+const KafkaVersion = "4.4.0"
+
+var (
+	// quickJVM starts with little CPU. Java's optimizing compiler would take one of two cores.
+	quickJVM = []string{"-Xmx1g", "-Xms128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"}
+
+	// ProductionJVM has the options of Kafka's start script. Benchmarks assign it to Broker.JVM.
+	ProductionJVM = []string{
+		"-server", "-Xmx1g", "-Xms1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+		"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true",
+	}
+)
+
+// Jars returns a class path with the broker, the tools and the client of a Kafka version, and with more artifacts such
+// as kafka-streams. The first call fetches them into the user's cache with Maven.
+func Jars(t T, version string, more ...string) string {
+	t.Helper()
+	folder := filepath.Join("kcoord-kafka", strings.Join(append([]string{"libs-" + version}, more...), "+"))
+	dir, err := installInto(folder, "java", func(dir string) error {
+		return fetchJars(dir, version, append([]string{"kafka_2.13", "kafka-tools"}, more...)...)
+	})
+	Check(t, err)
+	return filepath.Join(dir, "*")
+}
+
+const (
+	mavenProject = `<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>kcoord</groupId><artifactId>jars</artifactId><version>1</version><packaging>pom</packaging>
+  <dependencies>%s</dependencies>
+</project>`
+	mavenDependency = `<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version></dependency>`
+)
+
+func fetchJars(dir, version string, artifacts ...string) error {
+	var dependencies []byte
+	for _, artifact := range artifacts {
+		dependencies = fmt.Appendf(dependencies, mavenDependency, "org.apache.kafka", artifact, version)
+	}
+	dependencies = fmt.Appendf(dependencies, mavenDependency, "org.slf4j", "slf4j-simple", "1.7.36")
+	project := filepath.Join(dir, "pom.xml")
+	if err := os.WriteFile(project, fmt.Appendf(nil, mavenProject, dependencies), 0o600); err != nil {
+		return err
+	}
+	return runInstaller("mvn", "-q", "-B", "-f", project, "dependency:copy-dependencies", "-DoutputDirectory="+dir)
+}
+
+// Java returns a command that runs a class or a source file. The arguments may begin with options for the JVM.
+func Java(ctx context.Context, classPath string, args ...string) *exec.Cmd {
+	return java(ctx, quickJVM, classPath, args...)
+}
+
+func java(ctx context.Context, options []string, classPath string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "java",
+		slices.Concat([]string{"-cp", classPath, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"}, options, args)...)
+	endWithParent(cmd)
+	return cmd
+}
+
+// Tool runs one of Kafka's classes and returns its output. The error contains the output, too.
+func Tool(t T, class string, args ...string) (string, error) {
+	t.Helper()
+	jars := Jars(t, KafkaVersion)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	out, err := Java(ctx, jars, append([]string{class}, args...)...).CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("%s %s: %w: %s", class, strings.Join(args, " "), err, out)
+	}
+	return string(out), err
+}
+
+// WriteProperties writes settings to a temporary file in Java's format, and returns its path.
+func WriteProperties(t T, settings Settings) string {
+	t.Helper()
+	escape := strings.NewReplacer(`\`, `\\`, "\n", `\n`)
+	var text []byte
+	for name, value := range settings {
+		text = fmt.Appendf(text, "%s=%s\n", name, escape.Replace(value))
+	}
+	file := filepath.Join(t.TempDir(), "settings.properties")
+	Check(t, os.WriteFile(file, text, 0o600))
+	return file
+}
