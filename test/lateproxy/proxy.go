@@ -25,10 +25,12 @@ type Proxy struct {
 	l  net.Listener
 	to string
 
-	done  sync.WaitGroup
-	mu    sync.Mutex
-	conns []net.Conn
-	next  []*Request // the requests that must still be held back
+	done      sync.WaitGroup
+	mu        sync.Mutex
+	conns     []*connection // the open ones
+	next      []*Request    // the requests that must still be held back
+	delays    []*Delay
+	isBlocked bool
 
 	stall atomic.Pointer[Stall]
 }
@@ -50,11 +52,7 @@ func StartAt(t testing.TB, at, to string) *Proxy {
 	p.done.Go(p.accept)
 	t.Cleanup(func() {
 		l.Close()
-		p.mu.Lock()
-		for _, nc := range p.conns {
-			nc.Close()
-		}
-		p.mu.Unlock()
+		p.Block()
 		p.done.Wait()
 	})
 	return p
@@ -77,22 +75,28 @@ func (p *Proxy) Dial(network, addr string) (net.Conn, error) {
 type Request struct {
 	t      testing.TB
 	key    int16
-	held   chan struct{} // closed when the proxy has received the request and has broken the sender's connection
+	breaks bool          // the proxy closes the sender's connection
+	held   chan struct{} // closed when the proxy holds the request
 	frame  []byte
 	server net.Conn
 	over   chan struct{} // closed when the server has answered the request, or closed the connection
 }
 
-// Hold delays the next request with this API key.
-func (p *Proxy) Hold(key int16) *Request {
-	r := &Request{t: p.t, key: key, held: make(chan struct{}), over: make(chan struct{})}
+// Hold delays the next request with this API key, and breaks the sender's connection.
+func (p *Proxy) Hold(key int16) *Request { return p.hold(key, true) }
+
+// HoldSilently is like Hold, but lets the sender wait for a response that never comes.
+func (p *Proxy) HoldSilently(key int16) *Request { return p.hold(key, false) }
+
+func (p *Proxy) hold(key int16, breaks bool) *Request {
+	r := &Request{t: p.t, key: key, breaks: breaks, held: make(chan struct{}), over: make(chan struct{})}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.next = append(p.next, r)
 	return r
 }
 
-// Held waits until the proxy has received the request and has broken the sender's connection.
+// Held waits until the proxy has received the request. After Hold, the sender's connection is then broken.
 func (r *Request) Held() {
 	r.t.Helper()
 	r.await(r.held, "no request of API %d was sent")
@@ -139,19 +143,34 @@ func (p *Proxy) accept() {
 			client.Close()
 			continue
 		}
-		p.mu.Lock()
-		p.conns = append(p.conns, client, server)
-		p.mu.Unlock()
-		c := &connection{client: client, server: server}
-		p.done.Go(func() { c.requests(p) })
-		p.done.Go(c.responses)
+		p.done.Go(func() { p.serve(&connection{client: client, server: server}) })
 	}
+}
+
+func (p *Proxy) serve(c *connection) {
+	p.mu.Lock()
+	p.conns = append(p.conns, c)
+	if p.isBlocked {
+		c.close()
+	}
+	p.mu.Unlock()
+	p.done.Go(func() { c.requests(p) })
+	c.responses()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.conns = slices.DeleteFunc(p.conns, func(other *connection) bool { return other == c })
 }
 
 // connection joins a client's connection to the proxy and the proxy's connection to the server.
 type connection struct {
 	client, server net.Conn
-	late           atomic.Pointer[Request] // the request that was held back
+	late           atomic.Pointer[Request]      // the request that was held back
+	untilCut       atomic.Pointer[atomic.Int64] // bytes that may still pass; nil: all
+}
+
+func (c *connection) close() {
+	c.client.Close()
+	c.server.Close()
 }
 
 // requests forwards requests until one is held back, or the client has sent its last one.
@@ -164,11 +183,14 @@ func (c *connection) requests(p *Proxy) {
 		if r := p.take(frame); r != nil {
 			r.frame, r.server = frame, c.server
 			c.late.Store(r)
-			c.client.Close()
+			if r.breaks {
+				c.client.Close()
+			}
 			close(r.held)
 			return
 		}
-		if _, err := c.server.Write(frame); err != nil {
+		p.delay(c, frame)
+		if err := c.write(c.server, frame); err != nil {
 			break
 		}
 	}
@@ -190,8 +212,7 @@ func (p *Proxy) take(frame []byte) *Request {
 
 // responses forwards responses until the server closes the connection, or has answered the late request.
 func (c *connection) responses() {
-	defer c.client.Close()
-	defer c.server.Close()
+	defer c.close()
 	for {
 		frame, err := readFrame(c.server)
 		// The late request is over when its response arrives, which has the same correlation id, or when the server
@@ -203,7 +224,7 @@ func (c *connection) responses() {
 		if err != nil {
 			return
 		}
-		_, _ = c.client.Write(frame) // the client may have disconnected before the response
+		_ = c.write(c.client, frame) // the client may have disconnected before the response
 	}
 }
 
