@@ -1,0 +1,109 @@
+package txnworker
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// patience limits the wait for the broker and for the last markers, even on an overloaded machine.
+const patience = 90 * time.Second
+
+// Topic is an existing topic, and the address of a broker that faults do not hit.
+type Topic struct {
+	Broker, Name string
+	Partitions   int32
+}
+
+func (t Topic) connect(options ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(append(options, kgo.SeedBrokers(t.Broker), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.MetadataMinAge(250*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
+}
+
+func (t Topic) appendToAll(client *kgo.Client, value string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	var records []*kgo.Record
+	for partition := range t.Partitions {
+		records = append(records, &kgo.Record{Topic: t.Name, Partition: partition, Value: []byte(value)})
+	}
+	if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		return fmt.Errorf("writing to topic %s: %w", t.Name, err)
+	}
+	return nil
+}
+
+// Feed appends a record to each partition at an interval, until ctx ends. It returns how often it did so.
+func (t Topic) Feed(ctx context.Context, interval time.Duration) (count int64, err error) {
+	client, err := t.connect()
+	if err != nil {
+		return 0, err
+	}
+	defer client.Close()
+	for tick := time.Tick(interval); ctx.Err() == nil; <-tick {
+		if err := t.appendToAll(client, "input"); err != nil {
+			return count, err
+		}
+		count++
+	}
+	return count, nil
+}
+
+// ReadCommitted waits until the open transactions have ended, and returns the committed values of each partition. It
+// appends a last record to each partition and reads up to it. A hanging transaction hides that record.
+func (t Topic) ReadCommitted(ctx context.Context) ([][]string, error) {
+	client, err := t.connect(kgo.ConsumeTopics(t.Name), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(500*time.Millisecond))
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	const endPrefix = "end of read "
+	end := endPrefix + rand.Text()
+	if err := t.appendToAll(client, end); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	values := make([][]string, t.Partitions)
+	for open := t.Partitions; open > 0; {
+		fetches := client.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return nil, fmt.Errorf("a transaction may hang in %d partitions of topic %s: %w", open, t.Name, err)
+		}
+		for r := range fetches.RecordsAll() {
+			if value := string(r.Value); value == end {
+				open--
+			} else if !strings.HasPrefix(value, endPrefix) {
+				values[r.Partition] = append(values[r.Partition], value)
+			}
+		}
+	}
+	return values, nil
+}
+
+// Check verifies that the topic has one copy of each input record, in order, and that no transaction hangs. It takes
+// the end offset of each partition of the input. The workers must have stopped.
+func (t Topic) Check(ctx context.Context, ends []int64) error {
+	partitions, err := t.ReadCommitted(ctx)
+	for partition, values := range partitions {
+		err = errors.Join(err, checkCopies(int32(partition), values, ends[partition]))
+	}
+	return err
+}
+
+func checkCopies(partition int32, values []string, end int64) error {
+	for i, value := range values {
+		if !strings.HasPrefix(value, origin(partition, int64(i))) {
+			return fmt.Errorf("partition %d of the output: expected the copy of offset %d, but found %q after %q", partition, i, value, values[max(0, i-3):i])
+		}
+	}
+	if int64(len(values)) != end {
+		return fmt.Errorf("partition %d of the output: %d copies of %d records", partition, len(values), end)
+	}
+	return nil
+}
