@@ -3,10 +3,12 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -29,6 +31,7 @@ type command struct {
 	Addr   string
 	Groups int    // number of good groups
 	Only   string // regular expression for the faults
+	Seed   uint64
 }
 
 // report tells how often each fault has occurred so far. The process sends one after each command.
@@ -50,7 +53,9 @@ type fault struct {
 // badRun is a phase in which the bad clients are active.
 type badRun struct {
 	command
-	tally *counters
+	tally  *counters
+	number int           // differs between phases
+	random *rand.ChaCha8 // each client has a copy of the badRun with its own source
 }
 
 // counters counts the faults of all phases.
@@ -74,7 +79,7 @@ func misbehave(ctx context.Context, in io.Reader, out io.Writer) error {
 	}
 	stop := func() {}
 	defer func() { stop() }()
-	for {
+	for phases := 0; ; {
 		var o command
 		if err := commands.Decode(&o); errors.Is(err, io.EOF) {
 			return nil
@@ -86,7 +91,8 @@ func misbehave(ctx context.Context, in io.Reader, out io.Writer) error {
 			stop = func() {}
 		}
 		if o.Addr != "" {
-			stop = (&badRun{o, done}).start(ctx)
+			phases++
+			stop = (&badRun{command: o, tally: done, number: phases}).start(ctx)
 		}
 		if err := reports.Encode(done.report()); err != nil {
 			return err
@@ -128,7 +134,9 @@ func (b *badRun) start(ctx context.Context) (stop func()) {
 		}
 		n := b.tally.counter(h.name)
 		for client := range h.clients {
-			all.Go(func() { b.repeat(ctx, h, client, n) })
+			own := *b
+			own.random = rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, b.Seed, b.number, h.name, client)))
+			all.Go(func() { own.repeat(ctx, h, client, n) })
 		}
 	}
 	return func() { cancel(); all.Wait() }
@@ -193,14 +201,15 @@ type badClients struct {
 	out      *json.Decoder
 }
 
-func startBadClients() (*badClients, error) {
+func startBadClients(isTimed bool) (*badClients, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	// The bad clients get the lowest priority, because real ones run on other machines and do not take CPU time from
-	// kcoord.
-	g := &badClients{cmd: exec.Command("nice", "-n", "39", self, "-role", "bad")}
+	g := &badClients{cmd: exec.Command(self, "-role", "bad")}
+	if isTimed { // real clients run on other machines, and do not take CPU time from kcoord
+		g.cmd = exec.Command("nice", append([]string{"-n", "39"}, g.cmd.Args...)...)
+	}
 	g.cmd.Env = append(os.Environ(), "SOAK_ROLE=bad") // for TestMain, because the test's binary has no flag -role
 	g.cmd.Stderr = os.Stderr
 	if g.in, err = g.cmd.StdinPipe(); err != nil {

@@ -1,7 +1,9 @@
 // Command soak checks that kcoord can run under load for a long time. Well-behaved clients send requests at a fixed
 // rate. In every third phase, bad clients connect to the same kcoord and misbehave in every known way.
 //
-//	soak -kcoord BINARY [-duration 10m] [-connections 10000] [-groups 1000] [-offsets 100000]
+//	go run ./test/soak [-duration 10m] [-connections 10000] [-groups 1000] [-offsets 100000] [-seed N]
+//
+// A run takes some minutes longer than its duration. It compares latencies, so nothing else may run on the machine.
 //
 // # Processes
 //

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/binary"
 	"io"
 	"net"
@@ -135,19 +134,19 @@ func header(key, version uint16) func(context.Context, *badRun, int) error {
 	return bytesAndRead(framed(append(b, 0, 0, 0, 1, 0, 0)))
 }
 
-func random(n int) []byte {
-	b := make([]byte, n)
-	_, _ = rand.Read(b) // this never fails
-	return b
+func (b *badRun) randomBytes(n int) []byte {
+	bytes := make([]byte, n)
+	_, _ = b.random.Read(bytes) // this never fails
+	return bytes
 }
 
 func garbage(ctx context.Context, b *badRun, _ int) error {
-	return bytesAndRead(random(4096))(ctx, b, 0)
+	return bytesAndRead(b.randomBytes(4096))(ctx, b, 0)
 }
 
 // garbageBody sends garbage behind the valid header of one of kcoord's APIs.
 func garbageBody(ctx context.Context, b *badRun, _ int) error {
-	r := random(300)
+	r := b.randomBytes(300)
 	key := []uint16{8, 9, 10, 11, 12, 13, 14, 15, 16, 22, 24, 25, 26, 28, 42, 47}[r[0]%16]
 	head := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(nil, key), 2)
 	return bytesAndRead(framed(append(append(head, 0, 0, 0, 1, 0, 1, 'x'), r...)))(ctx, b, 0)

@@ -140,7 +140,7 @@ func hugeMetadata(ctx context.Context, b *badRun, client int) error {
 
 func commitUnknownTopics(ctx context.Context, b *badRun, _ int) error {
 	return b.repeatOn(ctx, 50, 100*time.Millisecond, func(w *rawclient.Conn, _ int) error {
-		topic := fmt.Sprintf("not-there-%x", random(8))
+		topic := fmt.Sprintf("not-there-%x", b.randomBytes(8))
 		_, err := rawclient.Do(w, rawclient.CommitRequest("lost", "", -1, topic, 0, 1, 1, nil), kmsg.NewPtrOffsetCommitResponse())
 		return err
 	})

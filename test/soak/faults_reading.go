@@ -168,7 +168,7 @@ func halfProduce(ctx context.Context, b *badRun, _ int) error {
 }
 
 func produceGarbage(ctx context.Context, b *badRun, _ int) error {
-	return bytesAndRead(framed(append([]byte{0, 0, 0, 9, 0, 0, 0, 1, 0, 1, 'x', 0, 0, 0, 1}, random(1000)...)))(ctx, b, 0)
+	return bytesAndRead(framed(append([]byte{0, 0, 0, 9, 0, 0, 0, 1, 0, 1, 'x', 0, 0, 0, 1}, b.randomBytes(1000)...)))(ctx, b, 0)
 }
 
 // produceRequest returns a request with one batch of one record.

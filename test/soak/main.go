@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/signal"
 	"regexp"
@@ -16,7 +17,7 @@ type plan struct {
 	kcoord   string
 	upstream string // a real broker instead of kfake; the topic must exist there
 	duration time.Duration
-	rounds   int // rounds of three phases each
+	rounds   int
 	listen   string
 
 	connections, groups, offsets            int
@@ -26,12 +27,17 @@ type plan struct {
 	within float64 // allowed relative increase of p99; with 0, any increase is allowed
 	each   bool    // one round for each fault, instead of all faults in each round
 	keep   bool    // keep the folder
+	seed   uint64
+
+	// isTimed adds the checks that depend on the machine's speed, and the two phases of a round that only they need.
+	isTimed bool
 }
 
 func main() {
-	p := plan{}
+	p := plan{isTimed: true}
 	role := flag.String("role", "", "bad: run as the process of the bad clients")
-	flag.StringVar(&p.kcoord, "kcoord", "kcoord", "binary of kcoord")
+	flag.StringVar(&p.kcoord, "kcoord", "", "binary of kcoord; empty: build it")
+	flag.Uint64Var(&p.seed, "seed", rand.Uint64N(1e6), "repeats the bytes that the bad clients send, but not their timing")
 	flag.StringVar(&p.upstream, "upstream", "", "broker behind kcoord, instead of an embedded one")
 	flag.StringVar(&p.listen, "listen", "127.0.0.1:0", "address for kcoord to listen on")
 	flag.DurationVar(&p.duration, "duration", 10*time.Minute, "duration of all phases together")
@@ -68,11 +74,18 @@ func (p *plan) check() error {
 		return fmt.Errorf("%d connections cannot be divided equally among %d groups", p.connections, p.groups)
 	case p.offsets < p.connections || p.offsets%p.connections != 0:
 		return fmt.Errorf("%d offsets cannot be divided equally among %d members", p.offsets, p.connections)
-	case p.rounds < 1:
-		return fmt.Errorf("%d rounds: use at least one", p.rounds)
+	case p.rounds < 2:
+		return fmt.Errorf("%d rounds: use at least two, so that the heap can be compared", p.rounds)
 	}
 	if _, err := regexp.Compile(p.only); err != nil {
 		return fmt.Errorf("-only: %w", err)
+	}
+	if len(p.faults()) < 2 {
+		return fmt.Errorf("-only %q matches fewer than two faults: leave out -each", p.only)
+	}
+	var files syscall.Rlimit
+	if need := uint64(p.connections + 3*p.groups); syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil && files.Cur < need {
+		return fmt.Errorf("this run needs %d open files, but the limit is %d: raise it with ulimit -n", need, files.Cur)
 	}
 	return nil
 }

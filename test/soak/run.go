@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kcoord/kcoord/internal/launch"
 	"github.com/kcoord/kcoord/internal/rawclient"
 )
 
@@ -69,7 +70,14 @@ func soak(ctx context.Context, p plan) (err error) {
 			err = os.RemoveAll(folder)
 		}
 	}()
-	bad, err := startBadClients()
+	fmt.Println("seed", p.seed)
+	if p.kcoord == "" {
+		p.kcoord = filepath.Join(folder, "binary")
+		if err := launch.Build(p.kcoord); err != nil {
+			return err
+		}
+	}
+	bad, err := startBadClients(p.isTimed)
 	if err != nil {
 		return err
 	}
@@ -129,6 +137,9 @@ func (r *run) all(ctx context.Context) (err error) {
 func (r *run) runPhases(ctx context.Context) (phases []phase, err error) {
 	for _, only := range r.faults() {
 		for with := range placements {
+			if with != atServer && !r.isTimed {
+				continue
+			}
 			ph, err := r.phase(ctx, with, only)
 			if err != nil {
 				return nil, err
@@ -149,7 +160,7 @@ const (
 // end stops kcoord while all clients are active, including the bad ones.
 func (r *run) end(ctx context.Context) error {
 	s := r.server
-	begun := r.bad.begin(ctx, command{Addr: s.Kafka, Groups: r.groups, Only: r.only})
+	begun := r.bad.begin(ctx, command{Addr: s.Kafka, Groups: r.groups, Seed: r.seed, Only: r.only})
 	r.goodClients.ending.Store(true)
 	began := time.Now()
 	err := s.Stop(rawclient.ResponseTimeout)
@@ -158,7 +169,7 @@ func (r *run) end(ctx context.Context) error {
 	switch {
 	case err != nil:
 		err = fmt.Errorf("soak: kcoord did not exit cleanly (see %s): %w", s.log, err)
-	case took > drainFor+extraTime:
+	case r.isTimed && took > drainFor+extraTime:
 		err = fmt.Errorf("soak: kcoord took %s to exit", took)
 	}
 	return errors.Join(begun, err)
@@ -208,7 +219,7 @@ func (r *run) phase(ctx context.Context, with placement, only string) (ph phase,
 	}
 	if with != calm {
 		at := [placements]*server{atDecoy: r.decoy.server, atServer: s}[with]
-		if err := r.bad.begin(ctx, command{Addr: at.Kafka, Groups: r.groups, Only: only}); err != nil {
+		if err := r.bad.begin(ctx, command{Addr: at.Kafka, Groups: r.groups, Seed: r.seed, Only: only}); err != nil {
 			return ph, err
 		}
 	}

@@ -4,11 +4,8 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"testing"
 	"time"
-
-	"github.com/kcoord/kcoord/internal/launch"
 )
 
 func TestMain(m *testing.M) {
@@ -22,17 +19,13 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestSoak runs soak for a short time, with every fault at least once. It checks errors and leaks, but not latencies.
+// TestSoak runs soak for a short time, with every fault at least once. It checks errors and leaks, but no times.
 func TestSoak(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes half a minute")
 	}
-	kcoord := filepath.Join(t.TempDir(), "kcoord")
-	if err := launch.Build(kcoord); err != nil {
-		t.Fatal(err)
-	}
 	err := soak(t.Context(), plan{
-		kcoord: kcoord, listen: "127.0.0.1:0", duration: 2 * time.Second, rounds: 1, connections: 100, groups: 10, offsets: 1000,
+		seed: 1, listen: "127.0.0.1:0", duration: 6 * time.Second, rounds: 2, connections: 100, groups: 10, offsets: 1000,
 		heartbeatEvery: time.Second, commitEvery: time.Second, fetchEvery: time.Second,
 	})
 	if err != nil {

@@ -11,7 +11,10 @@ import (
 
 // verdict compares the p99 latencies with and without bad clients, and the memory of early and late phases.
 func (p plan) verdict(w io.Writer, phases []phase) error {
-	return errors.Join(p.latency(w, phases), memory(w, phases))
+	if !p.isTimed {
+		return memory(w, phases)
+	}
+	return errors.Join(p.latency(w, phases), memory(w, phases[atServer:]))
 }
 
 // latency compares the p99 latency of each phase with that of the calm phase in the same round, and takes the median
@@ -44,14 +47,10 @@ func (p plan) latency(w io.Writer, phases []phase) (err error) {
 	return err
 }
 
-// memory compares the heap of early and late phases, measured after garbage collections. It ignores the first round, in
-// which pools and caches fill up.
+// memory compares the heap of early and late phases, measured after garbage collections. The first phase must have bad
+// clients, so that pools and caches have filled up.
 func memory(w io.Writer, phases []phase) error {
-	const round = int(placements)
-	third := len(phases) / 3
-	if third < 2 {
-		return nil
-	}
+	third := max(1, len(phases)/3)
 	heap := func(of []phase) float64 {
 		var all []float64
 		for _, ph := range of {
@@ -59,10 +58,10 @@ func memory(w io.Writer, phases []phase) error {
 		}
 		return quantile.Median(all)
 	}
-	early, late := heap(phases[round:round+third]), heap(phases[len(phases)-third:])
+	early, late := heap(phases[:third]), heap(phases[len(phases)-third:])
 	fmt.Fprintf(w, "heap after a garbage collection: %.1f MB early, %.1f MB late; RSS at the end: %.0f MB\n", early, late, phases[len(phases)-1].peak.rss)
 	const more = 1.1
-	if late > early*more+4 {
+	if late > early*more+2 {
 		return fmt.Errorf("soak: a leak: the heap grew from %.1f MB to %.1f MB", early, late)
 	}
 	return nil
