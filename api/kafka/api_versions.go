@@ -5,8 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/kafka/wire"
@@ -23,65 +25,65 @@ const maxBrokerWait = time.Second
 // that both kcoord and the broker support. Until the broker has answered once, kcoord announces all APIs that it can
 // forward. Clients would give up if the response did not contain Metadata. If kcoord cannot forward a later request, it
 // closes the connection, and clients try again.
-func (k *call) apiVersions(body []byte) error {
-	a := k.api
-	if k.version > a.max || k.version < a.min {
-		k.version = 0
+func (c *conn) apiVersions(k *call.Call, body []byte) error {
+	a := k.API
+	if k.Version > a.Max || k.Version < a.Min {
+		k.Version = 0
 		resp := kmsg.NewPtrApiVersionsResponse()
-		resp.ErrorCode = codeUnsupportedVersion
-		resp.ApiKeys = append(resp.ApiKeys, apiRange(a.key, a.min, a.max))
-		k.completeWith(resp)
+		resp.ErrorCode = kerr.UnsupportedVersion.Code
+		resp.ApiKeys = append(resp.ApiKeys, apiRange(a.Key, a.Min, a.Max))
+		k.CompleteWith(resp)
 		return nil
 	}
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version = k.version
+	req.Version = k.Version
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
-	if code := k.checkClient(req); code != 0 {
+	if code := c.checkClient(k, req); code != 0 {
 		resp := kmsg.NewPtrApiVersionsResponse()
 		resp.ErrorCode = code
-		k.countError(code)
-		k.completeWith(resp)
+		k.CountError(code)
+		k.CompleteWith(resp)
 		return nil
 	}
-	k.c.setSoftware(req)
-	k.c.needsStandbys.Store(needsStandbys(req.ClientSoftwareName))
-	up := k.c.srv.o.Upstream
+	c.setSoftware(req)
+	c.needsStandbys.Store(needsStandbys(req.ClientSoftwareName))
+	up := c.srv.o.Upstream
 	if up.Versions() == nil {
 		wait := time.NewTimer(maxBrokerWait)
 		defer wait.Stop()
 		select {
 		case <-up.Ready():
 		case <-wait.C:
-		case <-k.c.done:
+		case <-c.done:
 		}
 	}
-	k.respond = apiVersionsResponse
-	if req.ClientSoftwareName == upstream.SoftwareName && k.version >= 3 {
-		k.respond = apiVersionsWithInstance
+	k.Respond = apiVersionsResponse
+	if req.ClientSoftwareName == upstream.SoftwareName && k.Version >= 3 {
+		k.Respond = c.apiVersionsWithInstance
 	}
-	k.complete(k.c.withoutDenied(k.c.announcement()), nil)
+	k.Complete(c.withoutDenied(c.announcement()), nil)
 	return nil
 }
 
 // checkClient refuses invalid software names (version 3) and clients that expect another broker (version 5, KIP-1242).
-func (k *call) checkClient(req *kmsg.ApiVersionsRequest) int16 {
-	if k.version >= 3 && !(softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)) {
-		return codeInvalidRequest
+func (c *conn) checkClient(k *call.Call, req *kmsg.ApiVersionsRequest) int16 {
+	if k.Version >= 3 && !(softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)) {
+		return kerr.InvalidRequest.Code
 	}
-	if k.version < 5 {
+	if k.Version < 5 {
 		return 0
 	}
 	hasCluster, hasNode := req.ClusterID != nil, req.NodeID != -1
-	cluster, known := k.c.srv.o.Upstream.Cluster()
+	cluster, known := c.srv.o.Upstream.Cluster()
 	switch {
 	case hasCluster != hasNode:
-		return codeInvalidRequest
+		return kerr.InvalidRequest.Code
 	case !hasCluster || !known:
 		return 0
-	case *req.ClusterID != cluster.ID || !k.c.isBroker(req.NodeID, cluster.NodeID):
-		return codeRebootstrap
+	case *req.ClusterID != cluster.ID || !c.isBroker(req.NodeID, cluster.NodeID):
+		return kerr.RebootstrapRequired.Code
 	}
 	return 0
 }
@@ -131,15 +133,15 @@ func (c *conn) announcement() *announcement {
 func (c *conn) brokerVersions() *kmsg.ApiVersionsResponse {
 	up := c.srv.o.Upstream
 	if n := up.Node(c.port.node); n != nil {
-		return n.Versions(c.context())
+		return n.Versions(c.Context())
 	}
 	return up.Versions()
 }
 
 // apiVersionsResponse copies the shared response, because each client gets it in the version of its request.
-func apiVersionsResponse(k *call, resp group.Response, _ error) kmsg.Response {
+func apiVersionsResponse(k *call.Call, resp group.Response, _ error) kmsg.Response {
 	out := resp.(*announcement).resp
-	if k.version < 4 { // in these versions, clients cannot read a MinVersion of 0 (KAFKA-17011)
+	if k.Version < 4 { // in these versions, clients cannot read a MinVersion of 0 (KAFKA-17011)
 		out.SupportedFeatures = slices.DeleteFunc(slices.Clone(out.SupportedFeatures), func(f kmsg.ApiVersionsResponseSupportedFeature) bool {
 			return f.MinVersion == 0
 		})
@@ -148,15 +150,15 @@ func apiVersionsResponse(k *call, resp group.Response, _ error) kmsg.Response {
 }
 
 // apiVersionsWithInstance adds the id of this kcoord process to the response. Only other kcoord processes get it.
-func apiVersionsWithInstance(k *call, resp group.Response, err error) kmsg.Response {
+func (c *conn) apiVersionsWithInstance(k *call.Call, resp group.Response, err error) kmsg.Response {
 	out := apiVersionsResponse(k, resp, err)
-	upstream.SetInstance(out.(*kmsg.ApiVersionsResponse), k.c.srv.o.Instance)
+	upstream.SetInstance(out.(*kmsg.ApiVersionsResponse), c.srv.o.Instance)
 	return out
 }
 
 // newAnnouncement combines the APIs that kcoord serves with those of the broker. brokerResponse is nil until the broker
 // has answered.
-func newAnnouncement(apis []api, brokerResponse *kmsg.ApiVersionsResponse, transactionVersion int16) *announcement {
+func newAnnouncement(apis []call.API, brokerResponse *kmsg.ApiVersionsResponse, transactionVersion int16) *announcement {
 	a := &announcement{brokerResponse: brokerResponse, resp: kmsg.NewApiVersionsResponse()}
 	brokerAPIs := map[int16]kmsg.ApiVersionsResponseApiKey{}
 	if brokerResponse != nil {
@@ -166,23 +168,23 @@ func newAnnouncement(apis []api, brokerResponse *kmsg.ApiVersionsResponse, trans
 	}
 	for i := range apis {
 		l := &apis[i]
-		minVersion, maxVersion := l.min, l.max
-		if v, ok := brokerAPIs[l.key]; !l.isLocal() && brokerResponse != nil {
+		minVersion, maxVersion := l.Min, l.Max
+		if v, ok := brokerAPIs[l.Key.Int16()]; !l.IsLocal() && brokerResponse != nil {
 			if !ok {
 				continue
 			}
 			maxVersion = min(maxVersion, v.MaxVersion)
-			if v.MinVersion > l.current { // otherwise kcoord can translate the earlier versions
+			if v.MinVersion > l.Current { // otherwise kcoord can translate the earlier versions
 				minVersion = max(minVersion, v.MinVersion)
 			}
-		} else if !l.isLocal() && l.optional {
+		} else if !l.IsLocal() && l.Optional {
 			continue
 		}
-		if l.key == 0 && transactionVersion < 2 {
+		if l.Key == kmsg.Produce && transactionVersion < 2 {
 			maxVersion = min(maxVersion, proxy.MaxProduceOfTV1)
 		}
-		if minVersion <= maxVersion && !l.unannounced {
-			a.resp.ApiKeys = append(a.resp.ApiKeys, apiRange(l.key, minVersion, maxVersion))
+		if minVersion <= maxVersion && !l.Unannounced {
+			a.resp.ApiKeys = append(a.resp.ApiKeys, apiRange(l.Key, minVersion, maxVersion))
 		}
 	}
 	return a
@@ -213,8 +215,8 @@ func (a *announcement) hideFromJava() {
 	}
 }
 
-func apiRange(key, minVersion, maxVersion int16) kmsg.ApiVersionsResponseApiKey {
+func apiRange(key kmsg.Key, minVersion, maxVersion int16) kmsg.ApiVersionsResponseApiKey {
 	v := kmsg.NewApiVersionsResponseApiKey()
-	v.ApiKey, v.MinVersion, v.MaxVersion = key, minVersion, maxVersion
+	v.ApiKey, v.MinVersion, v.MaxVersion = key.Int16(), minVersion, maxVersion
 	return v
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
@@ -43,7 +44,7 @@ func (c *conn) secure() error {
 }
 
 func (c *conn) acceptTLS(timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(c.context(), timeout)
+	ctx, cancel := context.WithTimeout(c.Context(), timeout)
 	defer cancel()
 	nc, err := c.port.listener.TLS.Accept(ctx, c.nc)
 	switch {
@@ -140,24 +141,24 @@ func (c *conn) admitLogin(n int) error {
 }
 
 // saslAPIs override their entries in the dispatch table on a listener with SASL.
-var saslAPIs = map[int16]*api{
-	17: {key: 17, max: 1, flexible: 2, handle: (*call).sasl},
-	36: {key: 36, max: 2, flexible: 2, handle: (*call).sasl},
+var saslAPIs = map[kmsg.Key]*call.API{
+	kmsg.SASLHandshake:    {Key: kmsg.SASLHandshake, Max: 1, Flexible: 2, Handle: onConn((*conn).sasl)},
+	kmsg.SASLAuthenticate: {Key: kmsg.SASLAuthenticate, Max: 2, Flexible: 2, Handle: onConn((*conn).sasl)},
 }
 
 // sasl handles SaslHandshake and SaslAuthenticate requests.
-func (k *call) sasl(body []byte) error {
-	req := kmsg.RequestForKey(k.api.key)
-	req.SetVersion(k.version)
+func (c *conn) sasl(k *call.Call, body []byte) error {
+	req := k.API.Key.Request()
+	req.SetVersion(k.Version)
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
-	k.c.forgetRights() // a new token may have other rights
-	resp, err := k.c.session.Handle(req)
+	c.forgetRights() // a new token may have other rights
+	resp, err := c.session.Handle(req)
 	if resp == nil {
 		return err
 	}
-	k.c.saslErr = err
-	k.completeWith(resp)
+	c.saslErr = err
+	k.CompleteWith(resp)
 	return nil
 }

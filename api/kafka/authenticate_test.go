@@ -151,10 +151,10 @@ func TestStrangersGetNothing(t *testing.T) {
 			func(c *client) { c.logIn("ok").logIn("wrong") },
 		} {
 			for _, a := range s.srv.apis {
-				if req := kmsg.RequestForKey(a.key); req != nil && saslAPIs[a.key] == nil && a.key != 18 {
+				if req := a.Key.Request(); req != nil && saslAPIs[a.Key] == nil && a.Key != kmsg.ApiVersions {
 					c := s.connect()
 					prepare(c)
-					req.SetVersion(a.min)
+					req.SetVersion(a.Min)
 					c.isClosedBy(frame(1, req))
 				}
 			}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -100,15 +101,15 @@ func brief(resp kmsg.Response) string {
 // denial or an empty list. If the broker fails, the client gets nothing.
 func TestEveryHandlerAuthorizes(t *testing.T) {
 	s := newTestServer(t, replyOK, onlyLists)
-	c, tested := s.clientWith(allowing()), map[int16]bool{18: true} // ApiVersions needs no rights
+	c, tested := s.clientWith(allowing()), map[kmsg.Key]bool{18: true} // ApiVersions needs no rights
 	denial := regexp.MustCompile(`\b(29|30|31|53)\b`)
 	for _, req := range s.namesWith("t").Requests() {
-		a := s.srv.table[req.Key()]
-		tested[a.key] = true
-		for v := a.min; v <= a.max; v++ {
-			got, isList := brief(do[kmsg.Response](c, v, req)), a.key == 16 || a.key == 66
+		a := s.srv.table[kmsg.Key(req.Key())]
+		tested[a.Key] = true
+		for v := a.Min; v <= a.Max; v++ {
+			got, isList := brief(do[kmsg.Response](c, v, req)), a.Key == kmsg.ListGroups || a.Key == kmsg.ListTransactions
 			if isList && got != "" || !isList && !denial.MatchString(got) {
-				t.Errorf("%s v%d: %q", apiName(a.key), v, got)
+				t.Errorf("%s v%d: %q", apiName(a.Key), v, got)
 			}
 			undecided := s.clientWith(accesstest.Failing(-1))
 			undecided.send(v, req)
@@ -116,8 +117,8 @@ func TestEveryHandlerAuthorizes(t *testing.T) {
 		}
 	}
 	for _, a := range s.srv.apis {
-		if (a.handle != nil || a.route != nil) && !tested[a.key] {
-			t.Errorf("%s is missing in accesstest.Names.Requests", apiName(a.key))
+		if (a.Handle != nil || a.Route != nil) && !tested[a.Key] {
+			t.Errorf("%s is missing in accesstest.Names.Requests", apiName(a.Key))
 		}
 	}
 }
@@ -130,7 +131,7 @@ func TestDeniedTopicDoesNotReachCoordinator(t *testing.T) {
 		last, ok := lastVersions[req.Key()]
 		for v := int16(0); ok && v <= last; v++ {
 			if got := brief(do[kmsg.Response](c, v, req)); strings.TrimPrefix(got, "t ") != "29" {
-				t.Errorf("%s v%d: %q", apiName(req.Key()), v, got)
+				t.Errorf("%s v%d: %q", apiName(kmsg.Key(req.Key())), v, got)
 			}
 		}
 	}
@@ -217,15 +218,15 @@ func TestFollowerAuthorizesRelayedRequests(t *testing.T) {
 		got := brief(do[kmsg.Response](s.clientWith(allowing(strings.Fields(tc.allowed)...)), 0, tc.req))
 		isRelayed := leader.wasAsked.Swap(false)
 		if got != tc.want || isRelayed != tc.isRelayed {
-			t.Errorf("%s with rights on %q: %q, relayed: %t", apiName(tc.req.Key()), tc.allowed, got, isRelayed)
+			t.Errorf("%s with rights on %q: %q, relayed: %t", apiName(kmsg.Key(tc.req.Key())), tc.allowed, got, isRelayed)
 		}
 	}
 }
 
 // TestWriterWaitsForFilter lets the writer look for a response while its handler is still running.
 func TestWriterWaitsForFilter(t *testing.T) {
-	k := &call{ready: true}
-	if c := (&conn{calls: []*call{k}, handling: k}); c.nextReady() != nil {
+	k := &slot{ready: true}
+	if c := (&conn{calls: []*slot{k}, handling: k}); c.nextReady() != nil {
 		t.Error("the writer sends a response that is not filtered yet")
 	}
 }
@@ -234,14 +235,15 @@ func TestWriterWaitsForFilter(t *testing.T) {
 func BenchmarkCachedRights(b *testing.B) {
 	s := newTestServer(b, replyOK)
 	s.srv.limits.Store(&Limits{AllowFor: time.Hour, MaxIdle: time.Hour})
-	k := &call{c: &conn{srv: s.srv, port: authorizedBy(nil)}, began: time.Now()}
-	k.commit.request.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "orders"}}
+	c := &conn{srv: s.srv, port: authorizedBy(nil)}
+	k := &call.Call{Conn: c, Began: time.Now()}
+	topics := []kmsg.OffsetCommitRequestTopic{{Topic: "orders"}}
 	for _, r := range []access.Right{access.GroupRead, access.TopicRead} {
-		k.c.rights.Denied(allowing("orders"), k.c.freshness(k.began), r, []string{"orders"})
+		c.rights.Denied(allowing("orders"), c.freshness(k.Began), r, []string{"orders"})
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		if !k.authorize(access.GroupRead, "orders", offsetCommitResponse) || k.deniedCommitTopics() != nil {
+		if !k.Authorize(access.GroupRead, "orders", nil) || call.DeniedOf(k, access.TopicRead, topics, func(t *kmsg.OffsetCommitRequestTopic) string { return t.Topic }) != nil {
 			b.Fatal("denied")
 		}
 	}

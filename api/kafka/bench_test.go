@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"fmt"
 	"io"
 	"net"
 	"testing"
@@ -90,21 +89,6 @@ func benchmark(b *testing.B, req kmsg.Request, depth int, dial func(*testServer)
 		}
 		if _, err := io.ReadFull(nc, answers); err != nil {
 			b.Fatal(err)
-		}
-	}
-}
-
-// BenchmarkUnknownTopics builds the response to a commit of ten thousand unknown topics.
-func BenchmarkUnknownTopics(b *testing.B) {
-	s := newTestServer(b, replyOK)
-	k := &call{c: &conn{srv: s.srv}, api: s.srv.table[8], version: 9}
-	for i := range 10_000 {
-		k.commit.failures = append(k.commit.failures, failure{topic: fmt.Sprint("topic-", i), code: codeUnknownTopicOrPartition})
-	}
-	b.ReportAllocs()
-	for b.Loop() {
-		if resp := offsetCommitResponse(k, kmsg.NewPtrOffsetCommitResponse(), nil).(*kmsg.OffsetCommitResponse); len(resp.Topics) != 10_000 {
-			b.Fatal(len(resp.Topics))
 		}
 	}
 }

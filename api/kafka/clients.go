@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/clients"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/internal/recordbin"
 )
@@ -33,13 +34,13 @@ func (c *conn) isIdentified() bool { return c.client.Connections > 0 }
 
 // identify reads the client id of a connection's first request or of an old request. It returns errDenied if the client
 // must not send the request.
-func (c *conn) identify(a *api, h *wire.Header) error {
+func (c *conn) identify(a *call.API, h *wire.Header) error {
 	b, err := c.in.Peek(h.Size)
 	if err != nil {
 		return err
 	}
 	c.setClientID(b[wire.MinHeaderSize:])
-	isOld := a.isOld(h.Version)
+	isOld := a.IsOld(h.Version)
 	c.mu.Lock()
 	if !c.isIdentified() {
 		c.client = clients.Connected{Client: clients.Client{ID: clients.Shorten(c.clientID), Host: c.host}, Connections: 1, Since: time.Now()}
@@ -51,9 +52,6 @@ func (c *conn) identify(a *api, h *wire.Header) error {
 	}
 	return c.admitOld(a, h.Version)
 }
-
-// isOld reports whether Kafka 4 has removed a version of the API.
-func (a *api) isOld(version int16) bool { return a.min <= version && version < a.current }
 
 func (c *conn) setClientID(id []byte) {
 	if c.clientID != string(id) {
@@ -75,9 +73,9 @@ func (c *conn) setSoftware(req *kmsg.ApiVersionsRequest) {
 func (c *conn) oldOutcome() clients.Outcome { return c.srv.limits.Load().OldClients.Decide(c.clientID) }
 
 // admitOld counts an old request, and returns errDenied if the policy denies it.
-func (c *conn) admitOld(a *api, version int16) error {
+func (c *conn) admitOld(a *call.API, version int16) error {
 	outcome := c.oldOutcome()
-	req := clients.OldRequest{Client: clients.Client{ID: c.clientID, Host: c.host}, API: c.srv.m.apis[a.key].name, Version: version}
+	req := clients.OldRequest{Client: clients.Client{ID: c.clientID, Host: c.host}, API: c.srv.m.apis[a.Key].name, Version: version}
 	c.srv.m.oldRequests.WithLabelValues(req.API, strconv.Itoa(int(version)), string(outcome)).Inc()
 	if c.srv.oldClients.Record(req, outcome, time.Now()) {
 		c.warnOld(req, outcome)
@@ -114,7 +112,7 @@ func (c *conn) withoutDenied(all *announcement) *announcement {
 	keys := slices.Clone(a.resp.ApiKeys)
 	for i, v := range keys {
 		if v.ApiKey != int16(kmsg.Produce) {
-			keys[i].MinVersion = max(v.MinVersion, c.srv.table[v.ApiKey].current)
+			keys[i].MinVersion = max(v.MinVersion, c.srv.table[kmsg.Key(v.ApiKey)].Current)
 		}
 	}
 	a.resp.ApiKeys = slices.DeleteFunc(keys, func(v kmsg.ApiVersionsResponseApiKey) bool { return v.MinVersion > v.MaxVersion })

@@ -10,11 +10,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/api/clients"
 	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/legacy"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/clienthost"
 )
 
@@ -35,8 +39,8 @@ type conn struct {
 	lastSeen activity      // used by Server.sweep
 
 	// Strings from the latest requests. Most requests repeat them, so they need not be copied again.
-	clientID, group, member string
-	instance                *string
+	clientID string
+	recent   call.Recent
 
 	retries      proxy.Retries // used by the reader
 	controlledID string        // the transactional id of the latest control request (see txn.Machine); used by the reader
@@ -54,10 +58,10 @@ type conn struct {
 
 	mu        sync.Mutex
 	changed   sync.Cond         // wakes the reader
-	calls     []*call           // in the order of the requests
+	calls     []*slot           // in the order of the requests
 	forwarded int               // number of calls that the broker has not answered
 	weight    int               // sum of the weights of all calls; see windowBytes
-	handling  *call             // the call whose handler is running; only the reader may use it
+	handling  *slot             // the call whose handler is running; only the reader may use it
 	writing   bool              // whether a goroutine is writing responses; there is never a second one
 	draining  bool              // the server shuts down
 	brokerErr error             // why the connection to the broker has ended
@@ -138,23 +142,24 @@ func (c *conn) request(n int) error {
 	if err := c.header(&h, n); err != nil {
 		return err
 	}
-	a := c.srv.table[h.Key]
-	if c.session != nil && (h.Key == 17 || h.Key == 36) {
-		a = saslAPIs[h.Key]
+	key := kmsg.Key(h.Key)
+	a := c.srv.table[key]
+	if c.session != nil && (key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate) {
+		a = saslAPIs[key]
 	}
 	switch {
-	case a == nil, a.unannounced && !c.authorizes():
+	case a == nil, a.Unannounced && !c.Authorizes():
 		return &unsupported{errUnknownAPI, h.Key, h.Version}
-	case h.Key == 18 && (h.Version > a.max || h.Version < a.min): // ApiVersions: the handler answers in version 0
-	case h.Version < a.min || h.Version > a.max:
+	case key == kmsg.ApiVersions && (h.Version > a.Max || h.Version < a.Min): // the handler answers in version 0
+	case h.Version < a.Min || h.Version > a.Max:
 		return &unsupported{errVersion, h.Key, h.Version}
 	}
-	if a.isOld(h.Version) || !c.isIdentified() {
+	if a.IsOld(h.Version) || !c.isIdentified() {
 		if err := c.identify(a, &h); err != nil {
 			return err
 		}
 	}
-	if a.isLocal() {
+	if a.IsLocal() {
 		return c.own(a, &h, n)
 	}
 	return c.dispatch(a, &h, n)
@@ -188,7 +193,7 @@ func (c *conn) header(h *wire.Header, n int) error {
 }
 
 // gather reads a whole request and the tagged fields of its header.
-func (c *conn) gather(a *api, h *wire.Header, n int) ([]byte, error) {
+func (c *conn) gather(a *call.API, h *wire.Header, n int) ([]byte, error) {
 	b, err := c.in.Peek(n)
 	if err != nil {
 		return nil, err
@@ -199,7 +204,7 @@ func (c *conn) gather(a *api, h *wire.Header, n int) ([]byte, error) {
 		}
 	}
 	h.Parse(b) // again, because the buffer may have moved
-	if h.Version >= a.flexible && h.Version <= a.max {
+	if h.Version >= a.Flexible && h.Version <= a.Max {
 		if whole, err := h.ParseTags(b); err != nil || !whole {
 			return nil, wire.ErrMalformed
 		}
@@ -208,31 +213,31 @@ func (c *conn) gather(a *api, h *wire.Header, n int) ([]byte, error) {
 }
 
 // own passes a request to its handler.
-func (c *conn) own(a *api, h *wire.Header, n int) error {
+func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 	b, err := c.gather(a, h, n)
 	if err != nil {
 		return err
 	}
 	c.setClientID(h.ClientID)
 	elements := 0
-	if n > freeElements && h.Version <= a.max { // a shorter request cannot have more elements than this
+	if n > freeElements && h.Version <= a.Max { // a shorter request cannot have more elements than this
 		var ok bool
-		if elements, ok = wire.Validate(a.key, h.Version, h.Version >= a.flexible, b[h.Size:]); !ok || elements > freeElements && c.isStranger() {
+		if elements, ok = wire.Validate(a.Key.Int16(), h.Version, h.Version >= a.Flexible, b[h.Size:]); !ok || elements > freeElements && c.isStranger() {
 			return wire.ErrMalformed
 		}
 	}
 	weight := n
-	if !a.pipelined {
+	if !a.Pipelined {
 		weight = windowBytes
 	}
 	k, err := c.begin(a, h, weight, false)
 	if err != nil {
 		return err
 	}
-	release, err := c.srv.memory.reserve(c.context(), elements)
+	release, err := c.srv.memory.reserve(c.Context(), elements)
 	if err == nil {
-		c.srv.m.request(a.key, k.version, n)
-		err = a.handle(k, b[h.Size:])
+		c.srv.m.request(a.Key, k.Version, n)
+		err = a.Handle(&k.Call, b[h.Size:])
 	}
 	if err != nil {
 		c.withdraw(k)
@@ -247,7 +252,7 @@ func (c *conn) own(a *api, h *wire.Header, n int) error {
 	case release != nil: // keep the memory reserved until the response was written
 		c.flushed()
 		release()
-	case !a.pipelined:
+	case !a.Pipelined:
 		return c.await(k)
 	}
 	return nil
@@ -262,11 +267,11 @@ func (c *conn) drain() {
 	c.draining = true
 	c.limitWriteTime()
 	for _, k := range c.calls {
-		if k.api.parks && !k.ready && k != c.handling {
+		if k.API.Parks && !k.ready && k != c.handling {
 			k.abandon()
 		}
 	}
-	if c.isTranslating() && c.handling.api.polls {
+	if c.isTranslating() && c.handling.API.Polls {
 		c.broker.Close()
 	}
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // fails only if the connection is closed
@@ -347,5 +352,11 @@ func (c *conn) isIdle(now time.Time, maxIdle time.Duration) bool {
 	return now.Sub(c.lastSeen.at) >= maxIdle
 }
 
-// context returns a context that ends when the server stops waiting for connections.
-func (c *conn) context() context.Context { return c.srv.ctx }
+// Context returns a context that ends when the server stops waiting for connections.
+func (c *conn) Context() context.Context { return c.srv.ctx }
+
+// Recent implements call.Conn.
+func (c *conn) Recent() *call.Recent { return &c.recent }
+
+// GroupClient implements call.Client.
+func (c *conn) GroupClient() group.Client { return group.Client{ID: c.clientID, Host: c.host} }

@@ -48,18 +48,18 @@ func TestCorpus(t *testing.T) {
 		"version-of-produce":      headed(0, 14),
 	}
 	for _, a := range served(2) {
-		if !a.isLocal() {
+		if !a.IsLocal() {
 			continue
 		}
-		name := kmsg.NameForKey(a.key)
-		for v := a.min; v <= a.max; v++ {
+		name := a.Key.Name()
+		for v := a.Min; v <= a.Max; v++ {
 			var tags []byte
-			if v >= a.flexible {
+			if v >= a.Flexible {
 				tags = []byte{0}
 			}
-			if req := kmsg.RequestForKey(a.key); len(emptyBody(req, v)) > 0 { // ApiVersions 0 has no body
-				files[name+"-cut"] = headed(a.key, v, append(tags, emptyBody(req, v)[:len(emptyBody(req, v))-1]...)...)
-				files[name+"-junk"] = headed(a.key, v, append(tags, 0xff, 0xff, 0xff, 0x7f, 0xff, 0xff, 0xff, 0xff, 0x7f)...)
+			if req := a.Key.Request(); len(emptyBody(req, v)) > 0 { // ApiVersions 0 has no body
+				files[name+"-cut"] = headed(a.Key.Int16(), v, append(tags, emptyBody(req, v)[:len(emptyBody(req, v))-1]...)...)
+				files[name+"-junk"] = headed(a.Key.Int16(), v, append(tags, 0xff, 0xff, 0xff, 0x7f, 0xff, 0xff, 0xff, 0xff, 0x7f)...)
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator"
@@ -16,7 +17,7 @@ func TestDescribeByVersion(t *testing.T) {
 		d := req.(group.Describe)
 		switch d.Group {
 		case "none":
-			return &kmsg.DescribeGroupsResponseGroup{Group: "none", State: "Dead", ErrorCode: codeGroupNotFound}, nil, true
+			return &kmsg.DescribeGroupsResponseGroup{Group: "none", State: "Dead", ErrorCode: kerr.GroupIDNotFound.Code}, nil, true
 		case "bad":
 			return nil, coordinator.ErrLoading, true
 		}
@@ -37,7 +38,7 @@ func TestDescribeByVersion(t *testing.T) {
 				wantOps = []int32{3400, 3400, math.MinInt32, 3400}
 			}
 			if v >= 6 {
-				wantCodes[1], wantOps[1] = codeGroupNotFound, math.MinInt32
+				wantCodes[1], wantOps[1] = kerr.GroupIDNotFound.Code, math.MinInt32
 				if *got.Groups[1].ErrorMessage != "Group none not found." {
 					t.Errorf("v%d: message %q", v, *got.Groups[1].ErrorMessage)
 				}

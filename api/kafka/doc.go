@@ -2,7 +2,8 @@
 // broker.
 //
 // A connection reads requests in conn.go and finds their handlers in table.go. Each handler has its own file, named
-// after the request. forward.go passes other requests to package proxy. translate.go passes versions that Kafka 4
+// after the request. Most are in internal/groups, internal/offsets and internal/txns, and see the connection only
+// through internal/call. forward.go passes other requests to package proxy. translate.go passes versions that Kafka 4
 // removed to package legacy.
 //
 // # Order
@@ -18,8 +19,8 @@
 //
 // # Rights
 //
-// Each handler checks the client's rights before it asks the coordinator, in the same order as Kafka (authorize.go). If
-// a response has names that its request did not have, the handler waits for the response and filters it.
+// Each handler checks the client's rights before it asks the coordinator, in the same order as Kafka. If a response has
+// names that its request did not have, the handler waits for the response and filters it.
 //
 // # Memory
 //
@@ -32,8 +33,8 @@
 //
 // # Versions and errors
 //
-// Only this package knows versions of requests and responses. Handlers decode a request into the form of its newest
-// version, and build the response for the version of the client. errors.go converts the coordinator's errors to Kafka's
+// The coordinator knows no versions of requests and responses. Handlers decode a request into the form of its newest
+// version, and build the response for the version of the client. call.Code converts the coordinator's errors to Kafka's
 // error codes.
 //
 // If a request does not parse, its connection is closed, and the log says why.

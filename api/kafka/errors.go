@@ -4,31 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
-	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/coordinator"
-)
-
-// Error codes that this package sets. The coordinator sets the error codes of groups.
-var (
-	codeUnknownTopicOrPartition    = kerr.UnknownTopicOrPartition.Code
-	codeUnknownTopicID             = kerr.UnknownTopicID.Code
-	codeNotAvailable               = kerr.CoordinatorNotAvailable.Code
-	codeLoading                    = kerr.CoordinatorLoadInProgress.Code
-	codeNotCoordinator             = kerr.NotCoordinator.Code
-	codeGroupNotFound              = kerr.GroupIDNotFound.Code
-	codeIllegalGeneration          = kerr.IllegalGeneration.Code
-	codeUnknownMember              = kerr.UnknownMemberID.Code
-	codeInconsistentProtocol       = kerr.InconsistentGroupProtocol.Code
-	codeInvalidRequest             = kerr.InvalidRequest.Code
-	codeUnsupportedVersion         = kerr.UnsupportedVersion.Code
-	codeTopicAuthorizationFailed   = kerr.TopicAuthorizationFailed.Code
-	codeGroupAuthorizationFailed   = kerr.GroupAuthorizationFailed.Code
-	codeClusterAuthorizationFailed = kerr.ClusterAuthorizationFailed.Code
-	codeRebootstrap                = kerr.RebootstrapRequired.Code
 )
 
 // Errors that end a connection.
@@ -46,23 +22,3 @@ var (
 	errSlowReader = errors.New("an old client did not read its response within a minute")
 	errDrained    = errors.New("kcoord is shutting down")
 )
-
-// code returns Kafka's code for an error of the coordinator, or for a missing right.
-func code(err error) int16 {
-	switch {
-	case err == nil:
-		return 0
-	case errors.Is(err, coordinator.ErrNotCoordinator):
-		return codeNotCoordinator
-	case errors.Is(err, coordinator.ErrLoading):
-		return codeLoading
-	case errors.Is(err, coordinator.ErrNoTransactions):
-		return codeUnsupportedVersion
-	case errors.Is(err, upstream.ErrUnavailable):
-		return codeNotAvailable
-	}
-	if denial, ok := errors.AsType[*access.Denial](err); ok {
-		return denial.Code
-	}
-	return kerr.UnknownServerError.Code
-}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
@@ -24,60 +25,60 @@ const (
 //
 // The response has the node id of the broker that the client knows at this address. While that id is unknown, the
 // response is COORDINATOR_NOT_AVAILABLE, and clients ask again.
-func (k *call) findCoordinator(body []byte) error {
+func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 	req := kmsg.NewPtrFindCoordinatorRequest()
-	req.Version = k.version
+	req.Version = k.Version
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
 	if req.Version == 0 {
 		req.CoordinatorType = groupCoordinator
 	}
-	if k.version < 4 {
+	if k.Version < 4 {
 		req.CoordinatorKeys = []string{req.CoordinatorKey}
 	}
-	denied, denial := k.deniedKeys(req)
-	code, at := k.c.coordinatorAddress(req.CoordinatorType)
-	message := k.coordinatorMessage(req.CoordinatorType, code)
-	if k.version >= 6 && req.CoordinatorType == shareCoordinator && !k.may(access.ClusterAction, access.Cluster) {
-		code, message = codeClusterAuthorizationFailed, access.ClusterAction.Denial().Message
+	denied, denial := deniedKeys(k, req)
+	code, at := c.coordinatorAddress(req.CoordinatorType)
+	message := coordinatorMessage(k, req.CoordinatorType, code)
+	if k.Version >= 6 && req.CoordinatorType == shareCoordinator && !k.May(access.ClusterAction, access.Cluster) {
+		code, message = kerr.ClusterAuthorizationFailed.Code, access.ClusterAction.Denial().Message
 	}
-	k.countError(code)
+	k.CountError(code)
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	for _, key := range req.CoordinatorKeys {
 		c := kmsg.FindCoordinatorResponseCoordinator{Key: key, ErrorCode: code, ErrorMessage: &message, NodeID: at.id, Host: at.host, Port: at.port}
 		if denied[key] {
 			c.ErrorCode, c.NodeID, c.Host, c.Port = denial.Code, -1, "", -1
-			k.countError(denial.Code)
+			k.CountError(denial.Code)
 		}
 		resp.Coordinators = append(resp.Coordinators, c)
 	}
-	if k.version < 4 {
+	if k.Version < 4 {
 		c := resp.Coordinators[0]
 		resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = c.ErrorCode, c.ErrorMessage, c.NodeID, c.Host, c.Port
 		if denied[c.Key] {
 			resp.ErrorMessage = &denial.Message
 		}
 	}
-	k.completeWith(resp)
+	k.CompleteWith(resp)
 	return nil
 }
 
 // deniedKeys returns the groups or transactional ids that the client may not describe, and their error.
-func (k *call) deniedKeys(req *kmsg.FindCoordinatorRequest) (map[string]bool, *access.Denial) {
+func deniedKeys(k *call.Call, req *kmsg.FindCoordinatorRequest) (map[string]bool, *access.Denial) {
 	switch req.CoordinatorType {
 	case groupCoordinator:
-		return k.denied(access.GroupDescribe, req.CoordinatorKeys...), access.GroupDescribe.Denial()
+		return k.Denied(access.GroupDescribe, req.CoordinatorKeys...), access.GroupDescribe.Denial()
 	case transactionCoordinator:
-		return k.denied(access.TxnDescribe, req.CoordinatorKeys...), access.TxnDescribe.Denial()
+		return k.Denied(access.TxnDescribe, req.CoordinatorKeys...), access.TxnDescribe.Denial()
 	}
 	return nil, nil
 }
 
 // coordinatorMessage returns Kafka's message for an error code. Since version 4, Kafka explains only unknown types.
-func (k *call) coordinatorMessage(typ int8, code int16) string {
+func coordinatorMessage(k *call.Call, typ int8, code int16) string {
 	switch {
-	case k.version >= 4 && typ >= 0 && typ <= shareCoordinator:
+	case k.Version >= 4 && typ >= 0 && typ <= shareCoordinator:
 		return ""
 	case code == 0:
 		return "NONE"
@@ -96,13 +97,13 @@ type nodeAddress struct {
 func (c *conn) coordinatorAddress(typ int8) (code int16, at nodeAddress) {
 	none := nodeAddress{id: -1, port: -1}
 	if typ != groupCoordinator && typ != transactionCoordinator {
-		return codeInvalidRequest, none
+		return kerr.InvalidRequest.Code, none
 	}
 	if c.srv.o.Quorum != nil {
 		if at, ok := c.leaderAddress(); ok {
 			return 0, at
 		}
-		return codeNotAvailable, none
+		return kerr.CoordinatorNotAvailable.Code, none
 	}
 	if c.port.listener.Gateway != nil {
 		if id := c.coordinatorNode(); id >= 0 {
@@ -111,11 +112,11 @@ func (c *conn) coordinatorAddress(typ int8) (code int16, at nodeAddress) {
 				return 0, nodeAddress{id, at.Host, int32(at.Port)}
 			}
 		}
-		return codeNotAvailable, none
+		return kerr.CoordinatorNotAvailable.Code, none
 	}
 	cluster, known := c.srv.o.Upstream.Cluster()
 	if !known || cluster.NodeID < 0 {
-		return codeNotAvailable, none
+		return kerr.CoordinatorNotAvailable.Code, none
 	}
 	address := c.port.listener.Advertised
 	if address == "" {
@@ -124,7 +125,7 @@ func (c *conn) coordinatorAddress(typ int8) (code int16, at nodeAddress) {
 	host, port, err := net.SplitHostPort(address)
 	n, err2 := strconv.ParseInt(port, 10, 32)
 	if err != nil || err2 != nil {
-		return codeNotAvailable, none
+		return kerr.CoordinatorNotAvailable.Code, none
 	}
 	return 0, nodeAddress{cluster.NodeID, host, int32(n)}
 }

@@ -12,50 +12,39 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// route tells whether kcoord or the broker handles a request. For some APIs, this depends on the content of the
-// request.
-type route int8
-
-const (
-	toBroker       route = iota
-	toBrokerSilent       // like toBroker, for a request without a response
-	toHandler            // kcoord answers it
-	toBrokerInTxn        // kcoord checks the transaction, and then the broker handles the request
-	toBrokerInTxnSilent
-)
-
-// maxRouteBytes limits how much of a request api.route can read. The longest possible transactional id fits.
+// maxRouteBytes limits how much of a request API.Route can read. The longest possible transactional id fits.
 const maxRouteBytes = 64 << 10
 
 // dispatch handles a request of n bytes that may be for the broker.
-func (c *conn) dispatch(a *api, h *wire.Header, n int) error {
-	if h.Version < a.current {
+func (c *conn) dispatch(a *call.API, h *wire.Header, n int) error {
+	if h.Version < a.Current {
 		return c.translate(a, h, n)
 	}
-	to := toBroker
-	if a.route != nil {
+	to := call.ToBroker
+	if a.Route != nil {
 		var err error
 		if to, err = c.route(a, h, n); err != nil {
 			return err
 		}
 	}
 	switch to {
-	case toHandler:
+	case call.ToHandler:
 		return c.own(a, h, n)
-	case toBrokerInTxn, toBrokerInTxnSilent:
-		return c.produceInTxn(a, h, n, to == toBrokerInTxnSilent)
+	case call.ToBrokerInTxn, call.ToBrokerInTxnSilent:
+		return c.produceInTxn(a, h, n, to == call.ToBrokerInTxnSilent)
 	}
-	return c.forward(a, h, n, to == toBrokerSilent, nil)
+	return c.forward(a, h, n, to == call.ToBrokerSilent, nil)
 }
 
-// route calls api.route with the start of a request. It reads more of the request until api.route can decide.
-func (c *conn) route(a *api, h *wire.Header, n int) (route, error) {
+// route calls API.Route with the start of a request. It reads more of the request until API.Route can decide.
+func (c *conn) route(a *call.API, h *wire.Header, n int) (call.Route, error) {
 	need := min(n, h.Size+256)
-	if a.routeByAll {
+	if a.RouteByAll {
 		need = n
 	}
 	for ; ; need = min(n, 2*need) {
@@ -68,13 +57,13 @@ func (c *conn) route(a *api, h *wire.Header, n int) (route, error) {
 			return 0, wire.ErrMalformed
 		}
 		complete := true
-		if h.Version >= a.flexible {
+		if h.Version >= a.Flexible {
 			if complete, err = header.ParseTags(b); err != nil {
 				return 0, err
 			}
 		}
 		if complete {
-			if to, ok := a.route(h.Version, b[header.Size:]); ok {
+			if to, ok := a.Route(h.Version, b[header.Size:]); ok {
 				return to, nil
 			}
 		}
@@ -86,12 +75,12 @@ func (c *conn) route(a *api, h *wire.Header, n int) (route, error) {
 
 // forward sends a request of n bytes to the broker. If silent is set, the request has no response. p is a Produce of a
 // transaction, or nil.
-func (c *conn) forward(a *api, h *wire.Header, n int, silent bool, p *proxy.Produce) error {
-	c.srv.m.request(a.key, h.Version, n)
-	if err := c.connectToBroker(); err != nil {
+func (c *conn) forward(a *call.API, h *wire.Header, n int, silent bool, p *proxy.Produce) error {
+	c.srv.m.request(a.Key, h.Version, n)
+	if err := c.ConnectToBroker(); err != nil {
 		return err
 	}
-	var k *call // nil: the request has no response
+	var k *slot // nil: the request has no response
 	if !silent {
 		var err error
 		if k, err = c.begin(a, h, 0, true); err != nil {
@@ -113,8 +102,8 @@ func (c *conn) forward(a *api, h *wire.Header, n int, silent bool, p *proxy.Prod
 	return err
 }
 
-// connectToBroker opens this client's connection to the broker, unless it has one.
-func (c *conn) connectToBroker() error {
+// ConnectToBroker opens this client's connection to the broker, unless it has one.
+func (c *conn) ConnectToBroker() error {
 	if c.broker != nil {
 		return nil
 	}
@@ -142,9 +131,9 @@ func (c *conn) connectToBroker() error {
 // dialBroker connects to the broker of the port that the client has connected to.
 func (c *conn) dialBroker() (net.Conn, error) {
 	if dial := c.port.listener.Dial; dial != nil {
-		return dial(c.context(), c.port.node, c.certificate)
+		return dial(c.Context(), c.port.node, c.certificate)
 	}
-	return c.srv.o.Upstream.DialClient(c.context(), c.port.node, nil)
+	return c.srv.o.Upstream.DialClient(c.Context(), c.port.node, nil)
 }
 
 // askTimeout limits a request that kcoord sends for a client. It is the default request.timeout.ms of Kafka's clients.
@@ -156,13 +145,13 @@ type ownRequests struct {
 	clientID string
 }
 
-// askBroker returns the client's own connection to the broker. Only the reader may use it.
-func (c *conn) askBroker() access.Broker { return ownRequests{c, c.clientID} }
+// AskBroker returns the client's own connection to the broker. Only the reader may use it.
+func (c *conn) AskBroker() access.Broker { return ownRequests{c, c.clientID} }
 
 // Ask implements access.Broker. It first waits until the broker has answered all forwarded requests.
 func (o ownRequests) Ask(req kmsg.Request) (kmsg.Response, error) {
 	c := o.c
-	if err := c.connectToBroker(); err != nil {
+	if err := c.ConnectToBroker(); err != nil {
 		return nil, err
 	}
 	if err := c.awaitForwarded(); err != nil {
@@ -194,8 +183,8 @@ func (c *conn) Arrived(size, correlationID int32) bool {
 		return false
 	}
 	k.takeWriteEnded()(false) // report the end of a Produce before the client can end the transaction
-	if k.api.topics {
-		c.srv.topicsChanged(k.api.deletes)
+	if k.API.Topics {
+		c.srv.topicsChanged(k.API.Deletes)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -206,12 +195,12 @@ func (c *conn) Arrived(size, correlationID int32) bool {
 
 // markAnswered finds the first forwarded call without a response, and marks it as answered. If that call has another
 // correlation id, markAnswered returns nil.
-func (c *conn) markAnswered(size, correlationID int32) *call {
+func (c *conn) markAnswered(size, correlationID int32) *slot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, k := range c.calls {
 		if k.forwarded && !k.ready {
-			if size < 4 || k.correlation != correlationID {
+			if size < 4 || k.Correlation != correlationID {
 				return nil
 			}
 			k.size, k.answered = size, true
@@ -253,10 +242,10 @@ func (c *conn) brokerLostError(err error) error {
 
 // relay sends the client the broker's response for call k. The buffer out contains earlier responses that are not sent
 // yet. If the connection is closed, relay returns false.
-func (c *conn) relay(k *call, out *[]byte) bool {
+func (c *conn) relay(k *slot, out *[]byte) bool {
 	before := len(*out)
-	r := proxy.Response{Key: k.api.key, Version: k.version, CorrelationID: k.correlation, Size: int(k.size), Produce: k.produce}
-	if kmsg.Key(r.Key) == kmsg.Metadata {
+	r := proxy.Response{Key: k.API.Key.Int16(), Version: k.Version, CorrelationID: k.Correlation, Size: int(k.size), Produce: k.produce}
+	if k.API.Key == kmsg.Metadata {
 		r.ExtraBrokers = c.extraBrokers()
 	}
 	if err := c.broker.Relay(r, c.nc, out); err != nil {
@@ -268,7 +257,7 @@ func (c *conn) relay(k *call, out *[]byte) bool {
 		c.close(err)
 		return false
 	}
-	c.srv.m.response(k.api.key, int(k.size)+4)
+	c.srv.m.response(k.API.Key, int(k.size)+4)
 	if k.produce != nil {
 		k.countRefused(k.produce)
 	}

@@ -71,13 +71,13 @@ func TestForwardUnchanged(t *testing.T) {
 	sizes := []int{0, 1, 100, 5000, flushAt/4 - 1, flushAt / 4, flushAt + 1, 200_000, 3 << 20}
 	n := 0
 	for _, a := range served(2) {
-		if a.handle != nil {
+		if a.Handle != nil {
 			continue
 		}
-		for v := a.current; v <= a.max; v++ {
+		for v := a.Current; v <= a.Max; v++ {
 			body := make([]byte, sizes[n%len(sizes)])
 			random.Read(body)
-			if a.key == 0 { // with acks, and without a transactional id
+			if a.Key == kmsg.Produce { // with acks, and without a transactional id
 				body = append([]byte{0, 1, 0, 1}, body...)
 				if v >= 3 && v < 9 {
 					body = append([]byte{0xff, 0xff, 0, 1}, body...)
@@ -85,13 +85,13 @@ func TestForwardUnchanged(t *testing.T) {
 					body = append([]byte{0, 0, 0, 1}, body...)
 				}
 			}
-			sent := headed(a.key, v, body...)
+			sent := headed(a.Key.Int16(), v, body...)
 			back := make([]byte, sizes[(n+4)%len(sizes)])
 			random.Read(back)
 			go c.nc.Write(sent)
 			got := <-b.came
 			if !bytes.Equal(got, sent[4:]) {
-				t.Fatalf("%s v%d of %d bytes is not what was sent", kmsg.NameForKey(a.key), v, len(sent))
+				t.Fatalf("%s v%d of %d bytes is not what was sent", a.Key.Name(), v, len(sent))
 			}
 			if n == 0 {
 				defer func(nc net.Conn) { nc.Close() }(b.conn(t))
@@ -99,7 +99,7 @@ func TestForwardUnchanged(t *testing.T) {
 			b.write(t, answerTo(got, back))
 			_, body, err := c.raw()
 			if err != nil || !bytes.Equal(body, back) {
-				t.Fatalf("the answer to %s v%d of %d bytes is not what the broker wrote (%v)", kmsg.NameForKey(a.key), v, len(back), err)
+				t.Fatalf("the answer to %s v%d of %d bytes is not what the broker wrote (%v)", a.Key.Name(), v, len(back), err)
 			}
 			n++
 		}

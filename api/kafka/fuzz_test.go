@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/recordbin"
 )
 
 // replyToAll replies to all requests immediately, and parks none.
@@ -70,15 +69,4 @@ func FuzzRequests(f *testing.F) {
 		other.t = t
 		do[*kmsg.HeartbeatResponse](other, 4, heartbeatOf("g"))
 	})
-}
-
-// javaString replaces invalid UTF-8, as Kafka does.
-func javaString(s string) string { return recordbin.JavaString([]byte(s)) }
-
-func javaStringPtr(s *string) *string {
-	if s == nil {
-		return nil
-	}
-	j := javaString(*s)
-	return &j
 }

@@ -159,8 +159,8 @@ func (c *cluster) answer(n *fakeNode, req kmsg.Request, ours bool) []byte {
 	case *kmsg.ApiVersionsResponse:
 		for _, a := range served(2) {
 			k := kmsg.NewApiVersionsResponseApiKey()
-			k.ApiKey, k.MinVersion, k.MaxVersion = a.key, a.min, a.max
-			if m, ok := c.maxes[n.id][a.key]; ok {
+			k.ApiKey, k.MinVersion, k.MaxVersion = a.Key.Int16(), a.Min, a.Max
+			if m, ok := c.maxes[n.id][a.Key.Int16()]; ok {
 				k.MaxVersion = m
 			}
 			resp.ApiKeys = append(resp.ApiKeys, k)

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/kcoord/kcoord/api/kafka/embedded"
+	"github.com/kcoord/kcoord/api/kafka/internal/calltest"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
@@ -369,7 +370,12 @@ func (s *testServer) topic(name string) [16]byte {
 	return resp.Topics[0].TopicID
 }
 
-var ptr = kmsg.StringPtr
+var (
+	ptr      = kmsg.StringPtr
+	commitOf = calltest.CommitOf
+	topicOf  = calltest.TopicOf
+	fetchOf  = calltest.FetchOf
+)
 
 // always(resp, err) returns a function that replies to all requests with resp and err.
 func always(resp group.Response, err error) func(group.Request) (group.Response, error, bool) {

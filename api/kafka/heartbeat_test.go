@@ -17,7 +17,7 @@ import (
 func TestHeartbeatWhileLoading(t *testing.T) {
 	for err, want := range map[error]int16{
 		coordinator.ErrLoading:        0,
-		coordinator.ErrNotCoordinator: codeNotCoordinator,
+		coordinator.ErrNotCoordinator: kerr.NotCoordinator.Code,
 		errors.New("a bug"):           kerr.UnknownServerError.Code,
 	} {
 		s := newTestServer(t, always(nil, err))

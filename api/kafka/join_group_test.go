@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
@@ -44,7 +45,7 @@ func TestJoinByVersion(t *testing.T) {
 		}
 		for _, fail = range []error{coordinator.ErrLoading, coordinator.ErrNotCoordinator} {
 			got := do[*kmsg.JoinGroupResponse](c, v, req)
-			if got.ErrorCode != code(fail) || got.Generation != -1 || (got.Protocol == nil) != (v >= 7) {
+			if got.ErrorCode != call.Code(fail) || got.Generation != -1 || (got.Protocol == nil) != (v >= 7) {
 				t.Errorf("v%d: %v is %+v", v, fail, got)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
@@ -86,16 +87,16 @@ func (l *largeLogins) add(c *conn, n int) bool {
 
 // gatherValid reads a whole request of n bytes, checks its layout, and reserves memory for its elements like
 // memory.reserve.
-func (c *conn) gatherValid(a *api, h *wire.Header, n int) (body []byte, release func(), err error) {
+func (c *conn) gatherValid(a *call.API, h *wire.Header, n int) (body []byte, release func(), err error) {
 	b, err := c.gather(a, h, n)
 	if err != nil {
 		return nil, nil, err
 	}
 	c.clientID = wire.Intern(c.clientID, h.ClientID)
-	elements, ok := wire.Validate(a.key, h.Version, h.Version >= a.flexible, b[h.Size:])
+	elements, ok := wire.Validate(a.Key.Int16(), h.Version, h.Version >= a.Flexible, b[h.Size:])
 	if !ok {
 		return nil, nil, wire.ErrMalformed
 	}
-	release, err = c.srv.memory.reserve(c.context(), elements)
+	release, err = c.srv.memory.reserve(c.Context(), elements)
 	return b[h.Size:], release, err
 }

@@ -16,7 +16,7 @@ func TestLeaveByVersion(t *testing.T) {
 		out := kmsg.NewPtrLeaveGroupResponse()
 		if out.ErrorCode = top; top == 0 {
 			for _, m := range req.(group.Leave).Members {
-				out.Members = append(out.Members, kmsg.LeaveGroupResponseMember{MemberID: m.MemberID, ErrorCode: codeUnknownMember})
+				out.Members = append(out.Members, kmsg.LeaveGroupResponseMember{MemberID: m.MemberID, ErrorCode: kerr.UnknownMemberID.Code})
 			}
 		}
 		return out, nil, true
@@ -33,9 +33,9 @@ func TestLeaveByVersion(t *testing.T) {
 			switch {
 			case top != 0:
 			case v < 3:
-				want.ErrorCode = codeUnknownMember
+				want.ErrorCode = kerr.UnknownMemberID.Code
 			default:
-				want.Members = []kmsg.LeaveGroupResponseMember{{MemberID: "m", ErrorCode: codeUnknownMember}, {MemberID: "n", ErrorCode: codeUnknownMember}}
+				want.Members = []kmsg.LeaveGroupResponseMember{{MemberID: "m", ErrorCode: kerr.UnknownMemberID.Code}, {MemberID: "n", ErrorCode: kerr.UnknownMemberID.Code}}
 			}
 			if !reflect.DeepEqual(got, want) {
 				t.Errorf("v%d: %+v", v, got)

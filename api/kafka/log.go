@@ -4,6 +4,10 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group"
 )
 
 // A flood of bad requests logs at most maxLines lines per logPeriod. The next line contains the number of omitted
@@ -53,10 +57,39 @@ func (s *Server) warn(c *conn, err error) {
 		e = e.Int("bytes", bad.size)
 	}
 	if r, ok := errors.AsType[*unsupported](err); ok {
-		e = e.Int16("api", r.key).Str("name", apiName(r.key)).Int16("version", r.version)
+		e = e.Int16("api", r.key).Str("name", apiName(kmsg.Key(r.key))).Int16("version", r.version)
 	}
 	if dropped > 0 {
 		e = e.Int("unlogged", dropped)
 	}
 	e.Msg("connection closed")
+}
+
+// ReportLegacyCommit counts commits without a group member. It also logs them, unless the settings allow them without a
+// warning. Clients repeat such commits, so the number of log lines is limited.
+func (c *conn) ReportLegacyCommit(req *kmsg.TxnOffsetCommitRequest, what group.LegacyCommit) {
+	var outcome string
+	switch what {
+	case group.LegacyAllowed:
+		outcome = "allowed"
+	case group.LegacyWarned:
+		outcome = "warned"
+	case group.LegacyDenied:
+		outcome = "denied"
+	default:
+		return
+	}
+	c.srv.m.legacy.WithLabelValues(outcome).Inc()
+	if what == group.LegacyAllowed {
+		return
+	}
+	dropped, ok := c.srv.legacyLog.allow(time.Now())
+	if !ok {
+		return
+	}
+	e := c.srv.o.Log.Warn().Str("group", req.Group).Str("transactionalId", req.TransactionalID).Str("clientId", c.clientID).Str("client", c.remote).Int16("version", req.Version)
+	if dropped > 0 {
+		e = e.Int("unlogged", dropped)
+	}
+	e.Msgf("a transactional offset commit without a group member was %s (transaction.offset.commit.legacy): it may come from an instance that has lost its partitions", outcome)
 }

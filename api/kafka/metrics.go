@@ -7,8 +7,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
@@ -29,7 +31,7 @@ import (
 //	kcoord_transactions_legacy_commits_total{outcome}              transactional commits that name no member: allowed, warned, denied
 //	kcoord_transactions_stale_requests_total                       requests whose producer has a newer connection
 type metrics struct {
-	apis           map[int16]*apiMetrics
+	apis           map[kmsg.Key]*apiMetrics
 	errors         *prometheus.CounterVec
 	open           prometheus.Gauge
 	accepted, over prometheus.Counter
@@ -48,7 +50,7 @@ type apiMetrics struct {
 	in, out  prometheus.Counter
 }
 
-func newMetrics(r prometheus.Registerer, served []api) *metrics {
+func newMetrics(r prometheus.Registerer, served []call.API) *metrics {
 	if r == nil {
 		r = prometheus.NewRegistry()
 	}
@@ -65,7 +67,7 @@ func newMetrics(r prometheus.Registerer, served []api) *metrics {
 		Buckets: prometheus.ExponentialBuckets(0.0001, 3, 12),
 	}, []string{"request"})
 	m := &metrics{
-		apis:     map[int16]*apiMetrics{},
+		apis:     map[kmsg.Key]*apiMetrics{},
 		errors:   counter("kafka_network_requestmetrics_errors_total", "Error codes in the coordinator's responses.", "request", "error"),
 		open:     prometheus.NewGauge(prometheus.GaugeOpts{Name: "kafka_server_socketserver_connections", Help: "Number of open connections."}),
 		accepted: prometheus.NewCounter(prometheus.CounterOpts{Name: "kafka_server_socketserver_connections_total", Help: "Accepted connections."}),
@@ -81,18 +83,18 @@ func newMetrics(r prometheus.Registerer, served []api) *metrics {
 	r.MustRegister(times, m.open, m.accepted, m.over, m.staleRequests)
 	for i := range served {
 		a := &served[i]
-		name := apiName(a.key)
-		am := &apiMetrics{name: name, min: a.min, time: times.WithLabelValues(name), in: in.WithLabelValues(name), out: out.WithLabelValues(name)}
-		for v := a.min; v <= a.max; v++ {
+		name := apiName(a.Key)
+		am := &apiMetrics{name: name, min: a.Min, time: times.WithLabelValues(name), in: in.WithLabelValues(name), out: out.WithLabelValues(name)}
+		for v := a.Min; v <= a.Max; v++ {
 			am.requests = append(am.requests, requests.WithLabelValues(name, strconv.Itoa(int(v))))
 		}
 		am.requests = append(am.requests, requests.WithLabelValues(name, "other"))
-		m.apis[a.key] = am
+		m.apis[a.Key] = am
 	}
 	return m
 }
 
-func (m *metrics) request(key, version int16, bytes int) {
+func (m *metrics) request(key kmsg.Key, version int16, bytes int) {
 	a := m.apis[key]
 	i := int(version) - int(a.min)
 	if i < 0 || i >= len(a.requests) {
@@ -102,10 +104,12 @@ func (m *metrics) request(key, version int16, bytes int) {
 	a.in.Add(float64(bytes))
 }
 
-func (m *metrics) response(key int16, bytes int)           { m.apis[key].out.Add(float64(bytes)) }
-func (m *metrics) answered(key int16, after time.Duration) { m.apis[key].time.Observe(after.Seconds()) }
+func (m *metrics) response(key kmsg.Key, bytes int) { m.apis[key].out.Add(float64(bytes)) }
+func (m *metrics) answered(key kmsg.Key, after time.Duration) {
+	m.apis[key].time.Observe(after.Seconds())
+}
 
-func (m *metrics) failed(key, code int16) {
+func (m *metrics) failed(key kmsg.Key, code int16) {
 	name := "UNKNOWN_SERVER_ERROR"
 	if e := kerr.TypedErrorForCode(code); e != nil {
 		name = e.Message
@@ -133,3 +137,6 @@ func (m *metrics) disconnected(err error) {
 		}
 	}
 }
+
+// CountError implements call.Reports.
+func (c *conn) CountError(key kmsg.Key, code int16) { c.srv.m.failed(key, code) }

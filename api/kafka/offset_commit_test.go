@@ -2,30 +2,14 @@ package kafka
 
 import (
 	"fmt"
-	"reflect"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
-
-// commitOf returns an OffsetCommit request with these topics.
-func commitOf(topics ...kmsg.OffsetCommitRequestTopic) *kmsg.OffsetCommitRequest {
-	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Group, req.MemberID, req.Generation, req.Topics = "g", "m", 2, topics
-	req.RetentionTimeMillis = 99
-	return req
-}
-
-func topicOf(name string, id [16]byte, parts ...int32) kmsg.OffsetCommitRequestTopic {
-	t := kmsg.OffsetCommitRequestTopic{Topic: name, TopicID: id}
-	for _, p := range parts {
-		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p, Offset: 5, LeaderEpoch: 8, Metadata: ptr(fmt.Sprint("meta", p))})
-	}
-	return t
-}
 
 // showCommit returns a response on one line.
 func showCommit(r *kmsg.OffsetCommitResponse) (s string) {
@@ -111,13 +95,13 @@ func TestCommitErrorsByVersion(t *testing.T) {
 	}{
 		{coordinator.ErrNotCoordinator, 0, func(int16) int16 { return 16 }},
 		{coordinator.ErrLoading, 0, func(int16) int16 { return 14 }},
-		{nil, codeGroupNotFound, func(v int16) int16 {
+		{nil, kerr.GroupIDNotFound.Code, func(v int16) int16 {
 			if v < 9 {
-				return codeIllegalGeneration
+				return kerr.IllegalGeneration.Code
 			}
-			return codeGroupNotFound
+			return kerr.GroupIDNotFound.Code
 		}},
-		{nil, codeUnknownMember, func(int16) int16 { return codeUnknownMember }},
+		{nil, kerr.UnknownMemberID.Code, func(int16) int16 { return kerr.UnknownMemberID.Code }},
 	} {
 		s := newTestServer(t, func(req group.Request) (group.Response, error, bool) {
 			resp, _, _ := replyOK(req)
@@ -155,86 +139,5 @@ func TestCommitWithoutPartitions(t *testing.T) {
 		if len(got.Topics) != 0 {
 			t.Errorf("v%d: %+v", v, got)
 		}
-	}
-}
-
-// FuzzDecodeCommit compares the decoder with kmsg.
-func FuzzDecodeCommit(f *testing.F) {
-	for v := int16(2); v <= 10; v++ {
-		req := commitOf(topicOf("t", [16]byte{7}, 0, 1), topicOf("u", [16]byte{8}))
-		req.Version, req.InstanceID = v, ptr("i")
-		f.Add(v, req.AppendTo(nil))
-		req.InstanceID, req.Topics[0].Partitions[0].Metadata = nil, nil
-		f.Add(v, req.AppendTo(nil))
-	}
-	s := newTestServer(f, replyOK)
-	f.Fuzz(func(t *testing.T, v int16, body []byte) {
-		if v < 2 || v > 10 {
-			return
-		}
-		k := &call{c: &conn{srv: s.srv}, api: s.srv.table[8], version: v}
-		if k.decodeCommit(body) != nil {
-			return
-		}
-		want := kmsg.NewPtrOffsetCommitRequest()
-		want.Version = v
-		if err := want.ReadFrom(body); err != nil {
-			t.Fatalf("kmsg does not read it: %v", err)
-		}
-		want.Group, want.MemberID, want.InstanceID = javaString(want.Group), javaString(want.MemberID), javaStringPtr(want.InstanceID)
-		got := k.commit.request
-		if len(got.Topics) == 0 {
-			got.Topics = nil
-		}
-		for i := range want.Topics { // the decoder does not keep tags
-			w, g := &want.Topics[i], &got.Topics[i]
-			w.UnknownTags = kmsg.Tags{}
-			w.Topic = javaString(w.Topic)
-			if len(g.Partitions) == 0 {
-				g.Partitions = nil
-			}
-			if len(w.Partitions) == 0 {
-				w.Partitions = nil
-			}
-			for j := range w.Partitions {
-				w.Partitions[j].UnknownTags = kmsg.Tags{}
-				w.Partitions[j].Metadata = javaStringPtr(w.Partitions[j].Metadata)
-			}
-		}
-		if len(want.Topics) == 0 {
-			want.Topics = nil
-		}
-		want.UnknownTags = kmsg.Tags{}
-		if !reflect.DeepEqual(&got, want) {
-			t.Fatalf("got  %+v\nwant %+v", &got, want)
-		}
-	})
-}
-
-// TestCommitMemoryIsClean checks that a request does not contain data of the previous one, whose memory it uses.
-func TestCommitMemoryIsClean(t *testing.T) {
-	s := newTestServer(t, replyOK)
-	s.topic("t")
-	k := &call{c: &conn{srv: s.srv}, api: s.srv.table[8], version: 9}
-	for _, parts := range [][]int32{{0, 1, 0, 1, 1}, {1}, {0, 0, 0}, {}} {
-		req := commitOf(topicOf("t", [16]byte{}, parts...), topicOf("none", [16]byte{}, parts...))
-		req.Version = 9
-		for i := range req.Topics[0].Partitions {
-			req.Topics[0].Partitions[i].Metadata = nil
-		}
-		if err := k.decodeCommit(req.AppendTo(nil)); err != nil {
-			t.Fatal(err)
-		}
-		got := k.commit.request.Topics
-		if len(got) != 2 || len(got[0].Partitions) != len(parts) || len(got[1].Partitions) != len(parts) {
-			t.Fatalf("%+v", got)
-		}
-		for i, p := range parts {
-			if got[0].Partitions[i].Metadata != nil || *got[1].Partitions[i].Metadata != *req.Topics[1].Partitions[i].Metadata || got[1].Partitions[i].Partition != p {
-				t.Fatalf("%+v", got[1].Partitions[i])
-			}
-		}
-		k.reset()
-		k.c = &conn{srv: s.srv}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
@@ -44,7 +45,7 @@ func TestOffsetDelete(t *testing.T) {
 	if all, err := r.Gather(); err != nil || len(all) != 1 || all[0].Metric[0].Counter.GetValue() != 3 {
 		t.Errorf("of three failures %v were counted, %v", all, err)
 	}
-	top = codeGroupNotFound
+	top = kerr.GroupIDNotFound.Code
 	if got := do[*kmsg.OffsetDeleteResponse](s.client(), 0, req); got.ErrorCode != top || len(got.Topics) != 0 {
 		t.Errorf("%+v", got)
 	}

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"reflect"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,23 +8,6 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
-
-// fetchOf returns an OffsetFetch request for a version.
-func fetchOf(v int16, id [16]byte, groups ...string) *kmsg.OffsetFetchRequest {
-	req := kmsg.NewPtrOffsetFetchRequest()
-	req.Group, req.RequireStable = groups[0], true
-	req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0, 1}}}
-	for _, name := range groups {
-		g := kmsg.NewOffsetFetchRequestGroup()
-		g.Group = name
-		g.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", TopicID: id, Partitions: []int32{0, 1}}}
-		if v >= 10 {
-			g.Topics = append(g.Topics, kmsg.OffsetFetchRequestGroupTopic{TopicID: [16]byte{1}, Partitions: []int32{4}})
-		}
-		req.Groups = append(req.Groups, g)
-	}
-	return req
-}
 
 func TestFetchByVersion(t *testing.T) {
 	s := newTestServer(t, replyOK)
@@ -145,70 +127,4 @@ func TestFetchByNameIgnoresDeletedTopic(t *testing.T) {
 			t.Errorf("v%d: the group was asked for %+v", v, asked.Topics)
 		}
 	}
-}
-
-// FuzzDecodeFetch compares the decoder with kmsg. Each request uses the memory of the previous one.
-func FuzzDecodeFetch(f *testing.F) {
-	for v := int16(1); v <= 10; v++ {
-		req := fetchOf(v, [16]byte{7}, "g", "h")
-		req.Version = v
-		f.Add(v, req.AppendTo(nil))
-		if v >= 8 {
-			req.Groups[0].Topics, req.Groups[1].MemberID = nil, ptr("m")
-		} else {
-			req.Topics = nil
-		}
-		f.Add(v, req.AppendTo(nil))
-	}
-	s := newTestServer(f, replyOK)
-	f.Fuzz(func(t *testing.T, v int16, body []byte) {
-		if v < 1 || v > 10 {
-			return
-		}
-		k := &call{c: &conn{srv: s.srv}, api: s.srv.table[9], version: v}
-		for range 2 {
-			k.reset()
-			k.c, k.version = &conn{srv: s.srv}, v
-			if k.decodeFetch(body) != nil {
-				return
-			}
-		}
-		want := kmsg.NewPtrOffsetFetchRequest()
-		want.Version = v
-		if err := want.ReadFrom(body); err != nil {
-			t.Fatalf("kmsg does not read it: %v", err)
-		}
-		if v < 8 {
-			want.Groups = []kmsg.OffsetFetchRequestGroup{wantGroup(want)}
-		}
-		if len(k.fetch.groups) != len(want.Groups) || k.fetch.requireStable != want.RequireStable {
-			t.Fatalf("got  %+v %v\nwant %+v", k.fetch.groups, k.fetch.requireStable, want)
-		}
-		for i := range want.Groups { // the decoder does not keep tags
-			w, g := &want.Groups[i], &k.fetch.groups[i]
-			w.UnknownTags, w.Group, w.MemberID = kmsg.Tags{}, javaString(w.Group), javaStringPtr(w.MemberID)
-			for j := range w.Topics {
-				w.Topics[j].UnknownTags, w.Topics[j].Topic = kmsg.Tags{}, javaString(w.Topics[j].Topic)
-				if len(w.Topics[j].Partitions) == 0 && len(g.Topics) == len(w.Topics) && len(g.Topics[j].Partitions) == 0 {
-					w.Topics[j].Partitions, g.Topics[j].Partitions = nil, nil
-				}
-			}
-			if !reflect.DeepEqual(g, w) {
-				t.Fatalf("got  %+v\nwant %+v", g, w)
-			}
-		}
-	})
-}
-
-// wantGroup returns the only group of a request below version 8.
-func wantGroup(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
-	g := kmsg.NewOffsetFetchRequestGroup()
-	g.Group = req.Group
-	if req.Topics != nil {
-		g.Topics = []kmsg.OffsetFetchRequestGroupTopic{}
-	}
-	for _, t := range req.Topics {
-		g.Topics = append(g.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
-	}
-	return g
 }

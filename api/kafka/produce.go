@@ -4,13 +4,14 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
 // routeProduce finds out whether a Produce belongs to a transaction, and whether it has a response. Its fields begin
 // with the transactional id (since version 3) and acks. With acks=0 there is no response.
-func routeProduce(version int16, body []byte) (route, bool) {
+func routeProduce(version int16, body []byte) (call.Route, bool) {
 	pos, length := 0, -1 // the end of the transactional id, and its length; -1: null
 	switch {
 	case version >= 9: // compact: the length plus one, or 0 for null
@@ -33,17 +34,17 @@ func routeProduce(version int16, body []byte) (route, bool) {
 	silent := binary.BigEndian.Uint16(body[pos:]) == 0
 	switch {
 	case length >= 0 && silent:
-		return toBrokerInTxnSilent, true
+		return call.ToBrokerInTxnSilent, true
 	case length >= 0:
-		return toBrokerInTxn, true
+		return call.ToBrokerInTxn, true
 	case silent:
-		return toBrokerSilent, true
+		return call.ToBrokerSilent, true
 	}
-	return toBroker, true
+	return call.ToBroker, true
 }
 
 // produceInTxn checks a Produce of a transaction and forwards what the transaction accepts.
-func (c *conn) produceInTxn(a *api, h *wire.Header, n int, silent bool) error {
+func (c *conn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) error {
 	body, release, err := c.gatherValid(a, h, n)
 	if err != nil {
 		return err
@@ -51,7 +52,7 @@ func (c *conn) produceInTxn(a *api, h *wire.Header, n int, silent bool) error {
 	if release != nil {
 		defer release()
 	}
-	from := proxy.Client{Client: c.txnClient(), Context: c.context(), Closed: c.done, Retries: &c.retries, Rights: c.authorizer()}
+	from := proxy.Client{Client: c.TxnClient(), Context: c.Context(), Closed: c.done, Retries: &c.retries, Rights: c.authorizer()}
 	p, err := c.srv.produceChecker().Check(from, h.Version, body)
 	if err != nil {
 		return err
@@ -66,7 +67,7 @@ func (c *conn) produceInTxn(a *api, h *wire.Header, n int, silent bool) error {
 		}
 		return nil
 	}
-	c.srv.m.request(a.key, h.Version, n)
+	c.srv.m.request(a.Key, h.Version, n)
 	if silent {
 		return errRefused
 	}
@@ -75,7 +76,7 @@ func (c *conn) produceInTxn(a *api, h *wire.Header, n int, silent bool) error {
 		return err
 	}
 	k.countRefused(p)
-	k.completeWith(p.Refusal())
+	k.CompleteWith(p.Refusal())
 	c.handled(k)
 	if err := c.await(k); err != nil {
 		return err
@@ -85,15 +86,15 @@ func (c *conn) produceInTxn(a *api, h *wire.Header, n int, silent bool) error {
 }
 
 // countRefused counts the error codes of partitions that the broker did not get.
-func (k *call) countRefused(p *proxy.Produce) {
+func (k *slot) countRefused(p *proxy.Produce) {
 	for _, code := range p.RefusedCodes() {
-		k.countError(code)
+		k.CountError(code)
 	}
 }
 
 // forwards(p) makes a call wait for the broker's response to p. The call reports the end of p to the shard of its
 // transaction when the response arrives, or when the connection to the broker breaks.
-func (k *call) forwards(p *proxy.Produce) {
+func (k *slot) forwards(p *proxy.Produce) {
 	k.c.mu.Lock()
 	defer k.c.mu.Unlock()
 	k.writeEnded = p.TakeEnded()
@@ -104,7 +105,7 @@ func (k *call) forwards(p *proxy.Produce) {
 
 // takeWriteEnded returns a call's writeEnded, or a function that does nothing. Only the first caller gets writeEnded,
 // so that it is called once.
-func (k *call) takeWriteEnded() func(lost bool) {
+func (k *slot) takeWriteEnded() func(lost bool) {
 	k.c.mu.Lock()
 	defer k.c.mu.Unlock()
 	ended := k.writeEnded
@@ -118,7 +119,7 @@ func (k *call) takeWriteEnded() func(lost bool) {
 func (c *conn) hasWrites() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.ContainsFunc(c.calls, func(k *call) bool { return k.writeEnded != nil })
+	return slices.ContainsFunc(c.calls, func(k *slot) bool { return k.writeEnded != nil })
 }
 
 // loseWrites reports the end of all Produce requests that the broker has not answered. It is unknown whether their

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator"
@@ -73,7 +74,7 @@ func TestProduceToAnUnknownPartition(t *testing.T) {
 				codes[at.Partition] = at.ErrorCode
 			}
 		}
-		if codes[77] != codeUnknownTopicOrPartition {
+		if codes[77] != kerr.UnknownTopicOrPartition.Code {
 			t.Errorf("v%d: the answer has %v", v, codes)
 		}
 		if got, _ := b.last(); got == nil || len(got.Topics[0].Partitions) != 1 || got.Topics[0].Partitions[0].Partition != 0 {

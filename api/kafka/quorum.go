@@ -82,24 +82,8 @@ func (c *conn) nextFrame() (int, error) {
 	return n, err
 }
 
-// isFollower reports whether the current request has reached a node of a quorum that does not lead.
-func (c *conn) isFollower() bool { return c.role != nil && c.role.Node == nil }
-
-// groups returns the coordinator of groups for the current request.
-func (c *conn) groups() Coordinator {
-	if c.role == nil {
-		return c.srv.o.Coordinator
-	}
-	return c.node()
-}
-
-// transactions returns the coordinator of transactions for the current request.
-func (c *conn) transactions() Transactions {
-	if c.role == nil {
-		return c.srv.o.Transactions
-	}
-	return c.node()
-}
+// IsFollower reports whether the current request has reached a node of a quorum that does not lead.
+func (c *conn) IsFollower() bool { return c.role != nil && c.role.Node == nil }
 
 func (c *conn) node() Node {
 	if c.role.Node != nil {
@@ -200,7 +184,7 @@ func (p Peer) asBroker() proxy.ExtraBroker {
 // leaderAddress returns where clients find the leader. It waits during an election, because clients back off after
 // COORDINATOR_NOT_AVAILABLE, and some give up their partitions.
 func (c *conn) leaderAddress() (nodeAddress, bool) {
-	c.srv.o.Quorum.AwaitLeader(c.context())
+	c.srv.o.Quorum.AwaitLeader(c.Context())
 	leader, ok := c.leader()
 	id := leader.Broker
 	if c.port.listener.Gateway != nil {

@@ -10,20 +10,21 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// isForLeader reports whether a follower passes a request on to the leader. Clients send these requests to any broker,
+// IsForLeader reports whether a follower passes a request on to the leader. Clients send these requests to any broker,
 // without FindCoordinator, so they would not recover from NOT_COORDINATOR.
-func (k *call) isForLeader() bool {
-	if k.c.role == nil || k.c.role.Leader == nil {
+func (c *conn) IsForLeader(k *call.Call) bool {
+	if c.role == nil || c.role.Leader == nil {
 		return false
 	}
-	switch kmsg.Key(k.api.key) {
+	switch k.API.Key {
 	case kmsg.OffsetCommit, kmsg.OffsetFetch:
-		return k.version == 0 // Kafka kept these offsets in ZooKeeper
+		return k.Version == 0 // Kafka kept these offsets in ZooKeeper
 	case kmsg.ListGroups, kmsg.ListTransactions:
-		return !k.c.srv.hasLeaderAtOtherBroker()
+		return !c.srv.hasLeaderAtOtherBroker()
 	case kmsg.UpdateFeatures:
 		return true
 	default:
@@ -31,23 +32,22 @@ func (k *call) isForLeader() bool {
 	}
 }
 
-// relayToLeader completes a call with the leader's response, if the request is for the leader and the leader answers.
+// RelayToLeader completes a call with the leader's response, if the request is for the leader and the leader answers.
 // It reports whether it has completed the call.
 //
 // The leader cannot ask the broker about the client's rights. So the handler must authorize the request first, and
 // filter the response afterwards.
-func (k *call) relayToLeader(req kmsg.Request) bool {
-	c := k.c
-	if !k.isForLeader() {
+func (c *conn) RelayToLeader(k *call.Call, req kmsg.Request) bool {
+	if !c.IsForLeader(k) {
 		return false
 	}
-	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(c.clientID)).AppendRequest(nil, req, k.correlation)
-	answer, err := c.role.Leader.Answer(c.context(), c.remote, c.principal, frame[4:])
+	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(c.clientID)).AppendRequest(nil, req, k.Correlation)
+	answer, err := c.role.Leader.Answer(c.Context(), c.remote, c.principal, frame[4:])
 	resp := req.ResponseKind()
 	if err != nil || len(answer) < 4 || wire.DecodeResponse(resp, answer[4:]) != nil {
 		return false
 	}
-	k.completeWith(resp)
+	k.CompleteWith(resp)
 	return true
 }
 

@@ -107,7 +107,7 @@ func TestSidecarFollows(t *testing.T) {
 	if r := do[*kmsg.FindCoordinatorResponse](c, 3, kmsg.NewPtrFindCoordinatorRequest()); r.NodeID != 5 || r.Host != "leader" || r.Port != 9 {
 		t.Errorf("FindCoordinator: %+v", r)
 	}
-	if r := do[*kmsg.HeartbeatResponse](c, 3, heartbeatOf("g")); r.ErrorCode != codeNotCoordinator {
+	if r := do[*kmsg.HeartbeatResponse](c, 3, heartbeatOf("g")); r.ErrorCode != kerr.NotCoordinator.Code {
 		t.Errorf("Heartbeat: %+v", r)
 	}
 	if r := do[*kmsg.ListGroupsResponse](c, 3, kmsg.NewPtrListGroupsRequest()); r.ErrorCode != 0 || len(r.Groups) != 0 {

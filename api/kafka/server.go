@@ -10,8 +10,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/clients"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/legacy"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
@@ -46,8 +48,9 @@ type Options struct {
 // Server accepts connections and speaks Kafka's protocol.
 type Server struct {
 	o         Options
-	apis      []api // sorted by key
-	table     map[int16]*api
+	apis      []call.API // sorted by key
+	table     map[kmsg.Key]*call.API
+	shared    call.Server
 	m         *metrics
 	ctx       context.Context // ends when Shutdown stops waiting
 	cancel    context.CancelFunc
@@ -84,16 +87,17 @@ func New(o Options) *Server {
 	}
 	apis := served(o.TransactionVersion)
 	s := &Server{
-		o: o, apis: apis, table: make(map[int16]*api, len(apis)), m: newMetrics(o.Metrics, apis), stop: make(chan struct{}),
+		o: o, apis: apis, table: make(map[kmsg.Key]*call.API, len(apis)), m: newMetrics(o.Metrics, apis), stop: make(chan struct{}),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{}, perIP: map[string]int{},
+		shared: call.Server{Topics: o.Upstream.Topics(), OffsetsPartitions: o.OffsetsPartitions, Log: o.Log},
 		memory: newMemory(), translator: legacy.NewTranslator(),
 		produce: &proxy.ProduceChecker{
 			Transactions: o.Transactions, Topics: o.Upstream.Topics(), OffsetsPartitions: o.OffsetsPartitions, Embedded: o.Embedded,
-			ErrorCode: code, ProduceCode: func(version, code int16) int16 { return txnCodeFor(apiProduce, version, code) },
+			ErrorCode: call.Code, ProduceCode: func(version, code int16) int16 { return call.TxnCodeFor(kmsg.Produce, version, code) },
 		},
 	}
 	for i := range apis {
-		s.table[apis[i].key] = &apis[i]
+		s.table[apis[i].Key] = &apis[i]
 	}
 	s.sockets.max = int64(o.MaxSockets)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -290,9 +294,4 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 	s.cancel()
 	return err
-}
-
-// lookupTopics returns a Lookup for the topics of one request.
-func (s *Server) lookupTopics() *upstream.Lookup {
-	return s.o.Upstream.Topics().Lookup(s.o.OffsetsPartitions)
 }

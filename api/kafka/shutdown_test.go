@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/wire"
@@ -113,7 +114,7 @@ func TestShutdownAnswersRequests(t *testing.T) {
 	late := <-s.coordinator.parked
 	half.nc.Write([]byte{0, 0, 1, 0, 0})
 	done := s.shutdown(context.Background())
-	if got := recv[*kmsg.JoinGroupResponse](joining, c2, join); got.ErrorCode != codeNotCoordinator {
+	if got := recv[*kmsg.JoinGroupResponse](joining, c2, join); got.ErrorCode != kerr.NotCoordinator.Code {
 		t.Errorf("a parked join got %d", got.ErrorCode)
 	}
 	joining.closed()
@@ -143,7 +144,7 @@ func TestShutdownWhileHandlingJoin(t *testing.T) {
 	c := s.client()
 	do[*kmsg.ApiVersionsResponse](c, 0, apiVersionsRequest())
 	here := s.srv.connections()[0]
-	k, err := here.begin(s.srv.table[11], &wire.Header{Key: 11, Version: 9, CorrelationID: 7}, 0, false)
+	k, err := here.begin(s.srv.table[kmsg.JoinGroup], &wire.Header{Key: 11, Version: 9, CorrelationID: 7}, 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,11 +153,13 @@ func TestShutdownWhileHandlingJoin(t *testing.T) {
 		t.Error("the response did not wait for the handler")
 	}
 	here.mu.Unlock()
-	k.respond = joinGroupResponse
-	here.handled(k)
 	join := joinOf("g")
 	join.SetVersion(9)
-	if got := recv[*kmsg.JoinGroupResponse](c, 7, join); got.ErrorCode != codeNotCoordinator {
+	if err := k.API.Handle(&k.Call, join.AppendTo(nil)); err != nil {
+		t.Fatal(err)
+	}
+	here.handled(k)
+	if got := recv[*kmsg.JoinGroupResponse](c, 7, join); got.ErrorCode != kerr.NotCoordinator.Code {
 		t.Errorf("it got %d", got.ErrorCode)
 	}
 	c.closed()

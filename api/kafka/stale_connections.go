@@ -3,6 +3,7 @@ package kafka
 import (
 	"errors"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
@@ -12,27 +13,29 @@ var errStale = errors.New("the producer has a newer connection (transaction.stal
 // errPredatesTerm is the reason for closing a connection from an earlier term. Its producer may have a newer one.
 var errPredatesTerm = errors.New("the producer must connect again after an election (transaction.stale.connection.fencing)")
 
-// refuseStale closes the connection of a late request.
-func (k *call) refuseStale(s txn.Stale) {
-	c := k.c
+// RefuseStale closes the connection of a late request.
+func (c *conn) RefuseStale(k *call.Call, s txn.Stale) {
 	if s.PredatesTerm {
 		c.close(errPredatesTerm)
 		return
 	}
 	c.srv.m.staleRequests.Inc()
-	c.srv.o.Log.Warn().Str("client", c.remote).Str("request", apiName(k.api.key)).
+	c.srv.o.Log.Warn().Str("client", c.remote).Str("request", apiName(k.API.Key)).
 		Str("newerClientId", s.Client.ID).Str("newerClient", s.Client.Host).Msg("refused a transactional request, because the producer has a newer connection: the request is late, or another client uses the same transactional id")
 	c.close(errStale)
 }
 
-// txnClient returns the sender of a transactional request.
-func (c *conn) txnClient() txn.Client {
+// TxnClient returns the sender of a transactional request.
+func (c *conn) TxnClient() txn.Client {
 	return txn.Client{ID: c.clientID, Host: c.host, Conn: c.number, PredatesTerm: c.predatesTerm}
 }
 
-// controlClient returns the sender of a control request, such as EndTxn. It records that the connection controls the
+// ControlClient returns the sender of a control request, such as EndTxn. It records that the connection controls the
 // transactional id.
-func (c *conn) controlClient(id string) txn.Client {
+func (c *conn) ControlClient(id string) txn.Client {
 	c.controlledID = id
-	return c.txnClient()
+	return c.TxnClient()
 }
+
+// Controls implements call.Client.
+func (c *conn) Controls(id string) bool { return c.controlledID == id }

@@ -11,14 +11,14 @@ import (
 // TestServedRequestsHaveLayouts checks that wire can validate all requests that kcoord decodes.
 func TestServedRequestsHaveLayouts(t *testing.T) {
 	for _, a := range served(2) {
-		if a.handle == nil && a.route == nil {
-			a.max = a.current - 1 // only old versions are decoded
+		if a.Handle == nil && a.Route == nil {
+			a.Max = a.Current - 1 // only old versions are decoded
 		}
-		req := kmsg.RequestForKey(a.key)
-		for v := a.min; v <= a.max; v++ {
+		req := a.Key.Request()
+		for v := a.Min; v <= a.Max; v++ {
 			req.SetVersion(v)
-			if _, ok := wire.Validate(a.key, v, req.IsFlexible(), req.AppendTo(nil)); !ok {
-				t.Errorf("%s v%d is refused", apiName(a.key), v)
+			if _, ok := wire.Validate(a.Key.Int16(), v, req.IsFlexible(), req.AppendTo(nil)); !ok {
+				t.Errorf("%s v%d is refused: add its fields to wire/layout.go", apiName(a.Key), v)
 			}
 		}
 	}
@@ -26,46 +26,27 @@ func TestServedRequestsHaveLayouts(t *testing.T) {
 
 // TestLongestArrays checks that arrays have the same limit as in Kafka.
 func TestLongestArrays(t *testing.T) {
-	s := newTestServer(t, replyOK)
-	for name, tc := range map[string]struct {
-		of  func(n int) kmsg.Request
-		own func(k *call, body []byte) error // decodes the request; nil: kmsg does
-	}{
-		"FindCoordinator": {of: func(n int) kmsg.Request {
+	for name, requestOf := range map[string]func(n int) kmsg.Request{
+		"FindCoordinator": func(n int) kmsg.Request {
 			req := kmsg.NewPtrFindCoordinatorRequest()
 			req.Version, req.CoordinatorKeys = 4, make([]string, n)
 			return req
-		}},
-		"DescribeGroups": {of: func(n int) kmsg.Request {
+		},
+		"DescribeGroups": func(n int) kmsg.Request {
 			req := kmsg.NewPtrDescribeGroupsRequest()
 			req.Groups = make([]string, n)
 			return req
-		}},
-		"AddPartitionsToTxn, partitions": {of: func(n int) kmsg.Request {
+		},
+		"AddPartitionsToTxn, partitions": func(n int) kmsg.Request {
 			req := kmsg.NewPtrAddPartitionsToTxnRequest()
 			req.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Partitions: make([]int32, n)}}
 			return req
-		}},
-		"OffsetCommit, partitions": {own: (*call).decodeCommit, of: func(n int) kmsg.Request {
-			req := kmsg.NewPtrOffsetCommitRequest()
-			req.Version = 2
-			req.Topics = []kmsg.OffsetCommitRequestTopic{{Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, n)}}
-			return req
-		}},
-		"OffsetFetch, topics": {own: (*call).decodeFetch, of: func(n int) kmsg.Request {
-			req := kmsg.NewPtrOffsetFetchRequest()
-			req.Version, req.Topics = 1, make([]kmsg.OffsetFetchRequestTopic, n)
-			return req
-		}},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			read := func(n int) error {
-				req := tc.of(n)
-				body := req.AppendTo(nil)
-				if tc.own == nil {
-					return wire.DecodeRequest(req, body)
-				}
-				return tc.own(&call{c: &conn{srv: s.srv}, api: s.srv.table[req.Key()], version: req.GetVersion()}, body)
+				req := requestOf(n)
+				return wire.DecodeRequest(req, req.AppendTo(nil))
 			}
 			if err := read(wire.MaxArrayLen); err != nil {
 				t.Errorf("%d elements: %v", wire.MaxArrayLen, err)
@@ -79,12 +60,23 @@ func TestLongestArrays(t *testing.T) {
 
 // TestAPINames checks that metrics and logs use Kafka's names for APIs.
 func TestAPINames(t *testing.T) {
-	for key, want := range map[int16]string{
+	for key, want := range map[kmsg.Key]string{
 		0: "Produce", 17: "SaslHandshake", 22: "InitProducerId", 29: "DescribeAcls", 30: "CreateAcls", 31: "DeleteAcls", 36: "SaslAuthenticate",
 		45: "AlterPartitionReassignments", 46: "ListPartitionReassignments", 50: "DescribeUserScramCredentials", 51: "AlterUserScramCredentials",
 	} {
 		if got := apiName(key); got != want {
 			t.Errorf("%d is %s, not %s", key, got, want)
 		}
+	}
+}
+
+// TestOneLinePerAPI fails if an API has got a handler, but the line that forwards it is still there.
+func TestOneLinePerAPI(t *testing.T) {
+	seen := map[kmsg.Key]bool{}
+	for _, a := range served(2) {
+		if seen[a.Key] {
+			t.Errorf("%s has two lines in the dispatch table", apiName(a.Key))
+		}
+		seen[a.Key] = true
 	}
 }

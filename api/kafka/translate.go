@@ -5,13 +5,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/legacy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
 // translate handles a request of n bytes for the broker, in a version that Kafka 4 removed. It is the only request in
 // flight on its connection.
-func (c *conn) translate(a *api, h *wire.Header, n int) error {
+func (c *conn) translate(a *call.API, h *wire.Header, n int) error {
 	body, release, err := c.gatherValid(a, h, n)
 	if err != nil {
 		return err
@@ -19,13 +20,13 @@ func (c *conn) translate(a *api, h *wire.Header, n int) error {
 	if release != nil {
 		defer release()
 	}
-	req := kmsg.RequestForKey(a.key)
+	req := a.Key.Request()
 	req.SetVersion(h.Version)
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
-	c.srv.m.request(a.key, h.Version, n)
-	if err := c.connectToBroker(); err != nil {
+	c.srv.m.request(a.Key, h.Version, n)
+	if err := c.ConnectToBroker(); err != nil {
 		return err
 	}
 	c.flushed()
@@ -34,32 +35,32 @@ func (c *conn) translate(a *api, h *wire.Header, n int) error {
 		return err
 	}
 	defer c.withdraw(k) // does nothing if the call has a response
-	if err := c.endError(); err != nil && a.polls {
+	if err := c.endError(); err != nil && a.Polls {
 		return err // conn.drain has not seen this call
 	}
 	defer c.in.Discard(n)
-	old := legacy.Request{Request: req, Current: a.current, Broker: c.broker.Exchange(h), Rights: c.authorizer(), Refused: k.logRefused}
-	return c.srv.translator.Translate(c.context(), old, k.sendTranslated)
+	old := legacy.Request{Request: req, Current: a.Current, Broker: c.broker.Exchange(h), Rights: c.authorizer(), Refused: k.logRefused}
+	return c.srv.translator.Translate(c.Context(), old, k.sendTranslated)
 }
 
 // sendTranslated returns when the response is written, or the connection is closed.
-func (k *call) sendTranslated(resp kmsg.Response) {
+func (k *slot) sendTranslated(resp kmsg.Response) {
 	c := k.c
-	if k.api.topics {
-		c.srv.topicsChanged(k.api.deletes)
+	if k.API.Topics {
+		c.srv.topicsChanged(k.API.Deletes)
 	}
 	limit := time.AfterFunc(legacy.MaxWriteTime, func() { c.close(errSlowReader) })
 	defer limit.Stop()
-	k.completeWith(resp)
+	k.CompleteWith(resp)
 	c.handled(k)
 	c.flushed()
 }
 
 // logRefused logs why records cannot be converted, because old responses have no place for an error message.
-func (k *call) logRefused(topic string, partition int32, code int16, cause error) {
-	k.countError(code)
+func (k *slot) logRefused(topic string, partition int32, code int16, cause error) {
+	k.CountError(code)
 	if dropped, ok := k.c.srv.refusedLog.allow(time.Now()); ok {
-		k.c.srv.o.Log.Warn().Err(cause).Str("client", k.c.remote).Str("client_id", k.c.clientID).Str("name", apiName(k.api.key)).
+		k.c.srv.o.Log.Warn().Err(cause).Str("client", k.c.remote).Str("client_id", k.c.clientID).Str("name", apiName(k.API.Key)).
 			Str("topic", topic).Int32("partition", partition).Int("unlogged", dropped).Msg("cannot convert records for an old client")
 	}
 }
@@ -67,5 +68,5 @@ func (k *call) logRefused(topic string, partition int32, code int16, cause error
 // isTranslating reports whether the reader is translating a request. REQUIRES mu.
 func (c *conn) isTranslating() bool {
 	k := c.handling
-	return k != nil && !k.api.isLocal() && k.version < k.api.current
+	return k != nil && !k.API.IsLocal() && k.Version < k.API.Current
 }

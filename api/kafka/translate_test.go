@@ -18,7 +18,7 @@ func (b *rawBroker) request(t *testing.T) (kmsg.Request, []byte) {
 	req := kmsg.RequestForKey(h.Key)
 	req.SetVersion(h.Version)
 	if err := req.ReadFrom(f[h.Size:]); err != nil || string(h.ClientID) != "tester" {
-		t.Fatalf("%s of %q: %v", apiName(h.Key), h.ClientID, err)
+		t.Fatalf("%s of %q: %v", apiName(kmsg.Key(h.Key)), h.ClientID, err)
 	}
 	return req, f
 }
@@ -28,20 +28,20 @@ func TestOldVersionsAreReencoded(t *testing.T) {
 	s := newTestServer(t, replyOK)
 	b, c := s.forwardTo(), s.client()
 	for _, a := range served(2) {
-		if a.isLocal() || a.key <= int16(kmsg.ListOffsets) {
+		if a.IsLocal() || a.Key <= kmsg.ListOffsets {
 			continue
 		}
-		for v := range a.current {
-			reqs := []kmsg.Request{kmsg.NewPtrMetadataRequest(), kmsg.RequestForKey(a.key), kmsg.NewPtrMetadataRequest()}
+		for v := range a.Current {
+			reqs := []kmsg.Request{kmsg.NewPtrMetadataRequest(), a.Key.Request(), kmsg.NewPtrMetadataRequest()}
 			first := c.send(1, reqs[0])
 			c.send(v, reqs[1])
 			c.send(1, reqs[2])
 			nc := <-b.nc
 			b.nc <- nc
-			for i, version := range []int16{1, a.current, 1} {
+			for i, version := range []int16{1, a.Current, 1} {
 				got, f := b.request(t)
 				if got.Key() != reqs[i].Key() || got.GetVersion() != version {
-					t.Fatalf("%s v%d: the broker got %s v%d", apiName(a.key), v, apiName(got.Key()), got.GetVersion())
+					t.Fatalf("%s v%d: the broker got %s v%d", apiName(a.Key), v, apiName(kmsg.Key(got.Key())), got.GetVersion())
 				}
 				nc.Write(answerTo(f, got.ResponseKind().AppendTo(nil)))
 				recv[kmsg.Response](c, first+int32(i), reqs[i])

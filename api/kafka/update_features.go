@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
@@ -34,46 +35,46 @@ const (
 // As in Kafka, either all updates are made or none. A safe downgrade loses no stored data. Kafka does not support
 // unsafe downgrades. kcoord does, and writes a checkpoint first. The response is sent when the version has changed.
 // Records are rewritten later.
-func (k *call) updateFeatures(body []byte) error {
+func (c *conn) updateFeatures(k *call.Call, body []byte) error {
 	req := kmsg.NewPtrUpdateFeaturesRequest()
-	req.Version = k.version
+	req.Version = k.Version
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
-	if !k.authorize(access.ClusterAlter, access.Cluster, updateFeaturesResponse) {
+	if !k.Authorize(access.ClusterAlter, access.Cluster, updateFeaturesResponse) {
 		return nil
 	}
-	by, err := k.c.caller()
+	by, err := c.Caller()
 	if err != nil {
 		return err
 	}
-	if k.relayToLeader(req) {
+	if c.RelayToLeader(k, req) {
 		return nil
 	}
-	v := k.c.srv.o.Versions
-	if v == nil || k.c.isFollower() {
+	v := c.srv.o.Versions
+	if v == nil || c.IsFollower() {
 		resp := kmsg.NewPtrUpdateFeaturesResponse()
-		resp.ErrorCode = codeUnsupportedVersion
+		resp.ErrorCode = kerr.UnsupportedVersion.Code
 		if v != nil { // the leader could not be asked; clients retry after this code
 			resp.ErrorCode = kerr.NotController.Code
 		}
-		k.completeWith(resp)
+		k.CompleteWith(resp)
 		return nil
 	}
-	k.respond = updateFeaturesResponse
+	k.Respond = updateFeaturesResponse
 	u := featureUpdate{req: req, reasons: map[string]string{}, code: kerr.InvalidUpdateVersion.Code}
-	change, refused := u.plan(v.Finalized(), k.c.announcement())
+	change, refused := u.plan(v.Finalized(), c.announcement())
 	if refused {
-		k.complete(u, nil)
+		k.Complete(u, nil)
 		return nil
 	}
 	change.By = by
-	ctx := k.c.context()
+	ctx := c.Context()
 	go func() { // Change reads all stored records, which can take long
 		ctx, cancel := context.WithTimeout(ctx, max(time.Duration(req.TimeoutMillis)*time.Millisecond, time.Second))
 		defer cancel()
 		_, err := v.Change(ctx, change)
-		k.complete(u.withResult(err), nil)
+		k.Complete(u.withResult(err), nil)
 	}()
 	return nil
 }
@@ -202,13 +203,13 @@ func (u featureUpdate) withResult(err error) featureUpdate {
 }
 
 // updateFeaturesResponse reports the first refused feature. All other features fail with the same message.
-func updateFeaturesResponse(k *call, resp group.Response, err error) kmsg.Response {
+func updateFeaturesResponse(k *call.Call, resp group.Response, err error) kmsg.Response {
 	out := kmsg.NewPtrUpdateFeaturesResponse()
 	if err != nil {
-		if out.ErrorCode = code(err); out.ErrorCode == codeClusterAuthorizationFailed {
+		if out.ErrorCode = call.Code(err); out.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
 			out.ErrorMessage = new("Request UpdateFeatures needs ALTER permission.")
 		}
-		k.countError(out.ErrorCode)
+		k.CountError(out.ErrorCode)
 		return out
 	}
 	u := resp.(featureUpdate)
@@ -218,12 +219,12 @@ func updateFeaturesResponse(k *call, resp group.Response, err error) kmsg.Respon
 		why, failed := u.reasons[f.Feature]
 		if failed && first == "" {
 			first = fmt.Sprintf("Invalid update version %d for feature %s. %s", f.MaxVersionLevel, f.Feature, why)
-			k.countError(u.code)
+			k.CountError(u.code)
 		}
 	}
 	if first == "" {
 		out.ErrorMessage = new(string)
-	} else if first = "The update failed for all features since the following feature had an error: " + first; k.version >= 2 {
+	} else if first = "The update failed for all features since the following feature had an error: " + first; k.Version >= 2 {
 		out.ErrorCode, out.ErrorMessage = u.code, &first
 	}
 	for i := range u.req.FeatureUpdates {

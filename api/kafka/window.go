@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
@@ -19,7 +22,7 @@ const windowBytes = 64 << 10
 // begin gives a request its place in the order of responses. It waits while the window is full. A request for kcoord
 // also waits until the broker has answered earlier requests. Only the reader may use the call of such a request until
 // conn.handled is called.
-func (c *conn) begin(a *api, h *wire.Header, weight int, forwarded bool) (*call, error) {
+func (c *conn) begin(a *call.API, h *wire.Header, weight int, forwarded bool) (*slot, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	mustWait := func() bool {
@@ -31,11 +34,12 @@ func (c *conn) begin(a *api, h *wire.Header, weight int, forwarded bool) (*call,
 	if err := cmp.Or(c.closeErr, c.brokerErr); err != nil {
 		return nil, err
 	}
-	if c.draining && (a.parks || mustWait()) {
+	if c.draining && (a.Parks || mustWait()) {
 		return nil, errDrained
 	}
-	k := newCall()
-	k.c, k.api, k.version, k.correlation, k.began, k.forwarded, k.weight = c, a, h.Version, h.CorrelationID, time.Now(), forwarded, weight
+	k := newSlot()
+	k.Conn, k.Server, k.API, k.Version, k.Correlation, k.Began = c, &c.srv.shared, a, h.Version, h.CorrelationID, time.Now()
+	k.c, k.forwarded, k.weight = c, forwarded, weight
 	c.weight += weight
 	if forwarded {
 		c.forwarded++
@@ -48,7 +52,7 @@ func (c *conn) begin(a *api, h *wire.Header, weight int, forwarded bool) (*call,
 
 // withdraw removes the latest call, because its request does not parse or is incomplete. If the broker has answered it
 // nevertheless, the writer sends the response.
-func (c *conn) withdraw(k *call) {
+func (c *conn) withdraw(k *slot) {
 	c.mu.Lock()
 	c.handling = nil
 	var writeEnded func(bool)
@@ -66,41 +70,32 @@ func (c *conn) withdraw(k *call) {
 	}
 }
 
-// fillWindow makes a call count as the whole window, because its response can have any size. Only the handler of the
-// call may use fillWindow.
-func (c *conn) fillWindow(k *call) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.weight += max(windowBytes-k.weight, 0)
-	k.weight = max(windowBytes, k.weight)
-}
-
 // isLatest reports whether k is still the call of the latest request. If not, the request was answered, and another
 // connection may use k now. REQUIRES mu.
-func (c *conn) isLatest(k *call) bool {
+func (c *conn) isLatest(k *slot) bool {
 	return len(c.calls) > 0 && c.calls[len(c.calls)-1] == k
 }
 
 // await waits until the response to a call is ready, or until it is clear that there will be none.
-func (c *conn) await(k *call) error {
+func (c *conn) await(k *slot) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.closeErr == nil && c.isLatest(k) && !k.ready && !(c.brokerErr != nil && k.api.parks) {
+	for c.closeErr == nil && c.isLatest(k) && !k.ready && !(c.brokerErr != nil && k.API.Parks) {
 		c.changed.Wait()
 	}
 	return c.closeErr
 }
 
 // markReady lets the writer send the response to a call. REQUIRES mu.
-func (c *conn) markReady(k *call) {
+func (c *conn) markReady(k *slot) {
 	k.ready = true
 	c.startWriter()
 	c.changed.Signal()
 }
 
 // remove removes the first call after its response was written.
-func (c *conn) remove(k *call) {
-	c.srv.m.answered(k.api.key, time.Since(k.began))
+func (c *conn) remove(k *slot) {
+	c.srv.m.answered(k.API.Key, time.Since(k.Began))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := copy(c.calls, c.calls[1:])
@@ -110,6 +105,26 @@ func (c *conn) remove(k *call) {
 	c.changed.Signal()
 	if !k.abandoned {
 		k.reset()
-		calls.Put(k)
+		slots.Put(k)
 	}
+}
+
+// FillWindow implements call.Conn.
+func (c *conn) FillWindow() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	k := c.handling
+	c.weight += max(windowBytes-k.weight, 0)
+	k.weight = max(windowBytes, k.weight)
+}
+
+// AwaitResponse implements call.Conn.
+func (c *conn) AwaitResponse() kmsg.Response {
+	k := c.handling
+	if c.await(k) != nil {
+		return nil
+	}
+	resp := k.response()
+	k.resp, k.Respond = resp, nil
+	return resp
 }

@@ -14,10 +14,10 @@ func (c *conn) startWriter() {
 // The reader calls conn.handled when the handler of a call has returned. If the response is ready, the reader writes it
 // itself, because starting the writer would cost as much as the whole request. If more requests have arrived, the
 // writer sends their responses together.
-func (c *conn) handled(k *call) {
+func (c *conn) handled(k *slot) {
 	c.mu.Lock()
 	c.handling = nil
-	if c.draining && c.isLatest(k) && k.api.parks && !k.ready {
+	if c.draining && c.isLatest(k) && k.API.Parks && !k.ready {
 		k.abandon()
 	}
 	writeNow := c.closeErr == nil && !c.writing && len(c.calls) > 0 && c.calls[0] == k && k.ready && !c.in.HasBuffered()
@@ -63,18 +63,18 @@ func (c *conn) expectsResponse() bool {
 	if len(c.calls) == 0 {
 		return false
 	}
-	if c.draining && !slices.ContainsFunc(c.calls, func(k *call) bool { return k.ready || !k.api.polls }) {
+	if c.draining && !slices.ContainsFunc(c.calls, func(k *slot) bool { return k.ready || !k.API.Polls }) {
 		return false
 	}
 	k := c.calls[0]
-	return k.ready || c.brokerErr == nil || !k.forwarded && !k.api.parks
+	return k.ready || c.brokerErr == nil || !k.forwarded && !k.API.Parks
 }
 
 // writeTo appends the response of the first call to buf, and removes the call.
-func (c *conn) writeTo(buf *[]byte, k *call) {
+func (c *conn) writeTo(buf *[]byte, k *slot) {
 	start := len(*buf)
 	*buf = k.appendResponse(*buf)
-	c.srv.m.response(k.api.key, len(*buf)-start)
+	c.srv.m.response(k.API.Key, len(*buf)-start)
 	c.remove(k)
 }
 
@@ -107,7 +107,7 @@ func (c *conn) write() {
 }
 
 // nextReady returns the first call if its response is ready and its handler has returned, or nil.
-func (c *conn) nextReady() *call {
+func (c *conn) nextReady() *slot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closeErr != nil || len(c.calls) == 0 || !c.calls[0].ready || c.calls[0] == c.handling {

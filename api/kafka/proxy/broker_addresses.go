@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"net"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
@@ -15,10 +17,10 @@ import (
 //
 // DescribeQuorum contains the addresses of controllers, and no client of a gateway connects to those.
 const (
-	keyProduce         = 0
-	keyFetch           = 1
-	keyMetadata        = 3
-	keyDescribeCluster = 60
+	keyProduce         = int16(kmsg.Produce)
+	keyFetch           = int16(kmsg.Fetch)
+	keyMetadata        = int16(kmsg.Metadata)
+	keyDescribeCluster = int16(kmsg.DescribeCluster)
 )
 
 // hasAddresses reports whether a response can contain the brokers' addresses.

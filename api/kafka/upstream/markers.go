@@ -148,10 +148,10 @@ func (m *Markers) node(id int32) *markerLink {
 		n.l.timeout, n.l.await = markerTimeout, m.b.awaitCluster
 		n.l.onVersions = func(resp *kmsg.ApiVersionsResponse) {
 			for _, k := range resp.ApiKeys {
-				switch k.ApiKey {
-				case 27:
+				switch kmsg.Key(k.ApiKey) {
+				case kmsg.WriteTxnMarkers:
 					n.max = k.MaxVersion
-				case 61:
+				case kmsg.DescribeProducers:
 					n.describes = true
 				}
 			}

@@ -32,7 +32,7 @@ func (b *Broker) ProducerIDs(embedded bool) *ProducerIDs {
 	p := &ProducerIDs{b: b, withTxnID: embedded, max: 1, l: b.link()}
 	p.l.onVersions = func(resp *kmsg.ApiVersionsResponse) {
 		for _, k := range resp.ApiKeys {
-			if k.ApiKey == 22 {
+			if kmsg.Key(k.ApiKey) == kmsg.InitProducerID {
 				p.max = k.MaxVersion
 			}
 		}

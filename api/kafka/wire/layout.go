@@ -4,6 +4,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // layouts describe the requests that kcoord decodes. Validate checks a request against its layout before kmsg reads it,
@@ -30,57 +32,57 @@ import (
 //
 // A field may exist only in some versions: @3 stands for version 3 and later, @-3 for version 3 and earlier, and
 // @2@-4 for versions 2 to 4.
-var layouts = map[int16][]field{
-	0:  layout("s@3 h i [s@-12 u@13 [i n]]"),                          // Produce
-	8:  layout("s i@1 s@1 s@7 l@2@-4 [s@-9 u@10 [i l l@1@-1 i@6 s]]"), // OffsetCommit
-	9:  layout("s@-7 [s [i]]?@-7 [s s@9 i@9 [s@-9 u@10 [i]]?]@8 z@7"), // OffsetFetch
-	10: layout("s@-3 z@1 [s]@4"),                                      // FindCoordinator
-	11: layout("s i i@1 s s@5 s [s b] s@8"),                           // JoinGroup
-	12: layout("s i s s@3"),                                           // Heartbeat
-	13: layout("s s@-2 [s s s@5]@3"),                                  // LeaveGroup
-	14: layout("s i s s@3 s@5 s@5 [s b]"),                             // SyncGroup
-	15: layout("[s] z@3"),                                             // DescribeGroups
-	16: layout("[s]@4 [s]@5"),                                         // ListGroups
-	17: layout("s"),                                                   // SaslHandshake
-	18: layout("s@3 s@3 s@5 i@5"),                                     // ApiVersions
-	22: layout("s i l@3 h@3"),                                         // InitProducerId
-	24: layout("[s l h z [s [i]]]@4 s@-3 l@-3 h@-3 [s [i]]@-3"),       // AddPartitionsToTxn
-	25: layout("s l h s"),                                             // AddOffsetsToTxn
-	26: layout("s l h z"),                                             // EndTxn
-	27: layout("[l h z [s [i]] i z@2]"),                               // WriteTxnMarkers
-	28: layout("s s l h i@3 s@3 s@3 [s@-5 u@6 [i l i@2 s]]"),          // TxnOffsetCommit
-	36: layout("b"),                                                   // SaslAuthenticate
-	42: layout("[s]"),                                                 // DeleteGroups
-	47: layout("s [s [i]]"),                                           // OffsetDelete
-	57: layout("i [s h z@-0 z@1] z@1"),                                // UpdateFeatures
-	65: layout("[s]"),                                                 // DescribeTransactions
-	66: layout("[s] [l] l@1 s@2"),                                     // ListTransactions
-	68: layout("s s i s s i [s]? s@1 s [u [i]]?"),                     // ConsumerGroupHeartbeat
-	69: layout("[s] z"),                                               // ConsumerGroupDescribe
+var layouts = map[kmsg.Key][]field{
+	kmsg.Produce:                layout("s@3 h i [s@-12 u@13 [i n]]"),
+	kmsg.OffsetCommit:           layout("s i@1 s@1 s@7 l@2@-4 [s@-9 u@10 [i l l@1@-1 i@6 s]]"),
+	kmsg.OffsetFetch:            layout("s@-7 [s [i]]?@-7 [s s@9 i@9 [s@-9 u@10 [i]]?]@8 z@7"),
+	kmsg.FindCoordinator:        layout("s@-3 z@1 [s]@4"),
+	kmsg.JoinGroup:              layout("s i i@1 s s@5 s [s b] s@8"),
+	kmsg.Heartbeat:              layout("s i s s@3"),
+	kmsg.LeaveGroup:             layout("s s@-2 [s s s@5]@3"),
+	kmsg.SyncGroup:              layout("s i s s@3 s@5 s@5 [s b]"),
+	kmsg.DescribeGroups:         layout("[s] z@3"),
+	kmsg.ListGroups:             layout("[s]@4 [s]@5"),
+	kmsg.SASLHandshake:          layout("s"),
+	kmsg.ApiVersions:            layout("s@3 s@3 s@5 i@5"),
+	kmsg.InitProducerID:         layout("s i l@3 h@3"),
+	kmsg.AddPartitionsToTxn:     layout("[s l h z [s [i]]]@4 s@-3 l@-3 h@-3 [s [i]]@-3"),
+	kmsg.AddOffsetsToTxn:        layout("s l h s"),
+	kmsg.EndTxn:                 layout("s l h z"),
+	kmsg.WriteTxnMarkers:        layout("[l h z [s [i]] i z@2]"),
+	kmsg.TxnOffsetCommit:        layout("s s l h i@3 s@3 s@3 [s@-5 u@6 [i l i@2 s]]"),
+	kmsg.SASLAuthenticate:       layout("b"),
+	kmsg.DeleteGroups:           layout("[s]"),
+	kmsg.OffsetDelete:           layout("s [s [i]]"),
+	kmsg.UpdateFeatures:         layout("i [s h z@-0 z@1] z@1"),
+	kmsg.DescribeTransactions:   layout("[s]"),
+	kmsg.ListTransactions:       layout("[s] [l] l@1 s@2"),
+	kmsg.ConsumerGroupHeartbeat: layout("s s i s s i [s]? s@1 s [u [i]]?"),
+	kmsg.ConsumerGroupDescribe:  layout("[s] z"),
 
 	// These are the requests of the quorum port.
-	55: layout("[s [i _]]"),             // DescribeQuorum
-	60: layout("z z@1 z@2"),             // DescribeCluster
-	80: layout("s i i u [s s h] z@1"),   // AddRaftVoter
-	81: layout("s i u"),                 // RemoveRaftVoter
-	82: layout("s i i u [s s h] h h t"), // UpdateRaftVoter
+	kmsg.DescribeQuorum:  layout("[s [i _]]"),
+	kmsg.DescribeCluster: layout("z z@1 z@2"),
+	kmsg.AddRaftVoter:    layout("s i i u [s s h] z@1"),
+	kmsg.RemoveRaftVoter: layout("s i u"),
+	kmsg.UpdateRaftVoter: layout("s i i u [s s h] h h t"),
 
 	// These layouts describe only the versions that Kafka 4 removed. kcoord does not decode later ones.
-	1:  layout("i i i i@3 [s [i l i]]"),       // Fetch
-	2:  layout("i [s [i l i]]"),               // ListOffsets
-	19: layout("[s i h [i [i]] [s s]] i z@1"), // CreateTopics
-	20: layout("[s] i"),                       // DeleteTopics
-	23: layout("[s [i i]]"),                   // OffsetForLeaderEpoch
-	29: layout("z s s s z z"),                 // DescribeAcls
-	30: layout("[z s s s z z]"),               // CreateAcls
-	31: layout("[z s s s z z]"),               // DeleteAcls
-	32: layout("[z s [s]?]"),                  // DescribeConfigs
-	34: layout("[s [s [i]]]"),                 // AlterReplicaLogDirs
-	35: layout("[s [i]]?"),                    // DescribeLogDirs
-	38: layout("[s s] l"),                     // CreateDelegationToken
-	39: layout("b l"),                         // RenewDelegationToken
-	40: layout("b l"),                         // ExpireDelegationToken
-	41: layout("[s s]?"),                      // DescribeDelegationToken
+	kmsg.Fetch:                   layout("i i i i@3 [s [i l i]]"),
+	kmsg.ListOffsets:             layout("i [s [i l i]]"),
+	kmsg.CreateTopics:            layout("[s i h [i [i]] [s s]] i z@1"),
+	kmsg.DeleteTopics:            layout("[s] i"),
+	kmsg.OffsetForLeaderEpoch:    layout("[s [i i]]"),
+	kmsg.DescribeACLs:            layout("z s s s z z"),
+	kmsg.CreateACLs:              layout("[z s s s z z]"),
+	kmsg.DeleteACLs:              layout("[z s s s z z]"),
+	kmsg.DescribeConfigs:         layout("[z s [s]?]"),
+	kmsg.AlterReplicaLogDirs:     layout("[s [s [i]]]"),
+	kmsg.DescribeLogDirs:         layout("[s [i]]?"),
+	kmsg.CreateDelegationToken:   layout("[s s] l"),
+	kmsg.RenewDelegationToken:    layout("b l"),
+	kmsg.ExpireDelegationToken:   layout("b l"),
+	kmsg.DescribeDelegationToken: layout("[s s]?"),
 }
 
 // field is a field of a layout.
@@ -170,7 +172,7 @@ func (d *Decoder) skipList(f *field, version int16) {
 // Validate checks a request without allocating anything. It returns how many elements all arrays have together. ok is
 // false if Kafka would refuse the request.
 func Validate(key, version int16, flexible bool, body []byte) (elements int, ok bool) {
-	fields, known := layouts[key]
+	fields, known := layouts[kmsg.Key(key)]
 	if !known {
 		return 0, false
 	}

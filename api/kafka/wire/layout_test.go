@@ -22,7 +22,7 @@ func newest(req kmsg.Request) int16 {
 // TestLayouts compares the layouts with the requests that kmsg writes, in all versions.
 func TestLayouts(t *testing.T) {
 	for key, fields := range layouts {
-		req := kmsg.RequestForKey(key)
+		req := key.Request()
 		fill(reflect.ValueOf(req).Elem())
 		for v := range newest(req) + 1 {
 			req.SetVersion(v)
@@ -60,7 +60,7 @@ func fill(v reflect.Value) {
 // empty.
 func TestRequiredListsAreNotNull(t *testing.T) {
 	for key, fields := range layouts {
-		req := kmsg.RequestForKey(key)
+		req := key.Request()
 		fill(reflect.ValueOf(req).Elem())
 		for v := range newest(req) + 1 {
 			req.SetVersion(v)
@@ -71,11 +71,11 @@ func TestRequiredListsAreNotNull(t *testing.T) {
 			}
 			for _, at := range d.requiredLists(fields, v, len(body)) {
 				broken := slices.Concat(body[:at[0]], null, body[at[1]:])
-				if again := kmsg.RequestForKey(key); DecodeRequest(setVersion(again, v), broken) == nil {
+				if again := key.Request(); DecodeRequest(setVersion(again, v), broken) == nil {
 					t.Errorf("API %d v%d: null at %d was accepted", key, v, at[0])
 				}
 			}
-			if again := kmsg.RequestForKey(key); DecodeRequest(setVersion(again, v), body) != nil {
+			if again := key.Request(); DecodeRequest(setVersion(again, v), body) != nil {
 				t.Errorf("API %d v%d: a valid request was refused", key, v)
 			}
 		}

@@ -1,0 +1,78 @@
+package call
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/txn"
+)
+
+// ResponseFunc builds a response from the coordinator's reply. The connection's writer calls it.
+type ResponseFunc func(k *Call, resp group.Response, err error) kmsg.Response
+
+// Ask sends a request to the shard of its group.
+func (k *Call) Ask(req group.Request, respond ResponseFunc) {
+	k.Respond = respond
+	k.Conn.Groups().Group(req, k.Complete)
+}
+
+// AskTxn sends a request to the shard of its transactional id.
+func (k *Call) AskTxn(req txn.Request, respond ResponseFunc) {
+	k.Respond = respond
+	k.Conn.Transactions().Txn(req, k.CompleteTxn)
+}
+
+// CompleteTxn completes a call with the reply of a transactional id's shard. A stale request gets no response: its
+// sender has given up this connection.
+func (k *Call) CompleteTxn(resp txn.Response, err error) {
+	if s, is := resp.(txn.Stale); is && err == nil {
+		k.Conn.RefuseStale(k, s)
+		return
+	}
+	k.Complete(resp, err)
+}
+
+// Part is one of several replies that make up a response.
+type Part struct {
+	Resp group.Response
+	Err  error
+}
+
+// AskAll sends several requests to the shards of their groups. The function respond reads the reply to request i with
+// PartOr(i, err), where err is respond's own argument.
+func (k *Call) AskAll(reqs []group.Request, respond ResponseFunc) {
+	k.ExpectParts(len(reqs), respond)
+	for i, req := range reqs {
+		k.Conn.Groups().Group(req, func(resp group.Response, err error) { k.CompletePart(i, resp, err) })
+	}
+}
+
+// ExpectParts prepares a call for n parts. Without parts, it completes the call.
+func (k *Call) ExpectParts(n int, respond ResponseFunc) {
+	k.Respond = respond
+	k.parts = make([]Part, n)
+	k.missing.Store(int64(n))
+	if n == 0 {
+		k.Complete(nil, nil)
+	}
+}
+
+// CompletePart sets one part, and completes the call with the last one.
+func (k *Call) CompletePart(i int, resp group.Response, err error) {
+	k.parts[i] = Part{Resp: resp, Err: err}
+	if k.missing.Add(-1) == 0 {
+		k.Complete(nil, nil)
+	}
+}
+
+// PartOr returns part i. If the whole call has failed, the returned part contains the error of the call. This happens
+// if the call was abandoned before all parts had arrived.
+func (k *Call) PartOr(i int, err error) Part {
+	if err != nil {
+		return Part{Err: err}
+	}
+	return k.parts[i]
+}
+
+// HasParts reports whether the handler has called ExpectParts.
+func (k *Call) HasParts() bool { return k.parts != nil }

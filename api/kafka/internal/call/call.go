@@ -1,0 +1,59 @@
+// Package call is the contract between a connection and the handlers of its requests. A handler gets a Call, checks the
+// client's rights, asks the coordinator, and names the function that builds the response. The connection owns the order
+// of responses.
+package call
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/coordinator/group"
+)
+
+// Call is one request in flight. After the response was written, another request uses the call and its memory.
+type Call struct {
+	Conn        Conn
+	Server      *Server
+	API         *API
+	Version     int16
+	Correlation int32
+	Began       time.Time
+
+	// Complete takes the coordinator's reply. It must be called once, from any goroutine, and does not block. It is a
+	// field, so that passing it to the coordinator allocates nothing.
+	Complete func(group.Response, error)
+	// Respond builds the response. nil: the reply is the response.
+	Respond ResponseFunc
+
+	parts   []Part
+	missing atomic.Int64 // number of parts that the coordinator has not sent
+
+	// Frequent requests are decoded into this memory.
+	Heartbeat kmsg.HeartbeatRequest
+	Offsets   interface{ Clear() } // nil until package offsets needs it
+}
+
+// CompleteWith completes a call with a response for which the coordinator is not needed.
+func (k *Call) CompleteWith(resp kmsg.Response) { k.Complete(resp, nil) }
+
+// Reset prepares a call for another request.
+func (k *Call) Reset() {
+	k.Conn, k.Server, k.Respond, k.parts = nil, nil, nil, nil
+	if k.Offsets != nil {
+		k.Offsets.Clear()
+	}
+}
+
+// Server is the part of a server that all its handlers share.
+type Server struct {
+	Topics            *upstream.Topics
+	OffsetsPartitions int32 // number of partitions of __consumer_offsets
+	Log               zerolog.Logger
+}
+
+// LookupTopics returns a Lookup for the topics of one request.
+func (s *Server) LookupTopics() *upstream.Lookup { return s.Topics.Lookup(s.OffsetsPartitions) }

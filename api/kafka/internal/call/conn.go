@@ -1,0 +1,110 @@
+package call
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/txn"
+)
+
+// Conn is a client's connection, as handlers see it. Any goroutine may use Context and Reports. Only the running handler
+// may use the other methods.
+type Conn interface {
+	Client
+	Rights
+	Broker
+	Relay
+	Reports
+
+	Context() context.Context
+	Groups() Groups
+	Transactions() Transactions
+	Recent() *Recent
+	// FillWindow delays later requests until the response was written. Use it if the response can have any size.
+	FillWindow()
+	// AwaitResponse waits for the reply and builds the response, which the handler may still change. It returns nil if
+	// the connection is closed.
+	AwaitResponse() kmsg.Response
+}
+
+// Client names the sender of a request.
+type Client interface {
+	Caller() (audit.Caller, error)
+	GroupClient() group.Client
+	TxnClient() txn.Client
+	// ControlClient is like TxnClient, and records that the connection controls a transactional id.
+	ControlClient(id string) txn.Client
+	// Controls reports whether the latest call of ControlClient had this id.
+	Controls(id string) bool
+}
+
+// Rights knows a client's rights. Handlers use it through the functions in rights.go.
+type Rights interface {
+	// Authorizes reports whether kcoord checks this client's rights.
+	Authorizes() bool
+	// IsCached reports whether the broker has granted a right recently enough.
+	IsCached(now time.Time, r access.Right, name string) bool
+	// DeniedOrClose returns the names on which the client lacks a right. If the broker does not decide, the names count
+	// as denied, and the connection is closed.
+	DeniedOrClose(r access.Right, names []string) map[string]bool
+}
+
+// Broker is the client's own connection to the broker.
+type Broker interface {
+	ConnectToBroker() error
+	AskBroker() access.Broker
+}
+
+// Relay passes requests from a follower to the leader of its quorum.
+type Relay interface {
+	IsFollower() bool
+	IsForLeader(k *Call) bool
+	// RelayToLeader reports whether it has completed the call with the leader's response. The handler must authorize the
+	// request first, and filter the response afterwards.
+	RelayToLeader(k *Call, req kmsg.Request) bool
+}
+
+// Reports counts and logs the outcomes of requests.
+type Reports interface {
+	CountError(key kmsg.Key, code int16)
+	ReportLegacyCommit(req *kmsg.TxnOffsetCommitRequest, outcome group.LegacyCommit)
+	// RefuseStale also closes the connection.
+	RefuseStale(k *Call, s txn.Stale)
+}
+
+// Groups is a kafka.Coordinator.
+type Groups interface {
+	Group(group.Request, func(group.Response, error))
+	EachGroup(group.Request, func([]group.Response, error))
+}
+
+// Transactions is a kafka.Transactions.
+type Transactions interface {
+	Txn(txn.Request, func(txn.Response, error))
+	EachTxn(txn.Request, func([]txn.Response, error))
+	CommitInTxn(coordinator.TxnCommit, func(group.TxnCommitted, error))
+	Marker(int32, group.Marker, func(group.Response, error))
+}
+
+// Recent contains strings from a connection's latest requests. Most requests repeat them, so they need not be copied
+// again.
+type Recent struct {
+	Group, Member string
+	Instance      *string
+}
+
+// ReadInstance reads the instance id. It becomes nil if the request's version has no such field.
+func (r *Recent) ReadInstance(d *wire.Decoder, hasField bool) {
+	if !hasField {
+		r.Instance = nil
+		return
+	}
+	r.Instance = wire.InternPtr(r.Instance, d.NullableString())
+}

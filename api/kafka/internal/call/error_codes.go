@@ -1,0 +1,38 @@
+package call
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/coordinator"
+)
+
+// Code returns Kafka's code for an error of the coordinator, or for a missing right.
+func Code(err error) int16 {
+	switch {
+	case err == nil:
+		return 0
+	case errors.Is(err, coordinator.ErrNotCoordinator):
+		return kerr.NotCoordinator.Code
+	case errors.Is(err, coordinator.ErrLoading):
+		return kerr.CoordinatorLoadInProgress.Code
+	case errors.Is(err, coordinator.ErrNoTransactions):
+		return kerr.UnsupportedVersion.Code
+	case errors.Is(err, upstream.ErrUnavailable):
+		return kerr.CoordinatorNotAvailable.Code
+	}
+	if denial, ok := errors.AsType[*access.Denial](err); ok {
+		return denial.Code
+	}
+	return kerr.UnknownServerError.Code
+}
+
+// CountError counts an error code of the response.
+func (k *Call) CountError(code int16) {
+	if code != 0 {
+		k.Conn.CountError(k.API.Key, code)
+	}
+}

@@ -1,0 +1,24 @@
+package offsets
+
+import "github.com/kcoord/kcoord/api/kafka/internal/call"
+
+// offsetCall is a call with the memory for an OffsetCommit or OffsetFetch.
+type offsetCall struct {
+	*call.Call
+	commit commitMemory
+	fetch  fetchMemory
+}
+
+// withMemory returns a call with its memory. The memory is allocated once, and stays with the call for later requests.
+func withMemory(c *call.Call) *offsetCall {
+	if c.Offsets == nil {
+		c.Offsets = &offsetCall{Call: c}
+	}
+	return c.Offsets.(*offsetCall)
+}
+
+// Clear prepares the memory for the next request.
+func (k *offsetCall) Clear() {
+	k.commit.reset()
+	k.fetch.reset()
+}

@@ -1,0 +1,204 @@
+package offsets
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/coordinator/group"
+)
+
+// offsetFetch handles OffsetFetch requests. Differences between versions:
+//
+//	0     UNKNOWN_TOPIC_OR_PARTITION for a partition without an offset, as when Kafka kept them in ZooKeeper
+//	1     error codes only in partitions
+//	2     null instead of topics asks for all offsets
+//	5     leader epochs
+//	7     RequireStable (KIP-447)
+//	8     several groups; before: one
+//	9     member id and epoch (KIP-848)
+//	10    topics have ids instead of names
+//
+// Topics that are given by name need not exist, because the group may still have their offsets. If there is no offset,
+// the response contains -1.
+func offsetFetch(c *call.Call, body []byte) error {
+	k := withMemory(c)
+	if err := k.decodeFetch(body); err != nil {
+		return err
+	}
+	f := &k.fetch
+	denied := call.DeniedOf(k.Call, access.GroupDescribe, f.groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
+	if k.Version >= 10 {
+		k.resolveTopicIDs(denied)
+	}
+	for i := range f.groups {
+		if !denied[f.groups[i].Group] {
+			k.removeRefusedFetchTopics(i)
+		}
+	}
+	if len(denied) == 0 && k.Conn.IsForLeader(k.Call) && k.relayFetch() {
+		return nil
+	}
+	wantsAll := slices.ContainsFunc(f.groups, func(g kmsg.OffsetFetchRequestGroup) bool { return g.Topics == nil })
+	if wantsAll {
+		k.Conn.FillWindow()
+	}
+	k.askForOffsets(denied)
+	if wantsAll {
+		call.FilterResponse(k.Call, k.hideFetchedTopics)
+	}
+	return nil
+}
+
+// askForOffsets sends the request to the groups that are not denied.
+func (k *offsetCall) askForOffsets(denied map[string]bool) {
+	f := &k.fetch
+	if len(f.groups) == 1 && len(denied) == 0 {
+		k.Ask(group.Fetch{OffsetFetchRequestGroup: &f.groups[0], RequireStable: f.requireStable, Memory: &f.groupMemory}, offsetFetchResponse)
+		return
+	}
+	f.groupMemories = make([]*group.FetchMemory, 0, len(f.groups))
+	k.ExpectParts(len(f.groups), offsetFetchResponse)
+	for i := range f.groups {
+		if denied[f.groups[i].Group] {
+			k.CompletePart(i, nil, access.GroupDescribe.Denial())
+			continue
+		}
+		m := groupMemories.Get().(*group.FetchMemory)
+		f.groupMemories = append(f.groupMemories, m)
+		req := group.Fetch{OffsetFetchRequestGroup: &f.groups[i], RequireStable: f.requireStable, Memory: m}
+		k.Conn.Groups().Group(req, func(resp group.Response, err error) { k.CompletePart(i, resp, err) })
+	}
+}
+
+// removeRefusedFetchTopics removes unknown ids and denied topics from the group with index i, and records their errors.
+func (k *offsetCall) removeRefusedFetchTopics(i int) {
+	f, g := &k.fetch, &k.fetch.groups[i]
+	denied := call.DeniedOf(k.Call, access.TopicDescribe, g.Topics, func(t *kmsg.OffsetFetchRequestGroupTopic) string { return t.Topic })
+	g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) bool {
+		errorCode := kerr.TopicAuthorizationFailed.Code
+		if k.Version >= 10 && t.Topic == "" {
+			errorCode = kerr.UnknownTopicID.Code
+		} else if !denied[t.Topic] {
+			return false
+		}
+		if f.refused == nil {
+			f.refused = map[int][]kmsg.OffsetFetchResponseGroupTopic{}
+		}
+		f.refused[i] = append(f.refused[i], errorTopic(t, errorCode))
+		return true
+	})
+}
+
+// relayFetch calls RelayToLeader with the remaining topics of a request in version 0.
+func (k *offsetCall) relayFetch() bool {
+	g := &k.fetch.groups[0]
+	req := &kmsg.OffsetFetchRequest{Group: g.Group}
+	for _, t := range g.Topics {
+		req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: t.Topic, Partitions: t.Partitions})
+	}
+	k.Respond = func(_ *call.Call, resp group.Response, _ error) kmsg.Response {
+		out := resp.(*kmsg.OffsetFetchResponse)
+		k.addTopicsToTop(out, k.fetch.refused[0])
+		return out
+	}
+	return k.Conn.RelayToLeader(k.Call, req)
+}
+
+// hideFetchedTopics removes denied topics from the groups that were asked for all their offsets.
+func (k *offsetCall) hideFetchedTopics(resp *kmsg.OffsetFetchResponse) {
+	resp.Topics = call.OnlyAllowed(k.Call, access.TopicDescribe, resp.Topics, func(t *kmsg.OffsetFetchResponseTopic) string { return t.Topic })
+	for i := range resp.Groups {
+		if g := &resp.Groups[i]; k.fetch.groups[i].Topics == nil {
+			g.Topics = call.OnlyAllowed(k.Call, access.TopicDescribe, g.Topics, func(t *kmsg.OffsetFetchResponseGroupTopic) string { return t.Topic })
+		}
+	}
+}
+
+func offsetFetchResponse(c *call.Call, resp group.Response, err error) kmsg.Response {
+	k := withMemory(c)
+	out := &k.fetch.response
+	for i := range k.fetch.groups {
+		p := call.Part{Resp: resp, Err: err}
+		if k.HasParts() {
+			p = k.PartOr(i, err)
+		}
+		out.Groups = append(out.Groups, k.groupResponse(i, p))
+	}
+	if k.Version < 8 {
+		k.moveGroupToTop(out)
+	}
+	return out
+}
+
+// groupResponse returns the response for the group with index i in the request.
+func (k *offsetCall) groupResponse(i int, p call.Part) kmsg.OffsetFetchResponseGroup {
+	g := kmsg.NewOffsetFetchResponseGroup()
+	if p.Err != nil {
+		g.ErrorCode = call.Code(p.Err)
+	} else {
+		g = *p.Resp.(*kmsg.OffsetFetchResponseGroup)
+	}
+	g.Group = k.fetch.groups[i].Group
+	if k.Version >= 10 && g.ErrorCode == 0 {
+		k.addTopicIDs(i, &g)
+	}
+	if g.ErrorCode == 0 {
+		g.Topics = append(slices.Clip(g.Topics), k.fetch.refused[i]...)
+	}
+	k.CountError(g.ErrorCode)
+	return g
+}
+
+// emptyPartition returns a partition without an offset.
+func emptyPartition(partition int32, code int16) kmsg.OffsetFetchResponseGroupTopicPartition {
+	p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
+	p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode = partition, -1, -1, kmsg.StringPtr(""), code
+	return p
+}
+
+// moveGroupToTop moves the only group to the top level of the response, for versions below 8.
+func (k *offsetCall) moveGroupToTop(out *kmsg.OffsetFetchResponse) {
+	g := out.Groups[0]
+	out.Groups, out.ErrorCode = nil, g.ErrorCode
+	if k.Version < 2 && g.ErrorCode != 0 {
+		g.Topics = k.errorPartitions(g.ErrorCode)
+	}
+	k.addTopicsToTop(out, g.Topics)
+}
+
+func (k *offsetCall) addTopicsToTop(out *kmsg.OffsetFetchResponse, topics []kmsg.OffsetFetchResponseGroupTopic) {
+	for i := range topics {
+		t := kmsg.NewOffsetFetchResponseTopic()
+		t.Topic = topics[i].Topic
+		t.Partitions = make([]kmsg.OffsetFetchResponseTopicPartition, 0, len(topics[i].Partitions))
+		for _, p := range topics[i].Partitions {
+			if k.Version == 0 && p.Offset == -1 && p.ErrorCode == 0 {
+				p.ErrorCode = kerr.UnknownTopicOrPartition.Code
+			}
+			t.Partitions = append(t.Partitions, kmsg.OffsetFetchResponseTopicPartition{
+				Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata, ErrorCode: p.ErrorCode,
+			})
+		}
+		out.Topics = append(out.Topics, t)
+	}
+}
+
+// errorPartitions returns all requested partitions with an error code, for versions 0 and 1.
+func (k *offsetCall) errorPartitions(code int16) (topics []kmsg.OffsetFetchResponseGroupTopic) {
+	for _, t := range k.fetch.groups[0].Topics {
+		topics = append(topics, errorTopic(t, code))
+	}
+	return append(topics, k.fetch.refused[0]...)
+}
+
+func errorTopic(t kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetFetchResponseGroupTopic {
+	out := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID}
+	for _, n := range t.Partitions {
+		out.Partitions = append(out.Partitions, emptyPartition(n, code))
+	}
+	return out
+}

@@ -1,0 +1,84 @@
+package offsets
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+)
+
+// resolveTopicIDs adds the names of topics to a request that has their ids. Unknown topics keep an empty name.
+func (k *offsetCall) resolveTopicIDs(deniedGroups map[string]bool) {
+	f := &k.fetch
+	f.idErrors = make([]int16, len(f.groups))
+	lookup := k.Server.LookupTopics()
+	for i := range f.groups {
+		if deniedGroups[f.groups[i].Group] {
+			continue
+		}
+		for j := range f.groups[i].Topics {
+			lookup.AddID(f.groups[i].Topics[j].TopicID)
+		}
+	}
+	lookup.Ask(k.Conn.Context())
+	for i := range f.groups {
+		for j := range f.groups[i].Topics {
+			t := &f.groups[i].Topics[j]
+			if topic := lookup.ByID[t.TopicID]; topic != nil {
+				t.Topic = topic.Name
+			} else if lookup.Err != nil {
+				f.idErrors[i] = kerr.CoordinatorLoadInProgress.Code
+			}
+		}
+	}
+}
+
+// addTopicIDs adds the ids of topics to a group's response for version 10. A topic without an id is left out only if
+// the broker confirms that it does not exist. If an existing topic were left out, its consumers would fall back to
+// auto.offset.reset. If the broker does not answer, the response has COORDINATOR_LOAD_IN_PROGRESS, and clients try
+// again.
+func (k *offsetCall) addTopicIDs(i int, g *kmsg.OffsetFetchResponseGroup) {
+	view := k.Server.Topics
+	fail := func(code int16) { *g = kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: code} }
+	if k.fetch.idErrors[i] != 0 {
+		fail(k.fetch.idErrors[i])
+		return
+	}
+	var unknown []string
+	ids := make([][16]byte, len(g.Topics))
+	for j := range g.Topics {
+		if ids[j] = responseTopicID(view, &g.Topics[j]); ids[j] == ([16]byte{}) {
+			unknown = append(unknown, g.Topics[j].Topic)
+		}
+	}
+	if len(unknown) > 0 {
+		if err := view.Ask(k.Conn.Context(), unknown, nil); err != nil {
+			fail(kerr.CoordinatorLoadInProgress.Code)
+			return
+		}
+	}
+	topics := make([]kmsg.OffsetFetchResponseGroupTopic, 0, len(g.Topics))
+	for j, t := range g.Topics {
+		if t.TopicID = ids[j]; t.TopicID == ([16]byte{}) {
+			if known := view.Asked(t.Topic); known != nil {
+				t.TopicID = known.ID
+			}
+		}
+		if t.TopicID != ([16]byte{}) {
+			topics = append(topics, t)
+		}
+	}
+	g.Topics = topics
+}
+
+// responseTopicID returns the id of a topic in a group's reply. The reply contains the ids that the request contained.
+// If the request asked for all offsets, it contained no ids, so the id comes from the local view of topics.
+func responseTopicID(view *upstream.Topics, t *kmsg.OffsetFetchResponseGroupTopic) [16]byte {
+	if t.TopicID != ([16]byte{}) {
+		return t.TopicID
+	}
+	if known := view.Find([]byte(t.Topic)); known != nil {
+		return known.ID
+	}
+	return [16]byte{}
+}

@@ -1,0 +1,45 @@
+package txns
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/txn"
+)
+
+// describeTransactions handles DescribeTransactions requests.
+func describeTransactions(k *call.Call, req *kmsg.DescribeTransactionsRequest) error {
+	denied := k.Denied(access.TxnDescribe, req.TransactionalIDs...)
+	k.ExpectParts(len(req.TransactionalIDs), func(k *call.Call, _ group.Response, err error) kmsg.Response {
+		out := kmsg.NewPtrDescribeTransactionsResponse()
+		for i, id := range req.TransactionalIDs {
+			t := kmsg.NewDescribeTransactionsResponseTransactionState()
+			if p := k.PartOr(i, err); p.Err != nil {
+				t.TransactionalID, t.ErrorCode = id, call.Code(p.Err)
+			} else {
+				t = *p.Resp.(*kmsg.DescribeTransactionsResponseTransactionState)
+			}
+			k.CountError(t.ErrorCode)
+			out.TransactionStates = append(out.TransactionStates, t)
+		}
+		return out
+	})
+	for i, id := range req.TransactionalIDs {
+		if denied[id] {
+			k.CompletePart(i, nil, access.TxnDescribe.Denial())
+			continue
+		}
+		k.Conn.Transactions().Txn(txn.Describe{TransactionalID: id}, func(resp txn.Response, err error) { k.CompletePart(i, resp, err) })
+	}
+	call.FilterResponse(k, func(resp *kmsg.DescribeTransactionsResponse) { hideTxnTopics(k, resp) })
+	return nil
+}
+
+func hideTxnTopics(k *call.Call, resp *kmsg.DescribeTransactionsResponse) {
+	for i := range resp.TransactionStates {
+		s := &resp.TransactionStates[i]
+		s.Topics = call.OnlyAllowed(k, access.TopicDescribe, s.Topics, func(t *kmsg.DescribeTransactionsResponseTransactionStateTopic) string { return t.Topic })
+	}
+}

@@ -1,0 +1,98 @@
+package kafka
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+)
+
+// slot is a call with its place in the order of responses. After the response was written, another request uses the
+// slot and its memory.
+type slot struct {
+	call.Call
+	c *conn
+
+	// Guarded by c.mu.
+	ready      bool            // the response can be written
+	abandoned  bool            // the call got an error instead of the coordinator's reply; see conn.drain
+	forwarded  bool            // the broker answers the request
+	answered   bool            // the broker has begun to answer
+	weight     int             // how many bytes of the window the request takes; see windowBytes
+	writeEnded func(lost bool) // reports the end of a Produce to its transaction's shard; nil: the shard does not wait for it
+
+	// The coordinator's reply.
+	resp group.Response
+	err  error
+
+	// The broker's response.
+	size    int32          // size of the response's frame without the first four bytes
+	produce *proxy.Produce // the Produce, if kcoord has changed it for the broker; otherwise nil
+}
+
+// slots contains unused slots.
+var slots sync.Pool
+
+// newSlot returns a slot for a new request.
+func newSlot() *slot {
+	if k, used := slots.Get().(*slot); used {
+		return k
+	}
+	k := &slot{}
+	k.Complete = k.setReply
+	return k
+}
+
+// setReply sets the coordinator's reply. It must not block, because a shard calls it.
+func (k *slot) setReply(resp group.Response, err error) {
+	c := k.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if k.abandoned {
+		return
+	}
+	if k.ready {
+		panic(fmt.Sprintf("kafka: %s of %s was completed twice", apiName(k.API.Key), c.remote))
+	}
+	k.resp, k.err = resp, err
+	c.markReady(k)
+}
+
+// abandon completes a call with an error. The coordinator's reply may still arrive and is ignored, so no other request
+// can use the call. REQUIRES c.mu.
+func (k *slot) abandon() {
+	k.abandoned = true
+	k.err = coordinator.ErrNotCoordinator
+	k.c.markReady(k)
+}
+
+// isLarge reports whether the response may be large. In that case, the call takes the whole window (windowBytes).
+func (k *slot) isLarge() bool { return k.weight >= windowBytes }
+
+// response builds the response of a completed call.
+func (k *slot) response() kmsg.Response {
+	if k.Respond != nil {
+		return k.Respond(&k.Call, k.resp, k.err)
+	}
+	return k.resp.(kmsg.Response)
+}
+
+// appendResponse appends the frame of the response.
+func (k *slot) appendResponse(out []byte) []byte {
+	resp := k.response()
+	resp.SetVersion(k.Version)
+	return wire.AppendResponse(out, k.Correlation, resp)
+}
+
+// reset prepares a slot for another request.
+func (k *slot) reset() {
+	k.c, k.ready, k.forwarded, k.answered, k.resp, k.err = nil, false, false, false, nil, nil
+	k.produce, k.writeEnded = nil, nil
+	k.Call.Reset()
+}
