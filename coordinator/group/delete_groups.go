@@ -8,7 +8,7 @@ import (
 
 // delete deletes a group that has no members, and all of its offsets. It refuses to delete a group of an unsupported
 // kind, because kcoord does not know whether such a group has members. The response is then GROUP_ID_NOT_FOUND.
-func (m *Machine) delete(e *entry, out *output) GroupDeleted {
+func (m *Machine) delete(e *entry, _ Delete, out *output) GroupDeleted {
 	switch {
 	case e.members == nil:
 		return deleteReply(e.id, groupIDNotFound)
@@ -42,3 +42,5 @@ func deleteReply(id string, code int16) GroupDeleted {
 	resp.Group, resp.ErrorCode = id, code
 	return GroupDeleted{DeleteGroupsResponseGroup: &resp}
 }
+
+func refuseDelete(r Delete, code int16) GroupDeleted { return deleteReply(r.Group, code) }

@@ -37,3 +37,5 @@ func (m *Machine) deleteTopicOffsets(e *entry, r DeleteTopicOffsets, out *output
 	}
 	return done
 }
+
+func refuseDeleteTopicOffsets(DeleteTopicOffsets, int16) DeletedOffsets { return DeletedOffsets{} }

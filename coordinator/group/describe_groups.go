@@ -49,3 +49,17 @@ func (m *Machine) Revision(id string) Revision {
 	}
 	return Revision{}
 }
+
+func (m *Machine) observe(e *entry, _ Observe, _ *output) Observed { return m.describe(e) }
+
+func (m *Machine) describeForClient(e *entry, _ Describe, _ *output) *kmsg.DescribeGroupsResponseGroup {
+	return m.describe(e).DescribeGroupsResponseGroup
+}
+
+func refuseObserve(r Observe, code int16) Observed {
+	return describeError(r.Group, code, "The group has records that cannot be read.")
+}
+
+func refuseDescribe(r Describe, code int16) *kmsg.DescribeGroupsResponseGroup {
+	return refuseObserve(Observe(r), code).DescribeGroupsResponseGroup
+}

@@ -3,6 +3,8 @@ package group
 import (
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/coordinator/group/classic"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/machine"
@@ -35,4 +37,8 @@ func (m *Machine) join(tok machine.Token, e *entry, r Join, out *output) {
 		out.Record(state.Record{Kind: state.KindGroup, Group: e.id, Classic: &state.Classic{Since: m.now}})
 		m.checkSoon(e)
 	}
+}
+
+func refuseJoin(r Join, code int16) *kmsg.JoinGroupResponse {
+	return classic.JoinError(code, r.MemberID)
 }

@@ -80,6 +80,7 @@ func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) 
 		panic(fmt.Sprintf("group %q: %T before it was loaded", id, in.Req))
 	}
 	m.revive(e)
+	op := operation{m: m, e: e, token: in.Token, out: out}
 	// The following requests are background work. They are also handled for groups in quarantine. They do not count as
 	// a use of the group, so a group that was loaded only for them is evicted first.
 	switch r := in.Req.(type) {
@@ -91,47 +92,16 @@ func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) 
 		out.Reply(in.Token, Checked{})
 		return
 	case DeleteTopicOffsets:
-		out.Reply(in.Token, m.deleteTopicOffsets(e, r, out))
+		op.run(in.Req)
 		return
 	}
 	if e.quarantined {
-		out.Reply(in.Token, refusal(in.Req, coordinatorLoadInProgress))
+		op.refusal = coordinatorLoadInProgress // clients try again, and do not treat the group as empty
+		op.run(in.Req)
 		return
 	}
-	m.handle(e, in, out)
+	op.run(in.Req)
 	m.end(e, out)
-}
-
-// handle dispatches a request about one group.
-func (m *Machine) handle(e *entry, in machine.Input[Request], out *output) {
-	switch r := in.Req.(type) {
-	case Commit:
-		out.Reply(in.Token, m.commit(e, r, out))
-	case TxnCommit:
-		out.Reply(in.Token, m.txnCommit(e, r, out))
-	case Fetch:
-		out.Reply(in.Token, m.fetch(e, r))
-	case Heartbeat:
-		out.Reply(in.Token, e.classic().Heartbeat(&m.step, r.HeartbeatRequest))
-	case Join:
-		m.join(in.Token, e, r, out)
-	case Sync:
-		e.classic().Sync(&m.step, in.Token, r.SyncGroupRequest)
-	case Leave:
-		out.Reply(in.Token, e.classic().Leave(&m.step, r.LeaveGroupRequest))
-	case DeleteOffsets:
-		out.Reply(in.Token, m.deleteOffsets(e, r, out))
-	case SetOffsets:
-		out.Reply(in.Token, m.setOffsets(e, r, out))
-	case Describe:
-		out.Reply(in.Token, m.describe(e).DescribeGroupsResponseGroup)
-	case Observe:
-		out.Reply(in.Token, m.describe(e))
-	case Delete:
-		out.Reply(in.Token, m.delete(e, out))
-	default:
-		panic(fmt.Sprintf("group %q: unknown request %T", e.id, in.Req))
-	}
 }
 
 // handleAll handles a request about all groups of the shard.

@@ -73,3 +73,5 @@ func deleteOffsetsError(code int16) OffsetsDeleted {
 	resp.ErrorCode = code
 	return OffsetsDeleted{OffsetDeleteResponse: resp}
 }
+
+func refuseDeleteOffsets(_ DeleteOffsets, code int16) OffsetsDeleted { return deleteOffsetsError(code) }

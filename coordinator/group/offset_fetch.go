@@ -56,7 +56,7 @@ func (m *FetchMemory) add(p kmsg.OffsetFetchResponseGroupTopicPartition, metadat
 
 // fetch returns committed offsets. If the group does not exist, it has no offsets, and that is not an error. The member
 // id and the member epoch in the request are ignored, because they do not concern classic groups (version 9, KIP-848).
-func (m *Machine) fetch(e *entry, r Fetch) *kmsg.OffsetFetchResponseGroup {
+func (m *Machine) fetch(e *entry, r Fetch, _ *output) *kmsg.OffsetFetchResponseGroup {
 	g, mem := m.hard.Group(e.id), r.Memory
 	if mem == nil {
 		mem = &FetchMemory{}
@@ -120,4 +120,10 @@ func (m *FetchMemory) offset(g *state.Group, r Fetch, topic string, partition in
 		return
 	}
 	m.add(kmsg.OffsetFetchResponseGroupTopicPartition{Partition: partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch}, o.Metadata)
+}
+
+func refuseFetch(r Fetch, code int16) *kmsg.OffsetFetchResponseGroup {
+	resp := kmsg.NewOffsetFetchResponseGroup()
+	resp.Group, resp.ErrorCode = r.Group, code
+	return &resp
 }

@@ -31,10 +31,10 @@ func (m *Machine) Refuse(now time.Time, in machine.Input[Request], out *output) 
 	m.counts = m.before
 	id, _ := in.Req.Entity()
 	e := m.dir.Entry(id)
-	switch in.Req.(type) {
+	switch r := in.Req.(type) {
 	case Sync: // all members that wait for the assignment get an error
 		for i := range out.Replies {
-			out.Replies[i].Resp = refusal(in.Req, unknownServerError)
+			out.Replies[i].Resp = refuseSync(r, unknownServerError)
 		}
 		out.Effects = out.Effects[:0] // the rebalance has not ended
 		e.classic().LoseAssignments(&m.step)
@@ -47,7 +47,8 @@ func (m *Machine) Refuse(now time.Time, in machine.Input[Request], out *output) 
 		}
 	default:
 		out.Reset()
-		out.Reply(in.Token, refusal(in.Req, unknownServerError))
+		op := operation{m: m, e: e, token: in.Token, out: out, refusal: unknownServerError}
+		op.run(in.Req)
 		if !e.Stored || e.members == nil { // the request has created or deleted the group
 			m.restore(e)
 		}

@@ -137,3 +137,5 @@ func (m *Machine) writeOffsets(e *entry, hard *state.Group, changes []OffsetChan
 		m.checkSoon(e) // a group without offsets may expire
 	}
 }
+
+func refuseSetOffsets(_ SetOffsets, code int16) OffsetsSet { return OffsetsSet{Code: code} }

@@ -135,3 +135,7 @@ func TxnCommitReply(r *kmsg.TxnOffsetCommitRequest, code int16) *kmsg.TxnOffsetC
 	}
 	return resp
 }
+
+func refuseTxnCommit(r TxnCommit, code int16) TxnCommitted {
+	return TxnCommitted{TxnCommitReply(r.TxnOffsetCommitRequest, code), LegacyNot}
+}

@@ -1,0 +1,92 @@
+package group
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group/classic"
+	"github.com/kcoord/kcoord/coordinator/machine"
+)
+
+// operation is the step for a request about one group.
+type operation struct {
+	m       *Machine
+	e       *entry
+	token   machine.Token
+	out     *output
+	refusal int16 // the error code with which the request is refused; none: the request is handled
+}
+
+// run handles or refuses a request. Any request may meet a group in quarantine or write too much. So each line names
+// both a handler and a refusal.
+func (o *operation) run(req Request) {
+	switch r := req.(type) {
+	case Commit:
+		answer(o, r, (*Machine).commit, commitReply)
+	case TxnCommit:
+		answer(o, r, (*Machine).txnCommit, refuseTxnCommit)
+	case Fetch:
+		answer(o, r, (*Machine).fetch, refuseFetch)
+	case Heartbeat:
+		answer(o, r, (*Machine).heartbeat, refuseHeartbeat)
+	case Join:
+		park(o, r, (*Machine).join, refuseJoin)
+	case Sync:
+		park(o, r, (*Machine).sync, refuseSync)
+	case Leave:
+		answer(o, r, (*Machine).leave, refuseLeave)
+	case DeleteOffsets:
+		answer(o, r, (*Machine).deleteOffsets, refuseDeleteOffsets)
+	case DeleteTopicOffsets:
+		answer(o, r, (*Machine).deleteTopicOffsets, refuseDeleteTopicOffsets)
+	case SetOffsets:
+		answer(o, r, (*Machine).setOffsets, refuseSetOffsets)
+	case Describe:
+		answer(o, r, (*Machine).describeForClient, refuseDescribe)
+	case Observe:
+		answer(o, r, (*Machine).observe, refuseObserve)
+	case Delete:
+		answer(o, r, (*Machine).delete, refuseDelete)
+	default: // see TestEveryRequestIsDispatched
+		panic(fmt.Sprintf("group %q: unknown request %T", o.e.id, req))
+	}
+}
+
+// answer replies in the same step. The compiler checks that handle and refuse return the same type.
+func answer[Req, Resp any](o *operation, r Req, handle func(*Machine, *entry, Req, *output) Resp, refuse func(Req, int16) Resp) {
+	if o.refusal != none {
+		o.out.Reply(o.token, refuse(r, o.refusal))
+		return
+	}
+	o.out.Reply(o.token, handle(o.m, o.e, r, o.out))
+}
+
+// park is like answer, but handle gets the token and may reply in a later step.
+func park[Req, Resp any](o *operation, r Req, handle func(*Machine, machine.Token, *entry, Req, *output), refuse func(Req, int16) Resp) {
+	if o.refusal != none {
+		o.out.Reply(o.token, refuse(r, o.refusal))
+		return
+	}
+	handle(o.m, o.token, o.e, r, o.out)
+}
+
+func (m *Machine) heartbeat(e *entry, r Heartbeat, _ *output) *kmsg.HeartbeatResponse {
+	return e.classic().Heartbeat(&m.step, r.HeartbeatRequest)
+}
+
+func refuseHeartbeat(_ Heartbeat, code int16) *kmsg.HeartbeatResponse {
+	return classic.HeartbeatError(code)
+}
+
+func (m *Machine) sync(token machine.Token, e *entry, r Sync, _ *output) {
+	e.classic().Sync(&m.step, token, r.SyncGroupRequest)
+}
+
+func refuseSync(_ Sync, code int16) *kmsg.SyncGroupResponse { return classic.SyncError(code) }
+
+func (m *Machine) leave(e *entry, r Leave, _ *output) *kmsg.LeaveGroupResponse {
+	return e.classic().Leave(&m.step, r.LeaveGroupRequest)
+}
+
+func refuseLeave(_ Leave, code int16) *kmsg.LeaveGroupResponse { return classic.LeaveError(code) }
