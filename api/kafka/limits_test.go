@@ -85,15 +85,22 @@ func TestHugeLength(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	for range 50 {
-		c := s.client()
-		// The server waits for a request that is just below the limit.
-		c.nc.Write(append(binary.BigEndian.AppendUint32(nil, 100<<20), 0, 8, 0, 9, 0, 0, 0, 1, 0, 0))
-	}
-	do[*kmsg.HeartbeatResponse](s.client(), 4, heartbeatOf("g"))
-	runtime.ReadMemStats(&after)
-	if got := after.TotalAlloc - before.TotalAlloc; got > 8<<20 {
-		t.Errorf("%d MB were allocated for 50 lengths", got>>20)
+	for i := range 50 {
+		nc := dialPipe(s)
+		defer nc.Close()
+		// The request has the largest allowed length. A write to a pipe returns when the server has read it. So after the
+		// second write, the server has seen the length and has a buffer for the body.
+		header := headed(kmsg.OffsetCommit.Int16(), 9)
+		binary.BigEndian.PutUint32(header, 100<<20)
+		for _, b := range [][]byte{header, make([]byte, 1000)} {
+			if _, err := nc.Write(b); err != nil {
+				t.Fatal(err)
+			}
+		}
+		runtime.ReadMemStats(&after)
+		if got := after.TotalAlloc - before.TotalAlloc; got > 8<<20 {
+			t.Fatalf("%d MB were allocated for %d lengths", got>>20, i+1)
+		}
 	}
 }
 
