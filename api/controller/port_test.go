@@ -83,15 +83,27 @@ func TestServices(t *testing.T) {
 	}
 }
 
+// TestOnlyLoopbackWithoutTLS reaches only its own port, even if the guard is broken.
 func TestOnlyLoopbackWithoutTLS(t *testing.T) {
-	for _, address := range []string{":0", "0.0.0.0:0", "192.0.2.1:0"} {
-		if _, err := Listen(Options{Address: address}); !errors.Is(err, errNeedsTLS) {
+	for _, address := range []string{":0", "0.0.0.0:0"} {
+		p, err := Listen(Options{Address: address})
+		if err == nil {
+			p.Close()
+		}
+		if !errors.Is(err, errNeedsTLS) {
 			t.Errorf("listening on %s: %v", address, err)
 		}
 	}
 	p, _ := open(t, Options{})
-	if err := echo(t, p, "192.0.2.1:1"); !errors.Is(err, errNeedsTLS) {
+	// 0.0.0.0 is not a loopback address, but a connection to it goes to this machine.
+	own := net.TCPAddr{IP: net.IPv4zero, Port: p.Addr().(*net.TCPAddr).Port}
+	if err := echo(t, p, own.String()); !errors.Is(err, errNeedsTLS) {
 		t.Errorf("connecting: %v", err)
+	}
+	for _, address := range []string{"192.0.2.1:1", "[2001:db8::1]:1"} {
+		if err := p.checkAddress("tcp", address, nil); !errors.Is(err, errNeedsTLS) { // opens no socket
+			t.Errorf("checking %s: %v", address, err)
+		}
 	}
 }
 
