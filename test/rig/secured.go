@@ -1,0 +1,130 @@
+package rig
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kcoord/kcoord/api/ssl/ssltest"
+	"github.com/kcoord/kcoord/internal/freeport"
+)
+
+// ShortSession is the lifetime of a SASL session on the listener REAUTH.
+const ShortSession = 5 * time.Second
+
+var securedUsers = []string{"admin", "alice", "kcoord", "limited", "none"}
+
+// Secured is a cluster with SASL, TLS and an authorizer. Each broker has these listeners:
+//
+//	PLAINTEXT   no authentication, and all rights
+//	CLIENT      SASL_PLAINTEXT with PLAIN, SCRAM and OAUTHBEARER
+//	SECURE      the same with SASL_SSL
+//	REAUTH      SASL_PLAINTEXT with PLAIN; a session lasts for ShortSession
+//	TLS         mutual TLS
+//	SIDECAR     like CLIENT, but it advertises a free address for a sidecar
+//	SIDECARTLS  like TLS, but it advertises a free address for a sidecar
+//
+// The users are admin (a super user), alice, kcoord, limited and none. The password for PLAIN is the user's name.
+// OAUTHBEARER accepts every name. The caller adds ACLs and passwords for SCRAM.
+type Secured struct {
+	Brokers
+	dir string
+}
+
+// NewSecured returns secured brokers that are not started. The settings may be nil.
+func NewSecured(t T, count int, settings Settings) *Secured {
+	t.Helper()
+	s := &Secured{dir: t.TempDir()}
+	s.writeCertificates(t)
+	s.Brokers = NewBrokers(t, count, Settings{
+		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:admin;User:ANONYMOUS",
+		"ssl.keystore.type": "PEM", "ssl.keystore.location": s.File("server.pem"),
+		"ssl.truststore.type": "PEM", "ssl.truststore.location": s.File("trusted.crt"),
+		"ssl.principal.mapping.rules":                          "RULE:^CN=([^,]*)$/$1/,DEFAULT",
+		"listener.name.tls.ssl.client.auth":                    "required",
+		"listener.name.sidecartls.ssl.client.auth":             "required",
+		"listener.name.reauth.plain.connections.max.reauth.ms": fmt.Sprint(ShortSession.Milliseconds()),
+		"delegation.token.secret.key":                          "a-secret",
+	})
+	all := []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"}
+	for _, b := range s.Brokers {
+		b.listenWithSASL("CLIENT", "SASL_PLAINTEXT", all...)
+		b.listenWithSASL("SECURE", "SASL_SSL", all...)
+		b.listenWithSASL("REAUTH", "SASL_PLAINTEXT", "PLAIN")
+		b.listenWithSASL("SIDECAR", "SASL_PLAINTEXT", all...).Advertised = freeport.Address()
+		b.Listen("TLS", "SSL")
+		b.Listen("SIDECARTLS", "SSL").Advertised = freeport.Address()
+		maps.Copy(b.Settings, settings)
+	}
+	return s
+}
+
+// File returns the path of NAME.crt, a certificate, or of NAME.pem, which also has the key. NAME is a user, "server",
+// or "ca", which has signed these. The brokers also trust "issuer", with which kcoord can sign certificates.
+func (s *Secured) File(name string) string { return filepath.Join(s.dir, name) }
+
+// Listeners returns the broker's listeners by name.
+func (b *Broker) Listeners() map[string]*Listener {
+	byName := map[string]*Listener{}
+	for _, l := range b.listeners {
+		byName[l.Name] = l
+	}
+	return byName
+}
+
+func (b *Broker) listenWithSASL(name, protocol string, mechanisms ...string) *Listener {
+	prefix := "listener.name." + strings.ToLower(name) + "."
+	b.Settings[prefix+"sasl.enabled.mechanisms"] = strings.Join(mechanisms, ",")
+	for _, m := range mechanisms {
+		b.Settings[prefix+strings.ToLower(m)+".sasl.jaas.config"] = "org.apache.kafka.common.security." + loginModule(m) + ";"
+	}
+	return b.Listen(name, protocol)
+}
+
+func loginModule(mechanism string) string {
+	switch mechanism {
+	case "PLAIN":
+		module := "plain.PlainLoginModule required"
+		for _, user := range securedUsers {
+			module += fmt.Sprintf(" user_%s=%[1]q", user)
+		}
+		return module
+	case "OAUTHBEARER":
+		return `oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="admin"`
+	default:
+		return "scram.ScramLoginModule required"
+	}
+}
+
+// asTB lets ssltest use a T. The methods of T win, because testing.TB is embedded one level deeper.
+type asTB struct {
+	T
+	otherMethods
+}
+
+type otherMethods struct{ testing.TB }
+
+func (s *Secured) writeCertificates(t T) {
+	t.Helper()
+	keep := func(name string, c ssltest.Certificate) {
+		Check(t, os.Rename(c.Keystore, s.File(name+".pem")))
+		Check(t, os.Rename(c.Truststore, s.File(name+".crt")))
+	}
+	tb := asTB{T: t}
+	ca := ssltest.NewCA(tb, "ca")
+	for _, name := range append([]string{"server"}, securedUsers...) {
+		keep(name, ca.Issue(tb, name))
+	}
+	var trusted []byte
+	for name, authority := range map[string]*ssltest.CA{"ca": ca, "issuer": ssltest.NewCA(tb, "issuer")} {
+		text, err := os.ReadFile(authority.Truststore)
+		Check(t, err)
+		trusted = append(trusted, text...)
+		keep(name, authority.Certificate)
+	}
+	Check(t, os.WriteFile(s.File("trusted.crt"), trusted, 0o600))
+}
