@@ -14,6 +14,7 @@ type Stats struct {
 	Shards   int
 	Loads    LoadTimes
 	Idle     int64 // memory of idle groups and transactional ids, in bytes
+	Resident int   // groups and offsets in memory
 	Gated    int   // replies that wait until their records are durable
 	Parked   int   // requests that wait for other members or a timer
 }
@@ -72,6 +73,7 @@ func (n *Node) Stats() Stats {
 			if m != nil {
 				s.Open++
 				t.machine.Census(s.Groups)
+				s.Resident += t.machine.Resident()
 			}
 		})
 		gated, parked := sh.Waiting()

@@ -36,6 +36,7 @@ var (
 	descGroupsGone = desc("kcoord_group_removed_groups_total", "Removed groups, by reason.", "reason")
 	descQuarantine = desc("kcoord_quarantined_groups", "Groups that are unavailable because one of their records cannot be read.")
 	descIdle       = desc("kcoord_idle_memory_bytes", "Memory of groups and transactional ids that are loaded but not in use, in bytes.")
+	descResident   = desc("kcoord_group_resident_entries", "Groups and offsets in memory. Deprecated: use kcoord_idle_memory_bytes.")
 	descWaiting    = desc("kcoord_group_waiting_requests", "Requests that wait for the disk, or for other members and timers.", "for")
 	descTail       = desc("kcoord_log_tail_bytes", "Size of the log that is not folded into the key table yet.")
 	descWork       = desc("kcoord_log_background_runs_total", "Background runs: folding the log into the key table, and cleaning the log.", "work")
@@ -47,7 +48,7 @@ var (
 func (m *coordinatorMetrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		descGroups, descShards, descLoad, descLoadMax, descCommits, descExpired, descDeleted, descRebalance, descFlush, descAppend, descBatch,
-		descLogSize, descEvicted, descGroupsGone, descQuarantine, descIdle, descWaiting, descTail, descWork, descWorkBytes, descWorkTime,
+		descLogSize, descEvicted, descGroupsGone, descQuarantine, descIdle, descResident, descWaiting, descTail, descWork, descWorkBytes, descWorkTime,
 	} {
 		ch <- d
 	}
@@ -77,6 +78,7 @@ func (m *coordinatorMetrics) Collect(ch chan<- prometheus.Metric) {
 	count(descGroupsGone, s.Counters.GroupsDeleted, "deleted")
 	gauge(descQuarantine, float64(s.Counters.Quarantined))
 	gauge(descIdle, float64(s.Idle))
+	gauge(descResident, float64(s.Resident))
 	gauge(descWaiting, float64(s.Gated), "disk")
 	gauge(descWaiting, float64(s.Parked), "members")
 
