@@ -33,9 +33,9 @@ var codec = recordtest.Codec{
 	},
 }
 
-func checkFixtures(t *testing.T, dir string) {
+func TestKafkaFixtures(t *testing.T) {
 	seen := map[groupmeta.Type]bool{}
-	for _, l := range recordtest.Load(t, dir) {
+	for _, l := range recordtest.All(t) {
 		if l.TransactionLog() {
 			continue
 		}
@@ -69,9 +69,3 @@ func checkGroupOfKey(t *testing.T, l *recordtest.Line) {
 		t.Errorf("%s, %s: GroupOfKey says %q, %s, %v; want %q", l.Type, l.Note, group, typ, err, k.GroupID())
 	}
 }
-
-// TestKafkaFixturesSample reads the sample in testdata. TestKafkaFixtures reads all fixtures, which are not in this
-// repository (see recordtest.Shared).
-func TestKafkaFixturesSample(t *testing.T) { checkFixtures(t, "testdata") }
-
-func TestKafkaFixtures(t *testing.T) { checkFixtures(t, recordtest.Shared(t, "..")) }

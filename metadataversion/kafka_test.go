@@ -2,13 +2,14 @@ package metadataversion
 
 import (
 	"encoding/json"
-	"os"
-	"path/filepath"
+	"io/fs"
 	"strings"
 	"testing"
+
+	"github.com/kcoord/kcoord/internal/recordbin/recordtest"
 )
 
-// release holds the data of Kafka's MetadataVersion enum in one release (../shared/fixtures/README.md).
+// release holds the data of Kafka's MetadataVersion enum in one release (test/testdata/README.md).
 type release struct {
 	Kafka            string
 	Constants        map[string]string
@@ -36,28 +37,14 @@ type release struct {
 	RecordVersionsWritten                map[string]json.RawMessage
 }
 
-// releases loads the extract of Kafka's data in testdata. If the folder ../shared exists beside the repository, it also
-// loads the data there.
-func releases(t *testing.T) []release {
+func releases(t *testing.T) (all []release) {
 	t.Helper()
-	files := []string{filepath.Join("testdata", "metadata-versions.json")}
-	shared := filepath.Join("..", "..", "shared", "fixtures", "metadata-versions.json")
-	if _, err := os.Stat(shared); err == nil {
-		files = append(files, shared)
-	} else {
-		t.Logf("%s is absent: only the extract in testdata is checked", shared)
+	b, err := fs.ReadFile(recordtest.Fixtures(t), "metadata-versions.json")
+	if err == nil {
+		err = json.Unmarshal(b, &all)
 	}
-	var all []release
-	for _, name := range files {
-		b, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var some []release
-		if err := json.Unmarshal(b, &some); err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
-		all = append(all, some...)
+	if err != nil {
+		t.Fatal(err)
 	}
 	return all
 }

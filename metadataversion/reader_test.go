@@ -3,7 +3,6 @@ package metadataversion
 import (
 	"bytes"
 	"encoding/json"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -22,13 +21,7 @@ type stored struct {
 // lines returns Kafka's fixtures as records. A fixture is a key or a value; the missing half is added.
 func lines(t testing.TB) []stored {
 	t.Helper()
-	all := recordtest.Load(t, filepath.Join("..", "groupmeta", "testdata"))
-	all = append(all, recordtest.Load(t, filepath.Join("..", "txnlog", "testdata"))...)
-	if found, _ := filepath.Glob(filepath.Join("..", "..", "shared", "fixtures", "records", "*.jsonl")); len(found) > 0 {
-		all = append(all, recordtest.Load(t, filepath.Join("..", "..", "shared", "fixtures", "records"))...)
-	} else {
-		t.Log("the shared fixtures are absent: only the samples in testdata are read")
-	}
+	all := recordtest.All(t)
 	var records []stored
 	for i := range all {
 		l := &all[i]

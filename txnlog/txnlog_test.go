@@ -33,24 +33,18 @@ var codec = recordtest.Codec{
 	},
 }
 
-func checkFixtures(t *testing.T, dir string) {
+func TestKafkaFixtures(t *testing.T) {
 	n := 0
-	for _, l := range recordtest.Load(t, dir) {
+	for _, l := range recordtest.All(t) {
 		if l.TransactionLog() {
 			codec.Check(t, &l)
 			n++
 		}
 	}
 	if n == 0 {
-		t.Errorf("no fixture in %s", dir)
+		t.Error("no fixture belongs to the transaction log")
 	}
 }
-
-// TestKafkaFixturesSample reads the sample in testdata. TestKafkaFixtures reads all fixtures, which are not in this
-// repository (see recordtest.Shared).
-func TestKafkaFixturesSample(t *testing.T) { checkFixtures(t, "testdata") }
-
-func TestKafkaFixtures(t *testing.T) { checkFixtures(t, recordtest.Shared(t, "..")) }
 
 func TestValueRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -2,7 +2,6 @@ package upgrade_test
 
 import (
 	"fmt"
-	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -32,11 +31,7 @@ func fixtures(t testing.TB, every int) []storedRecord {
 
 func fixturesWhere(t testing.TB, wanted func(i int, l *recordtest.Line) bool) []storedRecord {
 	t.Helper()
-	lines := recordtest.Load(t, filepath.Join("..", "..", "groupmeta", "testdata"))
-	lines = append(lines, recordtest.Load(t, filepath.Join("..", "..", "txnlog", "testdata"))...)
-	if found, _ := filepath.Glob("../../../shared/fixtures/records/*.jsonl"); len(found) > 0 {
-		lines = append(lines, recordtest.Load(t, "../../../shared/fixtures/records")...)
-	}
+	lines := recordtest.All(t)
 	var all []storedRecord
 	for i := range lines {
 		l := &lines[i]

@@ -41,8 +41,8 @@ func (a answer) outcome() string {
 	return recordtest.Decoded
 }
 
-func checkFixtures(t *testing.T, dir string) {
-	for _, l := range recordtest.Load(t, dir) {
+func TestKafkaFixtures(t *testing.T) {
+	for _, l := range recordtest.All(t) {
 		a := ask(t, l.Raw)
 		want, wantJSON, rewrite := l.Want()
 		if a.outcome() != want {
@@ -65,15 +65,6 @@ func checkFixtures(t *testing.T, dir string) {
 			t.Errorf("%s: got %s, want %s", l.Note, *a.Hex, rewrite)
 		}
 	}
-}
-
-func TestKafkaFixturesSample(t *testing.T) {
-	checkFixtures(t, filepath.Join("..", "testdata"))
-	checkFixtures(t, filepath.Join("..", "..", "txnlog", "testdata"))
-}
-
-func TestKafkaFixtures(t *testing.T) {
-	checkFixtures(t, recordtest.Shared(t, filepath.Join("..", "..")))
 }
 
 func TestDescribeLine(t *testing.T) {

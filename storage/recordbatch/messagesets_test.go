@@ -6,12 +6,14 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"os"
+	"io/fs"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kcoord/kcoord/internal/recordbin/recordtest"
 )
 
 // hexBytes keeps nil and empty apart.
@@ -71,19 +73,17 @@ func (s *kafkaSet) records() (recs []decoded) {
 // eachKafkaSet runs a subtest for each set in the fixtures that match pattern.
 func eachKafkaSet(t *testing.T, pattern string, test func(*testing.T, kafkaSet)) {
 	t.Helper()
-	files, _ := filepath.Glob("../../../shared/fixtures/messagesets/" + pattern)
-	if len(files) == 0 {
-		t.Skip("no message sets in ../shared/fixtures: nothing to compare with")
-	}
+	fixtures := recordtest.Fixtures(t)
+	files := recordtest.Glob(t, fixtures, "messagesets/"+pattern)
 	for _, file := range files {
-		text, err := os.ReadFile(file)
+		text, err := fs.ReadFile(fixtures, file)
 		noError(t, err)
 		for d := json.NewDecoder(bytes.NewReader(text)); d.More(); {
 			var s kafkaSet
 			noError(t, d.Decode(&s))
 			if name, ok := strings.CutSuffix(file, ".json"); ok {
 				s.Name = filepath.Base(name)
-				s.Hex, err = os.ReadFile(name + ".bin")
+				s.Hex, err = fs.ReadFile(fixtures, name+".bin")
 				noError(t, err)
 			}
 			t.Run(s.Name, func(t *testing.T) { test(t, s) })

@@ -4,8 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"os"
-	"path/filepath"
+	"io/fs"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
+	"github.com/kcoord/kcoord/internal/recordbin/recordtest"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -20,14 +20,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // TestGolden decodes batches of real brokers and checks that encoding restores the same bytes.
 func TestGolden(t *testing.T) {
-	const root = "../../../shared/fixtures/segments"
-	files, _ := filepath.Glob(filepath.Join(root, "*", "__*", "*.log"))
-	if len(files) == 0 {
-		t.Skipf("no Kafka segments at %s: nothing to compare with", root)
-	}
+	fixtures := recordtest.Fixtures(t)
+	files := recordtest.Glob(t, fixtures, "segments/*/__*/*.log")
 	batches, records, compressed, old := 0, 0, 0, 0
 	for _, name := range files {
-		data, err := os.ReadFile(name)
+		data, err := fs.ReadFile(fixtures, name)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -68,13 +65,11 @@ func TestGolden(t *testing.T) {
 // TestTransactionBatchesMatchKafka rebuilds each transactional batch and each control batch of a real broker's log from
 // its records, and compares the bytes.
 func TestTransactionBatchesMatchKafka(t *testing.T) {
-	files, _ := filepath.Glob("../../../shared/fixtures/segments/4.4.0/__*/*.log")
-	if len(files) == 0 {
-		t.Skip("no Kafka segments: nothing to compare with")
-	}
+	fixtures := recordtest.Fixtures(t)
+	files := recordtest.Glob(t, fixtures, "segments/4.4.0/__*/*.log")
 	pending, control := 0, 0
 	for _, name := range files {
-		data, err := os.ReadFile(name)
+		data, err := fs.ReadFile(fixtures, name)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,24 +4,22 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"os"
-	"path/filepath"
+	"io/fs"
 	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"github.com/kcoord/kcoord/internal/recordbin/recordtest"
 	"github.com/kcoord/kcoord/storage"
 )
 
 // TestReadKafkaSnappy reads batches that Kafka compressed.
 func TestReadKafkaSnappy(t *testing.T) {
-	files, _ := filepath.Glob("../../../shared/fixtures/messagesets/*m2-snappy*.bin")
-	if len(files) == 0 {
-		t.Skip("no message sets in ../shared/fixtures: nothing to compare with")
-	}
+	fixtures := recordtest.Fixtures(t)
+	files := recordtest.Glob(t, fixtures, "messagesets/*m2-snappy*.bin")
 	for _, name := range files {
-		data, err := os.ReadFile(name)
+		data, err := fs.ReadFile(fixtures, name)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -30,7 +28,7 @@ func TestReadKafkaSnappy(t *testing.T) {
 				Records []struct{ Offset, Timestamp int64 }
 			}
 		}
-		described, err := os.ReadFile(strings.TrimSuffix(name, ".bin") + ".json")
+		described, err := fs.ReadFile(fixtures, strings.TrimSuffix(name, ".bin")+".json")
 		if err == nil {
 			err = json.Unmarshal(described, &want)
 		}

@@ -3,9 +3,11 @@
 package recordtest
 
 import (
+	"archive/zip"
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -34,27 +36,49 @@ type Line struct {
 	Raw []byte `json:"-"`
 }
 
-// Shared returns the folder of the complete fixtures, which lies next to the repository. If the folder is missing, the
-// test is skipped. On CI the test fails instead, so that a missing folder is noticed.
-func Shared(t testing.TB, root string) string {
-	dir := filepath.Join(root, "..", "shared", "fixtures", "records")
-	if _, err := os.Stat(dir); err == nil {
-		return dir
+// Fixtures returns the files that Apache Kafka wrote. test/testdata/README.md describes them.
+func Fixtures(t testing.TB) fs.FS {
+	t.Helper()
+	dir, _ := os.Getwd()
+	for ; ; dir = filepath.Dir(dir) {
+		archive, err := zip.OpenReader(filepath.Join(dir, "test", "testdata", "kafka-fixtures.zip"))
+		if err == nil {
+			t.Cleanup(func() { _ = archive.Close() })
+			return archive
+		}
+		if !os.IsNotExist(err) || dir == filepath.Dir(dir) {
+			t.Fatal(err)
+		}
 	}
-	if os.Getenv("CI") != "" {
-		t.Fatalf("%s is absent, and CI is set", dir)
-	}
-	t.Skipf("%s is absent: only the sample in testdata was tested", dir)
-	return ""
 }
 
-// Load reads the .jsonl files in dir. It fails if there are none.
+// Glob returns the names of the files that match a pattern. It fails if there are none.
+func Glob(t testing.TB, files fs.FS, pattern string) []string {
+	t.Helper()
+	names, _ := fs.Glob(files, pattern)
+	if len(names) == 0 {
+		t.Fatalf("no fixture matches %s", pattern)
+	}
+	return names
+}
+
+// All returns all records of the fixtures.
+func All(t testing.TB) []Line {
+	t.Helper()
+	return load(t, Fixtures(t), "records/*.jsonl")
+}
+
+// Load reads the sample of the records in dir, which is small enough to seed a fuzzer.
 func Load(t testing.TB, dir string) []Line {
 	t.Helper()
-	files, _ := filepath.Glob(filepath.Join(dir, "*.jsonl"))
+	return load(t, os.DirFS(dir), "*.jsonl")
+}
+
+func load(t testing.TB, files fs.FS, pattern string) []Line {
+	t.Helper()
 	var lines []Line
-	for _, name := range files {
-		b, err := os.ReadFile(name)
+	for _, name := range Glob(t, files, pattern) {
+		b, err := fs.ReadFile(files, name)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -67,7 +91,7 @@ func Load(t testing.TB, dir string) []Line {
 		}
 	}
 	if len(lines) == 0 {
-		t.Fatalf("no fixtures in %s", dir)
+		t.Fatalf("no fixtures in %s", pattern)
 	}
 	return lines
 }
