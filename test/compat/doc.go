@@ -1,0 +1,20 @@
+// Package compat checks that kcoord keeps the promises of its releases: programs that use a release keep working, and
+// its data opens in every later build.
+//
+// Each release has a folder in testdata/releases, so the tests need no git history:
+//
+//	go-api.gz      exported Go names, except those of internal, test and main packages
+//	*.txt          flags, settings, protos, metrics, JSON fields and exit codes, one promise per line
+//	*.zip          data folders that the release wrote
+//
+// Additions always pass. If a test fails, restore the name or leave an alias. Never edit a release's files.
+//
+// To add a release, run this at its commit, and commit the new files:
+//
+//	go test ./test/compat ./api/leader -run Release -record NAME
+//
+// Then set latestRelease in mixed_test.go. That test builds the release from git's history, and needs the tags kafka
+// and full.
+//
+// Release f91a498 has fewer files. It has no quorum, and CHANGELOG.md lists how 3e8f25a differs from it.
+package compat
