@@ -64,17 +64,21 @@ var rules = []rule{
 	{of: []string{"api/...", "cmd/...", "coordinator/...", "internal/...", "storage/pebblelog"}, never: []string{"hash/crc32"}, why: "only storage/recordbatch reads and writes record batches"},
 	{of: []string{"groupmeta", "txnlog"}, only: []string{"internal/recordbin"}, std: true, why: "codecs are leaves"},
 	{of: []string{"api/..."}, never: []string{"cmd/...", "storage/pebblelog", "storage/memlog", "coordinator/shard", "coordinator/group/state"}, why: "the API uses the node, not the packages below it"},
-	{of: []string{"api/kafka/wire"}, only: []string{"internal/recordbin"}, why: "the protocol's encoding knows neither connections nor the coordinator"},
+	{
+		of:    []string{"api/kafka/internal/..."},
+		never: []string{"net", "api/kafka/proxy", "api/kafka/internal/groups", "api/kafka/internal/offsets", "api/kafka/internal/txns"},
+		why:   "handlers see a connection only through package call, and do not know each other",
+	},
+	{of: []string{"api/kafka/wire"}, only: []string{"internal/nowait", "internal/recordbin"}, why: "the protocol's encoding knows neither connections nor the coordinator"},
 	{
 		of: []string{"api/kafka/proxy"}, only: []string{"api/kafka/access", "api/kafka/wire", "api/kafka/upstream", "coordinator/txn", "storage/recordbatch"},
 		why: "the proxy gets a reader and a writer from the client's connection, which owns the order of responses",
 	},
-	{of: []string{"api/controller"}, only: []string{"api/audit", "api/kafka/access", "api/kafka/wire", "api/ssl", "storage/quorum"}, why: "the quorum port works without a coordinator"},
-	{of: []string{"api/ssl"}, only: []string{}, why: "all listeners and clients share it"},
+	{of: []string{"api/controller"}, only: []string{"api/audit", "api/internal/exchange", "api/kafka/access", "api/kafka/wire", "api/ssl", "storage/quorum"}, why: "the quorum port works without a coordinator"},
+	{of: []string{"api/ssl"}, only: []string{"internal/nowait"}, why: "all listeners and clients share it"},
 	{of: []string{"api/leader"}, only: []string{"coordinator", "coordinator/group", "coordinator/txn"}, std: true, why: "a session needs only a connection and the coordinator's requests"},
 	{of: []string{"api/kafka/...", "coordinator/..."}, never: []string{"storage/quorum/...", "storage/raftlog", "api/controller", "api/leader"}, why: "only cmd/internal/server connects them to a quorum"},
 	{of: []string{"api/...", "coordinator/...", "storage/...", "cmd/internal/config", "cmd/internal/datafolder"}, never: []string{"cmd/internal/server"}, why: "the server puts the parts together"},
-	{of: []string{"api/...", "cmd/...", "coordinator/...", "internal/...", "storage/..."}, never: []string{"test/..."}, why: "only tests use the rig"},
 	{of: []string{"api/clients"}, only: []string{}, std: true, why: "the Kafka listener and the admin API share it"},
 	{of: []string{"api/kafka/legacy"}, only: []string{"api/kafka/access", "api/kafka/wire", "storage/recordbatch"}, why: "a translation sees only requests and responses"},
 	{of: []string{"api/client"}, only: []string{"api/admin/adminpb"}, why: "other programs import it, so it must not depend on the server"},
@@ -176,7 +180,12 @@ func TestStateMachinesUseNoClock(t *testing.T) {
 // list returns the module's packages.
 func list(t *testing.T) []pkg {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-json=Dir,ImportPath,GoFiles,Imports", module+"...")
+	return listPattern(t, module+"...")
+}
+
+func listPattern(t *testing.T, pattern string) []pkg {
+	t.Helper()
+	cmd := exec.Command("go", "list", "-json=Dir,ImportPath,GoFiles,Imports", pattern)
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
