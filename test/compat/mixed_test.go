@@ -1,0 +1,132 @@
+//go:build kafka && full
+
+package compat
+
+import (
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+// latestRelease is a commit in git's history.
+const latestRelease = "3e8f25a"
+
+// TestMixedQuorum upgrades a quorum one node at a time, while clients commit offsets. Each node leads at each stage.
+// A transaction stays open across each change, and writes through both followers, so the builds call each other.
+func TestMixedQuorum(t *testing.T) {
+	release := buildRelease(t)
+	b := rig.Kafka(t)
+	topic := b.NewTopic()
+	c := rig.NewQuorum(b, rig.Settings{"transaction.offset.commit.legacy": "allow"})
+	for _, n := range c.Nodes {
+		n.Executable = release
+	}
+	c.Form()
+	stopLoad := commitInBackground(t, c, topic)
+	defer stopLoad()
+
+	producers := []*rig.Producer{c.NewProducer("v1", rig.V1), c.NewProducer("v2", rig.V2)}
+	var written []string
+	next := func() string {
+		written = append(written, strconv.Itoa(len(written)))
+		return written[len(written)-1]
+	}
+	inTransactions := func(change func()) {
+		offset := int64(len(written))
+		for i, p := range producers {
+			p.Write(topic, next())
+			p.SendOffset("txn-"+strconv.Itoa(i), topic, offset)
+		}
+		change()
+		for _, follower := range c.Others(c.Leader()) { // only version 2 can write without a request to the leader
+			value := next()
+			c.Do("a write through a follower", func(*rig.Node) error { return producers[1].WriteOnce(follower.Address, topic, value) })
+		}
+		for i, p := range producers {
+			p.Commit()
+			if got := c.Offset("txn-"+strconv.Itoa(i), topic); got != offset {
+				t.Fatalf("a transaction committed offset %d, but the group has %d", offset, got)
+			}
+		}
+	}
+	for _, upgraded := range c.Nodes {
+		inTransactions(func() {
+			upgraded.Stop()
+			upgraded.Executable = ""
+			c.Start()
+		})
+		for _, n := range c.Nodes {
+			inTransactions(func() {
+				c.Do("a transfer to "+n.String(), func(leader *rig.Node) (err error) {
+					if leader != n {
+						_, err = leader.Admin("quorum", "transfer", strconv.Itoa(n.ID))
+					}
+					return err
+				})
+			})
+		}
+	}
+	if got := b.Committed(topic); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(written))) {
+		t.Errorf("committed records: %v, want %v", got, written)
+	}
+}
+
+// commitInBackground runs a client for each of four groups. Before each commit, a client checks that its last
+// acknowledged offset is not lost.
+func commitInBackground(t *testing.T, c *rig.Cluster, topic string) (stop func()) {
+	done := make(chan struct{})
+	var running sync.WaitGroup
+	for _, group := range []string{"a", "b", "c", "d"} {
+		c.Commit(group, topic, 0)
+		running.Go(func() {
+			var acknowledged int64
+			pace := time.Tick(10 * time.Millisecond) // each request takes a local port
+			for node := 0; ; {
+				select {
+				case <-done:
+					if t.Logf("group %s: %d commits", group, acknowledged); acknowledged == 0 {
+						t.Errorf("group %s never committed", group)
+					}
+					return
+				case <-pace:
+				}
+				n := c.Nodes[node%len(c.Nodes)]
+				got, err := n.Offset(group, topic)
+				if err == nil && got != acknowledged && got != acknowledged+1 {
+					t.Errorf("group %s has offset %d at %s, but %d was acknowledged", group, got, n, acknowledged)
+					return
+				}
+				if err == nil && n.Commit(group, topic, acknowledged+1) == nil {
+					acknowledged++
+				} else {
+					node++
+				}
+			}
+		})
+	}
+	return func() {
+		close(done)
+		running.Wait()
+	}
+}
+
+func buildRelease(t *testing.T) string {
+	dir := t.TempDir()
+	source := filepath.Join(dir, "source.tar")
+	for _, args := range [][]string{
+		{"git", "-C", "../..", "archive", "--output", source, latestRelease},
+		{"tar", "-xf", source, "-C", dir},
+		{"go", "build", "-C", dir, "-o", "kcoord", "./cmd/kcoord"},
+	} {
+		if out, err := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput(); err != nil {
+			t.Fatalf("building %s (in a shallow clone, run git fetch --unshallow): %v: %s", latestRelease, err, out)
+		}
+	}
+	return filepath.Join(dir, "kcoord")
+}
