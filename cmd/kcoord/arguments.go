@@ -65,16 +65,3 @@ func parseDuration(s string) (time.Duration, error) {
 func durationError(s string) error {
 	return fmt.Errorf("%q is not a duration: use the form 90m, 12h, 1d or PT1H", s)
 }
-
-// parseTime parses a date, or a date and a time. Without a zone it is in UTC, as for kafka-consumer-groups.
-func parseTime(s string) (time.Time, error) {
-	s = strings.Replace(s, " ", "T", 1)
-	for _, clock := range []string{"T15:04:05", "T15:04", ""} {
-		for _, zone := range []string{"", "Z07:00", "Z0700", "Z07"} {
-			if at, err := time.Parse("2006-01-02"+clock+zone, s); err == nil {
-				return at, nil
-			}
-		}
-	}
-	return time.Time{}, fmt.Errorf("%q is not a time: use the form 2026-09-01 or 2026-09-01T12:00:00Z", s)
-}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/check"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
@@ -14,7 +15,7 @@ import (
 
 // checkCommand takes the same settings as kcoord serve.
 type checkCommand struct {
-	serverFlags
+	cli.ServerFlags
 	Upstream *string `placeholder:"HOST:PORT" help:"Address of the broker's own listener."`
 }
 
@@ -22,7 +23,7 @@ var levelColors = map[check.Level]table.Color{check.OK: table.Green, check.Warn:
 
 // Run prints what would not work. It changes nothing.
 func (c *checkCommand) Run(ctx context.Context) error {
-	planned, err := c.load(nil, flagSetting("upstream", c.Upstream)...)
+	planned, err := c.Load(nil, cli.FlagSetting("upstream", c.Upstream)...)
 	if err != nil {
 		return err
 	}
@@ -37,7 +38,7 @@ func (c *checkCommand) Run(ctx context.Context) error {
 	style := table.StyleFor(os.Stdout)
 	fails := 0
 	for _, f := range found {
-		lines := strings.Split(wrapText(table.Plain(f.Text), 74), "\n")
+		lines := strings.Split(cli.WrapText(table.Plain(f.Text), 74), "\n")
 		if f.Command != "" { // on one line, so that it can be copied
 			lines = append(lines, "  "+table.Plain(f.Command))
 		}

@@ -5,11 +5,12 @@ import (
 	"fmt"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
 type clientsCommand struct {
-	adminFlags
+	cli.AdminFlags
 
 	List clientsListCommand `cmd:"" help:"List connected clients, or with --old the clients that Kafka 4 would refuse."`
 }
@@ -19,14 +20,14 @@ type clientsListCommand struct {
 }
 
 // Run lists clients.
-func (l *clientsListCommand) Run(ctx context.Context, a *adminFlags) error {
+func (l *clientsListCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	if l.Old {
-		return a.callAPI(ctx, a.listOldClients)
+		return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error { return listOldClients(ctx, a, api) })
 	}
-	return a.callAPI(ctx, a.listConnectedClients)
+	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error { return listConnectedClients(ctx, a, api) })
 }
 
-func (a *adminFlags) listConnectedClients(ctx context.Context, api api) error {
+func listConnectedClients(ctx context.Context, a *cli.AdminFlags, api cli.API) error {
 	resp, err := api.ListClients(ctx, &adminpb.ListClientsRequest{})
 	if err != nil {
 		return err
@@ -37,12 +38,12 @@ func (a *adminFlags) listConnectedClients(ctx context.Context, api api) error {
 		if c.GetOld() {
 			old = "yes"
 		}
-		t.Row(c.GetClientId(), c.GetHost(), c.GetSoftware(), fmt.Sprint(c.GetConnections()), formatTime(c.GetSinceMs()), old)
+		t.Row(c.GetClientId(), c.GetHost(), c.GetSoftware(), fmt.Sprint(c.GetConnections()), cli.FormatTime(c.GetSinceMs()), old)
 	}
-	return a.print(resp, t, "no clients are connected")
+	return a.Print(resp, t, "no clients are connected")
 }
 
-func (a *adminFlags) listOldClients(ctx context.Context, api api) error {
+func listOldClients(ctx context.Context, a *cli.AdminFlags, api cli.API) error {
 	resp, err := api.ListOldClients(ctx, &adminpb.ListOldClientsRequest{})
 	if err != nil {
 		return err
@@ -50,10 +51,10 @@ func (a *adminFlags) listOldClients(ctx context.Context, api api) error {
 	t := table.New("CLIENT-ID", "HOST", "REQUEST", ">COUNT", "OUTCOME", "FIRST-SEEN", "LAST-SEEN")
 	for _, c := range resp.GetClients() {
 		t.Row(c.GetClientId(), c.GetHost(), fmt.Sprintf("%s v%d", c.GetApi(), c.GetVersion()), fmt.Sprint(c.GetRequests()),
-			c.GetOutcome(), formatTime(c.GetFirstSeenMs()), formatTime(c.GetLastSeenMs()))
+			c.GetOutcome(), cli.FormatTime(c.GetFirstSeenMs()), cli.FormatTime(c.GetLastSeenMs()))
 	}
-	if err := a.print(resp, t, "no old clients since kcoord has started"); err != nil || resp.GetEvicted() == 0 {
+	if err := a.Print(resp, t, "no old clients since kcoord has started"); err != nil || resp.GetEvicted() == 0 {
 		return err
 	}
-	return a.printNote(fmt.Sprintf("The list is full, so kcoord has evicted %s.", table.Count(resp.GetEvicted(), "idle row")))
+	return a.PrintNote(fmt.Sprintf("The list is full, so kcoord has evicted %s.", table.Count(resp.GetEvicted(), "idle row")))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
 )
 
 type completionCommand struct {
@@ -111,8 +112,8 @@ func candidates(node *kong.Node, flag *kong.Flag, positional int, last string, w
 
 // storedNames returns the names that a running kcoord knows for an argument, or nothing if it does not respond quickly.
 func storedNames(argument string, words []string) (names []string) {
-	var a adminFlags
-	if _, err := kong.Must(&a, kong.Vars{"admin": defaultAdmin}).Parse(nil); err != nil { // reads the environment
+	var a cli.AdminFlags
+	if _, err := kong.Must(&a, kong.Vars{"admin": cli.DefaultAdmin}).Parse(nil); err != nil { // reads the environment
 		return nil
 	}
 	if i := slices.Index(words, "--admin"); i >= 0 && i+1 < len(words) {
@@ -120,7 +121,7 @@ func storedNames(argument string, words []string) (names []string) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_ = a.callAPI(ctx, func(ctx context.Context, api api) error { // the shell cannot show errors
+	_ = a.CallAPI(ctx, func(ctx context.Context, api cli.API) error { // the shell cannot show errors
 		switch argument {
 		case "group":
 			resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{})

@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
@@ -19,7 +20,7 @@ type configCommand struct {
 }
 
 type configExplainCommand struct {
-	serverFlags
+	cli.ServerFlags
 	Upstream *string `placeholder:"HOST:PORT" help:"Address of the broker."`
 	Output   string  `short:"o" enum:"table,wide,json,yaml" default:"table" help:"Output format: table (as wide as the terminal), wide, json or yaml."`
 	Key      string  `arg:"" optional:"" help:"Key of a setting. Without a key, all settings are listed."`
@@ -27,7 +28,7 @@ type configExplainCommand struct {
 
 // Run explains the settings that kcoord would use if it were started with the same flags and environment.
 func (e *configExplainCommand) Run() error {
-	c, err := e.load(nil, flagSetting("upstream", e.Upstream)...)
+	c, err := e.Load(nil, cli.FlagSetting("upstream", e.Upstream)...)
 	if err != nil {
 		return err
 	}
@@ -46,7 +47,7 @@ func (e *configExplainCommand) Run() error {
 	switch {
 	case e.Output == "json", e.Output == "yaml":
 		for _, x := range settings {
-			if err := writeData(os.Stdout, e.Output, settingNode(x)); err != nil {
+			if err := cli.WriteData(os.Stdout, e.Output, settingNode(x)); err != nil {
 				return err
 			}
 		}
@@ -58,7 +59,7 @@ func (e *configExplainCommand) Run() error {
 	for _, x := range settings {
 		t.Row(x.Name, x.Value, cmp.Or(x.Source, "default"))
 	}
-	return t.Print(os.Stdout, outputStyle(e.Output))
+	return t.Print(os.Stdout, cli.OutputStyle(e.Output))
 }
 
 // settingNode returns a setting as data. Numbers and booleans keep their type.
@@ -67,13 +68,13 @@ func settingNode(x config.Explanation) *yaml.Node {
 		if x.Literal {
 			return &yaml.Node{Kind: yaml.ScalarNode, Value: strings.ToLower(strings.TrimSpace(text))}
 		}
-		return textNode(text)
+		return cli.TextNode(text)
 	}
 	flag := func(b bool) *yaml.Node { return &yaml.Node{Kind: yaml.ScalarNode, Value: strconv.FormatBool(b)} }
 	return &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{
-		textNode("key"), textNode(x.Name), textNode("value"), value(x.Value), textNode("default"), value(x.Default),
-		textNode("source"), textNode(cmp.Or(x.Source, "default")), textNode("allowed"), textNode(x.Allowed),
-		textNode("reloads"), flag(x.Reloads), textNode("acted_on"), flag(!x.Unsupported), textNode("kafka"), flag(x.Kafka),
+		cli.TextNode("key"), cli.TextNode(x.Name), cli.TextNode("value"), value(x.Value), cli.TextNode("default"), value(x.Default),
+		cli.TextNode("source"), cli.TextNode(cmp.Or(x.Source, "default")), cli.TextNode("allowed"), cli.TextNode(x.Allowed),
+		cli.TextNode("reloads"), flag(x.Reloads), cli.TextNode("acted_on"), flag(!x.Unsupported), cli.TextNode("kafka"), flag(x.Kafka),
 	}}
 }
 
@@ -94,6 +95,6 @@ func printSetting(x config.Explanation) error {
 	for _, l := range lines {
 		fmt.Printf("  %-10s  %s\n", l.name, table.Plain(l.text))
 	}
-	fmt.Println(wrapText(strings.ReplaceAll(x.Doc, "`", ""), 80))
+	fmt.Println(cli.WrapText(strings.ReplaceAll(x.Doc, "`", ""), 80))
 	return nil
 }

@@ -10,23 +10,24 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/kafka/embedded"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/server"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
-type devCommand struct{ serverFlags }
+type devCommand struct{ cli.ServerFlags }
 
 // devDefaults make the first steps easy: the other commands of kcoord find its admin API, and a consumer gets its
 // partitions at once.
 var devDefaults = []config.Setting{
-	{Key: "admin", Value: defaultAdmin},
+	{Key: "admin", Value: cli.DefaultAdmin},
 	{Key: "group.initial.rebalance.delay.ms", Value: "0"},
 }
 
 // Run runs kcoord with an embedded broker until the user interrupts it.
 func (d *devCommand) Run(ctx context.Context) (err error) {
-	load := func() (config.Config, error) { return d.load(devDefaults) }
+	load := func() (config.Config, error) { return d.Load(devDefaults) }
 	c, err := load()
 	if err != nil {
 		return err

@@ -14,29 +14,36 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/cli/backups"
+	"github.com/kcoord/kcoord/cmd/internal/cli/groups"
+	"github.com/kcoord/kcoord/cmd/internal/cli/offsets"
+	"github.com/kcoord/kcoord/cmd/internal/cli/quorum"
+	"github.com/kcoord/kcoord/cmd/internal/cli/txns"
+	"github.com/kcoord/kcoord/cmd/internal/cli/versions"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
 // commands defines the commands and flags of the command line.
 type commands struct {
-	Serve     serveCommand     `cmd:"" help:"Coordinate groups and transactions in front of a broker."`
-	Dev       devCommand       `cmd:"" help:"Run kcoord with an embedded broker, for development."`
-	Demo      demoCommand      `cmd:"" help:"Show in a few seconds that offsets survive a crash of kcoord."`
-	Groups    groupsCommand    `cmd:"" help:"List, describe, watch and delete groups."`
-	Offsets   offsetsCommand   `cmd:"" help:"List, change, import and export committed offsets."`
-	Txns      txnsCommand      `cmd:"" help:"List, explain and abort transactions."`
-	Clients   clientsCommand   `cmd:"" help:"List connected clients and old clients."`
-	Quorum    quorumCommand    `cmd:"" help:"Describe a quorum, change its voters or its leader, or recover it."`
-	Storage   storageCommand   `cmd:"" help:"Format a data folder for a quorum."`
-	Backup    backupCommand    `cmd:"" help:"Save, verify and restore backups."`
-	Downgrade downgradeCommand `cmd:"" help:"Downgrade metadata.version. Shows the plan first."`
-	Upgrade   upgradeCommand   `cmd:"" help:"Upgrade metadata.version. Shows the plan first."`
-	Check     checkCommand     `cmd:"" help:"Check a broker's settings before putting kcoord in front of it."`
-	Config    configCommand    `cmd:"" help:"Explain the settings of kcoord."`
-	Token     tokenCommand     `cmd:"" help:"Create tokens for the admin API."`
-	Record    recordCommand    `cmd:"" help:"Decode Kafka's coordinator records."`
-	Versions  versionsCommand  `cmd:"" help:"List Kafka's metadata versions and what each one changed."`
-	Version   versionCommand   `cmd:"" help:"Print the version of kcoord."`
+	Serve     serveCommand              `cmd:"" help:"Coordinate groups and transactions in front of a broker."`
+	Dev       devCommand                `cmd:"" help:"Run kcoord with an embedded broker, for development."`
+	Demo      demoCommand               `cmd:"" help:"Show in a few seconds that offsets survive a crash of kcoord."`
+	Groups    groups.Command            `cmd:"" help:"List, describe, watch and delete groups."`
+	Offsets   offsets.Command           `cmd:"" help:"List, change, import and export committed offsets."`
+	Txns      txns.Command              `cmd:"" help:"List, explain and abort transactions."`
+	Clients   clientsCommand            `cmd:"" help:"List connected clients and old clients."`
+	Quorum    quorum.Command            `cmd:"" help:"Describe a quorum, change its voters or its leader, or recover it."`
+	Storage   quorum.StorageCommand     `cmd:"" help:"Format a data folder for a quorum."`
+	Backup    backups.Command           `cmd:"" help:"Save, verify and restore backups."`
+	Downgrade versions.DowngradeCommand `cmd:"" help:"Downgrade metadata.version. Shows the plan first."`
+	Upgrade   versions.UpgradeCommand   `cmd:"" help:"Upgrade metadata.version. Shows the plan first."`
+	Check     checkCommand              `cmd:"" help:"Check a broker's settings before putting kcoord in front of it."`
+	Config    configCommand             `cmd:"" help:"Explain the settings of kcoord."`
+	Token     tokenCommand              `cmd:"" help:"Create tokens for the admin API."`
+	Record    recordCommand             `cmd:"" help:"Decode Kafka's coordinator records."`
+	Versions  versions.ListCommand      `cmd:"" help:"List Kafka's metadata versions and what each one changed."`
+	Version   versionCommand            `cmd:"" help:"Print the version of kcoord."`
 
 	Completion  completionCommand `cmd:"" help:"Print a script that turns on completion in a shell."`
 	ShowVersion kong.VersionFlag  `name:"version" help:"Print the version of kcoord."`
@@ -47,7 +54,7 @@ func main() { os.Exit(run(os.Args[1:])) }
 func run(args []string) int {
 	options := append(slices.Concat(argumentTypes, defaultCommands), kong.Name("kcoord"),
 		kong.Description("A group and transaction coordinator that speaks Kafka's protocol and runs apart from the broker."),
-		kong.Vars{"admin": defaultAdmin, "version": versionText()}, kong.ConfigureHelp(kong.HelpOptions{Compact: true}))
+		kong.Vars{"admin": cli.DefaultAdmin, "version": versionText()}, kong.ConfigureHelp(kong.HelpOptions{Compact: true}))
 	parser := kong.Must(&commands{}, options...)
 	if line, ok := os.LookupEnv("COMP_LINE"); ok { // set by the scripts of kcoord completion
 		for _, word := range complete(parser.Model.Node, line) {
@@ -61,13 +68,13 @@ func run(args []string) int {
 		if pe := (*kong.ParseError)(nil); errors.As(err, &pe) && pe.Context.Selected() != nil {
 			command += " " + pe.Context.Selected().Path()
 		}
-		return printError(usererror.Errorf("%w (see %s --help)", err, command))
+		return cli.PrintError(usererror.Errorf("%w (see %s --help)", err, command))
 	}
 	// The demo always cleans up after an interrupt. That takes about a second.
 	ctx, stop := signalContext(call.Command() != "demo")
 	defer stop()
 	call.BindTo(ctx, (*context.Context)(nil))
-	return printError(call.Run())
+	return cli.PrintError(call.Run())
 }
 
 // signalContext returns a context that is canceled by the first interrupt or SIGTERM. If secondExits is set, a second
@@ -84,7 +91,7 @@ func signalContext(secondExits bool) (context.Context, context.CancelFunc) {
 		}
 		s = secondSignal(signals)
 		fmt.Fprintf(os.Stderr, "kcoord: received a second signal (%v): exiting immediately\n", s)
-		os.Exit(exitFailure)
+		os.Exit(cli.ExitFailure)
 	}()
 	return ctx, func() { signal.Stop(signals); cancel(nil) }
 }

@@ -4,19 +4,20 @@ import (
 	"context"
 	"errors"
 
+	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/server"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
 type serveCommand struct {
-	serverFlags
+	cli.ServerFlags
 	Upstream *string `placeholder:"HOST:PORT" help:"Address of the broker."`
 }
 
 // Run runs kcoord in front of a broker until the user interrupts it.
 func (s *serveCommand) Run(ctx context.Context) error {
-	load := func() (config.Config, error) { return s.load(nil, flagSetting("upstream", s.Upstream)...) }
+	load := func() (config.Config, error) { return s.Load(nil, cli.FlagSetting("upstream", s.Upstream)...) }
 	c, err := load()
 	if err != nil {
 		return err

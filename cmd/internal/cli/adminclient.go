@@ -1,0 +1,176 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/user"
+	"strings"
+	"time"
+
+	"github.com/alecthomas/kong"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/client"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+// DefaultAdmin is where commands expect the admin API, and where kcoord dev opens it.
+const DefaultAdmin = "127.0.0.1:9094"
+
+// AdminFlags are the flags of all commands that call the admin API of a running kcoord.
+type AdminFlags struct {
+	Admin  string `placeholder:"HOST:PORT" env:"KCOORD_ADMIN" default:"${admin}" help:"Address of kcoord's admin API (default: ${default}). Set a token in KCOORD_TOKEN."`
+	Output string `short:"o" enum:"table,wide,json,yaml" default:"table" help:"Output format: table (as wide as the terminal), wide, json or yaml."`
+	tlsFlags
+}
+
+// AfterApply passes the flags to the Run methods of subcommands.
+func (a *AdminFlags) AfterApply(c *kong.Context) error {
+	c.Bind(a)
+	return nil
+}
+
+// CallTimeout limits a call of the admin API. kcoord responds in milliseconds, the broker in a few seconds or not at
+// all.
+const CallTimeout = 30 * time.Second
+
+// API is the client of the admin API.
+type API struct {
+	adminpb.GroupsClient
+	adminpb.OffsetsClient
+	adminpb.NodeClient
+	adminpb.TransactionsClient
+	adminpb.VersionsClient
+	adminpb.ClientsClient
+	adminpb.QuorumClient
+	adminpb.BackupsClient
+}
+
+// CallAPI runs f with a client of the admin API. f must return within CallTimeout.
+func (a *AdminFlags) CallAPI(ctx context.Context, f func(context.Context, API) error) error {
+	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
+	defer cancel()
+	return a.StreamAPI(ctx, f)
+}
+
+// StreamAPI is like CallAPI, but has no time limit.
+func (a *AdminFlags) StreamAPI(ctx context.Context, f func(context.Context, API) error) error {
+	if !IsHostPort(a.Admin) {
+		return usererror.Errorf("--admin %q: use the form HOST:PORT", a.Admin)
+	}
+	credentials, err := a.credentials()
+	if err != nil {
+		return err
+	}
+	conn, err := client.Dial(a.Admin, credentials,
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(admin.MaxMessage), grpc.MaxCallSendMsgSize(admin.MaxMessage)))
+	if errors.Is(err, client.ErrMalformedToken) {
+		return usererror.Errorf("KCOORD_TOKEN contains a line break or an unusual character: set it to the output of kcoord token create")
+	}
+	if err != nil {
+		return usererror.Errorf("--admin %s: %w", a.Admin, err)
+	}
+	defer conn.Close()
+	ctx = metadata.AppendToOutgoingContext(ctx, admin.UserKey, userName())
+	return a.ConvertError(f(ctx, API{
+		adminpb.NewGroupsClient(conn), adminpb.NewOffsetsClient(conn), adminpb.NewNodeClient(conn), adminpb.NewTransactionsClient(conn),
+		adminpb.NewVersionsClient(conn), adminpb.NewClientsClient(conn), adminpb.NewQuorumClient(conn), adminpb.NewBackupsClient(conn),
+	}))
+}
+
+// userName returns the user who runs this command, for the log of changes.
+func userName() string {
+	if name := os.Getenv("SUDO_USER"); name != "" {
+		return name
+	}
+	if u, err := user.Current(); err == nil {
+		return u.Username
+	}
+	return fmt.Sprintf("uid %d", os.Getuid())
+}
+
+// ConvertError converts a gRPC error to an error with a message for users and the right exit code. Other errors are
+// returned unchanged.
+func (a *AdminFlags) ConvertError(err error) error {
+	s, ok := status.FromError(err)
+	if err == nil || !ok {
+		return err
+	}
+	message := errors.New(s.Message())
+	switch s.Code() {
+	case codes.Unavailable: // in the cases below, the message comes from gRPC; otherwise it comes from kcoord
+		if err := a.handshakeError(s.Message()); err != nil {
+			return err
+		}
+		switch text := s.Message(); {
+		case strings.Contains(text, "reading server preface"), strings.HasPrefix(text, "write tcp"):
+			return usererror.Errorf("%s is not the admin API of a kcoord: set its address with --admin, or add --tls-ca if it uses TLS", a.Admin)
+		case strings.Contains(text, "resolver error"), strings.Contains(text, "connect") && strings.Contains(text, "transport"):
+			return usererror.Errorf("no kcoord responds on %s: start it with --admin %s, or set the address of its admin API with --admin", a.Admin, a.Admin)
+		case strings.HasPrefix(text, "error reading from server"), strings.Contains(text, "closing transport"):
+			return fmt.Errorf("the connection to kcoord on %s broke before it responded: check whether the change was made when kcoord runs again", a.Admin)
+		}
+	case codes.Unimplemented:
+		return usererror.Errorf("%s is not the admin API of a kcoord, or kcoord has another version than this command: %w", a.Admin, message)
+	case codes.DeadlineExceeded:
+		return fmt.Errorf("kcoord on %s did not respond within %s: check later whether the change was made", a.Admin, CallTimeout)
+	case codes.InvalidArgument, codes.NotFound, codes.Unauthenticated, codes.PermissionDenied:
+		return usererror.Mark(message)
+	case codes.FailedPrecondition:
+		if a.IsData() {
+			for _, d := range s.Details() {
+				if m, ok := d.(proto.Message); ok {
+					if err := a.PrintData(m); err != nil {
+						return err
+					}
+				}
+			}
+		}
+		return Refuse(message)
+	}
+	return message
+}
+
+// Print prints a response as data or as table t. If the table has no rows, it prints the given message instead.
+func (a *AdminFlags) Print(resp proto.Message, t *table.Table, empty string) error {
+	if a.IsData() {
+		return a.PrintData(resp)
+	}
+	return a.PrintTable(t, empty)
+}
+
+// PrintTable prints a table, or the message empty if the table has no rows.
+func (a *AdminFlags) PrintTable(t *table.Table, empty string) error {
+	if t.Len() == 0 {
+		_, err := fmt.Println(empty)
+		return err
+	}
+	return t.Print(os.Stdout, OutputStyle(a.Output))
+}
+
+// OutputStyle returns how to print tables to stdout. With -o wide, long values are not shortened.
+func OutputStyle(output string) table.Style {
+	s := table.StyleFor(os.Stdout)
+	if output == "wide" {
+		s.Width = 0
+	}
+	return s
+}
+
+// PrintNote prints a line for users. It prints nothing if the output is data.
+func (a *AdminFlags) PrintNote(text string) error {
+	if a.IsData() {
+		return nil
+	}
+	_, err := fmt.Println(text)
+	return err
+}

@@ -1,0 +1,117 @@
+// Package backups implements kcoord backup, which saves, verifies and restores backups. Package cmd/internal/backup
+// defines their format.
+package backups
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/mattn/go-isatty"
+
+	"github.com/kcoord/kcoord/cmd/internal/backup"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+// Command is kcoord backup.
+type Command struct {
+	Save    saveCommand    `cmd:"" help:"Save a backup of a running kcoord or quorum."`
+	Verify  verifyCommand  `cmd:"" help:"Check a backup and describe it."`
+	Restore restoreCommand `cmd:"" help:"Make a new data folder from a backup. With quorum.node.id, it begins a new quorum."`
+}
+
+// backupInput are the arguments of the commands that read a backup.
+type backupInput struct {
+	File   string `arg:"" placeholder:"FILE" help:"The backup, or - for stdin."`
+	Output string `short:"o" enum:"table,wide,json,yaml" default:"table" help:"Output format: table, wide, json or yaml."`
+}
+
+func (b *backupInput) name() string {
+	if b.File == "-" {
+		return "stdin"
+	}
+	return table.Plain(b.File)
+}
+
+// size returns 0 for a stream, which can be read only once.
+func (b *backupInput) size() int64 {
+	if info, err := os.Stat(b.File); b.File != "-" && err == nil && info.Mode().IsRegular() {
+		return info.Size()
+	}
+	return 0
+}
+
+// read passes the backup to a function and shows the progress. An interrupt ends even a read that waits for a pipe.
+func (b *backupInput) read(ctx context.Context, activity string, use func(io.Reader) error) (err error) {
+	f := os.Stdin
+	if b.File != "-" {
+		if f, err = os.Open(b.File); err != nil {
+			return usererror.Errorf("%w: use a file from kcoord backup save", err)
+		}
+		defer f.Close()
+	} else if isatty.IsTerminal(os.Stdin.Fd()) {
+		return usererror.Errorf("stdin is a terminal: pipe a backup into this command, or name a file")
+	}
+	r, w := io.Pipe()
+	defer func() { _ = r.Close() }() // ends the copy below
+	defer context.AfterFunc(ctx, func() { w.CloseWithError(context.Cause(ctx)) })()
+	go func() {
+		_, err := io.Copy(w, f)
+		if err != nil {
+			err = usererror.Mark(err)
+		}
+		w.CloseWithError(err)
+	}()
+	progress := &readProgress{bar: cli.NewProgressBar(os.Stderr), activity: activity, total: b.size()}
+	defer progress.bar.Clear()
+	if err := use(io.TeeReader(r, progress)); err != nil {
+		return fmt.Errorf("%s %s: %w", activity, b.name(), err)
+	}
+	return nil
+}
+
+// readProgress shows how many bytes were written to it.
+type readProgress struct {
+	bar         *cli.ProgressBar
+	activity    string
+	done, total int64
+}
+
+func (r *readProgress) Write(p []byte) (int, error) {
+	r.done = min(r.done+int64(len(p)), r.total)
+	r.bar.Draw(int(r.done>>10), int(r.total>>10), "%s", r.activity)
+	return len(p), nil
+}
+
+func (b *backupInput) verify(ctx context.Context) (d backup.Description, err error) {
+	err = b.read(ctx, "verifying", func(in io.Reader) (err error) {
+		d, err = backup.Verify(in)
+		return err
+	})
+	return d, err
+}
+
+type verifyCommand struct{ backupInput }
+
+// Run reads the whole backup and describes it.
+func (v *verifyCommand) Run(ctx context.Context) error {
+	d, err := v.verify(ctx)
+	if err != nil {
+		return err
+	}
+	return cli.PrintResult(os.Stdout, v.Output, d, v.name()+" is intact.\n"+backupText(d))
+}
+
+func backupText(d backup.Description) string {
+	source := "a single kcoord"
+	if d.Quorum != "" {
+		source = "quorum " + d.Quorum
+	}
+	return cli.FactLine("Saved", "%s from %s", cli.UTCTime(d.Saved), source) + cli.FactLine("Kafka cluster", "%s", cmp.Or(d.KafkaCluster, "not known yet")) +
+		cli.ContentsText(d.Contents) + cli.FactLine("Shards", "%d for groups, %d for transactions", d.Shards, d.TxnShards) +
+		cli.FactLine("Size", "%s", cli.FormatBytes(d.Bytes)) + cli.FactLine("SHA-256", "%s", d.SHA256)
+}

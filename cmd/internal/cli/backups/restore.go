@@ -1,0 +1,68 @@
+package backups
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/kcoord/kcoord/cmd/internal/backup"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+type restoreCommand struct {
+	backupInput
+	cli.StorageFlags
+}
+
+// Run makes a new data folder from the backup.
+func (r *restoreCommand) Run(ctx context.Context) error {
+	c, err := r.Load()
+	if err != nil {
+		return err
+	}
+	node, err := restoredNode(c)
+	if err != nil {
+		return err
+	}
+	if err := datafolder.CheckUnused(c.Data); err != nil {
+		return err
+	}
+	if r.size() > 0 { // a stream is verified while it is staged
+		if _, err := r.verify(ctx); err != nil {
+			return err
+		}
+	}
+	var d backup.Description
+	var m *datafolder.Membership
+	err = r.read(ctx, "restoring", func(in io.Reader) (err error) {
+		d, m, err = datafolder.RestoreBackup(c.Data, in, node)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprintf("Restored the backup of %s into %s.\n%s", cli.UTCTime(d.Saved), table.Plain(c.Data), cli.ContentsText(d.Contents))
+	if d.Shards != c.Shards || d.TxnShards != c.TxnShards {
+		text += fmt.Sprintf("The folder needs the settings %s=%d and %s=%d.\n", datafolder.ShardsFile, d.Shards, datafolder.TxnShardsFile, d.TxnShards)
+	}
+	return cli.PrintResult(os.Stdout, r.Output, struct {
+		Backup    backup.Description `yaml:"backup"`
+		NewQuorum *cli.NewQuorum     `yaml:"new_quorum"`
+	}{d, cli.NewQuorumOf(m)}, text+cli.NextSteps(m, len(c.Quorum.Voters) > 0))
+}
+
+// restoredNode returns the id of the new quorum's first node, or -1 if the settings are those of a single kcoord.
+func restoredNode(c config.Config) (int32, error) {
+	switch q := c.Quorum; {
+	case q.NodeID >= 0 || q.Listen == "":
+		return int32(q.NodeID), nil
+	case c.NodeID < 0:
+		return 0, usererror.Errorf("quorum.listen is set: set the id of this node with --set quorum.node.id=NUMBER")
+	}
+	return int32(c.NodeID), nil // as in kcoord storage format
+}

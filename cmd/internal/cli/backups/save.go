@@ -1,0 +1,128 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/mattn/go-isatty"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/backup"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+type saveCommand struct {
+	File string `arg:"" placeholder:"FILE" help:"File for the backup, or - for stdout. An existing file is replaced when the backup is complete."`
+	cli.AdminFlags
+}
+
+// Run saves a backup and describes it. If the backup goes to stdout, the description goes to stderr.
+func (s *saveCommand) Run(ctx context.Context) (err error) {
+	var d backup.Description
+	save := func(w io.Writer) (err error) {
+		d, err = s.download(ctx, w)
+		return err
+	}
+	report, name := os.Stdout, table.Plain(s.File)
+	switch {
+	case s.File != "-":
+		err = replaceFile(s.File, save)
+	case isatty.IsTerminal(os.Stdout.Fd()):
+		err = usererror.Errorf("stdout is a terminal: redirect it, or name a file")
+	default:
+		report, name, err = os.Stderr, "stdout", save(os.Stdout)
+	}
+	if failed, ok := errors.AsType[*os.PathError](err); ok && !usererror.Is(err) {
+		err = usererror.Errorf("cannot write to %s: %w: choose a writable folder with enough space", name, failed.Err)
+	}
+	if err != nil {
+		return fmt.Errorf("no backup was saved: %w", err)
+	}
+	return cli.PrintResult(report, s.Output, d, "Saved a backup to "+name+".\n"+backupText(d))
+}
+
+// download writes a backup and verifies it meanwhile.
+func (s *saveCommand) download(ctx context.Context, w io.Writer) (d backup.Description, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	in := &backupStream{bar: cli.NewProgressBar(os.Stderr), silence: time.AfterFunc(cli.CallTimeout, func() {
+		cancel(fmt.Errorf("kcoord on %s sent nothing for %s: check it, and try again", s.Admin, cli.CallTimeout))
+	})}
+	defer in.bar.Clear()
+	defer in.silence.Stop()
+	err = s.StreamAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+		if in.responses, err = api.SaveBackup(ctx, &adminpb.SaveBackupRequest{}); err == nil {
+			d, err = backup.Verify(io.TeeReader(in, w))
+		}
+		switch {
+		case err != nil && ctx.Err() != nil:
+			return context.Cause(ctx)
+		case status.Code(err) == codes.Unavailable && in.size > 0:
+			return fmt.Errorf("the connection to %s broke, or the quorum's leader changed: try again", s.Admin)
+		}
+		return err
+	})
+	return d, err
+}
+
+// backupStream reads the bytes in the responses of SaveBackup, and shows the progress.
+type backupStream struct {
+	responses adminpb.Backups_SaveBackupClient
+	silence   *time.Timer // runs while a response is awaited
+	bar       *cli.ProgressBar
+	unread    []byte
+	size      int64
+}
+
+func (b *backupStream) Read(p []byte) (int, error) {
+	for len(b.unread) == 0 {
+		b.silence.Reset(cli.CallTimeout)
+		resp, err := b.responses.Recv()
+		b.silence.Stop()
+		if err != nil {
+			return 0, err
+		}
+		b.unread = resp.GetData()
+		b.size += int64(len(b.unread))
+		b.bar.Draw(int(min(max(resp.GetPercent(), 0), 100)), 100, "%s saved", cli.FormatBytes(b.size))
+	}
+	n := copy(p, b.unread)
+	b.unread = b.unread[n:]
+	return n, nil
+}
+
+// replaceFile gives a file its name only when it is complete and synced. Only its owner may read it.
+func replaceFile(name string, write func(io.Writer) error) error {
+	if info, err := os.Stat(name); name == "" || err == nil && !info.Mode().IsRegular() {
+		return usererror.Errorf("%q is not a regular file: name a file, or use - for stdout", name)
+	}
+	if target, err := filepath.EvalSymlinks(name); err == nil {
+		name = target
+	}
+	dir, err := os.Open(filepath.Dir(name))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	f, err := os.CreateTemp(dir.Name(), "."+filepath.Base(name)+".*.partial")
+	if err != nil {
+		return err
+	}
+	if err = cmp.Or(write(f), f.Sync(), f.Close()); err == nil {
+		err = os.Rename(f.Name(), name)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return dir.Sync()
+}

@@ -1,0 +1,66 @@
+package cli
+
+import (
+	"errors"
+	"os"
+	"strings"
+
+	"github.com/kcoord/kcoord/api/client"
+	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+)
+
+// tlsFlags secure the connection to the admin API. Secrets have no flags, because other users can see a command line.
+type tlsFlags struct {
+	TLS     bool   `name:"tls" env:"KCOORD_TLS" help:"Use TLS for the admin API. The other TLS flags imply this."`
+	TLSCA   string `name:"tls-ca" placeholder:"FILE" env:"KCOORD_TLS_CA" help:"Trusted certificate authorities (default: those of the system)."`
+	TLSCert string `name:"tls-cert" placeholder:"FILE" env:"KCOORD_TLS_CERT" help:"Client certificate, as PEM, PKCS12 or JKS. Set its password in KCOORD_TLS_PASSWORD."`
+	TLSKey  string `name:"tls-key" placeholder:"FILE" env:"KCOORD_TLS_KEY" help:"Private key, if it is not in the file of --tls-cert."`
+}
+
+func (f tlsFlags) hasTLS() bool { return f != tlsFlags{} }
+
+// flagsOfSettings replaces settings with the matching flags in the errors of package ssl.
+var flagsOfSettings = strings.NewReplacer(
+	"ssl.truststore.location", "--tls-ca", "ssl.keystore.location", "--tls-cert", "ssl.key.location", "--tls-key",
+	"ssl.truststore.password", "KCOORD_TLS_PASSWORD", "ssl.keystore.password", "KCOORD_TLS_PASSWORD", "ssl.key.password", "KCOORD_TLS_PASSWORD")
+
+func (a *AdminFlags) credentials() (client.Credentials, error) {
+	c := client.Credentials{Token: strings.TrimSpace(os.Getenv("KCOORD_TOKEN"))}
+	if !a.hasTLS() {
+		return c, nil
+	}
+	s := ssl.Settings{TruststoreLocation: a.TLSCA, KeystoreLocation: a.TLSCert, KeyLocation: a.TLSKey}
+	password := os.Getenv("KCOORD_TLS_PASSWORD")
+	if s.HasKeystore() {
+		s.KeystorePassword, s.KeyPassword = password, password
+	}
+	if s.HasTruststore() {
+		s.TruststorePassword = password
+	}
+	stores, err := ssl.Open(s)
+	if err != nil {
+		return c, usererror.Mark(errors.New(flagsOfSettings.Replace(err.Error())))
+	}
+	c.TLS = stores.ClientConfig(a.Admin)
+	return c, nil
+}
+
+// handshakeError explains a message of gRPC about a failed TLS handshake. It returns nil for other messages.
+func (a *AdminFlags) handshakeError(text string) error {
+	if !a.hasTLS() || !strings.HasPrefix(text, "connection error") && !strings.HasPrefix(text, "write tcp") {
+		return nil
+	}
+	text = strings.TrimSuffix(text, `"`)
+	if _, reason, ok := strings.Cut(text, "x509: "); ok {
+		return usererror.Errorf("cannot verify the certificate of %s: %s: check --tls-ca and the host in --admin", a.Admin, reason)
+	}
+	switch _, reason, failed := strings.Cut(text, "handshake failed: "); {
+	case strings.Contains(text, "Error while dialing"):
+		return nil
+	case failed:
+		return usererror.Errorf("the TLS handshake with %s failed: %s: check that the TLS flags fit kcoord's admin.ssl.* settings", a.Admin, reason)
+	}
+	// In TLSv1.3, a server refuses a certificate after the client has finished its handshake.
+	return usererror.Errorf("%s closed the connection after the TLS handshake: set --tls-cert to a client certificate that kcoord trusts", a.Admin)
+}

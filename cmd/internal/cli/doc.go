@@ -1,0 +1,6 @@
+// Package cli contains what the commands of kcoord share: common flags, the client of the admin API, output as tables
+// or data, the confirmation of changes, and exit codes.
+//
+// Each family of commands is a package below this one. A family exports only its command types, which cmd/kcoord lists
+// for kong. Families do not import each other.
+package cli

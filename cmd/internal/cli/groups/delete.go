@@ -1,0 +1,79 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+type deleteCommand struct {
+	Groups []string `arg:"" name:"group" help:"Group ids."`
+	cli.ChangeFlags
+}
+
+// Run shows the groups and deletes them. With --yes it deletes the groups that can be deleted. Without --yes it deletes
+// nothing if one of the groups cannot be deleted.
+func (d *deleteCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	var resp *adminpb.DescribeGroupsResponse
+	err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+		resp, err = api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: d.Groups, Offsets: true})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	t := table.New("GROUP", "STATE", ">OFFSETS")
+	for _, g := range resp.GetGroups() {
+		t.Row(g.GetGroup(), formatState(g), strconv.Itoa(len(g.GetOffsets())))
+	}
+	if err := a.Print(resp, t, ""); err != nil {
+		return err
+	}
+	if err := checkDeletable(resp.GetGroups()); err != nil && !d.Yes {
+		return err
+	}
+	if ok, err := d.Confirm(ctx, a, "delete "+table.Count(int64(len(d.Groups)), "group")); !ok {
+		return err
+	}
+	return d.delete(ctx, a)
+}
+
+// delete deletes each group that can be deleted.
+func (d *deleteCommand) delete(ctx context.Context, a *cli.AdminFlags) error {
+	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+		var errs []error
+		var deleted []string
+		for _, g := range d.Groups {
+			if _, err := api.DeleteGroup(ctx, &adminpb.DeleteGroupRequest{Group: g}); err != nil {
+				errs = append(errs, a.ConvertError(err))
+			} else {
+				deleted = append(deleted, table.Plain(g))
+			}
+		}
+		switch {
+		case errs == nil:
+			return a.PrintNote("Deleted.")
+		case deleted == nil:
+			return cli.JoinErrors(errs)
+		}
+		return cli.JoinErrors(append(errs, a.PrintNote("Deleted: "+strings.Join(deleted, ", ")+".")))
+	})
+}
+
+// checkDeletable returns an error that names the groups that cannot be deleted, or nil.
+func checkDeletable(groups []*adminpb.DescribedGroup) error {
+	var errs []error
+	for _, g := range groups {
+		if len(g.GetMembers()) > 0 {
+			errs = append(errs, cli.Refuse(errors.New(admin.InUse(g.GetGroup(), g.GetState(), g.GetMembers()))))
+		}
+		errs = append(errs, groupError(g))
+	}
+	return cli.JoinErrors(errs)
+}

@@ -1,0 +1,173 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+type describeCommand struct {
+	Groups []string `arg:"" optional:"" name:"group" help:"Group ids."`
+	All    bool     `help:"Show all groups."`
+}
+
+// Run shows the state, members and offsets of groups.
+func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	if (len(d.Groups) == 0) != d.All {
+		return usererror.Mark(errors.New("name groups, or show all with --all"))
+	}
+	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+		if d.All {
+			listed, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{})
+			if err != nil {
+				return err
+			}
+			for _, g := range listed.GetGroups() {
+				d.Groups = append(d.Groups, g.GetGroup())
+			}
+		}
+		resp, err := api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: d.Groups, Offsets: true})
+		if err != nil {
+			return err
+		}
+		var errs []error
+		if len(resp.GetGroups()) == 0 {
+			errs = append(errs, a.PrintNote("no groups"))
+		}
+		if a.IsData() {
+			errs = append(errs, a.PrintData(resp))
+		}
+		for i, g := range resp.GetGroups() {
+			errs = append(errs, groupError(g))
+			if a.IsData() {
+				continue
+			}
+			if i > 0 {
+				fmt.Println()
+			}
+			if err := describeGroup(a, g); err != nil {
+				return err
+			}
+		}
+		return cli.JoinErrors(errs)
+	})
+}
+
+// groupError returns the error of a group that could not be described, or nil.
+func groupError(g *adminpb.DescribedGroup) error {
+	switch {
+	case g.GetErrorCode() == 0:
+		return nil
+	case g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code):
+		return usererror.Errorf("there is no group %q", g.GetGroup())
+	}
+	return fmt.Errorf("group %q: %s", g.GetGroup(), formatState(g))
+}
+
+func describeGroup(a *cli.AdminFlags, g *adminpb.DescribedGroup) error {
+	fmt.Printf("%s: %s\n", table.Plain(g.GetGroup()), formatState(g))
+	if g.GetErrorCode() != 0 {
+		return nil
+	}
+	if r := g.GetRebalance(); r != nil {
+		fmt.Print(formatRebalance(r))
+	}
+	if len(g.GetMembers()) > 0 {
+		fmt.Println()
+		if err := a.PrintTable(memberTable(g.GetMembers()), ""); err != nil {
+			return err
+		}
+	}
+	offsets := slices.Concat(g.GetOffsets(), g.GetUncommitted())
+	if len(offsets) == 0 {
+		fmt.Println("No offsets are committed.")
+		return nil
+	}
+	slices.SortFunc(offsets, func(a, b *adminpb.PartitionOffset) int {
+		return cmp.Or(cmp.Compare(a.GetTopic(), b.GetTopic()), cmp.Compare(a.GetPartition(), b.GetPartition()))
+	})
+	fmt.Println()
+	if err := a.PrintTable(a.OffsetTable(offsets, consumers(g)), ""); err != nil {
+		return err
+	}
+	if err := a.PrintEndsUnknown(g.GetEndsUnknown()); err != nil {
+		return err
+	}
+	fmt.Print(formatBlocking(g))
+	return nil
+}
+
+// memberTable returns a table with a row for each member and topic.
+func memberTable(members []*adminpb.Member) *table.Table {
+	t := table.New("CONSUMER-ID", "HOST", "CLIENT-ID", "TOPIC", "PARTITIONS")
+	for _, m := range members {
+		if len(m.GetAssignment()) == 0 {
+			t.Row(m.GetMemberId(), m.GetClientHost(), m.GetClientId(), formatAssignment(m))
+		}
+		for _, a := range m.GetAssignment() {
+			t.Row(m.GetMemberId(), m.GetClientHost(), m.GetClientId(), a.GetTopic(), cli.FormatRanges(a.GetPartitions()))
+		}
+	}
+	return t
+}
+
+// formatState describes a group's state in a few words.
+func formatState(g *adminpb.DescribedGroup) string {
+	switch {
+	case g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code):
+		return "does not exist"
+	case g.GetErrorCode() == int32(kerr.CoordinatorLoadInProgress.Code):
+		return "has records that cannot be read (kcoord groups quarantined)"
+	case g.GetError() != "":
+		return g.GetError()
+	}
+	text := fmt.Sprintf("%s, generation %d", g.GetState(), g.GetGeneration())
+	if g.GetProtocol() != "" {
+		text += ", " + table.Plain(g.GetProtocol())
+	}
+	if n := len(g.GetMembers()); n > 0 {
+		text += ", members: " + strconv.Itoa(n)
+	}
+	return text
+}
+
+// formatAssignment formats a member's partitions, for example "orders 0-2,5; returns 1", or "none".
+func formatAssignment(m *adminpb.Member) string {
+	var topics []string
+	for _, t := range m.GetAssignment() {
+		topics = append(topics, t.GetTopic()+" "+cli.FormatRanges(t.GetPartitions()))
+	}
+	if topics == nil {
+		var a kmsg.ConsumerMemberAssignment
+		if raw := m.GetRawAssignment(); len(raw) > 0 && (a.ReadFrom(raw) != nil || len(a.Topics) > 0) {
+			return fmt.Sprintf("%d bytes", len(raw)) // the assignment does not have the format of consumers
+		}
+		return "none"
+	}
+	return strings.Join(topics, "; ")
+}
+
+// consumers maps each assigned partition ("topic-0") to the id of its member.
+func consumers(g *adminpb.DescribedGroup) map[string]string {
+	ids := map[string]string{}
+	for _, m := range g.GetMembers() {
+		for _, t := range m.GetAssignment() {
+			for _, p := range t.GetPartitions() {
+				ids[fmt.Sprint(t.GetTopic(), "-", p)] = m.GetMemberId()
+			}
+		}
+	}
+	return ids
+}

@@ -1,0 +1,91 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+type listCommand struct {
+	State       []string `placeholder:"STATE" help:"List only groups in these states."`
+	Pattern     string   `placeholder:"REGEXP" help:"List only groups whose id matches this regular expression (RE2) completely."`
+	OnlyWithLag bool     `help:"List only groups that lag, or whose consumers have not committed offsets yet."`
+}
+
+// Run lists groups with their members and lag.
+func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+		resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{States: l.State, Pattern: l.Pattern, Lag: true})
+		if err != nil {
+			return err
+		}
+		empty := "no groups"
+		if l.Pattern != "" {
+			empty = fmt.Sprintf("no groups (--pattern %q must match the whole id)", l.Pattern)
+		}
+		if l.OnlyWithLag {
+			empty = "no group lags"
+			resp.Groups = slices.DeleteFunc(resp.Groups, hasNoLag)
+		}
+		slices.SortStableFunc(resp.Groups, compareLag)
+		if err := a.Print(resp, groupTable(a, resp.GetGroups()), empty); err != nil {
+			return err
+		}
+		switch {
+		case l.OnlyWithLag && resp.GetEndsUnknown() != "":
+			return fmt.Errorf("groups may be missing, because the end offsets of some partitions are unknown: %s", resp.GetEndsUnknown())
+		case a.IsData():
+			return nil
+		}
+		return a.PrintEndsUnknown(resp.GetEndsUnknown())
+	})
+}
+
+// hasNoLag reports whether a group certainly has no lag. If a partition has no committed offset, the group may lag: its
+// consumer may be stuck at the first record.
+func hasNoLag(g *adminpb.ListedGroup) bool {
+	return g.GetLag() == 0 && g.GetUncommittedPartitions() == 0
+}
+
+// compareLag sorts the highest lag first. Groups whose lag is unknown, for example because they have never committed,
+// come before those without lag.
+func compareLag(a, b *adminpb.ListedGroup) int {
+	rank := func(g *adminpb.ListedGroup) int {
+		switch {
+		case g.GetLag() > 0:
+			return 0
+		case g.Lag == nil || g.GetUncommittedPartitions() > 0:
+			return 1
+		}
+		return 2
+	}
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(b.GetLag(), a.GetLag()))
+}
+
+// formatLag returns the lag of a group. It adds a plus sign if the lag of some partitions is unknown, because they have
+// no committed offset.
+func formatLag(g *adminpb.ListedGroup) string {
+	text := cli.FormatOptional(g.Lag)
+	if g.Lag != nil && g.GetUncommittedPartitions() > 0 {
+		text += "+"
+	}
+	return text
+}
+
+func groupTable(a *cli.AdminFlags, groups []*adminpb.ListedGroup) *table.Table {
+	header := []string{"GROUP", "STATE", ">MEMBERS", ">LAG"}
+	if a.Output == "wide" {
+		header = append(header, "TYPE", "PROTOCOL-TYPE")
+	}
+	t := table.New(header...)
+	for _, g := range groups {
+		t.Row(g.GetGroup(), g.GetState(), strconv.Itoa(int(g.GetMembers())), formatLag(g), g.GetType(), g.GetProtocolType())
+	}
+	return t
+}

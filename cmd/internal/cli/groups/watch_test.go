@@ -1,0 +1,89 @@
+package groups
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+)
+
+// TestGroupChanges checks the text for a group that rebalances, is interrupted, and changes without a rebalance.
+func TestGroupChanges(t *testing.T) {
+	member := func(id string, partitions ...int32) *adminpb.Member {
+		m := &adminpb.Member{MemberId: id, ClientHost: "/10.0.0.7"}
+		if partitions != nil {
+			m.Assignment = []*adminpb.TopicPartitions{{Topic: "orders", Partitions: partitions}}
+		} else {
+			m.RawAssignment = make([]byte, 10) // an assignment without topics
+		}
+		return m
+	}
+	group := func(state string, generation int32, r *adminpb.Rebalance, members ...*adminpb.Member) *adminpb.DescribedGroup {
+		return &adminpb.DescribedGroup{Group: "g", State: state, Generation: generation, Rebalance: r, Members: members}
+	}
+	rebalance := func(cause, member string, began, took int64) *adminpb.Rebalance {
+		r := &adminpb.Rebalance{Cause: cause, MemberId: member, ClientHost: "/10.0.0.7", BeganMs: began}
+		if took >= 0 {
+			r.DurationMs = proto.Int64(took)
+		}
+		return r
+	}
+	joined := rebalance("a member joined", "b", 1000, 500)
+	joined.LateMembers = 1
+	left := rebalance("a member left", "b", 5000, 1200)
+	left.Reason = "poll\x1btimeout"
+	var many []*adminpb.Member
+	for i := range 22 {
+		many = append(many, member(string(rune('c'+i)), int32(i)))
+	}
+	var changes groupChanges
+	var got strings.Builder
+	for _, g := range []*adminpb.DescribedGroup{
+		group("Stable", 1, nil, member("a", 0, 1), member("z", 2)),
+		group("PreparingRebalance", 1, rebalance("a member joined", "b", 1000, -1), member("a", 0, 1), member("z", 2), member("b")),
+		group("CompletingRebalance", 2, rebalance("a member joined", "b", 1000, -1), member("a"), member("b")),
+		group("Stable", 2, joined, member("a", 0, 1, 2), member("b")),
+		group("PreparingRebalance", 2, rebalance("a member joined", "c", 4000, -1), member("a", 0, 1, 2)),
+		group("PreparingRebalance", 3, rebalance("a member left", "b", 5000, -1), member("a", 0, 1, 2)),
+		group("Stable", 4, left, member("a", 0, 1, 2)),
+		group("Stable", 4, left, member("a", 0, 1, 2)),
+		group("Stable", 4, left, member("a2", 0, 1, 2)), // a static member returned
+		group("Stable", 5, rebalance("a member joined", "c", 9000, 0), many...),
+	} {
+		got.WriteString(changes.next(g, time.UnixMilli(0)))
+	}
+	want := `1970-01-01T00:00:00.000Z  g: Stable, generation 1, members: 2
+1970-01-01T00:00:01.500Z  generation 2 after 500ms: a member joined: b at /10.0.0.7; removed 1 member that did not join in time
+  left     z  had orders 2
+  joined   b  none
+  changed  a  orders 0-2, had orders 0-1
+1970-01-01T00:00:05.000Z  interrupted after 1s: a member joined: c at /10.0.0.7
+1970-01-01T00:00:06.200Z  generation 4 after 1.2s: a member left: b at /10.0.0.7 (poll\x1btimeout)
+  left     b  had none
+1970-01-01T00:00:00.000Z  Stable, generation 4, members: 1
+  left     a  had orders 0-2
+  joined   a2  orders 0-2
+1970-01-01T00:00:09.000Z  generation 5 after 0s: a member joined: c at /10.0.0.7
+  left     a2  had orders 0-2
+`
+	for i := range 19 {
+		want += fmt.Sprintf("  joined   %c  orders %d\n", 'c'+i, i)
+	}
+	want += "  and 3 other members\n"
+	if got.String() != want {
+		t.Errorf("got:\n%s\nwant:\n%s", got.String(), want)
+	}
+
+	// The first description shows a group that already rebalances. Its members must not be shown as new after the
+	// rebalance.
+	changes = groupChanges{}
+	changes.next(group("PreparingRebalance", 1, rebalance("a member left", "b", 5000, -1), member("a", 0)), time.UnixMilli(0))
+	text := changes.next(group("Stable", 2, left, member("a", 0, 1)), time.UnixMilli(0))
+	if !strings.HasSuffix(text, "\n  changed  a  orders 0-1, had orders 0\n") {
+		t.Errorf("after a rebalance that was running at the start: got %q", text)
+	}
+}

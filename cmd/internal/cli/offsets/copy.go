@@ -1,0 +1,169 @@
+package offsets
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+// copyFlags are the flags that `kcoord offsets import` and `kcoord offsets export` have in common.
+type copyFlags struct {
+	Group         []string `sep:"none" placeholder:"GROUP" help:"Copy only this group. May be repeated."`
+	Overwrite     bool     `help:"Also copy offsets that are lower than the target's."`
+	CommandConfig string   `placeholder:"FILE" help:"Properties file with the settings for a secured broker, as for Kafka's tools."`
+	cli.ChangeFlags
+}
+
+// selected reports whether a group is to be copied.
+func (f *copyFlags) selected(id string) bool {
+	return len(f.Group) == 0 || slices.Contains(f.Group, id)
+}
+
+type importCommand struct {
+	From string `required:"" placeholder:"HOST:PORT" help:"The broker's own listener, not kcoord's."`
+	copyFlags
+}
+
+// Run copies offsets from the broker's own coordinator to kcoord.
+func (i *importCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	return copyOffsets(ctx, a, i.From, i.copyFlags, func(ctx context.Context, api cli.API, b *brokerClient) ([]groupCopy, error) {
+		groups, err := b.listGroups(ctx, i.selected)
+		if err != nil {
+			return nil, err
+		}
+		var copies []groupCopy
+		for _, g := range groups {
+			source, err := b.offsets(ctx, g.Group)
+			if err != nil {
+				return nil, err
+			}
+			target, err := kcoordOffsets(ctx, api, g.Group)
+			if err != nil {
+				copies = append(copies, failedCopy(g.Group, g.State, a.ConvertError(err)))
+				continue
+			}
+			copies = append(copies, planCopy(g.Group, g.State, source, target, i.Overwrite))
+		}
+		return copies, nil
+	}, func(ctx context.Context, api cli.API, _ *brokerClient, plan *adminpb.OffsetsPlan) error {
+		_, err := api.ApplyOffsets(ctx, plan)
+		return a.ConvertError(err)
+	})
+}
+
+type exportCommand struct {
+	To string `required:"" placeholder:"HOST:PORT" help:"The broker's own listener, not kcoord's."`
+	copyFlags
+}
+
+// Run copies offsets from kcoord to the broker's own coordinator.
+func (e *exportCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	return copyOffsets(ctx, a, e.To, e.copyFlags, func(ctx context.Context, api cli.API, b *brokerClient) ([]groupCopy, error) {
+		listed, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{})
+		if err != nil {
+			return nil, err
+		}
+		var copies []groupCopy
+		for _, g := range listed.GetGroups() {
+			if !e.selected(g.GetGroup()) {
+				continue
+			}
+			source, err := kcoordOffsets(ctx, api, g.GetGroup())
+			if err != nil {
+				copies = append(copies, failedCopy(g.GetGroup(), g.GetState(), a.ConvertError(err)))
+				continue
+			}
+			target, err := b.offsets(ctx, g.GetGroup())
+			if err != nil {
+				return nil, err
+			}
+			copies = append(copies, planCopy(g.GetGroup(), g.GetState(), source, target, e.Overwrite))
+		}
+		return copies, nil
+	}, func(ctx context.Context, _ cli.API, b *brokerClient, plan *adminpb.OffsetsPlan) error {
+		return b.commit(ctx, plan)
+	})
+}
+
+// copyOffsets calls the function plan and prints the result. If the user confirms it, copyOffsets calls the function
+// apply for each group. If one group fails, the others are still copied.
+func copyOffsets(ctx context.Context, a *cli.AdminFlags, broker string, f copyFlags,
+	plan func(context.Context, cli.API, *brokerClient) ([]groupCopy, error),
+	apply func(context.Context, cli.API, *brokerClient, *adminpb.OffsetsPlan) error,
+) error {
+	return a.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
+		node, err := api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{})
+		if err != nil {
+			return err
+		}
+		b, err := connectBroker(ctx, broker, f.CommandConfig, node)
+		if err != nil {
+			return err
+		}
+		defer b.Close()
+		copies, err := plan(ctx, api, b)
+		if err != nil {
+			return err
+		}
+		for _, id := range f.Group {
+			if !slices.ContainsFunc(copies, func(c groupCopy) bool { return c.plan.GetGroup() == id }) {
+				return usererror.Errorf("there is no group %q to copy", id)
+			}
+		}
+		if err := printCopies(a, copies); err != nil {
+			return err
+		}
+		var errs []error
+		for _, c := range copies {
+			if c.err != nil {
+				errs = append(errs, c.err)
+			}
+		}
+		offsets, groups := countChanges(copies)
+		switch {
+		case offsets == 0 && errs != nil:
+			return cli.JoinErrors(errs)
+		case offsets == 0:
+			return a.PrintNote("There is nothing to copy.")
+		}
+		if ok, err := f.Confirm(ctx, a, "copy "+describeChanges(offsets, groups)); !ok {
+			return cli.JoinErrors(append(errs, err))
+		}
+		for _, c := range copies {
+			if len(c.plan.GetChanges()) == 0 {
+				continue
+			}
+			if err := apply(ctx, api, b, c.plan); err != nil {
+				offsets -= len(c.plan.GetChanges())
+				groups--
+				errs = append(errs, err)
+			}
+		}
+		return cli.JoinErrors(append(errs, a.PrintNote(fmt.Sprintf("Copied %s.", describeChanges(offsets, groups)))))
+	})
+}
+
+func describeChanges(offsets, groups int) string {
+	return table.Count(int64(offsets), "offset") + " of " + table.Count(int64(groups), "group")
+}
+
+// kcoordOffsets returns the committed offsets of a group in kcoord. A group that does not exist has none.
+func kcoordOffsets(ctx context.Context, api cli.API, group string) (map[topicPartition]committedOffset, error) {
+	resp, err := api.ListOffsets(ctx, &adminpb.ListOffsetsRequest{Group: group})
+	if err != nil && status.Code(err) != codes.NotFound {
+		return nil, err
+	}
+	offsets := map[topicPartition]committedOffset{}
+	for _, o := range resp.GetOffsets() {
+		offsets[topicPartition{o.GetTopic(), o.GetPartition()}] = committedOffset{o.GetOffset(), o.GetLeaderEpoch(), o.GetMetadata()}
+	}
+	return offsets, nil
+}

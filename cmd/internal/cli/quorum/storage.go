@@ -1,0 +1,126 @@
+package quorum
+
+import (
+	"fmt"
+
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+)
+
+// StorageCommand is kcoord storage.
+type StorageCommand struct {
+	Format     storageFormatCommand `cmd:"" help:"Prepare a data folder for a node of a quorum. A kcoord that runs alone does not need this."`
+	Info       storageInfoCommand   `cmd:"" help:"Show the ids of a data folder."`
+	RandomUUID randomUUIDCommand    `cmd:"" name:"random-uuid" help:"Print a new cluster id or directory id."`
+}
+
+type storageFormatCommand struct {
+	cli.StorageFlags
+	ClusterID            string  `short:"t" placeholder:"ID" help:"Id of the quorum, the same on all nodes (default with --standalone: a new one)."`
+	Standalone           bool    `short:"s" xor:"voters" help:"Begin a new quorum with this node as its only voter. Existing data is kept."`
+	InitialControllers   *string `short:"I" xor:"voters" placeholder:"LIST" help:"Begin a new quorum with these voters: ID@HOST:PORT:DIRECTORY-ID, separated by commas. Use the same list on all of them."`
+	NoInitialControllers bool    `short:"N" xor:"voters" help:"Join an existing quorum as an observer."`
+	IgnoreFormatted      bool    `short:"g" help:"Do nothing if the folder is already formatted for this node."`
+}
+
+// Run formats a data folder.
+func (f *storageFormatCommand) Run() error {
+	c, err := f.Load()
+	if err != nil {
+		return err
+	}
+	m, err := f.membership(c)
+	if err != nil {
+		return err
+	}
+	existing, err := datafolder.ReadMembership(c.Data)
+	if err != nil {
+		return err
+	}
+	if existing != nil && f.IgnoreFormatted {
+		if existing.NodeID != m.NodeID || f.ClusterID != "" && existing.ClusterID != f.ClusterID {
+			return usererror.Errorf("the data folder %s is formatted for node %d of cluster %s: use these ids, or another folder", c.Data, existing.NodeID, existing.ClusterID)
+		}
+		fmt.Printf("%s is already formatted.\n", c.Data)
+		return nil
+	}
+	if err := datafolder.Format(c.Data, m); err != nil {
+		return err
+	}
+	if datafolder.IsUsed(c.Data) {
+		fmt.Printf("Formatted %s and kept its data.\n", c.Data)
+	} else {
+		fmt.Printf("Formatted %s.\n", c.Data)
+	}
+	return printMembership(m)
+}
+
+// membership returns the ids and the first voters that the flags and settings ask for.
+func (f *storageFormatCommand) membership(c config.Config) (m datafolder.Membership, err error) {
+	m = datafolder.Membership{
+		ClusterID: f.ClusterID, NodeID: int32(c.Quorum.NodeID), DirectoryID: datafolder.RandomUUID(),
+		Standalone: f.Standalone, Static: len(c.Quorum.Voters) > 0,
+	}
+	m.Joins = m.Static && f.NoInitialControllers
+	if m.NodeID < 0 {
+		m.NodeID = int32(c.NodeID)
+	}
+	if m.ClusterID == "" && f.Standalone {
+		m.ClusterID = datafolder.FormatUUID(datafolder.RandomUUID())
+	}
+	switch hasVoters := f.Standalone || f.InitialControllers != nil; {
+	case m.Static && hasVoters:
+		return m, usererror.Errorf("quorum.voters makes the quorum static: replace it with quorum.bootstrap.servers to use --standalone or --initial-controllers")
+	case !m.Static && !hasVoters && !f.NoInitialControllers:
+		return m, usererror.Errorf("choose --standalone or --initial-controllers to begin a quorum, or --no-initial-controllers to join one; for a static quorum, set quorum.voters")
+	case m.NodeID < 0:
+		return m, usererror.Errorf("set the id of this node with --set quorum.node.id=NUMBER")
+	case m.ClusterID == "":
+		return m, usererror.Errorf("set the id of the quorum with --cluster-id: run kcoord storage info on one of its nodes, or kcoord storage random-uuid for a new quorum")
+	case f.InitialControllers == nil:
+		return m, nil
+	}
+	if m.InitialVoters, err = datafolder.ParseVoters(*f.InitialControllers); err != nil {
+		return m, usererror.Errorf("--initial-controllers: %w", err)
+	}
+	for _, v := range m.InitialVoters {
+		if v.NodeID == m.NodeID {
+			m.DirectoryID = v.DirectoryID
+		}
+	}
+	return m, nil
+}
+
+type storageInfoCommand struct{ cli.StorageFlags }
+
+// Run prints the ids of a data folder.
+func (i *storageInfoCommand) Run() error {
+	c, err := i.Load()
+	if err != nil {
+		return err
+	}
+	m, err := datafolder.ReadMembership(c.Data)
+	if err != nil {
+		return err
+	}
+	if m == nil {
+		return cli.Refuse(fmt.Errorf("the data folder %s is not formatted for a quorum", c.Data))
+	}
+	return printMembership(*m)
+}
+
+func printMembership(m datafolder.Membership) error {
+	_, err := fmt.Printf("cluster.id=%s\nnode.id=%d\ndirectory.id=%s\nquorum.initial.voters=%s\n",
+		m.ClusterID, m.NodeID, datafolder.FormatUUID(m.DirectoryID), m.Voters())
+	return err
+}
+
+type randomUUIDCommand struct{}
+
+// Run prints a new id.
+func (randomUUIDCommand) Run() error {
+	_, err := fmt.Println(datafolder.FormatUUID(datafolder.RandomUUID()))
+	return err
+}

@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/kcoord/kcoord/cmd/internal/backup"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+// FactLine returns one line of a description.
+func FactLine(name, format string, args ...any) string {
+	return fmt.Sprintf("  %-18s %s\n", name, table.Plain(fmt.Sprintf(format, args...)))
+}
+
+// UTCTime formats a time in UTC, in whole seconds.
+func UTCTime(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+
+// ContentsText describes the contents of a backup or a data folder, one fact per line.
+func ContentsText(c backup.Contents) string {
+	return FactLine("Groups", "%d", c.Groups) + FactLine("Offsets", "%d", c.Offsets) +
+		FactLine("Transactional ids", "%d", c.TransactionalIDs) + FactLine("metadata.version", "%s", cmp.Or(c.MetadataVersion, "not finalized"))
+}
+
+// NewQuorumWarning is shown before a node begins a new quorum with old data.
+const NewQuorumWarning = "This node becomes the only voter of a new quorum. Stop all other nodes first:\notherwise the old quorum keeps serving clients."
+
+// RejoinAdvice says how other nodes join a new quorum. It is a format for the cluster id.
+const RejoinAdvice = `Give each other node an empty data folder, start it, and make it a voter:
+  kcoord storage format --data DIR --set quorum.node.id=ID \
+    --cluster-id %s --no-initial-controllers
+  kcoord quorum add ID
+`
+
+// NewQuorum identifies the only voter of a restored or recovered quorum.
+type NewQuorum struct {
+	ClusterID   string `yaml:"cluster_id"`
+	NodeID      int32  `yaml:"node_id"`
+	DirectoryID string `yaml:"directory_id"`
+}
+
+// NewQuorumOf returns the ids in a membership, or nil for a single kcoord.
+func NewQuorumOf(m *datafolder.Membership) *NewQuorum {
+	if m == nil {
+		return nil
+	}
+	return &NewQuorum{m.ClusterID, m.NodeID, datafolder.FormatUUID(m.DirectoryID)}
+}
+
+// NextSteps says how to put a restored folder into service. m is nil for a single kcoord.
+func NextSteps(m *datafolder.Membership, wasStatic bool) string {
+	if m == nil {
+		return "Stop the old kcoord if it still runs, and start kcoord with this folder.\nThen restart transactional producers that are still running.\n"
+	}
+	text := fmt.Sprintf("Node %d is the only voter of the new quorum %s.\n", m.NodeID, m.ClusterID)
+	if wasStatic {
+		text += "The new quorum is dynamic: replace quorum.voters with quorum.bootstrap.servers on all nodes.\n"
+	}
+	return text + "Start it when all old nodes are stopped.\nThen restart transactional producers that are still running.\n" + fmt.Sprintf(RejoinAdvice, m.ClusterID)
+}

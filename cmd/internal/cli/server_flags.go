@@ -1,0 +1,78 @@
+package cli
+
+import (
+	"os"
+	"strings"
+
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+)
+
+// ServerFlags are the common flags of serve and dev. Most flags set the key with the same name: --log-level sets
+// log.level.
+type ServerFlags struct {
+	Listen     *string  `placeholder:"HOST:PORT" help:"Address for Kafka clients (default: 127.0.0.1:9092)."`
+	Advertise  *string  `placeholder:"HOST:PORT" help:"Address at which clients reach kcoord (default: that of --listen)."`
+	Admin      *string  `placeholder:"HOST:PORT" help:"Address of the gRPC admin API (default: off, or 127.0.0.1:9094 for kcoord dev)."`
+	HTTP       *string  `name:"http" placeholder:"HOST:PORT" help:"Address for metrics and health checks (default: off)."`
+	Data       *string  `placeholder:"DIR" help:"Data folder (default for kcoord dev: a temporary one)."`
+	Properties string   `placeholder:"FILE" help:"File with settings in Kafka's format, for example the broker's server.properties."`
+	Config     string   `placeholder:"FILE" help:"File with settings in YAML."`
+	Set        []string `sep:"none" placeholder:"KEY=VALUE" help:"Set any setting; docs/configuration.md lists the keys. May be repeated."`
+	LogLevel   *string  `placeholder:"LEVEL" help:"Log level: trace, debug, info, warn or error (default: info)."`
+	LogFormat  *string  `placeholder:"FORMAT" help:"Log format: console, json or auto (default: auto)."`
+}
+
+// Load returns the configuration from the flags, the environment and the files. The settings in defaults replace
+// kcoord's own defaults.
+func (f *ServerFlags) Load(defaults []config.Setting, more ...config.Setting) (config.Config, error) {
+	sources := config.Sources{Env: os.Environ(), YAML: f.Config, Properties: f.Properties, Defaults: defaults}
+	for _, s := range f.Set {
+		key, value, ok := strings.Cut(s, "=")
+		if !ok {
+			return config.Config{}, usererror.Errorf("--set %s: use the form KEY=VALUE", config.ShownKey(s))
+		}
+		sources.Flags = append(sources.Flags, config.Setting{Key: strings.TrimSpace(key), Value: value, Source: "as --set"})
+	}
+	for _, flag := range []struct {
+		key   string
+		value *string
+	}{
+		{"listen", f.Listen}, {"advertise", f.Advertise}, {"admin", f.Admin}, {"http", f.HTTP}, {"data", f.Data},
+		{"log.level", f.LogLevel}, {"log.format", f.LogFormat},
+	} {
+		sources.Flags = append(sources.Flags, FlagSetting(flag.key, flag.value)...)
+	}
+	sources.Flags = append(sources.Flags, more...)
+	c, err := config.Load(sources)
+	if err != nil {
+		return c, usererror.Mark(err)
+	}
+	return c, nil
+}
+
+// FlagSetting returns the setting of a flag, or nothing if the flag is not set.
+func FlagSetting(key string, value *string) []config.Setting {
+	if value == nil {
+		return nil
+	}
+	return []config.Setting{{Key: key, Value: *value, Source: "as --" + strings.ReplaceAll(key, ".", "-")}}
+}
+
+// StorageFlags are the flags of kcoord serve that select the data folder and the quorum's settings.
+type StorageFlags struct {
+	Data       *string  `placeholder:"DIR" help:"Data folder."`
+	Properties string   `short:"c" placeholder:"FILE" help:"File with settings in Kafka's format."`
+	Config     string   `placeholder:"FILE" help:"File with settings in YAML."`
+	Set        []string `sep:"none" placeholder:"KEY=VALUE" help:"Set any setting, such as quorum.node.id. May be repeated."`
+}
+
+// Load returns the configuration. It fails if no data folder is set.
+func (f *StorageFlags) Load() (config.Config, error) {
+	flags := ServerFlags{Data: f.Data, Properties: f.Properties, Config: f.Config, Set: f.Set}
+	c, err := flags.Load(nil)
+	if err == nil && c.Data == "" {
+		err = usererror.Errorf("set the data folder with --data DIR")
+	}
+	return c, err
+}

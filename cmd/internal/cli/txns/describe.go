@@ -1,0 +1,93 @@
+package txns
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+type describeCommand struct {
+	IDs []string `arg:"" name:"id" help:"Transactional ids."`
+}
+
+// Run prints a paragraph for each transactional id.
+func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+		resp, err := api.DescribeTransactions(ctx, &adminpb.DescribeTransactionsRequest{TransactionalIds: d.IDs})
+		if err != nil {
+			return err
+		}
+		var errs []error
+		if a.IsData() {
+			errs = append(errs, a.PrintData(resp))
+		}
+		for i, x := range resp.GetTransactions() {
+			if !x.GetExists() && !x.GetQuarantined() {
+				errs = append(errs, usererror.Errorf("there is no transactional id %q", x.GetTransactionalId()))
+			}
+			if a.IsData() {
+				continue
+			}
+			if i > 0 {
+				fmt.Println()
+			}
+			if err := describeTransaction(a, x); err != nil {
+				return err
+			}
+		}
+		return cli.JoinErrors(errs)
+	})
+}
+
+// describeTransaction prints a line for each property, and a table of the partitions.
+func describeTransaction(a *cli.AdminFlags, x *adminpb.DescribedTransaction) error {
+	id := table.Plain(x.GetTransactionalId())
+	if !x.GetExists() && !x.GetQuarantined() {
+		fmt.Printf("%s: does not exist\n", id)
+		return nil
+	}
+	fmt.Printf("%s: %s\n", id, x.GetState())
+	line := func(name, value string) {
+		if value != "" {
+			fmt.Printf("  %-9s %s\n", name, table.Plain(value))
+		}
+	}
+	if !x.GetQuarantined() {
+		line("producer", formatProducer(x.GetProducerId(), x.GetProducerEpoch()))
+	}
+	if x.OwnerClientId != nil {
+		line("owner", fmt.Sprintf("client %s at %s, last request %s", x.GetOwnerClientId(), x.GetOwnerHost(), cli.FormatTime(x.GetHeardMs())))
+	} else {
+		line("owner", "no request since kcoord started")
+	}
+	if x.StartedMs != nil {
+		line("since", cli.FormatTime(x.GetStartedMs()))
+	}
+	if !x.GetQuarantined() {
+		line("timeout", (time.Duration(x.GetTimeoutMs()) * time.Millisecond).String())
+	}
+	line("groups", strings.Join(x.GetGroups(), ", "))
+	line("waits for", x.GetPending())
+	if len(x.GetPartitions()) == 0 {
+		return nil
+	}
+	fmt.Println()
+	return a.PrintTable(partitionTable(x.GetPartitions()), "")
+}
+
+func partitionTable(partitions []*adminpb.TopicPartitions) *table.Table {
+	t := table.New("TOPIC", "PARTITIONS")
+	for _, p := range partitions {
+		t.Row(p.GetTopic(), cli.FormatRanges(p.GetPartitions()))
+	}
+	return t
+}
+
+// formatProducer formats a producer id and its epoch in the same way as the events of kcoord txns explain.
+func formatProducer(id int64, epoch int32) string { return fmt.Sprintf("%d/%d", id, epoch) }

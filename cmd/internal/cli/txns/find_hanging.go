@@ -1,0 +1,58 @@
+package txns
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+type findHangingCommand struct {
+	Topic []string `placeholder:"TOPIC" help:"Search only these topics."`
+}
+
+// Run prints the hanging transactions, and for each one the command that aborts it.
+func (h *findHangingCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	req := &adminpb.FindHangingRequest{}
+	for _, t := range h.Topic {
+		req.Partitions = append(req.Partitions, &adminpb.TopicPartitions{Topic: t})
+	}
+	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+		resp, err := api.FindHanging(ctx, req)
+		if err != nil {
+			return err
+		}
+		return printHanging(a, resp)
+	})
+}
+
+// printHanging prints the hanging transactions. It returns an error if some partitions could not be searched, because
+// these may have hanging transactions, too.
+func printHanging(a *cli.AdminFlags, resp *adminpb.FindHangingResponse) error {
+	t := table.New("TOPIC", ">PARTITION", ">FROM", "PRODUCER", "LAST-WRITE", "ID")
+	for _, x := range resp.GetHanging() {
+		t.Row(x.GetTopic(), strconv.Itoa(int(x.GetPartition())), strconv.FormatInt(x.GetStartOffset(), 10),
+			formatProducer(x.GetProducerId(), x.GetProducerEpoch()), cli.FormatTime(x.GetLastMs())[:len("2006-01-02T15:04:05")], x.GetTransactionalId())
+	}
+	var incomplete error
+	empty := "no hanging transactions"
+	if missing := resp.GetNotAsked(); len(missing) > 0 {
+		empty = "no hanging transactions in the partitions that could be searched"
+		incomplete = fmt.Errorf("some partitions could not be searched: %s", strings.Join(missing, "; "))
+	}
+	if err := a.Print(resp, t, empty); err != nil || a.IsData() {
+		return cli.JoinErrors([]error{err, incomplete})
+	}
+	for i, x := range resp.GetHanging() {
+		if i == 0 {
+			fmt.Println("\nAfter a restore, their producers may have committed them. In that case, replace \"abort\" with \"commit\".")
+			fmt.Println("To abort them, run these commands:")
+		}
+		fmt.Println(table.Plain(x.GetAbort()))
+	}
+	return incomplete
+}

@@ -1,0 +1,52 @@
+// Package txns implements kcoord txns, which lists, explains and ends transactions.
+package txns
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+// Command is kcoord txns.
+type Command struct {
+	cli.AdminFlags
+
+	List        listCommand        `cmd:"" help:"List transactional ids."`
+	Describe    describeCommand    `cmd:"" help:"Show the producer, partitions and timeout of transactions, and what they wait for."`
+	Abort       abortCommand       `cmd:"" help:"Abort an open or hanging transaction."`
+	Commit      commitCommand      `cmd:"" help:"Commit a hanging transaction that a restore has left in doubt."`
+	FindHanging findHangingCommand `cmd:"" help:"Find open transactions in partitions that no coordinator will end."`
+	Quarantined quarantinedCommand `cmd:"" help:"List transactional ids with a record that cannot be read."`
+	Explain     explainCommand     `cmd:"" help:"Show which client fenced a producer, when and why."`
+}
+
+type listCommand struct {
+	State      []string       `placeholder:"STATE" help:"List only transactions in these states (Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort)."`
+	ProducerID []int64        `placeholder:"ID" help:"List only transactions of these producer ids."`
+	LongerThan *time.Duration `placeholder:"DURATION" help:"List only transactions that have been open for longer than this, for example 10m or 1d."`
+	Pattern    string         `placeholder:"REGEXP" help:"List only transactional ids that match this regular expression (RE2) completely."`
+}
+
+// Run lists transactional ids.
+func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	req := &adminpb.ListTransactionsRequest{States: l.State, ProducerIds: l.ProducerID, Pattern: l.Pattern}
+	if l.LongerThan != nil {
+		ms := l.LongerThan.Milliseconds()
+		req.LongerThanMs = &ms
+	}
+	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+		resp, err := api.ListTransactions(ctx, req)
+		if err != nil {
+			return err
+		}
+		t := table.New("TRANSACTIONAL-ID", "STATE", ">PRODUCER-ID")
+		for _, x := range resp.GetTransactions() {
+			t.Row(x.GetTransactionalId(), x.GetState(), strconv.FormatInt(x.GetProducerId(), 10))
+		}
+		return a.Print(resp, t, "no transactions")
+	})
+}

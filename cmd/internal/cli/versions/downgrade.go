@@ -1,0 +1,176 @@
+package versions
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+// DowngradeCommand is kcoord downgrade.
+type DowngradeCommand struct {
+	To      downgradeToCommand      `cmd:"" default:"withargs" help:"Downgrade metadata.version. Shows the plan first, and refuses to lose data."`
+	Status  downgradeStatusCommand  `cmd:"" help:"Show the finalized versions and the progress of the latest downgrade."`
+	Restore downgradeRestoreCommand `cmd:"" help:"Undo a downgrade by restoring its checkpoint. kcoord must be stopped."`
+}
+
+type downgradeToCommand struct {
+	cli.AdminFlags
+
+	To string `required:"" placeholder:"VERSION" help:"New metadata.version: a name (3.4-IV0), a release (3.4, 3.4.1) or a feature level (8)."`
+	cli.ChangeFlags
+	Force bool `aliases:"unsafe" help:"Downgrade without asking, even if data is lost. kcoord takes a checkpoint first. --unsafe does the same."`
+}
+
+// Help names the other commands for downgrades.
+func (*downgradeToCommand) Help() string {
+	return `See also:
+
+	kcoord downgrade status              show the progress
+	kcoord downgrade restore CHECKPOINT  undo a downgrade`
+}
+
+// Run prints the plan and applies it.
+func (d *downgradeToCommand) Run(ctx context.Context) error {
+	return d.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
+		now, err := api.DescribeVersions(ctx, &adminpb.DescribeVersionsRequest{})
+		if err != nil {
+			return err
+		}
+		if now.GetRewrite().GetUnderWay() && !d.DryRun { // skip the plan: until the running downgrade has ended, kcoord refuses any other one
+			return d.apply(ctx, api)
+		}
+		plan, err := d.plan(ctx, api)
+		if err != nil {
+			return err
+		}
+		if err := d.printDowngradePlan(plan); err != nil {
+			return err
+		}
+		if len(plan.GetLosses()) > 0 && !d.Force {
+			return cli.Refuse(fmt.Errorf("the downgrade to %s would lose data, as listed in the plan: nothing was changed. To take a checkpoint and downgrade anyway, add --force", plan.GetTo()))
+		}
+		d.Yes = d.Yes || d.Force && !d.DryRun
+		if unchanged := plan.GetFrom() == plan.GetTo() && len(plan.GetFeatures()) == 0; !unchanged || d.DryRun {
+			if ok, err := d.Confirm(ctx, &d.AdminFlags, "downgrade to "+plan.GetTo()); !ok {
+				return err
+			}
+		}
+		return d.apply(ctx, api)
+	})
+}
+
+func (d *downgradeToCommand) plan(ctx context.Context, api cli.API) (*adminpb.DowngradePlan, error) {
+	stream, err := api.PlanDowngrade(ctx, &adminpb.PlanDowngradeRequest{To: d.To})
+	if err != nil {
+		return nil, err
+	}
+	bar := cli.NewProgressBar(os.Stderr)
+	defer bar.Clear()
+	for {
+		resp, err := stream.Recv()
+		switch {
+		case err != nil:
+			return nil, err
+		case resp.GetPlan() != nil:
+			return resp.GetPlan(), nil
+		}
+		p := resp.GetProgress()
+		bar.Draw(int(p.GetShardsDone()), int(p.GetShards()), "planning: %d records read", p.GetRecords())
+	}
+}
+
+func (d *downgradeToCommand) printDowngradePlan(plan *adminpb.DowngradePlan) error {
+	if d.IsData() {
+		plan.Text = ""
+		return d.PrintData(plan)
+	}
+	width := 80
+	if d.Output == "wide" {
+		width = 1 << 20
+	}
+	for line := range strings.Lines(plan.GetText()) {
+		if _, err := fmt.Println(cli.WrapIndented(strings.TrimSuffix(line, "\n"), width)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// apply requests the downgrade and shows its progress until all records are rewritten.
+func (d *downgradeToCommand) apply(ctx context.Context, api cli.API) error {
+	stream, err := api.Downgrade(ctx, &adminpb.DowngradeRequest{To: d.To, Force: d.Force})
+	if err != nil {
+		return err
+	}
+	bar := cli.NewProgressBar(os.Stderr)
+	defer bar.Clear()
+	var latest *adminpb.Rewrite
+	printedProblem := ""
+	for {
+		resp, err := stream.Recv()
+		switch {
+		case errors.Is(err, io.EOF):
+			bar.Clear()
+			return d.printOutcome(latest)
+		case err != nil && latest != nil && status.Code(err) == codes.Unavailable:
+			return fmt.Errorf("the connection to kcoord on %s broke: the downgrade continues when kcoord runs again, or on the next leader of its quorum (see kcoord downgrade status)", d.Admin)
+		case err != nil:
+			return err
+		}
+		switch {
+		case resp.GetStarted() != nil:
+			bar.Clear()
+			if err := d.printStarted(resp.GetStarted()); err != nil {
+				return err
+			}
+		case resp.GetRewrite() != nil:
+			latest = resp.GetRewrite()
+			done, total := rewriteProgress(latest)
+			bar.Draw(done, total, "%s", formatRewrite(latest))
+			if problem := latest.GetProblem(); problem != "" && problem != printedProblem {
+				bar.PrintAbove("kcoord: %s: retrying", table.Plain(problem))
+				printedProblem = problem
+			}
+		default:
+			p := resp.GetProgress()
+			bar.Draw(int(p.GetShardsDone()), int(p.GetShards()), "planning: %d records read", p.GetRecords())
+		}
+	}
+}
+
+func (d *downgradeToCommand) printStarted(s *adminpb.DowngradeStarted) error {
+	switch {
+	case d.IsData():
+		return d.PrintData(s)
+	case s.GetUnchanged():
+		return d.PrintNote("kcoord is already at this version: nothing was changed.")
+	}
+	if s.GetCheckpoint() == "" {
+		return nil
+	}
+	return errors.Join(
+		d.PrintNote(fmt.Sprintf("Checkpoint, %s:\n  %s", cli.FormatBytes(s.GetCheckpointBytes()), s.GetCheckpoint())),
+		d.PrintNote("To undo the downgrade, stop kcoord and run\n  kcoord downgrade restore "+s.GetCheckpoint()),
+	)
+}
+
+func (d *downgradeToCommand) printOutcome(r *adminpb.Rewrite) error {
+	switch {
+	case r == nil:
+		return nil
+	case d.IsData():
+		return d.PrintData(r)
+	}
+	fmt.Printf("Downgraded to %s: %s rewritten, %d deleted.\n", r.GetTo(), table.Count(r.GetRewritten(), "record"), r.GetDeleted())
+	return printLost(r)
+}

@@ -1,0 +1,82 @@
+package versions
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+type downgradeStatusCommand struct{ cli.AdminFlags }
+
+// Run prints the finalized versions and the state of the latest downgrade.
+func (d *downgradeStatusCommand) Run(ctx context.Context) error {
+	return d.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+		resp, err := api.DescribeVersions(ctx, &adminpb.DescribeVersionsRequest{})
+		if err != nil {
+			return err
+		}
+		if d.IsData() {
+			return d.PrintData(resp)
+		}
+		fmt.Printf("metadata.version %s\n", resp.GetMetadataVersion())
+		for _, f := range slices.Sorted(maps.Keys(resp.GetFeatures())) {
+			fmt.Printf("%s %d\n", f, resp.GetFeatures()[f])
+		}
+		r := resp.GetRewrite()
+		switch {
+		case r == nil:
+			return nil
+		case r.GetUnderWay():
+			fmt.Printf("Downgrade from %s to %s in progress: %d of %d shards, %s.\n", r.GetFrom(), r.GetTo(), r.GetShardsDone(), r.GetShards(), formatRewrite(r))
+		default:
+			fmt.Printf("Latest downgrade, from %s to %s: %s.\n", r.GetFrom(), r.GetTo(), formatRewrite(r))
+		}
+		if r.GetCheckpoint() != "" {
+			fmt.Printf("Checkpoint, initially %s:\n  %s\n", cli.FormatBytes(r.GetCheckpointBytes()), r.GetCheckpoint())
+		}
+		return printLost(r)
+	})
+}
+
+// rewriteProgress returns how many records are rewritten or deleted, and how many were planned. If nothing was planned,
+// it counts shards instead. Until the rewrite has ended, the result done is lower than the result total, even if more
+// records than planned are rewritten.
+func rewriteProgress(r *adminpb.Rewrite) (done, total int) {
+	if total = int(r.GetPlanned()); total == 0 {
+		return int(r.GetShardsDone()), int(r.GetShards())
+	}
+	done = min(int(r.GetRewritten()+r.GetDeleted()), total)
+	if r.GetUnderWay() {
+		done = min(done, total-1)
+	}
+	return done, total
+}
+
+// formatRewrite describes the state of a rewrite in a few words.
+func formatRewrite(r *adminpb.Rewrite) string {
+	switch {
+	case r.GetProblem() != "":
+		return "retrying: " + table.Plain(r.GetProblem())
+	case r.GetWaiting() > 0:
+		return fmt.Sprintf("waiting for transactions in %s", table.Count(int64(r.GetWaiting()), "shard"))
+	}
+	return fmt.Sprintf("%s rewritten, %d deleted", table.Count(r.GetRewritten(), "record"), r.GetDeleted())
+}
+
+// printLost prints how often each kind of data was lost in a downgrade.
+func printLost(r *adminpb.Rewrite) error {
+	if len(r.GetLost()) == 0 {
+		return nil
+	}
+	fmt.Println("Lost:")
+	for _, kind := range slices.Sorted(maps.Keys(r.GetLost())) {
+		fmt.Printf("  %8d  %s\n", r.GetLost()[kind], kind)
+	}
+	_, err := fmt.Printf("This report lists the affected records:\n  %s\n", r.GetReport())
+	return err
+}

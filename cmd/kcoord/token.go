@@ -1,0 +1,41 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+)
+
+type tokenCommand struct {
+	Create tokenCreateCommand `cmd:"" help:"Print a new token, and add its hash to a file. Commands read the token from KCOORD_TOKEN."`
+}
+
+type tokenCreateCommand struct {
+	Role string `arg:"" enum:"read,write" help:"Role of the token: read (includes plans) or write."`
+	Name string `arg:"" help:"Name of the token's owner, shown in audit lines."`
+	File string `required:"" placeholder:"FILE" help:"Token file (the setting admin.tokens.file). It is created if necessary."`
+}
+
+// Run prints only the token, so that scripts can capture it.
+func (t *tokenCreateCommand) Run() error {
+	secret, line, err := admin.NewToken(t.Role, t.Name)
+	if err != nil {
+		return usererror.Mark(err)
+	}
+	if old, _ := os.ReadFile(t.File); len(old) > 0 && old[len(old)-1] != '\n' {
+		line = "\n" + line
+	}
+	f, err := os.OpenFile(t.File, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644) // hashes of random tokens are not secret
+	if err == nil {
+		_, err = fmt.Fprintln(f, line)
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		return usererror.Errorf("cannot add the token: %w", err)
+	}
+	_, err = fmt.Println(secret)
+	return err
+}
