@@ -46,7 +46,7 @@ func FuzzDecodeKey(f *testing.F) {
 		}
 		again, err := k.AppendTo(nil)
 		if err != nil {
-			t.Skip("a string that grew over 32767 bytes when its malformed UTF-8 was replaced")
+			return // a string grew beyond 32767 bytes when its malformed UTF-8 was replaced
 		}
 		got, err := groupmeta.DecodeKey(again)
 		if err != nil || !reflect.DeepEqual(got, k) {
@@ -76,7 +76,7 @@ func FuzzDecodeValue(f *testing.F) {
 		}
 		again, err := v.AppendTo(nil, version)
 		if err != nil {
-			t.Skip("a string that grew over 32767 bytes when its malformed UTF-8 was replaced")
+			return // a string grew beyond 32767 bytes when its malformed UTF-8 was replaced
 		}
 		got, gotVersion, err := groupmeta.DecodeValue(groupmeta.Type(typ), again)
 		if err != nil || gotVersion != version || !reflect.DeepEqual(got, v) {

@@ -117,7 +117,7 @@ func FuzzDecode(f *testing.F) {
 		}
 		again, err := v.AppendTo(nil, version)
 		if err != nil {
-			t.Skip("a string that grew over 32767 bytes when its malformed UTF-8 was replaced")
+			return // a string grew beyond 32767 bytes when its malformed UTF-8 was replaced
 		}
 		got, gotVersion, err := txnlog.DecodeValue(txnlog.TypeTransactionLog, again)
 		if err != nil || gotVersion != version || !reflect.DeepEqual(got, v) {

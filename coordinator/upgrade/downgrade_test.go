@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/testseed"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
@@ -25,9 +26,7 @@ func TestDowngradeMatrix(t *testing.T) {
 	}
 	recs := fixtures(t, every)
 	targets := allTargets(t)
-	randomSeed := rand.Uint64()
-	rng := rand.New(rand.NewPCG(randomSeed, 0))
-	t.Logf("seed %d, %d records", randomSeed, len(recs))
+	rng := rand.New(rand.NewPCG(testseed.Of(t), 0))
 	for i, from := range targets {
 		var pairs [][2]metadataversion.Target
 		if from.Version != metadataversion.Latest {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/testseed"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage/memlog"
 )
@@ -25,8 +26,7 @@ var slow = os.Getenv("SLOW_TESTS") != ""
 // the next node finish. Both results must be readable for the target, and the checkpoint must have the original data.
 func TestEveryPair(t *testing.T) {
 	recs := oneFixtureOfEach(t)
-	randomSeed := rand.Uint64()
-	t.Logf("seed %d, %d records", randomSeed, len(recs)+2)
+	randomSeed := testseed.Of(t)
 	pairs := 0
 	for from := metadataversion.Latest; from >= metadataversion.Lowest; from-- {
 		if !slow && sameAsPrevious(from) {

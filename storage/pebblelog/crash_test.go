@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/kcoord/kcoord/internal/testseed"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -45,7 +46,7 @@ func TestCrashAnywhere(t *testing.T) {
 			}
 		})
 	}
-	seed := rand.Uint64()
+	seed := testseed.Of(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for crash := range crashes {
 		for range rng.IntN(20) + 1 {

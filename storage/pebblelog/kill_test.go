@@ -18,6 +18,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/kcoord/kcoord/internal/testseed"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/logtest"
 )
@@ -128,9 +129,10 @@ func TestKill(t *testing.T) {
 	}
 	dir := filepath.Join(t.TempDir(), "data")
 	var acked [childShards]storage.Offset
+	rng := rand.New(rand.NewPCG(testseed.Of(t), 0))
 	for range rounds {
 		cmd, lines, stderr := startChild(t, "append", dir)
-		n := rand.IntN(400) + 1
+		n := rng.IntN(400) + 1
 		acks(t, lines, &acked, n)
 		if err := cmd.Process.Kill(); err != nil {
 			t.Fatal(err)
