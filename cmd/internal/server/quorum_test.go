@@ -131,9 +131,17 @@ func TestFailover(t *testing.T) {
 				if err != nil { // unlike sarama's consumers, its admin client keeps a coordinator that refuses connections
 					return errors.Join(err, client.RefreshCoordinator("g"))
 				}
-				return expect("the offset", resp.GetBlock("orders", 0).Offset, 1)
+				block := resp.GetBlock("orders", 0)
+				if block == nil || block.Err != sarama.ErrNoError {
+					return fmt.Errorf("the response is %+v", block)
+				}
+				if block.Offset != 1 { // no retry may hide a wrong offset
+					t.Fatalf("the offset is %d, not 1", block.Offset)
+				}
+				return nil
 			}
-			eventually(t, func() error { return errors.Join(write(1), read()) })
+			eventually(t, func() error { return write(1) })
+			eventually(t, read)
 			stop(leader)
 			if name == "shutdown" && leader.Status() != "exit status 0" {
 				t.Error(leader.Status())
