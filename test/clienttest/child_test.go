@@ -3,97 +3,42 @@ package clienttest
 import (
 	"context"
 	"fmt"
-	"os/exec"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kcoord/kcoord/internal/freeport"
-	"github.com/kcoord/kcoord/internal/launch"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
-// child is a `kcoord dev` process. Its folder and its address stay the same when it is restarted.
+// child is a `kcoord dev` process.
 type child struct {
-	t        testing.TB
-	folder   string
-	address  string
-	settings []string
-
-	process *launch.Process // nil while kcoord is not running
-
-	mu  sync.Mutex
-	log []string
+	*rig.Node
+	t       testing.TB
+	address string
 }
 
 // start starts kcoord and stops it at the end of the test. settings have the form key=value.
 func start(t testing.TB, settings ...string) *child {
 	t.Helper()
-	if err := build(); err != nil {
-		t.Fatal(err)
+	n := rig.NewDev(t, rig.Settings{"group.initial.rebalance.delay.ms": "100"}) // the members of a test join at the same time
+	for _, s := range settings {
+		key, value, _ := strings.Cut(s, "=")
+		n.Settings[key] = value
 	}
-	k := &child{t: t, folder: t.TempDir(), settings: append([]string{
-		"group.initial.rebalance.delay.ms=100", // long enough, because the members of a test join at the same time
-	}, settings...)}
-	t.Cleanup(func() {
-		k.kill()
-		if t.Failed() {
-			t.Logf("end of kcoord's log:\n%s", strings.Join(k.lastLog(), "\n"))
-		}
-	})
-	for range 10 {
-		k.address = freeport.Address()
-		if k.run() == nil {
-			return k
-		}
-	}
-	t.Fatal("kcoord does not start")
-	return nil
+	n.Start()
+	k := &child{n, t, string(n.Address)}
+	t.Cleanup(k.kill)
+	return k
 }
 
-// restart starts kcoord again with the same folder.
-func (k *child) restart() {
-	k.t.Helper()
-	if err := k.run(); err != nil {
-		k.t.Fatalf("kcoord does not start again: %v\n%s", err, strings.Join(k.lastLog(), "\n"))
-	}
-}
-
-func (k *child) run() (err error) {
-	args := []string{"dev", "--listen", k.address, "--data", k.folder}
-	for _, s := range k.settings {
-		args = append(args, "--set", s)
-	}
-	cmd := exec.Command(executable, args...)
-	cmd.SysProcAttr = killWithParent()
-	k.process, err = launch.Start(k.t.Context(), cmd, func(line []byte) {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		k.log = append(k.log, string(line))
-	})
-	return err
-}
-
-func (k *child) lastLog() []string {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.log[max(0, len(k.log)-60):]
-}
-
-// kill kills kcoord if it is running.
+// kill kills kcoord, which must still run.
 func (k *child) kill() {
-	if k.process == nil {
-		return
+	if !k.Runs() {
+		k.t.Error("kcoord has exited by itself")
 	}
-	select {
-	case <-k.process.Exited:
-		k.t.Errorf("kcoord exited unexpectedly: %s", k.process.Status())
-	default:
-	}
-	k.process.Kill()
-	k.process = nil
+	k.Kill()
 }
 
 // client returns a franz-go client for the test's own requests. All tests use franz-go for them, even if they test

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // TestKillLoop kills kcoord repeatedly while a group consumes new records. Members join and leave, and an auditor keeps
@@ -27,14 +29,14 @@ func TestKillLoop(t *testing.T) {
 	all.Go(func() { g.audit(ctx) })
 	for i := range killsOf(16) {
 		before := g.ledger.acknowledgements()
-		until(t, "the group goes on", func() error {
+		rig.Retry(t, "the group goes on", func() error {
 			if n := g.ledger.acknowledgements() - before; n < 60 {
 				return fmt.Errorf("%d acknowledgements", n)
 			}
 			return nil
 		})
 		g.kcoord.kill()
-		g.kcoord.restart()
+		g.kcoord.Start()
 		switch i % 4 { // so that the next kill happens during a rebalance
 		case 1:
 			g.join("dora", "")
@@ -46,7 +48,7 @@ func TestKillLoop(t *testing.T) {
 	all.Wait()
 	g.waitBalanced()
 	e := g.ends()
-	until(t, "everything is consumed", func() error { return g.ledger.allConsumed(e) })
+	rig.Retry(t, "everything is consumed", func() error { return g.ledger.allConsumed(e) })
 	g.checkOffsets()
 	t.Logf("%d acknowledged offsets, partitions end at %v", g.ledger.acknowledgements(), e)
 }
@@ -87,7 +89,7 @@ func (g *group) audit(ctx context.Context) {
 func (g *group) ends() ends {
 	g.t.Helper()
 	e := ends{}
-	until(g.t, "the topic's end is known", func() error {
+	rig.Retry(g.t, "the topic's end is known", func() error {
 		os, err := kadm.NewClient(g.kcoord.client()).ListEndOffsets(g.t.Context(), topic)
 		if err != nil {
 			return err

@@ -7,14 +7,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/IBM/sarama"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kcoord/kcoord/test/lateproxy"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // txnProducer is a transactional producer with transaction version 1.
@@ -50,21 +51,21 @@ func TestLateEndTxn(t *testing.T) {
 				}
 				must(p.begin())
 				must(p.write("first"))
-				late := d.Hold(26) // EndTxn
-				must(p.end(true))  // on a new connection
+				late := d.Hold(kmsg.EndTxn.Int16())
+				must(p.end(true)) // on a new connection
 				must(p.begin())
 				must(p.write("second"))
 				late.Arrive()
 				if fencing {
-					until(t, "the late request is refused", func() error {
-						if !strings.Contains(strings.Join(k.lastLog(), "\n"), "the producer has a newer connection") {
+					rig.Retry(t, "the late request is refused", func() error {
+						if !strings.Contains(k.Log(), "the producer has a newer connection") {
 							return errNotYet
 						}
 						return nil
 					})
 					must(p.end(false))
 				} else {
-					until(t, "the late request ends the second transaction", func() error { return k.stable("t") })
+					rig.Retry(t, "the late request ends the second transaction", func() error { return k.stable("t") })
 					_ = p.end(false) // fails with INVALID_TXN_STATE, or with another error of the library
 				}
 				got := k.readCommitted("t")
@@ -96,7 +97,7 @@ func (k *child) stable(topic string) error {
 // readCommitted reads the committed records of a topic's first partition.
 func (k *child) readCommitted(topic string) (values []string) {
 	k.t.Helper()
-	until(k.t, "every transaction has ended", func() error { return k.stable(topic) })
+	rig.Retry(k.t, "every transaction has ended", func() error { return k.stable(topic) })
 	h, err := kadm.NewClient(k.client()).ListEndOffsets(k.t.Context(), topic)
 	if err != nil {
 		k.t.Fatal(err)
@@ -135,7 +136,7 @@ func (p *franzProducer) write(value string) error {
 	return p.c.ProduceSync(context.Background(), kgo.StringRecord(value)).FirstErr()
 }
 func (p *franzProducer) end(commit bool) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 	defer cancel()
 	return p.c.EndTransaction(ctx, kgo.TransactionEndTry(commit))
 }
@@ -211,7 +212,7 @@ func TestLegacyOffsetCommitPolicy(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				until(t, "the offset is committed", func() error {
+				rig.Retry(t, "the offset is committed", func() error {
 					if at := committed("g"); at != 7 {
 						return fmt.Errorf("%d", at)
 					}
@@ -221,7 +222,7 @@ func TestLegacyOffsetCommitPolicy(t *testing.T) {
 				t.Fatalf("the policy is deny, but the error is %v and the offset %d", err, at)
 			}
 			if err := commit("other", 9); err != nil || committed("other") != 9 {
-				until(t, "the other group's offset is committed", func() error {
+				rig.Retry(t, "the other group's offset is committed", func() error {
 					if err != nil {
 						return err
 					}
@@ -231,7 +232,7 @@ func TestLegacyOffsetCommitPolicy(t *testing.T) {
 					return nil
 				})
 			}
-			if warned := strings.Contains(strings.Join(k.lastLog(), "\n"), "offset commit without a group member"); warned != (policy != "allow") {
+			if warned := strings.Contains(k.Log(), "offset commit without a group member"); warned != (policy != "allow") {
 				t.Errorf("logged a warning: %t", warned)
 			}
 		})

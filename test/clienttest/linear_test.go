@@ -11,6 +11,10 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/internal/testseed"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 const (
@@ -28,14 +32,13 @@ func TestCommitsAreLinearizable(t *testing.T) {
 	k.topic(topic, registers, 1)
 	h := &history{began: time.Now()}
 	h.life.Store(&lifetime{})
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Of(t)
 
 	groups := []kmsg.OffsetCommitRequest{withoutMember("simple-1"), withoutMember("simple-2"), asMember(t, k, "joined")}
 	stop := make(chan struct{})
 	var all sync.WaitGroup
 	for i := range len(groups) * connections {
-		r := &rawClient{
+		r := &committer{
 			t: t, k: k, h: h, id: i, group: i % len(groups), who: groups[i%len(groups)],
 			rand: rand.New(rand.NewPCG(seed, uint64(i))), stop: stop,
 		}
@@ -43,7 +46,7 @@ func TestCommitsAreLinearizable(t *testing.T) {
 	}
 	for range killsOf(20) {
 		at := h.answers.Load()
-		until(t, "commits are answered", func() error {
+		rig.Retry(t, "commits are answered", func() error {
 			if h.answers.Load() < at+between {
 				return errNotYet
 			}
@@ -51,7 +54,7 @@ func TestCommitsAreLinearizable(t *testing.T) {
 		})
 		k.kill()
 		h.endLifetime()
-		k.restart()
+		k.Start()
 	}
 	close(stop)
 	all.Wait()
@@ -172,21 +175,20 @@ func (h *history) check(t *testing.T) {
 	if len(h.open) == 0 {
 		t.Error("every commit got a response, so the test did not cover lost responses")
 	}
-	model, began := offsets.ToModel(), time.Now()
-	result := porcupine.CheckOperationsTimeout(model, h.operations, waitLimit)
-	t.Logf("%d operations, %d of them without a response: %s after %s", len(h.operations), len(h.open), result, time.Since(began))
-	if result == porcupine.Ok {
+	model := offsets.ToModel()
+	t.Logf("%d operations, %d of them without a response", len(h.operations), len(h.open))
+	if porcupine.CheckOperations(model, h.operations) { // no time limit: a slow search is no violation
 		return
 	}
-	t.Errorf("no order of the requests explains the responses (%s)", result)
+	t.Error("no order of the requests explains the responses")
 	_, info := porcupine.CheckOperationsVerbose(model, h.operations, waitLimit)
 	if path := t.ArtifactDir() + "/history.html"; porcupine.VisualizePath(model, info, path) == nil {
 		t.Logf("history (kept by go test -artifacts): %s", path)
 	}
 }
 
-// rawClient commits and fetches the offsets of one group, on a connection of its own.
-type rawClient struct {
+// committer commits and fetches the offsets of one group, on a connection of its own.
+type committer struct {
 	t     *testing.T
 	k     *child
 	h     *history
@@ -195,11 +197,11 @@ type rawClient struct {
 	who   kmsg.OffsetCommitRequest
 	rand  *rand.Rand
 	stop  chan struct{}
-	wire  *wire
+	conn  *rawclient.Conn
 	count int64
 }
 
-func (r *rawClient) run() {
+func (r *committer) run() {
 	defer r.disconnect()
 	for r.connect() && !r.stopped() && !r.t.Failed() {
 		// Many commits without a fetch between them would slow down porcupine's search.
@@ -213,7 +215,7 @@ func (r *rawClient) run() {
 	}
 }
 
-func (r *rawClient) stopped() bool {
+func (r *committer) stopped() bool {
 	select {
 	case <-r.stop:
 		return true
@@ -222,16 +224,16 @@ func (r *rawClient) stopped() bool {
 	}
 }
 
-func (r *rawClient) disconnect() {
-	if r.wire != nil {
-		r.wire.conn.Close()
+func (r *committer) disconnect() {
+	if r.conn != nil {
+		r.conn.Close()
 	}
 }
 
-func (r *rawClient) connect() bool {
-	for r.wire == nil {
-		r.wire, _ = dial(r.k.address, fmt.Sprint("client-", r.id)) // kcoord may not be running
-		if r.wire == nil && (r.stopped() || !pause(r.t.Context())) {
+func (r *committer) connect() bool {
+	for r.conn == nil {
+		r.conn, _ = rawclient.Dial(r.k.address) // kcoord may not be running
+		if r.conn == nil && (r.stopped() || !pause(r.t.Context())) {
 			return false
 		}
 	}
@@ -239,18 +241,18 @@ func (r *rawClient) connect() bool {
 }
 
 // ask sends a request and returns the response, or nil if there is none.
-func (r *rawClient) ask(req kmsg.Request) kmsg.Response {
-	resp, err := r.wire.ask(req)
+func (r *committer) ask(req kmsg.Request) kmsg.Response {
+	resp, err := rawclient.Do(r.conn, req, req.ResponseKind())
 	if err != nil {
 		r.disconnect()
-		r.wire = nil
+		r.conn = nil
 		return nil
 	}
 	return resp
 }
 
 // commit sets some of the registers to unique values.
-func (r *rawClient) commit() {
+func (r *committer) commit() {
 	r.count++
 	in := input{group: r.group, commit: true}
 	req := r.who
@@ -276,7 +278,7 @@ func (r *rawClient) commit() {
 }
 
 // mustRetry reports whether the response asks to retry the commit. The commit may still have happened.
-func (r *rawClient) mustRetry(resp *kmsg.OffsetCommitResponse) bool {
+func (r *committer) mustRetry(resp *kmsg.OffsetCommitResponse) bool {
 	away := false
 	for _, p := range resp.Topics[0].Partitions {
 		err := kerr.ErrorForCode(p.ErrorCode)
@@ -290,7 +292,7 @@ func (r *rawClient) mustRetry(resp *kmsg.OffsetCommitResponse) bool {
 
 // fetch sends an OffsetFetch and adds it to the history. It leaves out a request if there is no response, or if the
 // response is a retriable error.
-func (r *rawClient) fetch() {
+func (r *committer) fetch() {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Version, req.Group = 5, r.who.Group
 	rt := kmsg.OffsetFetchRequestTopic{Topic: topic}
@@ -335,23 +337,19 @@ func withoutMember(group string) kmsg.OffsetCommitRequest {
 // group while kcoord is killed.
 func asMember(t *testing.T, k *child, group string) kmsg.OffsetCommitRequest {
 	t.Helper()
-	w, err := dial(k.address, "joined")
-	must(t, err)
-	defer w.conn.Close()
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Version, join.Group, join.ProtocolType = 3, group, "consumer"
 	join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 600_000, 600_000
 	join.Protocols = append(join.Protocols, kmsg.JoinGroupRequestProtocol{Name: "range"})
-	resp, err := w.ask(join)
+	joined, err := rig.Ask[*kmsg.JoinGroupResponse](k.Address, join)
 	must(t, err)
-	joined := resp.(*kmsg.JoinGroupResponse)
 	must(t, kerr.ErrorForCode(joined.ErrorCode))
 	sync := kmsg.NewPtrSyncGroupRequest()
 	sync.Version, sync.Group, sync.Generation, sync.MemberID = 3, group, joined.Generation, joined.MemberID
 	sync.GroupAssignment = append(sync.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: joined.MemberID})
-	resp, err = w.ask(sync)
+	synced, err := rig.Ask[*kmsg.SyncGroupResponse](k.Address, sync)
 	must(t, err)
-	must(t, kerr.ErrorForCode(resp.(*kmsg.SyncGroupResponse).ErrorCode))
+	must(t, kerr.ErrorForCode(synced.ErrorCode))
 	req := withoutMember(group)
 	req.Generation, req.MemberID = joined.Generation, joined.MemberID
 	return req

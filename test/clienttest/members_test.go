@@ -7,6 +7,8 @@ import (
 
 	"github.com/IBM/sarama"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 const (
@@ -50,7 +52,7 @@ func (g *group) clients() (ids []string) {
 // waitBalanced waits until the members share the partitions evenly.
 func (g *group) waitBalanced() (d description) {
 	g.t.Helper()
-	until(g.t, fmt.Sprintf("%v share the partitions", g.clients()), func() (err error) {
+	rig.Retry(g.t, fmt.Sprintf("%v share the partitions", g.clients()), func() (err error) {
 		if d, err = g.admin.describe(g.id); err != nil {
 			return err
 		}
@@ -62,7 +64,7 @@ func (g *group) waitBalanced() (d description) {
 // consumed waits until all records are consumed and committed.
 func (g *group) consumed(records int64) {
 	g.t.Helper()
-	until(g.t, "everything is consumed", func() error { return g.ledger.allConsumed(endsAt(records)) })
+	rig.Retry(g.t, "everything is consumed", func() error { return g.ledger.allConsumed(endsAt(records)) })
 	g.checkOffsets()
 }
 
@@ -70,7 +72,7 @@ func (g *group) consumed(records int64) {
 func (g *group) checkOffsets() {
 	g.t.Helper()
 	acked := g.ledger.ackedOffsets()
-	until(g.t, "the offsets can be fetched", func() error {
+	rig.Retry(g.t, "the offsets can be fetched", func() error {
 		committed, err := g.admin.committed(g.id, topic, partitions)
 		if err == nil {
 			if err := checkCommitted(acked, committed); err != nil {
@@ -100,7 +102,7 @@ func TestJoinAndLeave(t *testing.T) {
 		for _, c := range g.clients() {
 			g.leave(c)
 		}
-		until(t, "the group is empty", func() error {
+		rig.Retry(t, "the group is empty", func() error {
 			d, err := g.admin.describe(g.id)
 			if err == nil && (d.state != "Empty" || len(d.members) > 0) {
 				err = fmt.Errorf("%+v", d)
@@ -132,7 +134,7 @@ func TestRestartStaticMember(t *testing.T) {
 			t.Fatalf("a static member ended, and the group is %+v, %v", d, err)
 		}
 		g.join("ben", "instance-of-ben")
-		until(t, "ben is back", func() error {
+		rig.Retry(t, "ben is back", func() error {
 			d, err := g.admin.describe(g.id)
 			if err != nil {
 				return err
@@ -190,7 +192,7 @@ func TestMixedLibraries(t *testing.T) {
 	g.members["carla"] = joinKafkaGo(t, g.kcoord, memberConfig{g.id, topic, "carla", "", g.ledger})
 	g.waitBalanced()
 	g.kcoord.kill()
-	g.kcoord.restart()
+	g.kcoord.Start()
 	if err := g.kcoord.produce(t.Context(), g.kcoord.client(), topic, partitions, 5); err != nil {
 		t.Fatal(err)
 	}

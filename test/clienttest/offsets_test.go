@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // TestOffsetsWithoutMembers stores offsets in a group without members, with each library's admin API, and reads them
@@ -25,7 +27,7 @@ func TestOffsetsWithoutMembers(t *testing.T) {
 		wantOffsets(t, a, want)
 
 		k.kill()
-		k.restart()
+		k.Start()
 		wantOffsets(t, a, want)
 		for p, w := range map[int32]string{0: "back", 2: note} {
 			if m, err := a.metadata("g", topic, p); err != nil || m != w {
@@ -55,7 +57,7 @@ func TestDeleteOffsets(t *testing.T) {
 		must(t, a.deleteGroup("other"))
 		wantListed(t, a, "g")
 		k.kill()
-		k.restart()
+		k.Start()
 		wantOffsets(t, a, want)
 		wantListed(t, a, "g")
 		if err := a.deleteGroup("other"); err == nil {
@@ -84,7 +86,7 @@ func TestActiveGroupIsProtected(t *testing.T) {
 		}
 		g.checkOffsets()
 		g.leave("anna")
-		until(t, "the group can be deleted", func() error { return g.admin.deleteGroup(g.id) })
+		rig.Retry(t, "the group can be deleted", func() error { return g.admin.deleteGroup(g.id) })
 	})
 }
 
@@ -118,7 +120,7 @@ func must(t *testing.T, err error) {
 // notice that kcoord was restarted.
 func wantOffsets(t *testing.T, a admin, want map[int32]int64) {
 	t.Helper()
-	until(t, "the offsets can be fetched", func() error {
+	rig.Retry(t, "the offsets can be fetched", func() error {
 		got, err := a.committed("g", topic, partitions)
 		if err == nil && !maps.Equal(got, want) {
 			t.Fatalf("committed is %v, want %v", got, want)
@@ -129,7 +131,7 @@ func wantOffsets(t *testing.T, a admin, want map[int32]int64) {
 
 func wantListed(t *testing.T, a admin, want ...string) {
 	t.Helper()
-	until(t, "the groups can be listed", func() error {
+	rig.Retry(t, "the groups can be listed", func() error {
 		got, err := a.list()
 		if slices.Sort(got); err == nil && !slices.Equal(got, want) {
 			return fmt.Errorf("listed is %v, want %v", got, want)

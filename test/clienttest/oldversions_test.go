@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/IBM/sarama"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // TestSarama0_10_2 sends the group requests that sarama uses with Kafka 0.10.2 (JoinGroup v1, SyncGroup v0,
@@ -36,7 +38,7 @@ func TestSarama0_10_2(t *testing.T) {
 	commit(t, b, joined, 41, sarama.ErrNoError)
 
 	k.kill()
-	k.restart()
+	k.Start()
 	b = coordinatorOf(t, a, "g")
 	heartbeat, err := b.Heartbeat(&sarama.HeartbeatRequest{GroupId: "g", GenerationId: joined.GenerationId, MemberId: joined.MemberId})
 	if err != nil || heartbeat.Err != sarama.ErrNoError {
@@ -65,7 +67,7 @@ func TestSarama0_10_2(t *testing.T) {
 // have started.
 func coordinatorOf(t *testing.T, a *saramaAdmin, group string) (b *sarama.Broker) {
 	t.Helper()
-	until(t, "the coordinator is found", func() (err error) {
+	rig.Retry(t, "the coordinator is found", func() (err error) {
 		if b != nil {
 			_ = b.Close()
 		}

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/IBM/sarama"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // TestSaramaWithoutMember checks the default setting: kcoord refuses offsets without a member id in a transaction. The
@@ -15,7 +17,7 @@ func TestSaramaWithoutMember(t *testing.T) {
 	t.Parallel()
 	k := start(t)
 	g := newGroup(t, saramaLibrary("sarama", ""), k)
-	k.topic(invoices, 3, 0)
+	k.topic(invoices, partitions, 0)
 	w := &saramaWorker{child: k, group: g.id, once: true}
 	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
@@ -46,21 +48,21 @@ func TestSaramaExactlyOnce(t *testing.T) {
 
 func saramaExactlyOnce(t *testing.T, k *child, metadata bool) {
 	g := newGroup(t, saramaLibrary("sarama", ""), k)
-	k.topic(invoices, 3, 0)
+	k.topic(invoices, partitions, 0)
 	w := &saramaWorker{child: k, group: g.id, metadata: metadata}
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- w.run(ctx) }()
 	for range 3 {
 		before := w.committed.Load()
-		until(t, "the worker goes on", func() error {
+		rig.Retry(t, "the worker goes on", func() error {
 			if n := w.committed.Load() - before; n == 0 {
 				return errNotYet
 			}
 			return nil
 		})
 		k.kill()
-		k.restart()
+		k.Start()
 		if err := k.produce(t.Context(), k.client(), topic, partitions, 5); err != nil {
 			t.Error(err)
 		}
@@ -123,7 +125,7 @@ func (w *saramaWorker) run(ctx context.Context) error {
 func (w *saramaWorker) runProducer(ctx context.Context) error {
 	c := saramaConfig(sarama.MaxVersion, "worker")
 	c.Consumer.IsolationLevel = sarama.ReadCommitted
-	c.Net.MaxOpenRequests = 1
+	c.Net.MaxOpenRequests, c.Producer.Partitioner = 1, sarama.NewManualPartitioner
 	c.Producer.Idempotent, c.Producer.RequiredAcks, c.Producer.Return.Successes = true, sarama.WaitForAll, true
 	c.Producer.Retry.Max, c.Producer.Retry.Backoff = 100, retrySoon
 	c.Producer.Transaction.ID, c.Producer.Transaction.Timeout = w.group, session
@@ -202,7 +204,9 @@ func (w *saramaWorker) transact(r *sarama.ConsumerMessage, s sarama.ConsumerGrou
 	if err := w.producer.BeginTxn(); err != nil {
 		return fmt.Errorf("begin: %w", err)
 	}
-	_, _, err := w.producer.SendMessage(&sarama.ProducerMessage{Topic: invoices, Value: sarama.StringEncoder(invoice(r.Partition, r.Offset))})
+	_, _, err := w.producer.SendMessage(&sarama.ProducerMessage{
+		Topic: invoices, Partition: r.Partition, Value: sarama.StringEncoder(fmt.Sprintf("%d:%d:sarama", r.Partition, r.Offset)),
+	})
 	if err != nil {
 		return fmt.Errorf("send: %w", err)
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/IBM/sarama"
 	"github.com/segmentio/kafka-go"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // TestRegularExpression subscribes to a pattern. franz-go finds the matching topics itself, and joins again when a new
@@ -51,10 +53,10 @@ func TestRegularExpression(t *testing.T) {
 		}
 		return nil
 	}
-	until(t, "one topic is shared", subscribed)
+	rig.Retry(t, "one topic is shared", subscribed)
 	k.topic("orders-us", 2, 1)
 	want = append(want, "orders-us")
-	until(t, "the new topic is shared, too", subscribed)
+	rig.Retry(t, "the new topic is shared, too", subscribed)
 }
 
 // TestLargeSubscriptions checks that long subscriptions and user data are returned completely, even after a kill.
@@ -78,10 +80,10 @@ func TestLargeSubscriptions(t *testing.T) {
 		}
 		return err
 	}
-	until(t, "the member is described", whole)
+	rig.Retry(t, "the member is described", whole)
 	k.kill()
-	k.restart()
-	until(t, "the member is described again", whole)
+	k.Start()
+	rig.Retry(t, "the member is described again", whole)
 	m.leave()
 
 	many := []string{topic}
@@ -90,7 +92,7 @@ func TestLargeSubscriptions(t *testing.T) {
 	}
 	joinFranz(t, k, memberConfig{"wide", topic, "ben", "", l}, kgo.ConsumeTopics(many...), kgo.AllowAutoTopicCreation())
 	f := franz("kgo", "").admin(t, k)
-	until(t, "all topics are assigned", func() error {
+	rig.Retry(t, "all topics are assigned", func() error {
 		d, err := f.describe("wide")
 		if err != nil || len(d.members) == 0 || len(d.members[0].subscribed) == 0 {
 			return fmt.Errorf("%+v, %w", d, err)
@@ -132,14 +134,14 @@ func TestKafkaGoReader(t *testing.T) {
 		t.Cleanup(func() { r.Close(); <-done })
 	}
 	a := newKafkaGoAdmin(t, k)
-	until(t, "both share the partitions", func() error {
+	rig.Retry(t, "both share the partitions", func() error {
 		d, err := a.describe("g")
 		if err != nil {
 			return err
 		}
 		return d.checkBalanced(topic, partitions, "anna", "ben")
 	})
-	until(t, "everything is consumed", func() error { return l.allConsumed(endsAt(records)) })
+	rig.Retry(t, "everything is consumed", func() error { return l.allConsumed(endsAt(records)) })
 	got, err := a.committed("g", topic, partitions)
 	for p := range int32(partitions) {
 		if got[p] != records {

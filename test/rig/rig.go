@@ -102,7 +102,7 @@ func Check(t T, err error) {
 	}
 }
 
-// Retry repeats a function until it succeeds. The goal completes the words "waited for".
+// Retry repeats a function until it succeeds. The goal names the thing or the state that it waits for.
 func Retry(t T, goal string, try func() error) {
 	t.Helper()
 	tick := time.Tick(20 * time.Millisecond)
@@ -112,12 +112,12 @@ func Retry(t T, goal string, try func() error) {
 			return
 		}
 		if time.Since(began) > patience {
-			t.Fatalf("waited %s for %s: %v", patience, goal, err)
+			t.Fatalf("gave up after %s: %s: %v", patience, goal, err)
 		}
 	}
 }
 
-// Await waits until a condition holds. The goal completes the words "waited for".
+// Await waits until a condition holds.
 func Await(t T, goal string, holds func() bool) {
 	t.Helper()
 	Retry(t, goal, func() error {
