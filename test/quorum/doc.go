@@ -1,4 +1,4 @@
 // Package quorum tests elections, restores and operators' mistakes with real kcoord processes. The tests with the build
-// tag kafka need a real broker: run them with scripts/kafka-test.sh. The tag leaves out the others, so that CI runs
+// tag kafka need a real broker or strace. The tag leaves out the others, so that CI runs
 // each test once.
 package quorum

@@ -14,18 +14,13 @@ type decoy struct {
 	stopSending func() // stops the good clients' requests
 }
 
-// decoy starts a second kcoord and waits until all of its offsets exist.
-func (p plan) decoy(ctx context.Context, upstream, folder string) (*decoy, error) {
-	s, err := start(ctx, p, upstream, folder)
-	if err != nil {
-		return nil, err
-	}
+// decoy connects clients to a second kcoord, and waits until all of its offsets exist.
+func (p plan) decoy(ctx context.Context, s *server) (*decoy, error) {
 	lone := p
 	lone.connections = p.groups // one member in each group, which has all of the group's offsets
 	lone.heartbeatEvery, lone.commitEvery, lone.fetchEvery = session/4, time.Second, time.Hour
-	f, err := connectAll(ctx, lone, s.Kafka)
+	f, err := connectAll(ctx, lone, string(s.Address))
 	if err != nil {
-		s.Kill()
 		return nil, err
 	}
 	d := &decoy{server: s, goodClients: f, stopSending: f.send(ctx)}
@@ -42,5 +37,4 @@ func (p plan) decoy(ctx context.Context, upstream, folder string) (*decoy, error
 func (d *decoy) close() {
 	d.stopSending()
 	d.goodClients.close()
-	d.server.Kill()
 }

@@ -1,24 +1,21 @@
 package main
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/signal"
 	"regexp"
 	"syscall"
 	"time"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // plan holds the parameters of a run.
 type plan struct {
-	kcoord   string
-	upstream string // a real broker instead of kfake; the topic must exist there
 	duration time.Duration
 	rounds   int
-	listen   string
 
 	connections, groups, offsets            int
 	heartbeatEvery, commitEvery, fetchEvery time.Duration // intervals of each member
@@ -26,7 +23,6 @@ type plan struct {
 	only   string  // regular expression for the names of faults
 	within float64 // allowed relative increase of p99; with 0, any increase is allowed
 	each   bool    // one round for each fault, instead of all faults in each round
-	keep   bool    // keep the folder
 	seed   uint64
 
 	// isTimed adds the checks that depend on the machine's speed, and the two phases of a round that only they need.
@@ -36,10 +32,7 @@ type plan struct {
 func main() {
 	p := plan{isTimed: true}
 	role := flag.String("role", "", "bad: run as the process of the bad clients")
-	flag.StringVar(&p.kcoord, "kcoord", "", "binary of kcoord; empty: build it")
 	flag.Uint64Var(&p.seed, "seed", rand.Uint64N(1e6), "repeats the bytes that the bad clients send, but not their timing")
-	flag.StringVar(&p.upstream, "upstream", "", "broker behind kcoord, instead of an embedded one")
-	flag.StringVar(&p.listen, "listen", "127.0.0.1:0", "address for kcoord to listen on")
 	flag.DurationVar(&p.duration, "duration", 10*time.Minute, "duration of all phases together")
 	flag.IntVar(&p.rounds, "rounds", 10, "number of rounds; each has a phase without bad clients, one with them at a second kcoord, and one with them")
 	flag.IntVar(&p.connections, "connections", 10_000, "number of members; each has one connection")
@@ -51,20 +44,14 @@ func main() {
 	flag.StringVar(&p.only, "only", "", "regular expression for the faults to use; empty: all")
 	flag.BoolVar(&p.each, "each", false, "run one round for each fault, to find the one that causes a problem")
 	flag.Float64Var(&p.within, "within", 0.05, "allowed relative increase of p99 with bad clients; 0: any")
-	flag.BoolVar(&p.keep, "keep", false, "keep kcoord's folder and log")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	var err error
-	if *role == "bad" {
-		err = misbehave(ctx, os.Stdin, os.Stdout)
-	} else {
-		err = soak(ctx, p)
-	}
-	stop()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "soak:", err)
-		os.Exit(1)
-	}
+	rig.Program(func(t rig.T) {
+		if *role == "bad" {
+			rig.Check(t, misbehave(t.Context(), os.Stdin, os.Stdout))
+		} else {
+			rig.Check(t, soak(t, p))
+		}
+	})
 }
 
 // check returns an error for values that are not possible.

@@ -7,15 +7,14 @@ import (
 	"io"
 	"maps"
 	"os"
-	"path/filepath"
 	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/launch"
 	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // placement says where the bad clients are in a phase.
@@ -53,45 +52,20 @@ type phase struct {
 // after some seconds, their connections at once.
 const cleanupTime = 90 * time.Second
 
-func soak(ctx context.Context, p plan) (err error) {
+func soak(t rig.T, p plan) (err error) {
+	ctx := t.Context()
 	if err := p.check(); err != nil {
 		return err
 	}
 	debug.SetGCPercent(2000) // garbage collections of this process would affect the latencies
-	folder, err := os.MkdirTemp("", "kcoord-soak-")
-	if err != nil {
-		return err
-	}
-	defer func() {
-		switch {
-		case p.keep || err != nil:
-			fmt.Println("Kept the folder", folder)
-		default:
-			err = os.RemoveAll(folder)
-		}
-	}()
 	fmt.Println("seed", p.seed)
-	if p.kcoord == "" {
-		p.kcoord = filepath.Join(folder, "binary")
-		if err := launch.Build(p.kcoord); err != nil {
-			return err
-		}
-	}
 	bad, err := startBadClients(p.isTimed)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, bad.stop()) }()
-	upstream := p.upstream
-	if upstream == "" {
-		upstream = bad.broker
-	}
-	s, err := start(ctx, p, upstream, filepath.Join(folder, "kcoord"))
-	if err != nil {
-		return err
-	}
-	defer s.Kill() // needed if an error occurs before kcoord is stopped
-	other, err := p.decoy(ctx, upstream, filepath.Join(folder, "decoy"))
+	s := start(t, bad.broker)
+	other, err := p.decoy(ctx, start(t, bad.broker))
 	if err != nil {
 		return err
 	}
@@ -103,7 +77,7 @@ func soak(ctx context.Context, p plan) (err error) {
 // all connects the good clients and runs the phases.
 func (r *run) all(ctx context.Context) (err error) {
 	began := time.Now()
-	if r.goodClients, err = connectAll(ctx, r.plan, r.server.Kafka); err != nil {
+	if r.goodClients, err = connectAll(ctx, r.plan, string(r.server.Address)); err != nil {
 		return err
 	}
 	f := r.goodClients
@@ -160,19 +134,16 @@ const (
 // end stops kcoord while all clients are active, including the bad ones.
 func (r *run) end(ctx context.Context) error {
 	s := r.server
-	begun := r.bad.begin(ctx, command{Addr: s.Kafka, Groups: r.groups, Seed: r.seed, Only: r.only})
+	begun := r.bad.begin(ctx, command{Addr: string(s.Address), Groups: r.groups, Seed: r.seed, Only: r.only})
 	r.goodClients.ending.Store(true)
 	began := time.Now()
-	err := s.Stop(rawclient.ResponseTimeout)
+	s.Stop()
 	took := time.Since(began)
 	fmt.Printf("kcoord exited %s after SIGTERM, with all clients active; shutdown.timeout.ms is %s\n", took.Round(time.Millisecond), drainFor)
-	switch {
-	case err != nil:
-		err = fmt.Errorf("soak: kcoord did not exit cleanly (see %s): %w", s.log, err)
-	case r.isTimed && took > drainFor+extraTime:
-		err = fmt.Errorf("soak: kcoord took %s to exit", took)
+	if r.isTimed && took > drainFor+extraTime {
+		return errors.Join(begun, fmt.Errorf("soak: kcoord took %s to exit", took))
 	}
-	return errors.Join(begun, err)
+	return begun
 }
 
 // faults returns a regular expression for each round. It matches the names of the faults that occur in the round.
@@ -219,7 +190,7 @@ func (r *run) phase(ctx context.Context, with placement, only string) (ph phase,
 	}
 	if with != calm {
 		at := [placements]*server{atDecoy: r.decoy.server, atServer: s}[with]
-		if err := r.bad.begin(ctx, command{Addr: at.Kafka, Groups: r.groups, Seed: r.seed, Only: only}); err != nil {
+		if err := r.bad.begin(ctx, command{Addr: string(at.Address), Groups: r.groups, Seed: r.seed, Only: only}); err != nil {
 			return ph, err
 		}
 	}
@@ -256,8 +227,6 @@ func (r *run) measure(ctx context.Context, ph *phase) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-s.Exited:
-		return s.exitError("during a phase")
 	case <-time.After(r.duration / time.Duration(int(placements)*r.rounds)):
 	}
 	ph.tally, ph.took = stop(), time.Since(began)

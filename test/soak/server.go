@@ -7,55 +7,32 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/launch"
-	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // server is a kcoord process.
-type server struct {
-	*launch.Process
-	log string // log file
-}
+type server struct{ *rig.Node }
 
 // start starts kcoord in front of a broker and waits until it is ready.
-func start(ctx context.Context, p plan, upstream, folder string) (*server, error) {
-	if err := os.Mkdir(folder, 0o777); err != nil {
-		return nil, err
-	}
-	s := &server{log: filepath.Join(folder, "log")}
-	cmd := exec.Command(p.kcoord, "serve", "--listen", p.listen, "--http", "127.0.0.1:0", "--upstream", upstream,
-		"--data", filepath.Join(folder, "data"),
-		"--set", "metrics.group.lag=off", // otherwise, readState would load idle groups
-		"--set", "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",
-		"--set", fmt.Sprintf("shutdown.timeout.ms=%d", drainFor.Milliseconds()))
-	cmd.Stdout = os.Stderr
-	log, err := os.Create(s.log) // open until soak exits
-	if err != nil {
-		return nil, err
-	}
-	s.Process, err = launch.Start(ctx, cmd, func(line []byte) {
-		if _, err := fmt.Fprintf(log, "%s\n", line); err != nil {
-			fmt.Fprintln(os.Stderr, "soak: kcoord's log:", err)
-		}
+func start(t rig.T, upstream string) *server {
+	n := rig.NewNode(t, rig.Settings{
+		"upstream":            upstream,
+		"metrics.group.lag":   "off", // otherwise, readState would load idle groups
+		"shutdown.timeout.ms": fmt.Sprint(drainFor.Milliseconds()),
+		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
 	})
-	if err != nil {
-		return nil, fmt.Errorf("soak: %w (see %s)", err, s.log)
-	}
-	return s, until(ctx, rawclient.ResponseTimeout, func() error {
-		_, err := s.get(ctx, "/readyz")
-		return err
-	})
+	n.Start()
+	n.AwaitReady()
+	return &server{n}
 }
 
 // get sends a GET request to the HTTP port.
 func (s *server) get(ctx context.Context, path string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.HTTP+path, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.Settings["http"]+path, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -69,11 +46,6 @@ func (s *server) get(ctx context.Context, path string) ([]byte, error) {
 		err = fmt.Errorf("soak: %s: %s: %s", path, resp.Status, strings.TrimSpace(string(b)))
 	}
 	return b, err
-}
-
-// exitError returns the error for an unexpected exit.
-func (s *server) exitError(when string) error {
-	return fmt.Errorf("soak: kcoord exited %s (see %s): %s", when, s.log, s.Status())
 }
 
 // state holds the resources that kcoord uses at one moment.

@@ -6,6 +6,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 func TestMain(m *testing.M) {
@@ -16,7 +18,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	os.Exit(m.Run())
+	rig.Main(m)
 }
 
 // TestSoak runs soak for a short time, with every fault at least once. It checks errors and leaks, but no times.
@@ -24,8 +26,8 @@ func TestSoak(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes half a minute")
 	}
-	err := soak(t.Context(), plan{
-		seed: 1, listen: "127.0.0.1:0", duration: 6 * time.Second, rounds: 2, connections: 100, groups: 10, offsets: 1000,
+	err := soak(t, plan{
+		seed: 1, duration: 6 * time.Second, rounds: 2, connections: 100, groups: 10, offsets: 1000,
 		heartbeatEvery: time.Second, commitEvery: time.Second, fetchEvery: time.Second,
 	})
 	if err != nil {
