@@ -1,26 +1,37 @@
-# `make test` needs only Go. .ci/run runs all checks that must pass.
-.PHONY: test race lint fuzz conform kafka bench image
+.PHONY: help test race lint conform kafka ci full fuzz stress bench image
 
-test:
+help:
+	@sed -n 's/^\([a-z]*\): *## /\1\t/p' Makefile | expand -t 10
+
+test: ## Run the tests that need only Go
 	go test ./...
 
-race:
-	go test -race ./coordinator/... ./storage/... ./api/...
+race: ## Run the core's tests with the race detector
+	STEPS=race .ci/run
 
-lint:
-	golangci-lint run ./...
+lint: ## Run gofmt, go vet and golangci-lint
+	STEPS='gofmt|vet|lint' .ci/run
 
-fuzz: # runs each target for FUZZTIME (60s)
+conform: ## Compare kcoord's responses with Kafka's recorded ones
+	go test -tags kafka ./test/conform
+
+kafka: ## Run the tests with real brokers and clients
+	STEPS=kafka .ci/run
+
+ci: ## Run everything that must pass before a commit lands
+	.ci/run
+
+full: ## Also run the long tests: faults, soaks and fuzzing
+	.ci/full
+
+fuzz: ## Run each fuzz target for FUZZTIME (60s)
 	scripts/fuzz.sh
 
-conform:
-	scripts/conform.sh
+stress: ## Repeat the tests of PACKAGES, to find flaky ones
+	scripts/stress.sh 30 $(or $(PACKAGES),./...)
 
-kafka: # needs Java, Maven and ../shared
-	scripts/kafka-test.sh
+bench: ## Measure kcoord beside Kafka; nothing else may run
+	go run ./test/bench all
 
-image:
+image: ## Build the container image kcoord.tar
 	go run ./packaging/image -o kcoord.tar
-
-bench:
-	go test -run '^$$' -bench . -benchmem ./...

@@ -1,43 +1,63 @@
-# Sourced by .ci/run and .ci/full.
+# Sourced by .ci/run and .ci/full. STEPS is a regular expression that selects steps by name.
 began=$SECONDS
+passed=0
 failures=()
+skipped=()
 
-# step NAME COMMAND... runs a command and remembers whether it failed.
+# step NAME COMMAND... runs a command and remembers its result.
 step() {
-  local name=$1 at=$SECONDS
+  local name=$1 at=$SECONDS status=0
   shift
+  [[ $name =~ ${STEPS:-.} ]] || { skipped+=("$name"); return; }
   printf '\n== %s\n' "$name"
-  if "$@" </dev/null; then
-    echo "== $name: ok ($((SECONDS - at)) s)"
-  else
-    echo "== $name: FAILED ($((SECONDS - at)) s)"
-    failures+=("$name")
+  "$@" </dev/null || status=$?
+  case $status in
+  0) echo "== $name: ok ($((SECONDS - at)) s)"; passed=$((passed + 1)) ;;
+  77) echo "== $name: skipped"; skipped+=("$name") ;;
+  *) echo "== $name: FAILED ($((SECONDS - at)) s)"; failures+=("$name") ;;
+  esac
+}
+
+# with_kafka ARGS... runs go_test on packages that start Kafka and its clients. Without their programs the step is
+# skipped, or fails in CI.
+with_kafka() {
+  if [ "${CI:-}" = true ] && ! hash strace 2>/dev/null; then
+    apt-get -qq update && apt-get -qq install -y strace
   fi
+  hash java mvn python3 npm strace || { [ "${CI:-}" = true ] && return 1 || return 77; }
+  go_test "$@"
 }
 
-# begin COMMAND... starts a command in the background. `step NAME collect` waits for it and shows its output.
-begin() {
-  background_log=$(mktemp)
-  "$@" >"$background_log" 2>&1 </dev/null &
-  background=$!
+# go_test ARGS... runs go test, and shows the output of failed packages. A skipped test is a failure.
+go_test() {
+  go test -v "$@" 2>&1 | awk '
+    /^ *--- SKIP/ { print; hasSkipped = 1 }
+    /^(=== (RUN|PAUSE|CONT)| *--- PASS|\? )/ { next }
+    /^ok  \t/ { print; fflush(); n = 0; next }
+    { held[n++] = $0 }
+    /^FAIL\t/ { for (i = 0; i < n; i++) print held[i]; fflush(); n = 0 }
+    END { for (i = 0; i < n; i++) print held[i]; exit hasSkipped }'
 }
 
-collect() {
-  local status=0
-  wait "$background" || status=$?
-  cat "$background_log"
-  rm "$background_log"
-  return $status
-}
-
-# finish reports the failed steps, and exits.
+# finish reports the failed and the skipped steps, and exits.
 finish() {
+  local list
   printf '\n'
-  if [ ${#failures[@]} -gt 0 ]; then
-    printf -v failed ', %s' "${failures[@]}"
-    echo "ci: FAILED after $((SECONDS - began)) s: ${failed:2}"
-    exit 1
+  if [ ${#skipped[@]} -gt 0 ]; then
+    printf -v list '; %s' "${skipped[@]}"
+    echo "ci: skipped: ${list:2}"
   fi
-  echo "ci: all passed in $((SECONDS - began)) s"
+  if [ ${#failures[@]} -gt 0 ]; then
+    printf -v list '; %s' "${failures[@]}"
+    echo "ci: FAILED after $((SECONDS - began)) s: ${list:2}"
+    exit 1
+  elif [ $passed = 0 ]; then
+    echo 'ci: FAILED: no step has run'
+    exit 1
+  elif [ ${#skipped[@]} -gt 0 ]; then
+    echo "ci: $passed steps passed in $((SECONDS - began)) s, but ${#skipped[@]} did not run"
+  else
+    echo "ci: all passed in $((SECONDS - began)) s"
+  fi
   exit 0
 }
