@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -28,22 +29,18 @@ var securedUsers = []string{"admin", "alice", "kcoord", "limited", "none"}
 //	SIDECAR     like CLIENT, but it advertises a free address for a sidecar
 //	SIDECARTLS  like TLS, but it advertises a free address for a sidecar
 //
-// The users are admin (a super user), alice, kcoord, limited and none. The password for PLAIN is the user's name.
-// OAUTHBEARER accepts every name. The caller adds ACLs and passwords for SCRAM.
-type Secured struct {
-	Brokers
-	dir string
-}
+// The users are admin (a super user), alice, kcoord, limited and none. The password for PLAIN and SCRAM-SHA-512 is the
+// user's name. OAUTHBEARER accepts every name. The brokers start without ACLs.
+type Secured struct{ Brokers }
 
 // NewSecured returns secured brokers that are not started. The settings may be nil.
 func NewSecured(t T, count int, settings Settings) *Secured {
 	t.Helper()
-	s := &Secured{dir: t.TempDir()}
-	s.writeCertificates(t)
+	s := &Secured{}
 	s.Brokers = NewBrokers(t, count, Settings{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:admin;User:ANONYMOUS",
-		"ssl.keystore.type": "PEM", "ssl.keystore.location": s.File("server.pem"),
-		"ssl.truststore.type": "PEM", "ssl.truststore.location": s.File("trusted.crt"),
+		"ssl.keystore.type": "PEM", "ssl.keystore.location": SecuredFile("server.pem"),
+		"ssl.truststore.type": "PEM", "ssl.truststore.location": SecuredFile("trusted.crt"),
 		"ssl.principal.mapping.rules":                          "RULE:^CN=([^,]*)$/$1/,DEFAULT",
 		"listener.name.tls.ssl.client.auth":                    "required",
 		"listener.name.sidecartls.ssl.client.auth":             "required",
@@ -60,12 +57,18 @@ func NewSecured(t T, count int, settings Settings) *Secured {
 		b.Listen("SIDECARTLS", "SSL").Advertised = freeport.Address()
 		maps.Copy(b.Settings, settings)
 	}
+	for _, user := range securedUsers {
+		s.Brokers[0].FormatFlags = append(s.Brokers[0].FormatFlags, "--add-scram", fmt.Sprintf("SCRAM-SHA-512=[name=%s,password=%[1]s]", user))
+	}
 	return s
 }
 
-// File returns the path of NAME.crt, a certificate, or of NAME.pem, which also has the key. NAME is a user, "server",
-// or "ca", which has signed these. The brokers also trust "issuer", with which kcoord can sign certificates.
-func (s *Secured) File(name string) string { return filepath.Join(s.dir, name) }
+// SecuredFile returns the path of NAME.crt, a certificate, or of NAME.pem, which also has the key. NAME is a user,
+// "server", or "ca", which has signed these. The brokers also trust "issuer", with which kcoord can sign certificates.
+func SecuredFile(name string) string { return filepath.Join(certificates(), name) }
+
+// File is the same as SecuredFile.
+func (*Secured) File(name string) string { return SecuredFile(name) }
 
 // Listeners returns the broker's listeners by name.
 func (b *Broker) Listeners() map[string]*Listener {
@@ -108,11 +111,13 @@ type asTB struct {
 
 type otherMethods struct{ testing.TB }
 
-func (s *Secured) writeCertificates(t T) {
-	t.Helper()
+// certificates returns the folder of the certificates, which all secured brokers share.
+var certificates = sync.OnceValue(func() string {
+	t := Shared()
+	dir := t.TempDir()
 	keep := func(name string, c ssltest.Certificate) {
-		Check(t, os.Rename(c.Keystore, s.File(name+".pem")))
-		Check(t, os.Rename(c.Truststore, s.File(name+".crt")))
+		Check(t, os.Rename(c.Keystore, filepath.Join(dir, name+".pem")))
+		Check(t, os.Rename(c.Truststore, filepath.Join(dir, name+".crt")))
 	}
 	tb := asTB{T: t}
 	ca := ssltest.NewCA(tb, "ca")
@@ -126,5 +131,6 @@ func (s *Secured) writeCertificates(t T) {
 		trusted = append(trusted, text...)
 		keep(name, authority.Certificate)
 	}
-	Check(t, os.WriteFile(s.File("trusted.crt"), trusted, 0o600))
-}
+	Check(t, os.WriteFile(filepath.Join(dir, "trusted.crt"), trusted, 0o600))
+	return dir
+})

@@ -6,30 +6,33 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/freeport"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // accountSettings returns the settings of a gateway with one listener, whose account has an identity.
-func accountSettings(t *testing.T, i identity) []string {
-	settings := append(account(brokers[0], i), listeners(brokers[0], addresses{i.listener: freeport.Address()}, i.listener)...)
+func (k *cluster) accountSettings(i identity) rig.Settings {
+	settings := merge(account(k.at, i), listeners(k.at, addresses{i.listener: freeport.Address()}))
 	if i.mechanism == "OAUTHBEARER" {
-		settings = append(settings, "upstream.sasl.username=", "upstream.sasl.password=",
-			fmt.Sprintf("upstream.sasl.jaas.config=OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=%q;", i.user))
+		delete(settings, "upstream.sasl.username")
+		delete(settings, "upstream.sasl.password")
+		settings["upstream.sasl.jaas.config"] = fmt.Sprintf("OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=%q;", i.user)
 	}
-	return append(settings, "gateway.listen="+gatewayPorts())
+	settings["gateway.listen"] = k.gatewayPorts()
+	return settings
 }
 
 // awaitStatus waits until /readyz contains a text.
 func (n *node) awaitStatus(t *testing.T, text string) {
 	t.Helper()
-	await(t, "/readyz with "+text, func(context.Context) error {
+	rig.Retry(t, "/readyz with "+text, func() error {
 		if page := fmt.Sprint(n.get("/readyz")); !strings.Contains(page, text) {
 			return errors.New(page)
 		}
@@ -39,6 +42,7 @@ func (n *node) awaitStatus(t *testing.T, text string) {
 
 func TestAccountCannotLogIn(t *testing.T) {
 	t.Parallel()
+	k := sharedCluster()
 	for want, c := range map[string]struct{ listener, protocol, mechanism string }{
 		"refused the PLAIN login":         {"CLIENT", "SASL_PLAINTEXT", "PLAIN"},
 		"refused the SCRAM-SHA-512 login": {"SECURE", "SASL_SSL", "SCRAM-SHA-512"},
@@ -50,18 +54,21 @@ func TestAccountCannotLogIn(t *testing.T) {
 		"refused the TLS connection":      {"TLS", "SSL", ""},
 	} {
 		t.Run(want, func(t *testing.T) {
-			settings := []string{
-				"upstream=" + brokers[0].at[c.listener], "upstream.security.protocol=" + c.protocol,
-				"listeners=" + strings.Replace(c.protocol, "SSL", "PLAINTEXT", 1) + "://127.0.0.1:0",
+			settings := rig.Settings{
+				"upstream": k.at[c.listener], "upstream.security.protocol": c.protocol,
+				"listeners": strings.Replace(c.protocol, "SSL", "PLAINTEXT", 1) + "://127.0.0.1:0",
 			}
 			if strings.HasSuffix(c.protocol, "SSL") {
-				settings = append(settings, "upstream.ssl.truststore.location="+file("ca.crt"))
+				settings["upstream.ssl.truststore.location"] = rig.SecuredFile("ca.crt")
 			}
 			if c.mechanism != "" {
-				settings = append(settings, "upstream.sasl.mechanism="+c.mechanism, "upstream.sasl.username=kcoord", "upstream.sasl.password=hunter2")
+				maps.Copy(settings, rig.Settings{
+					"upstream.sasl.mechanism": c.mechanism, "upstream.sasl.username": "kcoord", "upstream.sasl.password": "hunter2",
+				})
 			}
-			n := start(t, settings...)
-			if n.awaitStatus(t, want); strings.Contains(n.log(t), "hunter2") {
+			n := newNode(t, settings)
+			n.Start()
+			if n.awaitStatus(t, want); strings.Contains(n.Log(), "hunter2") {
 				t.Error("the log contains the password")
 			}
 		})
@@ -71,24 +78,23 @@ func TestAccountCannotLogIn(t *testing.T) {
 // TestAccountLosesRights checks that offsets and markers survive while kcoord cannot see their topic.
 func TestAccountLosesRights(t *testing.T) {
 	t.Parallel()
+	k := sharedCluster()
 	ctx, user, topic := testContext(t), unique("account"), unique("hidden")
-	minimal := []right{onTopic("*", kmsg.ACLOperationRead), onCluster(kmsg.ACLOperationClusterAction), onCluster(kmsg.ACLOperationIdempotentWrite)}
-	createTopics(t, 1, topic)
-	grant(t, user, minimal...)
-	n := start(t, append(accountSettings(t, withOAuth.as(user)), "topics.refresh.interval.ms=100")...)
-	n.awaitReady(t)
+	k.createTopics(t, 1, topic)
+	k.Grant(t, user, rig.AccountRights...)
+	n := start(t, k.accountSettings(withOAuth.as(user)), rig.Settings{"topics.refresh.interval.ms": "100"})
 	client := withPlain.client(t, n.at, kgo.TransactionalID(topic), kgo.TransactionTimeout(waitLimit))
-	must(t, kadm.NewClient(client).CommitAllOffsets(ctx, topic, kadm.Offsets{topic: {0: {At: 7, LeaderEpoch: -1}}}))
-	must(t, client.BeginTransaction())
-	must(t, client.ProduceSync(ctx, &kgo.Record{Topic: topic}).FirstErr())
+	rig.Check(t, kadm.NewClient(client).CommitAllOffsets(ctx, topic, kadm.Offsets{topic: {0: {At: 7, LeaderEpoch: -1}}}))
+	rig.Check(t, client.BeginTransaction())
+	rig.Check(t, client.ProduceSync(ctx, &kgo.Record{Topic: topic}).FirstErr())
 
-	revoke(t, user)
+	k.Revoke(t, user)
 	n.awaitStatus(t, "lacks the right Describe") // kcoord has asked whether the topics were deleted
-	must(t, client.EndTransaction(ctx, kgo.TryCommit))
-	grant(t, user, minimal...)
+	rig.Check(t, client.EndTransaction(ctx, kgo.TryCommit))
+	k.Grant(t, user, rig.AccountRights...)
 
 	await(t, "the marker", func(ctx context.Context) error {
-		if stable, err := admin.ListCommittedOffsets(ctx, topic); stable[topic][0].Offset < 2 {
+		if stable, err := k.admin.ListCommittedOffsets(ctx, topic); stable[topic][0].Offset < 2 {
 			return errors.Join(err, errors.New("the transaction is open"))
 		}
 		return nil

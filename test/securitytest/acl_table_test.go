@@ -4,7 +4,6 @@ package securitytest
 
 import (
 	"bytes"
-	"context"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -19,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // tableLine is a request in acl-table.json, with some fields of Kafka's response.
@@ -35,20 +35,24 @@ const recordedTopicID = "9f5ac07b5edc4f14b3e9aec5bd188831"
 // TestACLTable sends each request of acl-table.json through kcoord, as a user with the rights of its line.
 func TestACLTable(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile(sharedFile("security/acl-table.json"))
-	must(t, err)
-	topics := topicsWithIDs(t, "t1")
+	k := sharedCluster()
+	text, err := os.ReadFile("testdata/acl-table.json")
+	rig.Check(t, err)
+	topics := k.topicsWithIDs(t, "t1")
 	var lines []tableLine
-	must(t, json.Unmarshal(bytes.ReplaceAll(text, []byte(recordedTopicID), hex.AppendEncode(nil, topics[0].ID[:])), &lines))
+	rig.Check(t, json.Unmarshal(bytes.ReplaceAll(text, []byte(recordedTopicID), hex.AppendEncode(nil, topics[0].ID[:])), &lines))
 
-	n := startGateway(t, "upstream.sasl.mechanism=PLAIN")
+	n := k.startGateway(t, plainAccount)
 	conns := map[string]*rawclient.Conn{"[super]": withPlain.as("admin").connect(t, n.at)}
 	commitOffsets(t, conns["[super]"], "g1", topics)
 	initProducer(t, conns["[super]"], "x1")
+	if len(lines) == 0 {
+		t.Fatal("the table is empty")
+	}
 	for _, line := range lines {
 		rights := fmt.Sprint(line.Rights)
 		if conns[rights] == nil {
-			conns[rights] = userWith(t, line.rights(t)...).connect(t, n.at)
+			conns[rights] = k.userWith(t, line.rights(t)...).connect(t, n.at)
 		}
 		got := map[string]string{}
 		addFields(got, "", reflect.ValueOf(exchange(t, conns[rights], line.request(t))))
@@ -63,14 +67,14 @@ func TestACLTable(t *testing.T) {
 	}
 }
 
-func (l tableLine) rights(t *testing.T) (rights []right) {
+func (l tableLine) rights(t *testing.T) (rights []rig.Right) {
 	for _, text := range l.Rights {
 		resource, operation, _ := strings.Cut(text, ":")
 		op, err := kmsg.ParseACLOperation(operation)
-		must(t, err)
-		r := map[byte]right{'G': onGroup("g1", op), 'X': onTransaction("x1", op), 'T': onTopic("t1", op), 'C': onCluster(op)}[resource[0]]
+		rig.Check(t, err)
+		r := map[byte]rig.Right{'G': rig.OnGroup("g1", op), 'X': rig.OnTransaction("x1", op), 'T': rig.OnTopic("t1", op), 'C': rig.OnCluster(op)}[resource[0]]
 		if strings.HasSuffix(resource, "*") {
-			r.name = "*"
+			r.Name = "*"
 		}
 		rights = append(rights, r)
 	}
@@ -79,14 +83,14 @@ func (l tableLine) rights(t *testing.T) (rights []right) {
 
 func (l tableLine) request(t *testing.T) kmsg.Request {
 	frame, err := hex.DecodeString(l.Exchange.Request)
-	must(t, err)
+	rig.Check(t, err)
 	var h wire.Header
 	body := frame[h.Parse(frame):]
 	req := kmsg.RequestForKey(h.Key)
 	if req.SetVersion(h.Version); req.IsFlexible() {
 		body = body[1:]
 	}
-	must(t, req.ReadFrom(body))
+	rig.Check(t, req.ReadFrom(body))
 	return req
 }
 
@@ -110,10 +114,10 @@ func addFields(fields map[string]string, path string, v reflect.Value) {
 }
 
 // userWith returns a new user with these rights.
-func userWith(t *testing.T, rights ...right) identity {
+func (k *cluster) userWith(t *testing.T, rights ...rig.Right) identity {
 	user := unique("user")
 	if len(rights) > 0 {
-		grant(t, user, rights...)
+		k.Grant(t, user, rights...)
 	}
 	return withOAuth.as(user)
 }
@@ -128,9 +132,9 @@ func exchange(t *testing.T, c *rawclient.Conn, req kmsg.Request) kmsg.Response {
 }
 
 // topicsWithIDs creates the topics that are missing.
-func topicsWithIDs(t *testing.T, names ...string) (topics []accesstest.Topic) {
-	createTopics(t, 3, names...)
-	c := withPlain.as("admin").connect(t, brokers[0].at)
+func (k *cluster) topicsWithIDs(t *testing.T, names ...string) (topics []accesstest.Topic) {
+	k.createTopics(t, 3, names...)
+	c := withPlain.as("admin").connect(t, k.at)
 	for _, name := range names {
 		resp := exchange(t, c, &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}})
 		topics = append(topics, accesstest.Topic{Name: name, ID: resp.(*kmsg.MetadataResponse).Topics[0].TopicID})
@@ -141,14 +145,14 @@ func topicsWithIDs(t *testing.T, names ...string) (topics []accesstest.Topic) {
 func commitOffsets(t *testing.T, c *rawclient.Conn, group string, topics []accesstest.Topic) {
 	req := accesstest.Names{Groups: []string{group}, Topics: topics}.Commit()
 	req.Version = 9
-	await(t, "committing offsets", func(context.Context) error {
+	rig.Retry(t, "a commit", func() error {
 		exchange(t, c, &kmsg.FindCoordinatorRequest{CoordinatorKey: group}) // Kafka creates its topic now
 		return kerr.ErrorForCode(exchange(t, c, req).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
 	})
 }
 
 func initProducer(t *testing.T, c *rawclient.Conn, id string) (p *kmsg.InitProducerIDResponse) {
-	await(t, "getting a producer id", func(context.Context) error {
+	rig.Retry(t, "a producer id", func() error {
 		exchange(t, c, &kmsg.FindCoordinatorRequest{Version: 1, CoordinatorType: 1, CoordinatorKey: id})
 		p = exchange(t, c, &kmsg.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMillis: 900_000}).(*kmsg.InitProducerIDResponse)
 		return kerr.ErrorForCode(p.ErrorCode)

@@ -3,7 +3,6 @@
 package securitytest
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -16,16 +15,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // expectOutput runs a command until it has a result and an output, which it returns as one line. A command may time out
 // on a busy machine, or find the broker's coordinator still loading.
-func expectOutput(t *testing.T, succeeds bool, want string, settings []string, args ...string) (line string) {
+func expectOutput(t *testing.T, succeeds bool, want string, settings rig.Settings, args ...string) (line string) {
 	t.Helper()
-	await(t, "the output "+want, func(context.Context) error {
-		out, err := command(t, settings, args...).CombinedOutput()
-		if line = strings.Join(strings.Fields(string(out)), " "); (err == nil) != succeeds || !strings.Contains(line, want) {
-			return errors.Join(err, errors.New(string(out)))
+	rig.Retry(t, "the output "+want, func() error {
+		out, err := rig.Run(t, (&rig.Node{Settings: settings}).WithSettings(args...)...)
+		if line = strings.Join(strings.Fields(out), " "); (err == nil) != succeeds || !strings.Contains(line, want) {
+			return errors.Join(err, errors.New(out))
 		}
 		return nil
 	})
@@ -34,20 +34,21 @@ func expectOutput(t *testing.T, succeeds bool, want string, settings []string, a
 
 func TestCheckPrintsGrants(t *testing.T) {
 	t.Parallel()
+	k := sharedCluster()
 	user := unique("checked")
-	settings := accountSettings(t, withOAuth.as(user))
+	settings := k.accountSettings(withOAuth.as(user))
 	out := expectOutput(t, false, "--operation DescribeConfigs", settings, "check")
-	var rights []right
+	var rights []rig.Right
 	for _, m := range regexp.MustCompile(`--add --allow-principal 'User:`+user+`' --operation (\w+) (--cluster|--topic '\*')`).FindAllStringSubmatch(out, -1) {
 		operation, err := kmsg.ParseACLOperation(m[1])
-		must(t, err)
-		r := onTopic("*", operation)
+		rig.Check(t, err)
+		r := rig.OnTopic("*", operation)
 		if m[2] == "--cluster" {
-			r = onCluster(operation)
+			r = rig.OnCluster(operation)
 		}
 		rights = append(rights, r)
 	}
-	grant(t, user, rights...)
+	k.Grant(t, user, rights...)
 	if out := expectOutput(t, true, "may read all topics", settings, "check"); strings.Contains(out, "kafka-acls") {
 		t.Error(out)
 	}
@@ -55,31 +56,32 @@ func TestCheckPrintsGrants(t *testing.T) {
 
 func TestCheckListeners(t *testing.T) {
 	t.Parallel()
-	settings := append(gatewaySettings(t), "upstream.sasl.mechanism=PLAIN")
-	start(t, settings...).awaitReady(t)
+	k := sharedCluster()
+	settings := merge(k.gatewaySettings(), plainAccount)
+	start(t, settings)
 	expectOutput(t, true, "accepts the certificates that kcoord issues", settings, "check")
-	settings = append(settings, "upstream.issuer.ssl.keystore.location="+ssltest.NewCA(t, "stranger").Keystore)
+	settings["upstream.issuer.ssl.keystore.location"] = ssltest.NewCA(t, "stranger").Keystore
 	expectOutput(t, false, "Add the issuer (CN=stranger) to the trust store", settings, "check")
-	plain := []string{"upstream=" + brokers[0].at["PLAINTEXT"], "listen=127.0.0.1:0", "gateway.listen=1=127.0.0.1:0"}
+	plain := rig.Settings{"upstream": k.at["PLAINTEXT"], "listen": "127.0.0.1:0", "gateway.listen": k.gatewayPorts()}
 	expectOutput(t, true, "Set authorization.enable=true", plain, "check")
 }
 
 func TestCopyOffsets(t *testing.T) {
 	t.Parallel()
-	ctx, name, direct := testContext(t), unique("copied"), brokers[0].at["SECURE"]
-	createTopics(t, 1, name)
-	n := start(t, accountSettings(t, withCertificate.as("kcoord"))...)
-	n.awaitReady(t)
+	k := sharedCluster()
+	ctx, name, direct := testContext(t), unique("copied"), k.at["SECURE"]
+	k.createTopics(t, 1, name)
+	n := start(t, k.accountSettings(withCertificate.as("kcoord")))
 	as := func(user string, args ...string) []string {
 		path := filepath.Join(t.TempDir(), "client.properties")
-		must(t, os.WriteFile(path, fmt.Appendf(nil, "security.protocol=SASL_SSL\nssl.truststore.location=%s\nsasl.mechanism=SCRAM-SHA-512\n"+
-			"sasl.jaas.config=ScramLoginModule required \\\n username=%q password=%[2]q;\n", file("ca.crt"), user), 0o600))
-		return append(args, "--command-config", path, "--admin", n.Admin, "--group", name, "--yes")
+		rig.Check(t, os.WriteFile(path, fmt.Appendf(nil, "security.protocol=SASL_SSL\nssl.truststore.location=%s\nsasl.mechanism=SCRAM-SHA-512\n"+
+			"sasl.jaas.config=ScramLoginModule required \\\n username=%q password=%[2]q;\n", rig.SecuredFile("ca.crt"), user), 0o600))
+		return append(args, "--command-config", path, "--admin", n.Settings["admin"], "--group", name, "--yes")
 	}
-	must(t, admin.CommitAllOffsets(ctx, name, kadm.Offsets{name: {0: {At: 1, LeaderEpoch: -1}}}))
-	expectOutput(t, false, "uses TLS", nil, "offsets", "import", "--from", direct, "--admin", n.Admin)
+	rig.Check(t, k.admin.CommitAllOffsets(ctx, name, kadm.Offsets{name: {0: {At: 1, LeaderEpoch: -1}}}))
+	expectOutput(t, false, "uses TLS", nil, "offsets", "import", "--from", direct, "--admin", n.Settings["admin"])
 	expectOutput(t, false, "would hide some offsets", nil, as("none", "offsets", "import", "--from", direct)...)
 	expectOutput(t, true, "Copied 1 offset", nil, as("alice", "offsets", "import", "--from", direct)...)
-	must(t, kadm.NewClient(withCertificate.client(t, n.at)).CommitAllOffsets(ctx, name, kadm.Offsets{name: {0: {At: 2, LeaderEpoch: -1}}}))
+	rig.Check(t, kadm.NewClient(withCertificate.client(t, n.at)).CommitAllOffsets(ctx, name, kadm.Offsets{name: {0: {At: 2, LeaderEpoch: -1}}}))
 	expectOutput(t, true, "Copied 1 offset", nil, as("alice", "offsets", "export", "--to", direct)...)
 }

@@ -1,20 +1,13 @@
-// Package securitytest tests kcoord in front of real brokers with SASL, TLS and an authorizer. The tests need the build
-// tag kafka. scripts/security-test.sh starts the brokers and runs the tests.
+// Package securitytest tests kcoord in front of Apache Kafka with SASL, TLS and an authorizer. It needs Java 17, Maven
+// and Python.
 //
-// $KAFKA_HOME is the folder of the running brokers. The tests read the addresses from its files broker*.properties.
-// Each broker has these listeners:
+//	go test -tags kafka ./test/securitytest
+//	go test -tags kafka,full -timeout 30m ./test/securitytest
 //
-//	PLAINTEXT   no authentication, and all rights; only the tests' setup uses it
-//	CLIENT      SASL_PLAINTEXT with PLAIN, SCRAM and OAUTHBEARER
-//	SECURE      the same with SASL_SSL
-//	REAUTH      SASL_PLAINTEXT with PLAIN; a session lasts five seconds
-//	TLS         mutual TLS
-//	SIDECAR     like CLIENT, but it advertises the address of a sidecar
-//	SIDECARTLS  like TLS, but it advertises the address of a sidecar
+// The first command uses one broker with ACLs. It tests four client libraries, rights, sessions and clients that never
+// log in. The tag full adds an authorizer without ACLs, a restart of the broker, and three brokers with a gateway, a
+// quorum of gateways and a quorum of sidecars.
 //
-// The users are admin (a super user), alice (all topics, groups and transactional ids), kcoord (kcoord's account), none
-// (no rights), tried and limited. The password is the user's name. OAUTHBEARER accepts every name.
-//
-// The folder also has a key and a certificate for each user and for servers: NAME.key, NAME.crt, and both in NAME.pem.
-// The authority "ca" has signed them. The brokers also trust "issuer", with which kcoord signs certificates.
+// rig.Secured describes the brokers' listeners and users. kcoord's listeners have the same names as the brokers'.
+// test/oldclients tests clients of Kafka 0.10 and 0.11 with SASL.
 package securitytest

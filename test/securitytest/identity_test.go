@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // protocols has the security protocol of each listener. kcoord's listeners have the same names as the brokers'.
@@ -79,11 +80,11 @@ func (i identity) tls() *tls.Config {
 		return nil
 	}
 	config := &tls.Config{ServerName: "127.0.0.1", RootCAs: x509.NewCertPool()}
-	authority, _ := os.ReadFile(file("ca.crt")) // without it the handshake fails
+	authority, _ := os.ReadFile(rig.SecuredFile("ca.crt")) // without it the handshake fails
 	config.RootCAs.AppendCertsFromPEM(authority)
 	if i.mechanism == "" {
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			pair, err := tls.LoadX509KeyPair(file(i.user+".crt"), file(i.user+".key"))
+			pair, err := tls.LoadX509KeyPair(rig.SecuredFile(i.user+".crt"), rig.SecuredFile(i.user+".pem"))
 			return &pair, err
 		}
 	}
@@ -102,11 +103,10 @@ func (i identity) open(at addresses) (*rawclient.Conn, error) {
 // connect returns an authenticated connection to a broker or to kcoord.
 func (i identity) connect(t *testing.T, at addresses) *rawclient.Conn {
 	t.Helper()
-	createUsers(t)
 	c, err := i.open(at)
-	must(t, err)
+	rig.Check(t, err)
 	t.Cleanup(func() { c.Close() })
-	must(t, i.authenticate(c))
+	rig.Check(t, i.authenticate(c))
 	return c
 }
 
@@ -155,9 +155,8 @@ func (i identity) options(seeds ...string) []kgo.Opt {
 // client returns a franz-go client of a broker or of kcoord.
 func (i identity) client(t *testing.T, at addresses, more ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	createUsers(t)
 	cl, err := kgo.NewClient(append(i.options(at[i.listener]), more...)...)
-	must(t, err)
+	rig.Check(t, err)
 	t.Cleanup(cl.Close)
 	return cl
 }

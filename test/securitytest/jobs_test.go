@@ -10,10 +10,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 const (
@@ -45,60 +48,68 @@ type library struct {
 
 // workload runs jobs with and without rights, for each combination of library and identity.
 type workload struct {
+	*cluster
 	libraries  []library
 	identities []identity
-	meanwhile  func() // if set, it runs between the jobs' first and last record
+	pause      time.Duration // between the jobs' first and last record
 
 	input, output string
 	jobs          []job
 }
 
-func (w *workload) run(t *testing.T, n *node) {
+// run returns an error if a job has a wrong result or a wrong offset. Other faults fail the test.
+func (w *workload) run(t *testing.T, n *node) error {
 	w.input, w.output = unique("input"), unique("output")
-	createTopics(t, 1, w.input)
-	createTopics(t, outputPartitions, w.output)
+	w.createTopics(t, 1, w.input)
+	w.createTopics(t, outputPartitions, w.output)
 	w.produce(t, "first")
 
 	var running sync.WaitGroup
 	defer running.Wait()
-	ctx, cancel := context.WithCancel(testContext(t))
-	defer cancel()
+	ctx, fail := context.WithCancelCause(testContext(t))
+	defer fail(nil)
 	for _, l := range w.libraries {
 		jobs := w.plan(t, l, n.at)
 		w.jobs = append(w.jobs, jobs...)
 		running.Go(func() {
 			err := l.run(ctx, jobs, func(j job, result string) {
-				if !strings.Contains(result, j.want) && !errors.Is(ctx.Err(), context.Canceled) {
-					t.Errorf("%s: got %q, want %q", j.name, result, j.want)
+				if !strings.Contains(result, j.want) {
+					fail(fmt.Errorf("%s: got %q, want %q", j.name, result, j.want))
 				}
 			})
 			if err != nil {
-				t.Errorf("%s: %v", l.name, err)
+				fail(fmt.Errorf("%s: %w", l.name, err))
 			}
 		})
 	}
-	w.awaitOffsets(t, n, 1)
-	if w.meanwhile != nil {
-		w.meanwhile()
+	if err := w.awaitFirstCommits(ctx, t, n); err != nil {
+		return err
 	}
+	time.Sleep(w.pause)
 	w.produce(t, lastValue)
 	running.Wait()
-	w.awaitOffsets(t, n, 2)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err := w.checkOffsets(t, n); err != nil {
+		return err
+	}
 	w.checkResults(t, n)
+	return nil
 }
 
 func (w *workload) produce(t *testing.T, value string) {
-	must(t, superUser.ProduceSync(testContext(t), &kgo.Record{Topic: w.input, Value: []byte(value)}).FirstErr())
+	rig.Check(t, w.superUser.ProduceSync(testContext(t), &kgo.Record{Topic: w.input, Value: []byte(value)}).FirstErr())
 }
 
 // plan returns the jobs of a library. The user "none" may read the input, so that only the coordinator refuses its jobs.
 func (w *workload) plan(t *testing.T, l library, at addresses) (jobs []job) {
-	rights := []right{onTopic(w.input, kmsg.ACLOperationRead)}
+	rights := []rig.Right{rig.OnTopic(w.input, kmsg.ACLOperationRead)}
 	add := func(i identity, output, want string) {
 		name := unique(fmt.Sprint(l.name, "-", i, "-", i.user))
 		jobs = append(jobs, job{i, name, at[i.listener], w.input, output, want})
 		if i.user == "none" && i.mechanism != "PLAIN" { // these jobs get past FindCoordinator
-			rights = append(rights, onGroup(name, kmsg.ACLOperationDescribe), onTransaction(name, kmsg.ACLOperationDescribe))
+			rights = append(rights, rig.OnGroup(name, kmsg.ACLOperationDescribe), rig.OnTransaction(name, kmsg.ACLOperationDescribe))
 		}
 	}
 	for _, i := range w.identities {
@@ -112,35 +123,61 @@ func (w *workload) plan(t *testing.T, l library, at addresses) (jobs []job) {
 	impostor := w.identities[0]
 	impostor.password = "wrong"
 	add(impostor, "", l.wrongPassword)
-	if brokers[0].hasACLs {
-		grant(t, "none", rights...)
+	if w.hasACLs {
+		w.Grant(t, "none", rights...)
 	}
 	return jobs
 }
 
-func (w *workload) awaitOffsets(t *testing.T, n *node, want int64) {
-	t.Helper()
-	adm := kadm.NewClient(w.identities[0].client(t, n.at))
+// awaitFirstCommits waits until the jobs with rights have processed the first record, or until ctx ends.
+func (w *workload) awaitFirstCommits(ctx context.Context, t *testing.T, n *node) error {
+	reader := kadm.NewClient(w.identities[0].client(t, n.at))
+	for {
+		err := w.compareOffsets(ctx, reader, 1)
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return errors.Join(context.Cause(ctx), err)
+		}
+	}
+}
+
+// checkOffsets returns an error unless the jobs with rights have committed both records. It retries failed requests.
+func (w *workload) checkOffsets(t *testing.T, n *node) (err error) {
+	reader := kadm.NewClient(w.identities[0].client(t, n.at))
+	await(t, "the jobs' offsets", func(ctx context.Context) error {
+		if err = w.compareOffsets(kadm.RequireStable(ctx), reader, 2); errors.Is(err, errWrongOffset) {
+			return nil
+		}
+		return err
+	})
+	return err
+}
+
+var errWrongOffset = errors.New("wrong offset")
+
+func (w *workload) compareOffsets(ctx context.Context, reader *kadm.Client, want int64) error {
 	for _, j := range w.jobs {
 		if j.want != succeeded {
 			continue
 		}
-		await(t, "the commit of "+j.name, func(ctx context.Context) error {
-			if t.Failed() {
-				t.FailNow()
-			}
-			offsets, err := adm.FetchOffsets(ctx, j.name)
-			if got := offsets[w.input][0].At; err == nil && got != want {
-				return fmt.Errorf("the offset is %d, want %d", got, want)
-			}
-			return err
-		})
+		offsets, err := reader.FetchOffsets(ctx, j.name)
+		if err = errors.Join(err, offsets.Error()); err != nil {
+			return fmt.Errorf("%s: %w", j.name, err)
+		}
+		if got := offsets[w.input][0].At; got != want {
+			return fmt.Errorf("%s: %w: got %d, want %d", j.name, errWrongOffset, got, want)
+		}
 	}
+	return nil
 }
 
 // checkResults checks the output, and that only kcoord knows the jobs, and only those with rights.
 func (w *workload) checkResults(t *testing.T, n *node) {
-	groups, transactions, atBrokers := n.ask(t, "groups", "list"), n.ask(t, "txns", "list"), coordinatedByBrokers(t)
+	groups, transactions, atBrokers := n.ask(t, "groups", "list"), n.ask(t, "txns", "list"), w.coordinatedByBrokers(t)
 	records := map[string]int{}
 	for _, j := range w.jobs {
 		isAllowed := j.want == succeeded
@@ -155,17 +192,17 @@ func (w *workload) checkResults(t *testing.T, n *node) {
 			records[j.name] = 2 * outputPartitions
 		}
 	}
-	awaitCommitted(t, w.output, records)
+	w.awaitCommitted(t, w.output, records)
 }
 
 // coordinatedByBrokers returns the groups and transactional ids of the brokers' own coordinators.
-func coordinatedByBrokers(t *testing.T) (names string) {
+func (k *cluster) coordinatedByBrokers(t *testing.T) (names string) {
 	await(t, "the brokers' groups and transactions", func(ctx context.Context) error {
-		groups, err := admin.ListGroups(ctx)
+		groups, err := k.admin.ListGroups(ctx)
 		if err != nil {
 			return err
 		}
-		transactions, err := admin.ListTransactions(ctx, nil, nil)
+		transactions, err := k.admin.ListTransactions(ctx, nil, nil)
 		names = fmt.Sprint(groups.Groups(), transactions.TransactionalIDs())
 		return err
 	})
@@ -173,9 +210,9 @@ func coordinatedByBrokers(t *testing.T) (names string) {
 }
 
 // awaitCommitted reads committed records from the brokers, until it has seen each value as often as wanted.
-func awaitCommitted(t *testing.T, topic string, want map[string]int) {
+func (k *cluster) awaitCommitted(t *testing.T, topic string, want map[string]int) {
 	t.Helper()
-	reader := withPlain.client(t, brokers[0].at, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	reader := withPlain.client(t, k.at, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	ctx, got := testContext(t), map[string]int{}
 	for !maps.Equal(got, want) {
 		if ctx.Err() != nil {

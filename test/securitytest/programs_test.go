@@ -8,31 +8,34 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
+	"testing"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
-var (
-	java = library{
-		"java", inProgram(javaSettings, sharedFile("kafka/kafka.sh"), "run", "testdata/Jobs.java"),
+func java(t *testing.T) library {
+	jars := rig.Jars(t, rig.KafkaVersion)
+	return library{
+		"java", inProgram(javaSettings, func(ctx context.Context) *exec.Cmd { return rig.Java(ctx, jars, "testdata/Jobs.java") }),
 		"GroupAuthorizationException", "TransactionalIdAuthorizationException", "SaslAuthenticationException",
 	}
-	librdkafka = library{
-		"librdkafka", inProgram(librdkafkaSettings, cmp.Or(os.Getenv("PYTHON"), "python3"), "testdata/jobs.py"),
+}
+
+func librdkafka(t *testing.T) library {
+	python, err := rig.Python(rig.ConfluentKafka)
+	rig.Check(t, err)
+	return library{
+		"librdkafka", inProgram(librdkafkaSettings, func(ctx context.Context) *exec.Cmd { return exec.CommandContext(ctx, python, "testdata/jobs.py") }),
 		"GROUP_AUTHORIZATION_FAILED", "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", "_AUTHENTICATION",
 	}
-)
-
-func sharedFile(name string) string {
-	return filepath.Join(cmp.Or(os.Getenv("SHARED"), "../../../shared"), name)
 }
 
 // inProgram runs jobs in another process. The process reads a line for each job, with name, input, output and the
 // client's settings, separated by tabs. It prints a line with name and result for each job.
-func inProgram(settings func(identity) []string, path string, args ...string) runner {
+func inProgram(settings func(identity) []string, command func(context.Context) *exec.Cmd) runner {
 	return func(ctx context.Context, jobs []job, report func(job, string)) error {
 		var input, log strings.Builder
 		pending := map[string]job{}
@@ -44,7 +47,7 @@ func inProgram(settings func(identity) []string, path string, args ...string) ru
 			fmt.Fprintln(&input, strings.Join(append(fields, settings(j.identity)...), "\t"))
 			pending[j.name] = j
 		}
-		cmd := exec.CommandContext(ctx, path, args...)
+		cmd := command(ctx)
 		cmd.Stdin, cmd.Stderr = strings.NewReader(input.String()), &log
 		out, err := cmd.StdoutPipe()
 		if err = cmp.Or(err, cmd.Start()); err != nil {
@@ -65,11 +68,11 @@ func inProgram(settings func(identity) []string, path string, args ...string) ru
 }
 
 func javaSettings(i identity) []string {
-	settings := []string{"ssl.truststore.type=PEM", "ssl.truststore.location=" + file("ca.crt"), "metric.reporters="}
+	settings := []string{"ssl.truststore.type=PEM", "ssl.truststore.location=" + rig.SecuredFile("ca.crt"), "metric.reporters="}
 	module, options := "scram.Scram", fmt.Sprintf("username=%q password=%q", i.user, i.password)
 	switch i.mechanism {
 	case "":
-		return append(settings, "ssl.keystore.type=PEM", "ssl.keystore.location="+file(i.user+".pem"))
+		return append(settings, "ssl.keystore.type=PEM", "ssl.keystore.location="+rig.SecuredFile(i.user+".pem"))
 	case "PLAIN":
 		module = "plain.Plain"
 	case "OAUTHBEARER":
@@ -80,10 +83,10 @@ func javaSettings(i identity) []string {
 }
 
 func librdkafkaSettings(i identity) []string {
-	settings := []string{"ssl.ca.location=" + file("ca.crt")}
+	settings := []string{"ssl.ca.location=" + rig.SecuredFile("ca.crt")}
 	switch i.mechanism {
 	case "":
-		return append(settings, "ssl.key.location="+file(i.user+".key"), "ssl.certificate.location="+file(i.user+".crt"))
+		return append(settings, "ssl.key.location="+rig.SecuredFile(i.user+".pem"), "ssl.certificate.location="+rig.SecuredFile(i.user+".crt"))
 	case "OAUTHBEARER":
 		settings = append(settings, "enable.sasl.oauthbearer.unsecure.jwt=true", "sasl.oauthbearer.config=principal="+i.user)
 	default:

@@ -3,10 +3,8 @@
 package securitytest
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
@@ -17,30 +15,29 @@ import (
 
 	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // startMember formats and starts a node of a quorum. The first node is the only voter.
-func startMember(t *testing.T, id int, port string, more ...string) *node {
-	settings := slices.Concat(gatewaySettings(t), more, []string{
-		"data=" + filepath.Join(t.TempDir(), "data"), fmt.Sprint("quorum.node.id=", id), "quorum.listen=" + port,
-		"upstream.sasl.mechanism=PLAIN",   // all listeners offer it
-		"quorum.request.timeout.ms=60000", // for a busy machine
+func (k *cluster) startMember(t *testing.T, id int, port string, more rig.Settings) *node {
+	n := newNode(t, k.gatewaySettings(), plainAccount, more, rig.Settings{
+		"quorum.node.id": fmt.Sprint(id), "quorum.listen": port,
+		"quorum.request.timeout.ms": "60000", "quorum.fetch.timeout.ms": "30000", // for a busy machine
 	})
-	role := "--no-initial-controllers"
-	if id == 1 {
-		role = "--standalone"
+	if n.ID = id; id == 1 {
+		n.Format("--standalone")
+	} else {
+		n.Format("--no-initial-controllers")
 	}
-	if out, err := command(t, settings, "storage", "format", "--cluster-id", "V6Ljz6KlunjIW3DGRUVbiA", role).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	return start(t, settings...)
+	n.Start()
+	return n
 }
 
 // allowedQuorumAPIs sends requests that change nothing, and returns those that are authorized.
 func allowedQuorumAPIs(t *testing.T, c *rawclient.Conn) (allowed []kmsg.Key) {
 	for _, key := range quorumAPIs {
 		resp, err := rawclient.Do(c, key.Request(), key.Response())
-		must(t, err)
+		rig.Check(t, err)
 		if reflect.ValueOf(resp).Elem().FieldByName("ErrorCode").Int() != int64(kerr.ClusterAuthorizationFailed.Code) {
 			allowed = append(allowed, key)
 		}
@@ -52,13 +49,16 @@ var quorumAPIs = []kmsg.Key{kmsg.DescribeQuorum, kmsg.DescribeCluster, kmsg.AddR
 
 func TestRightsOnTheQuorumPort(t *testing.T) {
 	t.Parallel()
+	k := sharedCluster()
 	port := freeport.Address()
-	startMember(t, 1, port, "quorum.ssl.keystore.location="+file("server.pem"), "quorum.ssl.truststore.location="+file("ca.crt"),
-		"quorum.ssl.client.auth=requested").awaitReady(t)
+	k.startMember(t, 1, port, rig.Settings{
+		"quorum.ssl.keystore.location": rig.SecuredFile("server.pem"), "quorum.ssl.truststore.location": rig.SecuredFile("ca.crt"),
+		"quorum.ssl.client.auth": "requested",
+	}).AwaitReady()
 	at := addresses{"SECURE": port, "TLS": port}
 	holder := func(op kmsg.ACLOperation) identity {
 		i := withOAuth.on("SECURE").as(unique(op.String()))
-		grant(t, i.user, onCluster(op))
+		k.Grant(t, i.user, rig.OnCluster(op))
 		return i
 	}
 	for i, want := range map[identity][]kmsg.Key{
@@ -78,7 +78,7 @@ func TestRightsOnTheQuorumPort(t *testing.T) {
 	for _, owner := range []string{"server", "admin"} {
 		c := withCertificate.as(owner).connect(t, at)
 		allowedQuorumAPIs(t, c)
-		must(t, withPlain.as("none").authenticate(c))
+		rig.Check(t, withPlain.as("none").authenticate(c))
 		if got := allowedQuorumAPIs(t, c); got != nil {
 			t.Errorf("after a login, the certificate of %s still allows %v", owner, got)
 		}
@@ -91,20 +91,20 @@ func TestRightsOnTheQuorumPort(t *testing.T) {
 
 func TestVoterChangesOnLoopback(t *testing.T) {
 	t.Parallel()
+	k := sharedCluster()
 	at := addresses{"CLIENT": freeport.Address()}
-	const noElections = "quorum.fetch.timeout.ms=30000"
-	leader := startMember(t, 1, at["CLIENT"], noElections)
-	leader.awaitReady(t)
-	startMember(t, 2, freeport.Address(), noElections, "quorum.bootstrap.servers="+at["CLIENT"], "quorum.auto.join.enable=true")
+	leader := k.startMember(t, 1, at["CLIENT"], nil)
+	leader.AwaitReady()
+	k.startMember(t, 2, freeport.Address(), rig.Settings{"quorum.bootstrap.servers": at["CLIENT"], "quorum.auto.join.enable": "true"})
 	if got := allowedQuorumAPIs(t, identity{listener: "CLIENT"}.connect(t, at)); got != nil {
 		t.Errorf("a client without a login may use %v", got)
 	}
 	c := withPlain.as("admin").connect(t, at)
-	await(t, "removing the voter that has joined", func(context.Context) error {
+	rig.Retry(t, "the removal of the voter that has joined", func() error {
 		described, err := rawclient.Do(c, &kmsg.DescribeQuorumRequest{Version: 2, Topics: []kmsg.DescribeQuorumRequestTopic{
 			{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
 		}}, new(kmsg.DescribeQuorumResponse))
-		must(t, errors.Join(err, kerr.ErrorForCode(described.ErrorCode)))
+		rig.Check(t, errors.Join(err, kerr.ErrorForCode(described.ErrorCode)))
 		for _, v := range described.Topics[0].Partitions[0].CurrentVoters {
 			if v.ReplicaID == 2 {
 				resp, err := rawclient.Do(c, &kmsg.RemoveRaftVoterRequest{VoterID: 2, VoterDirectoryID: v.ReplicaDirectoryID}, new(kmsg.RemoveRaftVoterResponse))
@@ -113,10 +113,6 @@ func TestVoterChangesOnLoopback(t *testing.T) {
 		}
 		return errors.New("node 2 is no voter")
 	})
-	await(t, "the audit line", func(context.Context) error {
-		if !regexp.MustCompile(`"audit".*"principal":"User:admin"`).MatchString(leader.log(t)) {
-			return errors.New("it is missing")
-		}
-		return nil
-	})
+	audit := regexp.MustCompile(`"audit".*"principal":"User:admin"`)
+	rig.Await(t, "the audit line", func() bool { return audit.MatchString(leader.Log()) })
 }

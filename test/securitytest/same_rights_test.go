@@ -3,7 +3,6 @@
 package securitytest
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -19,23 +18,25 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
 	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // TestSameRightsAsKafka sends all versions of the coordinator's requests to the broker and to kcoord, and compares the
 // responses. The requests mix names with different rights, missing names and invalid names.
 func TestSameRightsAsKafka(t *testing.T) {
 	t.Parallel()
+	k := sharedCluster()
 	prefix := unique("mixed")
 	names, rights := mixedNames(prefix)
-	topics, n := topicsWithIDs(t, names...), startGateway(t, "upstream.sasl.mechanism=PLAIN")
-	for _, at := range []addresses{brokers[0].at, n.at} {
+	topics, n := k.topicsWithIDs(t, names...), k.startGateway(t, plainAccount)
+	for _, at := range []addresses{k.at, n.at} {
 		createMixedState(t, withPlain.as("admin").connect(t, at), names, topics)
 	}
 	for i, name := range []string{prefix + "-missing", prefix + "-missing-denied", prefix + " invalid", "invalid denied", "__consumer_offsets"} {
 		topics = slices.Insert(topics, 2*i, accesstest.Topic{Name: name, ID: [16]byte{9, byte(i)}})
 	}
-	user := userWith(t, append(rights, onTopic(prefix+"-missing", kmsg.ACLOperationAll), onTopic(prefix+" invalid", kmsg.ACLOperationAll))...)
-	p := newComparison(t, user, n, prefix)
+	user := k.userWith(t, append(rights, rig.OnTopic(prefix+"-missing", kmsg.ACLOperationAll), rig.OnTopic(prefix+" invalid", kmsg.ACLOperationAll))...)
+	p := k.newComparison(t, user, n, prefix)
 	p.compare(t, accesstest.Names{Groups: names}.Fetch())
 	p.compare(t, &kmsg.InitProducerIDRequest{ProducerID: 5, ProducerEpoch: -1})
 	p.compare(t, &kmsg.FindCoordinatorRequest{CoordinatorType: 2, CoordinatorKeys: names})
@@ -43,27 +44,22 @@ func TestSameRightsAsKafka(t *testing.T) {
 		rotated := slices.Concat(names[i:], names[:i], []string{""})
 		p.compare(t, accesstest.Names{Groups: rotated, Txns: rotated, Topics: topics}.Requests()...)
 	}
-	await(t, "an audit line with the principal", func(context.Context) error {
-		if !strings.Contains(n.log(t), "User:"+user.user) {
-			return errors.New("the log has none")
-		}
-		return nil
-	})
+	rig.Await(t, "an audit line with the principal", func() bool { return strings.Contains(n.Log(), "User:"+user.user) })
 	for _, op := range []kmsg.ACLOperation{kmsg.ACLOperationDescribe, kmsg.ACLOperationAlter, kmsg.ACLOperationClusterAction} {
-		p := newComparison(t, userWith(t, onCluster(op)), n, prefix)
+		p := k.newComparison(t, k.userWith(t, rig.OnCluster(op)), n, prefix)
 		p.compare(t, accesstest.Names{Groups: names, Txns: names, Topics: topics[1:2]}.Requests()...)
 	}
 }
 
 // mixedNames returns a name for each operation, and the rights for this operation on the resources with this name.
-func mixedNames(prefix string) (names []string, rights []right) {
+func mixedNames(prefix string) (names []string, rights []rig.Right) {
 	for _, op := range []kmsg.ACLOperation{
 		kmsg.ACLOperationAll, kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationDelete, kmsg.ACLOperationDescribe,
 	} {
 		name := prefix + "-" + op.String()
-		names, rights = append(names, name), append(rights, onGroup(name, op), onTransaction(name, op), onTopic(name, op))
+		names, rights = append(names, name), append(rights, rig.OnGroup(name, op), rig.OnTransaction(name, op), rig.OnTopic(name, op))
 	}
-	return append(names, prefix+"-denied"), append(rights, onGroup(names[1], kmsg.ACLOperationDescribeConfigs))
+	return append(names, prefix+"-denied"), append(rights, rig.OnGroup(names[1], kmsg.ACLOperationDescribeConfigs))
 }
 
 // createMixedState gives each name a group and an open transaction, both with all topics.
@@ -72,9 +68,9 @@ func createMixedState(t *testing.T, c *rawclient.Conn, names []string, topics []
 		commitOffsets(t, c, name, topics)
 		p, add := initProducer(t, c, name), accesstest.Names{Txns: []string{name}, Topics: topics}.AddPartitions()
 		add.ProducerID, add.ProducerEpoch = p.ProducerID, p.ProducerEpoch
-		must(t, kerr.ErrorForCode(exchange(t, c, add).(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode))
+		rig.Check(t, kerr.ErrorForCode(exchange(t, c, add).(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode))
 	}
-	await(t, "loading all shards", func(context.Context) error {
+	rig.Retry(t, "all shards to load", func() error {
 		return errors.Join(
 			kerr.ErrorForCode(exchange(t, c, &kmsg.ListGroupsRequest{}).(*kmsg.ListGroupsResponse).ErrorCode),
 			kerr.ErrorForCode(exchange(t, c, &kmsg.ListTransactionsRequest{}).(*kmsg.ListTransactionsResponse).ErrorCode))
@@ -88,8 +84,8 @@ type comparison struct {
 	prefix        string                                   // of the test's own groups
 }
 
-func newComparison(t *testing.T, user identity, n *node, prefix string) comparison {
-	p := comparison{user.connect(t, brokers[0].at), user.connect(t, n.at), map[int16]kmsg.ApiVersionsResponseApiKey{}, prefix}
+func (k *cluster) newComparison(t *testing.T, user identity, n *node, prefix string) comparison {
+	p := comparison{user.connect(t, k.at), user.connect(t, n.at), map[int16]kmsg.ApiVersionsResponseApiKey{}, prefix}
 	for _, v := range exchange(t, p.kafka, &kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys {
 		p.versions[v.ApiKey] = v
 	}
@@ -200,8 +196,9 @@ func (b rawBroker) Ask(req kmsg.Request) (kmsg.Response, error) {
 // TestUnusualNames checks that the broker authorizes test requests before it validates their names.
 func TestUnusualNames(t *testing.T) {
 	t.Parallel()
+	k := sharedCluster()
 	for user, want := range map[string]bool{"admin": true, "none": false} {
-		b := rawBroker{withPlain.as(user).connect(t, brokers[0].at)}
+		b := rawBroker{withPlain.as(user).connect(t, k.at)}
 		for r := access.GroupRead; r <= access.TopicDescribe; r++ {
 			for _, name := range []string{"", " ", ".", "*", "a/b\x00", "\uFFFD", "__consumer_offsets", "__cluster_metadata", strings.Repeat("n", 32767)} {
 				if got, err := access.Allowed(b, r, name); got != want || err != nil {

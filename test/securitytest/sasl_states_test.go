@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 func framed(req kmsg.Request) []byte { return kmsg.NewRequestFormatter().AppendRequest(nil, req, 1) }
@@ -22,7 +24,8 @@ func rawToken(token string) []byte {
 // Each exchange ends with a Heartbeat, for which the user has no right.
 func TestSameSASLAsKafka(t *testing.T) {
 	t.Parallel()
-	n := startGateway(t)
+	k := sharedCluster()
+	n := k.startGateway(t)
 	handshake := func(version int16, mechanism string) []byte {
 		return framed(&kmsg.SASLHandshakeRequest{Version: version, Mechanism: mechanism})
 	}
@@ -53,7 +56,7 @@ func TestSameSASLAsKafka(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			frames := append(frames, framed(&kmsg.HeartbeatRequest{Group: "g"}))
-			if want, got := responsesTo(t, brokers[0].at, frames), responsesTo(t, n.at, frames); got != want {
+			if want, got := responsesTo(t, k.at, frames), responsesTo(t, n.at, frames); got != want {
 				t.Errorf("\nkcoord: %s\nKafka:  %s", got, want)
 			}
 		})
@@ -63,9 +66,9 @@ func TestSameSASLAsKafka(t *testing.T) {
 // responsesTo sends one frame after the other on a new connection, until the connection is closed.
 func responsesTo(t *testing.T, at addresses, frames [][]byte) (responses string) {
 	c, err := dialRetriably(t.Context(), at["CLIENT"], nil)
-	must(t, err)
+	rig.Check(t, err)
 	defer c.Close()
-	must(t, c.SetDeadline(time.Now().Add(waitLimit)))
+	rig.Check(t, c.SetDeadline(time.Now().Add(waitLimit)))
 	for _, frame := range frames {
 		_, _ = c.Write(frame) // the read fails too
 		var size uint32
@@ -73,10 +76,10 @@ func responsesTo(t *testing.T, at addresses, frames [][]byte) (responses string)
 		if isClosed(err) {
 			return responses + "closed"
 		}
-		must(t, err)
+		rig.Check(t, err)
 		response := make([]byte, size)
 		_, err = io.ReadFull(c, response)
-		must(t, err)
+		rig.Check(t, err)
 		responses += fmt.Sprintf("%q ", response)
 	}
 	return responses

@@ -4,7 +4,6 @@ package securitytest
 
 import (
 	"bytes"
-	"context"
 	"crypto/tls"
 	"encoding/binary"
 	"errors"
@@ -23,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // commitTopic is the topic of commitOffset. A test must create it first.
@@ -40,7 +40,7 @@ func commitOffset(c *rawclient.Conn, group string) error {
 // awaitCommit repeats a commit until it has the wanted result.
 func awaitCommit(t *testing.T, c *rawclient.Conn, group string, want error) {
 	t.Helper()
-	await(t, "a commit", func(context.Context) error {
+	rig.Retry(t, "a commit", func() error {
 		err := commitOffset(c, group)
 		if isClosed(err) {
 			t.Fatalf("the connection is closed: %v", err)
@@ -64,27 +64,16 @@ func checkClosed(t *testing.T, c *rawclient.Conn, when string) {
 	}
 }
 
-// awaitExpiry sends requests until kcoord closes the connection. The broker sees none after the first one.
-func awaitExpiry(t *testing.T, c *rawclient.Conn) {
-	t.Helper()
-	await(t, "the end of the session", func(context.Context) error {
-		if _, err := rawclient.Do(c, &kmsg.HeartbeatRequest{Group: "expiring"}, new(kmsg.HeartbeatResponse)); !isClosed(err) {
-			return errors.New("the connection is still open")
-		}
-		return nil
-	})
-}
-
 // startWithBystander starts a gateway. The returned function checks that an early connection still works, and that
 // checkClosed has committed nothing.
-func startWithBystander(t *testing.T, settings ...string) (n *node, check func()) {
-	createTopics(t, 1, commitTopic)
-	n = startGateway(t, settings...)
+func (k *cluster) startWithBystander(t *testing.T, settings ...rig.Settings) (n *node, check func()) {
+	k.createTopics(t, 1, commitTopic)
+	n = k.startGateway(t, settings...)
 	bystander := withPlain.on("SECURE").connect(t, n.at)
 	awaitCommit(t, bystander, "bystander", nil)
 	return n, func() {
 		t.Helper()
-		must(t, commitOffset(bystander, "bystander"))
+		rig.Check(t, commitOffset(bystander, "bystander"))
 		if strings.Contains(n.ask(t, "groups", "list"), "intruder") {
 			t.Error("a refused connection has committed an offset")
 		}
@@ -93,16 +82,17 @@ func startWithBystander(t *testing.T, settings ...string) (n *node, check func()
 
 func TestFailedLogins(t *testing.T) {
 	t.Parallel()
-	n, check := startWithBystander(t)
+	k := sharedCluster()
+	n, check := k.startWithBystander(t)
 	const secret = "a-wrong-password"
 	for _, i := range []identity{
 		{"CLIENT", "PLAIN", "alice", secret}, {"SECURE", "SCRAM-SHA-512", "alice", secret},
 		{"CLIENT", "SCRAM-SHA-512", "unknown", secret}, {"CLIENT", "GSSAPI", "alice", secret},
 	} {
 		c, err := i.open(n.at)
-		must(t, err)
+		rig.Check(t, err)
 		defer c.Close()
-		if got, want := i.authenticate(c), i.try(brokers[0].at); got == nil || got.Error() != fmt.Sprint(want) {
+		if got, want := i.authenticate(c), i.try(k.at); got == nil || got.Error() != fmt.Sprint(want) {
 			t.Errorf("%s: got %v, but from Kafka %v", i, got, want)
 		}
 		checkClosed(t, c, "after a failed login")
@@ -114,45 +104,28 @@ func TestFailedLogins(t *testing.T) {
 		"with a certificate, but no SASL":  withCertificate.on("SECURE"),
 	} {
 		c, err := i.open(n.at)
-		must(t, err)
+		rig.Check(t, err)
 		defer c.Close()
 		checkClosed(t, c, when)
 	}
-	if check(); strings.Contains(n.log(t), secret) {
+	if check(); strings.Contains(n.Log(), secret) {
 		t.Error("the log shows a password")
 	}
 }
 
-func TestExpiredSession(t *testing.T) {
-	t.Parallel()
-	n, check := startWithBystander(t, "authorization.cache.allow.ms=600000")
-	alice := withPlain.on("REAUTH")
-	renewed, changed, direct := alice.connect(t, n.at), alice.connect(t, n.at), alice.connect(t, brokers[0].at)
-	awaitExpiry(t, alice.connect(t, n.at))
-
-	must(t, alice.authenticate(renewed))
-	must(t, commitOffset(renewed, "renewed"))
-
-	other := alice.as("admin")
-	if got, want := other.authenticate(changed), other.authenticate(direct); got == nil || got.Error() != fmt.Sprint(want) {
-		t.Errorf("a changed principal got %v, but from Kafka %v", got, want)
-	}
-	checkClosed(t, changed, "after a change of the principal")
-	check()
-}
-
 func TestRevokedRights(t *testing.T) {
 	t.Parallel()
-	n, check := startWithBystander(t, "authorization.cache.allow.ms=300", "authorization.cache.deny.ms=100")
+	k := sharedCluster()
+	n, check := k.startWithBystander(t, rig.Settings{"authorization.cache.allow.ms": "300", "authorization.cache.deny.ms": "100"})
 	user := withOAuth.as(unique("revoked"))
 	c := user.connect(t, n.at)
 	awaitCommit(t, c, "bystander", kerr.GroupAuthorizationFailed)
-	grant(t, user.user, onGroup("bystander", kmsg.ACLOperationRead))
+	k.Grant(t, user.user, rig.OnGroup("bystander", kmsg.ACLOperationRead))
 	awaitCommit(t, c, "bystander", kerr.TopicAuthorizationFailed)
-	grant(t, user.user, onTopic(commitTopic, kmsg.ACLOperationRead))
+	k.Grant(t, user.user, rig.OnTopic(commitTopic, kmsg.ACLOperationRead))
 	awaitCommit(t, c, "bystander", nil)
 
-	revoke(t, user.user)
+	k.Revoke(t, user.user)
 	if err := commitOffset(user.connect(t, n.at), "bystander"); !errors.Is(err, kerr.GroupAuthorizationFailed) {
 		t.Errorf("a new connection got %v", err)
 	}
@@ -162,15 +135,16 @@ func TestRevokedRights(t *testing.T) {
 
 func TestCertificateReload(t *testing.T) {
 	t.Parallel()
+	k := sharedCluster()
 	store := filepath.Join(t.TempDir(), "store.pem")
-	must(t, os.Symlink(file("server.pem"), store))
-	n, check := startWithBystander(t, "ssl.keystore.location="+store)
-	must(t, errors.Join(os.Symlink(file("admin.pem"), store+".new"), os.Rename(store+".new", store), n.Signal(syscall.SIGHUP)))
+	rig.Check(t, os.Symlink(rig.SecuredFile("server.pem"), store))
+	n, check := k.startWithBystander(t, rig.Settings{"ssl.keystore.location": store})
+	rig.Check(t, errors.Join(os.Symlink(rig.SecuredFile("admin.pem"), store+".new"), os.Rename(store+".new", store), n.Signal(syscall.SIGHUP)))
 	for _, i := range []identity{withCertificate, withPlain.on("SECURE")} {
-		await(t, "the new certificate", func(context.Context) error {
+		rig.Retry(t, "the new certificate", func() error {
 			c := i.connect(t, n.at)
 			defer c.Close()
-			must(t, commitOffset(c, "reloaded"))
+			rig.Check(t, commitOffset(c, "reloaded"))
 			if subject := c.Conn.(*tls.Conn).ConnectionState().PeerCertificates[0].Subject; subject.CommonName != "admin" {
 				return fmt.Errorf("%s shows %s", i.listener, subject)
 			}
@@ -183,7 +157,8 @@ func TestCertificateReload(t *testing.T) {
 // TestStrangers sends garbage and huge requests before authentication.
 func TestStrangers(t *testing.T) {
 	t.Parallel()
-	n, check := startWithBystander(t)
+	k := sharedCluster()
+	n, check := k.startWithBystander(t)
 	const size, allocated = 100_000_000, "go_memstats_alloc_bytes_total"
 	beginnings := [][]byte{[]byte("GET / HTTP/1.1\r\n\r\n"), bytes.Repeat([]byte{0xff}, 64), {0, 0, 0, 3, 1, 2, 3}, {0x16, 3, 1, 0xff, 0xff}}
 	handshake := rawclient.Formatter.AppendRequest(nil, &kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"}, 1)
@@ -202,7 +177,7 @@ func TestStrangers(t *testing.T) {
 	}{{"CLIENT", nil}, {"TLS", nil}, {"SECURE", withPlain.on("SECURE").tls()}} {
 		for _, beginning := range beginnings {
 			nc, err := dialRetriably(t.Context(), n.at[target.listener], target.tls)
-			must(t, err)
+			rig.Check(t, err)
 			strangers.Go(func() {
 				defer nc.Close()
 				nc.SetDeadline(time.Now().Add(waitLimit))
