@@ -107,6 +107,7 @@ func TestPlanText(t *testing.T) {
 }
 
 // TestPlanEscapesNames checks names that contain line breaks and terminal sequences, and very long names.
+// Clients choose these names, so they must neither control the terminal nor make the response too large.
 func TestPlanEscapesNames(t *testing.T) {
 	var store []stored
 	v := groupmeta.NewOffsetCommitValue()

@@ -9,6 +9,8 @@ import (
 	"github.com/kcoord/kcoord/storage/memlog"
 )
 
+// TestJumps tells jumps of the wall clock from gradual adjustments. An unnoticed jump would end all sessions at once, or
+// stop them from ending.
 func TestJumps(t *testing.T) {
 	wall, passed := time.UnixMilli(1e12), time.Duration(77)
 	var j shard.Jumps

@@ -18,6 +18,13 @@
 // transaction get CONCURRENT_TRANSACTIONS. The time of the decision identifies the transaction, so that late reports
 // are not mistaken for reports about the next one.
 //
+// # Stale connections
+//
+// In transaction version 1, a late request can end the wrong transaction. So connections are numbered, and EndTxn and
+// similar requests are refused if the producer has already used a newer connection for them. The leader of a quorum does
+// not know which connections were used before its term, so it also refuses these requests on connections from an
+// earlier term. The client then reconnects and retries. writes.go deals with late records.
+//
 // # Order of the checks
 //
 // The checks have the same order as in Apache Kafka 4.4.0. If its source code was not clear, a running Kafka was

@@ -113,6 +113,7 @@ func allTargets(t testing.TB) []metadataversion.Target {
 
 // TestDowngradeSurvivesCrashes crashes at each step of a forced downgrade. After the restart, the data is unchanged, or
 // the rewrite continues to the same result.
+// A crash may leave half a line in the report. The report must still list each loss once.
 func TestDowngradeSurvivesCrashes(t *testing.T) {
 	every := 29
 	if slow {

@@ -144,6 +144,7 @@ func TestRoundTrip(t *testing.T) {
 }
 
 // TestTopics compares Topics with sets.
+// A topic without partitions is no part of a transaction.
 func TestTopics(t *testing.T) {
 	draw := func(t *rapid.T, name string) (ts []Topic, set map[string]bool) {
 		set = map[string]bool{}
