@@ -8,7 +8,8 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"syscall"
+
+	"github.com/kcoord/kcoord/internal/nowait"
 )
 
 // Conn is a TLS connection after its handshake.
@@ -19,7 +20,7 @@ type Conn struct {
 
 // Accept runs a listener's handshake, until ctx ends. If that fails, it closes nc.
 func (s *Stores) Accept(ctx context.Context, nc net.Conn) (*Conn, error) {
-	sock := newSocket(nc)
+	sock := &socket{Conn: nc}
 	return s.handshake(ctx, &Conn{tls.Server(sock, s.serverConfig()), sock})
 }
 
@@ -41,7 +42,7 @@ func (s *Stores) ConnectAs(ctx context.Context, nc net.Conn, addr string, cert *
 }
 
 func (s *Stores) connect(ctx context.Context, nc net.Conn, cfg *tls.Config) (net.Conn, error) {
-	sock := newSocket(nc)
+	sock := &socket{Conn: nc}
 	c, err := s.handshake(ctx, &Conn{tls.Client(sock, cfg), sock})
 	if err != nil {
 		return nil, err
@@ -96,25 +97,15 @@ func (c *Conn) ReadArrived(b []byte) (n int) {
 // socket is the connection below TLS.
 type socket struct {
 	net.Conn
-	raw       syscall.RawConn // nil if Conn is not a socket of the operating system
-	isPolling bool            // Read does not wait
-}
-
-func newSocket(nc net.Conn) *socket {
-	s := &socket{Conn: nc}
-	if sc, ok := nc.(syscall.Conn); ok {
-		if raw, err := sc.SyscallConn(); err == nil {
-			s.raw = raw
-		}
-	}
-	return s
+	arrived   nowait.Socket
+	isPolling bool // Read does not wait
 }
 
 func (s *socket) Read(b []byte) (int, error) {
 	if !s.isPolling {
 		return s.Conn.Read(b)
 	}
-	if n := s.readArrived(b); n > 0 {
+	if n := s.arrived.Read(s.Conn, b); n > 0 {
 		return n, nil
 	}
 	return 0, os.ErrDeadlineExceeded // after a timeout, crypto/tls keeps a partial record for the next read

@@ -9,9 +9,10 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/kcoord/kcoord/internal/nowait"
 )
 
 // Sizes of a connection's read buffer.
@@ -28,7 +29,7 @@ type Reader struct {
 	Activity *atomic.Uint64      // counts reads, so that idle connections can be found
 	Memory   *semaphore.Weighted // limits the large buffers of all connections; nil: no limit
 
-	raw      syscall.RawConn // gives access to the socket Src; nil until readSocket needs it
+	socket   nowait.Socket
 	buf      []byte
 	start    int // index of the first byte in buf that is not consumed
 	end      int
@@ -110,7 +111,7 @@ func (r *Reader) readArrived(b []byte) (n int) {
 	if tls, ok := r.Src.(interface{ ReadArrived([]byte) int }); ok {
 		n = tls.ReadArrived(b)
 	} else {
-		n = r.readSocket(b)
+		n = r.socket.Read(r.Src, b)
 	}
 	if n > 0 {
 		r.Activity.Add(1)
