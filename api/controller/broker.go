@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/api/internal/exchange"
 )
 
 const (
@@ -48,26 +48,9 @@ func dialBroker(ctx context.Context, dial DialFunc, client *x509.Certificate) (*
 // Ask implements access.Broker.
 func (b *brokerConn) Ask(req kmsg.Request) (kmsg.Response, error) {
 	resp := req.ResponseKind()
-	if err := b.exchange(req, resp); err != nil {
+	if err := exchange.Do(b.conn, req, resp, exchange.Options{Timeout: brokerTimeout, MaxResponse: maxBrokerResponse}); err != nil {
 		b.close() // a late response must not answer the next request
 		return nil, fmt.Errorf("%w: %w", errBroker, err)
 	}
 	return resp, nil
-}
-
-func (b *brokerConn) exchange(req kmsg.Request, resp kmsg.Response) error {
-	if err := b.conn.SetDeadline(time.Now().Add(brokerTimeout)); err != nil {
-		return err
-	}
-	if _, err := b.conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("kcoord")).AppendRequest(nil, req, 0)); err != nil {
-		return err
-	}
-	frame, err := readFrame(b.conn, maxBrokerResponse)
-	if err != nil {
-		return err
-	}
-	if len(frame) < 4 {
-		return wire.ErrMismatch
-	}
-	return wire.DecodeResponse(resp, frame[4:])
 }

@@ -2,15 +2,14 @@ package upstream
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"net"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/kcoord/kcoord/api/internal/exchange"
 )
 
 // handshakeTimeout limits a TLS handshake. On a busy broker, it takes much longer than the TCP connect.
@@ -34,15 +33,10 @@ func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn,
 	switch {
 	case ctx.Err() != nil:
 		return nil, err
-	case wasClosed(err):
+	case exchange.WasClosed(err):
 		return nil, loginErrorf("the broker closed the connection during the TLS handshake: check that its listener uses TLS, or correct security.protocol")
 	}
 	return nil, &LoginError{err}
-}
-
-// wasClosed reports whether the other side has closed the connection.
-func wasClosed(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
 // Account is the identity of kcoord's own connections. The zero value means PLAINTEXT.

@@ -2,19 +2,18 @@ package upstream
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/kcoord/kcoord/api/internal/exchange"
 )
 
 // versionsAge is how long a broker's versions and features are used before they are requested again.
@@ -275,67 +274,15 @@ func (l *link) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Respons
 			err = fmt.Errorf("upstream: %s request to %s: %w", kmsg.NameForKey(req.Key()), nc.RemoteAddr(), err)
 		}
 	}()
-	if err := nc.SetDeadline(time.Now().Add(l.timeout)); err != nil {
-		return err
-	}
 	stop := context.AfterFunc(ctx, func() { nc.Close() })
 	defer stop()
 
 	l.correlationID++
-	name := "kcoord"
-	buf := make([]byte, 4, 256)
-	buf = kbin.AppendInt16(buf, req.Key())
-	buf = kbin.AppendInt16(buf, req.GetVersion())
-	buf = kbin.AppendInt32(buf, l.correlationID)
-	buf = kbin.AppendNullableString(buf, &name)
-	if req.IsFlexible() {
-		buf = append(buf, 0)
-	}
-	buf = req.AppendTo(buf)
-	binary.BigEndian.PutUint32(buf, uint32(len(buf)-4))
-	if _, err := nc.Write(buf); err != nil && !wasClosed(err) { // after a close, the read may find a TLS alert
-		return err
-	}
-	body, err := l.response(nc)
-	if err != nil {
-		return err
-	}
-	// A broker answers an unknown version of ApiVersions in version 0.
-	if v, ok := resp.(*kmsg.ApiVersionsResponse); ok && len(body) >= 2 && int16(binary.BigEndian.Uint16(body)) == kerr.UnsupportedVersion.Code {
-		v.ErrorCode = kerr.UnsupportedVersion.Code
-		return nil
-	}
-	if resp.IsFlexible() && resp.Key() != 18 {
-		if len(body) == 0 || body[0] != 0 {
-			return fmt.Errorf("the response header has unexpected tags")
-		}
-		body = body[1:]
-	}
-	return resp.ReadFrom(body)
-}
-
-// response reads the response to the latest request.
-func (l *link) response(nc net.Conn) ([]byte, error) {
-	var head [8]byte
-	_, err := io.ReadFull(nc, head[:])
+	o := exchange.Options{CorrelationID: l.correlationID, Timeout: l.timeout, MaxResponse: maxResponse}
 	if l.isNew {
-		err = explainAlert(head[:], err)
+		o.ExplainHead = explainAlert
 	}
-	if err != nil {
-		return nil, err
-	}
-	size := int32(binary.BigEndian.Uint32(head[:]))
-	if size < 4 || size > maxResponse {
-		return nil, fmt.Errorf("invalid response size %d", size)
-	}
-	if corr := int32(binary.BigEndian.Uint32(head[4:])); corr != l.correlationID {
-		return nil, fmt.Errorf("the response has correlation id %d instead of %d", corr, l.correlationID)
-	}
-	body, err := io.ReadAll(io.LimitReader(nc, int64(size)-4))
-	if err == nil && len(body) < int(size)-4 {
-		err = io.ErrUnexpectedEOF
-	}
-	return body, err
+	return exchange.Do(nc, req, resp, o)
 }
 
 func hostPort(host string, port int32) string {

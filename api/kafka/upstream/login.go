@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/internal/exchange"
 )
 
 // maxLoginBackoff limits the pause after failed logins, which grows by a second with each failure.
@@ -112,7 +114,7 @@ func (l *link) offerMechanism(ctx context.Context, name string) (*kmsg.SASLHands
 // explainMissingLogin replaces the error of a connection's first request if the listener requires SASL. Such a listener
 // answers ApiVersions, and then closes the connection without giving a reason.
 func (l *link) explainMissingLogin(ctx context.Context, err error) error {
-	if l.mechanism != nil || l.saslVersion < 0 || !wasClosed(err) {
+	if l.mechanism != nil || l.saslVersion < 0 || !exchange.WasClosed(err) {
 		return err
 	}
 	nc, dialErr := l.dial(ctx)
