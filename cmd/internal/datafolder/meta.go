@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/kcoord/kcoord/cmd/internal/properties"
 )
 
 // metaFile says which cluster and which quorum a data folder belongs to. Kafka's data folders have a file with the same
@@ -36,11 +38,14 @@ func readMeta(folder string) (meta, error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, dataFolderError(err)
 	}
+	// Values are stored without escapes, so a backslash in a cluster id stands for itself.
+	entries, err := properties.Parse(strings.ReplaceAll(string(text), `\`, `\\`))
+	if err != nil {
+		return nil, dataFolderError(err)
+	}
 	m := meta{"version": "1"}
-	for line := range strings.Lines(string(text)) {
-		if key, value, ok := strings.Cut(line, "="); ok {
-			m[strings.TrimSpace(key)] = strings.TrimSpace(value)
-		}
+	for _, e := range entries {
+		m[e.Key] = strings.TrimSpace(e.Value)
 	}
 	return m, nil
 }

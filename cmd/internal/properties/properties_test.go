@@ -1,6 +1,7 @@
-package config
+package properties
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -26,18 +27,13 @@ func TestPropertiesFormat(t *testing.T) {
 		{"a=x\\", "a>x"},
 		{" \f\ta=1", "a>1"},
 	} {
+		entries, err := Parse(tc.text)
+		if err != nil {
+			t.Fatal(err)
+		}
 		var got []string
-		for _, l := range logicalLines(tc.text) {
-			k, v := splitProperty(l.text)
-			key, err := unescape(k)
-			if err != nil {
-				t.Fatal(err)
-			}
-			value, err := unescape(v)
-			if err != nil {
-				t.Fatal(err)
-			}
-			got = append(got, key+">"+value)
+		for _, e := range entries {
+			got = append(got, e.Key+">"+e.Value)
 		}
 		if strings.Join(got, " ") != tc.want {
 			t.Errorf("%q: got %q, want %q", tc.text, strings.Join(got, " "), tc.want)
@@ -46,10 +42,12 @@ func TestPropertiesFormat(t *testing.T) {
 }
 
 func TestLineNumbers(t *testing.T) {
-	for i, l := range logicalLines("\n# c\na=1\\\n2\nb=3") {
-		if want := []int{3, 5}[i]; l.number != want {
-			t.Errorf("%q on line %d, want %d", l.text, l.number, want)
-		}
+	got, err := Parse("\n# c\na=1\\\n2\nb=3")
+	if want := []Entry{{"a", "12", 3}, {"b", "3", 5}}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %v, %v; want %v", got, err, want)
+	}
+	if _, err := Parse("a=1\nb=\\u12"); err == nil || !strings.HasPrefix(err.Error(), "line 2: ") {
+		t.Errorf("the error of a short escape in line 2 is %v", err)
 	}
 }
 
