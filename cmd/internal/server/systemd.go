@@ -1,12 +1,12 @@
 package server
 
 import (
-	"fmt"
 	"net"
 	"os"
-	"strconv"
 	"sync"
 	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
 )
 
 // systemdNotifier reports the state of the process to systemd (see sd_notify(3)). It does nothing if systemd did not
@@ -30,16 +30,14 @@ func newSystemdNotifier() *systemdNotifier {
 	if socket, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"}); err == nil {
 		n.socket = socket
 	}
-	pid, err := strconv.Atoi(os.Getenv("WATCHDOG_PID"))
-	if us, usErr := strconv.ParseInt(os.Getenv("WATCHDOG_USEC"), 10, 64); usErr == nil && (err != nil || pid == os.Getpid()) {
-		n.watchdog = time.Duration(us) * time.Microsecond
-	}
+	n.watchdog, _ = daemon.SdWatchdogEnabled(false) // invalid variables turn the watchdog off
 	return n
 }
 
 // sendTimeout limits the time for a message, because kcoord handles no signals while it sends one.
 const sendTimeout = time.Second
 
+// send does not use daemon.SdNotify, which waits without a limit while systemd's queue is full.
 func (n *systemdNotifier) send(state string) {
 	if n.socket != nil {
 		n.mu.Lock()
@@ -49,13 +47,15 @@ func (n *systemdNotifier) send(state string) {
 	}
 }
 
-func (n *systemdNotifier) ready()    { n.send("READY=1\nSTATUS=Serving") }
-func (n *systemdNotifier) stopping() { n.send("STOPPING=1\nSTATUS=Completing pending requests") }
+func (n *systemdNotifier) ready() { n.send(daemon.SdNotifyReady + "\nSTATUS=Serving") }
+func (n *systemdNotifier) stopping() {
+	n.send(daemon.SdNotifyStopping + "\nSTATUS=Completing pending requests")
+}
 
 // reloading reports that a reload begins. The message contains the current time, because systemd requires it for
 // services with Type=notify-reload.
 func (n *systemdNotifier) reloading() {
-	n.send(fmt.Sprintf("RELOADING=1\nMONOTONIC_USEC=%d", monotonicMicros()))
+	n.send(daemon.SdNotifyReloading + "\n" + daemon.SdNotifyMonotonicUsec())
 }
 
 // runWatchdog regularly reports to systemd that the process is alive, as long as isAlive returns true. It returns when
@@ -70,7 +70,7 @@ func (n *systemdNotifier) runWatchdog(stop <-chan struct{}, isAlive func() bool)
 		select {
 		case <-tick.C:
 			if isAlive() {
-				n.send("WATCHDOG=1")
+				n.send(daemon.SdNotifyWatchdog)
 			}
 		case <-stop:
 			return
