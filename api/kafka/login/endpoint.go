@@ -97,6 +97,9 @@ func (e *endpoint) current(ctx context.Context) (string, error) {
 }
 
 // request returns a new token. The lifetime is zero if the server does not report it.
+//
+// Like Kafka's clients by default, it sends the id and the secret unchanged. Package x/oauth2 always URL-encodes them,
+// so a server that does not decode them would refuse a secret with a character such as + or =.
 func (e *endpoint) request(ctx context.Context) (token string, lifetime time.Duration, err error) {
 	form := url.Values{"grant_type": {"client_credentials"}}
 	if e.scope != "" {

@@ -73,9 +73,9 @@ func TestFirstMessage(t *testing.T) {
 		"\x00u\x00p":               {Mechanism: "PLAIN", Username: "u", Password: "p"},
 		",tokenauth=true":          {Mechanism: "SCRAM-SHA-512", JAASConfig: `M required username="u" password="p" tokenauth="true";`},
 		"Bearer stored\x01a=b\x01": {Mechanism: "OAUTHBEARER", TokenEndpointURL: "file://" + file, JAASConfig: `M required extension_a="b";`},
-		"Bearer i.s.client_credentials.all\x01": {
+		"Bearer i.s+/=.client_credentials.all\x01": {
 			Mechanism: "OAUTHBEARER", TokenEndpointURL: server.URL, Scope: "all",
-			JAASConfig: fmt.Sprintf(`M required clientId="i" clientSecret="s" ssl.truststore.certificates=%q;`, trusted),
+			JAASConfig: fmt.Sprintf(`M required clientId="i" clientSecret="s+/=" ssl.truststore.certificates=%q;`, trusted),
 		},
 	} {
 		if got := firstMessage(t, s); !strings.Contains(got, want) {
