@@ -21,7 +21,7 @@ const readTimeout = 5 * time.Second
 // describeProducers answers DescribeProducers requests with the transactions that are open according to the partitions'
 // logs. kfake itself would report all transactions as open, because it does not learn how they end.
 func (b *Broker) describeProducers() {
-	b.cluster.ControlKey(61, func(req kmsg.Request) (resp kmsg.Response, err error, handled bool) {
+	b.cluster.ControlKey(int16(kmsg.DescribeProducers), func(req kmsg.Request) (resp kmsg.Response, err error, handled bool) {
 		b.cluster.KeepControl()
 		b.cluster.SleepControl(func() { resp, err = b.openTransactions(req.(*kmsg.DescribeProducersRequest)) })
 		return resp, err, true

@@ -4,6 +4,7 @@ package accesstest
 import (
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -11,6 +12,15 @@ import (
 const Principal = "User:alice"
 
 const cluster = "kafka-cluster"
+
+const none int16 = 0
+
+var (
+	clusterDenied = kerr.ClusterAuthorizationFailed.Code
+	groupDenied   = kerr.GroupAuthorizationFailed.Code
+	topicDenied   = kerr.TopicAuthorizationFailed.Code
+	txnDenied     = kerr.TransactionalIDAuthorizationFailed.Code
+)
 
 // Broker returns the error code for a name. It gets the codes that Kafka returns with and without the right.
 type Broker func(name string, allowed, denied int16) int16
@@ -33,17 +43,17 @@ func (b Broker) Ask(req kmsg.Request) (kmsg.Response, error) {
 	resp := req.ResponseKind()
 	switch out := resp.(type) {
 	case *kmsg.HeartbeatResponse:
-		out.ErrorCode = b(req.(*kmsg.HeartbeatRequest).Group, 25, 30)
+		out.ErrorCode = b(req.(*kmsg.HeartbeatRequest).Group, kerr.UnknownMemberID.Code, groupDenied)
 	case *kmsg.OffsetDeleteResponse:
-		out.ErrorCode = b(req.(*kmsg.OffsetDeleteRequest).Group, 69, 30)
+		out.ErrorCode = b(req.(*kmsg.OffsetDeleteRequest).Group, kerr.GroupIDNotFound.Code, groupDenied)
 	case *kmsg.EndTxnResponse:
-		out.ErrorCode = b(req.(*kmsg.EndTxnRequest).TransactionalID, 49, 53)
+		out.ErrorCode = b(req.(*kmsg.EndTxnRequest).TransactionalID, kerr.InvalidProducerIDMapping.Code, txnDenied)
 	case *kmsg.UpdateFeaturesResponse:
-		out.ErrorCode = b(cluster, 0, 31)
+		out.ErrorCode = b(cluster, none, clusterDenied)
 	case *kmsg.CreateDelegationTokenResponse:
-		out.ErrorCode, out.PrincipalType, out.PrincipalName = b("", 67, 67), "User", "alice"
+		out.ErrorCode, out.PrincipalType, out.PrincipalName = b("", kerr.InvalidPrincipalType.Code, kerr.InvalidPrincipalType.Code), "User", "alice"
 	case *kmsg.MetadataResponse:
-		if operations, ok := map[int16]int32{0: 1 << kmsg.ACLOperationDescribe, 31: 0}[b(cluster, 0, 31)]; ok {
+		if operations, ok := map[int16]int32{none: 1 << kmsg.ACLOperationDescribe, clusterDenied: 0}[b(cluster, none, clusterDenied)]; ok {
 			out.AuthorizedOperations = operations
 		}
 	default:
@@ -56,19 +66,19 @@ func (b Broker) answerNames(req kmsg.Request, resp kmsg.Response) error {
 	switch out := resp.(type) {
 	case *kmsg.OffsetFetchResponse:
 		for _, g := range req.(*kmsg.OffsetFetchRequest).Groups {
-			out.Groups = append(out.Groups, kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: b(g.Group, 16, 30)})
+			out.Groups = append(out.Groups, kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: b(g.Group, kerr.NotCoordinator.Code, groupDenied)})
 		}
 	case *kmsg.DescribeTransactionsResponse:
 		for _, id := range req.(*kmsg.DescribeTransactionsRequest).TransactionalIDs {
-			out.TransactionStates = append(out.TransactionStates, kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: b(id, 105, 53)})
+			out.TransactionStates = append(out.TransactionStates, kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: b(id, kerr.TransactionalIDNotFound.Code, txnDenied)})
 		}
 	case *kmsg.DescribeConfigsResponse:
 		for _, r := range req.(*kmsg.DescribeConfigsRequest).Resources {
-			out.Resources = append(out.Resources, kmsg.DescribeConfigsResponseResource{ResourceName: r.ResourceName, ErrorCode: b(r.ResourceName, 0, 30)})
+			out.Resources = append(out.Resources, kmsg.DescribeConfigsResponseResource{ResourceName: r.ResourceName, ErrorCode: b(r.ResourceName, none, groupDenied)})
 		}
 	case *kmsg.IncrementalAlterConfigsResponse:
 		for _, r := range req.(*kmsg.IncrementalAlterConfigsRequest).Resources {
-			out.Resources = append(out.Resources, kmsg.IncrementalAlterConfigsResponseResource{ResourceName: r.ResourceName, ErrorCode: b(r.ResourceName, 0, 30)})
+			out.Resources = append(out.Resources, kmsg.IncrementalAlterConfigsResponseResource{ResourceName: r.ResourceName, ErrorCode: b(r.ResourceName, none, groupDenied)})
 		}
 	default:
 		return b.answerTopics(req, resp)
@@ -80,22 +90,22 @@ func (b Broker) answerTopics(req kmsg.Request, resp kmsg.Response) error {
 	switch out := resp.(type) {
 	case *kmsg.DescribeProducersResponse:
 		for _, t := range req.(*kmsg.DescribeProducersRequest).Topics {
-			partitions := []kmsg.DescribeProducersResponseTopicPartition{{ErrorCode: b(t.Topic, 3, 29)}}
+			partitions := []kmsg.DescribeProducersResponseTopicPartition{{ErrorCode: b(t.Topic, kerr.UnknownTopicOrPartition.Code, topicDenied)}}
 			out.Topics = append(out.Topics, kmsg.DescribeProducersResponseTopic{Topic: t.Topic, Partitions: partitions})
 		}
 	case *kmsg.FetchResponse:
 		for _, t := range req.(*kmsg.FetchRequest).Topics {
-			partitions := []kmsg.FetchResponseTopicPartition{{ErrorCode: b(t.Topic, 3, 29)}}
+			partitions := []kmsg.FetchResponseTopicPartition{{ErrorCode: b(t.Topic, kerr.UnknownTopicOrPartition.Code, topicDenied)}}
 			out.Topics = append(out.Topics, kmsg.FetchResponseTopic{Topic: t.Topic, Partitions: partitions})
 		}
 	case *kmsg.ProduceResponse:
 		for _, t := range req.(*kmsg.ProduceRequest).Topics {
-			partitions := []kmsg.ProduceResponseTopicPartition{{ErrorCode: b(t.Topic, 3, 29)}}
+			partitions := []kmsg.ProduceResponseTopicPartition{{ErrorCode: b(t.Topic, kerr.UnknownTopicOrPartition.Code, topicDenied)}}
 			out.Topics = append(out.Topics, kmsg.ProduceResponseTopic{Topic: t.Topic, Partitions: partitions})
 		}
 	case *kmsg.ListOffsetsResponse:
 		for _, t := range req.(*kmsg.ListOffsetsRequest).Topics {
-			partitions := []kmsg.ListOffsetsResponseTopicPartition{{ErrorCode: b(t.Topic, 3, 29)}}
+			partitions := []kmsg.ListOffsetsResponseTopicPartition{{ErrorCode: b(t.Topic, kerr.UnknownTopicOrPartition.Code, topicDenied)}}
 			out.Topics = append(out.Topics, kmsg.ListOffsetsResponseTopic{Topic: t.Topic, Partitions: partitions})
 		}
 	default:
