@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"testing"
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
@@ -91,4 +93,17 @@ func FuzzRespond(f *testing.F) {
 		f.Add(encode(req)[4:])
 	}
 	f.Fuzz(func(t *testing.T, frame []byte) { _, _ = newSession(&fakeReplica{}).respond(t.Context(), frame) })
+}
+
+// TestServedRequestsHaveLayouts checks that wire can validate all requests that the port serves.
+func TestServedRequestsHaveLayouts(t *testing.T) {
+	for _, api := range slices.Concat(apis, saslAPIs) {
+		req := kmsg.RequestForKey(api.ApiKey)
+		for v := range api.MaxVersion + 1 {
+			req.SetVersion(v)
+			if _, ok := wire.Validate(api.ApiKey, v, req.IsFlexible(), req.AppendTo(nil)); !ok {
+				t.Errorf("%s v%d is refused: add its fields to wire/layout.go", kmsg.NameForKey(api.ApiKey), v)
+			}
+		}
+	}
 }
