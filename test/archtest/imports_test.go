@@ -18,10 +18,11 @@ const module = "github.com/kcoord/kcoord/"
 
 // pkg describes a package, without its tests, in the format of `go list -json`.
 type pkg struct {
-	Dir        string
-	ImportPath string
-	GoFiles    []string
-	Imports    []string
+	Dir            string
+	ImportPath     string
+	GoFiles        []string
+	IgnoredGoFiles []string // files for other platforms or build tags
+	Imports        []string
 }
 
 // rule limits the imports of some packages. A path that ends with "/..." includes all packages below it.
@@ -82,7 +83,15 @@ var rules = []rule{
 	{of: []string{"api/clients"}, only: []string{}, std: true, why: "the Kafka listener and the admin API share it"},
 	{of: []string{"api/kafka/legacy"}, only: []string{"api/kafka/access", "api/kafka/wire", "storage/recordbatch"}, why: "a translation sees only requests and responses"},
 	{of: []string{"api/client"}, only: []string{"api/admin/adminpb"}, why: "other programs import it, so it must not depend on the server"},
-	{of: []string{"cmd/internal/config"}, only: []string{"api/ssl", "api/kafka/login", "coordinator/group", "coordinator/txn"}, why: "settings are only data"},
+	{of: []string{"cmd/internal/config"}, only: []string{"api/ssl", "api/kafka/login", "cmd/internal/properties", "coordinator/group", "coordinator/txn"}, why: "settings are only data"},
+	{
+		of: []string{"cmd/internal/cli/..."},
+		never: []string{
+			"cmd/internal/server", "cmd/internal/cli/backups", "cmd/internal/cli/groups", "cmd/internal/cli/offsets",
+			"cmd/internal/cli/quorum", "cmd/internal/cli/txns", "cmd/internal/cli/versions",
+		},
+		why: "families of commands share only package cli, and reach a server through its admin API",
+	},
 }
 
 // exempt lists packages that the patterns in rule.never do not forbid. Package storage is one of them, because records
@@ -101,6 +110,24 @@ func TestImportRules(t *testing.T) {
 					t.Errorf("%s imports %s: %s: %s", p.ImportPath, i, violation, r.why)
 				}
 			}
+		}
+	}
+}
+
+// TestPatternsMatch fails for a pattern that matches no package. After a package has moved, its rule would otherwise
+// check nothing.
+func TestPatternsMatch(t *testing.T) {
+	patterns := slices.Concat(timeless, exempt)
+	for _, r := range rules {
+		if len(r.of) == 0 {
+			t.Errorf("the rule %q applies to no package", r.why)
+		}
+		patterns = slices.Concat(patterns, r.of, r.never, r.only)
+	}
+	all := slices.Concat(list(t), listPattern(t, "std"))
+	for _, pattern := range slices.Compact(slices.Sorted(slices.Values(patterns))) {
+		if !slices.ContainsFunc(all, func(p pkg) bool { return matches([]string{pattern}, p.ImportPath) }) {
+			t.Errorf("%s matches no package: correct or remove it", pattern)
 		}
 	}
 }
@@ -185,7 +212,7 @@ func list(t *testing.T) []pkg {
 
 func listPattern(t *testing.T, pattern string) []pkg {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-json=Dir,ImportPath,GoFiles,Imports", pattern)
+	cmd := exec.Command("go", "list", "-json=Dir,ImportPath,GoFiles,IgnoredGoFiles,Imports", pattern)
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
