@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
+// An offset beyond the end of the log must not look like a lag of 0.
 func TestListOffsets(t *testing.T) {
 	w := newHarness(t)
 	w.commit("g", 0, 4)

@@ -18,6 +18,7 @@ func silentFetch() []byte { return headed(1, 11, make([]byte, 50)...) }
 // idempotentProduce returns a Produce that has a response and no transaction.
 func idempotentProduce() []byte { return headed(0, 3, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 9) }
 
+// An idle consumer always has a Fetch that waits for records. It must not delay a restart.
 func TestShutdownDoesNotWaitForFetches(t *testing.T) {
 	s := newTestServer(t, parkAll)
 	b := s.forwardTo()

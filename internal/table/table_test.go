@@ -87,6 +87,7 @@ a-group-th…-not-short  Stable
 	}
 }
 
+// Clients choose the names of groups, so a name must not send commands to the terminal.
 func TestRowEscapesNames(t *testing.T) {
 	table := New("GROUP")
 	table.Row("a\nb\x1b[31m\x00c d\u202e日")
@@ -99,6 +100,7 @@ func TestRowEscapesNames(t *testing.T) {
 	}
 }
 
+// JSON is read on terminals too, so its names must not contain raw control characters.
 func TestJSONEscapesNames(t *testing.T) {
 	const name = "a\nb\x1b[31m\u007f\u009b31m\u202e\U000e0001日"
 	var b strings.Builder

@@ -316,6 +316,7 @@ func TestLargeSteps(t *testing.T) {
 }
 
 // TestStepInSeveralBatches: a large step is split into several batches, which are written in one commit.
+// So no batch outgrows its 32-bit length field.
 func TestStepInSeveralBatches(t *testing.T) {
 	b := mustOpen(t, "data", noFoldOptions(vfs.NewMem()))
 	defer b.Close()

@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
 )
 
+// Only version 2 lets a broker refuse a late marker by its producer epoch (KIP-1228).
 func TestMarkerVersion(t *testing.T) {
 	for _, tc := range []struct{ max, sent int16 }{{0, 0}, {1, 1}, {2, 2}, {3, 2}} {
 		synctest.Test(t, func(t *testing.T) {

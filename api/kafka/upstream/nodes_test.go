@@ -132,6 +132,7 @@ func TestLaggingBrokerDeletesNothing(t *testing.T) {
 }
 
 // TestLeadsTo distinguishes connections to kcoord from those to other addresses with the same port.
+// kcoord must not forward requests to itself, because that loop would use up its file descriptors.
 func TestLeadsTo(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -151,6 +151,7 @@ func TestManyDeletedTopics(t *testing.T) {
 }
 
 // TestManyUnknownTopics: questions about thousands of topics are answered from the list of all topics.
+// A request that names them all would keep the broker's request handlers busy.
 func TestManyUnknownTopics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(Topic{"a", id(1), 1})

@@ -107,6 +107,7 @@ func (d *deletions) String() string {
 }
 
 // TestDeleted applies one change to the broker after the other, with a refresh after each.
+// Only a topic that is certainly gone counts as deleted, because its offsets are deleted too.
 func TestDeleted(t *testing.T) {
 	remove := func(names ...string) func(*broker) {
 		return func(b *broker) {

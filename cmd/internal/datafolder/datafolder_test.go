@@ -11,6 +11,7 @@ import (
 )
 
 // TestClaimShards opens data folders again after parts of them were changed or lost.
+// A folder with missing parts must not be served as a new one, because its groups would appear empty.
 func TestClaimShards(t *testing.T) {
 	for name, tc := range map[string]struct {
 		damage func(folder string) error

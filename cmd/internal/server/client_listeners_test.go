@@ -42,6 +42,7 @@ func TestClientsNeverGetOwnCertificate(t *testing.T) {
 	}
 }
 
+// Clients get the host name in listen, because TLS certificates rarely contain its IP address.
 func TestHostNameIsAdvertised(t *testing.T) {
 	s := &server{}
 	if err := s.openClientListener(config.Listener{Listen: "localhost:0"}); err != nil {

@@ -2,6 +2,7 @@ package server
 
 import "testing"
 
+// Connections must leave enough files for the log, because a failed write ends the process.
 func TestDivideFileLimit(t *testing.T) {
 	for limit, want := range map[int]fileLimits{
 		0: {}, 64: {1, 80, 40, 20}, 300: {140, 80, 40, 20}, 1024: {768, 128, 64, 32}, 1 << 20: {1<<20 - 2000, 1000, 500, 250},
