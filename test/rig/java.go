@@ -6,8 +6,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"testing"
 )
 
 // KafkaVersion is the release of Apache Kafka that is the reference.
@@ -81,6 +83,16 @@ func Tool(t T, class string, args ...string) (string, error) {
 		err = fmt.Errorf("%s %s: %w: %s", class, strings.Join(args, " "), err, out)
 	}
 	return string(out), err
+}
+
+// Expect fails the test unless the output of a tool matches all regular expressions.
+func Expect(t testing.TB, output string, patterns ...string) {
+	t.Helper()
+	for _, pattern := range patterns {
+		if !regexp.MustCompile(pattern).MatchString(output) {
+			t.Errorf("%s is not in:\n%s", pattern, output)
+		}
+	}
 }
 
 // WriteProperties writes settings to a temporary file in Java's format, and returns its path.

@@ -97,7 +97,7 @@ func (b *Broker) Start() { Brokers{b}.Start() }
 // Launch is like Start, but does not wait.
 func (b *Broker) Launch() {
 	b.t.Helper()
-	file := WriteProperties(b.t, b.properties())
+	file := b.PropertiesFile()
 	if _, err := os.Stat(filepath.Join(b.Settings["log.dirs"], "meta.properties")); err != nil {
 		b.format(file)
 	}
@@ -112,7 +112,8 @@ func (b *Broker) Stop() {
 	Await(b.t, b.String()+" to stop", func() bool { return !b.Runs() })
 }
 
-func (b *Broker) properties() Settings {
+// PropertiesFile writes the broker's server.properties, and returns its path.
+func (b *Broker) PropertiesFile() string {
 	var listeners, advertised, protocols []string
 	if b.ID != 1 {
 		protocols = []string{"CONTROLLER:PLAINTEXT"}
@@ -127,7 +128,7 @@ func (b *Broker) properties() Settings {
 		"listener.security.protocol.map": strings.Join(protocols, ","),
 	}
 	maps.Copy(all, b.Settings)
-	return all
+	return WriteProperties(b.t, all)
 }
 
 func (b *Broker) format(file string) {

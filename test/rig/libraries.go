@@ -34,10 +34,11 @@ func NodeModules(pkg string) (string, error) {
 	return filepath.Join(dir, "node_modules"), err
 }
 
-// JavaClient returns a class path with a version of Kafka's Java client, without the broker and the tools.
-func JavaClient(version string) (string, error) {
-	dir, err := installOnce("java-"+version, func(dir string) error {
-		return fetchJars(dir, version, "kafka-clients")
+// JavaClient returns a class path with a version of Kafka's Java client, and with more artifacts such as
+// kafka-streams. Unlike Jars, it leaves out the broker and the tools.
+func JavaClient(version string, more ...string) (string, error) {
+	dir, err := installOnce(strings.Join(append([]string{"java-" + version}, more...), "+"), func(dir string) error {
+		return fetchJars(dir, version, append([]string{"kafka-clients"}, more...)...)
 	})
 	return filepath.Join(dir, "*"), err
 }
