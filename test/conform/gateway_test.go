@@ -1,0 +1,14 @@
+//go:build kafka && full
+
+package conform
+
+import (
+	"testing"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+func TestGateway(t *testing.T) {
+	gateway := rig.NewGateway(rig.StartBrokers(t, 1, brokerSettings())[0], nil)
+	suite{scenarios: pick(t, "^legacy/"), shared: start(t, gateway)}.run(t)
+}

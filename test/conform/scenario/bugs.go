@@ -1,0 +1,247 @@
+package scenario
+
+import (
+	"bytes"
+	"hash/crc32"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// The bugs/ scenarios replay public bug reports about several implementations. Kafka 4.4.0 handles them correctly.
+
+func init() {
+	// apache/kafka#11742: offsets expired while their group was rebalancing.
+	add("bugs/offsets-stay-in-a-rebalance", func(r *Run) {
+		g := r.ID("g")
+		t, u := r.newTopic("t", 1), r.newTopic("u", 1)
+		r.awaitGroupCoordinator(g)
+		a, b := r.Conn("a"), r.Conn("b")
+		m1, gen := a.joinSubscribed(g, "m1", t)
+		md := subscription(t)
+		f2 := b.joinQuietly(g, "", md)
+		r.Until("the group prepares a rebalance", func() bool {
+			return a.describeGroups(5, g).Groups[0].State == "PreparingRebalance"
+		})
+		r.Note("all but expired: nobody subscribes to u, somebody to t")
+		a.commitAs(4, committer{group: g, member: m1, gen: gen, retention: 100 * time.Millisecond}, t.offsets(at(0, 1)), u.offsets(at(0, 2)))
+		r.Sleep(1600 * time.Millisecond)
+		a.fetchOffsets(8, false, query(g, t.partitions(0), u.partitions(0)))
+		f1 := a.joinQuietly(g, m1, md)
+		gen = noteJoined(f1, "m1").Generation
+		m2 := noteJoined(f2, "m2").MemberID
+		r.Note("completing")
+		r.Sleep(1300 * time.Millisecond)
+		a.fetchOffsets(8, false, query(g, t.partitions(0), u.partitions(0)))
+		r.Note("stable: what nobody subscribes to goes")
+		awaitSync(a.sync(3, g, m1, gen, map[string]string{m1: "one", m2: "two"}))
+		awaitSync(b.sync(3, g, m2, gen, nil))
+		r.Until("the offset of u has expired", func() bool { return a.offsetIs(g, u, 0, -1) })
+		r.Sleep(700 * time.Millisecond)
+		a.fetchOffsets(8, false, query(g, t.partitions(0), u.partitions(0)))
+		r.Note("empty: all goes")
+		a.leave(g, m1, m2)
+		r.awaitGroupDeleted(g)
+	})
+
+	// redpanda-data/redpanda#3544 and #6227, streamnative/kop#1388, apache/kafka#3130 and #15237, twmb/franz-go#1364:
+	// a transaction never ended after one of its topics was deleted, or a new topic of the same name got its offsets.
+	add("bugs/topic-deleted-in-a-transaction", func(r *Run) {
+		x, y, g := r.ID("x"), r.ID("y"), r.ID("g")
+		t, u, w := r.newTopic("t", 1), r.newTopic("u", 2), r.newTopic("w", 1)
+		r.awaitGroupCoordinator(g)
+		r.awaitProducerIDs(x, y)
+		c := r.Conn("a")
+		c.commitAs(8, nonMember(g), t.offsets(at(0, 1)), u.offsets(at(1, 1)))
+		p, q := c.newProducer(4, x, time.Minute, "pid of x"), c.newProducer(4, y, time.Minute, "pid of y")
+		p.add(3, t.partitions(0), u.partitions(0, 1))
+		p.addOffsets(3, g)
+		p.commit(3, nonMember(g), t.offsets(at(0, 2)), u.offsets(at(0, 2), at(1, 2)))
+		q.add(3, w.partitions(0))
+		r.deleteTopic(u)
+		r.deleteTopic(w)
+		r.Until("no offset of u is left, not even a pending one", func() bool {
+			for _, ot := range c.fetchOffsets(8, true, query(g, u.partitions(0, 1))).Groups[0].Topics {
+				for _, op := range ot.Partitions {
+					if op.ErrorCode != 0 || op.Offset != -1 {
+						return false
+					}
+				}
+			}
+			return true
+		})
+		p.end(3, true)
+		p.awaitCompletion()
+		c.describeTxn(x)
+		c.fetchOffsets(8, true, query(g, t.partitions(0), u.partitions(0, 1)))
+		r.Note("a transaction of nothing but a deleted topic")
+		q.end(3, false)
+		q.awaitCompletion()
+		c.describeTxn(y)
+		r.Note("a topic of the same name knows nothing of it")
+		again := r.newTopic("u", 2)
+		c.fetchOffsets(8, true, query(g, again.partitions(0, 1)))
+		p.add(3, again.partitions(0))
+		p.addOffsets(3, g)
+		p.commit(3, nonMember(g), again.offsets(at(1, 3)))
+		p.endAndAwait(true)
+		c.fetchOffsets(9, true, query(g))
+		q.add(3, again.partitions(1))
+		q.endAndAwait(true)
+		c.describeTxn(y)
+	})
+
+	// redpanda-data/redpanda#5543 and #22330: a rebalancing group missed the end of a transaction, so its offsets
+	// stayed unstable forever.
+	add("bugs/transaction-ends-in-a-rebalance", func(r *Run) {
+		x, g := r.ID("x"), r.ID("g")
+		t := r.newTopic("t", 2)
+		r.awaitGroupCoordinator(g)
+		r.awaitProducerIDs(x)
+		a, b := r.Conn("a"), r.Conn("b")
+		m1, gen := a.joinAloneV3(g, "m1")
+		me := func() committer { return committer{group: g, member: m1, gen: gen} }
+		p := a.beginWithGroup(x, "pid", g)
+		p.commit(3, me(), t.offsets(at(0, 1), at(1, 1)))
+		m2 := awaitJoinAs(b.join(9, joinOptions{Group: g}), "m2").MemberID
+		second := b.join(9, joinOptions{Group: g, Member: m2})
+		r.awaitRebalance(g)
+		second.NotePending(300 * time.Millisecond)
+		r.Note("preparing")
+		a.fetchOffsetsBothWays(g, t, 0, 1)
+		p.endAndAwait(true)
+		a.fetchOffsetsBothWays(g, t, 0, 1)
+		p.addOffsets(3, g)
+		p.commit(3, me(), t.offsets(at(0, 2)))
+		Wait[*kmsg.JoinGroupResponse](a.join(9, joinOptions{Group: g, Member: m1}))
+		gen = Wait[*kmsg.JoinGroupResponse](second).Generation
+		r.Note("completing")
+		a.fetchOffsetsBothWays(g, t, 0, 1)
+		p.endAndAwait(false)
+		a.fetchOffsetsBothWays(g, t, 0, 1)
+		p.addOffsets(3, g)
+		p.commit(3, me(), t.offsets(at(0, 3)))
+		a.commitAs(8, me(), t.offsets(at(1, 9)))
+		p.endAndAwait(true)
+		a.fetchOffsetsBothWays(g, t, 0, 1)
+		r.Note("the same with transactions of version 2")
+		q := a.newProducer(5, r.ID("y"), time.Minute, "pid of y")
+		q.commit(5, me(), t.offsets(at(1, 4)))
+		q.end(5, true)
+		q.awaitCompletion()
+		a.fetchOffsetsBothWays(g, t, 0, 1)
+		awaitSync(a.sync(5, g, m1, gen, map[string]string{m1: "one", m2: "two"}))
+		awaitSync(b.sync(5, g, m2, gen, nil))
+		b.heartbeat(4, g, m2, "", gen)
+		a.fetchOffsetsBothWays(g, t, 0, 1)
+	})
+
+	// KAFKA-17754, redpanda-data/redpanda#1398: a late request of a completed transaction ended or extended the next
+	// one.
+	add("bugs/late-requests-of-the-transaction-before", func(r *Run) {
+		x, g := r.ID("x"), r.ID("g")
+		t := r.newTopic("t", 2)
+		r.awaitGroupCoordinator(g)
+		r.awaitProducerIDs(x)
+		c := r.Conn("a")
+		p := c.newProducer(5, x, time.Minute, "pid")
+		for n, commit := range []bool{true, false} {
+			old := p.withEpoch(p.epoch)
+			p.commit(5, nonMember(g), t.offsets(at(0, int64(n))))
+			p.end(5, commit)
+			p.awaitCompletion()
+			p.commit(5, nonMember(g), t.offsets(at(0, int64(10+n))))
+			r.Note("the next transaction is under way")
+			for _, how := range []bool{true, false} {
+				for _, v := range []int16{5, 4, 3} {
+					old.withEpoch(old.epoch).end(v, how)
+				}
+			}
+			old.commit(5, nonMember(g), t.offsets(at(1, 20)))
+			old.commit(3, nonMember(g), t.offsets(at(1, 21)))
+			old.add(3, t.partitions(1))
+			old.addOffsets(4, g)
+			c.addPartitionsBatch(5, old.batchEntry(false, t.partitions(1)))
+			c.describeTxn(x)
+			c.fetchOffsetsBothWays(g, t, 0, 1)
+			p.end(5, true)
+			p.awaitCompletion()
+			c.fetchOffsetsBothWays(g, t, 0, 1)
+		}
+	})
+
+	// confluentinc/librdkafka#3866, compatibility tests of tansu-io/tansu: large assignments caused endless
+	// rebalances, or arrived empty, truncated or at the wrong member.
+	add("bugs/assignments-byte-for-byte", func(r *Run) {
+		g := r.newGroupWithOffset("g")
+		members := r.newClassicMembers(g, joinOptions{}, joinOptions{}, joinOptions{})
+		r.stabilize(members...)
+		var bytesOf [][]byte
+		for i, n := range []int{624_000, 0, 70_000} {
+			bytesOf = append(bytesOf, pseudoRandomBytes(n, byte(i)))
+		}
+		metadata := pseudoRandomBytes(50_000, 9)
+		r.Note("m3 joins with 50 kB of metadata, the leader is told them")
+		var lead *kmsg.JoinGroupResponse
+		r.Quiet(func() {
+			req := members[2].joinRequest()
+			req.Protocols[0].Metadata = metadata
+			f3 := members[2].c.Send(9, req)
+			r.awaitGroupState(g, "PreparingRebalance", 3)
+			f1, f2 := members[0].join(), members[1].join()
+			lead = members[0].awaitJoin(f1)
+			members[1].awaitJoin(f2)
+			members[2].awaitJoin(f3)
+		})
+		for _, m := range lead.Members {
+			if m.MemberID == members[2].Member {
+				r.noteEqual("m3's metadata", m.ProtocolMetadata, metadata)
+			}
+		}
+		sync := func(m *classicMember, req *kmsg.SyncGroupRequest, want []byte) {
+			var resp *kmsg.SyncGroupResponse
+			r.Quiet(func() { resp = awaitSync(m.c.Send(5, req)) })
+			r.Note("%s syncs: %s", m.label, showCode(resp.ErrorCode))
+			r.noteEqual(m.label+"'s assignment", resp.MemberAssignment, want)
+		}
+		req := members[0].syncRequest()
+		for i, m := range members {
+			addAssignment(req, m.Member, string(bytesOf[i]))
+		}
+		sync(members[0], req, bytesOf[0])
+		for i, m := range members[1:] {
+			sync(m, m.syncRequest(), bytesOf[i+1])
+		}
+		r.Note("and once more, as when the answer was lost")
+		for i, m := range members {
+			sync(m, m.syncRequest(), bytesOf[i])
+			m.heartbeat()
+		}
+		var described kmsg.DescribeGroupsResponseGroup
+		r.Quiet(func() { described = members[0].c.describeGroups(5, g).Groups[0] })
+		r.Note("described as %s", described.State)
+		for i, m := range members {
+			for _, dm := range described.Members {
+				if dm.MemberID == m.Member {
+					r.noteEqual(m.label+"'s assignment", dm.MemberAssignment, bytesOf[i])
+				}
+			}
+		}
+		members[1].commit(3)
+	})
+}
+
+func pseudoRandomBytes(n int, seed byte) []byte {
+	b := make([]byte, n)
+	x := uint32(seed) + 1
+	for i := range b {
+		x = x*1664525 + 1013904223
+		b[i] = byte(x >> 24)
+	}
+	return b
+}
+
+// noteEqual notes the length and checksum of got, and whether it equals want.
+func (r *Run) noteEqual(what string, got, want []byte) {
+	r.Note("%s: %d bytes, checksum %08x, the same: %t", what, len(got), crc32.ChecksumIEEE(got), bytes.Equal(got, want))
+}

@@ -1,0 +1,193 @@
+package scenario
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// decoded contains the records of one partition in a Fetch response.
+type decoded struct {
+	records []record       // without markers
+	batches []batchSummary // only of magic 2
+	cut     bool           // the last entry is incomplete
+	magic   map[int8]bool  // the formats that occur
+	codec   map[int8]bool  // the codecs that occur
+}
+
+type batchSummary struct {
+	firstOffset   int64
+	producerID    int64
+	producerEpoch int16
+	content       string // the quoted values, or the kind of marker, each after a space
+}
+
+func (u *decoded) codecNames() string {
+	var s []string
+	for i, n := range codecTitles {
+		if u.codec[int8(i)] {
+			s = append(s, n)
+		}
+	}
+	return strings.Join(s, "+")
+}
+
+// decode decodes records of any format, as strictly as the clients of that format do.
+func decode(raw []byte) (u decoded, err error) {
+	u = decoded{magic: map[int8]bool{}, codec: map[int8]bool{}}
+	for len(raw) > 0 {
+		if len(raw) < 17 || len(raw)-12 < int(binary.BigEndian.Uint32(raw[8:])) {
+			u.cut = true
+			return u, nil
+		}
+		entry := raw[:12+int(binary.BigEndian.Uint32(raw[8:]))]
+		raw = raw[len(entry):]
+		u.magic[int8(entry[16])] = true
+		if entry[16] == 2 {
+			err = u.batch(entry)
+		} else {
+			err = u.message(entry)
+		}
+		if err != nil {
+			return u, err
+		}
+	}
+	return u, nil
+}
+
+func (u *decoded) message(entry []byte) error {
+	offset, magic, attributes, timestamp, key, value, err := parseMessage(entry)
+	if err != nil {
+		return err
+	}
+	codec := attributes & 7
+	u.codec[codec] = true
+	one := record{offset: offset, time: relativeTime(timestamp), appended: attributes&8 != 0, key: key, value: value}
+	if codec == noCodec {
+		u.records = append(u.records, one)
+		return nil
+	}
+	if codec == zstdCodec {
+		return errors.New("zstd in an old format")
+	}
+	if codec == lz4Codec && value[4] != 0x60 {
+		return fmt.Errorf("old clients refuse an LZ4 frame with flags %#x: they need independent blocks, no checksums and no size", value[4])
+	}
+	if codec == lz4Codec && setLZ4Checksum(value, magic == 0) {
+		return fmt.Errorf("clients of magic %d refuse this checksum of an LZ4 frame's header", magic)
+	}
+	if codec == lz4Codec {
+		setLZ4Checksum(value, false)
+	}
+	set, err := kgo.DefaultDecompressor().Decompress(value, kgo.CompressionCodecType(codec))
+	if err != nil {
+		return fmt.Errorf("%s: %w", codecTitles[codec], err)
+	}
+	var inner []record
+	for len(set) > 0 {
+		if len(set) < 12 || len(set)-12 < int(binary.BigEndian.Uint32(set[8:])) {
+			return errors.New("a compressed set ends early")
+		}
+		n := 12 + int(binary.BigEndian.Uint32(set[8:]))
+		o, m, a, t, k, v, err := parseMessage(set[:n])
+		switch {
+		case err != nil:
+			return fmt.Errorf("in a compressed set: %w", err)
+		case m != magic:
+			return fmt.Errorf("magic %d within magic %d", m, magic)
+		case a&7 != 0:
+			return errors.New("compressed twice")
+		}
+		r := record{offset: o, time: relativeTime(t), key: k, value: v}
+		if one.appended {
+			r.time, r.appended = one.time, true
+		}
+		inner, set = append(inner, r), set[n:]
+	}
+	if len(inner) == 0 {
+		return errors.New("an empty compressed set")
+	}
+	last := inner[len(inner)-1].offset
+	if magic == 0 && last != offset {
+		return fmt.Errorf("a compressed set ends with offset %d, but its wrapper has offset %d", last, offset)
+	}
+	for _, r := range inner {
+		r.offset += offset - last // magic 1 has relative offsets
+		u.records = append(u.records, r)
+	}
+	return nil
+}
+
+func parseMessage(entry []byte) (offset int64, magic, attributes int8, timestamp int64, key, value []byte, err error) {
+	if len(entry) < 26 || len(entry) < 34 && entry[16] == 1 {
+		return 0, 0, 0, 0, nil, nil, errors.New("a message is too short")
+	}
+	offset, magic, attributes, timestamp = int64(binary.BigEndian.Uint64(entry)), int8(entry[16]), int8(entry[17]), noTime
+	if sum := crc32.ChecksumIEEE(entry[16:]); sum != binary.BigEndian.Uint32(entry[12:]) {
+		return offset, 0, 0, 0, nil, nil, fmt.Errorf("a wrong checksum at offset %d", offset)
+	}
+	rest := entry[18:]
+	if magic == 1 {
+		timestamp, rest = int64(binary.BigEndian.Uint64(rest)), rest[8:]
+	}
+	for _, field := range []*[]byte{&key, &value} {
+		if len(rest) < 4 {
+			return offset, 0, 0, 0, nil, nil, errors.New("a message ends early")
+		}
+		n := int32(binary.BigEndian.Uint32(rest))
+		rest = rest[4:]
+		if n >= 0 {
+			if int(n) > len(rest) {
+				return offset, 0, 0, 0, nil, nil, errors.New("a message ends early")
+			}
+			*field, rest = rest[:n:n], rest[n:]
+		}
+	}
+	return offset, magic, attributes, timestamp, key, value, nil
+}
+
+func (u *decoded) batch(entry []byte) error {
+	var b kmsg.RecordBatch
+	if err := b.ReadFrom(entry); err != nil {
+		return err
+	}
+	if batchChecksum(entry) != uint32(b.CRC) {
+		return fmt.Errorf("a wrong checksum in the batch at %d", b.FirstOffset)
+	}
+	codec := int8(b.Attributes & 7)
+	summary := batchSummary{firstOffset: b.FirstOffset, producerID: b.ProducerID, producerEpoch: b.ProducerEpoch}
+	set, err := kgo.DefaultDecompressor().Decompress(b.Records, kgo.CompressionCodecType(codec))
+	if err != nil {
+		return err
+	}
+	for len(set) > 0 {
+		size, used := binary.Varint(set)
+		var one kmsg.Record
+		if err := one.ReadFrom(set[:used+int(size)]); err != nil {
+			return err
+		}
+		set = set[used+int(size):]
+		if b.Attributes&controlBatch != 0 {
+			var key kmsg.ControlRecordKey
+			if err := key.ReadFrom(one.Key); err != nil {
+				return err
+			}
+			summary.content += " " + strings.ToLower(key.Type.String())
+			continue
+		}
+		summary.content += fmt.Sprintf(" %q", one.Value)
+		u.codec[codec] = true
+		r := record{offset: b.FirstOffset + int64(one.OffsetDelta), time: relativeTime(b.FirstTimestamp + one.TimestampDelta64), key: one.Key, value: one.Value, headers: one.Headers}
+		if b.Attributes&8 != 0 {
+			r.time, r.appended = relativeTime(b.MaxTimestamp), true
+		}
+		u.records = append(u.records, r)
+	}
+	u.batches = append(u.batches, summary)
+	return nil
+}
