@@ -180,7 +180,7 @@ func (c *cluster) answer(n *fakeNode, req kmsg.Request, ours bool) []byte {
 // encoded returns the body of a response, with the tags of the header.
 func encoded(resp kmsg.Response) []byte {
 	var out []byte
-	if resp.IsFlexible() && resp.Key() != 18 {
+	if resp.IsFlexible() && resp.Key() != kmsg.ApiVersions.Int16() {
 		out = append(out, 0)
 	}
 	return resp.AppendTo(out)

@@ -331,7 +331,7 @@ func recv[R kmsg.Response](c *client, corr int32, req kmsg.Request) R {
 		c.t.Fatalf("answer to %d, not %d", got, corr)
 	}
 	resp := req.ResponseKind()
-	if resp.IsFlexible() && resp.Key() != 18 {
+	if resp.IsFlexible() && resp.Key() != kmsg.ApiVersions.Int16() {
 		body = body[1:]
 	}
 	if err := resp.ReadFrom(body); err != nil {

@@ -1,18 +1,21 @@
 package txn
 
+import "github.com/twmb/franz-go/pkg/kerr"
+
+const none int16 = 0
+
 // Error codes of the newest API versions. api/kafka translates them for older versions.
-const (
-	unknownServerError        int16 = -1
-	none                      int16 = 0
-	coordinatorLoadInProgress int16 = 14
-	invalidRequest            int16 = 42
-	invalidTxnState           int16 = 48
-	invalidProducerIDMapping  int16 = 49
-	invalidTransactionTimeout int16 = 50
-	concurrentTransactions    int16 = 51
-	unknownProducerID         int16 = 59
-	producerFenced            int16 = 90
-	transactionalIDNotFound   int16 = 105
-	transactionAbortable      int16 = 120
-	invalidRegularExpression  int16 = 128
+var (
+	unknownServerError        = kerr.UnknownServerError.Code
+	coordinatorLoadInProgress = kerr.CoordinatorLoadInProgress.Code
+	invalidRequest            = kerr.InvalidRequest.Code
+	invalidTxnState           = kerr.InvalidTxnState.Code
+	invalidProducerIDMapping  = kerr.InvalidProducerIDMapping.Code
+	invalidTransactionTimeout = kerr.InvalidTransactionTimeout.Code
+	concurrentTransactions    = kerr.ConcurrentTransactions.Code
+	unknownProducerID         = kerr.UnknownProducerID.Code
+	producerFenced            = kerr.ProducerFenced.Code
+	transactionalIDNotFound   = kerr.TransactionalIDNotFound.Code
+	transactionAbortable      = kerr.TransactionAbortable.Code
+	invalidRegularExpression  = kerr.InvalidRegularExpression.Code
 )
