@@ -1,0 +1,19 @@
+//go:build linux
+
+// Command bench takes the measurements of docs/performance.md, and prints them as Markdown tables.
+//
+//	go run ./test/bench all
+//	go run ./test/bench -rounds 21 -partitions 10 commits transactions
+//	go run ./test/bench -against ./other-kcoord commits
+//
+// It starts kcoord and Apache Kafka itself, so it needs Java 17 and Maven. Nothing else may run on the machine. The flag
+// -h lists the modes. A mode fails if a server gives a wrong answer or loses an acknowledged commit; the other modes
+// still run.
+//
+// The servers get their load in short turns, so that a slow minute of the machine affects all of them. A value is the
+// median of the rounds. A ratio is the median of the rounds' ratios, with their quartiles in brackets.
+//
+// To check that all modes work, without measuring anything:
+//
+//	go test -tags kafka,full ./test/bench
+package main

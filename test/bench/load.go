@@ -1,0 +1,182 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/kcoord/kcoord/internal/quantile"
+	"github.com/kcoord/kcoord/internal/rawclient"
+)
+
+// operation is what one client repeats, such as a commit or a whole transaction.
+type operation func() error
+
+// load is one kind of traffic.
+type load struct {
+	name        string
+	warmup      time.Duration
+	showsMemory bool
+
+	// prepare connects the clients. The optional function verify checks the server's state after the last round.
+	prepare func(*server) (clients []operation, verify func() error)
+	// reset deletes the data of the previous turn. It is optional.
+	reset func()
+}
+
+// compare warms the servers up, gives them the load in turns, and adds the results to a table.
+func (b *bench) compare(results *table, servers []*server, l load) {
+	clients, verifiers := make([][]operation, len(servers)), make([]func() error, len(servers))
+	for i, s := range servers {
+		clients[i], verifiers[i] = l.prepare(s)
+		warmup := l.warmup
+		if !s.isKafka {
+			warmup = b.warmup / 20 // there is no compiler to wait for
+		}
+		for loaded := time.Duration(0); loaded < warmup; loaded += b.turn {
+			if l.reset != nil {
+				l.reset()
+			}
+			b.takeTurn(s, clients[i])
+		}
+	}
+	for round := range b.rounds {
+		for position := range servers {
+			i := (round + position) % len(servers)
+			if l.reset != nil {
+				l.reset()
+			} else {
+				syscall.Sync() // otherwise kcoord's syncs would wait for the pages that Kafka has written
+			}
+			turn := b.takeTurn(servers[i], clients[i])
+			results.add(l.name+", per second", i, turn.rate)
+			results.add(l.name+", CPU (µs)", i, turn.cpu)
+			results.add(l.name+", p99 (ms)", i, turn.p99)
+			if l.showsMemory {
+				results.add("Resident memory (MiB)", i, servers[i].residentMiB())
+			}
+		}
+	}
+	for i, verify := range verifiers {
+		if verify != nil {
+			b.checkServer(servers[i], verify())
+		}
+	}
+}
+
+// report compares the servers under each load, and prints one table.
+func (b *bench) report(servers []*server, loads ...load) {
+	results := comparisonOf(servers)
+	for _, l := range loads {
+		b.compare(results, servers, l)
+	}
+	results.print(b.out)
+}
+
+func (b *bench) checkServer(s *server, err error) {
+	if err != nil {
+		b.t.Fatalf("%s: %v", s.name, err)
+	}
+}
+
+// sample is the result of one turn.
+type sample struct {
+	rate float64 // operations per second
+	cpu  float64 // µs for one operation
+	p99  float64 // ms
+}
+
+func (b *bench) takeTurn(s *server, clients []operation) sample {
+	return b.measure(s, clients, func() { time.Sleep(b.turn) })
+}
+
+// measure loads a server while a function runs.
+func (b *bench) measure(s *server, clients []operation, meanwhile func()) sample {
+	began, cpu := time.Now(), b.cpuTime(s)
+	latencies, err := repeat(clients, meanwhile)
+	b.checkServer(s, err)
+	count := float64(len(latencies))
+	return sample{
+		rate: count / time.Since(began).Seconds(),
+		cpu:  (b.cpuTime(s) - cpu).Seconds() * 1e6 / count,
+		p99:  milliseconds(quantile.Of(latencies, 0.99)),
+	}
+}
+
+// repeat runs each client at least once, and then without a pause until a function returns.
+func repeat(clients []operation, meanwhile func()) ([]time.Duration, error) {
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop() // the function may call Fatal
+	latencies := make([][]time.Duration, len(clients))
+	var running errgroup.Group
+	for i, operate := range clients {
+		running.Go(func() error {
+			for len(latencies[i]) == 0 || ctx.Err() == nil {
+				began := time.Now()
+				if err := operate(); err != nil {
+					return err
+				}
+				latencies[i] = append(latencies[i], time.Since(began))
+			}
+			return nil
+		})
+	}
+	meanwhile()
+	stop()
+	err := running.Wait()
+	return slices.Concat(latencies...), err
+}
+
+// each calls a function for all clients at once, and returns the first error.
+func each[T any](clients []T, f func(T) error) error {
+	var running errgroup.Group
+	for _, c := range clients {
+		running.Go(func() error { return f(c) })
+	}
+	return running.Wait()
+}
+
+// backoff is much shorter than that of real clients, so that waiting hardly affects the results.
+const backoff = 2 * time.Millisecond
+
+// retry repeats a request after the error codes that a real client would retry.
+func retry(request func() error) error {
+	for began := time.Now(); ; time.Sleep(backoff) {
+		err := request()
+		isRetriable := kerr.IsRetriable(err) || errors.Is(err, kerr.ConcurrentTransactions)
+		if !isRetriable || time.Since(began) > rawclient.ResponseTimeout {
+			return err
+		}
+	}
+}
+
+// ask sends a request until the response has no error code, or one that clients do not retry.
+func ask[T kmsg.Response](conn *rawclient.Conn, req kmsg.Request, errorCode func(T) int16) (resp T, err error) {
+	err = retry(func() error {
+		if resp, err = rawclient.Do(conn, req, req.ResponseKind().(T)); err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(errorCode(resp))
+	})
+	if err != nil {
+		err = fmt.Errorf("%s: %w", kmsg.NameForKey(req.Key()), err)
+	}
+	return resp, err
+}
+
+// send is like ask, for a caller that needs no response.
+func send[T kmsg.Response](conn *rawclient.Conn, req kmsg.Request, errorCode func(T) int16) error {
+	_, err := ask(conn, req, errorCode)
+	return err
+}
+
+func milliseconds(d time.Duration) float64 { return d.Seconds() * 1e3 }

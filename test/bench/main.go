@@ -1,0 +1,170 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+type mode struct {
+	name, help  string
+	run         func(*bench)
+	sharesKafka bool
+}
+
+// modes is in the order of the mode all. Modes that share a Kafka must follow each other.
+var modes = []mode{
+	{"start", "start after SIGKILL, beside Kafka", (*bench).start, false},
+	{"failover", "time without a leader in a quorum", (*bench).failover, false},
+	{"commits", "OffsetCommit, beside Kafka", (*bench).commits, true},
+	{"transactions", "transactions that commit one offset, beside Kafka", (*bench).transactions, true},
+	{"fetches", "OffsetFetch, beside Kafka", (*bench).fetches, true},
+	{"groups", "heartbeats and rebalances, beside Kafka", (*bench).membership, true},
+	{"forwarding", "Produce and Fetch, directly and through kcoord", (*bench).forwarding, true},
+	{"quorum", "OffsetCommit with three nodes, beside three brokers", (*bench).quorum, false},
+	{"backup", "save and restore, and commits during a save", (*bench).backup, false},
+	{"security", "OffsetCommit with PLAINTEXT, SASL and TLS", (*bench).security, false},
+}
+
+type options struct {
+	modes                        []mode
+	groups, connections, offsets int
+	partitions                   []int
+	rounds, repeats, failovers   int
+	turn                         time.Duration
+	warmup, minorWarmup          time.Duration // the second is for loads that are no headline figures
+	against                      string
+	settings                     rig.Settings
+}
+
+// bench is the state of a run.
+type bench struct {
+	options
+	t   rig.T // owns the processes of the current mode
+	out io.Writer
+
+	kafka      *rig.Broker // shared by consecutive modes; nil if it does not run
+	kafkaOwner *scope
+	names      int // how many names newName has returned
+}
+
+func main() {
+	o, err := parseOptions(os.Args[1:])
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		os.Exit(2)
+	}
+	debug.SetGCPercent(400) // the clients share the cores with the servers
+	rig.Program(func(t rig.T) { rig.Check(t, run(t, o, os.Stdout)) })
+}
+
+func parseOptions(args []string) (options, error) {
+	o := options{settings: rig.Settings{}}
+	flags := flag.NewFlagSet("bench", flag.ExitOnError)
+	flags.IntVar(&o.groups, "groups", 1000, "groups that commit or fetch")
+	flags.IntVar(&o.connections, "connections", 64, "connections to each server; each has one request in flight")
+	flags.IntVar(&o.offsets, "offsets", 1_000_000, "stored offsets for start, failover and backup")
+	partitions := flags.String("partitions", "10,1,100", "partitions in a request; only the mode commits uses more than the first number")
+	flags.IntVar(&o.rounds, "rounds", 7, "rounds of each load")
+	flags.IntVar(&o.repeats, "repeats", 3, "restarts in the mode start, and saves in the mode backup")
+	flags.IntVar(&o.failovers, "failovers", 20, "failovers with each signal")
+	flags.DurationVar(&o.turn, "turn", time.Second, "duration of the load on one server in a round")
+	flags.DurationVar(&o.warmup, "warmup", time.Minute, "warm-up of Kafka with each load; kcoord gets a twentieth")
+	flags.StringVar(&o.against, "against", "", "another kcoord `executable` that replaces Kafka in the modes that say \"beside\"")
+	flags.Func("set", "a setting for all kcoords, as `KEY=VALUE`; can be repeated", func(pair string) error {
+		key, value, ok := strings.Cut(pair, "=")
+		if !ok {
+			return errors.New("use KEY=VALUE")
+		}
+		o.settings[key] = value
+		return nil
+	})
+	flags.Usage = func() {
+		fmt.Fprint(flags.Output(), "Usage: go run ./test/bench [FLAGS] MODE...\n\nModes:\n")
+		for _, m := range append(modes, mode{name: "all", help: "all of these in about 14 minutes; minor loads get a third of the warm-up"}) {
+			fmt.Fprintf(flags.Output(), "  %-14s%s\n", m.name, m.help)
+		}
+		fmt.Fprint(flags.Output(), "\nFlags:\n")
+		flags.PrintDefaults()
+	}
+	var names []string
+	for _ = flags.Parse(args); flags.NArg() > 0; _ = flags.Parse(flags.Args()[1:]) { // Parse exits after an error
+		names = append(names, flags.Arg(0))
+	}
+	for number := range strings.SplitSeq(*partitions, ",") {
+		n, err := strconv.Atoi(number)
+		if err != nil || n < 1 {
+			return o, fmt.Errorf("-partitions has %q: use positive numbers, such as 10,1,100", number)
+		}
+		o.partitions = append(o.partitions, n)
+	}
+	if min(o.groups, o.connections, o.offsets, o.rounds, o.repeats, o.failovers) < 1 || o.turn <= 0 {
+		return o, errors.New("all numbers and -turn must be positive")
+	}
+	err := o.selectModes(names)
+	return o, err
+}
+
+func (o *options) selectModes(names []string) error {
+	if o.minorWarmup = o.warmup; slices.Equal(names, []string{"all"}) {
+		o.modes, o.minorWarmup = modes, o.warmup/3
+		return nil
+	}
+	for _, name := range names {
+		i := slices.IndexFunc(modes, func(m mode) bool { return m.name == name })
+		if i < 0 {
+			return fmt.Errorf("unknown mode %q: -h lists the modes", name)
+		}
+		o.modes = append(o.modes, modes[i])
+	}
+	if len(names) == 0 {
+		return errors.New("name a mode: -h lists them")
+	}
+	return nil
+}
+
+// run runs all selected modes, even if some of them fail.
+func run(t rig.T, o options, out io.Writer) error {
+	b := &bench{options: o, out: out, kafkaOwner: newScope(t)}
+	defer b.stopKafka()
+	var failed []string
+	for _, m := range o.modes {
+		if err := t.Context().Err(); err != nil {
+			return err // a signal has arrived
+		}
+		began, s := time.Now(), newScope(t)
+		fmt.Fprintf(out, "## %s\n\n", m.name)
+		if b.t = s; !m.sharesKafka {
+			b.stopKafka()
+		}
+		if !s.run(func() { m.run(b) }) {
+			failed = append(failed, m.name)
+			b.stopKafka() // it may be the cause
+		}
+		t.Logf("%s took %s", m.name, time.Since(began).Round(time.Second))
+	}
+	if failed != nil {
+		return fmt.Errorf("these modes failed: %s", strings.Join(failed, ", "))
+	}
+	return nil
+}
+
+func (b *bench) check(err error) { rig.Check(b.t, err) }
+
+// newName returns a prefix for groups and transactional ids. No two servers or loads share one, and all have the same
+// length, because the length affects the size of records.
+func (b *bench) newName() string {
+	b.names++
+	return fmt.Sprintf("bench%03d", b.names)
+}

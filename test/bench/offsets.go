@@ -1,0 +1,195 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/rawclient"
+)
+
+// storedPartitions is the number of offsets in each group that -offsets fills.
+const storedPartitions = 100
+
+var errWrongOffset = errors.New("wrong offset")
+
+// group is a group without members. Its commits are numbered from 1.
+type group struct {
+	name               string
+	seed               uint32
+	sent, acknowledged int64 // numbers of the latest commits
+}
+
+func newGroup(prefix string, number int) *group {
+	name := fmt.Sprintf("%s-%06d", prefix, number)
+	return &group{name: name, seed: crc32.ChecksumIEEE([]byte(name))}
+}
+
+// offset has the number of its commit in the upper half. The lower half varies, because equal offsets would compress
+// too well.
+func (g *group) offset(commit int64, partition int32) int64 {
+	const scatter = 2654435761 // Knuth's multiplicative hash
+	return commit<<32 | int64(g.seed*uint32(partition+1)*scatter)
+}
+
+// offsetClient is a connection that commits and fetches the offsets of its own groups in turn.
+type offsetClient struct {
+	conn   *rawclient.Conn
+	groups []*group
+	next   int
+
+	commitRequest *kmsg.OffsetCommitRequest
+	fetchRequest  *kmsg.OffsetFetchRequest
+}
+
+type offsetClients []*offsetClient
+
+// newOffsetClients spreads new groups over connections. Each connection gets at least one.
+func (b *bench) newOffsetClients(s *server, connections, groups, partitions int) offsetClients {
+	prefix, clients := b.newName(), make(offsetClients, connections)
+	for i := range clients {
+		clients[i] = &offsetClient{
+			conn:          b.connect(s),
+			commitRequest: rawclient.CommitRequest("", "", -1, topic, 0, partitions, 0, new("")),
+			fetchRequest:  rawclient.FetchRequest("", topic, 0, partitions),
+		}
+	}
+	for i := range max(groups, connections) {
+		c := clients[i%connections]
+		c.groups = append(c.groups, newGroup(prefix, i))
+	}
+	return clients
+}
+
+// store commits as many offsets as -offsets says.
+func (b *bench) store(s *server) offsetClients {
+	clients := b.newOffsetClients(s, b.connections, b.offsets/storedPartitions, storedPartitions)
+	b.checkServer(s, clients.fill())
+	return clients
+}
+
+func (c *offsetClient) nextGroup() *group {
+	c.next = (c.next + 1) % len(c.groups)
+	return c.groups[c.next]
+}
+
+func (c *offsetClient) commit(g *group) error {
+	g.sent++
+	c.commitRequest.Group = g.name
+	partitions := c.commitRequest.Topics[0].Partitions
+	for i := range partitions {
+		partitions[i].Offset = g.offset(g.sent, partitions[i].Partition)
+	}
+	resp, err := rawclient.Do(c.conn, c.commitRequest, kmsg.NewPtrOffsetCommitResponse())
+	if err != nil {
+		return err
+	}
+	for _, p := range resp.Topics[0].Partitions {
+		if p.ErrorCode != 0 {
+			return fmt.Errorf("committing for %s: %w", g.name, kerr.ErrorForCode(p.ErrorCode))
+		}
+	}
+	g.acknowledged = g.sent
+	return nil
+}
+
+// fetch checks that all partitions have the offsets of one commit, which is not older than the acknowledged one.
+func (c *offsetClient) fetch(g *group) error {
+	c.fetchRequest.Groups[0].Group = g.name
+	resp, err := rawclient.Do(c.conn, c.fetchRequest, kmsg.NewPtrOffsetFetchResponse())
+	if err != nil {
+		return err
+	}
+	topics := resp.Groups[0].Topics
+	if len(topics) != 1 || len(topics[0].Partitions) != len(c.commitRequest.Topics[0].Partitions) {
+		return cmp.Or(kerr.ErrorForCode(resp.Groups[0].ErrorCode), fmt.Errorf("%w: %s lacks partitions", errWrongOffset, g.name))
+	}
+	commit := topics[0].Partitions[0].Offset >> 32
+	for _, p := range topics[0].Partitions {
+		if code := cmp.Or(resp.Groups[0].ErrorCode, p.ErrorCode); code != 0 {
+			return fmt.Errorf("fetching for %s: %w", g.name, kerr.ErrorForCode(code))
+		}
+		if commit < g.acknowledged || commit > g.sent || p.Offset != g.offset(commit, p.Partition) {
+			return fmt.Errorf("%w: partition %d of %s has %#x, but commit %#x was acknowledged",
+				errWrongOffset, p.Partition, g.name, p.Offset, g.acknowledged)
+		}
+	}
+	return nil
+}
+
+// groupRequest is commit or fetch.
+type groupRequest func(*offsetClient, *group) error
+
+// forAllGroups sends a request once for each group.
+func (clients offsetClients) forAllGroups(request groupRequest) error {
+	return each(clients, func(c *offsetClient) error {
+		for _, g := range c.groups {
+			if err := retry(func() error { return request(c, g) }); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (clients offsetClients) fill() error   { return clients.forAllGroups((*offsetClient).commit) }
+func (clients offsetClients) verify() error { return clients.forAllGroups((*offsetClient).fetch) }
+
+func (clients offsetClients) operations(request groupRequest) (all []operation) {
+	for _, c := range clients {
+		all = append(all, func() error {
+			g := c.nextGroup()
+			return retry(func() error { return request(c, g) })
+		})
+	}
+	return all
+}
+
+// reconnect replaces the connections.
+func (clients offsetClients) reconnect(s *server) error {
+	return each(clients, func(c *offsetClient) error {
+		conn, err := s.dial()
+		if err == nil {
+			_ = c.conn.Close()
+			*c.conn = *conn // the cleanup closes the new one
+		}
+		return err
+	})
+}
+
+// offsetLoad commits for all groups once, and then repeats a request.
+func (b *bench) offsetLoad(verb string, request groupRequest, partitions int, warmup time.Duration) load {
+	return load{name: fmt.Sprint(verb, " of ", partitions), warmup: warmup, prepare: func(s *server) ([]operation, func() error) {
+		clients := b.newOffsetClients(s, b.connections, b.groups, partitions)
+		b.checkServer(s, clients.fill())
+		return clients.operations(request), clients.verify
+	}}
+}
+
+func (b *bench) commitLoad(partitions int, warmup time.Duration) load {
+	return b.offsetLoad("Commit", (*offsetClient).commit, partitions, warmup)
+}
+
+func (b *bench) commits() {
+	loads := []load{b.commitLoad(b.partitions[0], b.warmup)}
+	loads[0].showsMemory = true
+	for _, partitions := range b.partitions[1:] {
+		loads = append(loads, b.commitLoad(partitions, b.minorWarmup))
+	}
+	b.report(b.pairWithSharedKafka(), loads...)
+}
+
+func (b *bench) fetches() {
+	b.report(b.pairWithSharedKafka(), b.offsetLoad("Fetch", (*offsetClient).fetch, b.partitions[0], b.minorWarmup))
+}
+
+func (b *bench) quorum() {
+	b.report(b.pairWithOwnKafka(3), b.commitLoad(b.partitions[0], b.warmup))
+}

@@ -1,0 +1,139 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/quantile"
+	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+// sampledGroups is enough to reach almost all of the 50 shards or partitions.
+const sampledGroups = 200
+
+// start kills each server while clients commit, and measures the times from its launch.
+func (b *bench) start() {
+	servers := b.pairWithOwnKafka(1)
+	results := comparisonOf(servers)
+	stored := []offsetClients{b.store(servers[0]), b.store(servers[1])}
+	for range b.repeats {
+		for i, s := range servers {
+			clients := stored[i]
+			// The load is short, because each commit makes Kafka's log longer. The kill makes it fail.
+			_, _ = repeat(clients.operations((*offsetClient).commit), func() { time.Sleep(b.turn / 10); s.kill() })
+			syscall.Sync()
+
+			began := time.Now()
+			s.launch()
+			rig.Retry(b.t, s.name+" to respond", func() error {
+				_, err := rig.Ask[*kmsg.ApiVersionsResponse](s.address, kmsg.NewPtrApiVersionsRequest())
+				return err
+			})
+			results.add("First response (s)", i, time.Since(began).Seconds())
+			b.checkServer(s, clients.reconnect(s))
+			b.checkServer(s, clients.sample().forAllGroups(fetchAfterStart(s)))
+			results.add(fmt.Sprint(sampledGroups, " groups are served (s)"), i, time.Since(began).Seconds())
+			b.checkServer(s, clients.forAllGroups(fetchAfterStart(s)))
+			results.add("All offsets were read (s)", i, time.Since(began).Seconds())
+			results.add("Resident memory then (MiB)", i, s.residentMiB())
+		}
+	}
+	results.print(b.out)
+}
+
+// sample returns one client for some of the groups. More clients would slow a starting server down with their retries.
+func (clients offsetClients) sample() offsetClients {
+	one := *clients[0]
+	one.groups = nil
+	for _, c := range clients {
+		one.groups = append(one.groups, c.groups...)
+	}
+	one.groups = one.groups[:min(sampledGroups, len(one.groups))]
+	return offsetClients{&one}
+}
+
+// fetchAfterStart lets Kafka answer with stale offsets while it loads a partition. kcoord must never do that.
+func fetchAfterStart(s *server) groupRequest {
+	return func(c *offsetClient, g *group) error {
+		err := c.fetch(g)
+		if s.isKafka && errors.Is(err, errWrongOffset) {
+			return errors.Join(kerr.CoordinatorLoadInProgress, err)
+		}
+		return err
+	}
+}
+
+// failover measures the time from a signal for the leader to the first commit that the next leader acknowledges.
+func (b *bench) failover() {
+	c := b.startKcoord(b.startUpstream(), 3, "")
+	clients := b.store(kcoordServer("kcoord", c))
+	if len(clients) < 2 {
+		b.t.Fatal("the mode failover needs at least 2 connections")
+	}
+	c.Kill()
+	for _, n := range c.Nodes {
+		if _, isSet := b.settings["quorum.fetch.timeout.ms"]; !isSet {
+			delete(n.Settings, "quorum.fetch.timeout.ms") // the rig's is longer than the default
+		}
+	}
+	results := &table{columns: []string{"SIGKILL", "SIGTERM"}}
+	for column, end := range []func(*rig.Node){(*rig.Node).Kill, (*rig.Node).Stop} {
+		var times []float64
+		for range b.failovers {
+			times = append(times, milliseconds(b.replaceLeader(c, clients, end)))
+		}
+		results.add("Median (ms)", column, quantile.Median(times))
+		results.add("Longest (ms)", column, slices.Max(times))
+	}
+	c.Start()
+	c.Do("all stored offsets", func(leader *rig.Node) error {
+		if err := clients.reconnect(&server{address: leader.Address}); err != nil {
+			return err
+		}
+		err := clients.verify()
+		if errors.Is(err, errWrongOffset) {
+			b.t.Fatal(err)
+		}
+		return err
+	})
+	results.print(b.out)
+}
+
+func (b *bench) replaceLeader(c *rig.Cluster, clients offsetClients, end func(*rig.Node)) time.Duration {
+	c.Start()
+	c.AwaitReplication()
+	// A node does not vote right after its start. The random part spreads the signals between the leader's heartbeats.
+	time.Sleep(400*time.Millisecond + rand.N(100*time.Millisecond))
+	leader := c.Leader()
+	followers := clients[:2]
+	for i, n := range c.Others(leader) {
+		b.check(followers[i : i+1].reconnect(&server{address: n.Address}))
+	}
+	began, committed := time.Now(), make(chan time.Duration, len(followers))
+	done := make(chan error, 1)
+	go func() {
+		done <- each(followers, func(f *offsetClient) error {
+			for g := f.nextGroup(); len(committed) == 0; time.Sleep(backoff) {
+				if err := f.commit(g); err == nil {
+					committed <- time.Since(began)
+				} else if !kerr.IsRetriable(err) || time.Since(began) > rawclient.ResponseTimeout {
+					return err
+				}
+			}
+			return nil
+		})
+	}()
+	end(leader)
+	b.check(<-done)
+	return <-committed
+}
