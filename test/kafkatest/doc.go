@@ -1,3 +1,7 @@
-// Package kafkatest contains the tests that need a real Apache Kafka. They have the build tag "kafka".
-// scripts/kafka-test.sh fetches Kafka and runs them. It needs Java and Maven.
+// Package kafkatest tests kcoord as the sidecar of one real Apache Kafka broker: the migration of docs/sidecar.md,
+// transactions with late requests, crashes and a restored disk, and Kafka's tools for features and transactions.
+//
+//	go test -tags kafka ./test/kafkatest
+//
+// The tests need Java 17 and Maven. The tag "full" adds older Java clients, and kafka-features against `kcoord dev`.
 package kafkatest

@@ -3,11 +3,10 @@
 package kafkatest
 
 import (
-	"context"
+	"cmp"
+	"errors"
 	"fmt"
-	"net"
-	"os"
-	"path/filepath"
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -19,9 +18,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/storage/recordbatch"
+	"github.com/kcoord/kcoord/test/rig"
 )
+
+// noTimeout keeps a transaction open for the whole test.
+var noTimeout = kgo.TransactionTimeout(10 * time.Minute)
 
 // TestHangingTransactions tests `kcoord txns find-hanging`. It must find the transactions that are open in Kafka's
 // partitions but unknown to kcoord. The commands that it prints must end these transactions, so that the last stable
@@ -29,20 +31,23 @@ import (
 // no transaction: a broker without partition verification accepts it. The second one belongs to the broker's own
 // coordinator. A third transaction is open in kcoord and must not be reported.
 func TestHangingTransactions(t *testing.T) {
-	b, o, r := newSidecar(t)
-	admin := kadm.NewClient(r.client())
-	defer admin.Close()
-	r.createTopic()
-	r.produce(6) // two in each partition
+	s, must := startSidecar(t), outputOf(t)
+	topic := s.newTopic("records")
+	client := s.Franz(t)
+	produce(t, client, topic.Name, 0, 6) // two in each partition
 
-	late := b.lateRecord(0)
-	foreign, foreignEpoch := openTxn(t, "foreign", 1, b.directOptions()...)
-	openTxn(t, "alive", 2, kgo.SeedBrokers(r.at))
-	r.stable(admin, map[int32]int64{0: 2, 1: 2, 2: 2})
+	late := writeLateRecord(t, s.broker.Direct, topic.Name)
+	foreigner := s.broker.Direct.Franz(t, kgo.TransactionalID("foreign"), noTimeout, kgo.MaxVersions(kversion.V3_7_0()))
+	begin(t, foreigner, topic.Name, 1, "foreign")
+	foreign, foreignEpoch, err := foreigner.ProducerID(t.Context())
+	rig.Check(t, err)
+	begin(t, s.Franz(t, kgo.TransactionalID("alive"), noTimeout), topic.Name, 2, "alive")
+	awaitStableOffsets(t, client, topic.Name, map[int32]int64{0: 2, 1: 2, 2: 2})
 
-	out := o.run(0, "txns", "find-hanging")
-	o.expect(out, fmt.Sprintf(`(?m)^records +0 +2 +%d/0 +2\S+ +-$`, late))
-	o.expect(out, fmt.Sprintf(`(?m)^records +1 +2 +%d/%d +2\S+ +-$`, foreign, foreignEpoch))
+	out := must(s.Admin("txns", "find-hanging"))
+	rig.Expect(t, out,
+		fmt.Sprintf(`(?m)^%s +0 +2 +%d/0 +2\S+ +-$`, topic.Name, late),
+		fmt.Sprintf(`(?m)^%s +1 +2 +%d/%d +2\S+ +-$`, topic.Name, foreign, foreignEpoch))
 	commands := regexp.MustCompile(`(?m)^kcoord (txns abort .*)$`).FindAllStringSubmatch(out, -1)
 	if len(commands) != 2 {
 		t.Fatalf("there are %d commands in\n%s", len(commands), out)
@@ -50,126 +55,52 @@ func TestHangingTransactions(t *testing.T) {
 
 	// Without --yes the command only prints a plan.
 	plan := strings.Fields(strings.TrimSuffix(commands[0][1], " --yes"))
-	o.expect(o.run(0, plan...), `Nothing was changed. To abort the transaction, add --yes.`)
-	r.stable(admin, map[int32]int64{0: 2, 1: 2, 2: 2})
+	rig.Expect(t, must(s.Admin(plan...)), `Nothing was changed. To abort the transaction, add --yes.`)
+	awaitStableOffsets(t, client, topic.Name, map[int32]int64{0: 2, 1: 2, 2: 2})
 	for _, c := range commands {
-		o.expect(o.run(0, strings.Fields(c[1])...), `(?m)^Aborted\.$`)
+		rig.Expect(t, must(s.Admin(strings.Fields(c[1])...)), `(?m)^Aborted\.$`)
 	}
-	r.stable(admin, map[int32]int64{0: 4, 1: 4, 2: 2}) // one more record and its marker
-	o.expect(o.run(0, "txns", "find-hanging"), `^no hanging transactions\s*$`)
-	o.expect(o.run(2, strings.Fields(commands[0][1])...), fmt.Sprintf("records-0: producer %d/0 has no hanging transaction there", late))
-	o.expect(o.run(0, "txns", "list"), `(?m)^alive +Ongoing`)
+	awaitStableOffsets(t, client, topic.Name, map[int32]int64{0: 4, 1: 4, 2: 2}) // one more record and its marker
+	rig.Expect(t, must(s.Admin("txns", "find-hanging")), `^no hanging transactions\s*$`)
+	out, err = s.Admin(strings.Fields(commands[0][1])...)
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 2 {
+		t.Errorf("a second abort must exit with code 2: %v", err)
+	}
+	rig.Expect(t, out, fmt.Sprintf(`%s-0: producer %d/0 has no hanging transaction there`, topic.Name, late))
+	rig.Expect(t, must(s.Admin("txns", "list")), `(?m)^alive +Ongoing`)
 
-	o.expect(o.run(0, "txns", "abort", "alive", "--yes"), `(?m)^Aborted\.$`)
-	r.stable(admin, map[int32]int64{0: 4, 1: 4, 2: 4})
-	if got := r.readCommitted("records", map[int32]int64{0: 4, 1: 4, 2: 4}); len(got) != 6 {
-		t.Errorf("committed records are %v", got)
-	}
-	o.kcoord.stop()
+	rig.Expect(t, must(s.Admin("txns", "abort", "alive", "--yes")), `(?m)^Aborted\.$`)
+	awaitStableOffsets(t, client, topic.Name, map[int32]int64{0: 4, 1: 4, 2: 4})
+	expectCommitted(t, topic, "0", "1", "2", "3", "4", "5")
 }
 
-// newSidecar starts a Kafka broker with a kcoord in front of it. The returned operator runs its commands against this
-// kcoord.
-func newSidecar(t *testing.T) (*broker, *operator, *reader) {
+// writeLateRecord writes a transactional record that belongs to no transaction to partition 0.
+func writeLateRecord(t *testing.T, broker rig.Address, topic string) (producer int64) {
 	t.Helper()
-	b := newBroker(t)
-	o := &operator{t: t, dir: t.TempDir()}
-	o.build()
-	front := freeport.Address()
-	o.admin = freeport.Address()
-	o.env = append(os.Environ(), "KCOORD_ADMIN="+o.admin)
-	b.start(front, "transaction.partition.verification.enable=false")
-	o.serve = []string{"serve", "--listen", front, "--upstream", b.at, "--data", filepath.Join(o.dir, "data"), "--properties", b.properties, "--admin", o.admin}
-	o.kcoord = o.start(o.serve...)
-	return b, o, &reader{t: t, at: front}
-}
-
-// directOptions returns options for clients that connect to the broker itself, whatever address it advertises. These
-// clients add partitions to transactions themselves. Otherwise the broker would do so, and would ask the coordinator at
-// the advertised address.
-func (b *broker) directOptions() []kgo.Opt {
-	versions := kversion.Stable()
-	versions.SetMaxKeyVersion(int16(kmsg.Produce), 11)
-	versions.SetMaxKeyVersion(int16(kmsg.EndTxn), 4)
-	return []kgo.Opt{
-		kgo.SeedBrokers(b.at), kgo.MaxVersions(versions),
-		kgo.Dialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return (&net.Dialer{}).DialContext(ctx, network, b.at)
-		}),
-	}
-}
-
-// openTxn writes a record in a transaction and leaves the transaction open.
-func openTxn(t *testing.T, id string, partition int32, opts ...kgo.Opt) (producer int64, epoch int16) {
-	t.Helper()
-	c, err := kgo.NewClient(append(opts, kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
-	if err == nil {
-		t.Cleanup(c.Close)
-		err = c.BeginTransaction()
-	}
-	if err == nil {
-		err = c.ProduceSync(t.Context(), &kgo.Record{Topic: "records", Partition: partition, Value: []byte(id)}).FirstErr()
-	}
-	if err == nil {
-		producer, epoch, err = c.ProducerID(t.Context())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return producer, epoch
-}
-
-// lateRecord writes a transactional record that belongs to no transaction.
-func (b *broker) lateRecord(partition int32) (producer int64) {
-	b.t.Helper()
-	c, err := kgo.NewClient(b.directOptions()...)
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	defer c.Close()
-	fresh, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(b.t.Context(), c)
-	if err == nil {
-		err = kerr.ErrorForCode(fresh.ErrorCode)
-	}
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	id := "late"
-	req := kmsg.NewPtrProduceRequest()
-	req.TransactionID, req.Acks, req.TimeoutMillis = &id, -1, 10_000
-	req.Topics = []kmsg.ProduceRequestTopic{{Topic: "records", Partitions: []kmsg.ProduceRequestTopicPartition{{
-		Partition: partition, Records: transactional(fresh.ProducerID, 0, 0, ""),
-	}}}}
-	resp, err := c.Broker(1).Request(b.t.Context(), req)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
-	}
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	return fresh.ProducerID
-}
-
-// transactional returns a transactional batch of one record.
-func transactional(producer int64, epoch int16, sequence int32, value string) []byte {
+	producer, epoch, err := broker.Franz(t).ProducerID(t.Context())
+	rig.Check(t, err)
 	now := time.Now().UnixMilli()
-	return recordbatch.Encode(nil, recordbatch.Header{
-		Attributes: recordbatch.Transactional, BaseTimestamp: now, MaxTimestamp: now, ProducerID: producer, ProducerEpoch: epoch, BaseSequence: sequence,
-	}, []recordbatch.Record{{Timestamp: now, Value: []byte(value)}})
+	batch := recordbatch.Encode(nil, recordbatch.Header{
+		Attributes: recordbatch.Transactional, BaseTimestamp: now, MaxTimestamp: now, ProducerID: producer, ProducerEpoch: epoch,
+	}, []recordbatch.Record{{Timestamp: now, Value: []byte("late")}})
+	resp, err := rig.Ask[*kmsg.ProduceResponse](broker, &kmsg.ProduceRequest{
+		Version: 11, TransactionID: new("late"), Acks: -1, TimeoutMillis: 30_000,
+		Topics: []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}},
+	})
+	rig.Check(t, err)
+	rig.Check(t, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+	return producer
 }
 
-// stable waits until the last stable offsets of the topic "records" have the given values.
-func (r *reader) stable(admin *kadm.Client, want map[int32]int64) {
-	r.t.Helper()
-	r.until(func(ctx context.Context) error {
-		listed, err := admin.ListCommittedOffsets(ctx, "records")
-		if err == nil {
-			err = listed.Error()
-		}
-		for p, at := range want {
-			if o, _ := listed.Lookup("records", p); err == nil && o.Offset != at {
-				err = fmt.Errorf("partition %d is stable to %d, not %d", p, o.Offset, at)
+// awaitStableOffsets waits until some partitions have the given last stable offsets.
+func awaitStableOffsets(t *testing.T, client *kgo.Client, topic string, want map[int32]int64) {
+	t.Helper()
+	rig.Retry(t, "the last stable offsets", func() error {
+		listed, err := kadm.NewClient(client).ListCommittedOffsets(t.Context(), topic)
+		err = cmp.Or(err, listed.Error())
+		for p, offset := range want {
+			if got := listed[topic][p].Offset; err == nil && got != offset {
+				err = fmt.Errorf("partition %d is stable to %d, not %d", p, got, offset)
 			}
 		}
 		return err

@@ -13,8 +13,9 @@ import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 
 /**
- * A consume-transform-produce loop like the one in Kafka's documentation. "Loop BOOTSTRAP" copies records to the topic
- * invoices until it is killed. It prints a line for each transaction, and creates new clients after a failed one.
+ * A consume-transform-produce loop like the one in Kafka's documentation. "Loop BOOTSTRAP INPUT OUTPUT" copies records
+ * in the format of test/txnworker until it is killed. It prints a line for each transaction, and creates new clients
+ * after a failed one.
  */
 public class Loop {
     static String bootstrap;
@@ -24,9 +25,9 @@ public class Loop {
         while (true) {
             try (KafkaProducer<String, String> producer = producer(); KafkaConsumer<String, String> consumer = consumer()) {
                 producer.initTransactions();
-                consumer.subscribe(List.of("records"));
+                consumer.subscribe(List.of(args[1]));
                 while (true) {
-                    copy(consumer, producer);
+                    copy(consumer, producer, args[2]);
                 }
             } catch (KafkaException e) {
                 System.out.println("new clients: " + e);
@@ -34,7 +35,7 @@ public class Loop {
         }
     }
 
-    static void copy(KafkaConsumer<String, String> consumer, KafkaProducer<String, String> producer) {
+    static void copy(KafkaConsumer<String, String> consumer, KafkaProducer<String, String> producer, String output) {
         ConsumerRecords<String, String> records = consumer.poll(Duration.ofMillis(500));
         if (records.isEmpty()) {
             return;
@@ -42,12 +43,12 @@ public class Loop {
         Map<TopicPartition, OffsetAndMetadata> offsets = new HashMap<>();
         producer.beginTransaction();
         for (ConsumerRecord<String, String> r : records) {
-            producer.send(new ProducerRecord<>("invoices", r.partition() + "/" + r.offset()));
+            producer.send(new ProducerRecord<>(output, r.partition(), null, r.partition() + ":" + r.offset() + ":java"));
             offsets.put(new TopicPartition(r.topic(), r.partition()), new OffsetAndMetadata(r.offset() + 1));
         }
         producer.sendOffsetsToTransaction(offsets, consumer.groupMetadata());
         producer.commitTransaction();
-        System.out.println("committed " + records.count());
+        System.out.println("committed a transaction");
     }
 
     static Properties common() {

@@ -1,0 +1,53 @@
+//go:build kafka
+
+package kafkatest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+func TestJavaExactlyOnce(t *testing.T) { testJavaExactlyOnce(t, rig.Jars(t, rig.KafkaVersion)) }
+
+// testJavaExactlyOnce runs a Java client with sendOffsetsToTransaction through kcoord. Meanwhile requests to the broker
+// arrive late, and kcoord is killed. Each record must be in the output exactly once, and Kafka's own tool must show the
+// transactions.
+func testJavaExactlyOnce(t *testing.T, classPath string) {
+	s := startSidecar(t)
+	input, output := s.newTopic("input"), s.newTopic("output")
+	feeder := s.broker.Direct.Franz(t) // its records bypass the proxy
+	loop := rig.Background(t, "Loop.java", rig.Java(t.Context(), classPath, "testdata/Loop.java", string(s.Address), input.Name, output.Name))
+	produced := 0
+	commits := func() int { return strings.Count(loop.Log(), "committed a transaction") }
+	awaitCommits := func() {
+		t.Helper()
+		before := commits()
+		produce(t, feeder, input.Name, produced, produced+30) // enough for six transactions
+		produced += 30
+		rig.Await(t, "three more transactions", func() bool { return commits() >= before+3 })
+	}
+
+	awaitCommits()
+	marker, record := s.toBroker.Hold(kmsg.WriteTxnMarkers.Int16()), s.toBroker.Hold(kmsg.Produce.Int16())
+	awaitCommits()
+	marker.Arrive()
+	record.Arrive()
+	s.crashAndRestart()
+	awaitCommits()
+	rig.AwaitOffsets(t, s.Franz(t), "loop", int64(produced))
+	loop.Kill()
+	each := int64(produced / partitions)
+	rig.Check(t, output.Check(t.Context(), []int64{each, each, each}))
+
+	transactions := func(args ...string) string {
+		return outputOf(t)(rig.Tool(t, "org.apache.kafka.tools.TransactionsCommand", append([]string{"--bootstrap-server", string(s.Address)}, args...)...))
+	}
+	rig.Expect(t, transactions("list"), `(?m)^loop\s+1\s+\d+\s+(CompleteCommit|CompleteAbort|Empty)`)
+	rig.Expect(t, transactions("describe", "--transactional-id", "loop"), `(?m)^1\s+loop\s+\d+\s+\d+\s+(CompleteCommit|CompleteAbort|Empty)\s+20000`)
+	rig.Expect(t, transactions("find-hanging", "--broker-id", "1"),
+		`(?m)^Topic\s+Partition\s+ProducerId\s+ProducerEpoch\s+CoordinatorEpoch\s+StartOffset\s+LastTimestamp\s+Duration\(min\)\s*\z`)
+}
