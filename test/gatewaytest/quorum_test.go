@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,46 +16,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/kcoord/kcoord/internal/launch"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
-// startQuorum starts a kcoord for each broker, as a static quorum.
-func startQuorum(t *testing.T, flags func(broker int32) []string) (nodes []*launch.Process, seeds []string) {
+// startStatic starts a quorum whose voters are listed in quorum.voters.
+func startStatic(c *rig.Cluster) {
 	var voters []string
-	for _, id := range brokers {
-		voters = append(voters, fmt.Sprintf("%d@127.0.0.1:%d", id, cluster.quorum[id]))
+	for _, n := range c.Nodes {
+		voters = append(voters, fmt.Sprint(n.ID, "@", n.QuorumPort()))
 	}
-	for _, id := range brokers {
-		common := []string{
-			"--data", t.TempDir(), "--set", fmt.Sprint("quorum.node.id=", id), "--set", "quorum.voters=" + strings.Join(voters, ","),
-			"--set", fmt.Sprint("quorum.listen=127.0.0.1:", cluster.quorum[id]), "--set", "group.initial.rebalance.delay.ms=0",
-			"--set", "quorum.fetch.timeout.ms=1000", // a starting JVM must not cause an election
-		}
-		if out, err := cluster.command(cluster.kcoord, append([]string{"storage", "format", "--cluster-id", "AAAAAAAAAAAAAAAAAAAAAg"}, common...)...).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-		cmd := cluster.command(cluster.kcoord, slices.Concat([]string{"serve", "--admin", "127.0.0.1:0"}, common, flags(id))...)
-		p, err := launch.Start(t.Context(), cmd, func(line []byte) { t.Logf("node %d: %s", id, line) })
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(p.Kill)
-		nodes, seeds = append(nodes, p), append(seeds, p.Kafka)
+	for _, n := range c.Nodes {
+		delete(n.Settings, "quorum.bootstrap.servers")
+		n.Settings["quorum.voters"] = strings.Join(voters, ",")
+		n.Format()
 	}
-	return nodes, seeds
+	c.Start()
 }
 
 // quorumClient returns a client that retries for a minute. All addresses in its metadata can belong to a dead gateway,
 // and the default back-off could use up that time before the client returns to a running seed.
-func quorumClient(t *testing.T, seeds []string, opts ...kgo.Opt) *kgo.Client {
-	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(250*time.Millisecond),
+func quorumClient(t *testing.T, c *rig.Cluster, options ...kgo.Opt) *kgo.Client {
+	var seeds []string
+	for _, n := range c.Nodes {
+		seeds = append(seeds, string(n.Address))
+	}
+	return c.Nodes[0].Franz(t, append(options, kgo.SeedBrokers(seeds...), kgo.TransactionTimeout(10*time.Minute),
 		kgo.Dialer(dialRetriably), kgo.AlwaysRetryEOF(), kgo.RetryTimeout(time.Minute), kgo.RequestRetries(600),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.Close)
-	return cl
 }
 
 // dialRetriably reports a refused connection as a timeout. Otherwise franz-go gives up if it picks the same dead node
@@ -70,90 +56,86 @@ func dialRetriably(ctx context.Context, network, address string) (net.Conn, erro
 }
 
 // transact writes a record to each of three partitions in one transaction. It calls meanwhile before the end.
-func transact(t *testing.T, cl *kgo.Client, topic, value string, end kgo.TransactionEndTry, meanwhile func()) {
+func transact(t *testing.T, producer *kgo.Client, topic, value string, end kgo.TransactionEndTry, meanwhile func()) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	err := cl.BeginTransaction()
+	rig.Check(t, producer.BeginTransaction())
 	for p := range int32(3) {
-		err = errors.Join(err, cl.ProduceSync(ctx, &kgo.Record{Topic: topic, Partition: p, Value: []byte(value)}).FirstErr())
+		rig.Check(t, producer.ProduceSync(ctx, &kgo.Record{Topic: topic, Partition: p, Value: []byte(value)}).FirstErr())
 	}
 	meanwhile()
-	if err = errors.Join(err, cl.EndTransaction(ctx, end)); err != nil {
-		t.Fatal(err)
-	}
+	rig.Check(t, producer.EndTransaction(ctx, end))
 }
 
 // TestQuorumOfSidecars writes transactions of both versions through all sidecars, while the leader changes. Readers see
 // the records only if the markers reach all brokers.
 func TestQuorumOfSidecars(t *testing.T) {
-	topic(t, "sidecars", 3, 1)
-	flags := func(id int32) []string {
-		return []string{"--listen", fmt.Sprint("127.0.0.1:", cluster.sidecar[id]), "--upstream", fmt.Sprint("127.0.0.1:", cluster.behindSidecar[id])}
+	shared, listeners := sharedBrokers()
+	var brokers rig.Brokers
+	for i, b := range shared {
+		brokers = append(brokers, b.For(t))
+		brokers[i].Client = listeners[i]
 	}
-	nodes, seeds := startQuorum(t, flags)
-	transfer := func() {
-		await(t, "transfer", func(context.Context) error {
-			return cluster.command(cluster.kcoord, "quorum", "transfer", "--admin", nodes[0].Admin).Run()
-		})
-	}
+	brokers[0].CreateTopic("sidecars", 3, 1)
+	c := rig.NewSidecars(brokers, noRebalanceDelay)
+	startStatic(c)
 	for id, versions := range map[string]*kversion.Versions{"one": kversion.V3_4_0(), "two": kversion.Stable()} {
-		cl := quorumClient(t, seeds, kgo.TransactionalID(id), kgo.MaxVersions(versions), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-		transact(t, cl, "sidecars", "committed", kgo.TryCommit, transfer)
-		transact(t, cl, "sidecars", "aborted", kgo.TryAbort, func() {})
+		producer := quorumClient(t, c, kgo.TransactionalID(id), kgo.MaxVersions(versions))
+		transact(t, producer, "sidecars", "committed", kgo.TryCommit, func() { c.Admin("quorum", "transfer") })
+		transact(t, producer, "sidecars", "aborted", kgo.TryAbort, func() {})
 	}
-	reader := quorumClient(t, seeds, kgo.ConsumerGroup("sidecars"), kgo.ConsumeTopics("sidecars"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	reader := quorumClient(t, c, kgo.ConsumerGroup("sidecars"), kgo.ConsumeTopics("sidecars"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	read := map[string]int{}
-	await(t, "reading", func(ctx context.Context) error {
+	rig.Retry(t, "the committed records", func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
 		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { read[string(r.Value)]++ })
 		if read["committed"] != 6 || len(read) != 1 {
 			return fmt.Errorf("got %v", read)
 		}
 		return nil
 	})
-	out, _ := cluster.command(cluster.kcoord, append([]string{"check"}, flags(1)...)...).CombinedOutput()
-	has(t, string(out), "All other brokers have sidecars of one quorum")
+	out, err := rig.Run(t, "check", "--listen", listeners[0].Advertised, "--upstream", listeners[0].Address)
+	rig.Check(t, err)
+	rig.Expect(t, out, "All other brokers have sidecars of one quorum")
 }
 
 // TestQuorumOfGateways kills the only gateway that a Java consumer was told about, which is also the leader.
 func TestQuorumOfGateways(t *testing.T) {
-	topic(t, "gateways", 3, 1)
-	nodes, seeds := startQuorum(t, func(id int32) []string {
-		return []string{
-			"--listen", "127.0.0.1:0", "--upstream", fmt.Sprint("127.0.0.1:", cluster.upstream[id]),
-			"--set", "gateway.listen=1=127.0.0.1:0,2=127.0.0.1:0,3=127.0.0.1:0",
-		}
+	brokers, _ := sharedBrokers()
+	first := brokers[0].For(t)
+	first.CreateTopic("gateways", 3, 1)
+	c := rig.NewQuorum(first, noRebalanceDelay)
+	for i, n := range c.Nodes {
+		n.Settings["upstream"] = brokers[i].Client.Address
+	}
+	startStatic(c)
+	producer := quorumClient(t, c, kgo.TransactionalID("gateways"))
+	transact(t, producer, "gateways", "before", kgo.TryCommit, func() {})
+	leader := c.Leader()
+	command := rig.Java(t.Context(), rig.Jars(t, rig.KafkaVersion), consoleTool,
+		"--bootstrap-server", string(leader.Address), "--topic", "gateways", "--group", "gateways", "--from-beginning",
+		"--max-messages", "6", "--isolation-level", "read_committed",
+		"--command-property", "metadata.recovery.strategy=none", "--command-property", "auto.commit.interval.ms=200")
+	consumer := rig.Background(t, "the consumer", command)
+	rig.Await(t, "the consumer's commit", func() bool {
+		offsets, err := kadm.NewClient(producer).FetchOffsets(t.Context(), "gateways")
+		return err == nil && len(offsets) > 0
 	})
-	cl := quorumClient(t, seeds, kgo.TransactionalID("gateways"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	transact(t, cl, "gateways", "before", kgo.TryCommit, func() {})
-	adm, leader := kadm.NewClient(cl), -1
-	await(t, "a leader", func(ctx context.Context) error {
-		found := adm.FindGroupCoordinators(ctx, "gateways")["gateways"]
-		leader = slices.Index(seeds, fmt.Sprint(found.Host, ":", found.Port))
-		return found.Err
-	})
-	consumed := make(chan string, 1)
-	go func() {
-		out, err := cluster.java(consoleTool, "--bootstrap-server", seeds[leader], "--topic", "gateways", "--group", "gateways", "--from-beginning",
-			"--max-messages", "6", "--timeout-ms", "90000", "--isolation-level", "read_committed",
-			"--command-property", "metadata.recovery.strategy=none", "--command-property", "auto.commit.interval.ms=200")
-		consumed <- fmt.Sprint(out, err)
-	}()
-	await(t, "the consumer's commit", func(ctx context.Context) error {
-		if offsets, err := adm.FetchOffsets(ctx, "gateways"); err != nil || len(offsets) == 0 {
-			return errors.Join(err, errors.New("no offsets"))
-		}
-		return nil
-	})
-	transact(t, cl, "gateways", "after", kgo.TryCommit, nodes[leader].Kill)
-	has(t, <-consumed, `(?s)(before.*){3}`, `(?s)(after.*){3}<nil>`)
+	transact(t, producer, "gateways", "after", kgo.TryCommit, leader.Kill)
+	rig.Await(t, "the consumer to exit", func() bool { return !consumer.Runs() })
+	rig.Expect(t, consumer.Log(), `(?ms)(^before$.*){3}`, `(?ms)(^after$.*){3}`)
+	if !command.ProcessState.Success() {
+		t.Errorf("the consumer ended with %s", command.ProcessState)
+	}
 	var out string
-	await(t, "the list of groups", func(context.Context) (err error) { // it fails while Metadata names the dead gateway
-		out, err = cluster.java(groupTool, "--bootstrap-server", seeds[(leader+1)%3], "--describe", "--all-groups")
+	rig.Retry(t, "the list of groups", func() (err error) { // it fails while Metadata names the dead gateway
+		out, err = rig.Tool(t, groupTool, "--bootstrap-server", string(c.Others(leader)[0].Address), "--describe", "--all-groups")
 		if err == nil && !strings.Contains(out, "CURRENT-OFFSET") {
 			return errors.New(out)
 		}
 		return err
 	})
-	has(t, out, `gateways +gateways +2 +[34] `)
+	rig.Expect(t, out, `gateways +gateways +2 +[34] `)
 }

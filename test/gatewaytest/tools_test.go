@@ -3,14 +3,14 @@
 package gatewaytest
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 const (
@@ -21,92 +21,71 @@ const (
 	clusterTool = "org.apache.kafka.tools.ClusterTool"
 )
 
-// tool runs one of Kafka's command line tools against kcoord.
-func tool(t *testing.T, class string, args ...string) string {
-	t.Helper()
-	out, err := cluster.java(class, append(args, "--bootstrap-server", cluster.bootstrap())...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for id, p := range cluster.upstream {
-		if strings.Contains(out, fmt.Sprint(":", p)) {
-			t.Errorf("%s shows the address of broker %d:\n%s", class, id, out)
+// tool runs one of Kafka's command line tools against kcoord. Its output must not contain a broker's own address.
+func (g *gateway) tool(class, args string) string {
+	g.t.Helper()
+	out, err := rig.Tool(g.t, class, append(strings.Fields(args), "--bootstrap-server", string(g.Address))...)
+	rig.Check(g.t, err)
+	for _, b := range g.brokers {
+		if strings.Contains(out, strings.TrimPrefix(b.Client.Address, "127.0.0.1")) {
+			g.t.Errorf("%s shows the address of %s:\n%s", class, b, out)
 		}
 	}
 	return out
 }
 
-func has(t *testing.T, out string, patterns ...string) {
-	t.Helper()
-	for _, p := range patterns {
-		if !regexp.MustCompile(p).MatchString(out) {
-			t.Errorf("no %q in:\n%s", p, out)
-		}
+// produce writes records to three partitions in turn.
+func (g *gateway) produce(topic string, count int32) {
+	g.t.Helper()
+	var records []*kgo.Record
+	for i := range count {
+		records = append(records, &kgo.Record{Topic: topic, Partition: i % 3, Value: fmt.Append(nil, "record ", i)})
 	}
-}
-
-func produce(t *testing.T, topic string, n int) {
-	t.Helper()
-	cl := client(t, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
-	for i := range n {
-		cl.Produce(context.Background(), kgo.StringRecord(fmt.Sprint("record ", i)), func(_ *kgo.Record, err error) {
-			if err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	if err := cl.Flush(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	rig.Check(g.t, g.client().ProduceSync(g.t.Context(), records...).FirstErr())
 }
 
 // TestJavaTools checks that Kafka's own tools show three brokers and kcoord's groups.
 func TestJavaTools(t *testing.T) {
-	topic(t, "tools", 3, 3)
-	produce(t, "tools", 300)
+	g := startGateway(t, "tools", 3, 3)
+	g.produce("tools", 300)
 
-	versions := tool(t, versionTool)
-	for _, id := range brokers {
-		has(t, versions, fmt.Sprintf(`(?m)^127\.0\.0\.1:%d \(id: %d rack: rack%d .*\) -> \(`, cluster.in[id], id, id))
+	versions := g.tool(versionTool, "")
+	for id, address := range g.ports {
+		rig.Expect(t, versions, fmt.Sprintf(`(?m)^%s \(id: %d rack: rack%[2]d .*\) -> \(`, address, id))
 	}
-	has(t, versions, `OffsetCommit\(8\): 0 to 10`)
-	has(t, tool(t, clusterTool, "list-endpoints"), fmt.Sprintf(`2\s+127\.0\.0\.1\s+%d\s+rack2`, cluster.in[2]))
-	has(t, tool(t, offsetTool, "--topic", "tools"), `tools:0:100`, `tools:1:100`, `tools:2:100`)
+	rig.Expect(t, versions, `OffsetCommit\(8\): 0 to 10`)
+	rig.Expect(t, g.tool(clusterTool, "list-endpoints"), `2\s+`+strings.Replace(g.ports[2], ":", `\s+`, 1)+`\s+rack2`)
+	rig.Expect(t, g.tool(offsetTool, "--topic tools"), `tools:0:100`, `tools:1:100`, `tools:2:100`)
 
-	out := tool(t, consoleTool, "--topic", "tools", "--group", "java", "--from-beginning", "--max-messages", "300", "--timeout-ms", "60000")
-	if n := strings.Count(out, "record "); n != 300 {
+	out := g.tool(consoleTool, "--topic tools --group java --from-beginning --max-messages 300")
+	if n := len(regexp.MustCompile(`(?m)^record \d+$`).FindAllString(out, -1)); n != 300 {
 		t.Errorf("the Java consumer read %d records", n)
 	}
-	has(t, tool(t, groupTool, "--list"), `(?m)^java$`)
-	has(t, tool(t, groupTool, "--describe", "--group", "java"), `java\s+tools\s+0\s+100\s+100\s+0`)
-	has(t, tool(t, groupTool, "--reset-offsets", "--group", "java", "--topic", "tools:1", "--to-offset", "40", "--execute"), `java\s+tools\s+1\s+40`)
-	has(t, tool(t, groupTool, "--describe", "--group", "java"), `java\s+tools\s+1\s+40\s+100\s+60`)
-	has(t, tool(t, groupTool, "--delete-offsets", "--group", "java", "--topic", "tools:0"), `tools\s+0\s+Successful`)
-	if out := tool(t, groupTool, "--describe", "--group", "java"); regexp.MustCompile(`tools\s+0\s+100\s`).MatchString(out) {
+	rig.Expect(t, g.tool(groupTool, "--list"), `(?m)^java$`)
+	rig.Expect(t, g.tool(groupTool, "--describe --group java"), `java\s+tools\s+0\s+100\s+100\s+0`)
+	rig.Expect(t, g.tool(groupTool, "--reset-offsets --group java --topic tools:1 --to-offset 40 --execute"), `java\s+tools\s+1\s+40`)
+	rig.Expect(t, g.tool(groupTool, "--delete-offsets --group java --topic tools:0"), `tools\s+0\s+Successful`)
+	out = g.tool(groupTool, "--describe --group java")
+	rig.Expect(t, out, `java\s+tools\s+1\s+40\s+100\s+60`)
+	if regexp.MustCompile(`tools\s+0\s+100\s`).MatchString(out) {
 		t.Errorf("the offset is still there:\n%s", out)
 	}
-	has(t, tool(t, groupTool, "--delete", "--group", "java"), `[Dd]eletion of requested consumer groups \('java'\) was successful`)
-	if out := tool(t, groupTool, "--list"); regexp.MustCompile(`(?m)^java$`).MatchString(out) {
+	rig.Expect(t, g.tool(groupTool, "--delete --group java"), `[Dd]eletion of requested consumer groups \('java'\) was successful`)
+	if out := g.tool(groupTool, "--list"); regexp.MustCompile(`(?m)^java$`).MatchString(out) {
 		t.Errorf("the group is still there:\n%s", out)
 	}
 }
 
 // TestActiveJavaGroup checks what the tools show of an active group, and what they refuse.
 func TestActiveJavaGroup(t *testing.T) {
-	topic(t, "work", 3, 3)
-	produce(t, "work", 30)
-	c := cluster.command(cluster.sh, "run", consoleTool, "--bootstrap-server", cluster.bootstrap(), "--topic", "work", "--group", "atwork", "--from-beginning")
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = c.Process.Kill(); _ = c.Wait() }()
-	stable := regexp.MustCompile(`atwork\s+127\.0\.0\.1:(\d+)\s+\(\d\)\s+range\s+Stable\s+1`)
-	await(t, "a stable group", func(context.Context) error {
-		if out := tool(t, groupTool, "--describe", "--group", "atwork", "--state"); !stable.MatchString(out) {
-			return errors.New(out)
-		}
-		return nil
-	})
-	has(t, tool(t, groupTool, "--describe", "--group", "atwork", "--members", "--verbose"), `atwork\s+console-consumer-\S+\s+/127\.0\.0\.1\s+console-consumer\s+3\s+.*work:0,1,2`)
-	has(t, tool(t, groupTool, "--reset-offsets", "--group", "atwork", "--topic", "work", "--to-earliest", "--execute"), `Assignments can only be reset if the group 'atwork' is inactive`)
+	g := startGateway(t, "work", 3, 3)
+	g.produce("work", 30)
+	consumer := rig.Background(t, "the consumer", rig.Java(t.Context(), rig.Jars(t, rig.KafkaVersion),
+		consoleTool, "--bootstrap-server", string(g.Address), "--topic", "work", "--group", "atwork", "--from-beginning"))
+	rig.Await(t, "the consumer's first record", func() bool { return strings.Contains(consumer.Log(), "record 0") })
+	rig.Expect(t, g.tool(groupTool, "--describe --group atwork --state"), `atwork\s+127\.0\.0\.1:\d+\s+\(\d\)\s+range\s+Stable\s+1`)
+	rig.Expect(t, g.tool(groupTool, "--describe --group atwork --members --verbose"),
+		`atwork\s+console-consumer-\S+\s+/127\.0\.0\.1\s+console-consumer\s+3\s+.*work:0,1,2`)
+	rig.Expect(t, g.tool(groupTool, "--reset-offsets --group atwork --topic work --to-earliest --execute"),
+		`Assignments can only be reset if the group 'atwork' is inactive`)
 }
