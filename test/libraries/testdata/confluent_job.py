@@ -1,5 +1,4 @@
 """Runs a consumer group job with confluent-kafka: produce, consume with two members, commit, join again, check the offsets."""
-import os
 import sys
 import time
 
@@ -8,6 +7,7 @@ from confluent_kafka.error import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 
 address, name = sys.argv[1], sys.argv[2]
+has_failover = "failover" in sys.argv[3:]
 deadline = time.time() + 120
 
 
@@ -35,7 +35,7 @@ def consume(consumers, first, until):
     while not all(len(c.assignment()) == 4 // len(consumers) for c in consumers):
         check(time.time() < deadline, "the partitions are not balanced")
         for c in consumers:
-            c.poll(0.1) # returns no record yet, but perhaps an error, because the topic is new
+            c.poll(0.1)  # returns no record yet, but perhaps an error, because the topic is new
     produce(first, first + until)
     while len(set(seen)) < until:
         check(time.time() < deadline, f"{len(set(seen))} of {until} records arrived")
@@ -56,7 +56,7 @@ def create_topic():
             return admin.create_topics([NewTopic(name, 4, 1)])[name].result(60)
         except KafkaException as e:
             expected = KafkaError.TOPIC_ALREADY_EXISTS if is_retry else KafkaError._TRANSPORT
-            if not os.environ.get("QUORUM") or e.args[0].code() != expected:
+            if not has_failover or e.args[0].code() != expected:
                 raise
 
 

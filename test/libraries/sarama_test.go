@@ -1,4 +1,6 @@
-package main
+//go:build kafka
+
+package libraries
 
 import (
 	"context"
@@ -9,18 +11,18 @@ import (
 )
 
 type saramaJob struct {
-	addr, name string
-	cl         sarama.Client
+	job
+	cl sarama.Client
 }
 
-func newSarama(addr, name string) (library, error) {
+func newSarama(j job) (library, error) {
 	c := sarama.NewConfig()
 	c.Version = sarama.MaxVersion
 	c.Producer.Return.Successes = true
 	c.Producer.Partitioner = sarama.NewManualPartitioner
 	c.Consumer.Offsets.Initial = sarama.OffsetOldest
-	cl, err := sarama.NewClient([]string{addr}, c)
-	return &saramaJob{addr, name, cl}, err
+	cl, err := sarama.NewClient([]string{j.address}, c)
+	return &saramaJob{j, cl}, err
 }
 
 func (s *saramaJob) close() { _ = s.cl.Close() }
@@ -46,12 +48,12 @@ func (s *saramaJob) produce(_ context.Context, lo, hi int) error {
 }
 
 func (s *saramaJob) consume(ctx context.Context, assigned, note func(int)) error {
-	g, err := sarama.NewConsumerGroup([]string{s.addr}, s.name, s.cl.Config())
+	g, err := sarama.NewConsumerGroup([]string{s.address}, s.name, s.cl.Config())
 	if err != nil {
 		return err
 	}
 	for ctx.Err() == nil {
-		if err = g.Consume(ctx, []string{s.name}, &claims{assigned, note}); err != nil && !isFailover(err) {
+		if err = g.Consume(ctx, []string{s.name}, &claims{assigned, note}); err != nil && !s.tolerates(err) {
 			break
 		}
 	}

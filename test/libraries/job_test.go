@@ -1,4 +1,6 @@
-package main
+//go:build kafka
+
+package libraries
 
 import (
 	"context"
@@ -6,9 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"sync"
-	"time"
 )
 
 const (
@@ -17,7 +17,21 @@ const (
 	more       = 100
 )
 
-// library runs the steps of the job with one client library.
+// job is one run of the job.
+type job struct {
+	address     string
+	name        string // of the topic and the group
+	hasFailover bool
+}
+
+// tolerates reports whether an error comes from a killed node of a quorum. Applications keep consuming after such
+// errors, as docs/gateway.md describes.
+func (j job) tolerates(err error) bool {
+	_, isNetwork := errors.AsType[*net.OpError](err)
+	return j.hasFailover && (isNetwork || errors.Is(err, io.EOF))
+}
+
+// library runs the steps of the job with one client library for Go.
 type library interface {
 	createTopic(ctx context.Context) error
 	// produce writes one record for each number from lo to hi-1. The partitions take turns.
@@ -29,31 +43,7 @@ type library interface {
 	close()
 }
 
-func main() {
-	if len(os.Args) != 4 {
-		fmt.Fprintln(os.Stderr, "usage: groupjob franz|sarama HOST:PORT NAME")
-		os.Exit(2)
-	}
-	open := map[string]func(addr, name string) (library, error){"franz": newFranz, "sarama": newSarama}[os.Args[1]]
-	if open == nil {
-		fmt.Fprintln(os.Stderr, "groupjob: unknown library", os.Args[1])
-		os.Exit(2)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-	defer cancel()
-	l, err := open(os.Args[2], os.Args[3])
-	if err == nil {
-		err = job(ctx, l)
-		l.close()
-	}
-	if err != nil {
-		fmt.Fprintf(os.Stderr, "%s: %v\n", os.Args[1], err)
-		os.Exit(1)
-	}
-	fmt.Printf("%s: ok\n", os.Args[1])
-}
-
-func job(ctx context.Context, l library) error {
+func runSteps(ctx context.Context, l library) error {
 	if err := l.createTopic(ctx); err != nil {
 		return fmt.Errorf("creating the topic: %w", err)
 	}
@@ -144,11 +134,4 @@ func group(ctx context.Context, l library, members, lo, hi int) (lowest int, err
 	enough()
 	all.Wait()
 	return w.lowest, errors.Join(append(failed, err)...)
-}
-
-// isFailover reports whether an error comes from a killed node of a quorum. Applications keep consuming after such
-// errors.
-func isFailover(err error) bool {
-	_, isNetwork := errors.AsType[*net.OpError](err)
-	return os.Getenv("QUORUM") != "" && (isNetwork || errors.Is(err, io.EOF))
 }

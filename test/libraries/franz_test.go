@@ -1,4 +1,6 @@
-package main
+//go:build kafka
+
+package libraries
 
 import (
 	"context"
@@ -10,13 +12,13 @@ import (
 )
 
 type franz struct {
-	addr, name string
-	cl         *kgo.Client
+	job
+	cl *kgo.Client
 }
 
-func newFranz(addr, name string) (library, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	return &franz{addr, name, cl}, err
+func newFranz(j job) (library, error) {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(j.address), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	return &franz{j, cl}, err
 }
 
 func (f *franz) close() { f.cl.Close() }
@@ -42,7 +44,7 @@ func (f *franz) consume(ctx context.Context, assigned, note func(int)) error {
 			assigned(owned)
 		}
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.ConsumerGroup(f.name), kgo.ConsumeTopics(f.name), kgo.DisableAutoCommit(),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(f.address), kgo.ConsumerGroup(f.name), kgo.ConsumeTopics(f.name), kgo.DisableAutoCommit(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.OnPartitionsAssigned(change(1)), kgo.OnPartitionsRevoked(change(-1)))
 	if err != nil {
 		return err
@@ -50,7 +52,7 @@ func (f *franz) consume(ctx context.Context, assigned, note func(int)) error {
 	defer cl.Close()
 	for ctx.Err() == nil {
 		got := cl.PollFetches(ctx)
-		if err := got.Err(); err != nil && !errors.Is(err, context.Canceled) && !isFailover(err) {
+		if err := got.Err(); err != nil && !errors.Is(err, context.Canceled) && !f.tolerates(err) {
 			return err
 		}
 		if got.NumRecords() > 0 {

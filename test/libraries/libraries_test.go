@@ -1,0 +1,87 @@
+//go:build kafka
+
+package libraries
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"testing"
+	"time"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+func TestMain(m *testing.M) { rig.Main(m) }
+
+// runner runs a job with one library.
+type runner func(ctx context.Context, j job) error
+
+// runners installs the libraries, and returns their runners by name.
+func runners(t *testing.T) map[string]runner {
+	confluent, err := rig.Python(rig.ConfluentKafka)
+	rig.Check(t, err)
+	aiokafka, err := rig.Python("aiokafka==0.14.0")
+	rig.Check(t, err)
+	kafkajs, err := rig.NodeModules("kafkajs@2.2.4")
+	rig.Check(t, err)
+	return map[string]runner{
+		"franz-go":        inGo(newFranz),
+		"sarama":          inGo(newSarama),
+		"confluent-kafka": inScript(confluent, "testdata/confluent_job.py"),
+		"aiokafka":        inScript(aiokafka, "testdata/aiokafka_job.py"),
+		"kafkajs":         inScript("node", "testdata/kafkajs_job.js", "NODE_PATH="+kafkajs),
+	}
+}
+
+func inGo(open func(job) (library, error)) runner {
+	return func(ctx context.Context, j job) error {
+		l, err := open(j)
+		if err != nil {
+			return err
+		}
+		defer l.close()
+		return runSteps(ctx, l)
+	}
+}
+
+func inScript(interpreter, script string, env ...string) runner {
+	return func(ctx context.Context, j job) error {
+		cmd := exec.CommandContext(ctx, interpreter, script, j.address, j.name)
+		if j.hasFailover {
+			cmd.Args = append(cmd.Args, "failover")
+		}
+		cmd.Env = append(cmd.Environ(), env...)
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("%w:\n%s", err, out)
+		}
+		return nil
+	}
+}
+
+// start runs a job in the background. The channel gets its result.
+func (run runner) start(t *testing.T, j job) <-chan error {
+	result := make(chan error, 1)
+	go func() {
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+		defer cancel()
+		result <- run(ctx, j)
+	}()
+	return result
+}
+
+// TestSidecar runs all jobs at once, because they mostly wait for rebalances.
+func TestSidecar(t *testing.T) {
+	libraries := runners(t)
+	broker := rig.NewBrokers(t, 1, nil)[0]
+	sidecar := rig.NewSidecar(broker, nil)
+	broker.Start()
+	sidecar.Start()
+	results := map[string]<-chan error{}
+	for name, run := range libraries {
+		results[name] = run.start(t, job{address: string(sidecar.Address), name: name})
+	}
+	for name, result := range results {
+		t.Run(name, func(t *testing.T) { rig.Check(t, <-result) })
+	}
+}
