@@ -1,0 +1,125 @@
+//go:build kafka && full
+
+package ecosystem
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kcoord/kcoord/internal/freeport"
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+// TestConnect copies a file to a topic and on to another file, with two workers in distributed mode. First kcoord is
+// killed, and then one worker. The other one takes over its tasks. The topic must have each line once.
+func TestConnect(t *testing.T) {
+	const perStep = 500
+	c := startCluster(t, "")
+	c.broker.CreateTopic("lines", 1, 1)
+	_, rest := startWorker(t, c)
+	second, _ := startWorker(t, c)
+	c.awaitGroup("workers", "connect", 2)
+
+	input, output := filepath.Join(t.TempDir(), "input"), filepath.Join(t.TempDir(), "output")
+	file, err := os.Create(input)
+	rig.Check(t, err)
+	defer file.Close()
+	putConnector(t, rest, "source", rig.Settings{
+		"connector.class": "FileStreamSource", "file": input, "topic": "lines",
+	})
+	putConnector(t, rest, "sink", rig.Settings{
+		"connector.class": "FileStreamSink", "file": output, "topics": "lines", "consumer.override.isolation.level": "read_committed",
+	})
+
+	topic, total := c.newReader("lines"), 0
+	for _, fault := range []func(){func() {}, c.crashAndRestartKcoord, second.Kill} {
+		fault()
+		_, err := fmt.Fprintln(file, strings.Join(numbers(total, total+perStep), "\n"))
+		rig.Check(t, err)
+		total += perStep
+		expectValues(t, "the topic", topic.await(total), numbers(0, total))
+		expectValues(t, "the sink's file", awaitLines(t, output, total), numbers(0, total))
+	}
+	c.awaitGroup("workers", "connect", 1)
+	c.awaitGroup("connect-sink", "consumer", 1)
+	rig.Retry(t, "the sink's offset", func() error {
+		offset, err := c.kcoord.Offset("connect-sink", "lines")
+		if last := topic.records[total-1].Offset; err == nil && offset <= last {
+			return fmt.Errorf("it is %d, and the last record has %d", offset, last)
+		}
+		return err
+	})
+	expectValues(t, "the topic", topic.await(total), numbers(0, total))
+	c.expectInKcoord("workers", "workers-source-0")
+}
+
+// startWorker starts a worker, and returns it with the URL of its REST API.
+func startWorker(t *testing.T, c *cluster) (*rig.Process, string) {
+	t.Helper()
+	rest := "http://" + freeport.Address()
+	properties := rig.WriteProperties(t, rig.Settings{
+		"bootstrap.servers": c.address, "group.id": "workers", "listeners": rest, "exactly.once.source.support": "enabled",
+		"plugin.discovery": "service_load",
+		"key.converter":    "org.apache.kafka.connect.storage.StringConverter",
+		"value.converter":  "org.apache.kafka.connect.storage.StringConverter",
+
+		"config.storage.topic": "configs", "config.storage.replication.factor": "1",
+		"offset.storage.topic": "offsets", "offset.storage.replication.factor": "1", "offset.storage.partitions": "1",
+		"status.storage.topic": "statuses", "status.storage.replication.factor": "1", "status.storage.partitions": "1",
+
+		// The defaults would take minutes to commit offsets and to move tasks.
+		"offset.flush.interval.ms": "1000", "scheduled.rebalance.max.delay.ms": "0", "consumer.session.timeout.ms": "10000",
+	})
+	return rig.Background(t, "the worker at "+rest,
+		rig.Java(t.Context(), connectJars(t), "org.apache.kafka.connect.cli.ConnectDistributed", properties)), rest
+}
+
+// putConnector creates a connector. Workers refuse requests while they start or rebalance.
+func putConnector(t *testing.T, rest, name string, config rig.Settings) {
+	t.Helper()
+	body, err := json.Marshal(config)
+	rig.Check(t, err)
+	rig.Retry(t, "connector "+name, func() error {
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, rest+"/connectors/"+name+"/config", bytes.NewReader(body))
+		rig.Check(t, err)
+		req.Header.Set("Content-Type", "application/json")
+		resp, err := http.DefaultClient.Do(req)
+		if err != nil {
+			return err
+		}
+		defer resp.Body.Close()
+		text, err := io.ReadAll(resp.Body)
+		if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusCreated {
+			return fmt.Errorf("%s: %s", resp.Status, text)
+		}
+		return err
+	})
+}
+
+// awaitLines waits until a file has a number of different lines, and returns them in the order of their first
+// appearance. A sink may write a line again after a rebalance.
+func awaitLines(t *testing.T, file string, count int) (lines []string) {
+	t.Helper()
+	rig.Retry(t, "the sink's file", func() error {
+		text, err := os.ReadFile(file)
+		lines = nil
+		for line := range strings.Lines(string(text)) {
+			if line, isComplete := strings.CutSuffix(line, "\n"); isComplete && !slices.Contains(lines, line) {
+				lines = append(lines, line)
+			}
+		}
+		if err == nil && len(lines) < count {
+			return fmt.Errorf("it has %d of %d lines", len(lines), count)
+		}
+		return err
+	})
+	return lines
+}
