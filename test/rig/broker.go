@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -57,8 +58,18 @@ func (b *Broker) NewTopic() string {
 	b.t.Helper()
 	topic := "t-" + rand.Text()[:8]
 	b.create(topic)
-	b.t.Cleanup(func() { b.delete(topic) }) // the next test must not find open transactions
+	b.deleteAfterTest(topic)
 	return topic
+}
+
+// deleteAfterTest keeps a topic's open transactions from the next test. A broker that the test has restarted is already
+// dead by then, because cleanups run in reverse order.
+func (b *Broker) deleteAfterTest(topic string) {
+	b.t.Cleanup(func() {
+		if !slices.ContainsFunc(b.cluster, func(member *Broker) bool { return member.Process != nil && !member.Runs() }) {
+			b.delete(topic)
+		}
+	})
 }
 
 // RecreateTopic deletes a topic and creates it again.

@@ -40,7 +40,7 @@ func (b *Broker) CreateTopic(topic string, partitions int32, replicas int16) {
 		ends, err := admin.ListEndOffsets(b.t.Context(), topic)
 		return errors.Join(err, ends.Error())
 	})
-	b.t.Cleanup(func() { b.delete(topic) })
+	b.deleteAfterTest(topic)
 }
 
 func (a Address) findTopic(topic string) error {
