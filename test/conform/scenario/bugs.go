@@ -24,7 +24,8 @@ func init() {
 			return a.describeGroups(5, g).Groups[0].State == "PreparingRebalance"
 		})
 		r.Note("all but expired: nobody subscribes to u, somebody to t")
-		a.commitAs(4, committer{group: g, member: m1, gen: gen, retention: 100 * time.Millisecond}, t.offsets(at(0, 1)), u.offsets(at(0, 2)))
+		a.commitAs(4, committer{group: g, member: m1, generation: gen, retention: 100 * time.Millisecond},
+			t.offsets(at(0, 1)), u.offsets(at(0, 2)))
 		r.Sleep(1600 * time.Millisecond)
 		a.fetchOffsets(8, false, query(g, t.partitions(0), u.partitions(0)))
 		f1 := a.joinQuietly(g, m1, md)
@@ -100,7 +101,7 @@ func init() {
 		r.awaitProducerIDs(x)
 		a, b := r.Conn("a"), r.Conn("b")
 		m1, gen := a.joinAloneV3(g, "m1")
-		me := func() committer { return committer{group: g, member: m1, gen: gen} }
+		me := func() committer { return committer{group: g, member: m1, generation: gen} }
 		p := a.beginWithGroup(x, "pid", g)
 		p.commit(3, me(), t.offsets(at(0, 1), at(1, 1)))
 		m2 := awaitJoinAs(b.join(9, joinOptions{Group: g}), "m2").MemberID

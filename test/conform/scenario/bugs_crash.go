@@ -23,14 +23,14 @@ func init() {
 		r.awaitProducerIDs(x)
 		c := r.Conn("a")
 		m, gen := c.joinAloneV3(members, "m")
-		c.commitAs(8, committer{group: members, member: m, gen: gen}, t.offsets(at(0, 1)))
+		c.commitAs(8, committer{group: members, member: m, generation: gen}, t.offsets(at(0, 1)))
 		c.leave(members, m)
 		for _, g := range []string{offsets, part, kept, pending} {
 			c.commitAs(8, nonMember(g), t.offsets(at(0, 1), at(1, 2)))
 		}
 		epoch := c.joinConsumerGroup(consumers, "member-1", 3, t)
 		c.summarize("OffsetCommit v9 by member-1", func() kmsg.Response {
-			return c.commitAs(9, committer{group: consumers, member: "member-1", gen: epoch}, t.offsets(at(2, 3)))
+			return c.commitAs(9, committer{group: consumers, member: "member-1", generation: epoch}, t.offsets(at(2, 3)))
 		})
 		r.Quiet(func() { c.consumerHeartbeat(consumers, "member-1", -1) })
 		p := c.newProducer(4, x, 10*time.Minute, "pid")
@@ -56,7 +56,7 @@ func init() {
 		p.endAndAwait(true)
 		c.fetchOffsets(8, true, query(pending, t.partitions(0, 1, 2)))
 		r.Note("the ids begin anew")
-		c.commitAs(9, committer{group: offsets, member: "m", gen: 1}, t.offsets(at(0, 5)))
+		c.commitAs(9, committer{group: offsets, member: "m", generation: 1}, t.offsets(at(0, 5)))
 		c.commitAs(9, nonMember(offsets), t.offsets(at(1, 5)))
 		c.fetchOffsets(8, false, query(offsets))
 		c.heartbeat(4, members, m, "", gen)
@@ -70,7 +70,8 @@ func init() {
 		t := r.newTopic("t", 9)
 		r.awaitGroupCoordinator(g)
 		c := r.Conn("a")
-		c.commitAs(8, nonMember(g), t.offsets(partitionOffset{0, baseOffset, 5, "five"}, partitionOffset{1, 0, 0, ""}, partitionOffset{2, baseOffset, -1, "ä 漢字 \x00 \n"}))
+		c.commitAs(8, nonMember(g), t.offsets(partitionOffset{0, baseOffset, 5, "five"}, partitionOffset{1, 0, 0, ""},
+			partitionOffset{2, baseOffset, -1, "ä 漢字 \x00 \n"}))
 		c.commitAs(5, nonMember(g), t.offsets(partitionOffset{3, baseOffset + 1, 7, "v5 has no epoch"}))
 		req := commitRequest(9, nonMember(g), t.offsets(at(4, 1)))
 		req.Topics[0].Partitions[0].Metadata = nil

@@ -247,9 +247,9 @@ func init() {
 			req.Group = g
 			tp := kmsg.NewOffsetDeleteRequestTopic()
 			tp.Topic = topic
-			pt := kmsg.NewOffsetDeleteRequestTopicPartition()
-			pt.Partition = partition
-			tp.Partitions = append(tp.Partitions, pt)
+			entry := kmsg.NewOffsetDeleteRequestTopicPartition()
+			entry.Partition = partition
+			tp.Partitions = append(tp.Partitions, entry)
 			req.Topics = append(req.Topics, tp)
 			Do[*kmsg.OffsetDeleteResponse](c, 0, req)
 		}

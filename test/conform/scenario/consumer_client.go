@@ -95,11 +95,12 @@ func (m *consumer) count() (n int) {
 
 // commit commits one offset with an epoch.
 func (m *consumer) commit(version int16, epoch int32, t topicRef, partition int32, offset int64) {
-	m.c.commitAs(version, committer{group: m.group, member: m.id, gen: epoch}, t.offsets(partitionOffset{partition, offset, -1, ""}))
+	m.c.commitAs(version, committer{group: m.group, member: m.id, generation: epoch}, t.offsets(partitionOffset{partition, offset, -1, ""}))
 }
 
 // fetchAsMember fetches one offset with a member id and an epoch.
-func (c *Conn) fetchAsMember(version int16, group string, member *string, epoch int32, topic topicRef, partition int32) *kmsg.OffsetFetchResponse {
+func (c *Conn) fetchAsMember(version int16, group string, member *string, epoch int32, topic topicRef,
+	partition int32) *kmsg.OffsetFetchResponse {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	g := kmsg.NewOffsetFetchRequestGroup()
 	g.Group, g.MemberID, g.MemberEpoch = group, member, epoch

@@ -16,37 +16,39 @@ func init() {
 		r.awaitGroupCoordinator(g)
 		r.awaitGroupCoordinator(h)
 		c := r.Conn("a")
-		c.commitAs(8, nonMember(g), t.offsets(partitionOffset{0, baseOffset + 1, 7, "seven"}, partitionOffset{1, baseOffset + 2, 9, "nine"}, at(2, 3), partitionOffset{3, 0, 0, "ä \x00\n\"漢字\""}))
+		c.commitAs(8, nonMember(g), t.offsets(partitionOffset{0, baseOffset + 1, 7, "seven"},
+			partitionOffset{1, baseOffset + 2, 9, "nine"}, at(2, 3), partitionOffset{3, 0, 0, "ä \x00\n\"漢字\""}))
 		c.commitAs(10, nonMember(g), u.offsets(partitionOffset{0, baseOffset + 4, 1<<31 - 1, "by id"}, at(1, 5)))
 		c.commitAs(2, nonMember(h), t.offsets(partitionOffset{2, baseOffset + 6, -1, "by v2"}))
 		m := r.stableMembers(h, joinOptions{})[0]
-		who := committer{group: h, member: m.Member, gen: m.gen}
+		who := committer{group: h, member: m.Member, generation: m.generation}
 		c.commitAs(9, who, t.offsets(partitionOffset{0, baseOffset + 7, 3, "a member's"}, partitionOffset{1, baseOffset + 8, 3, "another"}))
 		r.Note("overwritten: by a lower offset, by a version without epochs, by topic id")
 		c.commitAs(8, nonMember(g), t.offsets(partitionOffset{0, baseOffset, 3, "backwards"}))
 		c.commitAs(5, nonMember(g), t.offsets(partitionOffset{1, baseOffset + 9, 4, "v5 has no epoch"}))
 		c.commitAs(10, who, t.offsets(at(0, 10)))
-		look := func() {
+		show := func() {
 			c = r.Conn("a")
 			c.fetchOffsets(8, false, query(g), query(h))
 			c.fetchOffsets(10, false, query(g), query(h, t.partitions(0, 1, 2, 3)))
 			c.fetchOffsets(6, true, query(g, t.partitions(0, 1, 2, 3), u.partitions(0, 1)))
 			c.fetchOffsets(3, false, query(g))
 		}
-		look()
+		show()
 		r.Restart(g, h)
-		look()
+		show()
 		r.Note("and more, with a second crash right behind")
 		c.commitAs(8, who, t.offsets(at(1, 11)))
 		c.commitAs(8, nonMember(g), u.offsets(partitionOffset{0, baseOffset + 12, -1, "no epoch any more"}))
 		c.commitAs(10, nonMember(g), t.offsets(partitionOffset{2, baseOffset + 13, 8, "eight"}))
 		r.Restart(g, h)
-		look()
+		show()
 	})
 
 	add("crash/classic-group-goes-on", func(r *Run) {
 		g := r.newGroupWithOffset("g")
-		ms := r.stableMembers(g, joinOptions{}, joinOptions{Protocols: []string{"range", "sticky"}}, joinOptions{Instance: "i3"}, joinOptions{})
+		ms := r.stableMembers(g, joinOptions{}, joinOptions{Protocols: []string{"range", "sticky"}},
+			joinOptions{Instance: "i3"}, joinOptions{})
 		m1, m2, m3, m4 := ms[0], ms[1], ms[2], ms[3]
 		m1.commit(11)
 		r.Conn("c").describeGroups(5, g)
@@ -63,11 +65,11 @@ func init() {
 		m4.awaitJoin(m4.join())
 		m2.commit(12)
 		r.Note("others are still none of them")
-		m1.c.heartbeat(4, g, m1.Member, "", m1.gen-1)
-		m1.c.heartbeat(4, g, m1.Member, "", m1.gen+1)
-		m1.c.heartbeat(4, g, "nobody", "", m1.gen)
-		m1.c.heartbeat(4, g, "nobody", "i3", m1.gen)
-		m1.c.commitOffset(8, g, m1.Member, m1.gen-1, keeperTopic, 0, 13)
+		m1.c.heartbeat(4, g, m1.Member, "", m1.generation-1)
+		m1.c.heartbeat(4, g, m1.Member, "", m1.generation+1)
+		m1.c.heartbeat(4, g, "nobody", "", m1.generation)
+		m1.c.heartbeat(4, g, "nobody", "i3", m1.generation)
+		m1.c.commitOffset(8, g, m1.Member, m1.generation-1, keeperTopic, 0, 13)
 		m1.c.commitOffset(8, g, "", -1, keeperTopic, 0, 14)
 		m1.c.fetchAllOffsets(g, false)
 		r.Note("the next generation, and the next crash")
@@ -105,7 +107,7 @@ func init() {
 		m2.heartbeat()
 		awaitSync(m2.sync())
 		m2.commit(11)
-		m3.gen = m1.gen
+		m3.generation = m1.generation
 		m3.heartbeat()
 		awaitSync(m3.sync())
 		m3.awaitJoin(m3.join())
@@ -192,9 +194,9 @@ func init() {
 		m := r.stableMembers(id["gone"], joinOptions{})[0]
 		m.c.leaveGroup(5, m.Group, m.leaver())
 		for _, n := range names[4:] {
-			c.commitAs(3, committer{group: id[n], gen: -1, retention: time.Hour}, t.offsets(at(1, 3)))
+			c.commitAs(3, committer{group: id[n], generation: -1, retention: time.Hour}, t.offsets(at(1, 3)))
 		}
-		c.commitAs(3, committer{group: id["expired"], gen: -1, retention: 300 * time.Millisecond}, t.offsets(at(0, 4)))
+		c.commitAs(3, committer{group: id["expired"], generation: -1, retention: 300 * time.Millisecond}, t.offsets(at(0, 4)))
 		r.Until("an offset has expired", func() bool { return c.offsetIs(id["expired"], t, 0, -1) })
 		c.deleteOffsets(id["last"], t.partitions(0, 1))
 		r.Until("a group went with its last offset", func() bool {
@@ -203,11 +205,11 @@ func init() {
 		c.deleteOffsets(id["some"], t.partitions(0))
 		c.deleteGroups(2, id["gone"], id["anew"])
 		c.commitAs(8, nonMember(id["anew"]), t.offsets(at(2, 5)))
-		c.commitAs(3, committer{group: id["soon"], gen: -1, retention: 4 * time.Second}, t.offsets(at(0, 6)))
+		c.commitAs(3, committer{group: id["soon"], generation: -1, retention: 4 * time.Second}, t.offsets(at(0, 6)))
 		r.Restart(groups...)
 		c = r.Conn("a")
 		r.Until("what was to expire has", func() bool { return c.offsetIs(id["soon"], t, 0, -1) })
-		look := func() {
+		show := func() {
 			c = r.Conn("a")
 			for _, n := range names {
 				c.fetchOffsets(8, false, query(id[n], t.partitions(0, 1, 2)))
@@ -216,9 +218,9 @@ func init() {
 			r.awaitLists()
 			c.noteGroups(5, nil, nil)
 		}
-		look()
+		show()
 		r.Restart(groups...)
-		look()
+		show()
 		r.Note("a deleted group begins anew")
 		m.c = m.c.reopen()
 		m.heartbeat()

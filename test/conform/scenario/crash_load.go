@@ -21,15 +21,15 @@ func init() {
 			r.Quiet(func() { r.awaitGroupCoordinator(groups[i]) })
 		}
 		var sent, acked [clients]int64
-		var wrong [clients]int16
+		var errorCodes [clients]int16
 		var wg sync.WaitGroup
-		warm := make(chan struct{}, clients)
+		started := make(chan struct{}, clients)
 		r.Note("%d clients commit higher and higher offsets until the server dies", clients)
 		for i := range clients {
 			conn := r.dial(r.target.Address)
 			defer conn.Close()
 			wg.Go(func() {
-				for wrong[i] == 0 {
+				for errorCodes[i] == 0 {
 					sent[i]++
 					req := commitRequest(8, nonMember(groups[i]), t.offsets(at(0, sent[i]), at(1, sent[i])))
 					req.Version = 8
@@ -38,18 +38,18 @@ func init() {
 						return
 					}
 					for _, p := range resp.Topics[0].Partitions {
-						wrong[i] = max(wrong[i], p.ErrorCode)
+						errorCodes[i] = max(errorCodes[i], p.ErrorCode)
 					}
 					acked[i] = sent[i]
 					if sent[i] == 100 {
-						warm <- struct{}{}
+						started <- struct{}{}
 					}
 				}
 			})
 		}
 		for range clients {
 			select {
-			case <-warm:
+			case <-started:
 			case <-time.After(startPatience):
 				r.Fail("the clients make no progress")
 			}
@@ -58,16 +58,16 @@ func init() {
 		wg.Wait()
 		check := func() {
 			fetched := r.fetchManyGroups(false, groups...)
-			right := 0
+			correct := 0
 			for i, g := range groups {
 				for part := range int32(2) {
 					n := fetchedOffset(fetched[g], t.name, part) - baseOffset
-					if wrong[i] == 0 && acked[i] >= 100 && acked[i] <= n && n <= sent[i] {
-						right++
+					if errorCodes[i] == 0 && acked[i] >= 100 && acked[i] <= n && n <= sent[i] {
+						correct++
 					}
 				}
 			}
-			r.Note("%d of %d offsets are the last acknowledged one or the one sent after it", right, 2*clients)
+			r.Note("%d of %d offsets are the last acknowledged one or the one sent after it", correct, 2*clients)
 		}
 		check()
 		r.Restart()
@@ -84,13 +84,13 @@ func init() {
 		want := make([][3]int64, n)
 		send := func(pick func(i int) bool, req func(i int) *Future, ok func(kmsg.Response) bool) {
 			r.Quiet(func() {
-				var fs []*Future
+				var futures []*Future
 				for i := range n {
 					if pick(i) {
-						fs = append(fs, req(i))
+						futures = append(futures, req(i))
 					}
 				}
-				for _, f := range fs {
+				for _, f := range futures {
 					if resp := f.response(); resp == nil || !ok(resp) {
 						r.Fail("%s: %s", f.title, r.show(resp))
 					}
@@ -142,14 +142,14 @@ func init() {
 		})
 		p.end(3, true)
 		check := func() {
-			right := 0
+			correct := 0
 			for i, g := range r.fetchManyGroups(true, groups...) {
 				k := slices.Index(groups, i)
 				if [3]int64{fetchedOffset(g, t.name, 0), fetchedOffset(g, t.name, 1), fetchedOffset(g, t.name, 2)} == want[k] {
-					right++
+					correct++
 				}
 			}
-			r.Note("%d of %d groups have the right offsets", right, n)
+			r.Note("%d of %d groups have the right offsets", correct, n)
 			r.awaitLists()
 			listed := 0
 			r.Quiet(func() {
@@ -202,11 +202,11 @@ func (r *Run) fetchManyGroups(stable bool, groups ...string) map[string]kmsg.Off
 	r.UntilStarted(fmt.Sprintf("%d groups can be fetched", len(groups)), func() bool {
 		clear(got)
 		for chunk := range slices.Chunk(groups, 100) {
-			var asks []offsetQuery
+			var queries []offsetQuery
 			for _, g := range chunk {
-				asks = append(asks, query(g))
+				queries = append(queries, query(g))
 			}
-			for _, g := range r.Conn("admin").fetchOffsets(8, stable, asks...).Groups {
+			for _, g := range r.Conn("admin").fetchOffsets(8, stable, queries...).Groups {
 				for _, t := range g.Topics {
 					for _, p := range t.Partitions {
 						if p.ErrorCode != 0 {

@@ -24,7 +24,7 @@ func init() {
 		q.commit(3, nonMember(g), t.offsets(partitionOffset{0, baseOffset + 13, 6, "in y"}, at(3, 14)))
 		s := c.newProducer(5, z, time.Minute, "pid of z")
 		s.commit(5, nonMember(h), t.offsets(partitionOffset{0, baseOffset + 15, 6, "in z"}))
-		look := func() {
+		show := func() {
 			c = r.Conn("a")
 			for _, stable := range []bool{false, true} {
 				c.fetchOffsets(8, stable, query(g, t.partitions(0, 1, 2, 3)), query(h, t.partitions(0)))
@@ -36,25 +36,25 @@ func init() {
 				c.describeTxn(id)
 			}
 		}
-		look()
+		show()
 		describe()
 		r.Restart(g, h)
 		reconnectProducers(p, q, s)
-		look()
+		show()
 		describe()
 		r.Note("x is committed")
 		p.endAndAwait(true)
-		look()
+		show()
 		r.Note("y is aborted")
 		q.endAndAwait(false)
-		look()
+		show()
 		r.Note("z is committed")
 		s.end(5, true)
 		s.awaitCompletion()
-		look()
+		show()
 		r.Restart(g, h)
 		reconnectProducers(p, q, s)
-		look()
+		show()
 		describe()
 	})
 
@@ -75,22 +75,22 @@ func init() {
 		c.deleteOffsets(g, t.partitions(0))
 		c.deleteGroups(2, h)
 		c.commitAs(8, nonMember(h), t.offsets(at(2, 3)))
-		look := func() {
+		show := func() {
 			c = r.Conn("a")
 			c.fetchOffsets(8, false, query(g, t.partitions(0, 1, 2)), query(h, t.partitions(0, 1, 2)))
 			c.fetchOffsets(8, true, query(g, t.partitions(0, 1, 2)), query(h, t.partitions(0, 1, 2)))
 		}
-		look()
+		show()
 		r.Restart(g, h)
 		reconnectProducers(p)
-		look()
+		show()
 		r.Note("the transaction goes on with h, and is committed")
 		p.commit(3, nonMember(h), t.offsets(at(1, 13)))
-		look()
+		show()
 		p.endAndAwait(true)
-		look()
+		show()
 		r.Restart(g, h)
-		look()
+		show()
 	})
 
 	add("crash/ongoing-transactions", func(r *Run) {
@@ -228,13 +228,13 @@ func init() {
 				p.commit(5, nonMember(h), t.offsets(at(part, 12)))
 			}
 		}
-		var fs []*Future
+		var futures []*Future
 		for i, p := range ps {
 			req := kmsg.NewPtrEndTxnRequest()
 			req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = p.id, p.pid, p.epoch, i%2 == 0
-			fs = append(fs, c.Send([]int16{3, 3, 5, 5}[i], req))
+			futures = append(futures, c.Send([]int16{3, 3, 5, 5}[i], req))
 		}
-		for i, f := range fs {
+		for i, f := range futures {
 			resp := Wait[*kmsg.EndTxnResponse](f)
 			if i >= 2 {
 				ps[i].pid, ps[i].epoch = resp.ProducerID, resp.ProducerEpoch
@@ -242,7 +242,7 @@ func init() {
 		}
 		r.Restart(g, h)
 		reconnectProducers(ps...)
-		look := func() {
+		show := func() {
 			c = r.Conn("a")
 			for _, p := range ps {
 				p.awaitCompletion()
@@ -253,7 +253,7 @@ func init() {
 			r.noteCommittedRecords(t, 0)
 			r.noteCommittedRecords(t, 1)
 		}
-		look()
+		show()
 		r.Note("the next transactions")
 		for i, p := range ps {
 			part := int32(i)
@@ -272,7 +272,7 @@ func init() {
 		}
 		r.Restart(g, h)
 		reconnectProducers(ps...)
-		look()
+		show()
 	})
 }
 

@@ -60,9 +60,7 @@ func (c *Conn) sync(version int16, group, member string, generation int32, assig
 	req.Group, req.MemberID, req.Generation = group, member, generation
 	req.ProtocolType, req.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
 	for m, a := range assign {
-		as := kmsg.NewSyncGroupRequestGroupAssignment()
-		as.MemberID, as.MemberAssignment = m, []byte(a)
-		req.GroupAssignment = append(req.GroupAssignment, as)
+		addAssignment(req, m, a)
 	}
 	return c.Send(version, req)
 }
@@ -76,10 +74,10 @@ func addAssignment(req *kmsg.SyncGroupRequest, member, assignment string) {
 func awaitSync(f *Future) *kmsg.SyncGroupResponse { return Wait[*kmsg.SyncGroupResponse](f) }
 
 // heartbeat sends Heartbeat and returns the error code.
-func (c *Conn) heartbeat(v int16, group, member, instance string, generation int32) int16 {
+func (c *Conn) heartbeat(version int16, group, member, instance string, generation int32) int16 {
 	req := kmsg.NewPtrHeartbeatRequest()
 	req.Group, req.MemberID, req.InstanceID, req.Generation = group, member, nullIfEmpty(instance), generation
-	return Do[*kmsg.HeartbeatResponse](c, v, req).ErrorCode
+	return Do[*kmsg.HeartbeatResponse](c, version, req).ErrorCode
 }
 
 // joinAlone makes a stable group with one member.
@@ -148,11 +146,11 @@ func noteJoined(f *Future, label string) (resp *kmsg.JoinGroupResponse) {
 // leaver is a member in a LeaveGroup request.
 type leaver struct{ member, instance, reason string }
 
-func (c *Conn) leaveGroup(v int16, group string, who ...leaver) *kmsg.LeaveGroupResponse {
+func (c *Conn) leaveGroup(version int16, group string, who ...leaver) *kmsg.LeaveGroupResponse {
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Group = group
 	for _, w := range who {
-		if v < 3 {
+		if version < 3 {
 			req.MemberID = w.member
 			continue
 		}
@@ -160,25 +158,22 @@ func (c *Conn) leaveGroup(v int16, group string, who ...leaver) *kmsg.LeaveGroup
 		l.MemberID, l.InstanceID, l.Reason = w.member, nullIfEmpty(w.instance), nullIfEmpty(w.reason)
 		req.Members = append(req.Members, l)
 	}
-	return Do[*kmsg.LeaveGroupResponse](c, v, req)
+	return Do[*kmsg.LeaveGroupResponse](c, version, req)
 }
 
 // leave removes dynamic members from a group.
 func (c *Conn) leave(group string, members ...string) *kmsg.LeaveGroupResponse {
-	req := kmsg.NewPtrLeaveGroupRequest()
-	req.Group = group
+	var leavers []leaver
 	for _, id := range members {
-		m := kmsg.NewLeaveGroupRequestMember()
-		m.MemberID = id
-		req.Members = append(req.Members, m)
+		leavers = append(leavers, leaver{member: id})
 	}
-	return Do[*kmsg.LeaveGroupResponse](c, 5, req)
+	return c.leaveGroup(5, group, leavers...)
 }
 
-func (c *Conn) describeGroups(v int16, groups ...string) *kmsg.DescribeGroupsResponse {
+func (c *Conn) describeGroups(version int16, groups ...string) *kmsg.DescribeGroupsResponse {
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Groups = groups
-	return Do[*kmsg.DescribeGroupsResponse](c, v, req)
+	return Do[*kmsg.DescribeGroupsResponse](c, version, req)
 }
 
 func (c *Conn) deleteGroups(version int16, groups ...string) *kmsg.DeleteGroupsResponse {
@@ -188,22 +183,23 @@ func (c *Conn) deleteGroups(version int16, groups ...string) *kmsg.DeleteGroupsR
 }
 
 // noteGroups notes the groups of this run that ListGroups returns.
-func (c *Conn) noteGroups(v int16, states, types []string) {
+func (c *Conn) noteGroups(version int16, states, types []string) {
 	r := c.r
 	var out []string
 	var resp *kmsg.ListGroupsResponse
 	r.Quiet(func() {
 		req := kmsg.NewPtrListGroupsRequest()
 		req.StatesFilter, req.TypesFilter = states, types
-		resp = Do[*kmsg.ListGroupsResponse](c, v, req)
+		resp = Do[*kmsg.ListGroupsResponse](c, version, req)
 		for _, g := range resp.Groups {
 			if strings.HasPrefix(g.Group, r.prefix) {
-				out = append(out, fmt.Sprintf("(%s type=%q state=%q grouptype=%q)", r.showText(g.Group), g.ProtocolType, g.GroupState, g.GroupType))
+				out = append(out, fmt.Sprintf("(%s type=%q state=%q grouptype=%q)", r.showText(g.Group), g.ProtocolType,
+					g.GroupState, g.GroupType))
 			}
 		}
 	})
 	slices.Sort(out)
-	r.Note("ListGroups v%d states=%q types=%q: %s %s", v, states, types, showCode(resp.ErrorCode), strings.Join(out, " "))
+	r.Note("ListGroups v%d states=%q types=%q: %s %s", version, states, types, showCode(resp.ErrorCode), strings.Join(out, " "))
 }
 
 // awaitGroupState waits until a group has a state and a number of members.

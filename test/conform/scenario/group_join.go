@@ -33,10 +33,10 @@ func init() {
 	add("group/join-first-member-every-version", func(r *Run) {
 		for v := int16(0); v <= 9; v++ {
 			m := r.newClassicMember(r.newGroupWithOffset(fmt.Sprintf("g%d", v)), fmt.Sprintf("m%d", v), joinOptions{})
-			m.v = v
+			m.version = v
 			m.awaitJoin(m.joinWithID())
 			awaitSync(m.c.Send(min(v, 5), m.syncRequest(m)))
-			m.c.heartbeat(min(v, 4), m.Group, m.Member, "", m.gen)
+			m.c.heartbeat(min(v, 4), m.Group, m.Member, "", m.generation)
 			m.awaitJoin(m.join()) // a rejoining leader starts the next generation
 		}
 	})
@@ -45,7 +45,7 @@ func init() {
 		g := r.newGroupWithOffset("g")
 		m := r.newClassicMember(g, "m", joinOptions{})
 		for _, v := range []int16{0, 3, 4, 9} {
-			m.v = v
+			m.version = v
 			r.Note("session timeouts out of bounds in v%d", v)
 			for _, ms := range []int32{-1, 0, 499, 1800001} {
 				req := m.joinRequest()
@@ -75,7 +75,7 @@ func init() {
 		g := r.newGroupWithOffset("g")
 		x := r.newClassicMember(g, "x", joinOptions{})
 		try := func(v int16, typ string, protocols ...string) {
-			x.v, x.Type, x.Protocols = v, typ, protocols
+			x.version, x.Type, x.Protocols = v, typ, protocols
 			x.awaitJoin(x.join())
 		}
 		r.Note("into an empty group")
@@ -130,7 +130,7 @@ func init() {
 		members := r.stableMembers(g, slices.Repeat([]joinOptions{{}}, 20)...)
 		x := r.newClassicMember(g, "x", joinOptions{})
 		for _, v := range []int16{0, 3, 4, 9} {
-			x.v = v
+			x.version = v
 			x.awaitJoin(x.join())
 		}
 		x.Instance = "i"
@@ -162,7 +162,7 @@ func init() {
 		m2.awaitJoin(m2.join())
 		m1.heartbeat()
 		r.Note("a follower with other metadata")
-		m3.meta = "2"
+		m3.metadataSuffix = "2"
 		f := m3.join()
 		r.awaitGroupState(g, "PreparingRebalance", 3)
 		f.NotePending(100 * time.Millisecond)

@@ -30,33 +30,33 @@ func (r *Run) newGroupWithOffset(short string) string {
 // classicMember is the client's view of a member of a classic group.
 type classicMember struct {
 	joinOptions
-	c     *Conn
-	label string
-	v     int16  // the version of JoinGroup
-	meta  string // appended to the metadata of its protocols
-	gen   int32
+	c              *Conn
+	label          string
+	version        int16  // the version of JoinGroup
+	metadataSuffix string // appended to the metadata of its protocols
+	generation     int32
 }
 
 // newClassicMember returns a member that has its own connection and has not joined yet. The default timeouts are 30 s.
 func (r *Run) newClassicMember(group, label string, j joinOptions) *classicMember {
 	j.Group = group
-	return &classicMember{joinOptions: j.withDefaults(30 * time.Second), c: r.Conn(label), label: label, v: 9}
+	return &classicMember{joinOptions: j.withDefaults(30 * time.Second), c: r.Conn(label), label: label, version: 9}
 }
 
 // restarted returns the member after a restart of its client: it has a new connection and no member id.
 func (m *classicMember) restarted(label string) *classicMember {
 	n := m.c.r.newClassicMember(m.Group, label, m.joinOptions)
-	n.Member, n.v, n.meta = "", m.v, m.meta
+	n.Member, n.version, n.metadataSuffix = "", m.version, m.metadataSuffix
 	return n
 }
 
-func (m *classicMember) joinRequest() *kmsg.JoinGroupRequest { return m.request(m.meta) }
+func (m *classicMember) joinRequest() *kmsg.JoinGroupRequest { return m.request(m.metadataSuffix) }
 
-func (m *classicMember) join() *Future { return m.c.Send(m.v, m.joinRequest()) }
+func (m *classicMember) join() *Future { return m.c.Send(m.version, m.joinRequest()) }
 
 // joinWithID sends JoinGroup. It first gets a member id if the version requires that.
 func (m *classicMember) joinWithID() *Future {
-	if m.v >= 4 && m.Instance == "" && m.Member == "" {
+	if m.version >= 4 && m.Instance == "" && m.Member == "" {
 		if resp := m.awaitJoin(m.join()); resp.ErrorCode != kerr.MemberIDRequired.Code {
 			m.c.r.Fail("%s did not get an id: %s", m.label, showCode(resp.ErrorCode))
 		}
@@ -69,7 +69,7 @@ func (m *classicMember) awaitJoin(f *Future) *kmsg.JoinGroupResponse {
 	return WaitAnd(f, func(resp *kmsg.JoinGroupResponse) {
 		if resp.ErrorCode == 0 || resp.ErrorCode == kerr.MemberIDRequired.Code {
 			m.c.r.Label(m.label, resp.MemberID)
-			m.Member, m.gen = resp.MemberID, resp.Generation
+			m.Member, m.generation = resp.MemberID, resp.Generation
 		}
 	})
 }
@@ -77,7 +77,7 @@ func (m *classicMember) awaitJoin(f *Future) *kmsg.JoinGroupResponse {
 // syncRequest returns a request that assigns the text "for LABEL" to some members.
 func (m *classicMember) syncRequest(to ...*classicMember) *kmsg.SyncGroupRequest {
 	req := kmsg.NewPtrSyncGroupRequest()
-	req.Group, req.MemberID, req.Generation = m.Group, m.Member, m.gen
+	req.Group, req.MemberID, req.Generation = m.Group, m.Member, m.generation
 	req.InstanceID = nullIfEmpty(m.Instance)
 	req.ProtocolType, req.Protocol = &m.Type, &m.Protocols[0]
 	for _, t := range to {
@@ -89,11 +89,11 @@ func (m *classicMember) syncRequest(to ...*classicMember) *kmsg.SyncGroupRequest
 func (m *classicMember) sync(to ...*classicMember) *Future { return m.c.Send(5, m.syncRequest(to...)) }
 
 func (m *classicMember) heartbeat() int16 {
-	return m.c.heartbeat(4, m.Group, m.Member, m.Instance, m.gen)
+	return m.c.heartbeat(4, m.Group, m.Member, m.Instance, m.generation)
 }
 
 func (m *classicMember) commit(offset int64) {
-	who := committer{group: m.Group, member: m.Member, instance: m.Instance, gen: m.gen}
+	who := committer{group: m.Group, member: m.Member, instance: m.Instance, generation: m.generation}
 	m.c.commitAs(8, who, topicRef{name: keeperTopic}.offsets(partitionOffset{0, offset, -1, ""}))
 }
 
@@ -101,26 +101,26 @@ func (m *classicMember) leaver() leaver { return leaver{m.Member, m.Instance, ""
 
 // rejoinAll makes all members join again. The first one starts the rebalance.
 func (r *Run) rejoinAll(members ...*classicMember) {
-	fs := []*Future{members[0].join()}
+	futures := []*Future{members[0].join()}
 	if len(members) > 1 {
 		r.awaitRebalance(members[0].Group)
 	}
 	for _, m := range members[1:] {
-		fs = append(fs, m.join())
+		futures = append(futures, m.join())
 	}
-	for i, f := range fs {
+	for i, f := range futures {
 		members[i].awaitJoin(f)
 	}
 }
 
 // completeJoin completes the join phase that x started with the request f. The other members join again.
 func completeJoin(x *classicMember, f *Future, others ...*classicMember) {
-	var fs []*Future
+	var futures []*Future
 	for _, m := range others {
-		fs = append(fs, m.join())
+		futures = append(futures, m.join())
 	}
 	x.awaitJoin(f) // first, so that its id has a label before the leader's response shows it
-	for i, f := range fs {
+	for i, f := range futures {
 		others[i].awaitJoin(f)
 	}
 }
@@ -134,9 +134,9 @@ func syncAll(members ...*classicMember) {
 }
 
 // newClassicMembers returns members named m1, m2, … that have not joined yet.
-func (r *Run) newClassicMembers(group string, js ...joinOptions) []*classicMember {
+func (r *Run) newClassicMembers(group string, options ...joinOptions) []*classicMember {
 	var members []*classicMember
-	for i, j := range js {
+	for i, j := range options {
 		members = append(members, r.newClassicMember(group, fmt.Sprintf("m%d", i+1), j))
 	}
 	return members
@@ -149,15 +149,15 @@ func (r *Run) stabilize(members ...*classicMember) {
 	r.Quiet(func() {
 		lead := members[0]
 		lead.awaitJoin(lead.joinWithID())
-		var fs []*Future
+		var futures []*Future
 		for _, m := range members[1:] {
-			fs = append(fs, m.joinWithID())
+			futures = append(futures, m.joinWithID())
 		}
 		if len(members) > 1 {
 			r.awaitGroupState(lead.Group, "PreparingRebalance", len(members))
 			lead.awaitJoin(lead.join())
 		}
-		for i, f := range fs {
+		for i, f := range futures {
 			members[i+1].awaitJoin(f)
 		}
 		syncAll(members...)
@@ -166,12 +166,12 @@ func (r *Run) stabilize(members ...*classicMember) {
 			labels = append(labels, m.label)
 		}
 	})
-	r.Note("%s is stable in generation %d: %s", r.showText(members[0].Group), members[0].gen, strings.Join(labels, " "))
+	r.Note("%s is stable in generation %d: %s", r.showText(members[0].Group), members[0].generation, strings.Join(labels, " "))
 }
 
 // stableMembers returns the members of a new stable group.
-func (r *Run) stableMembers(group string, js ...joinOptions) []*classicMember {
-	members := r.newClassicMembers(group, js...)
+func (r *Run) stableMembers(group string, options ...joinOptions) []*classicMember {
+	members := r.newClassicMembers(group, options...)
 	r.stabilize(members...)
 	return members
 }

@@ -23,19 +23,19 @@ func init() {
 		faults := func(m *classicMember) {
 			for v := int16(0); v <= 4; v++ {
 				r.Note("v%d", v)
-				c.heartbeat(v, g, m.Member, m.Instance, m.gen)
-				c.heartbeat(v, g, m.Member, m.Instance, m.gen+1)
-				c.heartbeat(v, g, m.Member, m.Instance, m.gen-1)
+				c.heartbeat(v, g, m.Member, m.Instance, m.generation)
+				c.heartbeat(v, g, m.Member, m.Instance, m.generation+1)
+				c.heartbeat(v, g, m.Member, m.Instance, m.generation-1)
 				c.heartbeat(v, g, m.Member, m.Instance, -1)
-				c.heartbeat(v, g, "nobody", "", m.gen)
+				c.heartbeat(v, g, "nobody", "", m.generation)
 				c.heartbeat(v, g, "", "", -1)
 			}
 			r.Note("instance ids")
-			c.heartbeat(3, g, m.Member, "", m.gen)
-			c.heartbeat(3, g, m.Member, "i9", m.gen)
-			c.heartbeat(3, g, "nobody", "i2", m.gen)
-			c.heartbeat(3, g, m1.Member, "i2", m.gen)
-			c.heartbeat(3, g, "", "i2", m.gen)
+			c.heartbeat(3, g, m.Member, "", m.generation)
+			c.heartbeat(3, g, m.Member, "i9", m.generation)
+			c.heartbeat(3, g, "nobody", "i2", m.generation)
+			c.heartbeat(3, g, m1.Member, "i2", m.generation)
+			c.heartbeat(3, g, "", "i2", m.generation)
 			c.heartbeat(3, g, "nobody", "i2", 99)
 		}
 		r.Note("stable")
@@ -92,16 +92,16 @@ func init() {
 		m2.commit(7)
 		r.Note("the old id is fenced")
 		old.heartbeat()
-		old.c.heartbeat(2, g, old.Member, "i2", old.gen)
+		old.c.heartbeat(2, g, old.Member, "i2", old.generation)
 		awaitSync(old.sync())
 		awaitSync(old.c.Send(2, old.syncRequest()))
 		old.commit(8)
 		old.c.leaveGroup(3, g, old.leaver())
 		old.awaitJoin(old.join())
-		old.gen = 77
+		old.generation = 77
 		old.heartbeat()
 		r.Note("without its instance id it is merely unknown")
-		old.Instance, old.gen = "", m1.gen
+		old.Instance, old.generation = "", m1.generation
 		old.heartbeat()
 		awaitSync(old.sync())
 		old.commit(8)
@@ -119,7 +119,7 @@ func init() {
 		m1, m2 := members[0], members[1]
 		for v := int16(5); v <= 9; v++ {
 			m := m1.restarted(fmt.Sprintf("m1 in v%d", v))
-			m.v = v
+			m.version = v
 			m.awaitJoin(m.join())
 			req := m.syncRequest()
 			addAssignment(req, m.Member, "not taken up")
@@ -185,7 +185,7 @@ func init() {
 		p.awaitJoin(p.join())
 		r.Note("a pending member is no member yet")
 		m.heartbeat()
-		p.gen = m.gen
+		p.generation = m.generation
 		p.heartbeat()
 		p.commit(5)
 		awaitSync(p.sync())

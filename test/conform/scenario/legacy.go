@@ -11,6 +11,9 @@ import (
 // The legacy/ scenarios use the request versions and record formats that Kafka 4 removed (KIP-896, KIP-724). Their
 // transcripts are from Kafka 3.9.1. They show records as a client sees them after decoding, so they usually leave out
 // records before the fetch offset, a truncated last entry, and the bounds and formats of batches.
+//
+// They do not cover what a current broker cannot reproduce: the offsets of several segments in ListOffsets v0,
+// timestamps more than an hour ahead, and bytes after the last complete message.
 
 func init() {
 	add("legacy/announced-versions", func(r *Run) {
@@ -33,7 +36,8 @@ func init() {
 			next := 0
 			for _, v := range versions {
 				for codec := noCodec; codec <= lz4Codec; codec++ {
-					c.produce(v, 1, partitionData{t, 0, fmt.Sprintf("magic %d %s", magic, codecTitles[codec]), messageSet(int8(magic), codec, numberedRecords(next, next+3)...)})
+					c.produce(v, 1, partitionData{t, 0, fmt.Sprintf("magic %d %s", magic, codecTitles[codec]),
+						messageSet(int8(magic), codec, numberedRecords(next, next+3)...)})
 					next += 3
 				}
 			}
@@ -62,7 +66,8 @@ func init() {
 		withHeaders := newRecord(3, "k", "v")
 		withHeaders.headers = []kmsg.Header{{Key: "h", Value: []byte("1")}, {Key: "h"}}
 		for codec := noCodec; codec <= lz4Codec; codec++ {
-			c.produce(8, 1, partitionData{t, 0, "magic 2 " + codecTitles[codec], recordBatch(codec, append(numberedRecords(0, 3), withHeaders, record{time: 4, key: []byte("gone")})...)})
+			c.produce(8, 1, partitionData{t, 0, "magic 2 " + codecTitles[codec],
+				recordBatch(codec, append(numberedRecords(0, 3), withHeaders, record{time: 4, key: []byte("gone")})...)})
 		}
 		r.noteReads(allFetches, t, 0, 0)
 	})
@@ -82,7 +87,8 @@ func init() {
 	add("legacy/larger-than-max-bytes", func(r *Run) {
 		t := r.newTopicWith("t", 1)
 		c := r.Conn("a")
-		c.produce(2, 1, partitionData{t, 0, "a record of 20000 bytes", messageSet(1, noCodec, newRecord(0, "big", strings.Repeat("x", 20000)))})
+		c.produce(2, 1, partitionData{t, 0, "a record of 20000 bytes",
+			messageSet(1, noCodec, newRecord(0, "big", strings.Repeat("x", 20000)))})
 		c.noteOversizedFetch(fetchRange{t, 0, 0, 1 << 20}, oldFetches...)
 		c.noteOversizedFetch(fetchRange{t, 0, 0, 1000}, 3)
 		c.noteOversizedFetch(fetchRange{t, 0, 1, 1000}, oldFetches...)
@@ -93,7 +99,8 @@ func init() {
 	add("legacy/better-part-of-a-larger-one", func(r *Run) {
 		t := r.newTopicWith("t", 1)
 		c := r.Conn("a")
-		c.produce(2, 1, partitionData{t, 0, "a record of 20000 bytes", messageSet(1, noCodec, newRecord(0, "big", strings.Repeat("x", 20000)))})
+		c.produce(2, 1, partitionData{t, 0, "a record of 20000 bytes",
+			messageSet(1, noCodec, newRecord(0, "big", strings.Repeat("x", 20000)))})
 		c.noteOversizedFetch(fetchRange{t, 0, 0, 1000}, 0, 1, 2)
 	})
 
@@ -124,7 +131,8 @@ func init() {
 						next++
 					}
 				}
-				r.Note("%s, Fetch v%d, 5000 bytes at most: 400 records in order, in more than one piece: %t", codecTitles[codec], v, rounds > 1)
+				r.Note("%s, Fetch v%d, 5000 bytes at most: 400 records in order, in more than one piece: %t",
+					codecTitles[codec], v, rounds > 1)
 			}
 		}
 	})
@@ -157,7 +165,8 @@ func init() {
 			bad := append([]byte{}, good...)
 			bad[len(bad)-1]++
 			c.produce(version, 1, partitionData{t, 0, fmt.Sprintf("magic %d, wrong checksum", m), bad})
-			c.produce(version, 1, partitionData{t, 0, fmt.Sprintf("magic %d, wrong checksum within gzip", m), wrap(m, gzipCodec, bad, 1, absoluteTime(1))})
+			c.produce(version, 1, partitionData{t, 0, fmt.Sprintf("magic %d, wrong checksum within gzip", m),
+				wrap(m, gzipCodec, bad, 1, absoluteTime(1))})
 			c.produce(version, 1, partitionData{t, 0, fmt.Sprintf("magic %d, last message cut", m), good[:len(good)-1]})
 			c.produce(version, 1, partitionData{t, 0, "nothing", []byte{}})
 		}
@@ -173,7 +182,8 @@ func init() {
 		c.produce(2, 1, partitionData{t, 0, "magic 0 within 1", wrap(1, gzipCodec, zero, 0, absoluteTime(0))})
 		c.produce(2, 1, partitionData{t, 0, "magic 0 alone", zero})
 		c.produce(0, 1, partitionData{t, 0, "magic 1 alone", one})
-		c.produce(2, 1, partitionData{t, 0, "two compressed sets", append(messageSet(1, gzipCodec, numberedRecords(2, 4)...), messageSet(1, gzipCodec, numberedRecords(4, 6)...)...)})
+		c.produce(2, 1, partitionData{t, 0, "two compressed sets",
+			append(messageSet(1, gzipCodec, numberedRecords(2, 4)...), messageSet(1, gzipCodec, numberedRecords(4, 6)...)...)})
 		r.noteReads([]int16{0, 2, 11}, t, 0, 0)
 	})
 
@@ -206,10 +216,12 @@ func init() {
 		Do[*kmsg.CreateTopicsResponse](c, 0, create)
 		Do[*kmsg.CreateTopicsResponse](c, 1, create)
 		r.Until("it has leaders", func() bool {
-			return c.fetchDecoded(11, fetchRange{ct.Topic, 0, 0, 1000}).ErrorCode == 0 && c.fetchDecoded(11, fetchRange{ct.Topic, 1, 0, 1000}).ErrorCode == 0
+			return c.fetchDecoded(11, fetchRange{ct.Topic, 0, 0, 1000}).ErrorCode == 0 && c.fetchDecoded(11,
+				fetchRange{ct.Topic, 1, 0, 1000}).ErrorCode == 0
 		})
 		describe := kmsg.NewPtrDescribeConfigsRequest()
-		describe.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: ct.Topic, ConfigNames: []string{"retention.ms"}}}
+		describe.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic,
+			ResourceName: ct.Topic, ConfigNames: []string{"retention.ms"}}}
 		Do[*kmsg.DescribeConfigsResponse](c, 0, describe)
 		c.produce(2, 1, partitionData{ct.Topic, 0, "magic 1 none", messageSet(1, noCodec, numberedRecords(0, 3)...)})
 		epochs := kmsg.NewPtrOffsetForLeaderEpochRequest()
@@ -281,9 +293,10 @@ func init() {
 			c.fetchOffsets(v, false, query(g, t.partitions(0, 1, 7)))
 		}
 		m, gen := c.joinAloneV3(g, "m")
-		c.commitAs(1, committer{group: g, member: m, gen: gen}, t.offsets(partitionOffset{0, 42, -1, ""}, partitionOffset{1, 43, -1, ""}))
-		c.commitAs(1, committer{group: g, member: m, gen: gen + 1}, t.offsets(partitionOffset{0, 44, -1, ""}))
-		c.commitAs(1, committer{group: g, member: "nobody", gen: gen}, t.offsets(partitionOffset{0, 45, -1, ""}))
+		c.commitAs(1, committer{group: g, member: m, generation: gen},
+			t.offsets(partitionOffset{0, 42, -1, ""}, partitionOffset{1, 43, -1, ""}))
+		c.commitAs(1, committer{group: g, member: m, generation: gen + 1}, t.offsets(partitionOffset{0, 44, -1, ""}))
+		c.commitAs(1, committer{group: g, member: "nobody", generation: gen}, t.offsets(partitionOffset{0, 45, -1, ""}))
 		c.fetchOffsets(1, false, query(g, t.partitions(0, 1)))
 	})
 

@@ -16,24 +16,24 @@ var (
 
 // partitionData is one partition in a Produce request.
 type partitionData struct {
-	topic string
-	part  int32
-	what  string // for the transcript
-	set   []byte
+	topic       string
+	part        int32
+	description string // for the transcript
+	set         []byte
 }
 
 func produceRequest(acks int16, partitions ...partitionData) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = acks, 5000
-	for _, pc := range partitions {
+	for _, data := range partitions {
 		p := kmsg.NewProduceRequestTopicPartition()
-		p.Partition, p.Records = pc.part, pc.set
-		if n := len(req.Topics); n > 0 && req.Topics[n-1].Topic == pc.topic {
+		p.Partition, p.Records = data.part, data.set
+		if n := len(req.Topics); n > 0 && req.Topics[n-1].Topic == data.topic {
 			req.Topics[n-1].Partitions = append(req.Topics[n-1].Partitions, p)
 			continue
 		}
 		t := kmsg.NewProduceRequestTopic()
-		t.Topic, t.Partitions = pc.topic, append(t.Partitions, p)
+		t.Topic, t.Partitions = data.topic, append(t.Partitions, p)
 		req.Topics = append(req.Topics, t)
 	}
 	return req
@@ -43,8 +43,9 @@ func produceRequest(acks int16, partitions ...partitionData) *kmsg.ProduceReques
 func (c *Conn) produce(version, acks int16, partitions ...partitionData) {
 	var f *Future
 	c.r.Quiet(func() { f = c.Send(version, produceRequest(acks, partitions...)) })
-	for _, pc := range partitions {
-		c.r.log(fmt.Sprintf("> %s: Produce v%d acks=%d %s-%d %s", c.name, version, acks, c.r.showText(pc.topic), pc.part, pc.what))
+	for _, data := range partitions {
+		c.r.log(fmt.Sprintf("> %s: Produce v%d acks=%d %s-%d %s", c.name, version, acks, c.r.showText(data.topic),
+			data.part, data.description))
 	}
 	if acks != 0 {
 		c.noteProduceResponse(f)
@@ -83,10 +84,10 @@ type fetchRange struct {
 	max   int32
 }
 
-func fetchRequest(wait time.Duration, least int32, wants ...fetchRange) *kmsg.FetchRequest {
+func fetchRequest(wait time.Duration, minBytes int32, ranges ...fetchRange) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = -1, int32(wait.Milliseconds()), least, 50<<20, -1
-	for _, w := range wants {
+	req.ReplicaID, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = -1, int32(wait.Milliseconds()), minBytes, 50<<20, -1
+	for _, w := range ranges {
 		t := kmsg.NewFetchRequestTopic()
 		t.Topic = w.topic
 		p := kmsg.NewFetchRequestTopicPartition()
@@ -132,33 +133,34 @@ func (c *Conn) fetchDecoded(version int16, w fetchRange) (g fetched) {
 func (r *Run) noteReads(versions []int16, topic string, part int32, from int64) {
 	c := r.Conn("reader")
 	var order []string
-	by := map[string][]string{}
+	versionsByResult := map[string][]string{}
 	for _, v := range versions {
-		seen := ""
+		result := ""
 		for at := from; ; {
 			g := c.fetchDecoded(v, fetchRange{topic, part, at, 1 << 20})
 			if g.ErrorCode != 0 {
-				seen += "\n  " + showCode(g.ErrorCode)
+				result += "\n  " + showCode(g.ErrorCode)
 				break
 			}
 			if len(g.records) == 0 {
 				break
 			}
 			for _, one := range g.records {
-				seen += "\n  " + one.String()
+				result += "\n  " + one.String()
 			}
 			at = g.records[len(g.records)-1].offset + 1
 			if at >= g.HighWatermark {
 				break
 			}
 		}
-		if by[seen] == nil {
-			order = append(order, seen)
+		if versionsByResult[result] == nil {
+			order = append(order, result)
 		}
-		by[seen] = append(by[seen], fmt.Sprintf("v%d", v))
+		versionsByResult[result] = append(versionsByResult[result], fmt.Sprintf("v%d", v))
 	}
-	for _, seen := range order {
-		r.log(fmt.Sprintf("# %s-%d from %d by Fetch %s:%s", r.showText(topic), part, from, strings.Join(by[seen], " "), seen))
+	for _, result := range order {
+		r.log(fmt.Sprintf("# %s-%d from %d by Fetch %s:%s", r.showText(topic), part, from,
+			strings.Join(versionsByResult[result], " "), result))
 	}
 }
 
@@ -167,12 +169,12 @@ func (r *Run) noteRecordsWithoutTimes(versions []int16, topic string, part int32
 	c := r.Conn("reader")
 	for _, v := range versions {
 		g := c.fetchDecoded(v, fetchRange{topic, part, from, 1 << 20})
-		seen := ""
+		result := ""
 		for _, one := range g.records {
 			one.time = noTime
-			seen += "; " + one.String()
+			result += "; " + one.String()
 		}
-		r.Note("Fetch v%d from %d: %s%s", v, from, showCode(g.ErrorCode), seen)
+		r.Note("Fetch v%d from %d: %s%s", v, from, showCode(g.ErrorCode), result)
 	}
 }
 
@@ -183,7 +185,7 @@ func (c *Conn) noteOversizedFetch(w fetchRange, versions ...int16) {
 		what := "nothing"
 		if len(g.records) > 0 {
 			what = g.records[0].String()
-		} else if g.cut {
+		} else if g.truncated {
 			what = "part of a message" // a client then raises its limit
 		}
 		c.r.Note("Fetch v%d from %d, %d bytes at most: %s %s", v, w.from, w.max, showCode(g.ErrorCode), what)
@@ -206,28 +208,30 @@ func (r *Run) newTopicWith(short string, partitions int32, settings ...string) s
 }
 
 // noteListOffsets sends ListOffsets. Only version 0 can return more than one offset.
-func (c *Conn) noteListOffsets(version int16, topic string, part int32, timestamp int64, most int32) {
+func (c *Conn) noteListOffsets(version int16, topic string, part int32, timestamp int64, maxOffsets int32) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
 	t := kmsg.NewListOffsetsRequestTopic()
 	t.Topic = topic
 	p := kmsg.NewListOffsetsRequestTopicPartition()
-	p.Partition, p.Timestamp, p.MaxNumOffsets, p.CurrentLeaderEpoch = part, timestamp, most, -1
+	p.Partition, p.Timestamp, p.MaxNumOffsets, p.CurrentLeaderEpoch = part, timestamp, maxOffsets, -1
 	t.Partitions = append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
-	asked := fmt.Sprint(timestamp)
+	when := fmt.Sprint(timestamp)
 	if timestamp >= 0 {
-		asked = fmt.Sprintf("t%+d", relativeTime(timestamp))
+		when = fmt.Sprintf("t%+d", relativeTime(timestamp))
 	}
 	var resp *kmsg.ListOffsetsResponse
 	c.r.Quiet(func() { resp = Do[*kmsg.ListOffsetsResponse](c, version, req) })
 	g := resp.Topics[0].Partitions[0]
 	if version == 0 {
-		c.r.log(fmt.Sprintf("# ListOffsets v0 of %s-%d at %s, %d at most: %s %v", c.r.showText(topic), part, asked, most, showCode(g.ErrorCode), g.OldStyleOffsets))
+		c.r.log(fmt.Sprintf("# ListOffsets v0 of %s-%d at %s, %d at most: %s %v", c.r.showText(topic), part, when,
+			maxOffsets, showCode(g.ErrorCode), g.OldStyleOffsets))
 		return
 	}
 	found := record{offset: g.Offset, time: relativeTime(g.Timestamp)}
-	c.r.log(fmt.Sprintf("# ListOffsets v%d of %s-%d at %s: %s %s", version, c.r.showText(topic), part, asked, showCode(g.ErrorCode), strings.TrimSuffix(found.String(), " null=null")))
+	c.r.log(fmt.Sprintf("# ListOffsets v%d of %s-%d at %s: %s %s", version, c.r.showText(topic), part, when,
+		showCode(g.ErrorCode), strings.TrimSuffix(found.String(), " null=null")))
 }
 
 // writeTransactions writes a transaction for each outcome to partition 0. Each one has two records and a marker.

@@ -37,28 +37,28 @@ func (t topicRef) partitions(parts ...int32) topicPartitions { return topicParti
 // committer is the sender of a commit.
 type committer struct {
 	group, member, instance string
-	gen                     int32
+	generation              int32
 	retention               time.Duration // only in v2 to v4; 0 means the server's default
 }
 
 // nonMember returns a committer that assigns its partitions itself.
-func nonMember(group string) committer { return committer{group: group, gen: -1} }
+func nonMember(group string) committer { return committer{group: group, generation: -1} }
 
 // commitRequest returns an OffsetCommit request, with topic names or ids as the version requires.
-func commitRequest(version int16, who committer, puts ...topicOffsets) *kmsg.OffsetCommitRequest {
+func commitRequest(version int16, who committer, topics ...topicOffsets) *kmsg.OffsetCommitRequest {
 	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Group, req.MemberID, req.Generation, req.InstanceID = who.group, who.member, who.gen, nullIfEmpty(who.instance)
+	req.Group, req.MemberID, req.Generation, req.InstanceID = who.group, who.member, who.generation, nullIfEmpty(who.instance)
 	if who.retention != 0 {
 		req.RetentionTimeMillis = who.retention.Milliseconds()
 	}
-	for _, pt := range puts {
+	for _, entry := range topics {
 		t := kmsg.NewOffsetCommitRequestTopic()
 		if version >= 10 {
-			t.TopicID = pt.topic.id
+			t.TopicID = entry.topic.id
 		} else {
-			t.Topic = pt.topic.name
+			t.Topic = entry.topic.name
 		}
-		for _, s := range pt.offsets {
+		for _, s := range entry.offsets {
 			p := kmsg.NewOffsetCommitRequestTopicPartition()
 			p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = s.partition, s.offset, s.leaderEpoch, &s.metadata
 			t.Partitions = append(t.Partitions, p)
@@ -68,13 +68,14 @@ func commitRequest(version int16, who committer, puts ...topicOffsets) *kmsg.Off
 	return req
 }
 
-func (c *Conn) commitAs(version int16, who committer, puts ...topicOffsets) *kmsg.OffsetCommitResponse {
-	return Do[*kmsg.OffsetCommitResponse](c, version, commitRequest(version, who, puts...))
+func (c *Conn) commitAs(version int16, who committer, topics ...topicOffsets) *kmsg.OffsetCommitResponse {
+	return Do[*kmsg.OffsetCommitResponse](c, version, commitRequest(version, who, topics...))
 }
 
 // commitOffset commits one offset by topic name.
-func (c *Conn) commitOffset(version int16, group, member string, generation int32, topic string, partition int32, offset int64) *kmsg.OffsetCommitResponse {
-	who := committer{group: group, member: member, gen: generation}
+func (c *Conn) commitOffset(version int16, group, member string, generation int32, topic string, partition int32,
+	offset int64) *kmsg.OffsetCommitResponse {
+	who := committer{group: group, member: member, generation: generation}
 	return c.commitAs(version, who, topicRef{name: topic}.offsets(partitionOffset{partition, offset, -1, ""}))
 }
 
@@ -97,13 +98,13 @@ func (c *Conn) fetchOffsets(version int16, stable bool, groups ...offsetQuery) *
 	for _, a := range groups {
 		g := kmsg.NewOffsetFetchRequestGroup()
 		g.Group, g.MemberID, g.MemberEpoch = a.group, nullIfEmpty(a.member), a.epoch
-		for _, at := range a.topics {
+		for _, entry := range a.topics {
 			t := kmsg.NewOffsetFetchRequestGroupTopic()
-			t.Partitions = at.parts
+			t.Partitions = entry.parts
 			if version >= 10 {
-				t.TopicID = at.topic.id
+				t.TopicID = entry.topic.id
 			} else {
-				t.Topic = at.topic.name
+				t.Topic = entry.topic.name
 			}
 			g.Topics = append(g.Topics, t)
 			if version < 8 {
@@ -140,10 +141,10 @@ func (c *Conn) offsetIs(group string, t topicRef, part int32, want int64) bool {
 func (c *Conn) deleteOffsets(group string, topics ...topicPartitions) *kmsg.OffsetDeleteResponse {
 	req := kmsg.NewPtrOffsetDeleteRequest()
 	req.Group = group
-	for _, at := range topics {
+	for _, entry := range topics {
 		t := kmsg.NewOffsetDeleteRequestTopic()
-		t.Topic = at.topic.name
-		for _, n := range at.parts {
+		t.Topic = entry.topic.name
+		for _, n := range entry.parts {
 			p := kmsg.NewOffsetDeleteRequestTopicPartition()
 			p.Partition = n
 			t.Partitions = append(t.Partitions, p)

@@ -19,10 +19,9 @@ type quorum struct {
 	r         *Run
 	clusterID string
 	nodes     []*node
-	leader    *node            // the first leader
-	followers []*node          // of the first leader, by id
-	epoch     int32            // of the latest known leader
-	oldPorts  map[int64]string // the labels of ports that nodes have left
+	leader    *node   // the first leader
+	followers []*node // of the first leader, by id
+	epoch     int32   // of the latest known leader
 }
 
 type node struct {
@@ -43,7 +42,7 @@ type (
 
 // startQuorum starts n voters, and waits until all have caught up. The option "static" makes the voters unchangeable.
 func (r *Run) startQuorum(n int, options ...string) *quorum {
-	q := &quorum{r: r, oldPorts: map[int64]string{}}
+	q := &quorum{r: r}
 	r.quorum = q
 	r.log("# a quorum of " + strings.Join(append([]string{strconv.Itoa(n)}, options...), ", "))
 	q.run(append([]string{"start", strconv.Itoa(n)}, options...)...)
@@ -66,7 +65,8 @@ func (r *Run) startQuorum(n int, options ...string) *quorum {
 	})
 	r.Label("cluster", q.clusterID)
 	q.until("all have caught up", func(s quorumState) bool {
-		return len(s.CurrentVoters) == n && !slices.ContainsFunc(s.CurrentVoters, func(v replica) bool { return v.LastCaughtUpTimestamp <= 0 })
+		return len(s.CurrentVoters) == n && !slices.ContainsFunc(s.CurrentVoters,
+			func(v replica) bool { return v.LastCaughtUpTimestamp <= 0 })
 	})
 	return q
 }
@@ -88,9 +88,6 @@ func (q *quorum) run(args ...string) *node {
 			q.nodes = append(q.nodes, last)
 		}
 		host, port, _ := net.SplitHostPort(f[1])
-		if old := last.port; last.name != "" && strconv.FormatInt(old, 10) != port {
-			q.oldPorts[old] = "«old port of " + last.name + "»"
-		}
 		last.host, last.down = host, false
 		last.port, _ = strconv.ParseInt(port, 10, 32)
 		disk, _ := base64.RawURLEncoding.DecodeString(f[2])
@@ -109,43 +106,43 @@ func (q *quorum) nodeByID(id int32) *node {
 }
 
 // setName sets the name that the transcript shows for a node and its disk.
-func (q *quorum) setName(m *node, as string) {
+func (q *quorum) setName(m *node, name string) {
 	if c := q.r.conns[m.name]; c != nil {
 		delete(q.r.conns, m.name)
-		c.name = as
-		q.r.conns[as] = c
+		c.name = name
+		q.r.conns[name] = c
 	}
-	m.name = as
+	m.name = name
 	q.r.labels = slices.DeleteFunc(q.r.labels, func(n label) bool { return n.value == showUUID(m.disk) })
-	q.r.Label("disk of "+as, showUUID(m.disk))
+	q.r.Label("disk of "+name, showUUID(m.disk))
 }
 
 // control runs a cluster command for one node, such as kill or pause.
-func (q *quorum) control(what string, m *node, more ...string) {
-	q.r.log("# " + strings.Join(append([]string{what, m.name}, more...), " "))
+func (q *quorum) control(what string, m *node, options ...string) {
+	q.r.log("# " + strings.Join(append([]string{what, m.name}, options...), " "))
 	if c := q.r.conns[m.name]; c != nil && what != "pause" && what != "resume" {
 		c.Close()
 	}
 	m.down = what != "resume" && what != "start-node"
-	q.run(append([]string{what, strconv.Itoa(int(m.id))}, more...)...)
+	q.run(append([]string{what, strconv.Itoa(int(m.id))}, options...)...)
 }
 
 // startObserver formats a new node without voters, and starts it.
-func (q *quorum) startObserver(name string, more ...string) *node {
-	q.r.log("# " + strings.Join(append([]string{"new node", name}, more...), " "))
-	m := q.run(append([]string{"observer", strconv.Itoa(len(q.nodes) + 1)}, more...)...)
+func (q *quorum) startObserver(name string, options ...string) *node {
+	q.r.log("# " + strings.Join(append([]string{"new node", name}, options...), " "))
+	m := q.run(append([]string{"observer", strconv.Itoa(len(q.nodes) + 1)}, options...)...)
 	q.setName(m, name)
 	return m
 }
 
 // replaceDisk restarts a node with an empty disk.
-func (q *quorum) replaceDisk(m *node, more ...string) {
+func (q *quorum) replaceDisk(m *node, options ...string) {
 	old := m.disk
-	q.r.log("# " + strings.Join(append([]string{"new disk for", m.name}, more...), " "))
+	q.r.log("# " + strings.Join(append([]string{"new disk for", m.name}, options...), " "))
 	if c := q.r.conns[m.name]; c != nil {
 		c.Close()
 	}
-	q.run(append([]string{"observer", strconv.Itoa(int(m.id))}, more...)...)
+	q.run(append([]string{"observer", strconv.Itoa(int(m.id))}, options...)...)
 	q.r.labels = slices.DeleteFunc(q.r.labels, func(n label) bool { return n.value == showUUID(old) })
 	q.r.Label("old disk of "+m.name, showUUID(old))
 	q.setName(m, m.name)
@@ -298,6 +295,7 @@ func (q *quorum) removeRequest(m *node) *kmsg.RemoveRaftVoterRequest {
 	return req
 }
 
+// updateRequest must not name the leader: Kafka 4.4.0 exits when it gets such a request.
 func (q *quorum) updateRequest(m *node) *kmsg.UpdateRaftVoterRequest {
 	req := kmsg.NewPtrUpdateRaftVoterRequest()
 	req.ClusterID, req.CurrentLeaderEpoch, req.VoterID, req.VoterDirectoryID = &q.clusterID, q.epoch, m.id, m.disk
@@ -383,9 +381,6 @@ func (q *quorum) showField(field string, v reflect.Value) (any, bool) {
 			if m.port == n {
 				return "«port of " + m.name + "»", true
 			}
-		}
-		if old := q.oldPorts[n]; old != "" {
-			return old, true
 		}
 		return n, true
 	}

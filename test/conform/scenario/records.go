@@ -153,7 +153,8 @@ func txnBatch(pid int64, epoch int16, sequence int32, values ...string) []byte {
 	for _, v := range values {
 		records = append(records, record{time: relativeTime(time.Now().UnixMilli()), value: []byte(v)})
 	}
-	return encodeBatch(kmsg.RecordBatch{Attributes: transactionalBatch, ProducerID: pid, ProducerEpoch: epoch, FirstSequence: sequence}, noCodec, records)
+	return encodeBatch(kmsg.RecordBatch{Attributes: transactionalBatch, ProducerID: pid, ProducerEpoch: epoch,
+		FirstSequence: sequence}, noCodec, records)
 }
 
 // encodeBatch completes a batch that has only its producer's fields.
@@ -163,7 +164,8 @@ func encodeBatch(b kmsg.RecordBatch, codec int8, records []record) []byte {
 	for i, r := range records {
 		timestamp := absoluteTime(r.time)
 		b.MaxTimestamp = max(b.MaxTimestamp, timestamp)
-		one := kmsg.Record{OffsetDelta: int32(i), TimestampDelta64: timestamp - b.FirstTimestamp, Key: r.key, Value: r.value, Headers: r.headers}
+		one := kmsg.Record{OffsetDelta: int32(i), TimestampDelta64: timestamp - b.FirstTimestamp, Key: r.key,
+			Value: r.value, Headers: r.headers}
 		one.Length = int32(len(one.AppendTo(nil)) - 1) // without the length field, which is one byte while it is 0
 		b.Records = one.AppendTo(b.Records)
 	}
@@ -193,7 +195,9 @@ func compress(magic, codec int8, b []byte) []byte {
 		setLZ4Checksum(out.Bytes(), magic == 0)
 		return out.Bytes()
 	}
-	c, err := kgo.DefaultCompressor([]kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}[codec])
+	c, err := kgo.DefaultCompressor(map[int8]kgo.CompressionCodec{
+		gzipCodec: kgo.GzipCompression(), snappyCodec: kgo.SnappyCompression(), lz4Codec: kgo.Lz4Compression(),
+	}[codec])
 	if err != nil {
 		panic(err)
 	}

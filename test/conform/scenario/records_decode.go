@@ -13,11 +13,11 @@ import (
 
 // decoded contains the records of one partition in a Fetch response.
 type decoded struct {
-	records []record       // without markers
-	batches []batchSummary // only of magic 2
-	cut     bool           // the last entry is incomplete
-	magic   map[int8]bool  // the formats that occur
-	codec   map[int8]bool  // the codecs that occur
+	records   []record       // without markers
+	batches   []batchSummary // only of magic 2
+	truncated bool           // the last entry is incomplete
+	magic     map[int8]bool  // the formats that occur
+	codec     map[int8]bool  // the codecs that occur
 }
 
 type batchSummary struct {
@@ -27,10 +27,10 @@ type batchSummary struct {
 	content       string // the quoted values, or the kind of marker, each after a space
 }
 
-func (u *decoded) codecNames() string {
+func (d *decoded) codecNames() string {
 	var s []string
 	for i, n := range codecTitles {
-		if u.codec[int8(i)] {
+		if d.codec[int8(i)] {
 			s = append(s, n)
 		}
 	}
@@ -38,38 +38,38 @@ func (u *decoded) codecNames() string {
 }
 
 // decode decodes records of any format, as strictly as the clients of that format do.
-func decode(raw []byte) (u decoded, err error) {
-	u = decoded{magic: map[int8]bool{}, codec: map[int8]bool{}}
+func decode(raw []byte) (d decoded, err error) {
+	d = decoded{magic: map[int8]bool{}, codec: map[int8]bool{}}
 	for len(raw) > 0 {
 		if len(raw) < 17 || len(raw)-12 < int(binary.BigEndian.Uint32(raw[8:])) {
-			u.cut = true
-			return u, nil
+			d.truncated = true
+			return d, nil
 		}
 		entry := raw[:12+int(binary.BigEndian.Uint32(raw[8:]))]
 		raw = raw[len(entry):]
-		u.magic[int8(entry[16])] = true
+		d.magic[int8(entry[16])] = true
 		if entry[16] == 2 {
-			err = u.batch(entry)
+			err = d.batch(entry)
 		} else {
-			err = u.message(entry)
+			err = d.message(entry)
 		}
 		if err != nil {
-			return u, err
+			return d, err
 		}
 	}
-	return u, nil
+	return d, nil
 }
 
-func (u *decoded) message(entry []byte) error {
+func (d *decoded) message(entry []byte) error {
 	offset, magic, attributes, timestamp, key, value, err := parseMessage(entry)
 	if err != nil {
 		return err
 	}
 	codec := attributes & 7
-	u.codec[codec] = true
+	d.codec[codec] = true
 	one := record{offset: offset, time: relativeTime(timestamp), appended: attributes&8 != 0, key: key, value: value}
 	if codec == noCodec {
-		u.records = append(u.records, one)
+		d.records = append(d.records, one)
 		return nil
 	}
 	if codec == zstdCodec {
@@ -118,7 +118,7 @@ func (u *decoded) message(entry []byte) error {
 	}
 	for _, r := range inner {
 		r.offset += offset - last // magic 1 has relative offsets
-		u.records = append(u.records, r)
+		d.records = append(d.records, r)
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ func parseMessage(entry []byte) (offset int64, magic, attributes int8, timestamp
 	return offset, magic, attributes, timestamp, key, value, nil
 }
 
-func (u *decoded) batch(entry []byte) error {
+func (d *decoded) batch(entry []byte) error {
 	var b kmsg.RecordBatch
 	if err := b.ReadFrom(entry); err != nil {
 		return err
@@ -181,13 +181,14 @@ func (u *decoded) batch(entry []byte) error {
 			continue
 		}
 		summary.content += fmt.Sprintf(" %q", one.Value)
-		u.codec[codec] = true
-		r := record{offset: b.FirstOffset + int64(one.OffsetDelta), time: relativeTime(b.FirstTimestamp + one.TimestampDelta64), key: one.Key, value: one.Value, headers: one.Headers}
+		d.codec[codec] = true
+		r := record{offset: b.FirstOffset + int64(one.OffsetDelta),
+			time: relativeTime(b.FirstTimestamp + one.TimestampDelta64), key: one.Key, value: one.Value, headers: one.Headers}
 		if b.Attributes&8 != 0 {
 			r.time, r.appended = relativeTime(b.MaxTimestamp), true
 		}
-		u.records = append(u.records, r)
+		d.records = append(d.records, r)
 	}
-	u.batches = append(u.batches, summary)
+	d.batches = append(d.batches, summary)
 	return nil
 }

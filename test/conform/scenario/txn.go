@@ -37,15 +37,15 @@ func init() {
 		x := r.ID("x")
 		r.awaitProducerIDs(x)
 		c := r.Conn("a")
-		const most = 900000 * time.Millisecond
+		const maxTimeout = 900000 * time.Millisecond
 		for _, v := range []int16{0, 3, 4, 5} {
-			for _, d := range []time.Duration{0, -1 * time.Millisecond, most + time.Millisecond} {
+			for _, d := range []time.Duration{0, -1 * time.Millisecond, maxTimeout + time.Millisecond} {
 				awaitProducerID(c.initID(v, &x, d, -1, -1), "pid")
 			}
 		}
 		c.describeTxn(x)
 		awaitProducerID(c.initID(4, &x, time.Millisecond, -1, -1), "pid")
-		awaitProducerID(c.initID(4, &x, most, -1, -1), "pid")
+		awaitProducerID(c.initID(4, &x, maxTimeout, -1, -1), "pid")
 		r.Note("the empty string is no transactional id")
 		empty := ""
 		for _, v := range []int16{0, 4, 5} {
@@ -141,7 +141,8 @@ func init() {
 			c.addPartitionsBatch(v, p.batchEntry(false, t.partitions(0, 1)), q.batchEntry(false, t.partitions(2)))
 			c.addPartitionsBatch(v, p.batchEntry(true, t.partitions(0, 2)), q.batchEntry(true, t.partitions(2)))
 			c.addPartitionsBatch(v, p.batchEntry(true, none.partitions(0)), q.batchEntry(false, none.partitions(0), t.partitions(0)))
-			c.addPartitionsBatch(v, p.withEpoch(p.epoch+1).batchEntry(true, t.partitions(0)), (&txn{c, y, p.pid, p.epoch}).batchEntry(true, t.partitions(2)))
+			c.addPartitionsBatch(v, p.withEpoch(p.epoch+1).batchEntry(true, t.partitions(0)),
+				(&txn{c, y, p.pid, p.epoch}).batchEntry(true, t.partitions(2)))
 			c.describeTxn(x)
 			c.describeTxn(y)
 			p.endAndAwait(true)

@@ -79,9 +79,9 @@ func (x *txn) withEpoch(epoch int16) *txn { return &txn{x.c, x.id, x.pid, epoch}
 func (x *txn) add(version int16, topics ...topicPartitions) *kmsg.AddPartitionsToTxnResponse {
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch = x.id, x.pid, x.epoch
-	for _, at := range topics {
+	for _, entry := range topics {
 		t := kmsg.NewAddPartitionsToTxnRequestTopic()
-		t.Topic, t.Partitions = at.topic.name, at.parts
+		t.Topic, t.Partitions = entry.topic.name, entry.parts
 		req.Topics = append(req.Topics, t)
 	}
 	return Do[*kmsg.AddPartitionsToTxnResponse](x.c, version, req)
@@ -91,9 +91,9 @@ func (x *txn) add(version int16, topics ...topicPartitions) *kmsg.AddPartitionsT
 func (x *txn) batchEntry(verify bool, topics ...topicPartitions) kmsg.AddPartitionsToTxnRequestTransaction {
 	tx := kmsg.NewAddPartitionsToTxnRequestTransaction()
 	tx.TransactionalID, tx.ProducerID, tx.ProducerEpoch, tx.VerifyOnly = x.id, x.pid, x.epoch, verify
-	for _, at := range topics {
+	for _, entry := range topics {
 		t := kmsg.NewAddPartitionsToTxnRequestTransactionTopic()
-		t.Topic, t.Partitions = at.topic.name, at.parts
+		t.Topic, t.Partitions = entry.topic.name, entry.parts
 		tx.Topics = append(tx.Topics, t)
 	}
 	return tx
@@ -113,18 +113,18 @@ func (x *txn) addOffsets(version int16, group string) {
 }
 
 // commit commits offsets in the transaction.
-func (x *txn) commit(version int16, who committer, puts ...topicOffsets) *kmsg.TxnOffsetCommitResponse {
+func (x *txn) commit(version int16, who committer, topics ...topicOffsets) *kmsg.TxnOffsetCommitResponse {
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch = x.id, x.pid, x.epoch
-	req.Group, req.MemberID, req.Generation, req.InstanceID = who.group, who.member, who.gen, nullIfEmpty(who.instance)
-	for _, pt := range puts {
+	req.Group, req.MemberID, req.Generation, req.InstanceID = who.group, who.member, who.generation, nullIfEmpty(who.instance)
+	for _, entry := range topics {
 		t := kmsg.NewTxnOffsetCommitRequestTopic()
 		if version >= 6 {
-			t.TopicID = pt.topic.id
+			t.TopicID = entry.topic.id
 		} else {
-			t.Topic = pt.topic.name
+			t.Topic = entry.topic.name
 		}
-		for _, s := range pt.offsets {
+		for _, s := range entry.offsets {
 			p := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 			p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = s.partition, s.offset, s.leaderEpoch, &s.metadata
 			t.Partitions = append(t.Partitions, p)
@@ -162,11 +162,11 @@ func (x *txn) endAndAwait(commit bool) {
 // retryWhileConcurrent repeats a request while it gets CONCURRENT_TRANSACTIONS.
 func (r *Run) retryWhileConcurrent(what string, try func() int16) {
 	r.Until(what, func() bool {
-		e := try()
-		if e != 0 && e != kerr.ConcurrentTransactions.Code {
-			r.Fail("%s: %s", what, showCode(e))
+		code := try()
+		if code != 0 && code != kerr.ConcurrentTransactions.Code {
+			r.Fail("%s: %s", what, showCode(code))
 		}
-		return e == 0
+		return code == 0
 	})
 }
 
@@ -174,11 +174,11 @@ func (r *Run) retryWhileConcurrent(what string, try func() int16) {
 // returns the code of one request for the whole batch.
 func (r *Run) awaitRefusal(what string, want int16, try func() int16) {
 	r.Until(what+" is refused: "+showCode(want), func() bool {
-		e := try()
-		if e != want && e != kerr.InvalidTxnState.Code && e != kerr.TransactionAbortable.Code {
-			r.Fail("%s: %s", what, showCode(e))
+		code := try()
+		if code != want && code != kerr.InvalidTxnState.Code && code != kerr.TransactionAbortable.Code {
+			r.Fail("%s: %s", what, showCode(code))
 		}
-		return e == want
+		return code == want
 	})
 }
 
@@ -189,12 +189,13 @@ func (c *Conn) describeTxn(txid string) *kmsg.DescribeTransactionsResponse {
 }
 
 // listTransactions sends ListTransactions, and shows the transactions of this run. A negative duration is no filter.
-func (c *Conn) listTransactions(version int16, states []string, pids []int64, longer time.Duration, pattern string) *kmsg.ListTransactionsResponse {
+func (c *Conn) listTransactions(version int16, states []string, pids []int64, minDuration time.Duration,
+	pattern string) *kmsg.ListTransactionsResponse {
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.StateFilters, req.ProducerIDFilters, req.TransactionalIDPattern = states, pids, nullIfEmpty(pattern)
 	req.DurationFilterMillis = -1
-	if longer >= 0 {
-		req.DurationFilterMillis = longer.Milliseconds()
+	if minDuration >= 0 {
+		req.DurationFilterMillis = minDuration.Milliseconds()
 	}
 	f := c.Send(version, req)
 	return WaitAnd(f, func(resp *kmsg.ListTransactionsResponse) {
@@ -283,23 +284,23 @@ func (c *Conn) fetch(topic string, partition int32, committed bool) kmsg.FetchRe
 // produce writes records in the transaction, and returns the error code. The connection must lead to the partition's
 // leader.
 func (x *txn) produce(c *Conn, version int16, t topicRef, partition, sequence int32, values ...string) int16 {
-	var e int16
+	var code int16
 	var offset int64
 	c.r.Quiet(func() {
 		req := kmsg.NewPtrProduceRequest()
 		req.TransactionID, req.Acks, req.TimeoutMillis = &x.id, -1, 5000
-		pt := kmsg.NewProduceRequestTopic()
-		pt.Topic = t.name
+		entry := kmsg.NewProduceRequestTopic()
+		entry.Topic = t.name
 		pp := kmsg.NewProduceRequestTopicPartition()
 		pp.Partition, pp.Records = partition, txnBatch(x.pid, x.epoch, sequence, values...)
-		pt.Partitions = append(pt.Partitions, pp)
-		req.Topics = append(req.Topics, pt)
+		entry.Partitions = append(entry.Partitions, pp)
+		req.Topics = append(req.Topics, entry)
 		resp := Do[*kmsg.ProduceResponse](c, version, req)
-		e, offset = resp.Topics[0].Partitions[0].ErrorCode, resp.Topics[0].Partitions[0].BaseOffset
+		code, offset = resp.Topics[0].Partitions[0].ErrorCode, resp.Topics[0].Partitions[0].BaseOffset
 	})
 	c.r.Note("%s: Produce v%d to %s-%d as %v epoch %d sequence %d: %q gets %s, offset %d",
-		c.name, version, c.r.showText(t.name), partition, c.r.showProducerID(x.pid), x.epoch, sequence, values, showCode(e), offset)
-	return e
+		c.name, version, c.r.showText(t.name), partition, c.r.showProducerID(x.pid), x.epoch, sequence, values, showCode(code), offset)
+	return code
 }
 
 // noteRecords notes all batches of a partition.
