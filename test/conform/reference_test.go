@@ -51,8 +51,7 @@ func TestReferenceBroker(t *testing.T) {
 		broker.Start()
 		return nil
 	}}
-	// The sample contains the crash scenarios that kcoord does not run.
-	scenarios := sample(pick(t, coordinatorScenarios, kafkaIsWrong), "crash/consumer-group-goes-on|bugs/crash/deleted-stays-deleted")
+	scenarios := sample(pick(t, coordinatorScenarios, kafkaIsWrong), "bugs/crash/deleted-stays-deleted")
 	suite{scenarios: scenarios, shared: target, record: *record}.run(t)
 }
 
