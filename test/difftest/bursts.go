@@ -1,4 +1,4 @@
-//go:build kafka
+//go:build kafka && full
 
 package difftest
 
@@ -20,7 +20,7 @@ var allBursts = flag.Bool("bursts", false, "send several requests with one write
 
 // bursting reports whether a sequence sends bursts.
 func bursting(seed uint64) bool {
-	return restartCommand == "" && (*allBursts || rand.New(rand.NewPCG(seed, 13)).IntN(3) == 0)
+	return !*restarts && (*allBursts || rand.New(rand.NewPCG(seed, 13)).IntN(3) == 0)
 }
 
 // brokerKinds lists more ops for sequences with bursts: requests for the broker, and requests that close the

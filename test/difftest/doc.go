@@ -1,12 +1,14 @@
-//go:build kafka
-
 // Package difftest sends the same random sequences of requests to a real Kafka and to kcoord, and compares the
 // responses.
 //
-// The package is not part of `go test ./...`, because it needs a running Kafka. scripts/difftest.sh starts everything
-// and runs it. If the servers are already running, use this command:
+// The tests start two Kafkas, and kcoord as the sidecar of the second one. They need Java 17 and Maven. The first
+// command takes about three minutes:
 //
-//	go test -tags kafka ./test/difftest -kafka HOST:PORT -kcoord HOST:PORT -sequences 2000 [-weird]
+//	go test -tags kafka,full ./test/difftest
+//	go test -tags kafka,full -timeout 1h ./test/difftest -seed 0 -sequences 2000 -storms 500 -weird
+//
+// The sequences have consecutive seeds. The first one is 1, and -seed 0 chooses a random one. A failure prints the flags
+// that replay it.
 //
 // # How it works
 //
@@ -32,25 +34,18 @@
 //     -behind, directly at its broker. Additional groups show when the offsets of a deleted topic have gone. With
 //     -topics all sequences do this.
 //   - With -transactions, sequences have no group members.
-//   - With -restart COMMAND, kcoord is killed in the middle of sequences and Kafka is not. Afterwards both must still
+//   - With -restarts, kcoord is killed in the middle of sequences and Kafka is not. Afterwards both must still
 //     have the same stored state.
 //
 // Records are written to a topic that belongs to the sequence. At the end the committed records and the partitions'
 // producer states are compared.
 //
-// TestStorms (-storms N) sends concurrent requests to kcoord only. TestLateRecords pauses the broker behind kcoord and
-// needs -pause 'kill -STOP PID; echo; sleep 0.3; kill -CONT PID'.
+// With -transaction-version 1, both Kafkas and kcoord use the older protocol of transactions.
 //
-// # Setup
+// # Tests of kcoord alone
 //
-// Kafka and kcoord use the settings of ../shared/conform, with two changes:
-//
-//   - offsets.retention.check.interval.ms=86400000. Otherwise Kafka and kcoord would delete empty groups at different
-//     times.
-//   - offsets.topic.num.partitions=4 for kcoord. Kafka has the same number, and some requests name these partitions.
-//
-// kcoord needs a broker of its own with transaction.partition.verification.enable=false. The other Kafka, with which
-// kcoord is compared, must verify partitions. To test transaction.version=1, set it in both Kafkas and in kcoord.
+// TestStorms sends concurrent requests about the same transactions (-storms N). TestLateRecords ends transactions while
+// kcoord's broker is paused (-pauses N). After both, no transaction may stay open.
 //
 // # Accepted differences
 //

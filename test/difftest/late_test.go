@@ -1,40 +1,44 @@
-//go:build kafka
+//go:build kafka && full
 
 package difftest
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
-	"net"
-	"os/exec"
 	"strings"
-	"sync"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
-var pause = flag.String("pause", "", "shell command that pauses the broker behind kcoord, prints a line, and continues the broker a moment later")
+var pauses = flag.Int("pauses", 20, "number of times that TestLateRecords pauses the broker")
 
 // TestLateRecords ends transactions while their records are in flight to a paused broker. Whatever the broker receives
 // first, the records must not open a transaction that never ends. Some clients wait for the response to the records,
 // others disconnect.
 func TestLateRecords(t *testing.T) {
-	if *kcoord == "" || *pause == "" {
-		t.Skip("needs -kcoord and -pause")
+	if *pauses < 1 {
+		t.Fatal("-pauses must be at least 1")
 	}
-	l := &lateRecords{t: t, at: &target{addr: *kcoord, ids: map[string][16]byte{}}, topic: fmt.Sprintf("late-%x", time.Now().UnixNano())}
-	if err := l.at.createLog(l.topic); err != nil {
-		t.Fatal(err)
-	}
-	defer l.at.deleteLog(l.topic)
-	for i := range *count {
-		id := fmt.Sprint(l.topic, i)
+	l := lateRecords{t, sharedKcoord(), fmt.Sprintf("late-%x", time.Now().UnixNano())}
+	at := &target{addr: l.addr, ids: map[string][16]byte{}}
+	rig.Check(t, at.createLog(l.topic))
+	defer at.deleteLog(l.topic)
+	for i := range *pauses {
+		id := fmt.Sprint(l.topic, "-", i)
 		p := l.begin(id)
 		l.end(id, p, i%2 == 0)
-		forEachOpen(l.ask(producersOf(l.topic), 0), func(_ int32, q producer) {
-			if q.id == p.id {
+		resp, err := rig.Ask[*kmsg.DescribeProducersResponse](l.addr, producersOf(l.topic))
+		rig.Check(t, err)
+		forEachOpen(resp, func(_ int32, open producer) {
+			if open.id == p.id {
 				t.Errorf("the transaction of %s never ends", id)
 			}
 		})
@@ -42,77 +46,61 @@ func TestLateRecords(t *testing.T) {
 }
 
 type lateRecords struct {
-	t     *testing.T
-	at    *target
+	t *testing.T
+	sidecar
 	topic string
 }
 
-func (l *lateRecords) ask(req kmsg.Request, version int16) kmsg.Response {
-	req.SetVersion(version)
-	resp, err := askOnce(l.at.addr, req)
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	return resp
-}
-
 // begin starts a transaction and adds partition 0 to it.
-func (l *lateRecords) begin(id string) producer {
-	init := kmsg.NewPtrInitProducerIDRequest()
-	init.TransactionalID, init.TransactionTimeoutMillis = &id, 60_000
-	var p *kmsg.InitProducerIDResponse
-	await(l.t, "no producer id", func() bool {
-		p = l.ask(init, 2).(*kmsg.InitProducerIDResponse)
-		return p.ErrorCode == 0
+func (l lateRecords) begin(id string) (p producer) {
+	rig.Retry(l.t, "a producer id", func() error {
+		resp, err := rig.Ask[*kmsg.InitProducerIDResponse](l.addr, &kmsg.InitProducerIDRequest{
+			Version: 2, TransactionalID: &id, TransactionTimeoutMillis: 600_000,
+		})
+		p = producer{resp.ProducerID, resp.ProducerEpoch}
+		return cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
 	})
-	add := kmsg.NewPtrAddPartitionsToTxnRequest()
-	add.TransactionalID, add.ProducerID, add.ProducerEpoch = id, p.ProducerID, p.ProducerEpoch
-	add.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: l.topic, Partitions: []int32{0}}}
-	l.ask(add, 3)
-	return producer{p.ProducerID, p.ProducerEpoch}
+	rig.Retry(l.t, "the partition in the transaction", func() error {
+		resp, err := rig.Ask[*kmsg.AddPartitionsToTxnResponse](l.addr, &kmsg.AddPartitionsToTxnRequest{
+			Version: 3, TransactionalID: id, ProducerID: p.id, ProducerEpoch: p.epoch,
+			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: l.topic, Partitions: []int32{0}}},
+		})
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	})
+	return p
 }
 
-// end sends records and an EndTxn while the broker is paused. Then it waits until the transaction is complete.
-func (l *lateRecords) end(id string, p producer, patient bool) {
-	paused := exec.Command("bash", "-c", *pause)
-	out, err := paused.StdoutPipe()
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	if err := paused.Start(); err != nil {
-		l.t.Fatal(err)
-	}
-	if _, err := out.Read(make([]byte, 1)); err != nil {
-		l.t.Fatal(err)
-	}
-	nc, err := net.Dial("tcp", l.at.addr)
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	r := kmsg.NewPtrProduceRequest()
-	r.Version, r.TransactionID, r.Acks, r.TimeoutMillis = 9, &id, -1, 5000
-	r.Topics = []kmsg.ProduceRequestTopic{{Topic: l.topic, Partitions: []kmsg.ProduceRequestTopicPartition{
-		{Records: batch{producer: p, at: time.Now(), transactional: true, values: []string{"late"}}.encode()},
-	}}}
-	if _, err := nc.Write(encode(r, 1, nil)); err != nil {
-		l.t.Fatal(err)
-	}
+// end sends records and an EndTxn while the broker is paused. Then it waits until the transaction is complete. The
+// sleeps only make the race likely: the outcome must be right in every order.
+func (l lateRecords) end(id string, p producer, staysConnected bool) {
+	rig.Check(l.t, l.broker.Signal(syscall.SIGSTOP))
+	defer l.broker.Signal(syscall.SIGCONT) // after a failure, too
+	writer, err := rawclient.Dial(string(l.addr))
+	rig.Check(l.t, err)
+	defer writer.Close()
+	records := batch{producer: p, at: time.Now(), transactional: true, values: []string{"late"}}.encode()
+	rig.Check(l.t, writer.Send(&kmsg.ProduceRequest{
+		Version: 9, TransactionID: &id, Acks: -1, TimeoutMillis: 5000,
+		Topics: []kmsg.ProduceRequestTopic{{Topic: l.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}}},
+	}))
 	time.Sleep(20 * time.Millisecond) // time for kcoord to forward the records
-	if !patient {
-		nc.Close()
+	if !staysConnected {
+		writer.Close()
 	}
-	e := kmsg.NewPtrEndTxnRequest()
-	e.TransactionalID, e.ProducerID, e.ProducerEpoch = id, p.id, p.epoch
-	var ended sync.WaitGroup
-	ended.Go(func() { l.ask(e, 3) })
-	if err := paused.Wait(); err != nil {
-		l.t.Fatal(err)
-	}
-	ended.Wait()
-	d := kmsg.NewPtrDescribeTransactionsRequest()
-	d.TransactionalIDs = []string{id}
-	await(l.t, "the transaction does not complete", func() bool {
-		return strings.HasPrefix(l.ask(d, 0).(*kmsg.DescribeTransactionsResponse).TransactionStates[0].State, "Complete")
+	ended := make(chan error, 1)
+	go func() {
+		resp, err := rig.Ask[*kmsg.EndTxnResponse](l.addr, &kmsg.EndTxnRequest{Version: 3, TransactionalID: id, ProducerID: p.id, ProducerEpoch: p.epoch})
+		ended <- cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
+	}()
+	time.Sleep(300 * time.Millisecond) // time for kcoord to send a marker too early
+	rig.Check(l.t, l.broker.Signal(syscall.SIGCONT))
+	rig.Check(l.t, <-ended)
+	rig.Await(l.t, "the end of the transaction", func() bool {
+		resp, err := rig.Ask[*kmsg.DescribeTransactionsResponse](l.addr, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}})
+		rig.Check(l.t, err)
+		return strings.HasPrefix(resp.TransactionStates[0].State, "Complete")
 	})
-	nc.Close()
 }

@@ -1,4 +1,4 @@
-//go:build kafka
+//go:build kafka && full
 
 package difftest
 
@@ -177,7 +177,7 @@ func (t *target) learn(o *op, a answer) {
 	if j.MemberID != "" && t.members[j.MemberID] == "" && uuid.MatchString(j.MemberID) {
 		t.members[j.MemberID] = fmt.Sprintf("m%d", a.op)
 	}
-	if j.ErrorCode == 79 { // MEMBER_ID_REQUIRED
+	if j.ErrorCode == kerr.MemberIDRequired.Code {
 		s.member = j.MemberID
 	}
 	if j.ErrorCode == 0 {

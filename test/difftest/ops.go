@@ -1,8 +1,9 @@
-//go:build kafka
+//go:build kafka && full
 
 package difftest
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -12,6 +13,11 @@ import (
 )
 
 const slots = 5
+
+var (
+	transactions = flag.Bool("transactions", false, "run only sequences of transactions")
+	restarts     = flag.Bool("restarts", false, "kill and restart kcoord within sequences, which then run one at a time")
+)
 
 // op is one request. Its content is derived from the seed, so that both targets get the same request.
 type op struct {
@@ -81,7 +87,7 @@ func generate(seed uint64, n int) []op {
 	r := rand.New(rand.NewPCG(seed, 1))
 	kinds := kinds
 	switch {
-	case restartCommand != "":
+	case *restarts:
 		kinds = crashing
 	case *transactions:
 		kinds = slices.Concat(txnKinds, []opKind{{"commit", 4, 2, 10}, {"fetch", 8, 1, 10}})
@@ -161,7 +167,7 @@ func (k opKind) version(r *rand.Rand) int16 {
 
 // timed reports whether a sequence sometimes waits until sessions, rebalances and transactions have timed out.
 func timed(seed uint64) bool {
-	return restartCommand == "" && rand.New(rand.NewPCG(seed, 5)).IntN(3) == 0
+	return !*restarts && rand.New(rand.NewPCG(seed, 5)).IntN(3) == 0
 }
 
 // draw builds the request of an op from random numbers. Ops with an even seed are well-behaved.

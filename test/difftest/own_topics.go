@@ -1,4 +1,4 @@
-//go:build kafka
+//go:build kafka && full
 
 package difftest
 
@@ -6,18 +6,18 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"net"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // topicKinds are added in a quarter of the sequences, which create and delete topics of their own.
 var topicKinds = []opKind{{"makeTopic", 8, 0, 0}, {"dropTopic", 8, 0, 0}, {"recreateTopic", 8, 0, 0}, {"growTopic", 4, 0, 0}}
 
 var (
-	behindKcoord = flag.String("behind", "", "HOST:PORT of the Kafka behind kcoord; enables changes of topics directly at that Kafka")
+	behindKcoord = flag.Bool("behind", false, "also change topics directly at kcoord's broker")
 	allTopics    = flag.Bool("topics", false, "create and delete topics in every sequence, not only in a quarter")
 )
 
@@ -31,8 +31,6 @@ const (
 	// witnesses is the number of groups that show whether a topic's offsets were deleted. There are so many that each
 	// partition of __consumer_offsets has at least one. Their names sort after those of all other groups.
 	witnesses = 12
-
-	topicPatience = 15 * time.Second
 )
 
 var targetNames = [2]string{"kafka", "kcoord"}
@@ -62,7 +60,7 @@ func (d *draw) ownID() [16]byte {
 // until the targets show the change.
 func (s *sequence) changeTopic(at int, o op) error {
 	r := rand.New(rand.NewPCG(o.seed, 11))
-	which, direct := r.IntN(ownTopics), r.IntN(2) == 0 && *behindKcoord != ""
+	which, direct := r.IntN(ownTopics), r.IntN(2) == 0 && *behindKcoord
 	was := s.targets[0].own[which]
 	there := was.partitions > 0
 	partitions := int32(1 + r.IntN(3))
@@ -88,7 +86,7 @@ func (s *sequence) changeAt(j, which int, what string, partitions int32, direct 
 	t, name := s.targets[j], s.ownName(which)
 	was, addr := t.own[which], t.addr
 	if direct && j == 1 {
-		addr = *behindKcoord
+		addr = sharedKcoord().broker.Direct
 	}
 	gone := was.partitions > 0 && what != "growTopic"
 	if gone {
@@ -121,54 +119,54 @@ func (s *sequence) changeAt(j, which int, what string, partitions int32, direct 
 	return s.awaitWitnesses(j, name, partitions, 2)
 }
 
-// alter sends the request that creates, deletes or grows a topic.
-func alter(addr, what, name string, partitions int32) error {
+// alter sends the requests that create, delete, recreate or grow a topic.
+func alter(addr rig.Address, what, name string, partitions int32) error {
 	if what == "growTopic" {
-		g := kmsg.NewPtrCreatePartitionsRequest()
-		g.Version, g.TimeoutMillis = 3, 5000
-		g.Topics = append(g.Topics, kmsg.CreatePartitionsRequestTopic{Topic: name, Count: partitions})
-		resp, err := askOnce(addr, g)
+		resp, err := rig.Ask[*kmsg.CreatePartitionsResponse](addr, &kmsg.CreatePartitionsRequest{
+			Version: 3, TimeoutMillis: patienceMillis, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: partitions}},
+		})
 		if err != nil {
 			return err
 		}
-		return kerr.ErrorForCode(resp.(*kmsg.CreatePartitionsResponse).Topics[0].ErrorCode)
+		return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 	}
 	if what != "makeTopic" {
-		d := kmsg.NewPtrDeleteTopicsRequest()
-		d.Version, d.TimeoutMillis, d.TopicNames = 5, 5000, []string{name}
-		resp, err := askOnce(addr, d)
-		if err != nil {
-			return err
-		}
-		if err := kerr.ErrorForCode(resp.(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode); err != nil {
+		if err := deleteTopic(addr, name); err != nil || what == "dropTopic" {
 			return err
 		}
 	}
-	if what == "dropTopic" {
-		return nil
+	_, err := createTopic(addr, name, partitions)
+	return err
+}
+
+func createTopic(addr rig.Address, name string, partitions int32) (id [16]byte, err error) {
+	resp, err := rig.Ask[*kmsg.CreateTopicsResponse](addr, &kmsg.CreateTopicsRequest{
+		Version: 7, TimeoutMillis: patienceMillis, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: partitions, ReplicationFactor: 1}},
+	})
+	if err != nil {
+		return id, err
 	}
-	c := kmsg.NewPtrCreateTopicsRequest()
-	c.Version, c.TimeoutMillis = 7, 5000
-	ct := kmsg.NewCreateTopicsRequestTopic()
-	ct.Topic, ct.NumPartitions, ct.ReplicationFactor = name, partitions, 1
-	c.Topics = append(c.Topics, ct)
-	resp, err := askOnce(addr, c)
+	return resp.Topics[0].TopicID, kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+}
+
+func deleteTopic(addr rig.Address, name string) error {
+	resp, err := rig.Ask[*kmsg.DeleteTopicsResponse](addr, &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: patienceMillis, TopicNames: []string{name}})
 	if err != nil {
 		return err
 	}
-	return kerr.ErrorForCode(resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
+	return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 }
 
 // awaitTopic waits until a broker shows the changed topic, and stores the topic's id.
 func (s *sequence) awaitTopic(j int, name string, t *ownTopic, recreated bool, old [16]byte) error {
 	m := kmsg.NewPtrMetadataRequest()
 	m.Version, m.Topics = 12, []kmsg.MetadataRequestTopic{{Topic: &name}}
-	return s.until("the broker does not show the changed topic", func() (bool, error) {
-		resp, err := s.ask(j, m)
+	return until("the broker does not show the changed topic", func() (bool, error) {
+		resp, err := rig.Ask[*kmsg.MetadataResponse](s.targets[j].addr, m)
 		if err != nil {
 			return false, err
 		}
-		mt := resp.(*kmsg.MetadataResponse).Topics[0]
+		mt := resp.Topics[0]
 		if t.partitions == 0 {
 			return mt.ErrorCode == kerr.UnknownTopicOrPartition.Code, nil
 		}
@@ -197,12 +195,12 @@ func (s *sequence) commitWitnesses(j int, topic string, partitions int32, offset
 			ct.Partitions = append(ct.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p, Offset: offset, LeaderEpoch: -1})
 		}
 		c.Topics = append(c.Topics, ct)
-		err := s.until("commits do not succeed", func() (bool, error) {
-			resp, err := s.ask(j, c)
+		err := until("commits do not succeed", func() (bool, error) {
+			resp, err := rig.Ask[*kmsg.OffsetCommitResponse](s.targets[j].addr, c)
 			if err != nil {
 				return false, err
 			}
-			for _, p := range resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions {
+			for _, p := range resp.Topics[0].Partitions {
 				if p.ErrorCode != 0 {
 					return false, nil
 				}
@@ -228,13 +226,13 @@ func (s *sequence) awaitWitnesses(j int, topic string, partitions int32, offset 
 		f.Groups = append(f.Groups, kmsg.OffsetFetchRequestGroup{Group: s.witness(i), MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{ft}})
 	}
 	same := 0
-	return s.until(fmt.Sprintf("the offsets of a deleted topic do not become %d", offset), func() (bool, error) {
-		resp, err := s.ask(j, f)
+	return until(fmt.Sprintf("the offsets of a deleted topic do not become %d", offset), func() (bool, error) {
+		resp, err := rig.Ask[*kmsg.OffsetFetchResponse](s.targets[j].addr, f)
 		if err != nil {
 			return false, err
 		}
 		same++
-		for _, g := range resp.(*kmsg.OffsetFetchResponse).Groups {
+		for _, g := range resp.Groups {
 			for _, p := range g.Topics[0].Partitions {
 				if p.Offset != offset {
 					same = 0
@@ -243,29 +241,4 @@ func (s *sequence) awaitWitnesses(j int, topic string, partitions int32, offset 
 		}
 		return same > 4, nil
 	})
-}
-
-// ask sends a request whose response is not compared.
-func (s *sequence) ask(j int, req kmsg.Request) (kmsg.Response, error) {
-	return askOnce(s.targets[j].addr, req)
-}
-
-func askOnce(addr string, req kmsg.Request) (kmsg.Response, error) {
-	nc, err := net.DialTimeout("tcp", addr, 5*time.Second)
-	if err != nil {
-		return nil, err
-	}
-	defer nc.Close()
-	return roundTrip(nc, req, encode(req, 0, nil))
-}
-
-func (s *sequence) until(failure string, done func() (bool, error)) error {
-	for deadline := time.Now().Add(topicPatience); ; time.Sleep(10 * time.Millisecond) {
-		if ok, err := done(); ok || err != nil {
-			return err
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("after %s %s", topicPatience, failure)
-		}
-	}
 }

@@ -1,13 +1,11 @@
-//go:build kafka
+//go:build kafka && full
 
 package difftest
 
 import (
-	"fmt"
-	"net"
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // ends returns a request for the ends of a topic's partitions.
@@ -76,11 +74,11 @@ func (d *draw) describeProducers() kmsg.Request { return producersOf(d.s.topic) 
 
 // findCoordinator finds the coordinator epoch of the last marker. Partitions refuse markers with an earlier epoch.
 func (t *target) findCoordinator(topic string) error {
-	resp, err := askOnce(t.addr, producersOf(topic))
+	resp, err := rig.Ask[*kmsg.DescribeProducersResponse](t.addr, producersOf(topic))
 	if err != nil {
 		return err
 	}
-	for _, rt := range resp.(*kmsg.DescribeProducersResponse).Topics {
+	for _, rt := range resp.Topics {
 		for _, rp := range rt.Partitions {
 			for _, p := range rp.ActiveProducers {
 				t.coordinatorEpoch = max(t.coordinatorEpoch, p.CoordinatorEpoch)
@@ -92,32 +90,15 @@ func (t *target) findCoordinator(topic string) error {
 
 // createLog creates the sequence's own topic, and waits until it accepts records.
 func (t *target) createLog(topic string) error {
-	nc, err := net.DialTimeout("tcp", t.addr, 5*time.Second)
+	id, err := createTopic(t.addr, topic, logPartitions)
 	if err != nil {
 		return err
 	}
-	defer nc.Close()
-	c := kmsg.NewPtrCreateTopicsRequest()
-	c.Version, c.TimeoutMillis = 7, 5000
-	ct := kmsg.NewCreateTopicsRequestTopic()
-	ct.Topic, ct.NumPartitions, ct.ReplicationFactor = topic, logPartitions, 1
-	c.Topics = append(c.Topics, ct)
-	made, err := roundTrip(nc, c, encode(c, 1, nil))
-	if err != nil {
-		return err
-	}
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(2 * time.Millisecond) {
-		l := ends(topic)
-		resp, err := roundTrip(nc, l, encode(l, 2, nil))
-		if err != nil {
-			return err
-		}
-		if ready(resp.(*kmsg.ListOffsetsResponse)) {
-			t.ids[topic] = made.(*kmsg.CreateTopicsResponse).Topics[0].TopicID
-			return nil
-		}
-	}
-	return fmt.Errorf("%s: topic %s does not become available", t.addr, topic)
+	t.ids[topic] = id
+	return until("the new topic is not available", func() (bool, error) {
+		resp, err := rig.Ask[*kmsg.ListOffsetsResponse](t.addr, ends(topic))
+		return ready(resp), err
+	})
 }
 
 func ready(r *kmsg.ListOffsetsResponse) bool {
@@ -133,7 +114,5 @@ func ready(r *kmsg.ListOffsetsResponse) bool {
 
 // deleteLog deletes the sequence's own topic.
 func (t *target) deleteLog(topic string) {
-	d := kmsg.NewPtrDeleteTopicsRequest()
-	d.Version, d.TimeoutMillis, d.TopicNames = 4, 5000, []string{topic}
-	_, _ = askOnce(t.addr, d) // an error does not matter
+	_ = deleteTopic(t.addr, topic) // an error does not matter
 }

@@ -1,4 +1,4 @@
-//go:build kafka
+//go:build kafka && full
 
 package difftest
 
@@ -36,11 +36,11 @@ type sequence struct {
 	log           []string
 }
 
-func newSequence(seed uint64, run int, addrs [2]string, ids [2]map[string][16]byte, weird bool) *sequence {
+func newSequence(seed uint64, run int, servers [2]server, weird bool) *sequence {
 	r := rand.New(rand.NewPCG(seed, 3))
 	s := &sequence{prefix: fmt.Sprintf("dt-%x-%d-%x-", seed, run, time.Now().UnixNano()&0xffffff), protocolType: []string{"consumer", "consumer", "consumer", "connect"}[r.IntN(4)], weird: weird, timed: timed(seed), changesTopics: changesTopics(seed), compared: map[int]bool{}, began: time.Now()}
 	for i := range s.targets {
-		s.targets[i] = &target{addr: addrs[i], members: map[string]string{}, pids: map[int64]string{}, ids: maps.Clone(ids[i]), sequences: map[log]int32{}, parked: map[string]int{}, unanswered: map[int]bool{}, blocking: map[int]bool{}}
+		s.targets[i] = &target{addr: servers[i].addr, members: map[string]string{}, pids: map[int64]string{}, ids: maps.Clone(servers[i].ids), sequences: map[log]int32{}, parked: map[string]int{}, unanswered: map[int]bool{}, blocking: map[int]bool{}}
 		for j := range s.targets[i].slots {
 			s.targets[i].slots[j].generation = -1
 		}
@@ -183,7 +183,7 @@ func (s *sequence) awaitResponses(from, i int, ops []op) string {
 			if failed(s.got[1][odd]) { // Kafka will fail later, when it writes the state that it has accepted
 				return inconclusive
 			}
-			if sync, ok := s.got[1][odd].resp.(*kmsg.SyncGroupResponse); ok && sync.ErrorCode == 25 {
+			if sync, ok := s.got[1][odd].resp.(*kmsg.SyncGroupResponse); ok && sync.ErrorCode == kerr.UnknownMemberID.Code {
 				s.targets[1].markUnanswered(odd) // the member has left, and Kafka never answers its sync
 				break
 			}

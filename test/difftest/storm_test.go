@@ -1,4 +1,4 @@
-//go:build kafka
+//go:build kafka && full
 
 package difftest
 
@@ -6,15 +6,16 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
-var storms = flag.Int("storms", 0, "number of storms")
+var storms = flag.Int("storms", 100, "number of storms")
 
 // concurrent is the number of requests that a storm sends at the same time.
 const concurrent = 6
@@ -22,16 +23,15 @@ const concurrent = 6
 // TestStorms sends concurrent requests about the same transactions to kcoord. The responses depend on timing, but
 // afterwards no transaction may stay open.
 func TestStorms(t *testing.T) {
-	if *kcoord == "" || *storms == 0 {
-		t.Skip("needs -kcoord and -storms")
+	if *storms < 1 {
+		t.Fatal("-storms must be at least 1")
 	}
-	ids := topics(t, *kcoord)
-	produceVersion = maxProduceVersion(t, *kcoord)
-	t.Logf("seed %d", *seed)
+	kcoord := sharedKcoord().server
 	for i := range *storms {
-		s := newSequence(*seed+uint64(i), 0, [2]string{*kcoord, *kcoord}, [2]map[string][16]byte{ids, ids}, false)
-		if err := s.storm(rand.New(rand.NewPCG(*seed+uint64(i), 9))); err != nil {
-			t.Errorf("seed %d: %v\n%s", *seed+uint64(i), err, strings.Join(s.log, "\n"))
+		seed := firstSeed() + uint64(i)
+		s := newSequence(seed, 0, [2]server{kcoord, kcoord}, false)
+		if err := s.storm(rand.New(rand.NewPCG(seed, 9))); err != nil {
+			t.Errorf("replay with -run Storms -storms 1 -seed %d: %v\n%s", seed, err, strings.Join(s.log, "\n"))
 		}
 	}
 }
@@ -44,12 +44,13 @@ func (s *sequence) storm(r *rand.Rand) error {
 		return err
 	}
 	defer at.deleteLog(s.topic)
+	isV2 := r.IntN(2) == 0
 	for round := range 25 {
 		sent := 0
 		var ops [concurrent]op
 		for i := range ops {
 			k := drawKind(r, txnKinds)
-			ops[i] = op{k.name, k.version(r), r.IntN(slots), r.Uint64() | 1}
+			ops[i] = op{k.name, stormVersion(k, r, isV2), r.IntN(slots), r.Uint64() | 1}
 			one := s.prepare(i, ops[i], at)
 			if hasNoResponse(one.req) { // its arrival cannot be observed
 				continue
@@ -70,38 +71,41 @@ func (s *sequence) storm(r *rand.Rand) error {
 	return s.findHanging()
 }
 
+// stormVersion draws the version of a request. Like a real client, a storm does not combine a Produce of transaction
+// version 2 with an EndTxn of version 1. kcoord does not hold back markers for such a Produce, because it relies on the
+// new epoch of the EndTxn to fence late records.
+func stormVersion(k opKind, r *rand.Rand, isV2 bool) int16 {
+	const lastProduceV1, firstEndTxnV2 = 11, 5
+	switch v := k.version(r); {
+	case k.name == "produce" && !isV2:
+		return min(v, lastProduceV1)
+	case k.name == "endTxn" && isV2:
+		return max(v, firstEndTxnV2)
+	default:
+		return v
+	}
+}
+
 // findHanging ends all transactions and returns an error if one of them stays open.
 func (s *sequence) findHanging() error {
 	at := s.targets[1]
-	nc, err := net.Dial("tcp", at.addr)
-	if err != nil {
-		return err
-	}
-	defer nc.Close()
 	for i := range txnIDs {
 		init := kmsg.NewPtrInitProducerIDRequest()
 		id := s.txnID(i)
 		init.Version, init.TransactionalID, init.TransactionTimeoutMillis = 4, &id, 60_000
-		for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(2 * time.Millisecond) {
-			resp, err := roundTrip(nc, init, encode(init, 1, nil))
-			if err != nil {
-				return err
-			}
-			code := resp.(*kmsg.InitProducerIDResponse).ErrorCode
-			if code == 0 {
-				break
-			}
-			if time.Now().After(deadline) {
-				return fmt.Errorf("InitProducerId of %s: %d", id, code)
-			}
+		err := until("InitProducerId fails for "+id, func() (bool, error) {
+			resp, err := rig.Ask[*kmsg.InitProducerIDResponse](at.addr, init)
+			return resp.ErrorCode == 0, err
+		})
+		if err != nil {
+			return err
 		}
 	}
-	req := producersOf(s.topic)
-	resp, err := roundTrip(nc, req, encode(req, 1, nil))
+	producers, err := rig.Ask[*kmsg.DescribeProducersResponse](at.addr, producersOf(s.topic))
 	if err != nil {
 		return err
 	}
-	forEachOpen(resp, func(partition int32, p producer) {
+	forEachOpen(producers, func(partition int32, p producer) {
 		err = fmt.Errorf("partition %d: the transaction of %s/%d never ends", partition, at.pid(p.id), p.epoch)
 	})
 	if err != nil {
@@ -110,12 +114,13 @@ func (s *sequence) findHanging() error {
 	fetch := kmsg.NewPtrOffsetFetchRequest()
 	fetch.Version, fetch.Group, fetch.RequireStable = 7, s.prefix+"g", true
 	fetch.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "dt-a", Partitions: []int32{0, 1, 2, 3}}}
-	if resp, err = roundTrip(nc, fetch, encode(fetch, 1, nil)); err != nil {
+	offsets, err := rig.Ask[*kmsg.OffsetFetchResponse](at.addr, fetch)
+	if err != nil {
 		return err
 	}
-	for _, p := range resp.(*kmsg.OffsetFetchResponse).Topics[0].Partitions {
+	for _, p := range offsets.Topics[0].Partitions {
 		if p.ErrorCode != 0 {
-			return fmt.Errorf("the offset of partition %d: %d", p.Partition, p.ErrorCode)
+			return fmt.Errorf("the offset of partition %d: %w", p.Partition, kerr.ErrorForCode(p.ErrorCode))
 		}
 	}
 	return nil

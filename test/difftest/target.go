@@ -1,4 +1,4 @@
-//go:build kafka
+//go:build kafka && full
 
 package difftest
 
@@ -8,16 +8,16 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os/exec"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // target is one of the two coordinators, with the state that a sequence needs.
 type target struct {
-	addr  string
+	addr  rig.Address
 	conns []*conn
 	// members and slots contain the identities that clients have received.
 	members map[string]string // member id → name in the compared responses
@@ -102,7 +102,7 @@ func (t *target) conn() (*conn, error) {
 			return c, nil
 		}
 	}
-	nc, err := net.DialTimeout("tcp", t.addr, 5*time.Second)
+	nc, err := net.DialTimeout("tcp", string(t.addr), patience)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func (t *target) conn() (*conn, error) {
 	// A completed request proves that the connection was accepted. Otherwise the next request on this connection could
 	// be overtaken by later ones on other connections.
 	hello := kmsg.NewPtrApiVersionsRequest()
-	_, err = roundTrip(nc, hello, encode(hello, 0, nil))
+	_, err = roundTrip(nc, hello)
 	return c, err
 }
 
@@ -133,7 +133,7 @@ func (t *target) describeGroups(prefix string) (*kmsg.DescribeGroupsResponse, er
 	c.busy = false
 	d := kmsg.NewPtrDescribeGroupsRequest()
 	d.Groups = []string{prefix + "g", prefix + "other"}
-	resp, err := roundTrip(c.nc, d, encode(d, 0, nil))
+	resp, err := roundTrip(c.nc, d)
 	if err != nil {
 		return nil, err
 	}
@@ -157,60 +157,33 @@ func (t *target) close() {
 	t.conns = nil
 }
 
-// restartCommand is a shell command that kills kcoord and starts it again. If it is empty, kcoord is never killed.
-var restartCommand string
-
 // crash kills kcoord, starts it again, and waits until it responds as before.
 func (t *target) crash(prefix string) error {
 	t.close()
-	if out, err := exec.Command("bash", "-c", restartCommand).CombinedOutput(); err != nil {
-		return fmt.Errorf("restart: %w: %s", err, out)
-	}
-	nc, err := net.DialTimeout("tcp", t.addr, 5*time.Second)
-	if err != nil {
-		return err
-	}
-	defer nc.Close()
-	req := kmsg.NewPtrFindCoordinatorRequest()
-	req.CoordinatorKey = prefix
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(2 * time.Millisecond) {
-		resp, err := roundTrip(nc, req, encode(req, 0, nil))
-		if err != nil {
-			return err
-		}
-		if resp.(*kmsg.FindCoordinatorResponse).ErrorCode == 0 {
-			return t.waitCompleted(prefix)
-		}
-	}
-	return fmt.Errorf("%s does not respond after a restart", t.addr)
+	n := sharedKcoord().node
+	n.Kill()
+	n.Start()
+	n.AwaitReady()
+	return t.waitCompleted(prefix)
 }
 
+// The compared requests do not use rawclient. They need their own client ids and correlation ids, can be parked without
+// a time limit, and their responses are checked more strictly.
+
 func encode(req kmsg.Request, correlation int32, clientID *string) []byte {
-	b := make([]byte, 4, 256)
-	b = binary.BigEndian.AppendUint16(b, uint16(req.Key()))
-	b = binary.BigEndian.AppendUint16(b, uint16(req.GetVersion()))
-	b = binary.BigEndian.AppendUint32(b, uint32(correlation))
 	if clientID == nil {
-		b = append(b, 0xff, 0xff)
-	} else {
-		b = binary.BigEndian.AppendUint16(b, uint16(len(*clientID)))
-		b = append(b, *clientID...)
+		return kmsg.NewRequestFormatter().AppendRequest(nil, req, correlation)
 	}
-	if req.IsFlexible() {
-		b = append(b, 0)
-	}
-	b = req.AppendTo(b)
-	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
-	return b
+	return kmsg.NewRequestFormatter(kmsg.FormatterClientID(*clientID)).AppendRequest(nil, req, correlation)
 }
 
 var errClosed = errors.New("closed")
 
-func roundTrip(nc net.Conn, req kmsg.Request, frame []byte) (kmsg.Response, error) {
-	if _, err := nc.Write(frame); err != nil {
+func roundTrip(nc net.Conn, req kmsg.Request) (kmsg.Response, error) {
+	if _, err := nc.Write(encode(req, 0, nil)); err != nil {
 		return nil, errClosed
 	}
-	return receive(nc, req, int32(binary.BigEndian.Uint32(frame[8:])))
+	return receive(nc, req, 0)
 }
 
 // receive reads the response to a request.
@@ -228,11 +201,12 @@ func receive(nc net.Conn, req kmsg.Request, correlation int32) (kmsg.Response, e
 	}
 	resp := req.ResponseKind()
 	resp.SetVersion(req.GetVersion())
-	if req.Key() == 18 && len(b) > 5 && binary.BigEndian.Uint16(b[4:]) == uint16(kerr.UnsupportedVersion.Code) {
+	isVersions := kmsg.Key(req.Key()) == kmsg.ApiVersions
+	if isVersions && len(b) > 5 && binary.BigEndian.Uint16(b[4:]) == uint16(kerr.UnsupportedVersion.Code) {
 		resp.SetVersion(0)
 	}
 	at := 4
-	if resp.IsFlexible() && req.Key() != 18 {
+	if resp.IsFlexible() && !isVersions {
 		at++
 	}
 	if len(b) < at {
@@ -250,27 +224,22 @@ func receive(nc net.Conn, req kmsg.Request, correlation int32) (kmsg.Response, e
 // deleteEmptyGroups deletes the sequence's groups without offsets. An aborted transaction can leave such a group.
 // kcoord removes the group when it restarts, and Kafka removes it with the next retention check.
 func (t *target) deleteEmptyGroups(prefix string) error {
-	nc, err := net.DialTimeout("tcp", t.addr, 5*time.Second)
-	if err != nil {
-		return err
-	}
-	defer nc.Close()
 	for _, g := range []string{"g", "other"} {
 		f := kmsg.NewPtrOffsetFetchRequest()
 		f.Version, f.Group, f.RequireStable = 7, prefix+g, true
 		for name, ps := range map[string][]int32{"dt-a": {0, 1, 2, 3}, "dt-b": {0}} {
 			f.Topics = append(f.Topics, kmsg.OffsetFetchRequestTopic{Topic: name, Partitions: ps})
 		}
-		resp, err := roundTrip(nc, f, encode(f, 0, nil))
+		resp, err := rig.Ask[*kmsg.OffsetFetchResponse](t.addr, f)
 		if err != nil {
 			return err
 		}
-		if !hasNoOffsets(resp.(*kmsg.OffsetFetchResponse)) {
+		if !hasNoOffsets(resp) {
 			continue
 		}
 		d := kmsg.NewPtrDeleteGroupsRequest()
 		d.Groups = []string{prefix + g}
-		if _, err := roundTrip(nc, d, encode(d, 0, nil)); err != nil {
+		if _, err := rig.Ask[*kmsg.DeleteGroupsResponse](t.addr, d); err != nil {
 			return err
 		}
 	}

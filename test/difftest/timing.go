@@ -1,4 +1,4 @@
-//go:build kafka
+//go:build kafka && full
 
 package difftest
 
@@ -34,6 +34,24 @@ const (
 	// ends in the middle of a sequence.
 	minSession = 500
 )
+
+// patience limits the wait for something that must happen, even on a busy machine.
+const (
+	patience       = time.Minute
+	patienceMillis = int32(patience / time.Millisecond)
+)
+
+// until repeats a function until it reports success or fails.
+func until(failure string, done func() (bool, error)) error {
+	for deadline := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
+		if ok, err := done(); ok || err != nil {
+			return err
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("after %s %s", patience, failure)
+		}
+	}
+}
 
 // pace measures the time that a sequence takes between its waits.
 type pace struct {

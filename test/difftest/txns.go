@@ -1,15 +1,16 @@
-//go:build kafka
+//go:build kafka && full
 
 package difftest
 
 import (
 	"fmt"
 	"math"
-	"net"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // txnIDs is the number of transactional ids of a sequence. The slots use these ids in turn.
@@ -64,29 +65,16 @@ func (t *target) learnProducer(o *op, a answer) {
 // waitCompleted waits until no transaction of the sequence is in a Prepare state. In such a state, responses depend on
 // timing.
 func (t *target) waitCompleted(prefix string) error {
-	nc, err := net.DialTimeout("tcp", t.addr, 5*time.Second)
-	if err != nil {
-		return err
-	}
-	defer nc.Close()
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	for i := range txnIDs {
 		req.TransactionalIDs = append(req.TransactionalIDs, fmt.Sprint(prefix, "x", i))
 	}
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(2 * time.Millisecond) {
-		resp, err := roundTrip(nc, req, encode(req, 0, nil))
-		if err != nil {
-			return err
-		}
-		busy := false
-		for _, s := range resp.(*kmsg.DescribeTransactionsResponse).TransactionStates {
-			busy = busy || strings.HasPrefix(s.State, "Prepare")
-		}
-		if !busy {
-			return nil
-		}
-	}
-	return fmt.Errorf("%s: a transaction did not complete", t.addr)
+	return until("a transaction does not complete", func() (bool, error) {
+		resp, err := rig.Ask[*kmsg.DescribeTransactionsResponse](t.addr, req)
+		return !slices.ContainsFunc(resp.TransactionStates, func(s kmsg.DescribeTransactionsResponseTransactionState) bool {
+			return strings.HasPrefix(s.State, "Prepare")
+		}), err
+	})
 }
 
 // ownProducer mostly returns the client's current producer. Sometimes it returns an earlier one, or one that does not

@@ -66,7 +66,9 @@ func (w *workload) run(t *testing.T, n *node) error {
 
 	var running sync.WaitGroup
 	defer running.Wait()
-	ctx, fail := context.WithCancelCause(testContext(t))
+	ctx, cancel := context.WithTimeout(t.Context(), 3*waitLimit) // the jobs need much CPU
+	defer cancel()
+	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	for _, l := range w.libraries {
 		jobs := w.plan(t, l, n.at)

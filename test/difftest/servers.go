@@ -1,0 +1,141 @@
+//go:build kafka && full
+
+package difftest
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+var transactionVersion = flag.String("transaction-version", "2", "transaction.version of both Kafkas and of kcoord")
+
+// coordinatorSettings apply to Kafka and to kcoord.
+var coordinatorSettings = rig.Settings{
+	"group.min.session.timeout.ms": fmt.Sprint(minSession), "group.initial.rebalance.delay.ms": "0", "group.max.size": "20",
+	"offset.metadata.max.bytes": "4096", "transaction.max.timeout.ms": "900000",
+	"transaction.abort.timed.out.transaction.cleanup.interval.ms": "200",
+
+	"offsets.retention.check.interval.ms": "86400000", // otherwise they would delete empty groups at different times
+	"offsets.topic.num.partitions":        "4",        // some requests name these partitions
+}
+
+// server is Kafka or kcoord, ready for sequences.
+type server struct {
+	addr rig.Address
+	ids  map[string][16]byte // topic ids by name
+}
+
+// sidecar is kcoord with its own broker.
+type sidecar struct {
+	server
+	node   *rig.Node
+	broker *rig.Broker
+}
+
+// The tests share the servers. The first call starts one.
+var (
+	sharedKafka = sync.OnceValue(func() server {
+		b := newBroker()
+		b.Settings["transaction.partition.verification.enable"] = "true"
+		b.Start()
+		return prepare(rig.Shared(), rig.Address(b.Client.Address))
+	})
+
+	sharedKcoord = sync.OnceValue(func() sidecar {
+		b := newBroker()
+		n := rig.NewSidecar(b, coordinatorSettings)
+		maps.Copy(n.Settings, rig.Settings{
+			"transaction.version": *transactionVersion,
+			// These switch off the checks that Kafka lacks.
+			"transaction.offset.commit.legacy": "allow", "transaction.stale.connection.fencing": "false",
+		})
+		b.Start()
+		n.Start()
+		n.AwaitReady()
+		produceVersion = maxProduceVersion(rig.Shared(), n.Address)
+		return sidecar{prepare(rig.Shared(), n.Address), n, b}
+	})
+)
+
+func newBroker() *rig.Broker {
+	b := rig.NewBrokers(rig.Shared(), 1, coordinatorSettings)[0]
+	maps.Copy(b.Settings, rig.Settings{
+		"num.partitions": "4", "transaction.state.log.num.partitions": "4", "share.coordinator.state.topic.num.partitions": "4",
+		"share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
+	})
+	b.FormatFlags = []string{"--feature", "transaction.version=" + *transactionVersion}
+	return b
+}
+
+// prepare creates the topics that all sequences share, and waits until the coordinators have loaded.
+func prepare(t rig.T, addr rig.Address) server {
+	t.Helper()
+	create := func(name string, partitions int32) {
+		if _, err := createTopic(addr, name, partitions); !errors.Is(err, kerr.TopicAlreadyExists) {
+			rig.Check(t, err)
+		}
+	}
+	create("dt-a", 4)
+	create("dt-b", 1)
+	for _, kind := range []int8{0, 1} { // Kafka now creates __consumer_offsets and __transaction_state
+		rig.Retry(t, "a coordinator", func() error {
+			resp, err := rig.Ask[*kmsg.FindCoordinatorResponse](addr, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "g", CoordinatorType: kind})
+			return cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
+		})
+	}
+	create("__consumer_offsets", 4) // kcoord's broker lacks this topic
+	awaitLoaded(t, addr)
+	s := server{addr, map[string][16]byte{}}
+	rig.Await(t, "the new topics", func() bool {
+		resp, err := rig.Ask[*kmsg.MetadataResponse](addr, &kmsg.MetadataRequest{Version: 12})
+		rig.Check(t, err)
+		for _, topic := range resp.Topics {
+			s.ids[*topic.Topic] = topic.TopicID
+		}
+		return s.ids["dt-a"] != [16]byte{} && s.ids["dt-b"] != [16]byte{} && s.ids["__consumer_offsets"] != [16]byte{}
+	})
+	return s
+}
+
+// awaitLoaded waits until all shards of both coordinators answer, and until there are producer ids.
+func awaitLoaded(t rig.T, addr rig.Address) {
+	t.Helper()
+	rig.Retry(t, "the group coordinator", func() error {
+		resp, err := rig.Ask[*kmsg.ListGroupsResponse](addr, &kmsg.ListGroupsRequest{})
+		return cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
+	})
+	describe := kmsg.NewPtrDescribeTransactionsRequest()
+	for i := range 50 { // so many that each shard has at least one of these ids
+		describe.TransactionalIDs = append(describe.TransactionalIDs, fmt.Sprint("t", i))
+	}
+	rig.Await(t, "the transaction coordinator", func() bool {
+		resp, err := rig.Ask[*kmsg.DescribeTransactionsResponse](addr, describe)
+		rig.Check(t, err)
+		return !slices.ContainsFunc(resp.TransactionStates, func(s kmsg.DescribeTransactionsResponseTransactionState) bool {
+			return s.ErrorCode != kerr.TransactionalIDNotFound.Code
+		})
+	})
+	rig.Retry(t, "a producer id", func() error {
+		resp, err := rig.Ask[*kmsg.InitProducerIDResponse](addr, &kmsg.InitProducerIDRequest{TransactionTimeoutMillis: 1000})
+		return cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
+	})
+}
+
+// maxProduceVersion returns the highest version of Produce that a server supports.
+func maxProduceVersion(t rig.T, addr rig.Address) int16 {
+	t.Helper()
+	resp, err := rig.Ask[*kmsg.ApiVersionsResponse](addr, kmsg.NewPtrApiVersionsRequest())
+	rig.Check(t, err)
+	isProduce := func(k kmsg.ApiVersionsResponseApiKey) bool { return kmsg.Key(k.ApiKey) == kmsg.Produce }
+	return resp.ApiKeys[slices.IndexFunc(resp.ApiKeys, isProduce)].MaxVersion
+}
