@@ -4,6 +4,7 @@ package rawclient
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -83,7 +85,7 @@ func ReadResponse(in *bufio.Reader) ([]byte, error) {
 func Parse(b []byte, version int16, resp kmsg.Response) error {
 	resp.SetVersion(version)
 	head := 4
-	if resp.IsFlexible() && resp.Key() != 18 {
+	if resp.IsFlexible() && resp.Key() != kmsg.ApiVersions.Int16() {
 		head++ // empty list of tagged fields
 	}
 	if len(b) < head {
@@ -147,4 +149,15 @@ func FetchRequest(group, topic string, from, n int) *kmsg.OffsetFetchRequest {
 	}
 	req.Groups = append(req.Groups, g)
 	return req
+}
+
+// FetchedOffsets returns the offsets in the response to a FetchRequest for some partitions, or its first error code.
+func FetchedOffsets(resp *kmsg.OffsetFetchResponse) (offsets []int64, err error) {
+	if err = kerr.ErrorForCode(resp.Groups[0].ErrorCode); err != nil {
+		return nil, err
+	}
+	for _, p := range resp.Groups[0].Topics[0].Partitions {
+		offsets, err = append(offsets, p.Offset), cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+	}
+	return offsets, err
 }

@@ -11,6 +11,7 @@ import (
 type Delay struct {
 	Keys     []int16 // the request has one of these API keys
 	Duration time.Duration
+	IsSilent bool // the connection stays open, so the request is only slow
 
 	isSpent atomic.Bool
 }
@@ -32,7 +33,9 @@ func (p *Proxy) delay(c *connection, request []byte) {
 	p.mu.Unlock()
 	for _, d := range delays {
 		if slices.Contains(d.Keys, apiKey(request)) && !d.isSpent.Swap(true) {
-			c.client.Close()
+			if !d.IsSilent {
+				c.client.Close()
+			}
 			time.Sleep(d.Duration)
 			return
 		}

@@ -2,15 +2,21 @@ package rig
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
+	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/freeport"
+	"github.com/kcoord/kcoord/internal/rawclient"
 )
 
 // Cluster is a single kcoord or a quorum.
@@ -80,15 +86,38 @@ func (c *Cluster) Form() {
 		n.Start()
 	}
 	for _, n := range c.Nodes[1:] {
-		Retry(c.t, n.String()+" to become a voter", func() error {
-			_, err := c.Leader().Admin("quorum", "add", strconv.Itoa(n.ID))
-			if _, ok := c.Voters()[n.ID]; ok { // a command that fails during an election can still take effect
-				return nil
-			}
-			return cmp.Or(err, errors.New("the voters did not change"))
-		})
+		c.changeVoter("add", n)
 	}
 	c.AwaitReplication()
+}
+
+// Add formats and starts a node with an empty folder, and makes it a voter.
+func (c *Cluster) Add(n *Node) {
+	c.t.Helper()
+	n.Format("--no-initial-controllers")
+	n.Start()
+	c.Nodes = append(c.Others(n), n)
+	c.changeVoter("add", n)
+}
+
+// Remove removes a node from the voters and from Nodes. It does not stop the node.
+func (c *Cluster) Remove(n *Node) {
+	c.t.Helper()
+	c.changeVoter("remove", n)
+	c.Nodes = c.Others(n)
+}
+
+// changeVoter repeats `kcoord quorum add` or `remove` until the leader reports the change. A command that fails during
+// an election can still take effect.
+func (c *Cluster) changeVoter(verb string, n *Node) {
+	c.t.Helper()
+	Retry(c.t, "quorum "+verb+" of "+n.String(), func() error {
+		_, err := c.Others(n)[0].Admin("quorum", verb, strconv.Itoa(n.ID))
+		if _, isVoter := c.Voters()[n.ID]; isVoter == (verb == "add") {
+			return nil
+		}
+		return cmp.Or(err, errors.New("the voters did not change"))
+	})
 }
 
 // Leader waits until a node coordinates, and returns it.
@@ -143,10 +172,29 @@ func (c *Cluster) Voters() map[int]Voter {
 func (c *Cluster) describe() (state kmsg.DescribeQuorumResponseTopicPartition) {
 	c.t.Helper()
 	c.Do("DescribeQuorum", func(leader *Node) (err error) {
-		state, err = leader.QuorumPort().DescribeQuorum()
+		state, err = leader.describeQuorum()
 		return err
 	})
 	return state
+}
+
+func (n *Node) describeQuorum() (state kmsg.DescribeQuorumResponseTopicPartition, err error) {
+	if n.QuorumTLS == nil {
+		return n.QuorumPort().DescribeQuorum()
+	}
+	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: patience}, "tcp", string(n.QuorumPort()), n.QuorumTLS)
+	if err != nil {
+		return state, err
+	}
+	defer conn.Close()
+	resp, err := rawclient.Do(rawclient.New(conn), &kmsg.DescribeQuorumRequest{Version: 2, Topics: []kmsg.DescribeQuorumRequestTopic{
+		{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
+	}}, kmsg.NewPtrDescribeQuorumResponse())
+	if err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode)); err != nil {
+		return state, err
+	}
+	state = resp.Topics[0].Partitions[0]
+	return state, kerr.ErrorForCode(state.ErrorCode)
 }
 
 // AwaitReplication waits until all voters have the entries that are committed now.
@@ -188,4 +236,57 @@ func (c *Cluster) Offset(group, topic string) (offset int64) {
 		return err
 	})
 	return offset
+}
+
+// AwaitOffsets waits until a group has committed an offset for the first partitions of a topic. It waits as long as the
+// offsets change, because a busy machine can leave the consumers far behind.
+func (c *Cluster) AwaitOffsets(group, topic string, partitions int, want int64) {
+	c.t.Helper()
+	fetch := func() (offsets []int64) {
+		c.Do("OffsetFetch", func(leader *Node) error {
+			resp, err := Ask[*kmsg.OffsetFetchResponse](leader.Address, rawclient.FetchRequest(group, topic, 0, partitions))
+			if err == nil {
+				offsets, err = rawclient.FetchedOffsets(resp)
+			}
+			return err
+		})
+		return offsets
+	}
+	for offsets := fetch(); slices.Min(offsets) != want || slices.Max(offsets) != want; {
+		before := offsets
+		Await(c.t, fmt.Sprintf("group %s to advance from %v to offset %d", group, before, want), func() bool {
+			offsets = fetch()
+			return !slices.Equal(offsets, before)
+		})
+	}
+}
+
+// Member is the only member of its group.
+type Member struct {
+	Group, ID  string
+	Generation int32
+}
+
+// Join creates a group whose name begins with the prefix. The member needs no heartbeats for three minutes.
+func (c *Cluster) Join(prefix string) (m Member) {
+	c.t.Helper()
+	attempts := 0
+	c.Do("a member to join", func(leader *Node) error {
+		attempts++ // a failed attempt can leave a member behind, so each one uses a new group
+		m = Member{Group: fmt.Sprint(prefix, "-", attempts)}
+		return m.join(leader.Address)
+	})
+	return m
+}
+
+func (m *Member) join(a Address) error {
+	joined, err := Ask[*kmsg.JoinGroupResponse](a, rawclient.JoinRequest(m.Group, m.ID, 3*time.Minute))
+	m.ID, m.Generation = joined.MemberID, joined.Generation
+	if err = cmp.Or(err, kerr.ErrorForCode(joined.ErrorCode)); errors.Is(err, kerr.MemberIDRequired) {
+		return m.join(a)
+	} else if err != nil {
+		return err
+	}
+	synced, err := Ask[*kmsg.SyncGroupResponse](a, rawclient.SyncRequest(m.Group, m.ID, m.Generation, joined.Members))
+	return cmp.Or(err, kerr.ErrorForCode(synced.ErrorCode))
 }

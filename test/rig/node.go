@@ -2,6 +2,7 @@ package rig
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"maps"
@@ -26,6 +27,10 @@ type Node struct {
 	Flags      []string // more arguments for a start, such as --properties
 	Env        []string // more variables for a start
 	Executable string   // empty for the current build
+	ClusterID  string   // for Format
+
+	Wrapper   []string    // a command such as nsenter that executes the node and its admin commands in its own process
+	QuorumTLS *tls.Config // for the rig's requests to the quorum port
 
 	t       T
 	verb    string // serve or dev
@@ -60,7 +65,7 @@ func NewGateway(b *Broker, settings Settings) *Node {
 }
 
 func newNode(t T, verb string, layers ...Settings) *Node {
-	n := &Node{ID: 1, t: t, verb: verb}
+	n := &Node{ID: 1, ClusterID: "rig", t: t, verb: verb}
 	n.Settings = Settings{
 		"data": filepath.Join(t.TempDir(), "data"), "listen": freeport.Address(), "admin": freeport.Address(), "http": freeport.Address(),
 	}
@@ -96,14 +101,26 @@ func (n *Node) WithSettings(args ...string) []string {
 // Format runs `kcoord storage format`.
 func (n *Node) Format(flags ...string) {
 	n.t.Helper()
-	_, err := run(n.t, n.Executable, append(n.WithSettings("storage", "format", "--cluster-id", "rig"), flags...))
+	_, err := run(n.t, n.Executable, append(n.WithSettings("storage", "format", "--cluster-id="+n.ClusterID), flags...))
 	Check(n.t, err)
 }
 
 // Admin runs a command that uses the node's admin API.
 func (n *Node) Admin(args ...string) (string, error) {
 	n.t.Helper()
-	return run(n.t, n.Executable, n.withAdmin(args))
+	file, args := n.wrap(n.withAdmin(args))
+	return run(n.t, file, args)
+}
+
+// wrap returns the program and the arguments that run a kcoord command inside the Wrapper.
+func (n *Node) wrap(args []string) (file string, all []string) {
+	if file = n.Executable; len(n.Wrapper) == 0 {
+		return file, args
+	}
+	if file == "" {
+		file = Executable(n.t)
+	}
+	return n.Wrapper[0], slices.Concat(n.Wrapper[1:], []string{file}, args)
 }
 
 func (n *Node) withAdmin(args []string) []string {
@@ -119,7 +136,8 @@ func (n *Node) Start() {
 // TryStart is like Start, but returns an error if the node exits.
 func (n *Node) TryStart() (err error) {
 	n.t.Helper()
-	cmd := command(context.Background(), n.t, n.Executable, append(n.WithSettings(n.verb), n.Flags...))
+	file, args := n.wrap(append(n.WithSettings(n.verb), n.Flags...))
+	cmd := command(context.Background(), n.t, file, args)
 	cmd.Env = append(cmd.Env, n.Env...)
 	ctx, cancel := context.WithTimeout(n.t.Context(), patience)
 	defer cancel()

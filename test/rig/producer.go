@@ -32,14 +32,28 @@ type Producer struct {
 func (c *Cluster) NewProducer(transactionalID string, version TransactionVersion) *Producer {
 	c.t.Helper()
 	p := &Producer{c: c, name: transactionalID, version: version, sequences: map[string]int32{}}
-	c.Do("InitProducerId of "+p.name, func(leader *Node) error {
-		resp, err := Ask[*kmsg.InitProducerIDResponse](leader.Address, &kmsg.InitProducerIDRequest{
-			Version: 1, TransactionalID: &p.name, TransactionTimeoutMillis: 600_000,
-		})
-		p.id, p.epoch = resp.ProducerID, resp.ProducerEpoch
-		return cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
-	})
+	p.initialize(1)
 	return p
+}
+
+// BumpEpoch gets the next epoch, as Java's client does after an error (KIP-360).
+func (p *Producer) BumpEpoch() {
+	p.c.t.Helper()
+	p.initialize(4)
+}
+
+func (p *Producer) initialize(version int16) {
+	p.c.t.Helper()
+	p.c.Do("InitProducerId of "+p.name, func(leader *Node) error {
+		resp, err := Ask[*kmsg.InitProducerIDResponse](leader.Address, &kmsg.InitProducerIDRequest{
+			Version: version, TransactionalID: &p.name, TransactionTimeoutMillis: 600_000, ProducerID: p.id, ProducerEpoch: p.epoch,
+		})
+		if err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode)); err == nil {
+			p.id, p.epoch = resp.ProducerID, resp.ProducerEpoch
+			clear(p.sequences)
+		}
+		return err
+	})
 }
 
 // Write adds a record to the transaction.
@@ -89,24 +103,38 @@ func (p *Producer) addPartition(a Address, topic string) error {
 // SendOffset adds an offset to the transaction. It names no member, so it needs transaction.offset.commit.legacy=allow.
 func (p *Producer) SendOffset(group, topic string, offset int64) {
 	p.c.t.Helper()
-	p.c.Do("AddOffsetsToTxn of "+p.name, func(leader *Node) error {
-		resp, err := Ask[*kmsg.AddOffsetsToTxnResponse](leader.Address, &kmsg.AddOffsetsToTxnRequest{
-			Version: 2, TransactionalID: p.name, ProducerID: p.id, ProducerEpoch: p.epoch, Group: group,
-		})
-		return cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
+	p.SendMemberOffset(Member{Group: group}, topic, offset)
+}
+
+// SendMemberOffset adds an offset to the transaction, on behalf of a member (KIP-447).
+func (p *Producer) SendMemberOffset(m Member, topic string, offset int64) {
+	p.c.t.Helper()
+	p.c.Do("an offset of "+p.name, func(leader *Node) error { return p.SendOffsetOnce(leader.Address, m, topic, offset) })
+}
+
+// SendOffsetOnce is like SendMemberOffset, but does not retry.
+func (p *Producer) SendOffsetOnce(a Address, m Member, topic string, offset int64) error {
+	added, err := Ask[*kmsg.AddOffsetsToTxnResponse](a, &kmsg.AddOffsetsToTxnRequest{
+		Version: 2, TransactionalID: p.name, ProducerID: p.id, ProducerEpoch: p.epoch, Group: m.Group,
 	})
-	p.c.Do("TxnOffsetCommit of "+p.name, func(leader *Node) error {
-		resp, err := Ask[*kmsg.TxnOffsetCommitResponse](leader.Address, &kmsg.TxnOffsetCommitRequest{
-			Version: 2, TransactionalID: p.name, ProducerID: p.id, ProducerEpoch: p.epoch, Group: group,
-			Topics: []kmsg.TxnOffsetCommitRequestTopic{
-				{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}},
-			},
-		})
-		if err != nil {
-			return err
-		}
-		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	if err = cmp.Or(err, kerr.ErrorForCode(added.ErrorCode)); err != nil {
+		return err
+	}
+	version := int16(3)
+	if m.ID == "" {
+		version = 2
+	}
+	resp, err := Ask[*kmsg.TxnOffsetCommitResponse](a, &kmsg.TxnOffsetCommitRequest{
+		Version: version, TransactionalID: p.name, ProducerID: p.id, ProducerEpoch: p.epoch,
+		Group: m.Group, MemberID: m.ID, Generation: m.Generation,
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{
+			{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}},
+		},
 	})
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 }
 
 // Commit returns when kcoord has acknowledged the commit. The markers follow later.

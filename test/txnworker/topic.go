@@ -8,13 +8,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // patience limits the wait for the broker and for the last markers, even on an overloaded machine.
 const patience = 90 * time.Second
 
-// Topic is an existing topic, and the address of a broker that faults do not hit.
+// Topic is a topic, and the address of a broker that faults do not hit.
 type Topic struct {
 	Broker, Name string
 	Partitions   int32
@@ -23,6 +25,33 @@ type Topic struct {
 func (t Topic) connect(options ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(options, kgo.SeedBrokers(t.Broker), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MetadataMinAge(250*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
+}
+
+// Create creates the topic with a replica on each of the brokers 1 to n. Broker 1 leads partition 0.
+func (t Topic) Create(ctx context.Context, n int32) error {
+	client, err := t.connect()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	topic := kmsg.CreateTopicsRequestTopic{Topic: t.Name, NumPartitions: -1, ReplicationFactor: -1}
+	for partition := range t.Partitions {
+		assignment := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: partition}
+		for i := range n {
+			assignment.Replicas = append(assignment.Replicas, (partition+i)%n+1)
+		}
+		topic.ReplicaAssignment = append(topic.ReplicaAssignment, assignment)
+	}
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = append(req.Topics, topic)
+	resp, err := client.SeedBrokers()[0].Request(ctx, req)
+	if err != nil {
+		return err
+	}
+	if err = kerr.ErrorForCode(resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode); errors.Is(err, kerr.TopicAlreadyExists) {
+		return nil // an earlier attempt has lost its response
+	}
+	return err
 }
 
 func (t Topic) appendToAll(client *kgo.Client, value string) error {

@@ -25,6 +25,7 @@ type Worker struct {
 	Input, Output string    // topics
 	Options       []kgo.Opt // must include the seed brokers
 	MaxRecords    int       // in one transaction; 0: no limit
+	SideTopic     string    // optional; about every fourth transaction also writes a record to it
 
 	// WantsCommit runs while a transaction is open, and chooses between commit and abort. If it is nil, all commit.
 	WantsCommit func() bool
@@ -88,6 +89,9 @@ func (w *Worker) transact(session *kgo.GroupTransactSession, records []*kgo.Reco
 	var copies []*kgo.Record
 	for _, r := range records {
 		copies = append(copies, &kgo.Record{Topic: w.Output, Partition: r.Partition, Value: []byte(origin(r.Partition, r.Offset) + w.ID)})
+	}
+	if w.SideTopic != "" && records[0].Offset%4 == 0 {
+		copies = append(copies, &kgo.Record{Topic: w.SideTopic, Value: []byte(w.ID)})
 	}
 	err := session.ProduceSync(ctx, copies...).FirstErr()
 	if err != nil {

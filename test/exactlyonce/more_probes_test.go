@@ -1,0 +1,126 @@
+//go:build kafka && full
+
+package exactlyonce
+
+import (
+	"fmt"
+	"maps"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/kcoord/kcoord/internal/freeport"
+	"github.com/kcoord/kcoord/test/lateproxy"
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+func init() {
+	maps.Copy(probes, map[string]func(*probe){
+		"late-marker-v1":       func(p *probe) { p.lateMarker(p.backs[0].Hold, func() {}, kgo.MaxVersions(kversion.V3_7_0())) },
+		"late-marker-restart":  func(p *probe) { p.lateMarker(p.backs[0].HoldSilently, p.restart) },
+		"slow-marker":          func(p *probe) { p.lateMarker(p.backs[0].HoldSilently, func() {}) }, // kcoord times out
+		"late-produce":         func(p *probe) { p.lateProduce(p.backs[0].HoldSilently, p.restart) },
+		"late-produce-rdkafka": (*probe).lateProduceOfLibrdkafka,
+	})
+}
+
+func TestGatewayProbes(t *testing.T) { runProbes(t, 3, gateways(1)) }
+
+func (p *probe) restart() {
+	p.kcoord.Kill()
+	p.kcoord.Start()
+}
+
+// python returns a command that runs a script with librdkafka.
+func python(t *testing.T, args ...string) *exec.Cmd {
+	interpreter, err := rig.Python(rig.ConfluentKafka)
+	rig.Check(t, err)
+	return exec.Command(interpreter, args...)
+}
+
+// lateProduceOfLibrdkafka is like lateProduce, with a real client that aborts without waiting for its records.
+func (p *probe) lateProduceOfLibrdkafka() {
+	cmd := python(p.t, "testdata/abort_in_flight.py", string(p.front()), p.topic.Name)
+	input, err := cmd.StdinPipe()
+	rig.Check(p.t, err)
+	script := rig.Background(p.t, "librdkafka", cmd)
+	step := func(name string) {
+		fmt.Fprintln(input)
+		rig.Await(p.t, "librdkafka's step "+name, func() bool { return strings.Contains(script.Log(), "done: "+name) })
+	}
+	step("write")
+	record := p.backs[0].Hold(kmsg.Produce.Int16())
+	step("send")
+	record.Held()
+	step("abort")
+	p.expectCommitted()
+	record.Arrive()
+	p.expectCommitted()
+	step("commit")
+	p.expectCommitted("committed")
+}
+
+// TestBrokerWithoutController runs a gateway while the broker that it asks first has lost the controller.
+func TestBrokerWithoutController(t *testing.T) {
+	brokers := newBrokers(t, 3)
+	link := proxyControllerOfLastBroker(t, brokers)
+	brokers.Start()
+	cutOff := func(t *testing.T) {
+		awaitBrokers := func(count int) {
+			rig.Await(t, fmt.Sprint(count, " active brokers"), func() bool {
+				resp, _ := rig.Ask[*kmsg.MetadataResponse](brokers[0].Direct, &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{}})
+				return len(resp.Brokers) == count
+			})
+		}
+		awaitBrokers(3)
+		link.Block()
+		t.Cleanup(link.Unblock)
+		awaitBrokers(2)
+	}
+
+	// This probe is first, because a broker that has handed out a producer id has more in reserve.
+	t.Run("no-ids", func(t *testing.T) {
+		s := startSite(t, brokers, gateways(1))
+		cutOff(t)
+		s.kcoord.NewProducer("no-ids", rig.V1) // fails the test unless kcoord gets an id from another broker
+	})
+
+	// The broker does not know a new topic. kcoord must not conclude that the topic is deleted and needs no marker.
+	t.Run("stale-broker", func(t *testing.T) {
+		p := newProbe(startSite(t, brokers, gateways(1)), "known")
+		client := p.newClient()
+		p.begin(client, "first")
+		rig.Check(t, client.EndTransaction(t.Context(), kgo.TryCommit))
+		cutOff(t)
+		p.topic = p.createTopic("new", 1, 2)
+		p.begin(client, "second")
+		rig.Check(t, client.EndTransaction(t.Context(), kgo.TryCommit))
+		p.expectCommitted("second")
+	})
+}
+
+// proxyControllerOfLastBroker gives the brokers a static controller quorum. In a dynamic one, the last broker would
+// learn the controller's real address and bypass the proxy.
+func proxyControllerOfLastBroker(t *testing.T, brokers rig.Brokers) *lateproxy.Proxy {
+	first, last := brokers[0], brokers[len(brokers)-1]
+	controller := first.Settings["controller.quorum.bootstrap.servers"]
+	for _, b := range brokers {
+		delete(b.Settings, "controller.quorum.bootstrap.servers")
+		b.Settings["controller.quorum.voters"] = "1@" + controller
+		b.ClusterID = "c3RhdGljc3RhdGljc3RhdA"
+	}
+	link := lateproxy.StartAt(t, freeport.Address(), controller)
+	last.Settings["controller.quorum.voters"] = "1@" + link.Addr()
+
+	// The rig would format the controller with --standalone, which makes the quorum dynamic.
+	settings := maps.Clone(first.Settings)
+	settings["listeners"] = fmt.Sprintf("INTERNAL://%s,CONTROLLER://%s", first.Direct, controller)
+	settings["listener.security.protocol.map"] = "INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT"
+	_, err := rig.Tool(t, "kafka.tools.StorageTool", "format", "-t", first.ClusterID, "-c", rig.WriteProperties(t, settings))
+	rig.Check(t, err)
+	return link
+}

@@ -1,0 +1,107 @@
+//go:build kafka
+
+package exactlyonce
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/kcoord/kcoord/internal/freeport"
+	"github.com/kcoord/kcoord/test/lateproxy"
+	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/txnworker"
+)
+
+// newBrokers returns brokers that are not started. They advertise addresses on which a site's proxies listen.
+func newBrokers(t *testing.T, count int) rig.Brokers {
+	brokers := rig.NewBrokers(t, count, rig.Settings{
+		"min.insync.replicas": strconv.Itoa(min(count, 2)), "replica.lag.time.max.ms": "5000",
+		"broker.session.timeout.ms": "6000", "broker.heartbeat.interval.ms": "500", "auto.create.topics.enable": "false",
+	})
+	for _, b := range brokers {
+		b.Client.Advertised = freeport.Address()
+	}
+	return brokers
+}
+
+// site is kcoord in front of brokers, with proxies on both sides.
+type site struct {
+	t       *testing.T
+	brokers rig.Brokers
+	kcoord  *rig.Cluster
+	fronts  []*lateproxy.Proxy // from the clients to kcoord; the first one leads to broker 1
+	backs   []*lateproxy.Proxy // from kcoord to each broker
+}
+
+// layout returns a site's nodes, and starts its proxies.
+type layout func(*site) []*rig.Node
+
+// startSite starts kcoord and the proxies for the rest of the test. The brokers can outlast the site.
+func startSite(t *testing.T, brokers rig.Brokers, newNodes layout) *site {
+	s := &site{t: t, brokers: brokers}
+	nodes := newNodes(s)
+	for _, n := range nodes {
+		n.Settings["group.initial.rebalance.delay.ms"] = "0"
+	}
+	if len(nodes) == 1 {
+		s.kcoord = rig.Alone(nodes[0])
+		s.kcoord.Start()
+	} else {
+		s.kcoord = rig.QuorumOf(nodes...)
+		s.kcoord.Form()
+	}
+	return s
+}
+
+// sidecars is the layout with a sidecar for each broker.
+func sidecars(s *site) (nodes []*rig.Node) {
+	for _, b := range s.brokers {
+		back := lateproxy.StartAt(s.t, freeport.Address(), b.Client.Address)
+		n := rig.NewNode(s.t, rig.Settings{"upstream": back.Addr(), "advertise": b.Client.Advertised})
+		s.fronts = append(s.fronts, lateproxy.StartAt(s.t, b.Client.Advertised, string(n.Address)))
+		s.backs, nodes = append(s.backs, back), append(nodes, n)
+	}
+	return nodes
+}
+
+// gateways returns the layout with some gateways. They ask the last broker first.
+func gateways(count int) layout {
+	return func(s *site) (nodes []*rig.Node) {
+		var upstream []string
+		for _, b := range s.brokers {
+			s.backs = append(s.backs, lateproxy.StartAt(s.t, b.Client.Advertised, b.Client.Address))
+			upstream = slices.Insert(upstream, 0, b.Client.Advertised)
+		}
+		for range count {
+			var listen, advertise []string
+			for _, b := range s.brokers {
+				port := freeport.Address()
+				front := lateproxy.StartAt(s.t, freeport.Address(), port)
+				s.fronts = append(s.fronts, front)
+				listen, advertise = append(listen, fmt.Sprint(b.ID, "=", port)), append(advertise, fmt.Sprint(b.ID, "=", front.Addr()))
+			}
+			n := rig.NewNode(s.t, rig.Settings{
+				"upstream":       strings.Join(upstream, ","),
+				"gateway.listen": strings.Join(listen, ","), "gateway.advertise": strings.Join(advertise, ","),
+			})
+			front := lateproxy.StartAt(s.t, freeport.Address(), string(n.Address)) // a quorum sends clients here if n leads
+			n.Settings["advertise"] = front.Addr()
+			s.fronts, nodes = append(s.fronts, front), append(nodes, n)
+		}
+		return nodes
+	}
+}
+
+// front returns the address for clients of broker 1.
+func (s *site) front() rig.Address { return rig.Address(s.fronts[0].Addr()) }
+
+// createTopic creates a topic with a replica on each of the first brokers. Broker 1 leads partition 0.
+func (s *site) createTopic(name string, partitions int32, replicas int) txnworker.Topic {
+	s.t.Helper()
+	topic := txnworker.Topic{Broker: string(s.brokers[0].Direct), Name: name, Partitions: partitions}
+	rig.Retry(s.t, "the topic "+name, func() error { return topic.Create(s.t.Context(), int32(replicas)) })
+	return topic
+}

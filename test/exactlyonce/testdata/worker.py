@@ -1,0 +1,72 @@
+"""Copies records between two topics with librdkafka. It often aborts while records are in flight.
+
+Arguments: bootstrap servers, transactional id, seed. It ignores the side topic.
+"""
+import random
+import sys
+import time
+
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Message, Producer, TopicPartition
+
+bootstrap, worker_id, seed = sys.argv[1:4]
+random.seed(int(seed))
+common = {"bootstrap.servers": bootstrap, "client.id": worker_id, "log_level": 0}
+
+
+def abort(producer: Producer, consumer: Consumer) -> None:
+    producer.abort_transaction(20)
+    if assignment := consumer.assignment():
+        for p in consumer.committed(assignment, timeout=15):
+            consumer.seek(TopicPartition(p.topic, p.partition, p.offset if p.offset >= 0 else OFFSET_BEGINNING))
+
+
+def transact(producer: Producer, consumer: Consumer, records: list[Message]) -> None:
+    producer.begin_transaction()
+    for r in records:
+        producer.produce("output", f"{r.partition()}:{r.offset()}:{worker_id}".encode(), partition=r.partition())
+    producer.poll(0)
+    if random.randrange(4) == 0:
+        time.sleep(random.random() / 50)
+        abort(producer, consumer)
+        return
+    ends = {r.partition(): r.offset() + 1 for r in records}
+    offsets = [TopicPartition("input", partition, end) for partition, end in ends.items()]
+    try:
+        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), 15)
+        producer.commit_transaction(20)
+        print("committed", flush=True)
+    except KafkaException as e:
+        if not e.args[0].txn_requires_abort():
+            raise
+        print("error:", e, flush=True)
+        abort(producer, consumer)
+
+
+def run_clients() -> None:
+    """Returns after a random time. The worker then leaves its group, which causes a rebalance."""
+    producer = Producer(common | {
+        "transactional.id": worker_id, "transaction.timeout.ms": 8000, "linger.ms": 0,
+        "socket.timeout.ms": 7000, "message.timeout.ms": 8000,
+    })
+    producer.init_transactions(20)
+    consumer = Consumer(common | {
+        "group.id": "copy", "isolation.level": "read_committed", "enable.auto.commit": False,
+        "auto.offset.reset": "earliest", "session.timeout.ms": 6000, "heartbeat.interval.ms": 500,
+        "partition.assignment.strategy": "range",
+    })
+    try:
+        consumer.subscribe(["input"])
+        end = time.monotonic() + random.uniform(8, 33)
+        while time.monotonic() < end:
+            if records := [r for r in consumer.consume(25, 0.2) if not r.error()]:
+                transact(producer, consumer, records)
+    finally:
+        consumer.close()
+
+
+while True:
+    try:
+        run_clients()
+    except KafkaException as error:
+        print("error:", error, flush=True)
+        time.sleep(0.2)
