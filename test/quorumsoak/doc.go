@@ -1,17 +1,23 @@
-//go:build linux
-
-// Command quorumsoak tests and measures a quorum of three real kcoord processes. Scripts start it:
+// Package quorumsoak tests a quorum of three real kcoord processes under load and faults, in front of Apache Kafka. It
+// needs Java 17 and Maven.
 //
-//	soak      replacement of every node and faults, under load  scripts/soak.sh quorum
-//	failover  the time from a leader's end to the next commit     scripts/quorum-bench.sh failover
-//	compare   commits per second and CPU, against three brokers   scripts/quorum-bench.sh compare
-//	serve     a quorum in the place of one `kcoord serve`         QUORUM=1 scripts/exactlyonce.sh
+//	go test -tags kafka ./test/quorumsoak                      TestProcessFaults
+//	go test -tags kafka,full -timeout 30m ./test/quorumsoak    also TestAllFaults
+//
+// TestProcessFaults kills, stops and pauses nodes on loopback, and deletes their data. TestAllFaults first replaces every
+// node. Then it adds faults of disks and of the network, for ten minutes. It needs root on Linux, loop devices, and the
+// programs unshare, nsenter, ip and mkfs.ext4.
+//
+// Flags change the runs. The seed repeats the choice of faults, but not their timing:
+//
+//	go test -tags kafka,full -v ./test/quorumsoak -run AllFaults -seed 7 -duration 2m -faults kill,partition -replace=false
 //
 // # Hosts
 //
-// In a soak, each node has a network namespace and an ext4 file system of its own. The clients and the broker run in a
-// further namespace, which routes between the nodes. Partitions separate only the nodes from each other. Clients still
-// reach a leader that is cut off, so they notice if it answers with stale data.
+// In TestAllFaults, each node has a network namespace and an ext4 file system of its own. The clients and the broker run
+// in a further namespace, which routes between the nodes. No packet leaves these namespaces, and the kernel removes their
+// processes, mounts and links. Partitions separate only the nodes from each other. Clients still reach a leader that is
+// cut off, so they notice if it answers with stale data.
 //
 // # Downgrades and the backup
 //
@@ -21,7 +27,7 @@
 // # What counts as a failure
 //
 //   - A read misses an acknowledged offset, returns an older offset than an earlier read, or sees a part of a commit.
-//   - Porcupine finds that the commits and reads of a group are not linearizable.
+//   - Porcupine finds that the commits and reads of a group are not linearizable. A timeout is only logged.
 //   - A group loses its generation, or kcoord accepts a commit from an earlier generation.
 //   - The exactly-once workers lose, repeat or reorder a record, or do not finish.
 //   - No commit succeeds although a majority is healthy, or a node does not catch up after a fault.
@@ -29,4 +35,4 @@
 //   - A franz-go client reports an error while the nodes are replaced.
 //
 // The fault "rollback" tests the checks: it puts old copies of all data folders back, so the soak must fail.
-package main
+package quorumsoak

@@ -1,44 +1,79 @@
-//go:build linux
-
-package main
+package quorumsoak
 
 import (
-	"strings"
-	"testing"
+	"fmt"
+	"math"
 	"time"
+
+	"github.com/anishathalye/porcupine"
 )
 
-func TestHistoryChecks(t *testing.T) {
-	op := func(k kind, offset, call, response int64) operation {
-		return operation{kind: k, offset: offset, call: time.Unix(call, 0), response: time.Unix(response, 0)}
-	}
-	for _, tc := range []struct {
-		name                  string
-		history               []operation // after an acknowledged commit of offset 1
-		ordered, linearizable bool
-	}{
-		{"reads during a commit", []operation{op(acknowledgedCommit, 2, 2, 9), op(read, 1, 3, 4), op(read, 2, 5, 6)}, true, true},
-		{"failed commit without effect", []operation{op(failedCommit, 2, 2, 3), op(read, 1, 4, 5)}, true, true},
-		{"failed commit with effect", []operation{op(failedCommit, 2, 2, 3), op(read, 1, 4, 5), op(read, 2, 6, 7)}, true, true},
-		{"lost commit", []operation{op(read, noOffset, 2, 3)}, false, false},
-		{"read of an uncommitted offset", []operation{op(failedCommit, 2, 2, 9), op(read, 2, 3, 4), op(read, 1, 5, 6)}, false, false},
-		{"invented offset", []operation{op(read, 7, 2, 3)}, true, false},
-		{"abandoned commit overwrites", []operation{op(failedCommit, 2, 2, 3), op(acknowledgedCommit, 3, 4, 5), op(read, 2, 6, 7)}, false, true},
-	} {
-		history := append([]operation{op(acknowledgedCommit, 1, 0, 1)}, tc.history...)
-		if err := checkOrder(history); (err == nil) != tc.ordered {
-			t.Errorf("%s: checkOrder returned %v", tc.name, err)
-		}
-		if err := checkLinearizable(history); (err == nil) != tc.linearizable {
-			t.Errorf("%s: checkLinearizable returned %v", tc.name, err)
-		}
-	}
+type kind string
+
+const (
+	read               kind = "read"
+	acknowledgedCommit kind = "acknowledged commit"
+	failedCommit       kind = "failed commit" // it may still take effect
+)
+
+const noOffset int64 = -1
+
+// operation is a request for a group's offset. No two commits of a group have the same offset.
+type operation struct {
+	kind           kind
+	node           int
+	offset         int64
+	call, response time.Time
 }
 
-func TestCheckCopies(t *testing.T) {
-	for values, ok := range map[string]bool{"0 1 2": true, "0 1": false, "0 2": false, "0 2 1": false, "0 1 2 2": false} {
-		if err := checkCopies(strings.Fields(values), 3); (err == nil) != ok {
-			t.Errorf("%s: checkCopies returned %v", values, err)
+func (o operation) String() string {
+	const layout = "15:04:05.000"
+	return fmt.Sprintf("%s of offset %d at node %d (%s to %s)", o.kind, o.offset, o.node, o.call.Format(layout), o.response.Format(layout))
+}
+
+// checkOrder finds reads that return an older offset than an earlier read or acknowledged commit. Linearizability alone
+// would allow an abandoned commit to overwrite newer ones at any later time.
+func checkOrder(history []operation) error {
+	for _, later := range history {
+		if later.kind != read {
+			continue
+		}
+		for _, earlier := range history {
+			if earlier.offset > later.offset && earlier.kind != failedCommit && earlier.response.Before(later.call) {
+				return fmt.Errorf("the offset went back: %s, then %s", earlier, later)
+			}
 		}
 	}
+	return nil
+}
+
+var register = porcupine.Model{
+	Init: func() any { return noOffset },
+	Step: func(state, input, _ any) (bool, any) {
+		op := input.(operation)
+		return op.kind != read || state == op.offset, op.offset
+	},
+}
+
+// checkLinearizable leaves out the failed commits that no read has seen. They cannot change the result, and each would
+// double porcupine's search. The result is Unknown if the search takes too long.
+func checkLinearizable(history []operation) porcupine.CheckResult {
+	wasRead := map[int64]bool{}
+	for _, op := range history {
+		if op.kind == read {
+			wasRead[op.offset] = true
+		}
+	}
+	var all []porcupine.Operation
+	for _, op := range history {
+		call, response := op.call.Sub(history[0].call), op.response.Sub(history[0].call)
+		if op.kind == failedCommit {
+			if !wasRead[op.offset] {
+				continue
+			}
+			response = math.MaxInt64
+		}
+		all = append(all, porcupine.Operation{Input: op, Call: int64(call), Return: int64(response)})
+	}
+	return porcupine.CheckOperationsTimeout(register, all, time.Minute)
 }

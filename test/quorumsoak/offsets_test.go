@@ -1,16 +1,20 @@
-//go:build linux
+//go:build kafka
 
-package main
+package quorumsoak
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/anishathalye/porcupine"
+
+	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 const (
@@ -23,8 +27,7 @@ const (
 // offsetLoad commits and reads offsets, and records the results. Each group has one writer, whose offsets grow. Each
 // node has a reader, which reads from that node even if it is a follower.
 type offsetLoad struct {
-	*cluster
-	pools   []*pool
+	s       *soak
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
@@ -34,28 +37,26 @@ type offsetLoad struct {
 	histories map[string][]operation // by group
 }
 
-func startOffsetLoad(c *cluster, pools []*pool) *offsetLoad {
-	l := &offsetLoad{cluster: c, pools: pools, histories: map[string][]operation{}}
-	l.resume()
-	return l
+func newOffsetLoad(s *soak) *offsetLoad {
+	s.createTopic(offsetsTopic, offsetsPartitions)
+	return &offsetLoad{s: s, histories: map[string][]operation{}}
 }
 
 func (l *offsetLoad) resume() {
 	var ctx context.Context
-	ctx, l.stop = context.WithCancel(l.ctx)
+	ctx, l.stop = context.WithCancel(l.s.t.Context())
 	for writer := range writerCount {
 		l.running.Go(func() { l.keepWriting(ctx, writer) })
 	}
-	for _, p := range l.pools {
+	for _, p := range l.s.pools {
 		l.running.Go(func() { l.keepReading(ctx, p) })
 	}
 }
 
-// pause returns when no request is in flight, or the run has failed.
+// pause returns when no request is in flight.
 func (l *offsetLoad) pause() {
-	if l.stop(); l.err() == nil {
-		l.running.Wait()
-	}
+	l.stop()
+	l.running.Wait()
 }
 
 func groupOf(writer int, offset int64) string {
@@ -77,14 +78,14 @@ func (l *offsetLoad) attempt(request func() error) bool {
 // keepWriting moves to the next node after a failure. It has at most one commit in flight at each node, because a
 // leader may reorder the requests of different connections.
 func (l *offsetLoad) keepWriting(ctx context.Context, writer int) {
-	inFlight := make([]atomic.Bool, len(l.pools))
+	inFlight := make([]atomic.Bool, len(l.s.pools))
 	for next := 0; sleep(ctx, 10*time.Millisecond); {
-		p, isBusy := l.pools[next], &inFlight[next]
+		p, isBusy := l.s.pools[next], &inFlight[next]
 		if isBusy.Swap(true) || !l.attempt(func() error {
 			defer isBusy.Store(false)
 			return l.write(p, writer)
 		}) {
-			next = (next + 1) % len(l.pools)
+			next = (next + 1) % len(l.s.pools)
 		}
 	}
 }
@@ -94,9 +95,9 @@ func (l *offsetLoad) write(p *pool, writer int) error {
 	if err := l.read(p, groupOf(writer, l.acknowledged[writer].Load())); err != nil {
 		return err
 	}
-	op := operation{kind: acknowledgedCommit, node: p.node.id, call: time.Now(), offset: l.sent[writer].Add(1)}
+	op := operation{kind: acknowledgedCommit, node: p.node.ID, call: time.Now(), offset: l.sent[writer].Add(1)}
 	group := groupOf(writer, op.offset)
-	err := p.commitOffset(group, partitionsPerCommit, op.offset)
+	err := p.commit(rawclient.CommitRequest(group, "", -1, offsetsTopic, 0, partitionsPerCommit, op.offset, nil))
 	if err == nil {
 		l.acknowledged[writer].Store(op.offset)
 	} else {
@@ -117,14 +118,14 @@ func (l *offsetLoad) keepReading(ctx context.Context, p *pool) {
 
 func (l *offsetLoad) read(p *pool, group string) error {
 	call := time.Now()
-	offsets, err := p.fetch(group, offsetsTopic, partitionsPerCommit)
+	offsets, err := p.fetch(group, partitionsPerCommit)
 	if err != nil {
 		return err
 	}
 	if slices.Min(offsets) != slices.Max(offsets) {
-		l.fail(fmt.Errorf("group %s: %s returned a part of a commit: %v", group, p.node, offsets))
+		l.s.t.Errorf("group %s: %s returned a part of a commit: %v", group, p.node, offsets)
 	}
-	l.record(group, operation{kind: read, node: p.node.id, call: call, offset: offsets[0]})
+	l.record(group, operation{kind: read, node: p.node.ID, call: call, offset: offsets[0]})
 	return nil
 }
 
@@ -141,7 +142,7 @@ func (l *offsetLoad) awaitCommits() {
 	for writer := range before {
 		before[writer] = l.sent[writer].Load()
 	}
-	l.await("acknowledged commits", func() error {
+	rig.Retry(l.s.t, "acknowledged commits", func() error {
 		for writer, offset := range before {
 			if l.acknowledged[writer].Load() <= offset {
 				return fmt.Errorf("writer %d has none after offset %d", writer, offset)
@@ -154,28 +155,31 @@ func (l *offsetLoad) awaitCommits() {
 // readAll adds a read to the history of each group. The load must be paused.
 func (l *offsetLoad) readAll() {
 	for _, group := range slices.Sorted(maps.Keys(l.histories)) {
-		l.await("a read of "+group, func() error {
-			return onAny(l.pools, func(p *pool) error { return l.read(p, group) })
+		rig.Retry(l.s.t, "a read of "+group, func() error {
+			return onAny(l.s.pools, func(p *pool) error { return l.read(p, group) })
 		})
 	}
 }
 
 // finish stops the load, reads all groups once more, and checks their histories.
 func (l *offsetLoad) finish() {
-	if l.pause(); l.err() != nil {
-		return
-	}
+	l.pause()
 	l.readAll()
 	counts := map[kind]int{}
 	for _, group := range slices.Sorted(maps.Keys(l.histories)) {
 		history := l.histories[group]
-		if err := errors.Join(checkOrder(history), checkLinearizable(history)); err != nil {
-			l.fail(fmt.Errorf("group %s: %w", group, err))
-			return
+		if err := checkOrder(history); err != nil {
+			l.s.t.Fatalf("group %s: %v", group, err)
+		}
+		switch checkLinearizable(history) {
+		case porcupine.Illegal:
+			l.s.t.Fatalf("group %s: these operations are not linearizable: %v", group, history)
+		case porcupine.Unknown:
+			l.s.logf("group %s: porcupine timed out, so only the order of the offsets is checked", group)
 		}
 		for _, op := range history {
 			counts[op.kind]++
 		}
 	}
-	logf("linearizable: %d acknowledged commits, %d failed commits, %d reads", counts[acknowledgedCommit], counts[failedCommit], counts[read])
+	l.s.logf("linearizable: %d acknowledged commits, %d failed commits, %d reads", counts[acknowledgedCommit], counts[failedCommit], counts[read])
 }

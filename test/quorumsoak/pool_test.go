@@ -1,6 +1,6 @@
-//go:build linux
+//go:build kafka
 
-package main
+package quorumsoak
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 const (
@@ -20,11 +21,11 @@ const (
 // pool holds idle connections to one node. Each request has a connection to itself, so a paused node receives new
 // requests while earlier ones wait.
 type pool struct {
-	node *node
+	node *rig.Node
 	idle chan *rawclient.Conn
 }
 
-func newPools(nodes []*node) (all []*pool) {
+func newPools(nodes []*rig.Node) (all []*pool) {
 	for _, n := range nodes {
 		all = append(all, &pool{node: n, idle: make(chan *rawclient.Conn, 16)})
 	}
@@ -37,7 +38,7 @@ func ask[T kmsg.Response](p *pool, req kmsg.Request, resp T) (_ T, err error) {
 	select {
 	case conn = <-p.idle:
 	default:
-		if conn, err = rawclient.Dial(p.node.address(clientPort)); err != nil {
+		if conn, err = rawclient.Dial(string(p.node.Address)); err != nil {
 			return resp, err
 		}
 	}
@@ -63,24 +64,13 @@ func (p *pool) commit(req *kmsg.OffsetCommitRequest) error {
 	return err
 }
 
-// commitOffset commits the same offset for the first partitions, in a group without members.
-func (p *pool) commitOffset(group string, partitions int, offset int64) error {
-	return p.commit(rawclient.CommitRequest(group, "", -1, offsetsTopic, 0, partitions, offset, nil))
-}
-
 // fetch returns a group's offsets for the first partitions.
-func (p *pool) fetch(group, topic string, partitions int) (offsets []int64, err error) {
-	resp, err := ask(p, rawclient.FetchRequest(group, topic, 0, partitions), kmsg.NewPtrOffsetFetchResponse())
+func (p *pool) fetch(group string, partitions int) ([]int64, error) {
+	resp, err := ask(p, rawclient.FetchRequest(group, offsetsTopic, 0, partitions), kmsg.NewPtrOffsetFetchResponse())
 	if err != nil {
 		return nil, err
 	}
-	if err = kerr.ErrorForCode(resp.Groups[0].ErrorCode); err != nil {
-		return nil, err
-	}
-	for _, partition := range resp.Groups[0].Topics[0].Partitions {
-		offsets, err = append(offsets, partition.Offset), cmp.Or(err, kerr.ErrorForCode(partition.ErrorCode))
-	}
-	return offsets, err
+	return rawclient.FetchedOffsets(resp)
 }
 
 // onAny tries one node after the other, until one succeeds.

@@ -1,0 +1,54 @@
+//go:build kafka
+
+package quorumsoak
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+const memberCount = 10
+
+// startMembers lets members join, and checks them until the test ends. Each one joins only once, so every leader must
+// know its generation.
+func (s *soak) startMembers() {
+	for i := range memberCount {
+		m := s.voters.Join(fmt.Sprint("members", i))
+		s.running.Go(func() {
+			for next := 0; sleep(s.t.Context(), 300*time.Millisecond/time.Duration(len(s.pools))); next++ {
+				if err := checkMember(m, s.pools[next%len(s.pools)]); err != nil {
+					s.t.Error(err)
+					return
+				}
+			}
+		})
+	}
+}
+
+// checkMember sends a heartbeat, a commit, and the commit of a zombie. It ignores the errors that clients retry.
+func checkMember(m rig.Member, p *pool) error {
+	commit := func(generation int32) error {
+		return p.commit(rawclient.CommitRequest(m.Group, m.ID, generation, offsetsTopic, 0, 1, 1, nil))
+	}
+	resp, err := ask(p, &kmsg.HeartbeatRequest{
+		Version: rawclient.HeartbeatVersion, Group: m.Group, MemberID: m.ID, Generation: m.Generation,
+	}, kmsg.NewPtrHeartbeatResponse())
+	if err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode)); err == nil {
+		err = commit(m.Generation)
+	}
+	if code, ok := errors.AsType[*kerr.Error](err); ok && !code.Retriable {
+		return fmt.Errorf("group %s: %s refused the member of generation %d: %w", m.Group, p.node, m.Generation, err)
+	}
+	if err == nil && commit(m.Generation-1) == nil {
+		return fmt.Errorf("group %s: %s accepted a commit from an earlier generation", m.Group, p.node)
+	}
+	return nil
+}
