@@ -117,10 +117,7 @@ func proxyControllerOfLastBroker(t *testing.T, brokers rig.Brokers) *lateproxy.P
 	last.Settings["controller.quorum.voters"] = "1@" + link.Addr()
 
 	// The rig would format the controller with --standalone, which makes the quorum dynamic.
-	settings := maps.Clone(first.Settings)
-	settings["listeners"] = fmt.Sprintf("INTERNAL://%s,CONTROLLER://%s", first.Direct, controller)
-	settings["listener.security.protocol.map"] = "INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT"
-	_, err := rig.Tool(t, "kafka.tools.StorageTool", "format", "-t", first.ClusterID, "-c", rig.WriteProperties(t, settings))
+	_, err := rig.Tool(t, "kafka.tools.StorageTool", "format", "-t", first.ClusterID, "-c", first.PropertiesFile())
 	rig.Check(t, err)
 	return link
 }

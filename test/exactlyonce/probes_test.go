@@ -59,12 +59,8 @@ func (p *probe) expectCommitted(want ...string) {
 
 // newClient returns a transactional franz-go client.
 func (p *probe) newClient(options ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(options,
-		kgo.SeedBrokers(string(p.front())), kgo.TransactionalID(p.topic.Name), kgo.TransactionTimeout(longTransaction),
-		kgo.MetadataMinAge(250*time.Millisecond), kgo.UnknownTopicRetries(-1), kgo.AlwaysRetryEOF())...)
-	rig.Check(p.t, err)
-	p.t.Cleanup(client.Close)
-	return client
+	return p.front().Franz(p.t, append(options,
+		kgo.TransactionalID(p.topic.Name), kgo.TransactionTimeout(longTransaction), kgo.UnknownTopicRetries(-1), kgo.AlwaysRetryEOF())...)
 }
 
 // longTransaction is the timeout of a probe's transactions. It must not end one that hangs.

@@ -18,6 +18,10 @@ import (
 // requestLimit is the time after which a worker gives up a transaction and creates a new client.
 const requestLimit = 30 * time.Second
 
+// failedWritesLimit is the number of failed writes in a row after which a worker creates a new client. franz-go never
+// returns to transaction version 1, so its writes keep failing after a downgrade.
+const failedWritesLimit = 3
+
 // Worker is a consume-transform-produce loop.
 type Worker struct {
 	ID            string // transactional id and client id
@@ -32,7 +36,8 @@ type Worker struct {
 	// OnError gets each error that the application sees. The worker recovers by itself.
 	OnError func(error)
 
-	commits atomic.Int64
+	commits      atomic.Int64
+	failedWrites int // in a row, with the current client
 }
 
 // Commits returns the number of transactions that the worker has committed.
@@ -64,7 +69,7 @@ func (w *Worker) runClient(ctx context.Context) error {
 	if _, _, err := session.Client().ProducerID(ctx); err != nil {
 		return fmt.Errorf("getting a producer id: %w", err)
 	}
-	for {
+	for w.failedWrites = 0; w.failedWrites < failedWritesLimit; {
 		fetches := session.PollRecords(ctx, w.MaxRecords)
 		if err := cmp.Or(ctx.Err(), fetches.Err()); err != nil {
 			return fmt.Errorf("polling: %w", err)
@@ -76,6 +81,7 @@ func (w *Worker) runClient(ctx context.Context) error {
 			return err
 		}
 	}
+	return fmt.Errorf("%d writes failed in a row", failedWritesLimit)
 }
 
 // transact copies records in one transaction. After a failed write it aborts and keeps the client, so that a late
@@ -95,7 +101,10 @@ func (w *Worker) transact(session *kgo.GroupTransactSession, records []*kgo.Reco
 	}
 	err := session.ProduceSync(ctx, copies...).FirstErr()
 	if err != nil {
+		w.failedWrites++
 		w.OnError(fmt.Errorf("producing: %w", err))
+	} else {
+		w.failedWrites = 0
 	}
 	wantsCommit := err == nil && (w.WantsCommit == nil || w.WantsCommit())
 	committed, err := session.End(ctx, kgo.TransactionEndTry(wantsCommit))
