@@ -96,7 +96,7 @@ func (r *run) killLeader() bool {
 	return r.killNodes(func() []*rig.Node { return []*rig.Node{r.kcoord.Leader()} })
 }
 
-// loseData makes the workers start again at offset 0, so the check must find duplicates. It needs a single kcoord.
+// loseData must make the check find duplicates or a hanging transaction. It needs a single kcoord.
 func (r *run) loseData() bool {
 	n := r.kcoord.Nodes[0]
 	return r.damage(anyNode, 0, n.LoseDisk, n.Start)
