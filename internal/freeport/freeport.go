@@ -11,7 +11,7 @@ import (
 	"sync"
 )
 
-// The range is below those of the kernel and of scripts/free-port.sh.
+// The range is below the one that the kernel uses for outgoing connections.
 const first, count = 10_000, 9_000
 
 // reservations keeps the garbage collector from closing the UDP sockets.

@@ -27,7 +27,7 @@ func (c *checker) folder() {
 	if made {
 		c.add(OK, "%s can be written.", c.config.Data)
 	} else {
-		c.add(OK, "%s does not exist yet, but can be created in %s.", c.config.Data, at)
+		c.add(OK, "%s does not exist yet, but kcoord can create it.", c.config.Data)
 	}
 	median := syncs[len(syncs)/2]
 	text := fmt.Sprintf("Its disk needs %s for a sync (median of %d; the slowest took %s). Each commit waits for one sync.",

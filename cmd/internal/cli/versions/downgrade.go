@@ -28,7 +28,7 @@ type downgradeToCommand struct {
 
 	To string `required:"" placeholder:"VERSION" help:"New metadata.version: a name (3.4-IV0), a release (3.4, 3.4.1) or a feature level (8)."`
 	cli.ChangeFlags
-	Force bool `aliases:"unsafe" help:"Downgrade without asking, even if data is lost. kcoord takes a checkpoint first. --unsafe does the same."`
+	Force bool `aliases:"unsafe" help:"Downgrade without asking, even if data is lost. In that case kcoord takes a checkpoint first. --unsafe does the same."`
 }
 
 // Help names the other commands for downgrades.
