@@ -1,0 +1,100 @@
+package archtest
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const repository = "../.."
+
+var (
+	codeBlock   = regexp.MustCompile("(?ms)^ *```.*?^ *```")
+	codeSpan    = regexp.MustCompile("`([^`]+)`")
+	link        = regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	heading     = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	punctuation = regexp.MustCompile(`[^\pL\pN _-]`)
+	plainPath   = regexp.MustCompile(`^[\w.-]+(/[\w.-]+)+/?$`)
+)
+
+func TestLinksLeadSomewhere(t *testing.T) {
+	all := pages(t)
+	for page, text := range all {
+		for _, m := range link.FindAllStringSubmatch(text, -1) {
+			if strings.Contains(m[1], "://") {
+				continue
+			}
+			file, anchor, _ := strings.Cut(m[1], "#")
+			target := page
+			if file != "" {
+				target = filepath.Join(filepath.Dir(page), file)
+			}
+			if !exists(target) {
+				t.Errorf("%s links to %s, which does not exist", page, m[1])
+			} else if anchor != "" && !slices.Contains(anchors(all[target]), anchor) {
+				t.Errorf("%s links to %s, but %s has no such heading", page, m[1], target)
+			}
+		}
+	}
+}
+
+// TestQuotedPathsExist checks the words in backquotes that begin with a top-level folder. It leaves out the changelog,
+// which names paths of earlier releases.
+func TestQuotedPathsExist(t *testing.T) {
+	for page, text := range pages(t) {
+		if page == "CHANGELOG.md" {
+			continue
+		}
+		for _, m := range codeSpan.FindAllStringSubmatch(text, -1) {
+			for word := range strings.FieldsSeq(m[1]) {
+				path := strings.TrimSuffix(strings.TrimPrefix(word, "./"), "/...")
+				folder, _, _ := strings.Cut(path, "/")
+				if plainPath.MatchString(path) && folder != ".." && exists(folder) && !exists(path) {
+					t.Errorf("%s names %s, which does not exist", page, path)
+				}
+			}
+		}
+	}
+}
+
+// pages returns the text of each Markdown file without its fenced code, by its path in the repository.
+func pages(t *testing.T) map[string]string {
+	all := map[string]string{}
+	root := os.DirFS(repository)
+	err := fs.WalkDir(root, ".", func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.Name() == ".git", entry.Name() == "node_modules":
+			if entry.IsDir() {
+				return fs.SkipDir
+			}
+		case strings.HasSuffix(path, ".md"):
+			text, err := fs.ReadFile(root, path)
+			all[path] = codeBlock.ReplaceAllString(string(text), "")
+			return err
+		}
+		return nil
+	})
+	if err != nil || all["README.md"] == "" {
+		t.Fatalf("found %d pages, and want README.md among them: %v", len(all), err)
+	}
+	return all
+}
+
+// anchors returns the names that GitHub gives to the headings of a page.
+func anchors(text string) (names []string) {
+	for _, m := range heading.FindAllStringSubmatch(text, -1) {
+		names = append(names, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+	}
+	return names
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(filepath.Join(repository, path))
+	return err == nil
+}
