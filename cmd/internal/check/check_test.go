@@ -120,7 +120,7 @@ func TestBrokerWithDefaultSettings(t *testing.T) {
 	}
 	all := run(t, "upstream="+b.ListenAddrs()[0], "listen="+freeport.Address(), "data="+filepath.Join(t.TempDir(), "a", "b"))
 	expect(t, all, OK, "kcoord can listen on ")
-	expect(t, all, OK, "does not exist yet, but can be created")
+	expect(t, all, OK, "does not exist yet, but kcoord can create it")
 	expect(t, all, OK, "for a sync (median of ")
 	expect(t, all, OK, "responds. It belongs to cluster ")
 	expect(t, all, OK, "versions are new enough")
