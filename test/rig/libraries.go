@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
+	"syscall"
 	"time"
 )
 
@@ -43,8 +43,23 @@ func JavaClient(version string, more ...string) (string, error) {
 	return filepath.Join(dir, "*"), err
 }
 
-// installerLocks has a mutex for each language, because two Mavens must not write to the same local repository.
-var installerLocks = map[string]*sync.Mutex{"python": {}, "node": {}, "java": {}}
+// lockInstaller waits for the other installations of a language, also in other processes. Two Mavens must not write to
+// the same local repository. Closing the file releases the lock.
+func lockInstaller(cache, language string) (*os.File, error) {
+	dir := filepath.Join(cache, "kcoord-clients")
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	file, err := os.Create(filepath.Join(dir, language+".lock"))
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX); err != nil {
+		file.Close()
+		return nil, err
+	}
+	return file, nil
+}
 
 // installOnce returns the folder LANGUAGE-LIBRARY in the user's cache, and fills it first if it is missing. The folder
 // gets its name only when it is complete, so an interrupted installation leaves no broken library.
@@ -54,8 +69,6 @@ func installOnce(name string, fill func(dir string) error) (string, error) {
 }
 
 func installInto(name, language string, fill func(dir string) error) (string, error) {
-	installerLocks[language].Lock()
-	defer installerLocks[language].Unlock()
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
@@ -68,6 +81,14 @@ func installInto(name, language string, fill func(dir string) error) (string, er
 	if isInstalled() {
 		return dir, nil
 	}
+	lock, err := lockInstaller(cache, language)
+	if err != nil {
+		return "", err
+	}
+	defer lock.Close()
+	if isInstalled() {
+		return dir, nil
+	}
 	partial := fmt.Sprint(dir, ".partial-", os.Getpid())
 	if err := os.MkdirAll(partial, 0o700); err != nil {
 		return "", err
@@ -76,10 +97,7 @@ func installInto(name, language string, fill func(dir string) error) (string, er
 	if err := fill(partial); err != nil {
 		return "", fmt.Errorf("installing %s: %w", name, err)
 	}
-	if err := os.Rename(partial, dir); err != nil && !isInstalled() { // another process may have been faster
-		return "", err
-	}
-	return dir, nil
+	return dir, os.Rename(partial, dir)
 }
 
 // runInstaller tries a command three times, because downloads can fail.
