@@ -16,8 +16,8 @@ import (
 
 func TestMain(m *testing.M) { rig.Main(m) }
 
-// connectJars returns a class path with Connect, its file connectors and MirrorMaker. Its version is not
-// rig.KafkaVersion, because Maven could not find the last two for that version.
+// connectJars returns a class path with Connect, its file connectors and MirrorMaker. The version is the newest
+// one for which Maven provides all three.
 func connectJars(t *testing.T) string {
 	t.Helper()
 	classPath, err := rig.JavaClient("4.3.1", "connect-file", "connect-mirror")
