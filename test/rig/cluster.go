@@ -182,12 +182,13 @@ func (n *Node) describeQuorum() (state kmsg.DescribeQuorumResponseTopicPartition
 	if n.QuorumTLS == nil {
 		return n.QuorumPort().DescribeQuorum()
 	}
-	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: patience}, "tcp", string(n.QuorumPort()), n.QuorumTLS)
+	secured, err := tls.DialWithDialer(&net.Dialer{Timeout: patience}, "tcp", string(n.QuorumPort()), n.QuorumTLS)
 	if err != nil {
 		return state, err
 	}
+	conn := rawclient.New(secured)
 	defer conn.Close()
-	resp, err := rawclient.Do(rawclient.New(conn), &kmsg.DescribeQuorumRequest{Version: 2, Topics: []kmsg.DescribeQuorumRequestTopic{
+	resp, err := rawclient.Do(conn, &kmsg.DescribeQuorumRequest{Version: 2, Topics: []kmsg.DescribeQuorumRequestTopic{
 		{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
 	}}, kmsg.NewPtrDescribeQuorumResponse())
 	if err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode)); err != nil {
