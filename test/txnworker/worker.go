@@ -99,7 +99,14 @@ func (w *Worker) transact(session *kgo.GroupTransactSession, records []*kgo.Reco
 	if w.SideTopic != "" && records[0].Offset%4 == 0 {
 		copies = append(copies, &kgo.Record{Topic: w.SideTopic, Value: []byte(w.ID)})
 	}
-	err := session.ProduceSync(ctx, copies...).FirstErr()
+	produced := make(chan error, 1)
+	go func() { produced <- session.ProduceSync(ctx, copies...).FirstErr() }()
+	var err error
+	select {
+	case err = <-produced:
+	case <-ctx.Done(): // franz-go retries a record that it has sent until the client is closed
+		return fmt.Errorf("producing: %w", ctx.Err())
+	}
 	if err != nil {
 		w.failedWrites++
 		w.OnError(fmt.Errorf("producing: %w", err))
