@@ -18,12 +18,15 @@ step() {
   esac
 }
 
+# apt_install PROGRAM PACKAGE installs a missing program in CI.
+apt_install() {
+  [ "${CI:-}" != true ] || hash "$1" 2>/dev/null || { apt-get -qq update && apt-get -qq install -y "$2"; }
+}
+
 # with_kafka ARGS... runs go_test on packages that start Kafka and its clients. Without their programs the step is
 # skipped, or fails in CI.
 with_kafka() {
-  if [ "${CI:-}" = true ] && ! hash strace 2>/dev/null; then
-    apt-get -qq update && apt-get -qq install -y strace
-  fi
+  apt_install strace strace
   hash java mvn python3 npm strace || { [ "${CI:-}" = true ] && return 1 || return 77; }
   go_test "$@"
 }

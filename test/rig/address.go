@@ -83,11 +83,22 @@ func (a Address) fetch(topic string) ([]byte, error) {
 	return p.RecordBatches, kerr.ErrorForCode(p.ErrorCode)
 }
 
+type quorumState = kmsg.DescribeQuorumResponseTopicPartition
+
 // DescribeQuorum returns the state of the quorum. The address must be the leader's quorum port.
-func (a Address) DescribeQuorum() (state kmsg.DescribeQuorumResponseTopicPartition, err error) {
-	resp, err := Ask[*kmsg.DescribeQuorumResponse](a, &kmsg.DescribeQuorumRequest{Version: 2, Topics: []kmsg.DescribeQuorumRequestTopic{
+func (a Address) DescribeQuorum() (state quorumState, err error) {
+	conn, err := rawclient.Dial(string(a))
+	if err != nil {
+		return state, err
+	}
+	defer conn.Close()
+	return describeQuorum(conn)
+}
+
+func describeQuorum(conn *rawclient.Conn) (state quorumState, err error) {
+	resp, err := rawclient.Do(conn, &kmsg.DescribeQuorumRequest{Version: 2, Topics: []kmsg.DescribeQuorumRequestTopic{
 		{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
-	}})
+	}}, kmsg.NewPtrDescribeQuorumResponse())
 	if err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode)); err != nil {
 		return state, err
 	}

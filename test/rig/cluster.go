@@ -169,7 +169,7 @@ func (c *Cluster) Voters() map[int]Voter {
 	return voters
 }
 
-func (c *Cluster) describe() (state kmsg.DescribeQuorumResponseTopicPartition) {
+func (c *Cluster) describe() (state quorumState) {
 	c.t.Helper()
 	c.Do("DescribeQuorum", func(leader *Node) (err error) {
 		state, err = leader.describeQuorum()
@@ -178,7 +178,7 @@ func (c *Cluster) describe() (state kmsg.DescribeQuorumResponseTopicPartition) {
 	return state
 }
 
-func (n *Node) describeQuorum() (state kmsg.DescribeQuorumResponseTopicPartition, err error) {
+func (n *Node) describeQuorum() (state quorumState, err error) {
 	if n.QuorumTLS == nil {
 		return n.QuorumPort().DescribeQuorum()
 	}
@@ -186,16 +186,8 @@ func (n *Node) describeQuorum() (state kmsg.DescribeQuorumResponseTopicPartition
 	if err != nil {
 		return state, err
 	}
-	conn := rawclient.New(secured)
-	defer conn.Close()
-	resp, err := rawclient.Do(conn, &kmsg.DescribeQuorumRequest{Version: 2, Topics: []kmsg.DescribeQuorumRequestTopic{
-		{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
-	}}, kmsg.NewPtrDescribeQuorumResponse())
-	if err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode)); err != nil {
-		return state, err
-	}
-	state = resp.Topics[0].Partitions[0]
-	return state, kerr.ErrorForCode(state.ErrorCode)
+	defer func() { _ = secured.Close() }()
+	return describeQuorum(rawclient.New(secured))
 }
 
 // AwaitReplication waits until all voters have the entries that are committed now.
