@@ -58,7 +58,7 @@ func changesOf(plan *adminpb.OffsetsPlan) (changes []group.OffsetChange, err err
 	for _, c := range plan.GetChanges() {
 		p := topicPartition{c.GetTopic(), c.GetPartition()}
 		switch {
-		case p.topic == "" || p.partition < 0 || c.New != nil && c.GetNew() < 0 || c.Current != nil && c.GetCurrent() < 0:
+		case p.topic == "" || p.partition < 0 || c.New != nil && c.GetNew() < 0: // Current may be negative: clients can commit any number
 			return nil, status.Errorf(codes.InvalidArgument, "%s-%d: the plan needs a topic, and no negative partitions or offsets", p.topic, p.partition)
 		case seen[p]:
 			return nil, status.Errorf(codes.InvalidArgument, "%s-%d appears twice in the plan", p.topic, p.partition)

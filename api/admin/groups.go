@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/internal/recordbin"
 )
 
 type groups struct {
@@ -209,7 +210,8 @@ func (g *groups) DeleteGroup(ctx context.Context, req *adminpb.DeleteGroupReques
 	return &adminpb.DeleteGroupResponse{}, groupStatus(deleted.ErrorCode, id)
 }
 
-// assigned decodes an assignment of Kafka's consumers. It returns nil for other formats.
+// assigned decodes an assignment of Kafka's consumers. It returns nil for other formats. The group's leader chooses
+// the bytes, so the topics may have any names.
 func assigned(raw []byte) []*adminpb.TopicPartitions {
 	var a kmsg.ConsumerMemberAssignment
 	if a.ReadFrom(raw) != nil {
@@ -217,7 +219,7 @@ func assigned(raw []byte) []*adminpb.TopicPartitions {
 	}
 	var topics []*adminpb.TopicPartitions
 	for _, t := range a.Topics {
-		topics = append(topics, &adminpb.TopicPartitions{Topic: t.Topic, Partitions: t.Partitions})
+		topics = append(topics, &adminpb.TopicPartitions{Topic: recordbin.JavaString([]byte(t.Topic)), Partitions: t.Partitions})
 	}
 	return topics
 }

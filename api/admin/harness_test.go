@@ -118,6 +118,11 @@ func (w *harness) commitTo(id, topic string, partition int32, offset int64) {
 // assigned to the member.
 func (w *harness) join(id string) string {
 	w.t.Helper()
+	return w.joinWith(id, kmsg.ConsumerMemberAssignmentTopic{Topic: "orders", Partitions: []int32{0, 1}})
+}
+
+func (w *harness) joinWith(id string, assignment ...kmsg.ConsumerMemberAssignmentTopic) string {
+	w.t.Helper()
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Group, req.ProtocolType, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = id, "consumer", 60_000, 60_000
 	instance := "i-" + rand.Text()
@@ -131,7 +136,7 @@ func (w *harness) join(id string) string {
 	}
 	sync := kmsg.NewPtrSyncGroupRequest()
 	sync.Group, sync.Generation, sync.MemberID = id, joined.Generation, joined.MemberID
-	assigned := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "orders", Partitions: []int32{0, 1}}}}
+	assigned := kmsg.ConsumerMemberAssignment{Topics: assignment}
 	sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: assigned.AppendTo(nil)}}
 	if synced := ask[*kmsg.SyncGroupResponse](w.t, w.node, group.Sync{SyncGroupRequest: sync}); synced.ErrorCode != 0 {
 		w.t.Fatalf("sync: code %d", synced.ErrorCode)

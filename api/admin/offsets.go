@@ -64,7 +64,8 @@ func committedOffsets(ctx context.Context, c Coordinator, id string, wanted []*a
 	return offsets, nil
 }
 
-// uncommitted returns the partitions that are assigned to members but have no committed offset.
+// uncommitted returns the partitions that are assigned to members but have no committed offset. It leaves out
+// partitions that cannot exist.
 func uncommitted(members []*adminpb.Member, committed []*adminpb.PartitionOffset) []*adminpb.PartitionOffset {
 	seen := map[topicPartition]bool{}
 	for _, o := range committed {
@@ -73,8 +74,11 @@ func uncommitted(members []*adminpb.Member, committed []*adminpb.PartitionOffset
 	var missing []*adminpb.PartitionOffset
 	for _, m := range members {
 		for _, t := range m.Assignment {
+			if !isTopicName(t.Topic) {
+				continue
+			}
 			for _, p := range t.Partitions {
-				if tp := (topicPartition{t.Topic, p}); !seen[tp] {
+				if tp := (topicPartition{t.Topic, p}); p >= 0 && !seen[tp] {
 					seen[tp] = true // a partition can be assigned to two members
 					missing = append(missing, &adminpb.PartitionOffset{Topic: t.Topic, Partition: p, Offset: -1, LeaderEpoch: -1})
 				}
