@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/shell"
 )
 
 // FindHanging finds transactions that are open at the brokers but unknown to kcoord.
@@ -120,7 +120,7 @@ func hangingTransaction(d kadm.DescribedProducer, id string) *adminpb.HangingTra
 	return &adminpb.HangingTransaction{
 		Topic: d.Topic, Partition: d.Partition, ProducerId: d.ProducerID, ProducerEpoch: int32(d.ProducerEpoch), StartOffset: d.CurrentTxnStartOffset,
 		LastMs: d.LastTimestamp, CoordinatorEpoch: d.CoordinatorEpoch, TransactionalId: id,
-		Abort: fmt.Sprintf("kcoord txns abort --topic %s --partition %d --producer-id %d --producer-epoch %d --yes", d.Topic, d.Partition, d.ProducerID, d.ProducerEpoch),
+		Abort: shell.Command("kcoord txns abort --topic %s --partition %s --producer-id %s --producer-epoch %s --yes", d.Topic, d.Partition, d.ProducerID, d.ProducerEpoch),
 	}
 }
 

@@ -179,7 +179,7 @@ func TestApplyAllOrNothing(t *testing.T) {
 	}
 	for _, bad := range []string{
 		`{"group":"g","changes":[{"topic":"orders","new":1},{"topic":"orders","new":2}]}`, `{"group":"g","changes":[{"topic":"orders","new":-1}]}`,
-		`{"group":"g","changes":[{"partition":1,"new":1}]}`, `{"group":"","changes":[]}`,
+		`{"group":"g","changes":[{"partition":1,"new":1}]}`,
 	} {
 		if st, _ := w.mustFail("Offsets/ApplyOffsets", bad); st.Code() != codes.InvalidArgument {
 			t.Errorf("%s: %v", bad, st)

@@ -4,13 +4,13 @@ package audit
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/shell"
 )
 
 // Caller is the client that asked for a change. Only Principal is verified; the client chooses the other names.
@@ -72,7 +72,7 @@ func Deletion(log zerolog.Logger, by Caller, deleted group.GroupDeleted) {
 	switch id := deleted.Group; {
 	case deleted.ErrorCode != 0:
 	case len(deleted.Changes) == 0:
-		Line(log, "offsets").Str("group", id).EmbedObject(by).Str("undo", "not needed: the group had no offsets").Msg(message)
+		Line(log, "offsets").Str("group", id).EmbedObject(by).Str("undo", noUndo).Msg(message)
 	default:
 		Offsets(log, by, id, deleted.Changes, message)
 	}
@@ -87,30 +87,22 @@ func format(offset int64) string {
 
 // undo returns the commands that reverse changes.
 func undo(id string, changes []group.OffsetChange) string {
-	var set, remove string
+	var set, commands []string
+	remove, values := "kcoord offsets delete %s", []any{id}
 	for _, c := range changes {
 		if c.Expected >= 0 {
-			set += " " + quote(fmt.Sprintf("%s:%d=%d", c.Topic, c.Partition, c.Expected))
-		} else {
-			remove += " --topic " + quote(fmt.Sprintf("%s:%d", c.Topic, c.Partition))
+			set = append(set, fmt.Sprintf("%s:%d=%d", c.Topic, c.Partition, c.Expected))
+		} else if c.New >= 0 {
+			remove, values = remove+" --topic %s", append(values, fmt.Sprintf("%s:%d", c.Topic, c.Partition))
 		}
 	}
-	var commands []string
-	if set != "" {
-		commands = append(commands, "kcoord offsets set "+quote(id)+set+" --yes")
+	if set != nil {
+		commands = append(commands, shell.Command("kcoord offsets set %s %s --yes", id, set))
 	}
-	if remove != "" {
-		commands = append(commands, "kcoord offsets delete "+quote(id)+remove+" --yes")
+	if len(values) > 1 {
+		commands = append(commands, shell.Command(remove+" --yes", values...))
 	}
-	return strings.Join(commands, " && ")
+	return cmp.Or(strings.Join(commands, " && "), noUndo)
 }
 
-var plainWord = regexp.MustCompile(`^[\w.:=/@%+,][\w.:=/@%+,-]*$`)
-
-// quote quotes a word for a shell if that is necessary.
-func quote(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-}
+const noUndo = "not needed: the group had no offsets"

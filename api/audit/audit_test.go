@@ -24,7 +24,7 @@ func TestOffsets(t *testing.T) {
 		},
 		{ // a request may name a partition twice, but a command may not
 			"it's", []group.OffsetChange{{Topic: "t", Expected: 1, New: -1}, {Topic: "t", Expected: 1, New: -1}},
-			`"undo":"kcoord offsets set 'it'\\''s' t:0=1 --yes"`,
+			`"undo":"kcoord offsets set it%27s t:0=1 --yes --percent-encoded"`,
 		},
 	} {
 		var out bytes.Buffer

@@ -1,9 +1,9 @@
 package audit
 
 import (
-	"fmt"
-
 	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/internal/shell"
 )
 
 // VoterAdded logs that a node has become a voter.
@@ -22,5 +22,5 @@ func Transfer(log zerolog.Logger, by Caller, from, to int32) {
 }
 
 func quorumChange(log zerolog.Logger, by Caller, undoCommand string, node int32) *zerolog.Event {
-	return Line(log, "quorum").EmbedObject(by).Str("undo", fmt.Sprintf("kcoord quorum %s %d", undoCommand, node))
+	return Line(log, "quorum").EmbedObject(by).Str("undo", shell.Command("kcoord quorum %s %s", undoCommand, node))
 }

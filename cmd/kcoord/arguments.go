@@ -12,7 +12,7 @@ import (
 )
 
 // argumentTypes parse values that kong does not understand by itself: durations in days or in the ISO 8601 format of
-// Kafka's tools, and negative numbers after a space.
+// Kafka's tools, negative numbers after a space, and decimal numbers with leading zeros.
 var argumentTypes = []kong.Option{
 	kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(func(ctx *kong.DecodeContext, target reflect.Value) error {
 		token, err := ctx.Scan.PopValue("duration")
@@ -23,15 +23,19 @@ var argumentTypes = []kong.Option{
 		target.SetInt(int64(d))
 		return err
 	})),
-	kong.TypeMapper(reflect.TypeFor[int64](), kong.MapperFunc(func(ctx *kong.DecodeContext, target reflect.Value) error {
-		token := ctx.Scan.Pop()
-		n, err := strconv.ParseInt(token.String(), 10, 64)
-		if err != nil {
-			return fmt.Errorf("expected a number but got %q", token)
-		}
-		target.SetInt(n)
-		return nil
-	})),
+	kong.KindMapper(reflect.Int, kong.MapperFunc(decodeDecimal)),
+	kong.KindMapper(reflect.Int32, kong.MapperFunc(decodeDecimal)),
+	kong.KindMapper(reflect.Int64, kong.MapperFunc(decodeDecimal)),
+}
+
+func decodeDecimal(ctx *kong.DecodeContext, target reflect.Value) error {
+	token := ctx.Scan.Pop()
+	n, err := strconv.ParseInt(token.String(), 10, target.Type().Bits())
+	if err != nil {
+		return fmt.Errorf("expected a number but got %q", token)
+	}
+	target.SetInt(n)
+	return nil
 }
 
 var (

@@ -47,6 +47,8 @@ type commands struct {
 
 	Completion  completionCommand `cmd:"" help:"Print a script that turns on completion in a shell."`
 	ShowVersion kong.VersionFlag  `name:"version" help:"Print the version of kcoord."`
+
+	PercentEncoded cli.PercentEncoded `hidden:""`
 }
 
 func main() { os.Exit(run(os.Args[1:])) }

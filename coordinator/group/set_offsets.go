@@ -80,7 +80,7 @@ func (m *Machine) setOffsets(e *entry, r SetOffsets, out *output) OffsetsSet {
 // maySetOffsets returns an error code if a change is invalid or would disturb a member.
 func (m *Machine) maySetOffsets(e *entry, r SetOffsets) int16 {
 	switch {
-	case r.Group == "" || state.TooLong(r.Group):
+	case state.TooLong(r.Group): // as in OffsetCommit, the id may be empty
 		return invalidGroupID
 	case !e.isSupported():
 		return groupIDNotFound

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -18,13 +19,13 @@ func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 	var undo string
 	switch {
 	case r != nil && r.Checkpoint != "":
-		undo = fmt.Sprintf("stop kcoord, then run: kcoord downgrade restore %s --yes", r.Checkpoint)
+		undo = "stop kcoord, then run: " + shell.Command("kcoord downgrade restore %s --yes", r.Checkpoint)
 	case from.Version == to.Version:
 		undo = undoFeatures(from, to)
 	case from.Version > to.Version:
-		undo = fmt.Sprintf("kcoord upgrade --to %s --yes", from.Version)
+		undo = shell.Command("kcoord upgrade --to %s --yes", from.Version)
 	default:
-		undo = fmt.Sprintf("kcoord downgrade --to %s --yes", from.Version)
+		undo = shell.Command("kcoord downgrade --to %s --yes", from.Version)
 	}
 	// Unlike Info, Log writes at every log level.
 	e := v.o.Log.Log().Str(zerolog.LevelFieldName, zerolog.LevelInfoValue).Str("audit", "versions").
@@ -44,7 +45,7 @@ func undoFeatures(from, to Finalized) string {
 			verb = "downgrade"
 		}
 		if from.Levels[f] != to.Levels[f] {
-			commands = append(commands, fmt.Sprintf("kafka-features --bootstrap-server KCOORD %s --feature %s=%d", verb, f, from.Levels[f]))
+			commands = append(commands, shell.Command("kafka-features --bootstrap-server KCOORD %s --feature %s=%s", verb, f, from.Levels[f]))
 		}
 	}
 	return strings.Join(commands, " && ")

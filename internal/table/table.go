@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"golang.org/x/text/width"
 )
@@ -44,20 +45,22 @@ func (t *Table) Row(cells ...string) {
 	t.rows = append(t.rows, row)
 }
 
-// Plain escapes unprintable characters like Go, for example as "\x1b". Clients choose the names that are printed, and
-// these may contain line breaks and terminal sequences.
+// Plain escapes unprintable characters and invalid UTF-8 like Go, for example as "\x1b". Clients choose the names that
+// are printed, and these may contain line breaks and terminal sequences.
 func Plain(s string) string {
-	if strings.IndexFunc(s, func(r rune) bool { return !strconv.IsPrint(r) }) < 0 {
+	if utf8.ValidString(s) && strings.IndexFunc(s, func(r rune) bool { return !strconv.IsPrint(r) }) < 0 {
 		return s
 	}
 	var b strings.Builder
-	for _, r := range s {
-		if strconv.IsPrint(r) {
+	for s != "" {
+		r, size := utf8.DecodeRuneInString(s)
+		if r != utf8.RuneError && strconv.IsPrint(r) {
 			b.WriteRune(r)
 		} else {
-			quoted := strconv.QuoteRune(r)
+			quoted := strconv.Quote(s[:size])
 			b.WriteString(quoted[1 : len(quoted)-1])
 		}
+		s = s[size:]
 	}
 	return b.String()
 }

@@ -53,7 +53,7 @@ var rules = []rule{
 	{of: []string{"coordinator/shard/directory"}, only: []string{"storage"}, std: true, why: "state machines contain it"},
 	{of: []string{"coordinator/shard"}, only: []string{"coordinator/machine", "storage"}, why: "the runner depends only on the interfaces"},
 	{
-		of: []string{"coordinator/upgrade"}, only: []string{"coordinator/machine", "metadataversion", "storage", "internal/table"},
+		of: []string{"coordinator/upgrade"}, only: []string{"coordinator/machine", "metadataversion", "storage", "internal/shell", "internal/table"},
 		why: "a version change sees shards through upgrade.Shard, whatever they store",
 	},
 	{of: []string{"coordinator"}, never: []string{"api/...", "cmd/...", "storage/pebblelog", "storage/memlog"}, why: "imports point down"},

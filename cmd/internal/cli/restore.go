@@ -7,6 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/backup"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -27,12 +28,12 @@ func ContentsText(c backup.Contents) string {
 // NewQuorumWarning is shown before a node begins a new quorum with old data.
 const NewQuorumWarning = "This node becomes the only voter of a new quorum. Stop all other nodes first:\notherwise the old quorum keeps serving clients."
 
-// RejoinAdvice says how other nodes join a new quorum. It is a format for the cluster id.
-const RejoinAdvice = `Give each other node an empty data folder, start it, and make it a voter:
-  kcoord storage format --data DIR --set quorum.node.id=ID \
-    --cluster-id %s --no-initial-controllers
-  kcoord quorum add ID
-`
+// RejoinAdvice says how other nodes join a new quorum.
+func RejoinAdvice(clusterID string) string {
+	return "Give each other node an empty data folder, start it, and make it a voter:\n  " +
+		shell.Command("kcoord storage format --data DIR --set quorum.node.id=ID \\\n    --cluster-id %s --no-initial-controllers", clusterID) +
+		"\n  kcoord quorum add ID\n"
+}
 
 // NewQuorum identifies the only voter of a restored or recovered quorum.
 type NewQuorum struct {
@@ -58,5 +59,5 @@ func NextSteps(m *datafolder.Membership, wasStatic bool) string {
 	if wasStatic {
 		text += "The new quorum is dynamic: replace quorum.voters with quorum.bootstrap.servers on all nodes.\n"
 	}
-	return text + "Start it when all old nodes are stopped.\nThen restart transactional producers that are still running.\n" + fmt.Sprintf(RejoinAdvice, m.ClusterID)
+	return text + "Start it when all old nodes are stopped.\nThen restart transactional producers that are still running.\n" + RejoinAdvice(m.ClusterID)
 }

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"fmt"
+	"io"
 	"os"
 	"time"
 
@@ -16,11 +18,26 @@ func newLog(c config.Config) zerolog.Logger {
 	zerolog.SetGlobalLevel(logLevel(c))
 	zerolog.TimeFieldFormat = time.RFC3339Nano
 	console := c.LogFormat == "console" || c.LogFormat == "auto" && isatty.IsTerminal(os.Stderr.Fd())
-	if !console {
-		return zerolog.New(table.JSON(os.Stderr)).With().Timestamp().Logger()
+	w := table.JSON(os.Stderr)
+	if console {
+		w = consoleWriter(os.Stderr, table.StyleFor(os.Stderr))
 	}
-	w := zerolog.ConsoleWriter{Out: os.Stderr, TimeFormat: "15:04:05.000", NoColor: !table.StyleFor(os.Stderr).Colors}
 	return zerolog.New(w).With().Timestamp().Logger()
+}
+
+// consoleWriter writes a log as readable text. It escapes messages and lists, which may contain names from clients.
+// zerolog escapes only fields that are strings.
+func consoleWriter(out io.Writer, s table.Style) io.Writer {
+	return zerolog.ConsoleWriter{
+		Out: out, TimeFormat: "15:04:05.000", NoColor: !s.Colors,
+		FormatFieldValue: func(v any) string { return table.Plain(fmt.Sprintf("%s", v)) },
+		FormatPrepare: func(event map[string]any) error {
+			if message, ok := event[zerolog.MessageFieldName].(string); ok {
+				event[zerolog.MessageFieldName] = table.Plain(message)
+			}
+			return nil
+		},
+	}
 }
 
 func logLevel(c config.Config) zerolog.Level {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -159,8 +160,8 @@ func (d *downgradeToCommand) printStarted(s *adminpb.DowngradeStarted) error {
 		return nil
 	}
 	return errors.Join(
-		d.PrintNote(fmt.Sprintf("Checkpoint, %s:\n  %s", cli.FormatBytes(s.GetCheckpointBytes()), s.GetCheckpoint())),
-		d.PrintNote("To undo the downgrade, stop kcoord and run\n  kcoord downgrade restore "+s.GetCheckpoint()),
+		d.PrintNote(fmt.Sprintf("Checkpoint, %s:\n  %s", cli.FormatBytes(s.GetCheckpointBytes()), table.Plain(s.GetCheckpoint()))),
+		d.PrintNote("To undo the downgrade, stop kcoord and run\n  "+shell.Command("kcoord downgrade restore %s", s.GetCheckpoint())),
 	)
 }
 

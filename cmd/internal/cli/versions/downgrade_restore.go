@@ -57,7 +57,7 @@ func (r *downgradeRestoreCommand) Run(ctx context.Context) error {
 	}
 	fmt.Printf("Restored the checkpoint.\nStart kcoord again with the data folder %s.\nThen restart transactional producers that are still running.\n", data)
 	if quorum != nil {
-		fmt.Printf(cli.RejoinAdvice, quorum.ClusterID)
+		fmt.Print(cli.RejoinAdvice(quorum.ClusterID))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/shell"
 )
 
 // UpgradeCommand is kcoord upgrade.
@@ -56,5 +57,5 @@ func (u *UpgradeCommand) printUpgradePlan(plan *adminpb.UpgradeResponse) error {
 		text += fmt.Sprintf("  %s goes from %d to %d\n", f.GetFeature(), f.GetFrom(), f.GetTo())
 	}
 	return u.PrintNote(text + "Stored records do not change. Older releases of Kafka may not read new ones.\n" +
-		"To undo the upgrade, run kcoord downgrade --to " + plan.GetFrom())
+		"To undo the upgrade, run " + shell.Command("kcoord downgrade --to %s", plan.GetFrom()))
 }

@@ -1,0 +1,51 @@
+package cli
+
+import (
+	"fmt"
+	"net/url"
+	"reflect"
+
+	"github.com/alecthomas/kong"
+)
+
+// PercentEncoded is the flag that shell.Command adds to a command whose values it has encoded.
+type PercentEncoded bool
+
+// AfterApply decodes the values on the command line. They are parsed by then, so none can turn into a flag.
+func (isSet PercentEncoded) AfterApply(c *kong.Context) error {
+	if !isSet {
+		return nil
+	}
+	values := map[*kong.Value]bool{} // the path has a repeated flag several times
+	for _, p := range c.Path {
+		if p.Flag != nil {
+			values[p.Flag.Value] = true
+		} else if p.Positional != nil {
+			values[p.Positional] = true
+		}
+	}
+	for v := range values {
+		if err := percentDecode(v.Target); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func percentDecode(v reflect.Value) error {
+	switch v = reflect.Indirect(v); v.Kind() {
+	case reflect.String:
+		text, err := url.PathUnescape(v.String())
+		if err != nil {
+			return fmt.Errorf("%q is not percent-encoded: write %% as %%25", v.String())
+		}
+		v.SetString(text)
+	case reflect.Slice:
+		for i := range v.Len() {
+			if err := percentDecode(v.Index(i)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

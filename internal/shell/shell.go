@@ -1,0 +1,91 @@
+// Package shell formats the commands that kcoord prints for operators to copy.
+package shell
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// EncodedFlag tells kcoord that its arguments are percent-encoded, as in a URL.
+const EncodedFlag = "--percent-encoded"
+
+// Command returns a command for sh and bash in one printable line. The format has the fixed words, and %s for each
+// value. A value becomes one word, and a []string becomes one word for each element.
+//
+// A command of kcoord contains no backslashes and no double quotes, so JSON and the console log show it unchanged. If
+// single quotes cannot protect a value, or if it looks like a flag, all values are percent-encoded.
+//
+// Other programs cannot decode values. Their commands may need backslashes, so print them only as plain text.
+func Command(format string, values ...any) string {
+	words := make([][]string, len(values))
+	for i, v := range values {
+		if list, ok := v.([]string); ok {
+			words[i] = slices.Clone(list)
+		} else {
+			words[i] = []string{fmt.Sprint(v)}
+		}
+	}
+	protect := quote
+	if strings.HasPrefix(format, "kcoord ") && slices.ContainsFunc(slices.Concat(words...), needsEncoding) {
+		protect, format = encode, format+" "+EncodedFlag
+	}
+	texts := make([]any, len(values))
+	for i, list := range words {
+		for j, word := range list {
+			list[j] = protect(word)
+		}
+		texts[i] = strings.Join(list, " ")
+	}
+	return fmt.Sprintf(format, texts...)
+}
+
+// needsEncoding reports whether a quoted word could change on its way to kcoord. Logs escape some characters, and error
+// messages merge spaces. A shell expands $, ` and ! if the double quotes of the log are copied too.
+func needsEncoding(word string) bool {
+	return strings.HasPrefix(word, "-") || strings.ContainsAny(word, "'\"\\$`!") || strings.Contains(word, "  ") ||
+		strings.ContainsFunc(word, isUnprintable)
+}
+
+func isUnprintable(r rune) bool { return r == utf8.RuneError || !strconv.IsPrint(r) }
+
+var (
+	plainWord = regexp.MustCompile(`^[\w.:/@%+,-][\w.:/@%+,=-]*$`)
+	toEncode  = regexp.MustCompile(`^[-=]|[^\w.:/@+,=-]`)
+)
+
+func encode(word string) string {
+	return quote(toEncode.ReplaceAllStringFunc(word, func(char string) string { return formatBytes("%%%02X", char) }))
+}
+
+func quote(word string) string {
+	if plainWord.MatchString(word) {
+		return word
+	}
+	var b strings.Builder
+	for word != "" {
+		r, size := utf8.DecodeRuneInString(word)
+		switch {
+		case r == '\'':
+			b.WriteString(`'\''`)
+		case r == '\n': // $(…) would drop it. It is the third character of IFS
+			b.WriteString(`'"${IFS#??}"'`)
+		case isUnprintable(r):
+			b.WriteString(`'"$(printf '` + formatBytes(`\%03o`, word[:size]) + `')"'`)
+		default:
+			b.WriteRune(r)
+		}
+		word = word[size:]
+	}
+	return "'" + b.String() + "'"
+}
+
+func formatBytes(format, s string) (text string) {
+	for _, c := range []byte(s) {
+		text += fmt.Sprintf(format, c)
+	}
+	return text
+}
