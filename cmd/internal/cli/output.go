@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -42,21 +41,6 @@ func WriteData(w io.Writer, format string, n *yaml.Node) error {
 	}
 	_, err := table.JSON(w).Write(b.Bytes())
 	return err
-}
-
-// ReadData reads a message that PrintData has printed.
-func ReadData(text []byte, m proto.Message) error {
-	if text = bytes.TrimSpace(text); !bytes.HasPrefix(text, []byte("{")) {
-		var document map[string]any
-		if err := yaml.Unmarshal(text, &document); err != nil {
-			return err
-		}
-		var err error
-		if text, err = json.Marshal(document); err != nil {
-			return err
-		}
-	}
-	return protojson.Unmarshal(text, m)
 }
 
 // messageNode converts a message to a tree that keeps the order of the fields. Like protojson, it includes fields with

@@ -35,20 +35,11 @@ func TestJSONEqualsProtojson(t *testing.T) {
 		if err := protojson.Unmarshal([]byte(out.String()), read); err != nil || !proto.Equal(m, read) {
 			t.Errorf("%v: %s is read as %v", err, out.String(), read)
 		}
-		jsonText := out.String()
-		out.Reset()
-		if err := WriteData(&out, "yaml", messageNode(m.ProtoReflect())); err != nil {
-			t.Fatal(err)
-		}
-		read = m.ProtoReflect().New().Interface()
-		if err := ReadData([]byte(out.String()), read); err != nil || !proto.Equal(m, read) {
-			t.Errorf("%v: %s is read as %v", err, out.String(), read)
-		}
 		standard, err := protojson.MarshalOptions{UseProtoNames: true, EmitUnpopulated: true}.Marshal(m)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, want := keys(t, jsonText), keys(t, string(standard)); got != want {
+		if got, want := keys(t, out.String()), keys(t, string(standard)); got != want {
 			t.Errorf("the fields are\n%s, not\n%s", got, want)
 		}
 	}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strconv"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -21,58 +19,71 @@ type applyCommand struct {
 
 // Run applies a plan from a file. kcoord refuses the plan if the group has changed since the plan was made.
 func (f *applyCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
-	in := io.Reader(os.Stdin)
-	if f.File != "-" {
-		file, err := os.Open(f.File)
-		if err != nil {
-			return usererror.Mark(err)
-		}
-		defer file.Close()
-		in = file
-	}
-	raw, err := io.ReadAll(in)
+	text, err := readText(f.File)
 	if err != nil {
-		return usererror.Mark(err)
+		return err
 	}
-	plan := &adminpb.OffsetsPlan{}
-	if err := cli.ReadData(raw, plan); err != nil {
-		return usererror.Errorf("%s is not a plan in JSON or YAML (create one with kcoord offsets reset -o json): %w", f.File, err)
+	plan, err := parsePlan(text)
+	if err != nil {
+		return usererror.Errorf("%s is not a plan that kcoord can apply: %w", f.File, err)
 	}
-	return applyPlan(ctx, a, plan, &f.ChangeFlags)
+	return confirmAndApply(ctx, a, &f.ChangeFlags, plan)
+}
+
+func askPlan(ctx context.Context, a *cli.AdminFlags, req *adminpb.PlanOffsetsRequest) (plan *adminpb.OffsetsPlan, err error) {
+	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+		plan, err = api.PlanOffsets(ctx, req)
+		return err
+	})
+	return plan, err
 }
 
 // planAndApply asks kcoord for a plan and then applies it.
 func planAndApply(ctx context.Context, a *cli.AdminFlags, req *adminpb.PlanOffsetsRequest, f *cli.ChangeFlags) error {
-	var plan *adminpb.OffsetsPlan
-	err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
-		plan, err = api.PlanOffsets(ctx, req)
-		return err
-	})
+	plan, err := askPlan(ctx, a, req)
 	if err != nil {
 		return err
 	}
-	return applyPlan(ctx, a, plan, f)
+	return confirmAndApply(ctx, a, f, plan)
 }
 
-// applyPlan prints a plan, and applies it if that is confirmed.
-func applyPlan(ctx context.Context, a *cli.AdminFlags, plan *adminpb.OffsetsPlan, f *cli.ChangeFlags) error {
-	if err := printPlan(a, plan); err != nil {
+// confirmAndApply prints plans, and applies them if that is confirmed.
+func confirmAndApply(ctx context.Context, a *cli.AdminFlags, f *cli.ChangeFlags, plans ...*adminpb.OffsetsPlan) error {
+	for _, plan := range plans {
+		if err := printPlan(a, plan); err != nil {
+			return err
+		}
+		if len(plan.GetChanges()) == 0 {
+			return usererror.Mark(errors.New("the plan is empty: nothing was changed"))
+		}
+	}
+	change := "apply the plan"
+	if len(plans) > 1 {
+		change += "s"
+	}
+	if ok, err := f.Confirm(ctx, a, change); !ok {
 		return err
 	}
-	if len(plan.GetChanges()) == 0 {
-		return usererror.Mark(errors.New("the plan is empty: nothing was changed"))
+	return applyPlans(ctx, a, plans, a.PrintNote)
+}
+
+// applyPlans applies plans until one fails. Each plan is atomic, but groups cannot change together.
+func applyPlans(ctx context.Context, a *cli.AdminFlags, plans []*adminpb.OffsetsPlan, report func(string) error) error {
+	for i, plan := range plans {
+		err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+			_, err := api.ApplyOffsets(ctx, plan)
+			return err
+		})
+		if err != nil && i > 0 {
+			return fmt.Errorf("applied %d of %d plans, and stopped at group %q: %w", i, len(plans), plan.GetGroup(), err)
+		} else if err != nil {
+			return err
+		}
+		if err := report(fmt.Sprintf("Applied to group %s.", table.Plain(plan.GetGroup()))); err != nil {
+			return err
+		}
 	}
-	if ok, err := f.Confirm(ctx, a, "apply the plan"); !ok {
-		return err
-	}
-	err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
-		_, err := api.ApplyOffsets(ctx, plan)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	return a.PrintNote(fmt.Sprintf("Applied to group %s.", table.Plain(plan.GetGroup())))
+	return nil
 }
 
 func printPlan(a *cli.AdminFlags, plan *adminpb.OffsetsPlan) error {

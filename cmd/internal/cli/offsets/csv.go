@@ -1,0 +1,199 @@
+package offsets
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+)
+
+// The CSV of kafka-consumer-groups has the columns topic, partition and offset for one group. For several groups, the
+// group comes first.
+
+var (
+	// needsMark matches names that a spreadsheet would run as a formula, or that look like slips: empty, or with spaces
+	// around them. In a file, they have an apostrophe before them. Apostrophes that they begin with are skipped, so that
+	// removing the mark is never ambiguous.
+	needsMark = regexp.MustCompile(`^'*($|[=+\-@＝＋－＠\s])|\s$`)
+	plainCell = regexp.MustCompile(`^[\w.-]+$`)
+)
+
+// formatCSV returns the new offsets of plans. The function show gets each name last.
+func formatCSV(plans []*adminpb.OffsetsPlan, withGroup bool, show func(string) string) string {
+	cell := func(name string) string {
+		if needsMark.MatchString(name) {
+			name = "'" + name
+		}
+		if !plainCell.MatchString(name) { // a spreadsheet may also split cells at semicolons, tabs or spaces
+			name = `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
+		}
+		return show(name)
+	}
+	var b strings.Builder
+	for _, plan := range plans {
+		for _, c := range plan.GetChanges() {
+			if withGroup {
+				b.WriteString(cell(plan.GetGroup()) + ",")
+			}
+			fmt.Fprintf(&b, "%s,%d,%d\n", cell(c.GetTopic()), c.GetPartition(), c.GetNew())
+		}
+	}
+	return b.String()
+}
+
+func unmark(cell string) string {
+	if name, ok := strings.CutPrefix(cell, "'"); ok && needsMark.MatchString(name) {
+		return name
+	}
+	return cell
+}
+
+// csvOffset is a row of a file.
+type csvOffset struct {
+	line      int
+	group     string
+	topic     string
+	partition int32
+	offset    int64
+}
+
+// parseCSV reads the offsets in a file. The argument named has the groups on the command line.
+func parseCSV(text []byte, named []string) ([]csvOffset, error) {
+	rows, err := splitRows(text)
+	if err != nil {
+		return nil, err
+	}
+	columns, rows, err := findColumns(rows)
+	if err != nil {
+		return nil, err
+	}
+	hasGroup := slices.Contains(columns, "group")
+	if !hasGroup && len(named) != 1 {
+		return nil, errors.New("the rows have no group: name exactly one group in the command")
+	}
+	var offsets []csvOffset
+	for _, r := range rows {
+		if len(r.cells) > len(columns) {
+			return nil, fmt.Errorf("line %d has %d cells: use the columns %s", r.line, len(r.cells), strings.Join(columns, ", "))
+		}
+		cells := map[string]string{}
+		for i, cell := range r.cells {
+			cells[columns[i]] = cell
+		}
+		o, err := parseRow(cells)
+		switch o.line = r.line; {
+		case err != nil:
+			return nil, fmt.Errorf("line %d: %w", r.line, err)
+		case !hasGroup:
+			o.group = named[0]
+		case (o.group == "" || o.group != strings.TrimSpace(o.group)) && o.group == cells["group"] && !slices.Contains(named, o.group):
+			return nil, fmt.Errorf("line %d: the group %q is blank or has spaces around it: correct it, or name it in the command", r.line, o.group)
+		}
+		offsets = append(offsets, o)
+	}
+	return offsets, nil
+}
+
+func parseRow(cells map[string]string) (csvOffset, error) {
+	partition, err := parseNumber[int32]("the partition", strings.TrimSpace(cells["partition"]))
+	offset, err2 := parseNumber[int64]("the offset", strings.TrimSpace(cells["offset"]))
+	o := csvOffset{group: unmark(cells["group"]), topic: unmark(strings.TrimSpace(cells["topic"])), partition: partition, offset: offset}
+	switch {
+	case o.topic == "":
+		return o, errors.New("the topic is blank")
+	case partition < 0 || offset < 0:
+		return o, errors.New("the partition and the offset must not be negative")
+	}
+	return o, cmp.Or(err, err2)
+}
+
+// headings maps the letters in the cells of a header to columns. Columns with remarks are ignored.
+var headings = map[string]string{
+	"group": "group", "groupid": "group", "consumergroup": "group", "topic": "topic", "topicname": "topic", "partition": "partition",
+	"offset": "offset", "newoffset": "offset", "note": "remark", "comment": "remark",
+}
+
+var nonLetters = regexp.MustCompile(`[\s_.#-]`)
+
+// findColumns returns the meaning of each column, and the rows below the header. The header is optional.
+func findColumns(rows []csvRow) (columns []string, data []csvRow, err error) {
+	if len(rows) == 0 {
+		return nil, nil, errors.New("it has no offsets")
+	}
+	first := rows[0]
+	for _, cell := range first.cells {
+		columns = append(columns, headings[nonLetters.ReplaceAllString(strings.ToLower(cell), "")])
+	}
+	const forms = "use the columns topic, partition, offset, or group, topic, partition, offset"
+	if !slices.Contains(columns, "partition") || strings.ContainsAny(strings.Join(first.cells, ""), "0123456789") {
+		if n := len(first.cells); n != 3 && n != 4 {
+			return nil, nil, fmt.Errorf("line %d does not have three or four cells: %s", first.line, forms)
+		}
+		return []string{"group", "topic", "partition", "offset"}[4-len(first.cells):], rows, nil
+	}
+	for i, c := range columns {
+		if c == "" || c != "remark" && slices.Index(columns, c) != i {
+			return nil, nil, fmt.Errorf("line %d: the column %.40q is unknown or repeated: %s", first.line, first.cells[i], forms)
+		}
+	}
+	if len(rows) == 1 {
+		return nil, nil, errors.New("it has no offsets")
+	}
+	return columns, rows[1:], nil
+}
+
+type csvRow struct {
+	line  int
+	cells []string
+}
+
+// splitRows returns the rows that are not empty, without the empty cells at their ends.
+func splitRows(text []byte) (rows []csvRow, err error) {
+	text, separator := prepareCSV(text)
+	r := csv.NewReader(bytes.NewReader(text))
+	r.Comma, r.FieldsPerRecord = separator, -1
+	for {
+		cells, err := r.Read()
+		if errors.Is(err, io.EOF) {
+			return rows, nil
+		} else if err != nil {
+			return nil, err
+		}
+		for len(cells) > 0 && strings.TrimSpace(cells[len(cells)-1]) == "" {
+			cells = cells[:len(cells)-1]
+		}
+		if isExcelHint := len(rows) == 0 && slices.Equal(cells, []string{"sep="}); len(cells) > 0 && !isExcelHint {
+			line, _ := r.FieldPos(0)
+			rows = append(rows, csvRow{line, cells})
+		}
+	}
+}
+
+// prepareCSV adapts line breaks for package csv, and finds the separator. That is the last one in the first row,
+// because a row ends with numbers, while its group may contain the other separators.
+func prepareCSV(text []byte) (prepared []byte, separator rune) {
+	var isQuoted, isFound bool
+	for i, c := range text {
+		isCRLF := bytes.HasPrefix(text[i:], []byte("\r\n"))
+		switch {
+		case c == '"':
+			isQuoted = !isQuoted
+		case isQuoted && isCRLF: // package csv removes one CR, even from a name
+			prepared = append(prepared, '\r')
+		case isQuoted, isCRLF:
+		case c == '\r', c == '\n':
+			c, isFound = '\n', separator != 0
+		case !isFound && (c == ',' || c == ';' || c == '\t'):
+			separator = rune(c)
+		}
+		prepared = append(prepared, c)
+	}
+	return prepared, cmp.Or(separator, ',')
+}

@@ -1,0 +1,85 @@
+package offsets
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/text/encoding/unicode"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+)
+
+// saveAndRead returns a text as kcoord reads it from a file.
+func saveAndRead(t *testing.T, text string) []byte {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	read, err := readText(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return read
+}
+
+func utf16(text string) string {
+	text, _ = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(text)
+	return text
+}
+
+const (
+	yamlPlan = "---\ngroup: 007\nchanges:\n  - topic: 1.10\n    partition: 010\n    current: 5\n    new: 020\n    note: 😀\n    metadata:\n"
+	jsonPlan = "{\"group\":\"007\",\n\t\"changes\":[{\"topic\":\"1.10\",\"partition\":10,\"current\":\"5\",\n\"new\":20,\"note\":\"\\ud83d\\ude00\"}]}\n"
+)
+
+func TestPlansAreReadAsWritten(t *testing.T) {
+	want := &adminpb.OffsetsPlan{Group: "007", Changes: []*adminpb.OffsetChange{
+		{Topic: "1.10", Partition: 10, Current: proto.Int64(5), New: proto.Int64(20), Note: "😀"},
+	}}
+	for _, plan := range []string{yamlPlan, jsonPlan, "# a comment\n---\n" + yamlPlan + "---\n"} {
+		for _, text := range []string{plan, "\ufeff" + plan, strings.ReplaceAll(plan, "\n", "\r\n"), utf16(plan)} {
+			if got, err := parsePlan(saveAndRead(t, text)); err != nil || !proto.Equal(got, want) {
+				t.Errorf("%q is read as %v, %v", text, got, err)
+			}
+		}
+	}
+}
+
+func TestPlansAreRefused(t *testing.T) {
+	inYAML := func(from, to string) string { return strings.Replace(yamlPlan, from, to, 1) }
+	inJSON := func(from, to string) string { return strings.Replace(jsonPlan, from, to, 1) }
+	for text, want := range map[string]string{
+		"":                                  "it is empty",
+		yamlPlan + yamlPlan:                 "line 11: a second plan",
+		jsonPlan + jsonPlan:                 "line 4: a second plan",
+		yamlPlan + yamlPlan[4:]:             "line 10: the key group appears twice",
+		jsonPlan + "]":                      "invalid character",
+		jsonPlan[:len(jsonPlan)-3]:          "unexpected EOF",
+		`{"a":` + strings.Repeat("[", 1000): "nested too deeply",
+		inYAML(" 020", ""):                  "line 7: new is blank",
+		inYAML("020", "null"):               `line 7: new is "null"`,
+		inYAML("020", `""`):                 "new is blank",
+		inJSON("20", "null"):                "line 3: new is blank",
+		inYAML(" 5", ""):                    "current is blank",
+		inYAML("020", "20.0"):               "write a whole number",
+		inJSON("20", "2e1"):                 "write a whole number",
+		inYAML("020", "0x14"):               "write a whole number",
+		inYAML("020", "-1"):                 "must not be negative",
+		inYAML("010", "4294967296"):         "out of range",
+		inYAML("new", "offset"):             `line 7: unknown key "offset"`,
+		inJSON(`"new"`, `"new":1,"new"`):    "the key new appears twice",
+		inYAML("    partition: 010\n", ""):  "line 4: partition is missing",
+		inYAML(" 007", ""):                  "group is missing",
+		inYAML("007", "[a]"):                "group must be text",
+
+		yamlPlan + "  - {topic: '1.10', partition: 10, new: 1}": "line 10: 1.10-10 is already in line 4",
+	} {
+		if _, err := parsePlan([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.200q: the error is %v, not %s", text, err, want)
+		}
+	}
+}
