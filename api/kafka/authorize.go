@@ -14,7 +14,10 @@ import (
 // Only the connection's reader may call the functions in this file, because they may ask the broker.
 
 // Authorizes reports whether kcoord checks this client's rights.
-func (c *conn) Authorizes() bool { return c.port.listener.Authorize }
+func (c *conn) Authorizes() bool {
+	l := c.port.listener
+	return l.Authorize || l.AuthorizeIfNeeded && c.srv.o.Upstream.MayHaveAuthorizer()
+}
 
 // forgetRights empties the connection's cache of rights.
 func (c *conn) forgetRights() { c.rights = access.Cache{} }
@@ -62,4 +65,29 @@ func (c *conn) DeniedOrClose(r access.Right, names []string) map[string]bool {
 		c.close(cmp.Or(c.endError(), err))
 	}
 	return denied
+}
+
+// While the broker's own group coordinator starts, GroupOperations asks again after each pause, up to a limit.
+const (
+	coordinatorPause  = 200 * time.Millisecond
+	coordinatorPauses = 25
+)
+
+// GroupOperations implements call.Rights.
+func (c *conn) GroupOperations(groups []string) map[string]access.Operations {
+	pauses := 0
+	found, err := access.GroupOperations(c.AskBroker(), groups, func() bool {
+		if pauses++; pauses > coordinatorPauses {
+			c.port.lacksCoordinator.Store(true)
+		}
+		if c.port.lacksCoordinator.Load() || c.endError() != nil {
+			return false
+		}
+		time.Sleep(coordinatorPause)
+		return true
+	})
+	if err != nil {
+		c.close(cmp.Or(c.endError(), err))
+	}
+	return found
 }

@@ -22,6 +22,9 @@ type Listener struct {
 	TLS       *ssl.Stores // nil: connections are not encrypted
 	SASL      bool        // clients must authenticate with SASL
 	Authorize bool        // kcoord asks the broker about the rights of clients
+	// AuthorizeIfNeeded is like Authorize, but applies only while a broker may have an authorizer. It needs
+	// upstream.Options.WatchAuthorizer.
+	AuthorizeIfNeeded bool
 
 	// Dial opens a client's own connection to a broker, or to any broker if node is negative. The connection must not
 	// have the identity of kcoord's account. The certificate is nil if the client has none. Default: a plain connection
@@ -35,4 +38,6 @@ type port struct {
 	node      int32 // the broker whose clients use it; -1: kcoord's own port
 	l         net.Listener
 	announced atomic.Pointer[announcement]
+
+	lacksCoordinator atomic.Bool // the broker's own group coordinator did not start in time, so nobody waits for it again
 }

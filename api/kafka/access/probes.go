@@ -65,6 +65,9 @@ var (
 	describeProducers = probe{ask: askDescribeProducers, denial: topicDenial, proofs: partitionProofs}
 	consumerFetch     = probe{ask: fetchAs(-1), denial: topicDenial, proofs: partitionProofs}
 
+	// OffsetDelete takes only one group, but DeleteGroups may name hundreds.
+	deleteOperation = probe{ask: grantsByOperations(kmsg.ACLOperationDelete), denial: groupDenial, proofs: successProofs}
+
 	// A replica needs CLUSTER_ACTION and no right on the topic. WriteTxnMarkers would also accept ALTER.
 	replicaFetch = probe{ask: fetchAs(math.MaxInt32), denial: topicDenial, proofs: partitionProofs}
 )

@@ -3,6 +3,7 @@ package access
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 	"unicode/utf8"
@@ -57,7 +58,7 @@ var rights = [rightCount]struct {
 }{
 	GroupRead:            {"Group READ", groupDenial, []probe{heartbeat}},
 	GroupDescribe:        {"Group DESCRIBE", groupDenial, []probe{offsetFetch}},
-	GroupDelete:          {"Group DELETE", groupDenial, []probe{offsetDelete}},
+	GroupDelete:          {"Group DELETE", groupDenial, []probe{deleteOperation, offsetDelete}},
 	GroupDescribeConfigs: {"Group DESCRIBE_CONFIGS", groupDenial, []probe{describeConfigs}},
 	GroupAlterConfigs:    {"Group ALTER_CONFIGS", groupDenial, []probe{alterConfigs}},
 	TxnWrite:             {"TransactionalId WRITE", txnDenial, []probe{endTxn}},
@@ -98,20 +99,31 @@ func Allowed(b Broker, r Right, name string) (bool, error) {
 
 // decide asks the broker for a right on several resources. The names must be unique.
 func decide(b Broker, r Right, names []string) (allowed map[string]bool, err error) {
-	// Overlong names and invalid UTF-8 would change on the way to the broker, so they are always denied.
-	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return len(name) > math.MaxInt16 || !utf8.ValidString(name) })
 	allowed = make(map[string]bool, len(names))
-	for len(names) > 0 {
-		n := 0
-		for size := 0; n < min(len(names), maxBatch) && size < maxBatchBytes; n++ {
-			size += len(names[n])
-		}
-		if err := decideBatch(b, r, names[:n], allowed); err != nil {
+	for batch := range batches(names) {
+		if err := decideBatch(b, r, batch, allowed); err != nil {
 			return nil, fmt.Errorf("asking for %s: %w", r, err)
 		}
-		names = names[n:]
 	}
 	return allowed, nil
+}
+
+// batches splits a copy of the names into test requests. It leaves out overlong names and invalid UTF-8, which would
+// change on the way to the broker. So these names are always denied.
+func batches(names []string) iter.Seq[[]string] {
+	return func(yield func([]string) bool) {
+		rest := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return len(name) > math.MaxInt16 || !utf8.ValidString(name) })
+		for len(rest) > 0 {
+			n := 0
+			for size := 0; n < min(len(rest), maxBatch) && size < maxBatchBytes; n++ {
+				size += len(rest[n])
+			}
+			if !yield(rest[:n]) {
+				return
+			}
+			rest = rest[n:]
+		}
+	}
 }
 
 // decideBatch adds each of the names to allowed, or fails.

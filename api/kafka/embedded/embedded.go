@@ -78,6 +78,7 @@ func Start(o Options) (*Broker, error) {
 		return nil, fmt.Errorf("embedded: start the broker in %q: %w", o.DataDir, err)
 	}
 	b.describeProducers()
+	b.reportNoAuthorizer()
 	b.acceptOldVersions() // before persistAutoCreated, which must see the rewritten requests
 	if o.AutoCreateTopics {
 		b.persistAutoCreated()

@@ -40,6 +40,8 @@ type Broker struct {
 	localAddr atomic.Pointer[string] // in sidecar mode: address that the broker behind kcoord advertises
 	denials   denials
 
+	authorizers authorizers
+
 	// Only Broker.run uses these fields.
 	second     *link  // link to a second broker, which may know more topics; see moveToBetter
 	isReady    bool   // whether the channel ready is closed
@@ -59,6 +61,10 @@ func Open(o Options) *Broker {
 	b.topics.init(b)
 	b.denials.log, b.denials.latest = o.Log, map[Right]denial{}
 	b.nodes.Store(&nodes{})
+	if o.WatchAuthorizer && b.gateway() {
+		b.authorizers.recheck = make(chan struct{}, 1)
+		go b.watchAuthorizers(ctx)
+	}
 	go b.run(ctx)
 	return b
 }

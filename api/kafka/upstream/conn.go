@@ -3,6 +3,7 @@ package upstream
 import (
 	"context"
 	"net"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -41,6 +42,11 @@ func (c *Conn) Ask(req kmsg.Request) (kmsg.Response, error) {
 	}
 	resp := req.ResponseKind()
 	return resp, c.l.ask(c.ctx, req, resp)
+}
+
+// Serves reports whether the broker has an API.
+func (c *Conn) Serves(key kmsg.Key) bool {
+	return slices.ContainsFunc(c.Versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() })
 }
 
 // Close closes the connection.

@@ -46,6 +46,8 @@ type Options struct {
 	NodeID *int32
 	// WithoutTopics means that only the brokers' addresses are needed. The view of the topics stays empty.
 	WithoutTopics bool
+	// WatchAuthorizer lets kcoord ask the brokers whether they have an authorizer. See Broker.MayHaveAuthorizer.
+	WatchAuthorizer bool
 	// Refresh is the time between two refreshes of all topics. Default: 1 s.
 	Refresh time.Duration
 	// MaxAge is how long the view of the topics is used while the broker cannot be reached. Default: 5 min.

@@ -37,6 +37,7 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 		at := l.addr
 		b.current.Store(&at)
 	}
+	b.refreshAuthorizer(ctx, l)
 	wasDown := b.isReady && b.Down() != nil
 	replaced, suspects := b.topics.updateAll(resp, time.Now(), changes)
 	if wasDown {

@@ -27,6 +27,9 @@ var (
 	GetProducerIDs = Right{"IdempotentWrite", false, "new transactional producers cannot start"}
 )
 
+// WildcardWarning explains why a right that is missing on some topics must not simply be granted on all.
+const WildcardWarning = "with allow.everyone.if.no.acl.found=true, an ACL on all topics locks other users out"
+
 // topicDenialAge is how long a denied right on a topic is reported. kcoord may never ask about that topic again.
 const topicDenialAge = 5 * time.Minute
 
@@ -117,9 +120,10 @@ func (d *denials) record(r Right, topic string, code int16) {
 	if wasDenied && previous.isCurrent(r) {
 		return
 	}
-	e := d.log.Error()
+	e, advice := d.log.Error(), "run kcoord check, which shows how to grant it and what that allows"
 	if r.OnTopics {
 		e = e.Str("topic", topic)
+		advice = "grant it on this topic or remove the ACL that denies it, and run kcoord check; " + WildcardWarning
 	}
-	e.Msg(r.describeDenial() + ": run kcoord check for the command that grants it")
+	e.Msg(r.describeDenial() + ": " + advice)
 }

@@ -44,8 +44,8 @@ func securityKeys() []Key {
 		duration("upstream.issuer.validity.ms", 600_000, 1_000, maxInt32, func(c *Config) *time.Duration { return &c.Account.IssuedValidity },
 			"How long a certificate that kcoord issues for a client is valid."),
 		choice("authorization.enable", func(c *Config) *string { return &c.authorization },
-			"Whether kcoord asks the broker for a client's rights before it answers. `auto` is `true` unless all listeners and upstreams are PLAINTEXT. "+
-				"For `dev`, `auto` is `false`.", "auto", "true", "false"),
+			"Whether kcoord asks the broker for a client's rights before it answers. `auto` is `true` if a listener or an upstream uses TLS or SASL. "+
+				"Otherwise it is `true` until the brokers say that they have no authorizer. For `dev`, `auto` is `false`.", "auto", "true", "false"),
 		duration("authorization.cache.allow.ms", 30_000, 0, maxInt32, func(c *Config) *time.Duration { return &c.AllowFor },
 			"How long a connection remembers that it has a right. A revoked right works for this long."),
 		duration("authorization.cache.deny.ms", 1_000, 0, maxInt32, func(c *Config) *time.Duration { return &c.DenyFor },
@@ -103,6 +103,11 @@ func (c *Config) needsAuthorization() bool {
 	}
 	isSecured := func(l Listener) bool { return l.Protocol != Plaintext || l.Upstream.Protocol != Plaintext }
 	return c.Upstream != "" && (c.Account.Protocol != Plaintext || slices.ContainsFunc(c.Listeners, isSecured))
+}
+
+// AuthorizesIfNeeded reports whether kcoord checks rights only if the broker has an authorizer.
+func (c *Config) AuthorizesIfNeeded() bool {
+	return c.authorization == "auto" && c.Upstream != "" && !c.Authorize
 }
 
 func (c *Config) checkAdminSSL() error {

@@ -29,7 +29,7 @@ type clientListener struct {
 // openClientListener opens a listener's ports and reads its certificates.
 func (s *server) openClientListener(c config.Listener) (err error) {
 	l := &clientListener{config: c}
-	l.Listener = kafka.Listener{Name: c.Name, SASL: c.Protocol.HasSASL(), Authorize: s.config.Authorize, Dial: l.dial}
+	l.Listener = kafka.Listener{Name: c.Name, SASL: c.Protocol.HasSASL(), Authorize: s.config.Authorize, AuthorizeIfNeeded: s.config.AuthorizesIfNeeded(), Dial: l.dial}
 	s.clientListeners = append(s.clientListeners, l)
 	setting := "--listen"
 	if !s.config.IsDefault("listeners") {

@@ -22,6 +22,7 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 	if err != nil {
 		return err
 	}
+	o.WatchAuthorizer = s.config.AuthorizesIfNeeded()
 	o.IsSelf, o.OnWrongCluster = s.isSelf, s.fail
 	o.OnDeleted = func(topics map[string][16]byte) error {
 		<-opened

@@ -54,6 +54,9 @@ type Rights interface {
 	// DeniedOrClose returns the names on which the client lacks a right. If the broker does not decide, the names count
 	// as denied, and the connection is closed.
 	DeniedOrClose(r access.Right, names []string) map[string]bool
+	// GroupOperations returns the client's operations on those groups that its broker describes. If the broker fails,
+	// the connection is closed.
+	GroupOperations(groups []string) map[string]access.Operations
 }
 
 // Broker is the client's own connection to the broker.

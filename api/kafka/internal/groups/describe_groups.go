@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -61,6 +62,8 @@ var optionalOperations = map[kmsg.ACLOperation]access.Right{
 	kmsg.ACLOperationAlterConfigs:    access.GroupAlterConfigs,
 }
 
+// removeDeniedOperations takes the operations from the broker's own description of the groups. It needs test requests
+// only for the groups that the broker does not describe.
 func removeDeniedOperations(k *call.Call, resp *kmsg.DescribeGroupsResponse) {
 	var described []string
 	for i := range resp.Groups {
@@ -68,6 +71,13 @@ func removeDeniedOperations(k *call.Call, resp *kmsg.DescribeGroupsResponse) {
 			described = append(described, g.Group)
 		}
 	}
+	known := k.Conn.GroupOperations(described)
+	for i := range resp.Groups {
+		if g := &resp.Groups[i]; g.ErrorCode == 0 {
+			g.AuthorizedOperations = cmp.Or(known[g.Group], g.AuthorizedOperations)
+		}
+	}
+	described = slices.DeleteFunc(described, func(id string) bool { return known[id] != 0 })
 	for operation, right := range optionalOperations {
 		denied := k.Denied(right, described...)
 		for i := range resp.Groups {

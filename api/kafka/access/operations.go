@@ -1,0 +1,79 @@
+package access
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Operations is a set of operations on a resource, with a bit for each kmsg.ACLOperation.
+type Operations = int32
+
+// GroupOperations asks the broker for the client's operations on groups that it may describe. Unlike test requests,
+// this logs no denials. The result lacks the groups that this broker does not coordinate.
+//
+// The broker's own coordinator may be starting: Kafka creates its topic only when a client first looks for it. Then
+// GroupOperations calls wait, and asks again if that returns true.
+func GroupOperations(b Broker, groups []string, wait func() bool) (map[string]Operations, error) {
+	found := make(map[string]Operations, len(groups))
+	for batch := range batches(groups) {
+		for isStarting := false; ; {
+			isLoading, err := addOperations(b, batch, found)
+			if err != nil {
+				return nil, err
+			}
+			if len(found) == 0 && !isLoading && !isStarting {
+				if isStarting, err = startCoordinator(b, batch[0]); err != nil {
+					return nil, err
+				}
+			}
+			if isReady := !isLoading && (len(found) > 0 || !isStarting); isReady || !wait() {
+				break
+			}
+		}
+	}
+	return found, nil
+}
+
+// addOperations adds the groups that the broker describes. It reports whether the broker is still loading others.
+func addOperations(b Broker, groups []string, found map[string]Operations) (isLoading bool, err error) {
+	// Version 5 is the last one that describes an unknown group without an error.
+	resp, err := send[*kmsg.DescribeGroupsResponse](b, &kmsg.DescribeGroupsRequest{Version: 5, Groups: groups, IncludeAuthorizedOperations: true})
+	if err != nil {
+		return false, err
+	}
+	for i := range resp.Groups {
+		g := &resp.Groups[i]
+		if g.ErrorCode == 0 && g.AuthorizedOperations > 0 {
+			found[g.Group] = g.AuthorizedOperations
+		}
+		isLoading = isLoading || g.ErrorCode == kerr.CoordinatorLoadInProgress.Code
+	}
+	return isLoading, nil
+}
+
+// startCoordinator looks for a group's coordinator among the brokers, and reports whether there is none yet.
+func startCoordinator(b Broker, group string) (isStarting bool, err error) {
+	resp, err := send[*kmsg.FindCoordinatorResponse](b, &kmsg.FindCoordinatorRequest{Version: 2, CoordinatorKey: group})
+	return err == nil && resp.ErrorCode == kerr.CoordinatorNotAvailable.Code, err
+}
+
+// manyGroups is the number of groups from which one DescribeGroups is sent before a test request for each group.
+const manyGroups = 4
+
+// grantsByOperations returns a function that grants a right if it is among a group's operations. It leaves the other
+// groups to the next probe, whose denials the broker logs as it would for the client's own request.
+func grantsByOperations(operation kmsg.ACLOperation) func(Broker, []string, codes) error {
+	return func(b Broker, groups []string, got codes) error {
+		if len(groups) < manyGroups {
+			return nil
+		}
+		found := map[string]Operations{}
+		_, err := addOperations(b, groups, found)
+		for group, operations := range found {
+			if operations&(1<<operation) != 0 {
+				got[group] = 0
+			}
+		}
+		return err
+	}
+}

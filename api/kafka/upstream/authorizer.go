@@ -1,0 +1,113 @@
+package upstream
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// authorizerRetry is the pause before a gateway asks again if a broker did not respond.
+const authorizerRetry = 10 * time.Second
+
+// authorizers tracks whether the brokers have an authorizer. That changes only when a broker restarts. So kcoord asks
+// on each new connection of the refreshes. A gateway also asks all brokers when one has joined or left.
+type authorizers struct {
+	hasNone   atomic.Bool // the broker of the refreshes has said so
+	elsewhere atomic.Bool // some broker behind a gateway has one
+	recheck   chan struct{}
+
+	// Only Broker.run uses these fields.
+	askedOn net.Conn
+	live    []int32
+}
+
+// MayHaveAuthorizer reports whether a broker has an authorizer, or has not said yet that it has none. The answer
+// remains while the brokers are down. It needs Options.WatchAuthorizer, and never waits.
+func (b *Broker) MayHaveAuthorizer() bool {
+	return !b.authorizers.hasNone.Load() || b.authorizers.elsewhere.Load()
+}
+
+// refreshAuthorizer runs after each successful refresh over l.
+func (b *Broker) refreshAuthorizer(ctx context.Context, l *link) {
+	a := &b.authorizers
+	if !b.o.WatchAuthorizer || l.nc == nil {
+		return
+	}
+	if live := b.Live(); !slices.Equal(live, a.live) || l.nc != a.askedOn {
+		a.live = live
+		select {
+		case a.recheck <- struct{}{}:
+		default:
+		}
+	}
+	if l.nc == a.askedOn {
+		return
+	}
+	isFirst := a.askedOn == nil
+	a.askedOn = l.nc
+	has, err := l.hasAuthorizer(ctx, b.Versions())
+	if hadNone := a.hasNone.Swap(!has && err == nil); has && (hadNone || isFirst) {
+		b.o.Log.Info().Str("broker", b.logName()).Msg("the broker has an authorizer, so kcoord checks the rights of clients")
+	}
+}
+
+// watchAuthorizers asks all brokers behind a gateway, because a rolling restart adds the authorizer to one at a time.
+// It has its own goroutine, so that a broker that hangs does not delay the refreshes.
+func (b *Broker) watchAuthorizers(ctx context.Context) {
+	has := map[string]bool{} // by address; a broker that does not respond keeps its latest answer
+	var retry <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-b.authorizers.recheck:
+		case <-retry:
+		}
+		retry = nil
+		live := b.liveAddresses()
+		if len(live) == 1 {
+			live = nil // the refreshes ask this broker
+		}
+		for _, addr := range live {
+			if answer, err := b.hasAuthorizerAt(ctx, addr); err == nil {
+				has[addr] = answer
+			} else {
+				retry = time.After(authorizerRetry)
+			}
+		}
+		b.authorizers.elsewhere.Store(slices.ContainsFunc(live, func(addr string) bool { return has[addr] }))
+	}
+}
+
+func (b *Broker) hasAuthorizerAt(ctx context.Context, addr string) (bool, error) {
+	var versions *kmsg.ApiVersionsResponse
+	l := b.linkTo(addr)
+	l.onVersions = func(resp *kmsg.ApiVersionsResponse) { versions = resp }
+	defer l.close()
+	if err := l.open(ctx); err != nil {
+		return false, err
+	}
+	return l.hasAuthorizer(ctx, versions)
+}
+
+// hasAuthorizer needs no rights: only a broker without an authorizer answers SECURITY_DISABLED. Call open first.
+func (l *link) hasAuthorizer(ctx context.Context, versions *kmsg.ApiVersionsResponse) (bool, error) {
+	i := slices.IndexFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.DescribeACLs.Int16() })
+	if i < 0 {
+		return false, nil
+	}
+	req := &kmsg.DescribeACLsRequest{
+		Version: min(versions.ApiKeys[i].MaxVersion, 2), ResourceType: kmsg.ACLResourceTypeCluster, ResourceName: new(SoftwareName), // matches no ACL
+		ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+	}
+	resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
+	if err := l.ask(ctx, req, resp); err != nil {
+		return false, err
+	}
+	return resp.ErrorCode != kerr.SecurityDisabled.Code, nil
+}
