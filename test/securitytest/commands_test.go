@@ -63,7 +63,8 @@ func TestCheckListeners(t *testing.T) {
 	settings["upstream.issuer.ssl.keystore.location"] = ssltest.NewCA(t, "stranger").Keystore
 	expectOutput(t, false, "Add the issuer (CN=stranger) to the trust store", settings, "check")
 	plain := rig.Settings{"upstream": k.at["PLAINTEXT"], "listen": "127.0.0.1:0", "gateway.listen": k.gatewayPorts()}
-	expectOutput(t, true, "Set authorization.enable=true", plain, "check")
+	plain["authorization.enable"] = "false"
+	expectOutput(t, true, "Remove authorization.enable=false", plain, "check")
 }
 
 func TestCopyOffsets(t *testing.T) {

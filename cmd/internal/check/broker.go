@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
-	"github.com/kcoord/kcoord/api/kafka/upstream"
 )
 
 // versions checks that the broker supports the requests that kcoord sends.
@@ -44,7 +43,8 @@ func (c *checker) settings(ctx context.Context) {
 	if err != nil {
 		c.add(Warn, "The broker's settings cannot be read (%s). Make sure yourself that transaction.partition.verification.enable is false. This check needs DescribeConfigs on the cluster.", ShortError(err))
 		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
-			c.addGrant(upstream.Right{Operation: "DescribeConfigs"})
+			c.mayAllowEveryone = true
+			c.addGrant("DescribeConfigs", onCluster)
 		}
 		return
 	}
@@ -52,6 +52,9 @@ func (c *checker) settings(ctx context.Context) {
 	for _, e := range of.Configs {
 		if e.Value != nil {
 			values[e.Key] = *e.Value
+		}
+		if e.Key == "allow.everyone.if.no.acl.found" { // Kafka hides the values of its plugins' settings
+			c.mayAllowEveryone = e.MaybeValue() != "false"
 		}
 	}
 	c.hasAuthorizer = values["authorizer.class.name"] != ""
@@ -73,7 +76,7 @@ func (c *checker) settings(ctx context.Context) {
 func (c *checker) groups(ctx context.Context) {
 	if allowed, err := access.Allowed(c.conn, access.ClusterDescribe, access.Cluster); err == nil && !allowed {
 		c.add(Warn, "The broker's groups were not checked. This check needs Describe on the cluster.")
-		c.addGrant(upstream.Right{Operation: "Describe"})
+		c.addGrant("Describe", onCluster)
 		return
 	}
 	listed, err := c.admin.ListGroups(ctx)

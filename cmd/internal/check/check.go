@@ -46,6 +46,8 @@ type checker struct {
 	node          int32  // the broker whose settings are checked
 	principal     string // of kcoord's account; empty if it is unknown
 	hasAuthorizer bool
+	// mayAllowEveryone is false if the broker's settings rule out allow.everyone.if.no.acl.found=true.
+	mayAllowEveryone bool
 }
 
 // add adds a finding, unless another listener with the same settings has already caused it.

@@ -171,7 +171,8 @@ func TestBrokerWithoutRights(t *testing.T) {
 	expect(t, all, Fail, "None of the brokers (")
 	expect(t, all, Warn, "The broker's settings cannot be read (CLUSTER_AUTHORIZATION_FAILED)")
 	expect(t, all, Fail, "lacks IdempotentWrite on the cluster")
-	expect(t, all, Warn, "Set authorization.enable=true")
+	expect(t, all, OK, "so kcoord checks the rights of clients")
+	expect(t, all, Fail, "lets every client without a login get producer ids")
 	expect(t, all, Warn, "The data folder was not checked")
 	expect(t, all, OK, "The broker has no groups")
 }

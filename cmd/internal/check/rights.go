@@ -3,7 +3,6 @@ package check
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"maps"
 	"math"
@@ -15,54 +14,110 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/cmd/internal/config"
 )
 
-// AllowsAll reports whether a connection has a right on all topics or groups. It asks about a random name, which only a
-// wildcard matches.
-func AllowsAll(b access.Broker, r access.Right) (bool, error) {
-	return access.Allowed(b, r, rand.Text()+"-kcoord-check")
-}
-
-// rights checks the rights that kcoord's account needs. It does not read ACLs, so it works with every authorizer.
+// rights checks the rights that kcoord's account needs.
 func (c *checker) rights(ctx context.Context) {
 	before := len(c.found)
+	var describe, read Coverage
+	hasDefault := func(s Scope, into *Coverage) (_ bool, err error) {
+		*into, err = Cover(c.conn, s)
+		return into.HasDefault, err
+	}
 	for _, need := range []struct {
 		upstream.Right
 		isAllowed func() (bool, error)
 	}{
-		{upstream.DescribeTopics, func() (bool, error) { return AllowsAll(c.conn, access.TopicDescribe) }},
-		{upstream.ReadTopics, func() (bool, error) { return AllowsAll(c.conn, access.TopicRead) }},
+		{upstream.DescribeTopics, func() (bool, error) { return hasDefault(DescribeTopics, &describe) }},
+		{upstream.ReadTopics, func() (bool, error) { return hasDefault(readTopics, &read) }},
 		{upstream.WriteMarkers, c.mayWriteMarkers},
 		{upstream.GetProducerIDs, c.mayGetProducerIDs},
 	} {
-		on := "the cluster"
+		on, resource := "the cluster", onCluster
 		if need.OnTopics {
-			on = "all topics"
+			on, resource = "all topics", "--topic '*'"
 		}
 		if allowed, err := need.isAllowed(); err != nil {
 			c.add(Warn, "The broker does not show whether kcoord's account has %s on %s: %s.", need.Operation, on, ShortError(err))
 		} else if !allowed {
 			c.add(Fail, "kcoord's account lacks %s on %s, so %s.", need.Operation, on, need.Without)
-			c.addGrant(need.Right)
+			c.addGrant(need.Operation, resource)
 		}
 	}
+	c.exceptions(describe.Exceptions, read.Exceptions)
+	if read.IsOpen && read.HidesACLs {
+		c.add(Warn, "%s Some topics may be hidden from it already. To find them, this check needs Describe on the cluster.", openBroker)
+		c.addGrant("Describe", onCluster)
+	} else if read.IsOpen && (c.mayAllowEveryone || read.Exceptions != nil) {
+		c.add(Warn, "%s", openBroker)
+	}
 	if len(c.found) == before {
-		c.deniedTopics(ctx)
+		c.deniedTopics(ctx, read.HidesACLs)
 	}
 }
 
-// deniedTopics finds ACLs that override the account's right to read all topics.
-func (c *checker) deniedTopics(ctx context.Context) {
+const openBroker = "The broker seems to have allow.everyone.if.no.acl.found=true. Unless kcoord's account is a super user, it loses each topic that gets an ACL, " +
+	"and commits for that topic fail. So grant it Read on each topic or prefix that has ACLs, but not on all topics: that would lock other users out."
+
+// exceptions reports the topics and prefixes on which the account lacks Describe or Read. They have ACLs already, so a
+// grant on them locks nobody out.
+func (c *checker) exceptions(describe, read []Exception) {
+	var denied, literal, prefixed []Exception
+	seen := map[string]bool{}
+	all := slices.Concat(describe, read)
+	for _, e := range all {
+		if e.IsDenied && !seen[e.String()] {
+			denied, seen[e.String()] = append(denied, e), true
+		}
+	}
+	for _, e := range all {
+		switch {
+		case seen[e.String()]:
+		case e.IsPrefix:
+			prefixed = append(prefixed, e)
+		default:
+			literal = append(literal, e)
+		}
+		seen[e.String()] = true
+	}
+	if denied != nil {
+		c.add(Fail, "ACLs deny kcoord's account Describe or Read on these topics: %s. Remove these ACLs.", NameExceptions(denied))
+	}
+	for _, missing := range [][]Exception{literal, prefixed} {
+		if missing == nil {
+			continue
+		}
+		var flags []string
+		if missing[0].IsPrefix {
+			flags = append(flags, "--resource-pattern-type prefixed")
+		}
+		for _, e := range missing {
+			flags = append(flags, "--topic="+quote(e.Name))
+		}
+		c.add(Fail, "kcoord's account lacks Read on these topics, which have ACLs for other users: %s. Without Describe, which Read includes, %s.",
+			NameExceptions(missing), upstream.DescribeTopics.Without)
+		c.addGrant("Read", strings.Join(flags, " "))
+	}
+}
+
+// deniedTopics tests the topics that the account sees. This also works if the ACLs cannot be read.
+func (c *checker) deniedTopics(ctx context.Context, hidesACLs bool) {
 	var denied map[string]bool
 	topics, err := c.admin.ListTopics(ctx)
 	if err == nil {
 		denied, err = new(access.Cache).Denied(c.conn, access.Freshness{}, access.TopicRead, topics.Names())
 	}
-	if err == nil && len(denied) > 0 {
+	switch {
+	case err == nil && len(denied) > 0:
 		c.add(Fail, "kcoord's account lacks Read on these topics: %s. Remove the ACLs that deny it.", firstNames(slices.Sorted(maps.Keys(denied))))
-		return
+	case hidesACLs:
+		c.add(OK, "kcoord's account may read all topics that it sees, write transaction markers and get producer ids. "+
+			"With Describe on the cluster, this check also finds ACLs that hide a topic.")
+	default:
+		c.add(OK, "kcoord's account may read all topics, write transaction markers and get producer ids.")
 	}
-	c.add(OK, "kcoord's account may read all topics, write transaction markers and get producer ids.")
 }
 
 func (c *checker) mayWriteMarkers() (bool, error) {
@@ -86,24 +141,46 @@ func (c *checker) mayGetProducerIDs() (bool, error) {
 	return err == nil && resp.(*kmsg.InitProducerIDResponse).ErrorCode != kerr.ClusterAuthorizationFailed.Code, err
 }
 
-// addGrant extends the latest finding with the command that grants a missing right.
-func (c *checker) addGrant(r upstream.Right) {
-	resource := "--cluster"
-	if r.OnTopics {
-		resource = "--topic '*'"
-	}
-	principal := strings.ReplaceAll(cmp.Or(c.principal, "User:NAME"), `'`, `'\''`)
+const onCluster = "--cluster"
+
+// openedToAll says what a right of User:ANONYMOUS allows.
+var openedToAll = map[string]string{
+	"ClusterAction":   "act as a broker: read the records of all topics, and commit or abort any transaction",
+	"IdempotentWrite": "get producer ids",
+	"Read":            "read the records of these topics",
+	"Describe":        "list these topics, or the cluster's groups and ACLs",
+	"DescribeConfigs": "read the brokers' settings",
+}
+
+// addGrant extends the latest finding with the command that grants a missing right. The argument resource has the flags
+// that select the resource.
+func (c *checker) addGrant(operation, resource string) {
 	f := &c.found[len(c.found)-1]
-	f.Text += " An administrator can grant it:"
-	f.Command = fmt.Sprintf("kafka-acls.sh --bootstrap-server %s --command-config admin.properties --add --allow-principal '%s' --operation %s %s",
-		c.conn.Addr, principal, r.Operation, resource)
+	principal := c.principal
+	if principal == "" && c.config.Account.Protocol == config.Plaintext {
+		principal = ssl.Anonymous
+	}
+	if principal == ssl.Anonymous {
+		f.Text += fmt.Sprintf(" The account is %s, so this right lets every client without a login %s. Give kcoord a login of its own instead (see docs/security.md)."+
+			" If you trust everyone who can reach the broker or kcoord, an administrator can grant it:", principal, openedToAll[operation])
+	} else {
+		f.Text += " An administrator can grant it:"
+	}
+	f.Command = fmt.Sprintf("kafka-acls.sh --bootstrap-server %s --command-config admin.properties --add --allow-principal %s --operation %s %s",
+		c.conn.Addr, quote(cmp.Or(principal, "User:NAME")), operation, resource)
 	c.hasAuthorizer = true
 }
 
-// authorizer warns if the broker has ACLs that kcoord would not apply.
+func quote(s string) string { return "'" + strings.ReplaceAll(s, `'`, `'\''`) + "'" }
+
+// authorizer reports whether kcoord applies the broker's ACLs, if that does not follow from TLS or SASL.
 func (c *checker) authorizer(context.Context) {
-	if c.hasAuthorizer && !c.config.Authorize {
-		c.add(Warn, "The broker has an authorizer, but kcoord would let every client use all groups and transactional ids. Set authorization.enable=true.")
+	switch {
+	case !c.hasAuthorizer || c.config.Authorize:
+	case c.config.AuthorizesIfNeeded():
+		c.add(OK, "The broker has an authorizer, so kcoord checks the rights of clients.")
+	default:
+		c.add(Warn, "The broker has an authorizer, but kcoord would let every client use all groups and transactional ids. Remove authorization.enable=false.")
 	}
 }
 

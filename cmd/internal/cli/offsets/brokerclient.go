@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/account"
@@ -115,23 +114,8 @@ func (b *brokerClient) behind(ctx context.Context, to string) (string, error) {
 	return b.address, nil
 }
 
-// checkVisible fails if the user may not describe all groups and topics. The broker would leave out their offsets
-// without an error.
-func (b *brokerClient) checkVisible() error {
-	for _, right := range []access.Right{access.GroupDescribe, access.TopicDescribe} {
-		// Old brokers do not have the test requests, so an error proves nothing.
-		if allowed, err := check.AllowsAll(b.conn, right); err == nil && !allowed {
-			return usererror.Errorf("%s would hide some offsets: use --command-config with a user that has Describe on all groups and all topics", b.address)
-		}
-	}
-	return nil
-}
-
 // listGroups returns the selected groups that can have offsets. Share groups have none.
 func (b *brokerClient) listGroups(ctx context.Context, selected func(id string) bool) ([]kadm.ListedGroup, error) {
-	if err := b.checkVisible(); err != nil {
-		return nil, err
-	}
 	if err := b.awaitCoordinator(ctx); err != nil {
 		return nil, err
 	}

@@ -3,12 +3,17 @@ package offsets
 import (
 	"context"
 	"fmt"
+	"maps"
+	"os"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/cmd/internal/check"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
@@ -35,6 +40,9 @@ type importCommand struct {
 // Run copies offsets from the broker's own coordinator to kcoord.
 func (i *importCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return copyOffsets(ctx, a, i.From, i.copyFlags, func(ctx context.Context, api cli.API, b *brokerClient) ([]groupCopy, error) {
+		if err := i.checkVisible(b); err != nil {
+			return nil, err
+		}
 		groups, err := b.listGroups(ctx, i.selected)
 		if err != nil {
 			return nil, err
@@ -57,6 +65,40 @@ func (i *importCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		_, err := api.ApplyOffsets(ctx, plan)
 		return a.ConvertError(err)
 	})
+}
+
+// checkVisible fails if the user may not describe all topics and the groups to copy. The broker would leave out their
+// offsets without an error.
+func (i *importCommand) checkVisible(b *brokerClient) error {
+	scopes := []check.Scope{check.DescribeTopics, check.DescribeGroups}
+	if len(i.Group) > 0 {
+		scopes = scopes[:1]
+		if hidden, err := new(access.Cache).Denied(b.conn, access.Freshness{}, access.GroupDescribe, i.Group); err == nil && len(hidden) > 0 {
+			return usererror.Errorf("%s would hide some offsets: use --command-config with a user that has Describe on the groups %q", b.address, slices.Sorted(maps.Keys(hidden)))
+		}
+	}
+	mayBeDenied := false
+	for _, scope := range scopes {
+		switch c, err := check.Cover(b.conn, scope); {
+		case err != nil && b.conn.Serves(kmsg.DescribeTransactions): // older brokers lack the test requests
+			return fmt.Errorf("cannot tell whether %s would hide some offsets: %s; try again", b.address, check.ShortError(err))
+		case err != nil:
+		case !c.HasDefault:
+			return usererror.Errorf("%s would hide some offsets: use --command-config with a user that has Describe on all %s", b.address, scope.Noun)
+		case c.Exceptions != nil:
+			return usererror.Errorf("%s would hide some offsets, because ACLs keep this user from describing these %s: %s; use --command-config with a super user, "+
+				"or allow Describe on just these %[2]s", b.address, scope.Noun, check.NameExceptions(c.Exceptions))
+		case c.HidesACLs && c.IsOpen:
+			return usererror.Errorf("%s may hide the offsets of %s that have ACLs, because it seems to have allow.everyone.if.no.acl.found=true: "+
+				"use --command-config with a super user, or with a user that has Describe on the cluster", b.address, scope.Noun)
+		default:
+			mayBeDenied = mayBeDenied || c.HidesACLs
+		}
+	}
+	if mayBeDenied {
+		fmt.Fprintln(os.Stderr, "Warning: if an ACL denies this user a group or topic, its offsets are not copied. With Describe on the cluster, kcoord checks that.")
+	}
+	return nil
 }
 
 type exportCommand struct {

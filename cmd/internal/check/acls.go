@@ -1,0 +1,146 @@
+package check
+
+import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+)
+
+// Scope is a right on all topics or on all groups.
+type Scope struct {
+	Noun      string // "topics" or "groups"
+	right     access.Right
+	unneeded  access.Right // another right on these resources, which kcoord never needs
+	resource  kmsg.ACLResourceType
+	operation kmsg.ACLOperation
+}
+
+// The scopes that kcoord's account and `kcoord offsets import` need.
+var (
+	DescribeGroups = Scope{"groups", access.GroupDescribe, access.GroupDelete, kmsg.ACLResourceTypeGroup, kmsg.ACLOperationDescribe}
+	DescribeTopics = Scope{"topics", access.TopicDescribe, access.TopicWrite, kmsg.ACLResourceTypeTopic, kmsg.ACLOperationDescribe}
+	readTopics     = Scope{"topics", access.TopicRead, access.TopicWrite, kmsg.ACLResourceTypeTopic, kmsg.ACLOperationRead}
+)
+
+// Coverage shows on which names of a scope a principal has the right. The broker hides the others without an error.
+type Coverage struct {
+	// HasDefault is true if the right applies to a name that has no ACLs of its own. Otherwise the other fields are
+	// empty, and an ACL on all names locks nobody out.
+	HasDefault bool
+	// IsOpen is true if the default seems to come from allow.everyone.if.no.acl.found, and not from an ACL on all names.
+	// Then any ACL for another user removes the right. A super user looks the same.
+	IsOpen bool
+	// HidesACLs is true if the principal may not read the ACLs. Then the exceptions are unknown.
+	HidesACLs  bool
+	Exceptions []Exception
+}
+
+// Exception is a name or a prefix on which a principal lacks the right.
+type Exception struct {
+	Name     string
+	IsPrefix bool
+	IsDenied bool // an ACL denies the right, so a grant would not help
+}
+
+func (e Exception) String() string {
+	if e.IsPrefix {
+		return fmt.Sprintf("prefix %q", e.Name)
+	}
+	return fmt.Sprintf("%q", e.Name)
+}
+
+// NameExceptions lists the first few exceptions.
+func NameExceptions(all []Exception) string {
+	var names []string
+	for _, e := range all {
+		names = append(names, e.String())
+	}
+	return firstNames(names)
+}
+
+// randomName returns a name that only an ACL on all names matches.
+func randomName() string { return rand.Text() + "-kcoord-check" }
+
+// Cover finds out where a connection has a right. The ACLs only supply the names to test, and the broker decides. So
+// Cover also works with super users and custom authorizers.
+func Cover(b access.Broker, s Scope) (c Coverage, err error) {
+	if c.HasDefault, err = access.Allowed(b, s.right, randomName()); err != nil || !c.HasDefault {
+		return c, err
+	}
+	resp, err := b.Ask(&kmsg.DescribeACLsRequest{
+		Version: 1, ResourceType: s.resource, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+	})
+	if err != nil {
+		return c, err
+	}
+	switch acls := resp.(*kmsg.DescribeACLsResponse); acls.ErrorCode {
+	case 0:
+		c.IsOpen = !slices.ContainsFunc(acls.Resources, isWildcard)
+		c.Exceptions, err = s.exceptions(b, acls.Resources)
+	case kerr.ClusterAuthorizationFailed.Code:
+		c.HidesACLs = true
+		c.IsOpen, err = s.looksOpen(b)
+	}
+	return c, err
+}
+
+func isWildcard(r kmsg.DescribeACLsResponseResource) bool {
+	return r.ResourceName == "*" && r.ResourcePatternType == kmsg.ACLResourcePatternTypeLiteral
+}
+
+// exceptions tests one name for each pattern that has ACLs.
+func (s Scope) exceptions(b access.Broker, acls []kmsg.DescribeACLsResponseResource) (found []Exception, err error) {
+	names := make([]string, len(acls))
+	for i, r := range acls {
+		if names[i] = r.ResourceName; r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed {
+			names[i] += randomName()
+		}
+	}
+	denied, err := new(access.Cache).Denied(b, access.Freshness{}, s.right, names)
+	if err != nil || len(denied) == 0 {
+		return nil, err
+	}
+	principal, _ := access.Principal(b) // empty after an error
+	denials := slices.DeleteFunc(slices.Clone(acls), func(r kmsg.DescribeACLsResponseResource) bool { return !s.denies(r, principal) })
+	for i, r := range acls {
+		if name := names[i]; denied[name] {
+			isDenied := slices.ContainsFunc(denials, func(d kmsg.DescribeACLsResponseResource) bool {
+				return d.ResourceName == name || d.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed && strings.HasPrefix(name, d.ResourceName)
+			})
+			found = append(found, Exception{Name: r.ResourceName, IsPrefix: name != r.ResourceName, IsDenied: isDenied})
+		}
+	}
+	slices.SortFunc(found, func(a, b Exception) int { return cmp.Compare(a.String(), b.String()) })
+	return found, nil
+}
+
+// denies reports whether a pattern has an ACL that denies the right to a principal.
+func (s Scope) denies(r kmsg.DescribeACLsResponseResource, principal string) bool {
+	return slices.ContainsFunc(r.ACLs, func(a kmsg.DescribeACLsResponseResourceACL) bool {
+		return a.PermissionType == kmsg.ACLPermissionTypeDeny && (a.Principal == principal || a.Principal == "User:*") &&
+			(a.Operation == s.operation || a.Operation == kmsg.ACLOperationAll)
+	})
+}
+
+// looksOpen detects allow.everyone.if.no.acl.found for a principal that is no super user. The setting allows every
+// operation on a name without ACLs. ACLs could do that too, but hardly for the right to create tokens for any user.
+func (s Scope) looksOpen(b access.Broker) (bool, error) {
+	if allowed, err := access.Allowed(b, s.unneeded, randomName()); err != nil || !allowed {
+		return false, err
+	}
+	// The broker authorizes the owner, and then refuses this type of renewer. Without a login it refuses at once, and
+	// the setting cannot be ruled out.
+	resp, err := b.Ask(&kmsg.CreateDelegationTokenRequest{
+		Version: 3, OwnerPrincipalType: new("User"), OwnerPrincipalName: new(randomName()), MaxLifetimeMillis: 1,
+		Renewers: []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: "kcoord-check", PrincipalName: "kcoord-check"}},
+	})
+	return err != nil || resp.(*kmsg.CreateDelegationTokenResponse).ErrorCode != kerr.DelegationTokenAuthorizationFailed.Code, nil
+}
