@@ -7,9 +7,10 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"sync"
+
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // Tokens is a file with one line "ROLE NAME TOKEN-HASH" for each token. It is safe for concurrent use.
@@ -83,12 +84,12 @@ func (t *Tokens) find(secret string) (token, bool) {
 
 // readTokens returns the valid lines and the first error. Errors never quote a line: it may contain a token by mistake.
 func readTokens(file string) (listed map[tokenHash]identity, first error) {
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if err != nil {
 		return nil, fmt.Errorf("admin.tokens.file: %w", err)
 	}
 	listed = map[tokenHash]identity{}
-	for i, line := range strings.Split(string(text), "\n") {
+	for i, line := range strings.Split(text, "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}

@@ -17,6 +17,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/youmark/pkcs8"
+
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // pemBoundary matches the first and the last line of a block. Values in properties files have no line breaks.
@@ -25,6 +27,7 @@ var pemBoundary = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*
 // pemBlocks returns the blocks whose type has the suffix. It refuses damaged blocks, because a file that is still being
 // written must not replace a complete one.
 func pemBlocks(text, suffix string) (blocks []*pem.Block, err error) {
+	text = textfile.Decode([]byte(text))
 	rest := []byte(pemBoundary.ReplaceAllString(text, "\n$1\n"))
 	for range strings.Count(text, "-----BEGIN ") {
 		var block *pem.Block

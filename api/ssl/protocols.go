@@ -3,6 +3,7 @@ package ssl
 import (
 	"cmp"
 	"crypto/tls"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -14,6 +15,9 @@ type protocols struct {
 	suites    []uint16 // nil: Go's defaults
 }
 
+// javaSuite matches the names of cipher suites in Java, which has many that Go lacks.
+var javaSuite = regexp.MustCompile(`^(TLS|SSL)_[A-Za-z0-9_]+_(SHA|SHA256|SHA384|MD5|CCM|CCM_8|SCSV)$`)
+
 func (s Settings) parseProtocols() (p protocols, err error) {
 	versions, err := s.enabledVersions()
 	if err != nil {
@@ -23,10 +27,14 @@ func (s Settings) parseProtocols() (p protocols, err error) {
 	supported := tls.CipherSuites()
 	for _, name := range splitList(s.CipherSuites) {
 		i := slices.IndexFunc(supported, func(c *tls.CipherSuite) bool { return c.Name == name })
-		if i < 0 {
-			return p, s.errorf("$cipher.suites: %s is not supported: use suites of TLSv1.3, or ECDHE with GCM or CHACHA20", name)
+		if i >= 0 {
+			p.suites, withSuites = append(p.suites, supported[i].ID), append(withSuites, supported[i].SupportedVersions...)
+		} else if !javaSuite.MatchString(name) {
+			return p, s.errorf("$cipher.suites: %s is not a cipher suite: use Java's names, such as TLS_AES_128_GCM_SHA256", name)
 		}
-		p.suites, withSuites = append(p.suites, supported[i].ID), append(withSuites, supported[i].SupportedVersions...)
+	}
+	if names := splitList(s.CipherSuites); len(names) > 0 && p.suites == nil {
+		return p, s.errorf("$cipher.suites: %s is not supported: add a suite of TLSv1.3, or ECDHE with GCM or CHACHA20", strings.Join(names, ","))
 	}
 	if p.suites != nil {
 		versions = slices.DeleteFunc(versions, func(v uint16) bool { return !slices.Contains(withSuites, v) })
@@ -35,10 +43,10 @@ func (s Settings) parseProtocols() (p protocols, err error) {
 		return p, s.errorf("$cipher.suites has no suite for the versions in $enabled.protocols: add a suite or a version")
 	}
 	p.min, p.max = slices.Min(versions), slices.Max(versions)
-	switch s.Protocol {
-	case "", "TLS", "SSL", "TLSv1.3":
+	switch strings.ToUpper(s.Protocol) {
+	case "", "TLS", "SSL", "DEFAULT", "TLSV1.3":
 		p.clientMax = p.max
-	case "TLSv1.2":
+	case "TLSV1.2", "TLSV1.1", "TLSV1":
 		p.clientMax = p.min // TLSv1.3 if only that is enabled
 	default:
 		return p, s.errorf("$protocol %q is not supported: use TLSv1.3 or TLSv1.2", s.Protocol)
@@ -53,7 +61,7 @@ func (s Settings) enabledVersions() (versions []uint16, err error) {
 			versions = append(versions, tls.VersionTLS12)
 		case "TLSv1.3":
 			versions = append(versions, tls.VersionTLS13)
-		case "TLSv1", "TLSv1.1": // Kafka's old default lists them; Java also accepts the names and never uses them
+		case "TLSv1", "TLSv1.1", "SSLv3", "SSLv2Hello": // Java also accepts these names and never uses them
 		default:
 			return nil, s.errorf("$enabled.protocols: %s is not supported: use TLSv1.2 or TLSv1.3", name)
 		}
@@ -65,6 +73,17 @@ func (s Settings) enabledVersions() (versions []uint16, err error) {
 }
 
 func splitList(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
+
+// maxFor returns the highest version for a client. In TLSv1.3, Go chooses TLS_AES_128_GCM_SHA256 even if that suite is
+// not listed. TLSv1.2 lets the client connect with a listed one.
+func (p protocols) maxFor(hello *tls.ClientHelloInfo) uint16 {
+	const preferred = tls.TLS_AES_128_GCM_SHA256
+	if p.suites != nil && !slices.Contains(p.suites, preferred) && slices.Contains(hello.CipherSuites, preferred) &&
+		slices.Contains(hello.SupportedVersions, p.min) {
+		return p.min
+	}
+	return p.max
+}
 
 // checkSuite refuses a connection whose suite is not listed. Go ignores the list when it negotiates TLSv1.3.
 func (s *Stores) checkSuite(state tls.ConnectionState) error {

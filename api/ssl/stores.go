@@ -108,13 +108,19 @@ func (s *Stores) Certificate() *x509.Certificate {
 }
 
 // ServerConfig returns the configuration of a listener. It follows reloads.
-func (s *Stores) ServerConfig() *tls.Config {
-	cfg := s.serverConfig()
-	cfg.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return s.serverConfig(), nil }
+func (s *Stores) ServerConfig() *tls.Config { return s.serverConfig() }
+
+func (s *Stores) serverConfig() *tls.Config {
+	cfg := s.configForClients()
+	cfg.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		cfg := s.configForClients()
+		cfg.MaxVersion = s.protocols.maxFor(hello)
+		return cfg, nil
+	}
 	return cfg
 }
 
-func (s *Stores) serverConfig() *tls.Config {
+func (s *Stores) configForClients() *tls.Config {
 	cfg := s.config()
 	if s.settings.ClientAuth == ClientAuthRequested {
 		cfg.ClientAuth = tls.VerifyClientCertIfGiven

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // The passwords in testdata/make.sh.
@@ -45,6 +46,7 @@ func TestFormats(t *testing.T) {
 		"traditional":     {KeystoreLocation: "leaf.crt", KeyLocation: "traditional.key"},
 		"spaces":          {KeystoreCertificateChain: inline(t, " ", "ca.crt", "leaf.crt"), KeystoreKey: inline(t, " ", "pbes1.key")},
 		"joined or CRLF":  {KeystoreCertificateChain: inline(t, "", "leaf.crt", "ca.crt"), KeystoreKey: inline(t, "\r\n  ", "plain.key")},
+		"Windows":         {KeystoreCertificateChain: "\ufeff" + inline(t, "\r\n", "leaf.crt"), KeystoreKey: string(textfile.EncodeLike([]byte("\xff\xfe"), "\ufeff"+inline(t, "\r\n", "plain.key")))},
 		"openssl":         {KeystoreLocation: "openssl.p12", TruststoreLocation: "unprotected.p12"},
 		"old openssl":     {KeystoreLocation: "legacy.p12", TruststoreLocation: "unprotected.p12", TruststorePassword: "changeit"},
 		"keytool":         {KeystoreLocation: "keytool.p12", KeystoreType: "JKS", TruststoreLocation: "trust.p12", TruststorePassword: storePassword},

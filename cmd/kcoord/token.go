@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 type tokenCommand struct {
@@ -25,12 +27,13 @@ func (t *tokenCreateCommand) Run() error {
 	if err != nil {
 		return usererror.Mark(err)
 	}
-	if old, _ := os.ReadFile(t.File); len(old) > 0 && old[len(old)-1] != '\n' {
+	old, _ := os.ReadFile(t.File)
+	if text := textfile.Decode(old); text != "" && !strings.HasSuffix(text, "\n") {
 		line = "\n" + line
 	}
 	f, err := os.OpenFile(t.File, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644) // hashes of random tokens are not secret
 	if err == nil {
-		_, err = fmt.Fprintln(f, line)
+		_, err = f.Write(textfile.EncodeLike(old, line+"\n"))
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {

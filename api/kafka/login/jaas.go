@@ -4,39 +4,83 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 )
 
-var (
-	jaasModule = regexp.MustCompile(`^[\w.$]+\s+(?i:required|requisite|sufficient|optional)\b\s*`)
-	jaasOption = regexp.MustCompile(`^([^\s=;"']+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s;"'\\]+))\s*`)
-	// As in Java, a backslash before any other character is dropped.
-	jaasEscapes = strings.NewReplacer(`\\`, `\`, `\a`, "\a", `\b`, "\b", `\f`, "\f", `\n`, "\n", `\r`, "\r", `\t`, "\t", `\v`, "\v", `\`, "")
+// The syntax is that of Java's StreamTokenizer, except that a value without quotes may also be a number or a URL.
+const (
+	jaasGap    = `(?:\s|/\*(?s:.*?)(?:\*/|$)|//.*)*`
+	jaasQuoted = `"(?:[^"\\\n]|\\(?s:.))*["\n]|'(?:[^'\\\n]|\\(?s:.))*['\n]`
 )
+
+var (
+	jaasSkip   = regexp.MustCompile(`^` + jaasGap)
+	jaasName   = regexp.MustCompile(`^(?:` + jaasQuoted + `|[^\s=;"'/]+)`)
+	jaasEquals = regexp.MustCompile(`^=`)
+	jaasValue  = regexp.MustCompile(`^(?:` + jaasQuoted + `|(?::/+|/?[^\s;"'\\/*]|\*)+)`)
+	jaasEnd    = regexp.MustCompile(`^;(?:\s*/[^*].*)?`) // a single slash also begins a comment
+	jaasFlag   = regexp.MustCompile(`^(?i:required|requisite|sufficient|optional)$`)
+	jaasEscape = regexp.MustCompile(`\\(?:[0-3][0-7]{2}|[0-7]{1,2}|(?s:.))`)
+)
+
+// jaasText is the rest of a JAAS entry.
+type jaasText string
+
+// next removes a token and the spaces and comments after it. It returns the token without its quotes.
+func (t *jaasText) next(form *regexp.Regexp) (token string, ok bool) {
+	rest := string(*t)
+	if token = form.FindString(rest); token == "" {
+		return "", false
+	}
+	rest = rest[len(token):]
+	*t = jaasText(rest[len(jaasSkip.FindString(rest)):])
+	if token[0] == '"' || token[0] == '\'' {
+		token = jaasEscape.ReplaceAllStringFunc(token[1:len(token)-1], unescapeJAAS)
+	}
+	return token, true
+}
+
+// unescapeJAAS returns the character of an escape. As in Java, a backslash before an ordinary character is dropped.
+func unescapeJAAS(escape string) string {
+	if n, err := strconv.ParseUint(escape[1:], 8, 8); err == nil {
+		return string(rune(n))
+	}
+	if i := strings.Index("abfnrtv", escape[1:]); i >= 0 {
+		return "\a\b\f\n\r\t\v"[i : i+1]
+	}
+	return escape[1:]
+}
 
 // parseJAAS returns the options of the login module in sasl.jaas.config. Errors quote nothing, because any part of a
 // malformed text may be the password.
-func parseJAAS(text string) (map[string]string, error) {
+func parseJAAS(entry string) (map[string]string, error) {
 	options := map[string]string{}
-	if text = strings.TrimSpace(text); text == "" {
+	text := jaasText(entry)
+	if text.next(jaasSkip); text == "" {
 		return options, nil
 	}
-	module := jaasModule.FindString(text)
-	if module == "" {
+	text.next(jaasName)
+	if flag, _ := text.next(jaasName); !jaasFlag.MatchString(flag) {
 		return nil, errors.New("does not begin with a login module and its flag")
 	}
-	for text = text[len(module):]; text != ";"; {
-		m := jaasOption.FindStringSubmatch(text)
-		switch {
-		case text == "":
+	for {
+		if text == "" {
 			return nil, errors.New("does not end with a semicolon")
-		case text[0] == ';':
-			return nil, errors.New("continues after the semicolon")
-		case m == nil:
+		}
+		if _, isEnd := text.next(jaasEnd); isEnd {
+			break
+		}
+		name, hasName := text.next(jaasName)
+		_, hasEquals := text.next(jaasEquals)
+		value, hasValue := text.next(jaasValue)
+		if !hasName || !hasEquals || !hasValue {
 			return nil, fmt.Errorf("has a syntax error in option %d", len(options)+1)
 		}
-		options[m[1]] = jaasEscapes.Replace(m[2] + m[3] + m[4])
-		text = text[len(m[0]):]
+		options[name] = value
+	}
+	if text != "" {
+		return nil, errors.New("continues after the semicolon")
 	}
 	return options, nil
 }

@@ -25,6 +25,25 @@ func TestParseJAAS(t *testing.T) {
 	}
 }
 
+// TestJAASLikeKafka compares the parser with results of Kafka's JaasContext.
+func TestJAASLikeKafka(t *testing.T) {
+	for text, want := range map[string]string{
+		`M required a=b; // changed in May`:                "map[a:b]",
+		"// x\nM /* ; */ required /**/ a=\"b\" // y\nc=d;": "map[a:b c:d]",
+		`M required a=b/*x*/c=d; /* open`:                  "map[a:b c:d]",
+		"M required a=b// x\n; / y":                        "map[a:b]",
+		`M required a="http://x/*y*/"b='//';`:              "map[a:http://x/*y*/ b://]",
+		`M "required" "d e"=grün€;`:                        "map[d e:grün€]",
+		`M required a="\101\477\q\t";`:                     "map[a:A'7q\t]",
+		"M required a=\"b\nc=d;":                           "map[a:b c:d]",
+		`M required a=12 b=https://x/y c=/etc/k;`:          "map[a:12 b:https://x/y c:/etc/k]", // Kafka refuses these
+	} {
+		if got, err := parseJAAS(text); err != nil || fmt.Sprint(got) != want {
+			t.Errorf("%s: got %v, %v", text, got, err)
+		}
+	}
+}
+
 func TestRefusedSettings(t *testing.T) {
 	for want, s := range map[string]Settings{
 		"upstream.sasl.mechanism is missing": {},
@@ -60,7 +79,7 @@ func firstMessage(t *testing.T, s Settings) string {
 
 func TestFirstMessage(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(file, []byte("stored\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("\ufeffstored\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

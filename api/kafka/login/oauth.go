@@ -8,13 +8,14 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"os"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
+
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // tokenSource returns the token for one login.
@@ -49,11 +50,11 @@ func newTokenSource(s Settings, options map[string]string) (tokenSource, error) 
 // fileTokens reads the file for each login, because another process renews the token in it.
 func fileTokens(path string) tokenSource {
 	return func(context.Context) (string, error) {
-		token, err := os.ReadFile(path)
+		token, err := textfile.Read(path)
 		if err != nil {
 			return "", fmt.Errorf("read the token: %w", err)
 		}
-		return strings.TrimSpace(string(token)), nil
+		return strings.TrimSpace(token), nil
 	}
 }
 

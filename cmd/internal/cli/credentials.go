@@ -8,6 +8,7 @@ import (
 	"github.com/kcoord/kcoord/api/client"
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // tlsFlags secure the connection to the admin API. Secrets have no flags, because other users can see a command line.
@@ -25,13 +26,18 @@ var flagsOfSettings = strings.NewReplacer(
 	"ssl.truststore.location", "--tls-ca", "ssl.keystore.location", "--tls-cert", "ssl.key.location", "--tls-key",
 	"ssl.truststore.password", "KCOORD_TLS_PASSWORD", "ssl.keystore.password", "KCOORD_TLS_PASSWORD", "ssl.key.password", "KCOORD_TLS_PASSWORD")
 
+// secretVariable returns a variable without the characters that $(cat FILE) keeps of a file from Windows.
+func secretVariable(name string) string {
+	return strings.Trim(os.Getenv(name), textfile.BOM+"\r\n")
+}
+
 func (a *AdminFlags) credentials() (client.Credentials, error) {
-	c := client.Credentials{Token: strings.TrimSpace(os.Getenv("KCOORD_TOKEN"))}
+	c := client.Credentials{Token: strings.TrimSpace(secretVariable("KCOORD_TOKEN"))}
 	if !a.hasTLS() {
 		return c, nil
 	}
 	s := ssl.Settings{TruststoreLocation: a.TLSCA, KeystoreLocation: a.TLSCert, KeyLocation: a.TLSKey}
-	password := os.Getenv("KCOORD_TLS_PASSWORD")
+	password := secretVariable("KCOORD_TLS_PASSWORD")
 	if s.HasKeystore() {
 		s.KeystorePassword, s.KeyPassword = password, password
 	}
