@@ -32,6 +32,7 @@ func (e *configExplainCommand) Run() error {
 	if err != nil {
 		return err
 	}
+	cli.PrintWarnings(c.Warnings)
 	keys := c.Keys()
 	if e.Key != "" {
 		keys = []string{e.Key}
@@ -66,7 +67,7 @@ func (e *configExplainCommand) Run() error {
 func settingNode(x config.Explanation) *yaml.Node {
 	value := func(text string) *yaml.Node {
 		if x.Literal {
-			return &yaml.Node{Kind: yaml.ScalarNode, Value: strings.ToLower(strings.TrimSpace(text))}
+			return &yaml.Node{Kind: yaml.ScalarNode, Value: text}
 		}
 		return cli.TextNode(text)
 	}

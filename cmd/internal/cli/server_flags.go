@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/table"
 )
 
 // ServerFlags are the common flags of serve and dev. Most flags set the key with the same name: --log-level sets
@@ -49,6 +51,13 @@ func (f *ServerFlags) Load(defaults []config.Setting, more ...config.Setting) (c
 		return c, usererror.Mark(err)
 	}
 	return c, nil
+}
+
+// PrintWarnings shows warnings about settings on stderr.
+func PrintWarnings(warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintln(os.Stderr, "kcoord: warning:", table.Plain(warning))
+	}
 }
 
 // FlagSetting returns the setting of a flag, or nothing if the flag is not set.

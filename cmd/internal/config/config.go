@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/api/ssl"
@@ -68,7 +67,7 @@ type Config struct {
 	TxnShards int // partitions of __transaction_state
 	Txn       txn.Config
 
-	// Ignored lists keys in the properties file that only concern the broker.
+	// Ignored lists keys in the properties file that only concern the broker or its plugins.
 	Ignored []string
 	// Unsupported lists keys that were set but that kcoord does not use yet.
 	Unsupported []string
@@ -91,6 +90,10 @@ type Setting struct {
 	properties bool   // the setting is from a properties file, which may contain the broker's settings
 	isFromFile bool
 	precedence int // of the source; 0 for a default
+
+	written    string // the value with its placeholders, if a config provider has replaced one; errors show only this
+	unresolved string // why a placeholder was not replaced
+	err        error  // why the value is unknown; it matters only if kcoord uses the setting
 }
 
 // Sources are all places from which Load reads settings.
@@ -108,19 +111,22 @@ func Load(sources Sources) (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
+	var rest otherKeys
+	if all, err = rest.remove(all); err != nil {
+		return Config{}, err
+	}
 	settings := map[string]Setting{}
-	ignored := map[string]bool{}
+	var unsupported []string
 	for _, s := range all {
 		k, name := findKey(s.Key)
-		if s.properties && isBrokerKey(s.Key) {
-			if k != nil && k.isPerListener() && !strings.HasPrefix(k.Name, "ssl.") {
-				return Config{}, fmt.Errorf("config: %s %s: the listeners in a properties file are the broker's: move kcoord's listeners to a YAML file (--config)", s.Key, s.Source)
-			}
-			ignored[s.Key] = true
-			continue
+		if k.Unsupported {
+			unsupported = append(unsupported, name)
 		}
-		if k == nil {
-			return Config{}, unknownKeyError(s)
+		if s.err != nil || s.unresolved != "" { // another source may supply the value
+			if !k.Unsupported {
+				settings[name] = s
+			}
+			continue
 		}
 		// This also checks settings that are overridden.
 		if err := k.apply(&Config{}, s); err != nil {
@@ -132,14 +138,12 @@ func Load(sources Sources) (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
-	c.Ignored = slices.Sorted(maps.Keys(ignored))
-	c.warnOfIgnoredListeners()
-	for name := range settings {
-		if k, _ := findKey(name); k.Unsupported {
-			c.Unsupported = append(c.Unsupported, name)
-		}
+	c.Ignored, c.Unsupported = slices.Sorted(slices.Values(rest.ignored)), slices.Compact(slices.Sorted(slices.Values(unsupported)))
+	c.Warnings = append(c.Warnings, rest.warnings...)
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		c.Warnings = append(c.Warnings, settings[key].warnings()...)
 	}
-	slices.Sort(c.Unsupported)
+	c.warnOfIgnoredListeners()
 	return c, nil
 }
 
@@ -153,7 +157,7 @@ func newConfig(settings map[string]Setting) (Config, error) {
 		}
 	}
 	c.setPrefixes()
-	if err := cmp.Or(checkOrder(settings), c.resolveListeners()); err != nil {
+	if err := cmp.Or(c.checkOrder(), c.resolveListeners()); err != nil {
 		return Config{}, err
 	}
 	c.Authorize = c.needsAuthorization()
@@ -163,56 +167,67 @@ func newConfig(settings map[string]Setting) (Config, error) {
 // settings returns the settings of all sources. Later ones override earlier ones.
 func (sources Sources) settings() ([]Setting, error) {
 	env := fromEnv(sources.Env)
-	file, env := take(env, "config")
-	var yaml, properties []Setting
-	var err error
-	if file = cmp.Or(sources.YAML, file); file != "" {
-		if yaml, err = readYAML(file); err != nil {
-			return nil, err
-		}
+	byEnv, env := take(env, "config")
+	yaml, err := readFirst(readYAML, Setting{Key: "config", Value: sources.YAML, Source: "as --config"}, byEnv)
+	if err != nil {
+		return nil, err
 	}
 	byYAML, yaml := take(yaml, "properties")
-	byEnv, env := take(env, "properties")
-	if file = cmp.Or(sources.Properties, byEnv, byYAML); file != "" {
-		if properties, err = readProperties(file); err != nil {
-			return nil, err
-		}
+	byEnv, env = take(env, "properties")
+	read := func(file string) ([]Setting, error) { return readProperties(file, sources.Env, isReadFromProperties) }
+	properties, err := readFirst(read, Setting{Key: "properties", Value: sources.Properties, Source: "as --properties"}, byEnv, byYAML)
+	if err != nil {
+		return nil, err
 	}
 	var all []Setting
 	for precedence, source := range [][]Setting{sources.Defaults, properties, yaml, env, sources.Flags} {
 		for _, s := range source {
 			s.precedence = precedence
-			all = append(all, s)
+			all = append(all, expandHome(s))
 		}
 	}
 	return all, nil
 }
 
-// take removes a setting from a list, and returns its value and the rest of the list. It is used for settings that name
+// readFirst reads the first file that one of the settings names.
+func readFirst(read func(file string) ([]Setting, error), files ...Setting) ([]Setting, error) {
+	for _, s := range files {
+		if s = expandHome(s); s.err != nil {
+			return nil, s.err
+		} else if s.Value != "" {
+			return read(s.Value)
+		}
+	}
+	return nil, nil
+}
+
+// take removes a setting from a list, and returns it and the rest of the list. It is used for settings that name
 // another file.
-func take(settings []Setting, key string) (value string, rest []Setting) {
+func take(settings []Setting, key string) (taken Setting, rest []Setting) {
 	for _, s := range settings {
 		if s.Key == key {
-			value = s.Value
+			taken = s
 		} else {
 			rest = append(rest, s)
 		}
 	}
-	return value, rest
+	return taken, rest
 }
 
 // checkOrder checks pairs of settings in which the first one must not be higher than the second one.
-func checkOrder(settings map[string]Setting) error {
+func (c *Config) checkOrder() error {
 	for _, pair := range ascending {
-		lo, hi := effective(settings, pair[0]), effective(settings, pair[1])
+		lo, hi := c.setting(pair[0]), c.setting(pair[1])
 		l, h := mustNumber(lo), mustNumber(hi)
-		if l <= h {
-			continue
-		}
-		if lo.Source == "" {
+		switch {
+		case l <= h:
+		case lo.Key == "group.min.session.timeout.ms" && (lo.properties || hi.properties): // the broker starts with these values
+			c.Warnings = append(c.Warnings, fmt.Sprintf("as in Kafka, no member can join a classic group, because %s is higher than %s", lo.Key, hi.Key))
+		case lo.Source == "":
 			return fmt.Errorf("config: %s = %d %s: must be at least %d, the value of %s", hi.Key, h, hi.Source, l, lo.Key)
+		default:
+			return fmt.Errorf("config: %s = %d %s: must be at most %d, the value of %s", lo.Key, l, lo.Source, h, hi.Key)
 		}
-		return fmt.Errorf("config: %s = %d %s: must be at most %d, the value of %s", lo.Key, l, lo.Source, h, hi.Key)
 	}
 	return nil
 }

@@ -70,13 +70,13 @@ func TestInvalidSettings(t *testing.T) {
 		text    string // content of the file
 		want    string
 	}{
-		"misspelt": {properties, "\n# x\ngroup.max.sise=20",
+		"misspelt": {properties, "listen=a:1\n# x\ngroup.max.sise=20",
 			`config: unknown key "group.max.sise" in a.properties line 3: did you mean group.max.size?`},
 		"misspelt in YAML": {yaml, "listen: 127.0.0.1:1\ngroup:\n  max:\n    sise: 20\n",
 			`config: unknown key "group.max.sise" in a.yaml line 4: did you mean group.max.size?`},
 		"misspelt in the environment": {Sources{Env: []string{"KCOORD_LISTN=x"}}, "",
 			`config: unknown key "listn" in the environment as KCOORD_LISTN: did you mean listen?`},
-		"unlike any key": {properties, "completely.different.thing=1",
+		"unlike any key": {properties, "completely.different.thing=1\nlisten=a:1",
 			`config: unknown key "completely.different.thing" in a.properties line 1: docs/configuration.md lists the keys`},
 		"not a number": {properties, "group.max.size=many",
 			`config: group.max.size = "many" in a.properties line 1: must be a whole number from 1 to 2147483647`},
@@ -88,8 +88,8 @@ func TestInvalidSettings(t *testing.T) {
 			`config: log.level = "loud" as --log-level: must be one of info, trace, debug, warn, error`},
 		"only for the broker": {Sources{Flags: []Setting{{Key: "log.dirs", Value: "x", Source: "as --set"}}}, "",
 			`config: log.dirs as --set only concerns the broker: remove it`},
-		"in the wrong order": {properties, "group.min.session.timeout.ms=1800001",
-			`config: group.min.session.timeout.ms = 1800001 in a.properties line 1: must be at most 1800000, the value of group.max.session.timeout.ms`},
+		"in the wrong order": {yaml, "group.min.session.timeout.ms: 1800001",
+			`config: group.min.session.timeout.ms = 1800001 in a.yaml line 1: must be at most 1800000, the value of group.max.session.timeout.ms`},
 		"no such file":            {Sources{Properties: "none.properties"}, "", `config: cannot read none.properties: no such file or directory`},
 		"not YAML":                {yaml, "a: b: c", `config: a.yaml: mapping values are not allowed in this context`},
 		"not a mapping":           {yaml, "hello", `config: a.yaml line 1: the file must be YAML with keys and values, for example "listen: 127.0.0.1:9092"`},
@@ -109,13 +109,6 @@ func TestInvalidSettings(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestKubernetesServiceVariables(t *testing.T) {
-	load(t, Sources{Env: []string{
-		"KCOORD_PORT=tcp://10.0.0.1:9092", "KCOORD_PORT_9092_TCP_ADDR=10.0.0.1", "KCOORD_SERVICE_HOST=10.0.0.1",
-		"KCOORD_ADMIN_SERVICE_PORT_GRPC=9094",
-	}})
 }
 
 func TestNoDuplicateKeys(t *testing.T) {

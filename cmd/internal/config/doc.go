@@ -5,9 +5,9 @@
 // generated from it. So the documentation is always complete. The table also contains keys of features that kcoord does
 // not support yet. They are checked and otherwise ignored.
 //
-// Settings that Kafka also has keep Kafka's names, so kcoord can read the broker's server.properties. Keys in that file
-// that only concern the broker (brokerkeys.txt) are ignored with a log message. All other unknown keys are errors,
-// because a misspelled key would otherwise have no effect without a warning.
+// Settings that Kafka also has keep Kafka's names, so kcoord can read the broker's server.properties, with its config
+// providers (providers.go). kcoord ignores the keys of the broker (brokerkeys.txt) and of its plugins in that file. In
+// kcoord's own files, unknown keys are errors, because a misspelt key would otherwise have no effect (unknown.go).
 //
 // Each listener starts with the general settings, and the keys listener.name.NAME.* override them (listeners.go).
 // Errors, changes and explanations must print values with Key.shown, which hides secrets.

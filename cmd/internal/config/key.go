@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -28,17 +29,36 @@ type Key struct {
 
 // apply checks a setting and stores its value in c.
 func (k *Key) apply(c *Config, s Setting) error {
-	if err := k.parse(c, strings.TrimSpace(s.Value)); err != nil {
-		return fmt.Errorf("config: %s = %q %s: must be %s", s.Key, k.shown(s.Value), s.Source, k.Allowed)
+	if s.err != nil || k.parse(c, strings.TrimSpace(s.Value)) == nil {
+		return s.err
 	}
-	return nil
+	err := fmt.Errorf("config: %s = %q %s: must be %s", s.Key, k.shown(cmp.Or(s.written, s.Value)), s.Source, k.Allowed)
+	if s.unresolved != "" {
+		return fmt.Errorf("%w; the placeholder has no value, because %s", err, s.unresolved)
+	}
+	return err
+}
+
+// canonical returns a valid value in its plain form. Otherwise a reader of YAML would take 020 for 16.
+func (k *Key) canonical(value string) string {
+	value = strings.TrimSpace(value)
+	if !k.Literal {
+		return value
+	}
+	if n, err := number(value); err == nil {
+		return strconv.FormatInt(n, 10)
+	}
+	return strings.ToLower(value)
 }
 
 // errValue is returned for values that are not allowed. Users do not see it, because the method Key.apply replaces it
 // with an error that lists the allowed values.
 var errValue = errors.New("config: not allowed")
 
-const maxInt32 = math.MaxInt32
+const minInt32, maxInt32 = math.MinInt32, math.MaxInt32
+
+// forever replaces longer durations, which Kafka's users write for "never". Sums of two durations cannot overflow.
+const forever = 100 * 365 * 24 * time.Hour
 
 func number(s string) (int64, error) { return strconv.ParseInt(strings.TrimSpace(s), 10, 64) }
 
@@ -46,6 +66,9 @@ func allowed(lo, hi int64, unit string) string {
 	text := "a whole number"
 	if unit != "" {
 		text += " of " + unit
+	}
+	if lo == minInt32 {
+		return fmt.Sprintf("%s up to %d", text, hi)
 	}
 	if hi == math.MaxInt64 {
 		return fmt.Sprintf("%s, %d or more", text, lo)
@@ -94,10 +117,10 @@ var units = map[string]struct {
 func duration(name string, def, lo, hi int64, field func(*Config) *time.Duration, doc string) Key {
 	unit := units[name[strings.LastIndexByte(name, '.')+1:]]
 	allow := allowed(lo, hi, unit.name)
-	hi = min(hi, math.MaxInt64/int64(unit.one))
+	longest := int64(forever / unit.one)
 	var store func(*Config, int64)
 	if field != nil {
-		store = func(c *Config, n int64) { *field(c) = time.Duration(n) * unit.one }
+		store = func(c *Config, n int64) { *field(c) = time.Duration(max(-longest, min(n, longest))) * unit.one }
 	}
 	return Key{
 		Name: name, Default: strconv.FormatInt(def, 10), Allowed: allow, Doc: doc, Literal: true,

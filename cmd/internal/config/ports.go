@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -83,20 +84,25 @@ func parseAddress(s string) (Address, error) {
 	return Address{host, n}, nil
 }
 
+var scheme = regexp.MustCompile(`^[\w.%-]*://`)
+
+// WithoutScheme removes a prefix such as SASL_SSL:// from a broker's address. Kafka's clients ignore it too.
+func WithoutScheme(address string) string { return scheme.ReplaceAllString(address, "") }
+
 // upstream returns the key for the addresses of brokers.
 func upstream(doc string) Key {
 	return Key{
 		Name: "upstream.bootstrap.servers", Allowed: "a comma-separated list of HOST:PORT, or empty", Doc: doc,
 		parse: func(c *Config, s string) error {
-			c.Upstream, c.Upstreams = s, nil
-			for _, one := range split(s, ",") {
-				address, err := parseAddress(one)
+			c.Upstreams = nil
+			for _, one := range split(strings.TrimSuffix(s, ","), ",") {
+				address, err := parseAddress(WithoutScheme(one))
 				if err != nil {
 					return err
 				}
 				c.Upstreams = append(c.Upstreams, address.String())
 			}
-			c.Account.Servers = c.Upstreams
+			c.Upstream, c.Account.Servers = strings.Join(c.Upstreams, ","), c.Upstreams
 			return nil
 		},
 	}

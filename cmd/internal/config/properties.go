@@ -4,31 +4,99 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/properties"
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
-// readProperties reads a file in the format of java.util.Properties, like the broker's server.properties. If a key
-// occurs twice, the later line overrides the earlier one.
-func readProperties(file string) ([]Setting, error) {
-	raw, err := os.ReadFile(file)
+// readProperties reads a file in the format of java.util.Properties, like the broker's server.properties. It resolves
+// placeholders only for the keys that isUsed selects, so that kcoord opens none of the broker's secrets.
+func readProperties(file string, environ []string, isUsed func(key string) bool) ([]Setting, error) {
+	entries, err := readEntries(file)
 	if err != nil {
-		return nil, readError(file, err)
+		return nil, fmt.Errorf("config: %w", err)
 	}
-	entries, err := properties.Parse(string(raw))
-	if err != nil {
-		return nil, fmt.Errorf("config: %s %w", file, err)
+	p := providers{file: map[string]string{}, environ: environ}
+	for _, e := range entries {
+		p.file[e.Key] = e.Value
 	}
 	var all []Setting
 	for _, e := range entries {
-		all = append(all, Setting{Key: e.Key, Value: e.Value, Source: fmt.Sprintf("in %s line %d", file, e.Line), properties: true, isFromFile: true})
+		if e.Key == providersKey || strings.HasPrefix(e.Key, providersKey+".") {
+			continue
+		}
+		s := Setting{Key: e.Key, Value: e.Value, Source: fmt.Sprintf("in %s line %d", file, e.Line), properties: true, isFromFile: true}
+		if isUsed(s.Key) {
+			s = p.resolve(s)
+		}
+		all = append(all, s)
 	}
 	return all, nil
+}
+
+// readEntries returns the last entry for each key of a properties file.
+func readEntries(file string) ([]properties.Entry, error) {
+	text, err := textfile.Read(file)
+	if err != nil {
+		return nil, readError(file, err)
+	}
+	entries, err := properties.Parse(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", file, err)
+	}
+	last := map[string]int{}
+	for _, e := range entries {
+		last[e.Key] = e.Line
+	}
+	return slices.DeleteFunc(entries, func(e properties.Entry) bool { return e.Line != last[e.Key] }), nil
 }
 
 func readError(file string, err error) error {
 	if pe := (*os.PathError)(nil); errors.As(err, &pe) {
 		err = pe.Err // without the path, which the message already contains
 	}
-	return fmt.Errorf("config: cannot read %s: %w", file, err)
+	return fmt.Errorf("cannot read %s: %w", file, err)
+}
+
+// isReadFromProperties reports whether kcoord reads a key from the broker's properties file.
+func isReadFromProperties(key string) bool {
+	k, _ := findKey(key)
+	return k != nil && !isBrokerKey(key)
+}
+
+// ReadClientProperties reads the security settings from the properties file of a Kafka client. Like Kafka's tools, it
+// ignores unknown keys, and those that the security protocol does not use. It also returns warnings.
+func ReadClientProperties(file string) (_ Upstream, warnings []string, _ error) {
+	isKnown := func(key string) bool { return byName["upstream."+key] != nil }
+	settings, err := readProperties(file, os.Environ(), isKnown)
+	if err != nil {
+		return Upstream{}, nil, err
+	}
+	c := Config{Account: Upstream{Protocol: Plaintext}}
+	up := &c.Account
+	isOAuth := func(key string) bool {
+		return strings.HasPrefix(key, "sasl.oauthbearer.") || strings.HasPrefix(key, "sasl.login.")
+	}
+	// Each step depends on the values of the previous ones.
+	for _, isUsed := range []func(key string) bool{
+		func(key string) bool { return key == "security.protocol" },
+		func(key string) bool { return up.Protocol.HasTLS() && strings.HasPrefix(key, "ssl.") },
+		func(key string) bool {
+			return up.Protocol.HasSASL() && strings.HasPrefix(key, "sasl.") && !isOAuth(key)
+		},
+		func(key string) bool { return strings.EqualFold(up.SASL.Mechanism, "OAUTHBEARER") && isOAuth(key) },
+	} {
+		for _, s := range settings {
+			if !isKnown(s.Key) || !isUsed(s.Key) {
+				continue
+			}
+			if err := byName["upstream."+s.Key].apply(&c, expandHome(s)); err != nil {
+				return Upstream{}, nil, err
+			}
+			warnings = append(warnings, s.warnings()...)
+		}
+	}
+	return c.Account, warnings, nil
 }

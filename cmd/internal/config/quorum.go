@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -83,14 +84,19 @@ func quorumKeys() []Key {
 		integer("quorum.snapshot.max.bytes.per.second", 64<<20, 1024, math.MaxInt, func(c *Config) *int { return &c.Quorum.SnapshotRate },
 			"How fast a node sends snapshots to nodes that are new or far behind."),
 		{
-			Name: "quorum.node.principals", Allowed: "a list of User:SUBJECT, separated by semicolons, or empty", parse: parseNodePrincipals,
+			Name: nodePrincipalsKey, Allowed: "a list of User:SUBJECT, separated by semicolons, or empty", parse: parseNodePrincipals,
 			Doc: "The subjects of the certificates that the nodes use on the quorum port, such as `User:CN=node1;User:CN=node2`. Empty: with authorization, only the subject of this node; without it, every trusted certificate.",
 		},
 	}
 }
 
+const nodePrincipalsKey = "quorum.node.principals"
+
+// commaBeforePrincipal matches a comma that cannot be a part of a certificate's subject.
+var commaBeforePrincipal = regexp.MustCompile(`,\s*User:`)
+
 func parseNodePrincipals(c *Config, s string) error {
-	c.Quorum.NodePrincipals = split(s, ";")
+	c.Quorum.NodePrincipals = split(commaBeforePrincipal.ReplaceAllString(strings.TrimSuffix(s, ";"), ";User:"), ";")
 	if slices.ContainsFunc(c.Quorum.NodePrincipals, func(p string) bool { return !strings.HasPrefix(p, "User:") }) {
 		return errValue
 	}

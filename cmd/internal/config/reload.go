@@ -39,7 +39,7 @@ func (c Config) Reload(next Config) (Config, []Change) {
 	}
 	for _, key := range keys {
 		k, _ := findKey(key)
-		if was, is := c.setting(key), next.setting(key); was.Value != is.Value {
+		if was, is := c.setting(key), next.setting(key); k.canonical(was.Value) != k.canonical(is.Value) {
 			changes = append(changes, Change{key, k.shown(was.Value), k.shown(is.Value), is.Source, k.Reloads})
 		}
 		from := c.settings
@@ -54,7 +54,7 @@ func (c Config) Reload(next Config) (Config, []Change) {
 	if err != nil {
 		panic(fmt.Sprintf("config: the reloaded settings are invalid: %v", err))
 	}
-	running.Ignored, running.Unsupported = next.Ignored, next.Unsupported
+	running.Ignored, running.Unsupported, running.Warnings = next.Ignored, next.Unsupported, next.Warnings
 	return running, changes
 }
 
@@ -82,7 +82,7 @@ func (c Config) Explain(key string) (Explanation, error) {
 		return Explanation{}, unknownKeyError(Setting{Key: key, Source: "as an argument"})
 	}
 	s := c.setting(key)
-	return Explanation{key, k.Default, k.Allowed, k.Doc, k.shown(s.Value), s.Source, k.Reloads, k.Unsupported, k.Kafka, k.Literal}, nil
+	return Explanation{key, k.Default, k.Allowed, k.Doc, k.shown(k.canonical(s.Value)), s.Source, k.Reloads, k.Unsupported, k.Kafka, k.Literal}, nil
 }
 
 // Keys returns the names of all keys in the order of the documentation, and then those set for single listeners.

@@ -62,6 +62,9 @@ func securityKeys() []Key {
 // oauthHandler is the Java class that gets tokens from sasl.oauthbearer.token.endpoint.url.
 const oauthHandler = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler"
 
+// unsecuredHandler is Kafka's default, which creates tokens without a signature.
+const unsecuredHandler = "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredLoginCallbackHandler"
+
 func accountKeys() []Key {
 	const sasl, oauth = "upstream.sasl.", "upstream.sasl.oauthbearer."
 	return []Key{
@@ -87,7 +90,7 @@ func accountKeys() []Key {
 			Name: sasl + "login.callback.handler.class", Allowed: "Kafka's OAuthBearerLoginCallbackHandler or empty",
 			Doc: "Has no effect. kcoord accepts it so that you can copy the OAuth settings of a Java client.",
 			parse: func(_ *Config, s string) error {
-				if s != "" && strings.Replace(s, ".secured.", ".", 1) != oauthHandler {
+				if s != "" && s != unsecuredHandler && strings.Replace(s, ".secured.", ".", 1) != oauthHandler {
 					return errValue
 				}
 				return nil
@@ -115,22 +118,4 @@ func (c *Config) checkAdminSSL() error {
 		return errors.New("config: mutual TLS for the admin API needs a key store: set admin.ssl.keystore.location")
 	}
 	return nil
-}
-
-// ReadClientProperties reads the address and the security settings from the properties file of a Kafka client. Like
-// Kafka's tools, it ignores unknown keys.
-func ReadClientProperties(file string) (Upstream, error) {
-	settings, err := readProperties(file)
-	if err != nil {
-		return Upstream{}, err
-	}
-	c := Config{Account: Upstream{Protocol: Plaintext}}
-	for _, s := range settings {
-		if k := byName["upstream."+s.Key]; k != nil {
-			if err := k.apply(&c, s); err != nil {
-				return Upstream{}, err
-			}
-		}
-	}
-	return c.Account, nil
 }

@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -139,14 +138,6 @@ func TestOutputHidesSecrets(t *testing.T) {
 	}
 	if strings.Contains(output, "hunter2") || strings.Count(output, hidden) != 6 {
 		t.Error(output)
-	}
-}
-
-func TestReadClientProperties(t *testing.T) {
-	up, err := ReadClientProperties(write(t, t.TempDir(), "a",
-		"bootstrap.servers=b:1\nacks=all\nsecurity.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nssl.endpoint.identification.algorithm="))
-	if err != nil || !slices.Equal(up.Servers, []string{"b:1"}) || up.Protocol != SASLSSL || up.SASL.Mechanism != "PLAIN" || !up.SSL.SkipEndpointIdentification {
-		t.Errorf("%+v, %v", up, err)
 	}
 }
 

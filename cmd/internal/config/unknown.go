@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -39,6 +40,48 @@ func isBrokerKey(key string) bool {
 	return false
 }
 
+// otherKeys describes keys that kcoord accepts although they are not its settings.
+type otherKeys struct {
+	ignored  []string // keys in the properties file
+	warnings []string
+}
+
+// remove returns the settings that kcoord reads. It ignores unknown keys in the places that kcoord shares with others:
+// the environment, and the broker's file. Elsewhere they are errors. A properties file is kcoord's own if it has a key
+// that only kcoord knows. If the broker uses that file too, only keys that resemble kcoord's are errors.
+func (o *otherKeys) remove(all []Setting) (known []Setting, err error) {
+	hasBrokerKeys := slices.ContainsFunc(all, func(s Setting) bool { return s.properties && isBrokerKey(s.Key) })
+	hasOwnKeys := slices.ContainsFunc(all, func(s Setting) bool {
+		k, _ := findKey(s.Key)
+		return s.properties && isReadFromProperties(s.Key) && !k.Kafka && s.Key != "cluster.id" // Kafka's images write this key too
+	})
+	var variables []string
+	for _, s := range all {
+		switch k, _ := findKey(s.Key); {
+		case s.properties && isBrokerKey(s.Key):
+			if k != nil && k.isPerListener() && !strings.HasPrefix(k.Name, "ssl.") {
+				return nil, fmt.Errorf("config: %s %s: the listeners in a properties file are the broker's: move kcoord's listeners to a YAML file (--config)", s.Key, s.Source)
+			}
+			o.ignored = append(o.ignored, ShownKey(s.Key))
+		case k != nil:
+			known = append(known, s)
+		case s.variable() != "" && (serviceLink.MatchString(s.variable()) || nearest(s.Key) == "" && advice(s.Key) == ""):
+			variables = append(variables, s.variable())
+		case !s.properties, hasOwnKeys && (!hasBrokerKeys || nearest(s.Key) != "" || strings.HasPrefix(s.Key, "upstream.")):
+			return nil, unknownKeyError(s)
+		case s.isFragment(): // its key may be a part of a secret
+		case nearest(s.Key) != "":
+			o.warnings = append(o.warnings, fmt.Sprintf("ignoring the unknown key %q %s: did you mean %s?", ShownKey(s.Key), s.Source, nearest(s.Key)))
+		default:
+			o.ignored = append(o.ignored, ShownKey(s.Key))
+		}
+	}
+	if slices.Sort(variables); variables != nil {
+		o.warnings = append(o.warnings, "ignoring environment variables that are not settings: "+strings.Join(variables, " "))
+	}
+	return known, nil
+}
+
 // refusals explains why kcoord lacks some of Kafka's security settings. The first match applies.
 var refusals = []struct {
 	keys   *regexp.Regexp
@@ -50,6 +93,7 @@ var refusals = []struct {
 		regexp.MustCompile(`ssl\.(provider|engine\.factory\.class|(key|trust)manager\.algorithm|secure\.random\.implementation)$|security\.providers$|upstream\.sasl\..*\.class$`),
 		"it selects Java code, which kcoord cannot run: remove it",
 	},
+	{regexp.MustCompile(`^config\.providers`), "config providers work only in a properties file: move it there"},
 	{regexp.MustCompile(`ssl\.allow\.(dn|san)\.changes$`), "kcoord always allows other names in a reloaded certificate: remove it"},
 	{regexp.MustCompile(`upstream\.sasl\.kerberos\.`), "kcoord's own account cannot use Kerberos: use SCRAM, PLAIN, OAUTHBEARER or a certificate"},
 	{regexp.MustCompile(`upstream\.sasl\.login\.(refresh|retry|connect|read)\.`), "kcoord chooses the timing of its logins itself: remove it"},
@@ -57,19 +101,27 @@ var refusals = []struct {
 	{regexp.MustCompile(`^(listener\.name\..*\.)?(sasl\.(enabled|jaas|kerberos|login|server\.callback)\.|connections\.max\.reauth\.ms$)`), "the broker checks the logins of clients: set it there"},
 }
 
+// advice explains why a key that Kafka has is not a setting of kcoord. It returns "" for other keys.
+func advice(key string) string {
+	if own := strings.TrimPrefix(key, "controller."); byName[own] != nil {
+		return fmt.Sprintf("only concerns the broker: did you mean %s?", own)
+	}
+	if own := "upstream." + key; byName[own] != nil {
+		return "is not a setting of kcoord: for kcoord's own connections to the broker, set " + own
+	}
+	for _, r := range refusals {
+		if r.keys.MatchString(key) {
+			return "is not supported, because " + r.reason
+		}
+	}
+	return ""
+}
+
 // unknownKeyError explains why a key is not accepted, and suggests a similar one.
 func unknownKeyError(s Setting) error {
 	key := ShownKey(s.Key)
-	if own := strings.TrimPrefix(s.Key, "controller."); byName[own] != nil {
-		return fmt.Errorf("config: %s %s only concerns the broker: did you mean %s?", key, s.Source, own)
-	}
-	if own := "upstream." + s.Key; byName[own] != nil {
-		return fmt.Errorf("config: %s %s is not a setting of kcoord: for kcoord's own connections to the broker, set %s", key, s.Source, own)
-	}
-	for _, r := range refusals {
-		if r.keys.MatchString(s.Key) {
-			return fmt.Errorf("config: %s %s is not supported, because %s", key, s.Source, r.reason)
-		}
+	if text := advice(s.Key); text != "" {
+		return fmt.Errorf("config: %s %s %s", key, s.Source, text)
 	}
 	near, hint := nearest(s.Key), "docs/configuration.md lists the keys"
 	if near != "" {
@@ -90,10 +142,10 @@ var prefixOfListener = regexp.MustCompile(`^listener\.name\.[\w-]+\.`)
 func nearest(name string) string {
 	prefix := prefixOfListener.FindString(name)
 	name = name[len(prefix):]
-	best, at := "", max(2, len(name)/4)+1
-	for _, key := range append(Config{}.Keys(), "upstream") {
-		if k, _ := findKey(prefix + key); k != nil {
-			if d := editDistance(name, key); d < at {
+	best, at := "", max(min(len(name)/3, 2), len(name)/4)+1
+	for _, key := range append(Config{}.Keys(), "upstream", "config", "properties") {
+		if k, _ := findKey(prefix + key); k != nil || prefix == "" {
+			if d := editDistance(strings.ToLower(name), key); d < at && key != name {
 				best, at = prefix+key, d
 			}
 		}

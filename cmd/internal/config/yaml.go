@@ -4,40 +4,53 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // readYAML reads a YAML file. Keys may be nested at their dots: "group: {max: {size: 20}}" is the same as
 // "group.max.size: 20". It decodes the file to a yaml.Node, because this type keeps line numbers and the original text
 // of numbers.
 func readYAML(file string) ([]Setting, error) {
-	f, err := os.Open(file)
+	text, err := textfile.Read(file)
 	if err != nil {
-		return nil, readError(file, err)
+		return nil, fmt.Errorf("config: %w", readError(file, err))
 	}
-	defer f.Close()
 	y := yamlFile{name: file, lines: map[string]int{}}
-	decoder := yaml.NewDecoder(f)
-	var doc, more yaml.Node
-	if err := decoder.Decode(&doc); errors.Is(err, io.EOF) {
-		return nil, nil
-	} else if err != nil {
-		return nil, y.parseError(err)
+	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
+		var doc yaml.Node
+		switch err := decoder.Decode(&doc); {
+		case errors.Is(err, io.EOF):
+			return y.settings, nil
+		case err != nil:
+			return nil, y.parseError(err)
+		case isNull(doc.Content[0]): // the document has only comments
+		case y.settings != nil:
+			return nil, y.errorAt(&doc, "the file has a second document: put all settings into one")
+		default:
+			if err := y.flatten("", doc.Content[0]); err != nil {
+				return nil, err
+			}
+		}
 	}
-	if err := decoder.Decode(&more); err == nil {
-		return nil, y.errorAt(&more, "the file has a second document: put all settings into one")
-	} else if !errors.Is(err, io.EOF) {
-		return nil, y.parseError(err)
-	}
-	if err := y.flatten("", doc.Content[0]); err != nil {
-		return nil, err
-	}
-	return y.settings, nil
 }
+
+func isNull(n *yaml.Node) bool { return n.Tag == "!!null" }
+
+// isSection reports whether a key only groups other keys, as "group" does for "group.max.size".
+func isSection(key string) bool {
+	k, _ := findKey(key)
+	key = prefixOfListener.ReplaceAllString(key+".", "")
+	return k == nil && (key == listenerPrefix || slices.ContainsFunc(table, func(k Key) bool { return strings.HasPrefix(k.Name, key) }))
+}
+
+// maxKeyBytes ends the recursion in an anchor that contains itself.
+const maxKeyBytes = 1000
 
 type yamlFile struct {
 	name     string
@@ -50,6 +63,9 @@ type yamlFile struct {
 func (y *yamlFile) flatten(prefix string, n *yaml.Node) error {
 	for n.Kind == yaml.AliasNode {
 		n = n.Alias
+	}
+	if len(prefix) > maxKeyBytes {
+		return y.errorAt(n, "a key has more than %d bytes: remove the anchor that contains itself", maxKeyBytes)
 	}
 	switch n.Kind {
 	case yaml.MappingNode:
@@ -70,16 +86,23 @@ func (y *yamlFile) flatten(prefix string, n *yaml.Node) error {
 			}
 			items = append(items, item.Value)
 		}
-		return y.add(prefix, strings.Join(items, ","), n)
+		separator := ","
+		if k, _ := findKey(prefix); prefix == nodePrincipalsKey { // a principal may contain commas
+			separator = ";"
+		} else if k != nil && len(items) > 1 && !strings.Contains(k.Allowed, "list") {
+			return y.errorAt(n, "%s has a list of values: set only one", prefix)
+		}
+		return y.add(prefix, strings.Join(items, separator), n)
 	case yaml.ScalarNode:
 		if prefix == "" {
 			return y.errorAt(n, "the file must be YAML with keys and values, for example \"listen: 127.0.0.1:9092\"")
 		}
-		value := n.Value
-		if n.Tag == "!!null" {
-			value = ""
+		if !isNull(n) {
+			return y.add(prefix, n.Value, n)
 		}
-		return y.add(prefix, value, n)
+		if !isSection(prefix) { // all keys of a section may be commented out
+			return y.add(prefix, "", n)
+		}
 	}
 	return nil
 }
@@ -92,7 +115,7 @@ func (y *yamlFile) add(key, value string, n *yaml.Node) error {
 	}
 	y.lines[name] = n.Line
 	// Paths in the file are relative to its folder.
-	if (key == "data" || key == "properties" || key == "admin.tokens.file" || strings.HasSuffix(key, ".location")) && value != "" && !filepath.IsAbs(value) {
+	if isPath(key) && value != "" && value[0] != '~' && !filepath.IsAbs(value) {
 		value = filepath.Join(filepath.Dir(y.name), value)
 	}
 	y.settings = append(y.settings, Setting{Key: key, Value: value, Source: fmt.Sprintf("in %s line %d", y.name, n.Line), isFromFile: true})

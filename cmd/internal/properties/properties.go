@@ -1,11 +1,12 @@
 // Package properties reads the format of java.util.Properties, in which Kafka stores settings and the ids of a data
-// folder. Unlike in Java, the text is UTF-8.
+// folder. The text is UTF-8: package textfile converts other encodings.
 package properties
 
 import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode/utf16"
 )
 
 // Entry is a key with its value.
@@ -96,15 +97,17 @@ func unescape(s string) (string, error) {
 		}
 		i++
 		if s[i] == 'u' {
-			if i+5 > len(s) {
-				return "", fmt.Errorf(`\u needs four hexadecimal digits`)
+			var units []uint16 // a character may consist of two
+			for i--; strings.HasPrefix(s[i:], `\u`); i += len(`\u0000`) {
+				digits := s[i+2 : min(i+6, len(s))]
+				n, err := strconv.ParseUint(digits, 16, 16)
+				if err != nil || len(digits) < 4 {
+					return "", fmt.Errorf(`\u needs four hexadecimal digits`)
+				}
+				units = append(units, uint16(n))
 			}
-			n, err := strconv.ParseUint(s[i+1:i+5], 16, 16)
-			if err != nil {
-				return "", fmt.Errorf(`\u needs four hexadecimal digits`)
-			}
-			b.WriteRune(rune(n))
-			i += 4
+			b.WriteString(string(utf16.Decode(units)))
+			i--
 		} else if c, ok := escapes[s[i]]; ok {
 			b.WriteByte(c)
 		} else {

@@ -24,6 +24,7 @@ func TestPropertiesFormat(t *testing.T) {
 		{"a=\\\n\nb=1", "a> b>1"},
 		{"a=1\r\nb=2\rc=3", "a>1 b>2 c>3"},
 		{`a=\u0041\t\q\\`, "a>A\tq\\"},
+		{`a=\u00fc\ud83d\ude00!`, "a>ü😀!"},
 		{"a=x\\", "a>x"},
 		{" \f\ta=1", "a>1"},
 	} {

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"slices"
+
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/clients"
@@ -40,6 +42,11 @@ func (s *server) reload() {
 			s.log.Info().Msgf("SIGHUP: %s", c)
 		} else {
 			s.log.Warn().Msgf("SIGHUP: %s", c)
+		}
+	}
+	for _, warning := range current.Warnings {
+		if !slices.Contains(previous.Warnings, warning) {
+			s.log.Warn().Msgf("SIGHUP: %s", warning)
 		}
 	}
 	if len(changes) == 0 {

@@ -40,16 +40,17 @@ func readAccount(commandConfig string) (upstream.Account, error) {
 	if commandConfig == "" {
 		return upstream.Account{}, nil
 	}
-	settings, err := config.ReadClientProperties(commandConfig)
+	settings, warnings, err := config.ReadClientProperties(commandConfig)
 	if err != nil {
 		return upstream.Account{}, usererror.Mark(err)
 	}
+	cli.PrintWarnings(warnings)
 	return account.Open(settings, ssl.Open)
 }
 
 // connectBroker connects to the broker behind a kcoord.
 func connectBroker(ctx context.Context, address, commandConfig string, kcoord *adminpb.DescribeNodeResponse) (b *brokerClient, err error) {
-	if !cli.IsHostPort(address) {
+	if address = config.WithoutScheme(address); !cli.IsHostPort(address) {
 		return nil, usererror.Errorf("%s: use the form HOST:PORT", address)
 	}
 	b = &brokerClient{address: address, kcoord: kcoord}

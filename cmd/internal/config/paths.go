@@ -1,0 +1,27 @@
+package config
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// isPath reports whether the value of a key names a file or a folder.
+func isPath(key string) bool {
+	return key == "data" || key == "config" || key == "properties" || key == "admin.tokens.file" || strings.HasSuffix(key, ".location")
+}
+
+// expandHome replaces ~ at the beginning of a path. No shell does that for files, or for a flag such as --data=~/x.
+func expandHome(s Setting) Setting {
+	rest, ok := strings.CutPrefix(s.Value, "~")
+	if !ok || !isPath(s.Key) {
+		return s
+	}
+	if home, err := os.UserHomeDir(); err == nil && (rest == "" || os.IsPathSeparator(rest[0])) {
+		s.Value = filepath.Join(home, rest)
+	} else {
+		s.err = fmt.Errorf("config: %s %s begins with ~, but this home folder is unknown: write the full path", s.Key, s.Source)
+	}
+	return s
+}

@@ -1,0 +1,153 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kcoord/kcoord/internal/textfile"
+)
+
+const providersKey = "config.providers"
+
+// placeholder matches ${ALIAS:PATH:KEY} and ${ALIAS:KEY}, like Kafka's ConfigTransformer.
+var placeholder = regexp.MustCompile(`\$\{([^}]*?):(?:([^}]*?):)?([^}]*?)\}`)
+
+// providers resolves placeholders with the config providers that a properties file declares (KIP-421).
+type providers struct {
+	file    map[string]string // all values of the properties file, with their placeholders
+	environ []string
+}
+
+// missingValue explains why a provider has no value for a placeholder. Kafka then keeps the placeholder as it is.
+type missingValue string
+
+func (m missingValue) Error() string { return string(m) }
+
+// resolve replaces the placeholders in a setting. Their values are not searched for more placeholders.
+func (p providers) resolve(s Setting) Setting {
+	written := s.Value
+	s.Value = placeholder.ReplaceAllStringFunc(written, func(text string) string {
+		m := placeholder.FindStringSubmatch(text)
+		value, err := p.lookUp(m[1], m[2], m[3])
+		switch _, isMissing := errors.AsType[missingValue](err); {
+		case err == nil:
+			s.written = written
+			return value
+		case isMissing:
+			s.unresolved = err.Error()
+		default:
+			s.err = fmt.Errorf("config: %s %s: config provider %s: %w", s.Key, s.Source, m[1], err)
+		}
+		return text
+	})
+	return s
+}
+
+func (p providers) lookUp(alias, path, key string) (string, error) {
+	prefix := providersKey + "." + alias
+	class, hasClass := p.file[prefix+".class"]
+	if !hasClass || !slices.Contains(split(p.file[providersKey], ","), alias) {
+		return "", missingValue("the file does not declare its provider in config.providers, with a class") // the text may be a password
+	}
+	const kafka = "org.apache.kafka.common.config.provider."
+	allowedPaths := split(p.file[prefix+".param.allowed.paths"], ",")
+	switch class = strings.TrimSpace(class); class {
+	case kafka + "EnvVarConfigProvider", "io.strimzi.kafka.EnvVarConfigProvider":
+		if path != "" {
+			return "", fmt.Errorf("a variable has no path: write ${%s:NAME}", alias)
+		}
+		return p.fromVariable(key, prefix+".param.allowlist.pattern")
+	case kafka + "FileConfigProvider":
+		return fromFile(path, key, allowedPaths)
+	case kafka + "DirectoryConfigProvider":
+		return fromDirectory(path, key, allowedPaths)
+	}
+	return "", fmt.Errorf("kcoord cannot run %s: use Kafka's provider for variables, files or directories, or set the value itself", class)
+}
+
+func (p providers) fromVariable(name, patternKey string) (string, error) {
+	if pattern, isSet := p.file[patternKey]; isSet {
+		isAllowed, err := regexp.MatchString(`^(?:`+pattern+`)$`, name)
+		if err != nil {
+			return "", fmt.Errorf("%w: write %s in the syntax of RE2", err, patternKey)
+		}
+		if !isAllowed {
+			return "", missingValue(name + " does not match " + patternKey)
+		}
+	}
+	for _, entry := range p.environ {
+		if value, ok := strings.CutPrefix(entry, name+"="); ok {
+			return value, nil
+		}
+	}
+	return "", missingValue("the variable " + name + " is not set")
+}
+
+func fromFile(file, key string, allowedPaths []string) (string, error) {
+	if err := checkAllowed(file, allowedPaths); err != nil {
+		return "", err
+	}
+	entries, err := readEntries(file)
+	if err != nil {
+		return "", err
+	}
+	for _, e := range entries {
+		if e.Key == key {
+			return e.Value, nil
+		}
+	}
+	return "", missingValue(file + " has no key " + key)
+}
+
+func fromDirectory(folder, name string, allowedPaths []string) (string, error) {
+	if err := checkAllowed(folder, allowedPaths); err != nil {
+		return "", err
+	}
+	file := filepath.Join(folder, name)
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() || filepath.Base(name) != name {
+		return "", missingValue(folder + " has no file " + name)
+	}
+	text, err := textfile.Read(file)
+	if err != nil {
+		return "", readError(file, err)
+	}
+	return strings.TrimRight(text, "\n"), nil // a line break would end a quoted password in sasl.jaas.config
+}
+
+// checkAllowed applies a provider's parameter allowed.paths. Like Kafka, it follows symbolic links.
+func checkAllowed(path string, allowedPaths []string) error {
+	if path == "" {
+		return missingValue("it names no path")
+	}
+	if allowedPaths == nil {
+		return nil
+	}
+	target, err := filepath.EvalSymlinks(path)
+	if err == nil {
+		target, err = filepath.Abs(target)
+	}
+	if err != nil {
+		return missingValue(readError(path, err).Error())
+	}
+	for _, allowed := range allowedPaths {
+		if root, err := filepath.EvalSymlinks(allowed); err == nil {
+			if rest, err := filepath.Rel(root, target); err == nil && filepath.IsLocal(rest) {
+				return nil
+			}
+		}
+	}
+	return missingValue(path + " is not in the provider's allowed.paths")
+}
+
+// warnings describes a placeholder that stays in the value.
+func (s Setting) warnings() []string {
+	if s.unresolved == "" {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s %s keeps a placeholder as text, because %s", s.Key, s.Source, s.unresolved)}
+}
