@@ -155,6 +155,7 @@ func TestFormsOfYAML(t *testing.T) {
 		{"data: ~nobody/a", "data", "error: write the full path"},
 		{"data: [a, b]", "data", "error: set only one"},
 		{"a: &a {b: *a}", "data", "error: contains itself"},
+		{"group:\n\tmax.size: 1", "data", "error: line 2 has a tab"},
 		{"grup:\n", "data", "error: unknown key"},
 	} {
 		write(t, home, "a.yaml", tc[0])

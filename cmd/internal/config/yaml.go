@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -28,7 +29,7 @@ func readYAML(file string) ([]Setting, error) {
 		case errors.Is(err, io.EOF):
 			return y.settings, nil
 		case err != nil:
-			return nil, y.parseError(err)
+			return nil, y.parseError(text, err)
 		case isNull(doc.Content[0]): // the document has only comments
 		case y.settings != nil:
 			return nil, y.errorAt(&doc, "the file has a second document: put all settings into one")
@@ -122,7 +123,13 @@ func (y *yamlFile) add(key, value string, n *yaml.Node) error {
 	return nil
 }
 
-func (y *yamlFile) parseError(err error) error {
+// falseSpace matches a tab or a no-break space in a place where YAML needs a space.
+var falseSpace = regexp.MustCompile(`(?m)^ *\t|^ *([\w.-]+:|-)?\x{a0}`)
+
+func (y *yamlFile) parseError(text string, err error) error {
+	if at := falseSpace.FindStringIndex(text); at != nil {
+		return fmt.Errorf("config: %s line %d has a tab or a no-break space: replace it with spaces", y.name, 1+strings.Count(text[:at[0]], "\n"))
+	}
 	if strings.Contains(err.Error(), "unknown anchor") { // the error quotes the value, which may be a password
 		return fmt.Errorf("config: %s: a value begins with *, but names no anchor: put the value in quotes", y.name)
 	}
