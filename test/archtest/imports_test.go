@@ -76,14 +76,14 @@ var rules = []rule{
 		why: "the proxy gets a reader and a writer from the client's connection, which owns the order of responses",
 	},
 	{of: []string{"api/controller"}, only: []string{"api/audit", "api/internal/exchange", "api/kafka/access", "api/kafka/wire", "api/ssl", "storage/quorum"}, why: "the quorum port works without a coordinator"},
-	{of: []string{"api/ssl"}, only: []string{"internal/nowait"}, why: "all listeners and clients share it"},
+	{of: []string{"api/ssl"}, only: []string{"internal/nowait", "internal/textfile"}, why: "all listeners and clients share it"},
 	{of: []string{"api/leader"}, only: []string{"coordinator", "coordinator/group", "coordinator/txn"}, std: true, why: "a session needs only a connection and the coordinator's requests"},
 	{of: []string{"api/kafka/...", "coordinator/..."}, never: []string{"storage/quorum/...", "storage/raftlog", "api/controller", "api/leader"}, why: "only cmd/internal/server connects them to a quorum"},
 	{of: []string{"api/...", "coordinator/...", "storage/...", "cmd/internal/config", "cmd/internal/datafolder"}, never: []string{"cmd/internal/server"}, why: "the server puts the parts together"},
 	{of: []string{"api/clients"}, only: []string{}, std: true, why: "the Kafka listener and the admin API share it"},
 	{of: []string{"api/kafka/legacy"}, only: []string{"api/kafka/access", "api/kafka/wire", "storage/recordbatch"}, why: "a translation sees only requests and responses"},
 	{of: []string{"api/client"}, only: []string{"api/admin/adminpb"}, why: "other programs import it, so it must not depend on the server"},
-	{of: []string{"cmd/internal/config"}, only: []string{"api/ssl", "api/kafka/login", "cmd/internal/properties", "coordinator/group", "coordinator/txn"}, why: "settings are only data"},
+	{of: []string{"cmd/internal/config"}, only: []string{"api/ssl", "api/kafka/login", "cmd/internal/properties", "coordinator/group", "coordinator/txn", "internal/textfile"}, why: "settings are only data"},
 	{
 		of: []string{"cmd/internal/cli/..."},
 		never: []string{
