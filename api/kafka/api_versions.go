@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"time"
@@ -40,7 +42,12 @@ func (c *conn) apiVersions(k *call.Call, body []byte) error {
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
-	if code := c.checkClient(k, req); code != 0 {
+	c.awaitBroker()
+	code, err := c.checkClient(k, req)
+	if err != nil {
+		return err
+	}
+	if code != 0 {
 		resp := kmsg.NewPtrApiVersionsResponse()
 		resp.ErrorCode = code
 		k.CountError(code)
@@ -49,15 +56,11 @@ func (c *conn) apiVersions(k *call.Call, body []byte) error {
 	}
 	c.setSoftware(req)
 	c.needsStandbys.Store(needsStandbys(req.ClientSoftwareName))
-	up := c.srv.o.Upstream
-	if up.Versions() == nil {
-		wait := time.NewTimer(maxBrokerWait)
-		defer wait.Stop()
-		select {
-		case <-up.Ready():
-		case <-wait.C:
-		case <-c.done:
-		}
+	if err := c.tellSoftware(req); err != nil {
+		return err
+	}
+	if err := c.checkBrokerIsUp(); err != nil {
+		return err
 	}
 	k.Respond = apiVersionsResponse
 	if req.ClientSoftwareName == upstream.SoftwareName && k.Version >= 3 {
@@ -67,26 +70,43 @@ func (c *conn) apiVersions(k *call.Call, body []byte) error {
 	return nil
 }
 
-// checkClient refuses invalid software names (version 3) and clients that expect another broker (version 5, KIP-1242).
-func (c *conn) checkClient(k *call.Call, req *kmsg.ApiVersionsRequest) int16 {
-	if k.Version >= 3 && !(softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)) {
-		return kerr.InvalidRequest.Code
+// awaitBroker waits briefly for the broker's first response after kcoord has started.
+func (c *conn) awaitBroker() {
+	up := c.srv.o.Upstream
+	if _, known := up.Cluster(); known {
+		return
 	}
-	if k.Version < 5 {
-		return 0
+	wait := time.NewTimer(maxBrokerWait)
+	defer wait.Stop()
+	select {
+	case <-up.Ready():
+	case <-wait.C:
+	case <-c.done:
+	}
+}
+
+// checkClient refuses invalid software names (version 3) and clients that expect another broker (version 5, KIP-1242).
+// It returns an error if it cannot tell yet.
+func (c *conn) checkClient(k *call.Call, req *kmsg.ApiVersionsRequest) (code int16, err error) {
+	if k.Version >= 3 && !(softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)) {
+		return kerr.InvalidRequest.Code, nil
 	}
 	hasCluster, hasNode := req.ClusterID != nil, req.NodeID != -1
 	cluster, known := c.srv.o.Upstream.Cluster()
 	switch {
+	case k.Version < 5 || !hasCluster && !hasNode:
+		return 0, nil
 	case hasCluster != hasNode:
-		return kerr.InvalidRequest.Code
-	case !hasCluster || !known:
-		return 0
-	case *req.ClusterID != cluster.ID || !c.isBroker(req.NodeID, cluster.NodeID):
-		return kerr.RebootstrapRequired.Code
+		return kerr.InvalidRequest.Code, nil
+	case !known:
+		return 0, errClusterUnknown
+	case *req.ClusterID != cluster.ID || !c.isBroker(req.NodeID, cluster.NodeID) || errors.Is(c.brokerDown(), upstream.ErrOtherBroker):
+		return kerr.RebootstrapRequired.Code, nil
 	}
-	return 0
+	return 0, nil
 }
+
+var errClusterUnknown = fmt.Errorf("%w: the client expects a certain cluster, and no broker has named its cluster yet", proxy.ErrBroker)
 
 // isBroker reports whether the client has connected to the address of the broker with this id. A sidecar serves only
 // the broker with the id sidecarNode. If that id is negative, it is unknown, and isBroker returns true.

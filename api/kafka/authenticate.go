@@ -126,6 +126,9 @@ func (c *conn) admit(key int16, n int) error {
 	if c.isStranger() {
 		return c.admitLogin(n)
 	}
+	if c.needsCheck && key != kmsg.SASLHandshake.Int16() { // an expired session allows only this request
+		return c.checkBrokerAfterLogin()
+	}
 	return nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/legacy"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/clienthost"
@@ -45,6 +46,10 @@ type conn struct {
 	retries      proxy.Retries // used by the reader
 	controlledID string        // the transactional id of the latest control request (see txn.Machine); used by the reader
 
+	software       upstream.Software // from the client's ApiVersions request; used by the reader
+	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader
+	keepAliveIsDue atomic.Bool       // a timer will call keepAlive
+
 	certificate *x509.Certificate // the client's verified certificate, or nil
 	session     *access.Session   // nil on a listener without SASL
 	rights      access.Cache      // used by the reader
@@ -68,11 +73,12 @@ type conn struct {
 	closeErr  error             // why the connection was closed
 	done      chan struct{}     // closed together with the connection
 	broker    *proxy.BrokerConn // nil until a request is forwarded
+	greeting  upstream.Greeting // of that connection; zero if the broker runs inside kcoord
 	client    clients.Connected // only the reader changes it
 }
 
 func newConn(s *Server, nc net.Conn, p *port) *conn {
-	c := &conn{srv: s, nc: nc, port: p, remote: nc.RemoteAddr().String(), done: make(chan struct{})}
+	c := &conn{srv: s, nc: nc, port: p, remote: nc.RemoteAddr().String(), done: make(chan struct{}), software: unknownSoftware}
 	c.host = clienthost.Of(nc.RemoteAddr())
 	c.changed.L = &c.mu
 	if s.o.Quorum != nil {
@@ -248,6 +254,7 @@ func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 	}
 	c.in.Discard(n)
 	c.handled(k)
+	c.scheduleKeepAlive()
 	switch {
 	case release != nil: // keep the memory reserved until the response was written
 		c.flushed()

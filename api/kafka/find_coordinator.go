@@ -1,6 +1,9 @@
 package kafka
 
 import (
+	"cmp"
+	"hash/crc32"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"strconv"
@@ -38,7 +41,7 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 		req.CoordinatorKeys = []string{req.CoordinatorKey}
 	}
 	denied, denial := deniedKeys(k, req)
-	code, at := c.coordinatorAddress(req.CoordinatorType)
+	code, locate := c.locateCoordinators(req.CoordinatorType)
 	message := coordinatorMessage(k, req.CoordinatorType, code)
 	if k.Version >= 6 && req.CoordinatorType == shareCoordinator && !k.May(access.ClusterAction, access.Cluster) {
 		code, message = kerr.ClusterAuthorizationFailed.Code, access.ClusterAction.Denial().Message
@@ -46,6 +49,10 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 	k.CountError(code)
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	for _, key := range req.CoordinatorKeys {
+		at := nodeAddress{id: -1, port: -1}
+		if code == 0 {
+			at = locate(key)
+		}
 		c := kmsg.FindCoordinatorResponseCoordinator{Key: key, ErrorCode: code, ErrorMessage: &message, NodeID: at.id, Host: at.host, Port: at.port}
 		if denied[key] {
 			c.ErrorCode, c.NodeID, c.Host, c.Port = denial.Code, -1, "", -1
@@ -93,55 +100,78 @@ type nodeAddress struct {
 	port int32
 }
 
-// coordinatorAddress returns where the client finds the coordinator of a type.
-func (c *conn) coordinatorAddress(typ int8) (code int16, at nodeAddress) {
-	none := nodeAddress{id: -1, port: -1}
-	if typ != groupCoordinator && typ != transactionCoordinator {
-		return kerr.InvalidRequest.Code, none
-	}
-	if c.srv.o.Quorum != nil {
-		if at, ok := c.leaderAddress(); ok {
-			return 0, at
+// locateCoordinators returns an error code, or a function that tells where the client finds the coordinator of a key.
+func (c *conn) locateCoordinators(typ int8) (code int16, locate func(key string) nodeAddress) {
+	var at nodeAddress
+	var ok bool
+	switch gateway := c.port.listener.Gateway; {
+	case typ != groupCoordinator && typ != transactionCoordinator:
+		return kerr.InvalidRequest.Code, nil
+	case c.srv.o.Quorum != nil:
+		at, ok = c.leaderAddress()
+	case gateway == nil:
+		cluster, known := c.srv.o.Upstream.Cluster()
+		at, ok = c.ownAddress(cluster.NodeID)
+		ok = ok && known && cluster.NodeID >= 0
+	default:
+		if ids, areUp := c.coordinatorNodes(); len(ids) > 0 {
+			return 0, func(key string) nodeAddress { return c.gatewayAddress(coordinatorNode(ids, key), areUp) }
 		}
-		return kerr.CoordinatorNotAvailable.Code, none
 	}
-	if c.port.listener.Gateway != nil {
-		if id := c.coordinatorNode(); id >= 0 {
-			host, _, _ := net.SplitHostPort(c.nc.LocalAddr().String())
-			if at, ok := c.port.listener.Gateway.Address(id, host); ok {
-				return 0, nodeAddress{id, at.Host, int32(at.Port)}
-			}
-		}
-		return kerr.CoordinatorNotAvailable.Code, none
+	if !ok {
+		return kerr.CoordinatorNotAvailable.Code, nil
 	}
-	cluster, known := c.srv.o.Upstream.Cluster()
-	if !known || cluster.NodeID < 0 {
-		return kerr.CoordinatorNotAvailable.Code, none
-	}
-	address := c.port.listener.Advertised
-	if address == "" {
-		address = c.nc.LocalAddr().String()
-	}
-	host, port, err := net.SplitHostPort(address)
-	n, err2 := strconv.ParseInt(port, 10, 32)
-	if err != nil || err2 != nil {
-		return kerr.CoordinatorNotAvailable.Code, none
-	}
-	return 0, nodeAddress{cluster.NodeID, host, int32(n)}
+	return 0, func(string) nodeAddress { return at }
 }
 
-// coordinatorNode returns the broker that a gateway presents as the coordinator. That is the broker whose port the
-// client has connected to, so that the load is spread. If this broker is down, the first live broker is the
-// coordinator.
-func (c *conn) coordinatorNode() int32 {
-	live := c.srv.o.Upstream.Live()
-	if slices.Contains(live, c.port.node) {
-		return c.port.node
+// ownAddress returns the address of kcoord's own port, under the id of a broker.
+func (c *conn) ownAddress(id int32) (nodeAddress, bool) {
+	host, port, err := net.SplitHostPort(cmp.Or(c.port.listener.Advertised, c.nc.LocalAddr().String()))
+	n, err2 := strconv.ParseInt(port, 10, 32)
+	return nodeAddress{id, host, int32(n)}, err == nil && err2 == nil
+}
+
+// gatewayAddress returns the address of a broker's port. The port of a dead broker refuses clients, so kcoord's own port
+// takes its place.
+func (c *conn) gatewayAddress(id int32, isUp bool) nodeAddress {
+	if at, ok := c.ownAddress(id); ok && !isUp && c.port.node < 0 {
+		return at
 	}
-	for _, id := range live {
-		if c.port.listener.Gateway.HasPort(id) {
-			return id
-		}
+	host, _, _ := net.SplitHostPort(c.nc.LocalAddr().String())
+	at, _ := c.port.listener.Gateway.Address(id, host)
+	return nodeAddress{id, at.Host, int32(at.Port)}
+}
+
+// coordinatorNodes returns the brokers that a single gateway presents as coordinators: those that have a port and are
+// up. If none is up, it returns all that have a port.
+func (c *conn) coordinatorNodes() (ids []int32, areUp bool) {
+	up, gateway := c.srv.o.Upstream, c.port.listener.Gateway
+	all := slices.DeleteFunc(slices.Clone(up.Live()), func(id int32) bool { return !gateway.HasPort(id) })
+	if ids = slices.DeleteFunc(slices.Clone(all), func(id int32) bool { return up.Node(id).Down(c.Context()) != nil }); len(ids) > 0 {
+		return ids, true
 	}
-	return -1
+	return all, false
+}
+
+// coordinatorNode returns the coordinator of a key among some brokers. The result must not depend on the port that was
+// asked, because kafkajs asks again before each request, and a producer that alternates between connections is fenced.
+// With rendezvous hashing, a broker that leaves or returns moves only its own keys. All ports serve all keys, so
+// connected clients need not follow such a move.
+func coordinatorNode(ids []int32, key string) int32 {
+	hash := uint64(crc32.ChecksumIEEE([]byte(key)))
+	weight := func(id int32) uint64 { return rand.NewPCG(hash, uint64(id)).Uint64() }
+	return slices.MaxFunc(ids, func(a, b int32) int { return cmp.Compare(weight(a), weight(b)) })
+}
+
+// Unlisted implements call.Conn. Clients ask each broker in Metadata, and expect each key from its coordinator only.
+// kcoord's own port is not among these brokers, so it lists all keys.
+func (c *conn) Unlisted() func(key string) bool {
+	switch {
+	case c.port.node < 0:
+		return func(string) bool { return false }
+	case c.srv.o.Quorum != nil:
+		return func(string) bool { return true }
+	}
+	ids, _ := c.coordinatorNodes()
+	return func(key string) bool { return len(ids) > 0 && coordinatorNode(ids, key) != c.port.node }
 }

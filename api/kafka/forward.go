@@ -102,40 +102,6 @@ func (c *conn) forward(a *call.API, h *wire.Header, n int, silent bool, p *proxy
 	return err
 }
 
-// ConnectToBroker opens this client's connection to the broker, unless it has one.
-func (c *conn) ConnectToBroker() error {
-	if c.broker != nil {
-		return nil
-	}
-	if !c.srv.sockets.take() {
-		return errSockets
-	}
-	nc, err := c.dialBroker()
-	if err != nil {
-		c.srv.sockets.give()
-		return fmt.Errorf("%w: %w", proxy.ErrBroker, err)
-	}
-	b := proxy.NewBrokerConn(nc, c.port.listener.Gateway, &c.activity, c.done)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closeErr != nil {
-		b.Close()
-		c.srv.sockets.give()
-		return c.closeErr
-	}
-	c.broker = b
-	go b.ReadResponses(c)
-	return nil
-}
-
-// dialBroker connects to the broker of the port that the client has connected to.
-func (c *conn) dialBroker() (net.Conn, error) {
-	if dial := c.port.listener.Dial; dial != nil {
-		return dial(c.Context(), c.port.node, c.certificate)
-	}
-	return c.srv.o.Upstream.DialClient(c.Context(), c.port.node, nil)
-}
-
 // askTimeout limits a request that kcoord sends for a client. It is the default request.timeout.ms of Kafka's clients.
 const askTimeout = 30 * time.Second
 
@@ -215,8 +181,8 @@ func (c *conn) markAnswered(size, correlationID int32) *slot {
 func (c *conn) BrokerLost(err error) {
 	if !errors.Is(err, wire.ErrMismatch) {
 		// A failed login is no sign of a restarted broker. Neither is a connection that kcoord has closed itself.
-		if n := c.srv.o.Upstream.Node(c.port.node); n != nil && !c.isStranger() && !errors.Is(err, net.ErrClosed) {
-			n.Lost()
+		if !c.isStranger() && !errors.Is(err, net.ErrClosed) {
+			c.suspectBroker()
 		}
 		err = c.brokerLostError(err)
 	}

@@ -8,16 +8,19 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/freeport"
 )
 
@@ -41,6 +44,8 @@ type fakeNode struct {
 	id    int32
 	l     net.Listener
 	conns sync.Map
+
+	identity upstream.Cluster // what the broker says about itself; guarded by cluster.mu
 }
 
 // gatewayAddress returns the address at which clients find a broker.
@@ -65,7 +70,7 @@ func newCluster(t *testing.T, rest *proxy.Address, mapped ...int32) *cluster {
 	}
 	c.up = upstream.Open(upstream.Options{Seeds: []string{c.nodes[1].l.Addr().String(), c.nodes[2].l.Addr().String()}, Log: log, Refresh: 50 * time.Millisecond, OnBrokers: c.gw.See})
 	<-c.up.Ready()
-	c.srv = New(Options{Coordinator: newRecordingCoordinator(replyOK), Upstream: c.up, Log: log})
+	c.srv = New(Options{Coordinator: newRecordingCoordinator(replyOK), Transactions: threeTransactions{}, Upstream: c.up, Log: log})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -93,7 +98,7 @@ func (c *cluster) start(id int32) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	n := &fakeNode{id: id, l: l}
+	n := &fakeNode{id: id, l: l, identity: upstream.Cluster{ID: "fake", NodeID: id}}
 	c.nodes[id] = n
 	go func() {
 		for {
@@ -111,6 +116,10 @@ func (c *cluster) start(id int32) {
 func (c *cluster) stop(id int32) {
 	n := c.nodes[id]
 	n.l.Close()
+	n.hangUp()
+}
+
+func (n *fakeNode) hangUp() {
 	n.conns.Range(func(nc, _ any) bool { nc.(net.Conn).Close(); return true })
 }
 
@@ -151,12 +160,19 @@ func (c *cluster) serve(n *fakeNode, nc net.Conn) {
 func (c *cluster) answer(n *fakeNode, req kmsg.Request, ours bool) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.body != nil && !ours {
+	if c.body != nil && !ours && req.Key() != kmsg.ApiVersions.Int16() {
 		return c.body(req)
 	}
 	resp := req.ResponseKind()
 	switch resp := resp.(type) {
+	case *kmsg.DescribeConfigsResponse:
+		if req.(*kmsg.DescribeConfigsRequest).Resources[0].ResourceName != fmt.Sprint(n.identity.NodeID) {
+			resp.Resources = []kmsg.DescribeConfigsResponseResource{{ErrorCode: kerr.InvalidRequest.Code}}
+		}
 	case *kmsg.ApiVersionsResponse:
+		if req := req.(*kmsg.ApiVersionsRequest); req.ClusterID != nil && n.identity != (upstream.Cluster{ID: *req.ClusterID, NodeID: req.NodeID}) {
+			resp.ErrorCode = kerr.RebootstrapRequired.Code
+		}
 		for _, a := range served(2) {
 			k := kmsg.NewApiVersionsResponseApiKey()
 			k.ApiKey, k.MinVersion, k.MaxVersion = a.Key.Int16(), a.Min, a.Max
@@ -166,7 +182,7 @@ func (c *cluster) answer(n *fakeNode, req kmsg.Request, ours bool) []byte {
 			resp.ApiKeys = append(resp.ApiKeys, k)
 		}
 	case *kmsg.MetadataResponse:
-		resp.ClusterID = kmsg.StringPtr("fake")
+		resp.ClusterID, resp.ControllerID = ptr(n.identity.ID), 2
 		for _, id := range c.shown {
 			b := kmsg.NewMetadataResponseBroker()
 			at := c.nodes[id].l.Addr().(*net.TCPAddr)
@@ -221,38 +237,156 @@ func coordinatorOf(c *client) kmsg.FindCoordinatorResponseCoordinator {
 	return do[*kmsg.FindCoordinatorResponse](c, 4, req).Coordinators[0]
 }
 
-// TestGatewayCoordinator checks that clients find the coordinator at the broker that they have asked. If that broker is
-// down, they find the coordinator at another live broker.
+// TestGatewayCoordinator checks that all ports name the same coordinator for a key. When a broker dies, only its keys
+// move, although Metadata still lists it.
 func TestGatewayCoordinator(t *testing.T) {
 	c := newCluster(t, nil, 1, 2, 3)
-	at := func(node int32) string {
-		got := coordinatorOf(c.client(node))
-		return fmt.Sprintf("%d %s:%d %d", got.NodeID, got.Host, got.Port, got.ErrorCode)
+	req := kmsg.NewPtrFindCoordinatorRequest()
+	for i := range 60 {
+		req.CoordinatorKeys = append(req.CoordinatorKeys, fmt.Sprint("key-", i))
 	}
-	want := func(id int32) string {
-		return fmt.Sprintf("%d %s:%d 0", id, gatewayAddress(id).Host, gatewayAddress(id).Port)
+	coordinators := func(ports ...int32) (ids []int32) {
+		for _, port := range ports {
+			var at []int32
+			for _, got := range do[*kmsg.FindCoordinatorResponse](c.client(port), 4, req).Coordinators {
+				if at = append(at, got.NodeID); gatewayAddress(got.NodeID) != (proxy.Address{Host: got.Host, Port: int(got.Port)}) {
+					t.Fatalf("port %d: %+v", port, got)
+				}
+			}
+			if ids != nil && !slices.Equal(at, ids) {
+				t.Fatalf("port %d names %v, and another one %v", port, at, ids)
+			}
+			ids = at
+		}
+		return ids
 	}
-	for asked, told := range map[int32]int32{-1: 1, 1: 1, 2: 2, 3: 3} {
-		if got := at(asked); got != want(told) {
-			t.Errorf("asked at %d: %s, not %s", asked, got, want(told))
+	before := coordinators(-1, 1, 2, 3)
+	if got := slices.Compact(slices.Sorted(slices.Values(before))); len(got) != 3 {
+		t.Errorf("the keys are spread over %v", got)
+	}
+	c.kill(2)
+	for i, id := range coordinators(-1, 1, 2, 3) {
+		if id == 2 || before[i] != 2 && id != before[i] {
+			t.Errorf("key %d has moved from %d to %d", i, before[i], id)
 		}
 	}
-	kept := c.client(2)
-	c.with(func() { c.shown = []int32{1, 3} })
-	c.stop(2)
-	c.await("node 2 is gone", func() bool { return at(2) == want(1) })
-	do[*kmsg.HeartbeatResponse](kept, 4, heartbeatOf("g")) // the coordinator's APIs need no broker
-	do[*kmsg.ApiVersionsResponse](c.client(2), 4, apiVersionsRequest())
-	gone := c.client(2)
-	gone.send(9, kmsg.NewPtrMetadataRequest())
-	gone.closed()
-	do[*kmsg.MetadataResponse](c.client(-1), 9, kmsg.NewPtrMetadataRequest())
+	c.kill(1)
+	c.kill(3)
+	if got := coordinatorOf(c.client(-1)); net.JoinHostPort(got.Host, fmt.Sprint(got.Port)) != c.own {
+		t.Errorf("without brokers: %+v", got)
+	}
+}
+
+// kill stops a broker, and lets kcoord notice it at once.
+func (c *cluster) kill(id int32) {
+	c.stop(id)
+	c.recheck(id)
+}
+
+// recheck waits for a check of a broker that begins after the call.
+func (c *cluster) recheck(id int32) {
+	n := c.up.Node(id)
+	_ = n.Down(c.t.Context())
+	n.Lost()
+	_ = n.Down(c.t.Context())
+}
+
+// TestGatewayDeadBroker checks that the port of a dead broker does not look ready, while groups continue.
+func TestGatewayDeadBroker(t *testing.T) {
+	c := newCluster(t, nil, 1, 2, 3)
+	member, producer := c.client(2), c.client(2)
+	do[*kmsg.ApiVersionsResponse](member, 4, apiVersionsRequest())
+	do[*kmsg.MetadataResponse](producer, 9, kmsg.NewPtrMetadataRequest())
+	c.kill(2)
+	producer.closed()
+	again := c.client(2)
+	again.send(4, apiVersionsRequest())
+	again.closed()
+	do[*kmsg.HeartbeatResponse](member, 4, heartbeatOf("g"))
+	bootstrap := c.client(-1)
+	do[*kmsg.ApiVersionsResponse](bootstrap, 4, apiVersionsRequest())
+	do[*kmsg.MetadataResponse](bootstrap, 9, kmsg.NewPtrMetadataRequest())
+}
+
+// TestGatewayListsOnce checks that only the coordinator of a key lists it, and that kcoord's own port lists all keys.
+func TestGatewayListsOnce(t *testing.T) {
+	c := newCluster(t, nil, 1, 2) // broker 3 has no port
+	expect := func(ports ...int32) {
+		t.Helper()
+		var groups, transactions []string
+		for _, port := range ports {
+			for _, g := range do[*kmsg.ListGroupsResponse](c.client(port), 4, kmsg.NewPtrListGroupsRequest()).Groups {
+				groups = append(groups, g.Group)
+				at := do[*kmsg.FindCoordinatorResponse](c.client(-1), 3, &kmsg.FindCoordinatorRequest{CoordinatorKey: g.Group})
+				if port >= 0 && at.NodeID != port {
+					t.Errorf("port %d lists %s, whose coordinator is %d", port, g.Group, at.NodeID)
+				}
+			}
+			for _, x := range do[*kmsg.ListTransactionsResponse](c.client(port), 0, kmsg.NewPtrListTransactionsRequest()).TransactionStates {
+				transactions = append(transactions, x.TransactionalID)
+			}
+		}
+		if got := fmt.Sprint(slices.Sorted(slices.Values(groups)), slices.Sorted(slices.Values(transactions))); got != "[a b] [x y z]" {
+			t.Errorf("the ports %v list %s", ports, got)
+		}
+	}
+	expect(-1)
+	expect(1, 2)
+	c.kill(1)
+	expect(1, 2)
+	expect(2)
+}
+
+// threeTransactions lists the transactional ids x, y and z.
+type threeTransactions struct{ noTransactions }
+
+func (threeTransactions) EachTxn(_ txn.Request, reply func([]txn.Response, error)) {
+	reply([]txn.Response{&kmsg.ListTransactionsResponse{TransactionStates: []kmsg.ListTransactionsResponseTransactionState{
+		{TransactionalID: "x"}, {TransactionalID: "y"}, {TransactionalID: "z"},
+	}}}, nil)
+}
+
+// TestGatewayAddressTaken lets the address of broker 2 lead to another broker. No request may reach that one.
+func TestGatewayAddressTaken(t *testing.T) {
+	for name, impostor := range map[string]upstream.Cluster{"another cluster": {ID: "other", NodeID: 2}, "another node": {ID: "fake", NodeID: 3}} {
+		for _, version := range []int16{4, 5} {
+			t.Run(fmt.Sprint(name, ", ApiVersions ", version), func(t *testing.T) {
+				c := newCluster(t, nil, 1, 2, 3)
+				c.with(func() { c.maxes = map[int32]map[int16]int16{2: {18: version}} })
+				c.recheck(2)
+				do[*kmsg.ListOffsetsResponse](c.client(2), 4, kmsg.NewPtrListOffsetsRequest())
+				c.with(func() { c.nodes[2].identity = impostor })
+				stray := c.client(2)
+				stray.send(4, kmsg.NewPtrListOffsetsRequest())
+				stray.closed()
+				c.log.await(t, "the address leads to another broker")
+
+				markers := c.up.Markers()
+				defer markers.Close()
+				if _, err := markers.Route(t.Context(), []string{"t"}); err != nil {
+					t.Fatal(err)
+				}
+				if _, err := markers.Write(t.Context(), 2, kmsg.NewPtrWriteTxnMarkersRequest()); !errors.Is(err, upstream.ErrOtherBroker) {
+					t.Errorf("a marker: %v", err)
+				}
+
+				c.nodes[2].hangUp()
+				c.recheck(2)
+				req := apiVersionsRequest()
+				req.ClusterID, req.NodeID = ptr("fake"), 2
+				if code := do[*kmsg.ApiVersionsResponse](c.client(2), 5, req).ErrorCode; code != kerr.RebootstrapRequired.Code {
+					t.Errorf("ApiVersions: error %d", code)
+				}
+			})
+		}
+	}
 }
 
 // TestGatewayPorts checks that each port forwards to its own broker, and announces that broker's versions.
 func TestGatewayPorts(t *testing.T) {
 	c := newCluster(t, nil, 1, 2, 3)
 	c.with(func() { c.maxes = map[int32]map[int16]int16{2: {1: 15}} })
+	c.recheck(2)
 	for id, want := range map[int32]int16{1: 18, 2: 15, 3: 18} {
 		if got := announcedVersions(do[*kmsg.ApiVersionsResponse](c.client(id), 4, apiVersionsRequest()))[1][1]; got != want {
 			t.Errorf("the port of broker %d announces Fetch up to v%d", id, got)
@@ -282,6 +416,11 @@ func TestGatewayNewBroker(t *testing.T) {
 		if got := fmt.Sprint(brokers(c)); got != "[1 3]" {
 			t.Error(got)
 		}
+		for version := int16(1); version <= 13; version++ {
+			if id := do[*kmsg.MetadataResponse](c.client(-1), version, kmsg.NewPtrMetadataRequest()).ControllerID; id != 1 {
+				t.Errorf("Metadata %d names the controller %d", version, id)
+			}
+		}
 	})
 	t.Run("with a rule", func(t *testing.T) {
 		base := freeport.Number() - 4
@@ -291,7 +430,7 @@ func TestGatewayNewBroker(t *testing.T) {
 			t.Error(got)
 		}
 		c.await("node 4 is known", func() bool { return c.up.Node(4) != nil })
-		if got := coordinatorOf(c.client(4)); got.NodeID != 4 || got.Host != "127.0.0.1" || got.Port != int32(base+4) {
+		if got := do[*kmsg.MetadataResponse](c.client(4), 12, kmsg.NewPtrMetadataRequest()).Brokers[3]; got.Host != "127.0.0.1" || got.Port != int32(base+4) {
 			t.Errorf("%+v", got)
 		}
 	})
@@ -325,9 +464,7 @@ func TestGatewayPortIsFreed(t *testing.T) {
 	}
 	l.Close()
 	c.await("broker 3 has its port", func() bool { return c.gw.Addr(3) != nil })
-	if got := coordinatorOf(c.client(3)); got.NodeID != 3 {
-		t.Errorf("%+v", got)
-	}
+	do[*kmsg.MetadataResponse](c.client(3), 12, kmsg.NewPtrMetadataRequest())
 }
 
 // TestGatewaySlowReader checks that a client which does not read a long response delays only itself.

@@ -89,7 +89,7 @@ func (c *conn) node() Node {
 	if c.role.Node != nil {
 		return c.role.Node
 	}
-	return follower{leader: c.role.Leader, listsNothing: c.role.Leader != nil && c.srv.hasLeaderAtOtherBroker()}
+	return follower{leader: c.role.Leader, listsNothing: c.role.Leader != nil && c.seesLeaderAsOtherBroker()}
 }
 
 // produceChecker returns the checker for one Produce. The end of the Produce is reported to the term that allowed it.
@@ -121,10 +121,13 @@ func (s *Server) topicsChanged(deleted bool) {
 	}
 }
 
-// hasLeaderAtOtherBroker reports whether the leader is the sidecar of another broker.
-func (s *Server) hasLeaderAtOtherBroker() bool {
-	leader, ok := s.o.Quorum.Leader()
-	cluster, _ := s.o.Upstream.Cluster()
+// seesLeaderAsOtherBroker reports whether the client's Metadata lists both this port of a follower and the leader.
+func (c *conn) seesLeaderAsOtherBroker() bool {
+	leader, ok := c.srv.o.Quorum.Leader()
+	if c.port.listener.Gateway != nil {
+		return ok && (c.port.node >= 0 || c.needsStandbys.Load())
+	}
+	cluster, _ := c.srv.o.Upstream.Cluster()
 	return ok && leader.Broker >= 0 && leader.Broker != cluster.NodeID
 }
 

@@ -24,7 +24,7 @@ func (c *conn) IsForLeader(k *call.Call) bool {
 	case kmsg.OffsetCommit, kmsg.OffsetFetch:
 		return k.Version == 0 // Kafka kept these offsets in ZooKeeper
 	case kmsg.ListGroups, kmsg.ListTransactions:
-		return !c.srv.hasLeaderAtOtherBroker()
+		return !c.seesLeaderAsOtherBroker()
 	case kmsg.UpdateFeatures:
 		return true
 	default:

@@ -21,6 +21,7 @@ type Options struct {
 	CorrelationID int32
 	Timeout       time.Duration // for the request and its response together
 	MaxResponse   int32         // bytes
+	ClientID      *string       // nil: "kcoord"
 
 	// ExplainHead replaces the result of reading the first eight bytes of the response. It may be nil.
 	ExplainHead func(head []byte, err error) error
@@ -34,7 +35,11 @@ func Do(nc net.Conn, req kmsg.Request, resp kmsg.Response, o Options) error {
 	if err := nc.SetDeadline(time.Now().Add(o.Timeout)); err != nil {
 		return err
 	}
-	frame := formatter.AppendRequest(make([]byte, 0, 256), req, o.CorrelationID)
+	format := formatter
+	if o.ClientID != nil {
+		format = kmsg.NewRequestFormatter(kmsg.FormatterClientID(*o.ClientID))
+	}
+	frame := format.AppendRequest(make([]byte, 0, 256), req, o.CorrelationID)
 	if _, err := nc.Write(frame); err != nil && !WasClosed(err) { // after a close, the read may find a TLS alert
 		return err
 	}

@@ -30,7 +30,7 @@ var (
 // has the rejection of an OAUTHBEARER token. So before the client's first ordinary request, the session asks the broker
 // for Metadata. The broker answers this only on an authenticated connection, whatever the mechanism.
 //
-// Only one goroutine may call the methods, except for IsAuthenticated.
+// Only one goroutine may call the methods, except for IsAuthenticated and IfValid.
 type Session struct {
 	broker          Broker
 	timeout         time.Duration
@@ -70,6 +70,19 @@ func (s *Session) Close() {
 
 // IsAuthenticated reports whether the broker has confirmed the latest authentication.
 func (s *Session) IsAuthenticated() bool { return s.isAuthenticated.Load() }
+
+// IfValid calls send if the broker accepts an ordinary request now. No re-authentication begins meanwhile. Any goroutine
+// may call it.
+func (s *Session) IfValid(send func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.IsAuthenticated() && (s.expires.IsZero() || time.Until(s.expires) > expiryMargin) {
+		send()
+	}
+}
+
+// expiryMargin is how long a request may take to reach the broker, which closes the connection if the session has expired.
+const expiryMargin = time.Second
 
 // Admit returns an error if the client must not send a request with this API key now.
 func (s *Session) Admit(key int16) error {

@@ -3,6 +3,7 @@ package proxy
 import (
 	"encoding/binary"
 	"net"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -57,12 +58,12 @@ func (b *BrokerConn) addresses(client net.Conn) addresses {
 // brokerList describes how a list of brokers is encoded.
 type brokerList struct {
 	flexible, hasRack bool
-	afterRack         int // bytes of a broker between its rack and its tags
+	hasFenced         bool
 }
 
 // rewrite reads a list of brokers and appends it to out with the gateway's addresses. Brokers without such an address
-// are left out.
-func (a addresses) rewrite(l brokerList, w *wire.Walker, out []byte) []byte {
+// are left out. It also returns the ids of the remaining brokers, without the fenced ones.
+func (a addresses) rewrite(l brokerList, w *wire.Walker, out []byte) (_ []byte, usable []int32) {
 	type broker struct {
 		id        int32
 		address   Address
@@ -77,18 +78,20 @@ func (a addresses) rewrite(l brokerList, w *wire.Walker, out []byte) []byte {
 		if l.hasRack {
 			w.SkipString(l.flexible)
 		}
-		w.Skip(l.afterRack)
+		isFenced := l.hasFenced && w.Uvarint() != 0
 		if l.flexible {
 			w.SkipTags()
 		}
 		b.end = w.Pos
 		address, ok := a.gateway.Address(id, a.host)
 		if b.address = address; ok && w.Err == nil {
-			all = append(all, b)
+			if all = append(all, b); !isFenced {
+				usable = append(usable, id)
+			}
 		}
 	})
 	if w.Err != nil {
-		return out
+		return out, nil
 	}
 	original := w.Walked()
 	if count := len(all) + len(a.extra); l.flexible {
@@ -107,7 +110,7 @@ func (a addresses) rewrite(l brokerList, w *wire.Walker, out []byte) []byte {
 			out = append(out, 0xff, 0xff)
 		}
 	}
-	return out
+	return out, usable
 }
 
 // appendAddress appends the fields of a broker up to its port.
@@ -121,34 +124,65 @@ func (l brokerList) appendAddress(out []byte, id int32, at Address) []byte {
 	return binary.BigEndian.AppendUint32(append(out, at.Host...), uint32(at.Port))
 }
 
-// appendHead reads the start of a Metadata or DescribeCluster response, up to the end of the list of brokers. It
-// appends this part to out, with the gateway's addresses.
-func (a addresses) appendHead(key, version int16, w *wire.Walker, out []byte) []byte {
-	l := brokerList{flexible: true, hasRack: true}
-	if key == keyMetadata {
-		if l = (brokerList{flexible: version >= 9, hasRack: version >= 1}); l.flexible {
-			w.SkipTags() // the tags of the header
-		}
-		if version >= 3 {
-			w.Skip(4) // throttle time
-		}
-	} else {
-		w.SkipTags()
-		w.Skip(4 + 2)      // throttle time, error code
-		w.SkipString(true) // error message
-		if version >= 1 {
-			w.Skip(1) // endpoint type
-		}
-		w.SkipString(true) // cluster id
-		w.Skip(4)          // controller
-		if version >= 2 {
-			l.afterRack = 1 // whether the broker is fenced
-		}
+// appendMetadata reads the start of a Metadata response, up to the controller's id. It appends this part to out, with
+// the gateway's addresses.
+func (a addresses) appendMetadata(version int16, w *wire.Walker, out []byte) []byte {
+	l := brokerList{flexible: version >= 9, hasRack: version >= 1}
+	if l.flexible {
+		w.SkipTags() // the tags of the header
+	}
+	if version >= 3 {
+		w.Skip(4) // throttle time
 	}
 	if w.Err != nil {
 		return out
 	}
-	return a.rewrite(l, w, append(out, w.Walked()...))
+	out, usable := a.rewrite(l, w, append(out, w.Walked()...))
+	if version == 0 {
+		return out
+	}
+	start := w.Pos
+	if version >= 2 {
+		w.SkipString(l.flexible) // cluster id
+	}
+	if w.Skip(4); w.Err != nil {
+		return out
+	}
+	out = append(out, w.Walked()[start:]...)
+	replaceController(out[len(out)-4:], usable)
+	return out
+}
+
+// appendCluster does the same as appendMetadata for a DescribeCluster response, up to the end of the list of brokers.
+func (a addresses) appendCluster(version int16, w *wire.Walker, out []byte) []byte {
+	w.SkipTags()
+	w.Skip(4 + 2)      // throttle time, error code
+	w.SkipString(true) // error message
+	if version >= 1 {
+		w.Skip(1) // endpoint type
+	}
+	w.SkipString(true) // cluster id
+	if w.Skip(4); w.Err != nil {
+		return out
+	}
+	out = append(out, w.Walked()...)
+	controller := len(out) - 4
+	out, usable := a.rewrite(brokerList{flexible: true, hasRack: true, hasFenced: version >= 2}, w, out)
+	replaceController(out[controller:], usable)
+	return out
+}
+
+// replaceController replaces the controller's id at the start of field if clients cannot reach that broker. Any broker
+// can take its place, because brokers pass admin requests on to the real controller.
+func replaceController(field []byte, usable []int32) {
+	id := int32(binary.BigEndian.Uint32(field))
+	if id < 0 || slices.Contains(usable, id) {
+		return
+	}
+	if id = -1; len(usable) > 0 {
+		id = usable[0]
+	}
+	binary.BigEndian.PutUint32(field, uint32(id))
 }
 
 // skipToTags moves w to the tagged fields at the end of a Produce or Fetch response.

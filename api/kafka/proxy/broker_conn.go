@@ -4,8 +4,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
+	"math"
+	"math/rand/v2"
 	"net"
+	"sync"
 	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
@@ -39,6 +45,9 @@ type BrokerConn struct {
 
 	asking  atomic.Bool       // the next response is for Exchange.Ask
 	answers chan responseHead // passes that response to Exchange.Ask
+
+	sending sync.Mutex   // held while a request is written
+	pingID  atomic.Int32 // correlation id of the request from KeepAlive that is in flight, or 0
 }
 
 // NewBrokerConn returns a BrokerConn that uses the connection nc. It increases the counter activity with each read. The
@@ -62,6 +71,13 @@ func (b *BrokerConn) ReadResponses(r Responses) {
 		}
 		size, correlationID := int32(binary.BigEndian.Uint32(head)), int32(binary.BigEndian.Uint32(head[4:]))
 		b.in.Discard(8)
+		if correlationID != 0 && size >= 4 && b.pingID.CompareAndSwap(correlationID, 0) {
+			if err := b.in.StreamTo(io.Discard, nil, int(size)-4); err != nil {
+				r.BrokerLost(err)
+				return
+			}
+			continue
+		}
 		if b.asking.CompareAndSwap(true, false) {
 			b.answers <- responseHead{size, correlationID}
 		} else if !r.Arrived(size, correlationID) {
@@ -86,6 +102,8 @@ func (b *BrokerConn) readNext() {
 
 // Forward sends a request of n bytes from a client's reader to the broker without changes.
 func (b *BrokerConn) Forward(client *wire.Reader, n int) error {
+	b.sending.Lock()
+	defer b.sending.Unlock()
 	var size [4]byte
 	binary.BigEndian.PutUint32(size[:], uint32(n))
 	err := client.StreamTo(b.nc, size[:], n)
@@ -97,10 +115,25 @@ func (b *BrokerConn) Forward(client *wire.Reader, n int) error {
 
 // Send sends a frame to the broker.
 func (b *BrokerConn) Send(frame []byte) error {
+	b.sending.Lock()
+	defer b.sending.Unlock()
 	if _, err := b.nc.Write(frame); err != nil {
 		return brokerError(err)
 	}
 	return nil
+}
+
+// KeepAlive sends a request whose response is dropped, so that the broker does not close the connection as idle. Any
+// goroutine may call it.
+func (b *BrokerConn) KeepAlive(req kmsg.Request, clientID string) {
+	if !b.sending.TryLock() {
+		return
+	}
+	defer b.sending.Unlock()
+	id := -1 - rand.Int32N(math.MaxInt32) // clients count upwards from zero
+	if b.pingID.CompareAndSwap(0, id) {
+		_, _ = b.nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, id)) // ReadResponses notices a failure
+	}
 }
 
 // Close closes the connection.

@@ -23,7 +23,7 @@ func (a addresses) rewriteTags(w *wire.Walker) (all []tagged) {
 		at := w.Pos
 		var value []byte
 		if tag == nodeEndpoints {
-			value = a.rewrite(brokerList{flexible: true, hasRack: true}, w, nil)
+			value, _ = a.rewrite(brokerList{flexible: true, hasRack: true}, w, nil)
 		} else {
 			w.Skip(size)
 			if w.Err == nil {

@@ -84,7 +84,11 @@ func (b *BrokerConn) relayBrokers(r Response, client net.Conn, out *[]byte, size
 	start := len(*out)
 	a := b.addresses(client)
 	a.extra = r.ExtraBrokers
-	*out = a.appendHead(r.Key, r.Version, w, r.appendHead(*out, 0))
+	if *out = r.appendHead(*out, 0); r.Key == keyMetadata {
+		*out = a.appendMetadata(r.Version, w, *out)
+	} else {
+		*out = a.appendCluster(r.Version, w, *out)
+	}
 	if w.Err != nil {
 		return w.Err
 	}

@@ -112,7 +112,7 @@ func (d dice) tags(t *kmsg.Tags) {
 func (d dice) ids() []int32 { return []int32{1, 2, 3, 7}[:d.IntN(5)] }
 
 func (d dice) metadata(r, want *kmsg.MetadataResponse) {
-	r.ThrottleMillis, r.ClusterID, r.ControllerID = d.Int32(), d.strp(), d.Int32N(4)
+	r.ThrottleMillis, r.ClusterID, r.ControllerID = d.Int32(), d.strp(), d.Int32N(9)-1
 	for range d.IntN(3) {
 		t := kmsg.NewMetadataResponseTopic()
 		t.Topic = kmsg.StringPtr(d.str())
@@ -125,6 +125,7 @@ func (d dice) metadata(r, want *kmsg.MetadataResponse) {
 	}
 	d.tags(&r.UnknownTags)
 	*want = *r
+	var usable []int32
 	for _, id := range d.ids() {
 		b := kmsg.NewMetadataResponseBroker()
 		b.NodeID, b.Host, b.Port, b.Rack = id, d.str(), d.Int32(), d.strp()
@@ -132,15 +133,25 @@ func (d dice) metadata(r, want *kmsg.MetadataResponse) {
 		r.Brokers = append(r.Brokers, b)
 		if id != 7 {
 			b.Host, b.Port = advertised(id).Host, int32(advertised(id).Port)
-			want.Brokers = append(want.Brokers, b)
+			want.Brokers, usable = append(want.Brokers, b), append(usable, id)
 		}
 	}
+	want.ControllerID = controllerAmong(usable, r.ControllerID)
 }
 
-func (d dice) describeCluster(r, want *kmsg.DescribeClusterResponse) {
-	r.ThrottleMillis, r.ErrorMessage, r.ClusterID, r.ControllerID = d.Int32(), d.strp(), d.str(), d.Int32N(4)
+// controllerAmong returns the controller that clients see, if they can reach some brokers.
+func controllerAmong(usable []int32, id int32) int32 {
+	if id < 0 || slices.Contains(usable, id) {
+		return id
+	}
+	return append(usable, -1)[0]
+}
+
+func (d dice) describeCluster(r, want *kmsg.DescribeClusterResponse, version int16) {
+	r.ThrottleMillis, r.ErrorMessage, r.ClusterID, r.ControllerID = d.Int32(), d.strp(), d.str(), d.Int32N(9)-1
 	d.tags(&r.UnknownTags)
 	*want = *r
+	var usable []int32
 	for _, id := range d.ids() {
 		b := kmsg.NewDescribeClusterResponseBroker()
 		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced = id, d.str(), d.Int32(), d.strp(), d.IntN(2) == 0
@@ -148,9 +159,12 @@ func (d dice) describeCluster(r, want *kmsg.DescribeClusterResponse) {
 		r.Brokers = append(r.Brokers, b)
 		if id != 7 {
 			b.Host, b.Port = advertised(id).Host, int32(advertised(id).Port)
-			want.Brokers = append(want.Brokers, b)
+			if want.Brokers = append(want.Brokers, b); version < 2 || !b.IsFenced {
+				usable = append(usable, id)
+			}
 		}
 	}
+	want.ControllerID = controllerAmong(usable, r.ControllerID)
 }
 
 // fetch makes a response of about size bytes.
@@ -251,7 +265,7 @@ func TestBrokerLists(t *testing.T) {
 		if seed%4 == 0 {
 			req, v = kmsg.NewPtrDescribeClusterRequest(), int16(d.IntN(3))
 			a, b := kmsg.NewPtrDescribeClusterResponse(), kmsg.NewPtrDescribeClusterResponse()
-			d.describeCluster(a, b)
+			d.describeCluster(a, b, v)
 			came, want = a, b
 		} else {
 			v = int16(d.IntN(14))

@@ -40,7 +40,8 @@ type Broker struct {
 	localAddr atomic.Pointer[string] // in sidecar mode: address that the broker behind kcoord advertises
 	denials   denials
 
-	authorizers authorizers
+	authorizers     authorizers
+	nodeCheckDenied atomic.Pointer[time.Time] // see checkNodeID
 
 	// Only Broker.run uses these fields.
 	second     *link  // link to a second broker, which may know more topics; see moveToBetter

@@ -59,14 +59,14 @@ func (b *Broker) checkCluster(resp *kmsg.MetadataResponse) error {
 }
 
 // setCluster stores the cluster and its brokers from a response.
-func (b *Broker) setCluster(resp *kmsg.MetadataResponse) {
+func (b *Broker) setCluster(ctx context.Context, resp *kmsg.MetadataResponse) {
 	c := &Cluster{NodeID: -1}
 	if resp.ClusterID != nil {
 		c.ID = *resp.ClusterID
 	}
 	if b.gateway() {
 		b.cluster.Store(c)
-		b.setNodes(resp.Brokers)
+		b.setNodes(ctx, resp.Brokers)
 		return
 	}
 	switch {

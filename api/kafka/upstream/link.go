@@ -29,10 +29,12 @@ type link struct {
 	onVersions      func(*kmsg.ApiVersionsResponse) // called with each ApiVersions response
 	await           func(context.Context) error     // must succeed before the link connects; may be nil
 	onConnect       func()                          // called after the login on a new connection; may be nil
+	check           func(Ask, Greeting) error       // must succeed after the login on a new connection; may be nil
 	denials         *denials                        // may be nil
 	nc              net.Conn
 	isNew           bool // the connection was used only for ApiVersions and the login so far
 	correlationID   int32
+	versions        *kmsg.ApiVersionsResponse
 	versionsAt      time.Time // when the versions were requested
 	metadataVersion int16     // the highest version of Metadata that both sides support
 
@@ -53,7 +55,7 @@ func (b *Broker) newLink(dial func(context.Context) (net.Conn, error)) *link {
 
 // linkTo returns a link to an address from Metadata.
 func (b *Broker) linkTo(addr string) *link {
-	return b.newLink(func(ctx context.Context) (net.Conn, error) { return b.dialAdvertised(ctx, addr) })
+	return b.expecting(-1, b.newLink(func(ctx context.Context) (net.Conn, error) { return b.dialAdvertised(ctx, addr) }))
 }
 
 // link returns a link for requests that any broker can answer. In gateway mode, it stays with one broker until that one
@@ -61,7 +63,7 @@ func (b *Broker) linkTo(addr string) *link {
 func (b *Broker) link() *link {
 	l := b.anyLink()
 	l.await = b.awaitCluster
-	return l
+	return b.expecting(-1, l)
 }
 
 // anyLink does the same as the method link, but the result also connects to brokers whose cluster is not known yet.
@@ -203,6 +205,9 @@ func (l *link) connect(ctx context.Context) error {
 	if err := l.logIn(ctx); err != nil {
 		return err
 	}
+	if err := l.checkIdentity(ctx); err != nil {
+		return err
+	}
 	if l.onConnect != nil {
 		l.onConnect()
 	}
@@ -237,13 +242,12 @@ func (l *link) requestVersions(ctx context.Context) error {
 		}
 	}
 	l.onVersions(resp)
-	l.versionsAt = time.Now()
+	l.versions, l.versionsAt = resp, time.Now()
 	return nil
 }
 
 func (l *link) requestVersion(ctx context.Context, version int16) (*kmsg.ApiVersionsResponse, error) {
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = version, SoftwareName, "1"
+	req := ownSoftware.Request(version)
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
 	return resp, l.exchange(ctx, req, resp)
 }

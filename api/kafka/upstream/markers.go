@@ -144,7 +144,7 @@ func (m *Markers) node(id int32) *markerLink {
 	n := m.nodes[id]
 	if n == nil {
 		n = &markerLink{max: 1}
-		n.l = m.b.newLink(func(ctx context.Context) (net.Conn, error) { return m.dial(ctx, id) })
+		n.l = m.b.expecting(id, m.b.newLink(func(ctx context.Context) (net.Conn, error) { return m.dial(ctx, id) }))
 		n.l.timeout, n.l.await = markerTimeout, m.b.awaitCluster
 		n.l.onVersions = func(resp *kmsg.ApiVersionsResponse) {
 			for _, k := range resp.ApiKeys {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -14,16 +15,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Node is one broker of the cluster, in gateway mode.
-type Node struct {
-	ID int32
-	b  *Broker
+// checkInterval is the time between two checks of a broker.
+const checkInterval = time.Second
 
-	mu         sync.Mutex
-	addr       string
-	versions   *kmsg.ApiVersionsResponse
-	versionsAt time.Time // when the versions were requested; zero if they must be requested again
-	asking     sync.Mutex
+// Node is one broker of the cluster, in gateway mode. A goroutine checks whether it responds, because Metadata lists a
+// dead broker until its session at the controller has expired. The goroutine keeps its connection, so a broker that has
+// reached its limit of connections does not look dead.
+type Node struct {
+	ID   int32
+	b    *Broker
+	wake chan struct{} // requests a check
+
+	mu       sync.Mutex
+	addr     string
+	versions *kmsg.ApiVersionsResponse
+	down     error         // the result of the latest check
+	checked  chan struct{} // closed when the next check has ended; nil if none is requested or running
 }
 
 // nodes contains the known brokers of the cluster. It is never changed after it was stored.
@@ -41,15 +48,16 @@ func (b *Broker) Node(id int32) *Node { return b.nodes.Load().all[id] }
 func (b *Broker) Live() []int32 { return b.nodes.Load().live }
 
 // setNodes stores the brokers of the cluster.
-func (b *Broker) setNodes(brokers []kmsg.MetadataResponseBroker) {
+func (b *Broker) setNodes(ctx context.Context, brokers []kmsg.MetadataResponseBroker) {
 	old := b.nodes.Load()
 	now := &nodes{all: map[int32]*Node{}}
 	maps.Copy(now.all, old.all)
 	for _, br := range brokers {
 		n := now.all[br.NodeID]
 		if n == nil {
-			n = &Node{ID: br.NodeID, b: b}
+			n = &Node{ID: br.NodeID, b: b, wake: make(chan struct{}, 1)}
 			now.all[br.NodeID] = n
+			go n.watch(ctx)
 		}
 		n.setAddr(hostPort(br.Host, br.Port))
 		now.live = append(now.live, br.NodeID)
@@ -68,7 +76,8 @@ func (n *Node) setAddr(to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.addr != to {
-		n.addr, n.versionsAt = to, time.Time{}
+		n.addr = to
+		n.requestCheck()
 	}
 }
 
@@ -79,41 +88,87 @@ func (n *Node) Addr() string {
 	return n.addr
 }
 
-// Lost must be called when a connection breaks. The broker may have been upgraded when it returns, so its versions are
-// requested again.
+// Lost must be called when a connection breaks. The broker may be dead, or may return in another version, so it is
+// checked at once.
 func (n *Node) Lost() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.versionsAt = time.Time{}
+	n.requestCheck()
 }
 
-// versionsRetry is the pause after a failed request for versions.
-const versionsRetry = time.Second
-
-// Versions returns the broker's ApiVersions response, which may be up to versionsAge old. If the broker cannot be
-// asked, it returns an older response, that of another broker, or nil.
-func (n *Node) Versions(ctx context.Context) *kmsg.ApiVersionsResponse {
-	n.asking.Lock()
-	defer n.asking.Unlock()
-	n.mu.Lock()
-	known, old := n.versions, time.Since(n.versionsAt) >= versionsAge
-	n.mu.Unlock()
-	if !old {
-		return cmp.Or(known, n.b.Versions())
+// requestCheck starts a check, after the one that is running. REQUIRES mu.
+func (n *Node) requestCheck() {
+	if n.checked == nil {
+		n.checked = make(chan struct{})
 	}
-	l := n.b.linkTo(n.Addr())
-	l.mechanism = nil // brokers answer ApiVersions before the login
-	l.onVersions = func(r *kmsg.ApiVersionsResponse) { known = r }
-	err := l.open(ctx)
-	l.close()
+	select {
+	case n.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Down returns why the broker cannot be used, or nil. It waits for a running check, unless the broker was already down.
+func (n *Node) Down(ctx context.Context) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.versionsAt = time.Now()
-	if err != nil {
-		n.versionsAt = n.versionsAt.Add(versionsRetry - versionsAge)
+	if checked := n.checked; checked != nil && n.down == nil {
+		n.mu.Unlock()
+		err := n.b.await(ctx, checked)
+		n.mu.Lock()
+		return cmp.Or(err, n.down)
 	}
-	n.versions = known
-	return cmp.Or(known, n.b.Versions())
+	return n.down
+}
+
+// Versions returns the broker's latest ApiVersions response. If the broker has never answered, it returns that of
+// another broker, or nil.
+func (n *Node) Versions(ctx context.Context) *kmsg.ApiVersionsResponse {
+	_ = n.Down(ctx) // only waits for the check
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return cmp.Or(n.versions, n.b.Versions())
+}
+
+// watch checks the broker until ctx ends. A broker that has left the cluster is only checked on request.
+func (n *Node) watch(ctx context.Context) {
+	l := n.b.expecting(n.ID, n.b.newLink(nil))
+	l.dial = func(ctx context.Context) (net.Conn, error) {
+		l.addr = n.Addr()
+		return n.b.dialAdvertised(ctx, l.addr)
+	}
+	defer l.close()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.wake:
+			n.check(ctx, l)
+		case <-time.After(checkInterval):
+			if slices.Contains(n.b.Live(), n.ID) {
+				n.Lost()
+			}
+		}
+	}
+}
+
+func (n *Node) check(ctx context.Context, l *link) {
+	if l.addr != n.Addr() {
+		l.close()
+	}
+	l.versionsAt = time.Time{} // makes open send a request
+	err := l.open(ctx)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if errors.Is(err, ErrOtherBroker) && !errors.Is(n.down, ErrOtherBroker) {
+		n.b.o.Log.Error().Err(err).Int32("node", n.ID).Str("broker", l.addr).Msg("kcoord forwards nothing to this address")
+	}
+	if n.down = err; err == nil && !reflect.DeepEqual(n.versions, l.versions) { // callers compare the pointers
+		n.versions = l.versions
+	}
+	close(n.checked)
+	if n.checked = nil; len(n.wake) > 0 {
+		n.checked = make(chan struct{})
+	}
 }
 
 // dialAny connects to any broker of the cluster. If the argument first is an address, dialAny tries it before all

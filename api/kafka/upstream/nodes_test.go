@@ -80,8 +80,9 @@ func TestGatewayVersions(t *testing.T) {
 		n := up.Node(2)
 		first := n.Versions(t.Context())
 		if first == nil || n.Versions(t.Context()) != first {
-			t.Fatal("the versions were requested twice")
+			t.Fatal("the same versions have another pointer")
 		}
+		f[2].with(func() { f[2].markers = 2 })
 		n.Lost()
 		if n.Versions(t.Context()) == first {
 			t.Error("the versions were not requested again")

@@ -32,7 +32,7 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 		}
 		return err
 	}
-	b.setCluster(resp)
+	b.setCluster(ctx, resp)
 	if b.gateway() {
 		at := l.addr
 		b.current.Store(&at)

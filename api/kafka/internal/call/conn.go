@@ -27,6 +27,8 @@ type Conn interface {
 	Groups() Groups
 	Transactions() Transactions
 	Recent() *Recent
+	// Unlisted returns a function that reports whether another port lists a group or transactional id.
+	Unlisted() func(key string) bool
 	// FillWindow delays later requests until the response was written. Use it if the response can have any size.
 	FillWindow()
 	// AwaitResponse waits for the reply and builds the response, which the handler may still change. It returns nil if

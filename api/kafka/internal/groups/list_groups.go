@@ -16,7 +16,7 @@ import (
 func listGroups(k *call.Call, req *kmsg.ListGroupsRequest) error {
 	list := group.List{States: req.StatesFilter, Types: req.TypesFilter}
 	if !k.Conn.RelayToLeader(k, req) {
-		k.Respond = listGroupsResponse
+		k.Respond = listGroupsResponse(k.Conn.Unlisted())
 		k.Conn.Groups().EachGroup(list, func(resps []group.Response, err error) { k.Complete(resps, err) })
 	}
 	call.FilterResponse(k, func(resp *kmsg.ListGroupsResponse) {
@@ -27,17 +27,19 @@ func listGroups(k *call.Call, req *kmsg.ListGroupsRequest) error {
 	return nil
 }
 
-func listGroupsResponse(k *call.Call, resp group.Response, err error) kmsg.Response {
-	out := kmsg.NewPtrListGroupsResponse()
-	out.ErrorCode = call.Code(err)
-	k.CountError(out.ErrorCode)
-	if err != nil {
+func listGroupsResponse(unlisted func(string) bool) func(*call.Call, group.Response, error) kmsg.Response {
+	return func(k *call.Call, resp group.Response, err error) kmsg.Response {
+		out := kmsg.NewPtrListGroupsResponse()
+		out.ErrorCode = call.Code(err)
+		k.CountError(out.ErrorCode)
+		if err != nil {
+			return out
+		}
+		for _, r := range resp.([]group.Response) {
+			out.Groups = append(out.Groups, r.([]kmsg.ListGroupsResponseGroup)...)
+		}
+		// A damaged log may contain a name that is too long. It must not make the response unreadable.
+		out.Groups = slices.DeleteFunc(out.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return len(g.Group) > math.MaxInt16 || unlisted(g.Group) })
 		return out
 	}
-	for _, r := range resp.([]group.Response) {
-		out.Groups = append(out.Groups, r.([]kmsg.ListGroupsResponseGroup)...)
-	}
-	// A damaged log may contain a name that is too long. It must not make the response unreadable.
-	out.Groups = slices.DeleteFunc(out.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return len(g.Group) > math.MaxInt16 })
-	return out
 }

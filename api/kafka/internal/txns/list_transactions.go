@@ -30,7 +30,7 @@ func listTransactions(k *call.Call, req *kmsg.ListTransactionsRequest) error {
 		}
 	}
 	if !k.Conn.RelayToLeader(k, req) {
-		k.Respond = listTransactionsResponse
+		k.Respond = listTransactionsResponse(k.Conn.Unlisted())
 		k.Conn.Transactions().EachTxn(list, func(resps []txn.Response, err error) { k.Complete(resps, err) })
 	}
 	call.FilterResponse(k, func(resp *kmsg.ListTransactionsResponse) {
@@ -43,19 +43,22 @@ func listTransactions(k *call.Call, req *kmsg.ListTransactionsRequest) error {
 // forever is the longest duration.
 const forever = time.Duration(1<<63 - 1)
 
-func listTransactionsResponse(k *call.Call, resp group.Response, err error) kmsg.Response {
-	out := kmsg.NewPtrListTransactionsResponse()
-	out.ErrorCode = call.Code(err)
-	k.CountError(out.ErrorCode)
-	if err != nil {
+func listTransactionsResponse(unlisted func(string) bool) func(*call.Call, group.Response, error) kmsg.Response {
+	return func(k *call.Call, resp group.Response, err error) kmsg.Response {
+		out := kmsg.NewPtrListTransactionsResponse()
+		out.ErrorCode = call.Code(err)
+		k.CountError(out.ErrorCode)
+		if err != nil {
+			return out
+		}
+		for i, r := range resp.([]txn.Response) {
+			l := r.(*kmsg.ListTransactionsResponse)
+			out.TransactionStates = append(out.TransactionStates, l.TransactionStates...)
+			if i == 0 { // all shards return the same unknown filters
+				out.UnknownStateFilters = slices.Clone(l.UnknownStateFilters)
+			}
+		}
+		out.TransactionStates = slices.DeleteFunc(out.TransactionStates, func(t kmsg.ListTransactionsResponseTransactionState) bool { return unlisted(t.TransactionalID) })
 		return out
 	}
-	for i, r := range resp.([]txn.Response) {
-		l := r.(*kmsg.ListTransactionsResponse)
-		out.TransactionStates = append(out.TransactionStates, l.TransactionStates...)
-		if i == 0 { // all shards return the same unknown filters
-			out.UnknownStateFilters = slices.Clone(l.UnknownStateFilters)
-		}
-	}
-	return out
 }

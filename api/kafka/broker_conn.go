@@ -1,0 +1,167 @@
+package kafka
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+)
+
+// keepAliveDelay is how long the broker may hear nothing of a client that uses the coordinator. It is short, because
+// kcoord does not know the broker's connections.max.idle.ms.
+const keepAliveDelay = time.Second
+
+// unknownSoftware is what brokers record for a client that does not name its software.
+var unknownSoftware = upstream.Software{Name: "unknown", Version: "unknown"}
+
+// ConnectToBroker opens this client's connection to the broker, unless it has one.
+func (c *conn) ConnectToBroker() error {
+	if c.broker != nil {
+		return nil
+	}
+	if !c.srv.sockets.take() {
+		return errSockets
+	}
+	nc, greeting, err := c.openBroker()
+	if err != nil {
+		c.srv.sockets.give()
+		c.suspectBroker()
+		return fmt.Errorf("%w: %w", proxy.ErrBroker, err)
+	}
+	b := proxy.NewBrokerConn(nc, c.port.listener.Gateway, &c.activity, c.done)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closeErr != nil {
+		b.Close()
+		c.srv.sockets.give()
+		return c.closeErr
+	}
+	c.broker, c.greeting = b, greeting
+	go b.ReadResponses(c)
+	return nil
+}
+
+// openBroker connects to the broker, tells it the client's software, and checks its identity. With SASL, the broker
+// reveals its identity only after the login.
+func (c *conn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
+	up := c.srv.o.Upstream
+	if nc, err = c.dialBroker(); err != nil || !up.HasAddress() {
+		return nc, g, err
+	}
+	ask := upstream.AskOn(c.Context(), nc, c.clientID)
+	g, err = upstream.Greet(ask, c.software)
+	if c.needsCheck = c.session != nil; err == nil && !c.needsCheck {
+		err = up.CheckIdentity(ask, g, c.port.node)
+	}
+	if err != nil {
+		nc.Close()
+	}
+	return nc, g, err
+}
+
+// dialBroker connects to the broker of the port that the client has connected to.
+func (c *conn) dialBroker() (net.Conn, error) {
+	if err := c.brokerDown(); errors.Is(err, upstream.ErrOtherBroker) { // it must not get the client's credentials
+		return nil, err
+	}
+	if dial := c.port.listener.Dial; dial != nil {
+		return dial(c.Context(), c.port.node, c.certificate)
+	}
+	return c.srv.o.Upstream.DialClient(c.Context(), c.port.node, nil)
+}
+
+// checkBrokerAfterLogin runs before the first request of an authenticated client. It also precedes requests for the
+// coordinator, because a login at another cluster proves nothing.
+func (c *conn) checkBrokerAfterLogin() error {
+	if err := c.srv.o.Upstream.CheckIdentity(c.AskBroker().Ask, c.greeting, c.port.node); err != nil {
+		c.suspectBroker()
+		return fmt.Errorf("%w: %w", proxy.ErrBroker, err)
+	}
+	c.needsCheck = false
+	return nil
+}
+
+// suspectBroker makes a gateway check the broker of the client's port.
+func (c *conn) suspectBroker() {
+	if n := c.srv.o.Upstream.Node(c.port.node); n != nil {
+		n.Lost()
+	}
+}
+
+// brokerDown returns why the broker of the client's port is considered down. It returns nil for a port that clients need
+// to reach the coordinator: a gateway's own port, and a sidecar that coordinates.
+func (c *conn) brokerDown() error {
+	up := c.srv.o.Upstream
+	if n := up.Node(c.port.node); n != nil {
+		return n.Down(c.Context())
+	}
+	if c.port.listener.Gateway == nil && c.IsFollower() {
+		return up.Down()
+	}
+	return nil
+}
+
+// checkBrokerIsUp returns an error if the client's port stands for a dead broker. Clients consider a broker ready once it
+// has answered ApiVersions. Producers would then use up their retries, instead of waiting for a new leader.
+//
+// The client's own connection decides, because kcoord's account may fail where clients do not.
+func (c *conn) checkBrokerIsUp() error {
+	up := c.srv.o.Upstream
+	if c.brokerDown() == nil && (c.port.node < 0 || slices.Contains(up.Live(), c.port.node)) {
+		return nil
+	}
+	return c.ConnectToBroker()
+}
+
+// tellSoftware keeps the client's software for the connection to the broker. If that connection is already open, it
+// tells the broker now.
+func (c *conn) tellSoftware(req *kmsg.ApiVersionsRequest) error {
+	software := upstream.Software{Name: req.ClientSoftwareName, Version: req.ClientSoftwareVersion}
+	if software.Name == "" || software == c.software || len(software.Name)+len(software.Version) > maxSoftwareBytes {
+		return nil
+	}
+	c.software = software
+	if c.greeting.Versions == nil || c.isStranger() {
+		return nil
+	}
+	c.mu.Lock()
+	c.greeting.Software = software
+	c.mu.Unlock()
+	_, err := c.AskBroker().Ask(c.greeting.Request())
+	return err
+}
+
+// maxSoftwareBytes limits the name and version that a connection keeps, because unauthenticated clients send them.
+const maxSoftwareBytes = 1024
+
+// scheduleKeepAlive is called after each request that kcoord has handled itself. The broker does not see such requests,
+// and would close its half of a busy connection as idle.
+func (c *conn) scheduleKeepAlive() {
+	if c.greeting.Versions != nil && c.keepAliveIsDue.CompareAndSwap(false, true) {
+		clientID := c.clientID
+		time.AfterFunc(keepAliveDelay, func() { c.keepAlive(clientID) })
+	}
+}
+
+// keepAlive shows the broker that the connection is in use. It repeats this while a request is parked.
+func (c *conn) keepAlive(clientID string) {
+	c.mu.Lock()
+	req := c.greeting.Request()
+	c.mu.Unlock()
+	send := func() { c.broker.KeepAlive(req, clientID) }
+	if c.session != nil {
+		c.session.IfValid(send)
+	} else {
+		send()
+	}
+	c.keepAliveIsDue.Store(false)
+	if c.endError() == nil && c.isWaiting() && c.keepAliveIsDue.CompareAndSwap(false, true) {
+		time.AfterFunc(keepAliveDelay, func() { c.keepAlive(clientID) })
+	}
+}

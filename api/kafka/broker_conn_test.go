@@ -1,0 +1,153 @@
+package kafka
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+)
+
+const brokerMaxIdle = 15 * time.Second
+
+// strictBroker closes idle connections, and names its cluster only after the login, if it uses SASL.
+type strictBroker struct {
+	cluster  atomic.Value // string
+	software atomic.Value // string; from the latest ApiVersions request of a client
+	lifetime time.Duration
+}
+
+func (b *strictBroker) serve(nc net.Conn, login *saslBroker) {
+	defer nc.Close()
+	var expires time.Time
+	for keepsOpen := true; keepsOpen; {
+		nc.SetReadDeadline(time.Now().Add(brokerMaxIdle))
+		f, err := readFrame(nc)
+		if err != nil {
+			return
+		}
+		var h wire.Header
+		h.Parse(f)
+		req := kmsg.RequestForKey(h.Key)
+		if req.SetVersion(h.Version); req.IsFlexible() {
+			h.Size++
+		}
+		req.ReadFrom(f[h.Size:])
+		resp := req.ResponseKind()
+		switch req := req.(type) {
+		case *kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest:
+			resp, keepsOpen = login.answer(req)
+			expires = time.Now().Add(b.lifetime)
+		case *kmsg.ApiVersionsRequest:
+			if b.lifetime > 0 && !expires.IsZero() && time.Now().After(expires) {
+				return
+			}
+			if req.ClientSoftwareName != upstream.SoftwareName {
+				b.software.Store(req.ClientSoftwareName + " " + req.ClientSoftwareVersion)
+			}
+			resp.(*kmsg.ApiVersionsResponse).ApiKeys = []kmsg.ApiVersionsResponseApiKey{apiRange(kmsg.ApiVersions, 0, 4), apiRange(kmsg.Metadata, 0, 12)}
+		case *kmsg.MetadataRequest:
+			resp = &kmsg.MetadataResponse{ClusterID: ptr(b.cluster.Load().(string)), Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1}}}
+			keepsOpen = login.isComplete
+		}
+		resp.SetVersion(h.Version)
+		nc.Write(wire.AppendResponse(nil, h.CorrelationID, resp))
+	}
+}
+
+// runWithStrictBroker runs a test with fake time, with and without SASL. The function connect logs in.
+func runWithStrictBroker(t *testing.T, lifetime time.Duration, test func(t *testing.T, s *testServer, b *strictBroker, connect func() *client)) {
+	for name, sasl := range map[string]bool{"PLAINTEXT": false, "SASL": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := &strictBroker{lifetime: lifetime}
+				b.cluster.Store("ours")
+				var hasStarted atomic.Bool
+				s := &testServer{t: t, coordinator: newRecordingCoordinator(replyOK), log: &logLines{came: make(chan struct{}, 1)}}
+				s.up = upstream.Open(upstream.Options{Addr: "broker:9092", Refresh: time.Hour, Dial: func(context.Context) (net.Conn, error) {
+					near, far := net.Pipe()
+					go b.serve(far, &saslBroker{lifetime: lifetime, isComplete: !sasl || !hasStarted.Load()})
+					return near, nil
+				}})
+				defer s.up.Close()
+				<-s.up.Ready()
+				hasStarted.Store(true)
+				s.srv = New(Options{Coordinator: s.coordinator, Transactions: noTransactions{}, Upstream: s.up, Log: zerolog.New(s.log)})
+				defer s.srv.Shutdown(t.Context())
+				test(t, s, b, func() *client {
+					c := saslServer{s, &port{node: -1, listener: &Listener{SASL: sasl}}}.connect()
+					do[*kmsg.ApiVersionsResponse](c, 3, upstream.Software{Name: "library", Version: "1.2"}.Request(3))
+					if sasl {
+						c.handshake(1, "PLAIN")
+						c.authenticate(1, "ok")
+					}
+					return c
+				})
+			})
+		})
+	}
+}
+
+func TestBusyConnectionIsNotIdle(t *testing.T) {
+	runWithStrictBroker(t, 0, func(t *testing.T, s *testServer, b *strictBroker, connect func() *client) {
+		c := connect()
+		do[*kmsg.MetadataResponse](c, 4, kmsg.NewPtrMetadataRequest())
+		for range 5 {
+			time.Sleep(brokerMaxIdle * 2 / 3) // fake time
+			do[*kmsg.HeartbeatResponse](c, 4, heartbeatOf("g"))
+		}
+		join := joinOf("g")
+		id := c.send(5, join)
+		time.Sleep(3 * brokerMaxIdle) // fake time
+		(<-s.coordinator.parked).reply(kmsg.NewPtrJoinGroupResponse(), nil)
+		recv[*kmsg.JoinGroupResponse](c, id, join)
+		do[*kmsg.MetadataResponse](c, 4, kmsg.NewPtrMetadataRequest())
+		if got := b.software.Load(); got != "library 1.2" {
+			t.Errorf("the broker knows the software as %q", got)
+		}
+		c.closed() // the broker still closes an idle connection
+	})
+}
+
+func TestBrokerLearnsLaterSoftware(t *testing.T) {
+	runWithStrictBroker(t, 0, func(t *testing.T, _ *testServer, b *strictBroker, connect func() *client) {
+		c := connect()
+		do[*kmsg.MetadataResponse](c, 4, kmsg.NewPtrMetadataRequest())
+		do[*kmsg.ApiVersionsResponse](c, 3, upstream.Software{Name: "other", Version: "3"}.Request(3))
+		if got := b.software.Load(); got != "other 3" {
+			t.Errorf("the broker knows the software as %q", got)
+		}
+	})
+}
+
+// TestSidecarOfAnotherCluster replaces the broker between two refreshes.
+func TestSidecarOfAnotherCluster(t *testing.T) {
+	runWithStrictBroker(t, 0, func(t *testing.T, s *testServer, b *strictBroker, connect func() *client) {
+		b.cluster.Store("theirs")
+		c := connect()
+		c.send(4, kmsg.NewPtrListOffsetsRequest())
+		c.closed()
+		s.log.await(t, "the address leads to another broker, of cluster")
+	})
+}
+
+// TestNoKeepAliveAfterExpiry checks that a client can re-authenticate after a request that was parked beyond its session.
+func TestNoKeepAliveAfterExpiry(t *testing.T) {
+	runWithStrictBroker(t, 5*time.Second, func(t *testing.T, s *testServer, _ *strictBroker, connect func() *client) {
+		c, join := connect(), joinOf("g")
+		id := c.send(5, join)
+		time.Sleep(10 * time.Second) // fake time
+		(<-s.coordinator.parked).reply(kmsg.NewPtrJoinGroupResponse(), nil)
+		recv[*kmsg.JoinGroupResponse](c, id, join)
+		if code := c.handshake(1, "PLAIN"); code != 0 {
+			t.Errorf("SaslHandshake: error %d", code)
+		}
+	})
+}
