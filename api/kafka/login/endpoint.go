@@ -54,11 +54,15 @@ func endpointTokens(s Settings, u *url.URL, options map[string]string) (tokenSou
 // trustEndpoint applies the ssl.* options of sasl.jaas.config, with which Kafka's clients reach the token endpoint.
 func trustEndpoint(transport *http.Transport, s Settings, u *url.URL, options map[string]string) error {
 	settings := ssl.Settings{Prefix: s.Prefix + "sasl.jaas.config: "}
+	identification := "https"
 	fields := map[string]*string{
 		"truststore.type": &settings.TruststoreType, "truststore.location": &settings.TruststoreLocation,
 		"truststore.password": &settings.TruststorePassword, "truststore.certificates": &settings.TruststoreCertificates,
 		"keystore.type": &settings.KeystoreType, "keystore.location": &settings.KeystoreLocation,
 		"keystore.password": &settings.KeystorePassword, "key.password": &settings.KeyPassword, "protocol": &settings.Protocol,
+		"keystore.key": &settings.KeystoreKey, "keystore.certificate.chain": &settings.KeystoreCertificateChain,
+		"enabled.protocols": &settings.EnabledProtocols, "cipher.suites": &settings.CipherSuites,
+		"endpoint.identification.algorithm": &identification,
 	}
 	for name, value := range options {
 		if fields[name] == nil {
@@ -66,6 +70,7 @@ func trustEndpoint(transport *http.Transport, s Settings, u *url.URL, options ma
 		}
 		*fields[name] = value
 	}
+	settings.SkipEndpointIdentification = identification == ""
 	stores, err := ssl.Open(settings)
 	if err == nil {
 		transport.TLSClientConfig = stores.ClientConfig(u.Hostname())

@@ -94,7 +94,7 @@ func TestFirstMessage(t *testing.T) {
 		"Bearer stored\x01a=b\x01": {Mechanism: "OAUTHBEARER", TokenEndpointURL: "file://" + file, JAASConfig: `M required extension_a="b";`},
 		"Bearer i.s+/=.client_credentials.all\x01": {
 			Mechanism: "OAUTHBEARER", TokenEndpointURL: server.URL, Scope: "all",
-			JAASConfig: fmt.Sprintf(`M required clientId="i" clientSecret="s+/=" ssl.truststore.certificates=%q;`, trusted),
+			JAASConfig: fmt.Sprintf(`M required clientId="i" clientSecret="s+/=" ssl.truststore.certificates=%q ssl.enabled.protocols="TLSv1.2" ssl.endpoint.identification.algorithm="";`, trusted),
 		},
 	} {
 		if got := firstMessage(t, s); !strings.Contains(got, want) {

@@ -62,7 +62,7 @@ func (o *otherKeys) remove(all []Setting) (known []Setting, err error) {
 			if k != nil && k.isPerListener() && !strings.HasPrefix(k.Name, "ssl.") {
 				return nil, fmt.Errorf("config: %s %s: the listeners in a properties file are the broker's: move kcoord's listeners to a YAML file (--config)", s.Key, s.Source)
 			}
-			o.ignored = append(o.ignored, ShownKey(s.Key))
+			o.ignored = append(o.ignored, s.Key)
 		case k != nil:
 			known = append(known, s)
 		case s.variable() != "" && (serviceLink.MatchString(s.variable()) || nearest(s.Key) == "" && advice(s.Key) == ""):
