@@ -44,6 +44,7 @@ type conn struct {
 	recent   call.Recent
 
 	retries      proxy.Retries // used by the reader
+	oldBatches   legacy.Cache  // used by the reader
 	controlledID string        // the transactional id of the latest control request (see txn.Machine); used by the reader
 
 	software       upstream.Software // from the client's ApiVersions request; used by the reader
@@ -319,6 +320,7 @@ func (c *conn) finish(err error) {
 	}
 	c.loseWrites()
 	c.in.Release()
+	c.oldBatches.Clear()
 }
 
 // close closes the connection at once.

@@ -19,6 +19,6 @@ var (
 	errIdle       = errors.New("the connection was idle for connections.max.idle.ms")
 	errClientGone = errors.New("the client closed the connection")
 	errRefused    = errors.New("a transaction refused records that were sent with acks=0, and such requests have no response")
-	errSlowReader = errors.New("an old client did not read its response within a minute")
+	errSlowReader = errors.New("an old client did not read its response within a minute, or within a second while others waited for its memory")
 	errDrained    = errors.New("kcoord is shutting down")
 )

@@ -39,7 +39,10 @@ func (c *conn) translate(a *call.API, h *wire.Header, n int) error {
 		return err // conn.drain has not seen this call
 	}
 	defer c.in.Discard(n)
-	old := legacy.Request{Request: req, Current: a.Current, Broker: c.broker.Exchange(h), Rights: c.authorizer(), Refused: k.logRefused}
+	old := legacy.Request{
+		Request: req, Current: a.Current, Broker: c.broker.Exchange(h), Rights: c.authorizer(), Refused: k.logRefused,
+		Cache: &c.oldBatches, Abort: func() { c.close(errSlowReader) },
+	}
 	return c.srv.translator.Translate(c.Context(), old, k.sendTranslated)
 }
 

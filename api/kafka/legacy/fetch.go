@@ -2,6 +2,7 @@ package legacy
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -40,7 +41,8 @@ type fetch struct {
 // fetchPartition is the progress of a fetch in one partition.
 type fetchPartition struct {
 	topicPartition
-	offset   int64 // the next offset to fetch from the broker
+	topicID  [16]byte // zero if it is not known
+	offset   int64    // the next offset to fetch from the broker
 	maxBytes int
 	answered bool // result is set
 	done     bool // the broker has sent a message or an error
@@ -57,7 +59,14 @@ func (t *translation) fetch(old *kmsg.FetchRequest) (kmsg.Response, error) {
 	}
 	deadline := time.Now().Add(wait)
 	order := f.fairOrder()
-	for next, minLimit := order, 0; len(next) > 0; minLimit = refetchBytes {
+	next, err := f.addCached(order)
+	if err != nil {
+		return nil, err
+	}
+	if !f.hasNoNews() {
+		wait = 0
+	}
+	for minLimit := 0; len(next) > 0 && !f.isFull; minLimit = refetchBytes {
 		progressed, err := f.round(next, wait, minLimit)
 		if err != nil && (f.size == 0 || !errors.Is(err, wire.ErrMemory)) {
 			return nil, err
@@ -74,9 +83,9 @@ func (t *translation) fetch(old *kmsg.FetchRequest) (kmsg.Response, error) {
 }
 
 func newFetch(t *translation, old *kmsg.FetchRequest) *fetch {
-	f := &fetch{translation: t, old: old, maxBytes: maxFetchBytes}
+	f := &fetch{translation: t, old: old, maxBytes: t.memory.total.share()}
 	if old.Version >= firstWithMaxBytes {
-		f.maxBytes = min(max(int(old.MaxBytes), 0), maxFetchBytes)
+		f.maxBytes = min(max(int(old.MaxBytes), 0), f.maxBytes)
 	}
 	byName := map[topicPartition]*fetchPartition{}
 	for _, topic := range old.Topics {
@@ -93,10 +102,11 @@ func newFetch(t *translation, old *kmsg.FetchRequest) *fetch {
 }
 
 // fairOrder returns the order in which the partitions fill the response. Clients rotate their partitions only if they
-// have set a limit for the response themselves. kcoord rotates them for the other clients, so that maxFetchBytes
+// have set a limit for the response themselves. kcoord rotates them for the other clients, so that its own limit
 // starves no partition.
 func (f *fetch) fairOrder() []*fetchPartition {
-	if f.maxBytes < maxFetchBytes || requested(f.partitions) <= maxFetchBytes {
+	isClientLimit := f.old.Version >= firstWithMaxBytes && int(f.old.MaxBytes) <= f.maxBytes
+	if isClientLimit || requested(f.partitions) <= int64(f.maxBytes) {
 		return f.partitions
 	}
 	first := rand.N(len(f.partitions))
@@ -128,6 +138,7 @@ func (f *fetch) round(partitions []*fetchPartition, wait time.Duration, minLimit
 	// Each message set takes memory twice: once by itself, and once in the frame.
 	defer func() { f.memory.tryResize(2 * f.size) }()
 	resp, err := f.Broker.Ask(f.request(partitions, wait, minLimit), func(size int) error {
+		f.maxBytes = min(f.maxBytes, f.memory.total.share()) // the share may have shrunk while the broker waited
 		room := min(requested(partitions), int64(max(f.maxBytes-f.size, 0)), maxGrowth*int64(size))
 		return f.memory.resize(f.ctx, size+max(2*(f.size+int(room)), f.memory.wanted))
 	})
@@ -135,20 +146,18 @@ func (f *fetch) round(partitions []*fetchPartition, wait time.Duration, minLimit
 		return false, err
 	}
 	fetched := f.byPartition(resp.(*kmsg.FetchResponse))
+	var outgrown error
 	for _, p := range partitions {
 		from, result := p.offset, fetched[p.topicPartition]
 		if result == nil { // a broker that throttles the client sends no partitions
 			continue
 		}
-		if err := f.add(p, result); err != nil {
-			f.isFull = true
-			if f.size == 0 {
-				return false, err
-			}
-		}
+		unread, err := f.add(p, result)
+		f.keep(p, result.RecordBatches, unread)
+		outgrown = cmp.Or(outgrown, err)
 		progressed = progressed || p.done || p.offset > from
 	}
-	return progressed, nil
+	return progressed, outgrown
 }
 
 // maxGrowth is how much larger than the broker's response the message sets are expected to be. Only decompressed
@@ -160,16 +169,22 @@ func (f *fetch) request(partitions []*fetchPartition, wait time.Duration, minLim
 	req.Version, req.ReplicaID, req.SessionEpoch = fetchVersion, f.old.ReplicaID, -1
 	req.MaxWaitMillis, req.MinBytes = int32(max(wait.Milliseconds(), 0)), f.old.MinBytes
 	req.MaxBytes = int32(max(f.maxBytes-f.size, minLimit))
-	for i, p := range partitions {
-		if i == 0 || p.topic != partitions[i-1].topic {
-			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: p.topic})
-		}
+	for _, p := range partitions {
 		out := kmsg.NewFetchRequestTopicPartition()
-		out.Partition, out.FetchOffset, out.PartitionMaxBytes = p.partition, p.offset, int32(max(p.maxBytes, minLimit))
-		topic := &req.Topics[len(req.Topics)-1]
-		topic.Partitions = append(topic.Partitions, out)
+		out.FetchOffset, out.PartitionMaxBytes = p.offset, int32(max(p.maxBytes, minLimit))
+		appendPartition(req, p, out)
 	}
 	return req
+}
+
+// appendPartition adds out to a request, as the entry of partition p.
+func appendPartition(req *kmsg.FetchRequest, p *fetchPartition, out kmsg.FetchRequestTopicPartition) {
+	if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.topic {
+		req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: p.topic, TopicID: p.topicID})
+	}
+	out.Partition = p.partition
+	topic := &req.Topics[len(req.Topics)-1]
+	topic.Partitions = append(topic.Partitions, out)
 }
 
 // byPartition returns the partitions of the broker's response, and keeps its throttle time.
@@ -184,33 +199,36 @@ func (f *fetch) byPartition(resp *kmsg.FetchResponse) map[topicPartition]*kmsg.F
 	return all
 }
 
-// add converts what the broker has sent for a partition. It fails only if there is no memory for the result.
-func (f *fetch) add(p *fetchPartition, from *kmsg.FetchResponseTopicPartition) error {
+// add converts what the broker has sent for a partition, and returns the first offset that the client does not get. It
+// fails only if there is no memory for the first messages of the response.
+func (f *fetch) add(p *fetchPartition, from *kmsg.FetchResponseTopicPartition) (unread int64, err error) {
 	p.result = kmsg.FetchResponseTopicPartition{
 		Partition: p.partition, ErrorCode: oldCode(from.ErrorCode), HighWatermark: from.HighWatermark,
 		RecordBatches: []byte{}, // old clients cannot read null
 	}
 	p.answered, p.done = true, from.ErrorCode != 0
 	if p.done || f.isFull || len(from.RecordBatches) == 0 {
-		return nil
+		return p.offset, nil
 	}
 	to := recordbatch.Down{Magic: int8(f.old.Version / 2), From: p.offset, MaxBytes: f.room(p), MaxPlain: maxPlainBytes}
 	var set []byte
-	var err error
 	f.convert(func() { set, p.offset, err = recordbatch.DownConvert(nil, from.RecordBatches, to) })
 	if p.done = len(set) > 0 || err != nil; len(set) == 0 {
 		if err != nil { // if messages precede a bad batch, the client's next request reports the error
 			p.result.ErrorCode = f.refuse(p.topicPartition, err)
 		}
-		return nil
+		return p.offset, nil
 	}
 	set = f.cut(p, set)
 	if err := f.memory.cover(2 * (f.size + len(set))); err != nil {
-		return err
+		if f.isFull = true; f.size > 0 {
+			err = nil
+		}
+		return to.From, err
 	}
 	p.result.RecordBatches = bytes.Clone(set) // the rest of the array is not reserved
 	f.size += len(set)
-	return nil
+	return offsetAfter(set, to.From), nil
 }
 
 // room returns how many bytes a partition may add to the response.

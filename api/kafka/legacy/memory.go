@@ -1,8 +1,11 @@
 package legacy
 
 import (
+	"container/list"
 	"context"
 	"errors"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -20,18 +23,74 @@ const (
 	maxPlainBytes = 64 << 20
 	// maxConversions limits how many batches are converted at the same time, because each may need maxPlainBytes.
 	maxConversions = 4
+	// sharedBytes divided by the number of reservations limits the records of a Fetch response. The limit shrinks as
+	// responses pile up, so that those of all stalled consumers together stay below totalBytes.
+	sharedBytes = 16 << 20
+	// slowAfter is how long a client may take to read a response while others wait for its memory.
+	slowAfter = time.Second
 )
 
-// MaxWriteTime is how long a client may take to read a translated response. Other clients may wait for its memory.
+// MaxWriteTime is how long a client may take to read a translated response.
 const MaxWriteTime = time.Minute
 
 // errOutgrown means that converted records need more memory than was reserved, and that it is not available now.
 // Waiting for it while holding memory could deadlock, so the translation frees everything and starts again.
 var errOutgrown = errors.New("converted records exceed the reserved memory")
 
+// pool is memory of totalBytes.
+type pool struct {
+	*semaphore.Weighted
+	users atomic.Int64 // reservations that hold memory or wait for it
+
+	mu      sync.Mutex
+	writing list.List // of *write, the oldest one first
+}
+
+// write is a response with reserved memory that a client has not read yet.
+type write struct {
+	began time.Time
+	bytes int64
+	abort func()
+}
+
+func newPool() *pool { return &pool{Weighted: semaphore.NewWeighted(totalBytes)} }
+
+// share returns the limit for the records of the next Fetch response.
+func (p *pool) share() int {
+	return min(max(sharedBytes/int(p.users.Load()+1), freeBytes/2), maxFetchBytes)
+}
+
+// acquire waits for n bytes. Meanwhile it takes memory from slow clients.
+func (p *pool) acquire(ctx context.Context, n int64) error {
+	ctx, cancel := context.WithTimeout(ctx, MaxWriteTime)
+	defer cancel()
+	go func() {
+		for tick := time.Tick(slowAfter / 10); ; {
+			select {
+			case <-tick:
+				p.abortSlow(n)
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return p.Acquire(ctx, n)
+}
+
+// abortSlow aborts the oldest slow writes until they free n bytes.
+func (p *pool) abortSlow(n int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for e := p.writing.Front(); n > 0 && e != nil && time.Since(e.Value.(*write).began) >= slowAfter; e = p.writing.Front() {
+		w := p.writing.Remove(e).(*write)
+		n -= w.bytes
+		w.abort()
+	}
+}
+
 // reservation is the part of totalBytes that one translation holds.
 type reservation struct {
-	total  *semaphore.Weighted
+	total  *pool
 	bytes  int64
 	wanted int // minimum reservation for the retry after errOutgrown
 }
@@ -44,9 +103,9 @@ func (r *reservation) resize(ctx context.Context, n int) error {
 	if r.bytes > 0 {
 		return wire.ErrMemory
 	}
-	ctx, cancel := context.WithTimeout(ctx, MaxWriteTime)
-	defer cancel()
-	if r.total.Acquire(ctx, counted(n)) != nil {
+	r.total.users.Add(1)
+	if r.total.acquire(ctx, counted(n)) != nil {
+		r.total.users.Add(-1)
 		return wire.ErrMemory
 	}
 	r.bytes = counted(n)
@@ -62,8 +121,24 @@ func (r *reservation) tryResize(n int) bool {
 	if more < 0 {
 		r.total.Release(-more)
 	}
+	r.total.users.Add(min(r.bytes+more, 1) - min(r.bytes, 1))
 	r.bytes += more
 	return true
+}
+
+// whileWriting runs send. If that is slow and others wait for the reserved memory, abort is called.
+func (r *reservation) whileWriting(send, abort func()) {
+	if p := r.total; r.bytes > 0 && abort != nil {
+		p.mu.Lock()
+		e := p.writing.PushBack(&write{time.Now(), r.bytes, abort})
+		p.mu.Unlock()
+		defer func() {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.writing.Remove(e) // does nothing if the write was aborted
+		}()
+	}
+	send()
 }
 
 // cover grows the reservation to at least n bytes without waiting, or returns errOutgrown.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/storage/recordbatch"
@@ -24,16 +23,17 @@ type Broker interface {
 
 // Translator translates the old requests of all clients, and limits the memory that they take.
 type Translator struct {
-	fetchMemory *semaphore.Weighted
-	memory      *semaphore.Weighted // for all other APIs
-	conversions chan struct{}       // has an element for each running conversion
+	fetchMemory *pool
+	memory      *pool         // for all other APIs
+	conversions chan struct{} // has an element for each running conversion
+	caches      caches
 }
 
 // NewTranslator returns a Translator.
 func NewTranslator() *Translator {
 	return &Translator{
-		fetchMemory: semaphore.NewWeighted(totalBytes),
-		memory:      semaphore.NewWeighted(totalBytes),
+		fetchMemory: newPool(),
+		memory:      newPool(),
 		conversions: make(chan struct{}, min(runtime.GOMAXPROCS(0), maxConversions)),
 	}
 }
@@ -44,6 +44,9 @@ type Request struct {
 	Current int16 // the first version of the API that Kafka 4 serves
 	Broker  Broker
 	Rights  access.Authorizer // nil: authorization is off
+	Cache   *Cache            // of the client's connection; nil: a batch is fetched again for each response
+	// Abort closes the connection of a client that reads its response slowly while others wait for memory. It may be nil.
+	Abort func()
 	// Refused is called for each partition whose records cannot be converted, with the code that the client gets.
 	Refused func(topic string, partition int32, code int16, cause error)
 }
@@ -54,12 +57,13 @@ type translation struct {
 	ctx         context.Context
 	memory      reservation
 	conversions chan struct{}
+	caches      *caches
 }
 
 // Translate answers an old request with the help of the broker. It calls send with the response, unless the request has
 // none. The response's memory stays reserved until send returns. After an error, close the client's connection.
 func (tr *Translator) Translate(ctx context.Context, r Request, send func(kmsg.Response)) error {
-	t := translation{Request: r, ctx: ctx, memory: reservation{total: tr.memory}, conversions: tr.conversions}
+	t := translation{Request: r, ctx: ctx, memory: reservation{total: tr.memory}, conversions: tr.conversions, caches: &tr.caches}
 	if r.Key() == kmsg.Fetch.Int16() {
 		t.memory.total = tr.fetchMemory
 	}
@@ -72,7 +76,7 @@ func (tr *Translator) Translate(ctx context.Context, r Request, send func(kmsg.R
 	}
 	if err == nil && resp != nil {
 		resp.SetVersion(version)
-		send(resp)
+		t.memory.whileWriting(func() { send(resp) }, r.Abort)
 	}
 	return err
 }
