@@ -20,12 +20,14 @@ type (
 func (n *Node) newGroupShard(i int) *groupShard {
 	codec := &state.Codec{Unreadable: n.unreadableGroups.add, Versions: n.Versions.Finalized().Writes()}
 	n.groupCodecs[i] = codec
+	countMembers := n.members.counter()
 	return shard.New(shard.Options[group.Request, state.Record, group.Response, group.Effect]{
 		ID:      storage.ShardID(i),
 		Backend: n.o.Backend,
 		Codec:   topicCodec{codec, &n.topics.topicLog},
 		New: func() groupMachine {
 			m := group.New(*n.groupConfig.Load(), rand.Reader)
+			m.ShareMemberLimit(n.members.total)
 			n.groupTallies[i].begin(m)
 			return m
 		},
@@ -37,6 +39,7 @@ func (n *Node) newGroupShard(i int) *groupShard {
 		Stepped: func(m groupMachine) {
 			open, _ := m.(*group.Machine)
 			n.watched[i].stepped(open)
+			countMembers(open)
 		},
 		Opened: func(took time.Duration) {
 			n.groupTallies[i].opened(took)
@@ -50,11 +53,14 @@ func (n *Node) newGroupShard(i int) *groupShard {
 
 // groupEffect carries out an effect of a shard. It is called after the step is durable, and does not wait.
 func (n *Node) groupEffect(e group.Effect) {
-	if r, is := e.(group.Rebalance); is {
-		n.rebalances.add(r)
-		return
+	switch e := e.(type) {
+	case group.Rebalance:
+		n.rebalances.add(e)
+	case group.Refusal:
+		n.members.refused(e)
+	default:
+		n.checks.add(e)
 	}
-	n.checks.add(e)
 }
 
 // Group sends a request to the shard of its group. reply is called exactly once, possibly before Group returns. It must

@@ -88,6 +88,7 @@ type Node struct {
 	Versions *upgrade.Versions // the finalized metadata.version
 
 	memory     *shard.Memory
+	members    memberMemory
 	checks     checks
 	rebalances rebalances
 	opened     chan struct{} // gets a signal after a shard was opened
@@ -109,7 +110,7 @@ func Open(o Options) (*Node, error) {
 	n := &Node{
 		o: o, clock: newClock(o.Shards + o.TxnShards), groups: make([]*groupShard, o.Shards), memory: shard.NewMemory(o.IdleMemory),
 		opened: make(chan struct{}, 1), stop: make(chan struct{}), checks: checks{added: make(chan struct{}, 1)},
-		rebalances: rebalances{queue: make(chan group.Rebalance, 1000)},
+		rebalances: rebalances{queue: make(chan group.Rebalance, 1000)}, members: memberMemory{refusals: make(chan group.Refusal, 1)},
 	}
 	n.watched, n.groupTallies, n.groupCodecs = make([]watchers, o.Shards), make([]groupTally, o.Shards), make([]*state.Codec, o.Shards)
 	n.groupConfig.Store(&o.Group)
@@ -144,6 +145,7 @@ func Open(o Options) (*Node, error) {
 	n.done.Go(n.keepOpen)
 	n.done.Go(n.runChecks)
 	n.done.Go(n.logRebalances)
+	n.done.Go(n.logRefusals)
 	n.done.Go(n.evictIdle)
 	n.done.Go(func() { n.clock.run(n.stop, n.fire) })
 	n.Versions.Start(n.upgradable())

@@ -12,6 +12,7 @@ type Config struct {
 	MaxSessionTimeout      time.Duration // group.max.session.timeout.ms
 	InitialRebalanceDelay  time.Duration // group.initial.rebalance.delay.ms
 	MaxSize                int           // group.max.size
+	MaxMemberBytes         int           // group.members.max.bytes, for all shards together; 0: no limit
 	MetadataMaxChars       int           // offset.metadata.max.bytes; in UTF-16 units, as in Kafka
 	Retention              time.Duration // offsets.retention.minutes
 	RetentionCheckInterval time.Duration // offsets.retention.check.interval.ms
@@ -41,5 +42,5 @@ func (m *Machine) Configure(cfg Config) {
 func (m *Machine) setConfig(cfg Config) {
 	m.cfg = cfg
 	m.expiry.Interval = cfg.RetentionCheckInterval
-	m.step.Config = classic.Config{InitialRebalanceDelay: cfg.InitialRebalanceDelay, MaxSize: cfg.MaxSize}
+	m.step.Config = classic.Config{InitialRebalanceDelay: cfg.InitialRebalanceDelay, MaxSize: cfg.MaxSize, MaxMemberBytes: cfg.MaxMemberBytes}
 }

@@ -13,8 +13,9 @@ import (
 // even if the group does not exist.
 type entry struct {
 	directory.Entry
-	id      string
-	members members // nil if the group is not in memory, does not exist, is in quarantine or is not supported
+	id          string
+	members     members // nil if the group is not in memory, does not exist, is in quarantine or is not supported
+	memberBytes int     // the group's part of Machine.MemberBytes
 
 	kind         groupKind
 	protocolType string // the protocol type that List returns while the group is not in memory
@@ -140,6 +141,7 @@ func (m *Machine) unload(e *entry) {
 		m.counts.Quarantined--
 	}
 	e.members, e.quarantined, e.hasPending = nil, false, false
+	m.countMembers(e)
 	m.hard.Evict(e.id)
 	if !e.Stored {
 		m.expiry.Cancel(&e.check)

@@ -18,6 +18,9 @@
 // offsets, or is in quarantine. Otherwise it is idle and may be evicted. The directory has an entry for every stored
 // group.
 //
+// The members of all shards share Config.MaxMemberBytes. It refuses only requests that add memory. It never affects
+// Apply or loading, so it cannot make a replay differ.
+//
 // # Expiry
 //
 // Each entry of the directory contains the earliest time at which something in its group may expire. The retention

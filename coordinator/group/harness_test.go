@@ -233,7 +233,10 @@ func (h *harness) effect(eff Effect) {
 		h.Printf("%s\n", h.rebalance(r))
 		return
 	}
-	c := eff.(Check)
+	c, is := eff.(Check)
+	if !is { // a Refusal
+		return
+	}
 	h.Need(c.Group)
 	h.Token++
 	tok := h.Token

@@ -24,13 +24,16 @@ type Machine struct {
 	timers classic.Timers
 	expiry timerheap.Sweep[*entry]
 
+	memberBytes int // of all groups
+
 	counts Counters
 	before Counters // counts at the start of the step
 }
 
 type output = machine.Output[state.Record, Response, Effect]
 
-// Effect is a Check or a Rebalance. The caller sends a Check back to the machine as a request, and logs a Rebalance.
+// Effect is a Check, a Rebalance or a Refusal. The caller sends a Check back to the machine as a request, and logs the
+// others.
 type Effect = any
 
 var (
@@ -55,7 +58,7 @@ type Counters struct {
 func New(cfg Config, rand io.Reader) *Machine {
 	m := &Machine{hard: state.NewGroups()}
 	m.dir = directory.New(newEntry, m.unload)
-	m.step.Timers, m.step.Rand = &m.timers, rand
+	m.step.Timers, m.step.Rand, m.step.UsedMemberBytes = &m.timers, rand, m.MemberBytes
 	m.setConfig(cfg)
 	return m
 }
@@ -145,7 +148,11 @@ func (m *Machine) end(e *entry, out *output) {
 	}
 	clear(m.step.Rebalanced)
 	m.step.Rebalanced = m.step.Rebalanced[:0]
-	m.step.TimedOut, m.step.CheckExpiry = 0, false
+	if m.step.Refused != nil {
+		out.Effect(*m.step.Refused)
+	}
+	m.step.TimedOut, m.step.CheckExpiry, m.step.Refused = 0, false, nil
+	m.countMembers(e)
 	m.used(e)
 }
 

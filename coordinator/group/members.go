@@ -28,6 +28,7 @@ type members interface {
 	Describe() (description *kmsg.DescribeGroupsResponseGroup, generation int32)
 	LatestRebalance() Rebalance // zero if there was none since the group was loaded
 	ReportSize() int            // size of the stored report about the latest rebalance, in bytes
+	MemberBytes() int           // memory that counts against Config.MaxMemberBytes
 }
 
 // classic returns the members as a classic group, or nil if there are none in memory.
@@ -44,7 +45,28 @@ func (m *Machine) revive(e *entry) {
 		m.close(e)
 	case e.members == nil && e.Stored:
 		e.members = classic.Load(&m.step, e.id, m.hard.Group(e.id).Classic())
+		m.countMembers(e)
 	}
+}
+
+// Refusal reports a request that would have exceeded Config.MaxMemberBytes.
+type Refusal = classic.Refusal
+
+// MemberBytes returns the memory of the machine's members. It must not be called during a step.
+func (m *Machine) MemberBytes() int { return m.memberBytes }
+
+// ShareMemberLimit applies Config.MaxMemberBytes to several machines. The function total returns the sum of their
+// MemberBytes. Like the time, it is an input of the machine.
+func (m *Machine) ShareMemberLimit(total func() int) { m.step.UsedMemberBytes = total }
+
+// countMembers updates MemberBytes after the members of a group may have changed.
+func (m *Machine) countMembers(e *entry) {
+	bytes := 0
+	if e.members != nil {
+		bytes = e.members.MemberBytes()
+	}
+	m.memberBytes += bytes - e.memberBytes
+	e.memberBytes = bytes
 }
 
 // create creates a group in memory, for its first member or offset.
@@ -59,6 +81,7 @@ func (m *Machine) close(e *entry) {
 	if g := e.classic(); g != nil {
 		g.Close(&m.step)
 		e.members = nil
+		m.countMembers(e)
 	}
 }
 

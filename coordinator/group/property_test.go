@@ -24,6 +24,7 @@ func TestRandomScripts(t *testing.T) {
 		h.cfg.RetentionCheckInterval = 10 * time.Second
 		h.cfg.LegacyTxnCommitOf = map[string]LegacyPolicy{"h": AllowLegacy}
 		h.IdleLimit = rapid.SampledFrom([]int{0, 3000, 1 << 20}).Draw(t, "idle")
+		h.cfg.MaxMemberBytes = rapid.SampledFrom([]int{0, 0, 2000}).Draw(t, "member bytes")
 		h.open()
 		w := walk{t: t, h: h}
 		h.seen = w.see
@@ -42,6 +43,9 @@ func TestRandomScripts(t *testing.T) {
 		w.replayed()
 		if n := h.Machine.timers.Len(); n > 0 {
 			t.Fatalf("%d timers without a member", n)
+		}
+		if n := h.Machine.MemberBytes(); n != 0 {
+			t.Fatalf("%d bytes of members without a member", n)
 		}
 	})
 }

@@ -7,6 +7,7 @@ const none int16 = 0
 var (
 	unknownServerError        = kerr.UnknownServerError.Code
 	coordinatorLoadInProgress = kerr.CoordinatorLoadInProgress.Code
+	coordinatorNotAvailable   = kerr.CoordinatorNotAvailable.Code
 	illegalGeneration         = kerr.IllegalGeneration.Code
 	inconsistentGroupProtocol = kerr.InconsistentGroupProtocol.Code
 	invalidGroupID            = kerr.InvalidGroupID.Code

@@ -30,6 +30,10 @@ type Group struct {
 	unsynced int                // members that have not synced in this generation
 	support  map[string]int     // protocol → number of members that support it
 
+	bytes         int // memory of the members, including pending ones
+	writtenBytes  int // memory of the members of the written generation
+	assignedBytes int // size of the assignments in the written generation
+
 	topics      map[string]struct{} // topics to which members subscribe
 	topicsKnown bool
 
@@ -68,6 +72,7 @@ func Load(s *Step, id string, written *state.Classic) *Group {
 		g.state = stable
 	}
 	g.learnTopics()
+	g.noteWritten()
 	for _, mb := range g.sorted {
 		g.renewSession(s, mb)
 	}
@@ -88,7 +93,7 @@ func (g *Group) load(w *state.Member) {
 	g.add(&member{
 		id: w.ID, instance: w.InstanceID, clientID: w.ClientID, clientHost: w.ClientHost,
 		rebalanceTimeout: w.RebalanceTimeout, sessionTimeout: w.SessionTimeout,
-		protocols: []protocol{{name: protocolName, metadata: w.Subscription}}, assignment: w.Assignment,
+		protocols: []protocol{{name: protocolName, metadata: w.Subscription}}, assignment: w.Assignment, isRestored: true,
 	})
 }
 
@@ -145,8 +150,9 @@ func (g *Group) Describe() (*kmsg.DescribeGroupsResponseGroup, int32) {
 	return &resp, g.generation
 }
 
-// record returns the record of the current generation.
+// record returns the record of the current generation, which the caller writes.
 func (g *Group) record() state.Record {
+	g.noteWritten()
 	c := &state.Classic{ProtocolType: g.protocolType, Generation: g.generation, Protocol: g.protocol, Since: g.since}
 	if id := g.leaderID(); id != "" {
 		c.Leader = &id

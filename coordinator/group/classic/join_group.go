@@ -71,6 +71,8 @@ func (g *Group) joinNew(s *Step, tok machine.Token, r Join) {
 		s.Out.Reply(tok, JoinError(inconsistentGroupProtocol, ""))
 	case !writable(r):
 		s.Out.Reply(tok, JoinError(unknownServerError, ""))
+	case !g.mayJoin(s, ps, r):
+		s.Out.Reply(tok, JoinError(coordinatorNotAvailable, ""))
 	case r.InstanceID != nil && g.statics[*r.InstanceID] != nil:
 		g.joinAgain(s, tok, g.statics[*r.InstanceID], newMemberID(s, *r.InstanceID), ps, r)
 	case r.InstanceID != nil:
@@ -96,6 +98,11 @@ func (g *Group) joinKnown(s *Step, tok machine.Token, r Join) {
 			s.Out.Reply(tok, JoinError(unknownServerError, ""))
 			return
 		}
+		if !g.mayJoin(s, ps, r) {
+			s.Out.Reply(tok, JoinError(coordinatorNotAvailable, r.MemberID))
+			g.endSession(s, g.pending[r.MemberID]) // the other members must not wait for it
+			return
+		}
 		g.removePending(s, r.MemberID)
 		g.admit(s, tok, r.MemberID, ps, r)
 		return
@@ -114,6 +121,8 @@ func (g *Group) joinKnown(s *Step, tok machine.Token, r Join) {
 		s.Out.Reply(tok, g.joined(mb))
 	case g.state == empty:
 		s.Out.Reply(tok, JoinError(unknownMemberID, r.MemberID))
+	case !g.mayJoin(s, ps, r):
+		s.Out.Reply(tok, JoinError(coordinatorNotAvailable, r.MemberID))
 	default:
 		cause := MetadataChanged
 		if sameProtocols(mb.protocols, ps) {
@@ -176,7 +185,8 @@ func (g *Group) joinAgain(s *Step, tok machine.Token, old *member, id string, ps
 // update stores the values of a member's request, and parks the request.
 func (g *Group) update(tok machine.Token, mb *member, ps []protocol, r Join) {
 	g.countSupport(mb, -1)
-	mb.protocols = cloned(ps)
+	g.bytes += sizeOf(ps) - sizeOf(mb.protocols)
+	mb.protocols, mb.isRestored = cloned(ps), false
 	g.countSupport(mb, 1)
 	mb.rebalanceTimeout, mb.sessionTimeout = millis(r.RebalanceTimeoutMillis), millis(r.SessionTimeoutMillis)
 	if len(mb.joins) == 0 {

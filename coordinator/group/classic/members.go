@@ -19,6 +19,7 @@ type member struct {
 	protocols        []protocol // the preferred one first
 	assignment       []byte
 	isNew            bool // its first JoinGroup is parked, so it cannot send heartbeats yet
+	isRestored       bool // its protocols come from the group's record
 	// joins and syncs are parked requests. There are several if the client sent a request again. All get the same
 	// reply.
 	joins, syncs []machine.Token
@@ -35,6 +36,7 @@ func (g *Group) add(mb *member) {
 	}
 	g.index(mb)
 	g.countSupport(mb, 1)
+	g.bytes += mb.size() + len(mb.assignment)
 	if len(mb.joins) > 0 {
 		g.joining++
 	}
@@ -70,6 +72,7 @@ func (g *Group) remove(s *Step, mb *member) {
 		delete(g.statics, *mb.instance)
 	}
 	g.countSupport(mb, -1)
+	g.bytes -= mb.size() + len(mb.assignment)
 	if mb.unsynced {
 		mb.unsynced = false
 		g.unsynced--

@@ -25,7 +25,7 @@ func (g *Group) rebalance(s *Step, cause Cause, mb *member, reason *string) {
 	g.beginRebalance(s, cause, mb, reason)
 	if g.state == completingRebalance {
 		for _, mb := range g.sorted {
-			mb.assignment = nil
+			g.setAssignment(mb, nil)
 			g.replyToSync(s, mb, SyncError(rebalanceInProgress))
 		}
 	}

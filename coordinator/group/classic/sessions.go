@@ -36,6 +36,7 @@ func (g *Group) addPending(s *Step, mb *member, session time.Duration) {
 		g.pending = map[string]*member{}
 	}
 	g.pending[mb.id] = mb
+	g.bytes += memberBytes + len(mb.id)
 	g.setSession(s, mb, session)
 }
 
@@ -43,6 +44,7 @@ func (g *Group) removePending(s *Step, id string) {
 	if mb := g.pending[id]; mb != nil {
 		s.Timers.cancel(&mb.session)
 		delete(g.pending, id)
+		g.bytes -= memberBytes + len(id)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 type Config struct {
 	InitialRebalanceDelay time.Duration // group.initial.rebalance.delay.ms
 	MaxSize               int           // group.max.size
+	MaxMemberBytes        int           // group.members.max.bytes; 0: no limit
 }
 
 // Output takes the records and replies of a step.
@@ -27,10 +28,13 @@ type Step struct {
 	Timers *Timers
 	Rand   io.Reader // source of randomness for member ids
 	Out    Output
+	// UsedMemberBytes returns the sum of Group.MemberBytes for the whole node, as it was before the step.
+	UsedMemberBytes func() int
 
 	// The group sets the following fields, and the state machine resets them.
 
 	Rebalanced  []Rebalance // rebalances that ended
+	Refused     *Refusal    // nil if the node had enough memory
 	TimedOut    int64       // members that were removed because they were silent, or late to join or to sync
 	CheckExpiry bool        // offsets or the group itself may have expired
 }

@@ -60,16 +60,23 @@ func (g *Group) checkSync(r *kmsg.SyncGroupRequest) (*member, int16) {
 // one.
 func (g *Group) assign(s *Step, assignments []kmsg.SyncGroupRequestGroupAssignment) {
 	for _, mb := range g.sorted {
-		mb.assignment = nil
+		g.setAssignment(mb, nil)
+	}
+	code := none
+	if !g.mayAssign(s, assignments) {
+		code = coordinatorNotAvailable
 	}
 	for _, a := range assignments {
 		if mb := g.members[a.MemberID]; mb != nil {
-			mb.assignment = a.MemberAssignment
+			g.setAssignment(mb, a.MemberAssignment)
 		}
 	}
 	if g.exceedsBatch() {
+		code = unknownServerError
+	}
+	if code != none {
 		for _, mb := range g.sorted {
-			g.replyToSync(s, mb, SyncError(unknownServerError))
+			g.replyToSync(s, mb, SyncError(code))
 		}
 		g.transitionTo(stable, s.Now)
 		g.LoseAssignments(s)
@@ -97,10 +104,10 @@ func (g *Group) exceedsBatch() bool {
 	return size > machine.MaxBatch
 }
 
-// LoseAssignments starts another rebalance, because the assignments are too large to be written.
+// LoseAssignments starts another rebalance, because the assignments are too large to be written or kept.
 func (g *Group) LoseAssignments(s *Step) {
 	for _, mb := range g.sorted {
-		mb.assignment = nil
+		g.setAssignment(mb, nil)
 	}
 	g.latest.Ended = time.Time{} // the members did not get their assignments
 	g.rebalance(s, AssignmentsTooLarge, g.leader, nil)

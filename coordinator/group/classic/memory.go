@@ -1,0 +1,97 @@
+package classic
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+const (
+	// The memory of a member and of a protocol, without their strings and bytes.
+	memberBytes   = 512
+	protocolBytes = 128
+	// smallGrowth is how many bytes a step may add for each member when three quarters of the limit are in use. So clients
+	// with large metadata cannot lock out ordinary consumers.
+	smallGrowth = 32 << 10
+	// restoredGrowth is the factor by which a loaded member may grow regardless of the limit. Its record has only one of
+	// its protocols.
+	restoredGrowth = 8
+)
+
+// Refusal reports a JoinGroup or SyncGroup that would have exceeded Config.MaxMemberBytes.
+type Refusal struct {
+	Group  string
+	Client Client
+	Bytes  int // that the request would have added
+	Used   int // by all members of the node
+}
+
+// MemberBytes returns how much the group counts against Config.MaxMemberBytes. The hard state keeps the written
+// generation in memory, so its size counts until the next one is written.
+func (g *Group) MemberBytes() int { return max(g.bytes, g.writtenBytes) }
+
+// size returns the memory of a member without its assignment. It does not change when a static member gets a new id.
+func (mb *member) size() int {
+	size := memberBytes + 2*len(mb.clientID) + len(mb.clientHost)
+	if mb.instance != nil {
+		size += 2 * len(*mb.instance)
+	}
+	return size + sizeOf(mb.protocols)
+}
+
+func sizeOf(ps []protocol) (size int) {
+	for _, p := range ps {
+		size += protocolBytes + len(p.name) + len(p.metadata) + len(p.tags)
+	}
+	return size
+}
+
+func (g *Group) setAssignment(mb *member, assignment []byte) {
+	g.bytes += len(assignment) - len(mb.assignment)
+	mb.assignment = assignment
+}
+
+// mayJoin reports whether the node has memory for a JoinGroup request with these protocols.
+func (g *Group) mayJoin(s *Step, ps []protocol, r Join) bool {
+	old := g.members[r.MemberID]
+	if r.MemberID == "" && r.InstanceID != nil {
+		old = g.statics[*r.InstanceID]
+	}
+	if old == nil {
+		mb := member{instance: r.InstanceID, clientID: r.Client.ID, clientHost: r.Client.Host, protocols: ps}
+		return g.mayGrow(s, mb.size(), 1, r.Client)
+	}
+	before, after := sizeOf(old.protocols), sizeOf(ps)
+	return after <= before || old.isRestored && after <= restoredGrowth*before || g.mayGrow(s, after-before, 1, r.Client)
+}
+
+// mayAssign reports whether the node has memory for the leader's assignments. Those of the written generation's size
+// always fit, so that a group survives a rebalance.
+func (g *Group) mayAssign(s *Step, assignments []kmsg.SyncGroupRequestGroupAssignment) bool {
+	size := 0
+	for _, a := range assignments {
+		size += len(a.MemberAssignment)
+	}
+	return size <= g.assignedBytes || g.mayGrow(s, size, len(g.sorted), Client{g.leader.clientID, g.leader.clientHost})
+}
+
+// noteWritten records the size of a generation that is written or loaded.
+func (g *Group) noteWritten() {
+	g.writtenBytes, g.assignedBytes = 0, 0
+	for _, mb := range g.sorted {
+		g.writtenBytes += mb.size() + len(mb.assignment)
+		g.assignedBytes += len(mb.assignment)
+	}
+}
+
+// mayGrow reports whether some members may grow by n bytes together. If not, it adds a Refusal to the step.
+func (g *Group) mayGrow(s *Step, n, members int, c Client) bool {
+	limit, growth := s.Config.MaxMemberBytes, g.bytes+n-g.MemberBytes()
+	if limit == 0 || growth <= 0 {
+		return true
+	}
+	if growth > members*smallGrowth {
+		limit -= limit / 4
+	}
+	used := s.UsedMemberBytes()
+	if used+growth > limit {
+		s.Refused = &Refusal{Group: g.id, Client: c, Bytes: growth, Used: used}
+	}
+	return s.Refused == nil
+}
