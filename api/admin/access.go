@@ -28,6 +28,8 @@ type Access struct {
 
 	// OnAdmit gets the remote address of each call that passes authentication. It may be nil.
 	OnAdmit func(net.Addr)
+	// OnReceive gets the remote address of a call before a request is read, and done is called afterwards. It may be nil.
+	OnReceive func(net.Addr) (done func())
 }
 
 // Identifies reports whether callers must prove who they are.
@@ -44,7 +46,8 @@ func (a Access) serverOptions() []grpc.ServerOption {
 	if a.Identifies() {
 		options = append(options, grpc.MaxConcurrentStreams(128))
 	} else if a.ReadOnly {
-		options = append(options, grpc.MaxConcurrentStreams(8), grpc.MaxRecvMsgSize(256<<10))
+		// Without a static window, gRPC would let each stream buffer up to 16 MiB.
+		options = append(options, grpc.MaxConcurrentStreams(8), grpc.MaxRecvMsgSize(256<<10), grpc.StaticStreamWindowSize(64<<10))
 	}
 	return options
 }

@@ -2,11 +2,13 @@ package admin
 
 import (
 	"context"
+	"net"
 	"path"
 
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -20,7 +22,8 @@ import (
 type guard struct {
 	*grpc.Server
 	authenticate func(context.Context) (id identity, valid context.Context, err error)
-	router       Router // nil if kcoord runs alone
+	onReceive    func(net.Addr) (done func()) // may be nil
+	router       Router                       // nil if kcoord runs alone
 	log          zerolog.Logger
 	refusals     zerolog.Logger // sampled, because anyone can cause these lines
 }
@@ -49,7 +52,7 @@ func (g guard) RegisterService(desc *grpc.ServiceDesc, service any) {
 
 func (g guard) handler(method string, serve func(grpc.ServerStream) error) grpc.StreamHandler {
 	return func(_ any, stream grpc.ServerStream) error {
-		call := &guardedCall{ServerStream: stream, ctx: stream.Context(), isChange: !readMethods[method]}
+		call := &guardedCall{ServerStream: stream, ctx: stream.Context(), isChange: !readMethods[method], onReceive: g.onReceive}
 		err := g.run(call, serve)
 		switch s := status.Convert(err); s.Code() {
 		case codes.Unauthenticated, codes.PermissionDenied:
@@ -88,15 +91,19 @@ func (g guard) run(call *guardedCall, serve func(grpc.ServerStream) error) error
 // guardedCall is a call of an authenticated client.
 type guardedCall struct {
 	grpc.ServerStream
-	ctx      context.Context
-	valid    context.Context
-	isChange bool
+	ctx       context.Context
+	valid     context.Context
+	isChange  bool
+	onReceive func(net.Addr) (done func())
 }
 
 func (c *guardedCall) Context() context.Context { return c.ctx }
 
 // RecvMsg checks the client again, because it can begin a call long before it sends the request.
 func (c *guardedCall) RecvMsg(req any) error {
+	if client, ok := peer.FromContext(c.ctx); ok && c.onReceive != nil {
+		defer c.onReceive(client.Addr)()
+	}
 	if err := c.ServerStream.RecvMsg(req); err != nil {
 		return err
 	}

@@ -71,7 +71,7 @@ func New(o Options) *Server {
 	watching := make(chan struct{}, maxWatching)
 	saving := make(chan struct{}, maxSaving)
 	refusals := o.Log.Sample(&zerolog.BurstSampler{Burst: 10, Period: time.Minute})
-	for _, g := range []guard{{Server: s.Server, authenticate: o.Access.authenticate}, {Server: s.followers, authenticate: trustFollower}} {
+	for _, g := range []guard{{Server: s.Server, authenticate: o.Access.authenticate, onReceive: o.Access.OnReceive}, {Server: s.followers, authenticate: trustFollower}} {
 		g.router, g.log, g.refusals = o.Router, o.Log, refusals
 		adminpb.RegisterGroupsServer(g, &groups{coordinator: o.Coordinator, broker: o.Broker, log: o.Log, draining: s.draining, watching: watching})
 		adminpb.RegisterOffsetsServer(g, &offsets{coordinator: o.Coordinator, broker: o.Broker, log: o.Log})

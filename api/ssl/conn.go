@@ -8,8 +8,25 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"time"
 
 	"github.com/kcoord/kcoord/internal/nowait"
+)
+
+// These limits bound the memory that clients can take before they have authenticated.
+const (
+	maxHandshakes     = 256 // of one listener at a time
+	handshakePatience = 2 * time.Second
+	// maxHandshakeBytes is twice the size of the largest handshake message that Java accepts.
+	maxHandshakeBytes = 64 << 10
+	// maxRecordBytes limits what a client may send without plain text after the handshake. The largest record fits.
+	// Otherwise crypto/tls would gather 256 KiB of a late handshake message.
+	maxRecordBytes = 20 << 10
+)
+
+var (
+	errOversized = errors.New("the client has sent more than 64 KiB of TLS handshake messages, or 20 KiB after the handshake: shorten its certificate chain")
+	errEvicted   = fmt.Errorf("the TLS handshake took too long while %d others were running", maxHandshakes)
 )
 
 // Conn is a TLS connection after its handshake.
@@ -20,8 +37,18 @@ type Conn struct {
 
 // Accept runs a listener's handshake, until ctx ends. If that fails, it closes nc.
 func (s *Stores) Accept(ctx context.Context, nc net.Conn) (*Conn, error) {
-	sock := &socket{Conn: nc}
-	return s.handshake(ctx, &Conn{tls.Server(sock, s.serverConfig()), sock})
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	place := s.handshakes.Enter(nc.RemoteAddr(), func() { cancel(errEvicted) })
+	defer place.Leave()
+	place.Wait(ctx)
+	sock := &socket{Conn: nc, limit: maxHandshakeBytes}
+	c, err := s.handshake(ctx, &Conn{tls.Server(sock, s.serverConfig()), sock})
+	if err != nil && errors.Is(context.Cause(ctx), errEvicted) {
+		return nil, errEvicted
+	}
+	sock.received, sock.limit = 0, maxRecordBytes
+	return c, err
 }
 
 // Connect runs a client's handshake with the key store's certificate, and returns a *Conn. If that fails, it closes nc.
@@ -80,6 +107,15 @@ func (c *Conn) Peer() *x509.Certificate {
 	return nil
 }
 
+// Read reads plain text.
+func (c *Conn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if n > 0 {
+		c.socket.received = 0
+	}
+	return n, err
+}
+
 // ReadArrived reads the plain text of the records that have arrived completely, and does not wait for more. It leaves
 // errors to the next Read. It must not run concurrently with Read.
 func (c *Conn) ReadArrived(b []byte) (n int) {
@@ -99,9 +135,20 @@ type socket struct {
 	net.Conn
 	arrived   nowait.Socket
 	isPolling bool // Read does not wait
+	received  int  // bytes since the latest plain text
+	limit     int  // for received; 0: none
 }
 
 func (s *socket) Read(b []byte) (int, error) {
+	if s.limit > 0 && s.received >= s.limit {
+		return 0, errOversized
+	}
+	n, err := s.read(b)
+	s.received += n
+	return n, err
+}
+
+func (s *socket) read(b []byte) (int, error) {
 	if !s.isPolling {
 		return s.Conn.Read(b)
 	}

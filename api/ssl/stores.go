@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+
+	"github.com/kcoord/kcoord/internal/strangers"
 )
 
 // Stores is a key store and a trust store, with the protocols that connections may use. Both stores are optional. It is
@@ -16,8 +18,9 @@ type Stores struct {
 	protocols protocols
 	isIssuer  bool // the key store must contain a certificate authority
 
-	reloading sync.Mutex
-	current   atomic.Pointer[content]
+	reloading  sync.Mutex
+	current    atomic.Pointer[content]
+	handshakes *strangers.Limit
 }
 
 // content is the result of one load. It never changes.
@@ -47,7 +50,7 @@ func open(settings Settings, isIssuer bool) (*Stores, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Stores{settings: settings, protocols: protocols, isIssuer: isIssuer}
+	s := &Stores{settings: settings, protocols: protocols, isIssuer: isIssuer, handshakes: strangers.NewLimit(maxHandshakes, handshakePatience)}
 	if _, err := s.Reload(); err != nil {
 		return nil, err
 	}

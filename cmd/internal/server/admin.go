@@ -3,15 +3,25 @@ package server
 import (
 	"context"
 	"net"
+	"time"
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/strangers"
 )
 
-// maxStrangerBytes is how much a connection may send before its first authenticated call. HTTP/2 lets a client send
-// 64 KiB of each request without waiting.
-const maxStrangerBytes = 256 << 10
+// These limits apply to a connection until its first authenticated call.
+const (
+	// maxStrangerBytes is how much it may send. HTTP/2 lets a client send 64 KiB of each request without waiting.
+	maxStrangerBytes = 256 << 10
+	maxStrangers     = 32
+	// maxAnonymousBytes limits unfinished requests if everyone may read. gRPC's limit does not count the frames, and a
+	// request in frames of one byte takes 40 times its size.
+	maxAnonymousBytes = 320 << 10
+	// strangerPatience is short, because a flood of connections would close a waiting one as the most silent.
+	strangerPatience = 250 * time.Millisecond
+)
 
 // openAdminAccess loads the certificates and tokens of the admin API, and checks that they suffice for its address.
 func (s *server) openAdminAccess(at net.Addr) (a admin.Access, err error) {
@@ -45,6 +55,21 @@ func (s *server) openAdminAccess(at net.Addr) (a admin.Access, err error) {
 	return a, nil
 }
 
+// limitAdmin limits the connections of the admin API, and the memory of callers without credentials.
+func limitAdmin(l net.Listener, connections int, a *admin.Access) net.Listener {
+	limited := limitConnections(l, connections)
+	switch {
+	case a.Identifies():
+		limited.maxStrangerBytes, a.OnAdmit = maxStrangerBytes, limited.trust
+	case a.ReadOnly:
+		limited.maxRequestBytes, a.OnReceive = maxAnonymousBytes, limited.receive
+	default: // on loopback, everyone has all rights
+		return limited
+	}
+	limited.strangers = strangers.NewLimit(maxStrangers, strangerPatience)
+	return limited
+}
+
 // serveAdmin starts the admin API. Even without a port of its own, it serves the calls that other nodes forward.
 func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string) *admin.Server {
 	o := admin.Options{Coordinator: &s.nodes, Versions: &s.nodes, Broker: broker, Listener: s.kafka, Log: s.log, Node: &adminpb.DescribeNodeResponse{
@@ -54,10 +79,7 @@ func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string
 		o.Router, o.Quorum = q.roles.route, q.replica
 	}
 	o.Access, o.Backups = s.adminAccess, s
-	limited := limitConnections(l.admin, s.fileLimits.admin)
-	if o.Access.Identifies() {
-		limited.maxStrangerBytes, o.Access.OnAdmit = maxStrangerBytes, limited.trust
-	}
+	limited := limitAdmin(l.admin, s.fileLimits.admin, &o.Access)
 	a := admin.New(o)
 	s.onClose(func(ctx context.Context) error { a.Drain(ctx); return nil })
 	if l.admin != nil {

@@ -2,9 +2,12 @@ package server
 
 import (
 	"container/list"
+	"context"
 	"errors"
 	"net"
 	"sync"
+
+	"github.com/kcoord/kcoord/internal/strangers"
 )
 
 // limitConnections returns a listener that limits the number of open connections. If the parameter limit is 0, there is
@@ -21,6 +24,10 @@ type limitedListener struct {
 	limit int
 	// maxStrangerBytes limits how much a connection may send before it is trusted. 0 means no limit.
 	maxStrangerBytes int
+	// maxRequestBytes limits how much a connection may send while it has unfinished requests. See receive.
+	maxRequestBytes int
+	// strangers limits the connections that are read before they are trusted. nil means no limit.
+	strangers *strangers.Limit
 
 	mu   sync.Mutex
 	open list.List // of *limitedConn, in the order of their latest reads
@@ -32,6 +39,9 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	c := &limitedConn{Conn: nc, listener: l}
+	if l.strangers != nil {
+		c.place = l.strangers.Enter(nc.RemoteAddr(), func() { _ = nc.Close() })
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.limit > 0 && l.open.Len() >= l.limit {
@@ -41,6 +51,7 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		}
 		l.open.Remove(evicted.element)
 		_ = evicted.Conn.Close()
+		evicted.leave()
 	}
 	c.element = l.open.PushBack(c)
 	return c, nil
@@ -60,8 +71,27 @@ func (l *limitedListener) find(matches func(*limitedConn) bool) *limitedConn {
 func (l *limitedListener) trust(remote net.Addr) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if c := l.find(func(c *limitedConn) bool { return c.RemoteAddr() == remote }); c != nil {
+	if c := l.find(func(c *limitedConn) bool { return c.RemoteAddr() == remote }); c != nil && !c.isTrusted {
 		c.isTrusted = true
+		c.leave()
+	}
+}
+
+// receive marks a request as unfinished until done is called. The address has the same meaning as for trust.
+func (l *limitedListener) receive(remote net.Addr) (done func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := l.find(func(c *limitedConn) bool { return c.RemoteAddr() == remote })
+	if c == nil {
+		return func() {}
+	}
+	c.requests++
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if c.requests--; c.requests == 0 {
+			c.requestBytes = 0
+		}
 	}
 }
 
@@ -71,14 +101,26 @@ var errStrangerBytes = errors.New("the client has sent too much without authenti
 type limitedConn struct {
 	net.Conn
 	listener *limitedListener
-	element  *list.Element // in listener.open
+	element  *list.Element    // in listener.open
+	place    *strangers.Place // nil if strangers are not limited
 
 	// listener.mu protects these fields.
 	isTrusted     bool
 	strangerBytes int
+	requests      int // unfinished ones
+	requestBytes  int // since there was no unfinished request
+}
+
+func (c *limitedConn) leave() {
+	if c.place != nil {
+		c.place.Leave()
+	}
 }
 
 func (c *limitedConn) Read(b []byte) (int, error) {
+	if c.place != nil {
+		c.place.Wait(context.Background())
+	}
 	n, err := c.Conn.Read(b)
 	if n > 0 {
 		c.listener.mu.Lock()
@@ -86,6 +128,11 @@ func (c *limitedConn) Read(b []byte) (int, error) {
 		c.listener.open.MoveToBack(c.element) // does nothing if the connection was removed
 		if limit := c.listener.maxStrangerBytes; limit > 0 && !c.isTrusted {
 			if c.strangerBytes += n; c.strangerBytes > limit {
+				return 0, errStrangerBytes
+			}
+		}
+		if c.requests > 0 {
+			if c.requestBytes += n; c.requestBytes > c.listener.maxRequestBytes {
 				return 0, errStrangerBytes
 			}
 		}
@@ -97,5 +144,6 @@ func (c *limitedConn) Close() error {
 	c.listener.mu.Lock()
 	c.listener.open.Remove(c.element) // does nothing if the connection was removed
 	c.listener.mu.Unlock()
+	c.leave()
 	return c.Conn.Close()
 }

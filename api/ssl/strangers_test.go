@@ -1,0 +1,73 @@
+package ssl_test
+
+import (
+	"crypto/tls"
+	"net"
+	"runtime"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/api/ssl/ssltest"
+)
+
+func memoryInUse() int {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return int(m.HeapAlloc + m.StackInuse)
+}
+
+// TestStalledHandshakes sends most of the largest ClientHello on many connections, and then connects an ordinary client.
+func TestStalledHandshakes(t *testing.T) {
+	settings := ssltest.NewCA(t, "ca").Settings(t, "server")
+	settings.ClientAuth = ssl.ClientAuthNone
+	var hello []byte
+	for range 4 {
+		hello = append(append(hello, 22, 3, 1, 0x3f, 0), make([]byte, 0x3f00)...)
+	}
+	copy(hello[5:], []byte{1, 0, 0xff, 0xff})
+	synctest.Test(t, func(t *testing.T) {
+		server, before := ssltest.Open(t, settings), memoryInUse()
+		var accepted atomic.Int32
+		dial := func() net.Conn {
+			ours, theirs := net.Pipe()
+			t.Cleanup(func() { ours.Close() })
+			go func() {
+				if _, err := server.Accept(t.Context(), theirs); err == nil {
+					accepted.Add(1)
+				}
+			}()
+			return ours
+		}
+		for range 1000 {
+			go dial().Write(hello)
+		}
+		synctest.Wait()
+		if used := memoryInUse() - before; used > 64<<20 {
+			t.Errorf("the handshakes take %d MiB", used>>20)
+		}
+		start := time.Now()
+		check(t, tls.Client(dial(), &tls.Config{InsecureSkipVerify: true}).Handshake())
+		if synctest.Wait(); accepted.Load() != 1 || time.Since(start) > 2*time.Second {
+			t.Errorf("%d clients were accepted after %s", accepted.Load(), time.Since(start))
+		}
+	})
+}
+
+func TestOversizedHandshake(t *testing.T) {
+	ca := ssltest.NewCA(t, "ca")
+	settings, client := ca.Settings(t, "server"), ssltest.Open(t, ca.Settings(t, "account"))
+	settings.ClientAuth = ssl.ClientAuthRequired
+	server := ssltest.Open(t, settings)
+	for size, want := range map[int]string{32 << 10: "", 200 << 10: "more than 64 KiB"} {
+		cert := ca.Issue(t, "alice").Certificate
+		for leaf := cert.Certificate[0]; len(cert.Certificate)*len(leaf) < size; {
+			cert.Certificate = append(cert.Certificate, leaf)
+		}
+		_, _, err := handshake(t, server, as(client, &cert))
+		checkError(t, err, want)
+	}
+}

@@ -1,0 +1,107 @@
+// Package strangers limits how many connections a listener serves before their clients have authenticated.
+//
+// A new connection waits for a free place, so a burst of honest clients loses no connection. It waits only for a short
+// time, and then takes the place of an older one. So clients that stall cannot lock others out.
+package strangers
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Limit has a fixed number of places for connections.
+type Limit struct {
+	places   int
+	patience time.Duration
+
+	mu              sync.Mutex
+	served, waiting []*Place // the oldest one first
+	timer           *time.Timer
+}
+
+// NewLimit returns a Limit. While others wait, a connection can lose its place once patience has passed since it arrived.
+// So no connection waits longer than that.
+func NewLimit(places int, patience time.Duration) *Limit {
+	return &Limit{places: places, patience: patience}
+}
+
+// Place belongs to one connection.
+type Place struct {
+	limit   *Limit
+	host    string
+	arrived time.Time
+	evict   func()
+	ready   chan struct{} // closed when the connection no longer waits
+}
+
+// Enter asks for a place for a new connection, and does not wait. If the connection loses its place, evict is called. It
+// must not call Leave.
+func (l *Limit) Enter(remote net.Addr, evict func()) *Place {
+	host, _, _ := net.SplitHostPort(remote.String())
+	p := &Place{limit: l, host: host, arrived: time.Now(), evict: evict, ready: make(chan struct{})}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.waiting = append(l.waiting, p)
+	l.advance()
+	return p
+}
+
+// Wait returns when the connection may be served, has left, or ctx has ended.
+func (p *Place) Wait(ctx context.Context) {
+	select {
+	case <-p.ready:
+	case <-ctx.Done():
+	}
+}
+
+// Leave frees the place. It may be called more than once.
+func (p *Place) Leave() {
+	l := p.limit
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if i := slices.Index(l.served, p); i >= 0 {
+		l.served = slices.Delete(l.served, i, i+1)
+	} else if i := slices.Index(l.waiting, p); i >= 0 {
+		l.waiting = slices.Delete(l.waiting, i, i+1)
+		close(p.ready)
+	}
+	l.advance()
+}
+
+// advance gives places to waiting connections. The caller holds l.mu.
+func (l *Limit) advance() {
+	if l.timer != nil {
+		l.timer.Stop()
+	}
+	for len(l.waiting) > 0 {
+		if len(l.served) >= l.places {
+			if left := l.patience - time.Since(l.served[0].arrived); left > 0 {
+				l.timer = time.AfterFunc(left, func() {
+					l.mu.Lock()
+					defer l.mu.Unlock()
+					l.advance()
+				})
+				return
+			}
+			l.evictOne()
+		}
+		close(l.waiting[0].ready)
+		l.served = append(l.served, l.waiting[0])
+		l.waiting[0], l.waiting = nil, l.waiting[1:]
+	}
+}
+
+// evictOne evicts the oldest connection of the host that has the most places.
+func (l *Limit) evictOne() {
+	places, most := map[string]int{}, 0
+	for _, p := range l.served {
+		places[p.host]++
+		most = max(most, places[p.host])
+	}
+	i := slices.IndexFunc(l.served, func(p *Place) bool { return places[p.host] == most })
+	l.served[i].evict()
+	l.served = slices.Delete(l.served, i, i+1)
+}
