@@ -83,6 +83,7 @@ func TestSidecar(t *testing.T) {
 	b.Start()
 	n.Start()
 	runAll(t, b, n)
+	t.Run("batch in slices", func(t *testing.T) { readInSlices(t, b.For(t), n) })
 }
 
 // runAll runs the clients that Kafka refuses, and checks that kcoord reports their old requests.
