@@ -21,7 +21,7 @@ var reloadable = []string{
 	"log.level", "shutdown.timeout.ms", "topics.refresh.interval.ms", "topics.max.age.ms",
 	"socket.request.max.bytes", "connections.max.idle.ms", "max.connections", "max.connections.per.ip",
 	"group.min.session.timeout.ms", "group.max.session.timeout.ms", "group.initial.rebalance.delay.ms", "group.max.size",
-	"offset.metadata.max.bytes", "offsets.retention.minutes", "offsets.retention.check.interval.ms",
+	"group.members.max.bytes", "offset.metadata.max.bytes", "offsets.retention.minutes", "offsets.retention.check.interval.ms",
 	"transaction.offset.commit.legacy", "transaction.offset.commit.legacy.groups", "legacy.clients", "legacy.clients.ids",
 	"authorization.cache.allow.ms", "authorization.cache.deny.ms", "authentication.timeout.ms", "sasl.server.max.receive.size",
 	"quorum.node.principals",
