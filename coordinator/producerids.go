@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +16,7 @@ import (
 // ProducerIDs gives out producer ids that are unique in the cluster. They come from the cluster's brokers, because
 // brokers also give ids to other producers.
 type ProducerIDs interface {
-	// Fresh returns between 1 and n new ids.
+	// Fresh returns between 1 and n new ids. If n is more than 1, that many producers are waiting.
 	Fresh(ctx context.Context, n int) ([]txn.ProducerID, error)
 }
 
@@ -108,23 +109,20 @@ func (p *idPool) startRefill() {
 	}
 	p.refilling = true
 	p.done.Go(func() {
-		n := 1 // a producer may wait, and a single id takes only one round trip
+		n := 1 // the first id is ready after one round trip
 		for p.refill(n) {
 			n = poolFull
 		}
 	})
 }
 
-// refill requests up to n ids, and gives them to the waiting producers first. It reports whether the pool needs more.
+// refill requests about n ids, and gives them to the waiting producers first. It reports whether the pool needs more.
 func (p *idPool) refill(n int) (more bool) {
 	p.mu.Lock()
 	check := p.renewed
 	p.renewed = false
 	p.mu.Unlock()
-	ids, err := p.source.Fresh(p.ctx, n)
-	if err == nil && len(ids) == 0 {
-		err = errors.New("the broker returned none")
-	}
+	ids, err := p.fetch(n)
 	if err == nil && check {
 		ids, err = p.unused(ids)
 	}
@@ -167,6 +165,28 @@ func (p *idPool) refill(n int) (more bool) {
 		}
 	}
 	return more
+}
+
+// fetch gets about n ids, or an error. It returns early if producers wait, because each id takes a second under a
+// request quota.
+func (p *idPool) fetch(n int) (ids []txn.ProducerID, err error) {
+	for len(ids) < n {
+		p.mu.Lock()
+		waiting := len(p.waiting)
+		p.mu.Unlock()
+		if waiting > 0 && len(ids) > 0 {
+			break
+		}
+		fresh, err := p.source.Fresh(p.ctx, max(1, waiting))
+		if err != nil || len(fresh) == 0 {
+			if len(ids) > 0 {
+				break
+			}
+			return nil, cmp.Or(err, errors.New("the broker returned none"))
+		}
+		ids = append(ids, fresh...)
+	}
+	return ids, nil
 }
 
 func (p *idPool) count() (ready int, totalFresh int64) {

@@ -54,6 +54,7 @@ type Broker struct {
 // Open starts to watch the broker, which need not be running yet.
 func Open(o Options) *Broker {
 	o.setDefaults()
+	o.prioritize()
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &Broker{
 		o: o, cancel: cancel, done: make(chan struct{}), ready: make(chan struct{}), tried: make(chan struct{}),
@@ -146,6 +147,7 @@ func (b *Broker) run(ctx context.Context) {
 	l.onConnect = b.o.OnConnect
 	defer l.close()
 	b.second = b.anyLink()
+	b.second.isEssential = false
 	defer b.second.close()
 	// Clients wait for the first refresh, so try it more often.
 	tick := time.NewTicker(min(fastRefresh, b.o.Refresh))

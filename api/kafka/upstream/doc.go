@@ -38,6 +38,18 @@
 // broker. A link stays with a broker while its responses help. After an error, a timeout or a useless response, it
 // continues with the next broker of the cluster.
 //
+// # Limits and quotas of the brokers
+//
+// A broker sees all clients at kcoord's address, so their connections count against the same limits as kcoord's own.
+// The links for the view of topics, for markers and for producer ids are essential. Two things protect them:
+//
+//   - They connect early and stay open, also on a follower (KeepOpen).
+//   - If a broker refuses one, for example after a restart, new connections of clients wait. If it refuses again, the
+//     newest connection of a client is closed (gate). Kafka makes room for its inter-broker listener in a similar way.
+//
+// A request quota delays the next request of a connection. Links add this delay to their timeouts. Markers are exempt
+// from quotas.
+//
 // # kcoord's account
 //
 // Links log in with Options.Account; the connections of DialClient never do. A link renews its session on the same

@@ -37,8 +37,9 @@ type broker struct {
 	// producers is the answer to DescribeProducers by topic and partition, as "t-0"; nil: the broker does not know the
 	// request.
 	producers map[string][]kmsg.DescribeProducersResponseTopicPartitionActiveProducer
-	nodes     []int32 // ids of the brokers in its Metadata, whose addresses are "node:ID"; nil: only itself
-	password  string  // empty: no SASL
+	nodes     []int32       // ids of the brokers in its Metadata, whose addresses are "node:ID"; nil: only itself
+	throttle  time.Duration // how long a connection is not read after each response; set it before the first one
+	password  string        // empty: no SASL
 }
 
 func newBroker(topics ...Topic) *broker {
@@ -129,6 +130,9 @@ func (b *broker) serve(nc net.Conn) {
 		if b.isHanging() {
 			continue
 		}
+		if r, ok := resp.(kmsg.SetThrottleResponse); ok {
+			r.SetThrottle(int32(b.throttle.Milliseconds()))
+		}
 		out := binary.BigEndian.AppendUint32(make([]byte, 4), uint32(corr))
 		if resp.IsFlexible() && key != 18 {
 			out = append(out, 0)
@@ -137,6 +141,9 @@ func (b *broker) serve(nc net.Conn) {
 		binary.BigEndian.PutUint32(out, uint32(len(out)-4))
 		if _, err := nc.Write(out); err != nil {
 			return
+		}
+		if b.throttle > 0 && resp.GetVersion() > 0 {
+			time.Sleep(b.throttle)
 		}
 	}
 }

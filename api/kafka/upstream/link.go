@@ -19,6 +19,9 @@ import (
 // versionsAge is how long a broker's versions and features are used before they are requested again.
 const versionsAge = 30 * time.Second
 
+// maxThrottle limits how much longer a link waits for a broker that throttles it.
+const maxThrottle = time.Minute
+
 // maxResponse limits the size of a response. A Metadata response of 512 MB describes about ten million partitions.
 const maxResponse = 512 << 20
 
@@ -31,9 +34,12 @@ type link struct {
 	onConnect       func()                          // called after the login on a new connection; may be nil
 	check           func(Ask, Greeting) error       // must succeed after the login on a new connection; may be nil
 	denials         *denials                        // may be nil
+	isEssential     bool                            // the link has priority over the connections of clients
 	nc              net.Conn
 	isNew           bool // the connection was used only for ApiVersions and the login so far
 	correlationID   int32
+	usedAt          time.Time     // when the latest response arrived
+	throttle        time.Duration // how long the broker reads no request after usedAt, because of a quota
 	versions        *kmsg.ApiVersionsResponse
 	versionsAt      time.Time // when the versions were requested
 	metadataVersion int16     // the highest version of Metadata that both sides support
@@ -69,6 +75,7 @@ func (b *Broker) link() *link {
 // anyLink does the same as the method link, but the result also connects to brokers whose cluster is not known yet.
 func (b *Broker) anyLink() *link {
 	l := b.newLink(b.dialUpstream)
+	l.isEssential = true
 	if b.gateway() {
 		l.brokers = b.addresses
 		l.dial = func(ctx context.Context) (nc net.Conn, err error) {
@@ -194,11 +201,14 @@ func (l *link) renew(ctx context.Context) error {
 }
 
 func (l *link) connect(ctx context.Context) error {
+	if l.isEssential {
+		ctx = essential(ctx)
+	}
 	nc, err := l.dial(ctx)
 	if err != nil {
 		return fmt.Errorf("upstream: connect to the broker: %w", err)
 	}
-	l.nc, l.isNew = nc, true
+	l.nc, l.isNew, l.throttle = nc, true, 0
 	if err := l.requestVersions(ctx); err != nil {
 		return err
 	}
@@ -282,11 +292,28 @@ func (l *link) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Respons
 	defer stop()
 
 	l.correlationID++
-	o := exchange.Options{CorrelationID: l.correlationID, Timeout: l.timeout, MaxResponse: maxResponse}
+	o := exchange.Options{CorrelationID: l.correlationID, Timeout: l.timeoutOf(req), MaxResponse: maxResponse}
 	if l.isNew {
 		o.ExplainHead = explainAlert
 	}
-	return exchange.Do(nc, req, resp, o)
+	if err := exchange.Do(nc, req, resp, o); err != nil {
+		return err
+	}
+	l.usedAt, l.throttle = time.Now(), 0
+	if r, ok := resp.(kmsg.ThrottleResponse); ok {
+		ms, _ := r.Throttle()
+		l.throttle = min(time.Duration(ms)*time.Millisecond, maxThrottle)
+	}
+	return nil
+}
+
+// timeoutOf returns how long the response to a request may take. A broker that throttles the link does not hang.
+func (l *link) timeoutOf(req kmsg.Request) time.Duration {
+	timeout := l.timeout
+	if req.Key() == kmsg.WriteTxnMarkers.Int16() {
+		timeout = markerTimeout
+	}
+	return timeout + max(0, l.throttle-time.Since(l.usedAt))
 }
 
 func hostPort(host string, port int32) string {

@@ -23,12 +23,14 @@ const markerTimeout = 15 * time.Second
 type Markers struct {
 	b *Broker
 
-	mu     sync.Mutex // guards all fields below
-	routes *link
-	routed map[string]time.Time // when topics were last requested
-	addrs  map[int32]string     // the latest known addresses of the brokers
-	alone  bool                 // the cluster has only the broker behind kcoord
-	nodes  map[int32]*markerLink
+	routing sync.Mutex // guards routes and routed
+	routes  *link
+	routed  map[string]time.Time // when topics were last requested
+
+	mu    sync.Mutex       // guards all fields below; never held during a request
+	live  []int32          // the brokers in the latest response
+	addrs map[int32]string // the latest known addresses of the brokers
+	nodes map[int32]*markerLink
 }
 
 // markerLink is the connection to one broker.
@@ -52,8 +54,8 @@ const routeAge = 30 * time.Second
 // did not contain the topic, or named a wrong leader. Then another broker is asked, because a broker that has lost the
 // cluster would repeat its response forever.
 func (m *Markers) Route(ctx context.Context, topics []string) (map[string]marker.Route, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.routing.Lock()
+	defer m.routing.Unlock()
 	now := time.Now()
 	maps.DeleteFunc(m.routed, func(_ string, at time.Time) bool { return now.Sub(at) >= routeAge })
 	if slices.ContainsFunc(topics, func(t string) bool { _, again := m.routed[t]; return again }) {
@@ -77,7 +79,7 @@ func (m *Markers) Route(ctx context.Context, topics []string) (map[string]marker
 	return routes, nil
 }
 
-// metadata requests some topics, or all topics for nil, and stores the brokers' addresses. The caller holds mu.
+// metadata requests some topics, or all topics for nil, and stores the brokers' addresses. The caller holds routing.
 func (m *Markers) metadata(ctx context.Context, topics []string) (*kmsg.MetadataResponse, error) {
 	resp, err := m.routes.metadata(ctx, topics, nil)
 	switch {
@@ -88,11 +90,21 @@ func (m *Markers) metadata(ctx context.Context, topics []string) (*kmsg.Metadata
 	case m.otherCluster(resp):
 		return nil, ErrOtherCluster
 	}
-	m.alone = len(resp.Brokers) == 1
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.live = nil
 	for _, br := range resp.Brokers {
+		m.live = append(m.live, br.NodeID)
 		m.addrs[br.NodeID] = hostPort(br.Host, br.Port)
 	}
 	return resp, nil
+}
+
+// liveNodes returns the ids of the brokers in the latest response. Do not change the slice.
+func (m *Markers) liveNodes() []int32 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.live
 }
 
 // otherCluster reports whether a response comes from another cluster than the view of topics. Markers must not be sent
@@ -145,7 +157,7 @@ func (m *Markers) node(id int32) *markerLink {
 	if n == nil {
 		n = &markerLink{max: 1}
 		n.l = m.b.expecting(id, m.b.newLink(func(ctx context.Context) (net.Conn, error) { return m.dial(ctx, id) }))
-		n.l.timeout, n.l.await = markerTimeout, m.b.awaitCluster
+		n.l.isEssential, n.l.await = true, m.b.awaitCluster
 		n.l.onVersions = func(resp *kmsg.ApiVersionsResponse) {
 			for _, k := range resp.ApiKeys {
 				switch kmsg.Key(k.ApiKey) {
@@ -165,7 +177,7 @@ func (m *Markers) node(id int32) *markerLink {
 // broker's own address.
 func (m *Markers) dial(ctx context.Context, id int32) (net.Conn, error) {
 	m.mu.Lock()
-	addr, known, alone := m.addrs[id], m.addrs[id] != "", m.alone
+	addr, known, alone := m.addrs[id], m.addrs[id] != "", len(m.live) == 1
 	m.mu.Unlock()
 	c, _ := m.b.Cluster()
 	switch {

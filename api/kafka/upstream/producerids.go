@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,22 +25,41 @@ type ProducerIDs struct {
 	// transactional id, so each producer id is requested with a random transactional id.
 	withTxnID bool
 
-	mu  sync.Mutex
-	l   *link
-	max int16
+	version atomic.Int32 // of InitProducerId
+
+	mu sync.Mutex
+	l  *link
+	// extraAfter is when extra connections may be tried again, after a broker has accepted none.
+	extraAfter time.Time
 }
+
+const (
+	// freshTime is the time after which Fresh sends no more requests, because producers wait for the ids that it has.
+	freshTime = 50 * time.Millisecond
+	// maxExtraLinks limits the extra connections of a throttled ProducerIDs.
+	maxExtraLinks = 64
+	// extraRetry is the pause after extra connections have got no id.
+	extraRetry = 10 * time.Second
+)
 
 // ProducerIDs returns a source of producer ids. The argument embedded must be true for the broker of package embedded.
 func (b *Broker) ProducerIDs(embedded bool) *ProducerIDs {
-	p := &ProducerIDs{b: b, withTxnID: embedded, max: 1, l: b.link()}
-	p.l.onVersions = func(resp *kmsg.ApiVersionsResponse) {
+	p := &ProducerIDs{b: b, withTxnID: embedded}
+	p.version.Store(1)
+	p.l = p.link()
+	return p
+}
+
+func (p *ProducerIDs) link() *link {
+	l := p.b.link()
+	l.onVersions = func(resp *kmsg.ApiVersionsResponse) {
 		for _, k := range resp.ApiKeys {
 			if kmsg.Key(k.ApiKey) == kmsg.InitProducerID {
-				p.max = k.MaxVersion
+				p.version.Store(int32(min(k.MaxVersion, 4)))
 			}
 		}
 	}
-	return p
+	return l
 }
 
 // Fresh returns up to n producer ids that were never used. It returns at least one id, or an error. If a broker has no
@@ -46,7 +68,11 @@ func (p *ProducerIDs) Fresh(ctx context.Context, n int) (ids []txn.ProducerID, e
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for range p.l.count() {
-		ids, err = p.fromOne(ctx, n)
+		if n > 1 && p.l.throttle > 0 && time.Now().After(p.extraAfter) {
+			ids, err = p.inParallel(ctx, n)
+		} else {
+			ids, err = p.inTurn(ctx, n)
+		}
 		if len(ids) > 0 {
 			return ids, nil
 		}
@@ -58,33 +84,66 @@ func (p *ProducerIDs) Fresh(ctx context.Context, n int) (ids []txn.ProducerID, e
 	return nil, err
 }
 
-// fromOne requests n ids from one broker. After an error, it also returns the ids that it got before.
-func (p *ProducerIDs) fromOne(ctx context.Context, n int) (ids []txn.ProducerID, err error) {
-	for len(ids) < n {
-		id, err := p.one(ctx)
+// inTurn requests up to n ids from one broker. After an error, it also returns the ids that it got before.
+func (p *ProducerIDs) inTurn(ctx context.Context, n int) (ids []txn.ProducerID, err error) {
+	if err := p.l.open(ctx); err != nil {
+		return nil, err
+	}
+	for began := time.Now(); ; {
+		id, err := p.one(ctx, p.l)
 		if err != nil {
 			return ids, err
 		}
-		if id > 0 { // 0 is also the value of fields that a request does not use, which confuses tools and readers of logs
-			ids = append(ids, id)
+		if ids = append(ids, id); len(ids) >= n || time.Since(began)+p.l.throttle >= freshTime {
+			return ids, nil
 		}
 	}
-	return ids, nil
 }
 
-func (p *ProducerIDs) one(ctx context.Context) (txn.ProducerID, error) {
-	if err := p.l.open(ctx); err != nil {
+// inParallel requests up to n ids, each over its own connection. A broker throttles each connection separately, so
+// producers that connect to it directly do not wait for each other either.
+func (p *ProducerIDs) inParallel(ctx context.Context, n int) ([]txn.ProducerID, error) {
+	extra := make([]txn.ProducerID, min(n-1, maxExtraLinks))
+	var asking sync.WaitGroup
+	for i := range extra {
+		l := p.link()
+		l.isEssential, l.addr = false, p.l.addr
+		asking.Go(func() {
+			defer l.close()
+			extra[i], _ = p.one(ctx, l) // the error of the main link is enough
+		})
+	}
+	ids, err := p.inTurn(ctx, 1)
+	asking.Wait()
+	if extra = slices.DeleteFunc(extra, func(id txn.ProducerID) bool { return id == 0 }); len(extra) == 0 {
+		p.extraAfter = time.Now().Add(extraRetry)
+	}
+	return append(ids, extra...), err
+}
+
+// one returns a new id, or 0 and an error.
+func (p *ProducerIDs) one(ctx context.Context, l *link) (txn.ProducerID, error) {
+	for {
+		// 0 is also the value of fields that a request does not use, which confuses tools and readers of logs.
+		if id, err := p.request(ctx, l); id > 0 || err != nil {
+			return id, err
+		}
+	}
+}
+
+func (p *ProducerIDs) request(ctx context.Context, l *link) (txn.ProducerID, error) {
+	if err := l.open(ctx); err != nil {
 		return 0, err
 	}
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.Version = min(p.max, 4)
+	req.Version = int16(p.version.Load())
 	req.TransactionTimeoutMillis, req.ProducerID, req.ProducerEpoch = math.MaxInt32, -1, -1
 	if p.withTxnID {
 		id := "kcoord-" + rand.Text()
 		req.TransactionalID = &id
 	}
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
-	if err := p.l.ask(ctx, req, resp); err != nil {
+	if err := l.ask(ctx, req, resp); err != nil {
 		return 0, err
 	}
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {

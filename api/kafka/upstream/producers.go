@@ -13,18 +13,14 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 )
 
-const (
-	// producersTimeout limits how long a broker may take to describe all of its producers.
-	producersTimeout = 3 * time.Second
-	// describedAtOnce is the highest number of partitions in one DescribeProducers request.
-	describedAtOnce = 1000
-)
+// describedAtOnce is the highest number of partitions in one DescribeProducers request.
+const describedAtOnce = 1000
 
 // Survey implements marker.Surveyor.
 func (m *Markers) Survey(ctx context.Context) (marker.Survey, error) {
-	m.mu.Lock()
+	m.routing.Lock()
 	resp, err := m.metadata(ctx, nil)
-	m.mu.Unlock()
+	m.routing.Unlock()
 	if err != nil {
 		return marker.Survey{}, err
 	}
@@ -33,8 +29,6 @@ func (m *Markers) Survey(ctx context.Context) (marker.Survey, error) {
 	s := survey{producers: map[txn.ProducerID][]marker.PartitionState{}}
 	for node, requests := range describeRequests(resp) {
 		asking.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, producersTimeout)
-			defer cancel()
 			for _, req := range requests {
 				resp, err := m.describe(ctx, node, req)
 				if err != nil {

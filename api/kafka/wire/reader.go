@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"golang.org/x/sync/semaphore"
 
@@ -226,7 +227,7 @@ func writeAll(dst io.Writer, all ...[]byte) error {
 		_, err := dst.Write(bufs[0])
 		return err
 	}
-	if _, isSocket := dst.(*net.TCPConn); isSocket {
+	if _, isSocket := dst.(syscall.Conn); isSocket { // a *net.TCPConn, or a type that embeds one
 		_, err := bufs.WriteTo(dst)
 		return err
 	}

@@ -27,13 +27,10 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 		return nil, nil, err
 	}
 	c := s.currentConfig()
-	ids, markers := s.upstream.ProducerIDs(s.isEmbedded), s.upstream.Markers()
 	o.Shards, o.TxnShards, o.Group, o.Txn = s.config.Shards, s.config.TxnShards, c.Group, s.config.Txn
-	o.ProducerIDs, o.Brokers, o.Downgrades, o.Log = ids, markers, s.path(datafolder.DowngradesFolder), s.log
+	o.ProducerIDs, o.Brokers, o.Downgrades, o.Log = s.producerIDs, s.markers, s.path(datafolder.DowngradesFolder), s.log
 	o.Topics = s.upstream.Topics()
-	disconnect := func() { ids.Close(); markers.Close() }
 	if node, err = coordinator.Open(o); err != nil {
-		disconnect()
 		return nil, nil, err
 	}
 	s.mu.Lock()
@@ -44,7 +41,6 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	return node, func() {
 		s.nodes.open.Store(nil)
 		node.Close()
-		disconnect()
 	}, nil
 }
 

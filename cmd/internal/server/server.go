@@ -46,6 +46,8 @@ type server struct {
 	logStats    func() pebblelog.Stats
 	isEmbedded  bool // the broker runs in this process
 	upstream    *upstream.Broker
+	producerIDs *upstream.ProducerIDs
+	markers     *upstream.Markers
 	failed      chan error  // errors that end the process
 	instance    string      // random id by which kcoord's commands recognize this process
 	listening   atomic.Bool // true while kcoord accepts Kafka clients

@@ -49,6 +49,13 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 	}
 	s.upstream = upstream.Open(o)
 	s.onClose(func(context.Context) error { s.upstream.Close(); return nil })
+	// These connections outlive a term, so that a new leader does not compete with its clients for them.
+	s.producerIDs, s.markers = s.upstream.ProducerIDs(s.isEmbedded), s.upstream.Markers()
+	s.onClose(func(context.Context) error { s.producerIDs.Close(); s.markers.Close(); return nil })
+	if !s.isEmbedded {
+		stop := s.upstream.KeepOpen(s.markers, s.producerIDs)
+		s.onClose(func(context.Context) error { stop(); return nil })
+	}
 	return nil
 }
 

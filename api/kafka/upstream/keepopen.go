@@ -1,0 +1,83 @@
+package upstream
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// pingAfter is how long a link of KeepOpen may be idle. Brokers close idle connections.
+	pingAfter = 5 * time.Second
+	// keepInterval is how often KeepOpen looks for closed and idle links.
+	keepInterval = time.Second
+)
+
+// KeepOpen connects the links for markers and producer ids before they are needed, and keeps them from becoming idle.
+// So they have their place at a broker before it reaches a limit of connections. Call stop before m and p are closed.
+func (b *Broker) KeepOpen(m *Markers, p *ProducerIDs) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	// Each link has its own goroutine, so that a broker that hangs does not delay the others.
+	keep := func(mu *sync.Mutex, l *link, ping func() error) {
+		running.Go(func() {
+			everyInterval(ctx, func() {
+				if !mu.TryLock() {
+					return // the link is in use
+				}
+				defer mu.Unlock()
+				if l.nc == nil || time.Since(l.usedAt) >= pingAfter {
+					_ = ping() // the next interval tries again, and the users of the link report failures
+				}
+			})
+		})
+	}
+	// Another sidecar forwards Metadata, so the ping also keeps its connection to its broker open.
+	ping := func(l *link) error {
+		_, err := l.metadata(ctx, []string{}, nil)
+		return err
+	}
+	running.Go(func() {
+		if b.await(ctx, b.ready) != nil {
+			return
+		}
+		keep(&p.mu, p.l, func() error { return ping(p.l) })
+		keep(&m.routing, m.routes, func() error {
+			_, err := m.metadata(ctx, []string{})
+			return err
+		})
+		var kept []int32
+		everyInterval(ctx, func() {
+			for _, id := range m.liveNodes() {
+				if slices.Contains(kept, id) {
+					continue
+				}
+				kept = append(kept, id)
+				n := m.node(id)
+				keep(&n.mu, n.l, func() error {
+					if !slices.Contains(m.liveNodes(), id) {
+						return nil
+					}
+					return ping(n.l)
+				})
+			}
+		})
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// everyInterval calls f now, and then after each keepInterval until the context ends.
+func everyInterval(ctx context.Context, f func()) {
+	for {
+		f()
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(keepInterval):
+		}
+	}
+}

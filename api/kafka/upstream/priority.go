@@ -1,0 +1,229 @@
+package upstream
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/api/internal/exchange"
+)
+
+const (
+	// clientPause is how long new connections of clients wait after a broker has refused an essential connection. All
+	// users of essential connections try again within this time.
+	clientPause = 2 * time.Second
+	// maxRefusals is the number of refusals in a row to which kcoord reacts. If they continue, the cause is not a limit
+	// that clients of this kcoord have reached.
+	maxRefusals = 20
+	// refusalAge is the time after which earlier refusals no longer count.
+	refusalAge = 30 * time.Second
+)
+
+type essentialKey struct{}
+
+// essential marks the context of a dial whose connection has priority over those of clients.
+func essential(ctx context.Context) context.Context {
+	return context.WithValue(ctx, essentialKey{}, true)
+}
+
+func isEssential(ctx context.Context) bool { return ctx.Value(essentialKey{}) != nil }
+
+// prioritize replaces the dial functions with ones that give essential connections priority. See the package comment.
+func (o *Options) prioritize() {
+	var gates sync.Map // by address; the broker behind a sidecar has one gate for all its listeners
+	dial, dialTo, addr, timeout, log, isGateway := o.Dial, o.DialTo, o.Addr, o.Timeout, o.Log, len(o.Seeds) > 0
+	gateOf := func(addr string) *gate {
+		g, _ := gates.LoadOrStore(addr, &gate{addr: addr, timeout: timeout, log: log, clients: map[*gatedConn]struct{}{}})
+		return g.(*gate)
+	}
+	o.Dial = func(ctx context.Context) (net.Conn, error) { return gateOf(addr).dial(ctx, dial) }
+	o.DialTo = func(ctx context.Context, to string) (net.Conn, error) {
+		broker := addr
+		if isGateway || isEssential(ctx) {
+			broker = to
+		}
+		return gateOf(broker).dial(ctx, func(ctx context.Context) (net.Conn, error) { return dialTo(ctx, to) })
+	}
+}
+
+// gate tracks the connections to one broker.
+type gate struct {
+	addr    string
+	timeout time.Duration
+	log     zerolog.Logger
+	// isAlive is true if the broker has sent something since an essential connection began to fail.
+	isAlive atomic.Bool
+
+	mu        sync.Mutex
+	clients   map[*gatedConn]struct{} // the open connections that are not essential
+	isWaiting bool                    // an essential connection was dialed, and none was accepted since
+	refusals  int                     // since an essential connection was accepted
+	refusedAt time.Time
+}
+
+func (g *gate) dial(ctx context.Context, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
+	c := &gatedConn{gate: g, isEssential: isEssential(ctx)}
+	if c.isEssential {
+		g.expect()
+	} else if err := g.awaitPause(ctx); err != nil {
+		return nil, err
+	}
+	c.dialed = time.Now()
+	nc, err := dial(ctx)
+	if err != nil {
+		c.failed(err) // the dial times out if the broker's backlog is full
+		return nil, err
+	}
+	c.Conn = nc
+	if !c.isEssential {
+		g.mu.Lock()
+		g.clients[c] = struct{}{}
+		g.mu.Unlock()
+	}
+	if socket, ok := nc.(*net.TCPConn); ok {
+		return &gatedSocket{socket, c}, nil
+	}
+	return c, nil
+}
+
+// expect is called before an essential connection is dialed.
+func (g *gate) expect() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.isWaiting {
+		g.isWaiting = true
+		g.isAlive.Store(false)
+	}
+}
+
+// accepted is called when the broker has answered on a new essential connection.
+func (g *gate) accepted() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.isWaiting, g.refusals = false, 0
+}
+
+// awaitPause waits until clients may connect.
+func (g *gate) awaitPause(ctx context.Context) error {
+	for {
+		g.mu.Lock()
+		left := time.Until(g.refusedAt.Add(clientPause))
+		g.mu.Unlock()
+		if left <= 0 {
+			return nil
+		}
+		select {
+		case <-time.After(left):
+		case <-ctx.Done():
+			return errPaused
+		}
+	}
+}
+
+var errPaused = errors.New("the broker has reached a limit of connections, and kcoord's own come first: run kcoord check")
+
+// refused makes room for the next attempt after an essential connection has ended without an answer. A broker closes a
+// connection beyond a limit for one IP address, and leaves it in the backlog beyond its other limits.
+func (g *gate) refused(wasClosed bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.isAlive.Load() && (!wasClosed || len(g.clients) == 0) {
+		return // the broker hangs or is down
+	}
+	isRepeated := time.Since(g.refusedAt) < refusalAge
+	if !isRepeated {
+		g.refusals = 0
+	}
+	if g.refusals++; g.refusals > maxRefusals {
+		return
+	}
+	g.refusedAt = time.Now()
+	if !isRepeated {
+		return // the pause may be enough
+	}
+	// Close the connection that the broker would have refused if kcoord's had come first. Connections in the backlog
+	// would take its place, so close them too.
+	var newest *gatedConn
+	before := len(g.clients)
+	for c := range g.clients {
+		switch isAnswered := c.isAnswered.Load(); {
+		case !isAnswered && !wasClosed:
+			g.evict(c)
+		case newest == nil || c.dialed.After(newest.dialed):
+			newest = c
+		}
+	}
+	if newest != nil {
+		g.evict(newest)
+	}
+	if closed := before - len(g.clients); closed > 0 {
+		g.log.Warn().Str("broker", g.addr).Int("closed", closed).
+			Msg("the broker accepts no more connections, so kcoord has closed connections of clients to make room for its own: run kcoord check, and raise the limits that it names")
+	}
+}
+
+// evict closes a client's connection. The caller holds mu.
+func (g *gate) evict(c *gatedConn) {
+	delete(g.clients, c)
+	c.Conn.Close()
+}
+
+// gatedConn is a connection that reports to its gate.
+type gatedConn struct {
+	net.Conn
+	gate        *gate
+	dialed      time.Time
+	isEssential bool
+	isAnswered  atomic.Bool
+}
+
+func (c *gatedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if n == 0 {
+		c.failed(err)
+		return n, err
+	}
+	if !c.gate.isAlive.Load() {
+		c.gate.isAlive.Store(true)
+	}
+	if !c.isAnswered.Load() {
+		if c.isAnswered.Store(true); c.isEssential {
+			c.gate.accepted()
+		}
+	}
+	return n, err
+}
+
+// failed tells the gate if an error looks like a limit of the broker.
+func (c *gatedConn) failed(err error) {
+	if err == nil || !c.isEssential || c.isAnswered.Load() {
+		return
+	}
+	// A context that ends closes the connection, and its time may have begun before the dial.
+	gaveUp := errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, net.ErrClosed)
+	if wasClosed := exchange.WasClosed(err); wasClosed || gaveUp && time.Since(c.dialed) >= c.gate.timeout*9/10 {
+		c.gate.refused(wasClosed)
+	}
+}
+
+func (c *gatedConn) Close() error {
+	c.gate.mu.Lock()
+	delete(c.gate.clients, c)
+	c.gate.mu.Unlock()
+	return c.Conn.Close()
+}
+
+// gatedSocket is a gatedConn that keeps the methods of its socket, so that several buffers need one system call.
+type gatedSocket struct {
+	*net.TCPConn
+	gated *gatedConn
+}
+
+func (s *gatedSocket) Read(b []byte) (int, error) { return s.gated.Read(b) }
+func (s *gatedSocket) Close() error               { return s.gated.Close() }
