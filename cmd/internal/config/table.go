@@ -83,6 +83,8 @@ func ownKeys() []Key {
 			"How often kcoord asks the broker for its list of topics."),
 		duration("topics.max.age.ms", 300_000, 10, maxInt32, func(c *Config) *time.Duration { return &c.TopicsMaxAge },
 			"How long kcoord uses the last list of topics to check commits while the broker cannot be reached."),
+		integer("group.members.max.bytes", 256<<20, 1<<20, math.MaxInt, func(c *Config) *int { return &c.Group.MaxMemberBytes },
+			"The memory for the metadata and assignments of all group members. Beyond it, members that need more get COORDINATOR_NOT_AVAILABLE and retry."),
 		boolean("transaction.stale.connection.fencing", true, func(c *Config) *bool { return &c.Txn.FenceStale },
 			"A late request can end the wrong transaction. So kcoord refuses EndTxn, AddPartitionsToTxn, AddOffsetsToTxn and TxnOffsetCommit (up to version 4) "+
 				"if the producer has a newer connection. The older connection is closed. Set it to false if a proxy between clients and kcoord reorders connections. Applications in which one "+
