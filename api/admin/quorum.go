@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/api/controller"
+	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
@@ -103,7 +104,8 @@ func (q *quorumService) AddVoter(ctx context.Context, req *adminpb.VoterRequest)
 			if resp != nil {
 				return errUnconfirmed
 			}
-			return status.Errorf(codes.FailedPrecondition, "%v is already a voter: to replace its disk, run kcoord quorum remove %d first; an additional node needs its own quorum.node.id", voter, voter.Node)
+			return status.Errorf(codes.FailedPrecondition, "%v is already a voter: to replace its disk, run %s first; an additional node needs its own quorum.node.id",
+				voter, shell.Command("kcoord quorum remove %s", voter.Node))
 		}
 		m, ok := findMember(d.Observers, req)
 		if !ok {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -55,7 +56,7 @@ func (v *versions) downgradeTarget(to string) (metadataversion.Target, error) {
 	}
 	now := v.versions.Finalized()
 	if t.Version > now.Version {
-		return t, status.Errorf(codes.InvalidArgument, "%s is higher than the finalized version %s: use kcoord upgrade --to %s", t.Version, now.Version, t.Version)
+		return t, status.Errorf(codes.InvalidArgument, "%s is higher than the finalized version %s: use %s", t.Version, now.Version, shell.Command("kcoord upgrade --to %s", t.Version))
 	}
 	return t.At(now.Levels.Lowered(t.Version)), nil
 }
@@ -135,7 +136,7 @@ func (v *versions) Upgrade(ctx context.Context, req *adminpb.UpgradeRequest) (*a
 	}
 	now := v.versions.Finalized()
 	if t.Version < now.Version {
-		return nil, status.Errorf(codes.InvalidArgument, "%s is lower than the finalized version %s: use kcoord downgrade --to %s", t.Version, now.Version, t.Version)
+		return nil, status.Errorf(codes.InvalidArgument, "%s is lower than the finalized version %s: use %s", t.Version, now.Version, shell.Command("kcoord downgrade --to %s", t.Version))
 	}
 	to := metadataversion.TargetOf(t.Version)
 	for f := range to.Levels {

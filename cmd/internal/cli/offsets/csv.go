@@ -139,8 +139,16 @@ func findColumns(rows []csvRow) (columns []string, data []csvRow, err error) {
 		return []string{"group", "topic", "partition", "offset"}[4-len(first.cells):], rows, nil
 	}
 	for i, c := range columns {
+		if c == "" && slices.Contains(columns, "group") { // otherwise it may be the group, under another heading
+			c, columns[i] = "remark", "remark"
+		}
 		if c == "" || c != "remark" && slices.Index(columns, c) != i {
 			return nil, nil, fmt.Errorf("line %d: the column %.40q is unknown or repeated: %s", first.line, first.cells[i], forms)
+		}
+	}
+	for _, c := range []string{"topic", "offset"} {
+		if !slices.Contains(columns, c) {
+			return nil, nil, fmt.Errorf("line %d: the column %s is missing: %s", first.line, c, forms)
 		}
 	}
 	if len(rows) == 1 {

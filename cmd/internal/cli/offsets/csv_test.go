@@ -19,7 +19,7 @@ func TestCSVAsSpreadsheetsSaveIt(t *testing.T) {
 		"\ufeffTopic;Partition;Offset\r\n;;\r\norders;0;20\r\n\r\n\"orders\";\"1\";\"7\"\r\n;;\r\n",
 		"a,b;orders;0;20;;\ra,b;orders;1;7;;\r",
 		"sep=;\norders; 0; 20\norders ; 1; 7 \n",
-		"NEW-OFFSET,PARTITION,TOPIC,GROUP,Note\n20,0,orders,\"a,b\",why not\n7,1,orders,\"a,b\"\n",
+		"NEW-OFFSET,PARTITION,TOPIC,GROUP,Why\n20,0,orders,\"a,b\",why not\n7,1,orders,\"a,b\"\n",
 		utf16("orders\t0\t20\r\norders\t1\t7\r\n"),
 	} {
 		rows, err := parseCSV(saveAndRead(t, text), []string{"a,b"})
@@ -38,6 +38,7 @@ func TestCSVIsRefused(t *testing.T) {
 		"\n,,\n":                         "no offsets",
 		"group,topic,partition,offset\n": "no offsets",
 		"t,0,1\n":                        "name exactly one group",
+		"group,topic,partition,lag\n":    "the column offset is missing",
 		"t,0\n":                          "line 1 does not have three or four cells",
 		"g,t,0,1\ng,t,1,\n":              "line 2: the offset is blank",
 		"g,t,0,1\n\ng,t,1,1,234\n":       "line 3 has 5 cells",

@@ -19,7 +19,7 @@ import (
 
 type resetCommand struct {
 	Groups    []string `arg:"" optional:"" name:"group" help:"Group ids."`
-	AllGroups bool     `help:"All groups that have offsets; with --from-file, all groups in the file."`
+	AllGroups bool     `help:"All groups that have offsets; with --from-file, all groups in the file, even new ones."`
 	topicFlags
 	ToEarliest bool           `xor:"target" help:"Reset to the beginning of each partition."`
 	ToLatest   bool           `xor:"target" help:"Reset to the end of each partition."`

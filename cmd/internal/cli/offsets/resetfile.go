@@ -39,6 +39,9 @@ func (r *resetCommand) planFromFile(ctx context.Context, a *cli.AdminFlags) (pla
 		if err != nil {
 			return nil, err
 		}
+		if plan.GetState() == "Dead" && len(r.Groups) == 0 && !r.AllGroups {
+			return nil, usererror.Errorf("%s: there is no group %q: correct it, or add --all-groups to create it", r.FromFile, id)
+		}
 		plans = append(plans, plan)
 	}
 	if others := len(offsets) - len(groups); others > 0 {

@@ -37,7 +37,7 @@ func (d *downgradeStatusCommand) Run(ctx context.Context) error {
 			fmt.Printf("Latest downgrade, from %s to %s: %s.\n", r.GetFrom(), r.GetTo(), formatRewrite(r))
 		}
 		if r.GetCheckpoint() != "" {
-			fmt.Printf("Checkpoint, initially %s:\n  %s\n", cli.FormatBytes(r.GetCheckpointBytes()), r.GetCheckpoint())
+			fmt.Printf("Checkpoint, initially %s:\n  %s\n", cli.FormatBytes(r.GetCheckpointBytes()), table.Plain(r.GetCheckpoint()))
 		}
 		return printLost(r)
 	})
@@ -77,6 +77,6 @@ func printLost(r *adminpb.Rewrite) error {
 	for _, kind := range slices.Sorted(maps.Keys(r.GetLost())) {
 		fmt.Printf("  %8d  %s\n", r.GetLost()[kind], kind)
 	}
-	_, err := fmt.Printf("This report lists the affected records:\n  %s\n", r.GetReport())
+	_, err := fmt.Printf("This report lists the affected records:\n  %s\n", table.Plain(r.GetReport()))
 	return err
 }
