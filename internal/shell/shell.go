@@ -29,7 +29,7 @@ func Command(format string, values ...any) string {
 			words[i] = []string{fmt.Sprint(v)}
 		}
 	}
-	protect := quote
+	protect := quoteIfNeeded
 	if strings.HasPrefix(format, "kcoord ") && slices.ContainsFunc(slices.Concat(words...), needsEncoding) {
 		protect, format = encode, format+" "+EncodedFlag
 	}
@@ -58,13 +58,18 @@ var (
 )
 
 func encode(word string) string {
-	return quote(toEncode.ReplaceAllStringFunc(word, func(char string) string { return formatBytes("%%%02X", char) }))
+	return quoteIfNeeded(toEncode.ReplaceAllStringFunc(word, func(char string) string { return formatBytes("%%%02X", char) }))
 }
 
-func quote(word string) string {
+func quoteIfNeeded(word string) string {
 	if plainWord.MatchString(word) {
 		return word
 	}
+	return Quote(word)
+}
+
+// Quote returns a word in quotes, for a part of another program's command.
+func Quote(word string) string {
 	var b strings.Builder
 	for word != "" {
 		r, size := utf8.DecodeRuneInString(word)

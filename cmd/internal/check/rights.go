@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/internal/shell"
 )
 
 // rights checks the rights that kcoord's account needs.
@@ -94,7 +95,7 @@ func (c *checker) exceptions(describe, read []Exception) {
 			flags = append(flags, "--resource-pattern-type prefixed")
 		}
 		for _, e := range missing {
-			flags = append(flags, "--topic="+quote(e.Name))
+			flags = append(flags, "--topic="+shell.Quote(e.Name))
 		}
 		c.add(Fail, "kcoord's account lacks Read on these topics, which have ACLs for other users: %s. Without Describe, which Read includes, %s.",
 			NameExceptions(missing), upstream.DescribeTopics.Without)
@@ -167,11 +168,9 @@ func (c *checker) addGrant(operation, resource string) {
 		f.Text += " An administrator can grant it:"
 	}
 	f.Command = fmt.Sprintf("kafka-acls.sh --bootstrap-server %s --command-config admin.properties --add --allow-principal %s --operation %s %s",
-		c.conn.Addr, quote(cmp.Or(principal, "User:NAME")), operation, resource)
+		shell.Command("%s", c.conn.Addr), shell.Quote(cmp.Or(principal, "User:NAME")), operation, resource)
 	c.hasAuthorizer = true
 }
-
-func quote(s string) string { return "'" + strings.ReplaceAll(s, `'`, `'\''`) + "'" }
 
 // authorizer reports whether kcoord applies the broker's ACLs, if that does not follow from TLS or SASL.
 func (c *checker) authorizer(context.Context) {
