@@ -1,18 +1,24 @@
 package kafka
 
 import (
+	"math"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
 	"github.com/kcoord/kcoord/api/clients"
 )
 
-// Limits can change while the server runs. A limit of zero stands for Kafka's default.
+// Limits can change while the server runs. A limit of zero stands for Kafka's default. A negative number of
+// connections allows none.
 type Limits struct {
 	MaxRequestBytes     int           // socket.request.max.bytes
 	MaxConnections      int           // max.connections
 	MaxConnectionsPerIP int           // max.connections.per.ip
-	MaxIdle             time.Duration // connections.max.idle.ms
+	MaxIdle             time.Duration // connections.max.idle.ms; negative: no limit
+
+	MaxConnectionsOfIP       map[netip.Addr]int // max.connections.per.ip.overrides; here 0 allows none
+	MaxConnectionsOfListener map[string]int     // listener.name.NAME.max.connections, by Listener.Name; here 0 allows none
 
 	AuthenticationTimeout time.Duration // authentication.timeout.ms
 	MaxSASLBytes          int           // sasl.server.max.receive.size
@@ -25,10 +31,10 @@ func (l *Limits) defaults() {
 	if l.MaxRequestBytes <= 0 {
 		l.MaxRequestBytes = 100 << 20
 	}
-	if l.MaxConnections <= 0 {
+	if l.MaxConnections == 0 {
 		l.MaxConnections = 1<<31 - 1
 	}
-	if l.MaxConnectionsPerIP <= 0 {
+	if l.MaxConnectionsPerIP == 0 {
 		l.MaxConnectionsPerIP = 1<<31 - 1
 	}
 	if l.AuthenticationTimeout <= 0 {
@@ -37,9 +43,20 @@ func (l *Limits) defaults() {
 	if l.MaxSASLBytes <= 0 {
 		l.MaxSASLBytes = 512 << 10
 	}
-	if l.MaxIdle <= 0 {
+	if l.MaxIdle == 0 {
 		l.MaxIdle = 10 * time.Minute
+	} else if l.MaxIdle < 0 {
+		l.MaxIdle = math.MaxInt64
 	}
+}
+
+// ofAddress returns how many connections a client's address may have.
+func (l *Limits) ofAddress(remote string) int {
+	at, _ := netip.ParseAddrPort(remote) // an address of another network has no exception
+	if n, ok := l.MaxConnectionsOfIP[at.Addr().Unmap().WithZone("")]; ok {
+		return n
+	}
+	return l.MaxConnectionsPerIP
 }
 
 // Limit changes the limits. An open connection may use the old limits for one more request. Open connections are not

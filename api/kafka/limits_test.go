@@ -3,6 +3,7 @@ package kafka
 import (
 	"encoding/binary"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -274,4 +275,33 @@ func TestMaxSockets(t *testing.T) {
 		}
 	}
 	do[*kmsg.HeartbeatResponse](s.client(), 4, heartbeatOf("g"))
+}
+
+func TestExceptionsFromConnectionLimits(t *testing.T) {
+	local := netip.MustParseAddr("127.0.0.1")
+	for name, tc := range map[string]struct {
+		limits   Limits
+		accepted int
+	}{
+		"higher for one address": {Limits{MaxConnectionsPerIP: 1, MaxConnectionsOfIP: map[netip.Addr]int{local: 3}}, 3},
+		"only one address":       {Limits{MaxConnectionsPerIP: -1, MaxConnectionsOfIP: map[netip.Addr]int{local: 2}}, 2},
+		"only another address":   {Limits{MaxConnectionsPerIP: -1, MaxConnectionsOfIP: map[netip.Addr]int{local.Next(): 2}}, 0},
+		"one address is barred":  {Limits{MaxConnectionsOfIP: map[netip.Addr]int{local: 0}}, 0},
+		"one listener":           {Limits{MaxConnectionsOfListener: map[string]int{"A": 2, "B": 1}}, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newListenerServer(t, &Listener{Name: "A"}, replyOK, func(o *Options) { o.Limits = tc.limits })
+			for range tc.accepted {
+				do[*kmsg.HeartbeatResponse](s.client(), 4, heartbeatOf("g"))
+			}
+			s.client().closed()
+		})
+	}
+}
+
+func TestIdleLimitTurnedOff(t *testing.T) {
+	l, c, now := Limits{MaxIdle: -time.Millisecond}, &conn{lastSeen: activity{at: time.Now()}}, time.Now()
+	if l.defaults(); c.isIdle(now.AddDate(1, 0, 0), l.MaxIdle) {
+		t.Error("the connection is idle after a year")
+	}
 }

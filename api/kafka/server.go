@@ -68,13 +68,14 @@ type Server struct {
 	translator    *legacy.Translator
 	refusedLog    logLimit // limits the log lines about records that cannot be converted
 
-	mu        sync.Mutex
-	listeners map[net.Listener]struct{}
-	conns     map[*conn]struct{}
-	perIP     map[string]int
-	draining  bool
-	running   sync.WaitGroup // connections, listeners of brokers, and sweep
-	stop      chan struct{}  // closed when the server begins to drain
+	mu          sync.Mutex
+	listeners   map[net.Listener]struct{}
+	conns       map[*conn]struct{}
+	perIP       map[string]int
+	perListener map[*Listener]int
+	draining    bool
+	running     sync.WaitGroup // connections, listeners of brokers, and sweep
+	stop        chan struct{}  // closed when the server begins to drain
 }
 
 // ErrClosed is what Serve returns after Shutdown.
@@ -88,7 +89,7 @@ func New(o Options) *Server {
 	apis := served(o.TransactionVersion)
 	s := &Server{
 		o: o, apis: apis, table: make(map[kmsg.Key]*call.API, len(apis)), m: newMetrics(o.Metrics, apis), stop: make(chan struct{}),
-		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{}, perIP: map[string]int{},
+		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{}, perIP: map[string]int{}, perListener: map[*Listener]int{},
 		shared: call.Server{Topics: o.Upstream.Topics(), OffsetsPartitions: o.OffsetsPartitions, Log: o.Log},
 		memory: newMemory(), translator: legacy.NewTranslator(),
 		produce: &proxy.ProduceChecker{
@@ -194,7 +195,10 @@ func (s *Server) admit(c *conn) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	limits := s.limits.Load()
-	if s.draining || len(s.conns) >= limits.MaxConnections || s.perIP[c.host] >= limits.MaxConnectionsPerIP {
+	if s.draining || len(s.conns) >= limits.MaxConnections || s.perIP[c.host] >= limits.ofAddress(c.remote) {
+		return errLimit
+	}
+	if n, ok := limits.MaxConnectionsOfListener[c.port.listener.Name]; ok && s.perListener[c.port.listener] >= n {
 		return errLimit
 	}
 	if !s.sockets.take() {
@@ -202,6 +206,7 @@ func (s *Server) admit(c *conn) error {
 	}
 	s.conns[c] = struct{}{}
 	s.perIP[c.host]++
+	s.perListener[c.port.listener]++
 	s.running.Add(1)
 	return nil
 }
@@ -210,6 +215,7 @@ func (s *Server) admit(c *conn) error {
 func (s *Server) removeConn(c *conn, err error) {
 	s.mu.Lock()
 	delete(s.conns, c)
+	s.perListener[c.port.listener]--
 	if s.perIP[c.host]--; s.perIP[c.host] <= 0 {
 		delete(s.perIP, c.host)
 	}

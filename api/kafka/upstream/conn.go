@@ -3,6 +3,7 @@ package upstream
 import (
 	"context"
 	"net"
+	"net/netip"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,6 +15,7 @@ type Conn struct {
 	l   *link
 
 	Addr     string
+	LocalIP  netip.Addr // the address from which the connection was opened
 	Versions *kmsg.ApiVersionsResponse
 	Metadata *kmsg.MetadataResponse // without topics
 }
@@ -27,6 +29,8 @@ func Connect(ctx context.Context, addr string, a Account) (*Conn, error) {
 	if err := c.l.open(ctx); err != nil {
 		return nil, err
 	}
+	local, _ := netip.ParseAddrPort(c.l.nc.LocalAddr().String()) // always TCP
+	c.LocalIP = local.Addr().Unmap()
 	resp, err := c.Ask(&kmsg.MetadataRequest{Version: c.l.metadataVersion, Topics: []kmsg.MetadataRequestTopic{}})
 	if err != nil {
 		return nil, err

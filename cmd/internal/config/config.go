@@ -49,12 +49,13 @@ type Config struct {
 	TopicsRefresh   time.Duration // interval for reading the broker's topics
 	TopicsMaxAge    time.Duration // how long the known topics are used while the broker does not respond
 
-	NodeID              int // the broker's node id; -1 if not set
-	Shards              int // partitions of __consumer_offsets
-	MaxRequestBytes     int
-	MaxIdle             time.Duration
-	MaxConnections      int
-	MaxConnectionsPerIP int
+	NodeID               int // the broker's node id; -1 if not set
+	Shards               int // partitions of __consumer_offsets
+	MaxRequestBytes      int
+	MaxIdle              time.Duration // negative: no limit
+	MaxConnections       int
+	MaxConnectionsPerIP  int
+	MaxConnectionsOfHost map[string]int // exceptions from MaxConnectionsPerIP, by name or address
 
 	LegacyClients   string            // the policy for request versions that Kafka 4 removed: "allow", "warn" or "deny"
 	LegacyClientIDs map[string]string // exceptions from LegacyClients, by client id
@@ -161,7 +162,7 @@ func newConfig(settings map[string]Setting) (Config, error) {
 		return Config{}, err
 	}
 	c.Authorize = c.needsAuthorization()
-	return c, cmp.Or(c.checkUpstreams(), c.checkPorts(), c.Quorum.check(), c.checkAdminSSL())
+	return c, cmp.Or(c.checkConnections(), c.checkUpstreams(), c.checkPorts(), c.Quorum.check(), c.checkAdminSSL())
 }
 
 // settings returns the settings of all sources. Later ones override earlier ones.

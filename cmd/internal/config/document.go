@@ -57,7 +57,7 @@ func Document(w io.Writer) error {
 	d.line("")
 	d.line("## Kafka's settings")
 	d.line("")
-	d.line("Names, defaults and limits are the same as in Apache Kafka 4.4.0, except that `max.connections` and `max.connections.per.ip` cannot be 0.")
+	d.line("Names, defaults and limits are the same as in Apache Kafka 4.4.0.")
 	d.line("There are at most 16384 shards of each kind. A duration of more than 100 years counts as 100 years.")
 	d.section(kafkaKeys())
 	return d.err
@@ -81,7 +81,7 @@ func (d *document) security() {
 	d.line("Put `listeners`, `advertised.listeners`, `listener.*`, `ssl.*` and `sasl.*` into the YAML file, the environment or the command line.")
 	d.line("kcoord ignores them in a properties file, because the file may be the broker's.")
 	d.line("")
-	d.line("The prefix `listener.name.NAME.` sets `ssl.*`, `upstream`, `upstream.*` or `gateway.*` for one listener. A key without the prefix applies")
+	d.line("The prefix `listener.name.NAME.` sets `ssl.*`, `upstream`, `upstream.*`, `gateway.*` or `max.connections` for one listener. A key without the prefix applies")
 	d.line("to all other listeners, except that `gateway.*` applies only to the first one.")
 	d.section(securityKeys())
 	d.line("")

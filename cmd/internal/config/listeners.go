@@ -21,6 +21,8 @@ type Listener struct {
 	SSL       ssl.Settings
 	Upstream  Upstream
 
+	MaxConnections int // applies in addition to Config.MaxConnections
+
 	GatewayListen, GatewayAdvertise Ports
 }
 
@@ -58,7 +60,7 @@ func findKey(name string) (k *Key, canonical string) {
 
 func (k *Key) isPerListener() bool {
 	first, _, _ := strings.Cut(k.Name, ".")
-	return first == "ssl" || first == "upstream" || first == "gateway"
+	return first == "ssl" || first == "upstream" || first == "gateway" || k.Name == "max.connections"
 }
 
 // keysOfListeners returns the sorted keys that are set for single listeners.
@@ -187,7 +189,7 @@ func (c *Config) applyShortForm(shortKey, listKey string, address *string) error
 // configure gives a listener the general settings, and overrides them with its own.
 func (c *Config) configure(l *Listener, isFirst bool) error {
 	l.Protocol = cmp.Or(c.protocolOf[l.Name], Protocol(l.Name))
-	own := Config{ssl: c.ssl, Account: c.Account}
+	own := Config{ssl: c.ssl, Account: c.Account, MaxConnections: maxInt32}
 	if isFirst { // listeners cannot share ports
 		own.GatewayListen, own.GatewayAdvertise = c.GatewayListen, c.GatewayAdvertise
 	}
@@ -212,6 +214,7 @@ func (c *Config) configure(l *Listener, isFirst bool) error {
 	if own.Account.SASL != c.Account.SASL {
 		own.Account.SASL.Prefix = l.Prefix() + upstreamSSL.prefix
 	}
+	l.MaxConnections = own.MaxConnections
 	l.SSL, l.Upstream, l.GatewayListen, l.GatewayAdvertise = own.ssl, own.Account, own.GatewayListen, own.GatewayAdvertise
 	return nil
 }

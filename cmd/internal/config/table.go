@@ -19,7 +19,7 @@ var table = func() []Key {
 // reloadable lists the keys that SIGHUP can change.
 var reloadable = []string{
 	"log.level", "shutdown.timeout.ms", "topics.refresh.interval.ms", "topics.max.age.ms",
-	"socket.request.max.bytes", "connections.max.idle.ms", "max.connections", "max.connections.per.ip",
+	"socket.request.max.bytes", "connections.max.idle.ms", "max.connections", "max.connections.per.ip", "max.connections.per.ip.overrides",
 	"group.min.session.timeout.ms", "group.max.session.timeout.ms", "group.initial.rebalance.delay.ms", "group.max.size",
 	"group.members.max.bytes", "offset.metadata.max.bytes", "offsets.retention.minutes", "offsets.retention.check.interval.ms",
 	"transaction.offset.commit.legacy", "transaction.offset.commit.legacy.groups", "legacy.clients", "legacy.clients.ids",
@@ -99,16 +99,9 @@ func ownKeys() []Key {
 }
 
 func kafkaKeys() []Key {
-	keys := []Key{
-		// Connections.
+	keys := append(connectionKeys(), []Key{
 		integer("socket.request.max.bytes", 104857600, 1, maxInt32, func(c *Config) *int { return &c.MaxRequestBytes },
 			"The largest request in bytes. A larger one closes its connection."),
-		duration("connections.max.idle.ms", 600_000, 1, math.MaxInt64, func(c *Config) *time.Duration { return &c.MaxIdle },
-			"How long a connection may be idle before it is closed."),
-		integer("max.connections", maxInt32, 1, maxInt32, func(c *Config) *int { return &c.MaxConnections },
-			"The highest number of connections. The limit of open files can lower it, because kcoord reserves some files for its log."),
-		integer("max.connections.per.ip", maxInt32, 1, maxInt32, func(c *Config) *int { return &c.MaxConnectionsPerIP },
-			"The highest number of connections from one IP address."),
 		integer("node.id", -1, -1, maxInt32, func(c *Config) *int { return &c.NodeID },
 			"The broker's node id. kcoord uses the same id towards clients. -1: kcoord asks the broker."),
 		// Classic groups.
@@ -134,7 +127,7 @@ func kafkaKeys() []Key {
 			"Only for `dev`: the default number of partitions of a new topic."),
 		boolean("auto.create.topics.enable", true, func(c *Config) *bool { return &c.AutoCreateTopics },
 			"Only for `dev`: creates a topic when a client first uses it."),
-	}
+	}...)
 	keys = append(keys, consumerGroupKeys()...)
 	keys = append(keys, transactionKeys()...)
 	for i := range keys {

@@ -59,7 +59,7 @@ func (o *otherKeys) remove(all []Setting) (known []Setting, err error) {
 	for _, s := range all {
 		switch k, _ := findKey(s.Key); {
 		case s.properties && isBrokerKey(s.Key):
-			if k != nil && k.isPerListener() && !strings.HasPrefix(k.Name, "ssl.") {
+			if k != nil && k.isPerListener() && !k.Kafka && !strings.HasPrefix(k.Name, "ssl.") {
 				return nil, fmt.Errorf("config: %s %s: the listeners in a properties file are the broker's: move kcoord's listeners to a YAML file (--config)", s.Key, s.Source)
 			}
 			o.ignored = append(o.ignored, s.Key)

@@ -172,7 +172,7 @@ func (s *server) newKafka() *kafka.Server {
 	o := kafka.Options{
 		OffsetsPartitions: int32(s.config.Shards), TransactionVersion: s.config.Txn.TransactionVersion, Embedded: s.isEmbedded,
 		Upstream: s.upstream, Instance: s.instance,
-		Limits: kafkaLimits(s.config), MaxSockets: s.fileLimits.sockets, Log: s.log, Metrics: s.metrics,
+		Limits: s.kafkaLimits(s.config), MaxSockets: s.fileLimits.sockets, Log: s.log, Metrics: s.metrics,
 	}
 	if s.quorum != nil {
 		o.Quorum, o.Versions = s.quorum, s.quorum

@@ -1,7 +1,12 @@
 package server
 
 import (
+	"cmp"
+	"context"
+	"maps"
+	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -9,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/clienthost"
 )
 
 // reload applies settings that can change while kcoord runs, and logs all changes. If a setting is invalid, nothing
@@ -27,7 +33,7 @@ func (s *server) reload() {
 	current, changes := previous.Reload(next)
 	s.current = current
 	s.mu.Unlock()
-	s.kafka.Limit(kafkaLimits(current))
+	s.kafka.Limit(s.kafkaLimits(current))
 	s.upstream.Configure(current.TopicsRefresh, current.TopicsMaxAge)
 	if node := s.nodes.open.Load(); node != nil {
 		node.Configure(current.Group)
@@ -55,11 +61,33 @@ func (s *server) reload() {
 	zerolog.SetGlobalLevel(logLevel(current))
 }
 
-func kafkaLimits(c config.Config) kafka.Limits {
+func (s *server) kafkaLimits(c config.Config) kafka.Limits {
+	ofListener := map[string]int{}
+	for _, l := range c.Listeners {
+		ofListener[l.Name] = l.MaxConnections
+	}
+	const none = -1 // in kafka.Limits, 0 stands for the default
 	return kafka.Limits{
 		MaxRequestBytes: c.MaxRequestBytes, MaxIdle: c.MaxIdle,
-		MaxConnections: c.MaxConnections, MaxConnectionsPerIP: c.MaxConnectionsPerIP,
+		MaxConnections: cmp.Or(c.MaxConnections, none), MaxConnectionsPerIP: cmp.Or(c.MaxConnectionsPerIP, none),
+		MaxConnectionsOfIP: s.resolveOverrides(c.MaxConnectionsOfHost), MaxConnectionsOfListener: ofListener,
 		AuthenticationTimeout: c.AuthenticationTimeout, MaxSASLBytes: c.MaxSASLBytes, AllowFor: c.AllowFor, DenyFor: c.DenyFor,
 		OldClients: clients.Policy{Default: c.LegacyClients, ByID: c.LegacyClientIDs},
 	}
+}
+
+// resolveOverrides looks up the hosts of max.connections.per.ip.overrides. A failure of DNS must not stop kcoord.
+func (s *server) resolveOverrides(ofHost map[string]int) map[netip.Addr]int {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	ofIP := map[netip.Addr]int{}
+	for _, host := range slices.Sorted(maps.Keys(ofHost)) {
+		addr, err := clienthost.Resolve(ctx, host)
+		if err != nil {
+			s.log.Warn().Err(err).Str("host", host).Msg("ignoring an unknown host in max.connections.per.ip.overrides: correct it, and send SIGHUP")
+			continue
+		}
+		ofIP[addr.WithZone("")] = ofHost[host]
+	}
+	return ofIP
 }
