@@ -19,13 +19,13 @@ const (
 	handshakePatience = 2 * time.Second
 	// maxHandshakeBytes is twice the size of the largest handshake message that Java accepts.
 	maxHandshakeBytes = 64 << 10
-	// maxRecordBytes limits what a client may send without plain text after the handshake. The largest record fits.
-	// Otherwise crypto/tls would gather 256 KiB of a late handshake message.
+	// maxRecordBytes limits the ClientHello, and what a client may send without plain text after the handshake. The
+	// largest record fits. crypto/tls would gather up to 256 KiB, and keep the buffer as long as the connection.
 	maxRecordBytes = 20 << 10
 )
 
 var (
-	errOversized = errors.New("the client has sent more than 64 KiB of TLS handshake messages, or 20 KiB after the handshake: shorten its certificate chain")
+	errOversized = errors.New("the client has sent more than 64 KiB in its TLS handshake, or more than 20 KiB in a message without certificates: check its key store and TLS settings")
 	errEvicted   = fmt.Errorf("the TLS handshake took too long while %d others were running", maxHandshakes)
 )
 
@@ -42,8 +42,13 @@ func (s *Stores) Accept(ctx context.Context, nc net.Conn) (*Conn, error) {
 	place := s.handshakes.Enter(nc.RemoteAddr(), func() { cancel(errEvicted) })
 	defer place.Leave()
 	place.Wait(ctx)
-	sock := &socket{Conn: nc, limit: maxHandshakeBytes}
-	c, err := s.handshake(ctx, &Conn{tls.Server(sock, s.serverConfig()), sock})
+	sock, cfg := &socket{Conn: nc, limit: maxRecordBytes}, s.serverConfig()
+	configFor := cfg.GetConfigForClient
+	cfg.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		sock.limit = maxHandshakeBytes // certificates may follow
+		return configFor(hello)
+	}
+	c, err := s.handshake(ctx, &Conn{tls.Server(sock, cfg), sock})
 	if err != nil && errors.Is(context.Cause(ctx), errEvicted) {
 		return nil, errEvicted
 	}

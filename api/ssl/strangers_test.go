@@ -20,15 +20,11 @@ func memoryInUse() int {
 	return int(m.HeapAlloc + m.StackInuse)
 }
 
-// TestStalledHandshakes sends most of the largest ClientHello on many connections, and then connects an ordinary client.
+// TestStalledHandshakes sends the first record of a large ClientHello on many connections, and then connects an ordinary client.
 func TestStalledHandshakes(t *testing.T) {
 	settings := ssltest.NewCA(t, "ca").Settings(t, "server")
 	settings.ClientAuth = ssl.ClientAuthNone
-	var hello []byte
-	for range 4 {
-		hello = append(append(hello, 22, 3, 1, 0x3f, 0), make([]byte, 0x3f00)...)
-	}
-	copy(hello[5:], []byte{1, 0, 0xff, 0xff})
+	hello := append([]byte{22, 3, 1, 0x40, 0, 1, 0, 0xff, 0xff}, make([]byte, 0x4000)...)
 	synctest.Test(t, func(t *testing.T) {
 		server, before := ssltest.Open(t, settings), memoryInUse()
 		var accepted atomic.Int32
@@ -42,7 +38,7 @@ func TestStalledHandshakes(t *testing.T) {
 			}()
 			return ours
 		}
-		for range 1000 {
+		for range 2000 {
 			go dial().Write(hello)
 		}
 		synctest.Wait()
