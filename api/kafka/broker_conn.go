@@ -70,10 +70,11 @@ func (c *conn) dialBroker() (net.Conn, error) {
 	if err := c.brokerDown(); errors.Is(err, upstream.ErrOtherBroker) { // it must not get the client's credentials
 		return nil, err
 	}
+	ctx := c.srv.o.Upstream.ClientContext(c.Context(), c.nc.RemoteAddr(), c.software)
 	if dial := c.port.listener.Dial; dial != nil {
-		return dial(c.Context(), c.port.node, c.certificate)
+		return dial(ctx, c.port.node, c.certificate)
 	}
-	return c.srv.o.Upstream.DialClient(c.Context(), c.port.node, nil)
+	return c.srv.o.Upstream.DialClient(ctx, c.port.node, nil)
 }
 
 // checkBrokerAfterLogin runs before the first request of an authenticated client. It also precedes requests for the

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -39,6 +40,7 @@ type Broker struct {
 	current   atomic.Pointer[string] // in gateway mode: address of the broker that answered the last refresh
 	localAddr atomic.Pointer[string] // in sidecar mode: address that the broker behind kcoord advertises
 	denials   denials
+	sidecars  sync.Map // has the hosts of the other sidecars as keys
 
 	authorizers     authorizers
 	nodeCheckDenied atomic.Pointer[time.Time] // see checkNodeID

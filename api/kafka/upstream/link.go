@@ -202,7 +202,7 @@ func (l *link) renew(ctx context.Context) error {
 
 func (l *link) connect(ctx context.Context) error {
 	if l.isEssential {
-		ctx = essential(ctx)
+		ctx = context.WithValue(ctx, ownKey{}, true)
 	}
 	nc, err := l.dial(ctx)
 	if err != nil {

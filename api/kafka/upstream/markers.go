@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
+	"github.com/kcoord/kcoord/internal/clienthost"
 )
 
 // markerTimeout limits a WriteTxnMarkers request. The broker responds after its followers have written the markers.
@@ -186,7 +187,11 @@ func (m *Markers) dial(ctx context.Context, id int32) (net.Conn, error) {
 	case !known:
 		return nil, fmt.Errorf("upstream: the address of broker %d is not known yet", id)
 	}
-	return m.b.dialAdvertised(ctx, addr)
+	nc, err := m.b.dialAdvertised(ctx, addr)
+	if err == nil && m.b.o.HasSidecars {
+		m.b.sidecars.Store(clienthost.Of(nc.RemoteAddr()), nil)
+	}
+	return nc, err
 }
 
 // Close closes the connections. No other call may be running.

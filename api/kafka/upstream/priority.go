@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
+	"github.com/kcoord/kcoord/internal/clienthost"
 )
 
 const (
@@ -25,14 +26,23 @@ const (
 	refusalAge = 30 * time.Second
 )
 
-type essentialKey struct{}
+// The context of a dial has one of these keys if the connection is essential: it has priority over those of clients.
+type (
+	ownKey     struct{} // for an essential link of this kcoord
+	sidecarKey struct{} // for the forwarded requests of another sidecar
+)
 
-// essential marks the context of a dial whose connection has priority over those of clients.
-func essential(ctx context.Context) context.Context {
-	return context.WithValue(ctx, essentialKey{}, true)
+// ClientContext returns the context for the dial of a client's connection. The markers of other sidecars arrive like
+// the requests of clients, so their connections are essential too. Any client can claim kcoord's software name, so it
+// must also come from the address of a sidecar.
+func (b *Broker) ClientContext(ctx context.Context, from net.Addr, software Software) context.Context {
+	if software.Name == SoftwareName {
+		if _, isSidecar := b.sidecars.Load(clienthost.Of(from)); isSidecar {
+			return context.WithValue(ctx, sidecarKey{}, true)
+		}
+	}
+	return ctx
 }
-
-func isEssential(ctx context.Context) bool { return ctx.Value(essentialKey{}) != nil }
 
 // prioritize replaces the dial functions with ones that give essential connections priority. See the package comment.
 func (o *Options) prioritize() {
@@ -45,7 +55,7 @@ func (o *Options) prioritize() {
 	o.Dial = func(ctx context.Context) (net.Conn, error) { return gateOf(addr).dial(ctx, dial) }
 	o.DialTo = func(ctx context.Context, to string) (net.Conn, error) {
 		broker := addr
-		if isGateway || isEssential(ctx) {
+		if isGateway || ctx.Value(ownKey{}) != nil {
 			broker = to
 		}
 		return gateOf(broker).dial(ctx, func(ctx context.Context) (net.Conn, error) { return dialTo(ctx, to) })
@@ -68,7 +78,7 @@ type gate struct {
 }
 
 func (g *gate) dial(ctx context.Context, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
-	c := &gatedConn{gate: g, isEssential: isEssential(ctx)}
+	c := &gatedConn{gate: g, isEssential: ctx.Value(ownKey{}) != nil || ctx.Value(sidecarKey{}) != nil}
 	if c.isEssential {
 		g.expect()
 	} else if err := g.awaitPause(ctx); err != nil {

@@ -166,6 +166,44 @@ func TestOwnConnectionsBesideManyClients(t *testing.T) {
 	}
 }
 
+func TestMarkersOfAnotherSidecarBesideManyClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, other := &limitedBroker{newBroker(), false, time.Hour, make(chan struct{}, 10)}, newBroker()
+		b.nodes = []int32{4, 5}
+		up := Open(Options{
+			Dial: b.dial, DialTo: func(ctx context.Context, _ string) (net.Conn, error) { return other.dial(ctx) },
+			NodeID: new(int32(4)), HasSidecars: true,
+		})
+		defer up.Close()
+		ids, markers := up.ProducerIDs(false), up.Markers()
+		defer ids.Close()
+		defer markers.Close()
+		defer up.KeepOpen(markers, ids)()
+		time.Sleep(2 * time.Second)
+		crowd(t, up, -1, 14)
+		time.Sleep(2 * time.Second)
+		getsThrough := func(from net.Addr) bool {
+			l := &link{timeout: time.Second, onVersions: ignoreVersions}
+			l.dial = func(ctx context.Context) (net.Conn, error) {
+				return up.DialClient(up.ClientContext(ctx, from, ownSoftware), -1, nil)
+			}
+			defer l.close()
+			for range 3 {
+				if time.Sleep(time.Second); l.open(t.Context()) == nil {
+					return true
+				}
+			}
+			return false
+		}
+		if getsThrough(&net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)}) {
+			t.Error("kcoord's software name alone gives priority")
+		}
+		if !getsThrough(&net.UnixAddr{Name: "pipe"}) { // the address of all fake brokers
+			t.Error("the other sidecar gets no connection")
+		}
+	})
+}
+
 func TestHangingBrokerCostsNoClientItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker()
