@@ -99,6 +99,7 @@ func (c *conn) checkClient(k *call.Call, req *kmsg.ApiVersionsRequest) (code int
 	case hasCluster != hasNode:
 		return kerr.InvalidRequest.Code, nil
 	case !known:
+		c.reset()
 		return 0, errClusterUnknown
 	case *req.ClusterID != cluster.ID || !c.isBroker(req.NodeID, cluster.NodeID) || errors.Is(c.brokerDown(), upstream.ErrOtherBroker):
 		return kerr.RebootstrapRequired.Code, nil

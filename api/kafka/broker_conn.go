@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -117,7 +118,72 @@ func (c *conn) checkBrokerIsUp() error {
 	if c.brokerDown() == nil && (c.port.node < 0 || slices.Contains(up.Live(), c.port.node)) {
 		return nil
 	}
-	return c.ConnectToBroker()
+	err := c.ConnectToBroker()
+	if err != nil {
+		c.reset()
+	}
+	return err
+}
+
+// reset ends the client's connection with a TCP reset. After an orderly close, franz-go assumes that TLS is missing, and
+// does not retry.
+func (c *conn) reset() {
+	if c.socket != nil && c.socket.SetLinger(0) == nil {
+		c.socket.Close()
+	}
+}
+
+// followInterval is how often a gateway's port adopts the result of the latest check of its broker.
+const followInterval = 100 * time.Millisecond
+
+// followBroker makes a gateway's port refuse connections while its broker is dead, until the server shuts down. The port
+// stays open if kcoord only cannot log in, and if clients should learn that another broker has the address.
+func (s *Server) followBroker(p *proxy.Port) {
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	go func() { <-s.stop; cancel() }()
+	for tick, hasFailed := time.Tick(followInterval), false; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+		n := s.o.Upstream.Node(p.Node)
+		if n == nil {
+			continue
+		}
+		down := n.Down(ctx)
+		_, isLogin := errors.AsType[*upstream.LoginError](down)
+		err := p.Refuse(down != nil && !isLogin && !errors.Is(down, upstream.ErrOtherBroker))
+		if err != nil && !hasFailed {
+			s.o.Log.Error().Err(err).Int32("node", p.Node).Msg("a broker's port cannot be opened again: stop the process that uses the port; kcoord keeps trying")
+		}
+		hasFailed = err != nil
+	}
+}
+
+// maxProducePause makes ten retries last as long as the default delivery.timeout.ms of Java's producer.
+const maxProducePause = 12 * time.Second
+
+// pauseProducer delays closing the connection of a Produce that has not reached the broker, until the broker is back. A
+// single sidecar cannot look dead, because it is also the coordinator. Without this pause, producers would use up their
+// retries while the broker restarts.
+func (c *conn) pauseProducer() {
+	up := c.srv.o.Upstream
+	if c.broker != nil || c.port.listener.Gateway != nil || c.srv.o.Quorum != nil || !up.HasAddress() {
+		return
+	}
+	const step = 2 * time.Second // longer than a refresh, which notices that the broker is down
+	for range maxProducePause / step {
+		select {
+		case <-c.srv.stop:
+			return
+		case <-time.After(step):
+		}
+		if up.Down() == nil {
+			return
+		}
+	}
 }
 
 // tellSoftware keeps the client's software for the connection to the broker. If that connection is already open, it
@@ -144,8 +210,13 @@ const maxSoftwareBytes = 1024
 // scheduleKeepAlive is called after each request that kcoord has handled itself. The broker does not see such requests,
 // and would close its half of a busy connection as idle.
 func (c *conn) scheduleKeepAlive() {
-	if c.greeting.Versions != nil && c.keepAliveIsDue.CompareAndSwap(false, true) {
-		clientID := c.clientID
+	if c.greeting.Versions != nil {
+		c.keepAliveLater(c.clientID)
+	}
+}
+
+func (c *conn) keepAliveLater(clientID string) {
+	if c.keepAliveIsDue.CompareAndSwap(false, true) {
 		time.AfterFunc(keepAliveDelay, func() { c.keepAlive(clientID) })
 	}
 }
@@ -162,7 +233,7 @@ func (c *conn) keepAlive(clientID string) {
 		send()
 	}
 	c.keepAliveIsDue.Store(false)
-	if c.endError() == nil && c.isWaiting() && c.keepAliveIsDue.CompareAndSwap(false, true) {
-		time.AfterFunc(keepAliveDelay, func() { c.keepAlive(clientID) })
+	if c.endError() == nil && c.isWaiting() {
+		c.keepAliveLater(clientID)
 	}
 }

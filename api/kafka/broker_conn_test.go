@@ -21,6 +21,7 @@ const brokerMaxIdle = 15 * time.Second
 type strictBroker struct {
 	cluster  atomic.Value // string
 	software atomic.Value // string; from the latest ApiVersions request of a client
+	isDown   atomic.Bool
 	lifetime time.Duration
 }
 
@@ -30,7 +31,7 @@ func (b *strictBroker) serve(nc net.Conn, login *saslBroker) {
 	for keepsOpen := true; keepsOpen; {
 		nc.SetReadDeadline(time.Now().Add(brokerMaxIdle))
 		f, err := readFrame(nc)
-		if err != nil {
+		if err != nil || b.isDown.Load() {
 			return
 		}
 		var h wire.Header
@@ -71,7 +72,10 @@ func runWithStrictBroker(t *testing.T, lifetime time.Duration, test func(t *test
 				b.cluster.Store("ours")
 				var hasStarted atomic.Bool
 				s := &testServer{t: t, coordinator: newRecordingCoordinator(replyOK), log: &logLines{came: make(chan struct{}, 1)}}
-				s.up = upstream.Open(upstream.Options{Addr: "broker:9092", Refresh: time.Hour, Dial: func(context.Context) (net.Conn, error) {
+				s.up = upstream.Open(upstream.Options{Addr: "broker:9092", Dial: func(context.Context) (net.Conn, error) {
+					if b.isDown.Load() {
+						return nil, net.ErrClosed
+					}
 					near, far := net.Pipe()
 					go b.serve(far, &saslBroker{lifetime: lifetime, isComplete: !sasl || !hasStarted.Load()})
 					return near, nil
@@ -135,6 +139,28 @@ func TestSidecarOfAnotherCluster(t *testing.T) {
 		c.send(4, kmsg.NewPtrListOffsetsRequest())
 		c.closed()
 		s.log.await(t, "the address leads to another broker, of cluster")
+	})
+}
+
+// TestSidecarOfDeadBroker checks that a single sidecar keeps a producer from retrying, and that a follower looks dead.
+func TestSidecarOfDeadBroker(t *testing.T) {
+	runWithStrictBroker(t, 0, func(t *testing.T, s *testServer, b *strictBroker, _ func() *client) {
+		sidecar := saslServer{s, &port{node: -1, listener: &Listener{}}}
+		b.isDown.Store(true)
+		producer := sidecar.connect()
+		producer.send(9, &kmsg.ProduceRequest{Acks: 1})
+		time.Sleep(maxProducePause / 2) // fake time
+		if len(s.srv.connections()) != 1 {
+			t.Error("the producer can retry at once")
+		}
+		producer.closed()
+
+		q := &fakeQuorum{}
+		q.follow()
+		s.srv.o.Quorum = q
+		c := sidecar.connect()
+		c.send(4, apiVersionsRequest())
+		c.closed()
 	})
 }
 

@@ -31,6 +31,7 @@ import (
 type conn struct {
 	srv      *Server
 	nc       net.Conn
+	socket   *net.TCPConn  // nc without TLS; nil for a relayed request
 	port     *port         // the port that the client has connected to
 	number   uint64        // later connections have higher numbers
 	remote   string        // host:port
@@ -81,6 +82,7 @@ type conn struct {
 func newConn(s *Server, nc net.Conn, p *port) *conn {
 	c := &conn{srv: s, nc: nc, port: p, remote: nc.RemoteAddr().String(), done: make(chan struct{}), software: unknownSoftware}
 	c.host = clienthost.Of(nc.RemoteAddr())
+	c.socket, _ = nc.(*net.TCPConn)
 	c.changed.L = &c.mu
 	if s.o.Quorum != nil {
 		c.role = s.o.Quorum.Role()
@@ -169,7 +171,11 @@ func (c *conn) request(n int) error {
 	if a.IsLocal() {
 		return c.own(a, &h, n)
 	}
-	return c.dispatch(a, &h, n)
+	err := c.dispatch(a, &h, n)
+	if key == kmsg.Produce && errors.Is(err, proxy.ErrBroker) {
+		c.pauseProducer()
+	}
+	return err
 }
 
 // unsupported is the error of a request with an unknown API or version.

@@ -10,6 +10,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -55,6 +56,11 @@ func gatewayAddress(id int32) proxy.Address {
 
 func newCluster(t *testing.T, rest *proxy.Address, mapped ...int32) *cluster {
 	t.Helper()
+	return newClusterWith(t, nil, rest, mapped...)
+}
+
+func newClusterWith(t *testing.T, q Quorum, rest *proxy.Address, mapped ...int32) *cluster {
+	t.Helper()
 	c := &cluster{t: t, log: &logLines{came: make(chan struct{}, 1)}, nodes: map[int32]*fakeNode{}, shown: []int32{1, 2, 3}}
 	log := zerolog.New(c.log)
 	for _, id := range []int32{1, 2, 3, 4} {
@@ -70,7 +76,7 @@ func newCluster(t *testing.T, rest *proxy.Address, mapped ...int32) *cluster {
 	}
 	c.up = upstream.Open(upstream.Options{Seeds: []string{c.nodes[1].l.Addr().String(), c.nodes[2].l.Addr().String()}, Log: log, Refresh: 50 * time.Millisecond, OnBrokers: c.gw.See})
 	<-c.up.Ready()
-	c.srv = New(Options{Coordinator: newRecordingCoordinator(replyOK), Transactions: threeTransactions{}, Upstream: c.up, Log: log})
+	c.srv = New(Options{Coordinator: newRecordingCoordinator(replyOK), Transactions: threeTransactions{}, Quorum: q, Upstream: c.up, Log: log})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -265,7 +271,7 @@ func TestGatewayCoordinator(t *testing.T) {
 		t.Errorf("the keys are spread over %v", got)
 	}
 	c.kill(2)
-	for i, id := range coordinators(-1, 1, 2, 3) {
+	for i, id := range coordinators(-1, 1, 3) {
 		if id == 2 || before[i] != 2 && id != before[i] {
 			t.Errorf("key %d has moved from %d to %d", i, before[i], id)
 		}
@@ -294,18 +300,27 @@ func (c *cluster) recheck(id int32) {
 // TestGatewayDeadBroker checks that the port of a dead broker does not look ready, while groups continue.
 func TestGatewayDeadBroker(t *testing.T) {
 	c := newCluster(t, nil, 1, 2, 3)
-	member, producer := c.client(2), c.client(2)
+	member, silent, producer := c.client(2), c.client(2), c.client(2)
 	do[*kmsg.ApiVersionsResponse](member, 4, apiVersionsRequest())
 	do[*kmsg.MetadataResponse](producer, 9, kmsg.NewPtrMetadataRequest())
 	c.kill(2)
 	producer.closed()
-	again := c.client(2)
-	again.send(4, apiVersionsRequest())
-	again.closed()
+	accepts := func() bool {
+		nc, err := net.Dial("tcp", c.gw.Addr(2).String())
+		return err == nil && nc.Close() == nil
+	}
+	c.await("the port refuses connections", func() bool { return !accepts() })
+	silent.send(4, apiVersionsRequest())
+	if _, _, err := silent.raw(); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("ApiVersions on an earlier connection: %v", err)
+	}
 	do[*kmsg.HeartbeatResponse](member, 4, heartbeatOf("g"))
 	bootstrap := c.client(-1)
 	do[*kmsg.ApiVersionsResponse](bootstrap, 4, apiVersionsRequest())
 	do[*kmsg.MetadataResponse](bootstrap, 9, kmsg.NewPtrMetadataRequest())
+	c.with(func() { c.start(2) })
+	c.await("the port accepts connections", accepts)
+	do[*kmsg.MetadataResponse](c.client(2), 9, kmsg.NewPtrMetadataRequest())
 }
 
 // TestGatewayListsOnce checks that only the coordinator of a key lists it, and that kcoord's own port lists all keys.
@@ -333,8 +348,30 @@ func TestGatewayListsOnce(t *testing.T) {
 	expect(-1)
 	expect(1, 2)
 	c.kill(1)
-	expect(1, 2)
 	expect(2)
+}
+
+// TestQuorumOfGatewaysListsOnce checks that a port lists nothing if the client also asks the leader's own port.
+func TestQuorumOfGatewaysListsOnce(t *testing.T) {
+	q := &fakeQuorum{}
+	q.follow()
+	c := newClusterWith(t, q, nil, 1, 2, 3)
+	listed := func(port int32, software string) int {
+		from := c.client(port)
+		do[*kmsg.ApiVersionsResponse](from, 3, upstream.Software{Name: software, Version: "1"}.Request(3))
+		resp := do[*kmsg.ListGroupsResponse](from, 4, kmsg.NewPtrListGroupsRequest())
+		if resp.ErrorCode != 0 {
+			t.Errorf("port %d: error %d", port, resp.ErrorCode)
+		}
+		return len(resp.Groups)
+	}
+	if n := listed(1, "sarama") + listed(-1, "apache-kafka-java"); n != 0 {
+		t.Errorf("a follower lists %d groups", n)
+	}
+	q.role.Store(&Role{Node: termNode{Coordinator: newRecordingCoordinator(replyOK)}})
+	if broker, own := listed(1, "sarama"), listed(-1, "apache-kafka-java"); broker != 0 || own != 2 {
+		t.Errorf("the leader lists %d groups at a broker's port, and %d at its own", broker, own)
+	}
 }
 
 // threeTransactions lists the transactional ids x, y and z.

@@ -110,13 +110,15 @@ func New(o Options) *Server {
 }
 
 // serveBroker serves a broker's port until the server is shut down.
-func (s *Server) serveBroker(p *port) {
+func (s *Server) serveBroker(listener *Listener, socket *proxy.Port) {
+	p := &port{listener: listener, node: socket.Node, l: socket.Listener}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.draining {
 		p.l.Close()
 		return
 	}
+	s.running.Go(func() { s.followBroker(socket) })
 	s.running.Add(1)
 	go func() {
 		defer s.running.Done()
@@ -129,7 +131,7 @@ func (s *Server) serveBroker(p *port) {
 // Serve accepts the connections of a listener until its socket l fails or the server is shut down.
 func (s *Server) Serve(l net.Listener, listener *Listener) error {
 	if listener.Gateway != nil {
-		listener.Gateway.Serve(func(p *proxy.Port) { s.serveBroker(&port{listener: listener, node: p.Node, l: p.Listener}) })
+		listener.Gateway.Serve(func(p *proxy.Port) { s.serveBroker(listener, p) })
 	}
 	return s.serve(&port{listener: listener, node: -1, l: l})
 }

@@ -9,6 +9,15 @@ import (
 	"github.com/kcoord/kcoord/test/rig"
 )
 
+func TestSidecar(t *testing.T) {
+	libraries := runners(t)
+	broker := rig.NewBrokers(t, 1, nil)[0]
+	sidecar := rig.NewSidecar(broker, nil)
+	broker.Start()
+	sidecar.Start()
+	runAll(t, libraries, sidecar.Address)
+}
+
 // TestFailover connects each job to a follower of three gateways. The leader is killed as soon as the job has a group.
 func TestFailover(t *testing.T) {
 	libraries := runners(t)

@@ -70,18 +70,21 @@ func (run runner) start(t *testing.T, j job) <-chan error {
 	return result
 }
 
-// TestSidecar runs all jobs at once, because they mostly wait for rebalances.
-func TestSidecar(t *testing.T) {
-	libraries := runners(t)
-	broker := rig.NewBrokers(t, 1, nil)[0]
-	sidecar := rig.NewSidecar(broker, nil)
-	broker.Start()
-	sidecar.Start()
+// runAll runs all jobs at once, because they mostly wait for rebalances.
+func runAll(t *testing.T, libraries map[string]runner, at rig.Address) {
 	results := map[string]<-chan error{}
 	for name, run := range libraries {
-		results[name] = run.start(t, job{address: string(sidecar.Address), name: name})
+		results[name] = run.start(t, job{address: string(at), name: name})
 	}
 	for name, result := range results {
 		t.Run(name, func(t *testing.T) { rig.Check(t, <-result) })
 	}
+}
+
+func TestGateway(t *testing.T) {
+	libraries := runners(t)
+	gateway := rig.NewGateway(rig.StartBrokers(t, 2, nil)[0], nil)
+	gateway.Start()
+	gateway.AwaitReady()
+	runAll(t, libraries, gateway.Address)
 }

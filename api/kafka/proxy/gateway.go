@@ -152,7 +152,7 @@ func (g *Gateway) open(id int32) (*Port, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Port{Node: id, Listener: l}
+	p := &Port{Node: id, Listener: newPortSocket(l)}
 	var ok bool
 	if p.advertised, ok = g.advertise.address(id); !ok {
 		p.advertised = Address{listen.Host, l.Addr().(*net.TCPAddr).Port}

@@ -1,6 +1,6 @@
 // Runs a consumer group job with kafkajs: produce, consume with two members, commit, join again, check the offsets.
 const { Kafka, logLevel, Partitioners } = require('kafkajs')
-const [address, name] = process.argv.slice(2)
+const [address, name, failover] = process.argv.slice(2)
 const kafka = new Kafka({ brokers: [address], clientId: 'job', logLevel: logLevel.ERROR })
 
 function check(ok, what) {
@@ -57,6 +57,19 @@ async function topicKnown(admin) {
   }
 }
 
+// The application cannot retry a commit that throws, so no request may lose its connection.
+async function transact() {
+  const p = kafka.producer({ transactionalId: name, idempotent: true, maxInFlightRequests: 1, createPartitioner: Partitioners.DefaultPartitioner })
+  await p.connect()
+  for (let i = 0; i < 15; i++) {
+    const txn = await p.transaction()
+    await txn.send({ topic: name, messages: [{ value: 'txn', partition: i % 4 }] })
+    await txn.sendOffsets({ consumerGroupId: `txn-${i}`, topics: [{ topic: name, partitions: [{ partition: 0, offset: '1' }] }] })
+    await txn.commit()
+  }
+  await p.disconnect()
+}
+
 async function job() {
   const admin = kafka.admin()
   await admin.connect()
@@ -69,7 +82,9 @@ async function job() {
   const total = of.partitions.reduce((sum, p) => sum + Number(p.offset), 0)
   check(total === 1100, `offsets ${JSON.stringify(of)}`)
   const { groups } = await admin.listGroups()
-  check(groups.some(g => g.groupId === name), 'the group is not listed')
+  const listed = groups.filter(g => g.groupId === name).length
+  check(listed === 1, `the group is listed ${listed} times`)
+  if (!failover) await transact()
   await admin.disconnect()
 }
 job().then(() => { console.log('kafkajs: ok'); process.exit(0) }, err => check(false, err.stack))
