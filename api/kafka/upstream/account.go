@@ -73,10 +73,15 @@ func (b *Broker) ClientOptions() []kgo.Opt {
 		if err := b.awaitCluster(ctx); err != nil {
 			return nil, err
 		}
+		l := b.linkTo(addr)
 		if local := b.localAddr.Load(); addr == seed || local != nil && addr == *local {
-			return b.dialUpstream(ctx)
+			l.dial = b.dialUpstream
 		}
-		return b.dialAdvertised(ctx, addr)
+		err := l.open(ctx) // checks the cluster; franz-go needs a new connection for its own login
+		if l.close(); err != nil {
+			return nil, err
+		}
+		return l.dial(ctx)
 	})
 }
 

@@ -50,6 +50,12 @@
 // A request quota delays the next request of a connection. Links add this delay to their timeouts. Markers are exempt
 // from quotas.
 //
+// # Reused addresses
+//
+// An address may lead to another broker at any time. So each new connection is checked before its first ordinary request
+// (identity.go). Links do this themselves; the caller of DialClient must call Greet and CheckIdentity. Only the links of
+// the view skip this, because they check the cluster id of their Metadata responses.
+//
 // # kcoord's account
 //
 // Links log in with Options.Account; the connections of DialClient never do. A link renews its session on the same

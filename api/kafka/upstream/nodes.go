@@ -113,9 +113,10 @@ func (n *Node) Down(ctx context.Context) error {
 	defer n.mu.Unlock()
 	if checked := n.checked; checked != nil && n.down == nil {
 		n.mu.Unlock()
-		err := n.b.await(ctx, checked)
+		ctx, cancel := context.WithTimeout(ctx, n.b.o.Timeout+checkInterval) // a throttled check takes longer
+		defer cancel()
+		_ = n.b.await(ctx, checked)
 		n.mu.Lock()
-		return cmp.Or(err, n.down)
 	}
 	return n.down
 }
@@ -137,6 +138,7 @@ func (n *Node) watch(ctx context.Context) {
 		l.addr = n.Addr()
 		return n.b.dialAdvertised(ctx, l.addr)
 	}
+	l.isEssential = true
 	defer l.close()
 	for {
 		select {
@@ -144,7 +146,7 @@ func (n *Node) watch(ctx context.Context) {
 			return
 		case <-n.wake:
 			n.check(ctx, l)
-		case <-time.After(checkInterval):
+		case <-time.After(checkInterval + l.throttle):
 			if slices.Contains(n.b.Live(), n.ID) {
 				n.Lost()
 			}
