@@ -3,9 +3,15 @@
 package securitytest
 
 import (
+	"errors"
 	"path/filepath"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/freeport"
+	"github.com/kcoord/kcoord/internal/rawclient"
 	"github.com/kcoord/kcoord/test/rig"
 )
 
@@ -20,4 +26,27 @@ func TestAuthorizerWithoutACLs(t *testing.T) {
 	t.Run("gateway", k.testGateway)
 	t.Run("short sessions", k.testShortSessions)
 	t.Run("sidecar", k.testSidecar)
+}
+
+// TestAuthorizerAppears restarts a PLAINTEXT broker with an authorizer, while kcoord and a client's connection stay up.
+func TestAuthorizerAppears(t *testing.T) {
+	k := newCluster(t, 1, rig.Settings{"allow.everyone.if.no.acl.found": "true", "super.users": "User:admin"})
+	b, setting := k.Brokers[0], "authorizer.class.name"
+	authorizer := b.Settings[setting]
+	delete(b.Settings, setting)
+	k.hasACLs = false
+	k.start(t).createTopics(t, 1, "orders")
+	n := start(t, rig.Settings{"upstream": k.at["PLAINTEXT"], "listeners": "PLAINTEXT://" + freeport.Address(), "gateway.listen": k.gatewayPorts()})
+	c := identity{listener: "PLAINTEXT"}.connect(t, n.at)
+	commit := func() error {
+		resp := exchange(t, c, rawclient.CommitRequest("private", "", -1, "orders", 0, 1, 7, nil))
+		return kerr.ErrorForCode(resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
+	}
+	rig.Check(t, commit())
+	b.Stop()
+	rig.Check(t, commit())
+	b.Settings[setting] = authorizer
+	b.Start()
+	k.addACL(t, kmsg.ACLPermissionTypeAllow, "alice", rig.OnGroup("private", kmsg.ACLOperationAll), kmsg.ACLResourcePatternTypeLiteral)
+	rig.Await(t, "a refused commit", func() bool { return errors.Is(commit(), kerr.GroupAuthorizationFailed) })
 }

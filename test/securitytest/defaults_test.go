@@ -121,8 +121,8 @@ func (k *cluster) testHiddenTopics(t *testing.T, n *node, settings rig.Settings)
 		t.Errorf("offsets %v, %v", kept, err)
 	}
 
-	// With an ACL on the cluster, other users can read neither its settings nor its ACLs.
-	k.addACL(t, allow, "ANONYMOUS", rig.OnCluster(kmsg.ACLOperationIdempotentWrite), kmsg.ACLResourcePatternTypeLiteral)
+	// With an ACL on the cluster, other users can read neither its settings nor its ACLs. The broker needs this one.
+	k.addACL(t, allow, "ANONYMOUS", rig.OnCluster(kmsg.ACLOperationClusterAction), kmsg.ACLResourcePatternTypeLiteral)
 	expectOutput(t, false, "allow.everyone.if.no.acl.found=true", nil, k.importAs(t, "none", n)...)
 	expectOutput(t, false, "Some topics may be hidden", k.accountSettings(withOAuth.as("none")), "check")
 }
@@ -132,7 +132,7 @@ func (k *cluster) testPlaintext(t *testing.T) {
 		k.addACL(t, kmsg.ACLPermissionTypeAllow, "alice", r, kmsg.ACLResourcePatternTypeLiteral)
 	}
 	settings := rig.Settings{"upstream": k.at["PLAINTEXT"], "listeners": "PLAINTEXT://" + freeport.Address(), "gateway.listen": k.gatewayPorts()}
-	expectOutput(t, false, "lets every client without a login act as a broker", settings, "check")
+	expectOutput(t, true, "lets every client without a login read the brokers' settings", settings, "check")
 	at := rig.Address(start(t, settings).at["PLAINTEXT"])
 	rig.Check(t, at.Commit("public", "free", 1))
 	if err := at.Commit("private", "free", 1); !errors.Is(err, kerr.GroupAuthorizationFailed) {
