@@ -56,6 +56,11 @@ func (e Exception) String() string {
 	return fmt.Sprintf("%q", e.Name)
 }
 
+// compareExceptions sorts by name. For the same name, a denied right comes first.
+func compareExceptions(a, b Exception) int {
+	return cmp.Or(cmp.Compare(a.String(), b.String()), cmp.Compare(fmt.Sprint(b.IsDenied), fmt.Sprint(a.IsDenied)))
+}
+
 // NameExceptions lists the first few exceptions.
 func NameExceptions(all []Exception) string {
 	var names []string
@@ -118,7 +123,7 @@ func (s Scope) exceptions(b access.Broker, acls []kmsg.DescribeACLsResponseResou
 			found = append(found, Exception{Name: r.ResourceName, IsPrefix: name != r.ResourceName, IsDenied: isDenied})
 		}
 	}
-	slices.SortFunc(found, func(a, b Exception) int { return cmp.Compare(a.String(), b.String()) })
+	slices.SortFunc(found, compareExceptions)
 	return found, nil
 }
 

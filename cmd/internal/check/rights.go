@@ -66,22 +66,17 @@ const openBroker = "The broker seems to have allow.everyone.if.no.acl.found=true
 // grant on them locks nobody out.
 func (c *checker) exceptions(describe, read []Exception) {
 	var denied, literal, prefixed []Exception
-	seen := map[string]bool{}
 	all := slices.Concat(describe, read)
-	for _, e := range all {
-		if e.IsDenied && !seen[e.String()] {
-			denied, seen[e.String()] = append(denied, e), true
-		}
-	}
-	for _, e := range all {
+	slices.SortFunc(all, compareExceptions)
+	for _, e := range slices.CompactFunc(all, func(a, b Exception) bool { return a.String() == b.String() }) {
 		switch {
-		case seen[e.String()]:
+		case e.IsDenied:
+			denied = append(denied, e)
 		case e.IsPrefix:
 			prefixed = append(prefixed, e)
 		default:
 			literal = append(literal, e)
 		}
-		seen[e.String()] = true
 	}
 	if denied != nil {
 		c.add(Fail, "ACLs deny kcoord's account Describe or Read on these topics: %s. Remove these ACLs.", NameExceptions(denied))
