@@ -147,5 +147,5 @@ func (s Scope) looksOpen(b access.Broker) (bool, error) {
 		Version: 3, OwnerPrincipalType: new("User"), OwnerPrincipalName: new(randomName()), MaxLifetimeMillis: 1,
 		Renewers: []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: "kcoord-check", PrincipalName: "kcoord-check"}},
 	})
-	return err != nil || resp.(*kmsg.CreateDelegationTokenResponse).ErrorCode != kerr.DelegationTokenAuthorizationFailed.Code, nil
+	return err == nil && resp.(*kmsg.CreateDelegationTokenResponse).ErrorCode != kerr.DelegationTokenAuthorizationFailed.Code, err
 }
