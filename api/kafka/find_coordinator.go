@@ -2,7 +2,7 @@ package kafka
 
 import (
 	"cmp"
-	"hash/crc32"
+	"hash/fnv"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -158,7 +158,9 @@ func (c *conn) coordinatorNodes() (ids []int32, areUp bool) {
 // With rendezvous hashing, a broker that leaves or returns moves only its own keys. All ports serve all keys, so
 // connected clients need not follow such a move.
 func coordinatorNode(ids []int32, key string) int32 {
-	hash := uint64(crc32.ChecksumIEEE([]byte(key)))
+	h := fnv.New64a()
+	h.Write([]byte(key))
+	hash := h.Sum64()
 	weight := func(id int32) uint64 { return rand.NewPCG(hash, uint64(id)).Uint64() }
 	return slices.MaxFunc(ids, func(a, b int32) int { return cmp.Compare(weight(a), weight(b)) })
 }

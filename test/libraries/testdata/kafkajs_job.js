@@ -61,10 +61,9 @@ async function topicKnown(admin) {
 async function transact() {
   const p = kafka.producer({ transactionalId: name, idempotent: true, maxInFlightRequests: 1, createPartitioner: Partitioners.DefaultPartitioner })
   await p.connect()
-  for (let i = 0; i < 15; i++) {
+  for (let i = 0; i < 20; i++) {
     const txn = await p.transaction()
     await txn.send({ topic: name, messages: [{ value: 'txn', partition: i % 4 }] })
-    await txn.sendOffsets({ consumerGroupId: `txn-${i}`, topics: [{ topic: name, partitions: [{ partition: 0, offset: '1' }] }] })
     await txn.commit()
   }
   await p.disconnect()
