@@ -129,7 +129,7 @@ func (c *conn) checkBrokerIsUp() error {
 // does not retry.
 func (c *conn) reset() {
 	if c.socket != nil && c.socket.SetLinger(0) == nil {
-		c.socket.Close()
+		_ = c.socket.Close() // fails only if the connection is closed
 	}
 }
 
