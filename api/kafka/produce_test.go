@@ -55,6 +55,18 @@ func TestProduceToKafka(t *testing.T) {
 	}
 }
 
+// Kafka replaces invalid UTF-8 in the same way in all requests, so such an id works.
+func TestProduceWithLatin1ID(t *testing.T) {
+	s := newNodeServer(t, func(o *Options, _ *coordinator.Options) { o.Embedded = false })
+	id, c, x := s.topic("t"), s.client(), "caf\xe9"
+	p := begin(c, x)
+	s.fakeBroker(t)
+	got := do[*kmsg.ProduceResponse](c, 12, produce(&x, records(p, true), to("t", id, 0)))
+	if code := got.Topics[0].Partitions[0].ErrorCode; code != 0 {
+		t.Errorf("the error code is %d", code)
+	}
+}
+
 // TestProduceToEmbeddedBroker checks that the embedded broker gets version 12 or later.
 func TestProduceToEmbeddedBroker(t *testing.T) {
 	s := newNodeServer(t)
