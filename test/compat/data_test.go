@@ -52,8 +52,7 @@ func checkData(t *testing.T, file string, isQuorum bool) {
 
 	s := newSite(t, dir, isQuorum)
 	s.node.Settings[abortInterval] = "100"
-	s.node.Settings["authorization.enable"] = "false" // otherwise clients must wait for the broker's first response
-	s.broker.Stop()                                   // without a broker, the open transaction does not time out
+	s.broker.Stop() // without a broker, the open transaction does not time out
 	s.node.Start()
 	s.expectOffset("solo", 8)
 	s.expectOffset("readers", 11)

@@ -22,8 +22,9 @@ type authorizers struct {
 	recheck   chan struct{}
 
 	// Only Broker.run uses these fields.
-	askedOn net.Conn
-	live    []int32
+	askedOn  net.Conn
+	live     []int32
+	reported *bool // the latest answer that Options.OnAuthorizer has accepted
 }
 
 // MayHaveAuthorizer reports whether a broker has an authorizer, or has not said yet that it has none. The answer
@@ -38,6 +39,7 @@ func (b *Broker) refreshAuthorizer(ctx context.Context, l *link) {
 	if !b.o.WatchAuthorizer || l.nc == nil {
 		return
 	}
+	defer b.reportAuthorizer()
 	if live := b.Live(); !slices.Equal(live, a.live) || l.nc != a.askedOn {
 		a.live = live
 		select {
@@ -53,6 +55,13 @@ func (b *Broker) refreshAuthorizer(ctx context.Context, l *link) {
 	has, err := l.hasAuthorizer(ctx, b.Versions())
 	if hadNone := a.hasNone.Swap(!has && err == nil); has && (hadNone || isFirst) {
 		b.o.Log.Info().Str("broker", b.logName()).Msg("the broker has an authorizer, so kcoord checks the rights of clients")
+	}
+}
+
+func (b *Broker) reportAuthorizer() {
+	a, mayHave := &b.authorizers, b.MayHaveAuthorizer()
+	if b.o.OnAuthorizer != nil && (a.reported == nil || *a.reported != mayHave) && b.o.OnAuthorizer(mayHave) == nil {
+		a.reported = &mayHave
 	}
 }
 

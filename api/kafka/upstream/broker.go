@@ -195,6 +195,9 @@ func (b *Broker) countTry(err error) {
 	case <-b.tried:
 	default:
 		if b.tries++; err == nil || errors.Is(err, errNoneReachable) || b.tries >= len(b.o.Seeds) {
+			if b.o.HadNoAuthorizer && b.authorizers.askedOn == nil {
+				b.authorizers.hasNone.Store(true)
+			}
 			close(b.tried)
 		}
 	}

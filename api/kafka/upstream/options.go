@@ -48,6 +48,10 @@ type Options struct {
 	WithoutTopics bool
 	// WatchAuthorizer lets kcoord ask the brokers whether they have an authorizer. See Broker.MayHaveAuthorizer.
 	WatchAuthorizer bool
+	// HadNoAuthorizer is the answer from before the start. It applies only if no broker responds.
+	HadNoAuthorizer bool
+	// OnAuthorizer is called after a refresh if the answer is new. After an error it is called again. It may be nil.
+	OnAuthorizer func(mayHave bool) error
 	// Refresh is the time between two refreshes of all topics. Default: 1 s.
 	Refresh time.Duration
 	// MaxAge is how long the view of the topics is used while the broker cannot be reached. Default: 5 min.

@@ -2,6 +2,7 @@ package datafolder
 
 import (
 	"fmt"
+	"strconv"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
@@ -48,6 +49,23 @@ func writeCluster(folder, cluster string) error {
 	if err != nil {
 		return err
 	}
-	meta[meta.brokersKey()] = cluster
+	meta[meta.brokersKey()], meta[authorizerKey] = cluster, "true"
+	return meta.write(folder)
+}
+
+// HadNoAuthorizer reports whether the folder was last used with brokers that needed no checks of rights.
+func HadNoAuthorizer(folder string) bool {
+	meta, err := readMeta(folder)
+	return err == nil && meta[meta.brokersKey()] != "" && meta[authorizerKey] != "true"
+}
+
+// RememberAuthorizer stores whether the brokers may have an authorizer.
+func RememberAuthorizer(folder string, mayHave bool) error {
+	meta, err := readMeta(folder)
+	value := strconv.FormatBool(mayHave)
+	if err != nil || meta[authorizerKey] == value {
+		return err
+	}
+	meta[authorizerKey] = value
 	return meta.write(folder)
 }

@@ -17,13 +17,14 @@ const metaFile = "meta.properties"
 
 // The keys of metaFile. Kafka has the first three.
 const (
-	clusterKey   = "cluster.id" // the quorum's id in a formatted folder, and otherwise that of the brokers
-	nodeKey      = "node.id"
-	directoryKey = "directory.id"
-	upstreamKey  = "upstream.cluster.id"   // the id of the brokers' cluster in a formatted folder
-	votersKey    = "quorum.initial.voters" // a list of voters or one of the words below; only a formatted folder has it
-	joinsKey     = "quorum.joins"          // "true" for Membership.Joins
-	restoreKey   = "quorum.restore"        // exists only during Restore
+	clusterKey    = "cluster.id" // the quorum's id in a formatted folder, and otherwise that of the brokers
+	nodeKey       = "node.id"
+	directoryKey  = "directory.id"
+	upstreamKey   = "upstream.cluster.id"   // the id of the brokers' cluster in a formatted folder
+	votersKey     = "quorum.initial.voters" // a list of voters or one of the words below; only a formatted folder has it
+	joinsKey      = "quorum.joins"          // "true" for Membership.Joins
+	authorizerKey = "upstream.authorizer"   // "true" if the brokers may have an authorizer
+	restoreKey    = "quorum.restore"        // exists only during Restore
 
 	standaloneVoters = "standalone"
 	staticVoters     = "static"

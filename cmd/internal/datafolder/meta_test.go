@@ -15,3 +15,17 @@ func TestClusterIDIsKept(t *testing.T) {
 		}
 	}
 }
+
+func TestAuthorizerIsRemembered(t *testing.T) {
+	folder := t.TempDir()
+	expect := func(when string, err error, want bool) {
+		t.Helper()
+		if got := HadNoAuthorizer(folder); err != nil || got != want {
+			t.Errorf("%s: HadNoAuthorizer is %t (%v)", when, got, err)
+		}
+	}
+	expect("in a new folder", nil, false)
+	expect("before the broker's answer", writeCluster(folder, "one"), false)
+	expect("without an authorizer", RememberAuthorizer(folder, false), true)
+	expect("with an authorizer", RememberAuthorizer(folder, true), false)
+}

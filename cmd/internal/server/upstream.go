@@ -23,6 +23,10 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 		return err
 	}
 	o.WatchAuthorizer = s.config.AuthorizesIfNeeded()
+	if folder := s.config.Data; folder != "" { // so that groups also work after a start without a broker
+		o.HadNoAuthorizer = datafolder.HadNoAuthorizer(folder)
+		o.OnAuthorizer = func(mayHave bool) error { return datafolder.RememberAuthorizer(folder, mayHave) }
+	}
 	o.IsSelf, o.OnWrongCluster = s.isSelf, s.fail
 	o.OnDeleted = func(topics map[string][16]byte) error {
 		<-opened
