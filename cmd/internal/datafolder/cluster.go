@@ -49,14 +49,15 @@ func writeCluster(folder, cluster string) error {
 	if err != nil {
 		return err
 	}
-	meta[meta.brokersKey()], meta[authorizerKey] = cluster, "true"
+	meta[meta.brokersKey()] = cluster
 	return meta.write(folder)
 }
 
-// HadNoAuthorizer reports whether the folder was last used with brokers that needed no checks of rights.
+// HadNoAuthorizer reports whether the folder was last used with brokers that needed no checks of rights. A folder
+// from a release that did not store this counts as such.
 func HadNoAuthorizer(folder string) bool {
 	meta, err := readMeta(folder)
-	return err == nil && meta[meta.brokersKey()] != "" && meta[authorizerKey] != "true"
+	return err == nil && IsUsed(folder) && meta[authorizerKey] != "true"
 }
 
 // RememberAuthorizer stores whether the brokers may have an authorizer.

@@ -1,6 +1,10 @@
 package datafolder
 
-import "testing"
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
 
 // TestClusterIDIsKept checks that characters with a meaning in properties files survive in a cluster id. Otherwise the
 // folder would refuse its own cluster at the next start.
@@ -25,7 +29,7 @@ func TestAuthorizerIsRemembered(t *testing.T) {
 		}
 	}
 	expect("in a new folder", nil, false)
-	expect("before the broker's answer", writeCluster(folder, "one"), false)
-	expect("without an authorizer", RememberAuthorizer(folder, false), true)
+	expect("in a folder of a release", os.MkdirAll(filepath.Join(folder, LogFolder, "file"), 0o700), true)
 	expect("with an authorizer", RememberAuthorizer(folder, true), false)
+	expect("without an authorizer", RememberAuthorizer(folder, false), true)
 }

@@ -71,11 +71,17 @@ func (s *server) openStorage() error {
 	if err := checkMembership(s.config, m); err != nil {
 		return err
 	}
+	isNew := !datafolder.IsUsed(s.config.Data)
 	if err := datafolder.ClaimShards(s.config.Data, datafolder.ShardsFile, s.config.Shards); err != nil {
 		return err
 	}
 	if err := datafolder.ClaimShards(s.config.Data, datafolder.TxnShardsFile, s.config.TxnShards); err != nil {
 		return err
+	}
+	if isNew { // until the broker says otherwise
+		if err := datafolder.RememberAuthorizer(s.config.Data, true); err != nil {
+			return err
+		}
 	}
 	if m != nil {
 		err = s.openQuorumStorage(m)

@@ -23,10 +23,8 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 		return err
 	}
 	o.WatchAuthorizer = s.config.AuthorizesIfNeeded()
-	if folder := s.config.Data; folder != "" { // so that groups also work after a start without a broker
-		o.HadNoAuthorizer = datafolder.HadNoAuthorizer(folder)
-		o.OnAuthorizer = func(mayHave bool) error { return datafolder.RememberAuthorizer(folder, mayHave) }
-	}
+	o.HadNoAuthorizer = datafolder.HadNoAuthorizer(s.config.Data) // so that groups work after a start without a broker
+	o.OnAuthorizer = func(mayHave bool) error { return datafolder.RememberAuthorizer(s.config.Data, mayHave) }
 	o.IsSelf, o.OnWrongCluster = s.isSelf, s.fail
 	o.OnDeleted = func(topics map[string][16]byte) error {
 		<-opened
