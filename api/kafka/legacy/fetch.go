@@ -250,12 +250,16 @@ func (f *fetch) cut(p *fetchPartition, set []byte) []byte {
 	return set[:min(first, p.maxBytes)] // the beginning of a message tells the client to raise its limit
 }
 
-// response lists the partitions in the order of the request.
+// response lists the partitions in the order of the request. It has all of them or, after throttling, none: Sarama
+// fails if only some are missing.
 func (f *fetch) response() *kmsg.FetchResponse {
 	resp := &kmsg.FetchResponse{ThrottleMillis: f.throttle}
+	if !slices.ContainsFunc(f.partitions, func(p *fetchPartition) bool { return p.answered }) {
+		return resp
+	}
 	for _, p := range f.partitions {
-		if !p.answered {
-			continue
+		if !p.answered { // only other partitions were cached
+			p.result = kmsg.FetchResponseTopicPartition{Partition: p.partition, HighWatermark: -1, RecordBatches: []byte{}}
 		}
 		if n := len(resp.Topics); n == 0 || resp.Topics[n-1].Topic != p.topic {
 			resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{Topic: p.topic})

@@ -208,3 +208,15 @@ func TestStalledConsumers(t *testing.T) {
 		})
 	}
 }
+
+// TestCachedResponseHasAllPartitions fills a response from the cache. Sarama fails if a partition is missing.
+func TestCachedResponseHasAllPartitions(t *testing.T) {
+	b := &topicBroker{id: 1, logs: append(filledLogs(1, 1, 300, 1000), partitionLog{})}
+	c := consumer{tr: NewTranslator(), broker: b, req: fetchOf(3, len(b.logs), 32<<10)}
+	c.req.MaxBytes = 16 << 10
+	for range 3 {
+		if got := c.poll(t); len(got) != 2 || got[1].Partition != 1 || got[1].ErrorCode != 0 || got[1].RecordBatches == nil {
+			t.Fatalf("the response has %d partitions, or a bad second one", len(got))
+		}
+	}
+}
