@@ -136,8 +136,7 @@ func (c *conn) reset() {
 // followInterval is how often a gateway's port adopts the result of the latest check of its broker.
 const followInterval = 100 * time.Millisecond
 
-// followBroker makes a gateway's port refuse connections while its broker is dead, until the server shuts down. The port
-// stays open if kcoord only cannot log in, and if clients should learn that another broker has the address.
+// followBroker makes a gateway's port refuse connections while its broker is dead, until the server shuts down.
 func (s *Server) followBroker(p *proxy.Port) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
@@ -152,14 +151,22 @@ func (s *Server) followBroker(p *proxy.Port) {
 		if n == nil {
 			continue
 		}
-		down := n.Down(ctx)
-		_, isLogin := errors.AsType[*upstream.LoginError](down)
-		err := p.Refuse(down != nil && !isLogin && !errors.Is(down, upstream.ErrOtherBroker))
+		err := p.Refuse(isDead(n.Down(ctx)))
 		if err != nil && !hasFailed {
 			s.o.Log.Error().Err(err).Int32("node", p.Node).Msg("a broker's port cannot be opened again: stop the process that uses the port; kcoord keeps trying")
 		}
 		hasFailed = err != nil
 	}
+}
+
+// isDead reports whether the result of a broker's check means that its port must refuse connections. Clients may still
+// succeed if the broker is only slow, or refuses only kcoord's account. If another broker has the address, they must
+// connect to learn that.
+func isDead(down error) bool {
+	_, isLogin := errors.AsType[*upstream.LoginError](down)
+	op, ok := errors.AsType[*net.OpError](down)
+	isSlow := ok && op.Op == "read" && op.Timeout()
+	return down != nil && !isSlow && !isLogin && !errors.Is(down, upstream.ErrOtherBroker)
 }
 
 // maxProducePause makes ten retries last as long as the default delivery.timeout.ms of Java's producer.

@@ -2,7 +2,9 @@ package kafka
 
 import (
 	"context"
+	"io"
 	"net"
+	"os"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -174,6 +176,36 @@ func TestNoKeepAliveAfterExpiry(t *testing.T) {
 		recv[*kmsg.JoinGroupResponse](c, id, join)
 		if code := c.handshake(1, "PLAIN"); code != 0 {
 			t.Errorf("SaslHandshake: error %d", code)
+		}
+	})
+}
+
+// TestSlowBrokerIsNotDead checks that a gateway's port stays open while the broker accepts connections.
+func TestSlowBrokerIsNotDead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &strictBroker{}
+		b.cluster.Store("ours")
+		up := upstream.Open(upstream.Options{Seeds: []string{"seed:9092"}, DialTo: func(_ context.Context, addr string) (net.Conn, error) {
+			if b.isDown.Load() {
+				return nil, &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}
+			}
+			near, far := net.Pipe()
+			if addr == "seed:9092" {
+				go b.serve(far, &saslBroker{isComplete: true})
+			} else {
+				go io.Copy(io.Discard, far)
+			}
+			return near, nil
+		}})
+		defer up.Close()
+		<-up.Ready()
+		if down := up.Node(1).Down(t.Context()); down == nil || isDead(down) {
+			t.Errorf("a slow broker: %v", down)
+		}
+		b.isDown.Store(true)
+		time.Sleep(5 * time.Second) // fake time
+		if down := up.Node(1).Down(t.Context()); !isDead(down) {
+			t.Errorf("an unreachable broker: %v", down)
 		}
 	})
 }

@@ -138,7 +138,6 @@ func (n *Node) watch(ctx context.Context) {
 		l.addr = n.Addr()
 		return n.b.dialAdvertised(ctx, l.addr)
 	}
-	l.isEssential = true
 	defer l.close()
 	for {
 		select {
