@@ -229,14 +229,16 @@ func (c *conn) keepAliveLater(clientID string) {
 }
 
 // keepAlive shows the broker that the connection is in use. It repeats this while a request is parked.
+//
+// It sends nothing behind a forwarded request: the broker might read it only after the SASL session has expired.
 func (c *conn) keepAlive(clientID string) {
 	c.mu.Lock()
-	req := c.greeting.Request()
+	req, isQuiet := c.greeting.Request(), c.forwarded == 0 && !c.isTranslating()
 	c.mu.Unlock()
 	send := func() { c.broker.KeepAlive(req, clientID) }
-	if c.session != nil {
+	if isQuiet && c.session != nil {
 		c.session.IfValid(send)
-	} else {
+	} else if isQuiet {
 		send()
 	}
 	c.keepAliveIsDue.Store(false)

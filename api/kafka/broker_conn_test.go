@@ -25,6 +25,8 @@ type strictBroker struct {
 	software atomic.Value // string; from the latest ApiVersions request of a client
 	isDown   atomic.Bool
 	lifetime time.Duration
+
+	newestMetadata atomic.Int32 // the highest version that was requested
 }
 
 func (b *strictBroker) serve(nc net.Conn, login *saslBroker) {
@@ -56,7 +58,10 @@ func (b *strictBroker) serve(nc net.Conn, login *saslBroker) {
 				b.software.Store(req.ClientSoftwareName + " " + req.ClientSoftwareVersion)
 			}
 			resp.(*kmsg.ApiVersionsResponse).ApiKeys = []kmsg.ApiVersionsResponseApiKey{apiRange(kmsg.ApiVersions, 0, 4), apiRange(kmsg.Metadata, 0, 12)}
+		case *kmsg.FetchRequest:
+			time.Sleep(time.Duration(req.MaxWaitMillis) * time.Millisecond) // fake time
 		case *kmsg.MetadataRequest:
+			b.newestMetadata.Store(max(b.newestMetadata.Load(), int32(h.Version)))
 			resp = &kmsg.MetadataResponse{ClusterID: ptr(b.cluster.Load().(string)), Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1}}}
 			keepsOpen = login.isComplete
 		}
@@ -206,6 +211,29 @@ func TestSlowBrokerIsNotDead(t *testing.T) {
 		time.Sleep(5 * time.Second) // fake time
 		if down := up.Node(1).Down(t.Context()); !isDead(down) {
 			t.Errorf("an unreachable broker: %v", down)
+		}
+	})
+}
+
+// TestNoKeepAliveBehindFetch checks that no request waits behind a Fetch until the session has expired.
+func TestNoKeepAliveBehindFetch(t *testing.T) {
+	runWithStrictBroker(t, 5*time.Second, func(t *testing.T, _ *testServer, _ *strictBroker, connect func() *client) {
+		c := connect()
+		do[*kmsg.HeartbeatResponse](c, 4, heartbeatOf("g"))
+		do[*kmsg.FetchResponse](c, 4, &kmsg.FetchRequest{MaxWaitMillis: 6000})
+		if code := c.handshake(1, "PLAIN"); code != 0 {
+			t.Errorf("SaslHandshake: error %d", code)
+		}
+	})
+}
+
+// TestOldFetchAtBrokerWithoutTopicIDs checks that such a broker gets no requests for the cache of batches.
+func TestOldFetchAtBrokerWithoutTopicIDs(t *testing.T) {
+	runWithStrictBroker(t, 0, func(t *testing.T, _ *testServer, b *strictBroker, connect func() *client) {
+		b.newestMetadata.Store(0)
+		do[*kmsg.FetchResponse](connect(), 0, &kmsg.FetchRequest{ReplicaID: -1, Topics: []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{}}}}})
+		if got := b.newestMetadata.Load(); got > 4 {
+			t.Errorf("the broker got Metadata %d", got)
 		}
 	})
 }

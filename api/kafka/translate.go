@@ -43,6 +43,9 @@ func (c *conn) translate(a *call.API, h *wire.Header, n int) error {
 		Request: req, Current: a.Current, Broker: c.broker.Exchange(h), Rights: c.authorizer(), Refused: k.logRefused,
 		Cache: &c.oldBatches, Abort: func() { c.close(errSlowReader) },
 	}
+	if g := c.greeting; g.Versions != nil && g.MaxVersion(kmsg.Fetch) < legacy.ProbeVersion {
+		old.Cache = nil
+	}
 	return c.srv.translator.Translate(c.Context(), old, k.sendTranslated)
 }
 

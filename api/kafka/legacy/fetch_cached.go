@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	// The first versions of Metadata and Fetch with topic ids.
+	// ProbeVersion is the first version of Fetch with topic ids. A Cache needs a broker that has it.
+	ProbeVersion = 13
+	// metadataVersion is the first version of Metadata with topic ids.
 	metadataVersion = 10
-	probeVersion    = 13
 	// maxCacheAge limits how long a client can get records that compaction has removed meanwhile.
 	maxCacheAge = 5 * time.Minute
 )
@@ -121,7 +122,7 @@ func (f *fetch) addCached(order []*fetchPartition) (left []*fetchPartition, err 
 // of a leader epoch, so the broker answers with the offset at which this epoch ends (KIP-595).
 func (f *fetch) probe(partitions []*fetchPartition) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.ReplicaID, req.SessionEpoch = probeVersion, -1, -1
+	req.Version, req.ReplicaID, req.SessionEpoch = ProbeVersion, -1, -1
 	for _, p := range partitions {
 		if e := f.cached(p); e != nil {
 			out := kmsg.NewFetchRequestTopicPartition()

@@ -39,7 +39,7 @@ func (b *topicBroker) answer(r kmsg.Request) kmsg.Response {
 		p := &topic.Partitions[i]
 		p.ErrorCode, p.LogStartOffset = b.code, b.start
 		switch {
-		case req.Version == probeVersion && req.Topics[0].TopicID[0] != b.id:
+		case req.Version == ProbeVersion && req.Topics[0].TopicID[0] != b.id:
 			p.ErrorCode = kerr.UnknownTopicID.Code
 		case asked.FetchOffset < b.start:
 			p.ErrorCode = kerr.OffsetOutOfRange.Code
@@ -50,7 +50,7 @@ func (b *topicBroker) answer(r kmsg.Request) kmsg.Response {
 		}
 		b.sent += len(p.RecordBatches)
 	}
-	if req.Version == probeVersion {
+	if req.Version == ProbeVersion {
 		topic.Topic, topic.TopicID = "", req.Topics[0].TopicID
 	}
 	return resp

@@ -45,11 +45,11 @@ type Greeting struct {
 
 // Request returns an ApiVersions request that the broker supports.
 func (g Greeting) Request() *kmsg.ApiVersionsRequest {
-	return g.Software.Request(max(0, min(3, g.maxVersion(kmsg.ApiVersions))))
+	return g.Software.Request(max(0, min(3, g.MaxVersion(kmsg.ApiVersions))))
 }
 
-// maxVersion returns -1 if the broker does not have the API.
-func (g Greeting) maxVersion(key kmsg.Key) int16 {
+// MaxVersion returns the highest version of an API, or -1 if the broker does not have it.
+func (g Greeting) MaxVersion(key kmsg.Key) int16 {
 	for _, k := range g.Versions.ApiKeys {
 		if k.ApiKey == key.Int16() {
 			return k.MaxVersion
@@ -108,7 +108,7 @@ func (b *Broker) checkIdentity(ask Ask, g Greeting, want Cluster) error {
 	if want.ID == "" || !b.HasAddress() {
 		return nil
 	}
-	if want.NodeID >= 0 && g.maxVersion(kmsg.ApiVersions) >= versionWithIdentity {
+	if want.NodeID >= 0 && g.MaxVersion(kmsg.ApiVersions) >= versionWithIdentity {
 		req := g.Software.Request(versionWithIdentity)
 		req.ClusterID, req.NodeID = &want.ID, want.NodeID
 		resp, err := ask(req)
@@ -136,7 +136,7 @@ func (b *Broker) checkIdentity(ask Ask, g Greeting, want Cluster) error {
 // other node. The request needs DESCRIBE_CONFIGS on the cluster; without this right, the node id stays unchecked.
 func (b *Broker) checkNodeID(ask Ask, g Greeting, want Cluster) error {
 	paused := &b.nodeCheckDenied
-	if at := paused.Load(); want.NodeID < 0 || g.maxVersion(kmsg.DescribeConfigs) < 1 || at != nil && time.Since(*at) < nodeCheckPause {
+	if at := paused.Load(); want.NodeID < 0 || g.MaxVersion(kmsg.DescribeConfigs) < 1 || at != nil && time.Since(*at) < nodeCheckPause {
 		return nil
 	}
 	resp, err := ask(&kmsg.DescribeConfigsRequest{Version: 1, Resources: []kmsg.DescribeConfigsRequestResource{
