@@ -41,6 +41,9 @@ func endpointTokens(s Settings, u *url.URL, options map[string]string) (tokenSou
 	if e.id == "" || e.secret == "" {
 		return nil, fmt.Errorf("the token endpoint needs credentials: set %ssasl.oauthbearer.client.credentials.client.id and %[1]ssasl.oauthbearer.client.credentials.client.secret", s.Prefix)
 	}
+	if s.URLEncodeHeader {
+		e.id, e.secret = url.QueryEscape(e.id), url.QueryEscape(e.secret)
+	}
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
 	if err := trustEndpoint(transport, s, u, withPrefix(options, "ssl.")); err != nil {
 		return nil, err
@@ -103,8 +106,8 @@ func (e *endpoint) current(ctx context.Context) (string, error) {
 
 // request returns a new token. The lifetime is zero if the server does not report it.
 //
-// Like Kafka's clients by default, it sends the id and the secret unchanged. Package x/oauth2 always URL-encodes them,
-// so a server that does not decode them would refuse a secret with a character such as + or =.
+// It does not use package x/oauth2, which always URL-encodes the id and the secret. Kafka's clients do that only on
+// request, because some servers do not decode them.
 func (e *endpoint) request(ctx context.Context) (token string, lifetime time.Duration, err error) {
 	form := url.Values{"grant_type": {"client_credentials"}}
 	if e.scope != "" {

@@ -92,6 +92,10 @@ func TestFirstMessage(t *testing.T) {
 		"\x00u\x00p":               {Mechanism: "PLAIN", Username: "u", Password: "p"},
 		",tokenauth=true":          {Mechanism: "SCRAM-SHA-512", JAASConfig: `M required username="u" password="p" tokenauth="true";`},
 		"Bearer stored\x01a=b\x01": {Mechanism: "OAUTHBEARER", TokenEndpointURL: "file://" + file, JAASConfig: `M required extension_a="b";`},
+		"Bearer a%3Ab.s%2B+%3D.": {
+			Mechanism: "OAUTHBEARER", TokenEndpointURL: server.URL, ClientID: "a:b", ClientSecret: "s+ =", URLEncodeHeader: true,
+			JAASConfig: fmt.Sprintf(`M required ssl.truststore.certificates=%q;`, trusted),
+		},
 		"Bearer i.s+/=.client_credentials.all\x01": {
 			Mechanism: "OAUTHBEARER", TokenEndpointURL: server.URL, Scope: "all",
 			JAASConfig: fmt.Sprintf(`M required clientId="i" clientSecret="s+/=" ssl.truststore.certificates=%q ssl.enabled.protocols="TLSv1.2" ssl.endpoint.identification.algorithm="";`, trusted),

@@ -15,4 +15,5 @@ type Settings struct {
 	ClientID         string // sasl.oauthbearer.client.credentials.client.id
 	ClientSecret     string // sasl.oauthbearer.client.credentials.client.secret, a secret
 	Scope            string // sasl.oauthbearer.scope
+	URLEncodeHeader  bool   // sasl.oauthbearer.header.urlencode
 }

@@ -153,6 +153,13 @@ func TestFormsOfYAML(t *testing.T) {
 		{"group.max.size: 020", "group.max.size", "20"},
 		{"data: ~/kcoord-data", "data", filepath.Join(home, "kcoord-data")},
 		{"data: ~nobody/a", "data", "error: write the full path"},
+		{"data: $HOME/a", "data", "error: does not expand variables"},
+		{"data: ${env:HOME}/a", "data", "error: only in a properties file"},
+		{"data: !env HOME", "data", "error: put it in quotes"},
+		{"upstream.sasl.password: &hunter2", "data", "error: put it in quotes"},
+		{"log.level: &a !!str warn", "log.level", "warn"},
+		{"\nlisten: [::1]:9092", "listen", "error: line 2 has an IPv6 address"},
+		{"sasl.server.max.receive.size: -1", "sasl.server.max.receive.size", "-1"},
 		{"data: [a, b]", "data", "error: set only one"},
 		{"a: &a {b: *a}", "data", "error: contains itself"},
 		{"group:\n\tmax.size: 1", "data", "error: line 2 has a tab"},
@@ -164,6 +171,13 @@ func TestFormsOfYAML(t *testing.T) {
 		if want, isError := strings.CutPrefix(tc[2], "error: "); isError && !strings.Contains(fmt.Sprint(err), want) || !isError && (err != nil || x.Value != want) {
 			t.Errorf("%q: got %q, %v; want %s", tc[0], x.Value, err, tc[2])
 		}
+	}
+}
+
+func TestPlaceholderInYAMLCausesWarning(t *testing.T) {
+	c := load(t, Sources{YAML: write(t, t.TempDir(), "a.yaml", "upstream.sasl.password: ${hunter2}")})
+	if got := fmt.Sprint(c.Warnings); !strings.Contains(got, "keeps a placeholder as text") || strings.Contains(got, "hunter2") {
+		t.Errorf("warnings %s", got)
 	}
 }
 

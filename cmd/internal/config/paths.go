@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,7 +14,12 @@ func isPath(key string) bool {
 }
 
 // expandHome replaces ~ at the beginning of a path. No shell does that for files, or for a flag such as --data=~/x.
+// It refuses a path that begins with a variable, because kcoord would create a folder with the variable's name.
 func expandHome(s Setting) Setting {
+	if isPath(s.Key) && strings.HasPrefix(s.Value, "$") && s.err == nil {
+		reason := cmp.Or(s.unresolved, "kcoord does not expand variables")
+		s.err = fmt.Errorf("config: %s %s begins with $, but %s: write the full path", s.Key, s.Source, reason)
+	}
 	rest, ok := strings.CutPrefix(s.Value, "~")
 	if !ok || !isPath(s.Key) {
 		return s

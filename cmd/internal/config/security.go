@@ -52,11 +52,26 @@ func securityKeys() []Key {
 			"How long a connection remembers that it lacks a right."),
 		duration("authentication.timeout.ms", 10_000, 1, maxInt32, func(c *Config) *time.Duration { return &c.AuthenticationTimeout },
 			"How long a new client may take for the TLS handshake, and again for the SASL login."),
-		integer("sasl.server.max.receive.size", 524288, 1, maxInt32, func(c *Config) *int { return &c.MaxSASLBytes },
-			"The largest request in bytes before a client has logged in."),
+		{
+			Name: "sasl.server.max.receive.size", Default: "524288", Literal: true, parse: parseMaxSASLBytes,
+			Allowed: allowed(1, maxInt32, "") + ", or -1 for the highest",
+			Doc:     "The largest request in bytes before a client has logged in.",
+		},
 		path("admin.tokens.file", func(c *Config) *string { return &c.AdminTokens },
 			"The file with the admin API's tokens, one `ROLE NAME TOKEN-HASH` per line. If it is set, each call needs a token. `kcoord token create` adds one. Changes to the file apply within seconds."),
 	})
+}
+
+func parseMaxSASLBytes(c *Config, s string) error {
+	n, err := number(s)
+	if n == -1 {
+		n = maxInt32
+	}
+	if err != nil || n < 1 || n > maxInt32 {
+		return errValue
+	}
+	c.MaxSASLBytes = int(n)
+	return nil
 }
 
 // oauthHandler is the Java class that gets tokens from sasl.oauthbearer.token.endpoint.url.
@@ -86,6 +101,8 @@ func accountKeys() []Key {
 			"The client secret for the token endpoint."),
 		text(oauth+"scope", "a scope or empty", func(c *Config) *string { return &c.Account.SASL.Scope },
 			"The scope of the requested tokens."),
+		boolean(oauth+"header.urlencode", false, func(c *Config) *bool { return &c.Account.SASL.URLEncodeHeader },
+			"Whether kcoord URL-encodes the client id and the secret for the token endpoint."),
 		{
 			Name: sasl + "login.callback.handler.class", Allowed: "Kafka's OAuthBearerLoginCallbackHandler or empty",
 			Doc: "Has no effect. kcoord accepts it so that you can copy the OAuth settings of a Java client.",

@@ -98,6 +98,9 @@ func (y *yamlFile) flatten(prefix string, n *yaml.Node) error {
 		if prefix == "" {
 			return y.errorAt(n, "the file must be YAML with keys and values, for example \"listen: 127.0.0.1:9092\"")
 		}
+		if !strings.HasPrefix(n.Tag, "!!") || n.Anchor != "" && n.Value == "" { // YAML has dropped the first word
+			return y.errorAt(n, "the value of %s begins with ! or &: put it in quotes", ShownKey(prefix))
+		}
 		if !isNull(n) {
 			return y.add(prefix, n.Value, n)
 		}
@@ -108,6 +111,9 @@ func (y *yamlFile) flatten(prefix string, n *yaml.Node) error {
 	return nil
 }
 
+// variable matches the placeholders of config providers and of shells.
+var variable = regexp.MustCompile(`\$\{\w[^}]*\}`)
+
 // add adds a setting. It refuses duplicate keys, because with nested keys it is not obvious which one comes last.
 func (y *yamlFile) add(key, value string, n *yaml.Node) error {
 	_, name := findKey(key)
@@ -116,17 +122,27 @@ func (y *yamlFile) add(key, value string, n *yaml.Node) error {
 	}
 	y.lines[name] = n.Line
 	// Paths in the file are relative to its folder.
-	if isPath(key) && value != "" && value[0] != '~' && !filepath.IsAbs(value) {
+	if isPath(key) && value != "" && value[0] != '~' && value[0] != '$' && !filepath.IsAbs(value) {
 		value = filepath.Join(filepath.Dir(y.name), value)
 	}
-	y.settings = append(y.settings, Setting{Key: key, Value: value, Source: fmt.Sprintf("in %s line %d", y.name, n.Line), isFromFile: true})
+	s := Setting{Key: key, Value: value, Source: fmt.Sprintf("in %s line %d", y.name, n.Line), isFromFile: true}
+	if variable.MatchString(value) {
+		s.unresolved = "placeholders work only in a properties file"
+	}
+	y.settings = append(y.settings, s)
 	return nil
 }
 
 // falseSpace matches a tab or a no-break space in a place where YAML needs a space.
 var falseSpace = regexp.MustCompile(`(?m)^ *\t|^ *([\w.-]+:|-)?\x{a0}`)
 
+// bareIPv6 matches an address such as [::1]:9092 without quotes, which YAML takes for a list.
+var bareIPv6 = regexp.MustCompile(`(?m)^[^#\n]*[:-] +\[[[:xdigit:]:]+\]:`)
+
 func (y *yamlFile) parseError(text string, err error) error {
+	if at := bareIPv6.FindStringIndex(text); at != nil {
+		return fmt.Errorf("config: %s line %d has an IPv6 address: put it in quotes", y.name, 1+strings.Count(text[:at[0]], "\n"))
+	}
 	if at := falseSpace.FindStringIndex(text); at != nil {
 		return fmt.Errorf("config: %s line %d has a tab or a no-break space: replace it with spaces", y.name, 1+strings.Count(text[:at[0]], "\n"))
 	}
