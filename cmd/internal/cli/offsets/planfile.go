@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,11 +17,14 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
 
+// jsonStart tells JSON from YAML, which can also begin with a brace.
+var jsonStart = regexp.MustCompile(`^\s*\{\s*"`)
+
 // parsePlan reads a plan in JSON or YAML. It takes values as they are written, because YAML would read 020 as 16, and
 // a forgotten offset as an order to delete it.
 func parsePlan(text []byte) (*adminpb.OffsetsPlan, error) {
 	next := yamlDocuments(text)
-	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
+	if jsonStart.Match(text) {
 		next = newJSONReader(text).next
 	}
 	root, err := next()
@@ -123,6 +127,9 @@ func textField(to *string) func(string, *yaml.Node) error {
 
 func numberField[T int32 | int64](to **T) func(string, *yaml.Node) error {
 	return func(key string, n *yaml.Node) error {
+		if isNull(n) && n.Value != "" && key != "new" { // an explicit null; for new, it would delete the offset
+			return nil
+		}
 		number, err := parseNumber[T](key, n.Value)
 		if err != nil {
 			return fmt.Errorf("line %d: %w", n.Line, err)
@@ -187,7 +194,7 @@ func (r *jsonReader) value(depth int) (*yaml.Node, error) {
 	n := &yaml.Node{Kind: yaml.ScalarNode, Line: r.line}
 	switch token {
 	case nil:
-		n.Tag = "!!null"
+		n.Tag, n.Value = "!!null", "null"
 	case json.Delim('}'), json.Delim(']'):
 		return nil, nil
 	case json.Delim('{'):

@@ -40,7 +40,9 @@ func TestPlansAreReadAsWritten(t *testing.T) {
 	want := &adminpb.OffsetsPlan{Group: "007", Changes: []*adminpb.OffsetChange{
 		{Topic: "1.10", Partition: 10, Current: proto.Int64(5), New: proto.Int64(20), Note: "😀"},
 	}}
-	for _, plan := range []string{yamlPlan, jsonPlan, "# a comment\n---\n" + yamlPlan + "---\n"} {
+	const inBraces = "{group: 007, changes: [{topic: 1.10, partition: 10, current: 5, new: 020, note: 😀}]}"
+	withNull := strings.Replace(jsonPlan, `"new"`, `"leader_epoch":null,"new"`, 1)
+	for _, plan := range []string{yamlPlan, jsonPlan, inBraces, withNull, "# a comment\n---\n" + yamlPlan + "---\n"} {
 		for _, text := range []string{plan, "\ufeff" + plan, strings.ReplaceAll(plan, "\n", "\r\n"), utf16(plan)} {
 			if got, err := parsePlan(saveAndRead(t, text)); err != nil || !proto.Equal(got, want) {
 				t.Errorf("%q is read as %v, %v", text, got, err)
@@ -63,7 +65,7 @@ func TestPlansAreRefused(t *testing.T) {
 		inYAML(" 020", ""):                  "line 7: new is blank",
 		inYAML("020", "null"):               `line 7: new is "null"`,
 		inYAML("020", `""`):                 "new is blank",
-		inJSON("20", "null"):                "line 3: new is blank",
+		inJSON("20", "null"):                `line 3: new is "null"`,
 		inYAML(" 5", ""):                    "current is blank",
 		inYAML("020", "20.0"):               "write a whole number",
 		inJSON("20", "2e1"):                 "write a whole number",
