@@ -54,7 +54,7 @@ func securityKeys() []Key {
 			"How long a new client may take for the TLS handshake, and again for the SASL login."),
 		{
 			Name: "sasl.server.max.receive.size", Default: "524288", Literal: true, parse: parseMaxSASLBytes,
-			Allowed: allowed(1, maxInt32, "") + ", or -1 for the highest",
+			Allowed: allowed(1, maxInt32, "") + ", or -1 for no limit",
 			Doc:     "The largest request in bytes before a client has logged in.",
 		},
 		path("admin.tokens.file", func(c *Config) *string { return &c.AdminTokens },

@@ -19,7 +19,7 @@ import (
 
 type resetCommand struct {
 	Groups    []string `arg:"" optional:"" name:"group" help:"Group ids."`
-	AllGroups bool     `help:"All groups that have offsets; with --from-file, all groups in the file, even new ones."`
+	AllGroups bool     `help:"Reset all groups that have offsets. With --from-file, reset all groups in the file, and create missing ones."`
 	topicFlags
 	ToEarliest bool           `xor:"target" help:"Reset to the beginning of each partition."`
 	ToLatest   bool           `xor:"target" help:"Reset to the end of each partition."`
@@ -27,9 +27,9 @@ type resetCommand struct {
 	ToDatetime string         `xor:"target" placeholder:"TIME" help:"Reset to the first record since this time, for example 2026-09-01 or 2026-09-01T12:00:00Z. The default time zone is UTC."`
 	ByDuration *time.Duration `xor:"target" placeholder:"DURATION" help:"Reset to the first record that is younger than this, for example 2h30m, 1d or PT1H."`
 	ShiftBy    *int64         `xor:"target" placeholder:"N" help:"Move the offset forward by N records. A negative N moves it back."`
-	ToCurrent  bool           `xor:"target" help:"Keep the committed offsets, for example to export them. Partitions without one get their end."`
-	FromFile   string         `xor:"target" placeholder:"FILE" help:"Reset to the offsets in a CSV file of --export or kafka-consumer-groups, or - for stdin."`
-	Export     bool           `help:"Print the new offsets as CSV, and apply them only with --yes."`
+	ToCurrent  bool           `xor:"target" help:"Keep the committed offsets, for example to export them. A partition without an offset is reset to its end."`
+	FromFile   string         `xor:"target" placeholder:"FILE" help:"Reset to the offsets in a CSV file from --export or kafka-consumer-groups. Use - for stdin."`
+	Export     bool           `help:"Print the new offsets as CSV. Nothing changes without --yes."`
 	cli.ChangeFlags
 }
 
