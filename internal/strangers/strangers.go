@@ -20,10 +20,12 @@ type Limit struct {
 	mu              sync.Mutex
 	served, waiting []*Place // the oldest one first
 	timer           *time.Timer
+	lastLeft        time.Time // when a served connection last gave up its place by itself
 }
 
 // NewLimit returns a Limit. While others wait, a connection can lose its place once patience has passed since it arrived.
-// So no connection waits longer than that.
+// As long as others finish, it also keeps its place for half that time. Otherwise a long queue of honest clients would
+// evict itself.
 func NewLimit(places int, patience time.Duration) *Limit {
 	return &Limit{places: places, patience: patience}
 }
@@ -33,6 +35,7 @@ type Place struct {
 	limit   *Limit
 	host    string
 	arrived time.Time
+	began   time.Time // when it got its place
 	evict   func()
 	ready   chan struct{} // closed when the connection no longer waits
 }
@@ -63,7 +66,7 @@ func (p *Place) Leave() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if i := slices.Index(l.served, p); i >= 0 {
-		l.served = slices.Delete(l.served, i, i+1)
+		l.served, l.lastLeft = slices.Delete(l.served, i, i+1), time.Now()
 	} else if i := slices.Index(l.waiting, p); i >= 0 {
 		l.waiting = slices.Delete(l.waiting, i, i+1)
 		close(p.ready)
@@ -78,7 +81,9 @@ func (l *Limit) advance() {
 	}
 	for len(l.waiting) > 0 {
 		if len(l.served) >= l.places {
-			if left := l.patience - time.Since(l.served[0].arrived); left > 0 {
+			oldest := l.served[0]
+			grace := l.patience/2 - max(time.Since(oldest.began), time.Since(l.lastLeft))
+			if left := max(l.patience-time.Since(oldest.arrived), grace); left > 0 {
 				l.timer = time.AfterFunc(left, func() {
 					l.mu.Lock()
 					defer l.mu.Unlock()
@@ -88,6 +93,7 @@ func (l *Limit) advance() {
 			}
 			l.evictOne()
 		}
+		l.waiting[0].began = time.Now()
 		close(l.waiting[0].ready)
 		l.served = append(l.served, l.waiting[0])
 		l.waiting[0], l.waiting = nil, l.waiting[1:]

@@ -3,6 +3,7 @@ package strangers
 import (
 	"net"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,5 +32,22 @@ func TestLimit(t *testing.T) {
 		check(next, 0)
 		check(enter(3, 6), time.Second, 2)
 		check(enter(3, 7), time.Second, 2, 1)
+	})
+}
+
+// After a failover all clients connect at once, and their queue takes longer than the patience.
+func TestLongQueueLosesNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := NewLimit(4, time.Second)
+		var clients sync.WaitGroup
+		for port := range 100 {
+			p := l.Enter(&net.TCPAddr{Port: port}, func() { t.Errorf("client %d was evicted", port) })
+			clients.Go(func() {
+				p.Wait(t.Context())
+				time.Sleep(100 * time.Millisecond)
+				p.Leave()
+			})
+		}
+		clients.Wait()
 	})
 }
