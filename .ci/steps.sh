@@ -31,15 +31,21 @@ with_kafka() {
   go_test "$@"
 }
 
-# go_test ARGS... runs go test, and shows the output of failed packages. A skipped test is a failure.
+# go_test ARGS... runs go test, and hides the output of tests that pass. A skipped test is a failure.
 go_test() {
   go test -v "$@" 2>&1 | awk '
-    /^ *--- SKIP/ { print; hasSkipped = 1 }
-    /^(=== (RUN|PAUSE|CONT)| *--- PASS|\? )/ { next }
-    /^ok  \t/ { print; fflush(); n = 0; next }
-    { held[n++] = $0 }
-    /^FAIL\t/ { for (i = 0; i < n; i++) print held[i]; fflush(); n = 0 }
-    END { for (i = 0; i < n; i++) print held[i]; exit hasSkipped }'
+    function release(i) { for (i = 0; i < n; i++) if (!(owner[i] in passed)) print held[i]; forget() }
+    function forget() { n = 0; test = ""; split("", passed); fflush() }
+    BEGIN { forget() }
+    /^=== (RUN|PAUSE|CONT|NAME)/ { test = $3; next }
+    /^ *--- PASS/ { passed[$3]; test = ""; next }
+    /^ *--- SKIP/ { print; hasSkipped = 1; next }
+    /^\? / { next }
+    /^ok  \t/ { print; forget(); next }
+    /^( *--- FAIL|FAIL|panic|WARNING: DATA RACE)/ { test = "" }
+    { owner[n] = test; held[n++] = $0 }
+    /^FAIL\t/ { release() }
+    END { release(); exit hasSkipped }'
 }
 
 # finish reports the failed and the skipped steps, and exits.
