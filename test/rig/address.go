@@ -83,10 +83,11 @@ func (a Address) fetch(topic string) ([]byte, error) {
 	return p.RecordBatches, kerr.ErrorForCode(p.ErrorCode)
 }
 
-type quorumState = kmsg.DescribeQuorumResponseTopicPartition
+// QuorumState is the leader's view of a quorum.
+type QuorumState = kmsg.DescribeQuorumResponseTopicPartition
 
 // DescribeQuorum returns the state of the quorum. The address must be the leader's quorum port.
-func (a Address) DescribeQuorum() (state quorumState, err error) {
+func (a Address) DescribeQuorum() (state QuorumState, err error) {
 	conn, err := rawclient.Dial(string(a))
 	if err != nil {
 		return state, err
@@ -95,7 +96,7 @@ func (a Address) DescribeQuorum() (state quorumState, err error) {
 	return describeQuorum(conn)
 }
 
-func describeQuorum(conn *rawclient.Conn) (state quorumState, err error) {
+func describeQuorum(conn *rawclient.Conn) (state QuorumState, err error) {
 	resp, err := rawclient.Do(conn, &kmsg.DescribeQuorumRequest{Version: 2, Topics: []kmsg.DescribeQuorumRequestTopic{
 		{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
 	}}, kmsg.NewPtrDescribeQuorumResponse())

@@ -169,7 +169,7 @@ func (c *Cluster) Voters() map[int]Voter {
 	return voters
 }
 
-func (c *Cluster) describe() (state quorumState) {
+func (c *Cluster) describe() (state QuorumState) {
 	c.t.Helper()
 	c.Do("DescribeQuorum", func(leader *Node) (err error) {
 		state, err = leader.describeQuorum()
@@ -178,7 +178,7 @@ func (c *Cluster) describe() (state quorumState) {
 	return state
 }
 
-func (n *Node) describeQuorum() (state quorumState, err error) {
+func (n *Node) describeQuorum() (state QuorumState, err error) {
 	if n.QuorumTLS == nil {
 		return n.QuorumPort().DescribeQuorum()
 	}

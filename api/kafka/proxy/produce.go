@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"net"
 	"slices"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,7 +16,6 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/txn"
-	"github.com/kcoord/kcoord/internal/recordbin"
 )
 
 // Versions of Produce.
@@ -84,11 +82,8 @@ func (c *ProduceChecker) Check(client Client, version int16, body []byte) (*Prod
 	if err := req.ReadFrom(body); err != nil || req.TransactionID == nil {
 		return nil, wire.ErrMalformed
 	}
-	if id := *req.TransactionID; !utf8.ValidString(id) { // the id must match the one that wire.DecodeRequest returns
-		*req.TransactionID = recordbin.JavaString([]byte(id))
-		if len(*req.TransactionID) > wire.MaxStringLen {
-			return nil, wire.ErrMalformed
-		}
+	if *req.TransactionID = wire.RepairString(*req.TransactionID); len(*req.TransactionID) > wire.MaxStringLen {
+		return nil, wire.ErrMalformed
 	}
 	p := &Produce{version: c.brokerVersion(version), request: req, ids: map[string][16]byte{}}
 	p.changed = p.version != version

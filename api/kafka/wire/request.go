@@ -26,13 +26,19 @@ func DecodeRequest(req kmsg.Request, body []byte) error {
 	return nil
 }
 
+// RepairString replaces invalid UTF-8 as Kafka does. The result can be longer than MaxStringLen.
+func RepairString(s string) string {
+	if utf8.ValidString(s) {
+		return s
+	}
+	return recordbin.JavaString([]byte(s))
+}
+
 // repairStrings replaces invalid UTF-8 in all strings of a message. It returns false if a string is too long.
 func repairStrings(v reflect.Value) bool {
 	switch v.Kind() {
 	case reflect.String:
-		if s := v.String(); !utf8.ValidString(s) {
-			v.SetString(recordbin.JavaString([]byte(s)))
-		}
+		v.SetString(RepairString(v.String()))
 		return v.Len() <= MaxStringLen
 	case reflect.Pointer:
 		return v.IsNil() || repairStrings(v.Elem())
