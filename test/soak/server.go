@@ -20,9 +20,10 @@ type server struct{ *rig.Node }
 // start starts kcoord in front of a broker and waits until it is ready.
 func start(t rig.T, upstream string) *server {
 	n := rig.NewNode(t, rig.Settings{
-		"upstream":            upstream,
-		"metrics.group.lag":   "off", // otherwise, readState would load idle groups
-		"shutdown.timeout.ms": fmt.Sprint(drainFor.Milliseconds()),
+		"upstream":             upstream,
+		"metrics.group.lag":    "off",   // otherwise, readState would load idle groups
+		"authorization.enable": "false", // kfake looks like a broker with an authorizer, which doubles the sockets
+		"shutdown.timeout.ms":  fmt.Sprint(drainFor.Milliseconds()),
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
 	})
 	n.Start()
