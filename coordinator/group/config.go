@@ -22,6 +22,8 @@ type Config struct {
 	// such setting.
 	LegacyTxnCommit   LegacyPolicy
 	LegacyTxnCommitOf map[string]LegacyPolicy
+
+	Consumer ConsumerConfig // group.consumer.*
 }
 
 // Configure changes the settings. It must not be called during a step. Running timers keep their times, and members

@@ -8,11 +8,15 @@ import (
 // rebalance.
 type Observe struct{ Group string }
 
-// Observed describes a group.
+// Observed describes a group. For a consumer group, Protocol is the assignor, Generation is the group epoch, and the
+// members' subscriptions and assignments are encoded as those of classic consumers.
 type Observed struct {
 	*kmsg.DescribeGroupsResponseGroup
 	Generation int32     // -1 if the group does not exist
 	Rebalance  Rebalance // latest rebalance; zero if there was none since the group was loaded
+
+	Type     string            // "classic" or "consumer"; "" if the group does not exist
+	Consumer *ConsumerObserved // nil unless Type is "consumer"
 }
 
 // Entity implements Request.
@@ -26,7 +30,7 @@ func (m *Machine) describe(e *entry) Observed {
 		return describeError(e.id, groupIDNotFound, "Group "+e.id+" not found.")
 	}
 	description, generation := e.members.Describe()
-	return Observed{description, generation, e.members.LatestRebalance()}
+	return Observed{description, generation, e.members.LatestRebalance(), kindNames[e.kind], nil}
 }
 
 func describeError(id string, code int16, message string) Observed {

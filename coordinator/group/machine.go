@@ -24,6 +24,7 @@ type Machine struct {
 	timers classic.Timers
 	expiry timerheap.Sweep[*entry]
 
+	catalog     func() *Catalog
 	memberBytes int // of all groups
 
 	counts Counters
