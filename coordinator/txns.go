@@ -16,6 +16,10 @@ import (
 // TxnShards is the id of the first shard of transactional ids. The shards of groups begin at 0.
 const TxnShards storage.ShardID = 0x4000
 
+// IndexVersion is the pebblelog.Options.IndexVersion of Index. Since version 1, the records of a consumer group's
+// members are bodies.
+const IndexVersion = 1
+
 // Index is the storage.Index for both kinds of shards.
 func Index(id storage.ShardID, key []byte) (entity []byte, class storage.Class) {
 	if id >= TxnShards {

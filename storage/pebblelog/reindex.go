@@ -9,8 +9,9 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// reindex rebuilds the key table of a shard after an upgrade has changed the Index. Orphans whose type is now known
-// move to their entities. All rows are written in one pebble batch.
+// reindex adapts the key table of a shard after another release has changed the Index, and stores the Index's version.
+// If a row has a new place, the whole table is rebuilt in one pebble batch. Most tables have no such row, and are only
+// read.
 //
 // REQUIRES: shard.opening held, and no other use of the shard.
 func (s *shard) reindex() error {
@@ -22,9 +23,11 @@ func (s *shard) reindex() error {
 	}
 	batch := s.b.db.NewBatch()
 	defer batch.Close()
-	err = batch.DeleteRange(prefix, end, nil)
-	for ok := iter.First(); ok && err == nil; ok = iter.Next() {
-		err = s.reindexRow(batch, iter)
+	if s.hasMisplacedRow(iter) {
+		err = batch.DeleteRange(prefix, end, nil)
+		for ok := iter.First(); ok && err == nil; ok = iter.Next() {
+			err = s.reindexRow(batch, iter)
+		}
 	}
 	if err = errors.Join(err, iter.Error(), iter.Close()); err != nil {
 		return err
@@ -34,6 +37,36 @@ func (s *shard) reindex() error {
 		return err
 	}
 	return s.b.write(batch, false)
+}
+
+// hasMisplacedRow reports whether the Index gives a row another key. A damaged row counts too, so that the rebuild
+// reports it.
+func (s *shard) hasMisplacedRow(iter *pebble.Iterator) bool {
+	var scratch, place []byte
+	for ok := iter.First(); ok; ok = iter.Next() {
+		if iter.Key()[regionKeySize-1] == regionPending {
+			at, err := splitPending(iter.Key(), scratch[:0])
+			if err != nil {
+				return true
+			}
+			entity, class := s.b.index(s.id, at.key)
+			scratch, place = at.entity, pendingKey(place[:0], s.id, entity, class, at.key, at.producer)
+		} else {
+			stored, key, isPresence, err := splitRow(iter.Key(), scratch[:0])
+			if err != nil {
+				return true
+			}
+			if scratch = stored; isPresence {
+				continue
+			}
+			entity, class := s.b.index(s.id, key)
+			place = rowKey(place[:0], s.id, entity, class, key)
+		}
+		if !bytes.Equal(place, iter.Key()) {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *shard) reindexRow(batch *pebble.Batch, iter *pebble.Iterator) error {

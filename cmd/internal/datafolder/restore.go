@@ -61,12 +61,18 @@ func stageError(err error) error {
 	return OpenLogError(err)
 }
 
+func (s *Staged) logOptions() pebblelog.Options {
+	o := s.log.Options()
+	o.IndexVersion = coordinator.IndexVersion
+	return o
+}
+
 // copyLog stages a checkpoint or the log of a stopped node. For a node of a quorum, it returns that node's state.
 func (s *Staged) copyLog(from string) (st raftlog.State, err error) {
 	if isReplica, err := s.log.Copy(from); err != nil || !isReplica {
 		return st, err
 	}
-	o := raftlog.Options{Log: s.log.Options(), Checkpoints: filepath.Join(s.folder, DowngradesFolder)}
+	o := raftlog.Options{Log: s.logOptions(), Checkpoints: filepath.Join(s.folder, DowngradesFolder)}
 	store, err := raftlog.Open(s.log.Staged(), coordinator.Index, o)
 	if err != nil {
 		return st, err
@@ -89,7 +95,7 @@ func noRecordsError(log string) error {
 }
 
 func (s *Staged) readContents() error {
-	b, err := pebblelog.Open(s.log.Staged(), coordinator.Index, s.log.Options())
+	b, err := pebblelog.Open(s.log.Staged(), coordinator.Index, s.logOptions())
 	if err != nil {
 		return err
 	}

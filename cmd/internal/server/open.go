@@ -99,6 +99,7 @@ func (s *server) openStorage() error {
 
 func (s *server) logOptions() pebblelog.Options {
 	return pebblelog.Options{
+		IndexVersion: coordinator.IndexVersion,
 		MaxOpenFiles: s.fileLimits.tables,
 		Logf:         func(format string, args ...any) { s.log.Debug().Str("part", "pebble").Msgf(format, args...) },
 	}
