@@ -26,7 +26,7 @@ func (n *Node) newGroupShard(i int) *groupShard {
 		Backend: n.o.Backend,
 		Codec:   topicCodec{codec, &n.topics.topicLog},
 		New: func() groupMachine {
-			m := group.New(*n.groupConfig.Load(), rand.Reader)
+			m := group.New(n.groupConfigOf(i), rand.Reader)
 			m.ShareMemberLimit(n.members.total)
 			n.groupTallies[i].begin(m)
 			return m
@@ -70,6 +70,10 @@ func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
 		reply(nil, errTopicReplaced)
 		return
 	}
+	if err := n.requireLevel(req); err != nil {
+		reply(nil, err)
+		return
+	}
 	id, _ := req.Entity()
 	n.groups[ShardOf(id, len(n.groups))].Do(req, reply)
 }
@@ -86,11 +90,7 @@ func (n *Node) Partitions() int32 { return int32(len(n.groups)) }
 // Configure changes the settings of groups from the next request on.
 func (n *Node) Configure(c group.Config) {
 	n.groupConfig.Store(&c)
-	for _, s := range n.groups {
-		s.Adjust(func(m groupMachine) {
-			if open, is := m.(*group.Machine); is {
-				open.Configure(c)
-			}
-		})
+	for i, s := range n.groups {
+		s.Adjust(func(m groupMachine) { n.configureGroups(i, m) })
 	}
 }

@@ -30,8 +30,9 @@ type Options struct {
 	// Checkpoint and Downgrades are passed on to package upgrade, as Options.Checkpoint and Options.Folder.
 	Checkpoint func(dir string) (bytes int64, err error)
 	Downgrades string
-	// CheckVersion is passed on to package upgrade, too.
+	// CheckVersion and CheckLevel are passed on to package upgrade, too.
 	CheckVersion func(metadataversion.Target) error
+	CheckLevel   func(upgrade.Level) error
 
 	TxnShards int // transaction.state.log.num.partitions; must not change either; 0 stands for 50
 	Txn       txn.Config
@@ -116,7 +117,9 @@ func Open(o Options) (*Node, error) {
 	n.groupConfig.Store(&o.Group)
 	n.unreadableGroups.log, n.unreadableGroups.entity = o.Log, "group"
 	n.unreadableTxns.log, n.unreadableTxns.entity = o.Log, "transactional id"
-	versions, err := upgrade.Open(upgrade.Options{Backend: o.Backend, Log: o.Log, Checkpoint: o.Checkpoint, Folder: o.Downgrades, CheckVersion: o.CheckVersion})
+	versions, err := upgrade.Open(upgrade.Options{
+		Backend: o.Backend, Log: o.Log, Checkpoint: o.Checkpoint, Folder: o.Downgrades, CheckVersion: o.CheckVersion, CheckLevel: o.CheckLevel,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("coordinator: %w", err)
 	}

@@ -1,6 +1,10 @@
 package coordinator
 
 import (
+	"errors"
+	"fmt"
+
+	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -13,8 +17,9 @@ import (
 func (n *Node) upgradable() []*upgrade.Shard {
 	var all []*upgrade.Shard
 	for i, s := range n.groups {
-		all = append(all, upgradeShard(storage.ShardID(i), s, func(_ groupMachine, f upgrade.Finalized) {
+		all = append(all, upgradeShard(storage.ShardID(i), s, func(m groupMachine, f upgrade.Finalized) {
 			n.groupCodecs[i].Versions = f.Writes()
+			n.configureGroups(i, m)
 		}))
 	}
 	for i, s := range n.txns {
@@ -58,4 +63,33 @@ func upgradeShard[Req, Rec, Resp, Eff any](
 // settings if that is lower.
 func (n *Node) transactionVersion(f upgrade.Finalized) int16 {
 	return min(max(1, n.o.Txn.TransactionVersion), f.Levels[metadataversion.TransactionVersion])
+}
+
+// groupConfigOf returns the settings of a shard of groups. It serves consumer groups only while it may write their
+// records.
+//
+// REQUIRES: the shard's lock held.
+func (n *Node) groupConfigOf(i int) group.Config {
+	c := *n.groupConfig.Load()
+	c.Consumer.Enabled = n.groupCodecs[i].Versions.ConsumerGroup != metadataversion.None
+	return c
+}
+
+// configureGroups passes the current settings to the machine of a shard, if the shard is open.
+func (n *Node) configureGroups(i int, m groupMachine) {
+	if open, is := m.(*group.Machine); is {
+		open.Configure(n.groupConfigOf(i))
+	}
+}
+
+// requireLevel returns an error if a request may create data that needs a level, and the level is not available.
+func (n *Node) requireLevel(req group.Request) error {
+	if _, is := req.(group.ConsumerHeartbeat); !is {
+		return nil
+	}
+	err := n.Versions.Require(upgrade.ConsumerGroups)
+	if _, isRefused := errors.AsType[*upgrade.NotServedError](err); err == nil || isRefused {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrNotCoordinator, err)
 }

@@ -20,4 +20,12 @@
 // rewrite as if kcoord had restarted. The backend makes every node take the checkpoint and purge its logs.
 //
 // The package does not know what a shard stores. It uses shards only through the type Shard.
+//
+// # Levels
+//
+// Earlier releases of kcoord finalize features that they cannot serve, such as group.version. So each release also has
+// a Level. A request that needs a level calls Require first, which stores the level once all nodes have it. Releases
+// with a lower level then refuse the ledger, so they neither start nor lead. The ledger precedes all records of the
+// level in the quorum's log, so no election can bypass it. Data that has never used a level stays open to older
+// releases. A downgrade that turns the feature off lowers the level when its rewrite ends.
 package upgrade

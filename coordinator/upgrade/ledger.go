@@ -27,7 +27,7 @@ const ledgerFormat = 1
 // change together and every checkpoint contains them.
 type ledger struct {
 	Format   int              `json:"format"`
-	Epoch    int64            `json:"epoch"` // grows with each change of the version or the features
+	Epoch    int64            `json:"epoch"` // grows with each change of the version, the features or the level
 	Version  string           `json:"metadata.version"`
 	Features map[string]int16 `json:"features"`
 	Rewrite  *Rewrite         `json:"rewrite,omitempty"`      // nil: no rewrite is running
@@ -80,6 +80,7 @@ type Finalized struct {
 	Version metadataversion.Version
 	Levels  metadataversion.Levels
 	Epoch   int64 // grows with each change
+	Level   Level // the lowest level of a release that can serve the stored data
 }
 
 // Target returns the finalized version and the levels as a metadataversion.Target.
@@ -106,10 +107,14 @@ func (l *ledger) finalized() (Finalized, error) {
 	f.Version = v
 	for name, level := range l.Features {
 		feature, known := metadataversion.FeatureByName(name)
-		if !known || level > feature.Highest() {
+		switch {
+		case known && level <= feature.Highest():
+			f.Levels[feature] = level
+		case name == levelFeature && level >= 0 && Level(level) <= OwnLevel:
+			f.Level = Level(level)
+		default:
 			return f, fmt.Errorf("the finalized feature %s=%d is unknown: start the release of kcoord that wrote it, or a newer one", name, level)
 		}
-		f.Levels[feature] = level
 	}
 	return f, nil
 }
@@ -122,6 +127,9 @@ func (l *ledger) with(f Finalized) *ledger {
 	}
 	for _, feature := range metadataversion.Features() {
 		out.Features[feature.String()] = f.Levels[feature]
+	}
+	if f.Level > 0 {
+		out.Features[levelFeature] = int16(f.Level)
 	}
 	return out
 }
@@ -213,9 +221,21 @@ func (v *Versions) NoteRestore(ends map[storage.ShardID]storage.Offset) error {
 	defer v.mu.Unlock()
 	l := v.ledger.with(v.Finalized())
 	l.Restored = ends
-	if err := l.write(v.closing, v.o.Backend); err != nil {
+	return v.store(l)
+}
+
+// store writes a ledger, and makes it the current one.
+//
+// REQUIRES: v.mu held.
+func (v *Versions) store(l *ledger) error {
+	f, err := l.finalized()
+	if err == nil {
+		err = l.write(v.closing, v.o.Backend)
+	}
+	if err != nil {
 		return err
 	}
 	v.ledger = l
+	v.finalized.Store(&f)
 	return nil
 }

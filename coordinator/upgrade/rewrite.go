@@ -95,15 +95,18 @@ func (v *Versions) retryLater(waiting int, err error) bool {
 func (v *Versions) storeRewrite(r *Rewrite, ended bool) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	l := v.ledger.with(v.Finalized())
+	f := v.Finalized()
+	if level := f.levelAfterRewrite(); ended && level != f.Level {
+		f.Level, f.Epoch = level, f.Epoch+1
+	}
+	l := v.ledger.with(f)
 	l.Rewrite = r.clone()
 	if ended {
 		l.Rewrite, l.Last = nil, l.Rewrite
 	}
-	if err := l.write(v.closing, v.o.Backend); err != nil {
+	if err := v.store(l); err != nil {
 		return err
 	}
-	v.ledger = l
 	if ended {
 		v.waiting, v.problem = 0, ""
 	}

@@ -24,6 +24,8 @@ type Options struct {
 	Folder string
 	// CheckVersion returns an error if a node of the quorum does not know the target. It may be nil.
 	CheckVersion func(metadataversion.Target) error
+	// CheckLevel returns an error if a node of the quorum has a lower level. It may be nil.
+	CheckLevel func(Level) error
 }
 
 // Versions keeps the finalized version and changes it.
@@ -73,11 +75,11 @@ func Open(o Options) (*Versions, error) {
 // firstVersion returns the latest version that all nodes know. If CheckVersion accepts none, it returns the latest one.
 func (v *Versions) firstVersion() Finalized {
 	for version := metadataversion.Latest; version > 0; version-- {
-		if f := (Finalized{version, metadataversion.Defaults(version), 1}); v.checkVersion(f.Target()) == nil {
+		if f := (Finalized{Version: version, Levels: metadataversion.Defaults(version), Epoch: 1}); v.checkVersion(f.Target()) == nil {
 			return f
 		}
 	}
-	return Finalized{metadataversion.Latest, metadataversion.Defaults(metadataversion.Latest), 1}
+	return Finalized{Version: metadataversion.Latest, Levels: metadataversion.Defaults(metadataversion.Latest), Epoch: 1}
 }
 
 func (v *Versions) checkVersion(to metadataversion.Target) error {
@@ -131,16 +133,12 @@ func (v *Versions) Finalized() Finalized { return *v.finalized.Load() }
 // finalize stores the version of a change, and the rewrite that the change needs, if any. Then shards use the version,
 // and the rewrite starts.
 func (v *Versions) finalize(c Change, r *Rewrite) error {
-	before := v.Finalized()
-	f := Finalized{Version: c.To.Version, Levels: c.To.Levels, Epoch: before.Epoch + 1}
 	v.mu.Lock()
+	before := v.Finalized()
+	f := Finalized{Version: c.To.Version, Levels: c.To.Levels, Epoch: before.Epoch + 1, Level: before.Level}
 	l := v.ledger.with(f)
 	l.Rewrite = r
-	err := l.write(v.closing, v.o.Backend)
-	if err == nil {
-		v.ledger = l
-		v.finalized.Store(&f)
-	}
+	err := v.store(l)
 	v.mu.Unlock()
 	if err != nil {
 		return err

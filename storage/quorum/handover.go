@@ -22,8 +22,14 @@ func (r *Replica) Transfer(ctx context.Context, node int32) error {
 	if err != nil || node == r.self.Node {
 		return err
 	}
-	if _, ok := r.members.voterWithNode(node); !ok && node != anyNode {
-		return fmt.Errorf("%w: node %d is not a voter", ErrVoterNotFound, node)
+	if node != anyNode {
+		id, ok := r.members.voterWithNode(node)
+		if !ok {
+			return fmt.Errorf("%w: node %d is not a voter", ErrVoterNotFound, node)
+		}
+		if err := r.checkNeededLevel(r.latest(id)); err != nil {
+			return err
+		}
 	}
 	return r.transfer(ctx, l, node)
 }
@@ -98,7 +104,7 @@ func (r *Replica) successor(l *leadership, node int32) (to uint64, isPossible bo
 	for _, id := range r.members.Voters {
 		f := l.followers[id]
 		if f == nil || f.flags&flagsUnfit != 0 || !r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout) ||
-			node != anyNode && r.members.Members[id].Node != node {
+			node != anyNode && r.members.Members[id].Node != node || r.checkNeededLevel(r.latest(id)) != nil {
 			continue
 		}
 		isPossible = true

@@ -199,14 +199,9 @@ func (r *Replica) progressOf(id uint64, m Member) Progress {
 func (r *Replica) CheckVersion(version int16) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, id := range r.members.sorted() {
-		m := r.members.Members[id]
-		if p := r.peer(id); p.isNewer {
-			m = p.member
-		}
-		switch l := r.leading; {
-		case id == r.id && r.self.Versions.Contains(version), id != r.id && m.Versions.Contains(version):
-		case l != nil && id != r.id && !r.members.hasVote(id) && !r.isRecent(l.followers[id].heardAt, r.o.RequestTimeout):
+	for _, m := range r.activeMembers() {
+		switch {
+		case m.Versions.Contains(version):
 		case m.Versions == Range{}:
 			return fmt.Errorf("%v has not reported its metadata versions yet: start it, or remove it from the quorum", m)
 		default:

@@ -95,6 +95,11 @@ func (q *quorumNode) join() error {
 	o.Settings = fmt.Sprintf("offsets.topic.num.partitions=%d transaction.state.log.num.partitions=%d", s.config.Shards, s.config.TxnShards)
 	o.Log, o.Lead, o.Fatal, o.Logger = q.store, q.lead, q.fail, s.log
 	o.Finalized = func() int16 { return int16(q.Finalized().Version) }
+	o.Levels = quorum.Levels{
+		Of:     func(m quorum.Member) int { return int(infoOf(m).Level) },
+		Needed: func() int { return int(q.Finalized().Level) },
+		Name:   func(level int) string { return upgrade.Level(level).String() },
+	}
 	if q.replica, err = quorum.Open(o); err != nil {
 		return err
 	}
@@ -196,4 +201,10 @@ func (q *quorumNode) Change(ctx context.Context, c upgrade.Change) (*upgrade.Res
 func (q *quorumNode) checkVersion(to metadataversion.Target) error {
 	<-q.opened
 	return q.replica.CheckVersion(int16(to.Version))
+}
+
+// checkLevel refuses a level that the build of a member does not have.
+func (q *quorumNode) checkLevel(l upgrade.Level) error {
+	<-q.opened
+	return q.replica.CheckLevel(int(l))
 }

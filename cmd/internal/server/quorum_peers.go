@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
@@ -26,6 +27,7 @@ type info struct {
 
 	Listeners map[string]proxy.Address `json:"listeners"`           // the addresses of all client listeners, by name
 	Retention map[string]string        `json:"retention,omitempty"` // the settings that decide when a leader deletes data
+	Level     upgrade.Level            `json:"level,omitempty"`     // of the node's release
 }
 
 // parsedInfo saves parsing the leader's info for each request.
@@ -79,6 +81,7 @@ func (q *quorumNode) ownInfo() info {
 func (q *quorumNode) sharedInfo() info {
 	i, c := q.ownInfo(), q.s.currentConfig()
 	in := func(d, unit time.Duration) string { return strconv.FormatInt(int64(d/unit), 10) }
+	i.Level = upgrade.OwnLevel
 	i.Retention = map[string]string{
 		"offsets.retention.minutes":                                  in(c.Group.Retention, time.Minute),
 		"offsets.retention.check.interval.ms":                        in(c.Group.RetentionCheckInterval, time.Millisecond),

@@ -1,0 +1,90 @@
+package upgrade
+
+import (
+	"fmt"
+
+	"github.com/kcoord/kcoord/metadataversion"
+)
+
+// Level says what a release of kcoord can serve. Each level includes the lower ones. Releases without levels have 0.
+type Level int16
+
+// The levels.
+const (
+	ConsumerGroups Level = iota + 1
+
+	// OwnLevel is the level of this build.
+	OwnLevel = ConsumerGroups
+)
+
+// levelFeature is the name of the level among the ledger's features. It is stored there because all releases refuse to
+// start, and to lead, with a feature that they do not know.
+const levelFeature = "kcoord.level"
+
+// levels has the addition of each level, and the feature of Kafka that turns it on.
+var levels = [OwnLevel + 1]struct {
+	name    string
+	feature metadataversion.Feature
+}{
+	ConsumerGroups: {"consumer groups", metadataversion.GroupVersion},
+}
+
+// String returns the addition of the level, such as "consumer groups".
+func (l Level) String() string {
+	if l < 1 || l > OwnLevel {
+		return fmt.Sprint("level ", int16(l))
+	}
+	return levels[l].name
+}
+
+// NotServedError means that a feature is off, or that a node of the quorum cannot serve it.
+type NotServedError struct {
+	Level  Level
+	Reason error
+}
+
+func (e *NotServedError) Error() string {
+	return fmt.Sprintf("%s are not served: %v", e.Level, e.Reason)
+}
+
+// Require returns nil if the addition of a level may be used, and otherwise a *NotServedError or an error of the
+// backend. The first successful call waits until the level is stored. From then on, older releases refuse the data.
+func (v *Versions) Require(l Level) error {
+	if isStored, err := v.Finalized().allows(l); isStored || err != nil {
+		return err
+	}
+	if v.o.CheckLevel != nil {
+		if err := v.o.CheckLevel(l); err != nil {
+			return &NotServedError{l, err}
+		}
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	f := v.Finalized()
+	if isStored, err := f.allows(l); isStored || err != nil {
+		return err
+	}
+	f.Level, f.Epoch = l, f.Epoch+1
+	if err := v.store(v.ledger.with(f)); err != nil {
+		return err
+	}
+	v.o.Log.Info().Int16(levelFeature, int16(l)).Msgf("%s are now in use: releases of kcoord without them will refuse this data", l)
+	return nil
+}
+
+// allows reports whether a level is stored already. It fails if the level's feature is off.
+func (f Finalized) allows(l Level) (isStored bool, err error) {
+	if feature := levels[l].feature; f.Levels[feature] == 0 {
+		return false, &NotServedError{l, fmt.Errorf("%s is 0: turn it on with kcoord upgrade --to %s", feature, max(f.Version, feature.Since(1)))}
+	}
+	return f.Level >= l, nil
+}
+
+// levelAfterRewrite returns the level that the data needs once the records of all features that are off are deleted.
+func (f Finalized) levelAfterRewrite() Level {
+	l := f.Level
+	for l > 0 && f.Levels[levels[l].feature] == 0 {
+		l--
+	}
+	return l
+}
