@@ -96,8 +96,25 @@ func (n *Node) beginCommit(producer int64, check txn.Request, retry bool, reply 
 func (n *Node) commitPending(r TxnCommit, reply func(group.TxnCommitted, error)) {
 	n.Group(r.TxnCommit, func(resp group.Response, err error) {
 		done, _ := resp.(group.TxnCommitted)
-		reply(done, err)
+		refused, isRefused := refusedMember(r, done)
+		if !isRefused {
+			reply(done, err)
+			return
+		}
+		n.workers.run(workerKey{int32(ShardOf(r.Group, len(n.groups))), r.Group}, func() {
+			n.Txn(refused, func(txn.Response, error) { reply(done, err) })
+		})
 	})
+}
+
+// refusedMember reports whether a group has refused offsets because of the member that they name. The request that it
+// returns adds the refusal to the events of the transactional id.
+func refusedMember(r TxnCommit, done group.TxnCommitted) (_ txn.OffsetsRefused, isRefused bool) {
+	if done.TxnOffsetCommitResponse == nil || len(done.Topics) == 0 || len(done.Topics[0].Partitions) == 0 {
+		return txn.OffsetsRefused{}, false
+	}
+	member := txn.RefusedMember{Group: r.Group, ID: r.MemberID, Generation: r.Generation, Code: done.Topics[0].Partitions[0].ErrorCode}
+	return txn.OffsetsRefused{Client: r.Client, TransactionalID: r.TransactionalID, Member: member}, member.IsStale()
 }
 
 // Marker writes a transaction marker to a shard of groups. reply is called exactly once. It must not block.

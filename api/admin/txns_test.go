@@ -335,6 +335,12 @@ func TestSendOffsetsOfStaleMember(t *testing.T) {
 			t.Errorf("%s: %v %s", req, st, details)
 		}
 	}
+	explained := w.call("Transactions/ExplainTransaction", `{"transactional_id":"pay-1"}`)
+	for _, want := range []string{"named generation 7, but the group has rebalanced", `someone-else\" is not a member`} {
+		if !strings.Contains(explained, want) {
+			t.Errorf("the events lack %q: %s", want, explained)
+		}
+	}
 	stale := strings.Replace(send("1", member, "5", ""), `"producer_id":1000`, `"producer_id":999`, 1)
 	if st, details := w.mustFail("Transactions/SendOffsetsToTransaction", stale); st.Code() != codes.FailedPrecondition || !strings.Contains(details, "INVALID_PRODUCER_ID_MAPPING") {
 		t.Errorf("another producer: %v %s", st, details)

@@ -40,9 +40,11 @@ const (
 	RuleRetired
 	// RuleGone: partitions were deleted before they got their marker.
 	RuleGone
+	// RuleOffsetsRefused: a group refused the offsets of a stale member.
+	RuleOffsetsRefused
 )
 
-var ruleNames = [...]string{"init", "init-aborts", "timeout", "admin", "rotated", "refused", "stale", "epoch-over", "retired", "gone"}
+var ruleNames = [...]string{"init", "init-aborts", "timeout", "admin", "rotated", "refused", "stale", "epoch-over", "retired", "gone", "offsets-refused"}
 
 func (r Rule) String() string { return ruleNames[r] }
 
@@ -51,10 +53,11 @@ type Event struct {
 	At      time.Time
 	Rule    Rule
 	By      Client // the sender of the request; for RuleTimeout: the owner of the transaction
-	Request string // for RuleRefused and RuleStale: the name of the refused request
+	Request string // for refusals: the name of the refused request
 	// Before is the producer before the event, or the refused one. After is the producer after the event.
 	Before, After Producer
-	Topics        Topics // for RuleGone; for RuleRetired: the partitions in doubt
+	Topics        Topics        // for RuleGone; for RuleRetired: the partitions in doubt
+	Member        RefusedMember // for RuleOffsetsRefused
 	// Count is the number of equal refusals in a row. The field At then has the time of the latest one.
 	Count int
 
@@ -88,11 +91,16 @@ type Explanation struct {
 
 // short returns the client with at most 255 bytes of its id, which saves memory. The protocol allows 32 KB.
 func (c Client) short() Client {
-	const most = 255
-	if len(c.ID) > most {
-		c.ID = strings.Clone(strings.ToValidUTF8(c.ID[:most], ""))
-	}
+	c.ID = shortened(c.ID)
 	return c
+}
+
+func shortened(name string) string {
+	const most = 255
+	if len(name) > most {
+		return strings.Clone(strings.ToValidUTF8(name[:most], ""))
+	}
+	return name
 }
 
 // note stores an event. Equal refusals in a row count as one event.
@@ -100,7 +108,8 @@ func (m *Machine) note(e *entry, ev Event) {
 	ev.At, ev.id, ev.Count, ev.By = m.now, e.id, 1, ev.By.short()
 	if n := len(e.events); n > 0 {
 		last := e.events[n-1].Value.(*Event)
-		if last.Request != "" && last.Rule == ev.Rule && last.Request == ev.Request && last.By == ev.By && last.Before == ev.Before && last.After == ev.After {
+		if last.Request != "" && last.Rule == ev.Rule && last.Request == ev.Request && last.By == ev.By && last.Before == ev.Before && last.After == ev.After &&
+			last.Member == ev.Member {
 			last.At = m.now
 			last.Count++
 			return
@@ -172,6 +181,8 @@ func (ev Event) String() string {
 	case RuleStale:
 		return fmt.Sprintf("%s of %s as %v was refused%s: it came on connection %d, but a newer one was used before",
 			ev.Request, by, ev.Before, ev.times(), ev.By.Conn)
+	case RuleOffsetsRefused:
+		return fmt.Sprintf("group %q refused the offsets of %s%s: %s", ev.Member.Group, by, ev.times(), ev.Member.words())
 	case RuleEpochOver:
 		return fmt.Sprintf("%s aborted the transaction of %v while records might still arrive: it must continue in its next epoch", by, ev.Before)
 	case RuleRetired:

@@ -127,6 +127,8 @@ func (m *Machine) handle(e *entry, req Request, out *output) Response {
 		return e.pause(r)
 	case Describe:
 		return m.describe(e)
+	case OffsetsRefused:
+		return m.noteOffsetsRefused(e, r)
 	case Explain:
 		return m.explain(e)
 	}
