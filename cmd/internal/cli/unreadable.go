@@ -3,17 +3,31 @@ package cli
 import (
 	"encoding/hex"
 	"fmt"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
-// PrintUnreadable prints a paragraph for each record. A table would be too narrow for the descriptions.
-func (a *AdminFlags) PrintUnreadable(id string, records ...*adminpb.UnreadableRecord) {
-	fmt.Printf("%s  %d unreadable\n", table.Plain(id), len(records))
-	for _, r := range records {
-		fmt.Printf("  %s\n  key    %s\n  value  %s\n", table.Plain(r.GetProblem()), a.formatHex(r.GetKey()), a.formatHex(r.GetValue()))
+// PrintQuarantined prints resp as data, or a paragraph for each record: a table would be too narrow for the
+// descriptions. The keys of records are ids, and noun says what they identify.
+func (a *AdminFlags) PrintQuarantined(resp proto.Message, noun string, records map[string][]*adminpb.UnreadableRecord) error {
+	if a.IsData() {
+		return a.PrintData(resp)
 	}
+	if len(records) == 0 {
+		fmt.Printf("no %s is in quarantine\n", noun)
+	}
+	for _, id := range slices.Sorted(maps.Keys(records)) {
+		fmt.Printf("%s  %d unreadable\n", table.Plain(id), len(records[id]))
+		for _, r := range records[id] {
+			fmt.Printf("  %s\n  key    %s\n  value  %s\n", table.Plain(r.GetProblem()), a.formatHex(r.GetKey()), a.formatHex(r.GetValue()))
+		}
+	}
+	return nil
 }
 
 // formatHex returns bytes as hexadecimal digits, shortened to fit on the terminal.

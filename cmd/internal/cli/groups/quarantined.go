@@ -2,7 +2,6 @@ package groups
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -17,15 +16,10 @@ func (quarantinedCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if err != nil {
 			return err
 		}
-		if a.IsData() {
-			return a.PrintData(resp)
-		}
-		if len(resp.GetGroups()) == 0 {
-			fmt.Println("no group is in quarantine")
-		}
+		records := map[string][]*adminpb.UnreadableRecord{}
 		for _, q := range resp.GetGroups() {
-			a.PrintUnreadable(q.GetGroup(), q.GetRecords()...)
+			records[q.GetGroup()] = q.GetRecords()
 		}
-		return nil
+		return a.PrintQuarantined(resp, "group", records)
 	})
 }

@@ -2,7 +2,6 @@ package txns
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -17,15 +16,10 @@ func (quarantinedCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if err != nil {
 			return err
 		}
-		if a.IsData() {
-			return a.PrintData(resp)
-		}
-		if len(resp.GetTransactions()) == 0 {
-			fmt.Println("no transactional id is in quarantine")
-		}
+		records := map[string][]*adminpb.UnreadableRecord{}
 		for _, q := range resp.GetTransactions() {
-			a.PrintUnreadable(q.GetTransactionalId(), q.GetRecord())
+			records[q.GetTransactionalId()] = []*adminpb.UnreadableRecord{q.GetRecord()}
 		}
-		return nil
+		return a.PrintQuarantined(resp, "transactional id", records)
 	})
 }
