@@ -38,7 +38,7 @@ func (o *offsets) apply(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun b
 	case kerr.NonEmptyGroup.Code:
 		return inUseError(plan.GetGroup(), set.State, set.Members, set.Read)
 	case kerr.GroupIDNotFound.Code:
-		return status.Errorf(codes.FailedPrecondition, "group %q uses a protocol that kcoord does not support yet, so its members are unknown",
+		return status.Errorf(codes.FailedPrecondition, "group %q is a share group or a streams group, so kcoord does not know its members",
 			plan.GetGroup())
 	default:
 		return groupStatus(set.Code, plan.GetGroup())

@@ -154,10 +154,14 @@ func (g *groups) addEnds(ctx context.Context, described []*adminpb.DescribedGrou
 func described(from group.Observed) *adminpb.DescribedGroup {
 	g := &adminpb.DescribedGroup{
 		Group: from.Group, ErrorCode: int32(from.ErrorCode), Generation: from.Generation,
-		State: from.State, ProtocolType: from.ProtocolType, Protocol: from.Protocol, Rebalance: rebalance(from.Rebalance),
+		Type: from.Type, State: from.State, ProtocolType: from.ProtocolType, Protocol: from.Protocol, Rebalance: rebalance(from.Rebalance),
 	}
 	if e := kerr.TypedErrorForCode(from.ErrorCode); e != nil {
 		g.Error = e.Message
+	}
+	if c := from.Consumer; c != nil {
+		g.AssignmentEpoch, g.Members = &c.AssignmentEpoch, consumerMembers(c)
+		return g
 	}
 	for _, m := range from.Members {
 		g.Members = append(g.Members, member(m, from.ProtocolType == "consumer"))
@@ -181,10 +185,7 @@ func rebalance(r group.Rebalance) *adminpb.Rebalance {
 
 func member(m kmsg.DescribeGroupsResponseGroupMember, consumer bool) *adminpb.Member {
 	out := &adminpb.Member{
-		MemberId: m.MemberID, ClientId: m.ClientID, ClientHost: m.ClientHost, RawAssignment: m.MemberAssignment,
-	}
-	if m.InstanceID != nil {
-		out.InstanceId = *m.InstanceID
+		MemberId: m.MemberID, InstanceId: orEmpty(m.InstanceID), ClientId: m.ClientID, ClientHost: m.ClientHost, RawAssignment: m.MemberAssignment,
 	}
 	if consumer {
 		out.Assignment = assigned(m.MemberAssignment)

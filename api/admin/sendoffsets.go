@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,7 +20,7 @@ import (
 // ACLs do not apply to it, so it needs the role write and is audited.
 func (t *transactions) SendOffsetsToTransaction(ctx context.Context, req *adminpb.SendOffsetsToTransactionRequest) (*adminpb.SendOffsetsToTransactionResponse, error) {
 	if field := missingField(req); field != "" {
-		return nil, status.Errorf(codes.InvalidArgument, "%s is missing: the request must name a producer, and the group, generation and id of a member (KIP-447)", field)
+		return nil, status.Errorf(codes.InvalidArgument, "%s is missing: the request must name a producer, and the group, generation (or member epoch) and id of a member (KIP-447)", field)
 	}
 	commit, err := t.commitRequest(ctx, req)
 	if err != nil {
@@ -118,6 +119,8 @@ func commitStatus(req *adminpb.SendOffsetsToTransactionRequest, code int16) erro
 	switch e {
 	case kerr.IllegalGeneration:
 		reason += ": the group has rebalanced, and other members may own the partitions now"
+	case kerr.StaleMemberEpoch:
+		reason += fmt.Sprintf(": %s has not owned all these partitions since member epoch %d", g.GetMemberId(), g.GetGeneration())
 	case kerr.UnknownMemberID, kerr.FencedInstanceID, kerr.GroupIDNotFound:
 		reason += ": " + g.GetMemberId() + " is no longer a member of the group"
 	case kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidProducerIDMapping:

@@ -1,6 +1,9 @@
 package admin
 
 import (
+	"context"
+	"time"
+
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -12,6 +15,10 @@ import (
 
 // maxWatching limits how many WatchGroup streams may be open at the same time.
 const maxWatching = 1000
+
+// pausePerMember spaces the descriptions of a consumer group. In a rebalance, each member changes the group with its
+// heartbeats. Without the pause, describing a large group after each change would keep its shard busy.
+const pausePerMember = 200 * time.Microsecond
 
 // WatchGroup sends the state of a group and its changes. A signal from the coordinator only means that something may
 // have changed. The state itself comes from an ordinary request, so it is durable. A client that does not read blocks
@@ -37,12 +44,25 @@ func (g *groups) WatchGroup(req *adminpb.WatchGroupRequest, stream grpc.ServerSt
 			}
 			last = now
 		}
-		select {
-		case <-changed:
-		case <-stream.Context().Done():
-			return status.FromContextError(stream.Context().Err()).Err()
-		case <-g.draining:
-			return status.Error(codes.Unavailable, "kcoord is shutting down")
+		if o.Consumer != nil {
+			if err := waitFor(stream.Context(), g.draining, time.After(time.Duration(len(o.Members))*pausePerMember)); err != nil {
+				return err
+			}
 		}
+		if err := waitFor(stream.Context(), g.draining, changed); err != nil {
+			return err
+		}
+	}
+}
+
+// waitFor waits for an event. It fails if the call ends or kcoord shuts down first.
+func waitFor[T any](ctx context.Context, draining <-chan struct{}, event <-chan T) error {
+	select {
+	case <-event:
+		return nil
+	case <-ctx.Done():
+		return status.FromContextError(ctx.Err()).Err()
+	case <-draining:
+		return status.Error(codes.Unavailable, "kcoord is shutting down")
 	}
 }

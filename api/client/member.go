@@ -10,6 +10,7 @@ import (
 // member exists or has existed.
 type ConsumerGroupMetadata interface {
 	Group() string
+	// Generation returns the group's generation. With the consumer protocol (KIP-848), it returns the member epoch.
 	Generation() int32
 	MemberID() string
 	// InstanceID returns the group.instance.id, and false for dynamic members.
@@ -23,11 +24,12 @@ var ErrNoMember = errors.New("client: the consumer is not a member of a group")
 
 // MetadataOf returns the current member and generation of a consumer. Call it after polling records and before allowing
 // a rebalance. The result then identifies the generation in which the records were read. After the next rebalance,
-// kcoord refuses it.
+// kcoord refuses it. With the consumer protocol, kcoord still accepts it for the partitions that the member has kept
+// (KIP-1251).
 func MetadataOf(consumer *kgo.Client) (ConsumerGroupMetadata, error) {
 	group, _ := consumer.OptValue(kgo.ConsumerGroup).(string)
 	id, generation := consumer.GroupMetadata()
-	if group == "" || id == "" || generation <= 0 { // the first generation is 1
+	if group == "" || id == "" || generation <= 0 { // generations and member epochs start at 1
 		return nil, ErrNoMember
 	}
 	m := &groupMember{group: group, id: id, generation: generation}

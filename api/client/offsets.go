@@ -28,7 +28,8 @@ var ErrNotTransactional = errors.New("client: the producer has no transactional 
 // committed. As usual in Kafka, an offset is that of the next record to read.
 //
 // If SendOffsets fails, abort the transaction. To find the reason, compare the error with Kafka's errors by errors.Is.
-// For example, kerr.IllegalGeneration means that the group has rebalanced since the call of MetadataOf.
+// For example, kerr.IllegalGeneration means that the group has rebalanced since the call of MetadataOf. With the
+// consumer protocol, this error also matches kerr.StaleMemberEpoch.
 func (t *Transactions) SendOffsets(ctx context.Context, producer *kgo.Client, member ConsumerGroupMetadata, offsets map[string]map[int32]kgo.EpochOffset) error {
 	m, ok := member.(*groupMember) // a wrapper could return the data of another member
 	if !ok || m == nil {
@@ -64,12 +65,27 @@ func (t *Transactions) SendOffsets(ctx context.Context, producer *kgo.Client, me
 // code.
 func withKafkaError(err error) error {
 	for _, d := range status.Convert(err).Details() {
-		if r, ok := d.(*adminpb.OffsetsRefused); ok {
-			return fmt.Errorf("client: %w (%w)", err, kerr.ErrorForCode(int16(r.GetErrorCode())))
+		r, ok := d.(*adminpb.OffsetsRefused)
+		if !ok {
+			continue
 		}
+		code := int16(r.GetErrorCode())
+		if code == kerr.StaleMemberEpoch.Code { // an application that changes its protocol keeps its error handling
+			return fmt.Errorf("client: %w (%w)", err, staleEpochError{})
+		}
+		return fmt.Errorf("client: %w (%w)", err, kerr.ErrorForCode(code))
 	}
 	if err != nil {
 		return fmt.Errorf("client: %w", err)
 	}
 	return nil
+}
+
+// staleEpochError matches the errors with which both group protocols refuse a stale member.
+type staleEpochError struct{}
+
+func (staleEpochError) Error() string { return kerr.StaleMemberEpoch.Error() }
+
+func (staleEpochError) Unwrap() []error {
+	return []error{kerr.StaleMemberEpoch, kerr.IllegalGeneration}
 }

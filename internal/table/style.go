@@ -44,7 +44,8 @@ func (s Style) Paint(c Color, text string) string {
 
 // stateColors contains the colors in columns with the header STATE.
 var stateColors = map[string]Color{
-	"Stable": Green, "PreparingRebalance": Yellow, "CompletingRebalance": Yellow, "Unknown": Red, "Dead": Red,
+	"Stable": Green, "PreparingRebalance": Yellow, "CompletingRebalance": Yellow, "Assigning": Yellow, "Reconciling": Yellow,
+	"Unknown": Red, "Dead": Red,
 }
 
 // colorOf returns the color of a cell.

@@ -1231,7 +1231,7 @@ func (x *ExplainTransactionResponse) GetEvents() []*TransactionEvent {
 type TransactionEvent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	AtMs  int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	// init, init-aborts, timeout, admin, rotated, refused, stale or gone.
+	// init, init-aborts, timeout, admin, rotated, refused, stale, epoch-over, retired, gone or offsets-refused.
 	Rule       string `protobuf:"bytes,2,opt,name=rule,proto3" json:"rule,omitempty"`
 	ClientId   string `protobuf:"bytes,3,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
 	ClientHost string `protobuf:"bytes,4,opt,name=client_host,json=clientHost,proto3" json:"client_host,omitempty"`
@@ -1434,10 +1434,12 @@ func (x *SendOffsetsToTransactionRequest) GetOffsets() []*OffsetToSet {
 
 // ConsumerGroupMetadata identifies a member in a generation of its group (KIP-447).
 type ConsumerGroupMetadata struct {
-	state      protoimpl.MessageState `protogen:"open.v1"`
-	Group      string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	Generation *int32                 `protobuf:"varint,2,opt,name=generation,proto3,oneof" json:"generation,omitempty"`
-	MemberId   string                 `protobuf:"bytes,3,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// In a group of the type "consumer": the member epoch. An earlier epoch may still commit for the partitions that the
+	// member has had since then (KIP-1251).
+	Generation *int32 `protobuf:"varint,2,opt,name=generation,proto3,oneof" json:"generation,omitempty"`
+	MemberId   string `protobuf:"bytes,3,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	// Only for static members.
 	InstanceId    *string `protobuf:"bytes,4,opt,name=instance_id,json=instanceId,proto3,oneof" json:"instance_id,omitempty"`
 	unknownFields protoimpl.UnknownFields

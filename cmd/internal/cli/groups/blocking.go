@@ -24,10 +24,6 @@ func formatBlocking(g *adminpb.DescribedGroup) string {
 	}
 	for _, b := range g.GetBlocking() {
 		text.WriteString("\nConsumers with isolation.level=read_committed wait for an open transaction:\n")
-		var partitions []string
-		for _, t := range b.GetPartitions() {
-			partitions = append(partitions, t.GetTopic()+" "+cli.FormatRanges(t.GetPartitions()))
-		}
 		if b.GetTransactionalId() == "" {
 			line("transaction", fmt.Sprintf("of producer %d, unknown to kcoord (see kcoord txns find-hanging)", b.GetProducerId()))
 		} else {
@@ -39,7 +35,7 @@ func formatBlocking(g *adminpb.DescribedGroup) string {
 			line("client", client)
 			line("open since", cli.FormatTime(b.GetStartedMs()))
 		}
-		line("partitions", strings.Join(partitions, "; "))
+		line("partitions", formatPartitions(b.GetPartitions()))
 	}
 	return text.String()
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -81,12 +82,10 @@ func describeGroup(a *cli.AdminFlags, g *adminpb.DescribedGroup) error {
 	if g.GetErrorCode() != 0 {
 		return nil
 	}
-	if r := g.GetRebalance(); r != nil {
-		fmt.Print(formatRebalance(r))
-	}
+	fmt.Print(formatDetails(g, time.Now()))
 	if len(g.GetMembers()) > 0 {
 		fmt.Println()
-		if err := a.PrintTable(memberTable(g.GetMembers()), ""); err != nil {
+		if err := a.PrintTable(memberTable(g, a.Output == "wide"), ""); err != nil {
 			return err
 		}
 	}
@@ -109,10 +108,33 @@ func describeGroup(a *cli.AdminFlags, g *adminpb.DescribedGroup) error {
 	return nil
 }
 
+// formatDetails describes a group's subscriptions, its latest rebalance, and the members that hold it up.
+func formatDetails(g *adminpb.DescribedGroup, now time.Time) string {
+	text := formatSubscriptions(g)
+	if isConsumerGroup(g) && len(g.GetMembers()) > 0 && g.GetAssignmentEpoch() < g.GetGeneration() {
+		text += property("assignment", fmt.Sprintf("is that of epoch %d; the next one is pending", g.GetAssignmentEpoch()))
+	}
+	if r := g.GetRebalance(); r != nil {
+		text += formatRebalance(r)
+	}
+	if waits := formatRevoking(g, now); waits != "" {
+		text += "\n" + waits
+	}
+	return text
+}
+
+// property returns an indented line with a name and a value.
+func property(name, value string) string {
+	return fmt.Sprintf("  %-16s %s\n", name, table.Plain(value))
+}
+
 // memberTable returns a table with a row for each member and topic.
-func memberTable(members []*adminpb.Member) *table.Table {
+func memberTable(g *adminpb.DescribedGroup, wide bool) *table.Table {
+	if isConsumerGroup(g) {
+		return consumerTable(g, wide)
+	}
 	t := table.New("CONSUMER-ID", "HOST", "CLIENT-ID", "TOPIC", "PARTITIONS")
-	for _, m := range members {
+	for _, m := range g.GetMembers() {
 		if len(m.GetAssignment()) == 0 {
 			t.Row(m.GetMemberId(), m.GetClientHost(), m.GetClientId(), formatAssignment(m))
 		}
@@ -133,30 +155,41 @@ func formatState(g *adminpb.DescribedGroup) string {
 	case g.GetError() != "":
 		return g.GetError()
 	}
-	text := fmt.Sprintf("%s, generation %d", g.GetState(), g.GetGeneration())
+	text := g.GetState() + ", "
+	if isConsumerGroup(g) {
+		text += "consumer protocol, "
+	}
+	text += formatEpoch(g)
 	if g.GetProtocol() != "" {
 		text += ", " + table.Plain(g.GetProtocol())
 	}
 	if n := len(g.GetMembers()); n > 0 {
 		text += ", members: " + strconv.Itoa(n)
 	}
+	if n := countClassic(g); n > 0 {
+		text += fmt.Sprintf(" (%d classic)", n)
+	}
 	return text
 }
 
 // formatAssignment formats a member's partitions, for example "orders 0-2,5; returns 1", or "none".
 func formatAssignment(m *adminpb.Member) string {
-	var topics []string
-	for _, t := range m.GetAssignment() {
-		topics = append(topics, t.GetTopic()+" "+cli.FormatRanges(t.GetPartitions()))
-	}
-	if topics == nil {
+	if len(m.GetAssignment()) == 0 {
 		var a kmsg.ConsumerMemberAssignment
 		if raw := m.GetRawAssignment(); len(raw) > 0 && (a.ReadFrom(raw) != nil || len(a.Topics) > 0) {
 			return fmt.Sprintf("%d bytes", len(raw)) // the assignment does not have the format of consumers
 		}
 		return "none"
 	}
-	return strings.Join(topics, "; ")
+	return formatPartitions(m.GetAssignment())
+}
+
+func formatPartitions(topics []*adminpb.TopicPartitions) string {
+	var texts []string
+	for _, t := range topics {
+		texts = append(texts, t.GetTopic()+" "+cli.FormatRanges(t.GetPartitions()))
+	}
+	return strings.Join(texts, "; ")
 }
 
 // consumers maps each assigned partition ("topic-0") to the id of its member.

@@ -45,7 +45,7 @@ func TestDescribeLongNames(t *testing.T) {
 	var got strings.Builder
 	for _, width := range []int{80, 160, 0} {
 		fmt.Fprintf(&got, "columns: %d\n", width)
-		for _, tab := range []*table.Table{memberTable(g.GetMembers()), (&cli.AdminFlags{}).OffsetTable(offsets, consumers(g))} {
+		for _, tab := range []*table.Table{memberTable(g, false), (&cli.AdminFlags{}).OffsetTable(offsets, consumers(g))} {
 			got.WriteString("\n")
 			if err := tab.Print(&got, table.Style{Width: width}); err != nil {
 				t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 
 type listCommand struct {
 	State       []string `placeholder:"STATE" help:"List only groups in these states."`
+	Type        []string `placeholder:"TYPE" help:"List only groups of these types (classic, consumer)."`
 	Pattern     string   `placeholder:"REGEXP" help:"List only groups whose id matches this regular expression (RE2) completely."`
 	OnlyWithLag bool     `help:"List only groups that lag, or whose consumers have not committed offsets yet."`
 }
@@ -21,7 +22,7 @@ type listCommand struct {
 // Run lists groups with their members and lag.
 func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
-		resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{States: l.State, Pattern: l.Pattern, Lag: true})
+		resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{States: l.State, Types: l.Type, Pattern: l.Pattern, Lag: true})
 		if err != nil {
 			return err
 		}
@@ -79,9 +80,9 @@ func formatLag(g *adminpb.ListedGroup) string {
 }
 
 func groupTable(a *cli.AdminFlags, groups []*adminpb.ListedGroup) *table.Table {
-	header := []string{"GROUP", "STATE", ">MEMBERS", ">LAG"}
+	header := []string{"GROUP", "STATE", ">MEMBERS", ">LAG", "TYPE"}
 	if a.Output == "wide" {
-		header = append(header, "TYPE", "PROTOCOL-TYPE")
+		header = append(header, "PROTOCOL-TYPE")
 	}
 	t := table.New(header...)
 	for _, g := range groups {

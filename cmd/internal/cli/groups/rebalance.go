@@ -14,7 +14,7 @@ func isRunning(r *adminpb.Rebalance) bool { return r != nil && r.DurationMs == n
 // formatRebalance describes a rebalance that is running or has ended, with a line for each property.
 func formatRebalance(r *adminpb.Rebalance) string {
 	var text string
-	line := func(name, value string) { text += fmt.Sprintf("  %-16s %s\n", name, table.Plain(value)) }
+	line := func(name, value string) { text += property(name, value) }
 	if isRunning(r) {
 		line("rebalances since", cli.FormatTime(r.GetBeganMs()))
 	} else {

@@ -3,6 +3,7 @@ package groups
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -16,25 +17,16 @@ type watchCommand struct {
 	Group string `arg:"" help:"Group id."`
 }
 
+// stuckAfter is how long a member may hold up a rebalance before the command names it. A healthy member needs one
+// heartbeat interval, which is five seconds by default.
+const stuckAfter = 10 * time.Second
+
 // Run prints each rebalance of the group and what it changed, until the user interrupts it or kcoord shuts down.
 func (w *watchCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return a.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
 		stream, err := api.WatchGroup(ctx, &adminpb.WatchGroupRequest{Group: w.Group})
-		var changes groupChanges
-		for err == nil {
-			var g *adminpb.DescribedGroup
-			if g, err = stream.Recv(); err != nil {
-				break
-			}
-			if err = groupError(g); err != nil && changes.latest == nil {
-				break
-			}
-			text := changes.next(g, time.Now())
-			if a.IsData() {
-				err = a.PrintData(g)
-			} else {
-				_, err = fmt.Print(text)
-			}
+		if err == nil {
+			err = printChanges(a, stream.Recv)
 		}
 		if ctx.Err() != nil {
 			return nil //nolint:nilerr // an interrupt is the normal way to end the command
@@ -43,35 +35,91 @@ func (w *watchCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	})
 }
 
+// printChanges prints the descriptions of a group until it gets an error. A stuck member changes nothing, so a ticker
+// looks for such members in between.
+func printChanges(a *cli.AdminFlags, receive func() (*adminpb.DescribedGroup, error)) error {
+	type result struct {
+		group *adminpb.DescribedGroup
+		err   error
+	}
+	received := make(chan result, 1)
+	receiveNext := func() {
+		g, err := receive()
+		received <- result{g, err}
+	}
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	var changes groupChanges
+	go receiveNext()
+	for {
+		var text string
+		select {
+		case now := <-ticker.C:
+			text = changes.stuck(now)
+		case r := <-received:
+			if r.err != nil {
+				return r.err
+			}
+			if err := groupError(r.group); err != nil && changes.latest == nil {
+				return err
+			}
+			text = changes.next(r.group, time.Now())
+			if a.IsData() {
+				if err := a.PrintData(r.group); err != nil {
+					return err
+				}
+			}
+			go receiveNext()
+		}
+		if text != "" && !a.IsData() {
+			if _, err := fmt.Print(text); err != nil {
+				return err
+			}
+		}
+	}
+}
+
 // groupChanges turns descriptions of a group into text about its changes.
 type groupChanges struct {
 	latest  *adminpb.DescribedGroup
 	settled *adminpb.DescribedGroup // the latest description outside a rebalance; if there is none yet, the first description
+	// reported is the start of the latest wait for a member that was printed, in milliseconds since 1970.
+	reported int64
+}
+
+// stuck returns a paragraph about the members that have held up the rebalance for long. It reports each wait once.
+func (c *groupChanges) stuck(now time.Time) string {
+	for _, m := range slices.Backward(revoking(c.latest)) {
+		since := m.GetConsumer().GetRevocation().GetSinceMs()
+		if since > c.reported && now.Sub(time.UnixMilli(since)) >= stuckAfter {
+			c.reported = since
+			return cli.FormatTime(now.UnixMilli()) + "  " + formatRevoking(c.latest, now)
+		}
+	}
+	return ""
 }
 
 // next returns a paragraph about the changes in a new description of the group, or "" if there are none.
 func (c *groupChanges) next(g *adminpb.DescribedGroup, now time.Time) string {
 	before, settled := c.latest, c.settled
 	c.latest = g
-	running := isRunning(g.GetRebalance())
+	// After a restart of kcoord, a consumer group continues its rebalance, but the cause is lost.
+	running := isRunning(g.GetRebalance()) || g.GetState() == "Assigning" || g.GetState() == "Reconciling"
 	if !running || before == nil {
 		c.settled = g
 	}
 	switch r := g.GetRebalance(); {
 	case before == nil:
-		text := fmt.Sprintf("%s  %s: %s\n", cli.FormatTime(now.UnixMilli()), table.Plain(g.GetGroup()), formatState(g))
-		if r != nil {
-			text += formatRebalance(r)
-		}
-		return text
-	case running && isRunning(before.GetRebalance()) && !proto.Equal(r, before.GetRebalance()):
+		c.stuck(now) // the details name these members
+		return fmt.Sprintf("%s  %s: %s\n%s", cli.FormatTime(now.UnixMilli()), table.Plain(g.GetGroup()), formatState(g), formatDetails(g, now))
+	case isRunning(r) && isRunning(before.GetRebalance()) && !proto.Equal(r, before.GetRebalance()):
 		interrupted := before.GetRebalance()
 		return fmt.Sprintf("%s  interrupted after %s: %s\n", cli.FormatTime(r.GetBeganMs()),
 			formatMillis(r.GetBeganMs()-interrupted.GetBeganMs()), formatCause(interrupted))
 	case running:
 		return ""
 	case r != nil && !proto.Equal(r, settled.GetRebalance()):
-		return fmt.Sprintf("%s  generation %d after %s: %s\n%s", cli.FormatTime(r.GetBeganMs()+r.GetDurationMs()), g.GetGeneration(),
+		return fmt.Sprintf("%s  %s after %s: %s\n%s", cli.FormatTime(r.GetBeganMs()+r.GetDurationMs()), formatEpoch(g),
 			formatMillis(r.GetDurationMs()), formatCause(r), formatMemberChanges(settled, g))
 	}
 	changes := formatMemberChanges(settled, g)
