@@ -1,4 +1,3 @@
-// Package assignor computes the target assignments of consumer groups.
 package assignor
 
 // TopicID is Kafka's id of a topic.

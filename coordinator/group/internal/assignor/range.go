@@ -5,33 +5,44 @@ import (
 	"slices"
 )
 
-// Range gives each subscriber of a topic one range of its partitions.
+// Range gives each subscriber of a topic one range of its partitions. The ranges differ in length by at most one, and
+// the longer ones come first. Topics with the same subscribers and the same number of partitions are split alike, so
+// that an application can join them.
+//
+// Range ignores the present targets. A static member keeps its partitions when it returns with another member id,
+// because its instance id decides its place.
 func Range(spec Spec) Result {
-	members := slices.SortedFunc(slices.Values(spec.Members), func(a, b Member) int {
-		return cmp.Compare(cmp.Or(a.InstanceID, a.ID), cmp.Or(b.InstanceID, b.ID))
-	})
-	result, subscribers := Result{}, map[TopicID][]string{}
-	for _, m := range members {
-		result[m.ID] = nil
-		for _, t := range m.Topics {
-			subscribers[t] = append(subscribers[t], m.ID)
+	p := newPlan(spec, staticFirst)
+	var heads rankHeap // the next member of each cohort
+	for _, t := range p.topics {
+		heads = heads[:0]
+		for _, c := range t.cohorts {
+			heads = append(heads, rankOf(0, p.cohorts[c][0]))
 		}
-	}
-	for t, ids := range subscribers {
-		next := int32(0)
-		for i, id := range ids {
-			left := int32(len(ids) - i)
-			for range (spec.Partitions[t] - next + left - 1) / left {
-				if result[id] == nil {
-					result[id] = Assignment{}
-				}
-				result[id][t] = append(result[id][t], next)
-				next++
+		heads.init()
+		for rest, subscribers := t.owners, t.subscribers; len(rest) > 0; subscribers-- {
+			m := heads.pop().member()
+			share := (len(rest) + subscribers - 1) / subscribers
+			for i := range share {
+				rest[i] = m
+			}
+			rest = rest[share:]
+			cohort := p.cohorts[p.cohortOf[m]]
+			if i, _ := slices.BinarySearch(cohort, m); i+1 < len(cohort) {
+				heads.push(rankOf(0, cohort[i+1]))
 			}
 		}
 	}
-	return result
+	return p.result()
 }
 
-// Uniform spreads the partitions evenly.
-func Uniform(spec Spec) Result { return Range(spec) }
+// staticFirst orders static members by instance id, and dynamic members after them by member id.
+func staticFirst(a, b Member) int {
+	switch {
+	case a.InstanceID != "" && b.InstanceID == "":
+		return -1
+	case a.InstanceID == "" && b.InstanceID != "":
+		return 1
+	}
+	return cmp.Or(cmp.Compare(a.InstanceID, b.InstanceID), cmp.Compare(a.ID, b.ID))
+}
