@@ -1,9 +1,25 @@
 // Package topicregex matches whole names against the regular expressions of Kafka's clients.
+//
+// Kafka uses RE2/J, whose syntax differs from Go's in details: escapes, names of groups, Unicode classes and nested
+// counts. So this package parses a pattern itself, with the errors of RE2/J, and translates it for package regexp. The
+// parser also estimates the size of the program, and refuses a large pattern before any expensive work.
 package topicregex
 
 import (
 	"fmt"
 	"regexp"
+	"strings"
+)
+
+const (
+	// maxLength is the most bytes of a pattern. Kafka's records cannot hold a longer string.
+	maxLength = 32767
+	// maxSize limits the work of compiling and matching. A character counts 1, and counts multiply their operand.
+	maxSize = 50_000
+	// maxDepth is the most groups within each other.
+	maxDepth = 100
+	// maxQuoted is the most bytes of a pattern that an error repeats.
+	maxQuoted = 1024
 )
 
 // Regex is a compiled pattern. It is safe for concurrent use.
@@ -16,20 +32,31 @@ type Error struct {
 }
 
 func (e *Error) Error() string {
-	return fmt.Sprintf("SubscribedTopicRegex `%s` is not a valid regular expression: %s.", e.Pattern, e.Description)
+	pattern := e.Pattern
+	if len(pattern) > maxQuoted {
+		pattern = strings.ToValidUTF8(pattern[:maxQuoted], "") + "..."
+	}
+	return fmt.Sprintf("SubscribedTopicRegex `%s` is not a valid regular expression: %s.", pattern, e.Description)
 }
 
 // Compile compiles a pattern. The error is an *Error.
 func Compile(pattern string) (*Regex, error) {
-	re, err := regexp.Compile(pattern)
-	if err == nil {
-		re, err = regexp.Compile(`\A(?:` + pattern + `)\z`)
+	if len(pattern) > maxLength {
+		return nil, &Error{pattern, fmt.Sprintf("expression longer than %d bytes", maxLength)}
 	}
-	if err != nil {
-		return nil, &Error{pattern, err.Error()}
+	translated, fault := translate(pattern)
+	if fault != "" {
+		return nil, &Error{pattern, string(fault)}
+	}
+	re, err := regexp.Compile(`\A(?:` + translated + `)\z`)
+	if err != nil { // the translation is well-formed, so it has hit a limit of package regexp
+		return nil, &Error{pattern, string(tooLarge)}
 	}
 	return &Regex{re}, nil
 }
 
 // Match reports whether the pattern matches the whole name.
 func (r *Regex) Match(name string) bool { return r.re.MatchString(name) }
+
+// Regexp returns an expression that matches the same whole names. It has no capturing groups.
+func (r *Regex) Regexp() *regexp.Regexp { return r.re }
