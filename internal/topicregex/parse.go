@@ -25,9 +25,10 @@ const (
 	trailingBackslash fault = "trailing backslash at end of expression"
 	unexpectedParen   fault = "regexp/syntax: internal error" // RE2/J has no better words for it
 
-	// RE2/J has no limits, and therefore lacks these two.
+	// RE2/J has no limits, and therefore lacks these.
 	tooDeep  fault = "expression nests too deeply"
 	tooLarge fault = "expression too large"
+	tooLong  fault = "expression longer than 32767 bytes"
 )
 
 const (
@@ -64,13 +65,19 @@ type parser struct {
 }
 
 // translate returns an equivalent of the pattern in Go's syntax.
-func translate(pattern string) (string, fault) {
+func translate(pattern string) (string, error) {
 	p := parser{rest: pattern, names: map[string]bool{}}
+	if len(pattern) > maxLength {
+		p.fail(tooLong)
+	}
 	p.alternatives(flags{}, 0)
 	if p.rest != "" {
 		p.fail(unexpectedParen)
 	}
-	return string(p.out), p.fault
+	if p.fault != "" {
+		return "", &Error{pattern, string(p.fault)}
+	}
+	return string(p.out), nil
 }
 
 // fail records a fault and drops the rest of the pattern, which ends all loops.

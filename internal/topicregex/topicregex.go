@@ -39,14 +39,17 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("SubscribedTopicRegex `%s` is not a valid regular expression: %s.", pattern, e.Description)
 }
 
+// Check returns the error of Compile without building the program, which is most of the work.
+func Check(pattern string) error {
+	_, err := translate(pattern)
+	return err
+}
+
 // Compile compiles a pattern. The error is an *Error.
 func Compile(pattern string) (*Regex, error) {
-	if len(pattern) > maxLength {
-		return nil, &Error{pattern, fmt.Sprintf("expression longer than %d bytes", maxLength)}
-	}
-	translated, fault := translate(pattern)
-	if fault != "" {
-		return nil, &Error{pattern, string(fault)}
+	translated, err := translate(pattern)
+	if err != nil {
+		return nil, err
 	}
 	re, err := regexp.Compile(`\A(?:` + translated + `)\z`)
 	if err != nil { // the translation is well-formed, so it has hit a limit of package regexp

@@ -51,7 +51,7 @@ var faults = map[fault][]string{
 		`((a{1000}){1000}){1000}`, `((){1000}){1000}`, strings.Repeat(".*", 10_000), strings.Repeat(`\pL`, 1000),
 		"(?i)" + strings.Repeat(`[b-\x{1e900}]`, 100), "a" + strings.Repeat("*(?i)", 1000),
 	},
-	"expression longer than 32767 bytes": {strings.Repeat("a", maxLength+1)},
+	tooLong: {strings.Repeat("a", maxLength+1)},
 }
 
 func TestMatchesWholeNames(t *testing.T) {
@@ -77,7 +77,7 @@ func TestRefuses(t *testing.T) {
 		}
 	}
 	const want = "SubscribedTopicRegex `[` is not a valid regular expression: missing closing ]."
-	if _, err := Compile("["); err == nil || err.Error() != want {
+	if err := Check("["); err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}
 }
@@ -101,7 +101,7 @@ func FuzzCompile(f *testing.F) {
 	f.Fuzz(func(t *testing.T, pattern, name string) {
 		re, err := Compile(pattern)
 		if err != nil {
-			if translated, fault := translate(pattern); fault == "" && len(pattern) < 200 {
+			if translated, err := translate(pattern); err == nil {
 				t.Fatalf("package regexp refuses %q, the translation of %q", translated, pattern)
 			}
 			return
