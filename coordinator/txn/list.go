@@ -7,21 +7,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/topicregex"
 )
 
 // stateUnknown is the state of quarantined ids in List. Kafka's clients use this name for states that they do not know.
 const stateUnknown = "Unknown"
 
-// Pattern compiles a pattern of ListTransactions, which must match the whole id (RE2). It returns nil for an empty
+// Pattern compiles a pattern of ListTransactions, which must match the whole id (RE2/J). It returns nil for an empty
 // pattern, which matches all ids. The code is INVALID_REGULAR_EXPRESSION or none.
 func Pattern(s *string) (re *regexp.Regexp, code int16) {
 	if s == nil || *s == "" {
 		return nil, none
 	}
-	if _, err := regexp.Compile(*s); err != nil { // check it without the parentheses below, so that "a)(b" is refused
+	compiled, err := topicregex.Compile(*s)
+	if err != nil {
 		return nil, invalidRegularExpression
 	}
-	return regexp.MustCompile(`\A(?:` + *s + `)\z`), none
+	return compiled.Regexp(), none
 }
 
 // list lists all ids of the shard, whether or not they are in memory. Unknown state names are returned in the response.
