@@ -75,6 +75,9 @@ func (v *Versions) Change(ctx context.Context, c Change) (*Result, error) {
 		}
 	}
 	from := v.Finalized().Target()
+	if lowers(from, c.To) {
+		c.To = withoutUnreadable(c.To)
+	}
 	res := &Result{From: from, To: c.To}
 	if s := v.RewriteStatus(); s.Running {
 		if s.To != c.To.String() || from.Levels != c.To.Levels {

@@ -88,3 +88,14 @@ func (f Finalized) levelAfterRewrite() Level {
 	}
 	return l
 }
+
+// withoutUnreadable turns off the features of levels whose records a rewrite for the target deletes. Kafka allows them
+// at any metadata.version, but the rewrite must not delete the records of groups that are still served.
+func withoutUnreadable(to metadataversion.Target) metadataversion.Target {
+	for _, l := range levels[1:] {
+		if to.Version < l.feature.Since(1) {
+			to.Levels[l.feature] = 0
+		}
+	}
+	return to
+}

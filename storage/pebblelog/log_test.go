@@ -1,6 +1,7 @@
 package pebblelog
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -278,6 +279,29 @@ func TestReindex(t *testing.T) {
 	}
 	if fmt.Sprint(names) != "[efalse ffalse htrue]" {
 		t.Fatalf("entities %v", names)
+	}
+}
+
+// TestReindexBothWays lets releases with different indexes take turns at a folder. Each must replace the other's rows.
+func TestReindexBothWays(t *testing.T) {
+	opts := smallOptions(vfs.NewMem())
+	for turn, class := range []storage.Class{storage.Header, storage.Body, storage.Body, storage.Header} {
+		opts.IndexVersion = uint64(turn % 3)
+		b, err := Open("data", func(storage.ShardID, []byte) ([]byte, storage.Class) { return []byte("e"), class }, opts)
+		if err != nil {
+			t.Fatal(err)
+		}
+		log, d := openShard(t, b, 0)
+		err = log.Append([]storage.Record{{Key: []byte("again"), Value: fmt.Append(nil, turn)}, {Key: fmt.Append(nil, turn), Value: []byte("v")}})
+		d.Wait(t, log.End())
+		var loaded, headers int
+		err = errors.Join(err,
+			log.Load([]byte("e"), func(storage.Offset, storage.Record) error { loaded++; return nil }),
+			log.Entities(func(_ []byte, h []storage.Located, _ bool) error { headers = len(h); return nil }),
+			b.Close())
+		if err != nil || loaded != turn+2 || (headers == loaded) != (class == storage.Header) {
+			t.Fatalf("turn %d: %d records, %d headers, %v", turn, loaded, headers, err)
+		}
 	}
 }
 
