@@ -17,6 +17,7 @@ const (
 	maxEntities = 1 << 14 // highest number of groups or ids whose names are stored for each loss
 	maxNames    = 4 << 20 // total bytes of these names
 	maxFatal    = 100
+	maxGroupIDs = 256 << 10 // total bytes of Plan.ConsumerGroups
 )
 
 // Planner computes in one pass over the stored records what a downgrade would lose. It is not safe for concurrent use.
@@ -26,6 +27,8 @@ type Planner struct {
 	losses  map[lossKey]*Loss
 	ignored map[lossKey]*Loss
 	scratch []byte
+
+	groupIDBytes int // of all deleted consumer groups
 }
 
 type lossKey struct {
@@ -71,6 +74,12 @@ func (p *Planner) Visit(log Log, shard int32, key, value []byte) {
 	}
 	if r.Lost != 0 {
 		p.fatal(rec, r)
+	}
+	if r.Lost&WholeRecord != 0 && log == GroupLog && groupmeta.Type(rec.typ) == groupmeta.TypeConsumerGroupMetadata {
+		p.plan.DeletedConsumerGroups++
+		if p.groupIDBytes += len(rec.entity) + 1; p.groupIDBytes <= maxGroupIDs {
+			p.plan.ConsumerGroups = append(p.plan.ConsumerGroups, string(rec.entity))
+		}
 	}
 }
 
@@ -157,6 +166,10 @@ func (p *Planner) fatal(rec lossyRecord, r Result) {
 		}
 		switch k := k.(type) {
 		case *groupmeta.ConsumerGroupMemberMetadataKey:
+			v := groupmeta.NewConsumerGroupMemberMetadataValue()
+			if _, err := v.Decode(rec.value); err == nil && v.ClassicMemberMetadata != nil && len(v.ClassicMemberMetadata.SupportedProtocols) > 0 {
+				return // the member rejoins, and the group is then a classic one
+			}
 			f.Member = k.MemberID
 		case *groupmeta.ShareGroupMemberMetadataKey:
 			f.Member = k.MemberID
@@ -193,7 +206,7 @@ func (f *Fatal) producer(value []byte, lost Fields) bool {
 func (p *Planner) Plan() *Plan {
 	plan := p.plan
 	plan.Losses, plan.Ignored = sortedLosses(p.losses), sortedLosses(p.ignored)
-	plan.Fatal = slices.Clone(plan.Fatal)
+	plan.Fatal, plan.ConsumerGroups = slices.Clone(plan.Fatal), slices.Sorted(slices.Values(plan.ConsumerGroups))
 	for v := plan.From.Version; v > plan.To.Version && v.Known(); v-- {
 		if !v.IsBackwardCompatible() {
 			plan.Between = append(plan.Between, v)

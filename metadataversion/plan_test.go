@@ -106,6 +106,33 @@ func TestPlanText(t *testing.T) {
 	}
 }
 
+// TestPlanNamesConsumerGroups turns off group.version, with more groups than a loss lists. Each has a classic member.
+func TestPlanNamesConsumerGroups(t *testing.T) {
+	var store []stored
+	classic := groupmeta.NewConsumerGroupMemberMetadataValue()
+	classic.ClassicMemberMetadata.SupportedProtocols = []groupmeta.ClassicProtocol{{Name: "range", Metadata: []byte{}}}
+	for _, id := range "lkjihgfedcba" {
+		store = append(store,
+			stored{key: must((&groupmeta.ConsumerGroupMetadataKey{Group: string(id)}).AppendTo(nil)), value: must(new(groupmeta.ConsumerGroupMetadataValue).AppendTo(nil, 0))},
+			stored{key: must((&groupmeta.ConsumerGroupMemberMetadataKey{Group: string(id), MemberID: "m"}).AppendTo(nil)), value: must(classic.AppendTo(nil, 0))})
+	}
+	to := TargetOf(Latest)
+	to.Levels[GroupVersion] = 0
+	plan := planOf(store, TargetOf(Latest), to)
+	var b strings.Builder
+	if _, err := plan.WriteTo(&b); err != nil || plan.FatalClients != 0 {
+		t.Errorf("%d clients cannot continue, %v", plan.FatalClients, err)
+	}
+	for _, want := range []string{"offsets: a, b, c, d, e, f, g, h, i, j, k, l\n", "12 records of 12 groups would be deleted at group.version 0"} {
+		if !strings.Contains(b.String(), want) {
+			t.Errorf("no %q in %s", want, b.String())
+		}
+	}
+	if got := plan.NameConsumerGroups(2); !strings.HasSuffix(got, ": a, b, and 10 more") {
+		t.Error(got)
+	}
+}
+
 // TestPlanEscapesNames checks names that contain line breaks and terminal sequences, and very long names.
 // Clients choose these names, so they must neither control the terminal nor make the response too large.
 func TestPlanEscapesNames(t *testing.T) {

@@ -38,6 +38,9 @@ type Plan struct {
 	Ignored                     []Loss // fields that stay in the records although the target ignores them
 	FatalClients                int64
 	Fatal                       []Fatal // the first maxFatal of these clients
+
+	DeletedConsumerGroups int64    // groups of KIP-848 that lose everything except their offsets
+	ConsumerGroups        []string // sorted ids of these groups, as many as fit into maxGroupIDs
 }
 
 // Loss is one thing that records of one type lose.
@@ -120,6 +123,9 @@ func (r *Reason) Unwrap() error { return ErrLossy }
 func (r *Reason) verb() string {
 	switch r.What {
 	case WholeRecord:
+		if r.Log == GroupLog && familyOf(groupmeta.Type(r.Type)) == ConsumerGroups && r.To.Version >= GroupVersion.Since(1) {
+			return fmt.Sprintf("would be deleted at %s 0", GroupVersion)
+		}
 		return fmt.Sprintf("cannot be read by %s and would be deleted", r.To)
 	case Damaged:
 		return "cannot be read by any version and would be deleted"
@@ -157,6 +163,22 @@ func (p *Plan) Err() error {
 		all = multierror.Append(all, r)
 	}
 	return all.ErrorOrNil()
+}
+
+// NameConsumerGroups returns a sentence with the first ids of the consumer groups that would be deleted, or "" if there
+// are none.
+func (p *Plan) NameConsumerGroups(limit int) string {
+	if p.DeletedConsumerGroups == 0 {
+		return ""
+	}
+	var names []string
+	for _, id := range p.ConsumerGroups[:min(len(p.ConsumerGroups), limit)] {
+		names = append(names, printName(id))
+	}
+	if more := p.DeletedConsumerGroups - int64(len(names)); more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return fmt.Sprintf("%s would be deleted, but not the committed offsets: %s", table.Count(p.DeletedConsumerGroups, "consumer group"), strings.Join(names, ", "))
 }
 
 // Steps returns the steps to a release that does not tolerate newer records, or nil if no detour is needed.
@@ -210,6 +232,9 @@ func (p *Plan) WriteTo(w io.Writer) (int64, error) {
 				fmt.Fprintf(out, "              and %d more\n", more)
 			}
 		}
+	}
+	if groups := p.NameConsumerGroups(len(p.ConsumerGroups)); groups != "" {
+		fmt.Fprintln(out, groups)
 	}
 	for _, l := range p.Ignored {
 		fmt.Fprintf(out, "Kept, but %s ignores it and drops it with its next write: %s of %s\n", p.To, l.What.name(), table.Count(l.Records, l.TypeName()))

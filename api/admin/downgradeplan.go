@@ -20,6 +20,10 @@ func downgradePlan(p *metadataversion.Plan) *adminpb.DowngradePlan {
 		From: p.From.String(), To: p.To.String(), Tolerates: p.To.Release.Tolerates(), Steps: p.Steps(),
 		Records: p.Records, Rewritten: p.Rewritten, Deleted: p.Deleted, FatalClients: p.FatalClients, Text: text.String(),
 		Losses: downgradeLosses(p.Losses, p.To), Ignored: downgradeLosses(p.Ignored, p.To), Features: featureChanges(p.From, p.To),
+		DeletedConsumerGroups: p.DeletedConsumerGroups,
+	}
+	for _, id := range p.ConsumerGroups {
+		out.ConsumerGroups = append(out.ConsumerGroups, validUTF8(id))
 	}
 	for _, v := range p.Between {
 		out.Between = append(out.Between, &adminpb.IncompatibleVersion{Version: v.String(), Why: v.WhyNotCompatible()})
@@ -77,16 +81,20 @@ func lossyStatus(p *metadataversion.Plan) error {
 	detail := &adminpb.DowngradeRefused{From: p.From.String(), To: p.To.String(), Losses: downgradeLosses(p.Losses, p.To)}
 	var reasons []string
 	size := 0
+	if groups := validUTF8(p.NameConsumerGroups(5)); groups != "" && len(groups) <= maxMessage {
+		reasons, size = append(reasons, groups), len(groups)
+	}
+	more := len(detail.Losses)
 	for _, l := range detail.Losses {
 		l.Top, l.Examples = nil, l.Examples[:min(len(l.Examples), 1)]
 		if proto.Size(l) > maxExample {
 			l.Examples = nil
 		}
 		if size += len(l.Reason); size <= maxMessage {
-			reasons = append(reasons, l.Reason)
+			reasons, more = append(reasons, l.Reason), more-1
 		}
 	}
-	if more := len(detail.Losses) - len(reasons); more > 0 {
+	if more > 0 {
 		reasons = append(reasons, fmt.Sprintf("and %d more", more))
 	}
 	for _, shorten := range []func(*adminpb.DowngradeLoss){

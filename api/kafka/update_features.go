@@ -187,6 +187,9 @@ func (u featureUpdate) withResult(err error) featureUpdate {
 	case err == nil:
 	case errors.As(err, &lossy):
 		var reasons []string
+		if groups := lossy.Plan.NameConsumerGroups(20); groups != "" {
+			reasons = append(reasons, groups)
+		}
 		for _, r := range lossy.Plan.Reasons() {
 			reasons = append(reasons, r.Error())
 		}

@@ -520,9 +520,13 @@ type DowngradePlan struct {
 	// The first of these clients.
 	Fatal []*FatalClient `protobuf:"bytes,13,rep,name=fatal,proto3" json:"fatal,omitempty"`
 	// The plan as text.
-	Text          string `protobuf:"bytes,14,opt,name=text,proto3" json:"text,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Text string `protobuf:"bytes,14,opt,name=text,proto3" json:"text,omitempty"`
+	// The number of consumer groups (KIP-848) that would keep only their offsets.
+	DeletedConsumerGroups int64 `protobuf:"varint,15,opt,name=deleted_consumer_groups,json=deletedConsumerGroups,proto3" json:"deleted_consumer_groups,omitempty"`
+	// The ids of these groups, up to 256 KiB.
+	ConsumerGroups []string `protobuf:"bytes,16,rep,name=consumer_groups,json=consumerGroups,proto3" json:"consumer_groups,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DowngradePlan) Reset() {
@@ -651,6 +655,20 @@ func (x *DowngradePlan) GetText() string {
 		return x.Text
 	}
 	return ""
+}
+
+func (x *DowngradePlan) GetDeletedConsumerGroups() int64 {
+	if x != nil {
+		return x.DeletedConsumerGroups
+	}
+	return 0
+}
+
+func (x *DowngradePlan) GetConsumerGroups() []string {
+	if x != nil {
+		return x.ConsumerGroups
+	}
+	return nil
 }
 
 type FeatureChange struct {
@@ -1529,7 +1547,7 @@ const file_admin_versions_proto_rawDesc = "" +
 	"\x15PlanDowngradeResponse\x12;\n" +
 	"\bprogress\x18\x01 \x01(\v2\x1d.kcoord.admin.v1.PlanProgressH\x00R\bprogress\x124\n" +
 	"\x04plan\x18\x02 \x01(\v2\x1e.kcoord.admin.v1.DowngradePlanH\x00R\x04planB\x06\n" +
-	"\x04step\"\x94\x04\n" +
+	"\x04step\"\xf5\x04\n" +
 	"\rDowngradePlan\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1c\n" +
@@ -1545,7 +1563,9 @@ const file_admin_versions_proto_rawDesc = "" +
 	"\aignored\x18\v \x03(\v2\x1e.kcoord.admin.v1.DowngradeLossR\aignored\x12#\n" +
 	"\rfatal_clients\x18\f \x01(\x03R\ffatalClients\x122\n" +
 	"\x05fatal\x18\r \x03(\v2\x1c.kcoord.admin.v1.FatalClientR\x05fatal\x12\x12\n" +
-	"\x04text\x18\x0e \x01(\tR\x04text\"M\n" +
+	"\x04text\x18\x0e \x01(\tR\x04text\x126\n" +
+	"\x17deleted_consumer_groups\x18\x0f \x01(\x03R\x15deletedConsumerGroups\x12'\n" +
+	"\x0fconsumer_groups\x18\x10 \x03(\tR\x0econsumerGroups\"M\n" +
 	"\rFeatureChange\x12\x18\n" +
 	"\afeature\x18\x01 \x01(\tR\afeature\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x05R\x04from\x12\x0e\n" +
