@@ -33,6 +33,8 @@
 //   - A quarter of them create, delete, recreate and grow topics of their own. They do this through kcoord or, with
 //     -behind, directly at its broker. Additional groups show when the offsets of a deleted topic have gone. With
 //     -topics all sequences do this.
+//   - A third of them use consumer groups (KIP-848), and compare their descriptions after each op. Half of these also
+//     have classic members, so that the group migrates (-migration-policy). With -consumers all sequences do this.
 //   - With -transactions, sequences have no group members.
 //   - With -restarts, kcoord is killed in the middle of sequences and Kafka is not. Afterwards both must still
 //     have the same stored state.
@@ -63,6 +65,5 @@
 //     a commit contains the topic's name, kcoord stores the offset for the old topic, like a Kafka whose metadata lags.
 //     The offset is then deleted with the old topic's other offsets.
 //
-// The package sends no requests of consumer groups (KIP-848), share groups or streams groups, because kcoord does not
-// serve them.
+// The package sends no requests of share groups or streams groups, because kcoord does not serve them.
 package difftest

@@ -21,8 +21,8 @@ var ignoredFields = map[string]bool{
 	"LastTimestamp": true,
 }
 
-// uuid matches the end of a generated member id.
-var uuid = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$`)
+// uuid matches a member id that a classic group or a consumer group has generated.
+var uuid = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$|^[\w-]{21}[AQgw]$`)
 
 // render formats a response so that the responses of both targets can be compared.
 func (t *target) render(a answer, prefix string) string {
@@ -97,6 +97,10 @@ func (t *target) value(b *strings.Builder, v reflect.Value) {
 				b.WriteString(t.batches(raw) + " ")
 				continue
 			}
+			if raw, is := v.Field(i).Interface().([]byte); is && f.Name == "MemberAssignment" {
+				fmt.Fprintf(b, "%q ", sortedAssignment(raw))
+				continue
+			}
 			if id, is := v.Field(i).Interface().([16]byte); is && f.Name == "TopicID" {
 				b.WriteString(t.topicName(id) + " ")
 				continue
@@ -169,19 +173,25 @@ func (t *target) learn(o *op, a answer) {
 	}
 	t.learnProducer(o, a)
 	t.learnSequences(a)
+	t.learnAssignment(o, a)
 	j, ok := a.resp.(*kmsg.JoinGroupResponse)
 	if !ok {
 		return
 	}
 	s := &t.slots[o.slot]
-	if j.MemberID != "" && t.members[j.MemberID] == "" && uuid.MatchString(j.MemberID) {
-		t.members[j.MemberID] = fmt.Sprintf("m%d", a.op)
-	}
+	t.learnMemberID(j.MemberID, a.op)
 	if j.ErrorCode == kerr.MemberIDRequired.Code {
 		s.member = j.MemberID
 	}
 	if j.ErrorCode == 0 {
 		s.member, s.generation, s.protocol = j.MemberID, j.Generation, j.Protocol
+	}
+}
+
+// learnMemberID names a generated member id after the op that received it.
+func (t *target) learnMemberID(id string, op int) {
+	if t.members[id] == "" && uuid.MatchString(id) {
+		t.members[id] = fmt.Sprintf("m%d", op)
 	}
 }
 

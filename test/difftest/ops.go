@@ -85,8 +85,10 @@ type opKind struct {
 
 func generate(seed uint64, n int) []op {
 	r := rand.New(rand.NewPCG(seed, 1))
-	kinds := kinds
+	kinds, consumers := kinds, consumerUseOf(seed)
 	switch {
+	case consumers.enabled:
+		kinds = consumers.kinds(r)
 	case *restarts:
 		kinds = crashing
 	case *transactions:
@@ -108,19 +110,19 @@ func generate(seed uint64, n int) []op {
 	if changesTopics(seed) {
 		ops = append(ops, op{"makeTopic", 0, 0, 2}, op{"makeTopic", 0, 0, 6})
 	}
+	switch {
+	case consumers.migrates && r.IntN(2) == 0:
+		ops = append(ops, opKind{"rejoinAll", 1, 0, 9}.ops(r, clients)...)
+	case consumers.enabled:
+		for slot := range clients {
+			ops = append(ops, op{"consumerJoin", 1, slot, r.Uint64() &^ 1})
+		}
+	}
+	if consumers.enabled {
+		n += len(ops)
+	}
 	for len(ops) < n {
-		k := drawKind(r, kinds)
-		v := k.version(r)
-		if k.name != "rejoinAll" {
-			ops = append(ops, op{k.name, v, r.IntN(clients), r.Uint64() | 1})
-			continue
-		}
-		for s := range clients { // a successful rebalance
-			ops = append(ops, op{"join", v, s, r.Uint64() >> 1 << 1}, op{"join", v, s, r.Uint64() >> 1 << 1})
-		}
-		for s := range clients {
-			ops = append(ops, op{"sync", min(v, 5), s, r.Uint64() >> 1 << 1})
-		}
+		ops = append(ops, drawKind(r, kinds).ops(r, clients)...)
 	}
 	for _, v := range []int16{1, 5, 8, 10} {
 		ops = append(ops, op{"fetch", v, 0, seed << 1})
@@ -155,6 +157,27 @@ func drawKind(r *rand.Rand, kinds []opKind) opKind {
 		}
 	}
 	panic("the weights do not add up")
+}
+
+// ops returns one op of this kind, or the ops of a successful rebalance.
+func (k opKind) ops(r *rand.Rand, clients int) (ops []op) {
+	v := k.version(r)
+	switch k.name {
+	case "rejoinAll":
+		for s := range clients {
+			ops = append(ops, op{"join", v, s, r.Uint64() &^ 1}, op{"join", v, s, r.Uint64() &^ 1})
+		}
+		for s := range clients {
+			ops = append(ops, op{"sync", min(v, 5), s, r.Uint64() &^ 1})
+		}
+	case "reconcileAll":
+		for s := range 2 * clients {
+			ops = append(ops, op{"consumerHeartbeat", v, s % clients, r.Uint64() &^ 1})
+		}
+	default:
+		ops = append(ops, op{k.name, v, r.IntN(clients), r.Uint64() | 1})
+	}
+	return ops
 }
 
 func (k opKind) version(r *rand.Rand) int16 {
@@ -240,6 +263,9 @@ func (d *draw) generation() int32 {
 	if d.misbehaves(10) {
 		return pick(d, g+1, g-1, -1, 0, -2, 1<<31-1)
 	}
+	if d.s.consumers.enabled && d.misbehaves(4) { // a consumer group accepts some requests with earlier epochs
+		return max(g-int32(1+d.IntN(3)), 1)
+	}
 	return g
 }
 
@@ -306,6 +332,9 @@ func (d *draw) protocols() []kmsg.JoinGroupRequestProtocol {
 }
 
 func (d *draw) subscription() []byte {
+	if d.s.consumers.enabled && !d.misbehaves(20) {
+		return d.consumerSubscription()
+	}
 	switch d.IntN(10) {
 	case 0:
 		return nil

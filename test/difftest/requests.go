@@ -23,6 +23,8 @@ func requests() map[string]func(*draw) kmsg.Request {
 		"endTxn": (*draw).endTxn, "describeTxns": (*draw).describeTxns, "listTxns": (*draw).listTxns,
 		"produce": (*draw).produce, "offsets": (*draw).offsets, "read": (*draw).read, "producers": (*draw).describeProducers,
 		"markers": (*draw).markers, "markersAhead": (*draw).markersAhead, "unserved": (*draw).unserved,
+		"consumerJoin": (*draw).consumerJoin, "consumerHeartbeat": (*draw).consumerHeartbeat, "consumerLeave": (*draw).consumerLeave,
+		"consumerDescribe": (*draw).consumerDescribe,
 	}
 }
 
@@ -84,7 +86,7 @@ func (d *draw) join() kmsg.Request {
 		r.SessionTimeoutMillis = pick[int32](d, -1, 0, 499, 500, 1_800_000, 1_800_001, 1<<31-1)
 	}
 	r.ProtocolType, r.Protocols = d.protocolType(), d.protocols()
-	if r.MemberID != "" && d.IntN(3) == 0 && d.t.slots[d.o.slot].member == r.MemberID {
+	if r.MemberID != "" && d.IntN(3) == 0 && d.t.slots[d.o.slot].member == r.MemberID && !d.s.consumers.enabled {
 		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: []byte("same")}}
 	}
 	return r
@@ -118,6 +120,9 @@ func (d *draw) sync() kmsg.Request {
 		}
 		a := kmsg.NewSyncGroupRequestGroupAssignment()
 		a.MemberID, a.MemberAssignment = d.t.slots[i].member, []byte{byte(i), byte(d.IntN(3))}
+		if d.s.consumers.enabled && !d.misbehaves(30) {
+			a.MemberAssignment = d.consumerAssignment(i)
+		}
 		r.GroupAssignment = append(r.GroupAssignment, a)
 	}
 	if d.misbehaves(10) {
@@ -197,7 +202,7 @@ func (d *draw) fetch() kmsg.Request {
 		g := kmsg.NewOffsetFetchRequestGroup()
 		g.Group = d.group()
 		g.MemberEpoch = -1
-		if d.misbehaves(4) {
+		if d.misbehaves(4) || d.s.consumers.enabled && d.IntN(2) == 0 {
 			m := d.member()
 			g.MemberID, g.MemberEpoch = &m, pick(d, d.generation(), -1)
 		}
@@ -238,7 +243,8 @@ func (d *draw) describe() kmsg.Request {
 func (d *draw) list() kmsg.Request {
 	r := kmsg.NewPtrListGroupsRequest()
 	for range pick(d, 0, 0, 1, 2) {
-		r.StatesFilter = append(r.StatesFilter, pick(d, "Empty", "stable", "PREPARINGREBALANCE", "CompletingRebalance", "Dead", "junk", "", " Stable ", "unknown"))
+		r.StatesFilter = append(r.StatesFilter, pick(d, "Empty", "stable", "PREPARINGREBALANCE", "CompletingRebalance", "Dead", "junk", "", " Stable ", "unknown",
+			"Assigning", "reconciling"))
 	}
 	for range pick(d, 0, 0, 0, 1, 2) {
 		r.TypesFilter = append(r.TypesFilter, pick(d, "classic", "Classic", "consumer", "junk", "", "unknown", "CLASSIC "))
@@ -283,7 +289,7 @@ func (d *draw) find() kmsg.Request {
 // unserved builds a request with a version that neither Kafka nor kcoord supports.
 func (d *draw) unserved() kmsg.Request {
 	build := requests()
-	known := slices.DeleteFunc(slices.Concat(kinds, txnKinds), func(k opKind) bool { return build[k.name] == nil || k.name == "unserved" })
+	known := slices.DeleteFunc(slices.Concat(kinds, txnKinds, consumerKinds[:4]), func(k opKind) bool { return build[k.name] == nil || k.name == "unserved" })
 	k := known[d.IntN(len(known))]
 	req := build[k.name](d)
 	below := k.min - 1

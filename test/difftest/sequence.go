@@ -29,6 +29,7 @@ type sequence struct {
 	patientSlots  int  // slots below this number have long timeouts, even in a timed sequence
 	hiddenGroup   bool // Kafka may have a group that has no records; kcoord does not keep such groups
 	changesTopics bool // the sequence creates and deletes topics of its own
+	consumers     consumerUse
 	targets       [2]*target
 	answers       [2]chan answer
 	got           [2]map[int]answer
@@ -45,6 +46,9 @@ func newSequence(seed uint64, run int, servers [2]server, weird bool) *sequence 
 			s.targets[i].slots[j].generation = -1
 		}
 		s.answers[i], s.got[i] = make(chan answer, 1000), map[int]answer{}
+	}
+	if s.consumers = consumerUseOf(seed); s.consumers.enabled {
+		s.protocolType = "consumer"
 	}
 	s.topic, s.patientSlots, s.pace.rested = s.prefix+"log", r.IntN(2), s.began
 	return s
@@ -75,10 +79,14 @@ func (s *sequence) run(ops []op) (string, int) {
 		if err := s.perform(from, ops[from:i+1]); err != nil {
 			return err.Error(), i
 		}
-		if o.sendsNothing() {
-			continue
+		var diff string
+		if !o.sendsNothing() {
+			diff = s.awaitResponses(from, i, ops)
 		}
-		if diff := s.awaitResponses(from, i, ops); diff == inconclusive {
+		if diff == "" && s.consumers.enabled {
+			diff = s.consumerDifference(i)
+		}
+		if diff == inconclusive {
 			return "", i
 		} else if diff != "" {
 			return diff, i
@@ -226,7 +234,7 @@ func (s *sequence) compare(i int, ops []op) string {
 		if shown[0] != shown[1] && s.hiddenGroup && ops[n].dependsOnEmptyGroups() {
 			return inconclusive
 		}
-		if shown[0] != shown[1] && (s.sequenceUnchecked(n) || s.idUnchecked(n) || s.epochRefusedEarly(n) || s.tooLong()) {
+		if shown[0] != shown[1] && (s.sequenceUnchecked(n) || s.idUnchecked(n) || s.epochRefusedEarly(n) || s.tooLong() || s.assignedByChance()) {
 			return inconclusive
 		}
 		if shown[0] != shown[1] && !s.fencedAfterAbort(n) && !s.markerRefused(n) {

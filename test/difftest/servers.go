@@ -17,7 +17,10 @@ import (
 	"github.com/kcoord/kcoord/test/rig"
 )
 
-var transactionVersion = flag.String("transaction-version", "2", "transaction.version of both Kafkas and of kcoord")
+var (
+	transactionVersion = flag.String("transaction-version", "2", "transaction.version of both Kafkas and of kcoord")
+	migrationPolicy    = flag.String("migration-policy", "bidirectional", "group.consumer.migration.policy of Kafka and of kcoord")
+)
 
 // coordinatorSettings apply to Kafka and to kcoord.
 var coordinatorSettings = rig.Settings{
@@ -27,6 +30,10 @@ var coordinatorSettings = rig.Settings{
 
 	"offsets.retention.check.interval.ms": "86400000", // otherwise they would delete empty groups at different times
 	"offsets.topic.num.partitions":        "4",        // some requests name these partitions
+
+	"group.consumer.assignors":              "range,uniform", // the results of range do not depend on hash maps
+	"group.consumer.assignment.interval.ms": "0",
+	"group.consumer.max.size":               "4",
 }
 
 // server is Kafka or kcoord, ready for sequences.
@@ -47,6 +54,7 @@ var (
 	sharedKafka = sync.OnceValue(func() server {
 		b := newBroker()
 		b.Settings["transaction.partition.verification.enable"] = "true"
+		b.Settings["group.consumer.migration.policy"] = *migrationPolicy
 		b.Start()
 		return prepare(rig.Shared(), rig.Address(b.Client.Address))
 	})
@@ -55,7 +63,7 @@ var (
 		b := newBroker()
 		n := rig.NewSidecar(b, coordinatorSettings)
 		maps.Copy(n.Settings, rig.Settings{
-			"transaction.version": *transactionVersion,
+			"transaction.version": *transactionVersion, "group.consumer.migration.policy": *migrationPolicy,
 			// These switch off the checks that Kafka lacks.
 			"transaction.offset.commit.legacy": "allow", "transaction.stale.connection.fencing": "false",
 		})

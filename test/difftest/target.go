@@ -77,6 +77,8 @@ type slot struct {
 	member     string
 	generation int32
 	protocol   *string
+	// assigned is the latest assignment from a consumer group, and before is the previous one.
+	assigned, before []kmsg.ConsumerGroupHeartbeatRequestTopic
 }
 
 // conn is a connection. It carries one request or burst at a time.
@@ -124,16 +126,19 @@ func (t *target) disconnect() {
 	}
 }
 
-// describeGroups describes the sequence's groups.
-func (t *target) describeGroups(prefix string) (*kmsg.DescribeGroupsResponse, error) {
+// ask sends a request that is not an op.
+func (t *target) ask(req kmsg.Request) (kmsg.Response, error) {
 	c, err := t.conn()
 	if err != nil {
 		return nil, err
 	}
 	c.busy = false
-	d := kmsg.NewPtrDescribeGroupsRequest()
-	d.Groups = []string{prefix + "g", prefix + "other"}
-	resp, err := roundTrip(c.nc, d)
+	return roundTrip(c.nc, req)
+}
+
+// describeGroups describes the sequence's groups.
+func (t *target) describeGroups(prefix string) (*kmsg.DescribeGroupsResponse, error) {
+	resp, err := t.ask(&kmsg.DescribeGroupsRequest{Groups: []string{prefix + "g", prefix + "other"}})
 	if err != nil {
 		return nil, err
 	}

@@ -62,7 +62,8 @@ type pace struct {
 
 // tooLong reports whether timers may have fired at only one target, because the ops around a wait took too long.
 func (s *sequence) tooLong() bool {
-	s.pace.lost = s.pace.lost || s.timed && s.pace.before+time.Since(s.pace.rested) > slack
+	s.pace.lost = s.pace.lost || s.timed && s.pace.before+time.Since(s.pace.rested) > slack ||
+		s.consumers.regexes && time.Since(s.began) > regexLimit
 	return s.pace.lost
 }
 
