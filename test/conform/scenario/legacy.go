@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/conform/scenario/internal/recordset"
 )
 
 // The legacy/ scenarios use the request versions and record formats that Kafka 4 removed (KIP-896, KIP-724). Their
@@ -35,9 +37,9 @@ func init() {
 			c := r.Conn("a")
 			next := 0
 			for _, v := range versions {
-				for codec := noCodec; codec <= lz4Codec; codec++ {
-					c.produce(v, 1, partitionData{t, 0, fmt.Sprintf("magic %d %s", magic, codecTitles[codec]),
-						messageSet(int8(magic), codec, numberedRecords(next, next+3)...)})
+				for codec := recordset.NoCodec; codec <= recordset.LZ4; codec++ {
+					c.produce(v, 1, partitionData{t, 0, fmt.Sprintf("magic %d %s", magic, recordset.CodecTitles[codec]),
+						recordset.MessageSet(int8(magic), codec, recordset.Numbered(next, next+3)...)})
 					next += 3
 				}
 			}
@@ -48,14 +50,14 @@ func init() {
 	add("legacy/codec-is-kept", func(r *Run) {
 		t := r.newTopicWith("t", 8)
 		c := r.Conn("a")
-		for codec := noCodec; codec <= lz4Codec; codec++ {
+		for codec := recordset.NoCodec; codec <= recordset.LZ4; codec++ {
 			for magic := range int32(2) {
 				part := int32(codec)*2 + magic
 				r.Quiet(func() {
-					c.produce(int16(magic*2), 1, partitionData{t, part, "", messageSet(int8(magic), codec, numberedRecords(0, 9)...)})
+					c.produce(int16(magic*2), 1, partitionData{t, part, "", recordset.MessageSet(int8(magic), codec, recordset.Numbered(0, 9)...)})
 				})
 				g := c.fetchDecoded(11, fetchRange{t, part, 0, 1 << 20})
-				r.Note("a set of magic %d, %s, is %s to consumers of today", magic, codecTitles[codec], g.codecNames())
+				r.Note("a set of magic %d, %s, is %s to consumers of today", magic, recordset.CodecTitles[codec], g.CodecNames())
 			}
 		}
 	})
@@ -63,11 +65,11 @@ func init() {
 	add("legacy/records-of-today", func(r *Run) {
 		t := r.newTopicWith("t", 1)
 		c := r.Conn("a")
-		withHeaders := newRecord(3, "k", "v")
-		withHeaders.headers = []kmsg.Header{{Key: "h", Value: []byte("1")}, {Key: "h"}}
-		for codec := noCodec; codec <= lz4Codec; codec++ {
-			c.produce(8, 1, partitionData{t, 0, "magic 2 " + codecTitles[codec],
-				recordBatch(codec, append(numberedRecords(0, 3), withHeaders, record{time: 4, key: []byte("gone")})...)})
+		withHeaders := recordset.NewRecord(3, "k", "v")
+		withHeaders.Headers = []kmsg.Header{{Key: "h", Value: []byte("1")}, {Key: "h"}}
+		for codec := recordset.NoCodec; codec <= recordset.LZ4; codec++ {
+			c.produce(8, 1, partitionData{t, 0, "magic 2 " + recordset.CodecTitles[codec],
+				recordset.Batch(codec, append(recordset.Numbered(0, 3), withHeaders, recordset.Record{Time: 4, Key: []byte("gone")})...)})
 		}
 		r.noteReads(allFetches, t, 0, 0)
 	})
@@ -75,9 +77,9 @@ func init() {
 	add("legacy/from-within-a-batch", func(r *Run) {
 		t := r.newTopicWith("t", 2)
 		c := r.Conn("a")
-		for part, codec := range []int8{noCodec, gzipCodec} {
-			c.produce(8, 1, partitionData{t, int32(part), "magic 2 " + codecTitles[codec], recordBatch(codec, numberedRecords(0, 6)...)})
-			c.produce(8, 1, partitionData{t, int32(part), "magic 2 " + codecTitles[codec], recordBatch(codec, numberedRecords(6, 9)...)})
+		for part, codec := range []int8{recordset.NoCodec, recordset.Gzip} {
+			c.produce(8, 1, partitionData{t, int32(part), "magic 2 " + recordset.CodecTitles[codec], recordset.Batch(codec, recordset.Numbered(0, 6)...)})
+			c.produce(8, 1, partitionData{t, int32(part), "magic 2 " + recordset.CodecTitles[codec], recordset.Batch(codec, recordset.Numbered(6, 9)...)})
 			for _, from := range []int64{4, 5, 8, 9, 10} {
 				r.noteReads(oldFetches, t, int32(part), from)
 			}
@@ -88,7 +90,7 @@ func init() {
 		t := r.newTopicWith("t", 1)
 		c := r.Conn("a")
 		c.produce(2, 1, partitionData{t, 0, "a record of 20000 bytes",
-			messageSet(1, noCodec, newRecord(0, "big", strings.Repeat("x", 20000)))})
+			recordset.MessageSet(1, recordset.NoCodec, recordset.NewRecord(0, "big", strings.Repeat("x", 20000)))})
 		c.noteOversizedFetch(fetchRange{t, 0, 0, 1 << 20}, oldFetches...)
 		c.noteOversizedFetch(fetchRange{t, 0, 0, 1000}, 3)
 		c.noteOversizedFetch(fetchRange{t, 0, 1, 1000}, oldFetches...)
@@ -100,39 +102,39 @@ func init() {
 		t := r.newTopicWith("t", 1)
 		c := r.Conn("a")
 		c.produce(2, 1, partitionData{t, 0, "a record of 20000 bytes",
-			messageSet(1, noCodec, newRecord(0, "big", strings.Repeat("x", 20000)))})
+			recordset.MessageSet(1, recordset.NoCodec, recordset.NewRecord(0, "big", strings.Repeat("x", 20000)))})
 		c.noteOversizedFetch(fetchRange{t, 0, 0, 1000}, 0, 1, 2)
 	})
 
 	add("legacy/read-piece-by-piece", func(r *Run) {
 		t := r.newTopicWith("t", 3)
 		c := r.Conn("a")
-		for part, codec := range []int8{noCodec, gzipCodec, snappyCodec} {
+		for part, codec := range []int8{recordset.NoCodec, recordset.Gzip, recordset.Snappy} {
 			r.Quiet(func() {
 				for i := 0; i < 400; i += 4 {
-					records := numberedRecords(i, i+4)
+					records := recordset.Numbered(i, i+4)
 					for j := range records {
-						records[j].value = fmt.Appendf(nil, "%d %s", i+j, strings.Repeat("y", 100))
+						records[j].Value = fmt.Appendf(nil, "%d %s", i+j, strings.Repeat("y", 100))
 					}
-					c.produce(8, 1, partitionData{t, int32(part), "", recordBatch(codec, records...)})
+					c.produce(8, 1, partitionData{t, int32(part), "", recordset.Batch(codec, records...)})
 				}
 			})
 			for _, v := range oldFetches {
 				next, rounds := int64(0), 0
 				for ; next < 400; rounds++ {
 					g := c.fetchDecoded(v, fetchRange{t, int32(part), next, 5000})
-					if g.ErrorCode != 0 || len(g.records) == 0 {
-						r.Fail("Fetch v%d from %d: %s, %d records", v, next, showCode(g.ErrorCode), len(g.records))
+					if g.ErrorCode != 0 || len(g.Records) == 0 {
+						r.Fail("Fetch v%d from %d: %s, %d records", v, next, showCode(g.ErrorCode), len(g.Records))
 					}
-					for _, one := range g.records {
-						if one.offset != next || !strings.HasPrefix(string(one.value), fmt.Sprintf("%d y", next)) {
+					for _, one := range g.Records {
+						if one.Offset != next || !strings.HasPrefix(string(one.Value), fmt.Sprintf("%d y", next)) {
 							r.Fail("Fetch v%d: %s instead of offset %d", v, one, next)
 						}
 						next++
 					}
 				}
 				r.Note("%s, Fetch v%d, 5000 bytes at most: 400 records in order, in more than one piece: %t",
-					codecTitles[codec], v, rounds > 1)
+					recordset.CodecTitles[codec], v, rounds > 1)
 			}
 		}
 	})
@@ -140,7 +142,7 @@ func init() {
 	add("legacy/list-offsets", func(r *Run) {
 		t := r.newTopicWith("t", 2)
 		c := r.Conn("a")
-		c.produce(2, 1, partitionData{t, 0, "magic 1 none", messageSet(1, noCodec, numberedRecords(10, 20)...)})
+		c.produce(2, 1, partitionData{t, 0, "magic 1 none", recordset.MessageSet(1, recordset.NoCodec, recordset.Numbered(10, 20)...)})
 		for part := range int32(3) {
 			for _, timestamp := range []int64{-1, -2} {
 				c.noteListOffsets(0, t, part, timestamp, 1)
@@ -151,8 +153,8 @@ func init() {
 		}
 		c.noteListOffsets(0, t, 0, -1, 0)
 		for _, n := range []int64{0, 15, 30} {
-			c.noteListOffsets(1, t, 0, absoluteTime(n), 0)
-			c.noteListOffsets(4, t, 0, absoluteTime(n), 0)
+			c.noteListOffsets(1, t, 0, recordset.AbsoluteTime(n), 0)
+			c.noteListOffsets(4, t, 0, recordset.AbsoluteTime(n), 0)
 		}
 	})
 
@@ -161,12 +163,12 @@ func init() {
 		c := r.Conn("a")
 		for magic, version := range []int16{1, 2} {
 			m := int8(magic)
-			good := messages(m, numberedRecords(0, 2)...)
+			good := recordset.Messages(m, recordset.Numbered(0, 2)...)
 			bad := append([]byte{}, good...)
 			bad[len(bad)-1]++
 			c.produce(version, 1, partitionData{t, 0, fmt.Sprintf("magic %d, wrong checksum", m), bad})
 			c.produce(version, 1, partitionData{t, 0, fmt.Sprintf("magic %d, wrong checksum within gzip", m),
-				wrap(m, gzipCodec, bad, 1, absoluteTime(1))})
+				recordset.Wrap(m, recordset.Gzip, bad, 1, recordset.AbsoluteTime(1))})
 			c.produce(version, 1, partitionData{t, 0, fmt.Sprintf("magic %d, last message cut", m), good[:len(good)-1]})
 			c.produce(version, 1, partitionData{t, 0, "nothing", []byte{}})
 		}
@@ -176,14 +178,15 @@ func init() {
 	add("legacy/mixed-magic", func(r *Run) {
 		t := r.newTopicWith("t", 1)
 		c := r.Conn("a")
-		zero, one := messages(0, numberedRecords(0, 1)...), messages(1, numberedRecords(1, 2)...)
+		zero, one := recordset.Messages(0, recordset.Numbered(0, 1)...), recordset.Messages(1, recordset.Numbered(1, 2)...)
 		c.produce(2, 1, partitionData{t, 0, "magic 0, then 1", append(append([]byte{}, zero...), one...)})
 		c.produce(2, 1, partitionData{t, 0, "magic 1, then 0", append(append([]byte{}, one...), zero...)})
-		c.produce(2, 1, partitionData{t, 0, "magic 0 within 1", wrap(1, gzipCodec, zero, 0, absoluteTime(0))})
+		c.produce(2, 1, partitionData{t, 0, "magic 0 within 1", recordset.Wrap(1, recordset.Gzip, zero, 0, recordset.AbsoluteTime(0))})
 		c.produce(2, 1, partitionData{t, 0, "magic 0 alone", zero})
 		c.produce(0, 1, partitionData{t, 0, "magic 1 alone", one})
 		c.produce(2, 1, partitionData{t, 0, "two compressed sets",
-			append(messageSet(1, gzipCodec, numberedRecords(2, 4)...), messageSet(1, gzipCodec, numberedRecords(4, 6)...)...)})
+			append(recordset.MessageSet(1, recordset.Gzip, recordset.Numbered(2, 4)...),
+				recordset.MessageSet(1, recordset.Gzip, recordset.Numbered(4, 6)...)...)})
 		r.noteReads([]int16{0, 2, 11}, t, 0, 0)
 	})
 
@@ -192,7 +195,7 @@ func init() {
 		c := r.Conn("a")
 		for i, v := range []int16{0, 1, 2} {
 			set := func(n int) partitionData {
-				return partitionData{t, 0, "one record", messageSet(int8(v/2), noCodec, numberedRecords(n, n+1)...)}
+				return partitionData{t, 0, "one record", recordset.MessageSet(int8(v/2), recordset.NoCodec, recordset.Numbered(n, n+1)...)}
 			}
 			c.produce(v, 0, set(i*4))
 			c.produce(v, 1, set(i*4+1))
@@ -223,7 +226,7 @@ func init() {
 		describe.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic,
 			ResourceName: ct.Topic, ConfigNames: []string{"retention.ms"}}}
 		Do[*kmsg.DescribeConfigsResponse](c, 0, describe)
-		c.produce(2, 1, partitionData{ct.Topic, 0, "magic 1 none", messageSet(1, noCodec, numberedRecords(0, 3)...)})
+		c.produce(2, 1, partitionData{ct.Topic, 0, "magic 1 none", recordset.MessageSet(1, recordset.NoCodec, recordset.Numbered(0, 3)...)})
 		epochs := kmsg.NewPtrOffsetForLeaderEpochRequest()
 		et := kmsg.NewOffsetForLeaderEpochRequestTopic()
 		et.Topic = ct.Topic
@@ -255,7 +258,7 @@ func init() {
 		t := r.newTopicWith("t", 1)
 		c := r.Conn("a")
 		r.writeTransactions(topicRef{name: t}, true, false, true)
-		c.produce(0, 1, partitionData{t, 0, "magic 0 none", messageSet(0, noCodec, numberedRecords(0, 1)...)})
+		c.produce(0, 1, partitionData{t, 0, "magic 0 none", recordset.MessageSet(0, recordset.NoCodec, recordset.Numbered(0, 1)...)})
 		for _, from := range []int64{0, 4} {
 			r.noteRecordsWithoutTimes(oldFetches, t, 0, from)
 		}
@@ -266,7 +269,7 @@ func init() {
 		t := r.newTopicWith("t", 1)
 		c := r.Conn("a")
 		r.writeTransactions(topicRef{name: t}, true, false)
-		c.produce(0, 1, partitionData{t, 0, "magic 0 none", messageSet(0, noCodec, numberedRecords(0, 1)...)})
+		c.produce(0, 1, partitionData{t, 0, "magic 0 none", recordset.MessageSet(0, recordset.NoCodec, recordset.Numbered(0, 1)...)})
 		for _, from := range []int64{2, 5} {
 			r.noteRecordsWithoutTimes(oldFetches, t, 0, from)
 		}
@@ -275,10 +278,10 @@ func init() {
 	add("legacy/log-append-time", func(r *Run) {
 		t := r.newTopicWith("t", 1, "message.timestamp.type=LogAppendTime")
 		c := r.Conn("a")
-		for codec := noCodec; codec <= gzipCodec; codec++ {
-			c.produce(0, 1, partitionData{t, 0, "magic 0 " + codecTitles[codec], messageSet(0, codec, numberedRecords(0, 2)...)})
-			c.produce(2, 1, partitionData{t, 0, "magic 1 " + codecTitles[codec], messageSet(1, codec, numberedRecords(0, 2)...)})
-			c.produce(8, 1, partitionData{t, 0, "magic 2 " + codecTitles[codec], recordBatch(codec, numberedRecords(0, 2)...)})
+		for codec := recordset.NoCodec; codec <= recordset.Gzip; codec++ {
+			c.produce(0, 1, partitionData{t, 0, "magic 0 " + recordset.CodecTitles[codec], recordset.MessageSet(0, codec, recordset.Numbered(0, 2)...)})
+			c.produce(2, 1, partitionData{t, 0, "magic 1 " + recordset.CodecTitles[codec], recordset.MessageSet(1, codec, recordset.Numbered(0, 2)...)})
+			c.produce(8, 1, partitionData{t, 0, "magic 2 " + recordset.CodecTitles[codec], recordset.Batch(codec, recordset.Numbered(0, 2)...)})
 		}
 		r.noteReads(allFetches, t, 0, 0)
 	})

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/conform/scenario/internal/recordset"
 )
 
 var (
@@ -63,7 +65,7 @@ func (c *Conn) noteProduceResponse(f *Future) {
 			line := fmt.Sprintf("< %s: %s %s-%d %s", c.name, f.title, c.r.showText(t.Topic), p.Partition, showCode(p.ErrorCode))
 			if p.ErrorCode == 0 {
 				line += fmt.Sprintf(" at %d", p.BaseOffset)
-				if p.LogAppendTime != noTime {
+				if p.LogAppendTime != recordset.NoTime {
 					line += " appended"
 				}
 			}
@@ -101,7 +103,7 @@ func fetchRequest(wait time.Duration, minBytes int32, ranges ...fetchRange) *kms
 // fetched is one partition in a Fetch response.
 type fetched struct {
 	kmsg.FetchResponseTopicPartition
-	decoded
+	recordset.Decoded
 }
 
 // fetchDecoded fetches and decodes records. It writes nothing to the transcript.
@@ -111,18 +113,18 @@ func (c *Conn) fetchDecoded(version int16, w fetchRange) (g fetched) {
 		g.FetchResponseTopicPartition = resp.Topics[0].Partitions[0]
 	})
 	var err error
-	if g.decoded, err = decode(g.RecordBatches); err != nil {
+	if g.Decoded, err = recordset.Decode(g.RecordBatches); err != nil {
 		c.r.Fail("Fetch v%d from %d: %v", version, w.from, err)
 	}
-	if magic := int8(version / 2); version < 4 && (g.magic[2] || magic == 0 && g.magic[1]) {
+	if magic := int8(version / 2); version < 4 && (g.Magic[2] || magic == 0 && g.Magic[1]) {
 		c.r.Fail("Fetch v%d has records of a later format", version)
 	}
-	for len(g.records) > 0 && g.records[0].offset < w.from {
-		g.records = g.records[1:]
+	for len(g.Records) > 0 && g.Records[0].Offset < w.from {
+		g.Records = g.Records[1:]
 	}
-	for i, one := range g.records {
-		if i > 0 && one.offset <= g.records[i-1].offset {
-			c.r.Fail("Fetch v%d from %d: offset %d comes after %d", version, w.from, one.offset, g.records[i-1].offset)
+	for i, one := range g.Records {
+		if i > 0 && one.Offset <= g.Records[i-1].Offset {
+			c.r.Fail("Fetch v%d from %d: offset %d comes after %d", version, w.from, one.Offset, g.Records[i-1].Offset)
 		}
 	}
 	return g
@@ -142,13 +144,13 @@ func (r *Run) noteReads(versions []int16, topic string, part int32, from int64) 
 				result += "\n  " + showCode(g.ErrorCode)
 				break
 			}
-			if len(g.records) == 0 {
+			if len(g.Records) == 0 {
 				break
 			}
-			for _, one := range g.records {
+			for _, one := range g.Records {
 				result += "\n  " + one.String()
 			}
-			at = g.records[len(g.records)-1].offset + 1
+			at = g.Records[len(g.Records)-1].Offset + 1
 			if at >= g.HighWatermark {
 				break
 			}
@@ -170,8 +172,8 @@ func (r *Run) noteRecordsWithoutTimes(versions []int16, topic string, part int32
 	for _, v := range versions {
 		g := c.fetchDecoded(v, fetchRange{topic, part, from, 1 << 20})
 		result := ""
-		for _, one := range g.records {
-			one.time = noTime
+		for _, one := range g.Records {
+			one.Time = recordset.NoTime
 			result += "; " + one.String()
 		}
 		r.Note("Fetch v%d from %d: %s%s", v, from, showCode(g.ErrorCode), result)
@@ -183,9 +185,9 @@ func (c *Conn) noteOversizedFetch(w fetchRange, versions ...int16) {
 	for _, v := range versions {
 		g := c.fetchDecoded(v, w)
 		what := "nothing"
-		if len(g.records) > 0 {
-			what = g.records[0].String()
-		} else if g.truncated {
+		if len(g.Records) > 0 {
+			what = g.Records[0].String()
+		} else if g.Truncated {
 			what = "part of a message" // a client then raises its limit
 		}
 		c.r.Note("Fetch v%d from %d, %d bytes at most: %s %s", v, w.from, w.max, showCode(g.ErrorCode), what)
@@ -219,7 +221,7 @@ func (c *Conn) noteListOffsets(version int16, topic string, part int32, timestam
 	req.Topics = append(req.Topics, t)
 	when := fmt.Sprint(timestamp)
 	if timestamp >= 0 {
-		when = fmt.Sprintf("t%+d", relativeTime(timestamp))
+		when = fmt.Sprintf("t%+d", recordset.RelativeTime(timestamp))
 	}
 	var resp *kmsg.ListOffsetsResponse
 	c.r.Quiet(func() { resp = Do[*kmsg.ListOffsetsResponse](c, version, req) })
@@ -229,7 +231,7 @@ func (c *Conn) noteListOffsets(version int16, topic string, part int32, timestam
 			maxOffsets, showCode(g.ErrorCode), g.OldStyleOffsets))
 		return
 	}
-	found := record{offset: g.Offset, time: relativeTime(g.Timestamp)}
+	found := recordset.Record{Offset: g.Offset, Time: recordset.RelativeTime(g.Timestamp)}
 	c.r.log(fmt.Sprintf("# ListOffsets v%d of %s-%d at %s: %s %s", version, c.r.showText(topic), part, when,
 		showCode(g.ErrorCode), strings.TrimSuffix(found.String(), " null=null")))
 }

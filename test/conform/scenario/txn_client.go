@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/conform/scenario/internal/recordset"
 )
 
 // txn is the client's view of a transactional producer.
@@ -292,7 +294,7 @@ func (x *txn) produce(c *Conn, version int16, t topicRef, partition, sequence in
 		entry := kmsg.NewProduceRequestTopic()
 		entry.Topic = t.name
 		pp := kmsg.NewProduceRequestTopicPartition()
-		pp.Partition, pp.Records = partition, txnBatch(x.pid, x.epoch, sequence, values...)
+		pp.Partition, pp.Records = partition, recordset.TxnBatch(x.pid, x.epoch, sequence, values...)
 		entry.Partitions = append(entry.Partitions, pp)
 		req.Topics = append(req.Topics, entry)
 		resp := Do[*kmsg.ProduceResponse](c, version, req)
@@ -324,11 +326,11 @@ func (c *Conn) noteRecords(t topicRef, partition int32, committed bool) {
 
 // describeBatches returns the first offset and a description of each batch in a Fetch response.
 func (r *Run) describeBatches(raw []byte) (offsets []int64, descriptions []string) {
-	d, err := decode(raw)
+	d, err := recordset.Decode(raw)
 	r.check(err)
-	for _, b := range d.batches {
-		offsets = append(offsets, b.firstOffset)
-		descriptions = append(descriptions, fmt.Sprintf("%v epoch %d:%s", r.showProducerID(b.producerID), b.producerEpoch, b.content))
+	for _, b := range d.Batches {
+		offsets = append(offsets, b.FirstOffset)
+		descriptions = append(descriptions, fmt.Sprintf("%v epoch %d:%s", r.showProducerID(b.ProducerID), b.ProducerEpoch, b.Content))
 	}
 	return offsets, descriptions
 }

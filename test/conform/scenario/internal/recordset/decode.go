@@ -1,4 +1,4 @@
-package scenario
+package recordset
 
 import (
 	"encoding/binary"
@@ -11,25 +11,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// decoded contains the records of one partition in a Fetch response.
-type decoded struct {
-	records   []record       // without markers
-	batches   []batchSummary // only of magic 2
-	truncated bool           // the last entry is incomplete
-	magic     map[int8]bool  // the formats that occur
+// Decoded contains the records of one partition in a Fetch response.
+type Decoded struct {
+	Records   []Record       // without markers
+	Batches   []BatchSummary // only of magic 2
+	Truncated bool           // the last entry is incomplete
+	Magic     map[int8]bool  // the formats that occur
 	codec     map[int8]bool  // the codecs that occur
 }
 
-type batchSummary struct {
-	firstOffset   int64
-	producerID    int64
-	producerEpoch int16
-	content       string // the quoted values, or the kind of marker, each after a space
+// BatchSummary describes a record batch.
+type BatchSummary struct {
+	FirstOffset   int64
+	ProducerID    int64
+	ProducerEpoch int16
+	Content       string // the quoted values, or the kind of marker, each after a space
 }
 
-func (d *decoded) codecNames() string {
+// CodecNames returns the codecs that occur, such as "none+gzip".
+func (d *Decoded) CodecNames() string {
 	var s []string
-	for i, n := range codecTitles {
+	for i, n := range CodecTitles {
 		if d.codec[int8(i)] {
 			s = append(s, n)
 		}
@@ -37,17 +39,17 @@ func (d *decoded) codecNames() string {
 	return strings.Join(s, "+")
 }
 
-// decode decodes records of any format, as strictly as the clients of that format do.
-func decode(raw []byte) (d decoded, err error) {
-	d = decoded{magic: map[int8]bool{}, codec: map[int8]bool{}}
+// Decode decodes records of any format, as strictly as the clients of that format do.
+func Decode(raw []byte) (d Decoded, err error) {
+	d = Decoded{Magic: map[int8]bool{}, codec: map[int8]bool{}}
 	for len(raw) > 0 {
 		if len(raw) < 17 || len(raw)-12 < int(binary.BigEndian.Uint32(raw[8:])) {
-			d.truncated = true
+			d.Truncated = true
 			return d, nil
 		}
 		entry := raw[:12+int(binary.BigEndian.Uint32(raw[8:]))]
 		raw = raw[len(entry):]
-		d.magic[int8(entry[16])] = true
+		d.Magic[int8(entry[16])] = true
 		if entry[16] == 2 {
 			err = d.batch(entry)
 		} else {
@@ -60,35 +62,35 @@ func decode(raw []byte) (d decoded, err error) {
 	return d, nil
 }
 
-func (d *decoded) message(entry []byte) error {
+func (d *Decoded) message(entry []byte) error {
 	offset, magic, attributes, timestamp, key, value, err := parseMessage(entry)
 	if err != nil {
 		return err
 	}
 	codec := attributes & 7
 	d.codec[codec] = true
-	one := record{offset: offset, time: relativeTime(timestamp), appended: attributes&8 != 0, key: key, value: value}
-	if codec == noCodec {
-		d.records = append(d.records, one)
+	one := Record{Offset: offset, Time: RelativeTime(timestamp), appended: attributes&8 != 0, Key: key, Value: value}
+	if codec == NoCodec {
+		d.Records = append(d.Records, one)
 		return nil
 	}
 	if codec == zstdCodec {
 		return errors.New("zstd in an old format")
 	}
-	if codec == lz4Codec && value[4] != 0x60 {
+	if codec == LZ4 && value[4] != 0x60 {
 		return fmt.Errorf("old clients refuse an LZ4 frame with flags %#x: they need independent blocks, no checksums and no size", value[4])
 	}
-	if codec == lz4Codec && setLZ4Checksum(value, magic == 0) {
+	if codec == LZ4 && setLZ4Checksum(value, magic == 0) {
 		return fmt.Errorf("clients of magic %d refuse this checksum of an LZ4 frame's header", magic)
 	}
-	if codec == lz4Codec {
+	if codec == LZ4 {
 		setLZ4Checksum(value, false)
 	}
 	set, err := kgo.DefaultDecompressor().Decompress(value, kgo.CompressionCodecType(codec))
 	if err != nil {
-		return fmt.Errorf("%s: %w", codecTitles[codec], err)
+		return fmt.Errorf("%s: %w", CodecTitles[codec], err)
 	}
-	var inner []record
+	var inner []Record
 	for len(set) > 0 {
 		if len(set) < 12 || len(set)-12 < int(binary.BigEndian.Uint32(set[8:])) {
 			return errors.New("a compressed set ends early")
@@ -103,22 +105,22 @@ func (d *decoded) message(entry []byte) error {
 		case a&7 != 0:
 			return errors.New("compressed twice")
 		}
-		r := record{offset: o, time: relativeTime(t), key: k, value: v}
+		r := Record{Offset: o, Time: RelativeTime(t), Key: k, Value: v}
 		if one.appended {
-			r.time, r.appended = one.time, true
+			r.Time, r.appended = one.Time, true
 		}
 		inner, set = append(inner, r), set[n:]
 	}
 	if len(inner) == 0 {
 		return errors.New("an empty compressed set")
 	}
-	last := inner[len(inner)-1].offset
+	last := inner[len(inner)-1].Offset
 	if magic == 0 && last != offset {
 		return fmt.Errorf("a compressed set ends with offset %d, but its wrapper has offset %d", last, offset)
 	}
 	for _, r := range inner {
-		r.offset += offset - last // magic 1 has relative offsets
-		d.records = append(d.records, r)
+		r.Offset += offset - last // magic 1 has relative offsets
+		d.Records = append(d.Records, r)
 	}
 	return nil
 }
@@ -127,7 +129,7 @@ func parseMessage(entry []byte) (offset int64, magic, attributes int8, timestamp
 	if len(entry) < 26 || len(entry) < 34 && entry[16] == 1 {
 		return 0, 0, 0, 0, nil, nil, errors.New("a message is too short")
 	}
-	offset, magic, attributes, timestamp = int64(binary.BigEndian.Uint64(entry)), int8(entry[16]), int8(entry[17]), noTime
+	offset, magic, attributes, timestamp = int64(binary.BigEndian.Uint64(entry)), int8(entry[16]), int8(entry[17]), NoTime
 	if sum := crc32.ChecksumIEEE(entry[16:]); sum != binary.BigEndian.Uint32(entry[12:]) {
 		return offset, 0, 0, 0, nil, nil, fmt.Errorf("a wrong checksum at offset %d", offset)
 	}
@@ -151,7 +153,7 @@ func parseMessage(entry []byte) (offset int64, magic, attributes int8, timestamp
 	return offset, magic, attributes, timestamp, key, value, nil
 }
 
-func (d *decoded) batch(entry []byte) error {
+func (d *Decoded) batch(entry []byte) error {
 	var b kmsg.RecordBatch
 	if err := b.ReadFrom(entry); err != nil {
 		return err
@@ -160,7 +162,7 @@ func (d *decoded) batch(entry []byte) error {
 		return fmt.Errorf("a wrong checksum in the batch at %d", b.FirstOffset)
 	}
 	codec := int8(b.Attributes & 7)
-	summary := batchSummary{firstOffset: b.FirstOffset, producerID: b.ProducerID, producerEpoch: b.ProducerEpoch}
+	summary := BatchSummary{FirstOffset: b.FirstOffset, ProducerID: b.ProducerID, ProducerEpoch: b.ProducerEpoch}
 	set, err := kgo.DefaultDecompressor().Decompress(b.Records, kgo.CompressionCodecType(codec))
 	if err != nil {
 		return err
@@ -177,18 +179,18 @@ func (d *decoded) batch(entry []byte) error {
 			if err := key.ReadFrom(one.Key); err != nil {
 				return err
 			}
-			summary.content += " " + strings.ToLower(key.Type.String())
+			summary.Content += " " + strings.ToLower(key.Type.String())
 			continue
 		}
-		summary.content += fmt.Sprintf(" %q", one.Value)
+		summary.Content += fmt.Sprintf(" %q", one.Value)
 		d.codec[codec] = true
-		r := record{offset: b.FirstOffset + int64(one.OffsetDelta),
-			time: relativeTime(b.FirstTimestamp + one.TimestampDelta64), key: one.Key, value: one.Value, headers: one.Headers}
+		r := Record{Offset: b.FirstOffset + int64(one.OffsetDelta),
+			Time: RelativeTime(b.FirstTimestamp + one.TimestampDelta64), Key: one.Key, Value: one.Value, Headers: one.Headers}
 		if b.Attributes&8 != 0 {
-			r.time, r.appended = relativeTime(b.MaxTimestamp), true
+			r.Time, r.appended = RelativeTime(b.MaxTimestamp), true
 		}
-		d.records = append(d.records, r)
+		d.Records = append(d.Records, r)
 	}
-	d.batches = append(d.batches, summary)
+	d.Batches = append(d.Batches, summary)
 	return nil
 }

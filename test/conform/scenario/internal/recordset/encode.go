@@ -1,4 +1,6 @@
-package scenario
+// Package recordset encodes and decodes message sets of magic 0 and 1 (KIP-31, KIP-32) and record batches of magic 2.
+// It is independent of kcoord's own codecs, which the scenarios test.
+package recordset
 
 import (
 	"bytes"
@@ -13,18 +15,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// This file encodes and decodes message sets of magic 0 and 1 (KIP-31, KIP-32) and record batches of magic 2. It is
-// independent of kcoord's own codecs, which the scenarios test.
-
+// Codecs.
 const (
-	noCodec     = int8(kgo.CodecNone)
-	gzipCodec   = int8(kgo.CodecGzip)
-	snappyCodec = int8(kgo.CodecSnappy)
-	lz4Codec    = int8(kgo.CodecLz4)
-	zstdCodec   = int8(kgo.CodecZstd)
+	NoCodec   = int8(kgo.CodecNone)
+	Gzip      = int8(kgo.CodecGzip)
+	Snappy    = int8(kgo.CodecSnappy)
+	LZ4       = int8(kgo.CodecLz4)
+	zstdCodec = int8(kgo.CodecZstd)
 )
 
-var codecTitles = []string{"none", "gzip", "snappy", "lz4", "zstd"}
+// CodecTitles contains the name of each codec.
+var CodecTitles = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 
 // Attributes of a record batch.
 const (
@@ -35,54 +36,57 @@ const (
 // timeOrigin is time 0 of the scenarios' records. It is recent, or retention would delete them.
 var timeOrigin = time.Now().Add(-time.Minute).UnixMilli()
 
-// noTime is the time of a record without a timestamp.
-const noTime = int64(-1)
+// NoTime is the time of a record without a timestamp.
+const NoTime = int64(-1)
 
-func absoluteTime(t int64) int64 {
-	if t == noTime {
-		return noTime
+// AbsoluteTime converts the time of a Record to a timestamp.
+func AbsoluteTime(t int64) int64 {
+	if t == NoTime {
+		return NoTime
 	}
 	return timeOrigin + t
 }
 
-func relativeTime(timestamp int64) int64 {
-	if timestamp == noTime {
-		return noTime
+// RelativeTime converts a timestamp to the time of a Record.
+func RelativeTime(timestamp int64) int64 {
+	if timestamp == NoTime {
+		return NoTime
 	}
 	return timestamp - timeOrigin
 }
 
-// record is a record of any format.
-type record struct {
-	offset     int64
-	time       int64 // milliseconds since timeOrigin, or noTime
+// Record is a record of any format.
+type Record struct {
+	Offset     int64
+	Time       int64 // milliseconds since timeOrigin, or NoTime
 	appended   bool  // the broker set the time
-	key, value []byte
-	headers    []kmsg.Header
+	Key, Value []byte
+	Headers    []kmsg.Header
 }
 
-func newRecord(n int64, key, value string) record {
-	return record{time: n, key: []byte(key), value: []byte(value)}
+// NewRecord returns a record with time n.
+func NewRecord(n int64, key, value string) Record {
+	return Record{Time: n, Key: []byte(key), Value: []byte(value)}
 }
 
-// numberedRecords returns records such as k3=v3, which has time 3.
-func numberedRecords(from, to int) (records []record) {
+// Numbered returns records such as k3=v3, which has time 3.
+func Numbered(from, to int) (records []Record) {
 	for i := from; i < to; i++ {
-		records = append(records, newRecord(int64(i), fmt.Sprintf("k%d", i), fmt.Sprintf("v%d", i)))
+		records = append(records, NewRecord(int64(i), fmt.Sprintf("k%d", i), fmt.Sprintf("v%d", i)))
 	}
 	return records
 }
 
-func (r record) String() string {
-	s := fmt.Sprintf("%d", r.offset)
+func (r Record) String() string {
+	s := fmt.Sprintf("%d", r.Offset)
 	switch {
 	case r.appended:
 		s += " appended"
-	case r.time != noTime:
-		s += fmt.Sprintf(" t%+d", r.time)
+	case r.Time != NoTime:
+		s += fmt.Sprintf(" t%+d", r.Time)
 	}
-	s += " " + bytesOrNull(r.key) + "=" + bytesOrNull(r.value)
-	for _, h := range r.headers {
+	s += " " + bytesOrNull(r.Key) + "=" + bytesOrNull(r.Value)
+	for _, h := range r.Headers {
 		s += fmt.Sprintf(" [%s: %s]", h.Key, bytesOrNull(h.Value))
 	}
 	return s
@@ -116,56 +120,56 @@ func message(magic, attributes int8, offset, timestamp int64, key, value []byte)
 	return append(binary.BigEndian.AppendUint32(m, crc32.ChecksumIEEE(body)), body...)
 }
 
-// messages encodes an uncompressed message set with offsets from 0.
-func messages(magic int8, records ...record) (set []byte) {
+// Messages encodes an uncompressed message set with offsets from 0.
+func Messages(magic int8, records ...Record) (set []byte) {
 	for i, r := range records {
-		set = append(set, message(magic, 0, int64(i), absoluteTime(r.time), r.key, r.value)...)
+		set = append(set, message(magic, 0, int64(i), AbsoluteTime(r.Time), r.Key, r.Value)...)
 	}
 	return set
 }
 
-// wrap compresses a message set into one message.
-func wrap(magic, codec int8, inner []byte, last, timestamp int64) []byte {
+// Wrap compresses a message set into one message.
+func Wrap(magic, codec int8, inner []byte, last, timestamp int64) []byte {
 	return message(magic, codec, last, timestamp, nil, compress(magic, codec, inner))
 }
 
-// messageSet encodes records as a producer before Kafka 0.11 does.
-func messageSet(magic, codec int8, records ...record) []byte {
-	set := messages(magic, records...)
-	if codec == noCodec {
+// MessageSet encodes records as a producer before Kafka 0.11 does.
+func MessageSet(magic, codec int8, records ...Record) []byte {
+	set := Messages(magic, records...)
+	if codec == NoCodec {
 		return set
 	}
-	newest := noTime
+	newest := NoTime
 	for _, r := range records {
-		newest = max(newest, absoluteTime(r.time))
+		newest = max(newest, AbsoluteTime(r.Time))
 	}
-	return wrap(magic, codec, set, int64(len(records)-1), newest)
+	return Wrap(magic, codec, set, int64(len(records)-1), newest)
 }
 
-// recordBatch encodes records as a current producer without idempotence does.
-func recordBatch(codec int8, records ...record) []byte {
+// Batch encodes records as a current producer without idempotence does.
+func Batch(codec int8, records ...Record) []byte {
 	return encodeBatch(kmsg.RecordBatch{ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1}, codec, records)
 }
 
-// txnBatch encodes values as a transactional producer does.
-func txnBatch(pid int64, epoch int16, sequence int32, values ...string) []byte {
-	var records []record
+// TxnBatch encodes values as a transactional producer does.
+func TxnBatch(pid int64, epoch int16, sequence int32, values ...string) []byte {
+	var records []Record
 	for _, v := range values {
-		records = append(records, record{time: relativeTime(time.Now().UnixMilli()), value: []byte(v)})
+		records = append(records, Record{Time: RelativeTime(time.Now().UnixMilli()), Value: []byte(v)})
 	}
 	return encodeBatch(kmsg.RecordBatch{Attributes: transactionalBatch, ProducerID: pid, ProducerEpoch: epoch,
-		FirstSequence: sequence}, noCodec, records)
+		FirstSequence: sequence}, NoCodec, records)
 }
 
 // encodeBatch completes a batch that has only its producer's fields.
-func encodeBatch(b kmsg.RecordBatch, codec int8, records []record) []byte {
+func encodeBatch(b kmsg.RecordBatch, codec int8, records []Record) []byte {
 	b.PartitionLeaderEpoch, b.Magic, b.Attributes = -1, 2, b.Attributes|int16(codec)
-	b.NumRecords, b.LastOffsetDelta, b.FirstTimestamp = int32(len(records)), int32(len(records)-1), absoluteTime(records[0].time)
+	b.NumRecords, b.LastOffsetDelta, b.FirstTimestamp = int32(len(records)), int32(len(records)-1), AbsoluteTime(records[0].Time)
 	for i, r := range records {
-		timestamp := absoluteTime(r.time)
+		timestamp := AbsoluteTime(r.Time)
 		b.MaxTimestamp = max(b.MaxTimestamp, timestamp)
-		one := kmsg.Record{OffsetDelta: int32(i), TimestampDelta64: timestamp - b.FirstTimestamp, Key: r.key,
-			Value: r.value, Headers: r.headers}
+		one := kmsg.Record{OffsetDelta: int32(i), TimestampDelta64: timestamp - b.FirstTimestamp, Key: r.Key,
+			Value: r.Value, Headers: r.Headers}
 		one.Length = int32(len(one.AppendTo(nil)) - 1) // without the length field, which is one byte while it is 0
 		b.Records = one.AppendTo(b.Records)
 	}
@@ -181,10 +185,10 @@ func batchChecksum(raw []byte) uint32 {
 }
 
 func compress(magic, codec int8, b []byte) []byte {
-	if codec == noCodec {
+	if codec == NoCodec {
 		return b
 	}
-	if codec == lz4Codec && magic < 2 {
+	if codec == LZ4 && magic < 2 {
 		var out bytes.Buffer
 		w := lz4.NewWriter(&out)
 		if err := w.Apply(lz4.ChecksumOption(false), lz4.BlockSizeOption(lz4.Block64Kb)); err != nil {
@@ -196,7 +200,7 @@ func compress(magic, codec int8, b []byte) []byte {
 		return out.Bytes()
 	}
 	c, err := kgo.DefaultCompressor(map[int8]kgo.CompressionCodec{
-		gzipCodec: kgo.GzipCompression(), snappyCodec: kgo.SnappyCompression(), lz4Codec: kgo.Lz4Compression(),
+		Gzip: kgo.GzipCompression(), Snappy: kgo.SnappyCompression(), LZ4: kgo.Lz4Compression(),
 	}[codec])
 	if err != nil {
 		panic(err)
