@@ -17,7 +17,7 @@ var needConsumerGroups = exclusion{"kcoord does not support consumer groups (KIP
 	"consumer/.*",
 	"offsets/fetch-as-member-of-consumer-group",
 	"bugs/crash/deleted-stays-deleted",
-	"crash/consumer-group-goes-on",
+	"crash/consumer-group-.*",
 }}
 
 var needRealBroker = exclusion{"the broker of kcoord dev ignores message.timestamp.type", []string{"legacy/log-append-time"}}
@@ -40,7 +40,7 @@ var racesWithTimer = []string{
 	// Consumer groups have sessions of 3 s, and get a new assignment once a second.
 	"consumer/.*",
 	"offsets/fetch-as-member-of-consumer-group",
-	"crash/consumer-group-goes-on",
+	"crash/consumer-group-.*",
 
 	// A node that stalls for 3 s causes an election, and a leader without a majority resigns after 4.5 s.
 	"quorum/.*",

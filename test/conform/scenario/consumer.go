@@ -267,4 +267,82 @@ func init() {
 		r.Note("the id can be used again, from the start")
 		m.join(t.name)
 	})
+
+	add("consumer/commit-while-revoking", func(r *Run) {
+		g := r.newCalmGroup()
+		m1, m2 := g.stableConsumers("", "")
+		m2.leave(-1)
+		m1.ack()
+		m2.join(g.t.name)
+		m1.ping()
+		r.Note("m1 got partitions 0 and 1 in epoch 2. It got 2 and 3 in epoch 4, and must revoke them")
+		m1.commit(9, 4, g.t, 3, 1)
+		m1.commit(9, 3, g.t, 3, 2)
+		m1.commit(9, 3, g.t, 0, 3)
+		r.Note("one stale partition fails the whole request")
+		m1.c.commitAs(9, m1.as(3), g.t.offsets(at(1, 4), at(2, 4), at(7, 4)))
+		m1.ack()
+		m1.commit(9, 4, g.t, 3, 5)
+		m1.commit(9, 4, g.t, 1, 6)
+		m1.c.fetchOffsets(9, true, offsetQuery{g.id, m1.id, 4, nil}, offsetQuery{g.id, m1.id, 5, nil})
+	})
+
+	add("consumer/transactional-commits", func(r *Run) {
+		g := r.newCalmGroup()
+		m1, m2 := g.stableConsumers("i1", "")
+		c := r.Conn("producer")
+		r.awaitProducerIDs(r.ID("x"))
+		x := c.beginWithGroup(r.ID("x"), "pid", g.id)
+		for v := range int16(7) {
+			r.Note("TxnOffsetCommit v%d", v)
+			x.commit(v, nonMember(g.id), g.t.offsets(at(1, int64(v))))
+			if v < 3 {
+				continue
+			}
+			for _, who := range []committer{
+				m1.as(3), m1.as(2), m1.as(1), m1.as(4), m1.as(-1), m2.as(3), m2.as(2),
+				{group: g.id, member: "nobody", generation: 3}, {group: g.id, generation: 3}, {group: g.id, instance: "i1", generation: -1},
+				{group: g.id, member: m2.id, instance: "i1", generation: 3},
+			} {
+				x.commit(v, who, g.t.offsets(at(0, int64(10*v)+int64(who.generation))))
+			}
+		}
+		c.fetchOffsets(9, true, offsetQuery{g.id, m1.id, 3, []topicPartitions{g.t.partitions(0, 1, 2)}})
+		r.Note("the offsets outlive the member that sent them")
+		m1.leave(-1)
+		x.endAndAwait(true)
+		r.Until("the offsets are visible", func() bool { return c.offsetIs(g.id, g.t, 1, baseOffset+6) })
+		c.fetchOffsetsBothWays(g.id, g.t, 0, 1)
+	})
+
+	add("consumer/commits-to-an-empty-group", func(r *Run) {
+		g := r.newCalmGroup()
+		m := g.consumer("m1", "")
+		m.join(g.t.name)
+		m.leave(-1)
+		m.commit(9, 2, g.t, 0, 1)
+		m.commit(9, -1, g.t, 1, 2)
+		m.c.commitAs(2, nonMember(g.id), g.t.offsets(at(2, 3)))
+		m.c.fetchAsMember(9, g.id, &m.id, -1, g.t, 1)
+		m.c.fetchOffsets(7, false, query(g.id, g.t.partitions(0, 1, 2)))
+		g.note()
+	})
+
+	add("consumer/offsets-expire", func(r *Run) {
+		g := r.newCalmGroup()
+		c := r.Conn("a")
+		u := r.newTopic("u", 1)
+		brief := nonMember(g.id)
+		brief.retention = 1500 * time.Millisecond
+		c.commitAs(2, brief, g.t.offsets(at(0, 1)), u.offsets(at(0, 2)))
+		m := g.consumer("m1", "")
+		m.join(g.t.name)
+		c.deleteOffsets(g.id, topicRef{name: keeperTopic}.partitions(0))
+		r.Until("the offset of the unsubscribed topic has expired", func() bool { return c.offsetIs(g.id, u, 0, -1) })
+		c.fetchAllOffsets(g.id, false)
+		m.leave(-1)
+		r.Until("the group has expired", func() bool { return c.describeConsumerGroups(1, g.id).Groups[0].ErrorCode != 0 })
+		c.fetchAllOffsets(g.id, false)
+		m.join(g.t.name)
+	})
 }

@@ -222,3 +222,101 @@ func (c *Conn) joinConsumerGroup(group, member string, partitions int, topics ..
 	})
 	return epoch
 }
+
+// subscribe changes a member's topics.
+func (m *consumer) subscribe(topics ...string) {
+	m.topics = append([]string{}, topics...)
+	m.heartbeat(func(req *kmsg.ConsumerGroupHeartbeatRequest) { req.SubscribedTopicNames = m.topics })
+}
+
+// subscribeRegex changes a member's regular expression. With epoch 0 the member joins.
+func (m *consumer) subscribeRegex(regex string) {
+	m.heartbeat(func(req *kmsg.ConsumerGroupHeartbeatRequest) {
+		req.SubscribedTopicRegex = &regex
+		if m.epoch == 0 {
+			req.RebalanceTimeoutMillis, req.Topics, req.ServerAssignor = 60000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}, &m.assignor
+		}
+	})
+}
+
+// as returns the member as the sender of a commit with an epoch.
+func (m *consumer) as(epoch int32) committer {
+	return committer{group: m.group, member: m.id, instance: m.instance, generation: epoch}
+}
+
+// calmGroup is a group whose responses do not depend on timers: its sessions are long, and it computes each assignment
+// at once.
+type calmGroup struct {
+	r  *Run
+	id string
+	t  topicRef // has four partitions
+}
+
+// newCalmGroup returns a simple group with one offset, which keeps the retention check from deleting it. The settings
+// override those that make it calm.
+func (r *Run) newCalmGroup(settings ...string) calmGroup {
+	g := calmGroup{r: r, id: r.ID("g")}
+	r.Quiet(func() {
+		g.t = r.newTopic("t", 4)
+		r.awaitTopicsKnown(g.id, 4, g.t.name)
+		r.configureGroup(g.id, "consumer.session.timeout.ms=60000", "consumer.assignment.interval.ms=0")
+		r.configureGroup(g.id, append(settings, "consumer.heartbeat.interval.ms=500")...)
+		probe := r.newConsumer(g.id, "probe")
+		r.Until("the settings apply", func() bool { return probe.join(g.t.name).HeartbeatIntervalMillis == 500 })
+		probe.leave(-1)
+		probe.c.deleteGroups(2, g.id)
+		r.newGroupWithOffset("g")
+	})
+	return g
+}
+
+// consumer returns a member that prefers the range assignor and has not joined yet. The instance id may be empty.
+func (g calmGroup) consumer(id, instance string) *consumer {
+	m := g.r.newConsumer(g.id, id)
+	m.instance, m.assignor, m.timeout = instance, "range", time.Minute
+	return m
+}
+
+// stableConsumers returns the members m1 and m2. m1 owns partitions 0 and 1 since epoch 2, and m2 owns the others since
+// epoch 3.
+func (g calmGroup) stableConsumers(instance1, instance2 string) (m1, m2 *consumer) {
+	m1, m2 = g.consumer("m1", instance1), g.consumer("m2", instance2)
+	g.r.Quiet(func() {
+		m1.join(g.t.name)
+		m2.join(g.t.name)
+	})
+	g.r.awaitAssignment(3, 4, m1, m2)
+	return m1, m2
+}
+
+// note notes the state of the consumer group, more briefly than its description.
+func (g calmGroup) note() {
+	var d kmsg.ConsumerGroupDescribeResponseGroup
+	g.r.Quiet(func() { d = g.r.Conn("admin").describeConsumerGroups(1, g.id).Groups[0] })
+	if d.ErrorCode != 0 {
+		g.r.Note("no consumer group: %s", showCode(d.ErrorCode))
+		return
+	}
+	show := func(a kmsg.Assignment) string {
+		var topics []string
+		for _, t := range a.TopicPartitions {
+			topics = append(topics, g.r.showText(t.Topic)+g.r.show(t.Partitions))
+		}
+		slices.Sort(topics)
+		return fmt.Sprint(topics)
+	}
+	var members []string
+	for _, m := range d.Members {
+		members = append(members, fmt.Sprintf("; %s of type %d in epoch %d has %s of %s", g.r.showText(m.MemberID), m.MemberType, m.MemberEpoch,
+			show(m.Assignment), show(m.TargetAssignment)))
+	}
+	slices.Sort(members)
+	g.r.Note("%s, epoch %d, %s assignment of epoch %d%s", d.State, d.Epoch, d.AssignorName, d.AssignmentEpoch, strings.Join(members, ""))
+}
+
+// awaitMembers waits until the consumer group has a number of members.
+func (g calmGroup) awaitMembers(n int) {
+	g.r.Until(fmt.Sprintf("the group has %d members", n), func() bool {
+		return len(g.r.Conn("admin").describeConsumerGroups(1, g.id).Groups[0].Members) == n
+	})
+}

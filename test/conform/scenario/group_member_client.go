@@ -34,6 +34,7 @@ type classicMember struct {
 	label          string
 	version        int16  // the version of JoinGroup
 	metadataSuffix string // appended to the metadata of its protocols
+	metadata       []byte // replaces the metadata of its first protocol
 	generation     int32
 }
 
@@ -46,11 +47,17 @@ func (r *Run) newClassicMember(group, label string, j joinOptions) *classicMembe
 // restarted returns the member after a restart of its client: it has a new connection and no member id.
 func (m *classicMember) restarted(label string) *classicMember {
 	n := m.c.r.newClassicMember(m.Group, label, m.joinOptions)
-	n.Member, n.version, n.metadataSuffix = "", m.version, m.metadataSuffix
+	n.Member, n.version, n.metadataSuffix, n.metadata = "", m.version, m.metadataSuffix, m.metadata
 	return n
 }
 
-func (m *classicMember) joinRequest() *kmsg.JoinGroupRequest { return m.request(m.metadataSuffix) }
+func (m *classicMember) joinRequest() *kmsg.JoinGroupRequest {
+	req := m.request(m.metadataSuffix)
+	if m.metadata != nil {
+		req.Protocols[0].Metadata = m.metadata
+	}
+	return req
+}
 
 func (m *classicMember) join() *Future { return m.c.Send(m.version, m.joinRequest()) }
 

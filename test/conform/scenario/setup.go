@@ -113,3 +113,23 @@ func (r *Run) awaitProducerIDs(ids ...string) {
 		return Wait[*kmsg.InitProducerIDResponse](r.Conn("admin").initID(4, nil, time.Minute, -1, -1)).ErrorCode == 0
 	})
 }
+
+// configureGroup changes settings of a group. Each has the form NAME=VALUE, or NAME to delete it.
+func (r *Run) configureGroup(group string, settings ...string) {
+	const groupResource = 32
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: groupResource, ResourceName: group}
+	for _, s := range settings {
+		name, value, isSet := strings.Cut(s, "=")
+		config := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: nullIfEmpty(value)}
+		if !isSet {
+			config.Op = kmsg.IncrementalAlterConfigOpDelete
+		}
+		resource.Configs = append(resource.Configs, config)
+	}
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = append(req.Resources, resource)
+	r.Quiet(func() {
+		r.checkCode("changing settings", Do[*kmsg.IncrementalAlterConfigsResponse](r.Conn("admin"), 1, req).Resources[0].ErrorCode)
+	})
+	r.Note("%s has %s", r.showText(group), strings.Join(settings, ", "))
+}
