@@ -14,6 +14,7 @@ var (
 	invalidSessionTimeout       = kerr.InvalidSessionTimeout.Code
 	unsupportedForMessageFormat = kerr.UnsupportedForMessageFormat.Code
 	invalidProducerEpoch        = kerr.InvalidProducerEpoch.Code
+	coordinatorNotAvailable     = kerr.CoordinatorNotAvailable.Code
 	nonEmptyGroup               = kerr.NonEmptyGroup.Code
 	groupIDNotFound             = kerr.GroupIDNotFound.Code
 	groupSubscribedToTopic      = kerr.GroupSubscribedToTopic.Code

@@ -30,6 +30,7 @@ type Config struct {
 // keep their session timeouts.
 func (m *Machine) Configure(cfg Config) {
 	shorter := cfg.Retention < m.cfg.Retention
+	m.mustThaw = m.mustThaw || cfg.Consumer.Enabled && !m.cfg.Consumer.Enabled
 	m.setConfig(cfg)
 	if !shorter {
 		return
@@ -45,4 +46,5 @@ func (m *Machine) setConfig(cfg Config) {
 	m.cfg = cfg
 	m.expiry.Interval = cfg.RetentionCheckInterval
 	m.step.Config = classic.Config{InitialRebalanceDelay: cfg.InitialRebalanceDelay, MaxSize: cfg.MaxSize, MaxMemberBytes: cfg.MaxMemberBytes}
+	m.consumers.Config, m.consumers.MaxClassicSize, m.consumers.MaxMemberBytes = cfg.Consumer, cfg.MaxSize, cfg.MaxMemberBytes
 }

@@ -1,12 +1,6 @@
 package group
 
-import (
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
-)
+import "github.com/kcoord/kcoord/coordinator/group/internal/consumer"
 
 // The settings of consumer groups (KIP-848), and the topics that they assign.
 type (
@@ -30,40 +24,29 @@ func NewCatalog(version int64, topics []Topic) *Catalog { return consumer.NewCat
 
 // ShareCatalog sets the source of the cluster's topics. Like the time, it is an input of the machine. The function
 // must not block. It returns nil while the topics are not known.
-func (m *Machine) ShareCatalog(catalog func() *Catalog) { m.catalog = catalog }
+func (m *Machine) ShareCatalog(catalog func() *Catalog) { m.consumers.Catalog = catalog }
 
 // ConsumerHeartbeat is a ConsumerGroupHeartbeat request. The response is a *ConsumerReply. The machine keeps the
 // request's strings, but none of its slices. If Version is 0 and the member has no id, the machine chooses one.
-type ConsumerHeartbeat struct {
-	*kmsg.ConsumerGroupHeartbeatRequest
-	Client
-	Settings *ConsumerSettings // all settings of this group; nil: those of Config.Consumer
-}
+type ConsumerHeartbeat = consumer.Heartbeat
 
-// ConsumerReply is the response to ConsumerHeartbeat.
-type ConsumerReply struct {
-	kmsg.ConsumerGroupHeartbeatResponse
-	// Resolve lists regular expressions of the group. The caller matches them against the topics that the member may
-	// describe, and sends a ResolveRegex. If it does not, a later reply asks again.
-	Resolve []string
-}
+// ConsumerReply is the response to ConsumerHeartbeat. If its field Resolve lists regular expressions, the caller sends
+// a ResolveRegex.
+type ConsumerReply = consumer.Reply
 
 // ResolveRegex brings the topics that match a group's regular expressions. The response is a Done.
 type ResolveRegex struct {
 	Group   string
-	Topics  map[string][]string // names by regular expression; the machine keeps the slices
+	Topics  map[string][]string // names by regular expression
 	Version int64               // of the catalog that the names come from
 }
 
 // Assign is an effect that asks for a large assignment. The caller calls Run outside the shard's lock, and sends the
 // result to the machine. If it does not, a later step asks again.
-type Assign struct{ Group string }
-
-// Run computes the assignment.
-func (a Assign) Run() Assigned { return Assigned(a) }
+type Assign = consumer.Job
 
 // Assigned brings the result of an Assign. The response is a Done.
-type Assigned struct{ Group string }
+type Assigned = consumer.Result
 
 // Done is the response to requests that have no result.
 type Done struct{}
@@ -73,21 +56,10 @@ type Done struct{}
 type ConsumerDescribe struct{ Group string }
 
 // ConsumerObserved describes a consumer group for operators.
-type ConsumerObserved struct {
-	*kmsg.ConsumerGroupDescribeResponseGroup // members are sorted by id
-	// Revoking lists the members that hold up the rebalance, sorted by id.
-	Revoking []Revoking
-}
+type ConsumerObserved = consumer.Observed
 
 // Revoking is a member that must give up partitions, and has not confirmed that yet.
-type Revoking struct {
-	Member     string
-	Partitions []kmsg.AssignmentTopicPartition
-	Since      time.Time // when the target assignment took the partitions away, or when the group was loaded
-	Deadline   time.Time // when the member will be fenced; zero if it has not been told yet
-}
+type Revoking = consumer.Revoking
 
-func (r ConsumerHeartbeat) Entity() (string, bool) { return r.Group, true }
-func (r ResolveRegex) Entity() (string, bool)      { return r.Group, true }
-func (r Assigned) Entity() (string, bool)          { return r.Group, true }
-func (r ConsumerDescribe) Entity() (string, bool)  { return r.Group, true }
+func (r ResolveRegex) Entity() (string, bool)     { return r.Group, true }
+func (r ConsumerDescribe) Entity() (string, bool) { return r.Group, true }

@@ -1,10 +1,6 @@
 package group
 
-import (
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kcoord/kcoord/coordinator/group/state"
-)
+import "github.com/twmb/franz-go/pkg/kmsg"
 
 // delete deletes a group that has no members, and all of its offsets. It refuses to delete a group of an unsupported
 // kind, because kcoord does not know whether such a group has members. The response is then GROUP_ID_NOT_FOUND.
@@ -27,13 +23,9 @@ func (m *Machine) delete(e *entry, _ Delete, out *output) GroupDeleted {
 	return deleted
 }
 
-// deleteGroup deletes a group that has no offsets left. If only offsets were written for the group, there is no group
-// record, and no tombstone is needed.
+// deleteGroup deletes a group that has no offsets left.
 func (m *Machine) deleteGroup(e *entry, out *output) {
-	if g := m.hard.Group(e.id); g != nil && g.Classic() != nil {
-		out.Record(state.Record{Kind: state.KindGroup, Group: e.id, Tombstone: true})
-	}
-	m.close(e)
+	m.deleteMembers(e, out)
 	m.expiry.Cancel(&e.check)
 }
 

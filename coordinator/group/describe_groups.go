@@ -25,12 +25,17 @@ func (r Observe) Entity() (string, bool) { return r.Group, true }
 func (m *Machine) describe(e *entry) Observed {
 	switch {
 	case e.members == nil && e.Stored:
-		return describeError(e.id, groupIDNotFound, "Group "+e.id+" is not a classic group.")
+		return notClassic(e)
 	case e.members == nil:
 		return describeError(e.id, groupIDNotFound, "Group "+e.id+" not found.")
 	}
-	description, generation := e.members.Describe()
-	return Observed{description, generation, e.members.LatestRebalance(), kindNames[e.kind], nil}
+	o := e.members.Observe()
+	o.Type = kindNames[e.members.Kind()]
+	return o
+}
+
+func notClassic(e *entry) Observed {
+	return describeError(e.id, groupIDNotFound, "Group "+e.id+" is not a classic group.")
 }
 
 func describeError(id string, code int16, message string) Observed {
@@ -57,6 +62,9 @@ func (m *Machine) Revision(id string) Revision {
 func (m *Machine) observe(e *entry, _ Observe, _ *output) Observed { return m.describe(e) }
 
 func (m *Machine) describeForClient(e *entry, _ Describe, _ *output) *kmsg.DescribeGroupsResponseGroup {
+	if e.members != nil && e.members.Kind() != kindClassic {
+		return notClassic(e).DescribeGroupsResponseGroup
+	}
 	return m.describe(e).DescribeGroupsResponseGroup
 }
 

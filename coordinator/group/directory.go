@@ -3,6 +3,7 @@ package group
 import (
 	"time"
 
+	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/shard/directory"
 	"github.com/kcoord/kcoord/internal/timerheap"
@@ -50,13 +51,13 @@ func (m *Machine) Known(id string, headers []state.Record, pending bool) (load b
 			e.protocolType = h.Classic.ProtocolType
 			load = load || len(h.Classic.Members) > 0
 		case h.Kind == state.KindOther:
-			e.learnKind(h.Key)
+			e.learnKind(h.Type())
 		case h.Kind == state.KindUnreadable:
 			load = true
 		}
 	}
 	m.checkSoon(e)
-	return load
+	return load || e.kind == kindConsumer && consumer.MayHaveMembers(headers)
 }
 
 // measure updates a group's entry after a record of the group was applied.
@@ -67,10 +68,10 @@ func (m *Machine) measure(e *entry, g *state.Group, kind state.Kind) {
 	}
 	e.Stored = g != nil
 	m.resize(e, g)
-	if kind == state.KindOther {
+	if kind == state.KindOther || kind == state.KindUnreadable && e.kind != kindClassic {
 		e.kind, e.protocolType = kindClassic, ""
 		if g != nil {
-			g.Others(func(r state.Record) { e.learnKind(r.Key) })
+			e.learnKind(g.OtherType())
 		}
 	}
 	if quarantined == e.quarantined && hasPending == e.hasPending {
@@ -134,7 +135,7 @@ func (m *Machine) Unload(id string) { m.dir.Unload(m.dir.Entry(id)) }
 
 // unload removes a group from memory. Only the directory calls it.
 func (m *Machine) unload(e *entry) {
-	if e.members != nil {
+	if e.members != nil && e.members.Kind() == e.kind {
 		e.protocolType = e.members.ProtocolType()
 	}
 	if e.quarantined {

@@ -1,13 +1,14 @@
 package group
 
 import (
-	"encoding/binary"
+	"slices"
 
+	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
 	"github.com/kcoord/kcoord/groupmeta"
 )
 
-// groupKind is the group protocol that a group uses. Only classic groups are supported. Groups of other kinds are
-// listed, and their offsets can be fetched, committed and deleted.
+// groupKind is the group protocol that a group uses. Classic and consumer groups are supported. Groups of other
+// kinds are listed, and their offsets can be fetched, committed and deleted.
 type groupKind uint8
 
 const (
@@ -19,20 +20,12 @@ const (
 
 var kindNames = [...]string{"classic", "consumer", "share", "streams"}
 
-// consumerProtocol is the protocol type of groups whose members subscribe to topics.
-const consumerProtocol = "consumer"
+func (e *entry) isSupported() bool { return e.kind == kindClassic || e.kind == kindConsumer }
 
-func (e *entry) isSupported() bool { return e.kind == kindClassic }
-
-// learnKind sets the kind of a group that is not classic. It recognizes the kind by the key of one of the group's
-// records.
-func (e *entry) learnKind(key []byte) {
-	if len(key) < 2 {
-		return
-	}
-	switch t := groupmeta.Type(binary.BigEndian.Uint16(key)); {
-	case t >= groupmeta.TypeConsumerGroupMetadata && t <= groupmeta.TypeConsumerGroupCurrentMemberAssignment,
-		t == groupmeta.TypeConsumerGroupRegularExpression:
+// learnKind sets the kind of a group by the type of one of its records. Classic groups have no such records.
+func (e *entry) learnKind(t groupmeta.Type) {
+	switch {
+	case slices.Contains(consumer.Types, t):
 		e.kind = kindConsumer
 	case t > groupmeta.TypeConsumerGroupCurrentMemberAssignment && t <= groupmeta.TypeShareGroupStatePartitionMetadata:
 		e.kind = kindShare

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group/classic"
+	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
 )
 
 // State names that do not depend on the kind of a group.
@@ -18,7 +19,7 @@ const (
 	stateUnknown = "Unknown" // state of a group in quarantine; Kafka's clients know this name
 )
 
-var stateNames = append(slices.Clone(classic.States[:]), stateUnknown)
+var stateNames = slices.Concat(classic.States[:], consumer.OwnStates[:], []string{stateUnknown})
 
 // Validate returns an error if a filter contains a state or type that no group can have. Such a filter matches nothing,
 // which would look as if there were no groups.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group/classic"
+	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard/directory"
@@ -19,13 +20,15 @@ type Machine struct {
 	hard *state.Groups // changed only by Apply
 	dir  *directory.Directory[*entry]
 
-	now    time.Time // time of the current step
-	step   classic.Step
-	timers classic.Timers
-	expiry timerheap.Sweep[*entry]
+	now       time.Time // time of the current step
+	step      classic.Step
+	timers    classic.Timers
+	consumers consumer.Step
+	expiry    timerheap.Sweep[*entry]
 
-	catalog     func() *Catalog
-	memberBytes int // of all groups
+	memberBytes int  // of all groups
+	mustThaw    bool // consumer groups were turned on after the latest step
+	isUnlimited bool // a consumer group has written in this step, and has checked the sizes itself
 
 	counts Counters
 	before Counters // counts at the start of the step
@@ -33,8 +36,8 @@ type Machine struct {
 
 type output = machine.Output[state.Record, Response, Effect]
 
-// Effect is a Check, a Rebalance or a Refusal. The caller sends a Check back to the machine as a request, and logs the
-// others.
+// Effect is a Check, an Assign, a Rebalance or a Refusal. The caller sends a Check back to the machine as a request,
+// runs an Assign, and logs the others.
 type Effect = any
 
 var (
@@ -53,13 +56,17 @@ type Counters struct {
 	GroupsExpired  int64
 	GroupsDeleted  int64
 	Quarantined    int64
+
+	ConsumerRebalances int64 // how often the epoch of a consumer group grew
 }
 
 // New returns a machine without groups. rand is the source of member ids.
 func New(cfg Config, rand io.Reader) *Machine {
 	m := &Machine{hard: state.NewGroups()}
 	m.dir = directory.New(newEntry, m.unload)
-	m.step.Timers, m.step.Rand, m.step.UsedMemberBytes = &m.timers, rand, m.MemberBytes
+	m.step.Timers, m.step.Rand, m.consumers.Rand = &m.timers, rand, rand
+	m.ShareMemberLimit(m.MemberBytes)
+	m.ShareCatalog(func() *Catalog { return nil })
 	m.setConfig(cfg)
 	return m
 }
@@ -132,27 +139,17 @@ func (m *Machine) handleAll(req Request, out *output) Response {
 func (m *Machine) begin(now time.Time, out *output) {
 	m.now = now.Truncate(time.Millisecond)
 	m.step.Now, m.step.Out = m.now, out
+	m.consumers.Now, m.consumers.Out, m.isUnlimited = m.now, out, false
 	m.expiry.Begin(m.now)
+	if m.mustThaw {
+		m.thaw()
+	}
 }
 
 // end finishes a step that used a group.
 func (m *Machine) end(e *entry, out *output) {
-	m.counts.Evicted += m.step.TimedOut
-	if m.step.CheckExpiry {
-		m.checkSoon(e)
-	}
-	for _, r := range m.step.Rebalanced {
-		if !r.Interrupted && r.Members > 0 {
-			m.counts.Rebalances++
-		}
-		out.Effect(r)
-	}
-	clear(m.step.Rebalanced)
-	m.step.Rebalanced = m.step.Rebalanced[:0]
-	if m.step.Refused != nil {
-		out.Effect(*m.step.Refused)
-	}
-	m.step.TimedOut, m.step.CheckExpiry, m.step.Refused = 0, false, nil
+	m.endConsumerStep(e, out)
+	m.endClassicStep(e, out)
 	m.countMembers(e)
 	m.used(e)
 }
@@ -162,47 +159,37 @@ func (m *Machine) end(e *entry, out *output) {
 func (m *Machine) Shift(by time.Duration) {
 	by = by.Truncate(time.Millisecond)
 	m.timers.Shift(by)
+	m.consumers.Timers.Shift(by)
 	m.expiry.Jump(by)
 }
 
 // NextTimer implements machine.Machine.
 func (m *Machine) NextTimer() (time.Time, bool) {
-	if t := m.firstTimer(); t != nil {
-		return t.When(), true
-	}
-	return m.expiry.Next()
+	at, fire := m.firstTimer()
+	return at, fire != nil
 }
 
-// firstTimer returns the earliest timer of the groups, or nil if the next retention check comes before it.
-func (m *Machine) firstTimer() *classic.Timer {
-	t := m.timers.First()
-	if check, some := m.expiry.Next(); t != nil && some && check.Before(t.When()) {
-		return nil
+// firstTimer returns the earliest of all timers, and the function that fires it. The function is nil if there is no
+// timer. At equal times, members come before the retention check.
+func (m *Machine) firstTimer() (at time.Time, fire func(*Machine, *output)) {
+	if t := m.timers.First(); t != nil {
+		at, fire = t.When(), (*Machine).fireClassic
 	}
-	return t
+	if t := m.consumers.Timers.First(); t != nil && m.cfg.Consumer.Enabled && (fire == nil || t.When().Before(at)) {
+		at, fire = t.When(), (*Machine).fireConsumer
+	}
+	if check, some := m.expiry.Next(); some && (fire == nil || check.Before(at)) {
+		at, fire = check, (*Machine).checkFirst
+	}
+	return at, fire
 }
 
 // Fire implements machine.Machine.
 func (m *Machine) Fire(now time.Time, out *output) {
 	m.begin(now, out)
-	if at, some := m.NextTimer(); !some || at.After(m.now) {
-		return
+	if at, fire := m.firstTimer(); fire != nil && !at.After(m.now) {
+		fire(m, out)
 	}
-	if m.firstTimer() == nil {
-		m.checkFirst(out)
-		return
-	}
-	t := m.timers.Due(m.now)
-	if t == nil {
-		return
-	}
-	g := t.Of.Group
-	e := m.dir.Find(g.ID())
-	if m.revive(e); e.members == nil {
-		return
-	}
-	g.Fire(&m.step, t)
-	m.end(e, out)
 }
 
 // Apply implements machine.Machine.

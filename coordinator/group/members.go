@@ -6,15 +6,35 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group/classic"
+	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/machine"
 )
 
 // members is the part of a group that depends on its kind. The code for offsets, expiry, listing and deletion is the
-// same for all kinds. It uses the members through these methods. Package classic implements them for classic groups.
+// same for all kinds. It uses the members through these methods, which classicMembers and consumerMembers implement.
 type members interface {
-	// MayCommit returns an error code if the member must not commit offsets.
-	MayCommit(memberID string, instance *string, generation int32, transactional bool) int16
-	// Topics returns the topics to which the members subscribe, if they are known.
-	Topics() (topics map[string]struct{}, known bool)
+	Kind() groupKind
+	// Close stops the timers, and replies to parked requests.
+	Close()
+
+	// Both kinds of groups can have classic members.
+	Join(machine.Token, Join, *output)
+	Sync(machine.Token, Sync, *output)
+	Heartbeat(Heartbeat) *kmsg.HeartbeatResponse
+	Leave(Leave) *kmsg.LeaveGroupResponse
+
+	// MayCommit returns an error code if the member must not commit offsets. If unlessOwner is true, the commit is
+	// allowed nevertheless if Owns is true for all of its partitions (KIP-1251).
+	MayCommit(kind.Committer) (code int16, unlessOwner bool)
+	Owns(by kind.Committer, topic string, topicID [16]byte, partition int32) bool
+	// Committed is called after a commit outside a transaction was allowed.
+	Committed(memberID string)
+	// MayFetch returns an error code if the member must not fetch offsets.
+	MayFetch(memberID *string, epoch int32) int16
+	// Subscribes reports whether a member subscribes to a topic, and whether the members' topics are known.
+	Subscribes(topic string) (is, known bool)
 	// RetentionStart returns when the retention time of an offset starts, and whether expiry is paused.
 	RetentionStart(committed time.Time) (start time.Time, paused bool)
 	// Empty reports whether the group has no members. Idle reports whether it has no members and no new member is about
@@ -25,39 +45,43 @@ type members interface {
 	State() string
 	ProtocolType() string
 	Changes() uint64 // grows when the state or the members change
-	Describe() (description *kmsg.DescribeGroupsResponseGroup, generation int32)
-	LatestRebalance() Rebalance // zero if there was none since the group was loaded
-	ReportSize() int            // size of the stored report about the latest rebalance, in bytes
-	MemberBytes() int           // memory that counts against Config.MaxMemberBytes
-}
-
-// classic returns the members as a classic group, or nil if there are none in memory.
-func (e *entry) classic() *classic.Group {
-	g, _ := e.members.(*classic.Group)
-	return g
+	Observe() Observed
+	ReportSize() int  // size of the stored report about the latest rebalance, in bytes
+	MemberBytes() int // memory that counts against Config.MaxMemberBytes
 }
 
 // revive makes the soft state match the hard state. It creates the members of a group that was loaded, and closes a
-// group that is in quarantine or is not supported.
+// group that is in quarantine or whose records are of another kind.
 func (m *Machine) revive(e *entry) {
-	switch {
-	case e.quarantined || !e.isSupported():
+	if e.members != nil && (e.quarantined || e.members.Kind() != e.kind) {
 		m.close(e)
-	case e.members == nil && e.Stored:
-		e.members = classic.Load(&m.step, e.id, m.hard.Group(e.id).Classic())
-		m.countMembers(e)
+	}
+	if e.members != nil || e.quarantined || !e.Stored {
+		return
+	}
+	switch hard := m.hard.Group(e.id); e.kind {
+	case kindClassic:
+		e.members = &classicMembers{classic.Load(&m.step, e.id, hard.Classic()), &m.step}
+	case kindConsumer:
+		e.members = &consumerMembers{consumer.Load(&m.consumers, hard), m}
+	}
+	m.countMembers(e)
+	if !e.idle() {
+		m.dir.Keep(e)
 	}
 }
 
 // Refusal reports a request that would have exceeded Config.MaxMemberBytes.
-type Refusal = classic.Refusal
+type Refusal = kind.Refusal
 
 // MemberBytes returns the memory of the machine's members. It must not be called during a step.
 func (m *Machine) MemberBytes() int { return m.memberBytes }
 
 // ShareMemberLimit applies Config.MaxMemberBytes to several machines. The function total returns the sum of their
 // MemberBytes. Like the time, it is an input of the machine.
-func (m *Machine) ShareMemberLimit(total func() int) { m.step.UsedMemberBytes = total }
+func (m *Machine) ShareMemberLimit(total func() int) {
+	m.step.UsedMemberBytes, m.consumers.UsedMemberBytes = total, total
+}
 
 // countMembers updates MemberBytes after the members of a group may have changed.
 func (m *Machine) countMembers(e *entry) {
@@ -69,28 +93,42 @@ func (m *Machine) countMembers(e *entry) {
 	e.memberBytes = bytes
 }
 
-// create creates a group in memory, for its first member or offset.
+// create creates a classic group in memory, for its first member or offset.
 func (m *Machine) create(e *entry) {
 	if e.members == nil && e.isSupported() {
-		e.members = classic.New(e.id, m.now)
+		e.members = &classicMembers{classic.New(e.id, m.now), &m.step}
 	}
 }
 
 // close removes the members from memory.
 func (m *Machine) close(e *entry) {
-	if g := e.classic(); g != nil {
-		g.Close(&m.step)
+	if e.members != nil {
+		e.members.Close()
 		e.members = nil
 		m.countMembers(e)
 	}
 }
 
+// deleteMembers deletes everything of a group except its offsets.
+func (m *Machine) deleteMembers(e *entry, out *output) {
+	m.writeTombstones(e, out)
+	m.close(e)
+}
+
+// writeTombstones deletes the records of a group except its offsets. A group that only has offsets needs none.
+func (m *Machine) writeTombstones(e *entry, out *output) {
+	g := m.hard.Group(e.id)
+	if g == nil {
+		return
+	}
+	out.Records = append(out.Records, consumer.Tombstones(g)...)
+	if g.Classic() != nil {
+		out.Record(state.Record{Kind: state.KindGroup, Group: e.id, Tombstone: true})
+	}
+}
+
 // isSubscribed reports whether a member may have subscribed to the topic. The group's offsets of such a topic are kept.
 func isSubscribed(g members, topic string) bool {
-	topics, known := g.Topics()
-	if !known {
-		return g.ProtocolType() == consumerProtocol
-	}
-	_, is := topics[topic]
-	return is
+	is, known := g.Subscribes(topic)
+	return is || !known && g.ProtocolType() == kind.ConsumerProtocol
 }

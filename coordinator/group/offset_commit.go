@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 )
 
@@ -17,7 +18,8 @@ func (m *Machine) commit(e *entry, r Commit, out *output) *kmsg.OffsetCommitResp
 	if len(r.Topics) == 0 {
 		return resp // a request without offsets is not checked, as in Kafka
 	}
-	if code := m.mayCommit(e, r.Group, r.MemberID, r.InstanceID, r.Generation, false); code != none {
+	by := kind.Committer{MemberID: r.MemberID, Instance: r.InstanceID, Epoch: r.Generation, PredatesEpoch: r.Version < 9}
+	if code, unlessOwner := m.mayCommit(e, by); code != none && (!unlessOwner || !m.ownsAll(e, by, r)) {
 		for i := range resp.Topics {
 			for j := range resp.Topics[i].Partitions {
 				resp.Topics[i].Partitions[j].ErrorCode = code
@@ -25,8 +27,8 @@ func (m *Machine) commit(e *entry, r Commit, out *output) *kmsg.OffsetCommitResp
 		}
 		return resp
 	}
-	if g := e.classic(); g != nil {
-		g.RenewSession(&m.step, r.MemberID)
+	if e.members != nil {
+		e.members.Committed(r.MemberID)
 	}
 	oldest, expires := m.now, expiry(m.now, r.RetentionTimeMillis)
 	n := 0
@@ -70,19 +72,31 @@ func (m *Machine) commit(e *entry, r Commit, out *output) *kmsg.OffsetCommitResp
 	return resp
 }
 
-// mayCommit returns an error code if the sender must not commit offsets. Its checks have the same order as Kafka's.
-func (m *Machine) mayCommit(e *entry, group, memberID string, instance *string, generation int32, transactional bool) int16 {
+// mayCommit checks the sender of a commit, like members.MayCommit. Its checks have the same order as Kafka's.
+func (m *Machine) mayCommit(e *entry, by kind.Committer) (code int16, unlessOwner bool) {
 	switch {
 	case !e.isSupported():
-		return none // the members are not known, so this is like a commit from outside the group
-	case state.TooLong(group):
-		return invalidGroupID
-	case e.members == nil && generation >= 0:
-		return groupIDNotFound
+		return none, false // the members are not known, so this is like a commit from outside the group
+	case state.TooLong(e.id):
+		return invalidGroupID, false
+	case e.members == nil && by.Epoch >= 0:
+		return groupIDNotFound, false
 	case e.members == nil:
-		return none // the commit creates a group that only has offsets
+		return none, false // the commit creates a group that only has offsets
 	}
-	return e.members.MayCommit(memberID, instance, generation, transactional)
+	return e.members.MayCommit(by)
+}
+
+// ownsAll reports whether the sender owns all partitions whose offsets a commit would write.
+func (m *Machine) ownsAll(e *entry, by kind.Committer, r Commit) bool {
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			if _, ok := m.metadataOf(t.Topic, p.Metadata); ok && !e.members.Owns(by, t.Topic, t.TopicID, p.Partition) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // commitReply returns a response with the same code for all partitions.

@@ -3,6 +3,7 @@ package group
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 )
 
@@ -15,7 +16,7 @@ func (m *Machine) deleteOffsets(e *entry, r DeleteOffsets, out *output) OffsetsD
 		return deleteOffsetsError(invalidGroupID)
 	case hard == nil && g == nil:
 		return deleteOffsetsError(groupIDNotFound)
-	case g != nil && !g.Empty() && g.ProtocolType() != consumerProtocol:
+	case g != nil && !g.Empty() && g.ProtocolType() != kind.ConsumerProtocol:
 		return deleteOffsetsError(nonEmptyGroup) // the topics of its members are not known
 	}
 	resp := OffsetsDeleted{OffsetDeleteResponse: kmsg.NewPtrOffsetDeleteResponse()}

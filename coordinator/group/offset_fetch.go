@@ -54,9 +54,13 @@ func (m *FetchMemory) add(p kmsg.OffsetFetchResponseGroupTopicPartition, metadat
 	t.Partitions = m.parts[len(m.parts)-len(t.Partitions)-1 : len(m.parts) : len(m.parts)]
 }
 
-// fetch returns committed offsets. If the group does not exist, it has no offsets, and that is not an error. The member
-// id and the member epoch in the request are ignored, because they do not concern classic groups (version 9, KIP-848).
+// fetch returns committed offsets. If the group does not exist, it has no offsets, and that is not an error.
 func (m *Machine) fetch(e *entry, r Fetch, _ *output) *kmsg.OffsetFetchResponseGroup {
+	if e.members != nil {
+		if code := e.members.MayFetch(r.MemberID, r.MemberEpoch); code != none {
+			return refuseFetch(r, code)
+		}
+	}
 	g, mem := m.hard.Group(e.id), r.Memory
 	if mem == nil {
 		mem = &FetchMemory{}

@@ -3,9 +3,6 @@ package group
 import (
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kcoord/kcoord/coordinator/group/classic"
 	"github.com/kcoord/kcoord/coordinator/machine"
 )
 
@@ -30,6 +27,14 @@ func (o *operation) run(req Request) {
 		answer(o, r, (*Machine).fetch, refuseFetch)
 	case Heartbeat:
 		answer(o, r, (*Machine).heartbeat, refuseHeartbeat)
+	case ConsumerHeartbeat:
+		answer(o, r, (*Machine).consumerHeartbeat, refuseConsumerHeartbeat)
+	case ResolveRegex:
+		answer(o, r, (*Machine).resolveRegex, ignore)
+	case Assigned:
+		answer(o, r, (*Machine).assigned, ignore)
+	case ConsumerDescribe:
+		answer(o, r, (*Machine).consumerDescribe, refuseConsumerDescribe)
 	case Join:
 		park(o, r, (*Machine).join, refuseJoin)
 	case Sync:
@@ -70,23 +75,3 @@ func park[Req, Resp any](o *operation, r Req, handle func(*Machine, machine.Toke
 	}
 	handle(o.m, o.token, o.e, r, o.out)
 }
-
-func (m *Machine) heartbeat(e *entry, r Heartbeat, _ *output) *kmsg.HeartbeatResponse {
-	return e.classic().Heartbeat(&m.step, r.HeartbeatRequest)
-}
-
-func refuseHeartbeat(_ Heartbeat, code int16) *kmsg.HeartbeatResponse {
-	return classic.HeartbeatError(code)
-}
-
-func (m *Machine) sync(token machine.Token, e *entry, r Sync, _ *output) {
-	e.classic().Sync(&m.step, token, r.SyncGroupRequest)
-}
-
-func refuseSync(_ Sync, code int16) *kmsg.SyncGroupResponse { return classic.SyncError(code) }
-
-func (m *Machine) leave(e *entry, r Leave, _ *output) *kmsg.LeaveGroupResponse {
-	return e.classic().Leave(&m.step, r.LeaveGroupRequest)
-}
-
-func refuseLeave(_ Leave, code int16) *kmsg.LeaveGroupResponse { return classic.LeaveError(code) }

@@ -16,6 +16,9 @@ const maxOffsets = 32 << 10
 
 // Limit implements machine.Machine.
 func (m *Machine) Limit(req Request) int {
+	if m.isUnlimited {
+		return math.MaxInt
+	}
 	switch req.(type) {
 	case Delete, DeleteOffsets, DeleteTopicOffsets, SetOffsets:
 		return maxDeletion

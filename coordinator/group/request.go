@@ -41,6 +41,7 @@ type Leave struct{ *kmsg.LeaveGroupRequest }
 // Commit is an OffsetCommit request. The response is a *kmsg.OffsetCommitResponse. All topics exist and have names and
 // ids, because api/kafka has removed the others. The code for a missing group is GROUP_ID_NOT_FOUND; api/kafka replaces
 // it by ILLEGAL_GENERATION for versions before 9. The caller may reuse the memory of the metadata after the reply.
+// Version is the client's, because members of the consumer protocol must use version 9 or later.
 type Commit struct{ *kmsg.OffsetCommitRequest }
 
 // Fetch is an OffsetFetch request for one group. The response is a *kmsg.OffsetFetchResponseGroup. If Topics is nil,

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/machine"
 )
@@ -12,6 +13,7 @@ func (m *Machine) rewrite(e *entry, r machine.Rewrite, out *output) (done machin
 	if g == nil {
 		return done
 	}
+	deleted := 0 // records of the kind KindOther
 	for _, replacement := range r.Records {
 		rec := state.Exactly(replacement.Key, replacement.Value)
 		if g.At(&rec) != replacement.At || g.AwaitsTransaction(&rec) {
@@ -22,6 +24,17 @@ func (m *Machine) rewrite(e *entry, r machine.Rewrite, out *output) (done machin
 		}
 		out.Record(rec)
 		done.Count(rec.Tombstone)
+		if rec.Kind == state.KindOther && rec.Tombstone {
+			deleted++
+		}
+	}
+	if deleted > 0 && e.kind == kindConsumer {
+		m.close(e) // the next use loads the members that are left
+		m.used(e)
+		if deleted == g.OtherCount() && g.Classic() == nil && g.Offsets()+g.Pending() > 0 {
+			// The group has lost its members only now, so the retention time of its offsets starts now.
+			out.Record(state.Record{Kind: state.KindGroup, Group: e.id, Classic: &state.Classic{ProtocolType: kind.ConsumerProtocol, Since: m.now}})
+		}
 	}
 	if done.Records > 0 {
 		m.checkSoon(e)

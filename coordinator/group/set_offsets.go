@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 )
 
@@ -97,7 +98,7 @@ func (m *Machine) maySetOffsets(e *entry, r SetOffsets) int16 {
 
 // onlyUnread reports whether all changes are deletions, and no member reads the topics.
 func onlyUnread(g members, changes []OffsetChange) bool {
-	return g.ProtocolType() == consumerProtocol && !slices.ContainsFunc(changes, func(c OffsetChange) bool {
+	return g.ProtocolType() == kind.ConsumerProtocol && !slices.ContainsFunc(changes, func(c OffsetChange) bool {
 		return c.New >= 0 || isSubscribed(g, c.Topic)
 	})
 }
@@ -105,9 +106,8 @@ func onlyUnread(g members, changes []OffsetChange) bool {
 // readTopics returns the topics whose offsets would be deleted although members are known to read them.
 func readTopics(g members, changes []OffsetChange) []string {
 	var read []string
-	topics, _ := g.Topics()
 	for _, c := range changes {
-		if _, is := topics[c.Topic]; is && c.New < 0 {
+		if is, _ := g.Subscribes(c.Topic); is && c.New < 0 {
 			read = append(read, c.Topic)
 		}
 	}

@@ -3,6 +3,7 @@ package group
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -15,8 +16,8 @@ type TxnCommit struct {
 	HasMember bool // the request's version has fields for the generation and the member (v3, KIP-447)
 }
 
-// TxnCommitted contains Kafka's response. The code for a missing group is GROUP_ID_NOT_FOUND; api/kafka replaces it by
-// ILLEGAL_GENERATION for versions before 6.
+// TxnCommitted contains Kafka's response. The code for a missing group is GROUP_ID_NOT_FOUND; api/kafka replaces it
+// and STALE_MEMBER_EPOCH by ILLEGAL_GENERATION for versions before 6.
 type TxnCommitted struct {
 	*kmsg.TxnOffsetCommitResponse
 	Legacy LegacyCommit
@@ -111,13 +112,26 @@ func (m *Machine) mayTxnCommit(e *entry, r TxnCommit, legacy LegacyCommit) int16
 	case state.TooLong(r.Group):
 		return invalidGroupID
 	}
-	if code := m.mayCommit(e, r.Group, r.MemberID, r.InstanceID, r.Generation, true); code != none {
+	by := kind.Committer{MemberID: r.MemberID, Instance: r.InstanceID, Epoch: r.Generation, Transactional: true}
+	if code, unlessOwner := m.mayCommit(e, by); code != none && (!unlessOwner || !m.ownsAllInTxn(e, by, r)) {
 		return code
 	}
 	if r.ProducerEpoch < m.hard.Epoch(r.ProducerID) {
 		return invalidProducerEpoch // a later transaction of this producer is pending
 	}
 	return none
+}
+
+// ownsAllInTxn is like ownsAll, for a transactional commit.
+func (m *Machine) ownsAllInTxn(e *entry, by kind.Committer, r TxnCommit) bool {
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			if _, ok := m.metadataOf(t.Topic, p.Metadata); ok && !e.members.Owns(by, t.Topic, t.TopicID, p.Partition) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // TxnCommitReply returns a response with the same code for all partitions.

@@ -5,11 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 )
-
-// consumerProtocol is the protocol type whose members' metadata contains their topics.
-const consumerProtocol = "consumer"
 
 // Group is a classic group with its members.
 type Group struct {
@@ -76,8 +74,11 @@ func Load(s *Step, id string, written *state.Classic) *Group {
 	for _, mb := range g.sorted {
 		g.renewSession(s, mb)
 	}
-	if len(g.sorted) > s.Config.MaxSize { // group.max.size was lowered
+	switch {
+	case len(g.sorted) > s.Config.MaxSize: // group.max.size was lowered
 		g.rebalance(s, MaxSizeLowered, nil, nil)
+	case len(g.sorted) > 0 && written.Leader == nil: // see Adopt
+		g.rebalance(s, kind.ProtocolChanged, nil, nil)
 	}
 	return g
 }
@@ -90,18 +91,22 @@ func (g *Group) load(w *state.Member) {
 	if g.protocol != nil {
 		protocolName = *g.protocol
 	}
-	g.add(&member{
+	mb := restored(w, []protocol{{name: protocolName, metadata: w.Subscription}})
+	mb.isRestored = true
+	g.add(mb)
+}
+
+func restored(w *state.Member, ps []protocol) *member {
+	return &member{
 		id: w.ID, instance: w.InstanceID, clientID: w.ClientID, clientHost: w.ClientHost,
-		rebalanceTimeout: w.RebalanceTimeout, sessionTimeout: w.SessionTimeout,
-		protocols: []protocol{{name: protocolName, metadata: w.Subscription}}, assignment: w.Assignment, isRestored: true,
-	})
+		rebalanceTimeout: w.RebalanceTimeout, sessionTimeout: w.SessionTimeout, protocols: ps, assignment: w.Assignment,
+	}
 }
 
 // Close stops the group's timers. Parked requests get COORDINATOR_LOAD_IN_PROGRESS, so clients try again.
 func (g *Group) Close(s *Step) {
+	g.replyToParked(s, coordinatorLoadInProgress)
 	for _, mb := range g.sorted {
-		g.replyToJoin(s, mb, JoinError(coordinatorLoadInProgress, mb.id))
-		g.replyToSync(s, mb, SyncError(coordinatorLoadInProgress))
 		s.Timers.cancel(&mb.session)
 	}
 	for _, mb := range g.pending {
@@ -110,6 +115,13 @@ func (g *Group) Close(s *Step) {
 	s.Timers.cancel(&g.join)
 	s.Timers.cancel(&g.sync)
 	g.transitionTo(dead, s.Now)
+}
+
+func (g *Group) replyToParked(s *Step, code int16) {
+	for _, mb := range g.sorted {
+		g.replyToJoin(s, mb, JoinError(code, mb.id))
+		g.replyToSync(s, mb, SyncError(code))
+	}
 }
 
 // ID returns the group's id.
@@ -161,11 +173,16 @@ func (g *Group) record() state.Record {
 		c.Members = make([]state.Member, len(g.sorted))
 	}
 	for i, mb := range g.sorted {
-		c.Members[i] = state.Member{
-			ID: mb.id, InstanceID: mb.instance, ClientID: mb.clientID, ClientHost: mb.clientHost,
-			RebalanceTimeout: mb.rebalanceTimeout, SessionTimeout: mb.sessionTimeout,
-			Subscription: mb.metadata(g.protocol), Assignment: mb.assignment,
-		}
+		c.Members[i] = mb.written(g.protocol)
 	}
 	return state.Record{Kind: state.KindGroup, Group: g.id, Classic: c}
+}
+
+// written returns a member with its metadata for a protocol, which may be nil.
+func (mb *member) written(protocol *string) state.Member {
+	return state.Member{
+		ID: mb.id, InstanceID: mb.instance, ClientID: mb.clientID, ClientHost: mb.clientHost,
+		RebalanceTimeout: mb.rebalanceTimeout, SessionTimeout: mb.sessionTimeout,
+		Subscription: mb.metadata(protocol), Assignment: mb.assignment,
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/machine"
 )
@@ -17,10 +18,7 @@ import (
 const newMemberTimeout = 5 * time.Minute
 
 // Client is the client that sent a request.
-type Client struct {
-	ID   string // client.id of the request header
-	Host string // address in Kafka's format: "/127.0.0.1"
-}
+type Client = kind.Client
 
 // Join is a JoinGroup request. The reply is a *kmsg.JoinGroupResponse at the end of the join phase. The caller may
 // reuse the metadata's memory after the call.
@@ -222,9 +220,7 @@ func (g *Group) joined(mb *member) *kmsg.JoinGroupResponse {
 
 // JoinError returns a response with an error code.
 func JoinError(code int16, memberID string) *kmsg.JoinGroupResponse {
-	resp := kmsg.NewPtrJoinGroupResponse()
-	resp.ErrorCode, resp.MemberID, resp.Generation = code, memberID, -1
-	return resp
+	return kind.JoinError(code, memberID)
 }
 
 // replyToJoin replies to a member's parked JoinGroup requests.

@@ -1,26 +1,22 @@
 package classic
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
+)
 
 const (
 	// The memory of a member and of a protocol, without their strings and bytes.
 	memberBytes   = 512
 	protocolBytes = 128
-	// smallGrowth is how many bytes a step may add for each member when three quarters of the limit are in use. So clients
-	// with large metadata cannot lock out ordinary consumers.
-	smallGrowth = 32 << 10
 	// restoredGrowth is the factor by which a loaded member may grow regardless of the limit. Its record has only one of
 	// its protocols.
 	restoredGrowth = 8
 )
 
 // Refusal reports a JoinGroup or SyncGroup that would have exceeded Config.MaxMemberBytes.
-type Refusal struct {
-	Group  string
-	Client Client
-	Bytes  int // that the request would have added
-	Used   int // by all members of the node
-}
+type Refusal = kind.Refusal
 
 // MemberBytes returns how much the group counts against Config.MaxMemberBytes. The hard state keeps the written
 // generation in memory, so its size counts until the next one is written.
@@ -68,7 +64,7 @@ func (g *Group) mayAssign(s *Step, assignments []kmsg.SyncGroupRequestGroupAssig
 	for _, a := range assignments {
 		size += len(a.MemberAssignment)
 	}
-	return size <= g.assignedBytes || g.mayGrow(s, size, len(g.sorted), Client{g.leader.clientID, g.leader.clientHost})
+	return size <= g.assignedBytes || g.mayGrow(s, size, len(g.sorted), Client{ID: g.leader.clientID, Host: g.leader.clientHost})
 }
 
 // noteWritten records the size of a generation that is written or loaded.
@@ -82,16 +78,12 @@ func (g *Group) noteWritten() {
 
 // mayGrow reports whether some members may grow by n bytes together. If not, it adds a Refusal to the step.
 func (g *Group) mayGrow(s *Step, n, members int, c Client) bool {
-	limit, growth := s.Config.MaxMemberBytes, g.bytes+n-g.MemberBytes()
-	if limit == 0 || growth <= 0 {
+	r := Refusal{Group: g.id, Client: c, Bytes: g.bytes + n - g.MemberBytes()}
+	if s.Config.MaxMemberBytes == 0 || r.Bytes <= 0 {
 		return true
 	}
-	if growth > members*smallGrowth {
-		limit -= limit / 4
-	}
-	used := s.UsedMemberBytes()
-	if used+growth > limit {
-		s.Refused = &Refusal{Group: g.id, Client: c, Bytes: growth, Used: used}
+	if r.Used = s.UsedMemberBytes(); kind.Exceeds(r, members, s.Config.MaxMemberBytes) {
+		s.Refused = &r
 	}
 	return s.Refused == nil
 }

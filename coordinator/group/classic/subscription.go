@@ -1,6 +1,9 @@
 package classic
 
-import "github.com/kcoord/kcoord/internal/recordbin"
+import (
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
+	"github.com/kcoord/kcoord/internal/recordbin"
+)
 
 // Topics returns the topics to which the members subscribe. The second result is false if the protocol type has no
 // topics, or if a subscription cannot be read.
@@ -9,7 +12,7 @@ func (g *Group) Topics() (topics map[string]struct{}, known bool) { return g.top
 // learnTopics reads the members' subscriptions.
 func (g *Group) learnTopics() {
 	g.topics, g.topicsKnown = nil, false
-	if g.protocolType != consumerProtocol {
+	if g.protocolType != kind.ConsumerProtocol {
 		return
 	}
 	topics := map[string]struct{}{}

@@ -22,13 +22,17 @@ type Codec struct {
 	offsets offsetEncoder
 }
 
-// Index returns the group of a key. A key without a readable group is an orphan.
+// Index returns the group of a key. A key without a readable group is an orphan. Records of which a group can have many
+// are not read when the shard opens.
 func Index(_ storage.ShardID, key []byte) (entity []byte, class storage.Class) {
 	group, t, err := groupmeta.GroupOfKey(key)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, storage.Orphan
-	case t == groupmeta.TypeOffsetCommit, t == groupmeta.TypeLegacyOffsetCommit:
+	}
+	switch t {
+	case groupmeta.TypeOffsetCommit, groupmeta.TypeLegacyOffsetCommit,
+		groupmeta.TypeConsumerGroupMemberMetadata, groupmeta.TypeConsumerGroupTargetAssignmentMember,
+		groupmeta.TypeConsumerGroupCurrentMemberAssignment, groupmeta.TypeConsumerGroupRegularExpression:
 		return group, storage.Body
 	}
 	return group, storage.Header

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -19,17 +20,18 @@ type Groups struct {
 
 // Group is the hard state of one group. It exists while it has a record.
 type Group struct {
-	id        string
-	classic   *Classic
-	classicAt storage.Offset
-	offsets   map[string]*topic         // offsets with keys of version 1, by topic
-	recent    *topic                    // the last topic that was looked up
-	count     int                       // number of offsets in the map offsets
-	text      int                       // size of names, metadata and other records in bytes
-	legacy    map[TopicPartition]Offset // offsets with keys of version 0, which new offsets do not use
-	other     map[string]Record         // records of the kind KindOther, by key
-	problems  map[recordKey]Record      // unreadable records
-	last      storage.Offset
+	id         string
+	classic    *Classic
+	classicAt  storage.Offset
+	offsets    map[string]*topic         // offsets with keys of version 1, by topic
+	recent     *topic                    // the last topic that was looked up
+	count      int                       // number of offsets in the map offsets
+	text       int                       // size of names, metadata and other records in bytes
+	legacy     map[TopicPartition]Offset // offsets with keys of version 0, which new offsets do not use
+	other      map[string]other          // records of the kind KindOther, by key
+	otherTypes map[groupmeta.Type]int    // the number of these records for each type
+	problems   map[recordKey]Record      // unreadable records
+	last       storage.Offset
 
 	pending      map[int64]pending // pending records, by producer id
 	pendingCount int
@@ -140,20 +142,6 @@ func (r *Record) stored(offset storage.Offset) Record {
 	return out
 }
 
-func (g *Group) putOther(offset storage.Offset, rec *Record) {
-	was := g.other[string(rec.Key)]
-	g.text -= len(was.Key) + len(was.Value)
-	if rec.Tombstone {
-		delete(g.other, string(rec.Key))
-		return
-	}
-	if g.other == nil {
-		g.other = map[string]Record{}
-	}
-	g.other[string(rec.Key)] = rec.stored(offset)
-	g.text += len(rec.Key) + len(rec.Value)
-}
-
 // putUnreadable stores an unreadable record. It deletes a readable record with the same key.
 func (g *Group) putUnreadable(offset storage.Offset, rec *Record) {
 	key := rec.recordKey()
@@ -163,7 +151,7 @@ func (g *Group) putUnreadable(offset storage.Offset, rec *Record) {
 	case KindGroup:
 		g.classic = nil
 	default:
-		delete(g.other, key.bytes)
+		g.deleteOther(key.bytes)
 	}
 	if rec.Tombstone {
 		return
@@ -240,13 +228,6 @@ func (g *Group) HasLegacy(topic string, partition int32) bool {
 func (g *Group) HasCurrent(topic string, partition int32) bool {
 	has := g.current(topic, partition) != nil
 	return has || g.hasPending(recordKey{kind: KindOffset, topic: topic, partition: partition})
-}
-
-// Others is an iterator: it calls visit for each record of the kind KindOther, sorted by key.
-func (g *Group) Others(visit func(Record)) {
-	for _, k := range slices.Sorted(maps.Keys(g.other)) {
-		visit(g.other[k])
-	}
 }
 
 // Problems is an iterator: it calls visit for each unreadable record, sorted by key. The pending ones come last.

@@ -157,8 +157,8 @@ func (g *Group) currentAt(key recordKey) storage.Offset {
 			return g.classicAt
 		}
 	default:
-		if rec, has := g.other[key.bytes]; has {
-			return rec.Offset.At
+		if o, has := g.other[key.bytes]; has {
+			return o.at
 		}
 	}
 	return -1

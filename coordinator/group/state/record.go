@@ -50,7 +50,7 @@ type Kind uint8
 const (
 	KindOffset     Kind = iota // OffsetCommitKey and OffsetCommitValue
 	KindGroup                  // GroupMetadataKey and GroupMetadataValue
-	KindOther                  // any other type (ConsumerGroup*, ShareGroup*, StreamsGroup* or unknown), which is kept unchanged
+	KindOther                  // any other type (ConsumerGroup*, ShareGroup*, StreamsGroup* or unknown), which is kept as bytes
 	KindUnreadable             // a known key with a value that cannot be decoded
 	KindOrphan                 // a key that belongs to no group; kept in the log, but not part of the state
 	KindMarker                 // a control record that ends a transaction; it belongs to no group

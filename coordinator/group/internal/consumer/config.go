@@ -11,8 +11,8 @@ type Settings struct {
 
 // Config contains the settings of consumer groups.
 type Config struct {
-	// Enabled allows consumer groups. Otherwise their requests get UNSUPPORTED_VERSION, and none of their records is
-	// written.
+	// Enabled allows consumer groups. Otherwise stored groups are frozen: their members must try again and do not time
+	// out, and only tombstones of their records are written.
 	Enabled bool
 	Settings
 	MaxSize              int             // group.consumer.max.size

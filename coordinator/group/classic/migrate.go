@@ -1,0 +1,45 @@
+package classic
+
+import "github.com/kcoord/kcoord/coordinator/group/internal/kind"
+
+// Roster returns the members, so that a group of another kind can take them over.
+func (g *Group) Roster() kind.Roster {
+	r := kind.Roster{Generation: g.generation, Protocol: g.protocol, Settled: g.state == stable}
+	for _, mb := range g.sorted {
+		m := kind.Member{Member: mb.written(nil)}
+		for _, p := range mb.protocols {
+			m.Protocols = append(m.Protocols, kind.Protocol{Name: p.name, Metadata: p.metadata})
+		}
+		r.Members = append(r.Members, m)
+	}
+	return r
+}
+
+// HandOver tells the members with parked requests to join again, because a group of another kind has taken them over.
+func (g *Group) HandOver(s *Step) { g.replyToParked(s, rebalanceInProgress) }
+
+// Adopt writes and returns a group with the members of a group of another kind. They must have a protocol in common.
+func Adopt(s *Step, id string, r kind.Roster) *Group {
+	g := New(id, s.Now)
+	g.state, g.protocolType, g.generation = stable, kind.ConsumerProtocol, r.Generation
+	for i := range r.Members {
+		var ps []protocol
+		for _, p := range r.Members[i].Protocols {
+			ps = append(ps, protocol{name: p.Name, metadata: p.Metadata})
+		}
+		mb := restored(&r.Members[i].Member, ps)
+		g.add(mb)
+		g.renewSession(s, mb)
+	}
+	chosen := g.vote()
+	g.protocol = &chosen
+	g.learnTopics()
+	rec := g.record()
+	if !r.Settled {
+		rec.Classic.Leader = nil // so Load starts the rebalance again after a crash
+		g.rebalance(s, kind.ProtocolChanged, nil, nil)
+	}
+	s.Out.Record(rec)
+	s.CheckExpiry = true
+	return g
+}

@@ -1,0 +1,158 @@
+package group
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group/classic"
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/machine"
+)
+
+// classicMembers implements members for classic groups.
+type classicMembers struct {
+	*classic.Group
+	step *classic.Step
+}
+
+// classic returns the members as a classic group, or nil if they are of another kind or not in memory.
+func (e *entry) classic() *classic.Group {
+	if c, is := e.members.(*classicMembers); is {
+		return c.Group
+	}
+	return nil
+}
+
+func (*classicMembers) Kind() groupKind { return kindClassic }
+
+func (c *classicMembers) Close() { c.Group.Close(c.step) }
+
+func (c *classicMembers) Join(tok machine.Token, r Join, _ *output) { c.Group.Join(c.step, tok, r) }
+
+func (c *classicMembers) Sync(tok machine.Token, r Sync, _ *output) {
+	c.Group.Sync(c.step, tok, r.SyncGroupRequest)
+}
+
+func (c *classicMembers) Heartbeat(r Heartbeat) *kmsg.HeartbeatResponse {
+	return c.Group.Heartbeat(c.step, r.HeartbeatRequest)
+}
+
+func (c *classicMembers) Leave(r Leave) *kmsg.LeaveGroupResponse {
+	return c.Group.Leave(c.step, r.LeaveGroupRequest)
+}
+
+func (c *classicMembers) MayCommit(by kind.Committer) (code int16, unlessOwner bool) {
+	return c.Group.MayCommit(by.MemberID, by.Instance, by.Epoch, by.Transactional), false
+}
+
+func (*classicMembers) Owns(kind.Committer, string, [16]byte, int32) bool { return false }
+
+func (c *classicMembers) Committed(memberID string) { c.RenewSession(c.step, memberID) }
+
+func (*classicMembers) MayFetch(*string, int32) int16 { return none }
+
+func (c *classicMembers) Subscribes(topic string) (is, known bool) {
+	topics, known := c.Topics()
+	_, is = topics[topic]
+	return is, known
+}
+
+func (c *classicMembers) Observe() Observed {
+	description, generation := c.Describe()
+	return Observed{DescribeGroupsResponseGroup: description, Generation: generation, Rebalance: c.LatestRebalance()}
+}
+
+// join handles a JoinGroup request. It checks the group's id and the session timeout. The first member creates a classic
+// group, which replaces an empty group of another kind.
+func (m *Machine) join(tok machine.Token, e *entry, r Join, out *output) {
+	session := time.Duration(r.SessionTimeoutMillis) * time.Millisecond
+	isNew := e.members == nil || e.members.Kind() != kindClassic && e.members.Empty()
+	switch {
+	case r.Group == "" || state.TooLong(r.Group):
+		out.Reply(tok, classic.JoinError(invalidGroupID, r.MemberID))
+	case session < m.cfg.MinSessionTimeout || session > m.cfg.MaxSessionTimeout:
+		out.Reply(tok, classic.JoinError(invalidSessionTimeout, r.MemberID))
+	case !e.isSupported():
+		out.Reply(tok, classic.JoinError(inconsistentGroupProtocol, ""))
+	case !isNew:
+		e.members.Join(tok, r, out)
+	case r.MemberID != "":
+		out.Reply(tok, classic.JoinError(unknownMemberID, r.MemberID))
+	default:
+		m.deleteMembers(e, out)
+		m.create(e)
+		e.members.Join(tok, r, out)
+		// Write the new group, even if its first member was refused. Its members are written later, with the first
+		// generation.
+		out.Record(state.Record{Kind: state.KindGroup, Group: e.id, Classic: &state.Classic{Since: m.now}})
+		m.checkSoon(e)
+	}
+}
+
+func refuseJoin(r Join, code int16) *kmsg.JoinGroupResponse {
+	return classic.JoinError(code, r.MemberID)
+}
+
+// addressee returns the members to which a classic member's request goes. For a group without members in memory, this
+// is the nil classic group.
+func (m *Machine) addressee(e *entry) members {
+	if e.members == nil {
+		return &classicMembers{step: &m.step}
+	}
+	return e.members
+}
+
+func (m *Machine) heartbeat(e *entry, r Heartbeat, _ *output) *kmsg.HeartbeatResponse {
+	return m.addressee(e).Heartbeat(r)
+}
+
+func refuseHeartbeat(_ Heartbeat, code int16) *kmsg.HeartbeatResponse {
+	return classic.HeartbeatError(code)
+}
+
+func (m *Machine) sync(token machine.Token, e *entry, r Sync, out *output) {
+	m.addressee(e).Sync(token, r, out)
+}
+
+func refuseSync(_ Sync, code int16) *kmsg.SyncGroupResponse { return classic.SyncError(code) }
+
+func (m *Machine) leave(e *entry, r Leave, _ *output) *kmsg.LeaveGroupResponse {
+	return m.addressee(e).Leave(r)
+}
+
+func refuseLeave(_ Leave, code int16) *kmsg.LeaveGroupResponse { return classic.LeaveError(code) }
+
+// fireClassic fires the first timer of the classic groups, unless its event was postponed.
+func (m *Machine) fireClassic(out *output) {
+	t := m.timers.Due(m.now)
+	if t == nil {
+		return
+	}
+	e := m.dir.Find(t.Of.Group.ID())
+	if m.revive(e); e.classic() == t.Of.Group {
+		t.Of.Group.Fire(&m.step, t)
+		m.end(e, out)
+	}
+}
+
+// endClassicStep acts on what a classic group has reported in a step.
+func (m *Machine) endClassicStep(e *entry, out *output) {
+	m.counts.Evicted += m.step.TimedOut
+	if m.step.CheckExpiry {
+		m.checkSoon(e)
+	}
+	for _, r := range m.step.Rebalanced {
+		if !r.Interrupted && r.Members > 0 {
+			m.counts.Rebalances++
+		}
+		out.Effect(r)
+	}
+	clear(m.step.Rebalanced)
+	m.step.Rebalanced = m.step.Rebalanced[:0]
+	if m.step.Refused != nil {
+		out.Effect(*m.step.Refused)
+	}
+	m.step.TimedOut, m.step.CheckExpiry, m.step.Refused = 0, false, nil
+}

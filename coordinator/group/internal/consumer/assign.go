@@ -1,0 +1,150 @@
+package consumer
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group/internal/assignor"
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
+)
+
+const (
+	// maxInlineWork limits the assignments that a step computes itself: the sum of members, subscriptions and
+	// partitions.
+	maxInlineWork = 4096
+	// jobTimeout is the time after which a Job counts as lost.
+	jobTimeout = 30 * time.Second
+)
+
+// Job is an effect that asks for a large assignment.
+type Job struct {
+	Group string
+	input *snapshot
+}
+
+// Result is the result of a Job.
+type Result struct {
+	Group   string
+	input   *snapshot
+	targets []assignor.Assignment // in the order of the snapshot's members
+}
+
+// Entity returns the group's id.
+func (r Result) Entity() (string, bool) { return r.Group, true }
+
+// snapshot is the input of an assignment. It shares no memory that the group changes.
+type snapshot struct {
+	epoch    int32
+	began    time.Time
+	assignor string
+	catalog  *Catalog
+	members  []subscriber
+}
+
+type subscriber struct {
+	member         *member // only for the group, which finds the member by it
+	id, instance   string
+	names, matches []string
+	regex          string
+	target         assignor.Assignment
+}
+
+// assignorName returns the assignor that most members prefer. If several have the same number of votes, it returns the
+// first one in the settings.
+func (g *Group) assignorName() (best string) {
+	for i, name := range g.s.Config.Assignors {
+		if i == 0 || g.assignors[name] > g.assignors[best] {
+			best = name
+		}
+	}
+	return best
+}
+
+// updateTarget computes the target assignment if it is out of date, or asks for it with a Job.
+func (g *Group) updateTarget(cat *Catalog) {
+	if g.noticeTopics(cat); g.isIncomplete {
+		g.raiseEpoch(cat, kind.ProtocolChanged, nil)
+	}
+	switch {
+	case g.State() != assigning || cat == nil:
+		return
+	case g.isRecent(time.UnixMilli(g.target.AssignmentTimestamp), g.effective().AssignmentInterval):
+		return
+	case g.job != nil && g.isRecent(g.job.began, jobTimeout):
+		return
+	}
+	g.job = &snapshot{epoch: g.meta.Epoch, began: g.s.Now, assignor: g.assignorName(), catalog: cat}
+	g.job.members = make([]subscriber, 0, len(g.members))
+	g.topicsHash(cat)
+	work := len(g.members) + g.names + g.scan.partitions
+	for _, mb := range g.members {
+		matches := g.resolved[mb.regex()]
+		work += len(matches)
+		g.job.members = append(g.job.members, subscriber{mb, mb.id, mb.info.InstanceID.String, mb.info.SubscribedTopicNames, matches, mb.regex(), mb.target})
+	}
+	if job := (Job{g.id, g.job}); work > maxInlineWork {
+		g.s.Out.Effect(job)
+	} else {
+		g.storeTarget(job.Run())
+	}
+}
+
+// Run computes the assignment. It may run on any goroutine, but only once.
+func (j Job) Run() Result {
+	in := j.input
+	slices.SortFunc(in.members, func(a, b subscriber) int { return strings.Compare(a.id, b.id) })
+	spec := assignor.Spec{Members: make([]assignor.Member, len(in.members)), Partitions: map[assignor.TopicID]int32{}}
+	var topics []assignor.TopicID
+	for i, m := range in.members {
+		if i == 0 || m.regex != in.members[i-1].regex || !sameNames(m.names, in.members[i-1].names) {
+			topics = in.topicsOf(m, spec.Partitions)
+		}
+		spec.Members[i] = assignor.Member{ID: m.id, InstanceID: m.instance, Topics: topics, Target: m.target}
+	}
+	assign := assignor.Uniform
+	if in.assignor == "range" {
+		assign = assignor.Range
+	}
+	byID, result := assign(spec), Result{j.Group, in, make([]assignor.Assignment, len(in.members))}
+	for i, m := range in.members {
+		result.targets[i] = byID[m.id]
+	}
+	return result
+}
+
+// topicsOf returns the existing topics of a member, and adds them to partitions.
+func (in *snapshot) topicsOf(m subscriber, partitions map[assignor.TopicID]int32) (ids []assignor.TopicID) {
+	names := m.names
+	if len(m.matches) > 0 {
+		names = sortedSet(slices.Concat(m.names, m.matches))
+	}
+	for _, name := range names {
+		if t, exists := in.catalog.ByName(name); exists {
+			ids, partitions[t.ID] = append(ids, t.ID), t.Partitions
+		}
+	}
+	return ids
+}
+
+// Assigned stores the result of a Job, unless the group no longer waits for it.
+func (g *Group) Assigned(r Result) {
+	if r.input != nil && r.input == g.job {
+		g.storeTarget(r)
+		g.finish()
+	}
+}
+
+// storeTarget writes the targets that have changed. The group epoch may have grown since the snapshot. The result is
+// used nevertheless, because a group that keeps changing would otherwise never get an assignment.
+func (g *Group) storeTarget(r Result) {
+	for i, target := range r.targets {
+		mb := r.input.members[i].member
+		if g.members[mb.id] == mb && (!mb.hasTarget || !maps.EqualFunc(mb.target, target, slices.Equal)) {
+			g.putTarget(mb, target)
+		}
+	}
+	g.putTargetEpoch(r.input.epoch, g.s.Now.UnixMilli())
+	g.job = nil
+}

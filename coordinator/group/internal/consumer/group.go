@@ -1,0 +1,154 @@
+package consumer
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
+	"github.com/kcoord/kcoord/groupmeta"
+)
+
+// The states of a group.
+const (
+	empty       = "Empty"
+	assigning   = "Assigning"   // the target assignment is older than the group epoch
+	reconciling = "Reconciling" // some members have not reached their targets
+	stable      = "Stable"
+)
+
+// OwnStates are the names of the states that classic groups do not have.
+var OwnStates = [...]string{assigning, reconciling}
+
+// Causes of rebalances that only consumer groups have.
+const (
+	subscriptionChanged kind.Cause = "a member changed its subscription"
+	assignorChanged     kind.Cause = "the members chose another assignor"
+	topicsChanged       kind.Cause = "a topic was created, grown or deleted"
+	revocationTimeout   kind.Cause = "a member did not give up partitions in time"
+	joinTimeout         kind.Cause = "a classic member did not join again in time"
+)
+
+// Group is a consumer group with its members.
+type Group struct {
+	s  *Step
+	id string
+
+	// These fields mirror the group's records.
+	meta     groupmeta.ConsumerGroupMetadataValue
+	target   groupmeta.ConsumerGroupTargetAssignmentMetadataValue
+	members  map[string]*member
+	resolved map[string][]string // sorted topics by regular expression
+
+	indexes
+
+	settings *Settings // from the latest heartbeat; nil: the node's
+	scan     topicScan
+	regexes  regexRefresh
+	job      *snapshot // the assignment that is being computed; nil if there is none
+	// isIncomplete means that the target comes from a classic group that was rebalancing. The step of the upgrade must
+	// raise the group epoch.
+	isIncomplete bool
+	changes      uint64          // the result of the method Changes
+	latest       *kind.Rebalance // nil if there was none since the group was loaded
+}
+
+func newGroup(s *Step, id string) *Group {
+	g := &Group{s: s, id: id, members: map[string]*member{}, resolved: map[string][]string{}, indexes: newIndexes()}
+	g.meta.Epoch, g.target.AssignmentEpoch = 1, 1
+	return g
+}
+
+// New writes and returns a group without members.
+func New(s *Step, id string) *Group {
+	g := newGroup(s, id)
+	g.putEpoch(g.meta.Epoch, 0)
+	return g
+}
+
+// Close stops the group's timers.
+func (g *Group) Close() {
+	for _, mb := range g.members {
+		g.stopTimers(mb)
+	}
+}
+
+// ID returns the group's id.
+func (g *Group) ID() string { return g.id }
+
+// State returns the name of the group's state.
+func (g *Group) State() string {
+	switch {
+	case g.Empty():
+		return empty
+	case g.meta.Epoch > g.target.AssignmentEpoch:
+		return assigning
+	case g.settled < len(g.members):
+		return reconciling
+	}
+	return stable
+}
+
+// ProtocolType returns the protocol type of all consumer groups.
+func (g *Group) ProtocolType() string { return kind.ConsumerProtocol }
+
+// Changes returns a number that grows when the state or the members change.
+func (g *Group) Changes() uint64 { return g.changes }
+
+// Empty reports whether the group has no members.
+func (g *Group) Empty() bool { return len(g.members) == 0 }
+
+// Idle reports whether the group has no members and expects none.
+func (g *Group) Idle() bool { return g.Empty() }
+
+// MemberBytes returns how much the group counts against group.members.max.bytes.
+func (g *Group) MemberBytes() int { return g.bytes }
+
+// LatestRebalance returns the latest rebalance since the group was loaded. It is zero if there was none.
+func (g *Group) LatestRebalance() kind.Rebalance {
+	if g.latest == nil {
+		return kind.Rebalance{}
+	}
+	return *g.latest
+}
+
+// ReportSize returns the size of the stored report about the latest rebalance, in bytes.
+func (g *Group) ReportSize() int { return kind.ReportSize(g.latest) }
+
+func (g *Group) sorted() []*member {
+	all := make([]*member, 0, len(g.members))
+	for _, id := range slices.Sorted(maps.Keys(g.members)) {
+		all = append(all, g.members[id])
+	}
+	return all
+}
+
+// raiseEpoch asks for a new target assignment. It starts a rebalance unless one is running. mb is nil if no member is
+// the cause.
+func (g *Group) raiseEpoch(cat *Catalog, cause kind.Cause, mb *member) {
+	g.putEpoch(g.meta.Epoch+1, g.topicsHash(cat))
+	g.s.Epochs++
+	g.isIncomplete = false
+	if g.latest != nil && g.latest.Running() {
+		return
+	}
+	g.latest = &kind.Rebalance{Group: g.id, Cause: cause, Began: g.s.Now}
+	if mb != nil {
+		g.latest.Member, g.latest.Host = mb.id, mb.info.ClientHost
+	}
+}
+
+// longAgo is the assignment's time in a group that has members, but no computed assignment. It allows the next
+// assignment at once, like the time 0, which marks an empty group.
+const longAgo = 1
+
+// finish ends a step that may have changed the group.
+func (g *Group) finish() {
+	state := g.State()
+	if state != empty && state != assigning && g.target.AssignmentTimestamp == 0 {
+		g.putTargetEpoch(g.target.AssignmentEpoch, longAgo)
+	}
+	if (state == empty || state == stable) && g.latest != nil && g.latest.Running() {
+		g.latest.Ended, g.latest.Generation, g.latest.Members = g.s.Now, g.meta.Epoch, len(g.members)
+		g.s.Out.Effect(*g.latest)
+	}
+}

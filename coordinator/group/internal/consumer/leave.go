@@ -1,0 +1,117 @@
+package consumer
+
+import (
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
+)
+
+// leave handles a heartbeat with which a member leaves.
+func (g *Group) leave(r Heartbeat) (*Reply, *Failure) {
+	mb, failure := g.find(r.MemberID, r.InstanceID)
+	switch {
+	case failure != nil:
+		return nil, failure
+	case r.MemberEpoch == leaveEpoch:
+		g.remove(kind.MemberLeft, nil, mb)
+	default: // the member keeps its partitions until its session ends
+		next := mb.current
+		next.epoch, next.assigned, next.revoking = staticLeaveEpoch, mb.assigned.since(0), nil
+		g.putCurrent(mb, next)
+		g.s.Timers.Cancel(&mb.deadline)
+	}
+	return r.reply(r.MemberID, r.MemberEpoch), nil
+}
+
+// remove removes some members. If only classic members remain, the group may become a classic group. reason may be nil.
+func (g *Group) remove(cause kind.Cause, reason *string, members ...*member) {
+	for _, mb := range members {
+		g.deleteMember(mb)
+		g.deleteUnused(mb.regex())
+	}
+	cat := g.s.Catalog()
+	if g.mayDowngrade(cat) {
+		g.downgrade(cat, false)
+		return
+	}
+	g.raiseEpoch(cat, cause, members[0])
+	if reason != nil && g.latest.Member == members[0].id && g.latest.Cause == cause {
+		g.latest.Reason = kind.Reason(reason)
+	}
+	if cause == revocationTimeout || cause == joinTimeout {
+		g.latest.Late++
+	}
+	if g.Empty() {
+		g.putTargetEpoch(g.meta.Epoch, 0)
+		g.job, g.s.CheckExpiry = nil, true
+	}
+	g.finish()
+}
+
+// Fire handles a timer that was due.
+func (g *Group) Fire(e Event) {
+	g.s.TimedOut++
+	g.remove(e.cause, nil, e.member)
+}
+
+// effective returns the settings of the group.
+func (g *Group) effective() *Settings {
+	if g.settings != nil {
+		return g.settings
+	}
+	return &g.s.Config.Settings
+}
+
+// useSettings stores the settings that came with a heartbeat. They are not known when a group is loaded. So the
+// sessions that began then are corrected now.
+func (g *Group) useSettings(settings *Settings) {
+	before := *g.effective()
+	if settings == nil {
+		g.settings = nil
+	} else if g.settings == nil || *settings != before {
+		own := *settings
+		g.settings = &own
+	}
+	longer := g.effective().SessionTimeout - before.SessionTimeout
+	if longer == 0 {
+		return
+	}
+	for _, mb := range g.sorted() {
+		if mb.restored && !mb.isClassic() {
+			g.s.Timers.Set(&mb.session, mb.session.When().Add(longer))
+		}
+	}
+}
+
+func (g *Group) renewSession(mb *member) {
+	timeout := g.effective().SessionTimeout
+	if mb.isClassic() {
+		timeout = millis(mb.info.ClassicMemberMetadata.SessionTimeoutMs)
+	}
+	mb.restored, mb.session.Of.cause = false, kind.SessionTimeout
+	g.s.Timers.Set(&mb.session, g.s.Now.Add(timeout))
+}
+
+// setDeadline removes a member after its rebalance timeout, unless the deadline is cancelled before.
+func (g *Group) setDeadline(mb *member, cause kind.Cause) {
+	mb.deadline.Of.cause = cause
+	g.s.Timers.Set(&mb.deadline, g.s.Now.Add(millis(mb.info.RebalanceTimeoutMs)))
+}
+
+// RestartTimers gives all members new sessions, and new deadlines for giving up partitions.
+func (g *Group) RestartTimers() {
+	for _, mb := range g.sorted() {
+		g.stopTimers(mb)
+		g.renewSession(mb)
+		if mb.restored = true; mb.state == unrevoked {
+			g.setDeadline(mb, revocationTimeout)
+		}
+	}
+}
+
+func (g *Group) stopTimers(mb *member) {
+	g.s.Timers.Cancel(&mb.session)
+	g.s.Timers.Cancel(&mb.deadline)
+}
+
+func millis(ms int32) time.Duration { return time.Duration(ms) * time.Millisecond }

@@ -1,0 +1,163 @@
+package consumer
+
+import (
+	"bytes"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group/internal/assignor"
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/internal/timerheap"
+)
+
+// Epochs with a special meaning in a heartbeat.
+const (
+	joinEpoch        = 0
+	leaveEpoch       = -1
+	staticLeaveEpoch = -2 // the static member will return, and keeps its partitions (KIP-345)
+)
+
+// info contains a member's subscription and what is known about its client. Its topics are sorted and distinct.
+type info = groupmeta.ConsumerGroupMemberMetadataValue
+
+// member is a member of a group. Its slices and maps are replaced and never changed, so a Job can share them.
+type member struct {
+	id string
+
+	// These fields mirror the member's records.
+	info       info
+	target     assignor.Assignment
+	targetTags groupmeta.UnknownTags
+	hasTarget  bool // the target has a record
+	current
+
+	restored      bool      // it has sent no request since the group was loaded
+	revokingSince time.Time // zero unless it has partitions outside its target
+	session       timerheap.Timer[Event]
+	deadline      timerheap.Timer[Event] // for giving up partitions; for a classic member, for its next join or sync
+}
+
+func newMember(id string) *member {
+	return &member{id: id, info: info{RebalanceTimeoutMs: -1, SubscribedTopicRegex: groupmeta.Some("")}, current: current{previous: -1}}
+}
+
+func (mb *member) isClassic() bool { return mb.info.ClassicMemberMetadata != nil }
+
+func (mb *member) regex() string { return mb.info.SubscribedTopicRegex.String }
+
+func (mb *member) isSettled(targetEpoch int32) bool {
+	return mb.state == settled && mb.epoch == targetEpoch
+}
+
+// newMemberID returns a random id in the format of Kafka's Uuid.
+func (g *Group) newMemberID() string {
+	var u [16]byte
+	if _, err := io.ReadFull(g.s.Rand, u[:]); err != nil {
+		panic(fmt.Sprintf("no randomness for member ids: %v", err))
+	}
+	u[0] &= 0x7f // an id that starts with "-" would look like a flag
+	return base64.RawURLEncoding.EncodeToString(u[:])
+}
+
+// find returns the member that sent a request. If another member has taken over the instance id, the sender is fenced.
+func (g *Group) find(id string, instance *string) (*member, *Failure) {
+	if instance == nil {
+		if mb := g.members[id]; mb != nil {
+			return mb, nil
+		}
+		return nil, fail(unknownMemberID, "Member %s is not a member of group %s.", id, g.id)
+	}
+	switch mb := g.statics[*instance]; {
+	case mb == nil:
+		return nil, fail(unknownMemberID, "Instance id %s is unknown.", *instance)
+	case mb.id != id:
+		return nil, fail(fencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", id, *instance, mb.id)
+	default:
+		return mb, nil
+	}
+}
+
+// static returns the member with an instance id, or nil.
+func (g *Group) static(instance *string) *member {
+	if instance == nil {
+		return nil
+	}
+	return g.statics[*instance]
+}
+
+// checkRoom applies group.consumer.max.size.
+func (g *Group) checkRoom(id string, instance *string) *Failure {
+	if size := g.s.Config.MaxSize; len(g.members) >= size && g.members[id] == nil && g.static(instance) == nil {
+		return fail(groupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", size)
+	}
+	return nil
+}
+
+// checkInfo checks whether a member may get this id and info: its records must hold them, and the node must have the
+// memory. The member may be new.
+func (g *Group) checkInfo(mb *member, id string, next *info) *Failure {
+	value, err := next.AppendTo(nil, 0)
+	if err != nil || len(value) > machine.MaxBatch || state.TooLong(id) || hasLongString(next) {
+		return &Failure{Code: unknownServerError}
+	}
+	r := kind.Refusal{Group: g.id, Client: kind.Client{ID: next.ClientID, Host: next.ClientHost}, Bytes: infoBytes(id, next), Used: g.s.UsedMemberBytes()}
+	if g.members[mb.id] == mb {
+		r.Bytes -= infoBytes(mb.id, &mb.info)
+	}
+	if kind.Exceeds(r, 1, g.s.MaxMemberBytes) {
+		g.s.Out.Effect(r)
+		return fail(coordinatorNotAvailable, "The members of all groups have reached group.members.max.bytes.")
+	}
+	return nil
+}
+
+// hasLongString reports whether a string is too long for a key, or for the record of a classic group.
+func hasLongString(in *info) bool {
+	texts := []string{in.InstanceID.String, in.RackID.String, in.ClientID, in.ClientHost, in.SubscribedTopicRegex.String}
+	return slices.ContainsFunc(texts, state.TooLong) || slices.ContainsFunc(in.SubscribedTopicNames, state.TooLong) ||
+		slices.ContainsFunc(protocolsOf(in), func(p groupmeta.ClassicProtocol) bool { return state.TooLong(p.Name) })
+}
+
+// protocolsOf returns the protocols of a classic member, the preferred one first. For other members it returns nil.
+func protocolsOf(in *info) []groupmeta.ClassicProtocol {
+	if in.ClassicMemberMetadata == nil {
+		return nil
+	}
+	return in.ClassicMemberMetadata.SupportedProtocols
+}
+
+func sameInfo(a, b *info) bool {
+	x, y := a.ClassicMemberMetadata, b.ClassicMemberMetadata
+	return a.InstanceID == b.InstanceID && a.RackID == b.RackID && a.ClientID == b.ClientID && a.ClientHost == b.ClientHost &&
+		a.SubscribedTopicRegex == b.SubscribedTopicRegex && a.RebalanceTimeoutMs == b.RebalanceTimeoutMs &&
+		a.ServerAssignor == b.ServerAssignor && sameNames(a.SubscribedTopicNames, b.SubscribedTopicNames) &&
+		(x == nil) == (y == nil) && (x == nil || x.SessionTimeoutMs == y.SessionTimeoutMs) &&
+		slices.EqualFunc(protocolsOf(a), protocolsOf(b), func(p, q groupmeta.ClassicProtocol) bool {
+			return p.Name == q.Name && bytes.Equal(p.Metadata, q.Metadata)
+		})
+}
+
+// sameNames compares two lists. It takes constant time if they share their memory, as after a steady heartbeat.
+func sameNames(a, b []string) bool {
+	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
+}
+
+// sortedSet returns a sorted copy of the names, without duplicates.
+func sortedSet(names []string) []string {
+	return slices.Clone(slices.Compact(slices.Sorted(slices.Values(names))))
+}
+
+// subscribes reports whether a member subscribes to a topic, by its name or by a regular expression.
+func (g *Group) subscribes(mb *member, topic string) bool {
+	_, is := slices.BinarySearch(mb.info.SubscribedTopicNames, topic)
+	if !is {
+		_, is = slices.BinarySearch(g.resolved[mb.regex()], topic)
+	}
+	return is
+}

@@ -1,0 +1,146 @@
+package consumer
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/groupmeta"
+)
+
+// Upgrade writes and returns a group with the members of a classic group. If it fails, it has written nothing.
+func Upgrade(s *Step, id, protocolType string, r kind.Roster) (*Group, *Failure) {
+	const cannot = "Cannot upgrade classic group %s to consumer group because %s."
+	cat := s.Catalog()
+	switch {
+	case s.Config.Migration != MigrateBidirectional && s.Config.Migration != MigrateUpgrade:
+		return nil, fail(groupIDNotFound, cannot, id, "online upgrade is disabled")
+	case protocolType != kind.ConsumerProtocol:
+		return nil, fail(groupIDNotFound, cannot, id, "the group does not use the consumer embedded protocol")
+	case len(r.Members) > s.Config.MaxSize:
+		return nil, fail(groupIDNotFound, cannot, id, "the group size exceeds the consumer group maximum size")
+	case cat == nil:
+		return nil, topicsUnknown()
+	}
+	members, claimed := make([]*member, len(r.Members)), make([]holdings, len(r.Members))
+	for i := range r.Members {
+		var problem string
+		if members[i], claimed[i], problem = upgraded(cat, &r, &r.Members[i]); problem != "" {
+			return nil, fail(groupIDNotFound, cannot, id, problem)
+		}
+	}
+	g := newGroup(s, id)
+	for _, mb := range members {
+		g.putInfo(mb, &mb.info)
+	}
+	epoch := max(r.Generation, 1) // a member that got the epoch 0 would join again and again
+	g.putEpoch(epoch, g.topicsHash(cat))
+	for _, mb := range members {
+		g.putTarget(mb, mb.assigned.assignment())
+	}
+	g.putTargetEpoch(epoch, 0)
+	isComplete := r.Settled
+	for i, mb := range members {
+		// During a cooperative rebalance, a member still owns partitions that are in nobody's assignment.
+		_, unassigned := claimed[i].split(func(p partition) bool { return g.owners[p] > 0 })
+		next := mb.current
+		next.assigned = slices.Concat(mb.assigned, unassigned).sorted()
+		g.putCurrent(mb, next)
+		g.renewSession(mb)
+		isComplete = isComplete && len(unassigned) == 0
+	}
+	g.isIncomplete = !isComplete
+	return g, nil
+}
+
+// upgraded converts a classic member. It also returns the partitions that the member owned when it last joined.
+func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member) (mb *member, claimed holdings, problem string) {
+	const malformed = "the embedded consumer protocol is malformed"
+	var assignment kmsg.ConsumerMemberAssignment
+	if len(m.Assignment) > 0 && (assignment.ReadFrom(m.Assignment) != nil || assignment.Version < 0) {
+		return nil, nil, malformed
+	}
+	if len(assignment.UserData) > 0 {
+		return nil, nil, "an unsupported custom assignor is in use. " +
+			"Please refer to the documentation or switch to a default assignor before re-attempting the upgrade"
+	}
+	classic := &groupmeta.ClassicMemberMetadata{SessionTimeoutMs: int32(m.SessionTimeout.Milliseconds())}
+	var metadata []byte
+	for i, p := range m.Protocols {
+		if i == 0 || r.Protocol != nil && p.Name == *r.Protocol {
+			metadata = p.Metadata
+		}
+		classic.SupportedProtocols = append(classic.SupportedProtocols, groupmeta.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
+	}
+	sub, ok := decodeSubscription(metadata)
+	if !ok {
+		return nil, nil, malformed
+	}
+	mb = newMember(m.ID)
+	mb.info = classicInfo(mb.info, sub, kind.Client{ID: m.ClientID, Host: m.ClientHost}, m.InstanceID, int32(m.RebalanceTimeout.Milliseconds()))
+	if mb.info.ClassicMemberMetadata = classic; hasLongString(&mb.info) {
+		return nil, nil, malformed
+	}
+	add := func(hs holdings, topic string, numbers []int32) holdings {
+		t, _ := cat.ByName(topic)
+		for _, number := range numbers {
+			if t.Partitions > 0 {
+				hs = append(hs, holding{partition{t.ID, number}, r.Generation})
+			}
+		}
+		return hs
+	}
+	for _, t := range assignment.Topics {
+		mb.assigned = add(mb.assigned, t.Topic, t.Partitions)
+	}
+	for _, t := range sub.OwnedPartitions {
+		claimed = add(claimed, t.Topic, t.Partitions)
+	}
+	mb.epoch, mb.previous, mb.assigned = r.Generation, r.Generation, mb.assigned.sorted()
+	return mb, claimed, ""
+}
+
+// mayDowngrade reports whether a classic group may take over the members.
+func (g *Group) mayDowngrade(cat *Catalog) bool {
+	policy := g.s.Config.Migration
+	if g.Empty() || g.classics < len(g.members) || policy != MigrateBidirectional && policy != MigrateDowngrade {
+		return false
+	}
+	hasCommonProtocol := false
+	for _, n := range g.protocols {
+		hasCommonProtocol = hasCommonProtocol || n == g.classics
+	}
+	return cat != nil && hasCommonProtocol && len(g.members) <= g.s.MaxClassicSize && g.fitsClassicRecord()
+}
+
+// fitsClassicRecord reports whether the members fit in the one record of a classic group. Otherwise that group could
+// never finish a rebalance.
+func (g *Group) fitsClassicRecord() bool {
+	size := 4 * len(g.owners)
+	for _, mb := range g.members {
+		size += len(mb.id) + len(mb.info.ClientID) + len(mb.info.ClientHost) + len(protocolsOf(&mb.info)[0].Metadata)
+	}
+	return size <= machine.MaxBatch
+}
+
+// downgrade passes the members on to a classic group. Each one keeps the partitions that it may own now, even if the
+// target differs. Unless the assignment is settled, the classic group rebalances.
+func (g *Group) downgrade(cat *Catalog, isSettled bool) {
+	r := &kind.Roster{Generation: g.meta.Epoch, Settled: isSettled}
+	for _, mb := range g.sorted() {
+		in := &mb.info
+		m := kind.Member{Member: state.Member{
+			ID: mb.id, InstanceID: pointer(in.InstanceID), ClientID: in.ClientID, ClientHost: in.ClientHost,
+			RebalanceTimeout: millis(in.RebalanceTimeoutMs), SessionTimeout: millis(in.ClassicMemberMetadata.SessionTimeoutMs),
+			Assignment: mb.classicAssignment(cat, mb.held()),
+		}}
+		for _, p := range protocolsOf(in) {
+			m.Protocols = append(m.Protocols, kind.Protocol{Name: p.Name, Metadata: p.Metadata})
+		}
+		r.Members = append(r.Members, m)
+	}
+	g.s.Downgrade = r
+}

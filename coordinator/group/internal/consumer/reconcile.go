@@ -1,0 +1,111 @@
+package consumer
+
+import (
+	"slices"
+
+	"github.com/kcoord/kcoord/groupmeta"
+)
+
+// memberState says how far a member is from its target. The numbers are those in Kafka's records.
+type memberState int8
+
+const (
+	settled    memberState = iota // it has the target of its epoch
+	unrevoked                     // it must give up partitions before it gets the next epoch
+	unreleased                    // it waits for partitions that other members still have
+)
+
+// isKnown is false for a state that a later version of Kafka has written.
+func (s memberState) isKnown() bool { return s >= settled && s <= unreleased }
+
+// current is a member's current assignment.
+type current struct {
+	epoch, previous int32
+	state           memberState
+	assigned        holdings
+	revoking        holdings // the member was told to give them up, and has not confirmed that
+	tags            groupmeta.UnknownTags
+}
+
+func (c *current) equals(o *current) bool {
+	return c.epoch == o.epoch && c.previous == o.previous && c.state == o.state &&
+		slices.Equal(c.assigned, o.assigned) && slices.Equal(c.revoking, o.revoking)
+}
+
+// reconcile moves a member towards its target, as far as the partitions' owners allow. It reports whether the assigned
+// partitions have changed.
+func (g *Group) reconcile(cat *Catalog, mb *member, owned claims, resubscribed bool) bool {
+	isWaiting := mb.isSettled(g.target.AssignmentEpoch) || mb.state == unrevoked && owned.mayInclude(mb.revoking.has)
+	var next current
+	switch {
+	case isWaiting && !resubscribed:
+		return false
+	case isWaiting:
+		next = g.withoutUnsubscribed(cat, mb, owned)
+	default:
+		next = g.towardsTarget(cat, mb, owned)
+	}
+	if next.equals(&mb.current) {
+		return false
+	}
+	changed := !slices.Equal(next.assigned, mb.assigned)
+	g.putCurrent(mb, next)
+	switch {
+	case mb.isClassic(): // its deadlines are those of JoinGroup and SyncGroup
+	case mb.state == unrevoked:
+		g.setDeadline(mb, revocationTimeout)
+	default:
+		g.s.Timers.Cancel(&mb.deadline)
+	}
+	return changed
+}
+
+// wants reports whether a partition belongs to an existing topic to which the member subscribes. While the topics are
+// not known, the answer is yes, so that the member loses nothing.
+func (g *Group) wants(cat *Catalog, mb *member, p partition) bool {
+	t, exists := cat.ByID(p.topic)
+	return cat == nil || exists && g.subscribes(mb, t.Name)
+}
+
+// withoutUnsubscribed takes away the topics that a member no longer wants, without waiting for the next target.
+func (g *Group) withoutUnsubscribed(cat *Catalog, mb *member, owned claims) current {
+	next := mb.current
+	kept, lost := mb.assigned.split(func(p partition) bool { return g.wants(cat, mb, p) })
+	if len(lost) == 0 {
+		return next
+	}
+	next.previous, next.assigned = mb.epoch, kept
+	if revoking := append(lost, mb.revoking...).sorted(); owned.mayInclude(revoking.has) {
+		next.state, next.revoking = unrevoked, revoking
+	}
+	return next
+}
+
+// towardsTarget returns the next assignment of a member that has no revocation pending.
+func (g *Group) towardsTarget(cat *Catalog, mb *member, owned claims) current {
+	next := current{epoch: mb.epoch, previous: mb.epoch, tags: mb.tags}
+	kept, lost := mb.assigned.split(func(p partition) bool { return mb.isTarget(p) && g.wants(cat, mb, p) })
+	if next.assigned = kept; len(lost) > 0 && owned.mayInclude(lost.has) {
+		next.state, next.revoking = unrevoked, lost
+		return next
+	}
+	next.epoch = g.target.AssignmentEpoch
+	for _, h := range holdingsOf(mb.target) {
+		switch p := h.partition; {
+		case kept.has(p) || !g.wants(cat, mb, p):
+		case g.owners[p] > 0 && !mb.revoking.has(p):
+			next.state = unreleased
+		default:
+			next.assigned = append(next.assigned, holding{p, next.epoch})
+		}
+	}
+	next.assigned = next.assigned.sorted()
+	return next
+}
+
+// awaitsPartition reports whether another member has a partition of this member's target.
+func (g *Group) awaitsPartition(mb *member) bool {
+	return slices.ContainsFunc(holdingsOf(mb.target), func(h holding) bool {
+		return g.owners[h.partition] > 0 && !mb.assigned.has(h.partition)
+	})
+}

@@ -1,0 +1,51 @@
+package consumer
+
+import (
+	"io"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/timerheap"
+)
+
+// Output takes the records and effects of a step. An effect is a Job, a kind.Rebalance or a kind.Refusal.
+type Output interface {
+	Record(state.Record)
+	Effect(any)
+}
+
+// Step contains what the consumer groups of a shard need during a step of the state machine.
+type Step struct {
+	Now            time.Time
+	Config         Config
+	MaxClassicSize int // group.max.size
+	MaxMemberBytes int // group.members.max.bytes; 0: no limit
+	Timers         timerheap.Heap[Event]
+	Rand           io.Reader // source of randomness for member ids
+	Out            Output
+	// Catalog returns the cluster's topics, or nil. Two calls in one step may return different catalogs.
+	Catalog func() *Catalog
+	// UsedMemberBytes returns the memory of the members of the whole node, as it was before the step.
+	UsedMemberBytes func() int
+
+	Report
+}
+
+// Report tells the state machine what happened in a step. The group sets its fields, and the machine resets them.
+type Report struct {
+	Wrote       bool
+	Epochs      int64 // how often the group epoch grew
+	TimedOut    int64 // members that were removed because they were silent or late
+	CheckExpiry bool  // offsets or the group itself may have expired
+	// Downgrade is set if a classic group must take over the members. The machine then discards the step's records,
+	// and deletes the consumer group.
+	Downgrade *kind.Roster
+}
+
+// Event describes a timer. When it fires, the member is removed.
+type Event struct {
+	Group  *Group
+	member *member
+	cause  kind.Cause
+}

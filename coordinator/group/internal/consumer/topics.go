@@ -1,0 +1,117 @@
+package consumer
+
+import (
+	"encoding/binary"
+	"hash/fnv"
+	"maps"
+	"slices"
+	"time"
+)
+
+// topicScan sums up the subscribed topics in one catalog.
+type topicScan struct {
+	version    int64 // of the catalog
+	isDone     bool  // there was a scan
+	isValid    bool  // the group has the same topics as at the scan
+	hash       int64
+	partitions int
+}
+
+// topicsHash returns a number that changes when a subscribed topic is created, grown or deleted. While the topics are
+// not known, it returns the stored number. Kafka's number also depends on racks, which no assignor here uses.
+func (g *Group) topicsHash(cat *Catalog) int64 {
+	if cat == nil {
+		g.scan.isDone = false
+		return g.meta.MetadataHash
+	}
+	if g.scan.isDone && g.scan.isValid && g.scan.version == cat.version {
+		return g.scan.hash
+	}
+	g.scan = topicScan{version: cat.version, isDone: true, isValid: true}
+	h, buf := fnv.New64a(), make([]byte, 0, 64)
+	for name := range g.topics {
+		if t, exists := cat.ByName(name); exists {
+			buf = append(append(binary.BigEndian.AppendUint32(buf[:0], uint32(t.Partitions)), t.ID[:]...), name...)
+			h.Reset()
+			_, _ = h.Write(buf)
+			g.scan.hash += int64(h.Sum64()) // a sum does not depend on the order
+			g.scan.partitions += int(t.Partitions)
+		}
+	}
+	return g.scan.hash
+}
+
+// noticeTopics raises the group epoch if a new catalog has changed a subscribed topic.
+func (g *Group) noticeTopics(cat *Catalog) {
+	if cat != nil && (!g.scan.isDone || g.scan.version != cat.version) && g.topicsHash(cat) != g.meta.MetadataHash {
+		g.raiseEpoch(cat, topicsChanged, nil)
+	}
+}
+
+// regexRefresh remembers when the group's regular expressions were matched against the topics.
+type regexRefresh struct {
+	askedAt    time.Time // zero if no answer is outstanding
+	resolvedAt time.Time
+	version    int64 // of the catalog that was used
+	hasVersion bool  // false after a load, because catalogs of different processes cannot be compared
+}
+
+// minRegexRefresh is the least time between two resolutions for one group, as in Kafka.
+const minRegexRefresh = 10 * time.Second
+
+// dueRegexes returns the group's regular expressions if it is time to resolve them.
+func (g *Group) dueRegexes(cat *Catalog) []string {
+	r := &g.regexes
+	if len(g.patterns) == 0 || cat == nil || g.isRecent(r.askedAt, minRegexRefresh) {
+		return nil
+	}
+	if len(g.resolved) > 0 && g.isRecent(r.resolvedAt, minRegexRefresh) {
+		return nil
+	}
+	if len(g.resolved) == len(g.patterns) && r.hasVersion && r.version >= cat.version && g.isRecent(r.resolvedAt, g.s.Config.RegexRefreshInterval) {
+		return nil
+	}
+	r.askedAt = g.s.Now
+	return slices.Sorted(maps.Keys(g.patterns))
+}
+
+// isRecent reports whether less than a duration has passed since a time. It is false if the clock was set back.
+func (g *Group) isRecent(at time.Time, d time.Duration) bool {
+	return !g.s.Now.Before(at) && g.s.Now.Before(at.Add(d))
+}
+
+// Resolve stores the topics of regular expressions. They come from the catalog with the given version.
+func (g *Group) Resolve(topics map[string][]string, version int64) {
+	if g.regexes.hasVersion && version < g.regexes.version {
+		return // a later resolution has overtaken it
+	}
+	g.regexes = regexRefresh{resolvedAt: g.s.Now, version: version, hasVersion: true}
+	cause := topicsChanged
+	isChanged := false
+	for _, regex := range slices.Sorted(maps.Keys(topics)) {
+		names := sortedSet(topics[regex])
+		old, wasResolved := g.resolved[regex]
+		if g.patterns[regex] == 0 || wasResolved && slices.Equal(old, names) {
+			continue
+		}
+		g.putResolved(regex, names, version)
+		if !wasResolved {
+			cause, g.s.CheckExpiry = subscriptionChanged, true
+		}
+		isChanged = isChanged || wasResolved || len(names) > 0 || g.hasTargetFor(regex)
+	}
+	if cat := g.s.Catalog(); !g.Empty() && (isChanged || g.topicsHash(cat) != g.meta.MetadataHash) {
+		g.raiseEpoch(cat, cause, nil)
+	}
+}
+
+// hasTargetFor reports whether a member with this regular expression has a target. If the expression matches nothing,
+// the target may be left from the member's earlier subscription.
+func (g *Group) hasTargetFor(regex string) bool {
+	for _, mb := range g.members {
+		if mb.regex() == regex && len(mb.target) > 0 {
+			return true
+		}
+	}
+	return false
+}

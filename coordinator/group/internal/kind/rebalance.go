@@ -1,0 +1,59 @@
+package kind
+
+import (
+	"strings"
+	"time"
+)
+
+// Cause is the reason for a rebalance, in words for operators.
+type Cause string
+
+// Causes of rebalances in all kinds of groups.
+const (
+	MemberJoined    Cause = "a member joined"
+	MemberLeft      Cause = "a member left"
+	SessionTimeout  Cause = "a member sent no heartbeat in time"
+	SyncTimeout     Cause = "a member did not fetch its assignment in time"
+	ProtocolChanged Cause = "the group changed its protocol"
+)
+
+// Rebalance describes a rebalance, from its cause until the members can fetch their assignments. In a consumer group it
+// lasts until all members have their target assignments.
+type Rebalance struct {
+	Group      string
+	Cause      Cause
+	Member     string // id of the member that caused it; "" if no member did
+	Host       string // host of that member's client
+	Reason     string // the client's own explanation, if it sent one (KIP-800)
+	Began      time.Time
+	Ended      time.Time // zero while the rebalance runs
+	Generation int32     // the generation or the group epoch when the rebalance ended
+	Members    int       // number of members when the rebalance ended
+	Late       int       // members that were removed because they did not join or give up partitions in time
+	// Interrupted means that the next rebalance began before the members could fetch their assignments.
+	Interrupted bool
+}
+
+// Running reports whether the rebalance has begun and not ended.
+func (r Rebalance) Running() bool { return !r.Began.IsZero() && r.Ended.IsZero() }
+
+// ReportSize returns the memory of a Rebalance in bytes. r may be nil.
+func ReportSize(r *Rebalance) int {
+	if r == nil {
+		return 0
+	}
+	return 200 + len(r.Member) + len(r.Host) + len(r.Reason)
+}
+
+// Reason returns at most 255 bytes of a client's reason, which may be nil. Kafka's clients send no longer reasons, but
+// the protocol allows up to 32 KB.
+func Reason(reason *string) string {
+	const most = 255
+	switch {
+	case reason == nil:
+		return ""
+	case len(*reason) <= most:
+		return *reason
+	}
+	return strings.Clone(strings.ToValidUTF8((*reason)[:most], ""))
+}
