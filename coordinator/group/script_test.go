@@ -310,7 +310,7 @@ func (s *script) append() {
 	case "unreadable":
 		r.Kind, r.Key, r.Value, r.Problem = state.KindUnreadable, []byte(s.Str("key", "k")), []byte("v"), errors.New("version 9 is unknown")
 	case "other":
-		r.Kind, r.Key, r.Value = state.KindOther, []byte{0, byte(s.Int("type", 3)), 'k'}, []byte("v")
+		r.Kind, r.Key, r.Value = state.KindOther, []byte{0, byte(s.Int("type", 11)), 'k'}, []byte("v")
 	case "legacy", "offset":
 		tp, o, _ := strings.Cut(s.Str("o", ""), ":")
 		r.Kind, r.LegacyKey = state.KindOffset, s.Options[0] == "legacy"
