@@ -184,7 +184,7 @@ func (m *Machine) thaw() {
 // endConsumerStep acts on what a consumer group has reported in a step.
 func (m *Machine) endConsumerStep(e *entry, out *output) {
 	report := m.consumers.Report
-	m.consumers.Report, m.isUnlimited = consumer.Report{}, report.Wrote
+	m.consumers.Report, m.isUnlimited = consumer.Report{}, m.isUnlimited || report.Wrote
 	m.counts.Evicted += report.TimedOut
 	m.counts.ConsumerRebalances += report.Epochs
 	if report.CheckExpiry {

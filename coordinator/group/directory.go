@@ -74,6 +74,9 @@ func (m *Machine) measure(e *entry, g *state.Group, kind state.Kind) {
 			e.learnKind(g.OtherType())
 		}
 	}
+	if kind == state.KindGroup && e.kind == kindClassic && g != nil && g.Classic() != nil {
+		e.protocolType = g.Classic().ProtocolType
+	}
 	if quarantined == e.quarantined && hasPending == e.hasPending {
 		return
 	}

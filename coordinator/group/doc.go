@@ -3,14 +3,17 @@
 //
 // [Machine] implements machine.Machine. It never reads the clock and never waits. It contains what all kinds of groups
 // have in common: offsets, expiry, listing and deletion. The members depend on the kind of a group. Package classic
-// contains the members of classic groups. Machine uses them through the interface members.
+// contains the members of classic groups, and package consumer those of consumer groups (KIP-848). Machine uses both
+// through the interface members. A group that migrates passes its classic members to the other kind as a roster, and
+// the records of both kinds change in one step.
 //
 // # Hard and soft state
 //
-// Only Apply changes the hard state (package state): offsets, and the latest written generation of each classic group.
-// The rest is soft state, which is created again when a group is loaded. This is safe: at the end of a rebalance the
-// new generation is written, and the members get their assignments once its record is durable. If kcoord crashes during
-// a rebalance, the members join again.
+// Only Apply changes the hard state (package state): offsets, the latest written generation of each classic group, and
+// the records of consumer groups. The rest is soft state, which is created again when a group is loaded. This is safe:
+// at the end of a classic rebalance the new generation is written, and the members get their assignments once its
+// record is durable. If kcoord crashes during such a rebalance, the members join again. A consumer group writes every
+// change of its members, so its rebalance continues after a crash.
 //
 // # Memory
 //

@@ -41,6 +41,10 @@ type harness struct {
 	waiting map[machine.Token]string // names of the requests without a reply
 	ids     map[string]string        // member id → name
 	seen    func(name string, resp Response)
+
+	catalog  *Catalog
+	catalogs int64    // the version of the latest catalog
+	jobs     []Assign // that have not run yet
 }
 
 func newHarness(fail func(string, ...any)) *harness {
@@ -48,6 +52,7 @@ func newHarness(fail func(string, ...any)) *harness {
 		cfg: Config{
 			MinSessionTimeout: 500 * time.Millisecond, MaxSessionTimeout: 30 * time.Minute, MaxSize: 20,
 			MetadataMaxChars: 4096, Retention: 7 * 24 * time.Hour, RetentionCheckInterval: 10 * time.Minute,
+			Consumer: scriptedConsumers,
 		},
 		waiting: map[machine.Token]string{}, ids: map[string]string{},
 	}
@@ -59,6 +64,7 @@ func newHarness(fail func(string, ...any)) *harness {
 // open starts a Machine with the records in the log, as at the first start or after a crash.
 func (h *harness) open() {
 	h.Machine = New(h.cfg, &h.rand)
+	h.Machine.ShareCatalog(func() *Catalog { return h.catalog })
 	clear(h.waiting)
 	var load []string
 	stored := h.stored()
@@ -69,7 +75,7 @@ func (h *harness) open() {
 			switch {
 			case l.rec.Txn.Kind == storage.Pending:
 				pending = true
-			case l.rec.Kind != state.KindOffset:
+			case l.rec.Kind != state.KindOffset && !isBody(l.rec.Key):
 				headers = append(headers, l.rec)
 			}
 		}
@@ -80,6 +86,11 @@ func (h *harness) open() {
 	for _, g := range load {
 		h.Need(g)
 	}
+}
+
+func isBody(key []byte) bool {
+	_, class := state.Index(0, key)
+	return class == storage.Body
 }
 
 // located is a record with its offset in the log.
@@ -232,6 +243,10 @@ func (h *harness) effect(eff Effect) {
 	if r, is := eff.(Rebalance); is {
 		h.Printf("%s\n", h.rebalance(r))
 		return
+	}
+	if job, is := eff.(Assign); is {
+		h.Printf("%s: asks for an assignment\n", job.Group)
+		h.jobs = append(h.jobs, job)
 	}
 	c, is := eff.(Check)
 	if !is { // a Refusal

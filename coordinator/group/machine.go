@@ -28,7 +28,7 @@ type Machine struct {
 
 	memberBytes int  // of all groups
 	mustThaw    bool // consumer groups were turned on after the latest step
-	isUnlimited bool // a consumer group has written in this step, and has checked the sizes itself
+	isUnlimited bool // the step has records of a consumer group, which checks their sizes itself
 
 	counts Counters
 	before Counters // counts at the start of the step

@@ -121,7 +121,9 @@ func (m *Machine) writeTombstones(e *entry, out *output) {
 	if g == nil {
 		return
 	}
-	out.Records = append(out.Records, consumer.Tombstones(g)...)
+	if tombstones := consumer.Tombstones(g); len(tombstones) > 0 {
+		out.Records, m.isUnlimited = append(out.Records, tombstones...), true
+	}
 	if g.Classic() != nil {
 		out.Record(state.Record{Kind: state.KindGroup, Group: e.id, Tombstone: true})
 	}

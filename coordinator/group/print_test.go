@@ -31,7 +31,10 @@ func (h *harness) answer(resp Response) string {
 		if r.ErrorCode != 0 {
 			return "sync " + shardtest.CodeName(r.ErrorCode)
 		}
-		fmt.Fprintf(&b, "sync type=%s protocol=%s %q", *r.ProtocolType, *r.Protocol, r.MemberAssignment)
+		if r.Protocol == nil { // a consumer group repeats the request's values
+			return "sync " + assignmentText(r.MemberAssignment)
+		}
+		fmt.Fprintf(&b, "sync type=%s protocol=%s %s", *r.ProtocolType, *r.Protocol, assignmentText(r.MemberAssignment))
 	case *kmsg.HeartbeatResponse:
 		return "heartbeat " + shardtest.CodeName(r.ErrorCode)
 	case *kmsg.LeaveGroupResponse:
@@ -50,6 +53,10 @@ func (h *harness) answer(resp Response) string {
 				}
 			}
 		}
+	case *ConsumerReply:
+		return h.consumerReply(r)
+	case *kmsg.ConsumerGroupDescribeResponseGroup:
+		return h.consumerDescription(r)
 	case TxnCommitted:
 		return txnCommitted(r)
 	case Marked:
@@ -75,7 +82,7 @@ func (h *harness) answer(resp Response) string {
 	case *kmsg.DescribeGroupsResponseGroup:
 		fmt.Fprintf(&b, "%s %s type=%q protocol=%q", shardtest.CodeName(r.ErrorCode), r.State, r.ProtocolType, r.Protocol)
 		for _, m := range r.Members {
-			fmt.Fprintf(&b, " %s%s:%s:%q", h.name(m.MemberID, ""), instance(m.InstanceID), text(m.ProtocolMetadata), m.MemberAssignment)
+			fmt.Fprintf(&b, " %s%s:%s:%s", h.name(m.MemberID, ""), instance(m.InstanceID), text(m.ProtocolMetadata), assignmentText(m.MemberAssignment))
 		}
 	case []kmsg.ListGroupsResponseGroup:
 		for _, g := range r {
@@ -87,6 +94,9 @@ func (h *harness) answer(resp Response) string {
 		running := ""
 		if r.Rebalance.Running() {
 			running = fmt.Sprintf(" rebalancing since %s: %s: %s", shardtest.Elapsed(r.Rebalance.Began), r.Rebalance.Cause, h.name(r.Rebalance.Member, ""))
+		}
+		if r.Consumer != nil {
+			running += h.revoking(r.Consumer)
 		}
 		return fmt.Sprintf("observed generation=%d %s%s", r.Generation, h.answer(r.DescribeGroupsResponseGroup), running)
 	case OffsetsSet:
@@ -122,6 +132,8 @@ func (h *harness) record(r state.Record) string {
 		return markerRecord(r)
 	case r.Kind == state.KindGroup && r.Tombstone:
 		return fmt.Sprintf("record %s: tombstone of the group", r.Group)
+	case r.Kind == state.KindOther && h.consumerRecord(r) != "":
+		return h.consumerRecord(r)
 	case r.Kind != state.KindGroup:
 		return fmt.Sprintf("record %s: kind %d %x=%x", r.Group, r.Kind, r.Key, r.Value)
 	}
@@ -137,8 +149,8 @@ func (h *harness) record(r state.Record) string {
 	}
 	fmt.Fprintf(&b, "record %s: type=%q generation=%d protocol=%s leader=%s since=%s", r.Group, c.ProtocolType, c.Generation, protocol, leader, shardtest.Elapsed(c.Since))
 	for _, m := range c.Members {
-		fmt.Fprintf(&b, "\n    %s%s client=%s host=%s rebalance=%v session=%v %s %q", h.name(m.ID, ""), instance(m.InstanceID), m.ClientID, m.ClientHost,
-			m.RebalanceTimeout, m.SessionTimeout, text(m.Subscription), m.Assignment)
+		fmt.Fprintf(&b, "\n    %s%s client=%s host=%s rebalance=%v session=%v %s %s", h.name(m.ID, ""), instance(m.InstanceID), m.ClientID, m.ClientHost,
+			m.RebalanceTimeout, m.SessionTimeout, text(m.Subscription), assignmentText(m.Assignment))
 	}
 	return b.String()
 }

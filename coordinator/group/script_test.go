@@ -3,6 +3,7 @@ package group
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,6 +41,9 @@ func (s *script) run(line string) {
 		s.h.open()
 	}
 	run(s)
+	if s.h.Machine != nil {
+		s.h.checkConsumers()
+	}
 }
 
 func (s *script) group() string { return s.Str("g", "g") }
@@ -75,6 +79,7 @@ func init() {
 		"memory":   (*script).memory,
 		"counters": func(s *script) { s.h.Printf("%+v\n", s.h.Machine.Counters()) },
 	}
+	maps.Copy(commands, consumerCommands)
 }
 
 func named(h *harness, s string) string {
@@ -93,6 +98,7 @@ func (s *script) config() {
 	c.MetadataMaxChars = int(s.Int("metadata", int64(c.MetadataMaxChars)))
 	s.h.IdleLimit = int(s.Int("idle", int64(s.h.IdleLimit)))
 	s.legacyConfig()
+	s.consumerConfig()
 }
 
 func (s *script) join() {
@@ -108,6 +114,9 @@ func (s *script) join() {
 		}
 		if topics, ok := s.Args["topics"]; ok {
 			metadata = subscriptionOf(strings.Split(topics, "+")...)
+		}
+		if _, ok := s.Args["subscribes"]; ok {
+			metadata = s.consumerSubscription()
 		}
 		metadata += strings.Repeat("x", int(s.Int("long", 0)))
 		if name != "" {
@@ -140,6 +149,7 @@ func (s *script) sync() {
 		m, x, _ := strings.Cut(a, ":")
 		r.GroupAssignment = append(r.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: s.h.id(m), MemberAssignment: []byte(x + strings.Repeat("x", int(s.Int("long", 0))))})
 	}
+	r.GroupAssignment = append(r.GroupAssignment, s.consumerAssignments()...)
 	s.h.do(s.who(), Sync{r})
 }
 
@@ -222,7 +232,7 @@ func (s *script) leave() {
 func (s *script) commit() {
 	r := kmsg.NewPtrOffsetCommitRequest()
 	r.Group, r.MemberID, r.Generation, r.InstanceID = s.group(), s.h.id(s.Str("m", "")), int32(s.Int("gen", -1)), s.StrPtr("instance")
-	r.RetentionTimeMillis = -1
+	r.Version, r.RetentionTimeMillis = int16(s.Int("v", 9)), -1
 	if _, has := s.Args["retention"]; has {
 		r.RetentionTimeMillis = s.Duration("retention", 0).Milliseconds()
 	}
@@ -277,7 +287,7 @@ func (s *script) topicID() (id [16]byte) {
 
 func (s *script) fetch() {
 	r := kmsg.NewOffsetFetchRequestGroup()
-	r.Group = s.group()
+	r.Group, r.MemberID, r.MemberEpoch = s.group(), s.StrPtr("m"), int32(s.Int("gen", -1))
 	for _, o := range s.List("o") {
 		topic, p := s.TopicPartition(o)
 		if n := len(r.Topics); n == 0 || r.Topics[n-1].Topic != topic {
@@ -339,12 +349,14 @@ func (s *script) timers() {
 		var of string
 		if t := s.h.Machine.timers.First(); t != nil && t.When().Equal(at) {
 			of = t.Of.Group.ID()
+		} else if t := s.h.Machine.consumers.Timers.First(); t != nil && t.When().Equal(at) {
+			of = t.Of.Group.ID()
 		} else {
 			of = s.h.Machine.expiry.First().Of.id
 		}
 		s.h.Printf(", next %s of %s", shardtest.Elapsed(at), of)
 	}
-	s.h.Printf("; %d timers, %d groups to look at\n", s.h.Machine.timers.Len(), s.h.Machine.expiry.Len())
+	s.h.Printf("; %d timers, %d groups to look at\n", s.h.Machine.timers.Len()+s.h.Machine.consumers.Timers.Len(), s.h.Machine.expiry.Len())
 }
 
 // memory shows which groups are in memory.

@@ -7,5 +7,7 @@
 // A Group does not know the state machine that owns it. Each call gets a [Step] with the time, the settings, the timers
 // and the output. A nil Group stands for a group that does not exist.
 //
+// When a group migrates, [Group.Roster] passes its members on, and [Adopt] takes them over.
+//
 // docs/differences.md lists the differences from Kafka, with the reasons.
 package classic
