@@ -112,7 +112,7 @@ func TestRecordsOfOtherVersions(t *testing.T) {
 	info.SubscribedTopicNames, info.UnknownTags = []string{"t"}, tag
 	b := newBareGroup(t, 1,
 		record(&groupmeta.ConsumerGroupMetadataKey{Group: "g"}, &groupmeta.ConsumerGroupMetadataValue{Epoch: 5}),
-		record(&groupmeta.ConsumerGroupMemberMetadataKey{Group: "g", MemberID: "a"}, &info),
+		record(&groupmeta.ConsumerGroupMemberMetadataKey{Group: "g", MemberID: "a"}, info),
 		record(&groupmeta.ConsumerGroupCurrentMemberAssignmentKey{Group: "g", MemberID: "a"}, &groupmeta.ConsumerGroupCurrentMemberAssignmentValue{
 			MemberEpoch: 5, State: 127, AssignedPartitions: []groupmeta.AssignedTopicPartitions{{TopicID: idOf("t"), Partitions: []int32{0}}},
 		}))

@@ -147,8 +147,15 @@ func (g *Group) finish() {
 	if state != empty && state != assigning && g.target.AssignmentTimestamp == 0 {
 		g.putTargetEpoch(g.target.AssignmentEpoch, longAgo)
 	}
-	if (state == empty || state == stable) && g.latest != nil && g.latest.Running() {
-		g.latest.Ended, g.latest.Generation, g.latest.Members = g.s.Now, g.meta.Epoch, len(g.members)
-		g.s.Out.Effect(*g.latest)
+	if state == empty || state == stable {
+		g.endRebalance(false)
+	}
+}
+
+// endRebalance reports the running rebalance, if there is one.
+func (g *Group) endRebalance(interrupted bool) {
+	if r := g.latest; r != nil && r.Running() {
+		r.Ended, r.Generation, r.Members, r.Interrupted = g.s.Now, g.meta.Epoch, len(g.members), interrupted
+		g.s.Out.Effect(*r)
 	}
 }

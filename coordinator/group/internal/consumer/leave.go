@@ -34,12 +34,12 @@ func (g *Group) remove(cause kind.Cause, reason *string, members ...*member) {
 		g.downgrade(cat, false)
 		return
 	}
+	if cause == revocationTimeout || cause == joinTimeout { // operators must learn who held up the rebalance
+		g.endRebalance(true)
+	}
 	g.raiseEpoch(cat, cause, members[0])
 	if reason != nil && g.latest.Member == members[0].id && g.latest.Cause == cause {
 		g.latest.Reason = kind.Reason(reason)
-	}
-	if cause == revocationTimeout || cause == joinTimeout {
-		g.latest.Late++
 	}
 	if g.Empty() {
 		g.putTargetEpoch(g.meta.Epoch, 0)

@@ -29,7 +29,7 @@ type Rebalance struct {
 	Ended      time.Time // zero while the rebalance runs
 	Generation int32     // the generation or the group epoch when the rebalance ended
 	Members    int       // number of members when the rebalance ended
-	Late       int       // members that were removed because they did not join or give up partitions in time
+	Late       int       // members that were removed because they did not join in time
 	// Interrupted means that the next rebalance began before the members could fetch their assignments.
 	Interrupted bool
 }
