@@ -28,6 +28,7 @@ func (n *Node) newGroupShard(i int) *groupShard {
 		New: func() groupMachine {
 			m := group.New(n.groupConfigOf(i), rand.Reader)
 			m.ShareMemberLimit(n.members.total)
+			m.ShareCatalog(n.o.Catalog)
 			n.groupTallies[i].begin(m)
 			return m
 		},
@@ -56,6 +57,8 @@ func (n *Node) groupEffect(e group.Effect) {
 	switch e := e.(type) {
 	case group.Rebalance:
 		n.rebalances.add(e)
+	case group.Assign:
+		n.assignments.add(e)
 	case group.Refusal:
 		n.members.refused(e)
 	default:

@@ -26,6 +26,8 @@ type Options struct {
 	Log     zerolog.Logger
 	// Topics lets the node find topics that were deleted and created again before it was opened. It may be nil.
 	Topics Topics
+	// Catalog returns the topics that consumer groups assign, or nil while they are not known. It must not block.
+	Catalog func() *group.Catalog
 
 	// Checkpoint and Downgrades are passed on to package upgrade, as Options.Checkpoint and Options.Folder.
 	Checkpoint func(dir string) (bytes int64, err error)
@@ -88,13 +90,14 @@ type Node struct {
 	history  history
 	Versions *upgrade.Versions // the finalized metadata.version
 
-	memory     *shard.Memory
-	members    memberMemory
-	checks     checks
-	rebalances rebalances
-	opened     chan struct{} // gets a signal after a shard was opened
-	stop       chan struct{}
-	done       sync.WaitGroup
+	memory      *shard.Memory
+	members     memberMemory
+	checks      checks
+	rebalances  rebalances
+	assignments assignments
+	opened      chan struct{} // gets a signal after a shard was opened
+	stop        chan struct{}
+	done        sync.WaitGroup
 }
 
 // Open starts a node. Its shards open in the background. A request opens its shard immediately.
@@ -105,6 +108,9 @@ func Open(o Options) (*Node, error) {
 	if o.IdleMemory == 0 {
 		o.IdleMemory = 32 << 20
 	}
+	if o.Catalog == nil {
+		o.Catalog = func() *group.Catalog { return nil }
+	}
 	if o.TxnShards == 0 {
 		o.TxnShards = defaultTxnShards
 	}
@@ -112,6 +118,7 @@ func Open(o Options) (*Node, error) {
 		o: o, clock: newClock(o.Shards + o.TxnShards), groups: make([]*groupShard, o.Shards), memory: shard.NewMemory(o.IdleMemory),
 		opened: make(chan struct{}, 1), stop: make(chan struct{}), checks: checks{added: make(chan struct{}, 1)},
 		rebalances: rebalances{queue: make(chan group.Rebalance, 1000)}, members: memberMemory{refusals: make(chan group.Refusal, 1)},
+		assignments: assignments{byGroup: map[string]group.Assign{}, added: make(chan struct{}, 1)},
 	}
 	n.watched, n.groupTallies, n.groupCodecs = make([]watchers, o.Shards), make([]groupTally, o.Shards), make([]*state.Codec, o.Shards)
 	n.groupConfig.Store(&o.Group)
@@ -150,6 +157,9 @@ func Open(o Options) (*Node, error) {
 	n.done.Go(n.logRebalances)
 	n.done.Go(n.logRefusals)
 	n.done.Go(n.evictIdle)
+	for range assignmentWorkers() {
+		n.done.Go(n.runAssignments)
+	}
 	n.done.Go(func() { n.clock.run(n.stop, n.fire) })
 	n.Versions.Start(n.upgradable())
 	n.RenewProducerIDs()

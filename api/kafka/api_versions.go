@@ -204,7 +204,7 @@ func newAnnouncement(apis []call.API, brokerResponse *kmsg.ApiVersionsResponse, 
 		if l.Key == kmsg.Produce && transactionVersion < 2 {
 			maxVersion = min(maxVersion, proxy.MaxProduceOfTV1)
 		}
-		if minVersion <= maxVersion && !l.Unannounced {
+		if minVersion <= maxVersion {
 			a.resp.ApiKeys = append(a.resp.ApiKeys, apiRange(l.Key, minVersion, maxVersion))
 		}
 	}

@@ -33,12 +33,13 @@ func TestAnnouncedVersions(t *testing.T) {
 		m := announcedVersions(got)
 		for key, want := range map[int16][2]int16{
 			8: {0, 10}, 9: {0, 10}, 10: {0, 6}, 11: {0, 9}, 12: {0, 4}, 13: {0, 5}, 14: {0, 5}, 15: {0, 6}, 16: {0, 5}, 18: {0, 5}, 42: {0, 3}, 47: {0, 0},
+			68: {0, 1}, 69: {0, 1},
 		} {
 			if m[key] != want {
 				t.Errorf("v%d: %s is announced as %v", v, kmsg.NameForKey(key), m[key])
 			}
 		}
-		for _, key := range []int16{68, 69, 76, 77, 78, 79, 88, 90} {
+		for _, key := range []int16{76, 77, 78, 79, 88, 90} {
 			if _, ok := m[key]; ok {
 				t.Errorf("v%d: %s is announced", v, kmsg.NameForKey(key))
 			}

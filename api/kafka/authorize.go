@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 )
 
-// Only the connection's reader may call the functions in this file, because they may ask the broker.
+// The functions in this file that may ask the broker require conn.reading, which the connection's reader holds.
 
 // Authorizes reports whether kcoord checks this client's rights.
 func (c *conn) Authorizes() bool {
@@ -65,6 +66,28 @@ func (c *conn) DeniedOrClose(r access.Right, names []string) map[string]bool {
 		c.close(cmp.Or(c.endError(), err))
 	}
 	return denied
+}
+
+var errCannotAsk = errors.New("the client's connection cannot ask the broker now")
+
+// DeniedBetweenRequests implements call.Rights.
+func (c *conn) DeniedBetweenRequests(r access.Right, names []string) (denied map[string]bool, err error) {
+	c.reading.Lock()
+	defer c.reading.Unlock()
+	err = errCannotAsk
+	ask := func() {
+		if denied, err = c.Denied(r, names); err != nil && c.endError() == nil {
+			c.close(err)
+		}
+	}
+	switch {
+	case c.broker == nil || c.endError() != nil:
+	case c.session != nil:
+		c.session.IfValid(ask)
+	default:
+		ask()
+	}
+	return denied, err
 }
 
 // While the broker's own group coordinator starts, GroupOperations asks again after each pause, up to a limit.

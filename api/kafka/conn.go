@@ -63,6 +63,10 @@ type conn struct {
 	isRelayed     bool        // the connection carries one request from a follower
 	needsStandbys atomic.Bool // see the function needsStandbys
 
+	// reading is held by the reader while it handles a request or ends the connection. Another goroutine that holds it may
+	// ask the broker in the reader's place.
+	reading sync.Mutex
+
 	mu        sync.Mutex
 	changed   sync.Cond         // wakes the reader
 	calls     []*slot           // in the order of the requests
@@ -147,6 +151,8 @@ func (e *badRequest) Unwrap() error { return e.error }
 
 // request handles one request of n bytes.
 func (c *conn) request(n int) error {
+	c.reading.Lock()
+	defer c.reading.Unlock()
 	var h wire.Header
 	if err := c.header(&h, n); err != nil {
 		return err
@@ -157,7 +163,7 @@ func (c *conn) request(n int) error {
 		a = saslAPIs[key]
 	}
 	switch {
-	case a == nil, a.Unannounced && !c.Authorizes():
+	case a == nil:
 		return &unsupported{errUnknownAPI, h.Key, h.Version}
 	case key == kmsg.ApiVersions && (h.Version > a.Max || h.Version < a.Min): // the handler answers in version 0
 	case h.Version < a.Min || h.Version > a.Max:
@@ -315,6 +321,8 @@ func (c *conn) endError() error {
 // finish closes the connection after the requests in flight were answered. Kafka does the same, because it handles one
 // request after the other. A client that has closed only its sending half still reads the responses.
 func (c *conn) finish(err error) {
+	c.reading.Lock()
+	defer c.reading.Unlock()
 	c.flushed()
 	c.close(err)
 	c.flushed()

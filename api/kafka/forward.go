@@ -80,17 +80,24 @@ func (c *conn) forward(a *call.API, h *wire.Header, n int, silent bool, p *proxy
 	if err := c.ConnectToBroker(); err != nil {
 		return err
 	}
+	alteredGroups, err := c.alteredGroups(a, *h, n)
+	if err != nil {
+		return err
+	}
 	var k *slot // nil: the request has no response
 	if !silent {
-		var err error
 		if k, err = c.begin(a, h, 0, true); err != nil {
 			return err
 		}
 		if p != nil {
 			k.forwards(p)
 		}
+		if alteredGroups != nil {
+			c.mu.Lock()
+			k.alteredGroups = alteredGroups
+			c.mu.Unlock()
+		}
 	}
-	var err error
 	if p == nil || p.IsUnchanged() {
 		err = c.broker.Forward(&c.in, n)
 	} else if err = c.broker.Send(p.Frame(h)); err == nil {
@@ -151,6 +158,9 @@ func (c *conn) Arrived(size, correlationID int32) bool {
 	k.takeWriteEnded()(false) // report the end of a Produce before the client can end the transaction
 	if k.API.Topics {
 		c.srv.topicsChanged(k.API.Deletes)
+	}
+	if k.alteredGroups != nil {
+		c.srv.groupSettingsChanged(k.alteredGroups)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -14,9 +14,11 @@ import (
 
 	"github.com/kcoord/kcoord/api/clients"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/internal/regexes"
 	"github.com/kcoord/kcoord/api/kafka/legacy"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/metadataversion"
 )
 
 // Options configure a Server. Limits of zero stand for Kafka's defaults.
@@ -32,6 +34,8 @@ type Options struct {
 	TransactionVersion int16
 	// Embedded: the broker is that of package embedded.
 	Embedded bool
+	// OnlyClassicGroups: group.coordinator.rebalance.protocols lacks the protocol consumer.
+	OnlyClassicGroups bool
 
 	Upstream *upstream.Broker
 	// Instance identifies this process; see upstream.Instance.
@@ -90,7 +94,7 @@ func New(o Options) *Server {
 	s := &Server{
 		o: o, apis: apis, table: make(map[kmsg.Key]*call.API, len(apis)), m: newMetrics(o.Metrics, apis), stop: make(chan struct{}),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{}, perIP: map[string]int{}, perListener: map[*Listener]int{},
-		shared: call.Server{Topics: o.Upstream.Topics(), OffsetsPartitions: o.OffsetsPartitions, Log: o.Log},
+		shared: call.Server{Topics: o.Upstream.Topics(), GroupSettings: o.Upstream.GroupSettings(), OffsetsPartitions: o.OffsetsPartitions, Log: o.Log},
 		memory: newMemory(), translator: legacy.NewTranslator(),
 		produce: &proxy.ProduceChecker{
 			Transactions: o.Transactions, Topics: o.Upstream.Topics(), OffsetsPartitions: o.OffsetsPartitions, Embedded: o.Embedded,
@@ -102,11 +106,16 @@ func New(o Options) *Server {
 	}
 	s.sockets.max = int64(o.MaxSockets)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.shared.Regexes, s.shared.HasConsumerGroups = regexes.New(s.ctx, o.Upstream.Topics(), o.Log), s.hasConsumerGroups
 	s.sweeps = time.NewTicker(time.Hour)
 	s.Limit(o.Limits)
 	s.running.Add(1)
 	go s.sweep()
 	return s
+}
+
+func (s *Server) hasConsumerGroups() bool {
+	return !s.o.OnlyClassicGroups && (s.o.Versions == nil || s.o.Versions.Finalized().Levels[metadataversion.GroupVersion] > 0)
 }
 
 // serveBroker serves a broker's port until the server is shut down.
@@ -301,5 +310,6 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		<-stopped
 	}
 	s.cancel()
+	s.shared.Regexes.Wait()
 	return err
 }

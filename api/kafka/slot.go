@@ -20,12 +20,13 @@ type slot struct {
 	c *conn
 
 	// Guarded by c.mu.
-	ready      bool            // the response can be written
-	abandoned  bool            // the call got an error instead of the coordinator's reply; see conn.drain
-	forwarded  bool            // the broker answers the request
-	answered   bool            // the broker has begun to answer
-	weight     int             // how many bytes of the window the request takes; see windowBytes
-	writeEnded func(lost bool) // reports the end of a Produce to its transaction's shard; nil: the shard does not wait for it
+	ready         bool            // the response can be written
+	abandoned     bool            // the call got an error instead of the coordinator's reply; see conn.drain
+	forwarded     bool            // the broker answers the request
+	answered      bool            // the broker has begun to answer
+	weight        int             // how many bytes of the window the request takes; see windowBytes
+	writeEnded    func(lost bool) // reports the end of a Produce to its transaction's shard; nil: the shard does not wait for it
+	alteredGroups []string        // the groups whose settings the request changes at the broker
 
 	// The coordinator's reply.
 	resp group.Response
@@ -93,6 +94,6 @@ func (k *slot) appendResponse(out []byte) []byte {
 // reset prepares a slot for another request.
 func (k *slot) reset() {
 	k.c, k.ready, k.forwarded, k.answered, k.resp, k.err = nil, false, false, false, nil, nil
-	k.produce, k.writeEnded = nil, nil
+	k.produce, k.writeEnded, k.alteredGroups = nil, nil, nil
 	k.Call.Reset()
 }

@@ -23,7 +23,7 @@ func apiName(key kmsg.Key) string { return kafkaNames.Replace(key.Name()) }
 // served returns the dispatch table, with all APIs that kcoord serves. Other APIs are not announced, and a request for
 // them closes its connection, as in Kafka:
 //
-//   - the APIs of share and streams groups (76–79, 83–93), because kcoord has only classic groups so far;
+//   - the APIs of share and streams groups (76–79, 83–93), which kcoord does not coordinate;
 //   - the APIs that only brokers and controllers use.
 //
 // Produce has fewer versions with transaction version 1, because its latest versions need transaction version 2.

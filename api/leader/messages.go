@@ -19,14 +19,15 @@ const (
 
 // request has its ID and one other field set.
 type request struct {
-	ID            uint64
-	Ping          bool
-	AddImplicit   *txn.AddImplicit
-	BeginWrite    *txn.BeginWrite
-	EndWrite      *txn.EndWrite
-	Marker        *marker
-	TopicsChanged *topicsChanged
-	Kafka         *kafkaRequest
+	ID                   uint64
+	Ping                 bool
+	AddImplicit          *txn.AddImplicit
+	BeginWrite           *txn.BeginWrite
+	EndWrite             *txn.EndWrite
+	Marker               *marker
+	TopicsChanged        *topicsChanged
+	Kafka                *kafkaRequest
+	GroupSettingsChanged []string
 }
 
 type marker struct {

@@ -18,9 +18,10 @@ type Coordinator interface {
 
 // Term answers the calls of followers during one term. Each function serves a method of Session.
 type Term struct {
-	Coordinator   Coordinator
-	TopicsChanged func(deleted bool)
-	Answer        func(ctx context.Context, client, principal string, frame []byte) ([]byte, error)
+	Coordinator          Coordinator
+	TopicsChanged        func(deleted bool)
+	GroupSettingsChanged func(groups []string)
+	Answer               func(ctx context.Context, client, principal string, frame []byte) ([]byte, error)
 }
 
 // Serve serves a follower's session until ctx ends or the connection breaks. It closes the connection.
@@ -75,6 +76,8 @@ func (f *follower) handle(req request) response {
 		return f.writeMarker(*req.Marker)
 	case req.TopicsChanged != nil:
 		f.term.TopicsChanged(req.TopicsChanged.Deleted)
+	case req.GroupSettingsChanged != nil && f.term.GroupSettingsChanged != nil:
+		f.term.GroupSettingsChanged(req.GroupSettingsChanged)
 	case req.Kafka != nil:
 		frame, err := f.term.Answer(f.link.ctx, req.Kafka.Client, req.Kafka.Principal, req.Kafka.Frame)
 		return response{Frame: frame, Failed: err != nil}

@@ -119,6 +119,11 @@ func (s *Session) Marker(partition int32, m group.Marker, reply func(group.Respo
 	reply(group.Marked{ErrorCode: resp.Code}, err)
 }
 
+// GroupSettingsChanged tells the leader that a client has changed the settings of groups through this node.
+func (s *Session) GroupSettingsChanged(groups []string) {
+	_, _ = s.call(request{GroupSettingsChanged: groups}) // after a failure, the leader's next refresh finds the change
+}
+
 // TopicsChanged tells the leader that a client has changed topics through this node.
 func (s *Session) TopicsChanged(deleted bool) {
 	_, _ = s.call(request{TopicsChanged: &topicsChanged{deleted}}) // after a failure, the leader's next refresh finds the change

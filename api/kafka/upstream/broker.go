@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/internal/groupconfig"
 )
 
 // After a change of topics, the view is refreshed a few times at this interval, because a broker may respond to the
@@ -42,6 +44,7 @@ type Broker struct {
 	denials   denials
 	sidecars  sync.Map // has the hosts of the other sidecars as keys
 
+	groupSettings   *groupconfig.Cache
 	authorizers     authorizers
 	nodeCheckDenied atomic.Pointer[time.Time] // see checkNodeID
 
@@ -65,6 +68,7 @@ func Open(o Options) *Broker {
 	b.topics.init(b)
 	b.denials.log, b.denials.latest = o.Log, map[Right]denial{}
 	b.nodes.Store(&nodes{})
+	b.groupSettings = groupconfig.New(groupConfigs{b, b.link()}, o.Log)
 	if o.WatchAuthorizer && b.gateway() {
 		b.authorizers.recheck = make(chan struct{}, 1)
 		go b.watchAuthorizers(ctx)
@@ -144,6 +148,9 @@ func (b *Broker) Topics() *Topics { return &b.topics }
 // request.
 func (b *Broker) run(ctx context.Context) {
 	defer close(b.done)
+	var others sync.WaitGroup
+	defer others.Wait()
+	others.Go(func() { b.groupSettings.Run(ctx) })
 	l := b.anyLink()
 	l.onVersions = b.versions.Store
 	l.onConnect = b.o.OnConnect

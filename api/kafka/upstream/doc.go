@@ -31,6 +31,12 @@
 //
 // One goroutine of the Broker sends all questions about topics, one after the other.
 //
+// # The catalog
+//
+// Consumer groups assign the topics of a group.Catalog, and each change of it can start a rebalance. So it changes only
+// on proof: a topic leaves it when it counts as deleted, and its number of partitions never falls. It keeps its topics
+// while the brokers are down, however long that takes. There is none before the first refresh.
+//
 // # Several brokers
 //
 // In gateway mode any broker of the cluster can answer. But a broker can run and still be useless. Without a connection

@@ -15,13 +15,17 @@ const (
 	maxNamed = 300
 	// maxListAge is how old the list of all topics may be to answer a question about more than maxNamed topics.
 	maxListAge = time.Second
+	// listPauses limits the broker's load from questions about all topics. After a refresh, it gets a pause that is this
+	// many times as long as the refresh, up to maxListAge.
+	listPauses = 5
 )
 
 // question contains the topics that one call of Ask asks for.
 type question struct {
-	names []string
-	ids   [][16]byte
-	done  chan error
+	names    []string
+	ids      [][16]byte
+	wantsAll bool // the question is about all topics
+	done     chan error
 }
 
 // Ask asks the broker for topics. After it returns nil, Asked and AskedID return the topics as they were at some time
@@ -31,7 +35,12 @@ type question struct {
 func (t *Topics) Ask(ctx context.Context, names []string, ids [][16]byte) error {
 	ctx, cancel := context.WithTimeout(ctx, t.b.o.Timeout)
 	defer cancel()
-	q := &question{names: names, ids: ids, done: make(chan error, 1)}
+	return t.await(ctx, &question{names: names, ids: ids})
+}
+
+// await passes a question to Broker.run, and waits for the answer.
+func (t *Topics) await(ctx context.Context, q *question) error {
+	q.done = make(chan error, 1)
 	select {
 	case t.b.questions <- q:
 	case <-ctx.Done():
@@ -55,7 +64,7 @@ func (b *Broker) answer(ctx context.Context, l *link, questions []*question) {
 	named := 0
 	for _, q := range questions {
 		n := len(q.names) + len(q.ids)
-		if n > maxNamed {
+		if n > maxNamed || q.wantsAll {
 			q.done <- b.answerFromList(ctx, l, q)
 			continue
 		}
@@ -69,9 +78,13 @@ func (b *Broker) answer(ctx context.Context, l *link, questions []*question) {
 }
 
 // answerFromList answers a question about many topics from the list of all topics. It reads the list again if it is too
-// old. So the broker sends the list at most once a second, however many such questions arrive.
+// old. So the broker's load is limited, however many such questions arrive.
 func (b *Broker) answerFromList(ctx context.Context, l *link, q *question) error {
-	if !b.topics.isCurrent() || time.Since(b.topics.refreshed) > maxListAge {
+	maxAge := maxListAge
+	if q.wantsAll {
+		maxAge = min(maxAge, listPauses*b.topics.refreshTook)
+	}
+	if !b.topics.isCurrent() || time.Since(b.topics.refreshed) > maxAge {
 		if err := b.refresh(ctx, l); err != nil {
 			return fmt.Errorf("%w: %w", ErrUnavailable, err)
 		}
@@ -154,5 +167,6 @@ func (b *Broker) ask(ctx context.Context, l *link, names []string, ids [][16]byt
 	}
 	unknown.addMissing(resp, names, ids)
 	b.reportDeleted(ctx, b.topics.update(resp, &unknown), "topics were deleted and created again")
+	b.topics.publishCatalog()
 	return unknown, nil
 }

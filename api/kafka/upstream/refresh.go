@@ -10,7 +10,7 @@ import (
 
 // refresh gets all topics and updates the view.
 func (b *Broker) refresh(ctx context.Context, l *link) error {
-	changes := b.topics.changeCount()
+	changes, began := b.topics.changeCount(), time.Now()
 	var names []string // all topics
 	if b.o.WithoutTopics {
 		names = []string{}
@@ -40,6 +40,8 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 	b.refreshAuthorizer(ctx, l)
 	wasDown := b.isReady && b.Down() != nil
 	replaced, suspects := b.topics.updateAll(resp, time.Now(), changes)
+	b.topics.refreshTook = time.Since(began)
+	b.topics.publishCatalog()
 	if wasDown {
 		b.o.Log.Info().Str("broker", b.logName()).Msg("the broker responds again")
 	}
@@ -81,6 +83,7 @@ func (b *Broker) confirmDeleted(ctx context.Context, l *link, suspects []string)
 		return // the next refresh tries again
 	}
 	replaced, deleted := b.topics.updateSuspects(resp, suspects)
+	b.topics.publishCatalog()
 	b.reportDeleted(ctx, replaced, "topics were deleted and created again")
 	b.reportDeleted(ctx, deleted, "topics were deleted")
 }

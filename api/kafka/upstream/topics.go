@@ -2,7 +2,10 @@ package upstream
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group"
 )
 
 // If this many complete responses in a row do not contain a topic, the broker is asked for the topic by name.
@@ -28,7 +31,8 @@ func (t *Topic) Has(partition int32) bool { return partition >= 0 && partition <
 // Topics is a view of the broker's topics. Find and FindID never wait. If they return nil, call Ask, and then Asked or
 // AskedID.
 type Topics struct {
-	b *Broker
+	b       *Broker
+	catalog atomic.Pointer[group.Catalog]
 
 	mu     sync.RWMutex
 	byName map[string]*Topic
@@ -50,6 +54,10 @@ type Topics struct {
 	refreshed time.Time
 	down      error // the error of the latest refresh, or nil
 	missing   map[string]*missingTopic
+	// refreshTook is the duration of the latest successful refresh.
+	refreshTook time.Duration
+	// catalogChanges contains the changes for the next catalog, by name. A deleted topic is the zero value.
+	catalogChanges map[string]group.Topic
 }
 
 // missingTopic is a topic that the latest complete responses did not contain.
@@ -59,7 +67,7 @@ type missingTopic struct {
 }
 
 func (t *Topics) init(b *Broker) {
-	t.b, t.stale = b, true
+	t.b, t.stale, t.catalogChanges = b, true, map[string]group.Topic{}
 	t.byName, t.byID, t.missing, t.deleting = map[string]*Topic{}, map[[16]byte]*Topic{}, map[string]*missingTopic{}, map[string]int{}
 }
 

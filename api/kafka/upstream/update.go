@@ -111,7 +111,7 @@ func (t *Topics) updateSuspects(resp *kmsg.MetadataResponse, suspects []string) 
 	for _, name := range suspects {
 		if m := t.missing[name]; slices.Contains(absent, name) {
 			delete(t.missing, name)
-			t.deleting[name]++
+			t.noteDeleted(name)
 			deleted[name] = [16]byte{}
 		} else if m != nil {
 			m.responses = 0
@@ -175,7 +175,7 @@ func (t *Topics) show(topic *Topic, replaced map[string][16]byte) {
 	delete(t.missing, topic.Name)
 	if isReplaced {
 		replaced[topic.Name] = topic.ID
-		t.deleting[topic.Name]++
+		t.noteDeleted(topic.Name)
 	}
 	if t.deleting[topic.Name] > 0 {
 		t.remove(topic.Name)
@@ -188,6 +188,7 @@ func (t *Topics) show(topic *Topic, replaced map[string][16]byte) {
 		topic.Name = known.Name
 		delete(t.byID, known.ID)
 	}
+	t.noteForCatalog(topic)
 	t.byName[topic.Name] = topic
 	if topic.ID != ([16]byte{}) {
 		t.byID[topic.ID] = topic

@@ -64,6 +64,9 @@ type Config struct {
 	AutoCreateTopics bool // the embedded broker creates topics when clients use them
 
 	Group group.Config
+	// The limits of the settings that kafka-configs sets for single groups.
+	MinConsumerSettings, MaxConsumerSettings group.ConsumerSettings
+	OnlyClassicGroups                        bool // group.coordinator.rebalance.protocols lacks the protocol consumer
 
 	TxnShards int // partitions of __transaction_state
 	Txn       txn.Config
@@ -124,7 +127,9 @@ func Load(sources Sources) (Config, error) {
 			unsupported = append(unsupported, name)
 		}
 		if s.err != nil || s.unresolved != "" { // another source may supply the value
-			if !k.Unsupported {
+			if k.WasUnsupported {
+				rest.warnings = append(rest.warnings, fmt.Sprintf("ignoring %s %s, because its placeholder has no value", s.Key, s.Source))
+			} else if !k.Unsupported {
 				settings[name] = s
 			}
 			continue
@@ -162,6 +167,7 @@ func newConfig(settings map[string]Setting) (Config, error) {
 		return Config{}, err
 	}
 	c.Authorize = c.needsAuthorization()
+	c.checkConsumerGroups()
 	return c, cmp.Or(c.checkConnections(), c.checkUpstreams(), c.checkPorts(), c.Quorum.check(), c.checkAdminSSL())
 }
 

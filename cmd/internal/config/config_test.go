@@ -57,6 +57,7 @@ func TestUnsupportedSettings(t *testing.T) {
 	if c.Group.MinSessionTimeout != 500*time.Millisecond || c.Group.MaxSize != 20 || len(c.Ignored) != 0 {
 		t.Errorf("unexpected settings: %+v", c)
 	}
+	c = load(t, Sources{Flags: []Setting{{Key: "transaction.two.phase.commit.enable", Value: "true"}}})
 	if len(c.Unsupported) == 0 {
 		t.Error("no unsupported settings were reported")
 	}

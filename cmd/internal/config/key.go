@@ -14,15 +14,16 @@ import (
 
 // Key describes a setting.
 type Key struct {
-	Name        string
-	Default     string
-	Allowed     string // description of the allowed values, for errors and the documentation
-	Doc         string
-	Kafka       bool // Kafka has the same key with the same default
-	Unsupported bool // kcoord checks the value but does not use it yet
-	Reloads     bool // can change while kcoord runs
-	Literal     bool // the value is a number, or true or false
-	Secret      bool // the value is never shown
+	Name           string
+	Default        string
+	Allowed        string // description of the allowed values, for errors and the documentation
+	Doc            string
+	Kafka          bool // Kafka has the same key with the same default
+	Unsupported    bool // kcoord checks the value but does not use it yet
+	WasUnsupported bool // an earlier release ignored the key, and started even if its placeholder had no value
+	Reloads        bool // can change while kcoord runs
+	Literal        bool // the value is a number, or true or false
+	Secret         bool // the value is never shown
 
 	parse func(*Config, string) error
 }
@@ -160,21 +161,6 @@ func choice[T ~string](name string, field func(*Config) *T, doc string, values .
 			}
 			if field != nil {
 				*field(c) = values[i]
-			}
-			return nil
-		},
-	}
-}
-
-// list returns an unsupported key whose value is a list of allowed values.
-func list(name, def, doc string, of ...string) Key {
-	return Key{
-		Name: name, Default: def, Allowed: "a comma-separated list of " + strings.Join(of, ", "), Doc: doc, Unsupported: true,
-		parse: func(_ *Config, s string) error {
-			for w := range strings.SplitSeq(s, ",") {
-				if !slices.Contains(of, strings.ToLower(strings.TrimSpace(w))) {
-					return errValue
-				}
 			}
 			return nil
 		},

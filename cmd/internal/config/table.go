@@ -25,6 +25,10 @@ var reloadable = []string{
 	"transaction.offset.commit.legacy", "transaction.offset.commit.legacy.groups", "legacy.clients", "legacy.clients.ids",
 	"authorization.cache.allow.ms", "authorization.cache.deny.ms", "authentication.timeout.ms", "sasl.server.max.receive.size",
 	"quorum.node.principals",
+	"group.consumer.session.timeout.ms", "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms",
+	"group.consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms",
+	"group.consumer.assignment.interval.ms", "group.consumer.min.assignment.interval.ms", "group.consumer.max.assignment.interval.ms",
+	"group.consumer.max.size", "group.consumer.assignors", "group.consumer.migration.policy", "group.consumer.regex.refresh.interval.ms",
 }
 
 // byName contains all keys by their names.
@@ -134,33 +138,6 @@ func kafkaKeys() []Key {
 		keys[i].Kafka = true
 	}
 	return keys
-}
-
-// consumerGroupKeys returns the keys for the group protocol of KIP-848.
-func consumerGroupKeys() []Key {
-	ms := func(name string, def int64, doc string) Key { return duration(name, def, 1, maxInt32, nil, doc) }
-	return []Key{
-		list("group.coordinator.rebalance.protocols", "classic,consumer,streams",
-			"The group protocols that clients can use.", "classic", "consumer", "share", "streams"),
-		ms("group.consumer.session.timeout.ms", 45_000, "The session timeout of members of consumer groups."),
-		ms("group.consumer.min.session.timeout.ms", 45_000, "The shortest session timeout that a group can be configured with."),
-		ms("group.consumer.max.session.timeout.ms", 60_000, "The longest session timeout that a group can be configured with."),
-		ms("group.consumer.heartbeat.interval.ms", 5_000, "How often members of consumer groups send heartbeats."),
-		ms("group.consumer.min.heartbeat.interval.ms", 5_000, "The shortest heartbeat interval that a group can be configured with."),
-		ms("group.consumer.max.heartbeat.interval.ms", 15_000, "The longest heartbeat interval that a group can be configured with."),
-		integer[int]("group.consumer.max.size", maxInt32, 1, maxInt32, nil, "The highest number of members in a consumer group."),
-		{
-			Name: "group.consumer.assignors", Default: "uniform,range", Allowed: "a comma-separated list of uniform, range and Java classes", Unsupported: true,
-			Doc: "The available assignors. The first one is the default.", parse: func(*Config, string) error { return nil },
-		},
-		choice("group.consumer.migration.policy", nil, "In which direction groups with members can change between the classic and the consumer protocol.",
-			"bidirectional", "upgrade", "downgrade", "disabled"),
-		duration("group.consumer.regex.refresh.interval.ms", 600_000, 10_000, maxInt32, nil, "How often regular expressions in subscriptions are evaluated."),
-		duration("group.consumer.assignment.interval.ms", 1_000, 0, maxInt32, nil, "The shortest time between two assignments of a group."),
-		duration("group.consumer.min.assignment.interval.ms", 0, 0, maxInt32, nil, "The shortest assignment interval that a group can be configured with."),
-		duration("group.consumer.max.assignment.interval.ms", 15_000, 0, maxInt32, nil, "The longest assignment interval that a group can be configured with."),
-		boolean("group.consumer.assignor.offload.enable", true, nil, "Computes assignments outside the shard's lock."),
-	}
 }
 
 func transactionKeys() []Key {

@@ -178,7 +178,7 @@ func (s *server) serveHTTP(l net.Listener, broker *admin.Broker) {
 func (s *server) newKafka() *kafka.Server {
 	o := kafka.Options{
 		OffsetsPartitions: int32(s.config.Shards), TransactionVersion: s.config.Txn.TransactionVersion, Embedded: s.isEmbedded,
-		Upstream: s.upstream, Instance: s.instance,
+		Upstream: s.upstream, Instance: s.instance, OnlyClassicGroups: s.config.OnlyClassicGroups,
 		Limits: s.kafkaLimits(s.config), MaxSockets: s.fileLimits.sockets, Log: s.log, Metrics: s.metrics,
 	}
 	if s.quorum != nil {

@@ -142,7 +142,7 @@ func (q *quorumNode) serveFollower(nc net.Conn) {
 		return
 	}
 	leader.Term{
-		Coordinator: r.node, TopicsChanged: q.s.upstream.Topics().Changed,
+		Coordinator: r.node, TopicsChanged: q.s.upstream.Topics().Changed, GroupSettingsChanged: q.s.upstream.GroupSettingsChanged,
 		Answer: func(ctx context.Context, client, principal string, frame []byte) ([]byte, error) {
 			return q.s.kafka.Answer(ctx, &r.kafka, client, principal, frame)
 		},

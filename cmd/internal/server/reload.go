@@ -35,6 +35,7 @@ func (s *server) reload() {
 	s.mu.Unlock()
 	s.kafka.Limit(s.kafkaLimits(current))
 	s.upstream.Configure(current.TopicsRefresh, current.TopicsMaxAge)
+	s.upstream.ConfigureGroups(current.Group.Consumer.Settings, current.MinConsumerSettings, current.MaxConsumerSettings)
 	if node := s.nodes.open.Load(); node != nil {
 		node.Configure(current.Group)
 	}

@@ -50,6 +50,7 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 		o.Dial = broker.Dial
 	}
 	s.upstream = upstream.Open(o)
+	s.upstream.ConfigureGroups(s.config.Group.Consumer.Settings, s.config.MinConsumerSettings, s.config.MaxConsumerSettings)
 	s.onClose(func(context.Context) error { s.upstream.Close(); return nil })
 	// These connections outlive a term, so that a new leader does not compete with its clients for them.
 	s.producerIDs, s.markers = s.upstream.ProducerIDs(s.isEmbedded), s.upstream.Markers()

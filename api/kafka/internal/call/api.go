@@ -33,8 +33,6 @@ type API struct {
 	Deletes bool
 	// Optional: some brokers do not have the API. It is announced only if the broker announces it.
 	Optional bool
-	// Unannounced: kcoord only reports missing rights and other errors. Without authorization, it does not serve the API.
-	Unannounced bool
 }
 
 // IsLocal reports whether kcoord answers all requests of an API.

@@ -10,6 +10,8 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/groupconfig"
+	"github.com/kcoord/kcoord/api/kafka/internal/regexes"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
@@ -34,7 +36,16 @@ type Call struct {
 
 	// Frequent requests are decoded into this memory.
 	Heartbeat kmsg.HeartbeatRequest
+	Consumer  ConsumerHeartbeat
 	Offsets   interface{ Clear() } // nil until package offsets needs it
+}
+
+// ConsumerHeartbeat is the memory of a ConsumerGroupHeartbeat.
+type ConsumerHeartbeat struct {
+	Request  kmsg.ConsumerGroupHeartbeatRequest
+	Settings group.ConsumerSettings
+	Reply    group.ConsumerReply
+	Groups   Groups // the coordinator that has got the request
 }
 
 // CompleteWith completes a call with a response for which the coordinator is not needed.
@@ -43,6 +54,9 @@ func (k *Call) CompleteWith(resp kmsg.Response) { k.Complete(resp, nil) }
 // Reset prepares a call for another request.
 func (k *Call) Reset() {
 	k.Conn, k.Server, k.Respond, k.parts = nil, nil, nil, nil
+	if k.API.Key == kmsg.ConsumerGroupHeartbeat {
+		k.Consumer = ConsumerHeartbeat{}
+	}
 	if k.Offsets != nil {
 		k.Offsets.Clear()
 	}
@@ -52,6 +66,9 @@ func (k *Call) Reset() {
 type Server struct {
 	Topics            *upstream.Topics
 	OffsetsPartitions int32 // number of partitions of __consumer_offsets
+	GroupSettings     *groupconfig.Cache
+	Regexes           *regexes.Resolver
+	HasConsumerGroups func() bool // whether the settings and group.version allow the protocol of KIP-848
 	Log               zerolog.Logger
 }
 

@@ -14,8 +14,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
-// Conn is a client's connection, as handlers see it. Any goroutine may use Context and Reports. Only the running handler
-// may use the other methods.
+// Conn is a client's connection, as handlers see it. Any goroutine may use Context, Reports, Authorizes and
+// DeniedBetweenRequests. Only the running handler may use the other methods.
 type Conn interface {
 	Client
 	Rights
@@ -56,6 +56,9 @@ type Rights interface {
 	// DeniedOrClose returns the names on which the client lacks a right. If the broker does not decide, the names count
 	// as denied, and the connection is closed.
 	DeniedOrClose(r access.Right, names []string) map[string]bool
+	// DeniedBetweenRequests is like DeniedOrClose, for work in the background. It waits until no handler runs. It fails
+	// while the client re-authenticates.
+	DeniedBetweenRequests(r access.Right, names []string) (map[string]bool, error)
 	// GroupOperations returns the client's operations on those groups that its broker describes. If the broker fails,
 	// the connection is closed.
 	GroupOperations(groups []string) map[string]access.Operations

@@ -41,7 +41,11 @@ func describeGroups(k *call.Call, req *kmsg.DescribeGroupsRequest) error {
 		return out
 	})
 	if include {
-		call.FilterResponse(k, func(resp *kmsg.DescribeGroupsResponse) { removeDeniedOperations(k, resp) })
+		call.FilterResponse(k, func(resp *kmsg.DescribeGroupsResponse) {
+			removeDeniedOperations(k, resp.Groups, func(g *kmsg.DescribeGroupsResponseGroup) (string, int16, *int32) {
+				return g.Group, g.ErrorCode, &g.AuthorizedOperations
+			})
+		})
 	}
 	return nil
 }
@@ -64,25 +68,25 @@ var optionalOperations = map[kmsg.ACLOperation]access.Right{
 
 // removeDeniedOperations takes the operations from the broker's own description of the groups. It needs test requests
 // only for the groups that the broker does not describe.
-func removeDeniedOperations(k *call.Call, resp *kmsg.DescribeGroupsResponse) {
+func removeDeniedOperations[G any](k *call.Call, groups []G, fields func(*G) (id string, errorCode int16, operations *int32)) {
 	var described []string
-	for i := range resp.Groups {
-		if g := &resp.Groups[i]; g.ErrorCode == 0 {
-			described = append(described, g.Group)
+	for i := range groups {
+		if id, errorCode, _ := fields(&groups[i]); errorCode == 0 {
+			described = append(described, id)
 		}
 	}
 	known := k.Conn.GroupOperations(described)
-	for i := range resp.Groups {
-		if g := &resp.Groups[i]; g.ErrorCode == 0 {
-			g.AuthorizedOperations = cmp.Or(known[g.Group], g.AuthorizedOperations)
+	for i := range groups {
+		if id, errorCode, operations := fields(&groups[i]); errorCode == 0 {
+			*operations = cmp.Or(known[id], *operations)
 		}
 	}
 	described = slices.DeleteFunc(described, func(id string) bool { return known[id] != 0 })
 	for operation, right := range optionalOperations {
 		denied := k.Denied(right, described...)
-		for i := range resp.Groups {
-			if g := &resp.Groups[i]; denied[g.Group] {
-				g.AuthorizedOperations &^= 1 << operation
+		for i := range groups {
+			if id, _, operations := fields(&groups[i]); denied[id] {
+				*operations &^= 1 << operation
 			}
 		}
 	}

@@ -16,6 +16,6 @@ var APIs = []call.API{
 	{Key: kmsg.DescribeGroups, Max: 6, Handle: call.Decoded(describeGroups)},
 	{Key: kmsg.ListGroups, Max: 5, Handle: call.Decoded(listGroups)},
 	{Key: kmsg.DeleteGroups, Max: 3, Handle: call.Decoded(deleteGroups)},
-	{Key: kmsg.ConsumerGroupHeartbeat, Max: 1, Handle: call.Decoded(consumerGroupHeartbeat), Unannounced: true},
-	{Key: kmsg.ConsumerGroupDescribe, Max: 1, Handle: call.Decoded(consumerGroupDescribe), Unannounced: true},
+	{Key: kmsg.ConsumerGroupHeartbeat, Max: 1, Handle: consumerGroupHeartbeat},
+	{Key: kmsg.ConsumerGroupDescribe, Max: 1, Handle: call.Decoded(consumerGroupDescribe)},
 }

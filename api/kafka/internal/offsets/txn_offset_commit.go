@@ -22,7 +22,7 @@ import (
 //	2   leader epochs
 //	3   generation, member and instance id (KIP-447)
 //	5   adds the group to the transaction (KIP-890); before, clients send AddOffsetsToTxn first
-//	6   topics have ids instead of names; GROUP_ID_NOT_FOUND for an unknown group; before: ILLEGAL_GENERATION
+//	6   topics have ids instead of names; GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH; before: ILLEGAL_GENERATION for both
 //
 // As for OffsetCommit, partitions that the broker does not have are refused here. If no partition is left, the
 // coordinator is not asked.
@@ -144,7 +144,7 @@ func txnOffsetCommitResponse(k *call.Call, req *kmsg.TxnOffsetCommitRequest, fai
 		}
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			if k.Version < 6 && p.ErrorCode == kerr.GroupIDNotFound.Code {
+			if k.Version < 6 && (p.ErrorCode == kerr.GroupIDNotFound.Code || p.ErrorCode == kerr.StaleMemberEpoch.Code) {
 				p.ErrorCode = kerr.IllegalGeneration.Code
 			}
 			p.ErrorCode = k.TxnCode(p.ErrorCode)

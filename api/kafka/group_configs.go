@@ -1,0 +1,56 @@
+package kafka
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+)
+
+// maxAlterBytes limits the requests that kcoord searches for groups. The periodic refresh finds the changes of larger
+// ones.
+const maxAlterBytes = 256 << 10
+
+// alteredGroups returns the groups whose settings a request of n bytes changes. It does not consume the request, and
+// leaves a malformed one to the broker.
+func (c *conn) alteredGroups(a *call.API, h wire.Header, n int) (groups []string, err error) {
+	if a.Key != kmsg.IncrementalAlterConfigs && a.Key != kmsg.AlterConfigs || n > maxAlterBytes {
+		return nil, nil
+	}
+	b, err := c.gather(a, &h, n)
+	if errors.Is(err, wire.ErrMalformed) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	d := wire.NewDecoder(b[h.Size:], h.Version >= a.Flexible)
+	for resources := d.ArrayLen(3); resources > 0 && !d.Malformed; resources-- {
+		kind, name := d.Next(1), d.RequiredString()
+		if !d.Malformed && kmsg.ConfigResourceType(kind[0]) == kmsg.ConfigResourceTypeGroupConfig {
+			groups = append(groups, string(name))
+		}
+		for configs := d.ArrayLen(3); configs > 0 && !d.Malformed; configs-- {
+			d.RequiredString()
+			if a.Key == kmsg.IncrementalAlterConfigs {
+				d.Next(1) // the operation
+			}
+			d.NullableString()
+			d.SkipTags()
+		}
+		d.SkipTags()
+	}
+	return groups, nil
+}
+
+// groupSettingsChanged makes the next heartbeats of some groups read their settings again, here and on the leader.
+func (s *Server) groupSettingsChanged(groups []string) {
+	s.o.Upstream.GroupSettingsChanged(groups)
+	if s.o.Quorum == nil {
+		return
+	}
+	if leader, ok := s.o.Quorum.Role().Leader.(interface{ GroupSettingsChanged([]string) }); ok {
+		leader.GroupSettingsChanged(groups)
+	}
+}

@@ -1,0 +1,178 @@
+// Package groupconfig caches the settings of single groups. They live at the broker, where kafka-configs puts them.
+//
+// Heartbeats drive the cache, so idle groups cost the broker nothing. A heartbeat that finds old settings uses them, and
+// queues its group for a refresh. It waits for the broker only if the member joins, or if a client has just changed the
+// group's settings through kcoord. One goroutine sends all requests, one after the other.
+package groupconfig
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+)
+
+const (
+	// maxAge is how long settings are used without a refresh.
+	maxAge = 10 * time.Second
+	// deniedAge replaces maxAge if kcoord's account may not read the settings. The broker logs each denial.
+	deniedAge = 5 * time.Minute
+	// changeLag is how long a broker may still show the old settings after it has confirmed a change.
+	changeLag = time.Second
+	// maxWait limits how long a heartbeat waits for the broker.
+	maxWait = time.Second
+
+	// maxBytes limits the memory of the cache. It is enough for about 200,000 groups.
+	maxBytes = 32 << 20
+	// entryBytes estimates the memory of an entry without its name.
+	entryBytes = 128
+)
+
+// Cache contains the settings of the groups that have sent heartbeats.
+type Cache struct {
+	broker Broker
+	log    zerolog.Logger
+	bounds atomic.Pointer[bounds]
+	wake   chan struct{}
+
+	mu        sync.RWMutex
+	entries   map[string]*entry
+	bytes     int
+	stale     []*entry            // the queue of refreshes
+	awaited   map[*entry]struct{} // the groups of the next request that heartbeats wait for
+	fetched   chan struct{}       // closed after that request
+	isFailing bool                // the latest request has failed, so heartbeats do not wait
+
+	hasWarned bool // used only by Run
+}
+
+// entry is a group in the cache. Cache.mu guards it.
+type entry struct {
+	group     string
+	own       overrides // nil: the group has no settings of its own
+	expires   time.Time
+	changedAt time.Time // when a client has last changed the settings through kcoord
+	isQueued  bool      // in Cache.stale
+}
+
+// New returns an empty cache. The caller must call Run.
+func New(b Broker, log zerolog.Logger) *Cache {
+	return &Cache{
+		broker: b, log: log, wake: make(chan struct{}, 1),
+		entries: map[string]*entry{}, awaited: map[*entry]struct{}{}, fetched: make(chan struct{}),
+	}
+}
+
+// Configure sets the settings of groups that have none of their own, and the limits for those that have. Until it is
+// called, no group has settings of its own.
+func (c *Cache) Configure(defaults, least, most group.ConsumerSettings) {
+	c.bounds.Store(&bounds{defaults, least, most})
+}
+
+// Get returns all settings of a group. It returns false if the group has none of its own, or if they are not known.
+func (c *Cache) Get(ctx context.Context, id string, now time.Time, isJoining bool) (group.ConsumerSettings, bool) {
+	b := c.bounds.Load()
+	if b == nil {
+		return group.ConsumerSettings{}, false
+	}
+	c.mu.RLock()
+	var own overrides
+	e := c.entries[id]
+	isFresh := e != nil && now.Before(e.expires)
+	if isFresh {
+		own = e.own
+	}
+	c.mu.RUnlock()
+	if !isFresh && c.broker.HasGroupConfigs() {
+		own = c.refresh(ctx, id, isJoining)
+	}
+	if own == nil {
+		return group.ConsumerSettings{}, false
+	}
+	return b.apply(own), true
+}
+
+// refresh has a group's settings read again, and returns the latest known ones.
+func (c *Cache) refresh(ctx context.Context, id string, isJoining bool) overrides {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.entry(id)
+	switch {
+	case e == nil:
+		return nil
+	case c.isFailing || !isJoining && e.changedAt.IsZero():
+		if !e.isQueued {
+			e.isQueued, c.stale = true, append(c.stale, e)
+			c.signal()
+		}
+		return e.own
+	}
+	c.awaited[e] = struct{}{}
+	c.signal()
+	fetched := c.fetched
+	c.mu.Unlock()
+	select {
+	case <-fetched:
+	case <-ctx.Done():
+	case <-time.After(maxWait):
+	}
+	c.mu.Lock()
+	return e.own
+}
+
+// Changed must be called after the broker has answered a client that changes the settings of groups.
+func (c *Cache) Changed(groups []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, id := range groups {
+		if e := c.entry(id); e != nil {
+			e.changedAt, e.expires = time.Now(), time.Time{}
+		}
+	}
+}
+
+// entry returns a group's entry, which may be new. It returns nil if the cache has no room.
+//
+// REQUIRES: mu held.
+func (c *Cache) entry(id string) *entry {
+	if e := c.entries[id]; e != nil {
+		return e
+	}
+	if !c.makeRoom(entryBytes + len(id)) {
+		return nil
+	}
+	e := &entry{group: id}
+	c.entries[id] = e
+	c.bytes += entryBytes + len(id)
+	return e
+}
+
+// makeRoom evicts random groups. It prefers those without settings of their own, because they do not notice it. Queued
+// groups stay, so that the limit of the cache also limits its queues.
+//
+// REQUIRES: mu held.
+func (c *Cache) makeRoom(bytes int) bool {
+	const preferring, mostTries = 32, 512
+	tries := 0
+	for id, e := range c.entries {
+		if tries++; c.bytes+bytes <= maxBytes || tries > mostTries {
+			break
+		}
+		if _, isAwaited := c.awaited[e]; !isAwaited && !e.isQueued && (e.own == nil || tries > preferring) {
+			delete(c.entries, id)
+			c.bytes -= entryBytes + len(id)
+		}
+	}
+	return c.bytes+bytes <= maxBytes
+}
+
+func (c *Cache) signal() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,131 @@
+package groups
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/internal/regexes"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/upgrade"
+)
+
+// consumerGroupHeartbeat handles ConsumerGroupHeartbeat requests. Differences between versions:
+//
+//	1   regular expressions; the member chooses its own id (KIP-1082)
+func consumerGroupHeartbeat(k *call.Call, body []byte) error {
+	m := &k.Consumer
+	req := &m.Request
+	if err := decodeConsumerHeartbeat(k, body); err != nil {
+		return err
+	}
+	k.Respond = consumerHeartbeatResponse
+	switch {
+	case !k.Server.HasConsumerGroups():
+		k.Complete(nil, kerr.UnsupportedVersion)
+	case !k.May(access.GroupRead, req.Group):
+		k.Complete(nil, access.GroupRead.Denial())
+	case len(k.Denied(access.TopicDescribe, req.SubscribedTopicNames...)) > 0:
+		k.Complete(nil, access.TopicDescribe.Denial())
+	case req.MemberEpoch == 0 && !k.Server.Topics.HasIDs():
+		k.Complete(nil, errNoTopicIDs)
+	default:
+		beat := group.ConsumerHeartbeat{ConsumerGroupHeartbeatRequest: req, Client: k.Conn.GroupClient(), Reply: &m.Reply}
+		if req.MemberEpoch >= 0 && req.Group != "" && !k.Conn.IsFollower() {
+			k.Server.Topics.UpdateCatalog(k.Conn.Context(), req.SubscribedTopicNames)
+			var isOwn bool
+			if m.Settings, isOwn = k.Server.GroupSettings.Get(k.Conn.Context(), req.Group, k.Began, req.MemberEpoch == 0); isOwn {
+				beat.Settings = &m.Settings
+			}
+		}
+		m.Groups = k.Conn.Groups()
+		m.Groups.Group(beat, k.Complete)
+	}
+	return nil
+}
+
+var errNoTopicIDs = errors.New("Consumer groups need topic ids, which Kafka 2.8 introduced: upgrade the brokers, or set group.protocol=classic.") //nolint:staticcheck // a message of the protocol
+
+// decodeConsumerHeartbeat reads the request into k.Consumer. It allocates nothing for a steady heartbeat, in which the
+// member repeats its ids and leaves out the other fields.
+func decodeConsumerHeartbeat(k *call.Call, body []byte) error {
+	d := wire.NewDecoder(body, true)
+	req, recent := &k.Consumer.Request, k.Conn.Recent()
+	recent.Group = wire.Intern(recent.Group, d.RequiredString())
+	recent.Member = wire.Intern(recent.Member, d.RequiredString())
+	req.MemberEpoch = d.Int32()
+	recent.ReadInstance(&d, true)
+	req.Version, req.Group, req.MemberID, req.InstanceID = k.Version, recent.Group, recent.Member, recent.Instance
+	req.RackID = wire.InternPtr(nil, d.NullableString())
+	req.RebalanceTimeoutMillis = d.Int32()
+	if n, null := d.NullableArrayLen(1); !null {
+		req.SubscribedTopicNames = make([]string, n)
+		for i := range n {
+			req.SubscribedTopicNames[i] = string(d.RequiredString())
+		}
+	}
+	if k.Version >= 1 {
+		req.SubscribedTopicRegex = wire.InternPtr(nil, d.NullableString())
+	}
+	req.ServerAssignor = wire.InternPtr(nil, d.NullableString())
+	const minTopicSize, partitionSize = 18, 4
+	if n, null := d.NullableArrayLen(minTopicSize); !null {
+		req.Topics = make([]kmsg.ConsumerGroupHeartbeatRequestTopic, n)
+		for i := range req.Topics {
+			t := &req.Topics[i]
+			copy(t.TopicID[:], d.Next(len(t.TopicID)))
+			t.Partitions = make([]int32, d.ArrayLen(partitionSize))
+			for j := range t.Partitions {
+				t.Partitions[j] = d.Int32()
+			}
+			d.SkipTags()
+		}
+	}
+	if d.SkipTags(); d.Malformed {
+		return wire.ErrMalformed
+	}
+	return nil
+}
+
+func consumerHeartbeatResponse(k *call.Call, resp group.Response, err error) kmsg.Response {
+	if err != nil {
+		out := kmsg.NewPtrConsumerGroupHeartbeatResponse()
+		out.ErrorCode, out.ErrorMessage = consumerError(err)
+		k.CountError(out.ErrorCode)
+		return out
+	}
+	reply := resp.(*group.ConsumerReply)
+	if len(reply.Resolve) > 0 {
+		resolveRegexes(k, reply.Resolve)
+	}
+	k.CountError(reply.ErrorCode)
+	return &reply.ConsumerGroupHeartbeatResponse
+}
+
+// consumerError returns the code and the message for an error that has prevented the group's own answer.
+func consumerError(err error) (code int16, message *string) {
+	_, isNotServed := errors.AsType[*upgrade.NotServedError](err)
+	switch {
+	case errors.Is(err, kerr.UnsupportedVersion):
+		return kerr.UnsupportedVersion.Code, nil
+	case isNotServed, errors.Is(err, errNoTopicIDs):
+		return kerr.UnsupportedVersion.Code, new(err.Error())
+	}
+	return call.Code(err), nil
+}
+
+// resolveRegexes resolves a group's regular expressions with the rights of the member that has sent the heartbeat.
+func resolveRegexes(k *call.Call, patterns []string) {
+	conn, m := k.Conn, &k.Consumer
+	job := regexes.Job{Group: m.Request.Group, Patterns: patterns, IsNew: m.Request.SubscribedTopicRegex != nil, Send: m.Groups.Group}
+	if conn.Authorizes() {
+		job.Denied = func(names []string) (map[string]bool, error) {
+			return conn.DeniedBetweenRequests(access.TopicDescribe, names)
+		}
+	}
+	k.Server.Regexes.Start(job)
+}

@@ -1,0 +1,103 @@
+package upstream
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+)
+
+// Catalog returns the topics that consumer groups assign, or nil before the first refresh. It does not wait.
+func (t *Topics) Catalog() *group.Catalog { return t.catalog.Load() }
+
+// HasIDs reports whether the broker's topics have ids, as far as that is known. Consumer groups need them.
+func (t *Topics) HasIDs() bool {
+	const firstWithIDs = 10
+	return t.b.Versions() == nil || t.b.supports(kmsg.Metadata, firstWithIDs)
+}
+
+// supports reports whether the broker is known to have a version of an API, or a later one.
+func (b *Broker) supports(key kmsg.Key, version int16) bool {
+	versions := b.Versions()
+	return versions != nil && slices.ContainsFunc(versions.ApiKeys, func(v kmsg.ApiVersionsResponseApiKey) bool {
+		return v.ApiKey == key.Int16() && v.MaxVersion >= version
+	})
+}
+
+const (
+	// maxTopicName is the length of the longest name that Kafka allows.
+	maxTopicName = 249
+	// catalogWait limits how long a subscription waits for the broker. If it is late, a later refresh finds the topics.
+	catalogWait = time.Second
+)
+
+// UpdateCatalog asks the broker for those topics of a subscription that may be new.
+func (t *Topics) UpdateCatalog(ctx context.Context, names []string) {
+	var unknown []string
+	for _, name := range names {
+		if len(name) <= maxTopicName && t.Find([]byte(name)) == nil {
+			unknown = append(unknown, name)
+		}
+	}
+	if unknown != nil {
+		t.askForCatalog(ctx, &question{names: unknown})
+	}
+}
+
+// RefreshCatalog asks the broker for all topics, unless it has just listed them.
+func (t *Topics) RefreshCatalog(ctx context.Context) { t.askForCatalog(ctx, &question{wantsAll: true}) }
+
+func (t *Topics) askForCatalog(ctx context.Context, q *question) {
+	if t.b.Down() != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, catalogWait)
+	defer cancel()
+	_ = t.await(ctx, q) // the next refresh tries again
+}
+
+// noteForCatalog records a topic that is new or has grown. A lower number of partitions comes from a broker that lags.
+func (t *Topics) noteForCatalog(topic *Topic) {
+	listed, _ := t.Catalog().ByName(topic.Name)
+	if noted, ok := t.catalogChanges[topic.Name]; ok {
+		listed = noted
+	}
+	if topic.ID != ([16]byte{}) && topic.Partitions > 0 && (listed.ID != topic.ID || listed.Partitions < topic.Partitions) {
+		t.catalogChanges[topic.Name] = group.Topic(*topic)
+	}
+}
+
+// noteDeleted records that a topic was deleted. Its name is hidden until OnDeleted has succeeded.
+//
+// REQUIRES: mu held.
+func (t *Topics) noteDeleted(name string) {
+	t.deleting[name]++
+	t.catalogChanges[name] = group.Topic{}
+}
+
+// publishCatalog replaces the catalog if topics have changed, or if there is none yet.
+func (t *Topics) publishCatalog() {
+	previous, version := t.Catalog(), time.Now().UnixMilli() // records keep versions, so they also grow across restarts
+	if previous != nil {
+		if len(t.catalogChanges) == 0 {
+			return
+		}
+		version = max(version, previous.Version()+1)
+	}
+	topics := make([]group.Topic, 0, len(t.byName))
+	for topic := range previous.All() {
+		if _, hasChanged := t.catalogChanges[topic.Name]; !hasChanged {
+			topics = append(topics, topic)
+		}
+	}
+	for _, topic := range t.catalogChanges {
+		if topic != (group.Topic{}) {
+			topics = append(topics, topic)
+		}
+	}
+	t.catalogChanges = map[string]group.Topic{}
+	t.catalog.Store(group.NewCatalog(version, topics))
+}

@@ -1,0 +1,52 @@
+package upstream
+
+import (
+	"context"
+	"errors"
+	"os"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/internal/groupconfig"
+	"github.com/kcoord/kcoord/coordinator/group"
+)
+
+// GroupSettings returns the cache of the settings that kafka-configs has set for single groups.
+func (b *Broker) GroupSettings() *groupconfig.Cache { return b.groupSettings }
+
+// GroupSettingsChanged must be called after the broker has answered a client that changes the settings of groups.
+func (b *Broker) GroupSettingsChanged(groups []string) { b.groupSettings.Changed(groups) }
+
+// ConfigureGroups sets the settings of groups that have none of their own, and the limits for those that have.
+func (b *Broker) ConfigureGroups(defaults, least, most group.ConsumerSettings) {
+	b.groupSettings.Configure(defaults, least, most)
+}
+
+// groupConfigs implements groupconfig.Broker. Its link connects when the first consumer group needs it.
+type groupConfigs struct {
+	b *Broker
+	l *link
+}
+
+// HasGroupConfigs reports whether the broker is Kafka 4.0 or later. Earlier ones log the request as an error.
+func (g groupConfigs) HasGroupConfigs() bool {
+	return g.b.supports(kmsg.ConsumerGroupHeartbeat, 1)
+}
+
+func (g groupConfigs) Describe(ctx context.Context, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
+	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
+	ask := func() error {
+		if err := g.l.open(ctx); err != nil {
+			return err
+		}
+		return g.l.ask(ctx, req, resp)
+	}
+	wasOpen := g.l.nc != nil
+	err := ask()
+	if err != nil && wasOpen && !errors.Is(err, os.ErrDeadlineExceeded) { // brokers close idle connections
+		err = ask()
+	}
+	return resp, err
+}
+
+func (g groupConfigs) Close() { g.l.close() }
