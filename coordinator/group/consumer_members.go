@@ -7,6 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/classic"
 	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/machine"
 )
 
@@ -34,7 +35,7 @@ func (c *consumerMembers) Join(tok machine.Token, r Join, out *output) {
 		out.Reply(tok, refuseJoin(r, coordinatorNotAvailable))
 		return
 	}
-	out.Reply(tok, c.ClassicJoin(r.JoinGroupRequest, r.Client, r.MemberIDRequired))
+	out.Reply(tok, c.ClassicJoin(r.JoinGroupRequest, kind.Client(r.Client), r.MemberIDRequired))
 }
 
 func (c *consumerMembers) Sync(tok machine.Token, r Sync, out *output) {
@@ -67,11 +68,14 @@ func (c *consumerMembers) Subscribes(topic string) (is, known bool) {
 
 func (c *consumerMembers) Observe() Observed {
 	o, description := c.Group.Observe()
-	return Observed{DescribeGroupsResponseGroup: description, Generation: o.Epoch, Rebalance: c.LatestRebalance(), Consumer: o}
+	return Observed{DescribeGroupsResponseGroup: description, Generation: o.Epoch, Rebalance: Rebalance(c.LatestRebalance()), Consumer: o}
 }
 
 // consumerHeartbeat handles a ConsumerGroupHeartbeat request. Package consumer does most of the work.
-func (m *Machine) consumerHeartbeat(e *entry, r ConsumerHeartbeat, out *output) *ConsumerReply {
+func (m *Machine) consumerHeartbeat(e *entry, req ConsumerHeartbeat, out *output) *ConsumerReply {
+	r := consumer.Heartbeat{
+		ConsumerGroupHeartbeatRequest: req.ConsumerGroupHeartbeatRequest, Client: kind.Client(req.Client), Settings: req.Settings, Reply: req.Reply,
+	}
 	var reply *ConsumerReply
 	failure := r.Check(&m.cfg.Consumer)
 	switch g := e.consumer(); {
@@ -187,6 +191,9 @@ func (m *Machine) endConsumerStep(e *entry, out *output) {
 	m.consumers.Report, m.isUnlimited = consumer.Report{}, m.isUnlimited || report.Wrote
 	m.counts.Evicted += report.TimedOut
 	m.counts.ConsumerRebalances += report.Epochs
+	for _, r := range report.Rebalanced {
+		out.Effect(Rebalance(r))
+	}
 	if report.CheckExpiry {
 		m.checkSoon(e)
 	}
@@ -199,7 +206,7 @@ func (m *Machine) endConsumerStep(e *entry, out *output) {
 
 // becomeConsumer handles the first heartbeat of a group that is not a consumer group yet. If the group has classic
 // members, they stay. If the heartbeat fails, the group remains as it is.
-func (m *Machine) becomeConsumer(e *entry, r ConsumerHeartbeat, out *output) (reply *ConsumerReply, failure *consumer.Failure) {
+func (m *Machine) becomeConsumer(e *entry, r consumer.Heartbeat, out *output) (reply *ConsumerReply, failure *consumer.Failure) {
 	m.writeTombstones(e, out)
 	var g *consumer.Group
 	old := e.classic()

@@ -1,6 +1,10 @@
 package group
 
-import "github.com/kcoord/kcoord/coordinator/group/internal/consumer"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
+)
 
 // The settings of consumer groups (KIP-848), and the topics that they assign.
 type (
@@ -28,7 +32,12 @@ func (m *Machine) ShareCatalog(catalog func() *Catalog) { m.consumers.Catalog = 
 
 // ConsumerHeartbeat is a ConsumerGroupHeartbeat request. The response is a *ConsumerReply. The machine keeps the
 // request's strings, but none of its slices. If Version is 0 and the member has no id, the machine chooses one.
-type ConsumerHeartbeat = consumer.Heartbeat
+type ConsumerHeartbeat struct {
+	*kmsg.ConsumerGroupHeartbeatRequest
+	Client
+	Settings *ConsumerSettings // all settings of this group; nil: those of Config.Consumer
+	Reply    *ConsumerReply    // zeroed memory for the response; nil: allocate it
+}
 
 // ConsumerReply is the response to ConsumerHeartbeat. If its field Resolve lists regular expressions, the caller sends
 // a ResolveRegex.
@@ -61,5 +70,6 @@ type ConsumerObserved = consumer.Observed
 // Revoking is a member that must give up partitions, and has not confirmed that yet.
 type Revoking = consumer.Revoking
 
-func (r ResolveRegex) Entity() (string, bool)     { return r.Group, true }
-func (r ConsumerDescribe) Entity() (string, bool) { return r.Group, true }
+func (r ConsumerHeartbeat) Entity() (string, bool) { return r.Group, true }
+func (r ResolveRegex) Entity() (string, bool)      { return r.Group, true }
+func (r ConsumerDescribe) Entity() (string, bool)  { return r.Group, true }

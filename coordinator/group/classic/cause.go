@@ -19,7 +19,10 @@ const (
 )
 
 // Rebalance describes a rebalance, from its cause until the members can fetch their assignments.
-type Rebalance = kind.Rebalance
+type Rebalance kind.Rebalance
+
+// Running reports whether the rebalance has begun and not ended.
+func (r Rebalance) Running() bool { return kind.Rebalance(r).Running() }
 
 // LatestRebalance returns the latest rebalance since the group was loaded. It is zero if there was none.
 func (g *Group) LatestRebalance() Rebalance {
@@ -48,4 +51,4 @@ func (g *Group) endRebalance(s *Step) {
 }
 
 // ReportSize returns the size of the stored report about the latest rebalance, in bytes.
-func (g *Group) ReportSize() int { return kind.ReportSize(g.latest) }
+func (g *Group) ReportSize() int { return kind.ReportSize((*kind.Rebalance)(g.latest)) }

@@ -18,7 +18,7 @@ import (
 const newMemberTimeout = 5 * time.Minute
 
 // Client is the client that sent a request.
-type Client = kind.Client
+type Client kind.Client
 
 // Join is a JoinGroup request. The reply is a *kmsg.JoinGroupResponse at the end of the join phase. The caller may
 // reuse the metadata's memory after the call.

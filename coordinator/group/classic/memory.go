@@ -78,7 +78,7 @@ func (g *Group) noteWritten() {
 
 // mayGrow reports whether some members may grow by n bytes together. If not, it adds a Refusal to the step.
 func (g *Group) mayGrow(s *Step, n, members int, c Client) bool {
-	r := Refusal{Group: g.id, Client: c, Bytes: g.bytes + n - g.MemberBytes()}
+	r := Refusal{Group: g.id, Client: kind.Client(c), Bytes: g.bytes + n - g.MemberBytes()}
 	if s.Config.MaxMemberBytes == 0 || r.Bytes <= 0 {
 		return true
 	}

@@ -156,6 +156,6 @@ func (g *Group) finish() {
 func (g *Group) endRebalance(interrupted bool) {
 	if r := g.latest; r != nil && r.Running() {
 		r.Ended, r.Generation, r.Members, r.Interrupted = g.s.Now, g.meta.Epoch, len(g.members), interrupted
-		g.s.Out.Effect(*r)
+		g.s.Rebalanced = append(g.s.Rebalanced, *r)
 	}
 }

@@ -21,9 +21,6 @@ type Heartbeat struct {
 	Reply    *Reply    // zeroed memory for the response; nil: allocate it
 }
 
-// Entity returns the group's id.
-func (r Heartbeat) Entity() (string, bool) { return r.Group, true }
-
 // Joins reports whether the member joins the group, or joins it again.
 func (r Heartbeat) Joins() bool { return r.MemberEpoch == joinEpoch }
 

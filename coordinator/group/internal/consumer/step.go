@@ -9,7 +9,7 @@ import (
 	"github.com/kcoord/kcoord/internal/timerheap"
 )
 
-// Output takes the records and effects of a step. An effect is a Job, a kind.Rebalance or a kind.Refusal.
+// Output takes the records and effects of a step. An effect is a Job or a kind.Refusal.
 type Output interface {
 	Record(state.Record)
 	Effect(any)
@@ -34,6 +34,7 @@ type Step struct {
 
 // Report tells the state machine what happened in a step. The group sets its fields, and the machine resets them.
 type Report struct {
+	Rebalanced  []kind.Rebalance // rebalances that ended
 	Wrote       bool
 	Epochs      int64 // how often the group epoch grew
 	TimedOut    int64 // members that were removed because they were silent or late
