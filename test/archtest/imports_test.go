@@ -45,9 +45,10 @@ var rules = []rule{
 	},
 	{of: []string{"coordinator/group/..."}, never: []string{"coordinator/txn/..."}, why: "groups and transactions are independent"},
 	{
-		of: []string{"coordinator/group/classic"}, only: []string{"coordinator/group/state", "coordinator/machine", "internal/timerheap", "internal/recordbin"},
+		of: []string{"coordinator/group/classic"}, only: []string{"coordinator/group/internal/kind", "coordinator/group/state", "coordinator/machine", "internal/timerheap", "internal/recordbin"},
 		why: "a kind of groups gets all that it needs with each step, and does not know the state machine",
 	},
+	{of: []string{"coordinator/group/internal/..."}, never: []string{"coordinator/group", "coordinator/group/classic"}, why: "the kinds of groups are siblings, and do not know the state machine"},
 	{of: []string{"coordinator/txn/..."}, never: []string{"coordinator/group/..."}, why: "groups and transactions are independent"},
 	{of: []string{"coordinator/machine"}, only: []string{"storage"}, std: true, why: "the contract is a leaf"},
 	{of: []string{"coordinator/shard/directory"}, only: []string{"storage"}, std: true, why: "state machines contain it"},
