@@ -19,7 +19,7 @@ import (
 )
 
 // newNodeServer returns a server with a real coordinator.
-func newNodeServer(t *testing.T, change ...func(*Options, *coordinator.Options)) *testServer {
+func newNodeServer(t testing.TB, change ...func(*Options, *coordinator.Options)) *testServer {
 	t.Helper()
 	b := memlog.New(coordinator.Index)
 	var node *coordinator.Node
@@ -27,11 +27,12 @@ func newNodeServer(t *testing.T, change ...func(*Options, *coordinator.Options))
 	s := newTestServer(t, replyOK, func(o *Options) {
 		ids, markers := o.Upstream.ProducerIDs(true), o.Upstream.Markers()
 		no := coordinator.Options{
-			Backend: b, Shards: 4, TxnShards: 4, Log: zerolog.Nop(), ProducerIDs: ids, Brokers: markers,
+			Backend: b, Shards: 4, TxnShards: 4, Log: zerolog.Nop(), ProducerIDs: ids, Brokers: markers, Catalog: o.Upstream.Topics().Catalog,
 			Txn: txn.Config{MaxTimeout: time.Hour, AbortInterval: time.Second, TransactionVersion: 2, FenceStale: true},
 			Group: group.Config{
 				MinSessionTimeout: time.Second, MaxSessionTimeout: time.Hour, MaxSize: 10, MetadataMaxChars: 4096,
 				Retention: time.Hour, RetentionCheckInterval: time.Hour,
+				Consumer: group.ConsumerConfig{Settings: consumerDefaults, MaxSize: 1000, Assignors: []string{"uniform", "range"}, RegexRefreshInterval: time.Hour},
 			},
 		}
 		o.Embedded = true
