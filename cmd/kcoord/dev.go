@@ -78,5 +78,6 @@ func startEmbedded(c config.Config, advertised string, log zerolog.Logger) (*emb
 	}
 	return embedded.Start(embedded.Options{
 		Advertised: advertised, DataDir: folder, AutoCreateTopics: c.AutoCreateTopics, Partitions: c.NumPartitions, Log: log,
+		GroupDefaults: c.Group.Consumer.Settings, GroupMin: c.MinConsumerSettings, GroupMax: c.MaxConsumerSettings,
 	})
 }

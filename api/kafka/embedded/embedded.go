@@ -13,6 +13,8 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/kcoord/kcoord/coordinator/group"
 )
 
 // noTransactionTimeouts keeps kfake from ending transactions, because kcoord coordinates them. kfake does not learn how
@@ -30,6 +32,9 @@ type Options struct {
 
 	AutoCreateTopics bool // like Kafka's auto.create.topics.enable
 	Partitions       int  // like Kafka's num.partitions; default: 1
+
+	// The defaults and limits of the settings of single groups. Without defaults, kfake handles these settings.
+	GroupDefaults, GroupMin, GroupMax group.ConsumerSettings
 
 	Log zerolog.Logger
 }
@@ -76,6 +81,10 @@ func Start(o Options) (*Broker, error) {
 	}
 	if b.cluster, err = kfake.NewCluster(opts...); err != nil {
 		return nil, fmt.Errorf("embedded: start the broker in %q: %w", o.DataDir, err)
+	}
+	if err := b.keepGroupConfigs(o); err != nil {
+		b.Close()
+		return nil, err
 	}
 	b.describeProducers()
 	b.reportNoAuthorizer()
