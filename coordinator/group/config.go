@@ -32,7 +32,7 @@ func (m *Machine) Configure(cfg Config) {
 	shorter := cfg.Retention < m.cfg.Retention
 	m.mustThaw = m.mustThaw || cfg.Consumer.Enabled && !m.cfg.Consumer.Enabled
 	m.setConfig(cfg)
-	if !shorter {
+	if !shorter && !m.mustThaw {
 		return
 	}
 	for e := range m.dir.All() {

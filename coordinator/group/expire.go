@@ -50,6 +50,8 @@ func (m *Machine) expire(e *entry, out *output) {
 // after the retention time. The result paused is true if no offset of the group may expire now.
 func (m *Machine) expiresAt(e *entry, o state.Offset) (at time.Time, paused bool) {
 	start, paused := e.members.RetentionStart(o.Committed)
+	// A downgrade deletes a consumer group in several steps. Meanwhile its subscriptions are incomplete.
+	paused = paused || e.members.Kind() == kindConsumer && !m.cfg.Consumer.Enabled
 	if !o.Expires.IsZero() {
 		return o.Expires, paused
 	}

@@ -100,6 +100,7 @@ func (g *Group) setDeadline(mb *member, cause kind.Cause) {
 
 // RestartTimers gives all members new sessions, and new deadlines for giving up partitions.
 func (g *Group) RestartTimers() {
+	g.job = nil // its result may have been refused
 	for _, mb := range g.sorted() {
 		g.stopTimers(mb)
 		g.renewSession(mb)
