@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 )
@@ -15,6 +16,7 @@ type assignments struct {
 	groups  []string // in the order of their arrival
 	byGroup map[string]group.Assign
 	added   chan struct{}
+	took    LoadTimes
 }
 
 // assignmentWorkers leaves half of the processors to requests. With at least two workers, one slow group does not delay
@@ -53,6 +55,18 @@ func (q *assignments) signal() {
 	}
 }
 
+func (q *assignments) count(took time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.took.add(took)
+}
+
+func (q *assignments) times() LoadTimes {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.took
+}
+
 // runAssignments is a worker. It ends when the node stops.
 func (n *Node) runAssignments() {
 	for {
@@ -69,5 +83,8 @@ func (n *Node) runAssignments() {
 
 // assign computes an assignment and sends it to its group. If that fails, the group asks again.
 func (n *Node) assign(a group.Assign) {
-	n.Group(a.Run(), func(group.Response, error) {})
+	start := time.Now()
+	assigned := a.Run()
+	n.assignments.count(time.Since(start))
+	n.Group(assigned, func(group.Response, error) {})
 }

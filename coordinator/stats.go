@@ -17,12 +17,21 @@ type Stats struct {
 	Resident int   // groups and offsets in memory
 	Gated    int   // replies that wait until their records are durable
 	Parked   int   // requests that wait for other members or a timer
+
+	RevocationWait time.Duration // the longest time that a consumer group has been waiting for a member to revoke partitions
+	Assignments    LoadTimes     // the large assignments, which are computed outside the shards
 }
 
-// LoadTimes summarizes how long shards took to open.
+// LoadTimes summarizes durations, such as how long shards took to open.
 type LoadTimes struct {
 	Count    int
 	Sum, Max time.Duration
+}
+
+func (t *LoadTimes) add(took time.Duration) {
+	t.Count++
+	t.Sum += took
+	t.Max = max(t.Max, took)
 }
 
 // groupTally adds up the counters of all machines that a shard has had. The shard's lock guards it.
@@ -46,14 +55,12 @@ func (t *groupTally) total() group.Counters {
 }
 
 func (t *groupTally) opened(took time.Duration) {
-	t.loads.Count++
-	t.loads.Sum += took
-	t.loads.Max = max(t.loads.Max, took)
+	t.loads.add(took)
 }
 
 func addGroups(a, b group.Counters) group.Counters {
 	return group.Counters{
-		Rebalances: a.Rebalances + b.Rebalances, Evicted: a.Evicted + b.Evicted,
+		Rebalances: a.Rebalances + b.Rebalances, ConsumerRebalances: a.ConsumerRebalances + b.ConsumerRebalances, Evicted: a.Evicted + b.Evicted,
 		OffsetCommits: a.OffsetCommits + b.OffsetCommits, OffsetsExpired: a.OffsetsExpired + b.OffsetsExpired,
 		OffsetsDeleted: a.OffsetsDeleted + b.OffsetsDeleted, GroupsExpired: a.GroupsExpired + b.GroupsExpired,
 		GroupsDeleted: a.GroupsDeleted + b.GroupsDeleted, Quarantined: a.Quarantined + b.Quarantined,
@@ -62,7 +69,7 @@ func addGroups(a, b group.Counters) group.Counters {
 
 // Stats visits one shard after the other. It does not open any.
 func (n *Node) Stats() Stats {
-	s := Stats{Groups: group.Census{}, Shards: len(n.groups), Idle: n.memory.Used()}
+	s := Stats{Groups: group.Census{}, Shards: len(n.groups), Idle: n.memory.Used(), Assignments: n.assignments.times()}
 	for i, sh := range n.groups {
 		t := &n.groupTallies[i]
 		sh.Look(func(m groupMachine) {
@@ -74,6 +81,9 @@ func (n *Node) Stats() Stats {
 				s.Open++
 				t.machine.Census(s.Groups)
 				s.Resident += t.machine.Resident()
+				if since := t.machine.RevokingSince(); !since.IsZero() {
+					s.RevocationWait = max(s.RevocationWait, time.Since(since))
+				}
 			}
 		})
 		gated, parked := sh.Waiting()

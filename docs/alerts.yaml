@@ -38,13 +38,21 @@ groups:
           description: "`kcoord groups describe {{ $labels.consumergroup }}` shows the partitions that lag, their members, and open transactions that block them."
 
       - alert: KcoordGroupKeepsRebalancing
-        expr: sum by (instance) (kafka_coordinator_group_groups{state=~"PreparingRebalance|CompletingRebalance"}) > 0
+        expr: sum by (instance) (kafka_coordinator_group_groups{state=~"PreparingRebalance|CompletingRebalance|Assigning|Reconciling"}) > 0
         for: 15m
         labels:
           severity: warning
         annotations:
           summary: "{{ $value }} groups on {{ $labels.instance }} are rebalancing. For 15 minutes, each check has found at least one."
-          description: The log of kcoord has the cause of each rebalance. `kcoord groups list --state PreparingRebalance,CompletingRebalance` lists the groups.
+          description: The log of kcoord has the cause of each rebalance. `kcoord groups list --state PreparingRebalance,CompletingRebalance,Assigning,Reconciling` lists the groups.
+
+      - alert: KcoordRebalanceStuck
+        expr: kcoord_group_revocation_wait_seconds > 60
+        labels:
+          severity: warning
+        annotations:
+          summary: "A consumer group on {{ $labels.instance }} has waited {{ $value | humanizeDuration }} for a member to revoke partitions."
+          description: Their new owner cannot read them yet. `kcoord groups list --state Reconciling` lists the groups, and `kcoord groups describe GROUP` names the member.
 
       - alert: KcoordMembersLost
         expr: increase(kcoord_group_evicted_members_total[15m]) > 10

@@ -27,12 +27,15 @@ var (
 	descExpired   = desc("kafka_coordinator_group_offset_expirations_total", "Offsets removed after their retention time.")
 	descDeleted   = desc("kafka_coordinator_group_offset_deletions_total", "Offsets deleted by request, or together with their group or topic.")
 	descRebalance = desc("kafka_coordinator_group_completed_rebalances_total", "Completed rebalances of classic groups.")
+	descEpochs    = desc("kafka_coordinator_group_consumer_group_rebalances_total", "Rebalances of consumer groups. Each new group epoch counts as one.")
 	descFlush     = desc("kafka_coordinator_group_batch_flush_time_seconds", "Time to write and sync one commit of the log, which contains the records of all shards.")
 	descAppend    = desc("kafka_coordinator_group_append_time_seconds", "Time from appending a record until it is durable.")
 	descBatch     = desc("kafka_coordinator_group_batch_size_bytes", "Size of one commit of the log.")
 	descLogSize   = desc("kafka_log_size_bytes", "Size of the files in the data folder.")
 
-	descEvicted    = desc("kcoord_group_evicted_members_total", "Members removed because they sent no heartbeat, or did not join or sync in time.")
+	descAssign     = desc("kcoord_group_assignment_time_seconds", "Time to compute a large assignment of a consumer group. Small ones are part of a heartbeat's response time.")
+	descRevocation = desc("kcoord_group_revocation_wait_seconds", "Longest time that a consumer group has been waiting for a member to revoke partitions, or 0.")
+	descEvicted    = desc("kcoord_group_evicted_members_total", "Members removed because they sent no heartbeat, or did not join, sync or revoke partitions in time.")
 	descGroupsGone = desc("kcoord_group_removed_groups_total", "Removed groups, by reason.", "reason")
 	descQuarantine = desc("kcoord_quarantined_groups", "Groups that are unavailable because one of their records cannot be read.")
 	descIdle       = desc("kcoord_idle_memory_bytes", "Memory of groups and transactional ids that are loaded but not in use, in bytes.")
@@ -49,6 +52,7 @@ func (m *coordinatorMetrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		descGroups, descShards, descLoad, descLoadMax, descCommits, descExpired, descDeleted, descRebalance, descFlush, descAppend, descBatch,
 		descLogSize, descEvicted, descGroupsGone, descQuarantine, descIdle, descResident, descWaiting, descTail, descWork, descWorkBytes, descWorkTime,
+		descEpochs, descAssign, descRevocation,
 	} {
 		ch <- d
 	}
@@ -73,6 +77,9 @@ func (m *coordinatorMetrics) Collect(ch chan<- prometheus.Metric) {
 	count(descExpired, s.Counters.OffsetsExpired)
 	count(descDeleted, s.Counters.OffsetsDeleted)
 	count(descRebalance, s.Counters.Rebalances)
+	count(descEpochs, s.Counters.ConsumerRebalances)
+	ch <- prometheus.MustNewConstSummary(descAssign, uint64(s.Assignments.Count), s.Assignments.Sum.Seconds(), nil)
+	gauge(descRevocation, s.RevocationWait.Seconds())
 	count(descEvicted, s.Counters.Evicted)
 	count(descGroupsGone, s.Counters.GroupsExpired, "expired")
 	count(descGroupsGone, s.Counters.GroupsDeleted, "deleted")
