@@ -1,9 +1,6 @@
 package admin
 
 import (
-	"maps"
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -24,33 +21,22 @@ func consumerMembers(g *group.ConsumerObserved) []*adminpb.Member {
 		c := &adminpb.ConsumerMember{
 			Epoch: m.MemberEpoch, Classic: m.MemberType == classicMember, RackId: orEmpty(m.RackID),
 			SubscribedTopics: m.SubscribedTopics, SubscribedRegex: orEmpty(m.SubscribedTopicRegex),
-			TargetAssignment: byTopicName(m.TargetAssignment.TopicPartitions),
+			TargetAssignment: topicPartitions(m.TargetAssignment.TopicPartitions),
 		}
-		r, isRevoking := revoking[m.MemberID]
-		if isRevoking {
-			c.Revocation = &adminpb.Revocation{Partitions: byTopicName(r.Partitions), SinceMs: r.Since.UnixMilli(), DeadlineMs: millis(r.Deadline)}
+		if r, isRevoking := revoking[m.MemberID]; isRevoking {
+			c.Revocation = &adminpb.Revocation{Partitions: topicPartitions(r.Partitions), SinceMs: r.Since.UnixMilli(), DeadlineMs: millis(r.Deadline)}
 		}
 		members = append(members, &adminpb.Member{
 			MemberId: m.MemberID, InstanceId: orEmpty(m.InstanceID), ClientId: m.ClientID, ClientHost: m.ClientHost,
-			Assignment: byTopicName(slices.Concat(m.Assignment.TopicPartitions, r.Partitions)), Consumer: c,
+			Assignment: topicPartitions(m.Assignment.TopicPartitions), Consumer: c,
 		})
 	}
 	return members
 }
 
-// byTopicName returns partitions sorted and without duplicates. It leaves out topics whose name is not known, such as
-// deleted ones.
-func byTopicName(assignment []kmsg.AssignmentTopicPartition) []*adminpb.TopicPartitions {
-	partitions := map[string][]int32{}
+func topicPartitions(assignment []kmsg.AssignmentTopicPartition) (topics []*adminpb.TopicPartitions) {
 	for _, t := range assignment {
-		if t.Topic != "" && len(t.Partitions) > 0 {
-			partitions[t.Topic] = append(partitions[t.Topic], t.Partitions...)
-		}
-	}
-	var topics []*adminpb.TopicPartitions
-	for _, name := range slices.Sorted(maps.Keys(partitions)) {
-		slices.Sort(partitions[name])
-		topics = append(topics, &adminpb.TopicPartitions{Topic: name, Partitions: slices.Compact(partitions[name])})
+		topics = append(topics, &adminpb.TopicPartitions{Topic: t.Topic, Partitions: t.Partitions})
 	}
 	return topics
 }

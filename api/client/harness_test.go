@@ -46,10 +46,14 @@ func newKcoord(t *testing.T) *kcoord {
 	ids, markers := up.ProducerIDs(true), up.Markers()
 	log := memlog.New(coordinator.Index)
 	node, err := coordinator.Open(coordinator.Options{
-		Backend: log, Shards: 2, TxnShards: 2, Log: zerolog.Nop(), ProducerIDs: ids, Brokers: markers,
+		Backend: log, Shards: 2, TxnShards: 2, Log: zerolog.Nop(), ProducerIDs: ids, Brokers: markers, Catalog: up.Topics().Catalog,
 		Group: group.Config{
 			MinSessionTimeout: time.Second, MaxSessionTimeout: time.Hour, MaxSize: 100, MetadataMaxChars: 4096,
 			Retention: time.Hour, RetentionCheckInterval: time.Minute,
+			Consumer: group.ConsumerConfig{
+				Settings: group.ConsumerSettings{SessionTimeout: time.Minute, HeartbeatInterval: 50 * time.Millisecond},
+				MaxSize:  100, Assignors: []string{"range"},
+			},
 		},
 		Txn: txn.Config{MaxTimeout: time.Hour, AbortInterval: time.Hour, TransactionVersion: 2, FenceStale: true},
 	})

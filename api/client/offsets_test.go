@@ -3,11 +3,16 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
 
 // afterFirst is the offset after the first record of partition 0.
@@ -104,5 +109,41 @@ func TestOnlyMembersCanCommit(t *testing.T) {
 	}
 	if err := k.txns.SendOffsets(t.Context(), k.client(), &groupMember{group: "g", id: "m", generation: 1}, afterFirst); !errors.Is(err, ErrNotTransactional) {
 		t.Errorf("a producer without a transactional id: %v", err)
+	}
+}
+
+// TestMemberEpochs checks the rule of the consumer protocol: an earlier epoch may commit for the partitions that the
+// member has had since then, but not for one that it got later (KIP-1251).
+func TestMemberEpochs(t *testing.T) {
+	k := newKcoord(t)
+	producer := k.client(kgo.TransactionalID("worker"))
+	var hasIn, hasOut atomic.Bool
+	consumer := k.consumer(kgo.ServerSideBalancer(), kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, topics map[string][]int32) {
+		hasIn.CompareAndSwap(false, len(topics["in"]) > 0)
+		hasOut.CompareAndSwap(false, len(topics["out"]) > 0)
+	}))
+	waitFor(t, "the consumer joins", func() bool { return poll(t, consumer, 0) && hasIn.Load() })
+	earlier := mustBe(t, consumer)
+	consumer.AddConsumeTopics("out")
+	waitFor(t, "the consumer gets another topic", func() bool { return poll(t, consumer, earlier.Generation()) && hasOut.Load() })
+
+	must(t, inTransaction(t, k, producer, earlier))
+	waitFor(t, "the offset is visible", func() bool { return k.committed() == 1 })
+
+	must(t, producer.BeginTransaction())
+	later := map[string]map[int32]kgo.EpochOffset{"out": afterFirst["in"]}
+	if err := k.txns.SendOffsets(t.Context(), producer, earlier, later); !errors.Is(err, kerr.StaleMemberEpoch) || !errors.Is(err, kerr.IllegalGeneration) {
+		t.Errorf("a partition of a later epoch: %v", err)
+	}
+	x, err := k.txns.api.ExplainTransaction(t.Context(), &adminpb.ExplainTransactionRequest{TransactionalId: "worker"})
+	must(t, err)
+	if last := x.GetEvents()[len(x.GetEvents())-1].GetWords(); !strings.Contains(last, fmt.Sprintf("since member epoch %d", earlier.Generation())) {
+		t.Errorf("the latest event: %s", last)
+	}
+	now := mustBe(t, consumer)
+	must(t, k.txns.SendOffsets(t.Context(), producer, now, later))
+	must(t, consumer.LeaveGroupContext(t.Context()))
+	if err := k.txns.SendOffsets(t.Context(), producer, now, later); !errors.Is(err, kerr.UnknownMemberID) {
+		t.Errorf("a member that has left: %v", err)
 	}
 }

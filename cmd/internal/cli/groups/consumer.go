@@ -94,7 +94,7 @@ func formatRevoking(g *adminpb.DescribedGroup, now time.Time) string {
 		r := m.GetConsumer().GetRevocation()
 		text += property("member", m.GetMemberId())
 		text += property("client", cmp.Or(m.GetClientId(), "without client.id")+" at "+m.GetClientHost())
-		text += property("must revoke", cmp.Or(formatPartitions(r.GetPartitions()), "partitions of unknown topics"))
+		text += property("must revoke", cmp.Or(formatPartitions(r.GetPartitions()), "partitions of deleted topics"))
 		text += property("since", fmt.Sprintf("%s, for %s", cli.FormatTime(r.GetSinceMs()), formatSeconds(now.UnixMilli()-r.GetSinceMs())))
 		if r.DeadlineMs == nil {
 			text += property("will be fenced", "when its session ends, unless it sends a heartbeat and learns of the rebalance")
