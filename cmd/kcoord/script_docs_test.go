@@ -95,7 +95,7 @@ func runInShell(ts *testscript.TestScript, command string) string {
 // The pattern changing matches all text that differs in each run: times, durations, random ids, ports, and the width of
 // their columns.
 var changing = regexp.MustCompile(strings.Join([]string{
-	`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`, `\b\d+(\.\d+)?(ms|µs|s)\b`, `[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`,
+	`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`, `\b(\d+m)?\d+(\.\d+)?(ms|µs|s)\b`, `[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`,
 	`\b\d{12,19}\b`, `127\.0\.0\.1:\d+`, ` {2,}`,
 	`\b[0-9a-f]{64}\b`, `(new quorum|--cluster-id) [\w-]{22}`, `Size +\S+ \w+`, `term \d+, index \d+`, `Unconfirmed +\d+`,
 }, "|"))

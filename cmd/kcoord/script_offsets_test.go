@@ -80,11 +80,13 @@ func commitOffsets(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(kadm.NewClient(c).CommitAllOffsets(context.Background(), args[0], offsets))
 }
 
-func joinGroup(ts *testscript.TestScript, _ bool, args []string) {
+func joinGroup(ts *testscript.TestScript, _ bool, args []string) { startConsumer(ts, args) }
+
+func startConsumer(ts *testscript.TestScript, args []string, opts ...kgo.Opt) {
 	assigned := make(chan struct{}, 1)
-	c := scriptClient(ts, kgo.ConsumerGroup(args[0]), kgo.ConsumeTopics(args[1]), kgo.ClientID("reader"), kgo.DisableAutoCommit(),
+	c := scriptClient(ts, append(opts, kgo.ConsumerGroup(args[0]), kgo.ConsumeTopics(args[1]), kgo.ClientID("reader"), kgo.DisableAutoCommit(),
 		kgo.Balancers(kgo.RangeBalancer()), kgo.HeartbeatInterval(100*time.Millisecond),
-		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { notify(assigned) }))
+		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { notify(assigned) }))...)
 	running.Store(consumersKey(ts), append(consumersOf(ts), c))
 	ts.Defer(func() {
 		for _, c := range consumersOf(ts) {

@@ -34,7 +34,7 @@ var update = flag.Bool("update", false, "update the expected output in the scrip
 func TestMain(m *testing.M) { testscript.Main(m, map[string]func(){"kcoord": main}) }
 
 // TestScripts runs the command line as users do. In addition to the commands of testscript, scripts can use the
-// commands in script_offsets_test.go, script_txns_test.go, script_clients_test.go, script_terminal_test.go and these:
+// commands in the other files script_*_test.go, and these:
 //
 //	start ARGS…           start kcoord ARGS… until the script ends, and set $KAFKA, $ADMIN and $HTTP to its addresses
 //	shutdown              send SIGTERM to kcoord and wait until it exits
@@ -80,7 +80,7 @@ func TestScripts(t *testing.T) {
 			"systemd": listenSystemd, "await-systemd": awaitSystemd, "lock": lockFolder, "damage": damageGroup, "damage-txn": damageTxn,
 			"topic": createTopic, "produce": produce, "offsets": commitOffsets, "member": joinGroup, "leave": leaveGroup, "broker": startBroker,
 			"begin": beginTxn, "pending": pendingOffset, "takeover": takeOver, "terminal": runOnTerminal, "docs": runDocumented,
-			"request": sendRequest, "eventually": eventually,
+			"request": sendRequest, "eventually": eventually, "consumer": joinConsumerGroup, "heartbeat": sendHeartbeats,
 		},
 	})
 }

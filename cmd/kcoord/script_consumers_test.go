@@ -1,0 +1,64 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Commands of scripts for the consumer protocol:
+//
+//	consumer GROUP TOPIC                    like member, but with the consumer protocol
+//	heartbeat GROUP MEMBER TOPIC|/REGEX/ N  send heartbeats until the member is told to own N partitions. It never
+//	                                        confirms a revocation. With N = -1, the member leaves
+
+func joinConsumerGroup(ts *testscript.TestScript, _ bool, args []string) {
+	startConsumer(ts, args, kgo.ServerSideBalancer())
+}
+
+func sendHeartbeats(ts *testscript.TestScript, _ bool, args []string) {
+	c := scriptClient(ts, kgo.ClientID("worker"))
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	defer cancel()
+	req, want := kmsg.NewPtrConsumerGroupHeartbeatRequest(), int(parseNumber(ts, args[3]))
+	req.Group, req.MemberID, req.RebalanceTimeoutMillis = args[0], args[1], 300_000
+	if regex := strings.Trim(args[2], "/"); regex != args[2] {
+		req.SubscribedTopicRegex = &regex
+	} else {
+		req.SubscribedTopicNames = args[2:3]
+	}
+	epochKey := fmt.Sprintf("epoch of %q in %p", args[:2], ts)
+	ts.Defer(func() { running.Delete(epochKey) })
+	if epoch, hasJoined := running.Load(epochKey); hasJoined {
+		req.MemberEpoch = epoch.(int32)
+	} else {
+		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	}
+	if want < 0 {
+		req.MemberEpoch = -1
+	}
+	for {
+		resp, err := req.RequestWith(ctx, c)
+		ts.Check(err)
+		ts.Check(kerr.ErrorForCode(resp.ErrorCode))
+		running.Store(epochKey, resp.MemberEpoch)
+		if want < 0 || resp.Assignment != nil && countPartitions(resp.Assignment) == want {
+			return
+		}
+		req.MemberEpoch, req.Topics = resp.MemberEpoch, nil
+	}
+}
+
+func countPartitions(a *kmsg.ConsumerGroupHeartbeatResponseAssignment) (n int) {
+	for _, t := range a.Topics {
+		n += len(t.Partitions)
+	}
+	return n
+}
