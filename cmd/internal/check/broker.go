@@ -26,7 +26,7 @@ func (c *checker) versions() {
 	case !has || metadata < 4:
 		c.add(Fail, "The broker is too old: it supports Metadata up to version %d, but kcoord needs version 4 (Kafka 0.11).", metadata)
 	case metadata < 10:
-		c.add(Warn, "The broker has no topic ids, which Kafka 2.8 introduced (it supports Metadata up to version %d). If a topic is deleted and created again within %s, kcoord does not notice and keeps the old offsets.", metadata, time.Second)
+		c.add(Warn, "The broker has no topic ids, which Kafka 2.8 introduced (it supports Metadata up to version %d). If a topic is deleted and created again within %s, kcoord does not notice and keeps the old offsets. Clients cannot use group.protocol=consumer.", metadata, time.Second)
 	default:
 		c.add(OK, "The broker's API versions are new enough (Metadata up to version %d).", metadata)
 	}
@@ -86,7 +86,7 @@ func (c *checker) groups(ctx context.Context) {
 	}
 	var active, others []string
 	for _, g := range listed.Sorted() {
-		if g.GroupType != "" && g.GroupType != "classic" {
+		if g.GroupType != "" && g.GroupType != "classic" && g.GroupType != "consumer" {
 			others = append(others, fmt.Sprintf("%s (%s)", g.Group, g.GroupType))
 		}
 		if g.State != "Empty" && g.State != "Dead" && g.State != "" {
@@ -103,7 +103,7 @@ func (c *checker) groups(ctx context.Context) {
 			len(listed), len(active), firstNames(active))
 	}
 	if len(others) > 0 {
-		c.add(Warn, "These groups (%d) use a protocol that kcoord does not support yet: %s. Set group.protocol=classic in the clients of consumer groups. Share groups have no classic protocol.",
+		c.add(Warn, "These groups (%d) use a protocol that kcoord does not support yet: %s. Set group.protocol=classic in the applications of streams groups. Share groups have no such alternative.",
 			len(others), firstNames(others))
 	}
 }

@@ -134,7 +134,7 @@ func TestBrokerWithDefaultSettings(t *testing.T) {
 	}
 }
 
-// TestUnsupportedGroups finds consumer groups (KIP-848) and share groups (KIP-932), which kcoord does not support yet.
+// TestUnsupportedGroups finds share groups (KIP-932), which kcoord does not support yet.
 func TestUnsupportedGroups(t *testing.T) {
 	b := startBroker(t)
 	b.ControlKey(16, func(r kmsg.Request) (kmsg.Response, error, bool) {
@@ -147,7 +147,18 @@ func TestUnsupportedGroups(t *testing.T) {
 	})
 	all := run(t, "upstream="+b.ListenAddrs()[0], "listen="+freeport.Address())
 	expect(t, all, OK, "None of the broker's groups (4) has members")
-	expect(t, all, Warn, "(2) use a protocol that kcoord does not support yet: new (consumer), queue (share). Set group.protocol=classic")
+	expect(t, all, Warn, "(1) use a protocol that kcoord does not support yet: queue (share). Set group.protocol=classic")
+}
+
+func TestRightToReadGroupSettings(t *testing.T) {
+	b := startBroker(t)
+	b.ControlKey(32, func(r kmsg.Request) (kmsg.Response, error, bool) {
+		b.KeepControl()
+		of, resp := r.(*kmsg.DescribeConfigsRequest).Resources[0], r.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		resp.Resources = []kmsg.DescribeConfigsResponseResource{{ErrorCode: kerr.GroupAuthorizationFailed.Code, ResourceType: of.ResourceType, ResourceName: of.ResourceName}}
+		return resp, nil, of.ResourceType == kmsg.ConfigResourceTypeGroupConfig
+	})
+	expect(t, run(t, "upstream="+b.ListenAddrs()[0], "listen="+freeport.Address()), Warn, "lacks DescribeConfigs on all groups")
 }
 
 func TestBrokerWithoutRights(t *testing.T) {

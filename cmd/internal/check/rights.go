@@ -116,6 +116,20 @@ func (c *checker) deniedTopics(ctx context.Context, hidesACLs bool) {
 	}
 }
 
+// groupSettings checks that the account may read the settings of single groups. Brokers have them since Kafka 4.0.
+func (c *checker) groupSettings(context.Context) {
+	hasSettings := slices.ContainsFunc(c.conn.Versions.ApiKeys, func(v kmsg.ApiVersionsResponseApiKey) bool {
+		return v.ApiKey == kmsg.ConsumerGroupHeartbeat.Int16() && v.MaxVersion >= 1
+	})
+	if !hasSettings || c.config.OnlyClassicGroups {
+		return
+	}
+	if allowed, err := access.Allowed(c.conn, access.GroupDescribeConfigs, randomName()); err == nil && !allowed {
+		c.add(Warn, "kcoord's account lacks DescribeConfigs on all groups, so consumer groups ignore the settings that kafka-configs sets for single groups.")
+		c.addGrant("DescribeConfigs", "--group '*'")
+	}
+}
+
 func (c *checker) mayWriteMarkers() (bool, error) {
 	if allowed, err := access.Allowed(c.conn, access.ClusterAction, access.Cluster); allowed || err != nil {
 		return allowed, err
@@ -145,7 +159,7 @@ var openedToAll = map[string]string{
 	"IdempotentWrite": "get producer ids",
 	"Read":            "read the records of these topics",
 	"Describe":        "list these topics, or the cluster's groups and ACLs",
-	"DescribeConfigs": "read the brokers' settings",
+	"DescribeConfigs": "read the settings of these brokers or groups",
 }
 
 // addGrant extends the latest finding with the command that grants a missing right. The argument resource has the flags
