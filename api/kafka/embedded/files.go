@@ -55,7 +55,7 @@ func readJSON(file string, into any) (found bool, err error) {
 	return true, json.Unmarshal(b, into)
 }
 
-// writeJSON replaces a file. The file is not synced, because it can be recreated from the logs.
+// writeJSON replaces a file. It does not sync, so a power failure can lose the change.
 func writeJSON(file string, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {

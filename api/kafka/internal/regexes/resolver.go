@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -20,17 +21,22 @@ import (
 const (
 	// maxJobs limits the groups whose expressions are being resolved or wait for that.
 	maxJobs = 1024
-	// maxRunning limits the jobs that have compiled expressions and lists of topics in memory.
+	// maxRunning limits the jobs that take turns at matching, each with a compiled expression in memory.
 	maxRunning = 32
 	// timeSlice is how long a job matches names before it lets other jobs use the processor.
 	timeSlice = 5 * time.Millisecond
 	// maxMatchTime limits the processor time of one job.
 	maxMatchTime = 10 * time.Second
+	// maxNames limits the matches that all jobs hold together.
+	maxNames = 4 << 20
 	// rightsBatch is how many names are checked at a time. The member's requests wait meanwhile.
 	rightsBatch = 500
 )
 
-var errTooSlow = errors.New("matching takes more than " + maxMatchTime.String())
+var (
+	errTooSlow = errors.New("matching takes more than " + maxMatchTime.String())
+	errTooMany = errors.New("the expressions that are being resolved match too many topics")
+)
 
 // Topics is an *upstream.Topics.
 type Topics interface {
@@ -55,8 +61,9 @@ type Resolver struct {
 	ctx        context.Context
 	topics     Topics
 	log        zerolog.Logger
-	running    chan struct{} // has an element for each running job
+	running    chan struct{} // has an element for each job that takes turns
 	processors chan struct{} // has an element for each job that is matching names
+	names atomic.Int64 // the matches that all jobs hold
 	done       sync.WaitGroup
 
 	mu     sync.Mutex
@@ -86,7 +93,7 @@ func (r *Resolver) Start(j Job) {
 		r.mu.Unlock()
 		if err == nil {
 			j.Send(result, func(group.Response, error) {})
-		} else if errors.Is(err, errTooSlow) {
+		} else if errors.Is(err, errTooSlow) || errors.Is(err, errTooMany) {
 			r.log.Warn().Err(err).Str("group", j.Group).Msg("the regular expressions of a group cannot be resolved: subscribe with simpler ones, or with names")
 		}
 	})
@@ -99,21 +106,23 @@ func (r *Resolver) resolve(j Job) (result group.ResolveRegex, err error) {
 	if j.IsNew {
 		r.topics.RefreshCatalog(r.ctx)
 	}
-	r.running <- struct{}{}
-	defer func() { <-r.running }()
 	catalog := r.topics.Catalog()
 	if catalog == nil {
 		return result, errors.New("the topics are not known yet")
 	}
-	matches, err := r.match(j.Patterns, catalog)
+	matches, held, err := r.match(j.Patterns, catalog)
+	defer r.names.Add(-held)
 	if err == nil && j.Denied != nil {
 		err = removeDenied(matches, j.Denied)
 	}
 	return group.ResolveRegex{Group: j.Group, Topics: matches, Version: catalog.Version()}, err
 }
 
-// match returns the sorted names that match each pattern. As in Kafka, an invalid pattern matches nothing.
-func (r *Resolver) match(patterns []string, catalog *group.Catalog) (map[string][]string, error) {
+// match returns the sorted names that match each pattern. As in Kafka, an invalid pattern matches nothing. It adds
+// held to Resolver.names, even if it fails.
+func (r *Resolver) match(patterns []string, catalog *group.Catalog) (_ map[string][]string, held int64, _ error) {
+	r.running <- struct{}{}
+	defer func() { <-r.running }()
 	r.processors <- struct{}{}
 	defer func() { <-r.processors }()
 	matches, began, used := make(map[string][]string, len(patterns)), time.Now(), time.Duration(0)
@@ -135,16 +144,19 @@ func (r *Resolver) match(patterns []string, catalog *group.Catalog) (map[string]
 		regex, invalid := topicregex.Compile(pattern)
 		for topic := range catalog.All() {
 			if err := takeTurns(); err != nil {
-				return nil, err
+				return nil, held, err
 			}
 			if invalid == nil && regex.Match(topic.Name) {
 				names = append(names, topic.Name)
 			}
 		}
+		if held += int64(len(names)); r.names.Add(int64(len(names))) > maxNames {
+			return nil, held, errTooMany
+		}
 		slices.Sort(names)
 		matches[pattern] = names
 	}
-	return matches, nil
+	return matches, held, nil
 }
 
 // removeDenied removes the names that the member may not describe.
