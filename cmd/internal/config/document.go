@@ -61,6 +61,19 @@ func Document(w io.Writer) error {
 	d.line("Names, defaults and limits are the same as in Apache Kafka 4.4.0.")
 	d.line("There are at most 16384 shards of each kind. A duration of more than 100 years counts as 100 years.")
 	d.section(kafkaKeys())
+	d.line("")
+	d.line("## Settings of single groups")
+	d.line("")
+	d.line("A consumer group can have its own `consumer.session.timeout.ms`, `consumer.heartbeat.interval.ms` and")
+	d.line("`consumer.assignment.interval.ms`. Set them with `kafka-configs.sh --entity-type groups`. The brokers store them, and need Kafka 4.0")
+	d.line("or later for that. kcoord reads them with [its account](security.md#grant-its-rights).")
+	d.line("")
+	d.line("- A change through kcoord applies from the group's next heartbeat on.")
+	d.line("- A change directly at a broker applies within 10 s and two heartbeats, plus 1 s for each 1,000 active consumer groups.")
+	d.line("- Only values that were set for the group count. The defaults are kcoord's, not the brokers'.")
+	d.line("- The brokers refuse values beyond their own limits. kcoord replaces values beyond its `group.consumer.min.*` and")
+	d.line("  `group.consumer.max.*` by these limits. So give both the same limits.")
+	d.line("- If the heartbeat interval is not shorter than the session timeout, kcoord uses a third of the session timeout.")
 	return d.err
 }
 
