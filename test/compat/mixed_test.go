@@ -20,7 +20,7 @@ const latestRelease = "3e8f25a"
 // TestMixedQuorum upgrades a quorum one node at a time, while clients commit offsets. Each node leads at each stage.
 // A transaction stays open across each change, and writes through both followers, so the builds call each other.
 func TestMixedQuorum(t *testing.T) {
-	release := buildRelease(t)
+	release := buildRelease(t, latestRelease)
 	b := rig.Kafka(t)
 	topic := b.NewTopic()
 	c := rig.NewQuorum(b, rig.Settings{"transaction.offset.commit.legacy": "allow"})
@@ -116,16 +116,16 @@ func commitInBackground(t *testing.T, c *rig.Cluster, topic string) (stop func()
 	}
 }
 
-func buildRelease(t *testing.T) string {
+func buildRelease(t *testing.T, commit string) string {
 	dir := t.TempDir()
 	source := filepath.Join(dir, "source.tar")
 	for _, args := range [][]string{
-		{"git", "-C", "../..", "archive", "--output", source, latestRelease},
+		{"git", "-C", "../..", "archive", "--output", source, commit},
 		{"tar", "-xf", source, "-C", dir},
 		{"go", "build", "-C", dir, "-o", "kcoord", "./cmd/kcoord"},
 	} {
 		if out, err := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput(); err != nil {
-			t.Fatalf("building %s (in a shallow clone, run git fetch --unshallow): %v: %s", latestRelease, err, out)
+			t.Fatalf("building %s (in a shallow clone, run git fetch --unshallow): %v: %s", commit, err, out)
 		}
 	}
 	return filepath.Join(dir, "kcoord")
