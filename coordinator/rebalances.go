@@ -43,7 +43,13 @@ func logRebalance(log zerolog.Logger, r group.Rebalance) {
 	if r.Interrupted {
 		message = "another rebalance interrupted this one"
 	}
-	e := log.Info().Str("group", r.Group).Int32("generation", r.Generation).Str("cause", string(r.Cause))
+	e := log.Info().Str("group", r.Group)
+	if r.IsConsumer {
+		e = e.Str("type", "consumer").Int32("epoch", r.Generation)
+	} else {
+		e = e.Int32("generation", r.Generation)
+	}
+	e = e.Str("cause", string(r.Cause))
 	if r.Member != "" {
 		e = e.Str("member", r.Member).Str("host", r.Host)
 	}

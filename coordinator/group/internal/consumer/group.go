@@ -131,7 +131,7 @@ func (g *Group) raiseEpoch(cat *Catalog, cause kind.Cause, mb *member) {
 	if g.latest != nil && g.latest.Running() {
 		return
 	}
-	g.latest = &kind.Rebalance{Group: g.id, Cause: cause, Began: g.s.Now}
+	g.latest = &kind.Rebalance{Group: g.id, Cause: cause, Began: g.s.Now, IsConsumer: true}
 	if mb != nil {
 		g.latest.Member, g.latest.Host = mb.id, mb.info.ClientHost
 	}

@@ -32,6 +32,8 @@ type Rebalance struct {
 	Late       int       // members that were removed because they did not join in time
 	// Interrupted means that the next rebalance began before the members could fetch their assignments.
 	Interrupted bool
+	// IsConsumer means that the group is a consumer group (KIP-848).
+	IsConsumer bool
 }
 
 // Running reports whether the rebalance has begun and not ended.
