@@ -21,6 +21,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/clienthost"
+	"github.com/kcoord/kcoord/internal/shortio"
 )
 
 // conn is the connection of one client. Up to three goroutines work on it:
@@ -31,14 +32,15 @@ import (
 type conn struct {
 	srv      *Server
 	nc       net.Conn
-	socket   *net.TCPConn  // nc without TLS; nil for a relayed request
-	port     *port         // the port that the client has connected to
-	number   uint64        // later connections have higher numbers
-	remote   string        // host:port
-	host     string        // in Kafka's format: "/127.0.0.1"
-	in       wire.Reader   // used by the reader
-	activity atomic.Uint64 // counts reads and writes
-	lastSeen activity      // used by Server.sweep
+	socket   *net.TCPConn   // nc without TLS; nil for a relayed request
+	port     *port          // the port that the client has connected to
+	number   uint64         // later connections have higher numbers
+	remote   string         // host:port
+	host     string         // in Kafka's format: "/127.0.0.1"
+	in       wire.Reader    // used by the reader
+	out      shortio.Socket // used by the goroutine that is writing
+	activity atomic.Uint64  // counts reads and writes
+	lastSeen activity       // used by Server.sweep
 
 	// Strings from the latest requests. Most requests repeat them, so they need not be copied again.
 	clientID string

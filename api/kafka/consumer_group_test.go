@@ -163,6 +163,31 @@ func TestGroupSettingsApplyAtOnce(t *testing.T) {
 	}
 }
 
+func TestFollowerReportsChangedGroupSettings(t *testing.T) {
+	q, leader := &fakeQuorum{}, &fakeLeader{}
+	q.role.Store(&Role{Leader: leader})
+	c := newTestServer(t, replyOK, func(o *Options) { o.Quorum = q }).client()
+	configs := []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "a", Value: ptr("1")}, {Name: "b"}}
+	for version := range int16(2) {
+		do[*kmsg.IncrementalAlterConfigsResponse](c, version, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t", Configs: configs}, {ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g"},
+		}})
+		if n := leader.changes.Swap(0); n != 1 {
+			t.Errorf("v%d: the leader was told of %d groups", version, n)
+		}
+	}
+}
+
+func TestWatchAndLogOfConsumerGroup(t *testing.T) {
+	s := newNodeServer(t, func(o *Options, node *coordinator.Options) { node.Log = o.Log })
+	s.topic("t")
+	changed, stop := s.srv.o.Coordinator.(*coordinator.Node).Watch("g")
+	defer stop()
+	m := joinConsumer(s.client(), "g", "t")
+	<-changed
+	s.log.await(t, fmt.Sprintf(`"group":"g","type":"consumer","epoch":%d,"cause":"a member joined"`, m.epoch))
+}
+
 func TestTxnCommitWithStaleEpoch(t *testing.T) {
 	s := newNodeServer(t)
 	id, c := s.topic("t"), s.client()

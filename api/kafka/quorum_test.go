@@ -37,6 +37,8 @@ type fakeLeader struct {
 
 func (l *fakeLeader) TopicsChanged(bool) { l.changes.Add(1) }
 
+func (l *fakeLeader) GroupSettingsChanged(groups []string) { l.changes.Add(int32(len(groups))) }
+
 func (l *fakeLeader) Txn(req txn.Request, reply func(txn.Response, error)) {
 	l.requests <- req
 	reply(txn.WriteVerdict{Counted: true}, nil)

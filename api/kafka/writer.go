@@ -121,7 +121,7 @@ func (c *conn) nextReady() *slot {
 // records of a transaction are in flight, because only the broker's response tells whether they were written.
 func (c *conn) flush(buf *[]byte) {
 	if len(*buf) > 0 {
-		if _, err := c.nc.Write(*buf); err != nil {
+		if _, err := c.out.Write(c.nc, *buf); err != nil {
 			c.nc.Close() // a client must not get the next response after an incomplete one
 			if !c.hasWrites() {
 				c.close(errClientGone)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/kcoord/kcoord/internal/nowait"
+	"github.com/kcoord/kcoord/internal/shortio"
 )
 
 // Sizes of a connection's read buffer.
@@ -31,6 +32,7 @@ type Reader struct {
 	Memory   *semaphore.Weighted // limits the large buffers of all connections; nil: no limit
 
 	socket   nowait.Socket
+	short    shortio.Socket
 	buf      []byte
 	start    int // index of the first byte in buf that is not consumed
 	end      int
@@ -66,7 +68,7 @@ func (r *Reader) fill(n int) error {
 			return err
 		}
 	}
-	got, err := r.Src.Read(r.buf[r.end:])
+	got, err := r.short.Read(r.Src, r.buf[r.end:])
 	r.end += got
 	if got > 0 {
 		r.Activity.Add(1)

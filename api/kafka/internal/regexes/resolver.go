@@ -63,7 +63,7 @@ type Resolver struct {
 	log        zerolog.Logger
 	running    chan struct{} // has an element for each job that takes turns
 	processors chan struct{} // has an element for each job that is matching names
-	names atomic.Int64 // the matches that all jobs hold
+	names      atomic.Int64  // the matches that all jobs hold
 	done       sync.WaitGroup
 
 	mu     sync.Mutex
