@@ -28,9 +28,9 @@ type groupConfigs struct {
 	l *link
 }
 
-// HasGroupConfigs reports whether the broker is Kafka 4.0 or later. Earlier ones log the request as an error.
-func (g groupConfigs) HasGroupConfigs() bool {
-	return g.b.supports(kmsg.ConsumerGroupHeartbeat, 1)
+// CanDescribe reports whether the broker is up, and is Kafka 4.0 or later. Earlier ones log the request as an error.
+func (g groupConfigs) CanDescribe() bool {
+	return g.b.supports(kmsg.ConsumerGroupHeartbeat, 1) && g.b.Down() == nil
 }
 
 func (g groupConfigs) Describe(ctx context.Context, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {

@@ -1,8 +1,8 @@
 // Package groupconfig caches the settings of single groups. They live at the broker, where kafka-configs puts them.
 //
 // Heartbeats drive the cache, so idle groups cost the broker nothing. A heartbeat that finds old settings uses them, and
-// queues its group for a refresh. It waits for the broker only if the member joins, or if a client has just changed the
-// group's settings through kcoord. One goroutine sends all requests, one after the other.
+// queues its group for a refresh. It waits for the broker only if the member joins, if the settings were never read, or if
+// a client has just changed them through kcoord. One goroutine sends all requests, one after the other.
 package groupconfig
 
 import (
@@ -54,7 +54,7 @@ type Cache struct {
 type entry struct {
 	group     string
 	own       overrides // nil: the group has no settings of its own
-	expires   time.Time
+	expires   time.Time // zero until the settings were read, and after a change
 	changedAt time.Time // when a client has last changed the settings through kcoord
 	isQueued  bool      // in Cache.stale
 }
@@ -83,11 +83,11 @@ func (c *Cache) Get(ctx context.Context, id string, now time.Time, isJoining boo
 	var own overrides
 	e := c.entries[id]
 	isFresh := e != nil && now.Before(e.expires)
-	if isFresh {
+	if e != nil {
 		own = e.own
 	}
 	c.mu.RUnlock()
-	if !isFresh && c.broker.HasGroupConfigs() {
+	if !isFresh && c.broker.CanDescribe() {
 		own = c.refresh(ctx, id, isJoining)
 	}
 	if own == nil {
@@ -104,7 +104,7 @@ func (c *Cache) refresh(ctx context.Context, id string, isJoining bool) override
 	switch {
 	case e == nil:
 		return nil
-	case c.isFailing || !isJoining && e.changedAt.IsZero():
+	case c.isFailing || !isJoining && !e.expires.IsZero():
 		if !e.isQueued {
 			e.isQueued, c.stale = true, append(c.stale, e)
 			c.signal()

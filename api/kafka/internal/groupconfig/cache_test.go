@@ -25,8 +25,8 @@ type fakeBroker struct {
 	hangs                               atomic.Bool
 }
 
-func (*fakeBroker) HasGroupConfigs() bool { return true }
-func (*fakeBroker) Close()                {}
+func (*fakeBroker) CanDescribe() bool { return true }
+func (*fakeBroker) Close()            {}
 
 func (b *fakeBroker) Write(line []byte) (int, error) {
 	b.warnings.Add(1)
@@ -80,8 +80,8 @@ func expect(t *testing.T, c *Cache, isJoining bool, interval time.Duration) {
 
 func TestChanges(t *testing.T) {
 	withCache(t, func(t *testing.T, c *Cache, b *fakeBroker) {
-		expect(t, c, true, 7*time.Second)
-		b.interval.Store(8000) // directly at the broker
+		expect(t, c, false, 7*time.Second) // the first heartbeat after a failover
+		b.interval.Store(8000)             // directly at the broker
 		time.Sleep(maxAge)
 		expect(t, c, false, 7*time.Second)
 		expect(t, c, false, 8*time.Second)
@@ -122,8 +122,12 @@ func TestDenied(t *testing.T) {
 
 func TestLoadAndMemoryAreBounded(t *testing.T) {
 	withCache(t, func(t *testing.T, c *Cache, b *fakeBroker) {
-		for i := range 5000 {
-			c.Get(t.Context(), fmt.Sprint(i), time.Now(), false)
+		for range 2 {
+			time.Sleep(maxAge)
+			b.described.Store(0)
+			for i := range 5000 {
+				c.Get(t.Context(), fmt.Sprint(i), time.Now(), false)
+			}
 		}
 		time.Sleep(time.Second - time.Millisecond)
 		if n := b.described.Load(); n > 1000 {

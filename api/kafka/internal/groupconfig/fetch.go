@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Broker is a connection with kcoord's account. Any goroutine may call HasGroupConfigs; only Run calls the others.
+// Broker is a connection with kcoord's account. Any goroutine may call CanDescribe; only Run calls the others.
 type Broker interface {
-	HasGroupConfigs() bool
+	CanDescribe() bool
 	Describe(context.Context, *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error)
 	Close()
 }
