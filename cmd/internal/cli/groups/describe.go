@@ -111,8 +111,12 @@ func describeGroup(a *cli.AdminFlags, g *adminpb.DescribedGroup) error {
 // formatDetails describes a group's subscriptions, its latest rebalance, and the members that hold it up.
 func formatDetails(g *adminpb.DescribedGroup, now time.Time) string {
 	text := formatSubscriptions(g)
-	if isConsumerGroup(g) && len(g.GetMembers()) > 0 && g.GetAssignmentEpoch() < g.GetGeneration() {
-		text += property("assignment", fmt.Sprintf("is that of epoch %d; the next one is pending", g.GetAssignmentEpoch()))
+	if isConsumerGroup(g) && len(g.GetMembers()) > 0 && g.GetState() != "Stable" {
+		epoch := strconv.Itoa(int(g.GetAssignmentEpoch()))
+		if g.GetAssignmentEpoch() < g.GetGeneration() {
+			epoch += ", and a new assignment is pending"
+		}
+		text += property("assignment epoch", epoch)
 	}
 	if r := g.GetRebalance(); r != nil {
 		text += formatRebalance(r)
