@@ -16,17 +16,40 @@ const (
 )
 
 func TestConsumerGroup(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) { newWorld(t, false).run() })
+	rapid.Check(t, func(t *rapid.T) { newWorld(t, false).run(300) })
 }
 
 func TestMigratingGroup(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) { newWorld(t, true, false).run() })
+	rapid.Check(t, func(t *rapid.T) { newWorld(t, true, false).run(300) })
+}
+
+// TestUpgradeDuringRebalance lets the first member of the consumer protocol join a classic group in any state.
+func TestUpgradeDuringRebalance(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w := newWorld(t, true)
+		for slot := range 1 + w.choices.IntN(3) {
+			w.round()
+			w.start(slot, pick(w, false, true))
+		}
+		for range w.choices.IntN(3) {
+			w.slowRound()
+		}
+		w.classic = []bool{false}
+		w.start(3, false)
+		w.clients[3].exchange()
+		w.classic = []bool{true, false}
+		w.run(20)
+	})
 }
 
 // run lets faults happen, and then expects the group to converge, also after one more change.
-func (w *world) run() {
-	for range rapid.SampledFrom([]int{10, 20, 40, 80, 160, 160, 160, 300, 300}).Draw(w.t, "steps") {
+func (w *world) run(maxSteps int) {
+	for range maxSteps * rapid.IntRange(1, 8).Draw(w.t, "eighths") / 8 {
 		w.step()
+	}
+	if pick(w, true, false) {
+		w.slowRound()
+		w.background = nil
 	}
 	w.logf("the faults end")
 	w.converge(recoveryRounds)
@@ -70,10 +93,13 @@ func (w *world) step() {
 	c := w.clients[slot]
 	action := pick(w,
 		"exchange", "exchange", "exchange", "exchange", "exchange", "exchange", "poll", "poll", "read", "revoke", "revoke", "round",
+		"slow round", "slow round",
 		"lose", "stop", "stop", "subscribe", "commit", "commit", "background", "wait", "topic", "crash", "check")
 	switch {
 	case action == "round":
 		w.round()
+	case action == "slow round":
+		w.slowRound()
 	case action == "wait":
 		w.Advance(pick(w, 100*time.Millisecond, interval, 3*interval, timeout))
 	case action == "topic":
@@ -156,6 +182,17 @@ func (w *world) round() {
 	}
 }
 
+// slowRound lets all clients exchange requests, but none of them gives up partitions, and no background work ends.
+func (w *world) slowRound() {
+	for range 4 {
+		for _, c := range w.running() {
+			if !c.isClassic || c.owned.within(c.assigned) || c.inFlight != nil {
+				c.exchange()
+			}
+		}
+	}
+}
+
 func (c *client) isBusy() bool {
 	if c.isClassic {
 		return c.mustJoin || c.sync != nil
@@ -172,9 +209,4 @@ func (w *world) converge(rounds int) {
 		}
 	}
 	w.t.Fatalf("after %d heartbeats, %s", rounds, why)
-}
-
-// TestClassicGroup shows that the simulated classic clients behave well.
-func TestClassicGroup(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) { newWorld(t, true).run() })
 }
