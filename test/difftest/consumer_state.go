@@ -15,6 +15,8 @@ import (
 const (
 	// resolved is the time for the targets to resolve a regular expression in the background.
 	resolved = 40 * time.Millisecond
+	// caughtUp is the time for Kafka's group coordinator to learn of a change that Metadata already shows.
+	caughtUp = 150 * time.Millisecond
 	// regexLimit is a little less than the 10 s after which the targets may resolve regular expressions again.
 	regexLimit = 9 * time.Second
 )

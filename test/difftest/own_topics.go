@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -77,6 +78,9 @@ func (s *sequence) changeTopic(at int, o op) error {
 		if err := s.changeAt(j, which, o.kind, partitions, direct); err != nil {
 			return fmt.Errorf("%s: %w", targetNames[j], err)
 		}
+	}
+	if s.consumers.enabled {
+		time.Sleep(caughtUp)
 	}
 	return nil
 }
