@@ -57,7 +57,7 @@ func TestDev(t *testing.T) {
 
 func devSuite(t *testing.T, startDev func(*testing.T) scenario.Target) suite {
 	return suite{
-		scenarios: pick(t, coordinatorScenarios+"|^legacy/", needConsumerGroups, needRealBroker),
+		scenarios: pick(t, coordinatorScenarios+"|^legacy/", needRealBroker),
 		shared:    startDev(t),
 		private:   startDev,
 	}

@@ -13,13 +13,6 @@ type exclusion struct {
 	patterns []string
 }
 
-var needConsumerGroups = exclusion{"kcoord does not support consumer groups (KIP-848)", []string{
-	"consumer/.*",
-	"offsets/fetch-as-member-of-consumer-group",
-	"bugs/crash/deleted-stays-deleted",
-	"crash/consumer-group-.*",
-}}
-
 var needRealBroker = exclusion{"the broker of kcoord dev ignores message.timestamp.type", []string{"legacy/log-append-time"}}
 
 // racesWithTimer lists the scenarios that must send some requests before a server's timer of a few seconds expires.

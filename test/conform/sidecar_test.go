@@ -24,5 +24,5 @@ func TestSidecar(t *testing.T) {
 	broker := rig.NewBrokers(t, 1, brokerSettings())[0]
 	sidecar := rig.NewSidecar(broker, nil)
 	broker.Start()
-	suite{scenarios: pick(t, coordinatorScenarios+"|^legacy/", needConsumerGroups), shared: start(t, sidecar)}.run(t)
+	suite{scenarios: pick(t, coordinatorScenarios+"|^legacy/"), shared: start(t, sidecar)}.run(t)
 }
