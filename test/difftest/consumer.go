@@ -151,8 +151,8 @@ func (d *draw) consumerDescribe() kmsg.Request {
 // consumerSubscription returns the metadata of a classic member that a consumer group can accept.
 func (d *draw) consumerSubscription() []byte {
 	m := kmsg.NewConsumerMemberMetadata()
-	m.Version, m.Topics, m.Rack = int16(d.IntN(4)), d.subscribedTopics(), pick(d, nil, kmsg.StringPtr(""), kmsg.StringPtr("r1"))
-	if d.IntN(3) == 0 { // the member is cooperative, and still owns a partition
+	m.Version, m.Topics, m.Rack = int16(3-d.o.slot%4), d.subscribedTopics(), pick(d, nil, kmsg.StringPtr(""), kmsg.StringPtr("r1"))
+	if d.misbehaves(2) { // the member is cooperative, and still owns a partition
 		m.OwnedPartitions = []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: d.topic(), Partitions: []int32{int32(d.IntN(4))}}}
 	}
 	if d.misbehaves(10) {

@@ -30,6 +30,7 @@ type sequence struct {
 	hiddenGroup   bool // Kafka may have a group that has no records; kcoord does not keep such groups
 	changesTopics bool // the sequence creates and deletes topics of its own
 	consumers     consumerUse
+	migration     migration
 	targets       [2]*target
 	answers       [2]chan answer
 	got           [2]map[int]answer
@@ -79,14 +80,7 @@ func (s *sequence) run(ops []op) (string, int) {
 		if err := s.perform(from, ops[from:i+1]); err != nil {
 			return err.Error(), i
 		}
-		var diff string
-		if !o.sendsNothing() {
-			diff = s.awaitResponses(from, i, ops)
-		}
-		if diff == "" && s.consumers.enabled {
-			diff = s.consumerDifference(i)
-		}
-		if diff == inconclusive {
+		if diff := s.difference(from, i, ops); diff == inconclusive {
 			return "", i
 		} else if diff != "" {
 			return diff, i
@@ -100,6 +94,24 @@ func (s *sequence) run(ops []op) (string, int) {
 		}
 	}
 	return "", len(ops)
+}
+
+// difference compares the results of the ops from one index to another.
+func (s *sequence) difference(from, i int, ops []op) (diff string) {
+	if !ops[i].sendsNothing() {
+		diff = s.awaitResponses(from, i, ops)
+	}
+	if diff == "" && s.consumers.enabled {
+		diff = s.consumerDifference(i)
+	}
+	if s.consumers.migrates {
+		if isIntended, err := s.migratedDifferently(ops[from : i+1]); err != nil {
+			return err.Error()
+		} else if isIntended && diff != "" {
+			return inconclusive
+		}
+	}
+	return diff
 }
 
 // perform executes one op or one burst of ops at both targets. Some ops send no request, such as "wait".
