@@ -20,9 +20,17 @@ var versions = flag.String("versions", "0.8.0,3.3", "values of metadata.version 
 // 4.4-IV2. If several entries apply to a scenario, the last one counts.
 var olderDifferences = []struct {
 	below     string
-	text      string // occurs in the first line that differs
-	scenarios []string
+	text      string   // occurs in the first line that differs
+	scenarios []string // regular expressions for whole names
 }{
+	// Consumer groups need group.version 1.
+	{"4.0-IV0", "UNSUPPORTED_VERSION", []string{
+		"bugs/crash/deleted-stays-deleted",
+		"consumer/.*",
+		"crash/consumer-group-.*",
+		"offsets/fetch-as-member-of-consumer-group",
+	}},
+
 	// Only TransactionLogValue 1 contains the previous producer id. Below transaction.version 2, Kafka fences a producer
 	// whose transaction timed out. Kafka 4.4.0 itself responds like this with transaction.version 1.
 	{"4.0-IV2", "PRODUCER_FENCED", []string{"better/crash/last-epoch-asked-for-again"}},
@@ -115,12 +123,14 @@ func differencesAt(t *testing.T, version string, scenarios []scenario.Scenario) 
 	}
 	differences := map[string]string{}
 	for _, d := range olderDifferences {
-		for _, name := range d.scenarios {
-			if !slices.ContainsFunc(scenarios, func(s scenario.Scenario) bool { return s.Name == name }) {
-				t.Fatalf("olderDifferences lists %s, which does not run", name)
+		for _, pattern := range d.scenarios {
+			if !slices.ContainsFunc(scenarios, func(s scenario.Scenario) bool { return matches(pattern, s) }) {
+				t.Fatalf("olderDifferences lists %s, which does not run", pattern)
 			}
-			if parse(version) < parse(d.below) {
-				differences[name] = d.text
+			for _, s := range scenarios {
+				if matches(pattern, s) && parse(version) < parse(d.below) {
+					differences[s.Name] = d.text
+				}
 			}
 		}
 	}

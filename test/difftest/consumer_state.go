@@ -29,6 +29,7 @@ func (s *sequence) describeConsumerGroups() (both [2]*kmsg.ConsumerGroupDescribe
 			return both, err
 		}
 		both[j] = resp.(*kmsg.ConsumerGroupDescribeResponse)
+		slices.SortFunc(both[j].Groups, func(a, b kmsg.ConsumerGroupDescribeResponseGroup) int { return cmp.Compare(a.Group, b.Group) })
 	}
 	return both, nil
 }

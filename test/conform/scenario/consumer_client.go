@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -156,7 +157,9 @@ func (r *Run) awaitTopicsKnown(group string, partitions int, topics ...string) {
 	r.UntilStarted("the coordinator knows the topics", func() bool {
 		n++
 		m := &consumer{c: r.Conn("admin"), group: r.ID(fmt.Sprintf("probe%d", n)), id: r.ID("probe"), version: 1, timeout: time.Second}
-		m.join(topics...)
+		if code := m.join(topics...).ErrorCode; code == kerr.UnsupportedVersion.Code {
+			r.checkCode("joining", code)
+		}
 		got := m.count()
 		m.leave(-1)
 		return got == partitions
