@@ -33,6 +33,9 @@ func consumerUseOf(seed uint64) consumerUse {
 	}
 }
 
+// matchesNothing is a regular expression that matches only a part of the topics' names.
+const matchesNothing = "dt-"
+
 // consumerKinds lists the ops of sequences with consumer groups.
 var consumerKinds = []opKind{
 	{"consumerJoin", 22, 0, 1}, {"consumerHeartbeat", 36, 0, 1}, {"consumerLeave", 9, 0, 1}, {"consumerDescribe", 2, 0, 1},
@@ -74,8 +77,12 @@ func (d *draw) consumerRequest() *kmsg.ConsumerGroupHeartbeatRequest {
 func (d *draw) consumerJoin() kmsg.Request {
 	r := d.consumerRequest()
 	r.MemberEpoch, r.Topics = 0, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	if !d.misbehaves(10) {
-		r.MemberID = fmt.Sprint(pick(d, "a", "a", "a", "z"), d.o.slot)
+	r.MemberID = fmt.Sprint(pick(d, "a", "a", "a", "z"), d.o.slot)
+	if r.InstanceID != nil { // a member keeps its instance id
+		r.MemberID += *r.InstanceID
+	}
+	if d.misbehaves(15) {
+		r.MemberID = ""
 	}
 	d.subscribe(r)
 	if d.misbehaves(15) {
@@ -108,7 +115,7 @@ func (d *draw) subscribe(r *kmsg.ConsumerGroupHeartbeatRequest) {
 	}
 	r.SubscribedTopicNames = d.subscribedTopics()
 	if d.s.consumers.regexes && d.IntN(2) == 0 {
-		r.SubscribedTopicRegex = kmsg.StringPtr(pick(d, "dt-[ab]", "dt-[ab]", "dt-a", "dt-b|dt-missing", "dt-", "", "("))
+		r.SubscribedTopicRegex = kmsg.StringPtr(pick(d, "dt-[ab]", "dt-[ab]", "dt-a", "dt-b|dt-missing", matchesNothing, "", "("))
 		r.SubscribedTopicNames = pick(d, nil, []string{}, r.SubscribedTopicNames)
 	}
 	r.RackID = pick(d, nil, nil, kmsg.StringPtr("r1"), kmsg.StringPtr("r2"))

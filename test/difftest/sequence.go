@@ -30,7 +30,7 @@ type sequence struct {
 	hiddenGroup   bool // Kafka may have a group that has no records; kcoord does not keep such groups
 	changesTopics bool // the sequence creates and deletes topics of its own
 	consumers     consumerUse
-	migration     migration
+	history       history
 	targets       [2]*target
 	answers       [2]chan answer
 	got           [2]map[int]answer
@@ -104,8 +104,8 @@ func (s *sequence) difference(from, i int, ops []op) (diff string) {
 	if diff == "" && s.consumers.enabled {
 		diff = s.consumerDifference(i)
 	}
-	if s.consumers.migrates {
-		if isIntended, err := s.migratedDifferently(ops[from : i+1]); err != nil {
+	if s.consumers.enabled {
+		if isIntended, err := s.mayDiffer(ops[from : i+1]); err != nil {
 			return err.Error()
 		} else if isIntended && diff != "" {
 			return inconclusive

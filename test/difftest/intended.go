@@ -3,14 +3,14 @@
 package difftest
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// migration recognizes the situations in which kcoord migrates a group differently on purpose. docs/differences.md lists
-// them.
-type migration struct {
+// history recognizes the situations in which kcoord's consumer groups differ on purpose. docs/differences.md lists them.
+type history struct {
 	// These describe Kafka's groups before the current op.
 	classic  []kmsg.DescribeGroupsResponseGroup
 	consumer []kmsg.ConsumerGroupDescribeResponseGroup
@@ -18,8 +18,8 @@ type migration struct {
 	hasDiverged bool // the groups may differ in ways that show only later
 }
 
-// migratedDifferently must be called after each op or burst. It reports whether a difference is intended.
-func (s *sequence) migratedDifferently(ops []op) (bool, error) {
+// mayDiffer must be called after each op or burst. It reports whether a difference is intended.
+func (s *sequence) mayDiffer(ops []op) (bool, error) {
 	classic, err := s.targets[0].describeGroups(s.prefix)
 	if err != nil {
 		return false, err
@@ -29,15 +29,17 @@ func (s *sequence) migratedDifferently(ops []op) (bool, error) {
 		return false, err
 	}
 	has := func(kind string) bool { return slices.ContainsFunc(ops, func(o op) bool { return o.kind == kind }) }
-	m, differs := &s.migration, len(ops) > 1 // a group can migrate within a burst
+	m, differs := &s.history, len(ops) > 1 && s.consumers.migrates // a group can migrate within a burst
 	for _, g := range m.classic {
 		differs = differs || (has("consumerJoin") || has("consumerHeartbeat")) && isUnsettled(g)
 	}
-	for _, g := range m.consumer {
+	for i, g := range m.consumer {
+		differs = differs || keptOldTargets(g, both[0].Groups[i])
 		isClassicNow := slices.ContainsFunc(classic.Groups, func(c kmsg.DescribeGroupsResponseGroup) bool { return c.Group == g.Group && len(c.Members) > 0 })
 		hasOnlyClassics := len(g.Members) > 0
 		for _, member := range g.Members {
 			hasOnlyClassics = hasOnlyClassics && member.MemberType == 0
+			differs = differs || (has("join") || has("joinFresh")) && hasRegex(member)
 			isMoving := describe(s.targets[0], &member.Assignment, "") != describe(s.targets[0], &member.TargetAssignment, "")
 			m.hasDiverged = m.hasDiverged || isClassicNow && isMoving
 		}
@@ -47,6 +49,27 @@ func (s *sequence) migratedDifferently(ops []op) (bool, error) {
 	}
 	m.classic, m.consumer = classic.Groups, both[0].Groups
 	return differs || m.hasDiverged, nil
+}
+
+// keptOldTargets reports whether Kafka has ignored a change of subscriptions, because it did not raise the group epoch.
+func keptOldTargets(before, after kmsg.ConsumerGroupDescribeResponseGroup) bool {
+	subscriptions := func(g kmsg.ConsumerGroupDescribeResponseGroup) (all []string) {
+		for _, m := range g.Members {
+			all = append(all, m.MemberID+" "+*cmp.Or(m.SubscribedTopicRegex, new("")))
+		}
+		return slices.Sorted(slices.Values(all))
+	}
+	if before.State == "Assigning" && before.Epoch == after.Epoch && !slices.Equal(subscriptions(before), subscriptions(after)) {
+		return true
+	}
+	return slices.ContainsFunc(after.Members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
+		isOld := func(t kmsg.AssignmentTopicPartition) bool { return !slices.Contains(m.SubscribedTopics, t.Topic) }
+		return hasRegex(m) && *m.SubscribedTopicRegex == matchesNothing && slices.ContainsFunc(m.TargetAssignment.TopicPartitions, isOld)
+	})
+}
+
+func hasRegex(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
+	return m.SubscribedTopicRegex != nil && *m.SubscribedTopicRegex != ""
 }
 
 // isUnsettled reports whether the members of a classic group may own other partitions than their assignments say.
