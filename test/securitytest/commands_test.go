@@ -39,12 +39,15 @@ func TestCheckPrintsGrants(t *testing.T) {
 	settings := k.accountSettings(withOAuth.as(user))
 	out := expectOutput(t, false, "--operation DescribeConfigs", settings, "check")
 	var rights []rig.Right
-	for _, m := range regexp.MustCompile(`--add --allow-principal 'User:`+user+`' --operation (\w+) (--cluster|--topic '\*')`).FindAllStringSubmatch(out, -1) {
+	for _, m := range regexp.MustCompile(`--add --allow-principal 'User:`+user+`' --operation (\w+) (--cluster|--topic '\*'|--group '\*')`).FindAllStringSubmatch(out, -1) {
 		operation, err := kmsg.ParseACLOperation(m[1])
 		rig.Check(t, err)
 		r := rig.OnTopic("*", operation)
-		if m[2] == "--cluster" {
+		switch m[2] {
+		case "--cluster":
 			r = rig.OnCluster(operation)
+		case "--group '*'":
+			r = rig.OnGroup("*", operation)
 		}
 		rights = append(rights, r)
 	}
