@@ -86,8 +86,7 @@ func (g *Group) Resolve(topics map[string][]string, version int64) {
 		return // a later resolution has overtaken it
 	}
 	g.regexes = regexRefresh{resolvedAt: g.s.Now, version: version, hasVersion: true}
-	cause := topicsChanged
-	isChanged := false
+	cat, cause, isChanged := g.s.Catalog(), topicsChanged, false
 	for _, regex := range slices.Sorted(maps.Keys(topics)) {
 		names := sortedSet(topics[regex])
 		old, wasResolved := g.resolved[regex]
@@ -98,19 +97,24 @@ func (g *Group) Resolve(topics map[string][]string, version int64) {
 		if !wasResolved {
 			cause, g.s.CheckExpiry = subscriptionChanged, true
 		}
-		isChanged = isChanged || wasResolved || len(names) > 0 || g.hasTargetFor(regex)
+		isChanged = isChanged || wasResolved || len(names) > 0 || g.hasUnwantedTarget(cat, regex)
 	}
-	if cat := g.s.Catalog(); !g.Empty() && (isChanged || g.topicsHash(cat) != g.meta.MetadataHash) {
+	if !g.Empty() && (isChanged || g.topicsHash(cat) != g.meta.MetadataHash) {
 		g.raiseEpoch(cat, cause, nil)
 	}
 }
 
-// hasTargetFor reports whether a member with this regular expression has a target. If the expression matches nothing,
-// the target may be left from the member's earlier subscription.
-func (g *Group) hasTargetFor(regex string) bool {
+// hasUnwantedTarget reports whether a member with this regular expression has a target that is left from its earlier
+// subscription.
+func (g *Group) hasUnwantedTarget(cat *Catalog, regex string) bool {
 	for _, mb := range g.members {
-		if mb.regex() == regex && len(mb.target) > 0 {
-			return true
+		if mb.regex() != regex {
+			continue
+		}
+		for topic := range mb.target {
+			if cat == nil || !g.wants(cat, mb, partition{topic: topic}) {
+				return true
+			}
 		}
 	}
 	return false
