@@ -159,7 +159,7 @@ var openedToAll = map[string]string{
 	"IdempotentWrite": "get producer ids",
 	"Read":            "read the records of these topics",
 	"Describe":        "list these topics, or the cluster's groups and ACLs",
-	"DescribeConfigs": "read the settings of these brokers or groups",
+	"DescribeConfigs": "read the brokers' settings, or those of groups",
 }
 
 // addGrant extends the latest finding with the command that grants a missing right. The argument resource has the flags
