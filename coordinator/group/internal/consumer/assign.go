@@ -96,10 +96,14 @@ func (j Job) Run() Result {
 	in := j.input
 	slices.SortFunc(in.members, func(a, b subscriber) int { return strings.Compare(a.id, b.id) })
 	spec := assignor.Spec{Members: make([]assignor.Member, len(in.members)), Partitions: map[assignor.TopicID]int32{}}
-	var topics []assignor.TopicID
+	shared := map[string][]assignor.TopicID{} // members with equal subscriptions share their topics, which is cheaper
+	var key []byte
 	for i, m := range in.members {
-		if i == 0 || m.regex != in.members[i-1].regex || !sameNames(m.names, in.members[i-1].names) {
+		key = m.appendSubscription(key[:0])
+		topics, isKnown := shared[string(key)]
+		if !isKnown {
 			topics = in.topicsOf(m, spec.Partitions)
+			shared[string(key)] = topics
 		}
 		spec.Members[i] = assignor.Member{ID: m.id, InstanceID: m.instance, Topics: topics, Target: m.target}
 	}
@@ -112,6 +116,15 @@ func (j Job) Run() Result {
 		result.targets[i] = byID[m.id]
 	}
 	return result
+}
+
+// appendSubscription appends bytes that are equal only for equal subscriptions. UTF-8 never contains the separator.
+func (m subscriber) appendSubscription(b []byte) []byte {
+	b = append(b, m.regex...)
+	for _, name := range m.names {
+		b = append(append(b, 0xff), name...)
+	}
+	return b
 }
 
 // topicsOf returns the existing topics of a member, and adds them to partitions.
