@@ -221,6 +221,16 @@ func init() {
 		m.c.describeConsumerGroups(1, g.id)
 	})
 
+	add("consumer/regex-matches-nothing", func(r *Run) {
+		g := r.newCalmGroup()
+		m := g.consumer("m1", "")
+		m.join(g.t.name)
+		m.subscribeRegex(r.ID("nothing.*"))
+		r.Sleep(200 * time.Millisecond)
+		m.ack()
+		g.note()
+	})
+
 	add("consumer/second-regex-waits", func(r *Run) {
 		g := r.newCalmGroup()
 		m1, m2 := g.consumer("m1", ""), g.consumer("m2", "")

@@ -107,6 +107,17 @@ func init() {
 		k.heartbeat()
 	})
 
+	add("consumer/migration-with-another-subscription", func(r *Run) {
+		g := r.newCalmGroup()
+		m, k := g.consumer("m1", "i1"), g.classic("i1")
+		m.join(r.ID("other"))
+		m.leave(-2)
+		k.awaitJoin(k.join())
+		awaitSync(k.sync())
+		k.heartbeat()
+		k.awaitJoin(k.join())
+	})
+
 	add("consumer/classic-member-joins", func(r *Run) {
 		g := r.newCalmGroup()
 		m := g.consumer("m1", "")

@@ -41,7 +41,7 @@ func (g *Group) ClassicJoin(r *kmsg.JoinGroupRequest, client kind.Client, needsI
 		return kind.JoinError(failure.Code, "")
 	}
 
-	wasConsumer := g.static(r.InstanceID) == mb && !mb.isClassic()
+	wasConsumer, epoch := g.static(r.InstanceID) == mb && !mb.isClassic(), g.meta.Epoch
 	if mb.id != id {
 		g.replace(cat, mb, id)
 	}
@@ -54,7 +54,7 @@ func (g *Group) ClassicJoin(r *kmsg.JoinGroupRequest, client kind.Client, needsI
 		g.reconcile(cat, mb, claimsOf(cat, sub), resubscribed)
 	}
 	if downgrades {
-		g.downgrade(cat, g.State() == stable)
+		g.downgrade(cat, epoch, g.State() == stable)
 	} else {
 		g.renewSession(mb)
 		g.setDeadline(mb, kind.SyncTimeout)

@@ -127,9 +127,10 @@ func (g *Group) fitsClassicRecord() bool {
 }
 
 // downgrade passes the members on to a classic group. Each one keeps the partitions that it may own now, even if the
-// target differs. Unless the assignment is settled, the classic group rebalances.
-func (g *Group) downgrade(cat *Catalog, isSettled bool) {
-	r := &kind.Roster{Generation: g.meta.Epoch, Settled: isSettled}
+// target differs. Unless the assignment is settled, the classic group rebalances. Its generation is the group epoch
+// before the request, as in Kafka.
+func (g *Group) downgrade(cat *Catalog, generation int32, isSettled bool) {
+	r := &kind.Roster{Generation: generation, Settled: isSettled}
 	for _, mb := range g.sorted() {
 		in := &mb.info
 		m := kind.Member{Member: state.Member{
