@@ -48,7 +48,7 @@ func consumerGroupHeartbeat(k *call.Call, body []byte) error {
 	return nil
 }
 
-var errNoTopicIDs = errors.New("Consumer groups need topic ids, which Kafka 2.8 introduced: upgrade the brokers, or set group.protocol=classic.") //nolint:staticcheck // a message of the protocol
+var errNoTopicIDs = errors.New("consumer groups need topic ids, which Kafka 2.8 introduced: upgrade the brokers, or set group.protocol=classic")
 
 // decodeConsumerHeartbeat reads the request into k.Consumer. It allocates nothing for a steady heartbeat, in which the
 // member repeats its ids and leaves out the other fields.
