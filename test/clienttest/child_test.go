@@ -23,6 +23,7 @@ type child struct {
 func start(t testing.TB, settings ...string) *child {
 	t.Helper()
 	n := rig.NewDev(t, rig.Settings{"group.initial.rebalance.delay.ms": "100"}) // the members of a test join at the same time
+	n.Settings = n.Settings.WithHeartbeats(heartbeat).WithSessions(session)
 	for _, s := range settings {
 		key, value, _ := strings.Cut(s, "=")
 		n.Settings[key] = value

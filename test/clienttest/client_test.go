@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // Intervals and timeouts of the clients. Their defaults are made for real networks, and would make the tests slow.
@@ -25,6 +27,8 @@ type library struct {
 	admin func(testing.TB, *child) admin
 	// static reports whether the library supports static members (KIP-345).
 	static bool
+	// protocol is empty for libraries that know only the classic protocol.
+	protocol rig.Protocol
 }
 
 // memberConfig describes a consumer of a group.
@@ -81,13 +85,16 @@ func libraries() []library {
 }
 
 func franzLibraries() []library {
-	return []library{franz("kgo", ""), franz("kgo-3.0", "3.0"), franz("kgo-2.4", "2.4"), franz("kgo-1.0", "1.0")}
+	return []library{franz("kgo", ""), franz("kgo-3.0", "3.0"), franz("kgo-2.4", "2.4"), franz("kgo-1.0", "1.0"), franzWith(rig.Consumer)}
 }
 
-// newestLibraries returns each library once, with its newest version of the protocol.
+// newestLibraries returns each library with its newest version of each protocol.
 func newestLibraries() []library {
-	return []library{franz("kgo", ""), saramaLibrary("sarama", ""), kafkaGoLibrary()}
+	return []library{franz("kgo", ""), franzWith(rig.Consumer), saramaLibrary("sarama", ""), kafkaGoLibrary()}
 }
+
+// bothProtocols returns franz-go with each protocol.
+func bothProtocols() []library { return []library{franzWith(rig.Classic), franzWith(rig.Consumer)} }
 
 // forEachLibrary runs a test with each library in parallel.
 func forEachLibrary(t *testing.T, libraries []library, test func(*testing.T, library)) {

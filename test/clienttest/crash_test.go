@@ -87,7 +87,7 @@ func (g *group) killAndCheckMembers() {
 // storedMembers returns the client id and the instance id of each member id.
 func (g *group) storedMembers(k *child) map[string][2]string {
 	g.t.Helper()
-	admin, members := franz("kgo", "").admin(g.t, k), map[string][2]string{}
+	admin, members := franzWith(g.library.protocol).admin(g.t, k), map[string][2]string{}
 	rig.Retry(g.t, "the group is described", func() error {
 		d, err := admin.describe(g.id)
 		for _, m := range d.members {

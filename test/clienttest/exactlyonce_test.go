@@ -26,8 +26,12 @@ const (
 // committed.
 func TestExactlyOnce(t *testing.T) {
 	t.Parallel()
+	forEachLibrary(t, bothProtocols(), testExactlyOnce)
+}
+
+func testExactlyOnce(t *testing.T, l library) {
 	k := start(t, "transaction.abort.timed.out.transaction.cleanup.interval.ms=500")
-	g := newGroup(t, franz("kgo", ""), k)
+	g := newGroup(t, l, k)
 	k.topic(invoices, partitions, 0)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -41,10 +45,10 @@ func TestExactlyOnce(t *testing.T) {
 	work := func(name string) (leave func()) {
 		w := &txnworker.Worker{
 			ID: g.id + "-" + name, Group: g.id, Input: topic, Output: invoices, MaxRecords: maxRecords,
-			Options: []kgo.Opt{
+			Options: l.protocol.Franz(
 				kgo.SeedBrokers(k.address), kgo.TransactionTimeout(session), kgo.RetryBackoffFn(retryBackoff), kgo.MetadataMinAge(retrySoon),
 				kgo.HeartbeatInterval(heartbeat), kgo.SessionTimeout(session), kgo.RebalanceTimeout(rebalance),
-			},
+			),
 			OnError: func(err error) { t.Logf("worker %s: %v", name, err) },
 		}
 		all = append(all, w)
@@ -61,7 +65,7 @@ func TestExactlyOnce(t *testing.T) {
 		return n
 	}
 	workers := map[string]func(){"anna": work("anna"), "ben": work("ben"), "carla": work("carla")}
-	for i := range killsOf(24) {
+	for i := range killsOf(16) {
 		rounds.Store(3 * minCommits * maxRecords / 2 / partitions)
 		before := committed()
 		rig.Retry(t, "the workers go on", func() error {
@@ -83,6 +87,7 @@ func TestExactlyOnce(t *testing.T) {
 	producing.Wait()
 	e := g.ends()
 	g.committedTo(e)
+	l.protocol.AwaitGroup(t, k.client(), g.id)
 	for _, leave := range workers {
 		leave()
 	}

@@ -2,13 +2,18 @@ package clienttest
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // franz returns franz-go with the protocol of a Kafka version. If version is empty, it uses the newest one.
@@ -21,12 +26,22 @@ func franz(name, version string) library {
 	return library{
 		name: name, static: static,
 		join:  func(t testing.TB, k *child, s memberConfig) member { return joinFranz(t, k, s, opts...) },
-		admin: func(t testing.TB, k *child) admin { return &franzAdmin{t, kadm.NewClient(k.client())} },
+		admin: func(t testing.TB, k *child) admin { return &franzAdmin{t, kadm.NewClient(k.client()), rig.Classic} },
+	}
+}
+
+// franzWith returns the newest franz-go with a group protocol.
+func franzWith(p rig.Protocol) library {
+	return library{
+		name: "kgo-" + string(p), static: true, protocol: p,
+		join:  func(t testing.TB, k *child, s memberConfig) member { return joinFranz(t, k, s, p.Franz()...) },
+		admin: func(t testing.TB, k *child) admin { return &franzAdmin{t, kadm.NewClient(k.client()), p} },
 	}
 }
 
 type franzMember struct {
 	client *kgo.Client
+	config memberConfig
 	end    context.CancelFunc
 	done   sync.WaitGroup
 	once   sync.Once
@@ -49,7 +64,7 @@ func joinFranz(t testing.TB, k *child, s memberConfig, opts ...kgo.Opt) *franzMe
 		t.Fatal(err)
 	}
 	ctx, end := context.WithCancel(context.Background())
-	m := &franzMember{client: c, end: end}
+	m := &franzMember{client: c, config: s, end: end}
 	m.done.Go(func() { m.run(ctx, s.topic, s.ledger) })
 	t.Cleanup(m.leave)
 	return m
@@ -78,7 +93,14 @@ func (m *franzMember) leave() {
 		// The timeout is for the case that kcoord is not running any more.
 		ctx, cancel := context.WithTimeout(context.Background(), session)
 		defer cancel()
-		_ = m.client.LeaveGroupContext(ctx) // this has no effect for static members
+		id, _ := m.client.GroupMetadata()
+		// This has no effect for static members. With the consumer protocol they must announce their absence, but
+		// franz-go leaves out the instance id, which Kafka requires, too.
+		if err := m.client.LeaveGroupContext(ctx); errors.Is(err, kerr.InvalidRequest) {
+			_, _ = m.client.Request(ctx, &kmsg.ConsumerGroupHeartbeatRequest{
+				Group: m.config.group, MemberID: id, InstanceID: &m.config.instance, MemberEpoch: -2, RebalanceTimeoutMillis: -1,
+			})
+		}
 		m.client.CloseAllowingRebalance()
 	})
 }
@@ -89,11 +111,15 @@ func (m *franzMember) generation() int32 {
 }
 
 type franzAdmin struct {
-	t testing.TB
-	c *kadm.Client
+	t        testing.TB
+	c        *kadm.Client
+	protocol rig.Protocol
 }
 
 func (a *franzAdmin) describe(group string) (d description, err error) {
+	if a.protocol == rig.Consumer {
+		return a.describeConsumerGroup(group)
+	}
 	groups, err := a.c.DescribeGroups(a.t.Context(), group)
 	if err != nil {
 		return d, err
@@ -113,6 +139,24 @@ func (a *franzAdmin) describe(group string) (d description, err error) {
 		if c, ok := m.Join.AsConsumer(); ok {
 			one.subscribed, one.userData = slices.Sorted(slices.Values(c.Topics)), c.UserData
 		}
+		d.members = append(d.members, one)
+	}
+	return d, g.Err
+}
+
+func (a *franzAdmin) describeConsumerGroup(group string) (d description, err error) {
+	groups, err := a.c.DescribeConsumerGroups(a.t.Context(), group)
+	if err != nil {
+		return d, err
+	}
+	g := groups[group]
+	d.state = g.State
+	for _, m := range g.Members {
+		one := described{id: m.MemberID, client: m.ClientID, partitions: map[string][]int32{}, subscribed: m.SubscribedTopics}
+		if m.InstanceID != nil {
+			one.instance = *m.InstanceID
+		}
+		m.Assignment.Each(func(topic string, partition int32) { one.partitions[topic] = append(one.partitions[topic], partition) })
 		d.members = append(d.members, one)
 	}
 	return d, g.Err

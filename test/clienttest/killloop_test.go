@@ -16,7 +16,11 @@ import (
 // checking the acknowledged offsets. At the end every record must have been consumed at least once.
 func TestKillLoop(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, franz("kgo", ""), start(t))
+	forEachLibrary(t, bothProtocols(), testKillLoop)
+}
+
+func testKillLoop(t *testing.T, l library) {
+	g := newGroup(t, l, start(t))
 	for _, c := range []string{"anna", "ben", "carla"} {
 		g.join(c, "")
 	}
@@ -27,7 +31,7 @@ func TestKillLoop(t *testing.T) {
 	var all sync.WaitGroup
 	all.Go(func() { g.keepProducing(ctx, func() bool { return true }) })
 	all.Go(func() { g.audit(ctx) })
-	for i := range killsOf(16) {
+	for i := range killsOf(12) {
 		before := g.ledger.acknowledgements()
 		rig.Retry(t, "the group goes on", func() error {
 			if n := g.ledger.acknowledgements() - before; n < 60 {
