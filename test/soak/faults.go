@@ -68,6 +68,14 @@ var faults = []fault{
 	{"sends heartbeats for members of others", 1, 20 * time.Millisecond, heartbeatUnknown},
 	{"syncs without being a member", 1, 20 * time.Millisecond, syncUnknown},
 
+	// Consumer groups.
+	{"joins and never revokes", 4, 100 * time.Millisecond, neverRevoke},
+	{"changes its subscription all the time", 2, 50 * time.Millisecond, resubscribe},
+	{"sends invalid and huge regular expressions", 1, 50 * time.Millisecond, badPatterns},
+	{"two consumers with one instance id", 2, 50 * time.Millisecond, sameConsumerInstance},
+	{"sends consumer heartbeats to groups of others", 1, 20 * time.Millisecond, consumerUnknown},
+	{"migrates its group back and forth", 1, 100 * time.Millisecond, migrate},
+
 	// Offsets.
 	{"commits with a stale generation", 2, 10 * time.Millisecond, commitStale},
 	{"commits to groups of others", 1, 20 * time.Millisecond, commitToGood},

@@ -54,13 +54,19 @@ func connectAll(ctx context.Context, p plan, addr string) (*goodClients, error) 
 	return f, nil
 }
 
-// formGroup creates a group. Its members join until all have the same generation.
+// formGroup creates a group. Its members join until all have the same generation. Groups with odd numbers use the
+// consumer protocol.
 func (f *goodClients) formGroup(ctx context.Context, addr string, g, size int) error {
+	members, per := make([]*member, size), f.offsets/f.connections
+	for i := range members {
+		members[i] = &member{goodClients: f, group: fmt.Sprintf("good-%d", g), from: i * per, n: per}
+		f.members[i*f.groups+g] = members[i]
+	}
+	if g%2 == 1 {
+		return joinConsumerGroup(addr, members)
+	}
 	errs := make(chan error, size)
-	per := f.offsets / f.connections
-	for i := range size {
-		m := &member{goodClients: f, group: fmt.Sprintf("good-%d", g), from: i * per, n: per}
-		f.members[i*f.groups+g] = m
+	for _, m := range members {
 		go func() { errs <- m.join(ctx, addr, size) }()
 	}
 	var all []error

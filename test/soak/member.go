@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 // member is a member of a good group. The goroutine of goodClients.run writes to the member's connection, and the
@@ -18,7 +19,8 @@ import (
 type member struct {
 	goodClients *goodClients
 	group, id   string
-	generation  int32
+	generation  int32 // or the member epoch
+	protocol    rig.Protocol
 	from, n     int // first partition and number of partitions
 	w           *rawclient.Conn
 	out         []byte
@@ -74,7 +76,30 @@ func (m *member) join(ctx context.Context, addr string, size int) (err error) {
 	return ctx.Err()
 }
 
+// joinConsumerGroup lets all members of a group join with the consumer protocol.
+func joinConsumerGroup(addr string, members []*member) (err error) {
+	consumers := make([]*rawclient.Member, len(members))
+	for i, m := range members {
+		if m.w, err = rawclient.Dial(addr); err != nil {
+			return err
+		}
+		m.id, m.protocol = fmt.Sprint("member-", i), rig.Consumer
+		consumers[i] = &rawclient.Member{Group: m.group, ID: m.id, Topics: []string{topicName}}
+	}
+	if err := rawclient.Stabilize(members[0].w, consumers); err != nil {
+		return fmt.Errorf("soak: %w", err)
+	}
+	for i, m := range members {
+		m.generation = consumers[i].Epoch
+	}
+	return members[0].w.SetDeadline(time.Time{})
+}
+
 func (m *member) sendHeartbeat() {
+	if m.protocol == rig.Consumer {
+		m.send((&rawclient.Member{Group: m.group, ID: m.id, Epoch: m.generation}).Request(), sent{kind: heartbeat})
+		return
+	}
 	req := kmsg.NewPtrHeartbeatRequest()
 	req.Version, req.Group, req.MemberID, req.Generation = rawclient.HeartbeatVersion, m.group, m.id, m.generation
 	m.send(req, sent{kind: heartbeat})
@@ -132,12 +157,19 @@ func (m *member) receive() {
 // checkResponse checks a response. The parameter acked is the offset that was acknowledged before. A fetch must return
 // this offset or a later one.
 func (m *member) checkResponse(s sent, b []byte, acked int64) error {
-	switch s.kind {
-	case heartbeat:
+	switch {
+	case s.kind == heartbeat && m.protocol == rig.Consumer:
+		resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
+		err := errors.Join(rawclient.Parse(b, rawclient.ConsumerHeartbeatVersion, resp), kerr.ErrorForCode(resp.ErrorCode))
+		if err == nil && (resp.MemberEpoch != m.generation || resp.Assignment != nil) {
+			err = fmt.Errorf("the group has rebalanced from epoch %d to %d", m.generation, resp.MemberEpoch)
+		}
+		return err
+	case s.kind == heartbeat:
 		resp := kmsg.NewPtrHeartbeatResponse()
 		err := rawclient.Parse(b, rawclient.HeartbeatVersion, resp)
 		return errors.Join(err, kerr.ErrorForCode(resp.ErrorCode))
-	case commit:
+	case s.kind == commit:
 		resp := kmsg.NewPtrOffsetCommitResponse()
 		err := rawclient.Parse(b, rawclient.CommitVersion, resp)
 		parts := 0

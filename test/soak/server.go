@@ -25,7 +25,7 @@ func start(t rig.T, upstream string) *server {
 		"authorization.enable": "false", // kfake looks like a broker with an authorizer, which doubles the sockets
 		"shutdown.timeout.ms":  fmt.Sprint(drainFor.Milliseconds()),
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
-	})
+	}.WithSessions(session))
 	n.Start()
 	n.AwaitReady()
 	return &server{n}
