@@ -3,6 +3,9 @@
 //
 //	go test -tags kafka ./test/gatewaytest
 //
-// The tests need Java 17 and Maven. They share the brokers, and each one starts its own kcoord. Broker 1 is the only
-// controller, so it is never killed.
+// The tests need Java 17, Maven and Python. They share the brokers, and each one starts its own kcoord. Broker 1 is the
+// only controller, so it is never killed.
+//
+// Java, librdkafka and franz-go also run together in one group, which changes its protocol or loses its coordinator.
+// Their journal shows whether a partition ever had two owners. The tag "full" adds more combinations.
 package gatewaytest

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -32,7 +33,10 @@ var sharedBrokers = sync.OnceValues(func() (brokers rig.Brokers, forSidecars []*
 	return brokers, forSidecars
 })
 
-var noRebalanceDelay = rig.Settings{"group.initial.rebalance.delay.ms": "0"}
+// heartbeat is also the time after which librdkafka gives up a ConsumerGroupHeartbeat.
+const heartbeat = 500 * time.Millisecond
+
+var quickRebalances = rig.Settings{"group.initial.rebalance.delay.ms": "0"}.WithHeartbeats(heartbeat)
 
 // gateway is a test's own kcoord in front of the shared brokers.
 type gateway struct {
@@ -48,7 +52,7 @@ func startGateway(t *testing.T, topic string, partitions int32, replicas int16) 
 	brokers, _ := sharedBrokers()
 	first := brokers[0].For(t)
 	first.CreateTopic(topic, partitions, replicas)
-	g := &gateway{Node: rig.NewGateway(first, noRebalanceDelay), t: t, brokers: brokers, ports: map[int32]string{}}
+	g := &gateway{Node: rig.NewGateway(first, quickRebalances), t: t, brokers: brokers, ports: map[int32]string{}}
 	g.Settings["upstream"] = brokers[0].Client.Address + "," + brokers[1].Client.Address
 	for i, port := range strings.Split(g.Settings["gateway.listen"], ",") {
 		_, g.ports[int32(brokers[i].ID)], _ = strings.Cut(port, "=")

@@ -33,14 +33,17 @@ func startStatic(c *rig.Cluster) {
 	c.Start()
 }
 
+func seeds(c *rig.Cluster) (addresses []string) {
+	for _, n := range c.Nodes {
+		addresses = append(addresses, string(n.Address))
+	}
+	return addresses
+}
+
 // quorumClient returns a client that retries for a minute. All addresses in its metadata can belong to a dead gateway,
 // and the default back-off could use up that time before the client returns to a running seed.
 func quorumClient(t *testing.T, c *rig.Cluster, options ...kgo.Opt) *kgo.Client {
-	var seeds []string
-	for _, n := range c.Nodes {
-		seeds = append(seeds, string(n.Address))
-	}
-	return c.Nodes[0].Franz(t, append(options, kgo.SeedBrokers(seeds...), kgo.TransactionTimeout(10*time.Minute),
+	return c.Nodes[0].Franz(t, append(options, kgo.SeedBrokers(seeds(c)...), kgo.TransactionTimeout(10*time.Minute),
 		kgo.Dialer(dialRetriably), kgo.AlwaysRetryEOF(), kgo.RetryTimeout(time.Minute), kgo.RequestRetries(600),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }))...)
 }
@@ -78,7 +81,7 @@ func TestQuorumOfSidecars(t *testing.T) {
 		brokers[i].Client = listeners[i]
 	}
 	brokers[0].CreateTopic("sidecars", 3, 1)
-	c := rig.NewSidecars(brokers, noRebalanceDelay)
+	c := rig.NewSidecars(brokers, quickRebalances)
 	startStatic(c)
 	for id, versions := range map[string]*kversion.Versions{"one": kversion.V3_4_0(), "two": kversion.Stable()} {
 		producer := quorumClient(t, c, kgo.TransactionalID(id), kgo.MaxVersions(versions))
@@ -106,7 +109,7 @@ func TestQuorumOfGateways(t *testing.T) {
 	brokers, _ := sharedBrokers()
 	first := brokers[0].For(t)
 	first.CreateTopic("gateways", 3, 1)
-	c := rig.NewQuorum(first, noRebalanceDelay)
+	c := rig.NewQuorum(first, quickRebalances)
 	for i, n := range c.Nodes {
 		n.Settings["upstream"] = brokers[i].Client.Address
 	}

@@ -6,15 +6,19 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kcoord/kcoord/internal/rawclient"
 	"github.com/kcoord/kcoord/test/rig"
 )
 
 const (
 	groupTool   = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
+	groupsTool  = "org.apache.kafka.tools.GroupsCommand"
+	configTool  = "org.apache.kafka.tools.ConfigCommand"
 	offsetTool  = "org.apache.kafka.tools.GetOffsetShell"
 	versionTool = "org.apache.kafka.tools.BrokerApiVersionsCommand"
 	consoleTool = "org.apache.kafka.tools.consumer.ConsoleConsumer"
@@ -45,7 +49,9 @@ func (g *gateway) produce(topic string, count int32) {
 }
 
 // TestJavaTools checks that Kafka's own tools show three brokers and kcoord's groups.
-func TestJavaTools(t *testing.T) {
+func TestJavaTools(t *testing.T) { testJavaTools(t, rig.Classic) }
+
+func testJavaTools(t *testing.T, p rig.Protocol) {
 	g := startGateway(t, "tools", 3, 3)
 	g.produce("tools", 300)
 
@@ -57,7 +63,7 @@ func TestJavaTools(t *testing.T) {
 	rig.Expect(t, g.tool(clusterTool, "list-endpoints"), `2\s+`+strings.Replace(g.ports[2], ":", `\s+`, 1)+`\s+rack2`)
 	rig.Expect(t, g.tool(offsetTool, "--topic tools"), `tools:0:100`, `tools:1:100`, `tools:2:100`)
 
-	out := g.tool(consoleTool, "--topic tools --group java --from-beginning --max-messages 300")
+	out := g.tool(consoleTool, "--topic tools --group java --from-beginning --max-messages 300 --command-property group.protocol="+string(p))
 	if n := len(regexp.MustCompile(`(?m)^record \d+$`).FindAllString(out, -1)); n != 300 {
 		t.Errorf("the Java consumer read %d records", n)
 	}
@@ -80,12 +86,45 @@ func TestJavaTools(t *testing.T) {
 func TestActiveJavaGroup(t *testing.T) {
 	g := startGateway(t, "work", 3, 3)
 	g.produce("work", 30)
-	consumer := rig.Background(t, "the consumer", rig.Java(t.Context(), rig.Jars(t, rig.KafkaVersion),
-		consoleTool, "--bootstrap-server", string(g.Address), "--topic", "work", "--group", "atwork", "--from-beginning"))
-	rig.Await(t, "the consumer's first record", func() bool { return strings.Contains(consumer.Log(), "record 0") })
+	g.startConsumer("atwork", "work", rig.Classic)
 	rig.Expect(t, g.tool(groupTool, "--describe --group atwork --state"), `atwork\s+127\.0\.0\.1:\d+\s+\(\d\)\s+range\s+Stable\s+1`)
 	rig.Expect(t, g.tool(groupTool, "--describe --group atwork --members --verbose"),
 		`atwork\s+console-consumer-\S+\s+/127\.0\.0\.1\s+console-consumer\s+3\s+.*work:0,1,2`)
 	rig.Expect(t, g.tool(groupTool, "--reset-offsets --group atwork --topic work --to-earliest --execute"),
 		`Assignments can only be reset if the group 'atwork' is inactive`)
+}
+
+// startConsumer starts kafka-console-consumer, and waits until it reads.
+func (g *gateway) startConsumer(group, topic string, p rig.Protocol) *rig.Process {
+	consumer := rig.Background(g.t, "the consumer", rig.Java(g.t.Context(), rig.Jars(g.t, rig.KafkaVersion), consoleTool,
+		"--bootstrap-server", string(g.Address), "--topic", topic, "--group", group, "--from-beginning", "--command-property", "group.protocol="+string(p)))
+	rig.Await(g.t, "the consumer's first record", func() bool { return strings.Contains(consumer.Log(), "record 0") })
+	return consumer
+}
+
+// TestToolsOfConsumerGroup configures a consumer group, shows it, and resets its offsets once it is empty.
+func TestToolsOfConsumerGroup(t *testing.T) {
+	g := startGateway(t, "modern", 3, 3)
+	g.produce("modern", 30)
+	rig.Expect(t, g.tool(configTool, "--alter --group modern --add-config consumer.heartbeat.interval.ms=6000"), `Completed updating config for group modern`)
+	client := g.client()
+	rig.Retry(t, "the group's own heartbeat interval", func() error {
+		member := rawclient.Member{Group: "modern", ID: "probe", Topics: []string{"modern"}}
+		resp, err := member.Request().RequestWith(t.Context(), client)
+		if err != nil || resp.HeartbeatIntervalMillis != 6000 {
+			return fmt.Errorf("%+v: %w", resp, err)
+		}
+		member.Epoch = -1
+		_, err = member.Request().RequestWith(t.Context(), client)
+		return err
+	})
+	consumer := g.startConsumer("modern", "modern", rig.Consumer)
+	rig.Expect(t, g.tool(groupsTool, "--list"), `(?m)^modern\s+Consumer\s+consumer`)
+	rig.Expect(t, g.tool(groupTool, "--describe --group modern --state"), `modern\s+127\.0\.0\.1:\d+\s+\(\d\)\s+uniform\s+Stable\s+1`)
+	rig.Expect(t, g.tool(groupTool, "--describe --group modern --members --verbose"),
+		`modern\s+\S+\s+/127\.0\.0\.1\s+console-consumer\s+3\s+\d+\s+modern:0,1,2\s+\d+\s+modern:0,1,2`)
+	rig.Check(t, consumer.Signal(syscall.SIGTERM))
+	rig.Await(t, "the consumer to exit", func() bool { return !consumer.Runs() })
+	rig.Expect(t, g.tool(groupTool, "--reset-offsets --group modern --topic modern --to-offset 4 --execute"), `modern\s+modern\s+1\s+4`)
+	rig.AwaitOffsets(t, client, "modern", 3*4)
 }
