@@ -41,7 +41,7 @@ var faults = map[string]fault{
 	"slow-offsets": slow(time.Second/2, 12*time.Second, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit),
 	"slow-end":     slow(time.Second/2, 12*time.Second, kmsg.EndTxn),
 	"slow-init":    slow(time.Second/2, 12*time.Second, kmsg.InitProducerID),
-	"slow-group":   slow(time.Second/2, 12*time.Second, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat),
+	"slow-group":   slow(time.Second/2, 12*time.Second, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat),
 }
 
 // Targets of faults, besides single workers. At most one broker fails at a time.

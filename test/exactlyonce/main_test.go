@@ -30,22 +30,22 @@ const workerCommand = "worker"
 
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == workerCommand {
-		runFranzWorker(os.Args[2], os.Args[3], os.Args[4], os.Args[5])
+		runFranzWorker(os.Args[2], os.Args[3], os.Args[4], os.Args[5], rig.Protocol(os.Args[6]))
 	}
 	rig.Main(m)
 }
 
 // runFranzWorker takes the same arguments and prints the same lines as the workers in testdata. It never returns.
-func runFranzWorker(bootstrap, id, seed, sideTopic string) {
+func runFranzWorker(bootstrap, id, seed, sideTopic string, p rig.Protocol) {
 	number, _ := strconv.ParseUint(seed, 10, 64)
 	random := rand.New(rand.NewPCG(number, 0))
 	w := &txnworker.Worker{
 		ID: id, Group: workerGroup, Input: inputTopic, Output: outputTopic, SideTopic: sideTopic, MaxRecords: 25,
-		Options: []kgo.Opt{
-			kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.TransactionTimeout(8 * time.Second), kgo.SessionTimeout(6 * time.Second),
-			kgo.ProduceRequestTimeout(3 * time.Second), kgo.RequestTimeoutOverhead(3 * time.Second),
-			kgo.RecordDeliveryTimeout(8 * time.Second), kgo.RetryTimeout(12 * time.Second),
-		},
+		Options: p.Franz(
+			kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.TransactionTimeout(8*time.Second), kgo.SessionTimeout(6*time.Second),
+			kgo.ProduceRequestTimeout(3*time.Second), kgo.RequestTimeoutOverhead(3*time.Second),
+			kgo.RecordDeliveryTimeout(8*time.Second), kgo.RetryTimeout(12*time.Second),
+		),
 		OnError: func(err error) { fmt.Println("error:", err) },
 	}
 	var reported int64

@@ -25,7 +25,7 @@ var (
 	seed       = flag.Uint64("seed", 1, "selects the faults and their order")
 	duration   = flag.Duration("duration", time.Minute, "time during which faults start; each fault starts at least once")
 	faultList  = flag.String("faults", "", "names of faults, with commas; empty: the defaults of each run")
-	clientList = flag.String("workers", "", "java4, java3, franz or librdkafka, with commas; empty: the defaults of each run")
+	clientList = flag.String("workers", "", "java4, java3, franz or librdkafka, with commas; the suffix /consumer selects that protocol; empty: the defaults of each run")
 )
 
 const (
@@ -40,6 +40,7 @@ func TestRandomFaults(t *testing.T) {
 			"slow-marker,slow-produce,slow-offsets,slow-end,slow-init,slow-group"
 		// After a late Produce, librdkafka stalls even with Kafka's own coordinator.
 		withoutLibrdkafka = "java4,java3,franz"
+		consumers         = "java4/consumer,franz/consumer"
 	)
 	for _, c := range []struct {
 		name            string
@@ -52,6 +53,10 @@ func TestRandomFaults(t *testing.T) {
 		{"quorum-of-sidecars", 3, sidecars, lateFaults, withoutLibrdkafka},
 		{"quorum-of-gateways", 3, gateways(3), lateFaults, withoutLibrdkafka},
 		{"other-faults", 1, sidecars, otherFaults, withoutLibrdkafka + ",librdkafka"},
+		{"consumer-protocol", 3, gateways(3), lateFaults + ",zombie", consumers},
+		{"consumer-protocol-other-faults", 1, sidecars, otherFaults, consumers + ",librdkafka/consumer"},
+		// The group migrates whenever its only member with the consumer protocol leaves or returns.
+		{"both-protocols", 1, sidecars, "kcoord-kill,worker-kill,zombie,slow-offsets,slow-group", "java3,librdkafka,franz,java4/consumer"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			faultNames, clientNames := choose(t, faults, cmp.Or(*faultList, c.faults)), choose(t, clients, cmp.Or(*clientList, c.workers))
@@ -64,11 +69,12 @@ func TestRandomFaults(t *testing.T) {
 	}
 }
 
-// choose splits a list of names, which must be keys of known.
+// choose splits a list of names, which must be keys of known up to a slash.
 func choose[V any](t *testing.T, known map[string]V, list string) []string {
 	names := strings.Split(list, ",")
 	for _, name := range names {
-		if _, ok := known[name]; !ok {
+		key, _, _ := strings.Cut(name, "/")
+		if _, ok := known[key]; !ok {
 			t.Fatalf("unknown name %q: use %s", name, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
 		}
 	}
@@ -127,9 +133,10 @@ func (r *run) startWorkers(clientNames []string, side string) {
 	for _, front := range r.fronts {
 		bootstrap = append(bootstrap, front.Addr())
 	}
-	for i, client := range clientNames {
+	for i, name := range clientNames {
+		client, protocol, _ := strings.Cut(name, "/")
 		w := &worker{t: r.t, client: client, id: fmt.Sprint(client, "-", i)}
-		w.args = []string{strings.Join(bootstrap, ","), w.id, fmt.Sprint(r.random.Uint32()), side}
+		w.args = []string{strings.Join(bootstrap, ","), w.id, fmt.Sprint(r.random.Uint32()), side, cmp.Or(protocol, string(rig.Classic))}
 		w.start()
 		r.workers = append(r.workers, w)
 	}

@@ -5,6 +5,7 @@ package exactlyonce
 import (
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/test/lateproxy"
@@ -41,6 +42,7 @@ func startSite(t *testing.T, brokers rig.Brokers, newNodes layout) *site {
 	s := &site{t: t, brokers: brokers}
 	nodes := newNodes(s)
 	for _, n := range nodes {
+		n.Settings = n.Settings.WithHeartbeats(time.Second / 2).WithSessions(6 * time.Second) // as the classic workers
 		n.Settings["group.initial.rebalance.delay.ms"] = "0"
 	}
 	if len(nodes) == 1 {

@@ -40,7 +40,7 @@ type worker struct {
 
 	t          *testing.T
 	client, id string
-	args       []string // bootstrap servers, transactional id, seed, side topic or ""
+	args       []string // bootstrap servers, transactional id, seed, side topic or "", protocol
 	earlier    int      // commits before the latest start
 }
 

@@ -3,5 +3,6 @@
 //
 //	go test -tags kafka ./test/kafkatest
 //
-// The tests need Java 17 and Maven. The tag "full" adds older Java clients, and kafka-features against `kcoord dev`.
+// The tests need Java 17 and Maven. The tag "full" adds older Java clients, librdkafka (which needs Python), and
+// kafka-features against `kcoord dev`.
 package kafkatest

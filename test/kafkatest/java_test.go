@@ -11,16 +11,20 @@ import (
 	"github.com/kcoord/kcoord/test/rig"
 )
 
-func TestJavaExactlyOnce(t *testing.T) { testJavaExactlyOnce(t, rig.Jars(t, rig.KafkaVersion)) }
+func TestJavaExactlyOnce(t *testing.T) {
+	for _, p := range rig.Protocols {
+		t.Run(string(p), func(t *testing.T) { testJavaExactlyOnce(t, rig.Jars(t, rig.KafkaVersion), p) })
+	}
+}
 
 // testJavaExactlyOnce runs a Java client with sendOffsetsToTransaction through kcoord. Meanwhile requests to the broker
 // arrive late, and kcoord is killed. Each record must be in the output exactly once, and Kafka's own tool must show the
 // transactions.
-func testJavaExactlyOnce(t *testing.T, classPath string) {
+func testJavaExactlyOnce(t *testing.T, classPath string, p rig.Protocol) {
 	s := startSidecar(t)
 	input, output := s.newTopic("input"), s.newTopic("output")
 	feeder := s.broker.Direct.Franz(t) // its records bypass the proxy
-	loop := rig.Background(t, "Loop.java", rig.Java(t.Context(), classPath, "testdata/Loop.java", string(s.Address), input.Name, output.Name))
+	loop := rig.Background(t, "Loop.java", rig.Java(t.Context(), classPath, "testdata/Loop.java", string(s.Address), input.Name, output.Name, string(p)))
 	produced := 0
 	commits := func() int { return strings.Count(loop.Log(), "committed a transaction") }
 	awaitCommits := func() {
@@ -39,6 +43,7 @@ func testJavaExactlyOnce(t *testing.T, classPath string) {
 	s.crashAndRestart()
 	awaitCommits()
 	rig.AwaitOffsets(t, s.Franz(t), "loop", int64(produced))
+	p.AwaitGroup(t, s.Franz(t), "loop")
 	loop.Kill()
 	each := int64(produced / partitions)
 	rig.Check(t, output.Check(t.Context(), []int64{each, each, each}))

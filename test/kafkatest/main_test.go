@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -24,10 +25,10 @@ func TestMain(m *testing.M) { rig.Main(m) }
 // partitions is the number of partitions of most topics.
 const partitions = 3
 
-// quickSettings make the broker's own coordinators start sooner.
+// quickSettings make the broker's own coordinators start sooner. Sidecars read them, too.
 var quickSettings = rig.Settings{
 	"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "1", "group.initial.rebalance.delay.ms": "0",
-}
+}.WithHeartbeats(200 * time.Millisecond)
 
 // sharedBroker serves one test at a time, because each sidecar listens on its advertised address.
 var sharedBroker = sync.OnceValue(func() *rig.Broker {

@@ -19,6 +19,12 @@ import (
 // with the transaction's records, even if kcoord is killed before the commit, and discarded if the transaction aborts.
 // Offsets of a member that has left must be refused.
 func TestSendOffsets(t *testing.T) {
+	for _, p := range rig.Protocols {
+		t.Run(string(p), func(t *testing.T) { testSendOffsets(t, p) })
+	}
+}
+
+func testSendOffsets(t *testing.T, p rig.Protocol) {
 	const group = "transforming"
 	s := startSidecar(t)
 	input, output := s.newTopic("input"), s.newTopic("output")
@@ -26,7 +32,7 @@ func TestSendOffsets(t *testing.T) {
 	rig.Check(t, err)
 	defer conn.Close()
 	plain := s.Franz(t)
-	consumer := s.Franz(t, kgo.ConsumerGroup(group), kgo.ConsumeTopics(input.Name), kgo.DisableAutoCommit())
+	consumer := s.Franz(t, p.Franz(kgo.ConsumerGroup(group), kgo.ConsumeTopics(input.Name), kgo.DisableAutoCommit())...)
 	producer := s.Franz(t, kgo.TransactionalID("transformer"), noTimeout)
 
 	var member client.ConsumerGroupMetadata
@@ -48,6 +54,7 @@ func TestSendOffsets(t *testing.T) {
 	}
 
 	read(0, 6)
+	p.AwaitGroup(t, plain, group)
 	beginWithOffsets("aborted", nil)
 	end(t, producer, kgo.TryAbort)
 	rig.AwaitOffsets(t, plain, group, 0)

@@ -8,10 +8,10 @@ import org.apache.kafka.common.serialization.*;
 
 /**
  * Copies records between two topics, with transactions that include their offsets (KIP-447).
- * Arguments: bootstrap servers, transactional id, seed, and a side topic or "".
+ * Arguments: bootstrap servers, transactional id, seed, a side topic or "", and the group's protocol.
  */
 public class Worker {
-  static String bootstrap, id, sideTopic;
+  static String bootstrap, id, sideTopic, protocol;
   static Random random;
 
   public static void main(String[] args) throws InterruptedException {
@@ -19,6 +19,7 @@ public class Worker {
     id = args[1];
     random = new Random(Long.parseLong(args[2]));
     sideTopic = args[3];
+    protocol = args[4];
     while (true) {
       try (var producer = newProducer(); var consumer = newConsumer()) {
         producer.initTransactions();
@@ -49,8 +50,9 @@ public class Worker {
         "bootstrap.servers", bootstrap, "client.id", id, "group.id", "copy", "isolation.level", "read_committed",
         "enable.auto.commit", false, "auto.offset.reset", "earliest", "max.poll.records", 25));
     settings.putAll(Map.of(
-        "session.timeout.ms", 6000, "heartbeat.interval.ms", 500, "request.timeout.ms", 7000,
+        "group.protocol", protocol, "request.timeout.ms", 7000,
         "default.api.timeout.ms", 12000, "reconnect.backoff.max.ms", 500, "metadata.max.age.ms", 5000));
+    if (protocol.equals("classic")) settings.putAll(Map.of("session.timeout.ms", 6000, "heartbeat.interval.ms", 500));
     return new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
   }
 

@@ -1,6 +1,6 @@
 """Copies records between two topics with librdkafka. It often aborts while records are in flight.
 
-Arguments: bootstrap servers, transactional id, seed. It ignores the side topic.
+Arguments: bootstrap servers, transactional id, seed, a side topic that it ignores, and the group's protocol.
 """
 import random
 import sys
@@ -8,9 +8,10 @@ import time
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Message, Producer, TopicPartition
 
-bootstrap, worker_id, seed = sys.argv[1:4]
+bootstrap, worker_id, seed, _, protocol = sys.argv[1:]
 random.seed(int(seed))
 common = {"bootstrap.servers": bootstrap, "client.id": worker_id, "log_level": 0}
+classic = {"session.timeout.ms": 6000, "heartbeat.interval.ms": 500, "partition.assignment.strategy": "range"}
 
 
 def abort(producer: Producer, consumer: Consumer) -> None:
@@ -51,9 +52,8 @@ def run_clients() -> None:
     producer.init_transactions(20)
     consumer = Consumer(common | {
         "group.id": "copy", "isolation.level": "read_committed", "enable.auto.commit": False,
-        "auto.offset.reset": "earliest", "session.timeout.ms": 6000, "heartbeat.interval.ms": 500,
-        "partition.assignment.strategy": "range",
-    })
+        "auto.offset.reset": "earliest", "group.protocol": protocol,
+    } | (classic if protocol == "classic" else {}))
     try:
         consumer.subscribe(["input"])
         end = time.monotonic() + random.uniform(8, 33)

@@ -13,15 +13,16 @@ import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 
 /**
- * A consume-transform-produce loop like the one in Kafka's documentation. "Loop BOOTSTRAP INPUT OUTPUT" copies records
- * in the format of test/txnworker until it is killed. It prints a line for each transaction, and creates new clients
- * after a failed one.
+ * A consume-transform-produce loop like the one in Kafka's documentation. "Loop BOOTSTRAP INPUT OUTPUT PROTOCOL" copies
+ * records in the format of test/txnworker until it is killed. It prints a line for each transaction, and creates new
+ * clients after a failed one.
  */
 public class Loop {
-    static String bootstrap;
+    static String bootstrap, protocol;
 
     public static void main(String[] args) {
         bootstrap = args[0];
+        protocol = args[3];
         while (true) {
             try (KafkaProducer<String, String> producer = producer(); KafkaConsumer<String, String> consumer = consumer()) {
                 producer.initTransactions();
@@ -73,7 +74,10 @@ public class Loop {
         p.put("group.id", "loop");
         p.put("auto.offset.reset", "earliest");
         p.put("enable.auto.commit", "false");
-        p.put("session.timeout.ms", "6000");
+        p.put("group.protocol", protocol);
+        if (protocol.equals("classic")) {
+            p.put("session.timeout.ms", "6000");
+        }
         p.put("isolation.level", "read_committed");
         p.put("max.poll.records", "5");
         p.put("key.deserializer", "org.apache.kafka.common.serialization.StringDeserializer");
