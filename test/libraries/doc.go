@@ -1,6 +1,6 @@
 // Package libraries runs the same job of a consumer group with five current client libraries: franz-go, sarama,
 // confluent-kafka, aiokafka and kafkajs. They connect to a gateway of two brokers of a real Apache Kafka. kcoord
-// has its default settings.
+// has its default settings. franz-go and confluent-kafka run the job with both the classic and the consumer protocol.
 //
 //	go test -tags kafka ./test/libraries
 //
@@ -14,6 +14,6 @@
 //
 // kafkajs also commits transactions. It looks up the coordinator at a random broker before each request.
 //
-// The jobs for Python and Node are in testdata. Their arguments are HOST:PORT, a name for the topic and the group, and
-// optionally the word "failover".
+// The jobs for Python and Node are in testdata. Their arguments are HOST:PORT, a name for the topic and the group,
+// the protocol, and optionally the word "failover".
 package libraries

@@ -27,7 +27,9 @@ func TestFailover(t *testing.T) {
 			t.Parallel()
 			quorum := rig.StartQuorum(broker.For(t), nil)
 			follower := quorum.Others(quorum.Leader())[0]
-			result := run.start(t, job{address: string(follower.Address), name: name, hasFailover: true})
+			j := newJob(name, follower.Address)
+			j.hasFailover = true
+			result := run.start(t, j)
 			rig.Await(t, "the job's group", func() bool {
 				if len(result) > 0 {
 					t.Fatalf("the job ended before the failover: %v", <-result)

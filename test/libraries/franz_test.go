@@ -44,8 +44,8 @@ func (f *franz) consume(ctx context.Context, assigned, note func(int)) error {
 			assigned(owned)
 		}
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(f.address), kgo.ConsumerGroup(f.name), kgo.ConsumeTopics(f.name), kgo.DisableAutoCommit(),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.OnPartitionsAssigned(change(1)), kgo.OnPartitionsRevoked(change(-1)))
+	cl, err := kgo.NewClient(f.protocol.Franz(kgo.SeedBrokers(f.address), kgo.ConsumerGroup(f.name), kgo.ConsumeTopics(f.name), kgo.DisableAutoCommit(),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.OnPartitionsAssigned(change(1)), kgo.OnPartitionsRevoked(change(-1)))...)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,8 @@ import (
 	"io"
 	"net"
 	"sync"
+
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 const (
@@ -21,6 +23,7 @@ const (
 type job struct {
 	address     string
 	name        string // of the topic and the group
+	protocol    rig.Protocol
 	hasFailover bool
 }
 

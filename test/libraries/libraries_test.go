@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,7 +32,19 @@ func runners(t *testing.T) map[string]runner {
 		"confluent-kafka": inScript(confluent, "testdata/confluent_job.py"),
 		"aiokafka":        inScript(aiokafka, "testdata/aiokafka_job.py"),
 		"kafkajs":         inScript("node", "testdata/kafkajs_job.js", "NODE_PATH="+kafkajs),
+
+		"franz-go-consumer":        inGo(newFranz),
+		"confluent-kafka-consumer": inScript(confluent, "testdata/confluent_job.py"),
 	}
+}
+
+// newJob returns the job for the runner of a name. The name's suffix selects the consumer protocol.
+func newJob(name string, at rig.Address) job {
+	j := job{address: string(at), name: name, protocol: rig.Classic}
+	if strings.HasSuffix(name, "-consumer") {
+		j.protocol = rig.Consumer
+	}
+	return j
 }
 
 func inGo(open func(job) (library, error)) runner {
@@ -47,7 +60,7 @@ func inGo(open func(job) (library, error)) runner {
 
 func inScript(interpreter, script string, env ...string) runner {
 	return func(ctx context.Context, j job) error {
-		cmd := exec.CommandContext(ctx, interpreter, script, j.address, j.name)
+		cmd := exec.CommandContext(ctx, interpreter, script, j.address, j.name, string(j.protocol))
 		if j.hasFailover {
 			cmd.Args = append(cmd.Args, "failover")
 		}
@@ -74,10 +87,13 @@ func (run runner) start(t *testing.T, j job) <-chan error {
 func runAll(t *testing.T, libraries map[string]runner, at rig.Address) {
 	results := map[string]<-chan error{}
 	for name, run := range libraries {
-		results[name] = run.start(t, job{address: string(at), name: name})
+		results[name] = run.start(t, newJob(name, at))
 	}
 	for name, result := range results {
-		t.Run(name, func(t *testing.T) { rig.Check(t, <-result) })
+		t.Run(name, func(t *testing.T) {
+			rig.Check(t, <-result)
+			newJob(name, at).protocol.AwaitGroup(t, at.Franz(t), name)
+		})
 	}
 }
 

@@ -16,9 +16,20 @@ var (
 
 func allLibraries(t *testing.T) []library { return []library{java(t), librdkafka(t), franz, newSarama} }
 
-// The first two tests run alone, because they keep all processors busy.
+// The first three tests run alone, because they keep all processors busy.
 func TestGateway(t *testing.T)       { sharedCluster().testGateway(t) }
 func TestShortSessions(t *testing.T) { sharedCluster().testShortSessions(t) }
+
+func TestConsumerProtocol(t *testing.T) {
+	k := sharedCluster()
+	k.testConsumerProtocol(t, k.startGateway(t), withSCRAM.on("SECURE"))
+}
+
+// testConsumerProtocol runs the libraries that know the consumer protocol. It also checks regular expressions.
+func (k *cluster) testConsumerProtocol(t *testing.T, n *node, identities ...identity) {
+	w := workload{cluster: k, libraries: allLibraries(t), identities: identities, protocol: rig.Consumer}
+	rig.Check(t, w.run(t, n))
+}
 
 func TestSidecar(t *testing.T) {
 	t.Parallel()

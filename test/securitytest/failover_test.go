@@ -19,6 +19,7 @@ import (
 func TestThreeBrokers(t *testing.T) {
 	k := newCluster(t, 3, rig.Settings{"broker.session.timeout.ms": "60000"}).start(t) // a busy machine must not fence a broker
 	t.Run("gateway", k.testGateway)
+	t.Run("consumer protocol", func(t *testing.T) { k.testConsumerProtocol(t, k.startGateway(t), gatewayIdentities...) })
 	t.Run("short sessions", k.testShortSessions)
 	t.Run("quorum of gateways", k.testQuorumOfGateways)
 	t.Run("quorum of sidecars", k.testQuorumOfSidecars)
@@ -100,6 +101,7 @@ func (k *cluster) testQuorumOfGateways(t *testing.T) {
 	k.transactAround(t, others[0], gatewayIdentities, nodes[leader].Kill)
 	k.checkRightsApply(t, others[awaitLeader(t, others)], gatewayIdentities)
 	rig.Check(t, w.checkOffsets(t, others[0]))
+	k.testConsumerProtocol(t, others[0], withOAuth)
 }
 
 // testQuorumOfSidecars kills the leader, and starts it again after the election. The markers pass through all sidecars.
@@ -117,6 +119,7 @@ func (k *cluster) testQuorumOfSidecars(t *testing.T) {
 	})
 	k.checkRightsApply(t, nodes[awaitLeader(t, nodes)], sidecarIdentities)
 	rig.Check(t, w.checkOffsets(t, others[0]))
+	k.testConsumerProtocol(t, others[0], sidecarIdentities...)
 }
 
 // TestBrokerRestart restarts the only broker. While it is down, clients cannot log in or gain rights.

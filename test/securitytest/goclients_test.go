@@ -3,6 +3,7 @@
 package securitytest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -17,11 +18,11 @@ import (
 var (
 	franz = library{
 		"franz", inGoroutines(runFranz),
-		kerr.GroupAuthorizationFailed.Message, kerr.TransactionalIDAuthorizationFailed.Message, kerr.SaslAuthenticationFailed.Message,
+		kerr.GroupAuthorizationFailed.Message, kerr.TransactionalIDAuthorizationFailed.Message, kerr.SaslAuthenticationFailed.Message, true,
 	}
 	newSarama = library{
 		"sarama", inGoroutines(func(ctx context.Context, j job) error { return runSarama(ctx, j, saramaConfig(j)) }),
-		sarama.ErrGroupAuthorizationFailed.Error(), sarama.ErrTransactionalIDAuthorizationFailed.Error(), sarama.ErrSASLAuthenticationFailed.Error(),
+		sarama.ErrGroupAuthorizationFailed.Error(), sarama.ErrTransactionalIDAuthorizationFailed.Error(), sarama.ErrSASLAuthenticationFailed.Error(), false,
 	}
 	// oldSarama sends raw SASL tokens. A wrong password only closes its connection.
 	oldSarama = library{
@@ -30,7 +31,7 @@ var (
 			c.Version, c.Net.SASL.Version, c.ApiVersionsRequest = sarama.V0_10_2_0, sarama.SASLHandshakeV0, false
 			return runSarama(ctx, j, c)
 		}),
-		sarama.ErrGroupAuthorizationFailed.Error(), "", sarama.ErrOutOfBrokers.Error(),
+		sarama.ErrGroupAuthorizationFailed.Error(), "", sarama.ErrOutOfBrokers.Error(), false,
 	}
 )
 
@@ -52,7 +53,11 @@ func inGoroutines(run func(context.Context, job) error) runner {
 }
 
 func runFranz(ctx context.Context, j job) error {
-	options := append(j.options(j.address), kgo.WithContext(ctx), kgo.ConsumerGroup(j.name), kgo.ConsumeTopics(j.input), kgo.DisableAutoCommit())
+	options := append(j.protocol.Franz(j.options(j.address)...),
+		kgo.WithContext(ctx), kgo.ConsumerGroup(j.name), kgo.ConsumeTopics(cmp.Or(j.pattern, j.input)), kgo.DisableAutoCommit())
+	if j.pattern != "" {
+		options = append(options, kgo.ConsumeRegex())
+	}
 	if j.output != "" {
 		return copyWithFranz(ctx, j, append(options, transactional(j.name)...))
 	}

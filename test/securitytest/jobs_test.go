@@ -3,10 +3,12 @@
 package securitytest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -33,6 +35,8 @@ type job struct {
 	name                   string // also its group and its transactional id
 	address, input, output string
 	want                   string // a part of the expected result
+	protocol               rig.Protocol
+	pattern                string // optional; the job subscribes to this regular expression instead of the input
 }
 
 // runner runs jobs at the same time, and reports the result of each one.
@@ -44,6 +48,7 @@ type library struct {
 	run  runner
 	// The library's errors. A library without transactionDenied has no transactions.
 	groupDenied, transactionDenied, wrongPassword string
+	hasConsumerProtocol                           bool
 }
 
 // workload runs jobs with and without rights, for each combination of library and identity.
@@ -51,6 +56,7 @@ type workload struct {
 	*cluster
 	libraries  []library
 	identities []identity
+	protocol   rig.Protocol
 	pause      time.Duration // between the jobs' first and last record
 
 	input, output string
@@ -71,6 +77,9 @@ func (w *workload) run(t *testing.T, n *node) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	for _, l := range w.libraries {
+		if w.protocol == rig.Consumer && !l.hasConsumerProtocol {
+			continue
+		}
 		jobs := w.plan(t, l, n.at)
 		w.jobs = append(w.jobs, jobs...)
 		running.Go(func() {
@@ -87,6 +96,7 @@ func (w *workload) run(t *testing.T, n *node) error {
 	if err := w.awaitFirstCommits(ctx, t, n); err != nil {
 		return err
 	}
+	w.checkPatterns(t, n)
 	time.Sleep(w.pause)
 	w.produce(t, lastValue)
 	running.Wait()
@@ -109,7 +119,7 @@ func (w *workload) plan(t *testing.T, l library, at addresses) (jobs []job) {
 	rights := []rig.Right{rig.OnTopic(w.input, kmsg.ACLOperationRead)}
 	add := func(i identity, output, want string) {
 		name := unique(fmt.Sprint(l.name, "-", i, "-", i.user))
-		jobs = append(jobs, job{i, name, at[i.listener], w.input, output, want})
+		jobs = append(jobs, job{i, name, at[i.listener], w.input, output, want, cmp.Or(w.protocol, rig.Classic), ""})
 		if i.user == "none" && i.mechanism != "PLAIN" { // these jobs get past FindCoordinator
 			rights = append(rights, rig.OnGroup(name, kmsg.ACLOperationDescribe), rig.OnTransaction(name, kmsg.ACLOperationDescribe))
 		}
@@ -128,6 +138,13 @@ func (w *workload) plan(t *testing.T, l library, at addresses) (jobs []job) {
 	if w.hasACLs {
 		w.Grant(t, "none", rights...)
 	}
+	if w.hasACLs && w.protocol == rig.Consumer {
+		// The expression also matches the output. The job must not get this topic, which its user may not describe.
+		add(w.identities[0].as("limited"), "", succeeded)
+		j := &jobs[len(jobs)-1]
+		j.pattern = "^(" + w.input + "|" + w.output + ")$"
+		w.Grant(t, "limited", rig.OnTopic(w.input, kmsg.ACLOperationRead), rig.OnGroup(j.name, kmsg.ACLOperationRead))
+	}
 	return jobs
 }
 
@@ -143,6 +160,20 @@ func (w *workload) awaitFirstCommits(ctx context.Context, t *testing.T, n *node)
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():
 			return errors.Join(context.Cause(ctx), err)
+		}
+	}
+}
+
+// checkPatterns checks that the running jobs with a regular expression were assigned only the input.
+func (w *workload) checkPatterns(t *testing.T, n *node) {
+	for _, j := range w.jobs {
+		if j.pattern == "" {
+			continue
+		}
+		groups, err := kadm.NewClient(w.identities[0].client(t, n.at)).DescribeConsumerGroups(testContext(t), j.name)
+		described := groups[j.name]
+		if topics := described.TargetPartitions().Topics(); err != nil || !slices.Equal(topics, []string{w.input}) {
+			t.Errorf("%s was assigned %v: %v", j.name, topics, errors.Join(err, described.Err))
 		}
 	}
 }
@@ -180,7 +211,7 @@ func (w *workload) compareOffsets(ctx context.Context, reader *kadm.Client, want
 // checkResults checks the output, and that only kcoord knows the jobs, and only those with rights.
 func (w *workload) checkResults(t *testing.T, n *node) {
 	groups, transactions, atBrokers := n.ask(t, "groups", "list"), n.ask(t, "txns", "list"), w.coordinatedByBrokers(t)
-	records := map[string]int{}
+	records, reader := map[string]int{}, w.identities[0].client(t, n.at)
 	for _, j := range w.jobs {
 		isAllowed := j.want == succeeded
 		hasWritten := isAllowed && j.output != ""
@@ -189,6 +220,9 @@ func (w *workload) checkResults(t *testing.T, n *node) {
 		}
 		if strings.Contains(atBrokers, j.name) {
 			t.Errorf("a broker coordinates %s", j.name)
+		}
+		if isAllowed {
+			j.protocol.AwaitGroup(t, reader, j.name)
 		}
 		if hasWritten {
 			records[j.name] = 2 * outputPartitions

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/test/rig"
@@ -93,7 +94,7 @@ func sidecarSettings(b *rig.Broker) rig.Settings {
 
 // newNode returns a kcoord that is not started. The settings must include "listeners".
 func newNode(t *testing.T, layers ...rig.Settings) *node {
-	n := &node{Node: rig.NewNode(t, merge(layers...)), at: addresses{}}
+	n := &node{Node: rig.NewNode(t, merge(layers...).WithHeartbeats(time.Second/2)), at: addresses{}}
 	n.Settings["group.initial.rebalance.delay.ms"] = "0"
 	n.Settings["authentication.timeout.ms"] = "60000" // for a busy machine
 	delete(n.Settings, "listen")

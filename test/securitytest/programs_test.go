@@ -20,7 +20,7 @@ func java(t *testing.T) library {
 	jars := rig.Jars(t, rig.KafkaVersion)
 	return library{
 		"java", inProgram(javaSettings, func(ctx context.Context) *exec.Cmd { return rig.Java(ctx, jars, "testdata/Jobs.java") }),
-		"GroupAuthorizationException", "TransactionalIdAuthorizationException", "SaslAuthenticationException",
+		"GroupAuthorizationException", "TransactionalIdAuthorizationException", "SaslAuthenticationException", true,
 	}
 }
 
@@ -29,19 +29,19 @@ func librdkafka(t *testing.T) library {
 	rig.Check(t, err)
 	return library{
 		"librdkafka", inProgram(librdkafkaSettings, func(ctx context.Context) *exec.Cmd { return exec.CommandContext(ctx, python, "testdata/jobs.py") }),
-		"GROUP_AUTHORIZATION_FAILED", "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", "_AUTHENTICATION",
+		"Group authorization failed", "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", "_AUTHENTICATION", true,
 	}
 }
 
-// inProgram runs jobs in another process. The process reads a line for each job, with name, input, output and the
-// client's settings, separated by tabs. It prints a line with name and result for each job.
+// inProgram runs jobs in another process. The process reads a line for each job, with name, input, output,
+// subscription, protocol and the client's settings, separated by tabs. It prints a line with name and result for each job.
 func inProgram(settings func(identity) []string, command func(context.Context) *exec.Cmd) runner {
 	return func(ctx context.Context, jobs []job, report func(job, string)) error {
 		var input, log strings.Builder
 		pending := map[string]job{}
 		for _, j := range jobs {
 			fields := []string{
-				j.name, j.input, j.output, "client.id=" + j.name, "bootstrap.servers=" + j.address,
+				j.name, j.input, j.output, cmp.Or(j.pattern, j.input), string(j.protocol), "client.id=" + j.name, "bootstrap.servers=" + j.address,
 				"security.protocol=" + protocols[j.listener], "enable.metrics.push=false",
 			}
 			fmt.Fprintln(&input, strings.Join(append(fields, settings(j.identity)...), "\t"))

@@ -6,8 +6,8 @@ from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer
 from confluent_kafka.error import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 
-address, name = sys.argv[1], sys.argv[2]
-has_failover = "failover" in sys.argv[3:]
+address, name, protocol = sys.argv[1:4]
+has_failover = "failover" in sys.argv[4:]
 deadline = time.time() + 120
 
 
@@ -25,7 +25,8 @@ def produce(first, last):
 
 
 def consumer():
-    c = Consumer({"bootstrap.servers": address, "group.id": name, "auto.offset.reset": "earliest", "enable.auto.commit": False})
+    c = Consumer({"bootstrap.servers": address, "group.id": name, "group.protocol": protocol,
+                  "auto.offset.reset": "earliest", "enable.auto.commit": False})
     c.subscribe([name])
     return c
 

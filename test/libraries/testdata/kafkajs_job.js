@@ -1,6 +1,6 @@
 // Runs a consumer group job with kafkajs: produce, consume with two members, commit, join again, check the offsets.
 const { Kafka, logLevel, Partitioners } = require('kafkajs')
-const [address, name, failover] = process.argv.slice(2)
+const [address, name, , failover] = process.argv.slice(2)
 const kafka = new Kafka({ brokers: [address], clientId: 'job', logLevel: logLevel.ERROR })
 
 function check(ok, what) {

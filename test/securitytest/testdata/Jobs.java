@@ -9,13 +9,14 @@ import org.apache.kafka.common.serialization.*;
 
 /** Runs jobs with the Java client. jobs_test.go describes the jobs, and programs_test.go the input and output. */
 public class Jobs {
-    record Job(String name, String input, String output, Map<String, Object> settings) {
+    record Job(String name, String input, String output, String subscription, String protocol, Map<String, Object> settings) {
         void consume(BiConsumer<Consumer<String, String>, ConsumerRecord<String, String>> process) {
             var all = new HashMap<>(settings);
-            all.putAll(Map.of("group.id", name, "auto.offset.reset", "earliest", "enable.auto.commit", "false"));
+            all.putAll(Map.of("group.id", name, "group.protocol", protocol, "auto.offset.reset", "earliest", "enable.auto.commit", "false"));
             var consumer = new KafkaConsumer<>(all, new StringDeserializer(), new StringDeserializer());
             try (consumer) {
-                consumer.subscribe(List.of(input));
+                if (subscription.startsWith("^")) consumer.subscribe(new SubscriptionPattern(subscription));
+                else consumer.subscribe(List.of(subscription));
                 while (true) {
                     for (var r : consumer.poll(Duration.ofSeconds(1))) {
                         process.accept(consumer, r);
@@ -58,8 +59,8 @@ public class Jobs {
         new BufferedReader(new InputStreamReader(System.in)).lines().forEach(line -> {
             String[] fields = line.split("\t");
             var settings = new HashMap<String, Object>();
-            Arrays.stream(fields).skip(3).map(f -> f.split("=", 2)).forEach(f -> settings.put(f[0], f[1]));
-            new Thread(new Job(fields[0], fields[1], fields[2], settings)::run).start();
+            Arrays.stream(fields).skip(5).map(f -> f.split("=", 2)).forEach(f -> settings.put(f[0], f[1]));
+            new Thread(new Job(fields[0], fields[1], fields[2], fields[3], fields[4], settings)::run).start();
         });
     }
 }

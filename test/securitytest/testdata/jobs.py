@@ -9,12 +9,12 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 clients = []  # they stay open until the process exits
 
 
-def consume(name, source, settings, process):
+def consume(name, source, subscription, protocol, settings, process):
     errors = []
     consumer = Consumer({**settings, "group.id": name, "auto.offset.reset": "earliest", "enable.auto.commit": False,
-                         "error_cb": errors.append})
+                         "group.protocol": protocol, "error_cb": errors.append})
     clients.append(consumer)
-    consumer.subscribe([source])
+    consumer.subscribe([subscription])
     while True:
         record = consumer.poll(0.5)
         for error in errors:
@@ -39,7 +39,7 @@ def commit(consumer, offsets):
                 raise
 
 
-def copy(name, source, target, settings):
+def copy(name, source, target, subscription, protocol, settings):
     producer = Producer({**settings, "transactional.id": name})
     clients.append(producer)
     producer.init_transactions()
@@ -51,16 +51,16 @@ def copy(name, source, target, settings):
         producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata())
         producer.commit_transaction()
 
-    consume(name, source, settings, transact)
+    consume(name, source, subscription, protocol, settings, transact)
 
 
-def run(name, source, target, *pairs):
+def run(name, source, target, subscription, protocol, *pairs):
     settings, result = dict(pair.split("=", 1) for pair in pairs), "succeeded"
     try:
         if target:
-            copy(name, source, target, settings)
+            copy(name, source, target, subscription, protocol, settings)
         else:
-            consume(name, source, settings, commit)
+            consume(name, source, subscription, protocol, settings, commit)
     except KafkaException as e:
         result = e
     os.write(1, f"{name} {result}\n".encode())
