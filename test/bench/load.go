@@ -26,6 +26,7 @@ type load struct {
 	name        string
 	warmup      time.Duration
 	showsMemory bool
+	batch       int // requests in one operation, if the results count requests; the latency is that of the whole batch
 
 	// prepare connects the clients. The optional function verify checks the server's state after the last round.
 	prepare func(*server) (clients []operation, verify func() error)
@@ -58,8 +59,9 @@ func (b *bench) compare(results *table, servers []*server, l load) {
 				syscall.Sync() // otherwise kcoord's syncs would wait for the pages that Kafka has written
 			}
 			turn := b.takeTurn(servers[i], clients[i])
-			results.add(l.name+", per second", i, turn.rate)
-			results.add(l.name+", CPU (µs)", i, turn.cpu)
+			batch := float64(max(l.batch, 1))
+			results.add(l.name+", per second", i, turn.rate*batch)
+			results.add(l.name+", CPU (µs)", i, turn.cpu/batch)
 			results.add(l.name+", p99 (ms)", i, turn.p99)
 			if l.showsMemory {
 				results.add("Resident memory (MiB)", i, servers[i].residentMiB())

@@ -32,6 +32,7 @@ var modes = []mode{
 	{"fetches", "OffsetFetch, beside Kafka", (*bench).fetches, true},
 	{"groups", "heartbeats and rebalances, beside Kafka", (*bench).membership, true},
 	{"forwarding", "Produce and Fetch, directly and through kcoord", (*bench).forwarding, true},
+	{"consumers", "consumer groups of KIP-848, beside Kafka", (*bench).consumers, false},
 	{"quorum", "OffsetCommit with three nodes, beside three brokers", (*bench).quorum, false},
 	{"backup", "save and restore, and commits during a save", (*bench).backup, false},
 	{"security", "OffsetCommit with PLAINTEXT, SASL and TLS", (*bench).security, false},
@@ -40,6 +41,7 @@ var modes = []mode{
 type options struct {
 	modes                        []mode
 	groups, connections, offsets int
+	members                      int
 	partitions                   []int
 	rounds, repeats, failovers   int
 	turn                         time.Duration
@@ -53,6 +55,8 @@ type bench struct {
 	options
 	t   rig.T // owns the processes of the current mode
 	out io.Writer
+
+	common rig.Settings // the current mode's additional settings for both Kafka and kcoord
 
 	kafka      *rig.Broker // shared by consecutive modes; nil if it does not run
 	kafkaOwner *scope
@@ -75,9 +79,10 @@ func parseOptions(args []string) (options, error) {
 	flags.IntVar(&o.groups, "groups", 1000, "groups that commit or fetch")
 	flags.IntVar(&o.connections, "connections", 64, "connections to each server; each has one request in flight")
 	flags.IntVar(&o.offsets, "offsets", 1_000_000, "stored offsets for start, failover and backup")
+	flags.IntVar(&o.members, "members", 100_000, "stored members in the mode consumers; a thousandth converge, and a hundredth are assigned")
 	partitions := flags.String("partitions", "10,1,100", "partitions in a request; only the mode commits uses more than the first number")
 	flags.IntVar(&o.rounds, "rounds", 7, "rounds of each load")
-	flags.IntVar(&o.repeats, "repeats", 3, "restarts in the mode start, and saves in the mode backup")
+	flags.IntVar(&o.repeats, "repeats", 3, "restarts in the modes start and consumers, and saves in the mode backup")
 	flags.IntVar(&o.failovers, "failovers", 20, "failovers with each signal")
 	flags.DurationVar(&o.turn, "turn", time.Second, "duration of the load on one server in a round")
 	flags.DurationVar(&o.warmup, "warmup", time.Minute, "warm-up of Kafka with each load; kcoord gets a twentieth")
@@ -92,7 +97,7 @@ func parseOptions(args []string) (options, error) {
 	})
 	flags.Usage = func() {
 		fmt.Fprint(flags.Output(), "Usage: go run ./test/bench [FLAGS] MODE...\n\nModes:\n")
-		for _, m := range append(modes, mode{name: "all", help: "all of these in about 14 minutes; minor loads get a third of the warm-up"}) {
+		for _, m := range append(modes, mode{name: "all", help: "all of these in about 17 minutes; minor loads get a third of the warm-up"}) {
 			fmt.Fprintf(flags.Output(), "  %-14s%s\n", m.name, m.help)
 		}
 		fmt.Fprint(flags.Output(), "\nFlags:\n")
@@ -109,7 +114,7 @@ func parseOptions(args []string) (options, error) {
 		}
 		o.partitions = append(o.partitions, n)
 	}
-	if min(o.groups, o.connections, o.offsets, o.rounds, o.repeats, o.failovers) < 1 || o.turn <= 0 {
+	if min(o.groups, o.connections, o.offsets, o.members, o.rounds, o.repeats, o.failovers) < 1 || o.turn <= 0 {
 		return o, errors.New("all numbers and -turn must be positive")
 	}
 	err := o.selectModes(names)
@@ -145,7 +150,7 @@ func run(t rig.T, o options, out io.Writer) error {
 		}
 		began, s := time.Now(), newScope(t)
 		fmt.Fprintf(out, "## %s\n\n", m.name)
-		if b.t = s; !m.sharesKafka {
+		if b.t, b.common = s, nil; !m.sharesKafka {
 			b.stopKafka()
 		}
 		if !s.run(func() { m.run(b) }) {

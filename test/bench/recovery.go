@@ -31,14 +31,7 @@ func (b *bench) start() {
 			clients := stored[i]
 			// The load is short, because each commit makes Kafka's log longer. The kill makes it fail.
 			_, _ = repeat(clients.operations((*offsetClient).commit), func() { time.Sleep(b.turn / 10); s.kill() })
-			syscall.Sync()
-
-			began := time.Now()
-			s.launch()
-			rig.Retry(b.t, s.name+" to respond", func() error {
-				_, err := rig.Ask[*kmsg.ApiVersionsResponse](s.address, kmsg.NewPtrApiVersionsRequest())
-				return err
-			})
+			began := b.relaunch(s)
 			results.add("First response (s)", i, time.Since(began).Seconds())
 			b.checkServer(s, clients.reconnect(s))
 			b.checkServer(s, clients.sample().forAllGroups(fetchAfterStart(s)))
@@ -49,6 +42,18 @@ func (b *bench) start() {
 		}
 	}
 	results.print(b.out)
+}
+
+// relaunch starts a killed server, and waits until it responds. It returns the time of the launch.
+func (b *bench) relaunch(s *server) time.Time {
+	syscall.Sync()
+	began := time.Now()
+	s.launch()
+	rig.Retry(b.t, s.name+" to respond", func() error {
+		_, err := rig.Ask[*kmsg.ApiVersionsResponse](s.address, kmsg.NewPtrApiVersionsRequest())
+		return err
+	})
+	return began
 }
 
 // sample returns one client for some of the groups. More clients would slow a starting server down with their retries.

@@ -30,6 +30,7 @@ type server struct {
 	address   rig.Address
 	processes []process // their CPU time and memory are added up
 	isKafka   bool
+	broker    *rig.Broker // has the server's topics; only pairs need it
 
 	logIn        func(*rawclient.Conn) (*rawclient.Conn, error) // optional
 	kill, launch func()                                         // only for a single process
@@ -90,6 +91,7 @@ func (b *bench) startKafka(t rig.T, count int) rig.Brokers {
 	})
 	for _, broker := range brokers {
 		broker.JVM = rig.ProductionJVM
+		maps.Copy(broker.Settings, b.common)
 		delete(broker.Settings, "transaction.partition.verification.enable")
 		delete(broker.Settings, "log.cleaner.dedupe.buffer.size")
 	}
@@ -147,7 +149,7 @@ func (b *bench) stopKafka() {
 func kafkaServer(brokers ...*rig.Broker) *server {
 	first := brokers[0]
 	s := &server{
-		name: "Kafka", address: rig.Address(first.Client.Address), isKafka: true,
+		name: "Kafka", address: rig.Address(first.Client.Address), isKafka: true, broker: first,
 		kill: func() { first.Kill() }, launch: first.Launch, // each start replaces the embedded Process
 	}
 	for _, broker := range brokers {
@@ -165,6 +167,7 @@ func (b *bench) startUpstream() *rig.Broker {
 
 func (b *bench) kcoordSettings() rig.Settings {
 	settings := rig.Settings{"group.initial.rebalance.delay.ms": "0", "transaction.offset.commit.legacy": "allow"}
+	maps.Copy(settings, b.common)
 	maps.Copy(settings, b.settings)
 	return settings
 }
@@ -197,13 +200,15 @@ func kcoordServer(name string, c *rig.Cluster) *server {
 // startPair starts the reference and the current kcoord. The reference is Kafka, unless -against names another kcoord.
 func (b *bench) startPair(nodes int, kafka func() rig.Brokers) []*server {
 	upstream := b.startUpstream()
-	var reference *server
-	if b.against == "" {
-		reference = kafkaServer(kafka()...)
-	} else {
-		reference = kcoordServer("other kcoord", b.startKcoord(upstream, nodes, b.against))
+	start := func(name, executable string) *server {
+		s := kcoordServer(name, b.startKcoord(upstream, nodes, executable))
+		s.broker = upstream
+		return s
 	}
-	return []*server{reference, kcoordServer("kcoord", b.startKcoord(upstream, nodes, ""))}
+	if b.against == "" {
+		return []*server{kafkaServer(kafka()...), start("kcoord", "")}
+	}
+	return []*server{start("other kcoord", b.against), start("kcoord", "")}
 }
 
 func (b *bench) pairWithSharedKafka() []*server {
