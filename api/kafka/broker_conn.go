@@ -233,7 +233,7 @@ func (c *conn) keepAliveLater(clientID string) {
 // It sends nothing behind a forwarded request: the broker might read it only after the SASL session has expired.
 func (c *conn) keepAlive(clientID string) {
 	c.mu.Lock()
-	req, isQuiet := c.greeting.Request(), c.forwarded == 0 && !c.isTranslating()
+	req, isQuiet := c.greeting.Request(), c.forwarded == 0 && !c.isTranslating() && !c.passing
 	c.mu.Unlock()
 	send := func() { c.broker.KeepAlive(req, clientID) }
 	if isQuiet && c.session != nil {

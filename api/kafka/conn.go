@@ -76,6 +76,7 @@ type conn struct {
 	weight    int               // sum of the weights of all calls; see windowBytes
 	handling  *slot             // the call whose handler is running; only the reader may use it
 	writing   bool              // whether a goroutine is writing responses; there is never a second one
+	passing   bool              // the running handler waits for the broker; see conn.Forward
 	draining  bool              // the server shuts down
 	brokerErr error             // why the connection to the broker has ended
 	closeErr  error             // why the connection was closed
@@ -293,7 +294,7 @@ func (c *conn) drain() {
 			k.abandon()
 		}
 	}
-	if c.isTranslating() && c.handling.API.Polls {
+	if c.isTranslating() && c.handling.API.Polls || c.passing && c.handling.API.Parks {
 		c.broker.Close()
 	}
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // fails only if the connection is closed
@@ -360,7 +361,7 @@ func (c *conn) close(err error) {
 func (c *conn) isWaiting() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.calls) > 0 && !c.calls[0].ready && !c.calls[0].forwarded && !c.isTranslating()
+	return len(c.calls) > 0 && !c.calls[0].ready && !c.calls[0].forwarded && !c.isTranslating() && !c.passing
 }
 
 // activity is a value of the counter conn.activity, with the time when the connection was last known to be in use.

@@ -44,3 +44,17 @@ func (c *conn) Transactions() call.Transactions {
 	}
 	return c.node()
 }
+
+// Owns implements call.Ownership.
+func (c *conn) Owns(call.Question) bool { return true }
+
+// Owners implements call.Ownership.
+func (c *conn) Owners(questions []call.Question) []call.Verdict {
+	return make([]call.Verdict, len(questions))
+}
+
+// OwnersNow implements call.Ownership.
+func (c *conn) OwnersNow(questions []call.Question) []call.Verdict { return c.Owners(questions) }
+
+// ListsBroker implements call.Ownership.
+func (c *conn) ListsBroker() bool { return false }

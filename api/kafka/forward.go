@@ -9,6 +9,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
@@ -107,6 +108,57 @@ func (c *conn) forward(a *call.API, h *wire.Header, n int, silent bool, p *proxy
 		c.withdraw(k) // the broker does not answer an incomplete request
 	}
 	return err
+}
+
+// BrokerVersions implements call.Broker. It connects to the broker, because a gateway's own port may reach any of them.
+func (c *conn) BrokerVersions(key kmsg.Key) (first, last int16, err error) {
+	if err := c.ConnectToBroker(); err != nil {
+		return 0, 0, err
+	}
+	versions := c.greeting.Versions
+	if versions == nil {
+		versions = c.brokerVersions()
+	}
+	if versions == nil {
+		return 0, 0, proxy.ErrBroker
+	}
+	for _, v := range versions.ApiKeys {
+		if v.ApiKey == key.Int16() {
+			return v.MinVersion, v.MaxVersion, nil
+		}
+	}
+	return 0, 0, kerr.UnsupportedVersion
+}
+
+// Forward implements call.Broker. As for other forwarded requests, only the limit for idle connections ends the wait.
+// A shutdown ends it if the broker may have parked the request.
+func (c *conn) Forward(req kmsg.Request) (kmsg.Response, error) {
+	if err := c.ConnectToBroker(); err != nil {
+		return nil, err
+	}
+	c.FillWindow()
+	k := c.handling
+	if !c.beginPassing() {
+		return nil, errDrained
+	}
+	c.srv.m.passedThrough(k.API.Key)
+	h := wire.Header{ClientID: []byte(c.clientID), CorrelationID: rand.Int32()}
+	resp, err := c.broker.Exchange(&h).Ask(req, func(int) error { return nil })
+	c.mu.Lock()
+	c.passing = false
+	c.mu.Unlock()
+	if err != nil && c.endError() == nil {
+		c.close(err)
+	}
+	return resp, err
+}
+
+// beginPassing returns false if a shutdown would have to wait for a parked request.
+func (c *conn) beginPassing() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.passing = !c.draining || !c.handling.API.Parks
+	return c.passing
 }
 
 // askTimeout limits a request that kcoord sends for a client. It is the default request.timeout.ms of Kafka's clients.

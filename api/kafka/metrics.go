@@ -28,6 +28,7 @@ import (
 //	kafka_server_socketserver_connections_refused_total            connections over max.connections or max.connections.per.ip
 //	kcoord_listener_connections_closed_total{reason}               closed by kcoord: malformed, too_large, unsupported, idle, upstream, stale, denied, authentication, expired
 //	kcoord_listener_legacy_requests_total{request,version,outcome} requests in versions that Kafka 4 removed: allowed, warned, denied
+//	kcoord_listener_passed_requests_total{request}                 requests passed through for the broker's groups and transactional ids
 //	kcoord_transactions_legacy_commits_total{outcome}              transactional commits that name no member: allowed, warned, denied
 //	kcoord_transactions_stale_requests_total                       requests whose producer has a newer connection
 type metrics struct {
@@ -39,6 +40,7 @@ type metrics struct {
 	staleRequests  prometheus.Counter
 	legacy         *prometheus.CounterVec
 	oldRequests    *prometheus.CounterVec
+	passed         *prometheus.CounterVec
 }
 
 // apiMetrics contains the metrics of one API. They are looked up once, and not for each request.
@@ -77,6 +79,7 @@ func newMetrics(r prometheus.Registerer, served []call.API) *metrics {
 	m.legacy = counter("kcoord_transactions_legacy_commits_total", "Transactional offset commits that name no group member.", "outcome")
 	m.oldRequests = counter("kcoord_listener_legacy_requests_total",
 		"Requests in versions that Kafka 4 removed: allowed, warned or denied. `kcoord clients list --old` names their clients.", "request", "version", "outcome")
+	m.passed = counter("kcoord_listener_passed_requests_total", "Requests passed through for groups and transactional ids that the broker owns.", "request")
 	m.staleRequests = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "kcoord_transactions_stale_requests_total", Help: "Late requests refused because their producer has a newer connection.",
 	})
@@ -108,6 +111,8 @@ func (m *metrics) response(key kmsg.Key, bytes int) { m.apis[key].out.Add(float6
 func (m *metrics) answered(key kmsg.Key, after time.Duration) {
 	m.apis[key].time.Observe(after.Seconds())
 }
+
+func (m *metrics) passedThrough(key kmsg.Key) { m.passed.WithLabelValues(m.apis[key].name).Inc() }
 
 func (m *metrics) failed(key kmsg.Key, code int16) {
 	name := "UNKNOWN_SERVER_ERROR"

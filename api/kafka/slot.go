@@ -88,6 +88,11 @@ func (k *slot) response() kmsg.Response {
 func (k *slot) appendResponse(out []byte) []byte {
 	resp := k.response()
 	resp.SetVersion(k.Version)
+	if k.ThrottleMillis > 0 {
+		if r, ok := resp.(kmsg.SetThrottleResponse); ok {
+			r.SetThrottle(k.ThrottleMillis)
+		}
+	}
 	return wire.AppendResponse(out, k.Correlation, resp)
 }
 

@@ -30,6 +30,8 @@ type Call struct {
 	Complete func(group.Response, error)
 	// Respond builds the response. nil: the reply is the response.
 	Respond ResponseFunc
+	// ThrottleMillis is the longest throttle time of the broker's responses to this call.
+	ThrottleMillis int32
 
 	parts   []Part
 	missing atomic.Int64 // number of parts that the coordinator has not sent
@@ -53,7 +55,7 @@ func (k *Call) CompleteWith(resp kmsg.Response) { k.Complete(resp, nil) }
 
 // Reset prepares a call for another request.
 func (k *Call) Reset() {
-	k.Conn, k.Server, k.Respond, k.parts = nil, nil, nil, nil
+	k.Conn, k.Server, k.Respond, k.parts, k.ThrottleMillis = nil, nil, nil, nil, 0
 	if k.API.Key == kmsg.ConsumerGroupHeartbeat {
 		k.Consumer = ConsumerHeartbeat{}
 	}

@@ -20,6 +20,7 @@ type Conn interface {
 	Client
 	Rights
 	Broker
+	Ownership
 	Relay
 	Reports
 
@@ -68,6 +69,23 @@ type Rights interface {
 type Broker interface {
 	ConnectToBroker() error
 	AskBroker() access.Broker
+	// BrokerVersions returns the versions of an API that the broker serves, or kerr.UnsupportedVersion.
+	BrokerVersions(key kmsg.Key) (first, last int16, err error)
+	// Forward passes a request through, and waits for the response. Handlers use it through Call.Forward.
+	Forward(req kmsg.Request) (kmsg.Response, error)
+}
+
+// Ownership asks the coordinator who owns groups and transactional ids. Handlers use it through the functions in
+// pass.go.
+type Ownership interface {
+	// Owns reports whether kcoord is known to own a name. It neither waits nor allocates.
+	Owns(q Question) bool
+	// Owners returns a verdict for each question. It asks in the term of the current request.
+	Owners(questions []Question) []Verdict
+	// OwnersNow is like Owners, but asks in the latest term.
+	OwnersNow(questions []Question) []Verdict
+	// ListsBroker reports whether this port lists the groups and transactional ids that its broker coordinates.
+	ListsBroker() bool
 }
 
 // Relay passes requests from a follower to the leader of its quorum.

@@ -19,7 +19,7 @@ func Code(err error) int16 {
 		return kerr.NotCoordinator.Code
 	case errors.Is(err, coordinator.ErrLoading):
 		return kerr.CoordinatorLoadInProgress.Code
-	case errors.Is(err, coordinator.ErrNoTransactions):
+	case errors.Is(err, coordinator.ErrNoTransactions), errors.Is(err, kerr.UnsupportedVersion):
 		return kerr.UnsupportedVersion.Code
 	case errors.Is(err, upstream.ErrUnavailable):
 		return kerr.CoordinatorNotAvailable.Code

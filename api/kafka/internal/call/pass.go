@@ -1,0 +1,183 @@
+package call
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator"
+)
+
+// Only handlers may call the functions in this file. They do so before they check rights and topics, because the broker
+// checks both for its own groups and transactional ids.
+
+// Kind is the kind of a name.
+type Kind int8
+
+// The kinds of names.
+const (
+	GroupName Kind = iota
+	TxnName
+)
+
+// Question asks for the owner of a name.
+type Question struct {
+	Kind   Kind
+	Name   string
+	Member string // the member that has sent the request, if any
+	Listed bool   // the broker has just listed the name
+}
+
+// Verdict answers a Question.
+type Verdict struct {
+	AtBroker bool
+	Stamp    int64
+	Err      error
+}
+
+// OfGroup returns the question for a group. The member may be empty.
+func OfGroup(id, member string) Question { return Question{Kind: GroupName, Name: id, Member: member} }
+
+// OfTxn returns the question for a transactional id.
+func OfTxn(id string) Question { return Question{Kind: TxnName, Name: id} }
+
+// PassThrough sends a request to the broker if the broker owns the name. It reports whether it has completed the call.
+// The broker's response goes to the client unchanged. If there is none, fail builds the response from the error.
+func (k *Call) PassThrough(q Question, req kmsg.Request, fail ResponseFunc) bool {
+	p, isPassed := k.Pass(q, func() (kmsg.Response, error) { return k.Forward(req) })
+	if !isPassed {
+		return false
+	}
+	if k.Respond = nil; p.Err != nil {
+		k.Respond = fail
+	}
+	k.Complete(p.Resp, p.Err)
+	return true
+}
+
+// Pass calls forward if the broker owns the name, and returns the result. It returns false if kcoord owns the name. It
+// does not complete the call.
+func (k *Call) Pass(q Question, forward func() (kmsg.Response, error)) (p Part, isPassed bool) {
+	if k.Conn.Owns(q) {
+		return Part{}, false
+	}
+	var resp kmsg.Response
+	err, isPassed := k.PassAll([]Question{q}, func([]string) (err error) {
+		resp, err = forward()
+		return err
+	})[q.Name]
+	if err != nil {
+		return Part{Err: err}, true
+	}
+	return Part{Resp: resp}, isPassed
+}
+
+// PassAll calls forward once with the distinct names that the broker owns, unless there are none. The result has an
+// entry for each name that kcoord must not handle. The entry is nil if the client may get the broker's answer.
+//
+// The owners are checked again after the broker has answered. A move that has begun in between may have missed the
+// request, so the client must send it again.
+func (k *Call) PassAll(questions []Question, forward func(names []string) error) map[string]error {
+	passed := map[string]error{}
+	var atBroker []Question
+	var before []Verdict
+	var names []string
+	for i, v := range k.Conn.Owners(questions) {
+		q := questions[i]
+		switch _, isRepeated := passed[q.Name]; {
+		case isRepeated:
+		case v.Err != nil:
+			passed[q.Name] = coordinator.ErrNotCoordinator // the only error after which all clients retry
+		case v.AtBroker:
+			passed[q.Name] = nil
+			atBroker, before, names = append(atBroker, q), append(before, v), append(names, q.Name)
+		}
+	}
+	if names == nil {
+		return passed
+	}
+	if err := forward(names); err != nil {
+		for _, name := range names {
+			passed[name] = err
+		}
+		return passed
+	}
+	for i, v := range k.Conn.OwnersNow(atBroker) {
+		if v != before[i] {
+			passed[names[i]] = coordinator.ErrNotCoordinator
+		}
+	}
+	return passed
+}
+
+// PassBatch passes the broker's part of a batched request through. The function forward returns the broker's results
+// for some names. PassBatch returns a part for each name that kcoord must not handle. Its Resp is a *T.
+func PassBatch[T any](k *Call, kind Kind, names []string, forward func(names []string) ([]T, error), name func(*T) string) map[string]Part {
+	var questions []Question
+	for _, name := range names {
+		if q := (Question{Kind: kind, Name: name}); !k.Conn.Owns(q) {
+			questions = append(questions, q)
+		}
+	}
+	if questions == nil {
+		return nil
+	}
+	results := map[string]*T{}
+	passed := k.PassAll(questions, func(names []string) error {
+		all, err := forward(names)
+		for i := range all {
+			results[name(&all[i])] = &all[i]
+		}
+		return err
+	})
+	parts := make(map[string]Part, len(passed))
+	for name, err := range passed {
+		switch result := results[name]; {
+		case err != nil:
+			parts[name] = Part{Err: err}
+		case result == nil:
+			parts[name] = Part{Err: coordinator.ErrNotCoordinator}
+		default:
+			parts[name] = Part{Resp: result}
+		}
+	}
+	return parts
+}
+
+// BrokerVersion returns the version in which Forward sends the request: the nearest to the client's that the broker
+// serves. If the broker cannot be asked, it returns the client's version, and Forward fails.
+func (k *Call) BrokerVersion() int16 {
+	first, last, err := k.Conn.BrokerVersions(k.API.Key)
+	if err != nil {
+		return k.Version
+	}
+	return min(max(k.Version, first), last)
+}
+
+// Forward sends a request of the call's API to the broker, on the client's own connection. The client gets the
+// broker's throttle time. The handler must have adapted the request to BrokerVersion.
+func (k *Call) Forward(req kmsg.Request) (kmsg.Response, error) {
+	req.SetVersion(k.BrokerVersion())
+	return k.ForwardAsIs(req)
+}
+
+// ForwardAsIs is like Forward, but keeps the version of the request, which may belong to another API.
+func (k *Call) ForwardAsIs(req kmsg.Request) (kmsg.Response, error) {
+	first, last, err := k.Conn.BrokerVersions(kmsg.Key(req.Key()))
+	if v := req.GetVersion(); errors.Is(err, kerr.UnsupportedVersion) || err == nil && (v < first || v > last) {
+		return nil, kerr.UnsupportedVersion
+	}
+	var resp kmsg.Response
+	if err == nil {
+		resp, err = k.Conn.Forward(req)
+	}
+	if err != nil {
+		return nil, coordinator.ErrNotCoordinator
+	}
+	if t, ok := resp.(kmsg.ThrottleResponse); ok {
+		millis, _ := t.Throttle()
+		k.ThrottleMillis = max(k.ThrottleMillis, millis)
+	}
+	return resp, nil
+}
