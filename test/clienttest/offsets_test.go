@@ -14,7 +14,9 @@ import (
 // again after a kill.
 func TestOffsetsWithoutMembers(t *testing.T) {
 	t.Parallel()
-	forEachLibrary(t, libraries(), func(t *testing.T, l library) {
+	// A group that never had members is a classic group.
+	classic := slices.DeleteFunc(libraries(), func(l library) bool { return l.protocol == rig.Consumer })
+	forEachLibrary(t, classic, func(t *testing.T, l library) {
 		k := start(t)
 		k.topic(topic, partitions, 1)
 		a := l.admin(t, k)
