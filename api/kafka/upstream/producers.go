@@ -114,16 +114,16 @@ type survey struct {
 func (s *survey) add(req *kmsg.DescribeProducersRequest, resp *kmsg.DescribeProducersResponse) {
 	if len(resp.Topics) == 0 { // a broker before Kafka 2.8
 		for _, t := range req.Topics {
-			s.hidden = append(s.hidden, txn.Topic{Name: t.Topic, Partitions: t.Partitions})
+			s.hidden = append(s.hidden, txn.Topic{Name: txn.NameInTxn(t.Topic), Partitions: t.Partitions})
 		}
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			partition := txn.Topic{Name: t.Topic, Partitions: []int32{p.Partition}}
+			partition := txn.Topic{Name: txn.NameInTxn(t.Topic), Partitions: []int32{p.Partition}}
 			switch err := kerr.ErrorForCode(p.ErrorCode); {
 			case err == nil:
 				s.answered = append(s.answered, partition)
-				s.addProducers(t.Topic, &p)
+				s.addProducers(txn.NameInTxn(t.Topic), &p)
 			case !kerr.IsRetriable(err):
 				s.hidden = append(s.hidden, partition)
 			}
@@ -151,7 +151,7 @@ func (s *survey) result(cluster *kmsg.MetadataResponse) marker.Survey {
 		if t.Topic == nil {
 			continue
 		}
-		topic := txn.Topic{Name: *t.Topic}
+		topic := txn.Topic{Name: txn.NameInTxn(*t.Topic)}
 		for _, p := range t.Partitions {
 			topic.Partitions = append(topic.Partitions, p.Partition)
 		}

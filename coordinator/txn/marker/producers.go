@@ -14,7 +14,8 @@ type Surveyor interface {
 	Survey(ctx context.Context) (Survey, error)
 }
 
-// Survey is the state of the transactional producers in the cluster's partitions.
+// Survey is the state of the transactional producers in the cluster's partitions. Topics have the names that
+// txn.NameInTxn returns.
 type Survey struct {
 	Producers map[txn.ProducerID][]PartitionState
 	// Unavailable are the partitions that did not answer, but may answer later.

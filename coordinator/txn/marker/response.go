@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
 // outcome is the meaning of a broker's error code.
@@ -54,7 +56,7 @@ func (s *Sender) handleResponse(b *batch, resp *kmsg.WriteTxnMarkersResponse, er
 		}
 		for _, at := range one.targets {
 			p := &one.j.targets[at]
-			code, answered := codes[place{p.topic, p.index}]
+			code, answered := codes[place{txn.NameAtBroker(p.topic), p.index}]
 			what := again
 			if answered {
 				what = refused

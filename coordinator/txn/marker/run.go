@@ -104,7 +104,11 @@ func (s *Sender) route(now time.Time) {
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, writeTimeout)
 	defer cancel()
-	routes, err := s.o.Brokers.Route(ctx, slices.Sorted(maps.Keys(need)))
+	topics := slices.Sorted(maps.Keys(need))
+	for i := range topics {
+		topics[i] = txn.NameAtBroker(topics[i])
+	}
+	routes, err := s.o.Brokers.Route(ctx, topics)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil {
@@ -112,7 +116,7 @@ func (s *Sender) route(now time.Time) {
 	}
 	for topic := range need {
 		delete(s.routes, topic)
-		if r, answered := routes[topic]; answered {
+		if r, answered := routes[txn.NameAtBroker(topic)]; answered {
 			s.routes[topic] = cachedRoute{r, now}
 		}
 	}
@@ -222,8 +226,9 @@ func (b *batch) request(coordinatorEpoch int32) *kmsg.WriteTxnMarkersRequest {
 		m.Committed, m.CoordinatorEpoch, m.TransactionVersion = one.j.Commit, coordinatorEpoch, int8(one.j.TransactionVersion)
 		for _, i := range one.targets {
 			p := &one.j.targets[i]
-			if n := len(m.Topics); n == 0 || m.Topics[n-1].Topic != p.topic {
-				m.Topics = append(m.Topics, kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: p.topic})
+			topic := txn.NameAtBroker(p.topic)
+			if n := len(m.Topics); n == 0 || m.Topics[n-1].Topic != topic {
+				m.Topics = append(m.Topics, kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: topic})
 			}
 			t := &m.Topics[len(m.Topics)-1]
 			t.Partitions = append(t.Partitions, p.index)

@@ -432,3 +432,13 @@ func TestNoPartitions(t *testing.T) {
 		w.expect(time.Second, nil, []string{"x 10/3 done all"})
 	})
 }
+
+// The broker may have more partitions of __consumer_offsets than kcoord has shards.
+func TestMarkersForTheBrokersGroups(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.routes[txn.OffsetsTopic] = Route{Leaders: map[int32]int32{4: 1, 70: 2}}
+		w.s.Send(send("x", 10, at(txn.OffsetsTopic, 4), at(txn.BrokerOffsetsTopic, 4, 70)))
+		w.expect(time.Millisecond, []string{"10/3 __consumer_offsets-4 at 1 commit=true", "10/3 __consumer_offsets-70 at 2 commit=true", "10/3 group 4 commit=true"},
+			[]string{"x 10/3 done all"})
+	})
+}
