@@ -28,6 +28,7 @@ import (
 // broker.
 type brokerClient struct {
 	*kadm.Client
+	raw          *kgo.Client
 	account      upstream.Account
 	conn         *upstream.Conn
 	address      string                        // set by the user
@@ -69,10 +70,11 @@ func connectBroker(ctx context.Context, address, commandConfig string, kcoord *a
 	}
 	b.singleBroker = len(b.conn.Metadata.Brokers) == 1
 	options := append(b.account.ClientOptions(address, b.dial), kgo.ClientID("kcoord"), kgo.RetryTimeout(5*time.Second), kgo.RequestRetries(3))
-	if b.Client, err = kadm.NewOptClient(options...); err != nil {
+	if b.raw, err = kgo.NewClient(options...); err != nil {
 		b.conn.Close()
 		return nil, usererror.Errorf("%s: %w", address, err)
 	}
+	b.Client = kadm.NewClient(b.raw)
 	return b, nil
 }
 

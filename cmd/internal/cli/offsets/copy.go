@@ -47,8 +47,16 @@ func (i *importCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if err != nil {
 			return nil, err
 		}
+		pending, err := findPendingOffsets(ctx, b)
+		if err != nil {
+			return nil, err
+		}
 		var copies []groupCopy
 		for _, g := range groups {
+			if err := pending.await(ctx, g.Group); err != nil {
+				copies = append(copies, failedCopy(g.Group, g.State, err))
+				continue
+			}
 			source, err := b.offsets(ctx, g.Group)
 			if err != nil {
 				return nil, err
@@ -109,6 +117,9 @@ type exportCommand struct {
 // Run copies offsets from kcoord to the broker's own coordinator.
 func (e *exportCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return copyOffsets(ctx, a, e.To, e.copyFlags, func(ctx context.Context, api cli.API, b *brokerClient) ([]groupCopy, error) {
+		if err := refuseOpenTransactions(ctx, api); err != nil {
+			return nil, err
+		}
 		listed, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{})
 		if err != nil {
 			return nil, err

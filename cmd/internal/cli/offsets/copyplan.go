@@ -30,7 +30,7 @@ type groupCopy struct {
 	state string // the group's state at the source
 	same  int    // number of offsets that are equal at the source and the target
 	ahead int    // number of offsets that are kept, because they are higher at the target
-	err   error  // why kcoord's offsets of the group cannot be read; the group is not copied then
+	err   error  // why the offsets of the group cannot be read; the group is not copied then
 }
 
 // failedCopy returns the plan for a group that is skipped because of an error.

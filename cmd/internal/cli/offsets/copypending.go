@@ -1,0 +1,110 @@
+package offsets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/check"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/shell"
+)
+
+// pendingWait limits how long an import waits for transactions. It is longer than the default transaction.timeout.ms
+// plus the interval at which brokers abort transactions.
+const pendingWait = 75 * time.Second
+
+// pendingOffsets finds the broker's groups that have offsets in open transactions.
+type pendingOffsets struct {
+	broker *brokerClient
+	until  time.Time // the end of the wait for all groups together
+	// isQuiet has an element for each partition of __consumer_offsets. It is true if no transaction is open there.
+	isQuiet []bool
+	// topics are all partitions of the cluster. A request for all offsets omits those that are only pending.
+	topics []kmsg.OffsetFetchRequestTopic
+}
+
+func findPendingOffsets(ctx context.Context, b *brokerClient) (*pendingOffsets, error) {
+	all, err := b.ListTopicsWithInternal(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the topics on %s: %s", b.address, check.ShortError(err))
+	}
+	p := &pendingOffsets{broker: b, until: time.Now().Add(pendingWait), isQuiet: make([]bool, len(all[txn.OffsetsTopic].Partitions))}
+	for _, t := range all.Sorted() {
+		p.topics = append(p.topics, kmsg.OffsetFetchRequestTopic{Topic: t.Topic, Partitions: t.Partitions.Numbers()})
+	}
+	if len(p.isQuiet) == 0 {
+		return p, nil
+	}
+	set := kadm.TopicsSet{}
+	set.Add(txn.OffsetsTopic, all[txn.OffsetsTopic].Partitions.Numbers()...)
+	described, _ := b.DescribeProducers(ctx, set) // without an answer, each group is asked
+	for _, d := range described.SortedPartitions() {
+		isOpen := func(p kadm.DescribedProducer) bool { return p.CurrentTxnStartOffset >= 0 }
+		p.isQuiet[d.Partition] = d.Err == nil && !slices.ContainsFunc(d.ActiveProducers.Sorted(), isOpen)
+	}
+	return p, nil
+}
+
+// await waits until a group has no pending offsets. Otherwise the import could miss offsets that are about to be
+// committed, and their records would be processed twice.
+func (p *pendingOffsets) await(ctx context.Context, group string) error {
+	if len(p.isQuiet) > 0 && p.isQuiet[coordinator.ShardOf(group, len(p.isQuiet))] {
+		return nil
+	}
+	for hasWarned := false; ; hasWarned = true {
+		switch isPending, err := p.isPending(ctx, group); {
+		case err != nil:
+			return fmt.Errorf("cannot read the offsets of group %q on %s: %s", group, p.broker.address, check.ShortError(err))
+		case !isPending:
+			return nil
+		case time.Now().After(p.until):
+			return cli.Refuse(fmt.Errorf("group %q has offsets in an open transaction on %s: let its producer end the transaction, then import again", group, p.broker.address))
+		case !hasWarned:
+			cli.PrintWarnings([]string{fmt.Sprintf("group %q has offsets in an open transaction; waiting for its end", group)})
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (p *pendingOffsets) isPending(ctx context.Context, group string) (bool, error) {
+	req := kmsg.NewPtrOffsetFetchRequest()
+	req.Group, req.Topics, req.RequireStable = group, p.topics, true
+	resp, err := req.RequestWith(ctx, p.broker.raw)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		return false, nil
+	}
+	return err == nil && slices.ContainsFunc(resp.Topics, func(t kmsg.OffsetFetchResponseTopic) bool {
+		return slices.ContainsFunc(t.Partitions, func(p kmsg.OffsetFetchResponseTopicPartition) bool {
+			return p.ErrorCode == kerr.UnstableOffsetCommit.Code
+		})
+	}), err
+}
+
+// refuseOpenTransactions fails while kcoord has an open transaction. Its offsets would be missing at the broker, and
+// nothing would end it after kcoord is gone.
+func refuseOpenTransactions(ctx context.Context, api cli.API) error {
+	listed, err := api.ListTransactions(ctx, &adminpb.ListTransactionsRequest{States: []string{"Ongoing", "PrepareCommit", "PrepareAbort"}})
+	if err != nil || len(listed.GetTransactions()) == 0 {
+		return err
+	}
+	id := listed.GetTransactions()[0].GetTransactionalId()
+	return cli.Refuse(fmt.Errorf("transactional id %q has an open transaction, which could block read_committed consumers forever: stop its producer, or run `%s`",
+		id, shell.Command("kcoord txns give-back %s", id)))
+}
