@@ -49,11 +49,12 @@ type Broker struct {
 	nodeCheckDenied atomic.Pointer[time.Time] // see checkNodeID
 
 	// Only Broker.run uses these fields.
-	second     *link  // link to a second broker, which may know more topics; see moveToBetter
-	isReady    bool   // whether the channel ready is closed
-	tries      int    // number of refreshes until the channel tried was closed
-	refusals   int    // number of responses in a row that came from another cluster
-	bypassAddr string // the address that the last bypass warning named, or unknownBroker; empty: no warning
+	second      *link  // link to a second broker, which may know more topics; see moveToBetter
+	isReady     bool   // whether the channel ready is closed
+	hasCompared bool   // whether the first list of topics was compared with that of a second broker
+	tries       int    // number of refreshes until the channel tried was closed
+	refusals    int    // number of responses in a row that came from another cluster
+	bypassAddr  string // the address that the last bypass warning named, or unknownBroker; empty: no warning
 }
 
 // Open starts to watch the broker, which need not be running yet.

@@ -79,3 +79,17 @@ func TestSubscriptionsUpdateCatalog(t *testing.T) {
 		}
 	})
 }
+
+func TestFirstCatalogWithLaggingBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, deleted := newFleet(3, Topic{"a", id(1), 4}, Topic{"b", id(2), 1}), &deletions{}
+		f[1].topics = map[string]Topic{"a": {"a", id(1), 2}}
+		v := f.open(t, deleted).Topics()
+		for range 2 {
+			if listed(v) != "a/1/4 b/2/1" || deleted.String() != "" {
+				t.Fatalf("the catalog is %q; deleted: %q", listed(v), deleted)
+			}
+			time.Sleep(time.Minute) // fake time
+		}
+	})
+}

@@ -35,7 +35,8 @@
 //
 // Consumer groups assign the topics of a group.Catalog, and each change of it can start a rebalance. So it changes only
 // on proof: a topic leaves it when it counts as deleted, and its number of partitions never falls. It keeps its topics
-// while the brokers are down, however long that takes. There is none before the first refresh.
+// while the brokers are down, however long that takes. There is none before the first refresh. In gateway mode,
+// that refresh also asks a second broker, because the first one may lag.
 //
 // # Several brokers
 //

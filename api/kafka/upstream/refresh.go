@@ -41,6 +41,11 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 	wasDown := b.isReady && b.Down() != nil
 	replaced, suspects := b.topics.updateAll(resp, time.Now(), changes)
 	b.topics.refreshTook = time.Since(began)
+	if b.gateway() && !b.hasCompared { // the first catalog must not come from a broker that lags
+		if b.hasCompared = true; b.moveToBetter(ctx, l, nil, nil) {
+			return b.refresh(ctx, l)
+		}
+	}
 	b.topics.publishCatalog()
 	if wasDown {
 		b.o.Log.Info().Str("broker", b.logName()).Msg("the broker responds again")
