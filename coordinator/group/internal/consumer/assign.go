@@ -14,7 +14,7 @@ const (
 	// maxInlineWork limits the assignments that a step computes itself: the sum of members, subscriptions and
 	// partitions.
 	maxInlineWork = 4096
-	// jobTimeout is the time after which a Job counts as lost.
+	// jobTimeout is the time after which a Job is repeated, because it may be lost.
 	jobTimeout = 30 * time.Second
 )
 
@@ -36,6 +36,7 @@ func (r Result) Entity() (string, bool) { return r.Group, true }
 
 // snapshot is the input of an assignment. It shares no memory that the group changes.
 type snapshot struct {
+	group    *Group // only for comparison
 	epoch    int32
 	began    time.Time
 	assignor string
@@ -44,7 +45,7 @@ type snapshot struct {
 }
 
 type subscriber struct {
-	member         *member // only for the group, which finds the member by it
+	member         *member // Run must not use it
 	id, instance   string
 	names, matches []string
 	regex          string
@@ -75,7 +76,7 @@ func (g *Group) updateTarget(cat *Catalog) {
 	case g.job != nil && g.isRecent(g.job.began, jobTimeout):
 		return
 	}
-	g.job = &snapshot{epoch: g.meta.Epoch, began: g.s.Now, assignor: g.assignorName(), catalog: cat}
+	g.job = &snapshot{group: g, epoch: g.meta.Epoch, began: g.s.Now, assignor: g.assignorName(), catalog: cat}
 	g.job.members = make([]subscriber, 0, len(g.members))
 	g.topicsHash(cat)
 	work := len(g.members) + g.names + g.scan.partitions
@@ -96,7 +97,7 @@ func (j Job) Run() Result {
 	in := j.input
 	slices.SortFunc(in.members, func(a, b subscriber) int { return strings.Compare(a.id, b.id) })
 	spec := assignor.Spec{Members: make([]assignor.Member, len(in.members)), Partitions: map[assignor.TopicID]int32{}}
-	shared := map[string][]assignor.TopicID{} // members with equal subscriptions share their topics, which is cheaper
+	shared := map[string][]assignor.TopicID{} // by subscription; the assignors are faster if members share a list
 	var key []byte
 	for i, m := range in.members {
 		key = m.appendSubscription(key[:0])
@@ -141,9 +142,10 @@ func (in *snapshot) topicsOf(m subscriber, partitions map[assignor.TopicID]int32
 	return ids
 }
 
-// Assigned stores the result of a Job, unless the group no longer waits for it.
+// Assigned stores the result of a Job, unless the group has a target that is as new. It also accepts a Job that was
+// repeated. Otherwise a group would never get an assignment while each Job takes longer than jobTimeout.
 func (g *Group) Assigned(r Result) {
-	if r.input != nil && r.input == g.job {
+	if r.input != nil && r.input.group == g && r.input.epoch > g.target.AssignmentEpoch {
 		g.storeTarget(r)
 		g.finish()
 	}

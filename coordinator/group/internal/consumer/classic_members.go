@@ -16,7 +16,7 @@ import (
 // ClassicJoin handles a JoinGroup request. The group has no join phase and no leader: the member moves towards its
 // target as with a heartbeat, and its generation is its member epoch.
 func (g *Group) ClassicJoin(r *kmsg.JoinGroupRequest, client kind.Client, needsID bool) *kmsg.JoinGroupResponse {
-	cat, id := g.s.Catalog(), r.MemberID
+	cat, id := g.catalog(), r.MemberID
 	if id == "" {
 		id = g.newMemberID()
 	}
@@ -130,7 +130,7 @@ func (g *Group) findClassic(id string, instance *string, generation int32) (*mem
 
 // ClassicSync handles a SyncGroup request. It returns the member's assigned partitions.
 func (g *Group) ClassicSync(r *kmsg.SyncGroupRequest) *kmsg.SyncGroupResponse {
-	resp, cat := kmsg.NewPtrSyncGroupResponse(), g.s.Catalog()
+	resp, cat := kmsg.NewPtrSyncGroupResponse(), g.catalog()
 	mb, code := g.findClassic(r.MemberID, r.InstanceID, r.Generation)
 	switch {
 	case code != none:
@@ -157,8 +157,14 @@ func (g *Group) ClassicHeartbeat(r *kmsg.HeartbeatRequest) *kmsg.HeartbeatRespon
 		return resp
 	}
 	g.renewSession(mb)
-	if g.classics == len(g.members) { // no other request would bring the target up to date
-		g.updateTarget(g.s.Catalog())
+	if g.classics == len(g.members) { // no other request would bring the group up to date
+		cat := g.catalog()
+		if g.isDowngradePending && g.mayDowngrade(cat) {
+			g.downgrade(cat, g.meta.Epoch, false)
+			resp.ErrorCode = rebalanceInProgress
+			return resp
+		}
+		g.updateTarget(cat)
 	}
 	if mb.epoch < g.target.AssignmentEpoch || mb.state == unrevoked || mb.state == unreleased && !g.awaitsPartition(mb) {
 		resp.ErrorCode = g.askToJoin(mb)

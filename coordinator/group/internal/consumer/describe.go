@@ -32,7 +32,7 @@ const classicMember, consumerMember = 0, 1
 // Describe returns the response to ConsumerGroupDescribe. It fails while the names of the members' topics are not known.
 func (g *Group) Describe() (*kmsg.ConsumerGroupDescribeResponseGroup, *Failure) {
 	cat := g.s.Catalog()
-	if cat == nil && len(g.owners) > 0 {
+	if cat == nil && g.owners.total > 0 {
 		return nil, topicsUnknown()
 	}
 	return g.describe(cat, g.sorted()), nil

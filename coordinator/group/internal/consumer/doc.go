@@ -16,7 +16,7 @@
 //
 // When a shard opens, it reads only two records of each group: the group epoch and the target's epoch. The last member
 // that leaves makes the epochs equal and sets the assignment's time to 0, as in Kafka. A group with members never
-// looks like that. So the shard knows which groups it must load without reading their members.
+// has both. So the shard knows which groups it must load without reading their members.
 //
 // # Costs
 //

@@ -43,13 +43,16 @@ type Group struct {
 
 	settings *Settings // from the latest heartbeat; nil: the node's
 	scan     topicScan
+	lag      catalogLag
 	regexes  regexRefresh
 	job      *snapshot // the assignment that is being computed; nil if there is none
 	// isIncomplete means that the target comes from a classic group that was rebalancing. The step of the upgrade must
 	// raise the group epoch.
 	isIncomplete bool
-	changes      uint64          // the result of the method Changes
-	latest       *kind.Rebalance // nil if there was none since the group was loaded
+	// isDowngradePending means that the group may have missed its downgrade, because the topics were not known.
+	isDowngradePending bool
+	changes            uint64          // counts the written records
+	latest             *kind.Rebalance // nil if there was none since the group was loaded
 }
 
 func newGroup(s *Step, id string) *Group {
@@ -101,7 +104,12 @@ func (g *Group) Empty() bool { return len(g.members) == 0 }
 func (g *Group) Idle() bool { return g.Empty() }
 
 // MemberBytes returns how much the group counts against group.members.max.bytes.
-func (g *Group) MemberBytes() int { return g.bytes }
+func (g *Group) MemberBytes() int {
+	if g.Empty() {
+		return 0
+	}
+	return groupBytes + g.bytes
+}
 
 // LatestRebalance returns the latest rebalance since the group was loaded. It is zero if there was none.
 func (g *Group) LatestRebalance() kind.Rebalance {

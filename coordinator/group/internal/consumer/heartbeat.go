@@ -106,7 +106,7 @@ func (g *Group) Heartbeat(r Heartbeat) (*Reply, *Failure) {
 		return nil, fail(fencedMemberEpoch, "The consumer group member is in a unknown state. The member must abandon all its partitions and rejoin.")
 	}
 
-	cat, resubscribed := g.s.Catalog(), false
+	cat, resubscribed := g.catalog(), false
 	g.useSettings(r.Settings)
 	if replaces {
 		g.replace(cat, mb, id)

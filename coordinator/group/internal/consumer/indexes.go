@@ -1,9 +1,9 @@
 package consumer
 
-// indexes contains what follows from the members' records, so that a step does not visit all members.
+// indexes are derived from the members' records, so that a step need not visit all members.
 type indexes struct {
 	statics   map[string]*member // by instance id
-	owners    map[partition]int  // how many members have a partition: one, unless a classic assignor gave it to several
+	owners    owners             // of assigned partitions and of those that are being revoked
 	topics    map[string]int     // how many members and resolved regular expressions name a topic
 	patterns  map[string]int     // members by regular expression
 	assignors map[string]int     // members by preferred assignor
@@ -16,17 +16,18 @@ type indexes struct {
 
 func newIndexes() indexes {
 	return indexes{
-		statics: map[string]*member{}, owners: map[partition]int{}, topics: map[string]int{},
+		statics: map[string]*member{}, owners: owners{bits: map[partition]uint64{}, extra: map[partition]int{}}, topics: map[string]int{},
 		patterns: map[string]int{}, assignors: map[string]int{}, protocols: map[string]int{},
 	}
 }
 
-// The memory of things, without their strings and bytes. It includes their records and indexes.
+// These sizes include records and indexes, but not the content of strings. A test compares them with the heap.
 const (
+	groupBytes     = 2048 // if it has members
 	memberBytes    = 1536
 	nameBytes      = 64
 	targetBytes    = 128 // for each topic in a member's target
-	partitionBytes = 96
+	partitionBytes = 40
 )
 
 // infoBytes returns the memory of a member without its partitions. Strings are kept both decoded and encoded, and the
@@ -57,7 +58,7 @@ func count[K comparable](counts map[K]int, key K, by int) bool {
 	return n == by
 }
 
-// indexInfo adds a member's info to the indexes (by is 1), or removes it (by is -1). The other methods work alike.
+// indexInfo adds a member's info to the indexes (by is 1), or removes it (by is -1). The other index methods do the same.
 func (g *Group) indexInfo(mb *member, by int) {
 	in := &mb.info
 	switch {
@@ -95,7 +96,7 @@ func (g *Group) indexTopics(names []string, by int) {
 func (g *Group) indexCurrent(mb *member, by int) {
 	for _, list := range []holdings{mb.assigned, mb.revoking} {
 		for _, h := range list {
-			count(g.owners, h.partition, by)
+			g.owners.count(h.partition, by)
 		}
 		g.bytes += by * len(list) * partitionBytes
 	}

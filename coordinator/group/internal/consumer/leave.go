@@ -29,7 +29,7 @@ func (g *Group) remove(cause kind.Cause, reason *string, members ...*member) {
 		g.deleteMember(mb)
 		g.deleteUnused(mb.regex())
 	}
-	cat := g.s.Catalog()
+	cat := g.catalog()
 	if g.mayDowngrade(cat) {
 		g.downgrade(cat, g.meta.Epoch, false)
 		return
@@ -62,8 +62,8 @@ func (g *Group) effective() *Settings {
 	return &g.s.Config.Settings
 }
 
-// useSettings stores the settings that came with a heartbeat. They are not known when a group is loaded. So the
-// sessions that began then are corrected now.
+// useSettings stores the settings that came with a heartbeat. A loaded group starts its sessions with the node's
+// timeout, so useSettings also corrects the sessions of members that have been silent since the load.
 func (g *Group) useSettings(settings *Settings) {
 	before := *g.effective()
 	if settings == nil {

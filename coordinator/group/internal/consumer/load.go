@@ -84,6 +84,8 @@ func Load(s *Step, hard *state.Group) *Group {
 		g.noteRevoking(mb)
 	}
 	g.RestartTimers()
+	g.expectTargets()
+	g.isDowngradePending = true
 	for regex := range g.resolved {
 		if g.patterns[regex] == 0 {
 			delete(g.resolved, regex)

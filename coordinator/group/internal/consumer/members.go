@@ -99,19 +99,24 @@ func (g *Group) checkRoom(id string, instance *string) *Failure {
 	return nil
 }
 
-// checkInfo checks whether a member may get this id and info: its records must hold them, and the node must have the
+// checkInfo checks whether a member may get this id and info. They must fit in its records and in the node's
 // memory. The member may be new.
 func (g *Group) checkInfo(mb *member, id string, next *info) *Failure {
 	value, err := next.AppendTo(nil, 0)
 	if err != nil || len(value) > machine.MaxBatch || state.TooLong(id) || hasLongString(next) {
 		return &Failure{Code: unknownServerError}
 	}
-	r := kind.Refusal{Group: g.id, Client: kind.Client{ID: next.ClientID, Host: next.ClientHost}, Bytes: infoBytes(id, next), Used: g.s.UsedMemberBytes()}
+	growth := infoBytes(id, next)
 	if g.members[mb.id] == mb {
-		r.Bytes -= infoBytes(mb.id, &mb.info)
+		growth -= infoBytes(mb.id, &mb.info)
 	}
-	if kind.Exceeds(r, 1, g.s.MaxMemberBytes) {
-		g.s.Out.Effect(r)
+	return g.s.checkGrowth(kind.Refusal{Group: g.id, Client: kind.Client{ID: next.ClientID, Host: next.ClientHost}, Bytes: growth}, 1)
+}
+
+// checkGrowth checks whether some members may grow by r.Bytes together. If not, it reports the refusal.
+func (s *Step) checkGrowth(r kind.Refusal, members int) *Failure {
+	if r.Used = s.UsedMemberBytes(); kind.Exceeds(r, members, s.MaxMemberBytes) {
+		s.Out.Effect(r)
 		return fail(coordinatorNotAvailable, "The members of all groups have reached group.members.max.bytes.")
 	}
 	return nil

@@ -26,10 +26,16 @@ func Upgrade(s *Step, id, protocolType string, r kind.Roster) (*Group, *Failure)
 		return nil, topicsUnknown()
 	}
 	members, claimed := make([]*member, len(r.Members)), make([]holdings, len(r.Members))
+	growth := kind.Refusal{Group: id}
 	for i := range r.Members {
 		var problem string
 		if members[i], claimed[i], problem = upgraded(cat, &r, &r.Members[i]); problem != "" {
 			return nil, fail(groupIDNotFound, cannot, id, problem)
+		}
+		// Topics and partitions take far more memory once they are decoded.
+		growth.Bytes += namesBytes(members[i].info.SubscribedTopicNames) + partitionBytes*max(len(members[i].assigned), len(claimed[i]))
+		if failure := s.checkGrowth(growth, len(members)); failure != nil {
+			return nil, failure
 		}
 	}
 	g := newGroup(s, id)
@@ -45,7 +51,7 @@ func Upgrade(s *Step, id, protocolType string, r kind.Roster) (*Group, *Failure)
 	isComplete := r.Settled
 	for i, mb := range members {
 		// During a cooperative rebalance, a member still owns partitions that are in nobody's assignment.
-		_, unassigned := claimed[i].split(func(p partition) bool { return g.owners[p] > 0 })
+		_, unassigned := claimed[i].split(g.owners.has)
 		next := mb.current
 		next.assigned = slices.Concat(mb.assigned, unassigned).sorted()
 		g.putCurrent(mb, next)
@@ -103,8 +109,10 @@ func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member) (mb *member, claimed
 	return mb, claimed, ""
 }
 
-// mayDowngrade reports whether a classic group may take over the members.
+// mayDowngrade reports whether a classic group may take over the members. If the topics are not known, the answer is
+// no, and a later heartbeat asks again.
 func (g *Group) mayDowngrade(cat *Catalog) bool {
+	g.isDowngradePending = cat == nil
 	policy := g.s.Config.Migration
 	if g.Empty() || g.classics < len(g.members) || policy != MigrateBidirectional && policy != MigrateDowngrade {
 		return false
@@ -119,7 +127,7 @@ func (g *Group) mayDowngrade(cat *Catalog) bool {
 // fitsClassicRecord reports whether the members fit in the one record of a classic group. Otherwise that group could
 // never finish a rebalance.
 func (g *Group) fitsClassicRecord() bool {
-	size := 4 * len(g.owners)
+	size := 4 * g.owners.total
 	for _, mb := range g.members {
 		size += len(mb.id) + len(mb.info.ClientID) + len(mb.info.ClientHost) + len(protocolsOf(&mb.info)[0].Metadata)
 	}

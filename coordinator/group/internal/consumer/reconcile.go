@@ -93,19 +93,19 @@ func (g *Group) towardsTarget(cat *Catalog, mb *member, owned claims) current {
 	for _, h := range holdingsOf(mb.target) {
 		switch p := h.partition; {
 		case kept.has(p) || !g.wants(cat, mb, p):
-		case g.owners[p] > 0 && !mb.revoking.has(p):
+		case g.owners.has(p) && !mb.revoking.has(p):
 			next.state = unreleased
 		default:
 			next.assigned = append(next.assigned, holding{p, next.epoch})
 		}
 	}
-	next.assigned = next.assigned.sorted()
+	next.assigned = slices.Clone(next.assigned.sorted()) // without the spare capacity
 	return next
 }
 
 // awaitsPartition reports whether another member has a partition of this member's target.
 func (g *Group) awaitsPartition(mb *member) bool {
 	return slices.ContainsFunc(holdingsOf(mb.target), func(h holding) bool {
-		return g.owners[h.partition] > 0 && !mb.assigned.has(h.partition)
+		return g.owners.has(h.partition) && !mb.assigned.has(h.partition)
 	})
 }

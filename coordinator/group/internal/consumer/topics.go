@@ -6,7 +6,53 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group/internal/assignor"
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 )
+
+// maxLag is how long a loaded group waits for the catalog to show the partitions that it has assigned.
+const maxLag = 10 * time.Second
+
+// catalogLag tracks whether the catalog is older than the one that a loaded group has used before.
+type catalogLag struct {
+	highest []partition // the highest assigned partition of each topic that the catalog has not shown yet
+	since   time.Time   // when the group first saw a catalog
+}
+
+// expectTargets makes a loaded group wait for a catalog that contains its target assignment.
+func (g *Group) expectTargets() {
+	highest := map[assignor.TopicID]int32{}
+	for _, mb := range g.members {
+		for topic, numbers := range mb.target {
+			highest[topic] = max(highest[topic], numbers[len(numbers)-1])
+		}
+	}
+	for topic, number := range highest {
+		g.lag.highest = append(g.lag.highest, partition{topic, number})
+	}
+	slices.SortFunc(g.lag.highest, partition.compare)
+	g.catalog() // the wait begins now if there is a catalog
+}
+
+// catalog returns the topics, or nil if they are not known. After a restart or a failover, the catalog may come from a
+// broker that lags. So it counts as not known while it lacks assigned partitions. After maxLag they count as deleted.
+func (g *Group) catalog() *Catalog {
+	cat, lag := g.s.Catalog(), &g.lag
+	if cat == nil || lag.highest == nil {
+		return cat
+	}
+	if lag.since.IsZero() {
+		lag.since = g.s.Now
+	}
+	for ; len(lag.highest) > 0 && g.isRecent(lag.since, maxLag); lag.highest = lag.highest[1:] {
+		if t, _ := cat.ByID(lag.highest[0].topic); t.Partitions <= lag.highest[0].number {
+			return nil
+		}
+	}
+	lag.highest = nil
+	return cat
+}
 
 // topicScan sums up the subscribed topics in one catalog.
 type topicScan struct {
@@ -80,13 +126,23 @@ func (g *Group) isRecent(at time.Time, d time.Duration) bool {
 	return !g.s.Now.Before(at) && g.s.Now.Before(at.Add(d))
 }
 
-// Resolve stores the topics of regular expressions. They come from the catalog with the given version.
+// Resolve stores the topics of regular expressions. They come from the catalog with the given version. If the
+// node has no memory for them, the group keeps its topics and asks again later.
 func (g *Group) Resolve(topics map[string][]string, version int64) {
 	if g.regexes.hasVersion && version < g.regexes.version {
 		return // a later resolution has overtaken it
 	}
+	growth := 0
+	for regex, names := range topics {
+		if g.patterns[regex] > 0 {
+			growth += namesBytes(names) - namesBytes(g.resolved[regex])
+		}
+	}
+	if g.s.checkGrowth(kind.Refusal{Group: g.id, Bytes: growth}, len(g.members)) != nil {
+		return
+	}
 	g.regexes = regexRefresh{resolvedAt: g.s.Now, version: version, hasVersion: true}
-	cat, cause, isChanged := g.s.Catalog(), topicsChanged, false
+	cat, cause, isChanged := g.catalog(), topicsChanged, false
 	for _, regex := range slices.Sorted(maps.Keys(topics)) {
 		names := sortedSet(topics[regex])
 		old, wasResolved := g.resolved[regex]

@@ -1,0 +1,35 @@
+package consumer
+
+// owners counts the members that have a partition. That is at most one member, unless a classic assignor gave the
+// partition to several. So most partitions need only one bit.
+type owners struct {
+	bits  map[partition]uint64 // for 64 partitions each, by the first of them
+	extra map[partition]int    // the owners after the first one
+	total int                  // partitions that have an owner
+}
+
+// bit returns where a partition is in owners.bits.
+func (p partition) bit() (first partition, mask uint64) {
+	return partition{p.topic, p.number &^ 63}, 1 << (p.number & 63)
+}
+
+func (o *owners) has(p partition) bool {
+	first, mask := p.bit()
+	return o.bits[first]&mask != 0
+}
+
+// count adds an owner (by is 1), or removes one (by is -1).
+func (o *owners) count(p partition, by int) {
+	first, mask := p.bit()
+	bits := o.bits[first]
+	if by > 0 && bits&mask != 0 || o.extra[p] > 0 {
+		count(o.extra, p, by)
+		return
+	}
+	o.total += by
+	if bits ^= mask; bits == 0 {
+		delete(o.bits, first)
+	} else {
+		o.bits[first] = bits
+	}
+}
