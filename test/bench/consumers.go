@@ -29,8 +29,7 @@ const (
 
 // consumers measures groups of KIP-848. With the default of -members, 100 members converge, and 1,000 are assigned.
 func (b *bench) consumers() {
-	// kcoord's members may take as much memory as Kafka's heap has. Kafka ignores this setting.
-	b.common = rig.Settings{"group.members.max.bytes": fmt.Sprint(1 << 30)}.WithHeartbeats(consumerInterval).WithSessions(session)
+	b.common = rig.Settings{}.WithHeartbeats(consumerInterval).WithSessions(session)
 	servers := b.pairWithOwnKafka(1)
 	results := comparisonOf(servers)
 	b.compare(results, servers, load{name: "Consumer heartbeat", warmup: b.minorWarmup, batch: min(sweepSize, b.connections), prepare: b.prepareHeartbeats})
