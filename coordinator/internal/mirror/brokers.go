@@ -1,0 +1,228 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	requestTimeout = 10 * time.Second
+	maxRequest     = 256 << 10 // bytes of records; the broker refuses a batch above 1 MB
+)
+
+var errNoAnswer = errors.New("the broker did not answer for the group")
+
+// ask returns an empty response instead of none.
+func ask[T kmsg.Response](ctx context.Context, m *Mirror, req kmsg.Request) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	resp, err := m.brokers.Request(ctx, req)
+	typed, ok := resp.(T)
+	if !ok {
+		typed, err = req.ResponseKind().(T), cmp.Or(err, errNoAnswer)
+	}
+	return typed, err
+}
+
+// send is like ask, for a request that writes.
+func send[T kmsg.Response](ctx context.Context, m *Mirror, req kmsg.Request) (T, error) {
+	m.senders <- struct{}{}
+	defer func() { <-m.senders }()
+	return ask[T](ctx, m, req)
+}
+
+// failure names the request of an error.
+func failure(req kmsg.Request, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s at the broker: %w", kmsg.NameForKey(req.Key()), err)
+}
+
+// isAnswer reports whether the broker has accepted or refused a write for certain.
+func isAnswer(err error) bool {
+	return err == nil || errors.Is(err, ErrBypassed) || errors.Is(err, kerr.GroupAuthorizationFailed) ||
+		errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.InvalidGroupID)
+}
+
+// fetch sets the broker's offsets, or the error, of each round.
+func (m *Mirror) fetch(ctx context.Context, rounds []*round) {
+	if len(rounds) == 0 {
+		return
+	}
+	req, pending := kmsg.NewPtrOffsetFetchRequest(), make(map[string]*round, len(rounds))
+	for _, r := range rounds {
+		req.Groups, pending[r.id] = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: r.id, MemberEpoch: -1}), r
+	}
+	resp, err := ask[*kmsg.OffsetFetchResponse](ctx, m, req)
+	for _, g := range resp.Groups {
+		r := pending[g.Group]
+		if r == nil {
+			continue
+		}
+		delete(pending, g.Group)
+		code := g.ErrorCode
+		r.atBroker = make([]Offset, 0, len(r.Offsets))
+		for _, t := range g.Topics {
+			for _, p := range t.Partitions {
+				o := Offset{Topic: t.Topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, Offset: p.Offset}
+				if code = cmp.Or(code, p.ErrorCode); p.Metadata != nil {
+					o.Metadata = *p.Metadata
+				}
+				r.atBroker = append(r.atBroker, o)
+			}
+		}
+		slices.SortFunc(r.atBroker, byPartition)
+		if code != kerr.GroupIDNotFound.Code {
+			r.err = failure(req, kerr.ErrorForCode(code))
+		}
+	}
+	for _, r := range pending {
+		r.err = failure(req, cmp.Or(err, errNoAnswer))
+	}
+}
+
+// findMembers finds the groups with members at the broker. It ignores errors: the broker also refuses the mirror's
+// commits for such a group.
+func (m *Mirror) findMembers(ctx context.Context, rounds []*round) {
+	if len(rounds) == 0 {
+		return
+	}
+	classic, consumer, hasMembers := kmsg.NewPtrDescribeGroupsRequest(), kmsg.NewPtrConsumerGroupDescribeRequest(), map[string]bool{}
+	for _, r := range rounds {
+		classic.Groups = append(classic.Groups, r.id)
+	}
+	described, _ := ask[*kmsg.DescribeGroupsResponse](ctx, m, classic)
+	for _, g := range described.Groups {
+		if hasMembers[g.Group] = len(g.Members) > 0; g.State == "Dead" || g.ErrorCode == kerr.GroupIDNotFound.Code {
+			consumer.Groups = append(consumer.Groups, g.Group)
+		}
+	}
+	if len(consumer.Groups) > 0 {
+		described, _ := ask[*kmsg.ConsumerGroupDescribeResponse](ctx, m, consumer)
+		for _, g := range described.Groups {
+			hasMembers[g.Group] = len(g.Members) > 0
+		}
+	}
+	for _, r := range rounds {
+		r.hasMembers = hasMembers[r.id]
+	}
+}
+
+// chunks splits offsets into lists that fit into one request each.
+func chunks(group string, offsets []Offset) (all [][]Offset) {
+	const recordOverhead = 80
+	first, size := 0, 0
+	for i, o := range offsets {
+		if size += recordOverhead + len(group) + len(o.Topic) + len(o.Metadata); size > maxRequest || i == len(offsets)-1 {
+			all, first, size = append(all, offsets[first:i+1]), i+1, 0
+		}
+	}
+	return all
+}
+
+// commit commits offsets without a member, and returns those that the broker has stored. It skips deleted topics, and
+// drops metadata that is too large for the broker.
+func (m *Mirror) commit(ctx context.Context, group string, offsets []Offset) (written []Offset, refusal error) {
+	written = make([]Offset, 0, len(offsets))
+	defer func() { slices.SortFunc(written, byPartition) }()
+	for todo := chunks(group, offsets); len(todo) > 0; todo = todo[1:] {
+		req := commitRequest(group, todo[0])
+		resp, err := send[*kmsg.OffsetCommitResponse](ctx, m, req)
+		var shortened []Offset
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				o, _ := find(todo[0], Offset{Topic: t.Topic, Partition: p.Partition})
+				switch code := kerr.ErrorForCode(p.ErrorCode); {
+				case code == nil:
+					written = append(written, o)
+				case errors.Is(code, kerr.UnknownTopicOrPartition), errors.Is(code, kerr.UnknownTopicID):
+				case errors.Is(code, kerr.OffsetMetadataTooLarge) && o.Metadata != "":
+					o.Metadata = ""
+					shortened = append(shortened, o)
+				case errors.Is(code, kerr.TopicAuthorizationFailed):
+					refusal = failure(req, fmt.Errorf("topic %q: %w", t.Topic, code))
+				default:
+					err = code
+				}
+			}
+		}
+		switch {
+		case errors.Is(err, kerr.UnknownMemberID):
+			return written, &bypass{kind: BypassMembers, group: group}
+		case err != nil:
+			return written, failure(req, err)
+		case len(shortened) > 0:
+			slices.SortFunc(shortened, byPartition)
+			todo = append(todo, shortened)
+		}
+	}
+	return written, refusal
+}
+
+func commitRequest(group string, offsets []Offset) *kmsg.OffsetCommitRequest {
+	req, partitions := kmsg.NewPtrOffsetCommitRequest(), make([]kmsg.OffsetCommitRequestTopicPartition, len(offsets))
+	req.Group = group
+	first := 0
+	for i := range offsets {
+		o := &offsets[i]
+		partitions[i] = kmsg.OffsetCommitRequestTopicPartition{
+			Partition: o.Partition, Offset: o.Offset, Timestamp: -1, LeaderEpoch: o.LeaderEpoch, Metadata: &o.Metadata,
+		}
+		if i == len(offsets)-1 || offsets[i+1].Topic != o.Topic {
+			req.Topics, first = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: o.Topic, Partitions: partitions[first : i+1]}), i+1
+		}
+	}
+	return req
+}
+
+func (m *Mirror) deleteOffsets(ctx context.Context, group string, offsets []Offset) error {
+	for _, chunk := range chunks(group, offsets) {
+		req := &kmsg.OffsetDeleteRequest{Group: group}
+		for i, o := range chunk {
+			if i == 0 || chunk[i-1].Topic != o.Topic {
+				req.Topics = append(req.Topics, kmsg.OffsetDeleteRequestTopic{Topic: o.Topic})
+			}
+			t := &req.Topics[len(req.Topics)-1]
+			t.Partitions = append(t.Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: o.Partition})
+		}
+		resp, err := send[*kmsg.OffsetDeleteResponse](ctx, m, req)
+		err = cmp.Or(err, deletionError(group, resp.ErrorCode))
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				err = cmp.Or(err, deletionError(group, p.ErrorCode))
+			}
+		}
+		if err != nil {
+			return failure(req, err)
+		}
+	}
+	return nil
+}
+
+func (m *Mirror) deleteGroup(ctx context.Context, group string) error {
+	req := &kmsg.DeleteGroupsRequest{Groups: []string{group}}
+	resp, err := send[*kmsg.DeleteGroupsResponse](ctx, m, req)
+	for _, g := range resp.Groups {
+		err = cmp.Or(err, deletionError(group, g.ErrorCode))
+	}
+	return failure(req, err)
+}
+
+// deletionError returns nil if the offsets are gone. The broker deletes the offsets of a deleted topic itself.
+func deletionError(group string, code int16) error {
+	switch code {
+	case kerr.GroupIDNotFound.Code, kerr.UnknownTopicOrPartition.Code:
+		return nil
+	case kerr.NonEmptyGroup.Code, kerr.GroupSubscribedToTopic.Code:
+		return &bypass{kind: BypassMembers, group: group}
+	}
+	return kerr.ErrorForCode(code)
+}

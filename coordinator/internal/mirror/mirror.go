@@ -1,0 +1,163 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Config contains the settings of the mirror. The zero value turns it off.
+type Config struct {
+	Enabled  bool
+	Interval time.Duration // how long a change waits for later changes of its group
+	Rate     int           // groups per second; a large group counts once for each 100 offsets
+}
+
+// Group is the durable state of a group in kcoord.
+type Group struct {
+	Offsets []Offset // committed, never pending
+	Note    []byte   // nil: none
+	Exists  bool     // false: the group was deleted, and at most its note is left
+	IsNew   bool     // the broker did not have the name when kcoord created the group
+	IsHeld  bool     // a move is unfinished
+}
+
+// Store gives access to kcoord's groups. Its methods wait until their results are durable.
+type Store interface {
+	// IsActive reports whether the node may store notes.
+	IsActive() bool
+	// Groups returns the ids of all stored groups, including those that have only a note.
+	Groups() ([]string, error)
+	// Read returns a group. Afterwards, the next change of the group calls Mirror.Changed.
+	Read(group string) (Group, error)
+	// Note replaces the note of a group. It fails if the stored note is not the old one. A nil note is none.
+	Note(group string, old, note []byte) error
+	// Retention returns offsets.retention.minutes. The mirror assumes that the brokers have the same.
+	Retention() time.Duration
+}
+
+// Brokers sends a request to the coordinators of its groups, with kcoord's account. It may return a partial response
+// together with an error.
+type Brokers interface {
+	Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
+}
+
+// ErrBypassed is wrapped by the error for a group that another client uses at the broker.
+var ErrBypassed = errors.New("a client bypasses kcoord")
+
+// The values of Status.Bypass.
+const (
+	BypassMembers = "members" // the group has members at the broker
+	BypassOffsets = "offsets" // the broker has offsets that the mirror did not write
+)
+
+// Status is the state of one group's mirror. The zero value means that the broker is up to date.
+type Status struct {
+	Age     time.Duration // of the oldest change that may be missing at the broker
+	Bypass  string        // BypassMembers, BypassOffsets or empty
+	Problem string        // describes the bypass or the latest error
+}
+
+// Stats describes the mirror of all groups. Age and Backlog do not include bypassed groups.
+type Stats struct {
+	Enabled  bool
+	Age      time.Duration // of the oldest change that may be missing at the broker
+	Backlog  int           // groups with such changes
+	Bypassed int           // groups
+	Writes   int64         // rounds that changed a group at the broker
+	Errors   int64         // rounds that failed
+}
+
+// Mirror is the mirror of one node. Its methods are safe for concurrent use.
+type Mirror struct {
+	store   Store
+	brokers Brokers
+	log     zerolog.Logger
+	config  atomic.Pointer[Config]
+
+	queue   queue
+	pacer   pacer
+	senders chan struct{} // has an element for each write in flight
+
+	mustSweep      atomic.Bool // changes may be missing from the queue
+	writes, errors atomic.Int64
+	failedAt       atomic.Int64 // the latest repeated failure, in Unix milliseconds
+}
+
+// maxSenders limits the writes in flight. A broker handles the requests of a connection one after the other.
+const maxSenders = 16
+
+// New returns a mirror that is turned off.
+func New(store Store, brokers Brokers, log zerolog.Logger) *Mirror {
+	m := &Mirror{store: store, brokers: brokers, log: log, senders: make(chan struct{}, maxSenders)}
+	m.queue.entries, m.queue.running = map[string]*entry{}, map[string]chan struct{}{}
+	m.config.Store(&Config{})
+	return m
+}
+
+// Configure changes the settings.
+func (m *Mirror) Configure(c Config) { m.config.Store(&c) }
+
+func (m *Mirror) isOn() bool { return m.config.Load().Enabled && m.store.IsActive() }
+
+// Run mirrors groups until the context ends.
+func (m *Mirror) Run(ctx context.Context) {
+	var loops sync.WaitGroup
+	loops.Go(func() { m.drain(ctx, &m.queue.changed, update) })
+	loops.Go(func() { m.drain(ctx, &m.queue.retries, verify) })
+	m.runSweeps(ctx)
+	loops.Wait()
+}
+
+// Changed notes that a group's offsets have changed. It does not block.
+func (m *Mirror) Changed(group string) {
+	if c := m.config.Load(); c.Enabled && !m.queue.add(group, c.Interval) {
+		m.mustSweep.Store(true)
+	}
+}
+
+// Flush makes the broker's offsets of a group equal to kcoord's, even if the mirror is off or a move holds the group.
+func (m *Mirror) Flush(ctx context.Context, group string) error { return m.runNow(ctx, group, flush) }
+
+// Check returns the error of Flush for a bypassed group. It writes nothing.
+func (m *Mirror) Check(ctx context.Context, group string) error { return m.runNow(ctx, group, check) }
+
+// Resume ends a bypass: it replaces the offsets that the broker has now. It fails while the group has members there. It
+// does nothing if the mirror is off.
+func (m *Mirror) Resume(ctx context.Context, group string) error {
+	if !m.isOn() {
+		return nil
+	}
+	return m.runNow(ctx, group, resume)
+}
+
+func (m *Mirror) runNow(ctx context.Context, group string, p purpose) error {
+	if err := m.queue.await(ctx, group); err != nil {
+		return err
+	}
+	return m.run(ctx, []string{group}, p)[0].err
+}
+
+// Status returns the state of a group's mirror.
+func (m *Mirror) Status(group string) Status {
+	if !m.isOn() {
+		return Status{}
+	}
+	return m.queue.status(group)
+}
+
+// Stats returns the state of the mirror.
+func (m *Mirror) Stats() Stats {
+	var s Stats
+	if m.isOn() {
+		s = m.queue.stats()
+		s.Enabled = true
+	}
+	s.Writes, s.Errors = m.writes.Load(), m.errors.Load()
+	return s
+}

@@ -1,0 +1,147 @@
+package mirror
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"time"
+)
+
+// Offset is the committed offset of a partition. Lists of offsets are sorted by topic and partition.
+type Offset struct {
+	Topic       string
+	Partition   int32
+	LeaderEpoch int32
+	Offset      int64
+	Metadata    string
+}
+
+func byPartition(a, b Offset) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
+// find returns the entry of a list for the partition of o.
+func find(list []Offset, o Offset) (Offset, bool) {
+	if i, ok := slices.BinarySearchFunc(list, o, byPartition); ok {
+		return list[i], true
+	}
+	return Offset{}, false
+}
+
+// contains reports whether a list has the same offset for the partition of o. It ignores leader epoch and metadata.
+func contains(list []Offset, o Offset) bool {
+	found, ok := find(list, o)
+	return ok && found.Offset == o.Offset
+}
+
+// note is the mirror's record of a group. It stores neither leader epochs nor metadata.
+type note struct {
+	copies []Offset // at the broker; the mirror may replace or delete them
+	left   []Offset // found at the broker for partitions that kcoord lacked; replaced, but never deleted
+	sent   []write  // without an answer, the latest last
+	atTake []Offset // the broker's offsets at the take, while late requests are expected
+
+	// The times are in Unix milliseconds; 0: never.
+	taken     int64 // the group came from the broker; cleared with atTake
+	refreshed int64 // all offsets were written, which restarts the broker's retention time
+	deleted   int64 // a round first saw that kcoord has deleted the group
+}
+
+// write is a commit that may have reached the broker, or may still reach it.
+type write struct {
+	at      int64
+	offsets []Offset
+}
+
+// Taken returns the note for a group that kcoord takes from the broker, with the offsets that the broker has.
+func Taken(offsets []Offset, now time.Time) []byte {
+	copies := slices.SortedFunc(slices.Values(offsets), byPartition)
+	return note{copies: copies, atTake: copies, taken: now.UnixMilli()}.encode()
+}
+
+// covers reports whether the mirror may replace an offset at the broker.
+func (n note) covers(o Offset) bool {
+	return contains(n.copies, o) || contains(n.left, o) ||
+		slices.ContainsFunc(n.sent, func(w write) bool { return contains(w.offsets, o) })
+}
+
+// encode returns nil if the note has no offsets. Later releases may append fields.
+func (n note) encode() []byte {
+	if len(n.copies)+len(n.left)+len(n.sent) == 0 && n.taken == 0 {
+		return nil
+	}
+	b := make([]byte, 0, 128+12*len(n.copies)*(1+len(n.sent)))
+	for _, v := range []int64{n.taken, n.refreshed, n.deleted, int64(len(n.sent))} {
+		b = binary.AppendVarint(b, v)
+	}
+	for _, w := range n.sent {
+		b = appendOffsets(binary.AppendVarint(b, w.at), w.offsets)
+	}
+	return appendOffsets(appendOffsets(appendOffsets(b, n.copies), n.left), n.atTake)
+}
+
+// appendOffsets writes a topic's name only for its first partition.
+func appendOffsets(b []byte, offsets []Offset) []byte {
+	b = binary.AppendVarint(b, int64(len(offsets)))
+	topic := ""
+	for _, o := range offsets {
+		if o.Topic == topic {
+			b = append(b, 0)
+		} else {
+			topic = o.Topic
+			b = append(binary.AppendVarint(b, int64(len(topic))), topic...)
+		}
+		b = binary.AppendVarint(binary.AppendVarint(b, int64(o.Partition)), o.Offset)
+	}
+	return b
+}
+
+// decodeNote returns an empty note for damaged bytes. Then the broker's offsets count as foreign.
+func decodeNote(b []byte) note {
+	d := decoder{rest: b}
+	n := note{taken: d.number(), refreshed: d.number(), deleted: d.number()}
+	for range d.length() {
+		n.sent = append(n.sent, write{at: d.number(), offsets: d.offsets()})
+	}
+	n.copies, n.left, n.atTake = d.offsets(), d.offsets(), d.offsets()
+	if d.failed {
+		return note{}
+	}
+	return n
+}
+
+type decoder struct {
+	rest   []byte
+	failed bool
+}
+
+func (d *decoder) number() int64 {
+	v, size := binary.Varint(d.rest)
+	if size <= 0 {
+		d.failed = true
+		return 0
+	}
+	d.rest = d.rest[size:]
+	return v
+}
+
+// length reads the length of a list or a string.
+func (d *decoder) length() int {
+	n := d.number()
+	if n < 0 || n > int64(len(d.rest)) {
+		d.failed = true
+		return 0
+	}
+	return int(n)
+}
+
+func (d *decoder) offsets() []Offset {
+	offsets, topic := make([]Offset, d.length()), ""
+	for i := range offsets {
+		if n := d.length(); n > 0 {
+			topic, d.rest = string(d.rest[:n]), d.rest[n:]
+		}
+		offsets[i] = Offset{Topic: topic, Partition: int32(d.number()), Offset: d.number()}
+	}
+	return offsets
+}

@@ -1,0 +1,216 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+const (
+	maxEntries = 200_000 // about 30 MB; the sweep finds the changes of further groups
+	maxBatch   = 50      // groups in one OffsetFetch
+	minBackoff = time.Second
+	maxBackoff = 10 * time.Second
+
+	maxDeniedBackoff = 30 * time.Second // rights rarely change, and the broker logs each denial
+)
+
+// entry is a group that needs a round. Outside its rounds, it is in one of the lists of the queue.
+type entry struct {
+	group   string
+	since   time.Time // of the oldest change that may be missing at the broker
+	again   time.Time // of the first change since the latest round began; zero: none
+	due     time.Time
+	backoff time.Duration
+	err     error // of the latest round
+	list    *list // nil during a round
+}
+
+// list contains entries in the order of their arrival. It may contain entries that have left it: see entry.list.
+type list []*entry
+
+// queue holds the groups that wait for a round, and ensures that a group has only one round at a time.
+type queue struct {
+	mu               sync.Mutex
+	entries          map[string]*entry
+	changed, retries list
+	running          map[string]chan struct{} // by group; closed at the end of the round
+}
+
+func (l *list) push(e *entry, due time.Time) {
+	e.due, e.list = due, l
+	*l = append(*l, e)
+}
+
+// add notes a change. It returns false if the queue is full.
+func (q *queue) add(group string, interval time.Duration) bool {
+	now := time.Now()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	switch e := q.entries[group]; {
+	case e == nil && len(q.entries) >= maxEntries:
+		return false
+	case e == nil:
+		e = &entry{group: group, since: now, again: now}
+		q.entries[group] = e
+		q.changed.push(e, now.Add(interval))
+	case e.again.IsZero():
+		e.again = now
+	}
+	return true
+}
+
+// begin starts a round, unless the group has one.
+//
+// REQUIRES: mu held.
+func (q *queue) begin(group string) bool {
+	if q.running[group] != nil {
+		return false
+	}
+	q.running[group] = make(chan struct{})
+	if e := q.entries[group]; e != nil {
+		e.again, e.list = time.Time{}, nil
+	}
+	return true
+}
+
+// take starts the rounds of the first groups of a list that are due.
+func (q *queue) take(l *list, most int) (groups []string) {
+	now := time.Now()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	kept := (*l)[:0]
+	for i, e := range *l {
+		if len(groups) == most {
+			kept = append(kept, (*l)[i:]...)
+			break
+		}
+		switch {
+		case e.list != l:
+		case !e.due.After(now) && q.begin(e.group):
+			groups = append(groups, e.group)
+		default:
+			kept = append(kept, e)
+		}
+	}
+	clear((*l)[len(kept):])
+	*l = kept
+	return groups
+}
+
+// takeQuiet starts the rounds of those groups that do not wait for one.
+func (q *queue) takeQuiet(groups []string) (quiet []string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, group := range groups {
+		if q.entries[group] == nil && q.begin(group) {
+			quiet = append(quiet, group)
+		}
+	}
+	return quiet
+}
+
+// await starts a group's round after the running one.
+func (q *queue) await(ctx context.Context, group string) error {
+	for {
+		q.mu.Lock()
+		done := q.running[group]
+		began := q.begin(group)
+		q.mu.Unlock()
+		if began {
+			return nil
+		}
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// end finishes a round, and returns the error of the round before it.
+func (q *queue) end(r *round, interval time.Duration) (previous error) {
+	group, isDone, err, now := r.id, r.isDone, r.err, time.Now()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	close(q.running[group])
+	delete(q.running, group)
+	e := q.entries[group]
+	if e == nil {
+		if isDone || len(q.entries) >= maxEntries {
+			return err
+		}
+		e = &entry{group: group, since: now}
+		q.entries[group] = e
+	}
+	previous = e.err
+	if errors.Is(err, ErrBypassed) || !errors.Is(previous, ErrBypassed) || isDone {
+		e.err = err // a failed round does not end a bypass
+	}
+	switch {
+	case !isDone:
+		e.backoff = backoffAfter(r, e.backoff)
+		q.retries.push(e, now.Add(e.backoff))
+	case e.again.IsZero():
+		delete(q.entries, group)
+	case e.list == nil:
+		e.since, e.backoff = e.again, 0
+		q.changed.push(e, e.again.Add(interval))
+	}
+	return previous
+}
+
+// backoffAfter returns the pause after a round that must be repeated. A partial failure, such as one denied topic, does
+// not delay the other offsets of a busy group.
+func backoffAfter(r *round, previous time.Duration) time.Duration {
+	limit := maxBackoff
+	switch {
+	case r.hasWritten:
+		limit = minBackoff
+	case errors.Is(r.err, kerr.GroupAuthorizationFailed):
+		limit = maxDeniedBackoff
+	}
+	return min(max(2*previous, minBackoff), limit)
+}
+
+// clear forgets all groups that wait.
+func (q *queue) clear() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.entries, q.changed, q.retries = map[string]*entry{}, nil, nil
+}
+
+func (q *queue) status(group string) Status {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	e := q.entries[group]
+	if e == nil {
+		return Status{}
+	}
+	s := Status{Age: time.Since(e.since)}
+	if e.err != nil {
+		s.Problem = e.err.Error()
+	}
+	if b, ok := errors.AsType[*bypass](e.err); ok {
+		s.Bypass = b.kind
+	}
+	return s
+}
+
+func (q *queue) stats() (s Stats) {
+	now := time.Now()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, e := range q.entries {
+		if errors.Is(e.err, ErrBypassed) {
+			s.Bypassed++
+		} else {
+			s.Backlog++
+			s.Age = max(s.Age, now.Sub(e.since))
+		}
+	}
+	return s
+}

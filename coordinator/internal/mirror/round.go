@@ -1,0 +1,259 @@
+package mirror
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// purpose is the reason for a round.
+type purpose uint8
+
+const (
+	update purpose = iota // the group has changed
+	verify                // a sweep or a retry; also asks for members
+	expire                // a sweep while the mirror is off; does not use the brokers
+	flush
+	check
+	resume
+)
+
+const (
+	// A request that was forwarded before a take can reach the broker after it. A late JoinGroup leaves a member there
+	// until its session ends.
+	lateCommits = 10 * time.Second
+	lateMembers = time.Minute
+
+	lateWrites    = time.Minute // how long a write without an answer may still arrive
+	maxLateWrites = 3
+
+	brokerExpiryCheck = 10 * time.Minute // Kafka's default for offsets.retention.check.interval.ms
+)
+
+var errJustTaken = errors.New("the broker is still handling requests from before the group was taken: try again in a minute")
+
+// round is one attempt to mirror a group.
+type round struct {
+	m       *Mirror
+	id      string
+	purpose purpose
+
+	Group
+	note        note
+	needsBroker bool
+	atBroker    []Offset
+	hasMembers  bool // at the broker
+
+	isDone     bool // the group needs no further round
+	hasWritten bool
+	err        error
+}
+
+func (r *round) hasFailed() bool { return r.err != nil && !errors.Is(r.err, ErrBypassed) }
+
+// read reads the group, and decides whether the round needs the broker.
+func (r *round) read() {
+	if r.Group, r.err = r.m.store.Read(r.id); r.err != nil {
+		return
+	}
+	if r.Note != nil {
+		r.note = decodeNote(r.Note)
+	}
+	switch {
+	case r.IsHeld && r.purpose != flush && r.purpose != check:
+	case r.Note == nil && (!r.Exists || len(r.Offsets) == 0 && r.purpose == update), r.purpose == expire:
+		r.isDone = true
+	default:
+		r.needsBroker = true
+	}
+}
+
+// finish compares the group with the broker's answers, and writes the difference.
+func (r *round) finish(ctx context.Context) {
+	if r.needsBroker && r.err == nil {
+		r.err = r.mirror(ctx)
+		r.isDone = r.err == nil && r.purpose != check
+	}
+	if errors.Is(r.err, ErrBypassed) && r.isJustTaken() {
+		r.err = nil
+		if r.purpose >= flush {
+			r.err = errJustTaken
+		}
+		return
+	}
+	if r.Note == nil || r.Exists || r.IsHeld || r.purpose == check {
+		return
+	}
+	// The group was deleted. After a bypass, the name belongs to the client at the broker.
+	now := time.Now()
+	r.note.deleted = cmp.Or(r.note.deleted, now.UnixMilli())
+	if r.needsBroker && !r.hasFailed() || now.Sub(time.UnixMilli(r.note.deleted)) > r.m.store.Retention()+brokerExpiryCheck {
+		r.note = note{sent: r.note.sent}
+		r.forgetOldWrites(now)
+		r.isDone, r.err = len(r.note.sent) == 0, nil
+	}
+	if err := r.save(); err != nil {
+		r.isDone, r.err = false, err
+	}
+}
+
+// isJustTaken reports whether late requests can explain the bypass. A late commit may be ahead of kcoord's offset until
+// its client has repeated it.
+func (r *round) isJustTaken() bool {
+	since := time.Since(time.UnixMilli(r.note.taken))
+	if o, ok := r.foreign(); ok {
+		first, _ := find(r.note.atTake, o)
+		return since < lateCommits && o.Offset >= first.Offset
+	}
+	return since < lateMembers
+}
+
+// foreign returns the first offset at the broker that the mirror must not replace.
+func (r *round) foreign() (Offset, bool) {
+	for _, o := range r.atBroker {
+		if r.note.covers(o) {
+			continue
+		}
+		own, hasOwn := find(r.Offsets, o)
+		first, _ := find(r.note.atTake, o)
+		switch {
+		case hasOwn && o.Offset == own.Offset: // exported or imported
+		case r.Note == nil && !r.IsNew && (!hasOwn || o.Offset < own.Offset): // the stale source of an import
+		case r.note.taken != 0 && hasOwn && first.Offset <= o.Offset && o.Offset < own.Offset: // a late commit
+		default:
+			return o, true
+		}
+	}
+	return Offset{}, false
+}
+
+// findBypass returns a *bypass, or nil.
+func (r *round) findBypass() error {
+	if r.hasMembers {
+		return &bypass{kind: BypassMembers, group: r.id}
+	}
+	o, ok := r.foreign()
+	if !ok || r.purpose == resume {
+		return nil
+	}
+	own := "none"
+	if found, ok := find(r.Offsets, o); ok {
+		own = fmt.Sprint(found.Offset)
+	}
+	return &bypass{kind: BypassOffsets, group: r.id,
+		found: fmt.Sprintf("partition %d of %q has offset %d at the broker, and %s in kcoord", o.Partition, o.Topic, o.Offset, own)}
+}
+
+// mirror makes the broker's offsets equal to kcoord's, unless the group is bypassed.
+func (r *round) mirror(ctx context.Context) error {
+	if err := r.findBypass(); err != nil || r.purpose == check {
+		return err
+	}
+	now := time.Now()
+	r.adopt(now)
+	// The broker expires an offset that is never committed again, even if the group has members in kcoord.
+	mustRefresh := now.Sub(time.UnixMilli(r.note.refreshed)) > min(r.m.store.Retention()/2, 24*time.Hour)
+	changed := make([]Offset, 0, len(r.Offsets))
+	for _, o := range r.Offsets {
+		if there, _ := find(r.atBroker, o); there != o || mustRefresh {
+			changed = append(changed, o)
+		}
+	}
+	var writeErr error
+	if len(changed) > 0 {
+		if writeErr = r.write(ctx, changed, now); writeErr == nil && len(changed) == len(r.Offsets) {
+			r.note.refreshed = now.UnixMilli()
+		}
+	}
+	if !errors.Is(writeErr, ErrBypassed) {
+		writeErr = cmp.Or(writeErr, r.deleteStale(ctx))
+	}
+	return cmp.Or(writeErr, r.save())
+}
+
+// adopt puts the broker's offsets into the note. None of them is foreign.
+func (r *round) adopt(now time.Time) {
+	copies, left := make([]Offset, 0, len(r.atBroker)), []Offset(nil)
+	for _, o := range r.atBroker {
+		_, hasOwn := find(r.Offsets, o)
+		if hasOwn || r.note.covers(o) && !contains(r.note.left, o) {
+			copies = append(copies, o)
+		} else {
+			left = append(left, o)
+		}
+	}
+	r.note.copies, r.note.left = copies, left
+	if r.Exists {
+		r.note.deleted = 0
+	}
+	if now.Sub(time.UnixMilli(r.note.taken)) > lateCommits {
+		r.note.taken, r.note.atTake = 0, nil
+	}
+	r.forgetOldWrites(now)
+}
+
+func (r *round) forgetOldWrites(now time.Time) {
+	r.note.sent = slices.DeleteFunc(r.note.sent, func(w write) bool { return now.Sub(time.UnixMilli(w.at)) > lateWrites })
+}
+
+// write notes offsets durably, and then commits them at the broker. The caller saves the result.
+func (r *round) write(ctx context.Context, offsets []Offset, now time.Time) error {
+	earlier := r.note.sent
+	r.note.sent = append(slices.Clone(earlier[max(len(earlier)+1-maxLateWrites, 0):]), write{now.UnixMilli(), offsets})
+	if err := r.save(); err != nil {
+		return err
+	}
+	written, err := r.m.commit(ctx, r.id, offsets)
+	if isAnswer(err) {
+		r.note.sent = earlier
+	}
+	r.hasWritten = len(written) > 0
+	r.note.copies = append(written, without(r.note.copies, written)...)
+	slices.SortFunc(r.note.copies, byPartition)
+	return err
+}
+
+// deleteStale deletes the copies of offsets that kcoord no longer has.
+func (r *round) deleteStale(ctx context.Context) error {
+	stale := without(r.note.copies, r.Offsets)
+	var err error
+	switch {
+	case !r.Exists && len(r.note.left) == 0:
+		err = r.m.deleteGroup(ctx, r.id)
+	case len(stale) > 0:
+		err = r.m.deleteOffsets(ctx, r.id, stale)
+	default:
+		return nil
+	}
+	if err == nil {
+		r.hasWritten, r.note.copies = true, without(r.note.copies, stale)
+	}
+	return err
+}
+
+// without returns the offsets whose partitions are not in another list.
+func without(offsets, others []Offset) (rest []Offset) {
+	for _, o := range offsets {
+		if _, ok := find(others, o); !ok {
+			rest = append(rest, o)
+		}
+	}
+	return rest
+}
+
+// save stores the note if it has changed.
+func (r *round) save() error {
+	encoded := r.note.encode()
+	if bytes.Equal(encoded, r.Note) {
+		return nil
+	}
+	err := r.m.store.Note(r.id, r.Note, encoded)
+	if err == nil {
+		r.Note = encoded
+	}
+	return err
+}
