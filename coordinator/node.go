@@ -9,6 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
@@ -95,6 +96,7 @@ type Node struct {
 	checks      checks
 	rebalances  rebalances
 	assignments assignments
+	mirror      *mirror.Mirror
 	opened      chan struct{} // gets a signal after a shard was opened
 	stop        chan struct{}
 	done        sync.WaitGroup
@@ -131,6 +133,7 @@ func Open(o Options) (*Node, error) {
 		return nil, fmt.Errorf("coordinator: %w", err)
 	}
 	n.Versions = versions
+	n.mirror = mirror.New(mirrorStore{}, nil, o.Log)
 	for i := range n.groups {
 		n.groups[i] = n.newGroupShard(i)
 	}
