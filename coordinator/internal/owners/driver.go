@@ -1,0 +1,243 @@
+package owners
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+const (
+	firstBackoff = 20 * time.Millisecond
+	maxBackoff   = time.Second
+	// keepLevel is how long the level stays stored after its last use. It must be far longer than the time from
+	// RequireLevel to the step that needs the level.
+	keepLevel = 10 * time.Second
+)
+
+// Moves are the parts that Start needs.
+type Moves struct {
+	Groups, Txns ownership.Mover
+	// NeedsLevel reports whether the shards have data, other than moves, that a release without owners would get wrong.
+	// If it cannot tell, it returns true. It may be nil.
+	NeedsLevel func() bool
+}
+
+// driver runs the moves.
+type driver struct {
+	moves Moves
+	done  sync.WaitGroup
+
+	mu      sync.Mutex
+	running map[ownership.Name]*run
+	logged  chan struct{} // closed and replaced after each logged phase
+
+	levelMu    sync.Mutex // held while the level changes
+	requiredAt time.Time
+}
+
+// run is a move that the driver is working on.
+type run struct {
+	ended chan struct{}
+	last  ownership.Move // valid when ended is closed, like err
+	err   error
+}
+
+// Progress is called after each logged phase. If a phase has failed and will be repeated, it also gets the error. It
+// must not block, and may be called after Move has returned.
+type Progress func(m ownership.Move, err error)
+
+// nextPhase returns a channel that is closed when any move has logged a phase.
+func (d *driver) nextPhase() <-chan struct{} {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.logged
+}
+
+// Start resumes the logged moves.
+func (w *Owners) Start(m Moves) {
+	w.driver.moves = m
+	if w.o.Sender == nil {
+		return
+	}
+	w.driver.done.Go(func() {
+		for pause := time.Duration(0); w.sleep(pause); pause = time.Second {
+			if w.o.Level.IsStored() && w.resume() == nil {
+				w.removeLevelIfUnused()
+			}
+		}
+	})
+}
+
+// resume drives all logged moves that are not running.
+func (w *Owners) resume() (err error) {
+	for _, kind := range []ownership.Kind{ownership.Txn, ownership.Group} {
+		err = errors.Join(err, w.eachKey(kind, ownership.MovePrefix, func(id, _ string) {
+			_, _ = w.launch(ownership.Name{Kind: kind, ID: id}, nil, nil)
+		}))
+	}
+	return err
+}
+
+// RequireLevel must succeed before each step that writes data which a release without owners would get wrong. It waits
+// for the disk if the level is not stored.
+func (w *Owners) RequireLevel() error {
+	if err := w.Check(); err != nil {
+		return err
+	}
+	w.driver.levelMu.Lock()
+	defer w.driver.levelMu.Unlock()
+	w.driver.requiredAt = time.Now()
+	return w.o.Level.Store()
+}
+
+// removeLevelIfUnused lets older releases open the data again.
+func (w *Owners) removeLevelIfUnused() {
+	d := &w.driver
+	d.levelMu.Lock()
+	requiredAt := d.requiredAt
+	d.levelMu.Unlock()
+	d.mu.Lock()
+	isMoving := len(d.running) > 0
+	d.mu.Unlock()
+	if isMoving || time.Since(requiredAt) < keepLevel || d.moves.NeedsLevel != nil && d.moves.NeedsLevel() {
+		return
+	}
+	d.levelMu.Lock()
+	defer d.levelMu.Unlock()
+	if d.requiredAt.Equal(requiredAt) {
+		_ = w.o.Level.Remove() // the next round tries again
+	}
+}
+
+// Move logs the first phase of a move, and waits for its end. The result has the phase Done. Its field Serves is the new
+// owner, which differs from To if the move was undone. The move goes on if ctx ends first. progress may be nil.
+//
+// A move to kcoord fails with ownership.ErrWrongOwner if kcoord has the name, and a move to the broker if it does not.
+func (w *Owners) Move(ctx context.Context, name ownership.Name, first ownership.Move, progress Progress) (ownership.Move, error) {
+	if err := w.RequireLevel(); err != nil {
+		return first, err
+	}
+	if !w.Covers(name) {
+		return first, fmt.Errorf("%.100q is not a valid %s", name.ID, name.Kind)
+	}
+	first.Began = time.Now()
+	r, err := w.launch(name, &first, progress)
+	if err != nil {
+		return first, err
+	}
+	select {
+	case <-r.ended:
+		return r.last, r.err
+	case <-ctx.Done():
+		return first, ctx.Err()
+	}
+}
+
+// launch starts to drive a new move, or the logged one if first is nil.
+func (w *Owners) launch(name ownership.Name, first *ownership.Move, progress Progress) (*run, error) {
+	d := &w.driver
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch {
+	case w.ctx.Err() != nil:
+		return nil, retriable{w.ctx.Err()}
+	case d.running[name] != nil:
+		return nil, ownership.ErrMoving
+	case d.mover(name.Kind) == nil:
+		return nil, ownership.ErrOff
+	case progress == nil:
+		progress = func(ownership.Move, error) {}
+	}
+	r := &run{ended: make(chan struct{})}
+	d.running[name] = r
+	d.done.Go(func() {
+		r.last, r.err = w.drive(name, first, progress)
+		d.mu.Lock()
+		delete(d.running, name)
+		d.mu.Unlock()
+		close(r.ended)
+	})
+	return r, nil
+}
+
+func (d *driver) mover(kind ownership.Kind) ownership.Mover {
+	if kind == ownership.Txn {
+		return d.moves.Txns
+	}
+	return d.moves.Groups
+}
+
+// drive runs the phases of a move. If a phase cannot be logged, it is unknown whether it was. Then drive ends, and resume
+// continues with the phase that the log has.
+func (w *Owners) drive(name ownership.Name, first *ownership.Move, progress Progress) (m ownership.Move, err error) {
+	if first != nil {
+		m, err = *first, w.log(name, *first, true)
+	} else {
+		var status ownership.Status
+		if status, err = w.Inspect(w.ctx, name); status.Move == nil {
+			return m, err
+		}
+		m = *status.Move
+		m.IsResumed = true
+	}
+	log := w.o.Log.With().Stringer("kind", name.Kind).Str("id", name.ID).Stringer("to", m.To).Logger()
+	if m.IsResumed {
+		log.Info().Str("phase", string(m.Phase)).Msg("resuming an unfinished move")
+	}
+	for err == nil {
+		progress(m, nil)
+		if m.Phase == ownership.Done {
+			if m.Serves == m.To {
+				log.Info().Msg("a move is finished")
+			} else {
+				log.Warn().Str("reason", m.Problem).Msg("a move was undone")
+			}
+			return m, nil
+		}
+		var next ownership.Move
+		for pause := firstBackoff; ; pause = min(2*pause, maxBackoff) {
+			if next, err = w.driver.mover(name.Kind).Step(w.ctx, name.ID, m); err == nil {
+				break
+			}
+			progress(m, err)
+			if pause < maxBackoff && 2*pause >= maxBackoff {
+				log.Warn().Err(err).Str("phase", string(m.Phase)).Msg("a phase of a move keeps failing and is retried")
+			}
+			if !w.sleep(pause) {
+				return m, retriable{err}
+			}
+		}
+		next.To, next.Began, next.IsResumed = m.To, m.Began, false
+		m, err = next, w.log(name, next, false)
+	}
+	return m, err
+}
+
+// log makes a phase durable, and wakes the requests that wait.
+func (w *Owners) log(name ownership.Name, m ownership.Move, isFirst bool) error {
+	m.Stamp = w.newStamp()
+	resp, err := w.ask(w.ctx, name, ownership.Log{Name: name, Move: m, IsFirst: isFirst}, nil)
+	if refusal, is := resp.(error); is {
+		return refusal
+	}
+	d := &w.driver
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	close(d.logged)
+	d.logged = make(chan struct{})
+	return err
+}
+
+// sleep waits for the given time. It returns false if Close is called first.
+func (w *Owners) sleep(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return w.ctx.Err() == nil
+	case <-w.ctx.Done():
+		return false
+	}
+}

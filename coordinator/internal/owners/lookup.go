@@ -1,0 +1,254 @@
+package owners
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/coordinator/internal/cluster"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+const (
+	// lookupTimeout limits a lookup with its retries, because other requests of the client's connection wait behind it.
+	lookupTimeout = 2 * time.Second
+	// failFast is how long a failure is repeated without asking again. Otherwise a request with many names would wait
+	// for lookupTimeout with each of them.
+	failFast = 500 * time.Millisecond
+	// maxBatchBytes limits the names in one request to a broker, and maxQueueBytes those that wait for a broker.
+	maxBatchBytes = 64 << 10
+	maxQueueBytes = 4 << 20
+	// warnEvery is the time between two equal warnings.
+	warnEvery = 10 * time.Minute
+)
+
+var errBusy = errors.New("too many new names wait for the broker")
+
+// lookup asks the brokers whether they have names of one kind. A name first waits in the queue of any broker, to find its
+// coordinator, and then in the queue of that broker. Each queue has one request in flight, so the brokers' load is
+// bounded, and a broker that hangs delays only its own names.
+type lookup struct {
+	ctx     context.Context
+	kind    ownership.Kind
+	cluster *cluster.Client
+	log     zerolog.Logger
+
+	hasTopic atomic.Bool // the brokers' internal topic exists, or kcoord may not describe it
+
+	mu       sync.Mutex
+	queues   map[int32]*queue
+	gaveUpAt time.Time
+	warnedAt map[string]time.Time
+}
+
+type queue struct {
+	waiting   []query
+	bytes     int
+	isRunning bool
+	timeout   error // of the latest request
+	timeoutAt time.Time
+}
+
+type query struct {
+	id   string
+	done chan<- finding
+}
+
+func (q query) size() int { return 128 + len(q.id) }
+
+type finding struct {
+	has bool
+	err error
+}
+
+func newLookup(ctx context.Context, kind ownership.Kind, c *cluster.Client, log zerolog.Logger) *lookup {
+	return &lookup{ctx: ctx, kind: kind, cluster: c, log: log, queues: map[int32]*queue{}, warnedAt: map[string]time.Time{}}
+}
+
+// has reports whether the brokers had a name at some time after the call. If kcoord may not ask, they do not have it.
+func (l *lookup) has(ctx context.Context, id string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	done := make(chan finding, 1)
+	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
+		l.enqueue(ownership.AnyBroker, query{strings.Clone(id), done})
+		var f finding
+		select {
+		case f = <-done:
+		case <-ctx.Done():
+			return false, l.giveUp(id, ctx.Err())
+		}
+		switch {
+		case f.err == nil:
+			return f.has, nil
+		case errors.Is(f.err, kerr.GroupAuthorizationFailed), errors.Is(f.err, kerr.TransactionalIDAuthorizationFailed):
+			l.warn(id, nil, "kcoord's account lacks the right Describe on this "+l.kind.String()+
+				", so kcoord treats it as new even if the broker has it: run kcoord check, which shows how to grant the right")
+			return false, nil
+		case errors.Is(f.err, ownership.ErrUnsupported):
+			l.warn(id, nil, "the broker is too old to say whether it has this "+l.kind.String()+", so kcoord treats it as new")
+			return false, nil
+		case errors.Is(f.err, kerr.InvalidGroupID), errors.Is(f.err, kerr.InvalidRequest):
+			return false, nil
+		case l.hasJustGivenUp():
+			return false, f.err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return false, l.giveUp(id, f.err)
+		case <-l.ctx.Done():
+			return false, f.err
+		}
+	}
+}
+
+func (l *lookup) giveUp(id string, err error) error {
+	l.mu.Lock()
+	l.gaveUpAt = time.Now()
+	l.mu.Unlock()
+	l.warn(id, err, "the broker does not say whether it has this "+l.kind.String()+", so its clients must retry: check the brokers")
+	return err
+}
+
+func (l *lookup) hasJustGivenUp() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Since(l.gaveUpAt) < failFast
+}
+
+func (l *lookup) warn(id string, err error, message string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if at, ok := l.warnedAt[message]; !ok || time.Since(at) > warnEvery {
+		l.warnedAt[message] = time.Now()
+		l.log.Warn().Err(err).Str("id", id).Msg(message)
+	}
+}
+
+func (l *lookup) enqueue(node int32, one query) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	q := l.queues[node]
+	if q == nil {
+		q = new(queue)
+		l.queues[node] = q
+	}
+	switch {
+	case q.timeout != nil && time.Since(q.timeoutAt) < failFast:
+		one.done <- finding{err: q.timeout}
+	case q.bytes > maxQueueBytes:
+		one.done <- finding{err: errBusy}
+	default:
+		q.waiting, q.bytes = append(q.waiting, one), q.bytes+one.size()
+		if !q.isRunning {
+			q.isRunning = true
+			go l.work(node, q)
+		}
+	}
+}
+
+// work serves a queue until it is empty.
+func (l *lookup) work(node int32, q *queue) {
+	for batch := l.take(q); len(batch) > 0; batch = l.take(q) {
+		ids := make([]string, len(batch))
+		for i, one := range batch {
+			ids[i] = one.id
+		}
+		slices.Sort(ids)
+		ids = slices.Compact(ids)
+		ctx, cancel := context.WithTimeout(l.ctx, lookupTimeout*3/4)
+		var err error
+		if node == ownership.AnyBroker {
+			err = l.locate(ctx, ids, batch)
+		} else {
+			err = l.describe(ctx, node, ids, batch)
+		}
+		if err != nil && ctx.Err() != nil {
+			l.mu.Lock()
+			q.timeout, q.timeoutAt = err, time.Now()
+			l.mu.Unlock()
+		}
+		cancel()
+		if err != nil {
+			for _, one := range batch {
+				one.done <- finding{err: err}
+			}
+		}
+	}
+}
+
+func (l *lookup) take(q *queue) (batch []query) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n := 0
+	for left := q.bytes - maxBatchBytes; n < len(q.waiting) && q.bytes > left; n++ {
+		q.bytes -= q.waiting[n].size()
+	}
+	if batch, q.waiting = q.waiting[:n], q.waiting[n:]; n == 0 {
+		q.waiting, q.isRunning = nil, false
+	}
+	return batch
+}
+
+// locate passes each query to the queue of its coordinator. It does not ask for coordinators while the brokers lack their
+// internal topic: they would try to create it, which takes time and may never succeed.
+func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error {
+	if !l.hasTopic.Load() {
+		_, live, err := l.cluster.Topic(ctx, internalTopics[l.kind])
+		switch {
+		case errors.Is(err, kerr.UnknownTopicOrPartition):
+			listed := list(ctx, l.cluster, l.kind, live)
+			for _, one := range batch {
+				one.done <- finding{has: listed[one.id]}
+			}
+			return nil
+		case live == nil:
+			return err
+		}
+		l.hasTopic.Store(true)
+	}
+	found, err := l.cluster.Locate(ctx, l.kind, ids)
+	if err != nil {
+		return err
+	}
+	for _, one := range batch {
+		i, _ := slices.BinarySearch(ids, one.id)
+		switch err := kerr.ErrorForCode(found[i].ErrorCode); {
+		case err == nil && found[i].NodeID >= 0:
+			l.enqueue(found[i].NodeID, one)
+		case err == nil, errors.Is(err, kerr.CoordinatorNotAvailable):
+			l.hasTopic.Store(false) // the cluster may have been set up again
+			one.done <- finding{err: kerr.CoordinatorNotAvailable}
+		default:
+			one.done <- finding{err: err}
+		}
+	}
+	return nil
+}
+
+func (l *lookup) describe(ctx context.Context, node int32, ids []string, batch []query) error {
+	describe := describeGroups
+	if l.kind == ownership.Txn {
+		describe = describeTxns
+	}
+	found, err := describe(ctx, l.cluster, node, ids)
+	if err != nil {
+		return err
+	}
+	for _, one := range batch {
+		f, ok := found[one.id]
+		if !ok {
+			f.err = errors.New("the broker's response lacks the name")
+		}
+		one.done <- f
+	}
+	return nil
+}

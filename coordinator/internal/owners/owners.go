@@ -1,0 +1,264 @@
+// Package owners is the node's part of package ownership. It asks the brokers about unknown names, lets requests wait
+// while a move holds their name, and drives the moves.
+package owners
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/coordinator/internal/cluster"
+	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+const (
+	// maxHold limits how long a request waits for a move. It is below the shortest session timeout of Kafka's defaults.
+	maxHold = 5 * time.Second
+	// maxID is the length of the longest id that a record can hold.
+	maxID = 1<<15 - 1
+	// questionsAtOnce is how many questions of a batch are in flight together.
+	questionsAtOnce = 256
+)
+
+// Shards are the shards of both kinds.
+type Shards interface {
+	// Offer is shard.Shard.Offer at the shard of a name.
+	Offer(name ownership.Name, req ownership.Request, reply func(any, error)) error
+	// Keys visits the keys of durable private records with a prefix, in all shards of a kind.
+	Keys(kind ownership.Kind, prefix string, visit func(key []byte)) error
+}
+
+// Level is the level of package upgrade that owners need.
+type Level interface {
+	// Check returns an error while a node of the quorum runs a release without owners.
+	Check() error
+	// Store makes releases without owners refuse the data, until Remove.
+	Store() error
+	Remove() error
+	IsStored() bool
+}
+
+// Options are the parts that Owners uses.
+type Options struct {
+	Shards Shards
+	Level  Level
+	// Lookups and Sender reach the brokers. Lookups has its own connections, because clients wait for it. If they are
+	// nil, kcoord owns all names.
+	Lookups, Sender ownership.Sender
+	Log             zerolog.Logger
+}
+
+// Owners finds and changes the owners of names.
+type Owners struct {
+	// Cluster reaches the brokers. It is nil if kcoord owns all names.
+	Cluster *cluster.Client
+
+	o       Options
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
+	isOn    atomic.Bool
+	stamps  atomic.Uint64
+	left    atomic.Pointer[[2]ownership.Patterns] // by kind: new names that are left to the broker
+	lookups [2]*lookup                            // by kind
+	driver  driver
+}
+
+// New returns Owners that do nothing in the background until Start.
+func New(o Options) *Owners {
+	w := &Owners{o: o}
+	w.ctx, w.cancel = context.WithCancel(context.Background())
+	w.stamps.Store(rand.Uint64() >> 1) // so that the stamps of two terms differ
+	w.driver.running, w.driver.logged = map[ownership.Name]*run{}, make(chan struct{})
+	w.Leave(nil, nil)
+	if o.Sender != nil {
+		w.Cluster = cluster.New(o.Sender)
+		for kind := range w.lookups {
+			w.lookups[kind] = newLookup(w.ctx, ownership.Kind(kind), cluster.New(o.Lookups), o.Log)
+		}
+	}
+	return w
+}
+
+// Close ends all waits and moves. The next start resumes the moves.
+func (w *Owners) Close() {
+	w.driver.mu.Lock()
+	w.cancel()
+	w.driver.mu.Unlock()
+	w.driver.done.Wait()
+}
+
+// Leave sets the patterns of new names that are left to the broker.
+func (w *Owners) Leave(groups, txns ownership.Patterns) {
+	w.left.Store(&[2]ownership.Patterns{ownership.Group: groups, ownership.Txn: txns})
+}
+
+// Check returns nil if the broker can own names. Otherwise kcoord owns all. Once the broker can, that lasts until Close,
+// even if an older release joins the quorum: the broker's groups must not start again without their offsets.
+func (w *Owners) Check() error {
+	if w.isOn.Load() {
+		return nil
+	}
+	if w.o.Sender == nil {
+		return ownership.ErrOff
+	}
+	err := w.o.Level.Check()
+	if err == nil {
+		w.isOn.Store(true)
+	}
+	return err
+}
+
+func (w *Owners) newStamp() ownership.Stamp { return ownership.Stamp(w.stamps.Add(1)) }
+
+// Await is called after a shard has put off a request with the error why. It finds the owner of the name or waits for its
+// move, and calls offer until the shard accepts the request. It returns ownership.ErrOff if kcoord owns the name without
+// asking. All other errors wrap shard.ErrFailed, because all clients retry after NOT_COORDINATOR.
+func (w *Owners) Await(ctx context.Context, name ownership.Name, why error, offer func() error) error {
+	if !w.Covers(name) {
+		return ownership.ErrOff
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxHold)
+	defer cancel()
+	var logged <-chan struct{} // nil in the first round, because a phase may have been logged since the first offer
+	for why != nil {
+		var err error
+		switch {
+		case errors.Is(why, ownership.ErrUnknown):
+			err = w.find(ctx, name)
+		case logged != nil:
+			select {
+			case <-logged:
+			case <-ctx.Done():
+			case <-w.ctx.Done():
+			}
+		}
+		if err == nil && (ctx.Err() != nil || w.ctx.Err() != nil) {
+			err = why
+		}
+		if err != nil {
+			return retriable{err}
+		}
+		logged = w.driver.nextPhase()
+		why = offer()
+	}
+	return nil
+}
+
+// retriable is an error after which the client must look for the coordinator again.
+type retriable struct{ error }
+
+func (r retriable) Unwrap() []error { return []error{r.error, shard.ErrFailed} }
+
+// Covers reports whether the broker can own a name. kcoord refuses invalid names itself.
+func (w *Owners) Covers(name ownership.Name) bool {
+	isValid := name.Kind == ownership.Group || name.Kind == ownership.Txn && name.ID != ""
+	return isValid && len(name.ID) <= maxID && w.Check() == nil
+}
+
+// find finds out who gets a name that kcoord does not have, and tells its shard.
+func (w *Owners) find(ctx context.Context, name ownership.Name) error {
+	atBroker := w.left.Load()[name.Kind].Match(name.ID)
+	if !atBroker {
+		var err error
+		if atBroker, err = w.lookups[name.Kind].has(ctx, name.ID); err != nil {
+			return fmt.Errorf("%w: %w", ownership.ErrUnknown, err)
+		}
+	}
+	learn := ownership.Learn{Name: name, Answer: ownership.Answer{Owner: ownership.Kcoord}}
+	if atBroker {
+		learn.Answer = ownership.Answer{Owner: ownership.Broker, Stamp: w.newStamp()}
+	}
+	return w.o.Shards.Offer(name, learn, func(any, error) {})
+}
+
+// ask sends a request to the shard of a name, and waits for the response.
+func (w *Owners) ask(ctx context.Context, name ownership.Name, req, again ownership.Request) (any, error) {
+	type result struct {
+		resp any
+		err  error
+	}
+	done := make(chan result, 1)
+	reply := func(resp any, err error) { done <- result{resp, err} }
+	if why := w.o.Shards.Offer(name, req, reply); why != nil {
+		if err := w.Await(ctx, name, why, func() error { return w.o.Shards.Offer(name, again, reply) }); err != nil {
+			return nil, err
+		}
+	}
+	select {
+	case r := <-done:
+		return r.resp, r.err
+	case <-ctx.Done():
+		return nil, retriable{ctx.Err()}
+	}
+}
+
+// Owner answers a question.
+func (w *Owners) Owner(ctx context.Context, q ownership.Question) (ownership.Answer, error) {
+	if !w.Covers(q.Name) {
+		return ownership.Answer{Owner: ownership.Kcoord}, nil
+	}
+	first := ownership.Ask{Question: q, Fresh: w.newStamp()}
+	again := first
+	again.Recheck = false
+	resp, err := w.ask(ctx, q.Name, first, again)
+	a, _ := resp.(ownership.Answer)
+	return a, err
+}
+
+// Owners answers several questions at the same time, so that they share the requests to the brokers. The owner is
+// Nobody if a question has failed.
+func (w *Owners) Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer {
+	ctx, cancel := context.WithTimeout(ctx, maxHold)
+	defer cancel()
+	answers := make([]ownership.Answer, len(questions))
+	var next atomic.Int64
+	work := func() {
+		for i := next.Add(1) - 1; i < int64(len(questions)); i = next.Add(1) - 1 {
+			answers[i], _ = w.Owner(ctx, questions[i])
+		}
+	}
+	var others sync.WaitGroup
+	for range min(len(questions), questionsAtOnce) - 1 {
+		others.Go(work)
+	}
+	work()
+	others.Wait()
+	return answers
+}
+
+// Inspect returns the state of a name. It does not ask the broker, and does not wait for a move.
+func (w *Owners) Inspect(ctx context.Context, name ownership.Name) (ownership.Status, error) {
+	resp, err := w.ask(ctx, name, ownership.Inspect{Name: name}, nil)
+	status, _ := resp.(ownership.Status)
+	return status, err
+}
+
+// Write writes private records, and waits until they are durable. It fails with ownership.ErrWrongOwner if kcoord does not
+// have the name.
+func (w *Owners) Write(ctx context.Context, name ownership.Name, records ...ownership.Record) error {
+	resp, err := w.ask(ctx, name, ownership.Write{Name: name, Records: records}, nil)
+	if isWritten, _ := resp.(bool); err == nil && !isWritten {
+		return ownership.ErrWrongOwner
+	}
+	return err
+}
+
+// EachRecord visits the id and the label of all private records of a kind, except moves. It reads them from the disk.
+func (w *Owners) EachRecord(kind ownership.Kind, visit func(id, label string)) error {
+	return w.eachKey(kind, ownership.RecordPrefix, visit)
+}
+
+func (w *Owners) eachKey(kind ownership.Kind, prefix string, visit func(id, label string)) error {
+	return w.o.Shards.Keys(kind, prefix, func(key []byte) {
+		if id, label, ok := ownership.ParseKey(key); ok {
+			visit(id, label)
+		}
+	})
+}

@@ -1,0 +1,28 @@
+// Package ownership decides whether kcoord or the broker owns a group or a transactional id. The machines of groups and
+// of transactional ids both keep a [State] for each name in memory. Like them, it is deterministic.
+//
+// # Who owns a name
+//
+// The first line that applies decides:
+//
+//   - A logged [Move] says who serves the name in its current phase. If nobody does, requests wait.
+//   - The name is kcoord's if the machine has records or members of it. Private records count too, so a deleted group
+//     does not come back from its mirror.
+//   - The name is the broker's if the broker had it, or if a setting or a claim left it there. The machine remembers
+//     this while the name is in use.
+//   - The name is kcoord's if the broker did not have it a moment ago.
+//   - Otherwise the owner is unknown. The node asks the broker, and sends the request again.
+//
+// The shard asks in the same step that handles the request, so no request can slip past a move.
+//
+// # Stamps
+//
+// A node asks for the owner before it forwards a request, and again before it relays the response. It relays the
+// response only if both answers have the same [Stamp]. So a move finds everything that the broker has acknowledged to a
+// client. A stamp can also change without a move, for example in a failover. The client then retries.
+//
+// # Private records
+//
+// A name can have records of kcoord's own, in the same log as Kafka's. Their keys have no type of Kafka's, so all
+// releases index them as orphans. A release that does not know them keeps them and never reads them.
+package ownership

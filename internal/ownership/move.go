@@ -1,0 +1,48 @@
+package ownership
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// Phase is a stage of a move. Each Mover names its own. The names are stored, so they must not change.
+type Phase string
+
+// Done is the phase that ends a move, whether it was finished or undone. It is never stored.
+const Done Phase = "done"
+
+// Move is the record of an unfinished move. It is stored as JSON.
+type Move struct {
+	To    Owner `json:"to"`
+	Phase Phase `json:"phase"`
+	// Serves is the owner during the phase, and Nobody holds the name's requests. With Done it is the owner from now on.
+	// Before a move ends at the broker, its Mover must delete Kafka's records of the name. The private records are deleted
+	// together with the move.
+	Serves Owner `json:"serves"`
+	// Data belongs to the Mover.
+	Data []byte `json:"data,omitempty"`
+	// Problem says why the move is being undone.
+	Problem string `json:"problem,omitempty"`
+
+	// The driver sets the following fields.
+	Began time.Time `json:"began"`
+	Stamp Stamp     `json:"stamp"`
+	// IsResumed is true if an earlier start or leader logged this phase.
+	IsResumed bool `json:"-"`
+}
+
+// Mover knows the phases of moves for one kind of names.
+type Mover interface {
+	// Step carries out the logged phase, and returns the move with its next phase. The driver logs it, and then calls
+	// Step again. After an error the driver backs off and repeats the phase, and so does the next start after a crash. So
+	// a phase must be safe to repeat. To give up, return a phase that undoes the move. ctx ends when the node closes.
+	Step(ctx context.Context, id string, m Move) (Move, error)
+}
+
+// Errors of a move that cannot begin.
+var (
+	ErrMoving     = errors.New("another move of this group or transactional id is not finished")
+	ErrWrongOwner = errors.New("the owner of this group or transactional id has changed")
+	ErrOff        = errors.New("kcoord leaves no groups or transactional ids to this broker")
+)

@@ -1,0 +1,129 @@
+package ownership
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Kind tells groups from transactional ids. Its values are the key types of FindCoordinator.
+type Kind int8
+
+// The kinds.
+const (
+	Group Kind = iota
+	Txn
+)
+
+func (k Kind) String() string {
+	if k == Txn {
+		return "transactional id"
+	}
+	return "group"
+}
+
+// Name is a group or a transactional id.
+type Name struct {
+	Kind Kind
+	ID   string
+}
+
+// Entity makes the types that embed a Name requests of both machines.
+func (n Name) Entity() (id string, one bool) { return n.ID, true }
+
+// Owner is the coordinator that serves a name.
+type Owner uint8
+
+// The owners. Nobody means that a move holds the name, or that its owner cannot be found out now.
+const (
+	Nobody Owner = iota
+	Kcoord
+	Broker
+)
+
+func (o Owner) String() string {
+	switch o {
+	case Kcoord:
+		return "kcoord"
+	case Broker:
+		return "broker"
+	}
+	return "nobody"
+}
+
+// Stamp identifies a period in which the broker has served a name without a break. It is 0 for other owners.
+type Stamp uint64
+
+// Question asks for the owner of a name. The response is an Answer.
+type Question struct {
+	Name
+	// Asker is the member or producer whose request is about to be forwarded. It may be empty.
+	Asker string
+	// Claim leaves the name to the broker unless kcoord has it. Check the client's rights first.
+	Claim bool
+	// Recheck asks the broker again, for example after it has deleted the group.
+	Recheck bool
+	// NoWait answers Nobody at once if a move holds the name.
+	NoWait bool
+}
+
+// Answer names the owner.
+type Answer struct {
+	Owner Owner
+	Stamp Stamp
+}
+
+// Errors of State.Admit.
+var (
+	ErrAtBroker = errors.New("the broker coordinates this group or transactional id")
+	ErrUnknown  = errors.New("the broker has not said whether it has this group or transactional id")
+	ErrHeld     = errors.New("this group or transactional id is being moved")
+)
+
+// Patterns select names. In a pattern, * stands for any text. All other characters stand for themselves.
+type Patterns []string
+
+// Match reports whether any pattern matches the whole id.
+func (p Patterns) Match(id string) bool {
+	for _, pattern := range p {
+		if match(pattern, id) {
+			return true
+		}
+	}
+	return false
+}
+
+func match(pattern, id string) bool {
+	part, pattern, more := strings.Cut(pattern, "*")
+	id, ok := strings.CutPrefix(id, part)
+	if !ok || !more {
+		return ok && id == ""
+	}
+	for {
+		if part, pattern, more = strings.Cut(pattern, "*"); !more {
+			return strings.HasSuffix(id, part)
+		}
+		if _, id, ok = strings.Cut(id, part); !ok {
+			return false
+		}
+	}
+}
+
+// AnyBroker is the node id for requests that every broker can answer.
+const AnyBroker int32 = -1
+
+// ClientID is in the header of a Sender's requests. They may reach a broker through its sidecar, which must forward
+// them to that broker unchanged.
+const ClientID = "kcoord-to-broker"
+
+// Sender sends requests to the brokers with kcoord's account. It is safe for concurrent use.
+type Sender interface {
+	// Send sends a request once. It sets the highest version that the broker supports. A version above 0 in the request
+	// is an upper limit. If the broker lacks the API, the error wraps ErrUnsupported.
+	Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error)
+}
+
+// ErrUnsupported means that a broker does not have an API.
+var ErrUnsupported = errors.New("the broker does not support the request")

@@ -1,0 +1,47 @@
+package ownership
+
+import (
+	"bytes"
+	"encoding/binary"
+)
+
+// The key of a private record is a prefix, the length of the id, the id, and the record's label. Moves have their own
+// prefix, so that a start finds them without reading the other records.
+const (
+	keyPrefix    = "kcoord.own."
+	MovePrefix   = keyPrefix + "m"
+	RecordPrefix = keyPrefix + "r"
+)
+
+// Record is a private record of a name. Its label says what it is, and begins with the name of the package that writes
+// it. A nil Value deletes the record. The machine keeps Value, so nobody may change it.
+type Record struct {
+	Label string
+	Value []byte
+}
+
+// Key returns the key of a name's private record.
+func Key(id, label string) []byte { return append(keyOf(RecordPrefix, id), label...) }
+
+func keyOf(prefix, id string) []byte {
+	return append(binary.BigEndian.AppendUint16([]byte(prefix), uint16(len(id))), id...)
+}
+
+// Prefixes returns the prefixes of the keys of all private records of a name.
+func Prefixes(id string) [][]byte { return [][]byte{keyOf(MovePrefix, id), keyOf(RecordPrefix, id)} }
+
+// IsPrivate reports whether a key belongs to a private record.
+func IsPrivate(key []byte) bool { return bytes.HasPrefix(key, []byte(keyPrefix)) }
+
+// ParseKey splits the key of a private record. A move has no label.
+func ParseKey(key []byte) (id, label string, ok bool) {
+	const at = len(RecordPrefix) + 2
+	if len(key) < at || !bytes.HasPrefix(key, []byte(RecordPrefix)) && !bytes.HasPrefix(key, []byte(MovePrefix)) {
+		return "", "", false
+	}
+	end := at + int(binary.BigEndian.Uint16(key[at-2:]))
+	if end > len(key) {
+		return "", "", false
+	}
+	return string(key[at:end]), string(key[end:]), true
+}

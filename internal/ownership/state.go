@@ -1,0 +1,246 @@
+package ownership
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// newFor is how long a name that the broker did not have counts as new. It is short, because a client that bypasses
+	// kcoord can create the name there at any time.
+	newFor = time.Second
+	// idleAfter is the time without a request after which the broker is asked again whether it still has a name.
+	idleAfter = 15 * time.Second
+
+	// maxAskerBytes limits the memory for the askers of a name. It is enough for groups of 10,000 members.
+	maxAskerBytes = 2 << 20
+	// askerAge is the age from which an asker is dropped to make room.
+	askerAge = time.Minute
+	// mapEntry is the approximate memory of a map's entry without its text, in bytes.
+	mapEntry = 64
+)
+
+// State is the ownership of one name. The zero State has no records and knows nothing. In its methods, the argument has
+// says whether the machine has members or Kafka's records of the name.
+type State struct {
+	move    *Move
+	records map[string][]byte
+	size    int      // of records, in bytes
+	outside *outside // soft state; nil until the name was found to be new or the broker's
+}
+
+// outside is what is known about a name that kcoord does not have.
+type outside struct {
+	Answer
+	at         time.Time // when a new name was learned, or a name of the broker was last used
+	askers     map[string]time.Time
+	askerBytes int
+	prunedAt   time.Time
+}
+
+// Move returns the logged move, or nil. The caller must not change it.
+func (s *State) Move() *Move { return s.move }
+
+// Record returns the value of a private record, or nil. The caller must not change it.
+func (s *State) Record(label string) []byte { return s.records[label] }
+
+// Labels returns the sorted labels of the private records.
+func (s *State) Labels() []string { return slices.Sorted(maps.Keys(s.records)) }
+
+// Size returns the memory of the state, in bytes.
+func (s *State) Size() int {
+	if s.outside == nil {
+		return s.size
+	}
+	return s.size + 2*mapEntry + s.outside.askerBytes
+}
+
+// Apply applies a private record of the name. It keeps the value.
+func (s *State) Apply(key, value []byte) {
+	if bytes.HasPrefix(key, []byte(MovePrefix)) {
+		if s.move = nil; value != nil {
+			s.move = new(Move)
+			if err := json.Unmarshal(value, s.move); err != nil {
+				*s.move = Move{Phase: "unreadable", Problem: err.Error()} // holds the name, because either side may have it
+			}
+		}
+		return
+	}
+	_, label, _ := ParseKey(key)
+	if old, ok := s.records[label]; ok {
+		s.size -= mapEntry + len(label) + len(old)
+		delete(s.records, label)
+	}
+	if value == nil {
+		return
+	}
+	if s.records == nil {
+		s.records = map[string][]byte{}
+	}
+	s.records[label] = value
+	s.size += mapEntry + len(label) + len(value)
+}
+
+// answer returns the owner. The error is ErrHeld or ErrUnknown if that is Nobody.
+func (s *State) answer(now time.Time, has bool) (Answer, error) {
+	switch o := s.outside; {
+	case s.move != nil && s.move.Serves == Nobody:
+		return Answer{}, ErrHeld
+	case s.move != nil && s.move.Serves == Broker:
+		return Answer{Broker, s.move.Stamp}, nil
+	case s.move != nil, has, len(s.records) > 0:
+		return Answer{Owner: Kcoord}, nil
+	case o == nil:
+	case o.Owner == Broker && now.Sub(o.at).Abs() < idleAfter, o.Owner == Kcoord && now.Sub(o.at).Abs() < newFor:
+		return o.Answer, nil
+	}
+	return Answer{}, ErrUnknown
+}
+
+// Admit returns nil if kcoord may handle a client's request, and otherwise ErrAtBroker, ErrUnknown or ErrHeld.
+func (s *State) Admit(now time.Time, has bool) error {
+	a, err := s.answer(now, has)
+	if a.Owner == Broker {
+		s.remember(now, a)
+		return ErrAtBroker
+	}
+	return err
+}
+
+// AdmitImport is Admit for a request that makes the name kcoord's, whoever has it.
+func (s *State) AdmitImport() error {
+	if s.move != nil && s.move.Serves != Kcoord {
+		return ErrHeld
+	}
+	return nil
+}
+
+// AdmitQuestion is Admit for a Question.
+func (s *State) AdmitQuestion(now time.Time, has bool, q Question) error {
+	if q.Recheck && s.outside != nil {
+		s.outside.at = time.Time{}
+	}
+	_, err := s.answer(now, has)
+	if s.move != nil && q.NoWait || s.move == nil && q.Claim {
+		return nil
+	}
+	return err
+}
+
+// Handle handles a request, and returns its response. It calls write for each record that the machine must add to the
+// step.
+func (s *State) Handle(now time.Time, has bool, req Request, write func(key, value []byte)) any {
+	current, _ := s.answer(now, has)
+	isOutside := s.move == nil && !has && len(s.records) == 0
+	switch r := req.(type) {
+	case Ask:
+		if r.Claim && isOutside && current.Owner != Broker {
+			current = s.learn(now, Answer{Broker, r.Fresh})
+		}
+		if current.Owner == Broker {
+			s.remember(now, current)
+			s.outside.addAsker(now, r.Asker)
+		}
+		return current
+	case Learn:
+		if isOutside && current.Owner != Broker { // a claim or a give-back may be newer than the broker's response
+			s.learn(now, r.Answer)
+		}
+		return nil
+	case Inspect:
+		status := Status{Owner: current.Owner, Move: s.move, Records: maps.Clone(s.records)}
+		if s.outside != nil {
+			status.Askers = maps.Clone(s.outside.askers)
+		}
+		return status
+	case Write:
+		if !isOutside {
+			for _, rec := range r.Records {
+				write(Key(r.ID, rec.Label), rec.Value)
+			}
+		}
+		return !isOutside
+	case Log:
+		switch {
+		case r.IsFirst && s.move != nil:
+			return ErrMoving
+		case r.IsFirst && isOutside != (r.Move.To == Kcoord):
+			return ErrWrongOwner
+		}
+		s.log(now, current, r, write)
+		return nil
+	}
+	panic(fmt.Sprintf("ownership: unknown request %T", req))
+}
+
+// log writes the record of a move, or deletes it at the move's end.
+func (s *State) log(now time.Time, current Answer, r Log, write func(key, value []byte)) {
+	m := r.Move
+	if current.Owner == Broker && m.Serves == Broker {
+		m.Stamp = current.Stamp // the broker has served all the time
+	}
+	if m.Phase != Done {
+		value, _ := json.Marshal(m) // cannot fail for these types
+		write(keyOf(MovePrefix, r.ID), value)
+		return
+	}
+	write(keyOf(MovePrefix, r.ID), nil)
+	if m.Serves != Broker {
+		s.outside = nil
+		return
+	}
+	for _, label := range s.Labels() {
+		write(Key(r.ID, label), nil)
+	}
+	s.remember(now, Answer{Broker, m.Stamp})
+}
+
+// learn notes who gets a name that kcoord does not have. A name that stays with the broker keeps its stamp.
+func (s *State) learn(now time.Time, a Answer) Answer {
+	if o := s.outside; o != nil && o.Owner == a.Owner {
+		a = o.Answer
+	}
+	s.remember(now, a)
+	return a
+}
+
+func (s *State) remember(now time.Time, a Answer) {
+	if s.outside == nil || s.outside.Owner != a.Owner {
+		s.outside = new(outside)
+	}
+	s.outside.Answer, s.outside.at = a, now
+}
+
+// addAsker notes that a member or producer passes through kcoord. Without room it does not, so a take is refused.
+func (o *outside) addAsker(now time.Time, asker string) {
+	if asker == "" {
+		return
+	}
+	if _, isKnown := o.askers[asker]; !isKnown {
+		if now.Sub(o.prunedAt).Abs() > askerAge {
+			o.pruneAskers(now)
+		}
+		if o.askerBytes+mapEntry+len(asker) > maxAskerBytes {
+			return
+		}
+		o.askerBytes += mapEntry + len(asker)
+	}
+	if o.askers == nil {
+		o.askers = map[string]time.Time{}
+	}
+	o.askers[asker] = now
+}
+
+func (o *outside) pruneAskers(now time.Time) {
+	o.prunedAt = now
+	for asker, at := range o.askers {
+		if now.Sub(at) > askerAge {
+			delete(o.askers, asker)
+			o.askerBytes -= mapEntry + len(asker)
+		}
+	}
+}
