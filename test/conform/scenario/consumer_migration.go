@@ -206,7 +206,6 @@ func init() {
 		r.Restart(g.id)
 		reconnectMembers(k)
 		g.note()
-		k.c.describeGroups(6, g.id)
 		k.heartbeat()
 	})
 }
