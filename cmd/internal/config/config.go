@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
@@ -62,6 +63,8 @@ type Config struct {
 
 	NumPartitions    int  // partitions of new topics in the embedded broker
 	AutoCreateTopics bool // the embedded broker creates topics when clients use them
+
+	Mirror coordinator.MirrorConfig
 
 	Group group.Config
 	// The limits of the settings that kafka-configs sets for single groups.

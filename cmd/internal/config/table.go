@@ -24,7 +24,7 @@ var reloadable = []string{
 	"group.members.max.bytes", "offset.metadata.max.bytes", "offsets.retention.minutes", "offsets.retention.check.interval.ms",
 	"transaction.offset.commit.legacy", "transaction.offset.commit.legacy.groups", "legacy.clients", "legacy.clients.ids",
 	"authorization.cache.allow.ms", "authorization.cache.deny.ms", "authentication.timeout.ms", "sasl.server.max.receive.size",
-	"quorum.node.principals",
+	"quorum.node.principals", "offsets.mirror.enable", "offsets.mirror.interval.ms", "offsets.mirror.groups.per.second",
 	"group.consumer.session.timeout.ms", "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms",
 	"group.consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms",
 	"group.consumer.assignment.interval.ms", "group.consumer.min.assignment.interval.ms", "group.consumer.max.assignment.interval.ms",
@@ -89,6 +89,13 @@ func ownKeys() []Key {
 			"How long kcoord uses the last list of topics to check commits while the broker cannot be reached."),
 		integer("group.members.max.bytes", 256<<20, 1<<20, math.MaxInt, func(c *Config) *int { return &c.Group.MaxMemberBytes },
 			"The memory for the metadata and assignments of all group members. Beyond it, members that need more get COORDINATOR_NOT_AVAILABLE and retry."),
+		boolean("offsets.mirror.enable", true, func(c *Config) *bool { return &c.Mirror.Enabled },
+			"Copies the committed offsets of kcoord's groups to the broker, in the background. Tools that read `__consumer_offsets` need the copy, and so does "+
+				"a kcoord that replaces a lost one. With false, the copy becomes stale. `dev` has no mirror."),
+		duration("offsets.mirror.interval.ms", 1_000, 10, maxInt32, func(c *Config) *time.Duration { return &c.Mirror.Interval },
+			"How long the mirror collects the changes of a group before it sends them to the broker."),
+		integer("offsets.mirror.groups.per.second", 250, 1, maxInt32, func(c *Config) *int { return &c.Mirror.Rate },
+			"The most groups that the mirror writes in a second. A large group counts once for each 100 offsets. If more groups change, they take turns, and the copy gets older."),
 		boolean("transaction.stale.connection.fencing", true, func(c *Config) *bool { return &c.Txn.FenceStale },
 			"A late request can end the wrong transaction. So kcoord refuses EndTxn, AddPartitionsToTxn, AddOffsetsToTxn and TxnOffsetCommit (up to version 4) "+
 				"if the producer has a newer connection. The older connection is closed. Set it to false if a proxy between clients and kcoord reorders connections. Applications in which one "+

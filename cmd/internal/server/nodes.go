@@ -36,6 +36,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	node.Configure(s.current.Group) // SIGHUP may have arrived meanwhile
+	node.ConfigureMirror(s.current.Mirror)
 	s.nodes.latest.Store(node)
 	s.nodes.open.Store(node)
 	return node, func() {
