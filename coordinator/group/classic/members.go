@@ -153,3 +153,12 @@ func (mb *member) metadata(protocol *string) []byte {
 	}
 	return nil
 }
+
+// Holder returns the generation and the assignment of a member. The code says why there is no such member.
+func (g *Group) Holder(id string, instance *string) (generation int32, assignment []byte, code int16) {
+	mb, code := g.check(id, instance)
+	if code != none {
+		return 0, nil, code
+	}
+	return g.generation, mb.assignment, none
+}

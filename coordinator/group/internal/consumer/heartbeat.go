@@ -127,7 +127,8 @@ func (g *Group) Heartbeat(r Heartbeat) (*Reply, *Failure) {
 	reply.HeartbeatIntervalMillis, reply.Resolve = int32(interval.Milliseconds()), g.dueRegexes(cat)
 	// A client sends all fields after an error, because it may have missed a reply.
 	isFull := r.RebalanceTimeoutMillis != -1 && (r.SubscribedTopicNames != nil || r.SubscribedTopicRegex != nil) && r.Topics != nil
-	if isFull || reassigned {
+	if isFull || reassigned || mb.isMisled {
+		mb.isMisled = false
 		reply.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
 		for topic, part := range mb.assigned.byTopic() {
 			reply.Assignment.Topics = append(reply.Assignment.Topics, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: topic, Partitions: part.numbers()})

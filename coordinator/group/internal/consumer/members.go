@@ -38,6 +38,7 @@ type member struct {
 	current
 
 	restored      bool      // it has sent no request since the group was loaded
+	isMisled      bool      // Drain has sent it an empty assignment that is in no record
 	revokingSince time.Time // zero unless it has partitions outside its target
 	session       timerheap.Timer[Event]
 	deadline      timerheap.Timer[Event] // for giving up partitions; for a classic member, for its next join or sync

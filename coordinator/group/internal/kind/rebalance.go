@@ -17,6 +17,9 @@ const (
 	ProtocolChanged Cause = "the group changed its protocol"
 )
 
+// GivenBack is the reason why members leave during a give-back.
+const GivenBack = "kcoord gives the group back to the broker"
+
 // Rebalance describes a rebalance, from its cause until the members can fetch their assignments. In a consumer group it
 // lasts until all members have their target assignments.
 type Rebalance struct {

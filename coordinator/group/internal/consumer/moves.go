@@ -1,0 +1,107 @@
+package consumer
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/groupmeta"
+)
+
+// Obstacle returns why a group that was loaded from a broker's records cannot go on here, or "".
+func (g *Group) Obstacle() string {
+	cfg := &g.s.Config
+	switch {
+	case len(g.members) > cfg.MaxSize:
+		return fmt.Sprintf("it has %d members: raise group.consumer.max.size", len(g.members))
+	case g.classics > 0 && cfg.Migration == MigrateDisabled:
+		return "it has classic members, which group.consumer.migration.policy does not allow"
+	}
+	for _, mb := range g.sorted() {
+		if name := mb.info.ServerAssignor; name.Valid && !slices.Contains(cfg.Assignors, name.String) {
+			return fmt.Sprintf("member %q uses the assignor %q, but group.consumer.assignors is %s", mb.id, name.String, strings.Join(cfg.Assignors, ","))
+		}
+	}
+	return ""
+}
+
+// Arrive writes a group that was loaded from a broker's records. The broker hashes topics in its own way, and a
+// different hash would start a rebalance. So Arrive replaces the hash if the target assignment fits today's topics.
+func (g *Group) Arrive(records *state.Group) {
+	records.Others(func(r state.Record) {
+		if r.Type() != groupmeta.TypeConsumerGroupPartitionMetadata { // the hash has replaced it
+			r.Offset.At = 0
+			g.s.Out.Record(r)
+		}
+	})
+	g.s.Wrote = true
+	if cat := g.s.Catalog(); cat != nil && g.coversTopics(cat) {
+		g.putEpoch(g.meta.Epoch, g.topicsHash(cat))
+	}
+	g.finish()
+}
+
+// coversTopics reports whether the target assignment consists of all partitions of the subscribed topics.
+func (g *Group) coversTopics(cat *Catalog) bool {
+	targets := map[partition]bool{}
+	for _, mb := range g.members {
+		for _, h := range holdingsOf(mb.target) {
+			if !g.wants(cat, mb, h.partition) {
+				return false
+			}
+			targets[h.partition] = true
+		}
+	}
+	g.topicsHash(cat)
+	return len(targets) == g.scan.partitions
+}
+
+// Holder returns the generation of a classic member. The code says why there is no such member. The assignment is
+// always nil, because it has no data of a client's assignor.
+func (g *Group) Holder(id string, instance *string) (generation int32, assignment []byte, code int16) {
+	mb, failure := g.find(id, instance)
+	if failure != nil {
+		return 0, nil, failure.Code
+	}
+	return mb.epoch, nil, none
+}
+
+// Drain handles a heartbeat while the group is being emptied for the broker. A member gets an empty assignment, and is
+// removed when it has given up its partitions. Both results are nil if the member wants to join: it must wait.
+func (g *Group) Drain(r Heartbeat) (*Reply, *Failure) {
+	mb, failure := g.find(r.MemberID, r.InstanceID)
+	switch {
+	case r.Joins() && failure != nil:
+		return nil, nil
+	case failure != nil:
+		return nil, failure
+	case r.MemberEpoch > 0 && len(mb.assigned)+len(mb.revoking) > 0 && claims(r.Topics).mayInclude(func(partition) bool { return true }):
+		g.useSettings(r.Settings)
+		g.renewSession(mb)
+		mb.isMisled = true
+		reply := r.reply(mb.id, mb.epoch)
+		reply.HeartbeatIntervalMillis = int32(g.effective().HeartbeatInterval.Milliseconds())
+		reply.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
+		return reply, nil
+	}
+	g.remove(kind.MemberLeft, new(kind.GivenBack), mb)
+	switch {
+	case r.Joins():
+		return nil, nil
+	case r.MemberEpoch < 0:
+		return r.reply(r.MemberID, r.MemberEpoch), nil
+	}
+	return nil, fail(fencedMemberEpoch, "The group moves to another coordinator. The member must rejoin.")
+}
+
+// RemoveAbsent removes the static members that have left and may return. They own partitions, but do not read them.
+func (g *Group) RemoveAbsent() {
+	absent := slices.DeleteFunc(g.sorted(), func(mb *member) bool { return mb.epoch != staticLeaveEpoch })
+	if len(absent) > 0 {
+		g.remove(kind.MemberLeft, new(kind.GivenBack), absent...)
+	}
+}
