@@ -9,8 +9,32 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/kcoord/kcoord/test/livegroup"
 	"github.com/kcoord/kcoord/test/rig"
 )
+
+// liveGroup is a group with its own kcoord.
+type liveGroup struct {
+	*livegroup.Group
+	t      *testing.T
+	broker *rig.Broker
+	kcoord *rig.Cluster
+}
+
+// newLiveGroup starts one gateway or a quorum of three.
+func newLiveGroup(t *testing.T, isQuorum bool) *liveGroup {
+	brokers, _ := sharedBrokers()
+	g := &liveGroup{t: t, broker: brokers[0].For(t)}
+	if isQuorum {
+		g.kcoord = rig.NewQuorum(g.broker, quickRebalances)
+		startStatic(g.kcoord)
+	} else {
+		g.kcoord = rig.Alone(rig.NewGateway(g.broker, quickRebalances))
+		g.kcoord.Start()
+	}
+	g.Group = livegroup.New(t, g.broker, g.kcoord)
+	return g
+}
 
 // TestConsumerProtocol runs Java, librdkafka and franz-go in one consumer group that subscribes to a regular expression.
 // Neither a failover nor a crash of all nodes may cause a rebalance.
@@ -18,12 +42,12 @@ func TestConsumerProtocol(t *testing.T) { testConsumerProtocol(t, true) }
 
 func testConsumerProtocol(t *testing.T, isQuorum bool) {
 	g := newLiveGroup(t, isQuorum)
-	g.subscription = "^" + g.id + "(-[0-9]+)?$"
-	g.broker.CreateTopic(g.id+"-other", 1, 1)
-	g.join(rig.Consumer, "java", "librdkafka", "franz")
-	g.awaitProgress()
-	g.addTopic(g.id + "-2") // directly at the brokers
-	before, epochs := g.awaitProgress(), g.epochs()
+	g.Subscription = "^" + g.ID + "(-[0-9]+)?$"
+	g.broker.CreateTopic(g.ID+"-other", 1, 1)
+	g.Join(rig.Consumer, "java", "librdkafka", "franz")
+	g.AwaitProgress()
+	g.AddTopic(g.ID + "-2") // directly at the brokers
+	before, epochs := g.AwaitProgress(), g.epochs()
 
 	faults := []func(){func() { g.kcoord.Kill(); g.kcoord.Start() }}
 	if isQuorum {
@@ -31,17 +55,17 @@ func testConsumerProtocol(t *testing.T, isQuorum bool) {
 	}
 	for _, fault := range faults {
 		fault()
-		if after := g.awaitProgress(); after.changes != before.changes {
-			t.Fatalf("the members have rebalanced from %v to %v", before.owners, after.owners)
+		if after := g.AwaitProgress(); after.Changes != before.Changes {
+			t.Fatalf("the members have rebalanced from %v to %v", before.Owners, after.Owners)
 		}
 		if after := g.epochs(); !maps.Equal(after, epochs) {
 			t.Fatalf("the epochs have changed from %v to %v", epochs, after)
 		}
 	}
-	g.leave(rig.Consumer, "librdkafka")
-	g.awaitProgress()
-	g.leave(rig.Consumer, "java")
-	g.awaitProgress()
+	g.Leave(rig.Consumer, "librdkafka")
+	g.AwaitProgress()
+	g.Leave(rig.Consumer, "java")
+	g.AwaitProgress()
 }
 
 // epochs waits until the consumer group is stable, and returns the epochs by member id.
@@ -50,8 +74,8 @@ func (g *liveGroup) epochs() map[string]int32 {
 	rig.Retry(g.t, "a stable group", func() error {
 		client := g.kcoord.Leader().Franz(g.t) // an older client may know only the addresses of a dead gateway
 		defer client.Close()
-		groups, err := kadm.NewClient(client).DescribeConsumerGroups(g.t.Context(), g.id)
-		described := groups[g.id]
+		groups, err := kadm.NewClient(client).DescribeConsumerGroups(g.t.Context(), g.ID)
+		described := groups[g.ID]
 		if err != nil || described.State != "Stable" {
 			return fmt.Errorf("%+v: %w", described, err)
 		}
@@ -68,21 +92,21 @@ func TestMigration(t *testing.T) { testMigration(t, false, "java", "franz") }
 
 func testMigration(t *testing.T, isQuorum bool, libraryNames ...string) {
 	g := newLiveGroup(t, isQuorum)
-	g.join(rig.Classic, libraryNames...)
-	g.awaitProgress()
-	rig.Classic.AwaitGroup(t, g.kcoord.Leader().Franz(t), g.id)
+	g.Join(rig.Classic, libraryNames...)
+	g.AwaitProgress()
+	rig.Classic.AwaitGroup(t, g.kcoord.Leader().Franz(t), g.ID)
 	for _, step := range []struct{ from, to rig.Protocol }{{rig.Classic, rig.Consumer}, {rig.Consumer, rig.Classic}} {
 		for i, l := range libraryNames {
-			g.leave(step.from, l)
-			g.join(step.to, l)
-			g.awaitProgress()
+			g.Leave(step.from, l)
+			g.Join(step.to, l)
+			g.AwaitProgress()
 			if i == 0 { // the group has members of both protocols
-				rig.Consumer.AwaitGroup(t, g.kcoord.Leader().Franz(t), g.id)
+				rig.Consumer.AwaitGroup(t, g.kcoord.Leader().Franz(t), g.ID)
 				g.kcoord.Leader().Kill()
 				g.kcoord.Start()
-				g.awaitProgress()
+				g.AwaitProgress()
 			}
 		}
-		step.to.AwaitGroup(t, g.kcoord.Leader().Franz(t), g.id)
+		step.to.AwaitGroup(t, g.kcoord.Leader().Franz(t), g.ID)
 	}
 }

@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -31,31 +29,6 @@ func startStatic(c *rig.Cluster) {
 		n.Format()
 	}
 	c.Start()
-}
-
-func seeds(c *rig.Cluster) (addresses []string) {
-	for _, n := range c.Nodes {
-		addresses = append(addresses, string(n.Address))
-	}
-	return addresses
-}
-
-// quorumClient returns a client that retries for a minute. All addresses in its metadata can belong to a dead gateway,
-// and the default back-off could use up that time before the client returns to a running seed.
-func quorumClient(t *testing.T, c *rig.Cluster, options ...kgo.Opt) *kgo.Client {
-	return c.Nodes[0].Franz(t, append(options, kgo.SeedBrokers(seeds(c)...), kgo.TransactionTimeout(10*time.Minute),
-		kgo.Dialer(dialRetriably), kgo.AlwaysRetryEOF(), kgo.RetryTimeout(time.Minute), kgo.RequestRetries(600),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }))...)
-}
-
-// dialRetriably reports a refused connection as a timeout. Otherwise franz-go gives up if it picks the same dead node
-// twice in a row.
-func dialRetriably(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, network, address)
-	if op, ok := errors.AsType[*net.OpError](err); ok && ctx.Err() == nil {
-		op.Err = os.ErrDeadlineExceeded
-	}
-	return conn, err
 }
 
 // transact writes a record to each of three partitions in one transaction. It calls meanwhile before the end.
@@ -84,11 +57,11 @@ func TestQuorumOfSidecars(t *testing.T) {
 	c := rig.NewSidecars(brokers, quickRebalances)
 	startStatic(c)
 	for id, versions := range map[string]*kversion.Versions{"one": kversion.V3_4_0(), "two": kversion.Stable()} {
-		producer := quorumClient(t, c, kgo.TransactionalID(id), kgo.MaxVersions(versions))
+		producer := c.Franz(t, kgo.TransactionalID(id), kgo.MaxVersions(versions))
 		transact(t, producer, "sidecars", "committed", kgo.TryCommit, func() { c.Admin("quorum", "transfer") })
 		transact(t, producer, "sidecars", "aborted", kgo.TryAbort, func() {})
 	}
-	reader := quorumClient(t, c, kgo.ConsumerGroup("sidecars"), kgo.ConsumeTopics("sidecars"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	reader := c.Franz(t, kgo.ConsumerGroup("sidecars"), kgo.ConsumeTopics("sidecars"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	read := map[string]int{}
 	rig.Retry(t, "the committed records", func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -114,7 +87,7 @@ func TestQuorumOfGateways(t *testing.T) {
 		n.Settings["upstream"] = brokers[i].Client.Address
 	}
 	startStatic(c)
-	producer := quorumClient(t, c, kgo.TransactionalID("gateways"))
+	producer := c.Franz(t, kgo.TransactionalID("gateways"))
 	transact(t, producer, "gateways", "before", kgo.TryCommit, func() {})
 	leader := c.Leader()
 	command := rig.Java(t.Context(), rig.Jars(t, rig.KafkaVersion), consoleTool,

@@ -1,8 +1,11 @@
 package rig
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net"
+	"os"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -21,6 +24,32 @@ func (a Address) Franz(t T, options ...kgo.Opt) *kgo.Client {
 	Check(t, err)
 	t.Cleanup(client.Close)
 	return client
+}
+
+// Seeds returns the addresses of all nodes, for clients.
+func (c *Cluster) Seeds() (addresses []string) {
+	for _, n := range c.Nodes {
+		addresses = append(addresses, string(n.Address))
+	}
+	return addresses
+}
+
+// Franz returns a client that retries for a minute. All addresses in its metadata can belong to a dead gateway,
+// and the default back-off could use up that time before the client returns to a running seed.
+func (c *Cluster) Franz(t T, options ...kgo.Opt) *kgo.Client {
+	return c.Nodes[0].Franz(t, append(options, kgo.SeedBrokers(c.Seeds()...), kgo.TransactionTimeout(10*time.Minute),
+		kgo.Dialer(dialRetriably), kgo.AlwaysRetryEOF(), kgo.RetryTimeout(time.Minute), kgo.RequestRetries(600),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }))...)
+}
+
+// dialRetriably reports a refused connection as a timeout. Otherwise franz-go gives up if it picks the same dead node
+// twice in a row.
+func dialRetriably(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	if op, ok := errors.AsType[*net.OpError](err); ok && ctx.Err() == nil {
+		op.Err = os.ErrDeadlineExceeded
+	}
+	return conn, err
 }
 
 // CreateTopic creates a topic for the rest of the test. It waits until all brokers know it and its leaders answer.

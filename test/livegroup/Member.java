@@ -6,7 +6,7 @@ import org.apache.kafka.common.*;
 import org.apache.kafka.common.errors.*;
 import org.apache.kafka.common.serialization.*;
 
-/** A member of a group. members_test.go describes its arguments, and journal_test.go the lines that it writes. */
+/** A member of a group. members.go describes its arguments, and journal.go the lines that it writes. */
 public class Member implements ConsumerRebalanceListener {
   static String name;
   static PrintStream journal;
@@ -15,17 +15,15 @@ public class Member implements ConsumerRebalanceListener {
   public static void main(String[] args) throws Exception {
     name = args[0];
     journal = new PrintStream(new FileOutputStream(args[1], true));
-    Map<String, Object> settings = new HashMap<>(Map.of(
-        "bootstrap.servers", args[2], "group.id", args[3], "group.protocol", args[4], "client.id", name,
-        "enable.auto.commit", false, "auto.offset.reset", "earliest", "enable.metrics.push", false));
-    if (args[4].equals("classic")) settings.put("heartbeat.interval.ms", 200);
+    Map<String, Object> settings = new HashMap<>();
+    for (String setting : List.of(args).subList(3, args.length)) settings.put(setting.split("=")[0], setting.split("=", 2)[1]);
     new Thread(() -> {
       new Scanner(System.in).hasNext();
       isLeaving = true;
     }).start();
     try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
-      if (args[5].startsWith("^")) consumer.subscribe(new SubscriptionPattern(args[5]), new Member());
-      else consumer.subscribe(List.of(args[5]), new Member());
+      if (args[2].startsWith("^")) consumer.subscribe(new SubscriptionPattern(args[2]), new Member());
+      else consumer.subscribe(List.of(args[2]), new Member());
       while (!isLeaving) {
         var records = consumer.poll(Duration.ofMillis(100));
         for (var r : records) note("read", new TopicPartition(r.topic(), r.partition()), r.offset());
@@ -41,7 +39,7 @@ public class Member implements ConsumerRebalanceListener {
   }
 
   static void note(String event, TopicPartition partition, long offset) {
-    journal.writeBytes((name + " " + event + " " + partition + " " + offset + "\n").getBytes());
+    journal.writeBytes((name + " " + event + " " + partition + " " + offset + " " + System.currentTimeMillis() + "\n").getBytes());
   }
 
   public void onPartitionsAssigned(Collection<TopicPartition> all) { all.forEach(p -> note("assigned", p, 0)); }

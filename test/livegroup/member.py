@@ -1,25 +1,23 @@
-"""A member of a group. members_test.go describes its arguments, and journal_test.go the lines that it writes."""
+"""A member of a group. members.go describes its arguments, and journal.go the lines that it writes."""
 import select
 import sys
+import time
 
 from confluent_kafka import Consumer, KafkaException
 
-name, path, bootstrap, group, protocol, subscription = sys.argv[1:]
+name, path, subscription, *settings = sys.argv[1:]
 journal = open(path, "ab", buffering=0)
 
 
 def note(event, topic, partition, offset=0):
-    journal.write(f"{name} {event} {topic}-{partition} {offset}\n".encode())
+    journal.write(f"{name} {event} {topic}-{partition} {offset} {time.time_ns() // 1_000_000}\n".encode())
 
 
 def listener(event):
     return lambda _, partitions: [note(event, p.topic, p.partition) for p in partitions]
 
 
-consumer = Consumer({
-    "bootstrap.servers": bootstrap, "group.id": group, "group.protocol": protocol, "client.id": name,
-    "enable.auto.commit": False, "auto.offset.reset": "earliest",
-} | ({"heartbeat.interval.ms": 200} if protocol == "classic" else {}))
+consumer = Consumer(dict(setting.split("=", 1) for setting in settings))
 consumer.subscribe([subscription], on_assign=listener("assigned"), on_revoke=listener("revoked"), on_lost=listener("lost"))
 while not select.select([sys.stdin], [], [], 0)[0]:
     r = consumer.poll(0.1)
