@@ -53,8 +53,5 @@ func (c *conn) Owners(questions []call.Question) []call.Verdict {
 	return make([]call.Verdict, len(questions))
 }
 
-// OwnersNow implements call.Ownership.
-func (c *conn) OwnersNow(questions []call.Question) []call.Verdict { return c.Owners(questions) }
-
 // ListsBroker implements call.Ownership.
 func (c *conn) ListsBroker() bool { return false }

@@ -23,11 +23,11 @@ const (
 	shareCoordinator       = 2
 )
 
-// findCoordinator handles FindCoordinator requests. kcoord coordinates all groups and transactional ids. For share
-// groups and unknown types the response is INVALID_REQUEST, as in a Kafka without share groups.
+// findCoordinator handles FindCoordinator requests. The broker locates the groups and transactional ids that it owns.
+// For share groups and unknown types the response is INVALID_REQUEST, as in a Kafka without share groups.
 //
-// The response has the node id of the broker that the client knows at this address. While that id is unknown, the
-// response is COORDINATOR_NOT_AVAILABLE, and clients ask again.
+// For kcoord's own names, the response has the node id of the broker that the client knows at this address. While that
+// id or the owner is unknown, the response is COORDINATOR_NOT_AVAILABLE, and clients ask again.
 func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.Version = k.Version
@@ -40,44 +40,114 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 	if k.Version < 4 {
 		req.CoordinatorKeys = []string{req.CoordinatorKey}
 	}
-	denied, denial := deniedKeys(k, req)
+	if q := c.srv.o.Quorum; q != nil && !c.isRelayed {
+		// Clients back off after COORDINATOR_NOT_AVAILABLE, and some give up their partitions. So wait for an election.
+		q.AwaitLeader(c.Context())
+	}
+	passed := c.passKeys(k, req)
+	own := slices.DeleteFunc(slices.Clone(req.CoordinatorKeys), func(key string) bool { return passed[key] != call.Part{} })
+	denied, denial := deniedKeys(k, req.CoordinatorType, own)
 	code, locate := c.locateCoordinators(req.CoordinatorType)
 	message := coordinatorMessage(k, req.CoordinatorType, code)
 	if k.Version >= 6 && req.CoordinatorType == shareCoordinator && !k.May(access.ClusterAction, access.Cluster) {
 		code, message = kerr.ClusterAuthorizationFailed.Code, access.ClusterAction.Denial().Message
 	}
-	k.CountError(code)
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	for _, key := range req.CoordinatorKeys {
-		at := nodeAddress{id: -1, port: -1}
-		if code == 0 {
-			at = locate(key)
+		found := noCoordinator(key, code, message)
+		switch p, isPassed := passed[key]; {
+		case isPassed && p.Err == nil:
+			found = *p.Resp.(*foundCoordinator)
+		case isPassed:
+			found = unavailable(k, key)
+		case denied[key]:
+			if found.ErrorCode = denial.Code; k.Version < 4 {
+				found.ErrorMessage = &denial.Message
+			}
+		case code == 0:
+			at := locate(key)
+			found.NodeID, found.Host, found.Port = at.id, at.host, at.port
 		}
-		c := kmsg.FindCoordinatorResponseCoordinator{Key: key, ErrorCode: code, ErrorMessage: &message, NodeID: at.id, Host: at.host, Port: at.port}
-		if denied[key] {
-			c.ErrorCode, c.NodeID, c.Host, c.Port = denial.Code, -1, "", -1
-			k.CountError(denial.Code)
-		}
-		resp.Coordinators = append(resp.Coordinators, c)
+		k.CountError(found.ErrorCode)
+		resp.Coordinators = append(resp.Coordinators, found)
 	}
 	if k.Version < 4 {
 		c := resp.Coordinators[0]
 		resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = c.ErrorCode, c.ErrorMessage, c.NodeID, c.Host, c.Port
-		if denied[c.Key] {
-			resp.ErrorMessage = &denial.Message
-		}
 	}
 	k.CompleteWith(resp)
 	return nil
 }
 
+type foundCoordinator = kmsg.FindCoordinatorResponseCoordinator
+
+func noCoordinator(key string, code int16, message string) foundCoordinator {
+	return foundCoordinator{Key: key, ErrorCode: code, ErrorMessage: &message, NodeID: -1, Port: -1}
+}
+
+func unavailable(k *call.Call, key string) foundCoordinator {
+	code := kerr.CoordinatorNotAvailable.Code
+	return noCoordinator(key, code, coordinatorMessage(k, groupCoordinator, code))
+}
+
+// passKeys returns the broker's answers for the keys that it owns.
+func (c *conn) passKeys(k *call.Call, req *kmsg.FindCoordinatorRequest) map[string]call.Part {
+	kind := call.GroupName
+	if req.CoordinatorType == transactionCoordinator {
+		kind = call.TxnName
+	} else if req.CoordinatorType != groupCoordinator {
+		return nil
+	}
+	return call.PassBatch(k, kind, req.CoordinatorKeys,
+		func(keys []string) ([]foundCoordinator, error) { return c.findAtBroker(k, req.CoordinatorType, keys) },
+		func(f *foundCoordinator) string { return f.Key })
+}
+
+// findAtBroker asks the broker for the coordinators of some keys, and returns the addresses of their kcoord ports.
+func (c *conn) findAtBroker(k *call.Call, typ int8, keys []string) (found []foundCoordinator, err error) {
+	size := len(keys)
+	if k.BrokerVersion() < 4 {
+		size = 1
+	}
+	for batch := range slices.Chunk(keys, max(size, 1)) {
+		resp, err := k.Forward(&kmsg.FindCoordinatorRequest{CoordinatorType: typ, CoordinatorKey: batch[0], CoordinatorKeys: batch})
+		if err != nil {
+			return nil, err
+		}
+		r := resp.(*kmsg.FindCoordinatorResponse)
+		if r.Version < 4 {
+			r.Coordinators = []foundCoordinator{{Key: batch[0], ErrorCode: r.ErrorCode, ErrorMessage: r.ErrorMessage, NodeID: r.NodeID, Host: r.Host, Port: r.Port}}
+		}
+		found = append(found, r.Coordinators...)
+	}
+	for i := range found {
+		if f := &found[i]; f.ErrorCode == 0 && !c.replaceAddress(f) {
+			*f = unavailable(k, f.Key)
+		}
+	}
+	return found, nil
+}
+
+// replaceAddress replaces a broker's address by that of its kcoord port, and returns false if it has none. A broker with
+// a sidecar advertises the address of that sidecar itself.
+func (c *conn) replaceAddress(f *foundCoordinator) bool {
+	at, ok := nodeAddress{f.NodeID, f.Host, f.Port}, true
+	if gateway := c.port.listener.Gateway; gateway != nil {
+		at, ok = c.gatewayAddress(f.NodeID, true), gateway.HasPort(f.NodeID)
+	} else if cluster, known := c.srv.o.Upstream.Cluster(); known && cluster.NodeID == f.NodeID {
+		at, ok = c.ownAddress(f.NodeID)
+	}
+	f.Host, f.Port = at.host, at.port
+	return ok
+}
+
 // deniedKeys returns the groups or transactional ids that the client may not describe, and their error.
-func deniedKeys(k *call.Call, req *kmsg.FindCoordinatorRequest) (map[string]bool, *access.Denial) {
-	switch req.CoordinatorType {
+func deniedKeys(k *call.Call, typ int8, keys []string) (map[string]bool, *access.Denial) {
+	switch typ {
 	case groupCoordinator:
-		return k.Denied(access.GroupDescribe, req.CoordinatorKeys...), access.GroupDescribe.Denial()
+		return k.Denied(access.GroupDescribe, keys...), access.GroupDescribe.Denial()
 	case transactionCoordinator:
-		return k.Denied(access.TxnDescribe, req.CoordinatorKeys...), access.TxnDescribe.Denial()
+		return k.Denied(access.TxnDescribe, keys...), access.TxnDescribe.Denial()
 	}
 	return nil, nil
 }

@@ -184,10 +184,8 @@ func (p Peer) asBroker() proxy.ExtraBroker {
 	return proxy.ExtraBroker{ID: firstGatewayID + p.Node%50_000_000, Address: p.Address}
 }
 
-// leaderAddress returns where clients find the leader. It waits during an election, because clients back off after
-// COORDINATOR_NOT_AVAILABLE, and some give up their partitions.
+// leaderAddress returns where clients find the leader.
 func (c *conn) leaderAddress() (nodeAddress, bool) {
-	c.srv.o.Quorum.AwaitLeader(c.Context())
 	leader, ok := c.leader()
 	id := leader.Broker
 	if c.port.listener.Gateway != nil {

@@ -80,10 +80,8 @@ type Broker interface {
 type Ownership interface {
 	// Owns reports whether kcoord is known to own a name. It neither waits nor allocates.
 	Owns(q Question) bool
-	// Owners returns a verdict for each question. It asks in the term of the current request.
+	// Owners returns a verdict for each question.
 	Owners(questions []Question) []Verdict
-	// OwnersNow is like Owners, but asks in the latest term.
-	OwnersNow(questions []Question) []Verdict
 	// ListsBroker reports whether this port lists the groups and transactional ids that its broker coordinates.
 	ListsBroker() bool
 }

@@ -103,7 +103,7 @@ func (k *Call) PassAll(questions []Question, forward func(names []string) error)
 		}
 		return passed
 	}
-	for i, v := range k.Conn.OwnersNow(atBroker) {
+	for i, v := range k.Conn.Owners(atBroker) {
 		if v != before[i] {
 			passed[names[i]] = coordinator.ErrNotCoordinator
 		}

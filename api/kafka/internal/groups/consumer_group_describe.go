@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,37 +16,51 @@ import (
 //
 //	1   the type of each member (KIP-1099)
 func consumerGroupDescribe(k *call.Call, req *kmsg.ConsumerGroupDescribeRequest) error {
-	var allowed []string
-	refused, refusal := req.Groups, error(kerr.UnsupportedVersion)
-	if k.Server.HasConsumerGroups() {
-		allowed, refused = k.SplitDenied(access.GroupDescribe, req.Groups)
-		refusal = access.GroupDescribe.Denial()
-	}
-	requests := make([]group.Request, len(allowed))
-	for i, id := range allowed {
-		requests[i] = group.ConsumerDescribe{Group: id}
-	}
-	k.AskAll(requests, func(k *call.Call, _ group.Response, err error) kmsg.Response {
-		out := kmsg.NewPtrConsumerGroupDescribeResponse()
-		for i, id := range slices.Concat(refused, allowed) {
-			p := call.Part{Err: refusal}
-			if i >= len(refused) {
-				p = k.PartOr(i-len(refused), err)
-			}
-			out.Groups = append(out.Groups, describedConsumerGroup(id, p, req.IncludeAuthorizedOperations))
-			k.CountError(out.Groups[i].ErrorCode)
+	id := func(g *kmsg.ConsumerGroupDescribeResponseGroup) string { return g.Group }
+	passed := call.PassBatch(k, call.GroupName, req.Groups, func(ids []string) ([]kmsg.ConsumerGroupDescribeResponseGroup, error) {
+		resp, err := k.Forward(&kmsg.ConsumerGroupDescribeRequest{Groups: ids, IncludeAuthorizedOperations: req.IncludeAuthorizedOperations})
+		if err != nil {
+			return nil, err
 		}
-		return out
+		return resp.(*kmsg.ConsumerGroupDescribeResponse).Groups, nil
+	}, id)
+	if !k.Server.HasConsumerGroups() {
+		passed = refuseOthers(req.Groups, passed)
+	}
+	describe := func(id string) group.Request { return group.ConsumerDescribe{Group: id} }
+	askGroups(k, req.Groups, passed, access.GroupDescribe, describe, func(k *call.Call, _ group.Response, err error) kmsg.Response {
+		groups := make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
+		for i, id := range req.Groups {
+			if g, ok := passed[id].Resp.(*kmsg.ConsumerGroupDescribeResponseGroup); ok {
+				groups[i] = *g
+				continue
+			}
+			groups[i] = describedConsumerGroup(id, k.PartOr(i, err), req.IncludeAuthorizedOperations)
+			k.CountError(groups[i].ErrorCode)
+		}
+		allowed, denied := splitDenied(groups, func(g *kmsg.ConsumerGroupDescribeResponseGroup) int16 { return g.ErrorCode })
+		return &kmsg.ConsumerGroupDescribeResponse{Groups: append(denied, allowed...)}
 	})
 	call.FilterResponse(k, func(resp *kmsg.ConsumerGroupDescribeResponse) {
-		hideGroupsWithDeniedTopics(k, resp.Groups)
+		own := ownGroups(resp.Groups, passed, id)
+		hideGroupsWithDeniedTopics(k, own)
 		if req.IncludeAuthorizedOperations {
-			removeDeniedOperations(k, resp.Groups, func(g *kmsg.ConsumerGroupDescribeResponseGroup) (string, int16, *int32) {
+			removeDeniedOperations(k, own, func(g *kmsg.ConsumerGroupDescribeResponseGroup) (string, int16, *int32) {
 				return g.Group, g.ErrorCode, &g.AuthorizedOperations
 			})
 		}
 	})
 	return nil
+}
+
+// refuseOthers adds UNSUPPORTED_VERSION for the groups that were not passed through.
+func refuseOthers(ids []string, passed map[string]call.Part) map[string]call.Part {
+	parts := make(map[string]call.Part, len(ids))
+	for _, id := range ids {
+		parts[id] = call.Part{Err: kerr.UnsupportedVersion}
+	}
+	maps.Copy(parts, passed)
+	return parts
 }
 
 func describedConsumerGroup(id string, p call.Part, include bool) kmsg.ConsumerGroupDescribeResponseGroup {
@@ -63,15 +78,15 @@ func describedConsumerGroup(id string, p call.Part, include bool) kmsg.ConsumerG
 }
 
 // hideGroupsWithDeniedTopics replaces a group by an error if the client may not describe one of its assigned topics.
-func hideGroupsWithDeniedTopics(k *call.Call, groups []kmsg.ConsumerGroupDescribeResponseGroup) {
+func hideGroupsWithDeniedTopics(k *call.Call, groups []*kmsg.ConsumerGroupDescribeResponseGroup) {
 	topics := make([][]string, len(groups))
 	for i := range groups {
-		topics[i] = assignedTopics(&groups[i])
+		topics[i] = assignedTopics(groups[i])
 	}
 	denied := k.Denied(access.TopicDescribe, slices.Concat(topics...)...)
 	for i := range groups {
 		if slices.ContainsFunc(topics[i], func(name string) bool { return denied[name] }) {
-			groups[i] = describedConsumerGroup(groups[i].Group, call.Part{Err: access.TopicDescribe.Denial()}, false)
+			*groups[i] = describedConsumerGroup(groups[i].Group, call.Part{Err: access.TopicDescribe.Denial()}, false)
 			groups[i].ErrorMessage = new("The group has described topic(s) that the client is not authorized to describe.")
 			k.CountError(groups[i].ErrorCode)
 		}

@@ -24,6 +24,13 @@ func consumerGroupHeartbeat(k *call.Call, body []byte) error {
 		return err
 	}
 	k.Respond = consumerHeartbeatResponse
+	if p, isPassed := k.Pass(call.OfGroup(req.Group, req.MemberID), func() (kmsg.Response, error) { return forwardConsumerHeartbeat(k) }); isPassed {
+		if p.Err == nil {
+			k.Respond = nil
+		}
+		k.Complete(p.Resp, p.Err)
+		return nil
+	}
 	switch {
 	case !k.Server.HasConsumerGroups():
 		k.Complete(nil, kerr.UnsupportedVersion)
@@ -46,6 +53,15 @@ func consumerGroupHeartbeat(k *call.Call, body []byte) error {
 		m.Groups.Group(beat, k.Complete)
 	}
 	return nil
+}
+
+// forwardConsumerHeartbeat refuses a regular expression if the broker's version has no field for it.
+func forwardConsumerHeartbeat(k *call.Call) (kmsg.Response, error) {
+	req := &k.Consumer.Request
+	if regex := req.SubscribedTopicRegex; regex != nil && *regex != "" && k.BrokerVersion() < 1 {
+		return nil, kerr.UnsupportedVersion
+	}
+	return k.Forward(req)
 }
 
 var errNoTopicIDs = errors.New("consumer groups need topic ids, which Kafka 2.8 introduced: upgrade the brokers, or set group.protocol=classic")

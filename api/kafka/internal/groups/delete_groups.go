@@ -3,7 +3,6 @@ package groups
 import (
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/audit"
@@ -20,34 +19,39 @@ func deleteGroups(k *call.Call, req *kmsg.DeleteGroupsRequest) error {
 		seen[id] = true
 		return again
 	})
-	groups, denied := k.SplitDenied(access.GroupDelete, groups)
-	reqs := make([]group.Request, len(groups))
-	for i, id := range groups {
-		reqs[i] = group.Delete{Group: id}
+	passed := call.PassBatch(k, call.GroupName, groups, func(ids []string) ([]kmsg.DeleteGroupsResponseGroup, error) {
+		resp, err := k.Forward(&kmsg.DeleteGroupsRequest{Groups: ids})
+		if err != nil {
+			return nil, err
+		}
+		return resp.(*kmsg.DeleteGroupsResponse).Groups, nil
+	}, func(g *kmsg.DeleteGroupsResponseGroup) string { return g.Group })
+	var by audit.Caller
+	if len(passed) < len(groups) {
+		var err error
+		if by, err = k.Conn.Caller(); err != nil {
+			return err
+		}
 	}
-	by, err := k.Conn.Caller()
-	if err != nil {
-		return err
-	}
-	k.AskAll(reqs, func(k *call.Call, _ group.Response, err error) kmsg.Response {
-		out := kmsg.NewPtrDeleteGroupsResponse()
+	deletion := func(id string) group.Request { return group.Delete{Group: id} }
+	askGroups(k, groups, passed, access.GroupDelete, deletion, func(k *call.Call, _ group.Response, err error) kmsg.Response {
+		results := make([]kmsg.DeleteGroupsResponseGroup, len(groups))
 		for i, id := range groups {
-			g := kmsg.NewDeleteGroupsResponseGroup()
+			if g, ok := passed[id].Resp.(*kmsg.DeleteGroupsResponseGroup); ok {
+				results[i] = *g
+				continue
+			}
 			if p := k.PartOr(i, err); p.Err != nil {
-				g.Group, g.ErrorCode = id, call.Code(p.Err)
+				results[i].Group, results[i].ErrorCode = id, call.Code(p.Err)
 			} else {
 				deleted := p.Resp.(group.GroupDeleted)
-				g = *deleted.DeleteGroupsResponseGroup
+				results[i] = *deleted.DeleteGroupsResponseGroup
 				audit.Deletion(k.Server.Log, by, deleted)
 			}
-			k.CountError(g.ErrorCode)
-			out.Groups = append(out.Groups, g)
+			k.CountError(results[i].ErrorCode)
 		}
-		for _, id := range denied {
-			k.CountError(kerr.GroupAuthorizationFailed.Code)
-			out.Groups = append(out.Groups, kmsg.DeleteGroupsResponseGroup{Group: id, ErrorCode: kerr.GroupAuthorizationFailed.Code})
-		}
-		return out
+		allowed, denied := splitDenied(results, func(g *kmsg.DeleteGroupsResponseGroup) int16 { return g.ErrorCode })
+		return &kmsg.DeleteGroupsResponse{Groups: append(allowed, denied...)}
 	})
 	return nil
 }

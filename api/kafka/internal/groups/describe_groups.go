@@ -25,37 +25,51 @@ const (
 //	3   the authorized operations, if the request asks for them
 //	6   GROUP_ID_NOT_FOUND for an unknown group (KIP-1043); before: state Dead without an error
 func describeGroups(k *call.Call, req *kmsg.DescribeGroupsRequest) error {
-	allowed, denied := k.SplitDenied(access.GroupDescribe, req.Groups)
 	include := k.Version >= 3 && req.IncludeAuthorizedOperations
-	k.AskAll(describeRequests(allowed), func(k *call.Call, _ group.Response, err error) kmsg.Response {
-		out := kmsg.NewPtrDescribeGroupsResponse()
-		out.Groups = make([]kmsg.DescribeGroupsResponseGroup, 0, len(req.Groups))
-		for i, id := range slices.Concat(denied, allowed) {
-			p := call.Part{Err: access.GroupDescribe.Denial()}
-			if i >= len(denied) {
-				p = k.PartOr(i-len(denied), err)
+	passed := call.PassBatch(k, call.GroupName, req.Groups,
+		func(ids []string) ([]kmsg.DescribeGroupsResponseGroup, error) {
+			return describeAtBroker(k, ids, include)
+		},
+		func(g *kmsg.DescribeGroupsResponseGroup) string { return g.Group })
+	describe := func(id string) group.Request { return group.Describe{Group: id} }
+	askGroups(k, req.Groups, passed, access.GroupDescribe, describe, func(k *call.Call, _ group.Response, err error) kmsg.Response {
+		groups := make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
+		for i, id := range req.Groups {
+			if g, ok := passed[id].Resp.(*kmsg.DescribeGroupsResponseGroup); ok {
+				groups[i] = *g
+				continue
 			}
-			out.Groups = append(out.Groups, describedGroupResponse(k.Version, id, p, include))
-			k.CountError(out.Groups[i].ErrorCode)
+			groups[i] = describedGroupResponse(k.Version, id, k.PartOr(i, err), include)
+			k.CountError(groups[i].ErrorCode)
 		}
-		return out
+		allowed, denied := splitDenied(groups, func(g *kmsg.DescribeGroupsResponseGroup) int16 { return g.ErrorCode })
+		return &kmsg.DescribeGroupsResponse{Groups: append(denied, allowed...)}
 	})
 	if include {
 		call.FilterResponse(k, func(resp *kmsg.DescribeGroupsResponse) {
-			removeDeniedOperations(k, resp.Groups, func(g *kmsg.DescribeGroupsResponseGroup) (string, int16, *int32) {
-				return g.Group, g.ErrorCode, &g.AuthorizedOperations
-			})
+			removeDeniedOperations(k, ownGroups(resp.Groups, passed, func(g *kmsg.DescribeGroupsResponseGroup) string { return g.Group }),
+				func(g *kmsg.DescribeGroupsResponseGroup) (string, int16, *int32) {
+					return g.Group, g.ErrorCode, &g.AuthorizedOperations
+				})
 		})
 	}
 	return nil
 }
 
-func describeRequests(groups []string) []group.Request {
-	reqs := make([]group.Request, len(groups))
-	for i, id := range groups {
-		reqs[i] = group.Describe{Group: id}
+// describeAtBroker adds the error of version 6 to the unknown groups of an older broker.
+func describeAtBroker(k *call.Call, ids []string, include bool) ([]kmsg.DescribeGroupsResponseGroup, error) {
+	resp, err := k.Forward(&kmsg.DescribeGroupsRequest{Groups: ids, IncludeAuthorizedOperations: include})
+	if err != nil {
+		return nil, err
 	}
-	return reqs
+	groups := resp.(*kmsg.DescribeGroupsResponse).Groups
+	for i := range groups {
+		if g := &groups[i]; k.Version >= 6 && resp.GetVersion() < 6 && g.ErrorCode == 0 && g.State == "Dead" {
+			g.ErrorCode = kerr.GroupIDNotFound.Code
+			*g = describedGroupResponse(k.Version, g.Group, call.Part{Resp: g}, include)
+		}
+	}
+	return groups, nil
 }
 
 // optionalOperations are the groupOperations that a client can lack although it may describe the group.
@@ -68,16 +82,16 @@ var optionalOperations = map[kmsg.ACLOperation]access.Right{
 
 // removeDeniedOperations takes the operations from the broker's own description of the groups. It needs test requests
 // only for the groups that the broker does not describe.
-func removeDeniedOperations[G any](k *call.Call, groups []G, fields func(*G) (id string, errorCode int16, operations *int32)) {
+func removeDeniedOperations[G any](k *call.Call, groups []*G, fields func(*G) (id string, errorCode int16, operations *int32)) {
 	var described []string
 	for i := range groups {
-		if id, errorCode, _ := fields(&groups[i]); errorCode == 0 {
+		if id, errorCode, _ := fields(groups[i]); errorCode == 0 {
 			described = append(described, id)
 		}
 	}
 	known := k.Conn.GroupOperations(described)
 	for i := range groups {
-		if id, errorCode, operations := fields(&groups[i]); errorCode == 0 {
+		if id, errorCode, operations := fields(groups[i]); errorCode == 0 {
 			*operations = cmp.Or(known[id], *operations)
 		}
 	}
@@ -85,7 +99,7 @@ func removeDeniedOperations[G any](k *call.Call, groups []G, fields func(*G) (id
 	for operation, right := range optionalOperations {
 		denied := k.Denied(right, described...)
 		for i := range groups {
-			if id, _, operations := fields(&groups[i]); denied[id] {
+			if id, _, operations := fields(groups[i]); denied[id] {
 				*operations &^= 1 << operation
 			}
 		}

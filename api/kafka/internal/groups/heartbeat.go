@@ -23,7 +23,7 @@ func heartbeat(k *call.Call, body []byte) error {
 		return wire.ErrMalformed
 	}
 	req.Version, req.Group, req.Generation, req.MemberID, req.InstanceID = k.Version, recent.Group, generation, recent.Member, recent.Instance
-	if !k.Authorize(access.GroupRead, req.Group, heartbeatResponse) {
+	if k.PassThrough(call.OfGroup(req.Group, req.MemberID), req, heartbeatResponse) || !k.Authorize(access.GroupRead, req.Group, heartbeatResponse) {
 		return nil
 	}
 	k.Ask(group.Heartbeat{HeartbeatRequest: req}, heartbeatResponse)

@@ -19,7 +19,7 @@ func joinGroup(k *call.Call, req *kmsg.JoinGroupRequest) error {
 	if k.Version == 0 {
 		req.RebalanceTimeoutMillis = req.SessionTimeoutMillis
 	}
-	if !k.Authorize(access.GroupRead, req.Group, joinGroupResponse) {
+	if k.PassThrough(call.OfGroup(req.Group, req.MemberID), req, joinGroupResponse) || !k.Authorize(access.GroupRead, req.Group, joinGroupResponse) {
 		return nil
 	}
 	k.Ask(group.Join{

@@ -3,6 +3,7 @@ package groups
 import (
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -24,7 +25,35 @@ func listGroups(k *call.Call, req *kmsg.ListGroupsRequest) error {
 			resp.Groups = call.OnlyAllowed(k, access.GroupDescribe, resp.Groups, func(g *kmsg.ListGroupsResponseGroup) string { return g.Group })
 		}
 	})
+	if !k.Conn.ListsBroker() {
+		return nil
+	}
+	if resp, ok := k.Conn.AwaitResponse().(*kmsg.ListGroupsResponse); ok && resp.ErrorCode == 0 {
+		resp.ErrorCode = call.AddBrokersNames(k, call.GroupName, &resp.Groups,
+			func() ([]kmsg.ListGroupsResponseGroup, int16, error) { return listAtBroker(k, req) },
+			func(g *kmsg.ListGroupsResponseGroup) string { return g.Group })
+	}
 	return nil
+}
+
+// listAtBroker returns the broker's groups. A broker that knows no types has only classic groups.
+func listAtBroker(k *call.Call, req *kmsg.ListGroupsRequest) ([]kmsg.ListGroupsResponseGroup, int16, error) {
+	const classic = "classic"
+	hasTypes := k.BrokerVersion() >= 5
+	if !hasTypes && len(req.TypesFilter) > 0 && !slices.ContainsFunc(req.TypesFilter, func(t string) bool { return strings.EqualFold(t, classic) }) {
+		return nil, 0, nil
+	}
+	resp, err := k.Forward(req)
+	if err != nil {
+		return nil, 0, err
+	}
+	out := resp.(*kmsg.ListGroupsResponse)
+	for i := range out.Groups {
+		if !hasTypes {
+			out.Groups[i].GroupType = classic
+		}
+	}
+	return out.Groups, out.ErrorCode, nil
 }
 
 func listGroupsResponse(unlisted func(string) bool) func(*call.Call, group.Response, error) kmsg.Response {

@@ -19,7 +19,7 @@ func syncGroup(k *call.Call, req *kmsg.SyncGroupRequest) error {
 		k.CompleteWith(resp)
 		return nil
 	}
-	if !k.Authorize(access.GroupRead, req.Group, syncGroupResponse) {
+	if k.PassThrough(call.OfGroup(req.Group, req.MemberID), req, syncGroupResponse) || !k.Authorize(access.GroupRead, req.Group, syncGroupResponse) {
 		return nil
 	}
 	k.Ask(group.Sync{SyncGroupRequest: req}, syncGroupResponse)

@@ -27,7 +27,7 @@ func TestLargestResponses(t *testing.T) {
 			asked.Topics = append(asked.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: name, TopicID: id(i)})
 			answer.Topics = append(answer.Topics, kmsg.OffsetFetchResponseGroupTopic{Topic: name, TopicID: id(i)})
 		}
-		k.fetch.groups, k.fetch.idErrors = []kmsg.OffsetFetchRequestGroup{asked}, make([]int16, 1)
+		k.fetch.groups = []kmsg.OffsetFetchRequestGroup{asked}
 		if resp := offsetFetchResponse(k.Call, &answer, nil).(*kmsg.OffsetFetchResponse); len(resp.Groups[0].Topics) != wire.MaxArrayLen {
 			t.Errorf("%d topics", len(resp.Groups[0].Topics))
 		}

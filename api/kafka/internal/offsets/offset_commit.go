@@ -29,7 +29,7 @@ func offsetCommit(c *call.Call, body []byte) error {
 	if err := k.decodeCommit(body); err != nil {
 		return err
 	}
-	if !k.Authorize(access.GroupRead, k.commit.request.Group, offsetCommitResponse) {
+	if k.passCommit() || !k.Authorize(access.GroupRead, k.commit.request.Group, offsetCommitResponse) {
 		return nil
 	}
 	k.Respond = offsetCommitResponse
@@ -168,7 +168,7 @@ func offsetCommitResponse(c *call.Call, resp group.Response, err error) kmsg.Res
 	}
 	for i := range out.Topics {
 		t := &out.Topics[i]
-		if k.Version >= 10 {
+		if k.Version >= 10 && t.Topic != "" { // the broker's response may have only the id
 			t.TopicID = k.requestedTopicID(i, t.Topic)
 		}
 		for j := range t.Partitions {

@@ -30,41 +30,62 @@ func offsetFetch(c *call.Call, body []byte) error {
 		return err
 	}
 	f := &k.fetch
-	denied := call.DeniedOf(k.Call, access.GroupDescribe, f.groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
+	k.passFetch()
+	k.denyGroups()
 	if k.Version >= 10 {
-		k.resolveTopicIDs(denied)
+		k.resolveTopicIDs()
 	}
+	wantsAll := false
 	for i := range f.groups {
-		if !denied[f.groups[i].Group] {
+		if !f.isAnswered(i) {
 			k.removeRefusedFetchTopics(i)
+			wantsAll = wantsAll || f.groups[i].Topics == nil
 		}
 	}
-	if len(denied) == 0 && k.Conn.IsForLeader(k.Call) && k.relayFetch() {
+	if len(f.answered) == 0 && k.Conn.IsForLeader(k.Call) && k.relayFetch() {
 		return nil
 	}
-	wantsAll := slices.ContainsFunc(f.groups, func(g kmsg.OffsetFetchRequestGroup) bool { return g.Topics == nil })
 	if wantsAll {
 		k.Conn.FillWindow()
 	}
-	k.askForOffsets(denied)
+	k.askForOffsets()
 	if wantsAll {
 		call.FilterResponse(k.Call, k.hideFetchedTopics)
 	}
 	return nil
 }
 
-// askForOffsets sends the request to the groups that are not denied.
-func (k *offsetCall) askForOffsets(denied map[string]bool) {
+// denyGroups answers those of kcoord's groups that the client may not describe.
+func (k *offsetCall) denyGroups() {
+	f, own := &k.fetch, k.fetch.groups
+	if len(f.answered) > 0 {
+		own = nil
+		for i, g := range f.groups {
+			if !f.isAnswered(i) {
+				own = append(own, g)
+			}
+		}
+	}
+	denied := call.DeniedOf(k.Call, access.GroupDescribe, own, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
+	for i := range f.groups {
+		if denied[f.groups[i].Group] {
+			f.answer(i, nil, access.GroupDescribe.Denial())
+		}
+	}
+}
+
+// askForOffsets sends the request to the groups that have no answer yet.
+func (k *offsetCall) askForOffsets() {
 	f := &k.fetch
-	if len(f.groups) == 1 && len(denied) == 0 {
+	if len(f.groups) == 1 && len(f.answered) == 0 {
 		k.Ask(group.Fetch{OffsetFetchRequestGroup: &f.groups[0], RequireStable: f.requireStable, Memory: &f.groupMemory}, offsetFetchResponse)
 		return
 	}
 	f.groupMemories = make([]*group.FetchMemory, 0, len(f.groups))
 	k.ExpectParts(len(f.groups), offsetFetchResponse)
 	for i := range f.groups {
-		if denied[f.groups[i].Group] {
-			k.CompletePart(i, nil, access.GroupDescribe.Denial())
+		if p, ok := f.answered[i]; ok {
+			k.CompletePart(i, p.Resp, p.Err)
 			continue
 		}
 		m := groupMemories.Get().(*group.FetchMemory)
@@ -95,24 +116,19 @@ func (k *offsetCall) removeRefusedFetchTopics(i int) {
 
 // relayFetch calls RelayToLeader with the remaining topics of a request in version 0.
 func (k *offsetCall) relayFetch() bool {
-	g := &k.fetch.groups[0]
-	req := &kmsg.OffsetFetchRequest{Group: g.Group}
-	for _, t := range g.Topics {
-		req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: t.Topic, Partitions: t.Partitions})
-	}
 	k.Respond = func(_ *call.Call, resp group.Response, _ error) kmsg.Response {
 		out := resp.(*kmsg.OffsetFetchResponse)
 		k.addTopicsToTop(out, k.fetch.refused[0])
 		return out
 	}
-	return k.Conn.RelayToLeader(k.Call, req)
+	return k.Conn.RelayToLeader(k.Call, singleGroupRequest(&k.fetch.groups[0], false))
 }
 
 // hideFetchedTopics removes denied topics from the groups that were asked for all their offsets.
 func (k *offsetCall) hideFetchedTopics(resp *kmsg.OffsetFetchResponse) {
 	resp.Topics = call.OnlyAllowed(k.Call, access.TopicDescribe, resp.Topics, func(t *kmsg.OffsetFetchResponseTopic) string { return t.Topic })
 	for i := range resp.Groups {
-		if g := &resp.Groups[i]; k.fetch.groups[i].Topics == nil {
+		if g := &resp.Groups[i]; k.fetch.groups[i].Topics == nil && !k.fetch.isAnswered(i) {
 			g.Topics = call.OnlyAllowed(k.Call, access.TopicDescribe, g.Topics, func(t *kmsg.OffsetFetchResponseGroupTopic) string { return t.Topic })
 		}
 	}
@@ -143,8 +159,8 @@ func (k *offsetCall) groupResponse(i int, p call.Part) kmsg.OffsetFetchResponseG
 		g = *p.Resp.(*kmsg.OffsetFetchResponseGroup)
 	}
 	g.Group = k.fetch.groups[i].Group
-	if k.Version >= 10 && g.ErrorCode == 0 {
-		k.addTopicIDs(i, &g)
+	if k.Version >= 10 && g.ErrorCode == 0 && !k.fetch.isAnswered(i) {
+		k.addTopicIDs(&g)
 	}
 	if g.ErrorCode == 0 {
 		g.Topics = append(slices.Clip(g.Topics), k.fetch.refused[i]...)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
@@ -17,11 +18,23 @@ type fetchMemory struct {
 	requireStable bool
 
 	refused  map[int][]kmsg.OffsetFetchResponseGroupTopic // by group: denied topics and unknown ids, with their errors
-	idErrors []int16                                      // by group: the error code if the broker could not be asked for ids
+	answered map[int]call.Part                            // by group: the answer of a group whose shard is not asked
 
 	response      kmsg.OffsetFetchResponse
 	groupMemory   group.FetchMemory    // for the reply of a single group
 	groupMemories []*group.FetchMemory // for the replies of several groups
+}
+
+func (f *fetchMemory) answer(i int, resp group.Response, err error) {
+	if f.answered == nil {
+		f.answered = map[int]call.Part{}
+	}
+	f.answered[i] = call.Part{Resp: resp, Err: err}
+}
+
+func (f *fetchMemory) isAnswered(i int) bool {
+	_, ok := f.answered[i]
+	return ok
 }
 
 // groupMemories holds unused memory for requests with several groups.

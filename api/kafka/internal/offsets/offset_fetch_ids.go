@@ -5,15 +5,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/coordinator"
 )
 
-// resolveTopicIDs adds the names of topics to a request that has their ids. Unknown topics keep an empty name.
-func (k *offsetCall) resolveTopicIDs(deniedGroups map[string]bool) {
+// resolveTopicIDs adds the names of topics to a request that has their ids. Unknown topics keep an empty name. If
+// the broker cannot be asked for an id, the group gets a retriable error.
+func (k *offsetCall) resolveTopicIDs() {
 	f := &k.fetch
-	f.idErrors = make([]int16, len(f.groups))
 	lookup := k.Server.LookupTopics()
 	for i := range f.groups {
-		if deniedGroups[f.groups[i].Group] {
+		if f.isAnswered(i) {
 			continue
 		}
 		for j := range f.groups[i].Topics {
@@ -26,8 +27,8 @@ func (k *offsetCall) resolveTopicIDs(deniedGroups map[string]bool) {
 			t := &f.groups[i].Topics[j]
 			if topic := lookup.ByID[t.TopicID]; topic != nil {
 				t.Topic = topic.Name
-			} else if lookup.Err != nil {
-				f.idErrors[i] = kerr.CoordinatorLoadInProgress.Code
+			} else if lookup.Err != nil && !f.isAnswered(i) {
+				f.answer(i, nil, coordinator.ErrLoading)
 			}
 		}
 	}
@@ -37,13 +38,8 @@ func (k *offsetCall) resolveTopicIDs(deniedGroups map[string]bool) {
 // the broker confirms that it does not exist. If an existing topic were left out, its consumers would fall back to
 // auto.offset.reset. If the broker does not answer, the response has COORDINATOR_LOAD_IN_PROGRESS, and clients try
 // again.
-func (k *offsetCall) addTopicIDs(i int, g *kmsg.OffsetFetchResponseGroup) {
+func (k *offsetCall) addTopicIDs(g *kmsg.OffsetFetchResponseGroup) {
 	view := k.Server.Topics
-	fail := func(code int16) { *g = kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: code} }
-	if k.fetch.idErrors[i] != 0 {
-		fail(k.fetch.idErrors[i])
-		return
-	}
 	var unknown []string
 	ids := make([][16]byte, len(g.Topics))
 	for j := range g.Topics {
@@ -53,7 +49,7 @@ func (k *offsetCall) addTopicIDs(i int, g *kmsg.OffsetFetchResponseGroup) {
 	}
 	if len(unknown) > 0 {
 		if err := view.Ask(k.Conn.Context(), unknown, nil); err != nil {
-			fail(kerr.CoordinatorLoadInProgress.Code)
+			*g = kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: kerr.CoordinatorLoadInProgress.Code}
 			return
 		}
 	}

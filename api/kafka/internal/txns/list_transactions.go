@@ -1,9 +1,11 @@
 package txns
 
 import (
+	"errors"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
@@ -33,11 +35,55 @@ func listTransactions(k *call.Call, req *kmsg.ListTransactionsRequest) error {
 		k.Respond = listTransactionsResponse(k.Conn.Unlisted())
 		k.Conn.Transactions().EachTxn(list, func(resps []txn.Response, err error) { k.Complete(resps, err) })
 	}
+	id := func(t *kmsg.ListTransactionsResponseTransactionState) string { return t.TransactionalID }
 	call.FilterResponse(k, func(resp *kmsg.ListTransactionsResponse) {
-		id := func(t *kmsg.ListTransactionsResponseTransactionState) string { return t.TransactionalID }
 		resp.TransactionStates = call.OnlyAllowed(k, access.TxnDescribe, resp.TransactionStates, id)
 	})
+	if !k.Conn.ListsBroker() {
+		return nil
+	}
+	if resp, ok := k.Conn.AwaitResponse().(*kmsg.ListTransactionsResponse); ok && resp.ErrorCode == 0 {
+		resp.ErrorCode = call.AddBrokersNames(k, call.TxnName, &resp.TransactionStates,
+			func() ([]listedTxn, int16, error) { return listAtBroker(k, req, list) }, id)
+	}
 	return nil
+}
+
+type listedTxn = kmsg.ListTransactionsResponseTransactionState
+
+// listAtBroker returns the broker's transactional ids. It applies the filters that an older broker does not know.
+func listAtBroker(k *call.Call, req *kmsg.ListTransactionsRequest, list txn.List) ([]listedTxn, int16, error) {
+	resp, err := k.Forward(req)
+	if errors.Is(err, kerr.UnsupportedVersion) { // such a broker cannot tell kcoord of its ids, so it owns none
+		return nil, 0, nil
+	} else if err != nil {
+		return nil, 0, err
+	}
+	out := resp.(*kmsg.ListTransactionsResponse)
+	listed := out.TransactionStates
+	if out.Version < 2 && list.Pattern != nil {
+		listed = slices.DeleteFunc(listed, func(t listedTxn) bool { return !list.Pattern.MatchString(t.TransactionalID) })
+	}
+	if out.Version < 1 && list.LongerThan >= 0 && len(listed) > 0 {
+		listed, err = onlyLongerThan(k, listed, list.LongerThan)
+	}
+	return listed, out.ErrorCode, err
+}
+
+func onlyLongerThan(k *call.Call, listed []listedTxn, limit time.Duration) ([]listedTxn, error) {
+	req := kmsg.NewPtrDescribeTransactionsRequest()
+	for _, t := range listed {
+		req.TransactionalIDs = append(req.TransactionalIDs, t.TransactionalID)
+	}
+	resp, err := k.ForwardAsIs(req)
+	if err != nil {
+		return nil, err
+	}
+	isLonger := map[string]bool{}
+	for _, t := range resp.(*kmsg.DescribeTransactionsResponse).TransactionStates {
+		isLonger[t.TransactionalID] = t.ErrorCode == 0 && k.Began.Sub(time.UnixMilli(t.StartTimestamp)) > limit
+	}
+	return slices.DeleteFunc(listed, func(t listedTxn) bool { return !isLonger[t.TransactionalID] }), nil
 }
 
 // forever is the longest duration.

@@ -1,0 +1,58 @@
+package groups
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/coordinator/group"
+)
+
+// askGroups completes a part for each group of a batched request. It is the broker's part if there is one, a denial if
+// the client lacks the right, and otherwise the shard's reply to ask(id).
+func askGroups(k *call.Call, ids []string, passed map[string]call.Part, r access.Right, ask func(id string) group.Request, respond call.ResponseFunc) {
+	denied := k.Denied(r, withoutPassed(ids, passed)...)
+	k.ExpectParts(len(ids), respond)
+	for i, id := range ids {
+		switch p, isPassed := passed[id]; {
+		case isPassed:
+			k.CompletePart(i, p.Resp, p.Err)
+		case denied[id]:
+			k.CompletePart(i, nil, r.Denial())
+		default:
+			k.Conn.Groups().Group(ask(id), func(resp group.Response, err error) { k.CompletePart(i, resp, err) })
+		}
+	}
+}
+
+func withoutPassed(ids []string, passed map[string]call.Part) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
+		_, isPassed := passed[id]
+		return isPassed
+	})
+}
+
+// splitDenied separates the results of denied groups from the others, because Kafka answers with one kind after the
+// other. Both keep their order.
+func splitDenied[G any](groups []G, code func(*G) int16) (allowed, denied []G) {
+	for i := range groups {
+		if code(&groups[i]) == kerr.GroupAuthorizationFailed.Code {
+			denied = append(denied, groups[i])
+		} else {
+			allowed = append(allowed, groups[i])
+		}
+	}
+	return allowed, denied
+}
+
+// ownGroups returns the results that kcoord has built. The broker has applied the client's rights to the others.
+func ownGroups[G any](groups []G, passed map[string]call.Part, id func(*G) string) (own []*G) {
+	for i := range groups {
+		if _, isPassed := passed[id(&groups[i])]; !isPassed {
+			own = append(own, &groups[i])
+		}
+	}
+	return own
+}

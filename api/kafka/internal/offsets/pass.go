@@ -1,0 +1,181 @@
+package offsets
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/coordinator"
+)
+
+// The first versions of OffsetCommit and OffsetFetch with topic ids, and of OffsetFetch with several groups.
+const (
+	firstWithIDs    = 10
+	firstWithGroups = 8
+)
+
+// passCommit passes a commit through if the broker owns its group. It reports whether it has completed the call.
+func (k *offsetCall) passCommit() bool {
+	req := &k.commit.request
+	p, isPassed := k.Pass(call.OfGroup(req.Group, req.MemberID), func() (kmsg.Response, error) {
+		if k.Version >= firstWithIDs && k.BrokerVersion() < firstWithIDs {
+			if err := k.nameCommitTopics(); err != nil {
+				return nil, err
+			}
+		}
+		return k.Forward(req)
+	})
+	if isPassed {
+		k.Respond = offsetCommitResponse
+		k.Complete(p.Resp, p.Err)
+	}
+	return isPassed
+}
+
+// nameCommitTopics replaces ids by names for a broker that knows only names. It records errors for unknown ids.
+func (k *offsetCall) nameCommitTopics() error {
+	req, lookup := &k.commit.request, k.Server.LookupTopics()
+	for _, t := range req.Topics {
+		lookup.AddID(t.TopicID)
+	}
+	if lookup.Ask(k.Conn.Context()); lookup.Err != nil {
+		return coordinator.ErrNotCoordinator
+	}
+	named := req.Topics[:0]
+	for _, t := range req.Topics {
+		if known := lookup.ByID[t.TopicID]; known != nil {
+			t.Topic = known.Name
+			named = append(named, t)
+		} else {
+			k.removeUnknownPartitions(&t, nil, 0)
+		}
+	}
+	clear(req.Topics[len(named):])
+	req.Topics = named
+	return nil
+}
+
+// passFetch answers the groups that the broker owns.
+func (k *offsetCall) passFetch() {
+	f := &k.fetch
+	var questions []call.Question
+	for i := range f.groups {
+		if q := call.OfGroup(f.groups[i].Group, ""); !k.Conn.Owns(q) {
+			questions = append(questions, q)
+		}
+	}
+	if questions == nil {
+		return
+	}
+	results := map[string][]kmsg.OffsetFetchResponseGroup{} // a request may name a group twice
+	passed := k.PassAll(questions, func(names []string) error {
+		for _, name := range names {
+			results[name] = nil
+		}
+		groups, err := k.fetchAtBroker(slices.DeleteFunc(slices.Clone(f.groups), func(g kmsg.OffsetFetchRequestGroup) bool {
+			_, isAtBroker := results[g.Group]
+			return !isAtBroker
+		}))
+		for _, g := range groups {
+			results[g.Group] = append(results[g.Group], g)
+		}
+		return err
+	})
+	for i := range f.groups {
+		name := f.groups[i].Group
+		switch err, isPassed := passed[name]; {
+		case !isPassed:
+		case err != nil || len(results[name]) == 0:
+			f.answer(i, nil, cmp.Or(err, coordinator.ErrNotCoordinator))
+		default:
+			f.answer(i, &results[name][0], nil)
+			results[name] = results[name][1:]
+		}
+	}
+}
+
+// fetchAtBroker returns the broker's answers in the form of the newest version.
+func (k *offsetCall) fetchAtBroker(groups []kmsg.OffsetFetchRequestGroup) ([]kmsg.OffsetFetchResponseGroup, error) {
+	if k.Version >= firstWithIDs && k.BrokerVersion() < firstWithIDs {
+		return k.fetchByNames(groups)
+	}
+	return k.forwardFetch(groups)
+}
+
+func (k *offsetCall) forwardFetch(groups []kmsg.OffsetFetchRequestGroup) (results []kmsg.OffsetFetchResponseGroup, err error) {
+	if k.BrokerVersion() >= firstWithGroups {
+		resp, err := k.Forward(&kmsg.OffsetFetchRequest{Groups: groups, RequireStable: k.fetch.requireStable})
+		if err != nil {
+			return nil, err
+		}
+		return resp.(*kmsg.OffsetFetchResponse).Groups, nil
+	}
+	for i := range groups {
+		resp, err := k.Forward(singleGroupRequest(&groups[i], k.fetch.requireStable))
+		if err != nil {
+			return nil, err
+		}
+		results = append(results, singleGroupResult(groups[i].Group, resp.(*kmsg.OffsetFetchResponse)))
+	}
+	return results, nil
+}
+
+// singleGroupRequest returns the request for one group in a version below 8.
+func singleGroupRequest(g *kmsg.OffsetFetchRequestGroup, requireStable bool) *kmsg.OffsetFetchRequest {
+	req := &kmsg.OffsetFetchRequest{Group: g.Group, RequireStable: requireStable}
+	if g.Topics != nil {
+		req.Topics = []kmsg.OffsetFetchRequestTopic{} // nil stands for all topics
+	}
+	for _, t := range g.Topics {
+		req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: t.Topic, Partitions: t.Partitions})
+	}
+	return req
+}
+
+func singleGroupResult(group string, resp *kmsg.OffsetFetchResponse) kmsg.OffsetFetchResponseGroup {
+	g := kmsg.OffsetFetchResponseGroup{Group: group, ErrorCode: resp.ErrorCode}
+	for _, t := range resp.Topics {
+		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition(p))
+		}
+		g.Topics = append(g.Topics, topic)
+	}
+	return g
+}
+
+// fetchByNames translates between the topic ids of the client and the names of an older broker.
+func (k *offsetCall) fetchByNames(groups []kmsg.OffsetFetchRequestGroup) ([]kmsg.OffsetFetchResponseGroup, error) {
+	lookup := k.Server.LookupTopics()
+	for _, g := range groups {
+		for _, t := range g.Topics {
+			lookup.AddID(t.TopicID)
+		}
+	}
+	if lookup.Ask(k.Conn.Context()); lookup.Err != nil {
+		return nil, coordinator.ErrNotCoordinator
+	}
+	unknown := map[string][]kmsg.OffsetFetchResponseGroupTopic{}
+	for i, g := range groups {
+		groups[i].Topics = g.Topics[:0:0] // stays nil for all topics
+		for _, t := range g.Topics {
+			if known := lookup.ByID[t.TopicID]; known != nil {
+				t.Topic = known.Name
+				groups[i].Topics = append(groups[i].Topics, t)
+			} else {
+				unknown[g.Group] = append(unknown[g.Group], errorTopic(t, kerr.UnknownTopicID.Code))
+			}
+		}
+	}
+	results, err := k.forwardFetch(groups)
+	for i := range results {
+		if g := &results[i]; g.ErrorCode == 0 {
+			k.addTopicIDs(g)
+			g.Topics = append(g.Topics, unknown[g.Group]...)
+		}
+	}
+	return results, err
+}
