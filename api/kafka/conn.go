@@ -240,7 +240,9 @@ func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 	if err != nil {
 		return err
 	}
-	c.setClientID(h.ClientID)
+	if c.setClientID(h.ClientID); c.isForBrokerItself(a) {
+		return c.forward(a, h, n, false, nil)
+	}
 	elements := 0
 	if n > freeElements && h.Version <= a.Max { // a shorter request cannot have more elements than this
 		var ok bool

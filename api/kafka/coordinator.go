@@ -1,10 +1,14 @@
 package kafka
 
 import (
+	"context"
+	"slices"
+
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Coordinator handles requests about groups. It calls the function reply exactly once, from any goroutine. The function
@@ -45,13 +49,49 @@ func (c *conn) Transactions() call.Transactions {
 	return c.node()
 }
 
-// Owns implements call.Ownership.
-func (c *conn) Owns(call.Question) bool { return true }
-
-// Owners implements call.Ownership.
-func (c *conn) Owners(questions []call.Question) []call.Verdict {
-	return make([]call.Verdict, len(questions))
+// ownerSource is a Coordinator, a Node or a Leader that knows the owners of names. With others, kcoord owns all names.
+type ownerSource interface {
+	Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer
 }
 
-// ListsBroker implements call.Ownership.
-func (c *conn) ListsBroker() bool { return false }
+// latestCoordinator returns the coordinator or the leader of the latest term, because a request that the broker has
+// parked may outlast its own. It returns nil if there is none, or if this connection cannot pass requests through.
+func (c *conn) latestCoordinator() any {
+	if c.role == nil {
+		return c.srv.o.Coordinator
+	}
+	switch role := c.srv.o.Quorum.Role(); {
+	case c.isRelayed: // only the follower has the client's connection to the broker
+		return nil
+	case role.Node != nil:
+		return role.Node
+	default:
+		return role.Leader
+	}
+}
+
+// Owns implements call.Ownership.
+func (c *conn) Owns(name ownership.Name) bool {
+	node, ok := c.latestCoordinator().(interface{ Has(ownership.Name) bool })
+	return ok && node.Has(name)
+}
+
+// Owners implements call.Ownership. If there is no leader to ask, the handlers of kcoord's own names send the error.
+func (c *conn) Owners(questions []call.Question) []ownership.Answer {
+	if source, ok := c.latestCoordinator().(ownerSource); ok && len(questions) > 0 {
+		return source.Owners(c.Context(), questions)
+	}
+	return slices.Repeat([]ownership.Answer{{Owner: ownership.Kcoord}}, len(questions))
+}
+
+// ListsBroker implements call.Ownership. A gateway's own port stands for no broker.
+func (c *conn) ListsBroker() bool {
+	_, hasOwners := c.latestCoordinator().(ownerSource)
+	return hasOwners && !c.srv.o.Embedded && (c.port.listener.Gateway == nil || c.port.node >= 0)
+}
+
+// isForBrokerItself reports whether another kcoord has sent the current request to the broker behind this sidecar.
+func (c *conn) isForBrokerItself(a *call.API) bool {
+	return c.clientID == ownership.ClientID && c.port.listener.Gateway == nil && !c.srv.o.Embedded && !c.isRelayed && !c.isStranger() &&
+		!a.Parks && saslAPIs[a.Key] == nil
+}

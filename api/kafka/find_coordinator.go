@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Types of coordinators.
@@ -92,9 +93,9 @@ func unavailable(k *call.Call, key string) foundCoordinator {
 
 // passKeys returns the broker's answers for the keys that it owns.
 func (c *conn) passKeys(k *call.Call, req *kmsg.FindCoordinatorRequest) map[string]call.Part {
-	kind := call.GroupName
+	kind := ownership.Group
 	if req.CoordinatorType == transactionCoordinator {
-		kind = call.TxnName
+		kind = ownership.Txn
 	} else if req.CoordinatorType != groupCoordinator {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Conn is a client's connection, as handlers see it. Any goroutine may use Context, Reports, Authorizes and
@@ -79,9 +80,9 @@ type Broker interface {
 // pass.go.
 type Ownership interface {
 	// Owns reports whether kcoord is known to own a name. It neither waits nor allocates.
-	Owns(q Question) bool
-	// Owners returns a verdict for each question.
-	Owners(questions []Question) []Verdict
+	Owns(name ownership.Name) bool
+	// Owners answers each question. It may wait for the broker, a move or the leader.
+	Owners(questions []Question) []ownership.Answer
 	// ListsBroker reports whether this port lists the groups and transactional ids that its broker coordinates.
 	ListsBroker() bool
 }

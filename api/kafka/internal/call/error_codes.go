@@ -8,6 +8,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Code returns Kafka's code for an error of the coordinator, or for a missing right.
@@ -15,7 +16,7 @@ func Code(err error) int16 {
 	switch {
 	case err == nil:
 		return 0
-	case errors.Is(err, coordinator.ErrNotCoordinator):
+	case errors.Is(err, coordinator.ErrNotCoordinator), errors.Is(err, ownership.ErrAtBroker):
 		return kerr.NotCoordinator.Code
 	case errors.Is(err, coordinator.ErrLoading):
 		return kerr.CoordinatorLoadInProgress.Code

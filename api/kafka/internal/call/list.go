@@ -4,12 +4,14 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // AddBrokersNames adds the groups or transactional ids of the port's broker to a listing, and returns an error code.
 // The function list asks the broker, which applies the client's filters and rights. Names that kcoord owns are left
 // out, because the broker may have copies of them.
-func AddBrokersNames[T any](k *Call, kind Kind, own *[]T, list func() ([]T, int16, error), name func(*T) string) int16 {
+func AddBrokersNames[T any](k *Call, kind ownership.Kind, own *[]T, list func() ([]T, int16, error), name func(*T) string) int16 {
 	listed, code, err := list()
 	if err != nil {
 		code = kerr.CoordinatorNotAvailable.Code
@@ -21,12 +23,12 @@ func AddBrokersNames[T any](k *Call, kind Kind, own *[]T, list func() ([]T, int1
 	listed = slices.DeleteFunc(listed, func(item T) bool { return isOwn[name(&item)] })
 	questions := make([]Question, len(listed))
 	for i := range listed {
-		questions[i] = Question{Kind: kind, Name: name(&listed[i]), Listed: true}
+		questions[i] = Question{Name: ownership.Name{Kind: kind, ID: name(&listed[i])}}
 	}
 	for i, v := range k.Conn.Owners(questions) {
-		if v.Err != nil {
+		if v.Owner == ownership.Nobody {
 			code = kerr.CoordinatorLoadInProgress.Code
-		} else if v.AtBroker {
+		} else if v.Owner == ownership.Broker {
 			*own = append(*own, listed[i])
 		}
 	}

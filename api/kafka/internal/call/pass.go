@@ -7,40 +7,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Only handlers may call the functions in this file. They do so before they check rights and topics, because the broker
 // checks both for its own groups and transactional ids.
 
-// Kind is the kind of a name.
-type Kind int8
-
-// The kinds of names.
-const (
-	GroupName Kind = iota
-	TxnName
-)
-
 // Question asks for the owner of a name.
-type Question struct {
-	Kind   Kind
-	Name   string
-	Member string // the member that has sent the request, if any
-	Listed bool   // the broker has just listed the name
-}
-
-// Verdict answers a Question.
-type Verdict struct {
-	AtBroker bool
-	Stamp    int64
-	Err      error
-}
+type Question = ownership.Question
 
 // OfGroup returns the question for a group. The member may be empty.
-func OfGroup(id, member string) Question { return Question{Kind: GroupName, Name: id, Member: member} }
+func OfGroup(id, member string) Question {
+	return Question{Name: ownership.Name{Kind: ownership.Group, ID: id}, Asker: member}
+}
 
 // OfTxn returns the question for a transactional id.
-func OfTxn(id string) Question { return Question{Kind: TxnName, Name: id} }
+func OfTxn(id string) Question { return Question{Name: ownership.Name{Kind: ownership.Txn, ID: id}} }
 
 // PassThrough sends a request to the broker if the broker owns the name. It reports whether it has completed the call.
 // The broker's response goes to the client unchanged. If there is none, fail builds the response from the error.
@@ -59,14 +41,14 @@ func (k *Call) PassThrough(q Question, req kmsg.Request, fail ResponseFunc) bool
 // Pass calls forward if the broker owns the name, and returns the result. It returns false if kcoord owns the name. It
 // does not complete the call.
 func (k *Call) Pass(q Question, forward func() (kmsg.Response, error)) (p Part, isPassed bool) {
-	if k.Conn.Owns(q) {
+	if k.Conn.Owns(q.Name) {
 		return Part{}, false
 	}
 	var resp kmsg.Response
 	err, isPassed := k.PassAll([]Question{q}, func([]string) (err error) {
 		resp, err = forward()
 		return err
-	})[q.Name]
+	})[q.ID]
 	if err != nil {
 		return Part{Err: err}, true
 	}
@@ -81,17 +63,17 @@ func (k *Call) Pass(q Question, forward func() (kmsg.Response, error)) (p Part, 
 func (k *Call) PassAll(questions []Question, forward func(names []string) error) map[string]error {
 	passed := map[string]error{}
 	var atBroker []Question
-	var before []Verdict
+	var before []ownership.Answer
 	var names []string
 	for i, v := range k.Conn.Owners(questions) {
 		q := questions[i]
-		switch _, isRepeated := passed[q.Name]; {
+		switch _, isRepeated := passed[q.ID]; {
 		case isRepeated:
-		case v.Err != nil:
-			passed[q.Name] = coordinator.ErrNotCoordinator // the only error after which all clients retry
-		case v.AtBroker:
-			passed[q.Name] = nil
-			atBroker, before, names = append(atBroker, q), append(before, v), append(names, q.Name)
+		case v.Owner == ownership.Nobody:
+			passed[q.ID] = coordinator.ErrNotCoordinator // the only error after which all clients retry
+		case v.Owner == ownership.Broker:
+			passed[q.ID], q.Claim = nil, false // a second claim would hide a move
+			atBroker, before, names = append(atBroker, q), append(before, v), append(names, q.ID)
 		}
 	}
 	if names == nil {
@@ -113,10 +95,10 @@ func (k *Call) PassAll(questions []Question, forward func(names []string) error)
 
 // PassBatch passes the broker's part of a batched request through. The function forward returns the broker's results
 // for some names. PassBatch returns a part for each name that kcoord must not handle. Its Resp is a *T.
-func PassBatch[T any](k *Call, kind Kind, names []string, forward func(names []string) ([]T, error), name func(*T) string) map[string]Part {
+func PassBatch[T any](k *Call, kind ownership.Kind, names []string, forward func(names []string) ([]T, error), name func(*T) string) map[string]Part {
 	var questions []Question
 	for _, name := range names {
-		if q := (Question{Kind: kind, Name: name}); !k.Conn.Owns(q) {
+		if q := (Question{Name: ownership.Name{Kind: kind, ID: name}}); !k.Conn.Owns(q.Name) {
 			questions = append(questions, q)
 		}
 	}

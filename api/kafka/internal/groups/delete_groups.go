@@ -9,6 +9,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // deleteGroups handles DeleteGroups requests. A group that is named twice is deleted once.
@@ -19,13 +20,14 @@ func deleteGroups(k *call.Call, req *kmsg.DeleteGroupsRequest) error {
 		seen[id] = true
 		return again
 	})
-	passed := call.PassBatch(k, call.GroupName, groups, func(ids []string) ([]kmsg.DeleteGroupsResponseGroup, error) {
+	passed := call.PassBatch(k, ownership.Group, groups, func(ids []string) ([]kmsg.DeleteGroupsResponseGroup, error) {
 		resp, err := k.Forward(&kmsg.DeleteGroupsRequest{Groups: ids})
 		if err != nil {
 			return nil, err
 		}
 		return resp.(*kmsg.DeleteGroupsResponse).Groups, nil
 	}, func(g *kmsg.DeleteGroupsResponseGroup) string { return g.Group })
+	forgetDeleted(k, passed)
 	var by audit.Caller
 	if len(passed) < len(groups) {
 		var err error
@@ -54,4 +56,17 @@ func deleteGroups(k *call.Call, req *kmsg.DeleteGroupsRequest) error {
 		return &kmsg.DeleteGroupsResponse{Groups: append(allowed, denied...)}
 	})
 	return nil
+}
+
+// forgetDeleted makes the groups that the broker has deleted new names again.
+func forgetDeleted(k *call.Call, passed map[string]call.Part) {
+	var questions []call.Question
+	for id, p := range passed {
+		if g, ok := p.Resp.(*kmsg.DeleteGroupsResponseGroup); ok && g.ErrorCode == 0 {
+			q := call.OfGroup(id, "")
+			q.Recheck, q.NoWait = true, true
+			questions = append(questions, q)
+		}
+	}
+	k.Conn.Owners(questions)
 }

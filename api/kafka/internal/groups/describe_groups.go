@@ -11,6 +11,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Values of the field AuthorizedOperations in a response. groupOperations stands for READ, DELETE, DESCRIBE,
@@ -26,7 +27,7 @@ const (
 //	6   GROUP_ID_NOT_FOUND for an unknown group (KIP-1043); before: state Dead without an error
 func describeGroups(k *call.Call, req *kmsg.DescribeGroupsRequest) error {
 	include := k.Version >= 3 && req.IncludeAuthorizedOperations
-	passed := call.PassBatch(k, call.GroupName, req.Groups,
+	passed := call.PassBatch(k, ownership.Group, req.Groups,
 		func(ids []string) ([]kmsg.DescribeGroupsResponseGroup, error) {
 			return describeAtBroker(k, ids, include)
 		},

@@ -63,7 +63,7 @@ func (k *offsetCall) passFetch() {
 	f := &k.fetch
 	var questions []call.Question
 	for i := range f.groups {
-		if q := call.OfGroup(f.groups[i].Group, ""); !k.Conn.Owns(q) {
+		if q := call.OfGroup(f.groups[i].Group, ""); !k.Conn.Owns(q.Name) {
 			questions = append(questions, q)
 		}
 	}
