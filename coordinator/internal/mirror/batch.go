@@ -6,38 +6,91 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/shell"
 )
 
-// warnAgain is how long no round must have failed until a failure is logged again.
-const warnAgain = 5 * time.Minute
+const (
+	slowBatch = 2 * time.Second
+	warnAgain = 5 * time.Minute // a failure is logged again only after this time without failures
+)
 
-// run runs the rounds that the caller has begun in the queue, and ends them. The rounds share their questions to the
-// brokers.
+// run runs the rounds that the caller has begun in the queue, and ends them.
 func (m *Mirror) run(ctx context.Context, groups []string, p purpose) []*round {
 	all := make([]*round, len(groups))
 	for i, id := range groups {
 		all[i] = &round{m: m, id: id, purpose: p}
 	}
 	each(all, (*round).read)
-	var asking, describing []*round
+	byNode, rest := m.locate(ctx, all)
+	var running sync.WaitGroup
+	for node, rounds := range byNode {
+		running.Go(func() { m.runAt(ctx, node, rounds, p) })
+	}
+	m.finish(ctx, rest)
+	running.Wait()
+	return all
+}
+
+// locate sorts the rounds by the broker that coordinates their group. The rest needs no broker, or has failed.
+func (m *Mirror) locate(ctx context.Context, all []*round) (byNode map[int32][]*round, rest []*round) {
+	var asking []*round
+	var ids []string
 	for _, r := range all {
 		if r.needsBroker {
-			asking = append(asking, r)
+			asking, ids = append(asking, r), append(ids, r.id)
+		} else {
+			rest = append(rest, r)
 		}
 	}
-	m.fetch(ctx, asking)
-	for _, r := range asking {
-		if r.err == nil && (p != update || r.note.taken != 0) { // in an update, the commit reveals members
+	if len(ids) == 0 {
+		return nil, rest
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	found, err := m.brokers.Locate(ctx, ownership.Group, ids)
+	byNode = map[int32][]*round{}
+	for i, r := range asking {
+		if r.err = err; err == nil {
+			r.err = kerr.ErrorForCode(found[i].ErrorCode)
+		}
+		if r.err = failure(&kmsg.FindCoordinatorRequest{}, r.err); r.err == nil {
+			byNode[found[i].NodeID] = append(byNode[found[i].NodeID], r)
+		} else {
+			rest = append(rest, r)
+		}
+	}
+	return byNode, rest
+}
+
+// runAt runs the rounds for one broker. The groups of a slow broker go to the retries, where they delay no others.
+func (m *Mirror) runAt(ctx context.Context, node int32, rounds []*round, p purpose) {
+	if isSlow, _ := m.slow.Load(node); isSlow == true && (p == update || p == verify) {
+		m.finish(ctx, rounds)
+		return
+	}
+	began := time.Now()
+	b := &broker{sender: m.brokers, node: node, deadline: began.Add(batchTimeout), writers: make(chan struct{}, maxWriters)}
+	b.fetch(ctx, rounds)
+	var describing []*round
+	for _, r := range rounds {
+		if r.broker = b; r.err == nil && (p != update || r.note.taken != 0) { // in an update, the commit reveals members
 			describing = append(describing, r)
 		}
 	}
-	m.findMembers(ctx, describing)
-	each(all, func(r *round) {
+	b.findMembers(ctx, describing)
+	m.finish(ctx, rounds)
+	m.slow.Store(node, time.Since(began) > slowBatch)
+}
+
+func (m *Mirror) finish(ctx context.Context, rounds []*round) {
+	each(rounds, func(r *round) {
 		r.finish(ctx)
 		m.report(ctx, r, m.queue.end(r, m.config.Load().Interval))
 	})
-	return all
 }
 
 // each runs a function for all rounds at once, so that they share the syncs of the log.

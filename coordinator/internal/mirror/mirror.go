@@ -9,6 +9,8 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Config contains the settings of the mirror. The zero value turns it off.
@@ -41,10 +43,10 @@ type Store interface {
 	Retention() time.Duration
 }
 
-// Brokers sends a request to the coordinators of its groups, with kcoord's account. It may return a partial response
-// together with an error.
+// Brokers reaches the brokers with kcoord's account. It is a *cluster.Client.
 type Brokers interface {
-	Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
+	ownership.Sender
+	Locate(ctx context.Context, kind ownership.Kind, ids []string) ([]kmsg.FindCoordinatorResponseCoordinator, error)
 }
 
 // ErrBypassed is wrapped by the error for a group that another client uses at the broker.
@@ -80,21 +82,18 @@ type Mirror struct {
 	log     zerolog.Logger
 	config  atomic.Pointer[Config]
 
-	queue   queue
-	pacer   pacer
-	senders chan struct{} // has an element for each write in flight
+	queue queue
+	pacer pacer
+	slow  sync.Map // by node id: whether the broker's latest batch was slow
 
 	mustSweep      atomic.Bool // changes may be missing from the queue
 	writes, errors atomic.Int64
 	failedAt       atomic.Int64 // the latest repeated failure, in Unix milliseconds
 }
 
-// maxSenders limits the writes in flight. A broker handles the requests of a connection one after the other.
-const maxSenders = 16
-
 // New returns a mirror that is turned off.
 func New(store Store, brokers Brokers, log zerolog.Logger) *Mirror {
-	m := &Mirror{store: store, brokers: brokers, log: log, senders: make(chan struct{}, maxSenders)}
+	m := &Mirror{store: store, brokers: brokers, log: log}
 	m.queue.entries, m.queue.running = map[string]*entry{}, map[string]chan struct{}{}
 	m.config.Store(&Config{})
 	return m
@@ -109,7 +108,7 @@ func (m *Mirror) isOn() bool { return m.config.Load().Enabled && m.store.IsActiv
 func (m *Mirror) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	loops.Go(func() { m.drain(ctx, &m.queue.changed, update) })
-	loops.Go(func() { m.drain(ctx, &m.queue.retries, verify) })
+	loops.Go(func() { m.drain(ctx, &m.queue.retries, retry) })
 	m.runSweeps(ctx)
 	loops.Wait()
 }

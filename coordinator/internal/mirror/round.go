@@ -15,8 +15,9 @@ type purpose uint8
 
 const (
 	update purpose = iota // the group has changed
-	verify                // a sweep or a retry; also asks for members
-	expire                // a sweep while the mirror is off; does not use the brokers
+	verify                // a sweep
+	retry
+	expire // a sweep while the mirror is off; does not use the brokers
 	flush
 	check
 	resume
@@ -45,6 +46,7 @@ type round struct {
 	Group
 	note        note
 	needsBroker bool
+	broker      *broker // nil: not asked
 	atBroker    []Offset
 	hasMembers  bool // at the broker
 
@@ -74,7 +76,7 @@ func (r *round) read() {
 
 // finish compares the group with the broker's answers, and writes the difference.
 func (r *round) finish(ctx context.Context) {
-	if r.needsBroker && r.err == nil {
+	if r.broker != nil && r.err == nil {
 		r.err = r.mirror(ctx)
 		r.isDone = r.err == nil && r.purpose != check
 	}
@@ -91,7 +93,7 @@ func (r *round) finish(ctx context.Context) {
 	// The group was deleted. After a bypass, the name belongs to the client at the broker.
 	now := time.Now()
 	r.note.deleted = cmp.Or(r.note.deleted, now.UnixMilli())
-	if r.needsBroker && !r.hasFailed() || now.Sub(time.UnixMilli(r.note.deleted)) > r.m.store.Retention()+brokerExpiryCheck {
+	if r.broker != nil && !r.hasFailed() || now.Sub(time.UnixMilli(r.note.deleted))-brokerExpiryCheck > r.m.store.Retention() {
 		r.note = note{sent: r.note.sent}
 		r.forgetOldWrites(now)
 		r.isDone, r.err = len(r.note.sent) == 0, nil
@@ -207,7 +209,7 @@ func (r *round) write(ctx context.Context, offsets []Offset, now time.Time) erro
 	if err := r.save(); err != nil {
 		return err
 	}
-	written, err := r.m.commit(ctx, r.id, offsets)
+	written, err := r.broker.commit(ctx, r.id, offsets)
 	if isAnswer(err) {
 		r.note.sent = earlier
 	}
@@ -223,9 +225,9 @@ func (r *round) deleteStale(ctx context.Context) error {
 	var err error
 	switch {
 	case !r.Exists && len(r.note.left) == 0:
-		err = r.m.deleteGroup(ctx, r.id)
+		err = r.broker.deleteGroup(ctx, r.id)
 	case len(stale) > 0:
-		err = r.m.deleteOffsets(ctx, r.id, stale)
+		err = r.broker.deleteOffsets(ctx, r.id, stale)
 	default:
 		return nil
 	}

@@ -10,32 +10,45 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 const (
 	requestTimeout = 10 * time.Second
+	batchTimeout   = 30 * time.Second
 	maxRequest     = 256 << 10 // bytes of records; the broker refuses a batch above 1 MB
+	maxWriters     = 4         // few, because moves use the same connections
+
+	lastWithNames = 9 // later versions of OffsetCommit and OffsetFetch have only topic ids
 )
 
-var errNoAnswer = errors.New("the broker did not answer for the group")
+var errNoAnswer = errors.New("the response lacks the group")
 
-// ask returns an empty response instead of none.
-func ask[T kmsg.Response](ctx context.Context, m *Mirror, req kmsg.Request) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+// broker is the coordinator of a batch's groups. It sends each request once.
+type broker struct {
+	sender   ownership.Sender
+	node     int32
+	deadline time.Time
+	writers  chan struct{} // has an element for each write in flight
+}
+
+// ask returns an empty response after an error.
+func ask[T kmsg.Response](ctx context.Context, b *broker, req kmsg.Request) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, min(requestTimeout, time.Until(b.deadline)))
 	defer cancel()
-	resp, err := m.brokers.Request(ctx, req)
-	typed, ok := resp.(T)
-	if !ok {
-		typed, err = req.ResponseKind().(T), cmp.Or(err, errNoAnswer)
+	resp, err := b.sender.Send(ctx, b.node, req)
+	if err != nil {
+		resp = req.ResponseKind()
 	}
-	return typed, err
+	return resp.(T), err
 }
 
 // send is like ask, for a request that writes.
-func send[T kmsg.Response](ctx context.Context, m *Mirror, req kmsg.Request) (T, error) {
-	m.senders <- struct{}{}
-	defer func() { <-m.senders }()
-	return ask[T](ctx, m, req)
+func send[T kmsg.Response](ctx context.Context, b *broker, req kmsg.Request) (T, error) {
+	b.writers <- struct{}{}
+	defer func() { <-b.writers }()
+	return ask[T](ctx, b, req)
 }
 
 // failure names the request of an error.
@@ -53,15 +66,18 @@ func isAnswer(err error) bool {
 }
 
 // fetch sets the broker's offsets, or the error, of each round.
-func (m *Mirror) fetch(ctx context.Context, rounds []*round) {
-	if len(rounds) == 0 {
-		return
-	}
-	req, pending := kmsg.NewPtrOffsetFetchRequest(), make(map[string]*round, len(rounds))
+func (b *broker) fetch(ctx context.Context, rounds []*round) {
+	req, pending := &kmsg.OffsetFetchRequest{Version: lastWithNames, Group: rounds[0].id}, make(map[string]*round, len(rounds))
 	for _, r := range rounds {
 		req.Groups, pending[r.id] = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: r.id, MemberEpoch: -1}), r
 	}
-	resp, err := ask[*kmsg.OffsetFetchResponse](ctx, m, req)
+	resp, err := ask[*kmsg.OffsetFetchResponse](ctx, b, req)
+	if err == nil && req.Version < 8 { // one group in each request
+		resp.Groups, pending = []kmsg.OffsetFetchResponseGroup{onlyGroup(req.Group, resp)}, map[string]*round{req.Group: rounds[0]}
+		for i := range rounds[1:] {
+			b.fetch(ctx, rounds[i+1:i+2])
+		}
+	}
 	for _, g := range resp.Groups {
 		r := pending[g.Group]
 		if r == nil {
@@ -89,9 +105,22 @@ func (m *Mirror) fetch(ctx context.Context, rounds []*round) {
 	}
 }
 
+// onlyGroup converts a response of a version before 8.
+func onlyGroup(group string, resp *kmsg.OffsetFetchResponse) kmsg.OffsetFetchResponseGroup {
+	g := kmsg.OffsetFetchResponseGroup{Group: group, ErrorCode: resp.ErrorCode}
+	for _, t := range resp.Topics {
+		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition(p))
+		}
+		g.Topics = append(g.Topics, topic)
+	}
+	return g
+}
+
 // findMembers finds the groups with members at the broker. It ignores errors: the broker also refuses the mirror's
 // commits for such a group.
-func (m *Mirror) findMembers(ctx context.Context, rounds []*round) {
+func (b *broker) findMembers(ctx context.Context, rounds []*round) {
 	if len(rounds) == 0 {
 		return
 	}
@@ -99,14 +128,14 @@ func (m *Mirror) findMembers(ctx context.Context, rounds []*round) {
 	for _, r := range rounds {
 		classic.Groups = append(classic.Groups, r.id)
 	}
-	described, _ := ask[*kmsg.DescribeGroupsResponse](ctx, m, classic)
+	described, _ := ask[*kmsg.DescribeGroupsResponse](ctx, b, classic)
 	for _, g := range described.Groups {
 		if hasMembers[g.Group] = len(g.Members) > 0; g.State == "Dead" || g.ErrorCode == kerr.GroupIDNotFound.Code {
 			consumer.Groups = append(consumer.Groups, g.Group)
 		}
 	}
 	if len(consumer.Groups) > 0 {
-		described, _ := ask[*kmsg.ConsumerGroupDescribeResponse](ctx, m, consumer)
+		described, _ := ask[*kmsg.ConsumerGroupDescribeResponse](ctx, b, consumer)
 		for _, g := range described.Groups {
 			hasMembers[g.Group] = len(g.Members) > 0
 		}
@@ -130,12 +159,12 @@ func chunks(group string, offsets []Offset) (all [][]Offset) {
 
 // commit commits offsets without a member, and returns those that the broker has stored. It skips deleted topics, and
 // drops metadata that is too large for the broker.
-func (m *Mirror) commit(ctx context.Context, group string, offsets []Offset) (written []Offset, refusal error) {
+func (b *broker) commit(ctx context.Context, group string, offsets []Offset) (written []Offset, refusal error) {
 	written = make([]Offset, 0, len(offsets))
 	defer func() { slices.SortFunc(written, byPartition) }()
 	for todo := chunks(group, offsets); len(todo) > 0; todo = todo[1:] {
 		req := commitRequest(group, todo[0])
-		resp, err := send[*kmsg.OffsetCommitResponse](ctx, m, req)
+		resp, err := send[*kmsg.OffsetCommitResponse](ctx, b, req)
 		var shortened []Offset
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
@@ -143,7 +172,7 @@ func (m *Mirror) commit(ctx context.Context, group string, offsets []Offset) (wr
 				switch code := kerr.ErrorForCode(p.ErrorCode); {
 				case code == nil:
 					written = append(written, o)
-				case errors.Is(code, kerr.UnknownTopicOrPartition), errors.Is(code, kerr.UnknownTopicID):
+				case errors.Is(code, kerr.UnknownTopicOrPartition):
 				case errors.Is(code, kerr.OffsetMetadataTooLarge) && o.Metadata != "":
 					o.Metadata = ""
 					shortened = append(shortened, o)
@@ -169,7 +198,7 @@ func (m *Mirror) commit(ctx context.Context, group string, offsets []Offset) (wr
 
 func commitRequest(group string, offsets []Offset) *kmsg.OffsetCommitRequest {
 	req, partitions := kmsg.NewPtrOffsetCommitRequest(), make([]kmsg.OffsetCommitRequestTopicPartition, len(offsets))
-	req.Group = group
+	req.Version, req.Group = lastWithNames, group
 	first := 0
 	for i := range offsets {
 		o := &offsets[i]
@@ -183,7 +212,7 @@ func commitRequest(group string, offsets []Offset) *kmsg.OffsetCommitRequest {
 	return req
 }
 
-func (m *Mirror) deleteOffsets(ctx context.Context, group string, offsets []Offset) error {
+func (b *broker) deleteOffsets(ctx context.Context, group string, offsets []Offset) error {
 	for _, chunk := range chunks(group, offsets) {
 		req := &kmsg.OffsetDeleteRequest{Group: group}
 		for i, o := range chunk {
@@ -193,7 +222,7 @@ func (m *Mirror) deleteOffsets(ctx context.Context, group string, offsets []Offs
 			t := &req.Topics[len(req.Topics)-1]
 			t.Partitions = append(t.Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: o.Partition})
 		}
-		resp, err := send[*kmsg.OffsetDeleteResponse](ctx, m, req)
+		resp, err := send[*kmsg.OffsetDeleteResponse](ctx, b, req)
 		err = cmp.Or(err, deletionError(group, resp.ErrorCode))
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
@@ -207,9 +236,9 @@ func (m *Mirror) deleteOffsets(ctx context.Context, group string, offsets []Offs
 	return nil
 }
 
-func (m *Mirror) deleteGroup(ctx context.Context, group string) error {
+func (b *broker) deleteGroup(ctx context.Context, group string) error {
 	req := &kmsg.DeleteGroupsRequest{Groups: []string{group}}
-	resp, err := send[*kmsg.DeleteGroupsResponse](ctx, m, req)
+	resp, err := send[*kmsg.DeleteGroupsResponse](ctx, b, req)
 	for _, g := range resp.Groups {
 		err = cmp.Or(err, deletionError(group, g.ErrorCode))
 	}
