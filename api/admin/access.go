@@ -116,6 +116,7 @@ var readMethods = map[string]bool{
 	adminpb.Groups_DescribeGroups_FullMethodName:                    true,
 	adminpb.Groups_WatchGroup_FullMethodName:                        true,
 	adminpb.Groups_ListQuarantined_FullMethodName:                   true,
+	adminpb.Moves_PlanMoves_FullMethodName:                          true,
 	adminpb.Offsets_ListOffsets_FullMethodName:                      true,
 	adminpb.Offsets_PlanOffsets_FullMethodName:                      true,
 	adminpb.Quorum_DescribeQuorum_FullMethodName:                    true,

@@ -55,6 +55,8 @@ type Options struct {
 	Node        *adminpb.DescribeNodeResponse
 	Log         zerolog.Logger // gets a line for each change
 	Backups     Backups        // nil: SaveBackup is not implemented
+	// CurrentNode returns the Node behind Coordinator, for moves and the broker's names. nil: kcoord owns everything.
+	CurrentNode func() *coordinator.Node
 }
 
 // New returns a server that reports itself as healthy until Drain is called.
@@ -76,6 +78,7 @@ func New(o Options) *Server {
 		adminpb.RegisterGroupsServer(g, &groups{coordinator: o.Coordinator, broker: o.Broker, log: o.Log, draining: s.draining, watching: watching})
 		adminpb.RegisterOffsetsServer(g, &offsets{coordinator: o.Coordinator, broker: o.Broker, log: o.Log})
 		adminpb.RegisterTransactionsServer(g, &transactions{coordinator: o.Coordinator, broker: o.Broker, log: o.Log})
+		adminpb.RegisterMovesServer(g, &moves{node: o.CurrentNode, log: o.Log, draining: s.draining})
 		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, draining: s.draining})
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})
 		adminpb.RegisterQuorumServer(g, &quorumService{replica: o.Quorum, log: o.Log})

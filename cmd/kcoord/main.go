@@ -29,9 +29,9 @@ type commands struct {
 	Serve     serveCommand              `cmd:"" help:"Coordinate groups and transactions in front of a broker."`
 	Dev       devCommand                `cmd:"" help:"Run kcoord with an embedded broker, for development."`
 	Demo      demoCommand               `cmd:"" help:"Show in a few seconds that offsets survive a crash of kcoord."`
-	Groups    groups.Command            `cmd:"" help:"List, describe, watch and delete groups."`
+	Groups    groups.Command            `cmd:"" help:"List, describe, watch, move and delete groups."`
 	Offsets   offsets.Command           `cmd:"" help:"List, change, import and export committed offsets."`
-	Txns      txns.Command              `cmd:"" help:"List, explain and abort transactions."`
+	Txns      txns.Command              `cmd:"" help:"List, explain, move and abort transactions."`
 	Clients   clientsCommand            `cmd:"" help:"List connected clients and old clients."`
 	Quorum    quorum.Command            `cmd:"" help:"Describe a quorum, change its voters or its leader, or recover it."`
 	Storage   quorum.StorageCommand     `cmd:"" help:"Format a data folder for a quorum."`

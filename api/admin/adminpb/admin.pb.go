@@ -144,12 +144,14 @@ type ListGroupsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Return only groups in these states. The case does not matter. Empty: all states.
 	States []string `protobuf:"bytes,1,rep,name=states,proto3" json:"states,omitempty"`
-	// Return only groups of these types (classic, consumer). The case does not matter. Empty: all types.
+	// Return only groups of these types (classic, consumer; at the broker also share, streams). The case does not matter. Empty: all types.
 	Types []string `protobuf:"bytes,2,rep,name=types,proto3" json:"types,omitempty"`
 	// Return only groups whose id matches this regular expression (RE2) completely. Empty: all.
 	Pattern string `protobuf:"bytes,3,opt,name=pattern,proto3" json:"pattern,omitempty"`
 	// Return the members and lag of each group too. This reads the offsets of all listed groups.
-	Lag           bool `protobuf:"varint,4,opt,name=lag,proto3" json:"lag,omitempty"`
+	Lag bool `protobuf:"varint,4,opt,name=lag,proto3" json:"lag,omitempty"`
+	// Return the groups that the broker owns too, in "broker_groups".
+	Broker        bool `protobuf:"varint,5,opt,name=broker,proto3" json:"broker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -212,11 +214,23 @@ func (x *ListGroupsRequest) GetLag() bool {
 	return false
 }
 
+func (x *ListGroupsRequest) GetBroker() bool {
+	if x != nil {
+		return x.Broker
+	}
+	return false
+}
+
 type ListGroupsResponse struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Groups []*ListedGroup         `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The groups that kcoord owns.
+	Groups []*ListedGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
 	// Why the lag of some groups is unknown or too low. Empty: the ends of all partitions are known.
-	EndsUnknown   string `protobuf:"bytes,2,opt,name=ends_unknown,json=endsUnknown,proto3" json:"ends_unknown,omitempty"`
+	EndsUnknown string `protobuf:"bytes,2,opt,name=ends_unknown,json=endsUnknown,proto3" json:"ends_unknown,omitempty"`
+	// The groups that the broker owns, if requested. The mirror's copies of kcoord's groups are not among them.
+	BrokerGroups []*ListedGroup `protobuf:"bytes,3,rep,name=broker_groups,json=brokerGroups,proto3" json:"broker_groups,omitempty"`
+	// Why "broker_groups" may be incomplete. Empty: it is complete.
+	BrokerUnknown string `protobuf:"bytes,4,opt,name=broker_unknown,json=brokerUnknown,proto3" json:"broker_unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -265,6 +279,20 @@ func (x *ListGroupsResponse) GetEndsUnknown() string {
 	return ""
 }
 
+func (x *ListGroupsResponse) GetBrokerGroups() []*ListedGroup {
+	if x != nil {
+		return x.BrokerGroups
+	}
+	return nil
+}
+
+func (x *ListGroupsResponse) GetBrokerUnknown() string {
+	if x != nil {
+		return x.BrokerUnknown
+	}
+	return ""
+}
+
 type ListedGroup struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Group        string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -278,8 +306,17 @@ type ListedGroup struct {
 	// The number of partitions that members read without a committed offset, if requested. Their lag is unknown and not
 	// included above. Partitions without records are not counted.
 	UncommittedPartitions int32 `protobuf:"varint,7,opt,name=uncommitted_partitions,json=uncommittedPartitions,proto3" json:"uncommitted_partitions,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// "kcoord" or "broker". Empty from releases that own all groups.
+	Owner string `protobuf:"bytes,8,opt,name=owner,proto3" json:"owner,omitempty"`
+	// The target of a running move: "kcoord" or "broker". Empty: no move runs.
+	MovingTo string `protobuf:"bytes,9,opt,name=moving_to,json=movingTo,proto3" json:"moving_to,omitempty"`
+	// What another client has done to this group of kcoord directly at the broker: "members" (it has joined) or "offsets"
+	// (it has committed). The group is not mirrored meanwhile. Empty: nothing.
+	Bypass string `protobuf:"bytes,10,opt,name=bypass,proto3" json:"bypass,omitempty"`
+	// Why the group's offsets do not reach the broker, as text. Empty: there is no problem.
+	MirrorProblem string `protobuf:"bytes,11,opt,name=mirror_problem,json=mirrorProblem,proto3" json:"mirror_problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListedGroup) Reset() {
@@ -359,6 +396,34 @@ func (x *ListedGroup) GetUncommittedPartitions() int32 {
 		return x.UncommittedPartitions
 	}
 	return 0
+}
+
+func (x *ListedGroup) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *ListedGroup) GetMovingTo() string {
+	if x != nil {
+		return x.MovingTo
+	}
+	return ""
+}
+
+func (x *ListedGroup) GetBypass() string {
+	if x != nil {
+		return x.Bypass
+	}
+	return ""
+}
+
+func (x *ListedGroup) GetMirrorProblem() string {
+	if x != nil {
+		return x.MirrorProblem
+	}
+	return ""
 }
 
 type DescribeGroupsRequest struct {
@@ -488,8 +553,10 @@ type DescribedGroup struct {
 	Type string `protobuf:"bytes,15,opt,name=type,proto3" json:"type,omitempty"`
 	// The group epoch for which the target assignment was computed. Only for the type "consumer".
 	AssignmentEpoch *int32 `protobuf:"varint,16,opt,name=assignment_epoch,json=assignmentEpoch,proto3,oneof" json:"assignment_epoch,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The broker owns the group, so kcoord cannot describe it. The error is GROUP_ID_NOT_FOUND.
+	AtBroker      bool `protobuf:"varint,17,opt,name=at_broker,json=atBroker,proto3" json:"at_broker,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribedGroup) Reset() {
@@ -632,6 +699,13 @@ func (x *DescribedGroup) GetAssignmentEpoch() int32 {
 		return *x.AssignmentEpoch
 	}
 	return 0
+}
+
+func (x *DescribedGroup) GetAtBroker() bool {
+	if x != nil {
+		return x.AtBroker
+	}
+	return false
 }
 
 // BlockingTransaction is the first open transaction in some partitions. read_committed consumers wait until it ends.
@@ -2364,15 +2438,18 @@ const file_admin_proto_rawDesc = "" +
 	"advertised\x18\x03 \x01(\tR\n" +
 	"advertised\x12\x1a\n" +
 	"\bupstream\x18\x04 \x01(\tR\bupstream\x12\x1a\n" +
-	"\binstance\x18\x05 \x01(\tR\binstance\"m\n" +
+	"\binstance\x18\x05 \x01(\tR\binstance\"\x85\x01\n" +
 	"\x11ListGroupsRequest\x12\x16\n" +
 	"\x06states\x18\x01 \x03(\tR\x06states\x12\x14\n" +
 	"\x05types\x18\x02 \x03(\tR\x05types\x12\x18\n" +
 	"\apattern\x18\x03 \x01(\tR\apattern\x12\x10\n" +
-	"\x03lag\x18\x04 \x01(\bR\x03lag\"m\n" +
+	"\x03lag\x18\x04 \x01(\bR\x03lag\x12\x16\n" +
+	"\x06broker\x18\x05 \x01(\bR\x06broker\"\xd7\x01\n" +
 	"\x12ListGroupsResponse\x124\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1c.kcoord.admin.v1.ListedGroupR\x06groups\x12!\n" +
-	"\fends_unknown\x18\x02 \x01(\tR\vendsUnknown\"\xe2\x01\n" +
+	"\fends_unknown\x18\x02 \x01(\tR\vendsUnknown\x12A\n" +
+	"\rbroker_groups\x18\x03 \x03(\v2\x1c.kcoord.admin.v1.ListedGroupR\fbrokerGroups\x12%\n" +
+	"\x0ebroker_unknown\x18\x04 \x01(\tR\rbrokerUnknown\"\xd4\x02\n" +
 	"\vListedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
@@ -2380,13 +2457,18 @@ const file_admin_proto_rawDesc = "" +
 	"\rprotocol_type\x18\x04 \x01(\tR\fprotocolType\x12\x18\n" +
 	"\amembers\x18\x05 \x01(\x05R\amembers\x12\x15\n" +
 	"\x03lag\x18\x06 \x01(\x03H\x00R\x03lag\x88\x01\x01\x125\n" +
-	"\x16uncommitted_partitions\x18\a \x01(\x05R\x15uncommittedPartitionsB\x06\n" +
+	"\x16uncommitted_partitions\x18\a \x01(\x05R\x15uncommittedPartitions\x12\x14\n" +
+	"\x05owner\x18\b \x01(\tR\x05owner\x12\x1b\n" +
+	"\tmoving_to\x18\t \x01(\tR\bmovingTo\x12\x16\n" +
+	"\x06bypass\x18\n" +
+	" \x01(\tR\x06bypass\x12%\n" +
+	"\x0emirror_problem\x18\v \x01(\tR\rmirrorProblemB\x06\n" +
 	"\x04_lag\"I\n" +
 	"\x15DescribeGroupsRequest\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\tR\x06groups\x12\x18\n" +
 	"\aoffsets\x18\x02 \x01(\bR\aoffsets\"Q\n" +
 	"\x16DescribeGroupsResponse\x127\n" +
-	"\x06groups\x18\x01 \x03(\v2\x1f.kcoord.admin.v1.DescribedGroupR\x06groups\"\xa8\x05\n" +
+	"\x06groups\x18\x01 \x03(\v2\x1f.kcoord.admin.v1.DescribedGroupR\x06groups\"\xc5\x05\n" +
 	"\x0eDescribedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1d\n" +
 	"\n" +
@@ -2407,7 +2489,8 @@ const file_admin_proto_rawDesc = "" +
 	"\bblocking\x18\r \x03(\v2$.kcoord.admin.v1.BlockingTransactionR\bblocking\x12)\n" +
 	"\x10blocking_unknown\x18\x0e \x01(\tR\x0fblockingUnknown\x12\x12\n" +
 	"\x04type\x18\x0f \x01(\tR\x04type\x12.\n" +
-	"\x10assignment_epoch\x18\x10 \x01(\x05H\x00R\x0fassignmentEpoch\x88\x01\x01B\x13\n" +
+	"\x10assignment_epoch\x18\x10 \x01(\x05H\x00R\x0fassignmentEpoch\x88\x01\x01\x12\x1b\n" +
+	"\tat_broker\x18\x11 \x01(\bR\batBrokerB\x13\n" +
 	"\x11_assignment_epoch\"\x94\x02\n" +
 	"\x13BlockingTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x1f\n" +
@@ -2626,51 +2709,52 @@ var file_admin_proto_goTypes = []any{
 }
 var file_admin_proto_depIdxs = []int32{
 	4,  // 0: kcoord.admin.v1.ListGroupsResponse.groups:type_name -> kcoord.admin.v1.ListedGroup
-	7,  // 1: kcoord.admin.v1.DescribeGroupsResponse.groups:type_name -> kcoord.admin.v1.DescribedGroup
-	10, // 2: kcoord.admin.v1.DescribedGroup.members:type_name -> kcoord.admin.v1.Member
-	23, // 3: kcoord.admin.v1.DescribedGroup.offsets:type_name -> kcoord.admin.v1.PartitionOffset
-	23, // 4: kcoord.admin.v1.DescribedGroup.uncommitted:type_name -> kcoord.admin.v1.PartitionOffset
-	9,  // 5: kcoord.admin.v1.DescribedGroup.rebalance:type_name -> kcoord.admin.v1.Rebalance
-	8,  // 6: kcoord.admin.v1.DescribedGroup.blocking:type_name -> kcoord.admin.v1.BlockingTransaction
-	13, // 7: kcoord.admin.v1.BlockingTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	13, // 8: kcoord.admin.v1.Member.assignment:type_name -> kcoord.admin.v1.TopicPartitions
-	11, // 9: kcoord.admin.v1.Member.consumer:type_name -> kcoord.admin.v1.ConsumerMember
-	13, // 10: kcoord.admin.v1.ConsumerMember.target_assignment:type_name -> kcoord.admin.v1.TopicPartitions
-	12, // 11: kcoord.admin.v1.ConsumerMember.revocation:type_name -> kcoord.admin.v1.Revocation
-	13, // 12: kcoord.admin.v1.Revocation.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	16, // 13: kcoord.admin.v1.ListQuarantinedResponse.groups:type_name -> kcoord.admin.v1.QuarantinedGroup
-	17, // 14: kcoord.admin.v1.QuarantinedGroup.records:type_name -> kcoord.admin.v1.UnreadableRecord
-	13, // 15: kcoord.admin.v1.ListOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	23, // 16: kcoord.admin.v1.ListOffsetsResponse.offsets:type_name -> kcoord.admin.v1.PartitionOffset
-	13, // 17: kcoord.admin.v1.PlanOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	25, // 18: kcoord.admin.v1.PlanOffsetsRequest.set:type_name -> kcoord.admin.v1.OffsetsToSet
-	26, // 19: kcoord.admin.v1.OffsetsToSet.offsets:type_name -> kcoord.admin.v1.OffsetToSet
-	28, // 20: kcoord.admin.v1.OffsetsPlan.changes:type_name -> kcoord.admin.v1.OffsetChange
-	10, // 21: kcoord.admin.v1.GroupInUse.members:type_name -> kcoord.admin.v1.Member
-	32, // 22: kcoord.admin.v1.OffsetsDiffer.differences:type_name -> kcoord.admin.v1.OffsetDifference
-	0,  // 23: kcoord.admin.v1.Node.DescribeNode:input_type -> kcoord.admin.v1.DescribeNodeRequest
-	2,  // 24: kcoord.admin.v1.Groups.ListGroups:input_type -> kcoord.admin.v1.ListGroupsRequest
-	5,  // 25: kcoord.admin.v1.Groups.DescribeGroups:input_type -> kcoord.admin.v1.DescribeGroupsRequest
-	18, // 26: kcoord.admin.v1.Groups.DeleteGroup:input_type -> kcoord.admin.v1.DeleteGroupRequest
-	20, // 27: kcoord.admin.v1.Groups.WatchGroup:input_type -> kcoord.admin.v1.WatchGroupRequest
-	14, // 28: kcoord.admin.v1.Groups.ListQuarantined:input_type -> kcoord.admin.v1.ListQuarantinedRequest
-	21, // 29: kcoord.admin.v1.Offsets.ListOffsets:input_type -> kcoord.admin.v1.ListOffsetsRequest
-	24, // 30: kcoord.admin.v1.Offsets.PlanOffsets:input_type -> kcoord.admin.v1.PlanOffsetsRequest
-	27, // 31: kcoord.admin.v1.Offsets.ApplyOffsets:input_type -> kcoord.admin.v1.OffsetsPlan
-	1,  // 32: kcoord.admin.v1.Node.DescribeNode:output_type -> kcoord.admin.v1.DescribeNodeResponse
-	3,  // 33: kcoord.admin.v1.Groups.ListGroups:output_type -> kcoord.admin.v1.ListGroupsResponse
-	6,  // 34: kcoord.admin.v1.Groups.DescribeGroups:output_type -> kcoord.admin.v1.DescribeGroupsResponse
-	19, // 35: kcoord.admin.v1.Groups.DeleteGroup:output_type -> kcoord.admin.v1.DeleteGroupResponse
-	7,  // 36: kcoord.admin.v1.Groups.WatchGroup:output_type -> kcoord.admin.v1.DescribedGroup
-	15, // 37: kcoord.admin.v1.Groups.ListQuarantined:output_type -> kcoord.admin.v1.ListQuarantinedResponse
-	22, // 38: kcoord.admin.v1.Offsets.ListOffsets:output_type -> kcoord.admin.v1.ListOffsetsResponse
-	27, // 39: kcoord.admin.v1.Offsets.PlanOffsets:output_type -> kcoord.admin.v1.OffsetsPlan
-	29, // 40: kcoord.admin.v1.Offsets.ApplyOffsets:output_type -> kcoord.admin.v1.ApplyOffsetsResponse
-	32, // [32:41] is the sub-list for method output_type
-	23, // [23:32] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	4,  // 1: kcoord.admin.v1.ListGroupsResponse.broker_groups:type_name -> kcoord.admin.v1.ListedGroup
+	7,  // 2: kcoord.admin.v1.DescribeGroupsResponse.groups:type_name -> kcoord.admin.v1.DescribedGroup
+	10, // 3: kcoord.admin.v1.DescribedGroup.members:type_name -> kcoord.admin.v1.Member
+	23, // 4: kcoord.admin.v1.DescribedGroup.offsets:type_name -> kcoord.admin.v1.PartitionOffset
+	23, // 5: kcoord.admin.v1.DescribedGroup.uncommitted:type_name -> kcoord.admin.v1.PartitionOffset
+	9,  // 6: kcoord.admin.v1.DescribedGroup.rebalance:type_name -> kcoord.admin.v1.Rebalance
+	8,  // 7: kcoord.admin.v1.DescribedGroup.blocking:type_name -> kcoord.admin.v1.BlockingTransaction
+	13, // 8: kcoord.admin.v1.BlockingTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	13, // 9: kcoord.admin.v1.Member.assignment:type_name -> kcoord.admin.v1.TopicPartitions
+	11, // 10: kcoord.admin.v1.Member.consumer:type_name -> kcoord.admin.v1.ConsumerMember
+	13, // 11: kcoord.admin.v1.ConsumerMember.target_assignment:type_name -> kcoord.admin.v1.TopicPartitions
+	12, // 12: kcoord.admin.v1.ConsumerMember.revocation:type_name -> kcoord.admin.v1.Revocation
+	13, // 13: kcoord.admin.v1.Revocation.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	16, // 14: kcoord.admin.v1.ListQuarantinedResponse.groups:type_name -> kcoord.admin.v1.QuarantinedGroup
+	17, // 15: kcoord.admin.v1.QuarantinedGroup.records:type_name -> kcoord.admin.v1.UnreadableRecord
+	13, // 16: kcoord.admin.v1.ListOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	23, // 17: kcoord.admin.v1.ListOffsetsResponse.offsets:type_name -> kcoord.admin.v1.PartitionOffset
+	13, // 18: kcoord.admin.v1.PlanOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	25, // 19: kcoord.admin.v1.PlanOffsetsRequest.set:type_name -> kcoord.admin.v1.OffsetsToSet
+	26, // 20: kcoord.admin.v1.OffsetsToSet.offsets:type_name -> kcoord.admin.v1.OffsetToSet
+	28, // 21: kcoord.admin.v1.OffsetsPlan.changes:type_name -> kcoord.admin.v1.OffsetChange
+	10, // 22: kcoord.admin.v1.GroupInUse.members:type_name -> kcoord.admin.v1.Member
+	32, // 23: kcoord.admin.v1.OffsetsDiffer.differences:type_name -> kcoord.admin.v1.OffsetDifference
+	0,  // 24: kcoord.admin.v1.Node.DescribeNode:input_type -> kcoord.admin.v1.DescribeNodeRequest
+	2,  // 25: kcoord.admin.v1.Groups.ListGroups:input_type -> kcoord.admin.v1.ListGroupsRequest
+	5,  // 26: kcoord.admin.v1.Groups.DescribeGroups:input_type -> kcoord.admin.v1.DescribeGroupsRequest
+	18, // 27: kcoord.admin.v1.Groups.DeleteGroup:input_type -> kcoord.admin.v1.DeleteGroupRequest
+	20, // 28: kcoord.admin.v1.Groups.WatchGroup:input_type -> kcoord.admin.v1.WatchGroupRequest
+	14, // 29: kcoord.admin.v1.Groups.ListQuarantined:input_type -> kcoord.admin.v1.ListQuarantinedRequest
+	21, // 30: kcoord.admin.v1.Offsets.ListOffsets:input_type -> kcoord.admin.v1.ListOffsetsRequest
+	24, // 31: kcoord.admin.v1.Offsets.PlanOffsets:input_type -> kcoord.admin.v1.PlanOffsetsRequest
+	27, // 32: kcoord.admin.v1.Offsets.ApplyOffsets:input_type -> kcoord.admin.v1.OffsetsPlan
+	1,  // 33: kcoord.admin.v1.Node.DescribeNode:output_type -> kcoord.admin.v1.DescribeNodeResponse
+	3,  // 34: kcoord.admin.v1.Groups.ListGroups:output_type -> kcoord.admin.v1.ListGroupsResponse
+	6,  // 35: kcoord.admin.v1.Groups.DescribeGroups:output_type -> kcoord.admin.v1.DescribeGroupsResponse
+	19, // 36: kcoord.admin.v1.Groups.DeleteGroup:output_type -> kcoord.admin.v1.DeleteGroupResponse
+	7,  // 37: kcoord.admin.v1.Groups.WatchGroup:output_type -> kcoord.admin.v1.DescribedGroup
+	15, // 38: kcoord.admin.v1.Groups.ListQuarantined:output_type -> kcoord.admin.v1.ListQuarantinedResponse
+	22, // 39: kcoord.admin.v1.Offsets.ListOffsets:output_type -> kcoord.admin.v1.ListOffsetsResponse
+	27, // 40: kcoord.admin.v1.Offsets.PlanOffsets:output_type -> kcoord.admin.v1.OffsetsPlan
+	29, // 41: kcoord.admin.v1.Offsets.ApplyOffsets:output_type -> kcoord.admin.v1.ApplyOffsetsResponse
+	33, // [33:42] is the sub-list for method output_type
+	24, // [24:33] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_admin_proto_init() }

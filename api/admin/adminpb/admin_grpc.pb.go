@@ -138,7 +138,8 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Groups shows and deletes the groups that kcoord coordinates.
+// Groups shows and deletes the groups that kcoord coordinates. A group that the broker owns counts as one that does not
+// exist, and errors say so.
 type GroupsClient interface {
 	// ListGroups lists groups, sorted by id.
 	ListGroups(ctx context.Context, in *ListGroupsRequest, opts ...grpc.CallOption) (*ListGroupsResponse, error)
@@ -228,7 +229,8 @@ func (c *groupsClient) ListQuarantined(ctx context.Context, in *ListQuarantinedR
 // All implementations must embed UnimplementedGroupsServer
 // for forward compatibility.
 //
-// Groups shows and deletes the groups that kcoord coordinates.
+// Groups shows and deletes the groups that kcoord coordinates. A group that the broker owns counts as one that does not
+// exist, and errors say so.
 type GroupsServer interface {
 	// ListGroups lists groups, sorted by id.
 	ListGroups(context.Context, *ListGroupsRequest) (*ListGroupsResponse, error)
@@ -428,7 +430,7 @@ type OffsetsClient interface {
 	//
 	//	NOT_FOUND            the group, a topic or a partition does not exist
 	//	UNAVAILABLE          the broker does not answer
-	//	FAILED_PRECONDITION  ApplyOffsets would refuse the plan (details: GroupInUse)
+	//	FAILED_PRECONDITION  ApplyOffsets would refuse the plan (details: GroupInUse), or the broker owns the group
 	PlanOffsets(ctx context.Context, in *PlanOffsetsRequest, opts ...grpc.CallOption) (*OffsetsPlan, error)
 	// ApplyOffsets makes all changes of a plan, or none. Errors:
 	//
@@ -437,6 +439,9 @@ type OffsetsClient interface {
 	//	FAILED_PRECONDITION  the group has members (details: GroupInUse). Members do not prevent the deletion of offsets of
 	//	                     topics that they do not subscribe to (KIP-496).
 	//	FAILED_PRECONDITION  an offset has changed since the plan was made (details: OffsetsDiffer)
+	//
+	// A plan for a group of the broker is an import, and makes kcoord the owner. It is refused with FAILED_PRECONDITION
+	// unless it sets all partitions for which the broker has offsets.
 	ApplyOffsets(ctx context.Context, in *OffsetsPlan, opts ...grpc.CallOption) (*ApplyOffsetsResponse, error)
 }
 
@@ -492,7 +497,7 @@ type OffsetsServer interface {
 	//
 	//	NOT_FOUND            the group, a topic or a partition does not exist
 	//	UNAVAILABLE          the broker does not answer
-	//	FAILED_PRECONDITION  ApplyOffsets would refuse the plan (details: GroupInUse)
+	//	FAILED_PRECONDITION  ApplyOffsets would refuse the plan (details: GroupInUse), or the broker owns the group
 	PlanOffsets(context.Context, *PlanOffsetsRequest) (*OffsetsPlan, error)
 	// ApplyOffsets makes all changes of a plan, or none. Errors:
 	//
@@ -501,6 +506,9 @@ type OffsetsServer interface {
 	//	FAILED_PRECONDITION  the group has members (details: GroupInUse). Members do not prevent the deletion of offsets of
 	//	                     topics that they do not subscribe to (KIP-496).
 	//	FAILED_PRECONDITION  an offset has changed since the plan was made (details: OffsetsDiffer)
+	//
+	// A plan for a group of the broker is an import, and makes kcoord the owner. It is refused with FAILED_PRECONDITION
+	// unless it sets all partitions for which the broker has offsets.
 	ApplyOffsets(context.Context, *OffsetsPlan) (*ApplyOffsetsResponse, error)
 	mustEmbedUnimplementedOffsetsServer()
 }

@@ -164,7 +164,9 @@ type ListTransactionsRequest struct {
 	// Return only transactions that have been open for longer. Absent: all ids.
 	LongerThanMs *int64 `protobuf:"varint,3,opt,name=longer_than_ms,json=longerThanMs,proto3,oneof" json:"longer_than_ms,omitempty"`
 	// Return only ids that match this regular expression (RE2) completely. Empty: all.
-	Pattern       string `protobuf:"bytes,4,opt,name=pattern,proto3" json:"pattern,omitempty"`
+	Pattern string `protobuf:"bytes,4,opt,name=pattern,proto3" json:"pattern,omitempty"`
+	// Return the ids that the broker owns too, in "broker_transactions".
+	Broker        bool `protobuf:"varint,5,opt,name=broker,proto3" json:"broker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -227,9 +229,21 @@ func (x *ListTransactionsRequest) GetPattern() string {
 	return ""
 }
 
+func (x *ListTransactionsRequest) GetBroker() bool {
+	if x != nil {
+		return x.Broker
+	}
+	return false
+}
+
 type ListTransactionsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Transactions  []*ListedTransaction   `protobuf:"bytes,1,rep,name=transactions,proto3" json:"transactions,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ids that kcoord owns.
+	Transactions []*ListedTransaction `protobuf:"bytes,1,rep,name=transactions,proto3" json:"transactions,omitempty"`
+	// The ids that the broker owns, if requested.
+	BrokerTransactions []*ListedTransaction `protobuf:"bytes,2,rep,name=broker_transactions,json=brokerTransactions,proto3" json:"broker_transactions,omitempty"`
+	// Why "broker_transactions" may be incomplete. Empty: it is complete.
+	BrokerUnknown string `protobuf:"bytes,3,opt,name=broker_unknown,json=brokerUnknown,proto3" json:"broker_unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -271,12 +285,30 @@ func (x *ListTransactionsResponse) GetTransactions() []*ListedTransaction {
 	return nil
 }
 
+func (x *ListTransactionsResponse) GetBrokerTransactions() []*ListedTransaction {
+	if x != nil {
+		return x.BrokerTransactions
+	}
+	return nil
+}
+
+func (x *ListTransactionsResponse) GetBrokerUnknown() string {
+	if x != nil {
+		return x.BrokerUnknown
+	}
+	return ""
+}
+
 type ListedTransaction struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	TransactionalId string                 `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
 	// "Unknown" if the record is unreadable.
-	State         string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
-	ProducerId    int64  `protobuf:"varint,3,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
+	State      string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	ProducerId int64  `protobuf:"varint,3,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
+	// "kcoord" or "broker". Empty from releases that own all ids.
+	Owner string `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
+	// The target of a running move: "kcoord" or "broker". Empty: no move runs.
+	MovingTo      string `protobuf:"bytes,5,opt,name=moving_to,json=movingTo,proto3" json:"moving_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -330,6 +362,20 @@ func (x *ListedTransaction) GetProducerId() int64 {
 		return x.ProducerId
 	}
 	return 0
+}
+
+func (x *ListedTransaction) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *ListedTransaction) GetMovingTo() string {
+	if x != nil {
+		return x.MovingTo
+	}
+	return ""
 }
 
 type DescribeTransactionsRequest struct {
@@ -448,7 +494,9 @@ type DescribedTransaction struct {
 	// The same as "partitions", for __consumer_offsets.
 	OffsetsPartitions []int32 `protobuf:"varint,16,rep,packed,name=offsets_partitions,json=offsetsPartitions,proto3" json:"offsets_partitions,omitempty"`
 	// What the transaction waits for, as text. Empty: nothing.
-	Pending       string `protobuf:"bytes,17,opt,name=pending,proto3" json:"pending,omitempty"`
+	Pending string `protobuf:"bytes,17,opt,name=pending,proto3" json:"pending,omitempty"`
+	// The broker owns the id, so kcoord cannot describe it, and "exists" is false.
+	AtBroker      bool `protobuf:"varint,18,opt,name=at_broker,json=atBroker,proto3" json:"at_broker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -600,6 +648,13 @@ func (x *DescribedTransaction) GetPending() string {
 		return x.Pending
 	}
 	return ""
+}
+
+func (x *DescribedTransaction) GetAtBroker() bool {
+	if x != nil {
+		return x.AtBroker
+	}
+	return false
 }
 
 type PlanAbortRequest struct {
@@ -1619,24 +1674,29 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\ftransactions\x18\x01 \x03(\v2'.kcoord.admin.v1.QuarantinedTransactionR\ftransactions\"~\n" +
 	"\x16QuarantinedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x129\n" +
-	"\x06record\x18\x02 \x01(\v2!.kcoord.admin.v1.UnreadableRecordR\x06record\"\xac\x01\n" +
+	"\x06record\x18\x02 \x01(\v2!.kcoord.admin.v1.UnreadableRecordR\x06record\"\xc4\x01\n" +
 	"\x17ListTransactionsRequest\x12\x16\n" +
 	"\x06states\x18\x01 \x03(\tR\x06states\x12!\n" +
 	"\fproducer_ids\x18\x02 \x03(\x03R\vproducerIds\x12)\n" +
 	"\x0elonger_than_ms\x18\x03 \x01(\x03H\x00R\flongerThanMs\x88\x01\x01\x12\x18\n" +
-	"\apattern\x18\x04 \x01(\tR\apatternB\x11\n" +
-	"\x0f_longer_than_ms\"b\n" +
+	"\apattern\x18\x04 \x01(\tR\apattern\x12\x16\n" +
+	"\x06broker\x18\x05 \x01(\bR\x06brokerB\x11\n" +
+	"\x0f_longer_than_ms\"\xde\x01\n" +
 	"\x18ListTransactionsResponse\x12F\n" +
-	"\ftransactions\x18\x01 \x03(\v2\".kcoord.admin.v1.ListedTransactionR\ftransactions\"u\n" +
+	"\ftransactions\x18\x01 \x03(\v2\".kcoord.admin.v1.ListedTransactionR\ftransactions\x12S\n" +
+	"\x13broker_transactions\x18\x02 \x03(\v2\".kcoord.admin.v1.ListedTransactionR\x12brokerTransactions\x12%\n" +
+	"\x0ebroker_unknown\x18\x03 \x01(\tR\rbrokerUnknown\"\xa8\x01\n" +
 	"\x11ListedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1f\n" +
 	"\vproducer_id\x18\x03 \x01(\x03R\n" +
-	"producerId\"J\n" +
+	"producerId\x12\x14\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\x12\x1b\n" +
+	"\tmoving_to\x18\x05 \x01(\tR\bmovingTo\"J\n" +
 	"\x1bDescribeTransactionsRequest\x12+\n" +
 	"\x11transactional_ids\x18\x01 \x03(\tR\x10transactionalIds\"i\n" +
 	"\x1cDescribeTransactionsResponse\x12I\n" +
-	"\ftransactions\x18\x01 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\ftransactions\"\xbf\x05\n" +
+	"\ftransactions\x18\x01 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\ftransactions\"\xdc\x05\n" +
 	"\x14DescribedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x16\n" +
 	"\x06exists\x18\x02 \x01(\bR\x06exists\x12 \n" +
@@ -1662,7 +1722,8 @@ const file_admin_txns_proto_rawDesc = "" +
 	"partitions\x12\x16\n" +
 	"\x06groups\x18\x0f \x03(\tR\x06groups\x12-\n" +
 	"\x12offsets_partitions\x18\x10 \x03(\x05R\x11offsetsPartitions\x12\x18\n" +
-	"\apending\x18\x11 \x01(\tR\apendingB\x12\n" +
+	"\apending\x18\x11 \x01(\tR\apending\x12\x1b\n" +
+	"\tat_broker\x18\x12 \x01(\bR\batBrokerB\x12\n" +
 	"\x10_owner_client_idB\r\n" +
 	"\v_owner_hostB\v\n" +
 	"\t_heard_msB\r\n" +
@@ -1818,39 +1879,40 @@ var file_admin_txns_proto_depIdxs = []int32{
 	2,  // 0: kcoord.admin.v1.ListQuarantinedTransactionsResponse.transactions:type_name -> kcoord.admin.v1.QuarantinedTransaction
 	24, // 1: kcoord.admin.v1.QuarantinedTransaction.record:type_name -> kcoord.admin.v1.UnreadableRecord
 	5,  // 2: kcoord.admin.v1.ListTransactionsResponse.transactions:type_name -> kcoord.admin.v1.ListedTransaction
-	8,  // 3: kcoord.admin.v1.DescribeTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
-	25, // 4: kcoord.admin.v1.DescribedTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	25, // 5: kcoord.admin.v1.AbortPlan.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	10, // 6: kcoord.admin.v1.CommitHangingRequest.plan:type_name -> kcoord.admin.v1.AbortPlan
-	25, // 7: kcoord.admin.v1.FindHangingRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	16, // 8: kcoord.admin.v1.FindHangingResponse.hanging:type_name -> kcoord.admin.v1.HangingTransaction
-	8,  // 9: kcoord.admin.v1.ExplainTransactionResponse.transaction:type_name -> kcoord.admin.v1.DescribedTransaction
-	19, // 10: kcoord.admin.v1.ExplainTransactionResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
-	21, // 11: kcoord.admin.v1.SendOffsetsToTransactionRequest.group:type_name -> kcoord.admin.v1.ConsumerGroupMetadata
-	26, // 12: kcoord.admin.v1.SendOffsetsToTransactionRequest.offsets:type_name -> kcoord.admin.v1.OffsetToSet
-	3,  // 13: kcoord.admin.v1.Transactions.ListTransactions:input_type -> kcoord.admin.v1.ListTransactionsRequest
-	6,  // 14: kcoord.admin.v1.Transactions.DescribeTransactions:input_type -> kcoord.admin.v1.DescribeTransactionsRequest
-	9,  // 15: kcoord.admin.v1.Transactions.PlanAbort:input_type -> kcoord.admin.v1.PlanAbortRequest
-	10, // 16: kcoord.admin.v1.Transactions.ApplyAbort:input_type -> kcoord.admin.v1.AbortPlan
-	12, // 17: kcoord.admin.v1.Transactions.CommitHanging:input_type -> kcoord.admin.v1.CommitHangingRequest
-	14, // 18: kcoord.admin.v1.Transactions.FindHanging:input_type -> kcoord.admin.v1.FindHangingRequest
-	17, // 19: kcoord.admin.v1.Transactions.ExplainTransaction:input_type -> kcoord.admin.v1.ExplainTransactionRequest
-	0,  // 20: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:input_type -> kcoord.admin.v1.ListQuarantinedTransactionsRequest
-	20, // 21: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:input_type -> kcoord.admin.v1.SendOffsetsToTransactionRequest
-	4,  // 22: kcoord.admin.v1.Transactions.ListTransactions:output_type -> kcoord.admin.v1.ListTransactionsResponse
-	7,  // 23: kcoord.admin.v1.Transactions.DescribeTransactions:output_type -> kcoord.admin.v1.DescribeTransactionsResponse
-	10, // 24: kcoord.admin.v1.Transactions.PlanAbort:output_type -> kcoord.admin.v1.AbortPlan
-	11, // 25: kcoord.admin.v1.Transactions.ApplyAbort:output_type -> kcoord.admin.v1.ApplyAbortResponse
-	13, // 26: kcoord.admin.v1.Transactions.CommitHanging:output_type -> kcoord.admin.v1.CommitHangingResponse
-	15, // 27: kcoord.admin.v1.Transactions.FindHanging:output_type -> kcoord.admin.v1.FindHangingResponse
-	18, // 28: kcoord.admin.v1.Transactions.ExplainTransaction:output_type -> kcoord.admin.v1.ExplainTransactionResponse
-	1,  // 29: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:output_type -> kcoord.admin.v1.ListQuarantinedTransactionsResponse
-	22, // 30: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:output_type -> kcoord.admin.v1.SendOffsetsToTransactionResponse
-	22, // [22:31] is the sub-list for method output_type
-	13, // [13:22] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	5,  // 3: kcoord.admin.v1.ListTransactionsResponse.broker_transactions:type_name -> kcoord.admin.v1.ListedTransaction
+	8,  // 4: kcoord.admin.v1.DescribeTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
+	25, // 5: kcoord.admin.v1.DescribedTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	25, // 6: kcoord.admin.v1.AbortPlan.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	10, // 7: kcoord.admin.v1.CommitHangingRequest.plan:type_name -> kcoord.admin.v1.AbortPlan
+	25, // 8: kcoord.admin.v1.FindHangingRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	16, // 9: kcoord.admin.v1.FindHangingResponse.hanging:type_name -> kcoord.admin.v1.HangingTransaction
+	8,  // 10: kcoord.admin.v1.ExplainTransactionResponse.transaction:type_name -> kcoord.admin.v1.DescribedTransaction
+	19, // 11: kcoord.admin.v1.ExplainTransactionResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
+	21, // 12: kcoord.admin.v1.SendOffsetsToTransactionRequest.group:type_name -> kcoord.admin.v1.ConsumerGroupMetadata
+	26, // 13: kcoord.admin.v1.SendOffsetsToTransactionRequest.offsets:type_name -> kcoord.admin.v1.OffsetToSet
+	3,  // 14: kcoord.admin.v1.Transactions.ListTransactions:input_type -> kcoord.admin.v1.ListTransactionsRequest
+	6,  // 15: kcoord.admin.v1.Transactions.DescribeTransactions:input_type -> kcoord.admin.v1.DescribeTransactionsRequest
+	9,  // 16: kcoord.admin.v1.Transactions.PlanAbort:input_type -> kcoord.admin.v1.PlanAbortRequest
+	10, // 17: kcoord.admin.v1.Transactions.ApplyAbort:input_type -> kcoord.admin.v1.AbortPlan
+	12, // 18: kcoord.admin.v1.Transactions.CommitHanging:input_type -> kcoord.admin.v1.CommitHangingRequest
+	14, // 19: kcoord.admin.v1.Transactions.FindHanging:input_type -> kcoord.admin.v1.FindHangingRequest
+	17, // 20: kcoord.admin.v1.Transactions.ExplainTransaction:input_type -> kcoord.admin.v1.ExplainTransactionRequest
+	0,  // 21: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:input_type -> kcoord.admin.v1.ListQuarantinedTransactionsRequest
+	20, // 22: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:input_type -> kcoord.admin.v1.SendOffsetsToTransactionRequest
+	4,  // 23: kcoord.admin.v1.Transactions.ListTransactions:output_type -> kcoord.admin.v1.ListTransactionsResponse
+	7,  // 24: kcoord.admin.v1.Transactions.DescribeTransactions:output_type -> kcoord.admin.v1.DescribeTransactionsResponse
+	10, // 25: kcoord.admin.v1.Transactions.PlanAbort:output_type -> kcoord.admin.v1.AbortPlan
+	11, // 26: kcoord.admin.v1.Transactions.ApplyAbort:output_type -> kcoord.admin.v1.ApplyAbortResponse
+	13, // 27: kcoord.admin.v1.Transactions.CommitHanging:output_type -> kcoord.admin.v1.CommitHangingResponse
+	15, // 28: kcoord.admin.v1.Transactions.FindHanging:output_type -> kcoord.admin.v1.FindHangingResponse
+	18, // 29: kcoord.admin.v1.Transactions.ExplainTransaction:output_type -> kcoord.admin.v1.ExplainTransactionResponse
+	1,  // 30: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:output_type -> kcoord.admin.v1.ListQuarantinedTransactionsResponse
+	22, // 31: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:output_type -> kcoord.admin.v1.SendOffsetsToTransactionResponse
+	23, // [23:32] is the sub-list for method output_type
+	14, // [14:23] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_admin_txns_proto_init() }

@@ -2,5 +2,5 @@
 // or data, the confirmation of changes, and exit codes.
 //
 // Each family of commands is a package below this one. A family exports only its command types, which cmd/kcoord lists
-// for kong. Families do not import each other.
+// for kong. Families do not import each other. Package moves is no family: it has the commands that groups and txns share.
 package cli

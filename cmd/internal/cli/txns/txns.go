@@ -1,4 +1,4 @@
-// Package txns implements kcoord txns, which lists, explains and ends transactions.
+// Package txns implements kcoord txns, which lists, explains, moves and ends transactions.
 package txns
 
 import (
@@ -8,6 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/cli/moves"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -15,13 +16,15 @@ import (
 type Command struct {
 	cli.AdminFlags
 
-	List        listCommand        `cmd:"" help:"List transactional ids."`
-	Describe    describeCommand    `cmd:"" help:"Show the producer, partitions and timeout of transactions, and what they wait for."`
-	Abort       abortCommand       `cmd:"" help:"Abort an open or hanging transaction."`
-	Commit      commitCommand      `cmd:"" help:"Commit a hanging transaction that a restore has left in doubt."`
-	FindHanging findHangingCommand `cmd:"" help:"Find open transactions in partitions that no coordinator will end."`
-	Quarantined quarantinedCommand `cmd:"" help:"List transactional ids with a record that cannot be read."`
-	Explain     explainCommand     `cmd:"" help:"Show which client fenced a producer, when and why."`
+	List        listCommand                `cmd:"" help:"List transactional ids and their owners."`
+	Describe    describeCommand            `cmd:"" help:"Show the producer, partitions and timeout of transactions, and what they wait for."`
+	Take        moves.Take[moves.Txns]     `cmd:"" help:"Move transactional ids from the broker to kcoord, between two transactions."`
+	GiveBack    moves.GiveBack[moves.Txns] `cmd:"" help:"Move transactional ids from kcoord to the broker, between two transactions."`
+	Abort       abortCommand               `cmd:"" help:"Abort an open or hanging transaction."`
+	Commit      commitCommand              `cmd:"" help:"Commit a hanging transaction that a restore has left in doubt."`
+	FindHanging findHangingCommand         `cmd:"" help:"Find open transactions in partitions that no coordinator will end."`
+	Quarantined quarantinedCommand         `cmd:"" help:"List transactional ids with a record that cannot be read."`
+	Explain     explainCommand             `cmd:"" help:"Show which client fenced a producer, when and why."`
 }
 
 type listCommand struct {

@@ -1,0 +1,149 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/rs/zerolog"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/recordbin"
+)
+
+// The owners of groups and transactional ids, as the API names them.
+const (
+	OwnerKcoord = "kcoord"
+	OwnerBroker = "broker"
+)
+
+type moves struct {
+	adminpb.UnimplementedMovesServer
+	node     func() *coordinator.Node // nil: the calls are not implemented
+	log      zerolog.Logger
+	draining <-chan struct{}
+}
+
+type moveStream = grpc.ServerStreamingServer[adminpb.MovesResponse]
+
+// PlanMoves checks moves without making them.
+func (m *moves) PlanMoves(req *adminpb.MovesRequest, stream moveStream) error {
+	return m.run(req, stream, true)
+}
+
+// ApplyMoves makes moves.
+func (m *moves) ApplyMoves(req *adminpb.MovesRequest, stream moveStream) error {
+	return m.run(req, stream, false)
+}
+
+func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) error {
+	kind := audit.Move{IsTxn: len(req.GetTransactionalIds()) > 0, ToBroker: req.GetTo() == OwnerBroker}
+	switch {
+	case m.node == nil:
+		return m.UnimplementedMovesServer.PlanMoves(req, stream)
+	case !kind.ToBroker && req.GetTo() != OwnerKcoord:
+		return status.Errorf(codes.InvalidArgument, "%q is not an owner: use %s or %s", req.GetTo(), OwnerKcoord, OwnerBroker)
+	case kind.IsTxn && len(req.GetGroups()) > 0:
+		return status.Error(codes.InvalidArgument, "name either groups or transactional ids")
+	}
+	names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(req.GetGroups(), req.GetTransactionalIds()))))
+	move, by := mover(m.node(), kind), auditCaller(stream.Context())
+	ctx, cancel := context.WithCancel(stream.Context())
+	defer cancel()
+
+	reports := reportQueue{changed: make(chan struct{}, 1)}
+	go func() {
+		running := map[string]bool{}
+		err := move(ctx, names, dryRun, func(r coordinator.MoveReport) {
+			delete(running, r.Name)
+			switch r.Status {
+			case coordinator.MoveRunning:
+				running[r.Name] = true
+			case coordinator.MoveDone:
+				kind.Done(m.log, by, r.Name)
+			default:
+			}
+			reports.update(func() { reports.unsent = append(reports.unsent, moveReport(r)) })
+		})
+		for name := range running {
+			kind.Begun(m.log, by, name)
+		}
+		reports.update(func() { reports.isOver, reports.err = true, err })
+	}()
+	return reports.send(stream, m.draining)
+}
+
+func mover(n *coordinator.Node, kind audit.Move) func(context.Context, []string, bool, func(coordinator.MoveReport)) error {
+	switch {
+	case kind.IsTxn && kind.ToBroker:
+		return n.GiveBackTxns
+	case kind.IsTxn:
+		return n.TakeTxns
+	case kind.ToBroker:
+		return n.GiveBackGroups
+	}
+	return n.TakeGroups
+}
+
+func moveReport(r coordinator.MoveReport) *adminpb.MoveReport {
+	return &adminpb.MoveReport{
+		Name: r.Name, Status: string(r.Status), Detail: recordbin.JavaString([]byte(r.Detail)), State: r.State, HeldMs: r.Held.Milliseconds(),
+		Type: r.Type, Members: int32(r.Members), Offsets: int32(r.Offsets),
+	}
+}
+
+// reportQueue keeps a caller that does not read from delaying the moves, during which clients wait.
+type reportQueue struct {
+	changed chan struct{}
+
+	mu     sync.Mutex
+	unsent []*adminpb.MoveReport
+	isOver bool
+	err    error
+}
+
+func (q *reportQueue) update(change func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	change()
+	select {
+	case q.changed <- struct{}{}:
+	default:
+	}
+}
+
+// send sends all reports, and returns the result of the moves.
+func (q *reportQueue) send(stream moveStream, draining <-chan struct{}) error {
+	const perResponse = 1000 // stays far below the 4 MiB that gRPC clients accept by default
+	for {
+		if err := waitFor(stream.Context(), draining, q.changed); err != nil {
+			return err
+		}
+		q.mu.Lock()
+		unsent, isOver, err := q.unsent, q.isOver, q.err
+		q.unsent = nil
+		q.mu.Unlock()
+		for part := range slices.Chunk(unsent, perResponse) {
+			if err := stream.Send(&adminpb.MovesResponse{Moves: part}); err != nil {
+				return err
+			}
+		}
+		if isOver {
+			return moveStatus(err)
+		}
+	}
+}
+
+// moveStatus converts an error that concerns all names to a gRPC status.
+func moveStatus(err error) error {
+	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		return status.FromContextError(err).Err()
+	}
+	return coordinatorStatus(err)
+}

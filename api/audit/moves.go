@@ -1,0 +1,56 @@
+package audit
+
+import (
+	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/internal/shell"
+)
+
+// Move is a kind of move between kcoord and the broker.
+type Move struct {
+	IsTxn    bool // it moves a transactional id, and not a group
+	ToBroker bool
+}
+
+// Command returns the command that moves one name.
+func (m Move) Command(name string) string {
+	family, verb := "groups", "take"
+	if m.IsTxn {
+		family = "txns"
+	}
+	if m.ToBroker {
+		verb = "give-back"
+	}
+	return shell.Command("kcoord "+family+" "+verb+" %s", shell.Pattern(name))
+}
+
+// Done logs a finished move.
+func (m Move) Done(log zerolog.Logger, by Caller, name string) {
+	m.line(log, by, name).Msg("moved to " + m.target())
+}
+
+// Begun logs a move that was still running when its caller left.
+func (m Move) Begun(log zerolog.Logger, by Caller, name string) {
+	m.line(log, by, name).Msg("began a move to " + m.target() + ", which continues without its caller")
+}
+
+func (m Move) line(log zerolog.Logger, by Caller, name string) *zerolog.Event {
+	key := "group"
+	if m.IsTxn {
+		key = "transactionalId"
+	}
+	back := Move{IsTxn: m.IsTxn, ToBroker: !m.ToBroker}
+	return Line(log, "owner").Str(key, name).EmbedObject(by).Str("undo", back.Command(name))
+}
+
+func (m Move) target() string {
+	if m.ToBroker {
+		return "the broker"
+	}
+	return "kcoord"
+}
+
+// MirrorResumed logs that the mirror may overwrite a group's offsets at the broker.
+func MirrorResumed(log zerolog.Logger, by Caller, group string) {
+	Line(log, "owner").Str("group", group).EmbedObject(by).Str("undo", "not possible").Msg("let the mirror overwrite the broker's offsets")
+}

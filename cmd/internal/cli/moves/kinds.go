@@ -1,0 +1,54 @@
+package moves
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+)
+
+// Groups is the Kind of kcoord groups.
+type Groups struct{}
+
+func (Groups) noun() string { return "group" }
+
+func (Groups) list(ctx context.Context, api cli.API, pattern string) (names []string, brokerUnknown string, err error) {
+	resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Pattern: pattern, Broker: true})
+	for _, g := range slices.Concat(resp.GetGroups(), resp.GetBrokerGroups()) {
+		names = append(names, g.GetGroup())
+	}
+	return names, resp.GetBrokerUnknown(), err
+}
+
+func (Groups) request(to string, names []string) *adminpb.MovesRequest {
+	return &adminpb.MovesRequest{To: to, Groups: names}
+}
+
+func (Groups) columns() []string { return []string{"GROUP", "STATE", ">MEMBERS", ">OFFSETS", "TYPE"} }
+
+func (Groups) row(r *adminpb.MoveReport) []string {
+	return []string{r.GetName(), r.GetState(), strconv.Itoa(int(r.GetMembers())), strconv.Itoa(int(r.GetOffsets())), r.GetType()}
+}
+
+// Txns is the Kind of kcoord txns.
+type Txns struct{}
+
+func (Txns) noun() string { return "transactional id" }
+
+func (Txns) list(ctx context.Context, api cli.API, pattern string) (names []string, brokerUnknown string, err error) {
+	resp, err := api.ListTransactions(ctx, &adminpb.ListTransactionsRequest{Pattern: pattern, Broker: true})
+	for _, x := range slices.Concat(resp.GetTransactions(), resp.GetBrokerTransactions()) {
+		names = append(names, x.GetTransactionalId())
+	}
+	return names, resp.GetBrokerUnknown(), err
+}
+
+func (Txns) request(to string, names []string) *adminpb.MovesRequest {
+	return &adminpb.MovesRequest{To: to, TransactionalIds: names}
+}
+
+func (Txns) columns() []string { return []string{"TRANSACTIONAL-ID", "STATE"} }
+
+func (Txns) row(r *adminpb.MoveReport) []string { return []string{r.GetName(), r.GetState()} }

@@ -1,0 +1,206 @@
+// Package moves implements take and give-back, for both kcoord groups and kcoord txns.
+package moves
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+// Kind is what a command moves: groups or transactional ids.
+type Kind interface {
+	noun() string
+	// list returns the names of both owners that match a pattern, and why the broker's may be incomplete.
+	list(ctx context.Context, api cli.API, pattern string) (names []string, brokerUnknown string, err error)
+	request(to string, names []string) *adminpb.MovesRequest
+	columns() []string
+	row(r *adminpb.MoveReport) []string
+}
+
+// Flags are the arguments of all four commands.
+type Flags struct {
+	Pattern string `arg:"" help:"A regular expression (RE2) that must match the whole name, for example 'orders-.*'."`
+	cli.ChangeFlags
+}
+
+// Take moves names from the broker to kcoord.
+type Take[K Kind] struct{ Flags }
+
+// Run prints the plan and applies it.
+func (t *Take[K]) Run(ctx context.Context, a *cli.AdminFlags) error {
+	return (&move{Flags: t.Flags, admin: a, kind: *new(K), to: admin.OwnerKcoord, owner: "kcoord"}).run(ctx)
+}
+
+// GiveBack moves names from kcoord to the broker.
+type GiveBack[K Kind] struct{ Flags }
+
+// Run prints the plan and applies it.
+func (g *GiveBack[K]) Run(ctx context.Context, a *cli.AdminFlags) error {
+	return (&move{Flags: g.Flags, admin: a, kind: *new(K), to: admin.OwnerBroker, owner: "the broker"}).run(ctx)
+}
+
+// move is one run of a command.
+type move struct {
+	Flags
+	admin *cli.AdminFlags
+	kind  Kind
+	to    string // the new owner in requests
+	owner string // the new owner in sentences
+}
+
+func (m *move) run(ctx context.Context) error {
+	if m.Pattern == "" { // probably an unset variable, and listings would take it for all names
+		return usererror.Errorf("the pattern is empty: to select all %ss, use '.*'", m.kind.noun())
+	}
+	return m.admin.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
+		plan, err := m.plan(ctx, api)
+		if err != nil {
+			return err
+		}
+		if err := m.printPlan(plan); err != nil {
+			return err
+		}
+		refused := withStatus(plan, coordinator.MoveRefused)
+		var names []string
+		for _, r := range withStatus(plan, coordinator.MovePlanned) {
+			names = append(names, r.GetName())
+		}
+		if names == nil {
+			return m.refusal(refused)
+		}
+		if ok, err := m.Confirm(ctx, m.admin, "move "+m.count(len(names))+" to "+m.owner); !ok {
+			return cli.JoinErrors([]error{err, m.refusal(refused)})
+		}
+		results, err := m.apply(ctx, api, names)
+		if err != nil {
+			return err
+		}
+		return m.refusal(append(refused, withStatus(results, coordinator.MoveRefused)...))
+	})
+}
+
+// plan returns a report for each name that matches the pattern.
+func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, error) {
+	listCtx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
+	defer cancel()
+	names, brokerUnknown, err := m.kind.list(listCtx, api, m.Pattern)
+	switch {
+	case err != nil:
+		return nil, err
+	case brokerUnknown != "" && m.to == admin.OwnerKcoord:
+		return nil, fmt.Errorf("nothing was changed, because the broker's %ss cannot be listed: %s", m.kind.noun(), brokerUnknown)
+	}
+	bar := cli.NewProgressBar(os.Stderr)
+	defer bar.Clear()
+	// Without names, the request only shows whether kcoord can move anything.
+	plan, err := receive(ctx, api.PlanMoves, m.kind.request(m.to, names), func(done int, _ *adminpb.MoveReport) {
+		bar.Draw(done, len(names), "planning")
+	})
+	switch {
+	case status.Code(err) == codes.Unimplemented:
+		return nil, usererror.Errorf("the kcoord on %s cannot move %ss: upgrade it, or use kcoord offsets import and export", m.admin.Admin, m.kind.noun())
+	case ctx.Err() != nil:
+		return nil, fmt.Errorf("nothing was changed: %w", context.Cause(ctx))
+	case len(names) == 0:
+		return nil, usererror.Errorf("no %s matches %q: the pattern is a regular expression, and must match the whole name", m.kind.noun(), m.Pattern)
+	}
+	return plan, err
+}
+
+// maxDetailed is the largest number of moves whose steps get a line each.
+const maxDetailed = 10
+
+// apply makes the moves, and prints their results.
+func (m *move) apply(ctx context.Context, api cli.API, names []string) ([]*adminpb.MoveReport, error) {
+	bar := cli.NewProgressBar(os.Stderr)
+	results, err := receive(ctx, api.ApplyMoves, m.kind.request(m.to, names), func(done int, r *adminpb.MoveReport) {
+		line := m.formatReport(r)
+		switch {
+		case !has(r, coordinator.MoveRunning):
+			bar.Clear()
+			_ = m.admin.PrintNote(line) // the summary reports a closed stdout
+		case len(names) <= maxDetailed && !m.admin.IsData():
+			bar.PrintAbove("%s", line)
+		}
+		bar.Draw(done, len(names), "%s", line)
+	})
+	bar.Clear()
+	if code := status.Code(err); len(results) == 0 && (code == codes.PermissionDenied || code == codes.FailedPrecondition) {
+		return nil, err
+	}
+	moved := len(withStatus(results, coordinator.MoveDone))
+	printErr := m.admin.PrintNote(fmt.Sprintf("Moved %s to %s.", m.count(moved), m.owner))
+	if m.admin.IsData() {
+		printErr = m.admin.PrintData(&adminpb.MovesResponse{Moves: results})
+	}
+	if err == nil {
+		return results, printErr
+	}
+	cause := "kcoord stopped or lost its leader"
+	if ctx.Err() != nil {
+		cause = context.Cause(ctx).Error()
+	} else if status.Code(err) != codes.Unavailable {
+		cause = status.Convert(err).Message()
+	}
+	return nil, fmt.Errorf("%s, with %s left: kcoord finishes or undoes the moves that have begun; run the command again for the others",
+		cause, m.count(len(names)-len(results)))
+}
+
+type movesCall func(context.Context, *adminpb.MovesRequest, ...grpc.CallOption) (grpc.ServerStreamingClient[adminpb.MovesResponse], error)
+
+// receive returns the last report about each name, even after an error. It calls progress for all reports.
+func receive(ctx context.Context, call movesCall, req *adminpb.MovesRequest, progress func(done int, r *adminpb.MoveReport)) (last []*adminpb.MoveReport, err error) {
+	stream, err := call(ctx, req)
+	for err == nil {
+		var resp *adminpb.MovesResponse
+		resp, err = stream.Recv()
+		for _, r := range resp.GetMoves() {
+			if !has(r, coordinator.MoveRunning) {
+				last = append(last, r)
+			}
+			progress(len(last), r)
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return last, err
+}
+
+// refusal returns the error for refused moves, or nil if there are none.
+func (m *move) refusal(refused []*adminpb.MoveReport) error {
+	if len(refused) == 0 {
+		return nil
+	}
+	first := fmt.Sprintf("%s %q", m.kind.noun(), refused[0].GetName())
+	if len(refused) > 1 {
+		first = fmt.Sprintf("%s, such as %q", m.count(len(refused)), refused[0].GetName())
+	}
+	return cli.Refuse(fmt.Errorf("cannot move %s: %s", first, refused[0].GetDetail()))
+}
+
+func (m *move) count(n int) string { return table.Count(int64(n), m.kind.noun()) }
+
+func has(r *adminpb.MoveReport, s coordinator.MoveStatus) bool { return r.GetStatus() == string(s) }
+
+func withStatus(reports []*adminpb.MoveReport, s coordinator.MoveStatus) (found []*adminpb.MoveReport) {
+	for _, r := range reports {
+		if has(r, s) {
+			found = append(found, r)
+		}
+	}
+	return found
+}

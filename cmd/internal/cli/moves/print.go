@@ -1,0 +1,66 @@
+package moves
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+// printPlan prints a row for each name that has the other owner. Costs and reasons are long, and many names share them,
+// so they follow the table as numbered notes.
+func (m *move) printPlan(plan []*adminpb.MoveReport) error {
+	slices.SortFunc(plan, func(a, b *adminpb.MoveReport) int { return cmp.Compare(a.GetName(), b.GetName()) })
+	if m.admin.IsData() {
+		return m.admin.PrintData(&adminpb.MovesResponse{Moves: plan})
+	}
+	t := table.New(append(m.kind.columns(), "PLAN")...)
+	var notes []string
+	numbers := map[string]int{}
+	for _, r := range plan {
+		if has(r, coordinator.MoveUnchanged) {
+			continue
+		}
+		verdict, note := "move", "Cost: "+r.GetDetail()
+		if has(r, coordinator.MoveRefused) {
+			verdict, note = "refused", "Refused: "+r.GetDetail()
+		}
+		if numbers[note] == 0 {
+			numbers[note] = len(numbers) + 1
+			notes = append(notes, fmt.Sprintf("(%d) %s.", numbers[note], table.Plain(note)))
+		}
+		t.Row(append(m.kind.row(r), fmt.Sprintf("%s (%d)", verdict, numbers[note]))...)
+	}
+	if n := len(plan) - t.Len(); n > 0 {
+		notes = append(notes, fmt.Sprintf("Already at %s: %s.", m.owner, m.count(n)))
+	}
+	if err := m.admin.PrintTable(t, "There is nothing to move."); err != nil {
+		return err
+	}
+	for _, note := range notes {
+		if err := m.admin.PrintNote(note); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// formatReport describes a step or the result of a move in one line.
+func (m *move) formatReport(r *adminpb.MoveReport) string {
+	text := r.GetDetail()
+	switch {
+	case has(r, coordinator.MoveDone) && r.GetHeldMs() > 0:
+		text = fmt.Sprintf("moved, requests waited %s", time.Duration(r.GetHeldMs())*time.Millisecond)
+	case has(r, coordinator.MoveDone):
+		text = "moved"
+	case has(r, coordinator.MoveUnchanged):
+		text = "already at " + m.owner
+	case has(r, coordinator.MoveRefused):
+		text = "refused: " + text
+	}
+	return table.Plain(r.GetName() + ": " + text)
+}
