@@ -191,7 +191,7 @@ func (r Heartbeat) applyTo(in info) info {
 		in.RebalanceTimeoutMs = r.RebalanceTimeoutMillis
 	}
 	if r.SubscribedTopicNames != nil && !sameNames(r.SubscribedTopicNames, in.SubscribedTopicNames) {
-		in.SubscribedTopicNames = sortedSet(r.SubscribedTopicNames)
+		in.SubscribedTopicNames = subscription(r.SubscribedTopicNames)
 	}
 	in.ClientID, in.ClientHost, in.ClassicMemberMetadata = r.Client.ID, r.Client.Host, nil
 	return in

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
@@ -157,6 +158,21 @@ func sameNames(a, b []string) bool {
 // sortedSet returns a sorted copy of the names, without duplicates.
 func sortedSet(names []string) []string {
 	return slices.Clone(slices.Compact(slices.Sorted(slices.Values(names))))
+}
+
+// subscription is like sortedSet, but it stops once the names exceed a record, which checkInfo then refuses. Sorting a
+// million names would block the shard for seconds.
+func subscription(names []string) []string {
+	set, size := map[string]bool{}, 0
+	for _, name := range names {
+		if !set[name] {
+			set[name], size = true, size+1+len(name)
+		}
+		if size > machine.MaxBatch {
+			return slices.Collect(maps.Keys(set))
+		}
+	}
+	return slices.Clone(slices.Sorted(maps.Keys(set)))
 }
 
 // subscribes reports whether a member subscribes to a topic, by its name or by a regular expression.
