@@ -97,7 +97,7 @@ func formatRevoking(g *adminpb.DescribedGroup, now time.Time) string {
 		text += property("must revoke", cmp.Or(formatPartitions(r.GetPartitions()), "partitions of deleted topics"))
 		text += property("since", fmt.Sprintf("%s, for %s", cli.FormatTime(r.GetSinceMs()), formatSeconds(now.UnixMilli()-r.GetSinceMs())))
 		if r.DeadlineMs == nil {
-			text += property("will be fenced", "when its session ends, unless it sends a heartbeat and learns of the rebalance")
+			text += property("will be fenced", "only if its session ends; its next heartbeat tells it to revoke")
 		} else {
 			text += property("will be fenced", fmt.Sprintf("%s, in %s", cli.FormatTime(r.GetDeadlineMs()), formatSeconds(r.GetDeadlineMs()-now.UnixMilli())))
 		}
