@@ -72,8 +72,13 @@ func (c *conn) latestCoordinator() any {
 
 // Owns implements call.Ownership.
 func (c *conn) Owns(name ownership.Name) bool {
-	node, ok := c.latestCoordinator().(interface{ Has(ownership.Name) bool })
-	return ok && node.Has(name)
+	switch source := c.latestCoordinator().(type) {
+	case interface{ Has(ownership.Name) bool }:
+		return source.Has(name)
+	case ownerSource:
+		return false
+	}
+	return true
 }
 
 // Owners implements call.Ownership. If there is no leader to ask, the handlers of kcoord's own names send the error.

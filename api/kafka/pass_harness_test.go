@@ -1,0 +1,199 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// namedOwners gives the broker the names that begin with "broker". Those that begin with "unknown" have no owner.
+type namedOwners struct {
+	*recordingCoordinator
+	stamp atomic.Uint64
+}
+
+func (o *namedOwners) Owners(_ context.Context, questions []ownership.Question) (answers []ownership.Answer) {
+	for _, q := range questions {
+		a := ownership.Answer{Owner: ownership.Kcoord}
+		if strings.HasPrefix(q.ID, "broker") {
+			a = ownership.Answer{Owner: ownership.Broker, Stamp: ownership.Stamp(o.stamp.Load())}
+		} else if strings.HasPrefix(q.ID, "unknown") {
+			a = ownership.Answer{}
+		}
+		answers = append(answers, a)
+	}
+	return answers
+}
+
+// ownersLeader is the leader of a follower.
+type ownersLeader struct {
+	Leader
+	*namedOwners
+}
+
+func (ownersLeader) TopicsChanged(bool) {}
+
+// versionRanges contains the first and last version of some APIs.
+type versionRanges map[kmsg.Key][2]int16
+
+var (
+	kafka4  = versionRanges{kmsg.OffsetCommit: {2, 10}, kmsg.OffsetFetch: {1, 10}, kmsg.JoinGroup: {2, 9}}
+	kafka39 = versionRanges{
+		kmsg.OffsetCommit: {0, 9}, kmsg.OffsetFetch: {0, 9}, kmsg.DescribeGroups: {0, 5}, kmsg.DeleteGroups: {0, 2},
+		kmsg.ListTransactions: {0, 1}, kmsg.ConsumerGroupHeartbeat: {0, 0}, kmsg.ConsumerGroupDescribe: {0, 0},
+	}
+	kafka28 = versionRanges{
+		kmsg.OffsetCommit: {0, 8}, kmsg.OffsetFetch: {0, 7}, kmsg.DescribeGroups: {0, 5}, kmsg.DeleteGroups: {0, 2},
+		kmsg.FindCoordinator: {0, 3}, kmsg.ListGroups: {0, 4}, kmsg.JoinGroup: {0, 7}, kmsg.LeaveGroup: {0, 4},
+	}
+)
+
+// passServer is a server in front of kfake, which has the topic t.
+type passServer struct {
+	*testServer
+	owners  *namedOwners
+	fake    *kfake.Cluster
+	gateway *proxy.Gateway
+	topicID [16]byte
+
+	mu   sync.Mutex
+	seen []kmsg.Request // the broker's requests, except ApiVersions and Metadata
+}
+
+type passOptions struct {
+	versions   versionRanges
+	isGateway  bool // in front of three brokers
+	isFollower bool
+	authorize  bool
+	change     func(*Options)
+}
+
+func newPassServer(t *testing.T, po passOptions) *passServer {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &passServer{testServer: &testServer{t: t, coordinator: newRecordingCoordinator(replyOK), addr: l.Addr().String()}}
+	s.owners = &namedOwners{recordingCoordinator: s.coordinator}
+	brokers := 1
+	if po.isGateway {
+		brokers = 3
+	}
+	if s.fake, err = kfake.NewCluster(kfake.NumBrokers(brokers), kfake.SeedTopics(2, "t")); err != nil {
+		t.Fatal(err)
+	}
+	s.topicID = s.fake.TopicInfo("t").TopicID
+	s.limitVersions(po.versions)
+	uo := upstream.Options{Addr: s.fake.ListenAddrs()[0], Log: zerolog.Nop()}
+	if po.isGateway {
+		ports := proxy.Ports{Nodes: map[int32]proxy.Address{0: {Host: "127.0.0.1"}, 1: {Host: "127.0.0.1"}, 2: {Host: "127.0.0.1"}}}
+		if s.gateway, err = proxy.OpenGateway(ports, proxy.Ports{}, zerolog.Nop()); err != nil {
+			t.Fatal(err)
+		}
+		uo.Addr, uo.Seeds = "", s.fake.ListenAddrs()
+	}
+	s.up = upstream.Open(uo)
+	<-s.up.Ready()
+	o := Options{Coordinator: s.owners, Transactions: threeTransactions{}, OffsetsPartitions: 50, Upstream: s.up, Log: zerolog.Nop()}
+	if po.isFollower {
+		q := &fakeQuorum{}
+		q.role.Store(&Role{Leader: ownersLeader{namedOwners: s.owners}})
+		o.Quorum = q
+	}
+	if po.change != nil {
+		po.change(&o)
+	}
+	s.srv = New(o)
+	served := make(chan error, 1)
+	go func() { served <- s.srv.Serve(l, &Listener{Gateway: s.gateway, Authorize: po.authorize}) }()
+	t.Cleanup(func() {
+		ctx, cancel := context.WithCancel(context.Background())
+		cancel()
+		s.srv.Shutdown(ctx)
+		if err := <-served; !errors.Is(err, ErrClosed) {
+			t.Error(err)
+		}
+		s.up.Close()
+		s.fake.Close()
+	})
+	return s
+}
+
+// limitVersions makes the broker announce and accept only some versions, and records its requests.
+func (s *passServer) limitVersions(ranges versionRanges) {
+	direct := s.clientAt(s.fake.ListenAddrs()[0])
+	keys := do[*kmsg.ApiVersionsResponse](direct, 0, kmsg.NewPtrApiVersionsRequest()).ApiKeys
+	for i, k := range keys {
+		if r, ok := ranges[kmsg.Key(k.ApiKey)]; ok {
+			keys[i].MinVersion, keys[i].MaxVersion = r[0], r[1]
+		}
+	}
+	s.fake.Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
+		s.fake.KeepControl()
+		key, v := kmsg.Key(req.Key()), req.GetVersion()
+		switch r, ok := ranges[key]; {
+		case key == kmsg.ApiVersions:
+			return &kmsg.ApiVersionsResponse{Version: v, ApiKeys: keys, FinalizedFeaturesEpoch: -1}, nil, true
+		case ok && (v < r[0] || v > r[1]):
+			return nil, fmt.Errorf("version %d of %s", v, key.Name()), true
+		case key != kmsg.Metadata:
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.seen = append(s.seen, req)
+		}
+		return nil, nil, false
+	})
+}
+
+// takeSeen returns the broker's requests since the previous call.
+func (s *passServer) takeSeen() (seen []kmsg.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	seen, s.seen = s.seen, nil
+	return seen
+}
+
+func (s *passServer) clientAt(addr string) *client {
+	return (&testServer{t: s.t, addr: addr}).client()
+}
+
+// answer makes the broker answer its next request of an API.
+func (s *passServer) answer(key kmsg.Key, respond func(req kmsg.Request) kmsg.Response) {
+	s.fake.ControlKey(key.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		resp := respond(req)
+		resp.SetVersion(req.GetVersion())
+		return resp, nil, true
+	})
+}
+
+// simpleCommit returns a commit without a member for partition 0 of t.
+func (s *passServer) simpleCommit(group string, offset int64) *kmsg.OffsetCommitRequest {
+	req := commitOf(topicOf("t", s.topicID, 0))
+	req.Group, req.MemberID, req.Generation, req.RetentionTimeMillis = group, "", -1, -1
+	req.Topics[0].Partitions[0].Offset = offset
+	return req
+}
+
+// create commits offset 5 for a group at its broker.
+func (s *passServer) create(group string) {
+	s.t.Helper()
+	at := s.clientAt(s.fake.ListenAddrs()[s.fake.CoordinatorFor(group)])
+	if code := do[*kmsg.OffsetCommitResponse](at, 8, s.simpleCommit(group, 5)).Topics[0].Partitions[0].ErrorCode; code != 0 {
+		s.t.Fatalf("commit of %s: %d", group, code)
+	}
+	s.takeSeen()
+}
