@@ -24,7 +24,13 @@ func (m *Mirror) run(ctx context.Context, groups []string, p purpose) []*round {
 	for i, id := range groups {
 		all[i] = &round{m: m, id: id, purpose: p}
 	}
-	each(all, (*round).read)
+	if p == verify || p == expire {
+		for _, r := range all {
+			r.read() // one at a time, because loading a group from the disk takes a whole core
+		}
+	} else {
+		each(all, (*round).read)
+	}
 	byNode, rest := m.locate(ctx, all)
 	var running sync.WaitGroup
 	for node, rounds := range byNode {
@@ -122,8 +128,11 @@ func (m *Mirror) report(ctx context.Context, r *round, previous error) {
 			return // a single failure is normal, for example while the broker creates __consumer_offsets
 		}
 		if now := time.Now().UnixMilli(); now-m.failedAt.Swap(now) > warnAgain.Milliseconds() {
-			m.log.Warn().Str("group", r.id).Err(r.err).Msg("cannot mirror offsets to the broker, and will retry; " +
-				"kcoord's account needs Read and Delete on groups, and Read on topics")
+			advice := "it tries again"
+			if isDenied(r.err) {
+				advice = "give its account Read and Delete on groups and Read on topics, or set offsets.mirror.enable=false"
+			}
+			m.log.Warn().Str("group", r.id).Err(r.err).Msg("kcoord cannot mirror offsets to the broker: " + advice)
 		}
 	}
 }

@@ -61,8 +61,11 @@ func failure(req kmsg.Request, err error) error {
 
 // isAnswer reports whether the broker has accepted or refused a write for certain.
 func isAnswer(err error) bool {
-	return err == nil || errors.Is(err, ErrBypassed) || errors.Is(err, kerr.GroupAuthorizationFailed) ||
-		errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.InvalidGroupID)
+	return err == nil || isDenied(err) || errors.Is(err, ErrBypassed) || errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.InvalidGroupID)
+}
+
+func isDenied(err error) bool {
+	return errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed)
 }
 
 // fetch sets the broker's offsets, or the error, of each round.

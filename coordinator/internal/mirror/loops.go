@@ -10,11 +10,10 @@ import (
 const (
 	poll = 200 * time.Millisecond // collects a batch
 
+	firstSweep = 3 * time.Second // leaves the start to the clients
 	sweepPause = 30 * time.Second
-	// The cost of a group in a sweep, as a part of a write. A comparison is cheap, because it is batched. Only the first
-	// sweep is urgent.
-	firstSweepCost, sweepCost = 0.1, 0.2
-	sweepRate                 = 100 // groups per second after the first sweep; it loads idle groups from the disk
+	sweepRate  = 100 // groups per second after the first sweep, which has the whole rate
+	sweepCost  = 0.2 // of a comparison, as a part of a write; comparisons are batched
 )
 
 // pacer limits the rate of rounds. A caller pays after its batch, when it knows the cost.
@@ -86,7 +85,7 @@ func (m *Mirror) drain(ctx context.Context, l *list, p purpose) {
 // off, rare sweeps only expire the notes of deleted groups.
 func (m *Mirror) runSweeps(ctx context.Context) {
 	m.mustSweep.Store(true)
-	for last := time.Now(); sleep(ctx, time.Second); {
+	for last, wait := time.Now(), firstSweep; sleep(ctx, wait); wait = time.Second {
 		isOn, pause := m.isOn(), sweepPause
 		if !isOn {
 			m.mustSweep.Store(true)
@@ -107,18 +106,15 @@ func (m *Mirror) sweep(ctx context.Context, isOn, isUrgent bool) bool {
 	if err != nil {
 		return false
 	}
-	p, cost := verify, sweepCost
-	switch {
-	case !isOn:
+	p := verify
+	if !isOn {
 		p = expire
-	case isUrgent:
-		cost = firstSweepCost
 	}
 	for groups := range slices.Chunk(all, m.batchSize()) {
 		if m.isOn() != isOn {
 			return false
 		}
-		pause := m.runBatch(ctx, m.queue.takeQuiet(groups), p, cost)
+		pause := m.runBatch(ctx, m.queue.takeQuiet(groups), p, sweepCost)
 		if !isUrgent {
 			pause = max(pause, time.Duration(len(groups))*time.Second/sweepRate)
 		}

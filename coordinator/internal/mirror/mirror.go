@@ -37,8 +37,8 @@ type Store interface {
 	Groups() ([]string, error)
 	// Read returns a group. Afterwards, the next change of the group calls Mirror.Changed.
 	Read(group string) (Group, error)
-	// Note replaces the note of a group. It fails if the stored note is not the old one. A nil note is none.
-	Note(group string, old, note []byte) error
+	// Note replaces the note of a group; nil deletes it. It fails if kcoord no longer has the name.
+	Note(group string, note []byte) error
 	// Retention returns offsets.retention.minutes. The mirror assumes that the brokers have the same.
 	Retention() time.Duration
 }
@@ -115,7 +115,7 @@ func (m *Mirror) Run(ctx context.Context) {
 
 // Changed notes that a group's offsets have changed. It does not block.
 func (m *Mirror) Changed(group string) {
-	if c := m.config.Load(); c.Enabled && !m.queue.add(group, c.Interval) {
+	if c := m.config.Load(); !c.Enabled || !m.queue.add(group, c.Interval) {
 		m.mustSweep.Store(true)
 	}
 }
@@ -126,10 +126,10 @@ func (m *Mirror) Flush(ctx context.Context, group string) error { return m.runNo
 // Check returns the error of Flush for a bypassed group. It writes nothing.
 func (m *Mirror) Check(ctx context.Context, group string) error { return m.runNow(ctx, group, check) }
 
-// Resume ends a bypass: it replaces the offsets that the broker has now. It fails while the group has members there. It
-// does nothing if the mirror is off.
+// Resume ends a bypass: it replaces the offsets that the broker has now. It fails while the group has members there. If the
+// mirror is off, Resume only allows a later Flush to replace them.
 func (m *Mirror) Resume(ctx context.Context, group string) error {
-	if !m.isOn() {
+	if !m.store.IsActive() {
 		return nil
 	}
 	return m.runNow(ctx, group, resume)

@@ -34,6 +34,9 @@ func contains(list []Offset, o Offset) bool {
 	return ok && found.Offset == o.Offset
 }
 
+// Label is the label of the note among a group's private records.
+const Label = "mirror"
+
 // note is the mirror's record of a group. It stores neither leader epochs nor metadata.
 type note struct {
 	copies []Offset // at the broker; the mirror may replace or delete them

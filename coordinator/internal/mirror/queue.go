@@ -5,8 +5,6 @@ import (
 	"errors"
 	"sync"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 const (
@@ -170,7 +168,7 @@ func backoffAfter(r *round, previous time.Duration) time.Duration {
 	switch {
 	case r.hasWritten:
 		limit = minBackoff
-	case errors.Is(r.err, kerr.GroupAuthorizationFailed):
+	case isDenied(r.err):
 		limit = maxDeniedBackoff
 	}
 	return min(max(2*previous, minBackoff), limit)

@@ -156,7 +156,9 @@ func (r *round) mirror(ctx context.Context) error {
 		return err
 	}
 	now := time.Now()
-	r.adopt(now)
+	if r.adopt(now); r.purpose == resume && !r.m.isOn() {
+		return r.save()
+	}
 	// The broker expires an offset that is never committed again, even if the group has members in kcoord.
 	mustRefresh := now.Sub(time.UnixMilli(r.note.refreshed)) > min(r.m.store.Retention()/2, 24*time.Hour)
 	changed := make([]Offset, 0, len(r.Offsets))
@@ -253,7 +255,7 @@ func (r *round) save() error {
 	if bytes.Equal(encoded, r.Note) {
 		return nil
 	}
-	err := r.m.store.Note(r.id, r.Note, encoded)
+	err := r.m.store.Note(r.id, encoded)
 	if err == nil {
 		r.Note = encoded
 	}

@@ -1,0 +1,313 @@
+package mirror
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+const retention = 4 * time.Hour
+
+var (
+	defaults   = Config{Enabled: true, Interval: time.Second, Rate: 250}
+	errCrashed = errors.New("crashed")
+)
+
+// offsets are the offsets of a group by partition. All belong to the topic "t".
+type offsets map[int32]Offset
+
+func (o offsets) sorted() []Offset { return slices.SortedFunc(maps.Values(o), byPartition) }
+
+// world is kcoord's store and two brokers, in fake time. Broker 2 coordinates the groups that begin with "2".
+type world struct {
+	t *testing.T
+	*Mirror
+	stop func()
+
+	mu           sync.Mutex
+	kcoord, copy map[string]offsets
+	notes        map[string][]byte
+	isOld, held  map[string]bool
+	members      map[string]string // at the broker: "classic" or "consumer"
+	output       bytes.Buffer
+	commits      int
+
+	crashIn    int                // the durable steps until a crash; negative: none
+	refusals   map[kmsg.Key]int16 // error codes of the brokers
+	hangs      bool               // broker 2 does not answer
+	loseCommit bool               // the next commit times out, and stays in late
+	late       *kmsg.OffsetCommitRequest
+	oldBroker  bool
+}
+
+func run(t *testing.T, name string, test func(w *world)) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			w := &world{
+				t: t, kcoord: map[string]offsets{}, copy: map[string]offsets{}, notes: map[string][]byte{}, isOld: map[string]bool{},
+				held: map[string]bool{}, members: map[string]string{}, refusals: map[kmsg.Key]int16{}, stop: func() {},
+			}
+			w.restart()
+			defer func() { w.stop() }()
+			test(w)
+		})
+	})
+}
+
+// restart replaces the mirror, which loses its queue.
+func (w *world) restart() {
+	w.stop()
+	ctx, cancel := context.WithCancel(context.Background())
+	w.crashIn, w.Mirror = -1, New(store{w}, brokers{w}, zerolog.New(zerolog.SyncWriter(&w.output)))
+	w.Configure(defaults)
+	var running sync.WaitGroup
+	running.Go(func() { w.Run(ctx) })
+	w.stop = func() { cancel(); running.Wait() }
+}
+
+// pass advances the fake time.
+func (w *world) pass(d time.Duration) {
+	<-time.After(d + time.Microsecond)
+	synctest.Wait()
+}
+
+func (w *world) do(change func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	change()
+}
+
+// put sets the offsets of the first partitions. It deletes those that are -1.
+func (w *world) put(side map[string]offsets, group string, values ...int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if side[group] == nil {
+		side[group] = offsets{}
+	}
+	for i, v := range values {
+		if side[group][int32(i)] = (Offset{Topic: "t", Partition: int32(i), Offset: v, LeaderEpoch: 3, Metadata: "m"}); v < 0 {
+			delete(side[group], int32(i))
+		}
+	}
+}
+
+func (w *world) commit(group string, values ...int64) {
+	w.put(w.kcoord, group, values...)
+	w.Changed(group)
+}
+
+func (w *world) delete(group string) {
+	w.do(func() { delete(w.kcoord, group) })
+	w.Changed(group)
+}
+
+// expect checks the broker's offsets of a group, and its bypass.
+func (w *world) expect(group, bypass string, want ...int64) {
+	w.t.Helper()
+	var got []int64
+	w.do(func() {
+		for _, o := range w.copy[group].sorted() {
+			got = append(got, o.Offset)
+		}
+	})
+	if status := w.Status(group); !slices.Equal(got, want) || status.Bypass != bypass {
+		w.t.Fatalf("%s has %v at the broker, and %+v; want %v and bypass %q", group, got, status, want, bypass)
+	}
+}
+
+func (w *world) expectWarnings(want int) {
+	w.t.Helper()
+	if got := strings.Count(w.output.String(), `"warn"`); got != want {
+		w.t.Fatalf("%d warnings, want %d:\n%s", got, want, &w.output)
+	}
+}
+
+func (w *world) expectNotes(want int) {
+	w.t.Helper()
+	w.do(func() {
+		if len(w.notes) != want {
+			w.t.Errorf("%d notes, want %d", len(w.notes), want)
+		}
+	})
+}
+
+// survives counts a step, and reports whether it comes before the crash.
+//
+// REQUIRES: mu held.
+func (w *world) survives() bool {
+	if w.crashIn == 0 {
+		return false
+	}
+	w.crashIn--
+	return true
+}
+
+type store struct{ *world }
+
+func (store) IsActive() bool           { return true }
+func (store) Retention() time.Duration { return retention }
+
+func (s store) Groups() (all []string, _ error) {
+	s.do(func() { all = slices.AppendSeq(slices.Collect(maps.Keys(s.kcoord)), maps.Keys(s.notes)) })
+	slices.Sort(all)
+	return slices.Compact(all), nil
+}
+
+func (s store) Read(id string) (g Group, _ error) {
+	s.do(func() {
+		g = Group{Offsets: s.kcoord[id].sorted(), Note: s.notes[id], Exists: s.kcoord[id] != nil, IsNew: !s.isOld[id], IsHeld: s.held[id]}
+	})
+	return g, nil
+}
+
+func (s store) Note(id string, note []byte) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.survives() {
+		return errCrashed
+	}
+	if s.notes[id] = note; note == nil {
+		delete(s.notes, id)
+	}
+	return nil
+}
+
+type brokers struct{ *world }
+
+func (b brokers) Locate(_ context.Context, _ ownership.Kind, ids []string) (all []kmsg.FindCoordinatorResponseCoordinator, _ error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, id := range ids {
+		c := kmsg.FindCoordinatorResponseCoordinator{Key: id, NodeID: 1, ErrorCode: b.refusals[kmsg.FindCoordinator]}
+		if strings.HasPrefix(id, "2") {
+			c.NodeID = 2
+		}
+		all = append(all, c)
+	}
+	return all, nil
+}
+
+func (b brokers) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
+	b.mu.Lock()
+	if b.hangs && node == 2 {
+		b.mu.Unlock()
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	defer b.mu.Unlock()
+	if !b.survives() {
+		return nil, errCrashed
+	}
+	if commit, ok := req.(*kmsg.OffsetCommitRequest); ok && b.loseCommit {
+		b.loseCommit, b.late = false, commit
+		return nil, context.DeadlineExceeded
+	}
+	resp := b.handle(req)
+	if !b.survives() {
+		return nil, errCrashed
+	}
+	return resp, nil
+}
+
+// REQUIRES: mu held.
+func (w *world) handle(req kmsg.Request) kmsg.Response {
+	refusal := w.refusals[kmsg.Key(req.Key())]
+	switch r := req.(type) {
+	case *kmsg.OffsetFetchRequest:
+		return w.fetch(r)
+	case *kmsg.OffsetCommitRequest:
+		return w.write(r, refusal)
+	case *kmsg.OffsetDeleteRequest:
+		for _, p := range r.Topics[0].Partitions {
+			if refusal == 0 {
+				delete(w.copy[r.Group], p.Partition)
+			}
+		}
+		return &kmsg.OffsetDeleteResponse{ErrorCode: refusal}
+	case *kmsg.DeleteGroupsRequest:
+		if w.members[r.Groups[0]] != "" {
+			refusal = kerr.NonEmptyGroup.Code
+		} else if refusal == 0 {
+			delete(w.copy, r.Groups[0])
+		}
+		return &kmsg.DeleteGroupsResponse{Groups: []kmsg.DeleteGroupsResponseGroup{{ErrorCode: refusal}}}
+	case *kmsg.DescribeGroupsRequest:
+		resp := &kmsg.DescribeGroupsResponse{}
+		for _, id := range r.Groups {
+			g := kmsg.DescribeGroupsResponseGroup{Group: id, State: "Dead"}
+			if w.members[id] == "classic" {
+				g.State, g.Members = "Stable", make([]kmsg.DescribeGroupsResponseGroupMember, 1)
+			}
+			resp.Groups = append(resp.Groups, g)
+		}
+		return resp
+	case *kmsg.ConsumerGroupDescribeRequest:
+		resp := &kmsg.ConsumerGroupDescribeResponse{}
+		for _, id := range r.Groups {
+			if w.members[id] == "consumer" {
+				resp.Groups = append(resp.Groups, kmsg.ConsumerGroupDescribeResponseGroup{
+					Group: id, Members: make([]kmsg.ConsumerGroupDescribeResponseGroupMember, 1),
+				})
+			}
+		}
+		return resp
+	}
+	panic(fmt.Sprintf("unexpected %T", req))
+}
+
+func (w *world) fetch(r *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchResponse {
+	resp := &kmsg.OffsetFetchResponse{}
+	if w.oldBroker {
+		r.Version, resp.Topics = 7, []kmsg.OffsetFetchResponseTopic{{Topic: "t"}}
+		for _, o := range w.copy[r.Group] {
+			resp.Topics[0].Partitions = append(resp.Topics[0].Partitions,
+				kmsg.OffsetFetchResponseTopicPartition{Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: &o.Metadata})
+		}
+		return resp
+	}
+	for _, g := range r.Groups {
+		t := kmsg.OffsetFetchResponseGroupTopic{Topic: "t"}
+		for _, o := range w.copy[g.Group] {
+			t.Partitions = append(t.Partitions,
+				kmsg.OffsetFetchResponseGroupTopicPartition{Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: &o.Metadata})
+		}
+		resp.Groups = append(resp.Groups, kmsg.OffsetFetchResponseGroup{Group: g.Group, Topics: []kmsg.OffsetFetchResponseGroupTopic{t}})
+	}
+	return resp
+}
+
+func (w *world) write(r *kmsg.OffsetCommitRequest, refusal int16) *kmsg.OffsetCommitResponse {
+	w.commits++
+	if len(r.Topics[0].Partitions) > 10_000 {
+		refusal = kerr.InvalidCommitOffsetSize.Code
+	}
+	t := kmsg.OffsetCommitResponseTopic{Topic: "t"}
+	for _, p := range r.Topics[0].Partitions {
+		code := refusal
+		switch {
+		case w.members[r.Group] != "":
+			code = kerr.UnknownMemberID.Code
+		case code == kerr.OffsetMetadataTooLarge.Code && *p.Metadata == "", code == 0:
+			if code = 0; w.copy[r.Group] == nil {
+				w.copy[r.Group] = offsets{}
+			}
+			w.copy[r.Group][p.Partition] = Offset{Topic: "t", Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: *p.Metadata}
+		}
+		t.Partitions = append(t.Partitions, kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code})
+	}
+	return &kmsg.OffsetCommitResponse{Topics: []kmsg.OffsetCommitResponseTopic{t}}
+}
