@@ -58,7 +58,8 @@ func (b *bench) compare(results *table, servers []*server, l load) {
 			} else {
 				syscall.Sync() // otherwise kcoord's syncs would wait for the pages that Kafka has written
 			}
-			turn := b.takeTurn(servers[i], clients[i])
+			var turn sample
+			b.alone(servers[i], func() { turn = b.takeTurn(servers[i], clients[i]) })
 			batch := float64(max(l.batch, 1))
 			results.add(l.name+", per second", i, turn.rate*batch)
 			results.add(l.name+", CPU (µs)", i, turn.cpu/batch)

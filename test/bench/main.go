@@ -35,6 +35,7 @@ var modes = []mode{
 	{"consumers", "consumer groups of KIP-848, beside Kafka", (*bench).consumers, false},
 	{"quorum", "OffsetCommit with three nodes, beside three brokers", (*bench).quorum, false},
 	{"backup", "save and restore, and commits during a save", (*bench).backup, false},
+	{"mirror", "OffsetCommit without and with the mirror", (*bench).mirror, false},
 	{"security", "OffsetCommit with PLAINTEXT, SASL and TLS", (*bench).security, false},
 }
 
@@ -97,7 +98,7 @@ func parseOptions(args []string) (options, error) {
 	})
 	flags.Usage = func() {
 		fmt.Fprint(flags.Output(), "Usage: go run ./test/bench [FLAGS] MODE...\n\nModes:\n")
-		for _, m := range append(modes, mode{name: "all", help: "all of these in about 17 minutes; minor loads get a third of the warm-up"}) {
+		for _, m := range append(modes, mode{name: "all", help: "all of these in about 19 minutes; minor loads get a third of the warm-up"}) {
 			fmt.Fprintf(flags.Output(), "  %-14s%s\n", m.name, m.help)
 		}
 		fmt.Fprint(flags.Output(), "\nFlags:\n")
@@ -167,9 +168,11 @@ func run(t rig.T, o options, out io.Writer) error {
 
 func (b *bench) check(err error) { rig.Check(b.t, err) }
 
+const nameFormat = "bench%03d"
+
 // newName returns a prefix for groups and transactional ids. No two servers or loads share one, and all have the same
 // length, because the length affects the size of records.
 func (b *bench) newName() string {
 	b.names++
-	return fmt.Sprintf("bench%03d", b.names)
+	return fmt.Sprintf(nameFormat, b.names)
 }

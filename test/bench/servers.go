@@ -32,6 +32,9 @@ type server struct {
 	isKafka   bool
 	broker    *rig.Broker // has the server's topics; only pairs need it
 
+	// bystander is stopped during the server's measured turns. It may be nil.
+	bystander *rig.Node
+
 	logIn        func(*rawclient.Conn) (*rawclient.Conn, error) // optional
 	kill, launch func()                                         // only for a single process
 }
@@ -165,6 +168,15 @@ func (b *bench) startUpstream() *rig.Broker {
 	return broker
 }
 
+// alone runs a function while a server's bystander is stopped.
+func (b *bench) alone(s *server, f func()) {
+	if s.bystander != nil {
+		b.check(s.bystander.Signal(unix.SIGSTOP))
+		defer func() { b.check(s.bystander.Signal(unix.SIGCONT)) }()
+	}
+	f()
+}
+
 func (b *bench) kcoordSettings() rig.Settings {
 	settings := rig.Settings{"group.initial.rebalance.delay.ms": "0", "transaction.offset.commit.legacy": "allow"}
 	maps.Copy(settings, b.common)
@@ -206,7 +218,9 @@ func (b *bench) startPair(nodes int, kafka func() rig.Brokers) []*server {
 		return s
 	}
 	if b.against == "" {
-		return []*server{kafkaServer(kafka()...), start("kcoord", "")}
+		reference := kafkaServer(kafka()...)
+		reference.bystander = upstream.Dev // otherwise kcoord's mirror would work off its backlog on Kafka's cores
+		return []*server{reference, start("kcoord", "")}
 	}
 	return []*server{start("other kcoord", b.against), start("kcoord", "")}
 }

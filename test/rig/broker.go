@@ -15,7 +15,8 @@ import (
 
 // Broker is a broker. Changes to its fields take effect at the next start. Its methods bypass kcoord and the proxy.
 type Broker struct {
-	*Process // of the latest start; nil for Dev
+	*Process       // of the latest start; nil for Dev
+	Dev      *Node // only for Dev
 
 	ID     int
 	Client *Listener        // for clients and kcoord
@@ -38,7 +39,7 @@ func Dev(t T) *Broker {
 	t.Helper()
 	n := NewDev(t, nil)
 	n.Start()
-	b := &Broker{t: t, Direct: n.Address, Client: &Listener{Address: string(n.Address), Advertised: string(n.Address)}}
+	b := &Broker{t: t, Dev: n, Direct: n.Address, Client: &Listener{Address: string(n.Address), Advertised: string(n.Address)}}
 	b.cluster = Brokers{b}
 	return b
 }
