@@ -15,6 +15,7 @@ import (
 
 const (
 	slowBatch = 2 * time.Second
+	warnAfter = 5 * time.Second
 	warnAgain = 5 * time.Minute // a failure is logged again only after this time without failures
 )
 
@@ -79,7 +80,7 @@ func (m *Mirror) runAt(ctx context.Context, node int32, rounds []*round, p purpo
 		return
 	}
 	began := time.Now()
-	b := &broker{sender: m.brokers, node: node, deadline: began.Add(batchTimeout), writers: make(chan struct{}, maxWriters)}
+	b := &broker{sender: m.brokers, node: node}
 	b.fetch(ctx, rounds)
 	var describing []*round
 	for _, r := range rounds {
@@ -124,8 +125,8 @@ func (m *Mirror) report(ctx context.Context, r *round, previous error) {
 		m.log.Info().Str("group", r.id).Msg("the bypass of a group has ended")
 	case r.hasFailed():
 		m.errors.Add(1)
-		if previous == nil {
-			return // a single failure is normal, for example while the broker creates __consumer_offsets
+		if previous == nil || m.queue.status(r.id).Age < warnAfter {
+			return // short failures are normal, for example while the broker creates __consumer_offsets
 		}
 		if now := time.Now().UnixMilli(); now-m.failedAt.Swap(now) > warnAgain.Milliseconds() {
 			advice := "it tries again"

@@ -16,9 +16,7 @@ import (
 
 const (
 	requestTimeout = 10 * time.Second
-	batchTimeout   = 30 * time.Second
 	maxRequest     = 256 << 10 // bytes of records; the broker refuses a batch above 1 MB
-	maxWriters     = 4         // few, because moves use the same connections
 
 	lastWithNames = 9 // later versions of OffsetCommit and OffsetFetch have only topic ids
 )
@@ -27,28 +25,19 @@ var errNoAnswer = errors.New("the response lacks the group")
 
 // broker is the coordinator of a batch's groups. It sends each request once.
 type broker struct {
-	sender   ownership.Sender
-	node     int32
-	deadline time.Time
-	writers  chan struct{} // has an element for each write in flight
+	sender ownership.Sender
+	node   int32
 }
 
 // ask returns an empty response after an error.
 func ask[T kmsg.Response](ctx context.Context, b *broker, req kmsg.Request) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, min(requestTimeout, time.Until(b.deadline)))
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	resp, err := b.sender.Send(ctx, b.node, req)
 	if err != nil {
 		resp = req.ResponseKind()
 	}
 	return resp.(T), err
-}
-
-// send is like ask, for a request that writes.
-func send[T kmsg.Response](ctx context.Context, b *broker, req kmsg.Request) (T, error) {
-	b.writers <- struct{}{}
-	defer func() { <-b.writers }()
-	return ask[T](ctx, b, req)
 }
 
 // failure names the request of an error.
@@ -167,7 +156,7 @@ func (b *broker) commit(ctx context.Context, group string, offsets []Offset) (wr
 	defer func() { slices.SortFunc(written, byPartition) }()
 	for todo := chunks(group, offsets); len(todo) > 0; todo = todo[1:] {
 		req := commitRequest(group, todo[0])
-		resp, err := send[*kmsg.OffsetCommitResponse](ctx, b, req)
+		resp, err := ask[*kmsg.OffsetCommitResponse](ctx, b, req)
 		var shortened []Offset
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
@@ -225,7 +214,7 @@ func (b *broker) deleteOffsets(ctx context.Context, group string, offsets []Offs
 			t := &req.Topics[len(req.Topics)-1]
 			t.Partitions = append(t.Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: o.Partition})
 		}
-		resp, err := send[*kmsg.OffsetDeleteResponse](ctx, b, req)
+		resp, err := ask[*kmsg.OffsetDeleteResponse](ctx, b, req)
 		err = cmp.Or(err, deletionError(group, resp.ErrorCode))
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
@@ -241,7 +230,7 @@ func (b *broker) deleteOffsets(ctx context.Context, group string, offsets []Offs
 
 func (b *broker) deleteGroup(ctx context.Context, group string) error {
 	req := &kmsg.DeleteGroupsRequest{Groups: []string{group}}
-	resp, err := send[*kmsg.DeleteGroupsResponse](ctx, b, req)
+	resp, err := ask[*kmsg.DeleteGroupsResponse](ctx, b, req)
 	for _, g := range resp.Groups {
 		err = cmp.Or(err, deletionError(group, g.ErrorCode))
 	}

@@ -316,6 +316,7 @@ func TestFlush(t *testing.T) {
 		if err := w.Flush(w.t.Context(), "g"); !errors.Is(err, ErrBypassed) {
 			w.t.Errorf("Flush of a bypassed group: %v", err)
 		}
+		w.do(func() { clear(w.held) })
 		resumed := w.Resume(w.t.Context(), "g")
 		w.expect("g", "", 2)
 		if err := errors.Join(resumed, w.Flush(w.t.Context(), "g")); err != nil {

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // purpose is the reason for a round.
@@ -66,6 +68,8 @@ func (r *round) read() {
 		r.note = decodeNote(r.Note)
 	}
 	switch {
+	case r.IsHeld && r.purpose == resume:
+		r.err = ownership.ErrHeld
 	case r.IsHeld && r.purpose != flush && r.purpose != check:
 	case r.Note == nil && (!r.Exists || len(r.Offsets) == 0 && r.purpose == update), r.purpose == expire:
 		r.isDone = true
