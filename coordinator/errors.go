@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Errors that a Node replies with. api/kafka maps them to Kafka's codes.
@@ -13,6 +14,8 @@ var (
 	ErrNotCoordinator = shard.ErrFailed
 	// ErrLoading means that the shard cannot be read now. Kafka: COORDINATOR_LOAD_IN_PROGRESS.
 	ErrLoading = shard.ErrLoading
+	// ErrAtBroker means that the broker owns the group or transactional id. Nothing has changed.
+	ErrAtBroker = ownership.ErrAtBroker
 	// ErrNoTransactions means that transactions need a newer finalized metadata.version.
 	ErrNoTransactions = errors.New("the finalized metadata.version is lower than 0.11.0, which introduced transactions")
 )

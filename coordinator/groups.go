@@ -8,6 +8,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -67,7 +68,8 @@ func (n *Node) groupEffect(e group.Effect) {
 }
 
 // Group sends a request to the shard of its group. reply is called exactly once, possibly before Group returns. It must
-// not block.
+// not block. Group waits while the group is loaded, while the broker is asked for it, and while a move holds it. If the
+// broker owns the group, reply gets ErrAtBroker.
 func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
 	if !n.awaitTopics(req) {
 		reply(nil, errTopicReplaced)
@@ -77,6 +79,16 @@ func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
 		reply(nil, err)
 		return
 	}
+	id, _ := req.Entity()
+	s := n.groups[ShardOf(id, len(n.groups))]
+	if why := s.Offer(req, reply); why != nil {
+		awaitOwner(n, s, ownership.Name{Kind: ownership.Group, ID: id}, why, req, reply)
+	}
+}
+
+// StoredGroup is like Group, but ignores the group's owner and its move. A request that stores a group of the broker
+// makes it kcoord's.
+func (n *Node) StoredGroup(req group.Request, reply func(group.Response, error)) {
 	id, _ := req.Entity()
 	n.groups[ShardOf(id, len(n.groups))].Do(req, reply)
 }

@@ -10,11 +10,13 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
 	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -53,6 +55,12 @@ type Options struct {
 	// Failover is true if the node takes over in a running quorum. Then its log is complete.
 	Failover bool
 
+	// Cluster opens connections to the brokers' own coordinators. With it, groups and transactional ids that only the
+	// brokers have stay there. If it is nil, the node owns all names. The node calls the function close when it closes.
+	Cluster func() (s ownership.Sender, close func())
+	// BrokerGroups and BrokerTxns select the new names that are left to the broker.
+	BrokerGroups, BrokerTxns ownership.Patterns
+
 	// IdleMemory limits the memory of groups without members and transactional ids without an open transaction, in
 	// bytes. Other groups and ids always stay in memory. 0 stands for 32 MiB.
 	IdleMemory int64
@@ -88,6 +96,7 @@ type Node struct {
 	workers     workers
 	retries     retryQueue
 
+	owners   *owners.Owners
 	history  history
 	Versions *upgrade.Versions // the finalized metadata.version
 
@@ -133,6 +142,7 @@ func Open(o Options) (*Node, error) {
 		return nil, fmt.Errorf("coordinator: %w", err)
 	}
 	n.Versions = versions
+	n.openOwners()
 	n.mirror = mirror.New(mirrorStore{}, nil, o.Log)
 	for i := range n.groups {
 		n.groups[i] = n.newGroupShard(i)
@@ -165,6 +175,7 @@ func Open(o Options) (*Node, error) {
 	}
 	n.done.Go(func() { n.clock.run(n.stop, n.fire) })
 	n.Versions.Start(n.upgradable())
+	n.owners.Start(owners.Moves{})
 	n.RenewProducerIDs()
 	return n, nil
 }
@@ -181,6 +192,7 @@ func (n *Node) fire(i int) {
 // afterwards.
 func (n *Node) Close() {
 	n.Versions.Close()
+	n.owners.Close()
 	close(n.stop)
 	n.markers.Close()
 	n.retries.close()

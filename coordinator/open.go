@@ -1,5 +1,9 @@
 package coordinator
 
+import (
+	"github.com/kcoord/kcoord/coordinator/shard"
+)
+
 // keepOpen opens all shards at the start, and calls Open again after a request has opened a shard. The shard's method
 // Open also loads the entities that must be in memory, such as groups with members and open transactions. Requests for
 // other entities go on meanwhile. The shards of transactional ids come first, because groups with pending offsets wait
@@ -40,5 +44,24 @@ func (n *Node) stopped() bool {
 		return true
 	default:
 		return false
+	}
+}
+
+// evictIdle evicts idle groups and transactional ids whenever they take too much memory.
+func (n *Node) evictIdle() {
+	var all []shard.Evicter
+	for _, s := range n.groups {
+		all = append(all, s)
+	}
+	for _, s := range n.txns {
+		all = append(all, s)
+	}
+	for {
+		select {
+		case <-n.memory.Full():
+			n.memory.Evict(all)
+		case <-n.stop:
+			return
+		}
 	}
 }

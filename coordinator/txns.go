@@ -9,6 +9,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
 	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -66,7 +67,7 @@ func (n *Node) newTxnShard(i int) *txnShard {
 }
 
 // Txn sends a request to the shard of its transactional id. reply is called exactly once, possibly before Txn returns.
-// It must not block.
+// It must not block. If the broker owns the id, reply gets ErrAtBroker.
 func (n *Node) Txn(req txn.Request, reply func(txn.Response, error)) {
 	if _, is := req.(txn.Init); is && n.Versions.Finalized().Writes().Transaction == metadataversion.None {
 		reply(nil, ErrNoTransactions)
@@ -87,30 +88,57 @@ func (n *Node) Txn(req txn.Request, reply func(txn.Response, error)) {
 	n.txnShard(req).Do(req, reply)
 }
 
-// txnShard returns the shard of a request's transactional id.
-func (n *Node) txnShard(req txn.Request) waitingShard {
-	id, _ := req.Entity()
-	return waitingShard{&n.history, n.txns[ShardOf(id, len(n.txns))]}
-}
-
-// waitingShard delays requests until transactions are served (see history).
-type waitingShard struct {
-	h *history
-	*txnShard
-}
-
-func (w waitingShard) Do(req txn.Request, reply func(txn.Response, error)) {
-	if w.h.known.Load() {
-		w.txnShard.Do(req, reply)
-		return
-	}
-	w.h.after(func(err error) {
+// StoredTxn sends a request straight to the shard of its transactional id, and ignores the id's owner and its move.
+func (n *Node) StoredTxn(req txn.Request, reply func(txn.Response, error)) {
+	s := n.txnShard(req).txnShard
+	n.history.after(func(err error) {
 		if err != nil {
 			reply(nil, err)
 			return
 		}
-		w.txnShard.Do(req, reply)
+		s.Do(req, reply)
 	})
+}
+
+// txnShard returns the shard of a request's transactional id.
+func (n *Node) txnShard(req txn.Request) waitingShard {
+	id, _ := req.Entity()
+	return waitingShard{n, n.txns[ShardOf(id, len(n.txns))]}
+}
+
+// waitingShard delays requests until transactions are served (see history), and until kcoord owns their id.
+type waitingShard struct {
+	n *Node
+	*txnShard
+}
+
+func (w waitingShard) Do(req txn.Request, reply func(txn.Response, error)) {
+	if w.n.history.known.Load() {
+		w.offer(req, reply)
+		return
+	}
+	w.n.history.after(func(err error) {
+		if err != nil {
+			reply(nil, err)
+			return
+		}
+		w.offer(req, reply)
+	})
+}
+
+// offer waits for the owner on another goroutine, because it also runs in the replies of shards.
+func (w waitingShard) offer(req txn.Request, reply func(txn.Response, error)) {
+	why := w.Offer(req, reply)
+	if why == nil {
+		return
+	}
+	id, _ := req.Entity()
+	name := ownership.Name{Kind: ownership.Txn, ID: id}
+	if !w.n.owners.Covers(name) {
+		w.txnShard.Do(req, reply)
+		return
+	}
+	go awaitOwner(w.n, w.txnShard, name, why, req, reply)
 }
 
 // txnWithProducerID sends a request. If the reply is NeedProducerID, it sends the request again with a new producer id.

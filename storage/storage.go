@@ -139,3 +139,10 @@ type Located struct {
 	Offset Offset
 	Record
 }
+
+// OrphanLoader is a Log that finds orphans by their keys.
+type OrphanLoader interface {
+	// LoadOrphans is like Load, for the orphans whose keys begin with one of the prefixes. It visits the prefixes in
+	// their order, and ignores pending records.
+	LoadOrphans(prefixes [][]byte, visit func(Offset, Record) error) error
+}

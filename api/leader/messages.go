@@ -10,6 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 const (
@@ -28,6 +29,7 @@ type request struct {
 	TopicsChanged        *topicsChanged
 	Kafka                *kafkaRequest
 	GroupSettingsChanged []string
+	Owners               []ownership.Question
 }
 
 type marker struct {
@@ -49,6 +51,7 @@ type response struct {
 	Code    int16
 	Verdict txn.WriteVerdict
 	Frame   []byte
+	Owners  []ownership.Answer
 }
 
 // link sends and receives the messages of one connection.

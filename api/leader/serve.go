@@ -7,6 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Coordinator is the *coordinator.Node of one term.
@@ -21,6 +22,7 @@ type Term struct {
 	Coordinator          Coordinator
 	TopicsChanged        func(deleted bool)
 	GroupSettingsChanged func(groups []string)
+	Owners               func(ctx context.Context, questions []ownership.Question) []ownership.Answer
 	Answer               func(ctx context.Context, client, principal string, frame []byte) ([]byte, error)
 }
 
@@ -78,6 +80,8 @@ func (f *follower) handle(req request) response {
 		f.term.TopicsChanged(req.TopicsChanged.Deleted)
 	case req.GroupSettingsChanged != nil && f.term.GroupSettingsChanged != nil:
 		f.term.GroupSettingsChanged(req.GroupSettingsChanged)
+	case req.Owners != nil && f.term.Owners != nil:
+		return response{Owners: f.term.Owners(f.link.ctx, req.Owners)}
 	case req.Kafka != nil:
 		frame, err := f.term.Answer(f.link.ctx, req.Kafka.Client, req.Kafka.Principal, req.Kafka.Frame)
 		return response{Frame: frame, Failed: err != nil}

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"context"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Session is a follower's connection to the leader. Its methods wait for the leader's response. They fail with
@@ -84,9 +86,10 @@ func (s *Session) callUntil(stop <-chan struct{}, req request) (response, error)
 	s.link.send(req)
 	select {
 	case resp := <-arrived:
-		if !resp.Failed {
-			return resp, nil
+		if resp.Failed {
+			return response{Failed: true}, coordinator.ErrNotCoordinator
 		}
+		return resp, nil
 	case <-s.Done():
 	case <-stop:
 	}
@@ -111,6 +114,28 @@ func (s *Session) Txn(req txn.Request, reply func(txn.Response, error)) {
 	default:
 		reply(nil, coordinator.ErrNotCoordinator)
 	}
+}
+
+// Owners asks the leader for the owners of names. The owner is ownership.Nobody if the leader cannot tell, or does not
+// respond. A leader of a release without owners refuses the call, and owns all names.
+func (s *Session) Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer {
+	resp, _ := s.callUntil(ctx.Done(), request{Owners: slices.Clone(questions)})
+	switch {
+	case resp.Failed:
+		return slices.Repeat([]ownership.Answer{{Owner: ownership.Kcoord}}, len(questions))
+	case len(resp.Owners) != len(questions):
+		return make([]ownership.Answer, len(questions))
+	}
+	return resp.Owners
+}
+
+// Owner is Owners for one name. It fails if the owner cannot be found out.
+func (s *Session) Owner(ctx context.Context, q ownership.Question) (ownership.Answer, error) {
+	a := s.Owners(ctx, []ownership.Question{q})[0]
+	if a.Owner == ownership.Nobody && !q.NoWait {
+		return a, coordinator.ErrNotCoordinator
+	}
+	return a, nil
 }
 
 // Marker writes a marker to one of the leader's shards of groups.

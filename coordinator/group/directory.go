@@ -6,6 +6,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/shard/directory"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/timerheap"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -17,6 +18,8 @@ type entry struct {
 	id          string
 	members     members // nil if the group is not in memory, does not exist, is in quarantine or is not supported
 	memberBytes int     // the group's part of Machine.MemberBytes
+
+	own ownership.State // valid while the group is in memory
 
 	kind         groupKind
 	protocolType string // the protocol type that List returns while the group is not in memory
@@ -95,7 +98,7 @@ func (m *Machine) measure(e *entry, g *state.Group, kind state.Kind) {
 // resize updates the memory size of an entry and its group.
 func (m *Machine) resize(e *entry, g *state.Group) {
 	const base = 500
-	size := base + 2*len(e.id)
+	size := base + 2*len(e.id) + e.own.Size()
 	if g != nil {
 		size += g.Size()
 	}
@@ -119,7 +122,7 @@ func (m *Machine) Loaded(now time.Time, id string, out *output) {
 
 // idle reports whether the group may be evicted.
 func (e *entry) idle() bool {
-	return !e.quarantined && !e.hasPending && (e.members == nil || e.members.Idle())
+	return !e.quarantined && !e.hasPending && e.own.Move() == nil && (e.members == nil || e.members.Idle())
 }
 
 // used tells the directory that a group was used, and whether it is idle now.
@@ -144,7 +147,7 @@ func (m *Machine) unload(e *entry) {
 	if e.quarantined {
 		m.counts.Quarantined--
 	}
-	e.members, e.quarantined, e.hasPending = nil, false, false
+	e.members, e.quarantined, e.hasPending, e.own = nil, false, false, ownership.State{}
 	m.countMembers(e)
 	m.hard.Evict(e.id)
 	if !e.Stored {

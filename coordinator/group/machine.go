@@ -10,6 +10,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard/directory"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/timerheap"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -42,6 +43,7 @@ type Effect = any
 
 var (
 	_ machine.Machine[Request, state.Record, Response, Effect] = (*Machine)(nil)
+	_ machine.Admitter[Request]                                = (*Machine)(nil)
 	_ machine.Shifter                                          = (*Machine)(nil)
 )
 
@@ -97,6 +99,9 @@ func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) 
 	switch r := in.Req.(type) {
 	case machine.Rewrite:
 		out.Reply(in.Token, m.rewrite(e, r, out))
+		return
+	case ownership.Request:
+		out.Reply(in.Token, m.handleOwnership(e, r, out))
 		return
 	case Check:
 		m.expire(e, out)
@@ -199,6 +204,7 @@ func (m *Machine) Apply(offset storage.Offset, rec *state.Record) {
 		m.applyMarker(offset, rec)
 		return
 	case state.KindOrphan:
+		m.applyPrivate(offset, rec)
 		return
 	}
 	e := m.dir.Entry(rec.Group)

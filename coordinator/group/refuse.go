@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // maxDeletion limits the size of the records of one deletion, or of one change by an operator, in bytes. It is higher
@@ -22,7 +23,7 @@ func (m *Machine) Limit(req Request) int {
 	switch req.(type) {
 	case Delete, DeleteOffsets, DeleteTopicOffsets, SetOffsets:
 		return maxDeletion
-	case machine.Rewrite, Marker, Check:
+	case machine.Rewrite, Marker, Check, ownership.Request:
 		return math.MaxInt // these requests only change what is already stored, so their size is not limited
 	}
 	return machine.MaxBatch

@@ -15,9 +15,11 @@ import (
 // members, only deletions are allowed, and only in topics that no member reads (KIP-496). The response is an
 // OffsetsSet.
 type SetOffsets struct {
-	Group   string
-	Changes []OffsetChange
-	DryRun  bool // check the changes, but write nothing
+	// IsImport makes the group kcoord's even if the broker has it.
+	IsImport bool
+	Group    string
+	Changes  []OffsetChange
+	DryRun   bool // check the changes, but write nothing
 }
 
 // OffsetChange changes the offset of one partition.

@@ -138,6 +138,17 @@ type Shifter interface {
 	Shift(by time.Duration)
 }
 
+// Admitter is a Machine whose entities may belong to the broker, and may have private records (package ownership). The
+// shard applies these records when it loads an entity.
+type Admitter[Req any] interface {
+	// Admit returns nil if Handle may decide on a request, and otherwise an error of ownership.State.Admit. The entity is
+	// in memory. Admit changes only soft state.
+	Admit(now time.Time, req Req) error
+	// Owns reports whether the machine has members or Kafka's records of an entity that is not being moved. The entity
+	// need not be in memory.
+	Owns(entity string) bool
+}
+
 // Codec translates a machine's records to Kafka's bytes and back.
 type Codec[Rec any] interface {
 	// RemoveUnsupported removes the fields that cannot be stored in the version in which the record will be written. So

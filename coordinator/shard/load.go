@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -72,6 +74,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureOpen() error {
 		return s.unreadable(fmt.Errorf("listing the stored entities: %w", err))
 	}
 	s.m, s.log, s.progress, s.required, s.loads = m, log, p, first, map[string]*load{}
+	s.admitter, _ = m.(machine.Admitter[Req])
 	s.end = position{offset: log.End()}
 	s.durable = s.end
 	p.end.Store(int64(s.end.offset))
@@ -180,7 +183,7 @@ type located[Rec any] struct {
 func (s *Shard[Req, Rec, Resp, Eff]) read(epoch uint64, log storage.Log, entity string) (recs []located[Rec], pending bool, err error) {
 	const batch, pauseAfter = 64, 1024
 	read := 0
-	err = log.Load([]byte(entity), func(at storage.Offset, r storage.Record) error {
+	visit := func(at storage.Offset, r storage.Record) error {
 		if len(recs) == batch {
 			s.mu.Lock()
 			dropped := s.epoch != epoch
@@ -201,7 +204,11 @@ func (s *Shard[Req, Rec, Resp, Eff]) read(epoch uint64, log storage.Log, entity 
 		recs = append(recs, located[Rec]{at, s.o.Codec.Decode(r)})
 		pending = pending || r.Txn.Kind == storage.Pending
 		return nil
-	})
+	}
+	err = log.Load([]byte(entity), visit)
+	if orphans, ok := log.(storage.OrphanLoader); ok && err == nil {
+		err = orphans.LoadOrphans(ownership.Prefixes(entity), visit)
+	}
 	return recs, pending, err
 }
 

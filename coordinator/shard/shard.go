@@ -53,11 +53,12 @@ type Options[Req, Rec, Resp, Eff any] struct {
 type Shard[Req, Rec, Resp, Eff any] struct {
 	o Options[Req, Rec, Resp, Eff]
 
-	mu     sync.Mutex // released only by unlock and pause
-	epoch  uint64     // incremented when the shard opens and when it drops its machine
-	closed bool
-	m      machine.Machine[Req, Rec, Resp, Eff] // nil: not open
-	log    storage.Log
+	mu       sync.Mutex // released only by unlock and pause
+	epoch    uint64     // incremented when the shard opens and when it drops its machine
+	closed   bool
+	m        machine.Machine[Req, Rec, Resp, Eff] // nil: not open
+	log      storage.Log
+	admitter machine.Admitter[Req] // m, if it is one
 	// end is the log's end after the shard's own appends. It differs from the log's End after a failed append, until
 	// the log has reported the failure. Replies of steps that saw the failed records must stay gated.
 	end     position
@@ -110,19 +111,36 @@ func New[Req, Rec, Resp, Eff any](o Options[Req, Rec, Resp, Eff]) *Shard[Req, Re
 // Do handles a request. When it returns, the machine has decided. reply is called exactly once: with the response when
 // it is durable, or with ErrFailed or ErrLoading. This can happen before Do returns.
 func (s *Shard[Req, Rec, Resp, Eff]) Do(req Req, reply func(Resp, error)) {
+	_ = s.do(req, reply, false)
+}
+
+// Offer is like Do, but first asks the machine who owns the entity. If the broker does, reply gets
+// ownership.ErrAtBroker. If the request must wait, Offer returns ownership.ErrUnknown or ErrHeld, and does not call reply.
+func (s *Shard[Req, Rec, Resp, Eff]) Offer(req Req, reply func(Resp, error)) error {
+	return s.do(req, reply, true)
+}
+
+func (s *Shard[Req, Rec, Resp, Eff]) do(req Req, reply func(Resp, error), mustAdmit bool) error {
 	s.mu.Lock()
 	if err := s.prepare(req); err != nil {
 		s.unlock()
 		var none Resp
 		reply(none, err)
-		return
+		return nil
 	}
 	s.tick()
+	if mustAdmit && s.admitter != nil {
+		if err := s.admitter.Admit(s.now, req); err != nil {
+			defer s.unlock()
+			return s.turnAway(err, reply)
+		}
+	}
 	s.token++
 	in := machine.Input[Req]{Token: s.token, Req: req}
 	s.m.Handle(s.now, in, &s.out)
 	s.finish(&in, reply)
 	s.unlock()
+	return nil
 }
 
 // Fire fires timers that are due, up to a limit. The caller calls it again at the time that Timer reports.
@@ -320,7 +338,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) drop() {
 		s.released = append(s.released, delivery[Resp, Eff]{kind: failure, reply: fn})
 	}
 	clear(s.parked)
-	s.m, s.log, s.progress, s.required, s.loads = nil, nil, nil, nil, nil
+	s.m, s.admitter, s.log, s.progress, s.required, s.loads = nil, nil, nil, nil, nil, nil
 	s.epoch++
 	s.setTimer(s.o.Now().Add(reopenAfter), !s.closed)
 	s.stepped()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/shard/directory"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/timerheap"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -15,6 +16,8 @@ type entry struct {
 	directory.Entry
 	id          string
 	quarantined bool // its record cannot be read
+
+	own ownership.State // valid while the id is in memory
 
 	// For List. These fields are valid even if the id is not in memory.
 	status   state.Status
@@ -121,13 +124,20 @@ func (m *Machine) Loaded(now time.Time, id string, out *output) {
 	case t.Status == state.Ongoing:
 		m.startTimeout(e, t)
 	}
-	const size = 400 // approximate memory of an idle id, in bytes
-	m.dir.Resize(e, size+2*len(id))
+	m.resize(e)
 	m.dir.Loaded(e, e.idle())
 }
 
+// resize updates the memory size of an entry.
+func (m *Machine) resize(e *entry) {
+	const base = 400 // approximate memory of an idle id, in bytes
+	m.dir.Resize(e, base+2*len(e.id)+e.own.Size())
+}
+
 // idle reports whether the id may be evicted.
-func (e *entry) idle() bool { return !e.quarantined && !(e.Stored && e.status.Open()) }
+func (e *entry) idle() bool {
+	return !e.quarantined && e.own.Move() == nil && !(e.Stored && e.status.Open())
+}
 
 // noteUse tells the directory that an entry was used, and whether it is idle now.
 func (m *Machine) noteUse(e *entry) { m.dir.Used(e, m.now, e.idle()) }
@@ -146,6 +156,7 @@ func (m *Machine) Unload(id string) { m.dir.Unload(m.dir.Entry(id)) }
 // unload removes an id's hard state from memory. The soft state of a stored id stays.
 func (m *Machine) unload(e *entry) {
 	m.hard.Evict(e.id)
+	e.own = ownership.State{}
 	if !e.Stored {
 		m.removeEvents(e)
 	}

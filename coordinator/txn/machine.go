@@ -9,6 +9,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard/directory"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/timerheap"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -34,6 +35,7 @@ type output = machine.Output[state.Record, Response, Effect]
 
 var (
 	_ machine.Machine[Request, state.Record, Response, Effect] = (*Machine)(nil)
+	_ machine.Admitter[Request]                                = (*Machine)(nil)
 	_ machine.Shifter                                          = (*Machine)(nil)
 )
 
@@ -90,6 +92,9 @@ func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) 
 func (m *Machine) handle(e *entry, req Request, out *output) Response {
 	if r, is := req.(machine.Rewrite); is { // also for quarantined ids
 		return m.rewrite(e, r, out)
+	}
+	if r, is := req.(ownership.Request); is {
+		return m.handleOwnership(e, r, out)
 	}
 	if e.quarantined || m.isFrozen(e) && !worksWhileFrozen(req) {
 		return m.refusal(e, req, coordinatorLoadInProgress)
@@ -208,6 +213,7 @@ func (m *Machine) Fire(now time.Time, out *output) {
 // Apply is part of machine.Machine.
 func (m *Machine) Apply(offset storage.Offset, rec *state.Record) {
 	if rec.Kind == state.KindOther {
+		m.applyPrivate(offset, rec)
 		return
 	}
 	m.hard.Apply(offset, rec)

@@ -80,7 +80,9 @@ type Finalized struct {
 	Version metadataversion.Version
 	Levels  metadataversion.Levels
 	Epoch   int64 // grows with each change
-	Level   Level // the lowest level of a release that can serve the stored data
+	Level   Level // the lowest level of a release that can serve the stored data, apart from IsMoving
+	// IsMoving is true while the data may have an unfinished move, or a transaction with offsets at the broker.
+	IsMoving bool
 }
 
 // Target returns the finalized version and the levels as a metadataversion.Target.
@@ -110,8 +112,10 @@ func (l *ledger) finalized() (Finalized, error) {
 		switch {
 		case known && level <= feature.Highest():
 			f.Levels[feature] = level
-		case name == levelFeature && level >= 0 && Level(level) <= OwnLevel:
+		case name == levelFeature && level >= 0 && int(level) < len(levels):
 			f.Level = Level(level)
+		case name == movingFeature && level == 1:
+			f.IsMoving = true
 		default:
 			return f, fmt.Errorf("the finalized feature %s=%d is unknown: start the release of kcoord that wrote it, or a newer one", name, level)
 		}
@@ -130,6 +134,9 @@ func (l *ledger) with(f Finalized) *ledger {
 	}
 	if f.Level > 0 {
 		out.Features[levelFeature] = int16(f.Level)
+	}
+	if f.IsMoving {
+		out.Features[movingFeature] = 1
 	}
 	return out
 }

@@ -12,17 +12,23 @@ type Level int16
 // The levels.
 const (
 	ConsumerGroups Level = iota + 1
+	// Owners leaves groups and transactional ids to the broker, and moves them. The data needs this level only while
+	// Finalized.IsMoving.
+	Owners
 
 	// OwnLevel is the level of this build.
-	OwnLevel = ConsumerGroups
+	OwnLevel = Owners
 )
 
 // levelFeature is the name of the level among the ledger's features. It is stored there because all releases refuse to
 // start, and to lead, with a feature that they do not know.
 const levelFeature = "kcoord.level"
 
+// movingFeature is Finalized.IsMoving among the ledger's features.
+const movingFeature = "kcoord.moves"
+
 // levels has the addition of each level, and the feature of Kafka that turns it on.
-var levels = [OwnLevel + 1]struct {
+var levels = [Owners]struct {
 	name    string
 	feature metadataversion.Feature
 }{
@@ -31,6 +37,9 @@ var levels = [OwnLevel + 1]struct {
 
 // String returns the addition of the level, such as "consumer groups".
 func (l Level) String() string {
+	if l == Owners {
+		return "moves between kcoord and the broker"
+	}
 	if l < 1 || l > OwnLevel {
 		return fmt.Sprint("level ", int16(l))
 	}
@@ -50,6 +59,9 @@ func (e *NotServedError) Error() string {
 // Require returns nil if the addition of a level may be used, and otherwise a *NotServedError or an error of the
 // backend. The first successful call waits until the level is stored. From then on, older releases refuse the data.
 func (v *Versions) Require(l Level) error {
+	if l == Owners {
+		return v.SetMoving(true)
+	}
 	if isStored, err := v.Finalized().allows(l); isStored || err != nil {
 		return err
 	}
@@ -70,6 +82,43 @@ func (v *Versions) Require(l Level) error {
 	}
 	v.o.Log.Info().Int16(levelFeature, int16(l)).Msgf("%s are now in use: releases of kcoord without them will refuse this data", l)
 	return nil
+}
+
+// CheckOwners returns a *NotServedError while a node of the quorum lacks the level Owners. It stores nothing.
+func (v *Versions) CheckOwners() error {
+	if v.o.CheckLevel == nil || v.IsMoving() {
+		return nil
+	}
+	if err := v.o.CheckLevel(Owners); err != nil {
+		return &NotServedError{Owners, err}
+	}
+	return nil
+}
+
+// IsMoving returns Finalized.IsMoving.
+func (v *Versions) IsMoving() bool { return v.Finalized().IsMoving }
+
+// SetMoving changes Finalized.IsMoving, and waits until that is durable.
+func (v *Versions) SetMoving(is bool) error {
+	if v.IsMoving() == is {
+		return nil
+	}
+	if err := v.CheckOwners(); err != nil {
+		return err
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	f := v.Finalized()
+	f.IsMoving, f.Epoch = is, f.Epoch+1
+	return v.store(v.ledger.with(f))
+}
+
+// NeededLevel returns the lowest level of a release that can serve the stored data now.
+func (f Finalized) NeededLevel() Level {
+	if f.IsMoving {
+		return max(f.Level, Owners)
+	}
+	return f.Level
 }
 
 // allows reports whether a level is stored already. It fails if the level's feature is off.

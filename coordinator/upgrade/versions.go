@@ -135,7 +135,7 @@ func (v *Versions) Finalized() Finalized { return *v.finalized.Load() }
 func (v *Versions) finalize(c Change, r *Rewrite) error {
 	v.mu.Lock()
 	before := v.Finalized()
-	f := Finalized{Version: c.To.Version, Levels: c.To.Levels, Epoch: before.Epoch + 1, Level: before.Level}
+	f := Finalized{Version: c.To.Version, Levels: c.To.Levels, Epoch: before.Epoch + 1, Level: before.Level, IsMoving: before.IsMoving}
 	l := v.ledger.with(f)
 	l.Rewrite = r
 	err := v.store(l)

@@ -32,6 +32,12 @@ type Move struct {
 	IsResumed bool `json:"-"`
 }
 
+// Moving is a name with its unfinished move.
+type Moving struct {
+	Name
+	Move
+}
+
 // Mover knows the phases of moves for one kind of names.
 type Mover interface {
 	// Step carries out the logged phase, and returns the move with its next phase. The driver logs it, and then calls

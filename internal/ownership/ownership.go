@@ -65,6 +65,8 @@ type Question struct {
 	Claim bool
 	// Recheck asks the broker again, for example after it has deleted the group.
 	Recheck bool
+	// IsListed means that the broker has just listed the name, so it need not be asked.
+	IsListed bool
 	// NoWait answers Nobody at once if a move holds the name.
 	NoWait bool
 }
@@ -123,6 +125,14 @@ type Sender interface {
 	// Send sends a request once. It sets the highest version that the broker supports. A version above 0 in the request
 	// is an upper limit. If the broker lacks the API, the error wraps ErrUnsupported.
 	Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error)
+}
+
+// Brokers is a Sender that also finds the right broker. See package cluster for its methods.
+type Brokers interface {
+	Sender
+	Coordinator(ctx context.Context, name Name, req kmsg.Request) (kmsg.Response, error)
+	Leader(ctx context.Context, topic string, partition int32, req kmsg.Request) (kmsg.Response, error)
+	Each(ctx context.Context, req kmsg.Request) ([]kmsg.Response, error)
 }
 
 // ErrUnsupported means that a broker does not have an API.

@@ -34,7 +34,8 @@ type Write struct {
 	Records []Record
 }
 
-// Log logs a phase of a move. Only the driver sends it. The response is nil or an error.
+// Log logs a phase of a move. The driver sends it. A machine can also handle one inside a request of a Mover, whose Step
+// must then return the same move. The response is nil or an error.
 type Log struct {
 	Name
 	Move    Move

@@ -125,7 +125,7 @@ func (s *State) AdmitQuestion(now time.Time, has bool, q Question) error {
 		s.outside.at = time.Time{}
 	}
 	_, err := s.answer(now, has)
-	if s.move != nil && q.NoWait || s.move == nil && q.Claim {
+	if s.move != nil && q.NoWait || s.move == nil && (q.Claim || q.IsListed) {
 		return nil
 	}
 	return err
@@ -138,6 +138,9 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 	isOutside := s.move == nil && !has && len(s.records) == 0
 	switch r := req.(type) {
 	case Ask:
+		if r.IsListed && isOutside {
+			return Answer{Owner: Broker}
+		}
 		if r.Claim && isOutside && current.Owner != Broker {
 			current = s.learn(now, Answer{Broker, r.Fresh})
 		}

@@ -56,6 +56,30 @@ func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) err
 	return check()
 }
 
+// LoadOrphans implements storage.OrphanLoader.
+func (l *Log) LoadOrphans(prefixes [][]byte, visit func(storage.Offset, storage.Record) error) error {
+	l.b.mu.Lock()
+	if err := l.usable("load from"); err != nil {
+		l.b.mu.Unlock()
+		return err
+	}
+	var recs []storage.Located
+	for _, prefix := range prefixes {
+		from := len(recs)
+		for _, r := range l.shard.shown().latest {
+			if r.Value == nil || !bytes.HasPrefix(r.Key, prefix) {
+				continue
+			}
+			if _, class := l.b.index(l.shard.id, r.Key); class == storage.Orphan {
+				recs = append(recs, r.Located)
+			}
+		}
+		byKey(recs[from:])
+	}
+	l.b.mu.Unlock()
+	return show(recs, visit)
+}
+
 // Entities implements storage.Log.
 func (l *Log) Entities(visit func(entity []byte, headers []storage.Located, pending bool) error) error {
 	l.b.mu.Lock()

@@ -79,6 +79,41 @@ func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) err
 	return nil
 }
 
+// LoadOrphans implements storage.OrphanLoader. Like Load, it folds the tail only if that has such records.
+func (l *Log) LoadOrphans(prefixes [][]byte, visit func(storage.Offset, storage.Record) error) error {
+	done, err := l.beginUse("load from")
+	if err != nil {
+		return err
+	}
+	defer done()
+	s := l.shard
+	s.mu.Lock()
+	inTail := slices.ContainsFunc(prefixes, s.tail.hasOrphan)
+	s.mu.Unlock()
+	if inTail {
+		if err := s.fold(); err != nil {
+			return fmt.Errorf("load: %w", err)
+		}
+	}
+	iter, err := s.b.db.NewIter(nil)
+	if err != nil {
+		return fmt.Errorf("read shard %d: %w", s.id, err)
+	}
+	defer iter.Close()
+	for _, prefix := range prefixes {
+		err := s.visitPrefix(iter, rowKey(nil, s.id, nil, storage.Orphan, prefix), storage.Orphan, func(_ storage.Class, rest []byte, r row) error {
+			if r.value == nil {
+				return nil
+			}
+			return visit(storage.Offset(r.offset), r.record(slices.Concat(prefix, rest)))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // pendingIter returns an iterator over the pending records of an entity.
 func (s *shard) pendingIter(entity []byte) (*pebble.Iterator, error) {
 	var low, high [128]byte

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"maps"
 	"slices"
 
 	"github.com/kcoord/kcoord/storage"
@@ -20,6 +21,7 @@ import (
 type tailIndex struct {
 	index    func(key []byte) (entity []byte, class storage.Class)
 	entities map[string]*tailEntity
+	orphans  map[string]storage.Offset // the offset of the last record of each key
 	// control is the offset of the last control record, or -1. A control record may concern any entity.
 	control storage.Offset
 	batches []*tailBatch // in log order, including those that are not committed yet
@@ -64,7 +66,7 @@ func (b *tailBatch) weight() int64 {
 }
 
 func (x *tailIndex) init(index func([]byte) ([]byte, storage.Class)) {
-	*x = tailIndex{index: index, entities: map[string]*tailEntity{}, control: -1}
+	*x = tailIndex{index: index, entities: map[string]*tailEntity{}, orphans: map[string]storage.Offset{}, control: -1}
 }
 
 func (x *tailIndex) beginBatch(base storage.Offset) {
@@ -124,6 +126,8 @@ func (x *tailIndex) addRecord(s *step, r *storage.Record, at storage.Offset) {
 	t := x.entityOf(r.Key)
 	if t != nil {
 		t.lastOffset, t.lastBatch = at, nil
+	} else {
+		x.orphans[string(r.Key)] = at
 	}
 	s.repeatable = s.repeatable && t == s.entity && r.Value != nil && r.Txn == storage.Txn{}
 }
@@ -173,6 +177,16 @@ func (x *tailIndex) entityOf(key []byte) *tailEntity {
 	return t
 }
 
+// hasOrphan reports whether the tail has an orphan whose key begins with a prefix.
+func (x *tailIndex) hasOrphan(prefix []byte) bool {
+	for key := range x.orphans {
+		if len(key) >= len(prefix) && key[:len(prefix)] == string(prefix) {
+			return true
+		}
+	}
+	return false
+}
+
 // supersededBatches finds the batches that a fold up to a durable offset need not read. It appends them to a slice, in
 // log order.
 func (x *tailIndex) supersededBatches(to storage.Offset, all []*tailBatch) []*tailBatch {
@@ -195,6 +209,7 @@ func (x *tailIndex) dropFolded(folded storage.Offset) (weight int64) {
 			delete(x.entities, name)
 		}
 	}
+	maps.DeleteFunc(x.orphans, func(_ string, at storage.Offset) bool { return at < folded })
 	x.lastEntity = nil
 	if x.control < folded {
 		x.control = -1
@@ -226,6 +241,7 @@ func (x *tailIndex) dropUncommitted(from storage.Offset) (heavier int64) {
 		}
 	}
 	clear(x.entities)
+	clear(x.orphans)
 	x.lastEntity, x.control, x.superseded = nil, -1, nil
 	return heavier
 }

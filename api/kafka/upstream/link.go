@@ -35,6 +35,7 @@ type link struct {
 	check           func(Ask, Greeting) error       // must succeed after the login on a new connection; may be nil
 	denials         *denials                        // may be nil
 	isEssential     bool                            // the link has priority over the connections of clients
+	clientID        *string                         // nil: the default
 	nc              net.Conn
 	isNew           bool // the connection was used only for ApiVersions and the login so far
 	correlationID   int32
@@ -292,7 +293,7 @@ func (l *link) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Respons
 	defer stop()
 
 	l.correlationID++
-	o := exchange.Options{CorrelationID: l.correlationID, Timeout: l.timeoutOf(req), MaxResponse: maxResponse}
+	o := exchange.Options{CorrelationID: l.correlationID, Timeout: l.timeoutOf(req), MaxResponse: maxResponse, ClientID: l.clientID}
 	if l.isNew {
 		o.ExplainHead = explainAlert
 	}

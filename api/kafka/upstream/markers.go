@@ -43,7 +43,7 @@ type markerLink struct {
 	describes bool
 }
 
-// Markers returns a sender of transaction markers. Call it once.
+// Markers returns a sender of transaction markers.
 func (b *Broker) Markers() *Markers {
 	return &Markers{b: b, routes: b.link(), routed: map[string]time.Time{}, addrs: map[int32]string{}, nodes: map[int32]*markerLink{}}
 }

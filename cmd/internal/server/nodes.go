@@ -30,6 +30,9 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	o.Shards, o.TxnShards, o.Group, o.Txn = s.config.Shards, s.config.TxnShards, c.Group, s.config.Txn
 	o.ProducerIDs, o.Brokers, o.Downgrades, o.Log = s.producerIDs, s.markers, s.path(datafolder.DowngradesFolder), s.log
 	o.Topics, o.Catalog = s.upstream.Topics(), s.upstream.Topics().Catalog
+	if !s.isEmbedded {
+		o.Cluster = s.upstream.Sender
+	}
 	if node, err = coordinator.Open(o); err != nil {
 		return nil, nil, err
 	}

@@ -97,7 +97,7 @@ func (q *quorumNode) join() error {
 	o.Finalized = func() int16 { return int16(q.Finalized().Version) }
 	o.Levels = quorum.Levels{
 		Of:     func(m quorum.Member) int { return int(infoOf(m).Level) },
-		Needed: func() int { return int(q.Finalized().Level) },
+		Needed: func() int { return int(q.Finalized().NeededLevel()) },
 		Name:   func(level int) string { return upgrade.Level(level).String() },
 	}
 	if q.replica, err = quorum.Open(o); err != nil {

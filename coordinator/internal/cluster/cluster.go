@@ -69,6 +69,28 @@ func (c *Client) Leader(ctx context.Context, topic string, partition int32, req 
 	})
 }
 
+// Each sends a request to all live brokers, one after the other. It retries while one of them is loading.
+func (c *Client) Each(ctx context.Context, req kmsg.Request) (all []kmsg.Response, err error) {
+	_, err = retry(ctx, func() (kmsg.Response, error) {
+		all = nil
+		brokers := kmsg.NewPtrMetadataRequest()
+		brokers.Topics = []kmsg.MetadataRequestTopic{}
+		cluster, err := c.Send(ctx, ownership.AnyBroker, brokers)
+		if err != nil {
+			return nil, err
+		}
+		for _, b := range cluster.(*kmsg.MetadataResponse).Brokers {
+			resp, err := c.send(ctx, b.NodeID, req, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, resp)
+		}
+		return cluster, nil
+	})
+	return all, err
+}
+
 // Topic asks any broker once for a topic and for the ids of the live brokers. It does not create the topic. The topic's
 // error code is returned as a *kerr.Error, together with the brokers.
 func (c *Client) Topic(ctx context.Context, name string) (t kmsg.MetadataResponseTopic, live []int32, err error) {

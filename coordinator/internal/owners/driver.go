@@ -1,9 +1,11 @@
 package owners
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -41,9 +43,10 @@ type driver struct {
 
 // run is a move that the driver is working on.
 type run struct {
-	ended chan struct{}
-	last  ownership.Move // valid when ended is closed, like err
-	err   error
+	logged ownership.Move // the latest phase; guarded by driver.mu
+	ended  chan struct{}
+	last   ownership.Move // valid when ended is closed, like err
+	err    error
 }
 
 // Progress is called after each logged phase. If a phase has failed and will be repeated, it also gets the error. It
@@ -60,12 +63,12 @@ func (d *driver) nextPhase() <-chan struct{} {
 // Start resumes the logged moves.
 func (w *Owners) Start(m Moves) {
 	w.driver.moves = m
-	if w.o.Sender == nil {
+	if w.Cluster == nil {
 		return
 	}
 	w.driver.done.Go(func() {
 		for pause := time.Duration(0); w.sleep(pause); pause = time.Second {
-			if w.o.Level.IsStored() && w.resume() == nil {
+			if w.o.Level.IsMoving() && w.resume() == nil {
 				w.removeLevelIfUnused()
 			}
 		}
@@ -91,7 +94,7 @@ func (w *Owners) RequireLevel() error {
 	w.driver.levelMu.Lock()
 	defer w.driver.levelMu.Unlock()
 	w.driver.requiredAt = time.Now()
-	return w.o.Level.Store()
+	return w.o.Level.SetMoving(true)
 }
 
 // removeLevelIfUnused lets older releases open the data again.
@@ -109,7 +112,7 @@ func (w *Owners) removeLevelIfUnused() {
 	d.levelMu.Lock()
 	defer d.levelMu.Unlock()
 	if d.requiredAt.Equal(requiredAt) {
-		_ = w.o.Level.Remove() // the next round tries again
+		_ = w.o.Level.SetMoving(false) // the next round tries again
 	}
 }
 
@@ -137,6 +140,19 @@ func (w *Owners) Move(ctx context.Context, name ownership.Name, first ownership.
 	}
 }
 
+// Moves returns the unfinished moves, sorted by kind and id.
+func (w *Owners) Moves() (all []ownership.Moving) {
+	w.driver.mu.Lock()
+	defer w.driver.mu.Unlock()
+	for name, r := range w.driver.running {
+		if r.logged.Phase != "" && r.logged.Phase != ownership.Done {
+			all = append(all, ownership.Moving{Name: name, Move: r.logged})
+		}
+	}
+	slices.SortFunc(all, func(a, b ownership.Moving) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.ID, b.ID)) })
+	return all
+}
+
 // launch starts to drive a new move, or the logged one if first is nil.
 func (w *Owners) launch(name ownership.Name, first *ownership.Move, progress Progress) (*run, error) {
 	d := &w.driver
@@ -155,7 +171,12 @@ func (w *Owners) launch(name ownership.Name, first *ownership.Move, progress Pro
 	r := &run{ended: make(chan struct{})}
 	d.running[name] = r
 	d.done.Go(func() {
-		r.last, r.err = w.drive(name, first, progress)
+		r.last, r.err = w.drive(name, first, func(m ownership.Move, err error) {
+			d.mu.Lock()
+			r.logged = m
+			d.mu.Unlock()
+			progress(m, err)
+		})
 		d.mu.Lock()
 		delete(d.running, name)
 		d.mu.Unlock()
@@ -175,7 +196,8 @@ func (d *driver) mover(kind ownership.Kind) ownership.Mover {
 // continues with the phase that the log has.
 func (w *Owners) drive(name ownership.Name, first *ownership.Move, progress Progress) (m ownership.Move, err error) {
 	if first != nil {
-		m, err = *first, w.log(name, *first, true)
+		m = *first
+		err = w.log(name, &m, true)
 	} else {
 		var status ownership.Status
 		if status, err = w.Inspect(w.ctx, name); status.Move == nil {
@@ -212,15 +234,16 @@ func (w *Owners) drive(name ownership.Name, first *ownership.Move, progress Prog
 			}
 		}
 		next.To, next.Began, next.IsResumed = m.To, m.Began, false
-		m, err = next, w.log(name, next, false)
+		m = next
+		err = w.log(name, &m, false)
 	}
 	return m, err
 }
 
 // log makes a phase durable, and wakes the requests that wait.
-func (w *Owners) log(name ownership.Name, m ownership.Move, isFirst bool) error {
+func (w *Owners) log(name ownership.Name, m *ownership.Move, isFirst bool) error {
 	m.Stamp = w.newStamp()
-	resp, err := w.ask(w.ctx, name, ownership.Log{Name: name, Move: m, IsFirst: isFirst}, nil)
+	resp, err := w.ask(w.ctx, name, ownership.Log{Name: name, Move: *m, IsFirst: isFirst}, nil)
 	if refusal, is := resp.(error); is {
 		return refusal
 	}

@@ -38,21 +38,19 @@ type Shards interface {
 // Level is the level of package upgrade that owners need.
 type Level interface {
 	// Check returns an error while a node of the quorum runs a release without owners.
-	Check() error
-	// Store makes releases without owners refuse the data, until Remove.
-	Store() error
-	Remove() error
-	IsStored() bool
+	CheckOwners() error
+	// SetMoving stores whether releases without owners must refuse the data.
+	SetMoving(bool) error
+	IsMoving() bool
 }
 
 // Options are the parts that Owners uses.
 type Options struct {
 	Shards Shards
 	Level  Level
-	// Lookups and Sender reach the brokers. Lookups has its own connections, because clients wait for it. If they are
-	// nil, kcoord owns all names.
-	Lookups, Sender ownership.Sender
-	Log             zerolog.Logger
+	// Connect opens connections to the brokers. If it is nil, kcoord owns all names.
+	Connect func() (s ownership.Sender, close func())
+	Log     zerolog.Logger
 }
 
 // Owners finds and changes the owners of names.
@@ -77,10 +75,16 @@ func New(o Options) *Owners {
 	w.stamps.Store(rand.Uint64() >> 1) // so that the stamps of two terms differ
 	w.driver.running, w.driver.logged = map[ownership.Name]*run{}, make(chan struct{})
 	w.Leave(nil, nil)
-	if o.Sender != nil {
-		w.Cluster = cluster.New(o.Sender)
+	if o.Connect != nil {
+		connect := func() *cluster.Client {
+			s, disconnect := o.Connect()
+			context.AfterFunc(w.ctx, disconnect)
+			return cluster.New(s)
+		}
+		w.Cluster = connect()
+		own := connect() // clients wait for lookups, so they must not queue behind other requests
 		for kind := range w.lookups {
-			w.lookups[kind] = newLookup(w.ctx, ownership.Kind(kind), cluster.New(o.Lookups), o.Log)
+			w.lookups[kind] = newLookup(w.ctx, ownership.Kind(kind), own, o.Log)
 		}
 	}
 	return w
@@ -105,10 +109,10 @@ func (w *Owners) Check() error {
 	if w.isOn.Load() {
 		return nil
 	}
-	if w.o.Sender == nil {
+	if w.Cluster == nil {
 		return ownership.ErrOff
 	}
-	err := w.o.Level.Check()
+	err := w.o.Level.CheckOwners()
 	if err == nil {
 		w.isOn.Store(true)
 	}

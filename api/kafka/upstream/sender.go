@@ -1,0 +1,165 @@
+package upstream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// maxLinks limits the connections of a sender to one broker. A connection has one request in flight.
+const maxLinks = 8
+
+// sender implements ownership.Sender. It opens a connection only if all others to the broker are busy.
+type sender struct {
+	b     *Broker
+	addrs *Markers // knows how to reach each broker
+
+	mu     sync.Mutex
+	pools  map[int32]*pool
+	closed bool
+}
+
+type pool struct {
+	busy chan struct{} // has an element for each link in use
+	idle []*link
+}
+
+// Sender returns a sender of requests with kcoord's account, and the function that closes its connections.
+func (b *Broker) Sender() (_ ownership.Sender, closeAll func()) {
+	s := &sender{b: b, addrs: b.Markers(), pools: map[int32]*pool{}}
+	s.addrs.routes.isEssential = false
+	return s, s.close
+}
+
+func (s *sender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
+	l, p, err := s.take(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+	defer s.put(l, p)
+	wasOpen := l.nc != nil
+	resp, err := s.send(ctx, l, req)
+	if err != nil && wasOpen && l.nc == nil && ctx.Err() == nil && !errors.Is(err, os.ErrDeadlineExceeded) && isRead(req) {
+		return s.send(ctx, l, req) // brokers close idle connections
+	}
+	return resp, err
+}
+
+// isRead reports whether a request is one of those that clients wait for. They change nothing.
+func isRead(req kmsg.Request) bool {
+	return slices.Contains([]kmsg.Key{
+		kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.DescribeTransactions, kmsg.ListGroups, kmsg.ListTransactions,
+	}, kmsg.Key(req.Key()))
+}
+
+func (s *sender) send(ctx context.Context, l *link, req kmsg.Request) (kmsg.Response, error) {
+	if err := l.open(ctx); err != nil {
+		return nil, err
+	}
+	version := min(req.MaxVersion(), highestVersion(l.versions, req.Key()))
+	if own := s.b.Versions(); s.b.o.HasSidecars && own != nil {
+		version = min(version, highestVersion(own, req.Key())) // a sidecar announces its own versions, and not its broker's
+	}
+	if version < 0 {
+		return nil, fmt.Errorf("upstream: %s: %w", kmsg.NameForKey(req.Key()), ownership.ErrUnsupported)
+	}
+	if limit := req.GetVersion(); limit == 0 || limit > version {
+		req.SetVersion(version)
+	}
+	resp := req.ResponseKind()
+	if err := l.ask(ctx, req, resp); err != nil {
+		return nil, err
+	}
+	return resp, nil
+}
+
+// highestVersion returns -1 if the broker lacks the API.
+func highestVersion(versions *kmsg.ApiVersionsResponse, key int16) int16 {
+	for _, k := range versions.ApiKeys {
+		if k.ApiKey == key {
+			return k.MaxVersion
+		}
+	}
+	return -1
+}
+
+// take returns a link for the caller's sole use.
+func (s *sender) take(ctx context.Context, node int32) (*link, *pool, error) {
+	s.mu.Lock()
+	p := s.pools[node]
+	if p == nil {
+		p = &pool{busy: make(chan struct{}, maxLinks)}
+		s.pools[node] = p
+	}
+	s.mu.Unlock()
+	select {
+	case p.busy <- struct{}{}:
+	case <-ctx.Done():
+		return nil, nil, fmt.Errorf("%w: %w", ErrUnavailable, ctx.Err())
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if n := len(p.idle); n > 0 {
+		l := p.idle[n-1]
+		p.idle = p.idle[:n-1]
+		return l, p, nil
+	}
+	return s.newLink(node), p, nil
+}
+
+func (s *sender) put(l *link, p *pool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		l.close()
+	}
+	p.idle = append(p.idle, l)
+	<-p.busy
+}
+
+func (s *sender) newLink(node int32) *link {
+	l := s.b.link()
+	if node != ownership.AnyBroker {
+		l = s.b.expecting(node, s.b.newLink(func(ctx context.Context) (net.Conn, error) { return s.dial(ctx, node) }))
+		l.isEssential, l.await = true, s.b.awaitCluster
+	}
+	l.timeout = markerTimeout // writes wait for replicas; callers set shorter deadlines
+	l.clientID = new(ownership.ClientID)
+	l.denials = nil // callers report missing rights themselves
+	return l
+}
+
+// dial connects to a broker at its current address.
+func (s *sender) dial(ctx context.Context, node int32) (net.Conn, error) {
+	if n := s.b.Node(node); n != nil {
+		return s.b.dialAdvertised(ctx, n.Addr())
+	}
+	s.addrs.routing.Lock()
+	_, err := s.addrs.metadata(ctx, []string{})
+	s.addrs.routes.close()
+	s.addrs.routing.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	return s.addrs.dial(ctx, node)
+}
+
+// close closes the idle connections. Those in use are closed after their request.
+func (s *sender) close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	for _, p := range s.pools {
+		for _, l := range p.idle {
+			l.close()
+		}
+	}
+}

@@ -1,0 +1,96 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+
+	"github.com/kcoord/kcoord/coordinator/internal/owners"
+	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+func (n *Node) openOwners() {
+	n.owners = owners.New(owners.Options{Shards: ownedShards{n}, Level: n.Versions, Connect: n.o.Cluster, Log: n.o.Log})
+	n.owners.Leave(n.o.BrokerGroups, n.o.BrokerTxns)
+}
+
+// awaitOwner sends a request again that a shard has put off.
+func awaitOwner[Req, Rec, Resp, Eff any](n *Node, s *shard.Shard[Req, Rec, Resp, Eff], name ownership.Name, why error, req Req, reply func(Resp, error)) {
+	switch err := n.owners.Await(context.Background(), name, why, func() error { return s.Offer(req, reply) }); {
+	case errors.Is(err, ownership.ErrOff):
+		s.Do(req, reply)
+	case err != nil:
+		var none Resp
+		reply(none, err)
+	}
+}
+
+// LeaveToBroker changes Options.BrokerGroups and BrokerTxns. Names that are in use keep their owner.
+func (n *Node) LeaveToBroker(groups, txns ownership.Patterns) { n.owners.Leave(groups, txns) }
+
+// CheckOwners returns nil if the broker can own names, and otherwise why the node owns all.
+func (n *Node) CheckOwners() error { return n.owners.Check() }
+
+// Has is a quick hint that kcoord owns a name. It reads nothing and does not allocate. If it is false, ask Owner.
+func (n *Node) Has(name ownership.Name) bool {
+	switch {
+	case !n.owners.Covers(name):
+		return true
+	case name.Kind == ownership.Txn:
+		return n.txns[ShardOf(name.ID, len(n.txns))].Owns(name.ID)
+	}
+	return n.groups[ShardOf(name.ID, len(n.groups))].Owns(name.ID)
+}
+
+// Owner returns the owner of a name. It waits for the broker and for a move, at most five seconds. If it cannot tell, the
+// error is ErrNotCoordinator or ErrLoading.
+func (n *Node) Owner(ctx context.Context, q ownership.Question) (ownership.Answer, error) {
+	return n.owners.Owner(ctx, q)
+}
+
+// Owners is Owner for several names at the same time. Instead of an error, the owner is ownership.Nobody.
+func (n *Node) Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer {
+	return n.owners.Owners(ctx, questions)
+}
+
+// Inspect returns what the node knows about the owner of a name. It asks no broker, and waits for no move.
+func (n *Node) Inspect(ctx context.Context, name ownership.Name) (ownership.Status, error) {
+	return n.owners.Inspect(ctx, name)
+}
+
+// Moves returns the unfinished moves.
+func (n *Node) Moves() []ownership.Moving { return n.owners.Moves() }
+
+// Cluster returns the client for the brokers' own coordinators, or nil without Options.Cluster.
+func (n *Node) Cluster() ownership.Brokers {
+	if n.owners.Cluster == nil {
+		return nil
+	}
+	return n.owners.Cluster
+}
+
+// ownedShards implements owners.Shards. Owners do not depend on the comparison with the brokers, so it does not wait for
+// that.
+type ownedShards struct{ n *Node }
+
+func (o ownedShards) Offer(name ownership.Name, req ownership.Request, reply func(any, error)) error {
+	if name.Kind == ownership.Txn {
+		return o.n.txns[ShardOf(name.ID, len(o.n.txns))].Offer(req, func(resp txn.Response, err error) { reply(resp, err) })
+	}
+	return o.n.groups[ShardOf(name.ID, len(o.n.groups))].Offer(req, reply)
+}
+
+func (o ownedShards) Keys(kind ownership.Kind, prefix string, visit func(key []byte)) error {
+	if kind == ownership.Txn {
+		return privateKeys(o.n.txns, prefix, visit)
+	}
+	return privateKeys(o.n.groups, prefix, visit)
+}
+
+func privateKeys[Req, Rec, Resp, Eff any](shards []*shard.Shard[Req, Rec, Resp, Eff], prefix string, visit func(key []byte)) (err error) {
+	for _, s := range shards {
+		err = errors.Join(err, s.PrivateKeys(prefix, visit))
+	}
+	return err
+}

@@ -1,0 +1,44 @@
+package shard
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// turnAway ends a request that the machine has not admitted. ErrAtBroker is gated like a response, because it may depend
+// on the end of a move that is not durable yet.
+func (s *Shard[Req, Rec, Resp, Eff]) turnAway(why error, reply func(Resp, error)) error {
+	if !errors.Is(why, ownership.ErrAtBroker) {
+		return why
+	}
+	if !s.log.Current() {
+		s.confirm()
+	}
+	s.send(delivery[Resp, Eff]{kind: response, reply: func(none Resp, err error) { reply(none, cmp.Or(err, why)) }})
+	return nil
+}
+
+// Owns is machine.Admitter.Owns. It reads nothing, and is not gated. So the result is only a hint.
+func (s *Shard[Req, Rec, Resp, Eff]) Owns(entity string) bool {
+	s.mu.Lock()
+	defer s.unlock()
+	return s.admitter != nil && s.admitter.Owns(entity)
+}
+
+// PrivateKeys visits the keys of the durable private records that begin with a prefix. It reads without the lock.
+func (s *Shard[Req, Rec, Resp, Eff]) PrivateKeys(prefix string, visit func(key []byte)) error {
+	s.mu.Lock()
+	err := s.ensureOpen()
+	log, ok := s.log.(storage.OrphanLoader)
+	s.unlock()
+	if err != nil || !ok {
+		return err
+	}
+	return log.LoadOrphans([][]byte{[]byte(prefix)}, func(_ storage.Offset, r storage.Record) error {
+		visit(r.Key)
+		return nil
+	})
+}

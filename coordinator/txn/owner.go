@@ -1,0 +1,56 @@
+package txn
+
+import (
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// Owns is part of machine.Admitter.
+func (m *Machine) Owns(id string) bool {
+	e := m.dir.Find(id)
+	return e != nil && e.Stored && e.own.Move() == nil
+}
+
+// Admit is part of machine.Admitter. Only the requests of clients and operators depend on the owner.
+func (m *Machine) Admit(now time.Time, req Request) (err error) {
+	id, one := req.Entity()
+	if !one || m.Owns(id) {
+		return nil
+	}
+	e := m.dir.Find(id)
+	switch r := req.(type) {
+	case Init, AddPartitions, AddOffsets, AddImplicit, BeginWrite, VerifyOffsets, End, Describe, Explain:
+		err = e.own.Admit(now, e.Stored)
+	case Abort:
+		if !r.timedOut {
+			err = e.own.Admit(now, e.Stored)
+		}
+	case ownership.Ask:
+		err = e.own.AdmitQuestion(now, e.Stored, r.Question)
+	}
+	m.dir.Used(e, now, e.idle())
+	return err
+}
+
+// handleOwnership handles a request of package ownership.
+func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Response {
+	resp := e.own.Handle(m.now, e.Stored, r, func(key, value []byte) { out.Record(state.Exactly(key, value)) })
+	m.resize(e)
+	return resp
+}
+
+// applyPrivate applies an orphan if it is a private record of an id.
+func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
+	id, _, ok := ownership.ParseKey(rec.Key)
+	if !ok {
+		return
+	}
+	e := m.dir.Entry(id)
+	e.own.Apply(rec.Key, rec.Value)
+	m.dir.Applied(e, offset)
+	m.resize(e)
+	m.noteUse(e)
+}
