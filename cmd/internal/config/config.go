@@ -11,6 +11,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Config contains all settings of kcoord.
@@ -64,7 +65,8 @@ type Config struct {
 	NumPartitions    int  // partitions of new topics in the embedded broker
 	AutoCreateTopics bool // the embedded broker creates topics when clients use them
 
-	Mirror coordinator.MirrorConfig
+	BrokerGroups, BrokerTxns ownership.Patterns // new names that are left to the broker
+	Mirror                   coordinator.MirrorConfig
 
 	Group group.Config
 	// The limits of the settings that kafka-configs sets for single groups.
