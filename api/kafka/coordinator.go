@@ -3,6 +3,9 @@ package kafka
 import (
 	"context"
 	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator"
@@ -55,19 +58,16 @@ type ownerSource interface {
 }
 
 // latestCoordinator returns the coordinator or the leader of the latest term, because a request that the broker has
-// parked may outlast its own. It returns nil if there is none, or if this connection cannot pass requests through.
+// parked may outlast its own. It returns nil if there is none.
 func (c *conn) latestCoordinator() any {
 	if c.role == nil {
 		return c.srv.o.Coordinator
 	}
-	switch role := c.srv.o.Quorum.Role(); {
-	case c.isRelayed: // only the follower has the client's connection to the broker
-		return nil
-	case role.Node != nil:
+	role := c.srv.o.Quorum.Role()
+	if role.Node != nil {
 		return role.Node
-	default:
-		return role.Leader
 	}
+	return role.Leader
 }
 
 // Owns implements call.Ownership.
@@ -89,10 +89,30 @@ func (c *conn) Owners(questions []call.Question) []ownership.Answer {
 	return slices.Repeat([]ownership.Answer{{Owner: ownership.Kcoord}}, len(questions))
 }
 
-// ListsBroker implements call.Ownership. A gateway's own port stands for no broker.
+// ListsBroker implements call.Ownership. A gateway's own port stands for no broker, and a follower lists its
+// broker itself.
 func (c *conn) ListsBroker() bool {
 	_, hasOwners := c.latestCoordinator().(ownerSource)
-	return hasOwners && !c.srv.o.Embedded && (c.port.listener.Gateway == nil || c.port.node >= 0)
+	return hasOwners && !c.srv.o.Embedded && !c.isRelayed && (c.port.listener.Gateway == nil || c.port.node >= 0)
+}
+
+// accountTimeout limits ForwardWithAccount with its retries.
+const accountTimeout = 5 * time.Second
+
+// ForwardWithAccount implements call.Broker.
+func (c *conn) ForwardWithAccount(name ownership.Name, req kmsg.Request) (kmsg.Response, error) {
+	node, ok := c.latestCoordinator().(interface{ Cluster() ownership.Brokers })
+	if !ok {
+		return nil, coordinator.ErrNotCoordinator
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), accountTimeout)
+	defer cancel()
+	c.srv.m.passedThrough(kmsg.Key(req.Key()))
+	resp, err := node.Cluster().Coordinator(ctx, name, req)
+	if err != nil {
+		return nil, coordinator.ErrNotCoordinator
+	}
+	return resp, nil
 }
 
 // isForBrokerItself reports whether another kcoord has sent the current request to the broker behind this sidecar.

@@ -22,7 +22,20 @@ import (
 // namedOwners gives the broker the names that begin with "broker". Those that begin with "unknown" have no owner.
 type namedOwners struct {
 	*recordingCoordinator
-	stamp atomic.Uint64
+	stamp   atomic.Uint64
+	account ownership.Brokers
+}
+
+func (o *namedOwners) Cluster() ownership.Brokers { return o.account }
+
+// fakeAccount sends requests to the coordinators of kfake.
+type fakeAccount struct {
+	ownership.Brokers
+	s *passServer
+}
+
+func (a fakeAccount) Coordinator(_ context.Context, name ownership.Name, req kmsg.Request) (kmsg.Response, error) {
+	return do[kmsg.Response](a.s.coordinatorOf(name.ID), req.GetVersion(), req), nil
 }
 
 func (o *namedOwners) Owners(_ context.Context, questions []ownership.Question) (answers []ownership.Answer) {
@@ -88,7 +101,7 @@ func newPassServer(t *testing.T, po passOptions) *passServer {
 		t.Fatal(err)
 	}
 	s := &passServer{testServer: &testServer{t: t, coordinator: newRecordingCoordinator(replyOK), addr: l.Addr().String()}}
-	s.owners = &namedOwners{recordingCoordinator: s.coordinator}
+	s.owners = &namedOwners{recordingCoordinator: s.coordinator, account: fakeAccount{s: s}}
 	brokers := 1
 	if po.isGateway {
 		brokers = 3
@@ -171,6 +184,10 @@ func (s *passServer) clientAt(addr string) *client {
 	return (&testServer{t: s.t, addr: addr}).client()
 }
 
+func (s *passServer) coordinatorOf(group string) *client {
+	return s.clientAt(s.fake.ListenAddrs()[s.fake.CoordinatorFor(group)])
+}
+
 // answer makes the broker answer its next request of an API.
 func (s *passServer) answer(key kmsg.Key, respond func(req kmsg.Request) kmsg.Response) {
 	s.fake.ControlKey(key.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
@@ -191,8 +208,7 @@ func (s *passServer) simpleCommit(group string, offset int64) *kmsg.OffsetCommit
 // create commits offset 5 for a group at its broker.
 func (s *passServer) create(group string) {
 	s.t.Helper()
-	at := s.clientAt(s.fake.ListenAddrs()[s.fake.CoordinatorFor(group)])
-	if code := do[*kmsg.OffsetCommitResponse](at, 8, s.simpleCommit(group, 5)).Topics[0].Partitions[0].ErrorCode; code != 0 {
+	if code := do[*kmsg.OffsetCommitResponse](s.coordinatorOf(group), 8, s.simpleCommit(group, 5)).Topics[0].Partitions[0].ErrorCode; code != 0 {
 		s.t.Fatalf("commit of %s: %d", group, code)
 	}
 	s.takeSeen()

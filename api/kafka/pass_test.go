@@ -79,6 +79,9 @@ func TestEveryRequestPassesThrough(t *testing.T) {
 			s := newPassServer(t, o)
 			c := s.client()
 			s.eachVersion("broker", func(name string, v int16, req kmsg.Request) {
+				if key := kmsg.Key(req.Key()); v == 0 && (key == kmsg.OffsetCommit || key == kmsg.OffsetFetch) {
+					return // see TestOffsetsInVersion0ReachTheCoordinator
+				}
 				s.create("broker")
 				resp := do[kmsg.Response](c, v, req)
 				if seen := s.takeSeen(); len(seen) != 1 || seen[0].Key() != req.Key() {
@@ -155,6 +158,28 @@ func TestOffsetsInAllVersions(t *testing.T) {
 		all := do[*kmsg.OffsetFetchResponse](c, 10, &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{{Group: "broker", MemberEpoch: -1}}})
 		if got := all.Groups[0].Topics; len(got) != 1 || got[0].TopicID != s.topicID {
 			t.Errorf("%v, all offsets: %+v", versions, got)
+		}
+	}
+}
+
+func TestOffsetsInVersion0ReachTheCoordinator(t *testing.T) {
+	s := newPassServer(t, passOptions{versions: kafka4, isGateway: true})
+	for node := range int32(3) {
+		c, offset := s.clientAt(s.gateway.Addr(node).String()), 10+int64(node)
+		do[kmsg.Response](c, 0, s.simpleCommit("broker", offset))
+		got := do[*kmsg.OffsetFetchResponse](c, 0, fetchOf(0, s.topicID, "broker")).Topics[0].Partitions
+		if got[0].Offset != offset || got[1].ErrorCode != kerr.UnknownTopicOrPartition.Code {
+			t.Errorf("at the port of broker %d: %+v", node, got)
+		}
+	}
+}
+
+func TestVersion0NeedsTheClientsRights(t *testing.T) {
+	s := newPassServer(t, passOptions{})
+	c := s.clientWith(allowing("t"))
+	for _, req := range []kmsg.Request{s.simpleCommit("broker", 1), fetchOf(0, s.topicID, "broker")} {
+		if resp := do[kmsg.Response](c, 0, req); !hasCode(resp, kerr.GroupAuthorizationFailed) || len(s.takeSeen()) > 0 {
+			t.Errorf("%+v", resp)
 		}
 	}
 }

@@ -74,6 +74,9 @@ type Broker interface {
 	BrokerVersions(key kmsg.Key) (first, last int16, err error)
 	// Forward passes a request through, and waits for the response. Handlers use it through Call.Forward.
 	Forward(req kmsg.Request) (kmsg.Response, error)
+	// ForwardWithAccount sends a request with kcoord's account to the broker that coordinates a name. It fails on a
+	// follower.
+	ForwardWithAccount(name ownership.Name, req kmsg.Request) (kmsg.Response, error)
 }
 
 // Ownership asks the coordinator who owns groups and transactional ids. Handlers use it through the functions in

@@ -23,7 +23,7 @@ func AddBrokersNames[T any](k *Call, kind ownership.Kind, own *[]T, list func() 
 	listed = slices.DeleteFunc(listed, func(item T) bool { return isOwn[name(&item)] })
 	questions := make([]Question, len(listed))
 	for i := range listed {
-		questions[i] = Question{Name: ownership.Name{Kind: kind, ID: name(&listed[i])}}
+		questions[i] = Question{Name: ownership.Name{Kind: kind, ID: name(&listed[i])}, IsListed: true}
 	}
 	for i, v := range k.Conn.Owners(questions) {
 		if v.Owner == ownership.Nobody {

@@ -29,7 +29,7 @@ func offsetCommit(c *call.Call, body []byte) error {
 	if err := k.decodeCommit(body); err != nil {
 		return err
 	}
-	if k.passCommit() || !k.Authorize(access.GroupRead, k.commit.request.Group, offsetCommitResponse) {
+	if k.Version > 0 && k.passCommit() || !k.Authorize(access.GroupRead, k.commit.request.Group, offsetCommitResponse) {
 		return nil
 	}
 	k.Respond = offsetCommitResponse
@@ -44,7 +44,9 @@ func offsetCommit(c *call.Call, body []byte) error {
 		k.Complete(kmsg.NewPtrOffsetCommitResponse(), nil)
 		return nil
 	}
-	k.Ask(group.Commit{OffsetCommitRequest: &k.commit.request}, offsetCommitResponse)
+	if k.Version > 0 || !k.passCommit() {
+		k.Ask(group.Commit{OffsetCommitRequest: &k.commit.request}, offsetCommitResponse)
+	}
 	return nil
 }
 

@@ -30,7 +30,9 @@ func offsetFetch(c *call.Call, body []byte) error {
 		return err
 	}
 	f := &k.fetch
-	k.passFetch()
+	if k.Version > 0 {
+		k.passFetch()
+	}
 	k.denyGroups()
 	if k.Version >= 10 {
 		k.resolveTopicIDs()
@@ -44,6 +46,9 @@ func offsetFetch(c *call.Call, body []byte) error {
 	}
 	if len(f.answered) == 0 && k.Conn.IsForLeader(k.Call) && k.relayFetch() {
 		return nil
+	}
+	if k.Version == 0 && len(f.answered) == 0 {
+		k.passFetch()
 	}
 	if wantsAll {
 		k.Conn.FillWindow()

@@ -17,6 +17,16 @@ const (
 	firstWithGroups = 8
 )
 
+// forward sends a request to the group's broker. Clients send version 0 to any broker, and do not recover from
+// NOT_COORDINATOR. So kcoord's account takes it to the coordinator, and the handler must check the client's rights first.
+func (k *offsetCall) forward(group string, req kmsg.Request) (kmsg.Response, error) {
+	if k.Version > 0 {
+		return k.Forward(req)
+	}
+	req.SetVersion(k.API.Current)
+	return k.Conn.ForwardWithAccount(call.OfGroup(group, "").Name, req)
+}
+
 // passCommit passes a commit through if the broker owns its group. It reports whether it has completed the call.
 func (k *offsetCall) passCommit() bool {
 	req := &k.commit.request
@@ -26,7 +36,7 @@ func (k *offsetCall) passCommit() bool {
 				return nil, err
 			}
 		}
-		return k.Forward(req)
+		return k.forward(req.Group, req)
 	})
 	if isPassed {
 		k.Respond = offsetCommitResponse
@@ -106,7 +116,7 @@ func (k *offsetCall) fetchAtBroker(groups []kmsg.OffsetFetchRequestGroup) ([]kms
 }
 
 func (k *offsetCall) forwardFetch(groups []kmsg.OffsetFetchRequestGroup) (results []kmsg.OffsetFetchResponseGroup, err error) {
-	if k.BrokerVersion() >= firstWithGroups {
+	if k.Version >= firstWithGroups && k.BrokerVersion() >= firstWithGroups {
 		resp, err := k.Forward(&kmsg.OffsetFetchRequest{Groups: groups, RequireStable: k.fetch.requireStable})
 		if err != nil {
 			return nil, err
@@ -114,7 +124,7 @@ func (k *offsetCall) forwardFetch(groups []kmsg.OffsetFetchRequestGroup) (result
 		return resp.(*kmsg.OffsetFetchResponse).Groups, nil
 	}
 	for i := range groups {
-		resp, err := k.Forward(singleGroupRequest(&groups[i], k.fetch.requireStable))
+		resp, err := k.forward(groups[i].Group, singleGroupRequest(&groups[i], k.fetch.requireStable))
 		if err != nil {
 			return nil, err
 		}
