@@ -30,6 +30,7 @@ func (n *Node) newGroupShard(i int) *groupShard {
 			m := group.New(n.groupConfigOf(i), rand.Reader)
 			m.ShareMemberLimit(n.members.total)
 			m.ShareCatalog(n.o.Catalog)
+			m.ReportChanges(n.mirror.Changed)
 			n.groupTallies[i].begin(m)
 			return m
 		},

@@ -2,8 +2,14 @@ package coordinator
 
 import (
 	"context"
+	"errors"
+	"slices"
+	"time"
 
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/cluster"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 type (
@@ -19,7 +25,10 @@ type (
 var ErrBypassed = mirror.ErrBypassed
 
 // ConfigureMirror changes the settings of the mirror.
-func (n *Node) ConfigureMirror(c MirrorConfig) { n.mirror.Configure(c) }
+func (n *Node) ConfigureMirror(c MirrorConfig) {
+	c.Enabled = c.Enabled && n.o.Cluster != nil
+	n.mirror.Configure(c)
+}
 
 // MirrorStatus returns the state of a group's mirror. It does not wait.
 func (n *Node) MirrorStatus(group string) MirrorStatus { return n.mirror.Status(group) }
@@ -33,7 +42,78 @@ func (n *Node) ResumeMirror(ctx context.Context, group string) error {
 	return n.mirror.Resume(ctx, group)
 }
 
-// mirrorStore gives the mirror access to the shards.
-type mirrorStore struct{ mirror.Store }
+// openMirror creates the mirror, and returns the function that runs it until the node is closed.
+func (n *Node) openMirror() (run func()) {
+	if n.o.Cluster == nil {
+		n.mirror = mirror.New(mirrorStore{n}, nil, n.o.Log)
+		return func() {}
+	}
+	sender, closeSender := n.o.Cluster() // its own connections, so that moves and lookups do not queue behind it
+	n.mirror = mirror.New(mirrorStore{n}, cluster.New(sender), n.o.Log)
+	return func() {
+		defer closeSender()
+		ctx, cancel := context.WithCancel(context.Background())
+		go func() { <-n.stop; cancel() }()
+		n.mirror.Run(ctx)
+	}
+}
 
-func (mirrorStore) IsActive() bool { return false }
+// mirrorStore implements mirror.Store.
+type mirrorStore struct{ n *Node }
+
+var errQuarantined = errors.New("the group is in quarantine, because one of its records cannot be read")
+
+func (s mirrorStore) IsActive() bool           { return s.n.owners.Check() == nil }
+func (s mirrorStore) Retention() time.Duration { return s.n.groupConfig.Load().Retention }
+
+func (s mirrorStore) Groups() (all []string, err error) {
+	for _, shard := range s.n.groups {
+		ids, err := ask[[]string](shard, group.Request(group.IDs{}))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, ids...)
+	}
+	err = s.n.owners.EachRecord(ownership.Group, func(id, label string) {
+		if label == mirror.Label {
+			all = append(all, id)
+		}
+	})
+	slices.Sort(all)
+	return slices.Compact(all), err
+}
+
+func (s mirrorStore) Read(id string) (mirror.Group, error) {
+	c, err := ask[group.Copied](s.n.groups[ShardOf(id, len(s.n.groups))], group.Request(group.Copy{Group: id, Label: mirror.Label}))
+	if err == nil && c.IsQuarantined {
+		err = errQuarantined
+	}
+	if err != nil {
+		return mirror.Group{}, err
+	}
+	g := mirror.Group{Offsets: make([]mirror.Offset, 0, len(c.Offsets)), Note: c.Record, Exists: c.Exists, IsNew: c.IsNew, IsHeld: c.IsMoving}
+	isReplaced := false
+	for i, o := range c.Offsets {
+		if i == 0 || o.Topic != c.Offsets[i-1].Topic {
+			isReplaced = s.isReplaced(o.Topic)
+		}
+		if !isReplaced {
+			g.Offsets = append(g.Offsets, mirror.Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.New, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata})
+		}
+	}
+	return g, nil
+}
+
+// isReplaced reports whether the stored offsets of a name belong to a deleted topic, and are about to be deleted.
+func (s mirrorStore) isReplaced(topic string) bool {
+	stored, isStored := s.n.topics.get(topic)
+	if !isStored {
+		return false
+	}
+	id := s.n.o.Topics.ID(topic)
+	return id != [16]byte{} && id != stored.id && stored.cluster == s.n.o.Topics.ClusterID()
+}
+
+func (s mirrorStore) Note(id string, note []byte) error {
+	return s.n.owners.Write(context.Background(), ownership.Name{Kind: ownership.Group, ID: id}, ownership.Record{Label: mirror.Label, Value: note})
+}

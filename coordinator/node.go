@@ -143,7 +143,7 @@ func Open(o Options) (*Node, error) {
 	}
 	n.Versions = versions
 	n.openOwners()
-	n.mirror = mirror.New(mirrorStore{}, nil, o.Log)
+	runMirror := n.openMirror()
 	for i := range n.groups {
 		n.groups[i] = n.newGroupShard(i)
 	}
@@ -176,6 +176,7 @@ func Open(o Options) (*Node, error) {
 	n.done.Go(func() { n.clock.run(n.stop, n.fire) })
 	n.Versions.Start(n.upgradable())
 	n.owners.Start(owners.Moves{})
+	n.done.Go(runMirror)
 	n.RenewProducerIDs()
 	return n, nil
 }

@@ -24,6 +24,7 @@ type entry struct {
 	kind         groupKind
 	protocolType string // the protocol type that List returns while the group is not in memory
 
+	isReported  bool // a change was reported since the latest Copy
 	quarantined bool
 	hasPending  bool // the group has pending offsets, so it stays in memory until their marker arrives
 

@@ -31,6 +31,8 @@ type Machine struct {
 	mustThaw    bool // consumer groups were turned on after the latest step
 	isUnlimited bool // the step has records of a consumer group, which checks their sizes itself
 
+	changed func(id string) // see ReportChanges
+
 	counts Counters
 	before Counters // counts at the start of the step
 }
@@ -68,6 +70,7 @@ func New(cfg Config, rand io.Reader) *Machine {
 	m.dir = directory.New(newEntry, m.unload)
 	m.step.Timers, m.step.Rand, m.consumers.Rand = &m.timers, rand, rand
 	m.ShareMemberLimit(m.MemberBytes)
+	m.ReportChanges(func(string) {})
 	m.ShareCatalog(func() *Catalog { return nil })
 	m.setConfig(cfg)
 	return m
@@ -102,6 +105,9 @@ func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) 
 		return
 	case ownership.Request:
 		out.Reply(in.Token, m.handleOwnership(e, r, out))
+		return
+	case Copy:
+		out.Reply(in.Token, m.copy(e, r))
 		return
 	case Check:
 		m.expire(e, out)
@@ -211,6 +217,9 @@ func (m *Machine) Apply(offset storage.Offset, rec *state.Record) {
 	g := m.hard.Apply(offset, rec)
 	m.dir.Applied(e, offset)
 	m.measure(e, g, rec.Kind)
+	if !e.isReported && (rec.Tombstone || rec.Kind == state.KindOffset && rec.Txn.Kind != storage.Pending) {
+		m.report(e)
+	}
 }
 
 // Dump writes the hard state in memory as text. Equal states have equal texts, so tests can compare a live machine with

@@ -131,3 +131,47 @@ func refuseFetch(r Fetch, code int16) *kmsg.OffsetFetchResponseGroup {
 	resp.Group, resp.ErrorCode = r.Group, code
 	return &resp
 }
+
+// Copy asks for a group's committed offsets and one of its private records, whoever owns the group. It does not count
+// as a use of the group. The response is a Copied.
+type Copy struct{ Group, Label string }
+
+// Entity implements Request.
+func (r Copy) Entity() (string, bool) { return r.Group, true }
+
+// Copied is the response to Copy.
+type Copied struct {
+	Offsets []OffsetChange // sorted; New is the offset
+	Record  []byte         // nil: none
+
+	Exists        bool // the group has members, offsets or other records of Kafka's
+	IsNew         bool // the broker did not have the name when the group was created; soft state
+	IsMoving      bool
+	IsQuarantined bool
+}
+
+// ReportChanges sets a function that learns of the first change of a group's committed offsets after each Copy. It is
+// called during the step, so the change may not be durable yet. It must not block.
+func (m *Machine) ReportChanges(changed func(id string)) { m.changed = changed }
+
+// report ignores the records that are applied while a group is loaded.
+func (m *Machine) report(e *entry) {
+	if e.InMemory && !e.isReported {
+		e.isReported = true
+		m.changed(e.id)
+	}
+}
+
+func (m *Machine) copy(e *entry, r Copy) Copied {
+	e.isReported = false
+	c := Copied{
+		Record: e.own.Record(r.Label), Exists: e.exists(), IsNew: e.own.WasNew(), IsMoving: e.own.Move() != nil, IsQuarantined: e.quarantined,
+	}
+	if g := m.hard.Group(e.id); g != nil {
+		c.Offsets = make([]OffsetChange, 0, g.Offsets())
+		g.EachOffset(func(topic string, partition int32, o state.Offset) {
+			c.Offsets = append(c.Offsets, OffsetChange{Topic: topic, Partition: partition, New: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata})
+		})
+	}
+	return c
+}

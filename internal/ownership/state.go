@@ -48,6 +48,9 @@ func (s *State) Move() *Move { return s.move }
 // Record returns the value of a private record, or nil. The caller must not change it.
 func (s *State) Record(label string) []byte { return s.records[label] }
 
+// WasNew reports whether the broker did not have the name when it was last asked. The answer is lost with the soft state.
+func (s *State) WasNew() bool { return s.outside != nil && s.outside.Owner == Kcoord }
+
 // Labels returns the sorted labels of the private records.
 func (s *State) Labels() []string { return slices.Sorted(maps.Keys(s.records)) }
 

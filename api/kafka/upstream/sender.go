@@ -56,7 +56,7 @@ func (s *sender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.R
 // isRead reports whether a request is one of those that clients wait for. They change nothing.
 func isRead(req kmsg.Request) bool {
 	return slices.Contains([]kmsg.Key{
-		kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.DescribeTransactions, kmsg.ListGroups, kmsg.ListTransactions,
+		kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.DescribeTransactions, kmsg.ListGroups, kmsg.ListTransactions, kmsg.OffsetFetch,
 	}, kmsg.Key(req.Key()))
 }
 
