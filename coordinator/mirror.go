@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/coordinator/internal/cluster"
+	brokers "github.com/kcoord/kcoord/coordinator/internal/cluster"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
@@ -49,7 +49,7 @@ func (n *Node) openMirror() (run func()) {
 		return func() {}
 	}
 	sender, closeSender := n.o.Cluster() // its own connections, so that moves and lookups do not queue behind it
-	n.mirror = mirror.New(mirrorStore{n}, cluster.New(sender), n.o.Log)
+	n.mirror = mirror.New(mirrorStore{n}, brokers.New(sender), n.o.Log)
 	return func() {
 		defer closeSender()
 		ctx, cancel := context.WithCancel(context.Background())
