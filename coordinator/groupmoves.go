@@ -2,9 +2,12 @@ package coordinator
 
 import (
 	"context"
-	"errors"
 
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/groupmove"
 	"github.com/kcoord/kcoord/coordinator/internal/movereport"
+	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/metadataversion"
 )
 
 // MoveReport is the plan, the progress or the result of one move between kcoord and the broker.
@@ -22,23 +25,36 @@ const (
 	MoveRefused   = movereport.Refused
 )
 
+func (n *Node) newGroupMover() *groupmove.Mover {
+	return groupmove.New(groupmove.Options{
+		Owners: n.owners, Mirror: n.mirror, Log: n.o.Log, Stop: n.stop,
+		Ask: func(req group.Request) (group.Response, error) {
+			id, _ := req.Entity()
+			return ask[group.Response](n.groups[ShardOf(id, len(n.groups))], req)
+		},
+		PartitionOf:           func(id string, partitions int) int32 { return int32(ShardOf(id, partitions)) },
+		Writes:                func() metadataversion.RecordVersions { return n.Versions.Finalized().Writes() },
+		RequireConsumerGroups: func() error { return n.Versions.Require(upgrade.ConsumerGroups) },
+	})
+}
+
 // TakeGroups moves groups from the broker to kcoord. A dry run only checks them. Calls of report do not overlap, and
 // each group gets a last one unless TakeGroups fails. If ctx ends, no further move begins, and the logged ones go on.
 func (n *Node) TakeGroups(ctx context.Context, groups []string, dryRun bool, report func(MoveReport)) error {
-	return errors.ErrUnsupported
+	return n.groupMover.Take(ctx, groups, dryRun, report)
 }
 
 // GiveBackGroups moves groups from kcoord to the broker. Otherwise it is like TakeGroups.
 func (n *Node) GiveBackGroups(ctx context.Context, groups []string, dryRun bool, report func(MoveReport)) error {
-	return errors.ErrUnsupported
+	return n.groupMover.GiveBack(ctx, groups, dryRun, report)
 }
 
 // GiveBackSoon starts to give a group back, because a transaction of the broker commits to it. It does not wait, and
 // does nothing if the move has already begun. A refusal is logged.
-func (n *Node) GiveBackSoon(group string) {}
+func (n *Node) GiveBackSoon(group string) { n.groupMover.GiveBackSoon(group) }
 
 // GiveBackEmpty gives a group back unless it has members, so that it can become a streams group. It waits for the
 // result. The result isAtBroker is false if the group has members.
 func (n *Node) GiveBackEmpty(ctx context.Context, group string) (isAtBroker bool, err error) {
-	return false, errors.ErrUnsupported
+	return n.groupMover.GiveBackEmpty(ctx, group)
 }

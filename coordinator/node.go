@@ -9,6 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/groupmove"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/shard"
@@ -106,6 +107,7 @@ type Node struct {
 	rebalances  rebalances
 	assignments assignments
 	mirror      *mirror.Mirror
+	groupMover  *groupmove.Mover
 	opened      chan struct{} // gets a signal after a shard was opened
 	stop        chan struct{}
 	done        sync.WaitGroup
@@ -175,7 +177,8 @@ func Open(o Options) (*Node, error) {
 	}
 	n.done.Go(func() { n.clock.run(n.stop, n.fire) })
 	n.Versions.Start(n.upgradable())
-	n.owners.Start(owners.Moves{})
+	n.groupMover = n.newGroupMover()
+	n.owners.Start(owners.Moves{Groups: n.groupMover})
 	n.done.Go(runMirror)
 	n.RenewProducerIDs()
 	return n, nil

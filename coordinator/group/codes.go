@@ -11,6 +11,7 @@ var (
 	inconsistentGroupProtocol   = kerr.InconsistentGroupProtocol.Code
 	invalidGroupID              = kerr.InvalidGroupID.Code
 	unknownMemberID             = kerr.UnknownMemberID.Code
+	rebalanceInProgress         = kerr.RebalanceInProgress.Code
 	invalidSessionTimeout       = kerr.InvalidSessionTimeout.Code
 	unsupportedForMessageFormat = kerr.UnsupportedForMessageFormat.Code
 	invalidProducerEpoch        = kerr.InvalidProducerEpoch.Code

@@ -24,6 +24,8 @@ type members interface {
 	Sync(machine.Token, Sync, *output)
 	Heartbeat(Heartbeat) *kmsg.HeartbeatResponse
 	Leave(Leave) *kmsg.LeaveGroupResponse
+	// Holder returns the generation and the protocol in which a member got its assignment, or an error code.
+	Holder(id string, instance *string) (generation int32, protocol string, code int16)
 
 	// MayCommit returns an error code if the member must not commit offsets. If unlessOwner is true, the commit is
 	// allowed nevertheless if Owns is true for all of its partitions (KIP-1251).

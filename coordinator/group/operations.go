@@ -18,6 +18,9 @@ type operation struct {
 // run handles or refuses a request. Any request may meet a group in quarantine or write too much. So each line names
 // both a handler and a refusal.
 func (o *operation) run(req Request) {
+	if o.e.isDraining() && o.e.members != nil && o.drains(req) {
+		return
+	}
 	switch r := req.(type) {
 	case Commit:
 		answer(o, r, (*Machine).commit, commitReply)
@@ -53,6 +56,12 @@ func (o *operation) run(req Request) {
 		answer(o, r, (*Machine).observe, refuseObserve)
 	case Delete:
 		answer(o, r, (*Machine).delete, refuseDelete)
+	case Take:
+		answer(o, r, (*Machine).take, refuseTake)
+	case Drain:
+		answer(o, r, (*Machine).drain, refuseDrain)
+	case Discard:
+		answer(o, r, (*Machine).discard, ignore)
 	default: // see TestEveryRequestIsDispatched
 		panic(fmt.Sprintf("group %q: unknown request %T", o.e.id, req))
 	}

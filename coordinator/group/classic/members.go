@@ -154,11 +154,11 @@ func (mb *member) metadata(protocol *string) []byte {
 	return nil
 }
 
-// Holder returns the generation and the assignment of a member. The code says why there is no such member.
-func (g *Group) Holder(id string, instance *string) (generation int32, assignment []byte, code int16) {
-	mb, code := g.check(id, instance)
-	if code != none {
-		return 0, nil, code
+// Holder returns the generation and the protocol in which a member got its assignment. The code says why there is no
+// such member.
+func (g *Group) Holder(id string, instance *string) (generation int32, protocol string, code int16) {
+	if _, code = g.check(id, instance); code != none || g.protocol == nil {
+		return 0, "", code
 	}
-	return g.generation, mb.assignment, none
+	return g.generation, *g.protocol, none
 }

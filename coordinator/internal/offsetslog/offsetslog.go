@@ -23,16 +23,14 @@ const Name = "__consumer_offsets"
 const (
 	fetchBytes = 4 << 20  // the broker exceeds it only for a single batch
 	maxPlain   = 64 << 20 // of a decompressed batch
-	// An election at the brokers may take this many attempts.
-	attempts, backoff = 25, 200 * time.Millisecond
+	attempts   = 50
+	backoff    = 100 * time.Millisecond
 )
 
-// Brokers sends requests with kcoord's account. It chooses their versions.
+// Brokers is the part of *cluster.Client that this package uses.
 type Brokers interface {
-	// Request sends a request to any broker.
-	Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
-	// RequestAt sends a request to the broker with an id.
-	RequestAt(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
+	Topic(ctx context.Context, name string) (t kmsg.MetadataResponseTopic, live []int32, err error)
+	Leader(ctx context.Context, topic string, partition int32, req kmsg.Request) (kmsg.Response, error)
 }
 
 // Batch is a batch with its records. Compaction leaves gaps in their offsets, and batches without records.
@@ -41,26 +39,21 @@ type Batch = recordbatch.Scanned
 // ErrDenied means that the account lacks a right.
 var ErrDenied = errors.New("kcoord's account may not read the topic " + Name + ": give it the right Read")
 
-// Partitions returns the number of partitions. It is 0 if the brokers have not created the topic yet.
-func Partitions(ctx context.Context, brokers Brokers) (int, error) {
-	topic, err := describe(ctx, brokers)
-	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return 0, nil
-	}
-	return len(topic.Partitions), explain(err)
+// Topic is the topic at the brokers.
+type Topic struct {
+	Partitions int // 0 if the brokers have not created the topic yet
+
+	brokers Brokers
+	id      [16]byte
 }
 
-func describe(ctx context.Context, brokers Brokers) (topic kmsg.MetadataResponseTopic, err error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{{Topic: new(Name)}}
-	resp, err := brokers.Request(ctx, req)
-	if err != nil {
-		return topic, err
+// Open asks the brokers for the topic.
+func Open(ctx context.Context, brokers Brokers) (Topic, error) {
+	t, _, err := brokers.Topic(ctx, Name)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return Topic{}, nil
 	}
-	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
-		return t, kerr.ErrorForCode(t.ErrorCode)
-	}
-	return topic, errMissing
+	return Topic{len(t.Partitions), brokers, t.TopicID}, explain(err)
 }
 
 var errMissing = errors.New("the broker's response does not contain it")
@@ -77,30 +70,31 @@ func explain(err error) error {
 
 // Reader reads one partition from its beginning. It is not safe for concurrent use.
 type Reader struct {
-	brokers   Brokers
+	topic     Topic
 	partition int32
-	leader    int32 // -1: not known
-	topicID   [16]byte
 	next      int64 // -1 before the first fetch
 	scanner   recordbatch.Scanner
 }
 
-// NewReader returns a reader of a partition. It sends no request yet.
-func NewReader(brokers Brokers, partition int32) *Reader {
-	return &Reader{brokers: brokers, partition: partition, leader: -1, next: -1}
+// Reader returns a reader of a partition. It sends no request yet.
+func (t Topic) Reader(partition int32) *Reader {
+	return &Reader{topic: t, partition: partition, next: -1}
 }
+
+// Next returns the offset after the last visited batch.
+func (r *Reader) Next() int64 { return r.next }
 
 // CatchUp calls visit for each batch that earlier calls have not visited, up to the partition's present end or beyond.
 // The batch is valid during the call. After an error, the next call goes on with the batch that has failed.
 func (r *Reader) CatchUp(ctx context.Context, visit func(*Batch) error) error {
 	// A new leader's high watermark may lag. A fetch would show it, but ListOffsets fails until it is current (KIP-207).
 	var end int64
-	err := r.retry(ctx, func() (err error) {
+	err := retry(ctx, func() (err error) {
 		end, err = r.offsetAt(ctx, latest)
 		return err
 	})
 	for err == nil && r.next < end {
-		err = r.retry(ctx, func() error { return r.fetch(ctx, visit) })
+		err = retry(ctx, func() error { return r.fetch(ctx, visit) })
 	}
 	if err != nil {
 		return explain(fmt.Errorf("partition %d: %w", r.partition, err))
@@ -108,46 +102,19 @@ func (r *Reader) CatchUp(ctx context.Context, visit func(*Batch) error) error {
 	return nil
 }
 
-// retry repeats a request to the leader while the brokers answer with retriable errors, or not at all.
-func (r *Reader) retry(ctx context.Context, request func() error) error {
+// retry repeats a request while a new leader cannot answer it yet. Brokers.Leader retries all other errors.
+func retry(ctx context.Context, request func() error) error {
 	for attempt := 1; ; attempt++ {
-		err := r.findLeader(ctx)
-		if err == nil {
-			err = request()
-		}
-		_, isUnanswered := errors.AsType[unanswered](err)
-		if err == nil || attempt == attempts || !isUnanswered && !kerr.IsRetriable(err) {
+		err := request()
+		if attempt == attempts || !errors.Is(err, kerr.OffsetNotAvailable) {
 			return err
 		}
-		r.leader = -1
 		select {
 		case <-ctx.Done():
 			return err
 		case <-time.After(backoff):
 		}
 	}
-}
-
-// unanswered is the error of a request that got no response.
-type unanswered struct{ error }
-
-func (e unanswered) Unwrap() error { return e.error }
-
-func (r *Reader) findLeader(ctx context.Context) error {
-	if r.leader >= 0 {
-		return nil
-	}
-	topic, err := describe(ctx, r.brokers)
-	if err != nil {
-		return err
-	}
-	for _, p := range topic.Partitions {
-		if p.Partition == r.partition && p.Leader >= 0 {
-			r.leader, r.topicID = p.Leader, topic.TopicID
-			return nil
-		}
-	}
-	return kerr.LeaderNotAvailable
 }
 
 // The special timestamps of ListOffsets.
@@ -157,9 +124,9 @@ func (r *Reader) offsetAt(ctx context.Context, timestamp int64) (int64, error) {
 	req, p := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
 	p.Partition, p.Timestamp = r.partition, timestamp
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
-	resp, err := r.brokers.RequestAt(ctx, r.leader, req)
+	resp, err := r.topic.brokers.Leader(ctx, Name, r.partition, req)
 	if err != nil {
-		return 0, unanswered{err}
+		return 0, err
 	}
 	for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
 		for _, p := range t.Partitions {
@@ -177,10 +144,10 @@ func (r *Reader) fetch(ctx context.Context, visit func(*Batch) error) error {
 	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = r.partition, r.next, fetchBytes
 	req.MaxBytes, req.SessionEpoch = fetchBytes, -1
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: Name, TopicID: r.topicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	resp, err := r.brokers.RequestAt(ctx, r.leader, req)
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: Name, TopicID: r.topic.id, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	resp, err := r.topic.brokers.Leader(ctx, Name, r.partition, req)
 	if err != nil {
-		return unanswered{err}
+		return err
 	}
 	fetched := resp.(*kmsg.FetchResponse)
 	if err := kerr.ErrorForCode(fetched.ErrorCode); err != nil {

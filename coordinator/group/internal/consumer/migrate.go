@@ -114,7 +114,7 @@ func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member) (mb *member, claimed
 func (g *Group) mayDowngrade(cat *Catalog) bool {
 	g.isDowngradePending = cat == nil
 	policy := g.s.Config.Migration
-	if g.Empty() || g.classics < len(g.members) || policy != MigrateBidirectional && policy != MigrateDowngrade {
+	if g.Empty() || g.s.IsDraining || g.classics < len(g.members) || policy != MigrateBidirectional && policy != MigrateDowngrade {
 		return false
 	}
 	hasCommonProtocol := false

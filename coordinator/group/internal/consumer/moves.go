@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -12,10 +13,15 @@ import (
 	"github.com/kcoord/kcoord/groupmeta"
 )
 
-// Obstacle returns why a group that was loaded from a broker's records cannot go on here, or "".
-func (g *Group) Obstacle() string {
+// Obstacle returns why a group that was loaded from a broker's records cannot go on here, or "". checkSession does the
+// same for the session timeout of a classic member.
+func (g *Group) Obstacle(checkSession func(member string, timeout time.Duration) string) string {
 	cfg := &g.s.Config
 	switch {
+	case !cfg.Enabled:
+		return "kcoord's finalized versions cannot store a consumer group: see kcoord versions"
+	case !g.Empty() && g.catalog() == nil:
+		return "kcoord does not know its topics yet: try again"
 	case len(g.members) > cfg.MaxSize:
 		return fmt.Sprintf("it has %d members: raise group.consumer.max.size", len(g.members))
 	case g.classics > 0 && cfg.Migration == MigrateDisabled:
@@ -24,6 +30,11 @@ func (g *Group) Obstacle() string {
 	for _, mb := range g.sorted() {
 		if name := mb.info.ServerAssignor; name.Valid && !slices.Contains(cfg.Assignors, name.String) {
 			return fmt.Sprintf("member %q uses the assignor %q, but group.consumer.assignors is %s", mb.id, name.String, strings.Join(cfg.Assignors, ","))
+		}
+		if mb.isClassic() {
+			if obstacle := checkSession(mb.id, millis(mb.info.ClassicMemberMetadata.SessionTimeoutMs)); obstacle != "" {
+				return obstacle
+			}
 		}
 	}
 	return ""
@@ -39,7 +50,7 @@ func (g *Group) Arrive(records *state.Group) {
 		}
 	})
 	g.s.Wrote = true
-	if cat := g.s.Catalog(); cat != nil && g.coversTopics(cat) {
+	if cat := g.catalog(); cat != nil && g.coversTopics(cat) {
 		g.putEpoch(g.meta.Epoch, g.topicsHash(cat))
 	}
 	g.finish()
@@ -60,26 +71,27 @@ func (g *Group) coversTopics(cat *Catalog) bool {
 	return len(targets) == g.scan.partitions
 }
 
-// Holder returns the generation of a classic member. The code says why there is no such member. The assignment is
-// always nil, because it has no data of a client's assignor.
-func (g *Group) Holder(id string, instance *string) (generation int32, assignment []byte, code int16) {
+// Holder returns the epoch of a member, and its protocol if it is a classic member. The code says why there is no such
+// member.
+func (g *Group) Holder(id string, instance *string) (generation int32, protocol string, code int16) {
 	mb, failure := g.find(id, instance)
 	if failure != nil {
-		return 0, nil, failure.Code
+		return 0, "", failure.Code
 	}
-	return mb.epoch, nil, none
+	if mb.isClassic() {
+		protocol = protocolsOf(&mb.info)[0].Name
+	}
+	return mb.epoch, protocol, none
 }
 
-// Drain handles a heartbeat while the group is being emptied for the broker. A member gets an empty assignment, and is
-// removed when it has given up its partitions. Both results are nil if the member wants to join: it must wait.
+// Drain handles a heartbeat during a give-back. A member gets an empty assignment, and is removed when it has given up
+// its partitions. Its epoch does not change, so it can commit until then.
 func (g *Group) Drain(r Heartbeat) (*Reply, *Failure) {
 	mb, failure := g.find(r.MemberID, r.InstanceID)
-	switch {
-	case r.Joins() && failure != nil:
-		return nil, nil
-	case failure != nil:
+	if failure != nil {
 		return nil, failure
-	case r.MemberEpoch > 0 && len(mb.assigned)+len(mb.revoking) > 0 && claims(r.Topics).mayInclude(func(partition) bool { return true }):
+	}
+	if r.MemberEpoch > 0 && len(mb.assigned)+len(mb.revoking) > 0 && claims(r.Topics).mayInclude(func(partition) bool { return true }) {
 		g.useSettings(r.Settings)
 		g.renewSession(mb)
 		mb.isMisled = true
@@ -91,7 +103,7 @@ func (g *Group) Drain(r Heartbeat) (*Reply, *Failure) {
 	g.remove(kind.MemberLeft, new(kind.GivenBack), mb)
 	switch {
 	case r.Joins():
-		return nil, nil
+		return nil, &Failure{Code: coordinatorLoadInProgress}
 	case r.MemberEpoch < 0:
 		return r.reply(r.MemberID, r.MemberEpoch), nil
 	}

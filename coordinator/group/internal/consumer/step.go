@@ -29,6 +29,9 @@ type Step struct {
 	// UsedMemberBytes returns the memory of the members of the whole node, as it was before the step.
 	UsedMemberBytes func() int
 
+	// IsDraining is true in the steps of a give-back. The group keeps its kind, so that its members keep their epochs.
+	IsDraining bool
+
 	Report
 }
 

@@ -1,0 +1,158 @@
+package group
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// A broker cannot import members. So a give-back first drains the group: each member gives up its partitions, and is
+// then removed. Its next request to join waits until the broker has the group. Nobody gets new partitions meanwhile, so
+// the members may commit until they are removed. If the give-back is undone, they join here again.
+
+// Drain asks what a give-back still waits for. The response is a Drained.
+type Drain struct{ Group string }
+
+// Drained is the response to Drain.
+type Drained struct {
+	Observed
+	Offsets      int
+	Transactions int // that have pending offsets in the group
+}
+
+// Entity implements Request.
+func (r Drain) Entity() (string, bool) { return r.Group, true }
+
+// cooperative is the protocol whose members accept an empty assignment that no leader has computed. The assignors of
+// Streams and Connect expect their own data in it.
+const cooperative = "cooperative-sticky"
+
+// isDraining reports whether the logged phase of a give-back drains the group.
+func (e *entry) isDraining() bool {
+	move := e.own.Move()
+	return move != nil && move.To == ownership.Broker && move.Serves == ownership.Kcoord
+}
+
+// waitsForBroker reports whether a request would add a member to a group that is being drained.
+func (m *Machine) waitsForBroker(e *entry, req Request) bool {
+	holder := func(id string, instance *string) int16 {
+		if e.members == nil {
+			return unknownMemberID
+		}
+		_, _, code := e.members.Holder(id, instance)
+		return code
+	}
+	switch r := req.(type) {
+	case Join:
+		return holder(r.MemberID, r.InstanceID) == unknownMemberID
+	case ConsumerHeartbeat:
+		return r.MemberEpoch == 0 && (e.consumer() == nil || holder(r.MemberID, r.InstanceID) != none)
+	}
+	return false
+}
+
+// drains handles the requests that a give-back changes, and reports whether it did.
+func (o *operation) drains(req Request) bool {
+	o.m.consumers.IsDraining = true
+	defer func() { o.m.consumers.IsDraining = false }()
+	switch r := req.(type) {
+	case Heartbeat:
+		answer(o, r, (*Machine).drainHeartbeat, refuseHeartbeat)
+	case Join:
+		answer(o, r, (*Machine).drainJoin, refuseJoin)
+	case Sync:
+		answer(o, r, (*Machine).drainSync, refuseSync)
+	case ConsumerHeartbeat:
+		answer(o, r, (*Machine).drainConsumer, refuseConsumerHeartbeat)
+	default:
+		return false
+	}
+	return true
+}
+
+func (m *Machine) drainHeartbeat(e *entry, r Heartbeat, _ *output) *kmsg.HeartbeatResponse {
+	resp := e.members.Heartbeat(r)
+	if resp.ErrorCode == none {
+		resp.ErrorCode = rebalanceInProgress
+	}
+	return resp
+}
+
+// drainJoin removes a member, unless it must fetch an empty assignment first. An eager member has given up its
+// partitions before it joins. Other members do so when they learn that they were removed.
+func (m *Machine) drainJoin(e *entry, r Join, _ *output) *kmsg.JoinGroupResponse {
+	generation, protocol, code := e.members.Holder(r.MemberID, r.InstanceID)
+	switch {
+	case r.MemberID == "": // a static member has restarted
+		code = coordinatorLoadInProgress
+	case code != none:
+		return refuseJoin(r, code)
+	case protocol == cooperative && slices.ContainsFunc(r.Protocols, ownsPartitions):
+		resp := kind.JoinError(none, r.MemberID)
+		resp.Generation, resp.ProtocolType, resp.Protocol, resp.LeaderID = generation, new(r.ProtocolType), &protocol, "kcoord"
+		return resp
+	default:
+		code = unknownMemberID
+	}
+	leaving := kmsg.LeaveGroupRequestMember{MemberID: r.MemberID, InstanceID: r.InstanceID, Reason: new(kind.GivenBack)}
+	e.members.Leave(Leave{&kmsg.LeaveGroupRequest{Group: e.id, Members: []kmsg.LeaveGroupRequestMember{leaving}}})
+	return refuseJoin(r, code)
+}
+
+func ownsPartitions(p kmsg.JoinGroupRequestProtocol) bool {
+	var sub kmsg.ConsumerMemberMetadata
+	return p.Name == cooperative && sub.ReadFrom(p.Metadata) == nil &&
+		slices.ContainsFunc(sub.OwnedPartitions, func(t kmsg.ConsumerMemberMetadataOwnedPartition) bool { return len(t.Partitions) > 0 })
+}
+
+func (m *Machine) drainSync(e *entry, r Sync, _ *output) *kmsg.SyncGroupResponse {
+	switch _, protocol, code := e.members.Holder(r.MemberID, r.InstanceID); {
+	case code != none:
+		return refuseSync(r, code)
+	case protocol != cooperative:
+		return refuseSync(r, rebalanceInProgress)
+	}
+	resp := refuseSync(r, none)
+	resp.ProtocolType, resp.Protocol = new(kind.ConsumerProtocol), new(cooperative)
+	resp.MemberAssignment = new(kmsg.ConsumerMemberAssignment).AppendTo(nil)
+	return resp
+}
+
+func (m *Machine) drainConsumer(e *entry, req ConsumerHeartbeat, out *output) *ConsumerReply {
+	r := consumer.Heartbeat{ConsumerGroupHeartbeatRequest: req.ConsumerGroupHeartbeatRequest, Settings: req.Settings, Reply: req.Reply}
+	if e.consumer() == nil || r.Check(&m.cfg.Consumer) != nil {
+		return m.consumerHeartbeat(e, req, out) // which fails
+	}
+	reply, failure := e.consumer().Drain(r)
+	if failure != nil {
+		return failure.Reply()
+	}
+	return reply
+}
+
+// drain also deals with the members that send no request by themselves.
+func (m *Machine) drain(e *entry, _ Drain, _ *output) Drained {
+	switch {
+	case !e.isDraining():
+	case e.classic() != nil:
+		e.classic().HandOver(&m.step)
+	case e.consumer() != nil && m.cfg.Consumer.Enabled:
+		e.consumer().RemoveAbsent()
+	}
+	d := Drained{Observed: m.describe(e)}
+	if g := m.hard.Group(e.id); g != nil {
+		d.Offsets, d.Transactions = g.Offsets(), len(g.Transactions())
+	}
+	if !e.isSupported() {
+		d.Type = kindNames[e.kind]
+	}
+	return d
+}
+
+func refuseDrain(r Drain, code int16) Drained {
+	return Drained{Observed: refuseObserve(Observe(r), code)}
+}

@@ -1,0 +1,130 @@
+package group
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group/classic"
+	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
+	"github.com/kcoord/kcoord/coordinator/group/state"
+)
+
+// Take stores the members and the committed offsets that a broker has for a group, in one step. The members keep their
+// generation or epochs, and get new sessions. The response is a Taken.
+type Take struct {
+	Group   string
+	Records *state.Group // from the broker's log; they must not change until the reply
+	DryRun  bool
+}
+
+// Taken is the response to Take.
+type Taken struct {
+	// Observed describes the records. They do not show whether a classic group rebalances.
+	Observed
+	Obstacle string // why nothing was stored; "": none
+}
+
+// Discard deletes Kafka's records of a group that the broker has from now on. The response is a Done.
+type Discard struct{ Group string }
+
+// Entity implements Request.
+func (r Take) Entity() (string, bool) { return r.Group, true }
+
+// Entity implements Request.
+func (r Discard) Entity() (string, bool) { return r.Group, true }
+
+func (m *Machine) take(e *entry, r Take, out *output) Taken {
+	var theirs entry
+	theirs.learnKind(r.Records.OtherType())
+	taken := Taken{Observed: describeError(e.id, none, "")}
+	taken.State, taken.Type = "", kindNames[theirs.kind]
+	switch {
+	case e.Stored || e.members != nil:
+		taken.Obstacle = "kcoord has a group with this name"
+	case !theirs.isSupported():
+		taken.Obstacle = fmt.Sprintf("it is a %s group, which stays at the broker", taken.Type)
+	case r.Records.Quarantined() || theirs.kind == kindClassic && r.Records.OtherCount() > 0:
+		taken.Obstacle = "the broker has written records that this release of kcoord cannot read"
+	case theirs.kind == kindClassic:
+		taken.Obstacle = m.classicObstacle(r.Records.Classic())
+	}
+	if taken.Obstacle != "" {
+		return taken
+	}
+
+	var g members
+	if theirs.kind == kindClassic {
+		g = &classicMembers{classic.Load(&m.step, e.id, r.Records.Classic()), &m.step}
+	} else {
+		c := &consumerMembers{consumer.Load(&m.consumers, r.Records), m}
+		g, taken.Obstacle = c, c.Obstacle(m.checkSession)
+	}
+	taken.Observed = g.Observe()
+	taken.Type = kindNames[theirs.kind]
+	if !g.Empty() && kind.Exceeds(Refusal{Bytes: g.MemberBytes(), Used: m.step.UsedMemberBytes()}, len(taken.Members), m.cfg.MaxMemberBytes) {
+		taken.Obstacle = "its members do not fit in memory: raise group.members.max.bytes"
+	}
+	if taken.Obstacle != "" || r.DryRun {
+		g.Close()
+		return taken
+	}
+	e.members = g
+	m.writeTaken(e, r.Records, out)
+	return taken
+}
+
+// classicObstacle returns why the members of a broker's generation could not go on here, or "". written may be nil.
+func (m *Machine) classicObstacle(written *state.Classic) string {
+	if written == nil {
+		return ""
+	}
+	if len(written.Members) > m.cfg.MaxSize {
+		return fmt.Sprintf("it has %d members: raise group.max.size", len(written.Members))
+	}
+	for _, mb := range written.Members {
+		if obstacle := m.checkSession(mb.ID, mb.SessionTimeout); obstacle != "" {
+			return obstacle
+		}
+	}
+	return ""
+}
+
+// checkSession returns why a member's next JoinGroup would be refused, which ends most clients. Otherwise it returns "".
+func (m *Machine) checkSession(member string, timeout time.Duration) string {
+	switch {
+	case timeout < m.cfg.MinSessionTimeout:
+		return fmt.Sprintf("member %q has a session timeout of %s: lower group.min.session.timeout.ms", member, timeout)
+	case timeout > m.cfg.MaxSessionTimeout:
+		return fmt.Sprintf("member %q has a session timeout of %s: raise group.max.session.timeout.ms", member, timeout)
+	}
+	return ""
+}
+
+// writeTaken writes a broker's records. Offsets keep their times, so they expire as they would have there.
+func (m *Machine) writeTaken(e *entry, records *state.Group, out *output) {
+	if g := e.consumer(); g != nil {
+		g.Arrive(records)
+	} else if written := records.Classic(); written != nil {
+		out.Record(state.Record{Kind: state.KindGroup, Group: e.id, Classic: written})
+	}
+	records.EachOffset(func(topic string, partition int32, o state.Offset) {
+		o.At = 0
+		out.Record(state.Record{Kind: state.KindOffset, Group: e.id, Topic: topic, Partition: partition, Offset: o})
+	})
+	m.isUnlimited = true
+	m.checkSoon(e)
+}
+
+func refuseTake(r Take, code int16) Taken {
+	return Taken{Observed: describeError(r.Group, code, ""), Obstacle: "kcoord has records of it that cannot be read"}
+}
+
+func (m *Machine) discard(e *entry, _ Discard, out *output) Done {
+	if g := m.hard.Group(e.id); g != nil {
+		g.EachPartition(func(topic string, partition int32) { m.deleteOffset(g, topic, partition, out) })
+	}
+	m.deleteGroup(e, out)
+	m.isUnlimited = true
+	return Done{}
+}

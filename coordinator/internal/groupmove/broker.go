@@ -1,0 +1,153 @@
+package groupmove
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// send sends a request to the broker that coordinates a group.
+func send[Resp kmsg.Response](ctx context.Context, m *Mover, id string, req kmsg.Request) (typed Resp, err error) {
+	resp, err := m.Owners.Cluster.Coordinator(ctx, nameOf(id), req)
+	if err != nil {
+		return typed, explain(err)
+	}
+	return resp.(Resp), nil
+}
+
+// check returns the error for a code of the broker, unless it is one of the expected ones.
+func check(code int16, expected ...*kerr.Error) error {
+	if code == 0 || slices.Contains(expected, kerr.TypedErrorForCode(code)) {
+		return nil
+	}
+	return explain(kerr.ErrorForCode(code))
+}
+
+func explain(err error) error {
+	if errors.Is(err, kerr.GroupAuthorizationFailed) {
+		return errors.New("kcoord's account lacks the right Read on this group: run kcoord check, which shows how to grant it")
+	}
+	return fmt.Errorf("asking the broker: %w", err)
+}
+
+// describe returns a classic group at the broker. The state of all other groups is Dead.
+func (m *Mover) describe(ctx context.Context, id string) (kmsg.DescribeGroupsResponseGroup, error) {
+	resp, err := send[*kmsg.DescribeGroupsResponse](ctx, m, id, &kmsg.DescribeGroupsRequest{Groups: []string{id}})
+	if err != nil || len(resp.Groups) == 0 || resp.Groups[0].ErrorCode == kerr.GroupIDNotFound.Code {
+		return kmsg.DescribeGroupsResponseGroup{State: "Dead"}, err
+	}
+	return resp.Groups[0], check(resp.Groups[0].ErrorCode)
+}
+
+// errNoConsumerGroups means that the broker does not serve the protocol of KIP-848.
+var errNoConsumerGroups = errors.New("the broker does not serve the consumer protocol: set group.protocol=classic in the members first")
+
+// consumerMembers returns the members of a consumer group at the broker.
+func (m *Mover) consumerMembers(ctx context.Context, id string) ([]kmsg.ConsumerGroupDescribeResponseGroupMember, error) {
+	resp, err := send[*kmsg.ConsumerGroupDescribeResponse](ctx, m, id, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{id}})
+	switch {
+	case errors.Is(err, ownership.ErrUnsupported):
+		return nil, errNoConsumerGroups
+	case err != nil || len(resp.Groups) == 0:
+		return nil, err
+	case resp.Groups[0].ErrorCode == kerr.UnsupportedVersion.Code:
+		return nil, errNoConsumerGroups
+	}
+	return resp.Groups[0].Members, check(resp.Groups[0].ErrorCode, kerr.GroupIDNotFound)
+}
+
+// checkRight fails unless the account may remove members and commit offsets. A heartbeat without a member changes nothing.
+func (m *Mover) checkRight(ctx context.Context, id string) error {
+	resp, err := send[*kmsg.HeartbeatResponse](ctx, m, id, &kmsg.HeartbeatRequest{Group: id, Generation: -1})
+	if err != nil || resp.ErrorCode != kerr.GroupAuthorizationFailed.Code {
+		return err
+	}
+	return check(resp.ErrorCode)
+}
+
+// removeMembers removes all members of a group at the broker.
+func (m *Mover) removeMembers(ctx context.Context, id string) error {
+	classic, err := m.describe(ctx, id)
+	if err != nil {
+		return err
+	}
+	leave := &kmsg.LeaveGroupRequest{Group: id}
+	add := func(member string, instance *string) {
+		leave.Members = append(leave.Members, kmsg.LeaveGroupRequestMember{MemberID: member, InstanceID: instance, Reason: new("kcoord has taken the group")})
+	}
+	for _, mb := range classic.Members {
+		add(mb.MemberID, mb.InstanceID)
+	}
+	if classic.State == "Dead" {
+		members, err := m.consumerMembers(ctx, id)
+		if err != nil && !errors.Is(err, errNoConsumerGroups) {
+			return err
+		}
+		for _, mb := range members {
+			add(mb.MemberID, mb.InstanceID)
+		}
+	}
+	if len(leave.Members) == 0 {
+		return nil
+	}
+	resp, err := send[*kmsg.LeaveGroupResponse](ctx, m, id, leave)
+	if err != nil {
+		return err
+	}
+	return check(resp.ErrorCode, kerr.UnknownMemberID) // a member that is gone already is no problem
+}
+
+// transactionalIDs returns the ids under which the brokers know some producers.
+func (m *Mover) transactionalIDs(ctx context.Context, producers []int64) (ids []string, err error) {
+	if len(producers) == 0 {
+		return nil, nil
+	}
+	req := kmsg.NewPtrListTransactionsRequest()
+	req.ProducerIDFilters = producers
+	all, err := m.Owners.Cluster.Each(ctx, req)
+	if err != nil && !errors.Is(err, ownership.ErrUnsupported) { // kcoord takes an old broker's ids at their first use
+		return nil, explain(err)
+	}
+	for _, resp := range all {
+		for _, t := range resp.(*kmsg.ListTransactionsResponse).TransactionStates {
+			ids = append(ids, t.TransactionalID)
+		}
+	}
+	slices.Sort(ids)
+	return ids, nil
+}
+
+// makeConsumerGroup lets a member without topics join and leave at the broker. A member of kcoord that has missed its
+// removal is then told to join again. A group of another type would answer GROUP_ID_NOT_FOUND, which ends the client.
+func (m *Mover) makeConsumerGroup(ctx context.Context, id string) error {
+	for _, epoch := range []int32{0, -1} {
+		req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+		req.Group, req.MemberID, req.MemberEpoch = id, "kcoord-give-back", epoch
+		req.RebalanceTimeoutMillis, req.SubscribedTopicNames, req.Topics = 1000, []string{}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		resp, err := send[*kmsg.ConsumerGroupHeartbeatResponse](ctx, m, id, req)
+		if err == nil {
+			err = check(resp.ErrorCode, kerr.UnknownMemberID)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restartRetention deletes the broker's classic group if it once had members. The broker would count the retention time
+// of new offsets from when those left, which may be almost that long ago. Without the right Delete, nothing happens.
+func (m *Mover) restartRetention(ctx context.Context, id string) error {
+	classic, err := m.describe(ctx, id)
+	if err != nil || classic.State != "Empty" || classic.ProtocolType == "" {
+		return err
+	}
+	_, err = send[*kmsg.DeleteGroupsResponse](ctx, m, id, &kmsg.DeleteGroupsRequest{Groups: []string{id}})
+	return err
+}

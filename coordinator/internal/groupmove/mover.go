@@ -1,0 +1,196 @@
+package groupmove
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/coordinator/internal/movereport"
+	"github.com/kcoord/kcoord/coordinator/internal/owners"
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/metadataversion"
+)
+
+// The phases. Their names are stored.
+const (
+	copying   ownership.Phase = "copy"
+	releasing ownership.Phase = "release"
+	undoing   ownership.Phase = "undo"
+
+	draining ownership.Phase = "drain"
+	flushing ownership.Phase = "flush"
+	deleting ownership.Phase = "delete"
+)
+
+// steps describes the phases for operators.
+var steps = map[ownership.Phase]string{
+	copying:   "copying members and offsets",
+	releasing: "removing the members at the broker",
+	undoing:   "undoing the take",
+	draining:  "waiting for members to give up their partitions",
+	flushing:  "writing the offsets to the broker",
+	deleting:  "deleting the group in kcoord",
+}
+
+// Options are the parts of the node that a Mover uses.
+type Options struct {
+	Owners *owners.Owners
+	Mirror *mirror.Mirror
+	// Ask sends a request to the shard of its group, whoever owns the group. It waits for the response.
+	Ask func(group.Request) (group.Response, error)
+	// PartitionOf returns the partition of a group in a __consumer_offsets with n partitions.
+	PartitionOf func(group string, n int) int32
+	// Writes returns the versions in which kcoord writes records.
+	Writes func() metadataversion.RecordVersions
+	// RequireConsumerGroups must succeed before a consumer group is stored.
+	RequireConsumerGroups func() error
+	// Stop is closed when the node closes.
+	Stop <-chan struct{}
+	Log  zerolog.Logger
+}
+
+// Mover moves groups. It is safe for concurrent use.
+type Mover struct {
+	Options
+
+	mu      sync.Mutex
+	sources map[string]*source // of the groups that are being taken
+	soon    map[string]bool    // the groups that GiveBackSoon works on
+}
+
+// New returns a Mover.
+func New(o Options) *Mover {
+	return &Mover{Options: o, sources: map[string]*source{}, soon: map[string]bool{}}
+}
+
+// Step implements ownership.Mover.
+func (m *Mover) Step(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
+	switch move.Phase {
+	case copying:
+		return m.copy(ctx, id, move), nil
+	case releasing:
+		return m.release(ctx, id, move)
+	case draining:
+		return m.drain(ctx, id, move)
+	case flushing:
+		return m.flush(ctx, id, move)
+	case undoing, deleting:
+		_, err := m.Ask(group.Discard{Group: id})
+		return ownership.Move{Phase: ownership.Done, Serves: ownership.Broker, Problem: move.Problem}, err
+	}
+	return move, fmt.Errorf("this release does not know the phase %q: upgrade kcoord", move.Phase)
+}
+
+func nameOf(id string) ownership.Name { return ownership.Name{Kind: ownership.Group, ID: id} }
+
+func ask[T any](m *Mover, req group.Request) (T, error) {
+	resp, err := m.Ask(req)
+	typed, _ := resp.(T)
+	return typed, err
+}
+
+// errUnchanged means that a group already has the owner that it shall get.
+var errUnchanged = errors.New("the group already has this owner")
+
+// reporter passes on the reports of one call. Its methods are safe for concurrent use.
+type reporter struct {
+	mu     sync.Mutex
+	report func(movereport.Report) // nil once the call has returned
+}
+
+func (r *reporter) send(rep movereport.Report, status movereport.Status, detail string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if rep.Status, rep.Detail = status, detail; r.report != nil {
+		r.report(rep)
+	}
+}
+
+func (r *reporter) refuse(rep movereport.Report, reason error) {
+	if errors.Is(reason, errUnchanged) {
+		r.send(rep, movereport.Unchanged, "")
+	} else {
+		r.send(rep, movereport.Refused, reason.Error())
+	}
+}
+
+func (r *reporter) close() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.report = nil
+}
+
+// move runs a move and reports it. It returns an error only if the result is not known.
+func (m *Mover) move(ctx context.Context, rep movereport.Report, first ownership.Move, r *reporter) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	var held time.Duration
+	var heldSince time.Time
+	var latest string
+	last, err := m.Owners.Move(ctx, nameOf(rep.Name), first, func(move ownership.Move, err error) {
+		if !heldSince.IsZero() {
+			held, heldSince = held+time.Since(heldSince), time.Time{}
+		}
+		if move.Serves == ownership.Nobody {
+			heldSince = time.Now()
+		}
+		step := steps[move.Phase]
+		if err != nil {
+			step += ": " + err.Error()
+		}
+		if step != latest && move.Phase != ownership.Done {
+			latest = step
+			r.send(rep, movereport.Running, step)
+		}
+	})
+	switch result := rep; {
+	case errors.Is(err, ownership.ErrMoving), errors.Is(err, ownership.ErrWrongOwner):
+		r.refuse(result, err)
+	case err != nil:
+		return err
+	case last.Serves != first.To:
+		result.Held = held
+		r.send(result, movereport.Refused, last.Problem)
+	default:
+		result.Held = held
+		r.send(result, movereport.Moved, "")
+	}
+	return nil
+}
+
+// each calls work for all jobs, with some of them at the same time. The first error ends the others.
+func each[Job any](ctx context.Context, jobs []Job, atOnce int, work func(context.Context, Job) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var workers sync.WaitGroup
+	slots := make(chan struct{}, atOnce)
+	for _, job := range jobs {
+		if slots <- struct{}{}; ctx.Err() != nil {
+			break
+		}
+		workers.Go(func() {
+			if err := work(ctx, job); err != nil {
+				cancel(err)
+			}
+			<-slots
+		})
+	}
+	workers.Wait()
+	return context.Cause(ctx)
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
