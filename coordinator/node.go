@@ -96,6 +96,7 @@ type Node struct {
 	commits     inFlightCommits
 	workers     workers
 	retries     retryQueue
+	txnOwners   txnOwners
 
 	owners   *owners.Owners
 	history  history
@@ -178,7 +179,7 @@ func Open(o Options) (*Node, error) {
 	n.done.Go(func() { n.clock.run(n.stop, n.fire) })
 	n.Versions.Start(n.upgradable())
 	n.groupMover = n.newGroupMover()
-	n.owners.Start(owners.Moves{Groups: n.groupMover})
+	n.owners.Start(owners.Moves{Groups: n.groupMover, Txns: n.startTxnMover(), NeedsLevel: n.hasBrokerOffsets})
 	n.done.Go(runMirror)
 	n.RenewProducerIDs()
 	return n, nil

@@ -2,16 +2,154 @@ package coordinator
 
 import (
 	"context"
-	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/coordinator/internal/txnmove"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/metadataversion"
 )
+
+// txnOwners is the node's state for transactions that involve the broker's coordinators.
+type txnOwners struct {
+	mover *txnmove.Mover
+	// offsetsPartitions is the number of partitions of the broker's __consumer_offsets; 0: not known yet.
+	offsetsPartitions atomic.Int64
+}
+
+// startTxnMover returns the mover of transactional ids, and starts to expire what earlier moves have left.
+func (n *Node) startTxnMover() *txnmove.Mover {
+	m := &txnmove.Mover{Owners: n.owners, Txn: n.awaitStoredTxn, Fresh: n.awaitProducerID, MaxTimeout: n.o.Txn.MaxTimeout, Started: time.Now()}
+	n.txnOwners.mover = m
+	if n.owners.Cluster == nil {
+		return m
+	}
+	n.done.Go(func() {
+		for {
+			select {
+			case <-time.After(max(n.o.Txn.RemoveInterval, time.Minute)):
+				m.ExpireHandovers()
+			case <-n.stop:
+				return
+			}
+		}
+	})
+	return m
+}
 
 // TakeTxns moves transactional ids from the broker to kcoord, each between two transactions. Otherwise it is like
 // TakeGroups.
 func (n *Node) TakeTxns(ctx context.Context, ids []string, dryRun bool, report func(MoveReport)) error {
-	return errors.ErrUnsupported
+	return n.txnOwners.mover.Move(ctx, ids, ownership.Kcoord, dryRun, report)
 }
 
 // GiveBackTxns moves transactional ids from kcoord to the broker. Otherwise it is like TakeTxns.
 func (n *Node) GiveBackTxns(ctx context.Context, ids []string, dryRun bool, report func(MoveReport)) error {
-	return errors.ErrUnsupported
+	return n.txnOwners.mover.Move(ctx, ids, ownership.Broker, dryRun, report)
+}
+
+// await waits for the reply of an asynchronous call.
+func await[T any](call func(reply func(T, error))) (result T, err error) {
+	done := make(chan struct{})
+	call(func(r T, e error) {
+		result, err = r, e
+		close(done)
+	})
+	<-done
+	return result, err
+}
+
+func (n *Node) awaitStoredTxn(req txn.Request) (txn.Response, error) {
+	return await(func(reply func(txn.Response, error)) { n.StoredTxn(req, reply) })
+}
+
+func (n *Node) awaitProducerID() (txn.ProducerID, error) {
+	if n.Versions.Finalized().Writes().Transaction == metadataversion.None {
+		return 0, ErrNoTransactions
+	}
+	return await(func(reply func(txn.ProducerID, error)) { n.producerIDs.take(reply) })
+}
+
+// beginOffsets finds the partitions of a group of the broker, and adds the broker's one to the transaction. It may block.
+func (n *Node) beginOffsets(r txn.BeginOffsets, reply func(txn.Response, error)) {
+	count, err := n.brokerOffsetsPartitions()
+	if err == nil {
+		err = n.owners.RequireLevel() // an older release would not send the marker
+	}
+	if err != nil {
+		n.o.Log.Warn().Err(err).Str("transactionalId", r.TransactionalID).Str("group", r.Group).
+			Msg("a transaction cannot commit offsets to a group of the broker, and its producer retries: run kcoord check")
+		reply(txn.WriteVerdict{Code: kerr.CoordinatorNotAvailable.Code}, nil)
+		return
+	}
+	r.Partition, r.BrokerPartition = int32(ShardOf(r.Group, len(n.groups))), int32(ShardOf(r.Group, count))
+	if !r.Implicit {
+		n.txnShard(r).Do(r, reply)
+		return
+	}
+	add := txn.AddImplicit{Client: r.Client, TransactionalID: r.TransactionalID, Producer: r.Producer, Topics: r.Topics()}
+	n.Txn(add, func(resp txn.Response, err error) {
+		result, _ := resp.(txn.Result)
+		reply(txn.WriteVerdict{Code: result.Code}, err)
+	})
+}
+
+func (n *Node) brokerOffsetsPartitions() (int, error) {
+	if count := n.txnOwners.offsetsPartitions.Load(); count > 0 {
+		return int(count), nil
+	}
+	if err := n.owners.Check(); err != nil {
+		return 0, err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), brokerWait)
+	defer cancel()
+	topic, _, err := n.owners.Cluster.Topic(ctx, txn.OffsetsTopic)
+	if err == nil && len(topic.Partitions) == 0 {
+		err = kerr.LeaderNotAvailable
+	}
+	if err != nil {
+		return 0, err
+	}
+	n.txnOwners.offsetsPartitions.Store(int64(len(topic.Partitions)))
+	return len(topic.Partitions), nil
+}
+
+// brokerWait limits a request to the broker that a client waits for.
+const brokerWait = 2 * time.Second
+
+// hasBrokerOffsets reports whether an open transaction may include a group of the broker.
+func (n *Node) hasBrokerOffsets() bool {
+	all, err := await(func(reply func([]txn.Response, error)) { n.EachTxn(txn.HasBrokerOffsets{}, reply) })
+	return err != nil || slices.Contains(all, txn.Response(true))
+}
+
+// refuseBrokersCommit returns the error code for offsets that a transaction of the broker sends to a group of kcoord.
+// The broker's marker would never reach them, so the group goes back. It may block.
+func (n *Node) refuseBrokersCommit(r TxnCommit, pass txn.Pass) int16 {
+	resp, err := n.awaitStoredTxn(pass)
+	if passage, _ := resp.(txn.Passage); passage.IsAnswered {
+		return passage.Code
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), brokerWait)
+	defer cancel()
+	isCurrent := false
+	if err == nil {
+		isCurrent, err = n.txnOwners.mover.IsCurrentAtBroker(ctx, r.TransactionalID, pass.Producer)
+	}
+	switch {
+	case err != nil:
+		return kerr.NotCoordinator.Code
+	case !isCurrent: // a zombie must not move a group
+		return kerr.ProducerFenced.Code
+	}
+	n.GiveBackSoon(r.Group)
+	if r.HasMember && r.Generation >= 0 {
+		// The move needs a rebalance. A member that retried this request would not poll, and could not join.
+		return kerr.IllegalGeneration.Code
+	}
+	return kerr.NotCoordinator.Code
 }

@@ -78,6 +78,9 @@ func (n *Node) Txn(req txn.Request, reply func(txn.Response, error)) {
 		r.Partition = int32(ShardOf(r.Group, len(n.groups)))
 		n.txnWithRetry(r, time.Now().Add(maxRetryTime), reply)
 		return
+	case txn.BeginOffsets:
+		go n.beginOffsets(r, reply)
+		return
 	case txn.AddPartitions, txn.AddImplicit:
 		n.txnWithRetry(req, time.Now().Add(maxRetryTime), reply)
 		return

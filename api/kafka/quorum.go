@@ -143,8 +143,13 @@ func (follower) Group(_ group.Request, reply func(group.Response, error)) {
 	reply(nil, coordinator.ErrNotCoordinator)
 }
 
-func (follower) Txn(_ txn.Request, reply func(txn.Response, error)) {
-	reply(nil, coordinator.ErrNotCoordinator)
+// Txn reaches the leader only with the requests that accompany a forwarded one.
+func (f follower) Txn(req txn.Request, reply func(txn.Response, error)) {
+	if f.leader == nil {
+		reply(nil, coordinator.ErrNotCoordinator)
+		return
+	}
+	f.leader.Txn(req, reply)
 }
 
 func (follower) CommitInTxn(_ coordinator.TxnCommit, reply func(group.TxnCommitted, error)) {

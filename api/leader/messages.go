@@ -30,6 +30,8 @@ type request struct {
 	Kafka                *kafkaRequest
 	GroupSettingsChanged []string
 	Owners               []ownership.Question
+	BeginOffsets         *txn.BeginOffsets
+	Pass                 *txn.Pass
 }
 
 type marker struct {
@@ -52,6 +54,9 @@ type response struct {
 	Verdict txn.WriteVerdict
 	Frame   []byte
 	Owners  []ownership.Answer
+	Passage txn.Passage
+	// IsAtBroker stands for ownership.ErrAtBroker. Failed is set too, for older releases.
+	IsAtBroker bool
 }
 
 // link sends and receives the messages of one connection.

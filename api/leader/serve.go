@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync"
 
@@ -68,10 +69,18 @@ func (f *follower) handle(req request) response {
 	switch {
 	case req.Ping:
 	case req.AddImplicit != nil:
-		result, ok := f.askTxn(*req.AddImplicit).(txn.Result)
-		return response{Code: result.Code, Failed: !ok}
+		resp := f.askTxn(*req.AddImplicit)
+		if result, ok := resp.(txn.Result); ok {
+			return response{Code: result.Code}
+		}
+		return failure(resp)
 	case req.BeginWrite != nil:
-		return f.beginWrite(*req.BeginWrite)
+		return f.beginWrite(*req.BeginWrite, writer{req.BeginWrite.TransactionalID, req.BeginWrite.Producer})
+	case req.BeginOffsets != nil:
+		return f.beginWrite(*req.BeginOffsets, writer{req.BeginOffsets.TransactionalID, req.BeginOffsets.Producer})
+	case req.Pass != nil:
+		passage, ok := f.askTxn(*req.Pass).(txn.Passage)
+		return response{Passage: passage, Failed: !ok}
 	case req.EndWrite != nil:
 		f.endWrite(*req.EndWrite)
 	case req.Marker != nil:
@@ -91,19 +100,26 @@ func (f *follower) handle(req request) response {
 	return response{}
 }
 
-func (f *follower) beginWrite(req txn.BeginWrite) response {
+func (f *follower) beginWrite(req txn.Request, w writer) response {
 	switch resp := f.askTxn(req).(type) {
 	case txn.WriteVerdict:
 		if resp.Counted {
 			f.mu.Lock()
-			f.writes[writer{req.TransactionalID, req.Producer}]++
+			f.writes[w]++
 			f.mu.Unlock()
 		}
 		return response{Verdict: resp}
 	case txn.Result:
 		return response{Verdict: txn.WriteVerdict{Code: resp.Code}}
+	default:
+		return failure(resp)
 	}
-	return response{Failed: true}
+}
+
+// failure returns the response for an error of the coordinator.
+func failure(result any) response {
+	err, _ := result.(error)
+	return response{Failed: true, IsAtBroker: errors.Is(err, ownership.ErrAtBroker)}
 }
 
 // endWrite ends a write of this session. It does not wait for the shard's gated reply: the follower only needs to know

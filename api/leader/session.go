@@ -86,6 +86,9 @@ func (s *Session) callUntil(stop <-chan struct{}, req request) (response, error)
 	s.link.send(req)
 	select {
 	case resp := <-arrived:
+		if resp.IsAtBroker {
+			return resp, ownership.ErrAtBroker
+		}
 		if resp.Failed {
 			return response{Failed: true}, coordinator.ErrNotCoordinator
 		}
@@ -97,7 +100,7 @@ func (s *Session) callUntil(stop <-chan struct{}, req request) (response, error)
 	return response{}, coordinator.ErrNotCoordinator
 }
 
-// Txn passes the requests that a Produce needs to the leader, and refuses all others.
+// Txn passes the requests that a forwarded request needs to the leader, and refuses all others.
 func (s *Session) Txn(req txn.Request, reply func(txn.Response, error)) {
 	switch req := req.(type) {
 	case txn.AddImplicit:
@@ -108,6 +111,13 @@ func (s *Session) Txn(req txn.Request, reply func(txn.Response, error)) {
 		req.Conn = 0
 		resp, err := s.call(request{BeginWrite: &req})
 		reply(resp.Verdict, err)
+	case txn.BeginOffsets:
+		req.Conn, req.PredatesTerm = 0, false
+		resp, err := s.call(request{BeginOffsets: &req})
+		reply(resp.Verdict, err)
+	case txn.Pass:
+		resp, err := s.call(request{Pass: &req})
+		reply(resp.Passage, err)
 	case txn.EndWrite:
 		_, err := s.call(request{EndWrite: &req})
 		reply(txn.Result{}, err)

@@ -27,7 +27,7 @@ func (m *Machine) add(e *entry, request string, by Client, p Producer, topics To
 		return invalidProducerIDMapping // see endV1
 	case t.Status == state.Ongoing && t.Topics.Contain(topics):
 		return none
-	case e.pauses > 0:
+	case e.pauses > 0, t.Status != state.Ongoing && m.isDraining(e):
 		return concurrentTransactions
 	}
 	m.write(e, t.With(topics, version, m.now), out)
@@ -64,6 +64,9 @@ func (m *Machine) addPartitions(e *entry, r AddPartitions, out *output) Response
 		return AnswerOnce(r.AddPartitionsToTxnRequestTransaction, func(topic string, partition int32) int16 {
 			if code != none {
 				return code
+			}
+			if t.Topics.Has(NameInTxn(topic), partition) { // a broker asks about its own partitions
+				return none
 			}
 			return membership(t, topic, partition)
 		})

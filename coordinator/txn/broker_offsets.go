@@ -1,5 +1,11 @@
 package txn
 
+import (
+	"slices"
+
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+)
+
 // BrokerOffsetsTopic is the name under which a transaction stores partitions of the broker's own __consumer_offsets.
 // OffsetsTopic stands for kcoord's shards of groups. No real topic can have this name.
 const BrokerOffsetsTopic = OffsetsTopic + "@broker"
@@ -18,4 +24,54 @@ func NameInTxn(topic string) string {
 		return BrokerOffsetsTopic
 	}
 	return topic
+}
+
+// BeginOffsets asks whether a TxnOffsetCommit may be forwarded to a group of the broker. It adds the broker's partition
+// to the transaction. The response is a WriteVerdict. The node sets the numbers of the partitions.
+type BeginOffsets struct {
+	VerifyOffsets
+	// Implicit is true from version 5 of TxnOffsetCommit on, and the node then sends an AddImplicit instead. Earlier
+	// clients have sent AddOffsetsToTxn, which adds kcoord's shard whoever owns the group.
+	Implicit        bool
+	BrokerPartition int32
+}
+
+// Topics returns the broker's partition.
+func (r BeginOffsets) Topics() Topics {
+	return Topics{{Name: BrokerOffsetsTopic, Partitions: []int32{r.BrokerPartition}}}
+}
+
+// HasBrokerOffsets asks whether any open transaction of a shard includes a group of the broker. The response is a bool.
+type HasBrokerOffsets struct{}
+
+// Entity is part of Request.
+func (HasBrokerOffsets) Entity() (string, bool) { return "", false }
+
+func (m *Machine) beginOffsets(e *entry, r BeginOffsets, out *output) Response {
+	verified := m.verifyOffsets(e, r.VerifyOffsets)
+	result, isResult := verified.(Result)
+	if !isResult {
+		return verified
+	}
+	code := result.Code
+	if code == none {
+		code = m.add(e, "TxnOffsetCommit", r.Client, r.Producer, r.Topics(), m.hard.Txn(e.id).Version, out)
+	}
+	if code == none {
+		e.writes.inFlight++
+	}
+	return WriteVerdict{Code: code, Counted: code == none}
+}
+
+func (m *Machine) hasBrokerOffsets() bool {
+	for e := range m.dir.Unsorted() {
+		if t := m.hard.Txn(e.id); t != nil && includesBrokerOffsets(t) {
+			return true
+		}
+	}
+	return false
+}
+
+func includesBrokerOffsets(t *state.Txn) bool {
+	return slices.ContainsFunc(t.Topics, func(t Topic) bool { return t.Name == BrokerOffsetsTopic })
 }

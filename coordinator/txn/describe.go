@@ -21,7 +21,7 @@ func (m *Machine) describe(e *entry) Response {
 	}
 	for _, topic := range t.Topics {
 		d := kmsg.NewDescribeTransactionsResponseTransactionStateTopic()
-		d.Topic, d.Partitions = topic.Name, slices.Clone(topic.Partitions)
+		d.Topic, d.Partitions = NameAtBroker(topic.Name), slices.Clone(topic.Partitions)
 		resp.Topics = append(resp.Topics, d)
 	}
 	return resp

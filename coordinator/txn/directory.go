@@ -29,11 +29,12 @@ type entry struct {
 	predecessor   Producer // the producer that may request the current id and epoch again, if the first reply was lost
 	exhausted     Producer // the producer in the last epoch of the previous producer id; its requests are fenced
 	abortedItself bool     // the latest abort came from the producer
-	epochOver     bool     // the markers of the latest abort have the producer's next epoch: see endV1
+	epochOver     bool     // the markers of the latest transaction have the producer's next epoch: see endV1
 	pauses        int32    // see Pause
 	abortNext     Topics   // partitions that Retire aborts after the commit is complete
 	writes        writes
-	owner         Client // the sender of the producer's latest control request
+	times         *moveTimes // nil for most ids
+	owner         Client     // the sender of the producer's latest control request
 	committer     committer
 	lastSeen      time.Time       // when the owner sent the producer's latest control request
 	events        []*list.Element // of Machine.events
@@ -112,7 +113,7 @@ func (m *Machine) Loaded(now time.Time, id string, out *output) {
 	t := m.hard.Txn(id)
 	if t != nil && !e.initialised {
 		e.initialised, e.predecessor = true, t.Predecessor()
-		e.epochOver = t.Version == state.EpochOver && t.Status.Aborted()
+		e.epochOver = t.Version == state.EpochOver && t.Status != state.Empty
 		e.writes.unanswered = t.Status == state.Ongoing // records that were sent before kcoord started may still arrive
 	}
 	switch {

@@ -29,6 +29,9 @@ func (m *Machine) end(e *entry, r End, out *output) Response {
 // records, and all others of the old epoch. The producer's next transaction gets INVALID_PRODUCER_ID_MAPPING. Clients
 // then request their next epoch with an InitProducerId that names the current one (KIP-360).
 //
+// So do the markers of a commit, if offsets for a group of the broker may still arrive. They have no sequence numbers,
+// so the broker would take a late copy for the start of another transaction.
+//
 // With transaction.version 0, records cannot store that an epoch is over. So the markers keep the epoch, as in Kafka,
 // and wait for writes in flight.
 func (m *Machine) endV1(e *entry, r End, t *state.Txn, p Producer, out *output) Response {
@@ -45,6 +48,11 @@ func (m *Machine) endV1(e *entry, r End, t *state.Txn, p Producer, out *output) 
 		m.note(e, Event{Rule: RuleEpochOver, By: r.Client, Before: t.Producer, After: t.Producer})
 		e.abortedItself = true
 		return endReply(unknownProducerID)
+	case t.Status == state.Ongoing && m.cfg.TransactionVersion > 0 && includesBrokerOffsets(t) && e.writes.mayArrive(t):
+		m.decide(e, t, true, state.EpochOver, false, state.NoProducerID, out)
+		m.note(e, Event{Rule: RuleCommitEndsEpoch, By: r.Client, Before: t.Producer, After: t.Producer})
+		e.abortedItself = false
+		return endReply(none)
 	case t.Status == state.Ongoing:
 		m.decide(e, t, r.Commit, 0, false, state.NoProducerID, out)
 		e.abortedItself = !r.Commit

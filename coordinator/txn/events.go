@@ -42,9 +42,15 @@ const (
 	RuleGone
 	// RuleOffsetsRefused: a group refused the offsets of a stale member.
 	RuleOffsetsRefused
+	// RuleCommitEndsEpoch: a commit ended the producer's epoch, because offsets may still arrive at the broker.
+	RuleCommitEndsEpoch
+	// RuleTaken: a move took the id from the broker.
+	RuleTaken
 )
 
-var ruleNames = [...]string{"init", "init-aborts", "timeout", "admin", "rotated", "refused", "stale", "epoch-over", "retired", "gone", "offsets-refused"}
+var ruleNames = [...]string{
+	"init", "init-aborts", "timeout", "admin", "rotated", "refused", "stale", "epoch-over", "retired", "gone", "offsets-refused", "commit-ends-epoch", "taken",
+}
 
 func (r Rule) String() string { return ruleNames[r] }
 
@@ -185,6 +191,10 @@ func (ev Event) String() string {
 		return fmt.Sprintf("group %q refused the offsets of %s%s: %s", ev.Member.Group, by, ev.times(), ev.Member.words())
 	case RuleEpochOver:
 		return fmt.Sprintf("%s aborted the transaction of %v while records might still arrive: it must continue in its next epoch", by, ev.Before)
+	case RuleCommitEndsEpoch:
+		return fmt.Sprintf("%s committed the transaction of %v while offsets might still arrive at the broker: it must continue in its next epoch", by, ev.Before)
+	case RuleTaken:
+		return fmt.Sprintf("the id was taken from the broker: its producer %v continues as %v", ev.Before, ev.After)
 	case RuleRetired:
 		if len(ev.Topics) > 0 {
 			return fmt.Sprintf("producer id %d was retired, and its transaction is in doubt: run `kcoord txns find-hanging`", ev.Before.ID)

@@ -99,6 +99,9 @@ func (m *Machine) handle(e *entry, req Request, out *output) Response {
 	if e.quarantined || m.isFrozen(e) && !worksWhileFrozen(req) {
 		return m.refusal(e, req, coordinatorLoadInProgress)
 	}
+	if resp, isAnswered := m.answerFormer(e, req); isAnswered {
+		return resp
+	}
 	switch r := req.(type) {
 	case Check:
 		return m.check(e, out)
@@ -110,6 +113,8 @@ func (m *Machine) handle(e *entry, req Request, out *output) Response {
 		return m.endWrite(e, r, out)
 	case VerifyOffsets:
 		return m.verifyOffsets(e, r)
+	case BeginOffsets:
+		return m.beginOffsets(e, r, out)
 	case AddPartitions:
 		return m.addPartitions(e, r, out)
 	case AddOffsets:
@@ -137,7 +142,7 @@ func (m *Machine) handle(e *entry, req Request, out *output) Response {
 	case Explain:
 		return m.explain(e)
 	}
-	panic(fmt.Sprintf("transactional id %q: unknown request %T", e.id, req))
+	return m.handleMove(e, req, out)
 }
 
 // handleAll handles a request about all ids of the shard.
@@ -149,6 +154,8 @@ func (m *Machine) handleAll(req Request, out *output) Response {
 		return m.quarantined()
 	case Producers:
 		return m.producers()
+	case HasBrokerOffsets:
+		return m.hasBrokerOffsets()
 	case Resume:
 		return m.resume(out)
 	case machine.Rewrite:

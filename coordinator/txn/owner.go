@@ -22,7 +22,7 @@ func (m *Machine) Admit(now time.Time, req Request) (err error) {
 	}
 	e := m.dir.Find(id)
 	switch r := req.(type) {
-	case Init, AddPartitions, AddOffsets, AddImplicit, BeginWrite, VerifyOffsets, End, Describe, Explain:
+	case Init, AddPartitions, AddOffsets, AddImplicit, BeginWrite, VerifyOffsets, BeginOffsets, End, Describe, Explain:
 		err = e.own.Admit(now, e.Stored)
 	case Abort:
 		if !r.timedOut {

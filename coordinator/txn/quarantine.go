@@ -3,6 +3,18 @@ package txn
 // refusal returns a response with an error code, for requests with an empty id and for quarantined ids. Clients of
 // quarantined ids must retry, because the state of their transaction is unknown.
 func (m *Machine) refusal(e *entry, req Request, code int16) Response {
+	r, isExplain := req.(Explain)
+	switch {
+	case !isExplain:
+		return failure(req, code)
+	case e == nil:
+		return Explanation{TransactionalID: r.TransactionalID}
+	}
+	return m.explain(e)
+}
+
+// failure returns the response to a request that has only an error code.
+func failure(req Request, code int16) Response {
 	switch r := req.(type) {
 	case Init:
 		return initError(code)
@@ -15,15 +27,10 @@ func (m *Machine) refusal(e *entry, req Request, code int16) Response {
 		return offsetsReply(code)
 	case End:
 		return endReply(code)
-	case BeginWrite:
+	case BeginWrite, BeginOffsets:
 		return WriteVerdict{Code: code}
 	case Describe:
 		return describeError(r.TransactionalID, code)
-	case Explain:
-		if e == nil {
-			return Explanation{TransactionalID: r.TransactionalID}
-		}
-		return m.explain(e)
 	}
 	return Result{code}
 }

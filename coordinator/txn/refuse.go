@@ -11,7 +11,7 @@ import (
 // record larger.
 func (m *Machine) Limit(req Request) int {
 	switch req.(type) {
-	case AddPartitions, AddOffsets, AddImplicit:
+	case AddPartitions, AddOffsets, AddImplicit, BeginOffsets:
 		return machine.MaxBatch
 	}
 	return math.MaxInt

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/machine"
-	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -116,9 +115,6 @@ func (p *pass) run() error {
 		}
 		if rec.Value == nil {
 			return nil // Purge removes tombstones that the target cannot read
-		}
-		if ownership.IsPrivate(rec.Key) {
-			return nil
 		}
 		if err := p.visit(at, rec); err != nil {
 			return err

@@ -20,6 +20,10 @@ type Record struct {
 	Value []byte
 }
 
+// Handover is the label of the record that leads a producer to the new owner of its id. Unlike other private records, it
+// does not make the name kcoord's, and it outlasts a give-back.
+const Handover = "txn.handover"
+
 // Key returns the key of a name's private record.
 func Key(id, label string) []byte { return append(keyOf(RecordPrefix, id), label...) }
 

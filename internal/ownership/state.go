@@ -54,6 +54,11 @@ func (s *State) WasNew() bool { return s.outside != nil && s.outside.Owner == Kc
 // Labels returns the sorted labels of the private records.
 func (s *State) Labels() []string { return slices.Sorted(maps.Keys(s.records)) }
 
+// hasRecords reports whether private records make the name kcoord's.
+func (s *State) hasRecords() bool {
+	return len(s.records) > 1 || len(s.records) == 1 && s.records[Handover] == nil
+}
+
 // Size returns the memory of the state, in bytes.
 func (s *State) Size() int {
 	if s.outside == nil {
@@ -95,7 +100,7 @@ func (s *State) answer(now time.Time, has bool) (Answer, error) {
 		return Answer{}, ErrHeld
 	case s.move != nil && s.move.Serves == Broker:
 		return Answer{Broker, s.move.Stamp}, nil
-	case s.move != nil, has, len(s.records) > 0:
+	case s.move != nil, has, s.hasRecords():
 		return Answer{Owner: Kcoord}, nil
 	case o == nil:
 	case o.Owner == Broker && now.Sub(o.at).Abs() < idleAfter, o.Owner == Kcoord && now.Sub(o.at).Abs() < newFor:
@@ -138,7 +143,7 @@ func (s *State) AdmitQuestion(now time.Time, has bool, q Question) error {
 // step.
 func (s *State) Handle(now time.Time, has bool, req Request, write func(key, value []byte)) any {
 	current, _ := s.answer(now, has)
-	isOutside := s.move == nil && !has && len(s.records) == 0
+	isOutside := s.move == nil && !has && !s.hasRecords()
 	switch r := req.(type) {
 	case Ask:
 		if r.IsListed && isOutside {
@@ -200,7 +205,9 @@ func (s *State) log(now time.Time, current Answer, r Log, write func(key, value 
 		return
 	}
 	for _, label := range s.Labels() {
-		write(Key(r.ID, label), nil)
+		if label != Handover {
+			write(Key(r.ID, label), nil)
+		}
 	}
 	s.remember(now, Answer{Broker, m.Stamp})
 }

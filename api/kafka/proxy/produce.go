@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"net"
 	"slices"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Versions of Produce.
@@ -43,6 +45,8 @@ const (
 //
 // Without this check, a late request could open a transaction that is never ended. read_committed consumers would wait
 // for it forever.
+//
+// If the broker owns the transactional id, it gets the request unchanged.
 type ProduceChecker struct {
 	Transactions      Transactions
 	Topics            *upstream.Topics
@@ -87,7 +91,10 @@ func (c *ProduceChecker) Check(client Client, version int16, body []byte) (*Prod
 	}
 	p := &Produce{version: c.brokerVersion(version), request: req, ids: map[string][16]byte{}}
 	p.changed = p.version != version
-	if err := c.check(client, version, p); err != nil {
+	switch err := c.check(client, version, p); {
+	case errors.Is(err, ownership.ErrAtBroker): // the broker checks its own transactions
+		return &Produce{version: version, request: req}, nil
+	case err != nil:
 		return nil, err
 	}
 	p.changed = p.changed || p.refused != nil
@@ -162,6 +169,9 @@ func (c *ProduceChecker) askTransaction(client Client, version int16, p *Produce
 		ask = c.verify
 	}
 	codes, err := ask(client, p, *req.TransactionID, producer, written)
+	if errors.Is(err, ownership.ErrAtBroker) {
+		codes, err = c.pass(client, version, req, producer)
+	}
 	if err != nil {
 		return err
 	}

@@ -1,11 +1,14 @@
 package proxy
 
 import (
+	"errors"
 	"net"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Transactions passes a request to the shard of its transactional id. It calls reply exactly once, from any goroutine.
@@ -60,20 +63,46 @@ func (c *ProduceChecker) verify(client Client, p *Produce, id string, producer t
 	}, nil
 }
 
+// pass returns ownership.ErrAtBroker if a Produce of the broker's transaction may be forwarded. A move of its id can
+// refuse it.
+func (c *ProduceChecker) pass(client Client, version int16, req *kmsg.ProduceRequest, producer txn.Producer) (partitionCodes, error) {
+	pass := txn.Pass{TransactionalID: *req.TransactionID, Producer: producer, Action: txn.ActAddImplicit}
+	if version < firstProduceOfTV2 {
+		pass.Action = txn.ActWrite
+	}
+	resp, err := c.ask(client, pass, func(txn.Response) {})
+	if err != nil {
+		return nil, err
+	}
+	switch passage, ok := resp.(txn.Passage); {
+	case !ok:
+		return allPartitions(resp.(txn.Result).Code), nil
+	case passage.IsAnswered:
+		return allPartitions(passage.Code), nil
+	case client.Retries.isOvertaking(req, producer):
+		return allPartitions(kerr.ConcurrentTransactions.Code), nil
+	}
+	return nil, ownership.ErrAtBroker
+}
+
 // ask passes a request to the transaction's shard and waits for the response, because the client's next request may be
-// about the same transaction. If the shard cannot be asked, the response is a txn.Result. If the connection is closed
+// about the same transaction. If the shard cannot be asked, the response is a txn.Result. If the broker owns the id,
+// the error is ownership.ErrAtBroker. If the connection is closed
 // before the response arrives, ask returns an error. It then calls late(response) when the response arrives.
 func (c *ProduceChecker) ask(client Client, req txn.Request, late func(txn.Response)) (txn.Response, error) {
 	ch := make(chan txn.Response, 1)
 	c.Transactions.Txn(req, func(resp txn.Response, err error) {
-		if err != nil {
+		if errors.Is(err, ownership.ErrAtBroker) {
+			resp = err
+		} else if err != nil {
 			resp = txn.Result{Code: c.ErrorCode(err)}
 		}
 		ch <- resp
 	})
 	select {
 	case resp := <-ch:
-		return resp, nil
+		err, _ := resp.(error)
+		return resp, err
 	case <-client.Closed:
 		go func() { late(<-ch) }()
 		return nil, net.ErrClosed

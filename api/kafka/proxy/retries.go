@@ -50,6 +50,18 @@ func (r *Retries) check(topic string, p *kmsg.ProduceRequestTopicPartition, prod
 	return 0
 }
 
+// isOvertaking reports whether a request that is forwarded as a whole has records that follow refused ones.
+func (r *Retries) isOvertaking(req *kmsg.ProduceRequest, producer txn.Producer) bool {
+	for _, t := range req.Topics {
+		for i := range t.Partitions {
+			if r.check(t.Topic, &t.Partitions[i], producer, 0) != 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // isRetried reports whether producers send their records again after this error code.
 func isRetried(code int16) bool {
 	switch code {

@@ -11,7 +11,6 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
-	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Config contains all settings of kcoord.
@@ -65,8 +64,7 @@ type Config struct {
 	NumPartitions    int  // partitions of new topics in the embedded broker
 	AutoCreateTopics bool // the embedded broker creates topics when clients use them
 
-	BrokerGroups, BrokerTxns ownership.Patterns // new names that are left to the broker
-	Mirror                   coordinator.MirrorConfig
+	Mirror coordinator.MirrorConfig
 
 	Group group.Config
 	// The limits of the settings that kafka-configs sets for single groups.

@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Key describes a setting.
@@ -199,17 +197,6 @@ func address(name, def string, field func(*Config) *string, doc string) Key {
 func text(name, allowed string, field func(*Config) *string, doc string) Key {
 	return Key{Name: name, Allowed: allowed, Doc: doc, parse: func(c *Config, s string) error {
 		*field(c) = s
-		return nil
-	}}
-}
-
-// patterns returns a key for a list of patterns of names.
-func patterns(name string, field func(*Config) *ownership.Patterns, doc string) Key {
-	return Key{Name: name, Allowed: "names with commas between them, in which * stands for any text", Doc: doc, parse: func(c *Config, s string) error {
-		*field(c) = split(strings.TrimSpace(s), ",")
-		if slices.Contains(*field(c), "") {
-			return errValue
-		}
 		return nil
 	}}
 }

@@ -30,7 +30,7 @@ type Txn struct {
 	Tags txnlog.UnknownTags
 }
 
-// EpochOver is the Version of an aborted transaction of version 1, if its markers have the next epoch. Its producer
+// EpochOver is the Version of a decided transaction of version 1, if its markers have the next epoch. Its producer
 // must initialise the id before its next transaction.
 const EpochOver = 1
 

@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // txnOffsetCommit handles TxnOffsetCommit requests. Differences between versions:
@@ -34,7 +35,19 @@ func txnOffsetCommit(k *call.Call, body []byte) error {
 	}
 	var failures []failure
 	k.Respond = func(k *call.Call, resp group.Response, err error) kmsg.Response {
+		if r, is := resp.(unchanged); is && err == nil {
+			return r.Response
+		}
 		return txnOffsetCommitResponse(k, req, failures, resp, err)
+	}
+	ofID, ofGroup := txnCommitOwners(k, req)
+	switch {
+	case ofID == ownership.Nobody || ofGroup == ownership.Nobody:
+		k.Complete(nil, coordinator.ErrNotCoordinator)
+		return nil
+	case ofID == ownership.Broker && ofGroup == ownership.Broker && k.BrokerVersion() == k.Version:
+		passTxnCommit(k, req, ofID)
+		return nil
 	}
 	if !k.Authorize(access.TxnWrite, req.TransactionalID, k.Respond) || !k.Authorize(access.GroupRead, req.Group, k.Respond) {
 		return nil
@@ -42,6 +55,10 @@ func txnOffsetCommit(k *call.Call, body []byte) error {
 	failures = removeRefusedTxnTopics(k, req)
 	if len(req.Topics) == 0 {
 		k.Complete(kmsg.NewPtrTxnOffsetCommitResponse(), nil)
+		return nil
+	}
+	if ofGroup == ownership.Broker {
+		passTxnCommit(k, req, ofID)
 		return nil
 	}
 	k.Conn.Transactions().CommitInTxn(

@@ -11,8 +11,12 @@ import (
 
 // addOffsetsToTxn handles AddOffsetsToTxn requests.
 func addOffsetsToTxn(k *call.Call, req *kmsg.AddOffsetsToTxnRequest) error {
+	add := txn.AddOffsets{Client: k.Conn.ControlClient(req.TransactionalID), AddOffsetsToTxnRequest: req}
+	if passThrough(k, add, req, addOffsetsResponse) {
+		return nil
+	}
 	if k.Authorize(access.TxnWrite, req.TransactionalID, addOffsetsResponse) && k.Authorize(access.GroupRead, req.Group, addOffsetsResponse) {
-		k.AskTxn(txn.AddOffsets{Client: k.Conn.ControlClient(req.TransactionalID), AddOffsetsToTxnRequest: req}, addOffsetsResponse)
+		k.AskTxn(add, addOffsetsResponse)
 	}
 	return nil
 }

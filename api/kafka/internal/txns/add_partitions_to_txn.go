@@ -34,7 +34,12 @@ func addPartitionsToTxn(k *call.Call, req *kmsg.AddPartitionsToTxnRequest) error
 		all = []kmsg.AddPartitionsToTxnRequestTransaction{one}
 	}
 	k.Respond = func(k *call.Call, _ group.Response, err error) kmsg.Response {
-		return addPartitionsResponse(k, all, err)
+		return addPartitionsResponse(k, all, err, func(i int) call.Part { return k.PartOr(i, err) })
+	}
+	if k.Version < 4 && passThrough(k, txn.AddPartitions{AddPartitionsToTxnRequestTransaction: &all[0]}, req, func(k *call.Call, resp group.Response, err error) kmsg.Response {
+		return addPartitionsResponse(k, all, err, func(int) call.Part { return call.Part{Resp: resp, Err: err} })
+	}) {
+		return nil
 	}
 	right, name := access.TxnWrite, req.TransactionalID
 	if k.Version >= 4 {
@@ -54,15 +59,19 @@ func addPartitionsToTxn(k *call.Call, req *kmsg.AddPartitionsToTxnRequest) error
 		}
 	}
 	lookup.Ask(k.Conn.Context())
-	addPartitions(k, all, lookup, denied)
+	addPartitions(k, all, passBatch(k, req), lookup, denied)
 	return nil
 }
 
 // addPartitions passes a transaction to the coordinator if all of its partitions exist. Other transactions are refused.
-func addPartitions(k *call.Call, all []kmsg.AddPartitionsToTxnRequestTransaction, lookup *upstream.Lookup, denied map[string]bool) {
+func addPartitions(k *call.Call, all []kmsg.AddPartitionsToTxnRequestTransaction, passed map[string]call.Part, lookup *upstream.Lookup, denied map[string]bool) {
 	k.ExpectParts(len(all), k.Respond)
 	for i := range all {
 		t := &all[i]
+		if p, isPassed := passed[t.TransactionalID]; isPassed {
+			k.CompletePart(i, p.Resp, p.Err)
+			continue
+		}
 		if refused := missingPartitionsResponse(t, k.Version >= 4, lookup, denied); refused != nil {
 			k.CompletePart(i, refused, nil)
 			continue
@@ -105,14 +114,14 @@ func missingPartitionsResponse(t *kmsg.AddPartitionsToTxnRequestTransaction, bro
 	return resp
 }
 
-func addPartitionsResponse(k *call.Call, all []kmsg.AddPartitionsToTxnRequestTransaction, err error) kmsg.Response {
+func addPartitionsResponse(k *call.Call, all []kmsg.AddPartitionsToTxnRequestTransaction, err error, part func(int) call.Part) kmsg.Response {
 	out := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if call.Code(err) == kerr.ClusterAuthorizationFailed.Code {
 		out.ErrorCode = k.TxnCode(call.Code(err))
 		return out
 	}
 	for i := range all {
-		p := k.PartOr(i, err)
+		p := part(i)
 		t, ok := p.Resp.(*kmsg.AddPartitionsToTxnResponseTransaction)
 		if p.Err != nil || !ok {
 			failed := call.Code(p.Err)

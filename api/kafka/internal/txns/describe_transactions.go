@@ -11,6 +11,7 @@ import (
 
 // describeTransactions handles DescribeTransactions requests.
 func describeTransactions(k *call.Call, req *kmsg.DescribeTransactionsRequest) error {
+	passed := passDescribe(k, req.TransactionalIDs)
 	denied := k.Denied(access.TxnDescribe, req.TransactionalIDs...)
 	k.ExpectParts(len(req.TransactionalIDs), func(k *call.Call, _ group.Response, err error) kmsg.Response {
 		out := kmsg.NewPtrDescribeTransactionsResponse()
@@ -27,6 +28,10 @@ func describeTransactions(k *call.Call, req *kmsg.DescribeTransactionsRequest) e
 		return out
 	})
 	for i, id := range req.TransactionalIDs {
+		if p, isPassed := passed[id]; isPassed {
+			k.CompletePart(i, p.Resp, p.Err)
+			continue
+		}
 		if denied[id] {
 			k.CompletePart(i, nil, access.TxnDescribe.Denial())
 			continue

@@ -12,15 +12,14 @@ import (
 // endTxn handles EndTxn requests. Since version 5, clients use transaction version 2: the response has the producer's
 // next epoch (KIP-890).
 func endTxn(k *call.Call, req *kmsg.EndTxnRequest) error {
-	if !k.Authorize(access.TxnWrite, req.TransactionalID, endTxnResponse) {
-		return nil
-	}
 	end := txn.End{Client: k.Conn.ControlClient(req.TransactionalID), EndTxnRequest: req, TransactionVersion: 1}
 	if k.Version >= 5 {
 		end.TransactionVersion = 2
 		end.PredatesTerm = false // the epoch shows whether the request is late
 	}
-	k.AskTxn(end, endTxnResponse)
+	if !passThrough(k, end, req, endTxnResponse) && k.Authorize(access.TxnWrite, req.TransactionalID, endTxnResponse) {
+		k.AskTxn(end, endTxnResponse)
+	}
 	return nil
 }
 

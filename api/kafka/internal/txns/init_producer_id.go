@@ -32,8 +32,9 @@ func initProducerID(k *call.Call, req *kmsg.InitProducerIDRequest) error {
 	if req.TransactionalID == nil {
 		return refuseIdempotent(k, req)
 	}
-	if k.Authorize(access.TxnWrite, *req.TransactionalID, initProducerIDResponse) {
-		k.AskTxn(txn.Init{Client: k.Conn.ControlClient(*req.TransactionalID), InitProducerIDRequest: req}, initProducerIDResponse)
+	r := txn.Init{Client: k.Conn.ControlClient(*req.TransactionalID), InitProducerIDRequest: req}
+	if !passThrough(k, r, req, initProducerIDResponse) && k.Authorize(access.TxnWrite, *req.TransactionalID, initProducerIDResponse) {
+		k.AskTxn(r, initProducerIDResponse)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package txns
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,10 +32,19 @@ func routeWriteTxnMarkers(version int16, body []byte) (call.Route, bool) {
 	return call.ToBroker, true
 }
 
+// brokerSenderSuffix ends the client id with which a broker's coordinator sends markers.
+const brokerSenderSuffix = "-txn-marker-sender"
+
 // writeTxnMarkers handles WriteTxnMarkers requests for __consumer_offsets. kcoord writes the markers to its groups. It
-// also forwards the request, because the broker has a topic of this name with offsets from before kcoord. Without the
-// markers, these would stay pending forever after a switch back to the broker's coordinator.
+// also forwards the request, because the broker's own groups are in a topic of this name.
 func writeTxnMarkers(k *call.Call, req *kmsg.WriteTxnMarkersRequest) error {
+	if strings.HasSuffix(k.Conn.TxnClient().ID, brokerSenderSuffix) { // kcoord's groups have no offsets of the broker's transactions
+		resp, err := k.Forward(req)
+		if err == nil {
+			k.CompleteWith(resp)
+		}
+		return err
+	}
 	by, err := k.Conn.Caller()
 	if err != nil {
 		return err

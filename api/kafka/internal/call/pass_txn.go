@@ -1,0 +1,38 @@
+package call
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/txn"
+)
+
+// AwaitTxn sends a request to the shard of its transactional id, and waits for the response.
+func (k *Call) AwaitTxn(req txn.Request) (txn.Response, error) {
+	done := make(chan Part, 1)
+	k.Conn.Transactions().Txn(req, func(resp txn.Response, err error) { done <- Part{resp, err} })
+	p := <-done
+	return p.Resp, p.Err
+}
+
+// PassProducer is like Pass, for the request of a producer. While its id moves, and afterwards, kcoord may answer in
+// place of the broker: the result passage then says how.
+func (k *Call) PassProducer(pass txn.Pass, forward func() (kmsg.Response, error)) (p Part, passage txn.Passage, isPassed bool) {
+	p, isPassed = k.Pass(OfTxn(pass.TransactionalID), func() (kmsg.Response, error) {
+		resp, err := k.AwaitTxn(pass)
+		allowed, ok := resp.(txn.Passage)
+		switch {
+		case err != nil || !ok:
+			return nil, coordinator.ErrNotCoordinator
+		case !allowed.IsAnswered:
+			return forward()
+		case !k.May(access.TxnWrite, pass.TransactionalID):
+			return nil, access.TxnWrite.Denial()
+		}
+		passage = allowed
+		return nil, nil
+	})
+	passage.IsAnswered = passage.IsAnswered && p.Err == nil
+	return p, passage, isPassed
+}

@@ -1,0 +1,110 @@
+package offsets
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// The transactional id and the group of a TxnOffsetCommit may have different owners:
+//
+//	id       group
+//	kcoord   kcoord   kcoord stores the offsets
+//	broker   broker   the request passes through
+//	kcoord   broker   kcoord adds the broker's partition to its transaction, forwards the request, and sends the marker
+//	broker   kcoord   no marker would ever come: a new group is left to the broker, and any other one is given back
+
+// lastWithoutAdding is the last version of TxnOffsetCommit in which the broker does not add its partition to a
+// transaction of its own coordinator.
+const lastWithoutAdding = 4
+
+// txnCommitOwners returns the owners of the id and of the group.
+func txnCommitOwners(k *call.Call, req *kmsg.TxnOffsetCommitRequest) (ofID, ofGroup ownership.Owner) {
+	id, g := call.OfTxn(req.TransactionalID), call.OfGroup(req.Group, req.MemberID)
+	if k.Conn.Owns(id.Name) && k.Conn.Owns(g.Name) {
+		return ownership.Kcoord, ownership.Kcoord
+	}
+	answers := k.Conn.Owners([]call.Question{id, g})
+	ofID, ofGroup = answers[0].Owner, answers[1].Owner
+	if ofID == ownership.Broker && ofGroup == ownership.Kcoord && k.May(access.TxnWrite, id.ID) && k.May(access.GroupRead, g.ID) {
+		g.Claim = true
+		ofGroup = k.Conn.Owners([]call.Question{g})[0].Owner
+	}
+	return ofID, ofGroup
+}
+
+// passTxnCommit forwards offsets for a group of the broker, and completes the call.
+func passTxnCommit(k *call.Call, req *kmsg.TxnOffsetCommitRequest, ofID ownership.Owner) {
+	begin := txn.BeginOffsets{Implicit: k.Version > lastWithoutAdding, VerifyOffsets: txn.VerifyOffsets{
+		Client: k.Conn.TxnClient(), TransactionalID: req.TransactionalID, Group: req.Group, Control: k.Conn.Controls(req.TransactionalID),
+		Producer: txn.Producer{ID: txn.ProducerID(req.ProducerID), Epoch: txn.Epoch(req.ProducerEpoch)},
+	}}
+	p, isPassed := k.Pass(call.OfGroup(req.Group, req.MemberID), func() (kmsg.Response, error) {
+		if ofID == ownership.Kcoord {
+			return forwardInOwnTxn(k, req, begin)
+		}
+		return forwardInBrokersTxn(k, req, txn.PassOf(begin))
+	})
+	if !isPassed {
+		p.Err = coordinator.ErrNotCoordinator
+	}
+	if s, isLate := errors.AsType[txn.Stale](p.Err); isLate {
+		k.Conn.RefuseStale(k, s)
+		return
+	}
+	k.Complete(p.Resp, p.Err)
+}
+
+func forwardInBrokersTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, pass txn.Pass) (kmsg.Response, error) {
+	p, passage, isPassed := k.PassProducer(pass, func() (kmsg.Response, error) {
+		if k.BrokerVersion() == k.Version {
+			return forwardUnchanged(k, req)
+		}
+		return k.Forward(req)
+	})
+	switch {
+	case !isPassed:
+		return nil, coordinator.ErrNotCoordinator
+	case passage.IsAnswered:
+		return group.TxnCommitReply(req, passage.Code), nil
+	}
+	resp, _ := p.Resp.(kmsg.Response)
+	return resp, p.Err
+}
+
+// unchanged is a response of the broker that the client gets as it is.
+type unchanged struct{ kmsg.Response }
+
+func forwardUnchanged(k *call.Call, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := k.Forward(req)
+	return unchanged{resp}, err
+}
+
+// forwardInOwnTxn treats the request like a Produce: it counts as in flight until the broker has answered.
+func forwardInOwnTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, begin txn.BeginOffsets) (kmsg.Response, error) {
+	answer, err := k.AwaitTxn(begin)
+	if s, isLate := answer.(txn.Stale); isLate {
+		return nil, s
+	}
+	verdict, ok := answer.(txn.WriteVerdict)
+	switch {
+	case err != nil || !ok:
+		return nil, coordinator.ErrNotCoordinator
+	case verdict.Code != 0:
+		return group.TxnCommitReply(req, verdict.Code), nil
+	}
+	req.Version = min(k.BrokerVersion(), lastWithoutAdding)
+	resp, err := k.ForwardAsIs(req)
+	if verdict.Counted {
+		end := txn.EndWrite{TransactionalID: begin.TransactionalID, Producer: begin.Producer, Unanswered: err != nil}
+		k.Conn.Transactions().Txn(end, func(txn.Response, error) {}) // after a failure, the next term assumes that it is unanswered
+	}
+	return resp, err
+}

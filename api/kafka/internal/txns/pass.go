@@ -1,0 +1,74 @@
+package txns
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// passThrough is like Call.PassThrough for a producer's request. The argument local is the request as kcoord's shard
+// would get it. The function respond builds the response unless the broker has sent one.
+func passThrough(k *call.Call, local txn.Request, req kmsg.Request, respond call.ResponseFunc) bool {
+	pass := txn.PassOf(local)
+	p, passage, isPassed := k.PassProducer(pass, func() (kmsg.Response, error) {
+		resp, err := k.Forward(req)
+		if granted, is := resp.(*kmsg.InitProducerIDResponse); is && granted.ErrorCode == 0 && pass.Producer == state.NoProducer {
+			pass.Action = txn.ActReplaced
+			_, _ = k.AwaitTxn(pass) // after a failure the broker fences the former producer, one request later
+		}
+		return resp, err
+	})
+	switch {
+	case !isPassed:
+		return false
+	case passage.IsAnswered:
+		k.Respond, p.Resp = respond, passage.Response(local)
+	case p.Err != nil:
+		k.Respond = respond
+	default:
+		k.Respond = nil
+	}
+	k.Complete(p.Resp, p.Err)
+	return true
+}
+
+// passBatch passes the broker's transactions of an AddPartitionsToTxn from a broker through. Behind a sidecar, brokers
+// reach each other's coordinators through kcoord.
+func passBatch(k *call.Call, req *kmsg.AddPartitionsToTxnRequest) map[string]call.Part {
+	var ids []string
+	for _, t := range req.Transactions {
+		ids = append(ids, t.TransactionalID)
+	}
+	return call.PassBatch(k, ownership.Txn, ids, func(ids []string) ([]kmsg.AddPartitionsToTxnResponseTransaction, error) {
+		isPassed := map[string]bool{}
+		for _, id := range ids {
+			isPassed[id] = true
+		}
+		part := kmsg.NewPtrAddPartitionsToTxnRequest()
+		for _, t := range req.Transactions {
+			if isPassed[t.TransactionalID] {
+				part.Transactions = append(part.Transactions, t)
+			}
+		}
+		part.Version = max(k.BrokerVersion(), 4) // earlier versions have no batches
+		resp, err := k.ForwardAsIs(part)
+		if err != nil {
+			return nil, err
+		}
+		return resp.(*kmsg.AddPartitionsToTxnResponse).Transactions, nil
+	}, func(t *kmsg.AddPartitionsToTxnResponseTransaction) string { return t.TransactionalID })
+}
+
+// passDescribe passes the broker's part of a DescribeTransactions through.
+func passDescribe(k *call.Call, ids []string) map[string]call.Part {
+	return call.PassBatch(k, ownership.Txn, ids, func(ids []string) ([]kmsg.DescribeTransactionsResponseTransactionState, error) {
+		resp, err := k.Forward(&kmsg.DescribeTransactionsRequest{TransactionalIDs: ids})
+		if err != nil {
+			return nil, err
+		}
+		return resp.(*kmsg.DescribeTransactionsResponse).TransactionStates, nil
+	}, func(t *kmsg.DescribeTransactionsResponseTransactionState) string { return t.TransactionalID })
+}

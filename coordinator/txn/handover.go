@@ -1,0 +1,109 @@
+package txn
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+)
+
+// A producer cannot keep its producer id when its transactional id moves: partitions would refuse the markers of the
+// owner with the lower coordinator epoch. So the new owner issues another one, and a handover remembers who may get it.
+// That producer gets an abortable error. Then it gets the new id with its abort (transaction version 2), or with an
+// InitProducerId that names the old one (version 1, KIP-360). All other producers of the old id are fenced.
+
+// Former is the producer of a transactional id at its old owner.
+type Former struct {
+	Producer Producer     `json:"producer"`
+	Status   state.Status `json:"status"` // Empty, CompleteCommit or CompleteAbort
+	// Predecessor may repeat the InitProducerId or EndTxn that led to Producer. NoProducer: nobody may.
+	Predecessor Producer `json:"predecessor"`
+}
+
+// handover is a private record. It is stored as JSON.
+type handover struct {
+	// Formers has several elements if the producer was idle during several moves. The oldest is first.
+	Formers    []Former  `json:"formers"`
+	Next       Producer  `json:"next"`
+	IsAtBroker bool      `json:"atBroker"`   // the broker has issued Next
+	IsReplaced bool      `json:"isReplaced"` // another producer has initialised the id at the broker
+	At         time.Time `json:"at"`
+}
+
+// maxFormers limits the record of an id that moves back and forth without a transaction.
+const maxFormers = 8
+
+// followedBy returns the producers that may get the new id after the next move. If nobody has used h.Next, its producer
+// may not know it yet. h may be nil.
+func (h *handover) followedBy(f Former) []Former {
+	if h == nil || h.IsReplaced || f.Status != state.Empty || f.Producer != h.Next {
+		return []Former{f}
+	}
+	all := append(slices.Clone(h.Formers), f)
+	if len(all) > maxFormers { // an idle producer has the oldest id
+		all = slices.Delete(all, 1, 2)
+	}
+	return all
+}
+
+// answer answers the requests that name a producer id of an old owner. isUnused says whether Next is still available.
+func (h *handover) answer(r Pass, isUnused bool) Passage {
+	p := r.Producer
+	if p.ID == state.NoProducerID || p.ID == h.Next.ID && p.Epoch >= h.Next.Epoch {
+		return Passage{}
+	}
+	isOld := false
+	for _, f := range slices.Backward(h.Formers) {
+		switch {
+		case isUnused && p == f.Producer:
+			return f.answerCurrent(r, h.Next)
+		case isUnused && p == f.Predecessor:
+			return f.answerRetry(r, h.Next)
+		}
+		isOld = isOld || p.ID == f.Producer.ID
+	}
+	if isOld {
+		return answered(producerFenced)
+	}
+	return Passage{}
+}
+
+// answerCurrent leads the producer to its new id.
+func (f Former) answerCurrent(r Pass, next Producer) Passage {
+	isV2 := r.Version >= 2
+	switch {
+	case r.Action == ActInit, r.Action == ActAbort && isV2:
+		return Passage{IsAnswered: true, Next: next}
+	case r.Action == ActCommit && !isV2 && f.Status == state.CompleteCommit: // a retry
+		return answered(none)
+	case r.Action == ActCommit && !isV2:
+		return answered(invalidTxnState)
+	case r.Action == ActCommit, r.Action == ActAddImplicit, r.Action == ActWrite:
+		return answered(transactionAbortable)
+	case r.Action == ActAddOffsets && r.Version == 0:
+		// After an error, librdkafka would abort without asking for a new id. So its TxnOffsetCommit fails instead.
+		return answered(none)
+	}
+	return answered(unknownProducerID) // for an abort: see endV1
+}
+
+// answerRetry repeats a lost response of the old owner.
+func (f Former) answerRetry(r Pass, next Producer) Passage {
+	isEnd := (r.Action == ActCommit || r.Action == ActAbort) && r.Version >= 2
+	switch {
+	case r.Action == ActInit && f.Status == state.Empty, isEnd && f.Status == ended(r.Action == ActCommit):
+		return Passage{IsAnswered: true, Next: next}
+	case isEnd && f.Status == state.CompleteCommit:
+		return answered(invalidTxnState)
+	}
+	return answered(producerFenced)
+}
+
+func decodeHandover(value []byte) *handover {
+	var h *handover
+	if value == nil || json.Unmarshal(value, &h) != nil { // without it, the producer is fenced
+		return nil
+	}
+	return h
+}

@@ -1,0 +1,149 @@
+package txn
+
+import (
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// Drain lets the open transaction of an id end, and delays the next one, whoever owns the id. It lasts for a second, and
+// is soft state. The response is a Result.
+type Drain struct{ TransactionalID string }
+
+// LastPassed asks when a producer's request last passed through to the broker. The response is a time.Time, which is
+// zero if none has since the id was loaded.
+type LastPassed struct{ TransactionalID string }
+
+// Adopt creates an id that a move takes from the broker. It may be repeated. The response is a Result.
+type Adopt struct {
+	TransactionalID string
+	Former          Former
+	Timeout         time.Duration
+	Fresh           ProducerID
+}
+
+// Release deletes an id that a move gives back. The broker has issued Next. It may be repeated. The response is a
+// Result: CONCURRENT_TRANSACTIONS if a transaction is open.
+type Release struct {
+	TransactionalID string
+	Next            Producer
+}
+
+// ExpireHandover deletes what a move has stored about the former producer, if that is as old as an expired id. The
+// response is a Result.
+type ExpireHandover struct{ TransactionalID string }
+
+// Entity is part of Request.
+func (r Drain) Entity() (string, bool) { return id(r.TransactionalID) }
+
+// Entity is part of Request.
+func (r LastPassed) Entity() (string, bool) { return id(r.TransactionalID) }
+
+// Entity is part of Request.
+func (r Adopt) Entity() (string, bool) { return id(r.TransactionalID) }
+
+// Entity is part of Request.
+func (r Release) Entity() (string, bool) { return id(r.TransactionalID) }
+
+// Entity is part of Request.
+func (r ExpireHandover) Entity() (string, bool) { return id(r.TransactionalID) }
+
+// handleMove handles the requests in this file, and Pass.
+func (m *Machine) handleMove(e *entry, req Request, out *output) Response {
+	switch r := req.(type) {
+	case Pass:
+		return m.pass(e, r, out)
+	case Drain:
+		e.moving().drained = m.now
+		return Result{none}
+	case LastPassed:
+		return e.moving().passed
+	case Adopt:
+		return m.adopt(e, r, out)
+	case Release:
+		return m.release(e, r, out)
+	case ExpireHandover:
+		return m.expireHandover(e, out)
+	}
+	panic(fmt.Sprintf("transactional id %q: unknown request %T", e.id, req))
+}
+
+// moveTimes is the soft state of an id that passes through kcoord, or is about to move.
+type moveTimes struct {
+	passed  time.Time // the latest Pass
+	drained time.Time // the latest Drain
+	ended   time.Time // the latest EndTxn that passed during a Drain
+}
+
+func (e *entry) moving() *moveTimes {
+	if e.times == nil {
+		e.times = new(moveTimes)
+	}
+	return e.times
+}
+
+func (m *Machine) adopt(e *entry, r Adopt, out *output) Response {
+	if m.hard.Txn(e.id) != nil {
+		return Result{none}
+	}
+	t := state.New(r.Fresh, r.Timeout, m.now)
+	m.write(e, t, out)
+	writeHandover(e, &handover{Formers: e.handover().followedBy(r.Former), Next: t.Producer, At: m.now}, out)
+	m.resetSoftState(e)
+	e.initialised, e.times = true, nil
+	m.note(e, Event{Rule: RuleTaken, Before: r.Former.Producer, After: t.Producer})
+	return Result{none}
+}
+
+func (m *Machine) release(e *entry, r Release, out *output) Response {
+	t := m.hard.Txn(e.id)
+	switch {
+	case t == nil:
+		return Result{none}
+	case t.Status.Open():
+		return Result{concurrentTransactions}
+	}
+	former := Former{Producer: t.Producer, Status: t.Status, Predecessor: e.predecessor}
+	writeHandover(e, &handover{Formers: e.handover().followedBy(former), Next: r.Next, IsAtBroker: true, At: m.now}, out)
+	out.Record(state.Record{Kind: state.KindTxn, ID: e.id, Tombstone: true})
+	e.times = nil
+	return Result{none}
+}
+
+func (m *Machine) expireHandover(e *entry, out *output) Response {
+	if h := e.handover(); h == nil || m.now.Sub(h.At) >= m.cfg.Expiration {
+		out.Record(state.Exactly(ownership.Key(e.id, ownership.Handover), nil))
+	}
+	return Result{none}
+}
+
+// answerFormer answers the producers that an id had at the broker, before it was taken.
+func (m *Machine) answerFormer(e *entry, req Request) (_ Response, isAnswered bool) {
+	if e.own.Record(ownership.Handover) == nil {
+		return nil, false
+	}
+	r, t := PassOf(req), m.hard.Txn(e.id)
+	if r.Action == 0 || t == nil || r.Producer.ID == t.Producer.ID {
+		return nil, false
+	}
+	h := e.handover()
+	if h == nil || h.IsAtBroker {
+		return nil, false
+	}
+	p := h.answer(r, t.Status == state.Empty && t.Producer == h.Next)
+	if p.Code == producerFenced {
+		m.counts.Refused++
+	}
+	return p.Response(req), p.IsAnswered
+}
+
+// This method returns the id's handover, or nil.
+func (e *entry) handover() *handover { return decodeHandover(e.own.Record(ownership.Handover)) }
+
+func writeHandover(e *entry, h *handover, out *output) {
+	value, _ := json.Marshal(h) // cannot fail for these types
+	out.Record(state.Exactly(ownership.Key(e.id, ownership.Handover), value))
+}

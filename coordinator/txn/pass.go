@@ -1,0 +1,130 @@
+package txn
+
+import (
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+)
+
+// Action is the kind of a producer's request. The nodes of a quorum exchange these numbers.
+type Action uint8
+
+// The actions.
+const (
+	ActInit          Action = iota + 1
+	ActAddPartitions        // in transaction version 1
+	ActAddOffsets
+	ActAddImplicit   // a Produce or TxnOffsetCommit of transaction version 2
+	ActWrite         // a Produce of version 1
+	ActCommitOffsets // a TxnOffsetCommit of version 1
+	ActCommit
+	ActAbort
+	// ActReplaced follows an InitProducerId with which the broker has accepted a new producer.
+	ActReplaced
+)
+
+// Pass asks whether a producer's request may be forwarded to the broker, which owns its id. The response is a Passage.
+type Pass struct {
+	TransactionalID string
+	Producer        Producer
+	Action          Action
+	// Version is the transaction version of ActCommit and ActAbort, and the API version of ActAddOffsets.
+	Version int16
+}
+
+// Entity is part of Request.
+func (r Pass) Entity() (string, bool) { return id(r.TransactionalID) }
+
+// Passage lets a request through, or answers it in place of the broker.
+type Passage struct {
+	IsAnswered bool
+	Code       int16
+	Next       Producer // for an InitProducerId, and an EndTxn of version 2
+}
+
+func answered(code int16) Passage {
+	return Passage{IsAnswered: true, Code: code, Next: state.NoProducer}
+}
+
+// Response returns the response to a request that was answered.
+func (p Passage) Response(req Request) Response {
+	switch req.(type) {
+	case Init:
+		resp := initError(p.Code)
+		resp.ProducerID, resp.ProducerEpoch = int64(p.Next.ID), int16(p.Next.Epoch)
+		return resp
+	case End:
+		if p.Code == none {
+			return endedAs(p.Next)
+		}
+	}
+	return failure(req, p.Code)
+}
+
+// PassOf returns the Pass for a request. Its Action is 0 unless producers send the request.
+func PassOf(req Request) Pass {
+	of := func(id int64, epoch int16) Producer { return Producer{ID: ProducerID(id), Epoch: Epoch(epoch)} }
+	var p Pass
+	p.TransactionalID, _ = req.Entity()
+	switch r := req.(type) {
+	case Init:
+		p.Producer, p.Action = of(r.ProducerID, r.ProducerEpoch), ActInit
+	case AddPartitions:
+		if p.Producer, p.Action = of(r.ProducerID, r.ProducerEpoch), ActAddPartitions; r.Broker {
+			p.Action = ActAddImplicit
+		}
+	case AddOffsets:
+		p.Producer, p.Action, p.Version = of(r.ProducerID, r.ProducerEpoch), ActAddOffsets, r.Version
+	case AddImplicit:
+		p.Producer, p.Action = r.Producer, ActAddImplicit
+	case BeginWrite:
+		p.Producer, p.Action = r.Producer, ActWrite
+	case VerifyOffsets:
+		p.Producer, p.Action = r.Producer, ActCommitOffsets
+	case BeginOffsets:
+		if p.Producer, p.Action = r.Producer, ActCommitOffsets; r.Implicit {
+			p.Action = ActAddImplicit
+		}
+	case End:
+		if p.Producer, p.Action, p.Version = of(r.ProducerID, r.ProducerEpoch), ActAbort, r.TransactionVersion; r.Commit {
+			p.Action = ActCommit
+		}
+	}
+	return p
+}
+
+// pass answers the former producer of an id that was given back. While a take waits, it keeps the producer from
+// beginning its next transaction.
+func (m *Machine) pass(e *entry, r Pass, out *output) Passage {
+	e.moving().passed = m.now
+	if h := e.handover(); h != nil && h.IsAtBroker {
+		if r.Action == ActReplaced && !h.IsReplaced {
+			h.IsReplaced = true
+			writeHandover(e, h, out)
+		}
+		if p := h.answer(r, !h.IsReplaced); p.IsAnswered {
+			return p
+		}
+	}
+	if !m.isDraining(e) {
+		return Passage{}
+	}
+	switch r.Action {
+	case ActCommit, ActAbort:
+		e.times.ended = m.now
+	case ActAddPartitions, ActAddOffsets, ActAddImplicit:
+		// The time is limited, because the broker may have refused the EndTxn. Then the transaction must go on.
+		if m.now.Sub(e.times.ended).Abs() < drainFor {
+			return answered(concurrentTransactions)
+		}
+	default:
+	}
+	return Passage{}
+}
+
+// drainFor is how long a Drain lasts.
+const drainFor = time.Second
+
+func (m *Machine) isDraining(e *entry) bool {
+	return e.times != nil && m.now.Sub(e.times.drained).Abs() < drainFor
+}
