@@ -208,6 +208,7 @@ func (n *Node) Close() {
 		s.Close()
 	}
 	n.producerIDs.close() // must come after the shards are closed: the pool may wait for a reply from one of them
+	n.owners.Wait()
 	n.workers.close()
 	n.done.Wait()
 	n.releaseMachines()

@@ -28,4 +28,6 @@
 // with a lower level then refuse the ledger, so they neither start nor lead. The ledger precedes all records of the
 // level in the quorum's log, so no election can bypass it. Data that has never used a level stays open to older
 // releases. A downgrade that turns the feature off lowers the level when its rewrite ends.
+//
+// The level Owners is stored only for as long as older releases would get the data wrong (SetMoving).
 package upgrade

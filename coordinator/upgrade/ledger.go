@@ -33,7 +33,8 @@ type ledger struct {
 	Rewrite  *Rewrite         `json:"rewrite,omitempty"`      // nil: no rewrite is running
 	Last     *Rewrite         `json:"last_rewrite,omitempty"` // the last rewrite that ended
 	// Restored holds where the logs of transactional ids ended when the backend was last restored from a backup.
-	Restored map[storage.ShardID]storage.Offset `json:"restored,omitempty"`
+	Restored  map[storage.ShardID]storage.Offset `json:"restored,omitempty"`
+	HadOwners bool                               `json:"had_owners,omitempty"` // see KeepOwners
 }
 
 // Rewrite is the stored progress of a rewrite. After a crash, the counts may lack the latest chunk of records.
@@ -83,6 +84,8 @@ type Finalized struct {
 	Level   Level // the lowest level of a release that can serve the stored data, apart from IsMoving
 	// IsMoving is true while the data may have an unfinished move, or a transaction with offsets at the broker.
 	IsMoving bool
+
+	hadOwners bool
 }
 
 // Target returns the finalized version and the levels as a metadataversion.Target.
@@ -98,7 +101,7 @@ func (f Finalized) Writes() metadataversion.RecordVersions {
 // finalized returns the finalized version. It fails if a newer release of kcoord wrote the ledger and this one does not
 // know the version.
 func (l *ledger) finalized() (Finalized, error) {
-	f := Finalized{Epoch: l.Epoch}
+	f := Finalized{Epoch: l.Epoch, hadOwners: l.HadOwners}
 	if l.Format != ledgerFormat {
 		return f, fmt.Errorf("the finalized version is stored in format %d, and this build knows format %d: start the release of kcoord that wrote it, or a newer one", l.Format, ledgerFormat)
 	}
@@ -128,6 +131,7 @@ func (l *ledger) with(f Finalized) *ledger {
 	out := &ledger{Format: ledgerFormat, Epoch: f.Epoch, Version: f.Version.String(), Features: map[string]int16{}}
 	if l != nil {
 		out.Rewrite, out.Last, out.Restored = l.Rewrite.clone(), l.Last.clone(), l.Restored
+		out.HadOwners = l.HadOwners
 	}
 	for _, feature := range metadataversion.Features() {
 		out.Features[feature.String()] = f.Levels[feature]

@@ -84,8 +84,28 @@ func (v *Versions) Require(l Level) error {
 	return nil
 }
 
-// CheckOwners returns a *NotServedError while a node of the quorum lacks the level Owners. It stores nothing.
+// CheckOwners returns a *NotServedError until all nodes of the quorum have the level Owners. It stores nothing.
 func (v *Versions) CheckOwners() error {
+	if v.Finalized().hadOwners {
+		return nil
+	}
+	return v.checkOwners()
+}
+
+// KeepOwners notes that all nodes have had the level Owners. CheckOwners then succeeds even if an older release returns,
+// because the broker's groups must not start again without their offsets. Older releases ignore the note.
+func (v *Versions) KeepOwners() error {
+	if v.o.CheckLevel == nil || v.Finalized().hadOwners {
+		return nil
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	l := v.ledger.with(v.Finalized())
+	l.HadOwners = true
+	return v.store(l)
+}
+
+func (v *Versions) checkOwners() error {
 	if v.o.CheckLevel == nil || v.IsMoving() {
 		return nil
 	}
@@ -103,7 +123,7 @@ func (v *Versions) SetMoving(is bool) error {
 	if v.IsMoving() == is {
 		return nil
 	}
-	if err := v.CheckOwners(); err != nil {
+	if err := v.checkOwners(); err != nil {
 		return err
 	}
 	v.mu.Lock()

@@ -223,7 +223,9 @@ func testOrphans(t *testing.T, f Factory) {
 	check := func(log storage.Log) {
 		expectEntities(t, log)
 		expectLoad(t, log, "")
+		expectOrphans(t, log, []storage.Offset{2}, []byte{78}, []byte{77})
 	}
+	expectOrphans(t, log, []storage.Offset{2}, []byte{77}) // before anything else has read the log
 	s = checkEachView(t, s, 0, check)
 	log, _ = open(t, s, 0)
 	s.Clean(0, startTime)
@@ -234,6 +236,20 @@ func testOrphans(t *testing.T, f Factory) {
 	}
 	if !slices.Equal(got, []storage.Offset{0, 2, 3}) {
 		t.Fatalf("orphans at %v are left", got)
+	}
+}
+
+// expectOrphans checks the offsets of the orphans with some prefixes, if the log can load them.
+func expectOrphans(t TB, log storage.Log, want []storage.Offset, prefixes ...[]byte) {
+	t.Helper()
+	loader, ok := log.(storage.OrphanLoader)
+	if !ok {
+		return
+	}
+	var got []storage.Offset
+	err := loader.LoadOrphans(prefixes, func(at storage.Offset, _ storage.Record) error { got = append(got, at); return nil })
+	if err != nil || !slices.Equal(got, want) {
+		t.Fatalf("the orphans with the prefixes %x are at %v, want %v: %v", prefixes, got, want, err)
 	}
 }
 

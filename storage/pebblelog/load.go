@@ -79,6 +79,8 @@ func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) err
 	return nil
 }
 
+var _ storage.OrphanLoader = (*Log)(nil)
+
 // LoadOrphans implements storage.OrphanLoader. Like Load, it folds the tail only if that has such records.
 func (l *Log) LoadOrphans(prefixes [][]byte, visit func(storage.Offset, storage.Record) error) error {
 	done, err := l.beginUse("load from")

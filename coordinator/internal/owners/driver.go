@@ -3,7 +3,6 @@ package owners
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -15,9 +14,6 @@ import (
 const (
 	firstBackoff = 20 * time.Millisecond
 	maxBackoff   = time.Second
-	// keepLevel is how long the level stays stored after its last use. It must be far longer than the time from
-	// RequireLevel to the step that needs the level.
-	keepLevel = 10 * time.Second
 )
 
 // Moves are the parts that Start needs.
@@ -36,9 +32,6 @@ type driver struct {
 	mu      sync.Mutex
 	running map[ownership.Name]*run
 	logged  chan struct{} // closed and replaced after each logged phase
-
-	levelMu    sync.Mutex // held while the level changes
-	requiredAt time.Time
 }
 
 // run is a move that the driver is working on.
@@ -60,60 +53,10 @@ func (d *driver) nextPhase() <-chan struct{} {
 	return d.logged
 }
 
-// Start resumes the logged moves.
-func (w *Owners) Start(m Moves) {
-	w.driver.moves = m
-	if w.Cluster == nil {
-		return
-	}
-	w.driver.done.Go(func() {
-		for pause := time.Duration(0); w.sleep(pause); pause = time.Second {
-			if w.o.Level.IsMoving() && w.resume() == nil {
-				w.removeLevelIfUnused()
-			}
-		}
-	})
-}
-
-// resume drives all logged moves that are not running.
-func (w *Owners) resume() (err error) {
-	for _, kind := range []ownership.Kind{ownership.Txn, ownership.Group} {
-		err = errors.Join(err, w.eachKey(kind, ownership.MovePrefix, func(id, _ string) {
-			_, _ = w.launch(ownership.Name{Kind: kind, ID: id}, nil, nil)
-		}))
-	}
-	return err
-}
-
-// RequireLevel must succeed before each step that writes data which a release without owners would get wrong. It waits
-// for the disk if the level is not stored.
-func (w *Owners) RequireLevel() error {
-	if err := w.Check(); err != nil {
-		return err
-	}
-	w.driver.levelMu.Lock()
-	defer w.driver.levelMu.Unlock()
-	w.driver.requiredAt = time.Now()
-	return w.o.Level.SetMoving(true)
-}
-
-// removeLevelIfUnused lets older releases open the data again.
-func (w *Owners) removeLevelIfUnused() {
-	d := &w.driver
-	d.levelMu.Lock()
-	requiredAt := d.requiredAt
-	d.levelMu.Unlock()
+func (d *driver) isRunning() bool {
 	d.mu.Lock()
-	isMoving := len(d.running) > 0
-	d.mu.Unlock()
-	if isMoving || time.Since(requiredAt) < keepLevel || d.moves.NeedsLevel != nil && d.moves.NeedsLevel() {
-		return
-	}
-	d.levelMu.Lock()
-	defer d.levelMu.Unlock()
-	if d.requiredAt.Equal(requiredAt) {
-		_ = w.o.Level.SetMoving(false) // the next round tries again
-	}
+	defer d.mu.Unlock()
+	return len(d.running) > 0
 }
 
 // Move logs the first phase of a move, and waits for its end. The result has the phase Done. Its field Serves is the new
@@ -121,9 +64,11 @@ func (w *Owners) removeLevelIfUnused() {
 //
 // A move to kcoord fails with ownership.ErrWrongOwner if kcoord has the name, and a move to the broker if it does not.
 func (w *Owners) Move(ctx context.Context, name ownership.Name, first ownership.Move, progress Progress) (ownership.Move, error) {
-	if err := w.RequireLevel(); err != nil {
+	release, err := w.useLevel()
+	if err != nil {
 		return first, err
 	}
+	defer release()
 	if !w.Covers(name) {
 		return first, fmt.Errorf("%.100q is not a valid %s", name.ID, name.Kind)
 	}
@@ -192,8 +137,8 @@ func (d *driver) mover(kind ownership.Kind) ownership.Mover {
 	return d.moves.Groups
 }
 
-// drive runs the phases of a move. If a phase cannot be logged, it is unknown whether it was. Then drive ends, and resume
-// continues with the phase that the log has.
+// drive runs the phases of a move. If a phase cannot be logged, it is unknown whether it was. Then drive ends, and is
+// launched again with the phase that the log has.
 func (w *Owners) drive(name ownership.Name, first *ownership.Move, progress Progress) (m ownership.Move, err error) {
 	if first != nil {
 		m = *first

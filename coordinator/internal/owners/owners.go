@@ -39,6 +39,8 @@ type Shards interface {
 type Level interface {
 	// Check returns an error while a node of the quorum runs a release without owners.
 	CheckOwners() error
+	// KeepOwners makes CheckOwners succeed in later terms, too.
+	KeepOwners() error
 	// SetMoving stores whether releases without owners must refuse the data.
 	SetMoving(bool) error
 	IsMoving() bool
@@ -66,6 +68,7 @@ type Owners struct {
 	left    atomic.Pointer[[2]ownership.Patterns] // by kind: new names that are left to the broker
 	lookups [2]*lookup                            // by kind
 	driver  driver
+	level   levelUsers
 }
 
 // New returns Owners that do nothing in the background until Start.
@@ -93,18 +96,19 @@ func New(o Options) *Owners {
 // Close ends all waits and moves. The next start resumes the moves.
 func (w *Owners) Close() {
 	w.driver.mu.Lock()
+	defer w.driver.mu.Unlock()
 	w.cancel()
-	w.driver.mu.Unlock()
-	w.driver.done.Wait()
 }
+
+// Wait returns when all moves have stopped. A move may wait for a shard, so close the shards first.
+func (w *Owners) Wait() { w.driver.done.Wait() }
 
 // Leave sets the patterns of new names that are left to the broker.
 func (w *Owners) Leave(groups, txns ownership.Patterns) {
 	w.left.Store(&[2]ownership.Patterns{ownership.Group: groups, ownership.Txn: txns})
 }
 
-// Check returns nil if the broker can own names. Otherwise kcoord owns all. Once the broker can, that lasts until Close,
-// even if an older release joins the quorum: the broker's groups must not start again without their offsets.
+// Check returns nil if the broker can own names. Otherwise kcoord owns all. Once the broker can, that lasts.
 func (w *Owners) Check() error {
 	if w.isOn.Load() {
 		return nil

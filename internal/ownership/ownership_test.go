@@ -1,0 +1,72 @@
+package ownership
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+func TestPatternsMatchLikeRegularExpressions(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		pattern, id := rapid.StringMatching(`[ab.*]{0,6}`).Draw(t, "pattern"), rapid.StringMatching(`[ab.]{0,6}`).Draw(t, "id")
+		want := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, ".*") + "$").MatchString(id)
+		if got := (Patterns{"c", pattern}).Match(id); got != want {
+			t.Fatalf("got %t", got)
+		}
+	})
+}
+
+func TestKeysOfNamesDoNotOverlap(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		text := rapid.StringMatching(`[a\x00]{0,3}`)
+		id, label, other := text.Draw(t, "id"), text.Draw(t, "label"), text.Draw(t, "other")
+		key := Key(id, label)
+		if gotID, gotLabel, ok := ParseKey(key); !ok || gotID != id || gotLabel != label {
+			t.Fatalf("parsed as %q, %q, %t", gotID, gotLabel, ok)
+		}
+		if strings.HasPrefix(string(key), string(Prefixes(other)[1])) != (id == other) {
+			t.Fatalf("the key %q and the prefix of %q", key, other)
+		}
+	})
+}
+
+func TestLateLookupDoesNotUndoClaim(t *testing.T) {
+	var s State
+	now := time.Unix(1, 0)
+	s.Handle(now, false, Ask{Question: Question{Claim: true}, Fresh: 7}, nil)
+	s.Handle(now, false, Learn{Answer: Answer{Owner: Kcoord}}, nil)
+	if got := s.Handle(now, false, Ask{}, nil); got != (Answer{Broker, 7}) {
+		t.Fatalf("got %v", got)
+	}
+}
+
+func TestAskersAreBounded(t *testing.T) {
+	var s State
+	now := time.Unix(1, 0)
+	ask := func(asker string) {
+		s.Handle(now, false, Ask{Question: Question{Claim: true, Asker: asker}}, nil)
+	}
+	for i := range 100_000 {
+		ask(fmt.Sprint("member-", i))
+	}
+	if s.Size() > maxAskerBytes+1000 {
+		t.Fatalf("the state takes %d bytes", s.Size())
+	}
+	now = now.Add(2 * askerAge)
+	ask("later")
+	if askers := s.Handle(now, false, Inspect{}, nil).(Status).Askers; len(askers) != 1 || !askers["later"].Equal(now) {
+		t.Fatalf("%d askers are left", len(askers))
+	}
+}
+
+func TestUnreadableMoveHoldsItsName(t *testing.T) {
+	var s State
+	s.Apply(Prefixes("g")[0], []byte("{"))
+	if err := s.Admit(time.Unix(1, 0), true); err != ErrHeld { //nolint:errorlint // it is not wrapped
+		t.Fatalf("got %v", err)
+	}
+}
