@@ -297,6 +297,7 @@ func TestMixedQuorumOwnsAllNames(t *testing.T) {
 			t.Error("a move can begin")
 		}
 		w.Close()
+		w.backend.Close()
 		w.backend = memlog.New(Index)
 		w.open()
 		w.expect("broker", ownership.Kcoord)
