@@ -29,7 +29,14 @@ func (o *offsets) apply(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun b
 	if err := o.checkPartitions(ctx, changes); err != nil {
 		return err
 	}
-	set, err := askGroup[group.OffsetsSet](context.WithoutCancel(ctx), o.coordinator, group.SetOffsets{Group: plan.GetGroup(), Changes: changes, DryRun: dryRun})
+	req, message := group.SetOffsets{Group: plan.GetGroup(), Changes: changes, DryRun: dryRun}, "changed offsets"
+	set, err := askGroup[group.OffsetsSet](context.WithoutCancel(ctx), o.coordinator, req)
+	if isAtBroker(err) && !dryRun {
+		if err = o.owners.checkImport(ctx, req.Group, changes); err == nil {
+			req.IsImport, message = true, "imported a group of the broker"
+			set, err = askGroup[group.OffsetsSet](context.WithoutCancel(ctx), o.coordinator, req)
+		}
+	}
 	if err != nil {
 		return err
 	}
@@ -47,7 +54,7 @@ func (o *offsets) apply(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun b
 		return outdatedPlanError(differences(plan, set.Differing))
 	}
 	if !dryRun {
-		audit.Offsets(o.log, auditCaller(ctx), plan.GetGroup(), changes, "changed offsets")
+		audit.Offsets(o.log, auditCaller(ctx), plan.GetGroup(), changes, message)
 	}
 	return nil
 }

@@ -54,7 +54,31 @@ func (g *groups) addBlocking(ctx context.Context, described []*adminpb.Described
 			}
 		}
 	}
-	return failed
+	return cmp.Or(failed, g.nameBrokersTxns(ctx, described))
+}
+
+// nameBrokersTxns finds the blocking transactions that the broker coordinates.
+func (g *groups) nameBrokersTxns(ctx context.Context, described []*adminpb.DescribedGroup) error {
+	unknown := map[int64][]*adminpb.BlockingTransaction{}
+	for _, d := range described {
+		for _, b := range d.Blocking {
+			if b.TransactionalId == "" {
+				unknown[b.ProducerId] = append(unknown[b.ProducerId], b)
+			}
+		}
+	}
+	if len(unknown) == 0 {
+		return nil
+	}
+	listed, err := g.owners.brokerTxns(ctx, &adminpb.ListTransactionsRequest{ProducerIds: slices.Collect(maps.Keys(unknown))}, nil, nil)
+	for _, x := range listed {
+		for _, b := range unknown[x.ProducerId] {
+			if isOpen(x.State) {
+				b.TransactionalId, b.AtBroker = x.TransactionalId, true
+			}
+		}
+	}
+	return err
 }
 
 // stableOffsets returns the first offset that read_committed consumers cannot read, for each partition in which a group

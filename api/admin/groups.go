@@ -22,6 +22,7 @@ import (
 type groups struct {
 	adminpb.UnimplementedGroupsServer
 	coordinator Coordinator
+	owners      owners
 	broker      *Broker
 	log         zerolog.Logger
 	draining    <-chan struct{}
@@ -58,24 +59,29 @@ func (g *groups) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest)
 		}
 	}
 	slices.SortFunc(resp.Groups, func(a, b *adminpb.ListedGroup) int { return cmp.Compare(a.Group, b.Group) })
+	g.owners.addOwners(resp)
+	atBroker := g.owners.addBrokerGroups(ctx, req, pattern, resp)
 	if req.GetLag() {
-		err = g.addMembersAndLag(ctx, resp)
+		err = g.addMembersAndLag(ctx, resp, atBroker)
 	}
 	return resp, err
 }
 
 // addMembersAndLag sets the members and the lag of listed groups, and counts their partitions without a committed offset.
-// Groups that cannot be read have no lag.
-func (g *groups) addMembersAndLag(ctx context.Context, resp *adminpb.ListGroupsResponse) error {
+// Groups that cannot be read have no lag. The argument atBroker has the offsets of the broker's groups.
+func (g *groups) addMembersAndLag(ctx context.Context, resp *adminpb.ListGroupsResponse, atBroker map[string][]*adminpb.PartitionOffset) error {
 	var ids []string
 	members := map[string][]*adminpb.Member{}
 	for _, l := range resp.Groups {
+		if l.MovingTo != "" { // the requests would wait for the move
+			continue
+		}
 		ids = append(ids, l.Group)
 		if l.State == "Empty" {
 			continue
 		}
 		o, err := askGroup[group.Observed](ctx, g.coordinator, group.Observe{Group: l.Group})
-		if err != nil {
+		if err != nil && !isAtBroker(err) { // it may have been given back since the listing
 			return err
 		}
 		l.Members = int32(len(o.Members))
@@ -92,8 +98,11 @@ func (g *groups) addMembersAndLag(ctx context.Context, resp *adminpb.ListGroupsR
 			all = append(all, missing[id]...)
 		}
 	}
+	for id, offsets := range atBroker {
+		lags[id], all = offsets, append(all, offsets...)
+	}
 	resp.EndsUnknown = addLogRanges(ctx, g.broker, all)
-	for _, l := range resp.Groups {
+	for _, l := range slices.Concat(resp.Groups, resp.BrokerGroups) {
 		for _, o := range lags[l.Group] {
 			if o.Lag != nil {
 				sum := l.GetLag() + max(o.GetLag(), 0)
@@ -114,7 +123,11 @@ func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroups
 	resp := &adminpb.DescribeGroupsResponse{}
 	for _, id := range req.GetGroups() {
 		o, err := askGroup[group.Observed](ctx, g.coordinator, group.Observe{Group: id})
-		if err != nil {
+		if isAtBroker(err) {
+			e := kerr.GroupIDNotFound
+			resp.Groups = append(resp.Groups, &adminpb.DescribedGroup{Group: id, AtBroker: true, ErrorCode: int32(e.Code), Error: e.Message, State: "Dead", Generation: -1})
+			continue
+		} else if err != nil {
 			return nil, err
 		}
 		d := described(o)

@@ -14,18 +14,11 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/internal/recordbin"
-)
-
-// The owners of groups and transactional ids, as the API names them.
-const (
-	OwnerKcoord = "kcoord"
-	OwnerBroker = "broker"
 )
 
 type moves struct {
 	adminpb.UnimplementedMovesServer
-	node     func() *coordinator.Node // nil: the calls are not implemented
+	node     owners // nil: the calls are not implemented
 	log      zerolog.Logger
 	draining <-chan struct{}
 }
@@ -51,6 +44,9 @@ func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) e
 		return status.Errorf(codes.InvalidArgument, "%q is not an owner: use %s or %s", req.GetTo(), OwnerKcoord, OwnerBroker)
 	case kind.IsTxn && len(req.GetGroups()) > 0:
 		return status.Error(codes.InvalidArgument, "name either groups or transactional ids")
+	}
+	if err := m.node().CheckOwners(); err != nil {
+		return status.Errorf(codes.FailedPrecondition, "nothing can be moved: %v", err)
 	}
 	names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(req.GetGroups(), req.GetTransactionalIds()))))
 	move, by := mover(m.node(), kind), auditCaller(stream.Context())
@@ -93,7 +89,7 @@ func mover(n *coordinator.Node, kind audit.Move) func(context.Context, []string,
 
 func moveReport(r coordinator.MoveReport) *adminpb.MoveReport {
 	return &adminpb.MoveReport{
-		Name: r.Name, Status: string(r.Status), Detail: recordbin.JavaString([]byte(r.Detail)), State: r.State, HeldMs: r.Held.Milliseconds(),
+		Name: r.Name, Status: string(r.Status), Detail: validText(r.Detail), State: r.State, HeldMs: r.Held.Milliseconds(),
 		Type: r.Type, Members: int32(r.Members), Offsets: int32(r.Offsets),
 	}
 }
@@ -146,4 +142,22 @@ func moveStatus(err error) error {
 		return status.FromContextError(err).Err()
 	}
 	return coordinatorStatus(err)
+}
+
+// ResumeMirror ends a bypass of a group.
+func (m *moves) ResumeMirror(ctx context.Context, req *adminpb.ResumeMirrorRequest) (*adminpb.ResumeMirrorResponse, error) {
+	if m.node == nil {
+		return m.UnimplementedMovesServer.ResumeMirror(ctx, req)
+	}
+	if err := m.node().CheckOwners(); err != nil {
+		return nil, status.Errorf(codes.FailedPrecondition, "nothing is mirrored: %v", err)
+	}
+	switch err := m.node().ResumeMirror(ctx, req.GetGroup()); {
+	case errors.Is(err, coordinator.ErrBypassed):
+		return nil, status.Errorf(codes.FailedPrecondition, "group %q: %s", req.GetGroup(), errorText(err))
+	case err != nil:
+		return nil, status.Errorf(codes.Unavailable, "group %q: %s", req.GetGroup(), errorText(err))
+	}
+	audit.MirrorResumed(m.log, auditCaller(ctx), req.GetGroup())
+	return &adminpb.ResumeMirrorResponse{}, nil
 }

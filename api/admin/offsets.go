@@ -16,6 +16,7 @@ import (
 type offsets struct {
 	adminpb.UnimplementedOffsetsServer
 	coordinator Coordinator
+	owners      owners
 	broker      *Broker
 	log         zerolog.Logger
 }

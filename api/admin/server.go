@@ -75,9 +75,9 @@ func New(o Options) *Server {
 	refusals := o.Log.Sample(&zerolog.BurstSampler{Burst: 10, Period: time.Minute})
 	for _, g := range []guard{{Server: s.Server, authenticate: o.Access.authenticate, onReceive: o.Access.OnReceive}, {Server: s.followers, authenticate: trustFollower}} {
 		g.router, g.log, g.refusals = o.Router, o.Log, refusals
-		adminpb.RegisterGroupsServer(g, &groups{coordinator: o.Coordinator, broker: o.Broker, log: o.Log, draining: s.draining, watching: watching})
-		adminpb.RegisterOffsetsServer(g, &offsets{coordinator: o.Coordinator, broker: o.Broker, log: o.Log})
-		adminpb.RegisterTransactionsServer(g, &transactions{coordinator: o.Coordinator, broker: o.Broker, log: o.Log})
+		adminpb.RegisterGroupsServer(g, &groups{coordinator: o.Coordinator, owners: o.CurrentNode, broker: o.Broker, log: o.Log, draining: s.draining, watching: watching})
+		adminpb.RegisterOffsetsServer(g, &offsets{coordinator: o.Coordinator, owners: o.CurrentNode, broker: o.Broker, log: o.Log})
+		adminpb.RegisterTransactionsServer(g, &transactions{coordinator: o.Coordinator, owners: o.CurrentNode, broker: o.Broker, log: o.Log})
 		adminpb.RegisterMovesServer(g, &moves{node: o.CurrentNode, log: o.Log, draining: s.draining})
 		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, draining: s.draining})
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})
@@ -134,7 +134,9 @@ func await[T any](ctx context.Context, send func(reply func(T, error))) (T, erro
 
 // askGroup sends a request to the shard of its group.
 func askGroup[T any](ctx context.Context, c Coordinator, req group.Request) (T, error) {
-	r, err := await(ctx, func(reply func(group.Response, error)) { c.Group(req, reply) })
+	r, err := await(ctx, func(reply func(group.Response, error)) {
+		c.Group(req, func(r group.Response, err error) { reply(r, nameOwnerError(err, req, false)) })
+	})
 	if err != nil {
 		var none T
 		return none, err
@@ -145,8 +147,10 @@ func askGroup[T any](ctx context.Context, c Coordinator, req group.Request) (T, 
 // coordinatorStatus converts an error of the coordinator to a gRPC status.
 func coordinatorStatus(err error) error {
 	switch {
-	case err == nil:
-		return nil
+	case err == nil, isAtBroker(err):
+		return err
+	case errors.Is(err, coordinator.ErrAtBroker):
+		return status.Errorf(codes.FailedPrecondition, "%v: send the request through Kafka's protocol, or move the name with kcoord groups take or kcoord txns take", err)
 	case errors.Is(err, coordinator.ErrLoading), errors.Is(err, coordinator.ErrNotCoordinator):
 		return status.Error(codes.Unavailable, err.Error())
 	default:

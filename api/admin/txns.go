@@ -21,6 +21,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/clienthost"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/table"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -28,13 +29,16 @@ import (
 type transactions struct {
 	adminpb.UnimplementedTransactionsServer
 	coordinator Coordinator
+	owners      owners
 	broker      *Broker
 	log         zerolog.Logger
 }
 
 // askTxn sends a request to the shard of its transactional id.
 func askTxn[T any](ctx context.Context, c Coordinator, req txn.Request) (T, error) {
-	r, err := await(ctx, func(reply func(txn.Response, error)) { c.Txn(req, reply) })
+	r, err := await(ctx, func(reply func(txn.Response, error)) {
+		c.Txn(req, func(r txn.Response, err error) { reply(r, nameOwnerError(err, req, true)) })
+	})
 	if err != nil {
 		var none T
 		return none, err
@@ -66,7 +70,16 @@ func (t *transactions) ListTransactions(ctx context.Context, req *adminpb.ListTr
 	if err != nil {
 		return nil, err
 	}
-	return &adminpb.ListTransactionsResponse{Transactions: listed}, nil
+	moving := t.owners.moving(ownership.Txn)
+	for _, x := range listed {
+		x.Owner, x.MovingTo = OwnerKcoord, moving[x.TransactionalId]
+	}
+	resp := &adminpb.ListTransactionsResponse{Transactions: listed}
+	if req.GetBroker() {
+		resp.BrokerTransactions, err = t.owners.brokerTxns(ctx, req, l.Pattern, listed)
+		resp.BrokerUnknown = errorText(err)
+	}
+	return resp, nil
 }
 
 // transactionStates returns the names of states in Kafka's spelling. Unknown names stay as they are.
@@ -133,7 +146,9 @@ func (t *transactions) DescribeTransactions(ctx context.Context, req *adminpb.De
 	resp := &adminpb.DescribeTransactionsResponse{}
 	for _, id := range req.GetTransactionalIds() {
 		d, _, err := t.describe(ctx, id)
-		if err != nil {
+		if isAtBroker(err) {
+			d = &adminpb.DescribedTransaction{TransactionalId: id, AtBroker: true}
+		} else if err != nil {
 			return nil, err
 		}
 		resp.Transactions = append(resp.Transactions, d)

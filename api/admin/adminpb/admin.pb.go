@@ -231,6 +231,8 @@ type ListGroupsResponse struct {
 	BrokerGroups []*ListedGroup `protobuf:"bytes,3,rep,name=broker_groups,json=brokerGroups,proto3" json:"broker_groups,omitempty"`
 	// Why "broker_groups" may be incomplete. Empty: it is complete.
 	BrokerUnknown string `protobuf:"bytes,4,opt,name=broker_unknown,json=brokerUnknown,proto3" json:"broker_unknown,omitempty"`
+	// kcoord does not mirror offsets to the broker, and so detects no bypass.
+	MirrorOff     bool `protobuf:"varint,5,opt,name=mirror_off,json=mirrorOff,proto3" json:"mirror_off,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -291,6 +293,13 @@ func (x *ListGroupsResponse) GetBrokerUnknown() string {
 		return x.BrokerUnknown
 	}
 	return ""
+}
+
+func (x *ListGroupsResponse) GetMirrorOff() bool {
+	if x != nil {
+		return x.MirrorOff
+	}
+	return false
 }
 
 type ListedGroup struct {
@@ -718,8 +727,10 @@ type BlockingTransaction struct {
 	ClientId   string `protobuf:"bytes,3,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
 	ClientHost string `protobuf:"bytes,4,opt,name=client_host,json=clientHost,proto3" json:"client_host,omitempty"`
 	// When the transaction started, in milliseconds since 1970.
-	StartedMs     *int64             `protobuf:"varint,5,opt,name=started_ms,json=startedMs,proto3,oneof" json:"started_ms,omitempty"`
-	Partitions    []*TopicPartitions `protobuf:"bytes,6,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	StartedMs  *int64             `protobuf:"varint,5,opt,name=started_ms,json=startedMs,proto3,oneof" json:"started_ms,omitempty"`
+	Partitions []*TopicPartitions `protobuf:"bytes,6,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// The broker owns the transactional id. Then the client and the start are unknown.
+	AtBroker      bool `protobuf:"varint,7,opt,name=at_broker,json=atBroker,proto3" json:"at_broker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -794,6 +805,13 @@ func (x *BlockingTransaction) GetPartitions() []*TopicPartitions {
 		return x.Partitions
 	}
 	return nil
+}
+
+func (x *BlockingTransaction) GetAtBroker() bool {
+	if x != nil {
+		return x.AtBroker
+	}
+	return false
 }
 
 // Rebalance describes a rebalance, from its cause until the members can fetch their assignments. In a group of the type
@@ -2444,12 +2462,14 @@ const file_admin_proto_rawDesc = "" +
 	"\x05types\x18\x02 \x03(\tR\x05types\x12\x18\n" +
 	"\apattern\x18\x03 \x01(\tR\apattern\x12\x10\n" +
 	"\x03lag\x18\x04 \x01(\bR\x03lag\x12\x16\n" +
-	"\x06broker\x18\x05 \x01(\bR\x06broker\"\xd7\x01\n" +
+	"\x06broker\x18\x05 \x01(\bR\x06broker\"\xf6\x01\n" +
 	"\x12ListGroupsResponse\x124\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1c.kcoord.admin.v1.ListedGroupR\x06groups\x12!\n" +
 	"\fends_unknown\x18\x02 \x01(\tR\vendsUnknown\x12A\n" +
 	"\rbroker_groups\x18\x03 \x03(\v2\x1c.kcoord.admin.v1.ListedGroupR\fbrokerGroups\x12%\n" +
-	"\x0ebroker_unknown\x18\x04 \x01(\tR\rbrokerUnknown\"\xd4\x02\n" +
+	"\x0ebroker_unknown\x18\x04 \x01(\tR\rbrokerUnknown\x12\x1d\n" +
+	"\n" +
+	"mirror_off\x18\x05 \x01(\bR\tmirrorOff\"\xd4\x02\n" +
 	"\vListedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
@@ -2491,7 +2511,7 @@ const file_admin_proto_rawDesc = "" +
 	"\x04type\x18\x0f \x01(\tR\x04type\x12.\n" +
 	"\x10assignment_epoch\x18\x10 \x01(\x05H\x00R\x0fassignmentEpoch\x88\x01\x01\x12\x1b\n" +
 	"\tat_broker\x18\x11 \x01(\bR\batBrokerB\x13\n" +
-	"\x11_assignment_epoch\"\x94\x02\n" +
+	"\x11_assignment_epoch\"\xb1\x02\n" +
 	"\x13BlockingTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x1f\n" +
 	"\vproducer_id\x18\x02 \x01(\x03R\n" +
@@ -2503,7 +2523,8 @@ const file_admin_proto_rawDesc = "" +
 	"started_ms\x18\x05 \x01(\x03H\x00R\tstartedMs\x88\x01\x01\x12@\n" +
 	"\n" +
 	"partitions\x18\x06 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\n" +
-	"partitionsB\r\n" +
+	"partitions\x12\x1b\n" +
+	"\tat_broker\x18\a \x01(\bR\batBrokerB\r\n" +
 	"\v_started_ms\"\xeb\x01\n" +
 	"\tRebalance\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x1b\n" +

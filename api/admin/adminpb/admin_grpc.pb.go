@@ -428,9 +428,9 @@ type OffsetsClient interface {
 	ListOffsets(ctx context.Context, in *ListOffsetsRequest, opts ...grpc.CallOption) (*ListOffsetsResponse, error)
 	// PlanOffsets returns the changes that a request would make, without making them. Errors:
 	//
-	//	NOT_FOUND            the group, a topic or a partition does not exist
+	//	NOT_FOUND            the group, a topic or a partition does not exist, or the broker owns the group
 	//	UNAVAILABLE          the broker does not answer
-	//	FAILED_PRECONDITION  ApplyOffsets would refuse the plan (details: GroupInUse), or the broker owns the group
+	//	FAILED_PRECONDITION  ApplyOffsets would refuse the plan (details: GroupInUse)
 	PlanOffsets(ctx context.Context, in *PlanOffsetsRequest, opts ...grpc.CallOption) (*OffsetsPlan, error)
 	// ApplyOffsets makes all changes of a plan, or none. Errors:
 	//
@@ -441,7 +441,7 @@ type OffsetsClient interface {
 	//	FAILED_PRECONDITION  an offset has changed since the plan was made (details: OffsetsDiffer)
 	//
 	// A plan for a group of the broker is an import, and makes kcoord the owner. It is refused with FAILED_PRECONDITION
-	// unless it sets all partitions for which the broker has offsets.
+	// unless it sets all partitions for which the broker has offsets, and no member passes through kcoord.
 	ApplyOffsets(ctx context.Context, in *OffsetsPlan, opts ...grpc.CallOption) (*ApplyOffsetsResponse, error)
 }
 
@@ -495,9 +495,9 @@ type OffsetsServer interface {
 	ListOffsets(context.Context, *ListOffsetsRequest) (*ListOffsetsResponse, error)
 	// PlanOffsets returns the changes that a request would make, without making them. Errors:
 	//
-	//	NOT_FOUND            the group, a topic or a partition does not exist
+	//	NOT_FOUND            the group, a topic or a partition does not exist, or the broker owns the group
 	//	UNAVAILABLE          the broker does not answer
-	//	FAILED_PRECONDITION  ApplyOffsets would refuse the plan (details: GroupInUse), or the broker owns the group
+	//	FAILED_PRECONDITION  ApplyOffsets would refuse the plan (details: GroupInUse)
 	PlanOffsets(context.Context, *PlanOffsetsRequest) (*OffsetsPlan, error)
 	// ApplyOffsets makes all changes of a plan, or none. Errors:
 	//
@@ -508,7 +508,7 @@ type OffsetsServer interface {
 	//	FAILED_PRECONDITION  an offset has changed since the plan was made (details: OffsetsDiffer)
 	//
 	// A plan for a group of the broker is an import, and makes kcoord the owner. It is refused with FAILED_PRECONDITION
-	// unless it sets all partitions for which the broker has offsets.
+	// unless it sets all partitions for which the broker has offsets, and no member passes through kcoord.
 	ApplyOffsets(context.Context, *OffsetsPlan) (*ApplyOffsetsResponse, error)
 	mustEmbedUnimplementedOffsetsServer()
 }

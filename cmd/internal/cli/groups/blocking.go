@@ -24,9 +24,12 @@ func formatBlocking(g *adminpb.DescribedGroup) string {
 	}
 	for _, b := range g.GetBlocking() {
 		text.WriteString("\nConsumers with isolation.level=read_committed wait for an open transaction:\n")
-		if b.GetTransactionalId() == "" {
+		switch {
+		case b.GetAtBroker():
+			line("transaction", b.GetTransactionalId()+", which the broker owns")
+		case b.GetTransactionalId() == "":
 			line("transaction", fmt.Sprintf("of producer %d, unknown to kcoord (see kcoord txns find-hanging)", b.GetProducerId()))
-		} else {
+		default:
 			line("transaction", b.GetTransactionalId())
 			client := "no request since kcoord started"
 			if b.GetClientHost() != "" {

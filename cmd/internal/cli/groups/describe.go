@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
@@ -21,7 +22,7 @@ import (
 
 type describeCommand struct {
 	Groups []string `arg:"" optional:"" name:"group" help:"Group ids."`
-	All    bool     `help:"Show all groups."`
+	All    bool     `help:"Show all groups that kcoord owns."`
 }
 
 // Run shows the state, members and offsets of groups.
@@ -71,6 +72,8 @@ func groupError(g *adminpb.DescribedGroup) error {
 	switch {
 	case g.GetErrorCode() == 0:
 		return nil
+	case g.GetAtBroker():
+		return usererror.Mark(errors.New(admin.AtBroker(g.GetGroup(), false)))
 	case g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code):
 		return usererror.Errorf("there is no group %q", g.GetGroup())
 	}
@@ -152,6 +155,8 @@ func memberTable(g *adminpb.DescribedGroup, wide bool) *table.Table {
 // formatState describes a group's state in a few words.
 func formatState(g *adminpb.DescribedGroup) string {
 	switch {
+	case g.GetAtBroker():
+		return "at the broker"
 	case g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code):
 		return "does not exist"
 	case g.GetErrorCode() == int32(kerr.CoordinatorLoadInProgress.Code):

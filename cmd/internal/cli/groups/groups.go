@@ -10,11 +10,12 @@ import (
 type Command struct {
 	cli.AdminFlags
 
-	List        listCommand                  `cmd:"" help:"List groups with their members, lag and owner. Groups with the highest lag come first."`
-	Describe    describeCommand              `cmd:"" help:"Show groups with their members, offsets and lag, and the members that hold up a rebalance."`
-	Watch       watchCommand                 `cmd:"" help:"Show each rebalance of a group: its cause, its duration and what it changed."`
-	Take        moves.Take[moves.Groups]     `cmd:"" help:"Move groups from the broker to kcoord, while their consumers run."`
-	GiveBack    moves.GiveBack[moves.Groups] `cmd:"" help:"Move groups from kcoord to the broker, while their consumers run."`
-	Delete      deleteCommand                `cmd:"" help:"Delete groups without members, and their offsets."`
-	Quarantined quarantinedCommand           `cmd:"" help:"List groups with records that cannot be read."`
+	List         listCommand                  `cmd:"" help:"List groups with their members, lag and owner. Groups with the highest lag come first."`
+	Describe     describeCommand              `cmd:"" help:"Show groups with their members, offsets and lag, and the members that hold up a rebalance."`
+	Watch        watchCommand                 `cmd:"" help:"Show each rebalance of a group: its cause, its duration and what it changed."`
+	Take         moves.Take[moves.Groups]     `cmd:"" help:"Move groups from the broker to kcoord, while their consumers run."`
+	GiveBack     moves.GiveBack[moves.Groups] `cmd:"" help:"Move groups from kcoord to the broker, while their consumers run."`
+	ResumeMirror resumeCommand                `cmd:"" help:"Let the mirror overwrite offsets that another client has committed at the broker."`
+	Delete       deleteCommand                `cmd:"" help:"Delete groups without members, and their offsets."`
+	Quarantined  quarantinedCommand           `cmd:"" help:"List groups with records that cannot be read."`
 }

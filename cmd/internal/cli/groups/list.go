@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 
@@ -14,17 +15,21 @@ import (
 
 type listCommand struct {
 	State       []string `placeholder:"STATE" help:"List only groups in these states."`
-	Type        []string `placeholder:"TYPE" help:"List only groups of these types (classic, consumer)."`
+	Type        []string `placeholder:"TYPE" help:"List only groups of these types (classic, consumer, share, streams)."`
 	Pattern     string   `placeholder:"REGEXP" help:"List only groups whose id matches this regular expression (RE2) completely."`
 	OnlyWithLag bool     `help:"List only groups that lag, or whose consumers have not committed offsets yet."`
+	cli.OwnerFlag
 }
 
 // Run lists groups with their members and lag.
 func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
-		resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{States: l.State, Types: l.Type, Pattern: l.Pattern, Lag: true})
+		resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{States: l.State, Types: l.Type, Pattern: l.Pattern, Lag: true, Broker: l.WantsBroker()})
 		if err != nil {
 			return err
+		}
+		if !l.WantsKcoord() {
+			resp.Groups = nil
 		}
 		empty := "no groups"
 		if l.Pattern != "" {
@@ -32,10 +37,19 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		}
 		if l.OnlyWithLag {
 			empty = "no group lags"
-			resp.Groups = slices.DeleteFunc(resp.Groups, hasNoLag)
+			resp.Groups, resp.BrokerGroups = slices.DeleteFunc(resp.Groups, hasNoLag), slices.DeleteFunc(resp.BrokerGroups, hasNoLag)
 		}
-		slices.SortStableFunc(resp.Groups, compareLag)
-		if err := a.Print(resp, groupTable(a, resp.GetGroups()), empty); err != nil {
+		all := slices.Concat(resp.Groups, resp.BrokerGroups)
+		for _, groups := range [][]*adminpb.ListedGroup{resp.Groups, resp.BrokerGroups, all} {
+			slices.SortFunc(groups, compareLag)
+		}
+		if err := a.Print(resp, groupTable(a, all), empty); err != nil {
+			return err
+		}
+		if !a.IsData() {
+			printMirrorProblems(all)
+		}
+		if err := l.WarnOfBroker("groups", resp.GetBrokerUnknown()); err != nil {
 			return err
 		}
 		switch {
@@ -66,7 +80,7 @@ func compareLag(a, b *adminpb.ListedGroup) int {
 		}
 		return 2
 	}
-	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(b.GetLag(), a.GetLag()))
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(b.GetLag(), a.GetLag()), cmp.Compare(a.GetGroup(), b.GetGroup()))
 }
 
 // formatLag returns the lag of a group. It adds a plus sign if the lag of some partitions is unknown, because they have
@@ -84,9 +98,27 @@ func groupTable(a *cli.AdminFlags, groups []*adminpb.ListedGroup) *table.Table {
 	if a.Output == "wide" {
 		header = append(header, "PROTOCOL-TYPE")
 	}
-	t := table.New(header...)
+	t := table.New(append(header, "OWNER")...)
 	for _, g := range groups {
-		t.Row(g.GetGroup(), g.GetState(), strconv.Itoa(int(g.GetMembers())), formatLag(g), g.GetType(), g.GetProtocolType())
+		row := []string{g.GetGroup(), g.GetState(), strconv.Itoa(int(g.GetMembers())), formatLag(g), g.GetType(), g.GetProtocolType()}
+		owner := cli.FormatOwner(g.GetOwner(), g.GetMovingTo())
+		if g.GetBypass() != "" {
+			owner += ", bypassed"
+		}
+		t.Row(append(row[:len(header)], owner)...)
 	}
 	return t
+}
+
+// printMirrorProblems explains for the first few groups why they are not mirrored. Bypasses come first.
+func printMirrorProblems(groups []*adminpb.ListedGroup) {
+	const most = 5
+	groups = slices.DeleteFunc(slices.Clone(groups), func(g *adminpb.ListedGroup) bool { return g.GetMirrorProblem() == "" })
+	slices.SortStableFunc(groups, func(a, b *adminpb.ListedGroup) int { return cmp.Compare(b.GetBypass(), a.GetBypass()) })
+	for _, g := range groups[:min(len(groups), most)] {
+		fmt.Fprintf(os.Stderr, "Warning: group %q is not mirrored: %s\n", g.GetGroup(), table.Plain(g.GetMirrorProblem()))
+	}
+	if more := len(groups) - most; more > 0 {
+		fmt.Fprintf(os.Stderr, "Warning: -o json shows the problems of %s.\n", table.Count(int64(more), "more group"))
+	}
 }

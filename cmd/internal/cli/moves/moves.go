@@ -30,10 +30,23 @@ type Kind interface {
 	row(r *adminpb.MoveReport) []string
 }
 
-// Flags are the arguments of all four commands.
+// Flags are the arguments of the commands that select names by a pattern.
 type Flags struct {
 	Pattern string `arg:"" help:"A regular expression (RE2) that must match the whole name, for example 'orders-.*'."`
 	cli.ChangeFlags
+}
+
+// AfterApply refuses an empty pattern. It is probably an unset variable, and listings would take it for all names.
+func (f *Flags) AfterApply() error {
+	if f.Pattern == "" {
+		return errors.New("the pattern is empty: to select all names, use '.*'")
+	}
+	return nil
+}
+
+// NoMatch returns the error for a pattern that selects nothing.
+func (f *Flags) NoMatch(noun string) error {
+	return usererror.Errorf("no %s matches %q: the pattern is a regular expression, and must match the whole name", noun, f.Pattern)
 }
 
 // Take moves names from the broker to kcoord.
@@ -62,9 +75,6 @@ type move struct {
 }
 
 func (m *move) run(ctx context.Context) error {
-	if m.Pattern == "" { // probably an unset variable, and listings would take it for all names
-		return usererror.Errorf("the pattern is empty: to select all %ss, use '.*'", m.kind.noun())
-	}
 	return m.admin.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
 		plan, err := m.plan(ctx, api)
 		if err != nil {
@@ -114,8 +124,8 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 		return nil, usererror.Errorf("the kcoord on %s cannot move %ss: upgrade it, or use kcoord offsets import and export", m.admin.Admin, m.kind.noun())
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("nothing was changed: %w", context.Cause(ctx))
-	case len(names) == 0:
-		return nil, usererror.Errorf("no %s matches %q: the pattern is a regular expression, and must match the whole name", m.kind.noun(), m.Pattern)
+	case len(names) == 0 && err == nil:
+		return nil, m.NoMatch(m.kind.noun())
 	}
 	return plan, err
 }

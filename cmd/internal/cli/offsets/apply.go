@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
+	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
@@ -27,7 +29,21 @@ func (f *applyCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	if err != nil {
 		return usererror.Errorf("%s is not a plan that kcoord can apply: %w", f.File, err)
 	}
+	if err := checkOwner(ctx, a, plan.GetGroup()); err != nil {
+		return err
+	}
 	return confirmAndApply(ctx, a, &f.ChangeFlags, plan)
+}
+
+// checkOwner refuses a group of the broker, because kcoord would take the plan for an import.
+func checkOwner(ctx context.Context, a *cli.AdminFlags, group string) error {
+	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+		resp, err := api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: []string{group}})
+		if slices.ContainsFunc(resp.GetGroups(), (*adminpb.DescribedGroup).GetAtBroker) {
+			return usererror.Errorf("%s", admin.AtBroker(group, false))
+		}
+		return err
+	})
 }
 
 func askPlan(ctx context.Context, a *cli.AdminFlags, req *adminpb.PlanOffsetsRequest) (plan *adminpb.OffsetsPlan, err error) {

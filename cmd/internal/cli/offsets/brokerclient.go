@@ -117,7 +117,7 @@ func (b *brokerClient) behind(ctx context.Context, to string) (string, error) {
 	return b.address, nil
 }
 
-// listGroups returns the selected groups that can have offsets. Share groups have none.
+// listGroups returns the selected groups that kcoord can own. Share groups and streams groups stay with the broker.
 func (b *brokerClient) listGroups(ctx context.Context, selected func(id string) bool) ([]kadm.ListedGroup, error) {
 	if err := b.awaitCoordinator(ctx); err != nil {
 		return nil, err
@@ -126,7 +126,9 @@ func (b *brokerClient) listGroups(ctx context.Context, selected func(id string) 
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the groups on %s: %s", b.address, check.ShortError(err))
 	}
-	return slices.DeleteFunc(listed.Sorted(), func(g kadm.ListedGroup) bool { return g.GroupType == "share" || !selected(g.Group) }), nil
+	return slices.DeleteFunc(listed.Sorted(), func(g kadm.ListedGroup) bool {
+		return g.GroupType == "share" || g.GroupType == "streams" || !selected(g.Group)
+	}), nil
 }
 
 // awaitCoordinator waits until the coordinator has loaded all partitions of its topic. Before that, some groups are

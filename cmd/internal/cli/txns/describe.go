@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
@@ -28,7 +29,9 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			errs = append(errs, a.PrintData(resp))
 		}
 		for i, x := range resp.GetTransactions() {
-			if !x.GetExists() && !x.GetQuarantined() {
+			if x.GetAtBroker() {
+				errs = append(errs, usererror.Errorf("%s", admin.AtBroker(x.GetTransactionalId(), true)))
+			} else if !x.GetExists() && !x.GetQuarantined() {
 				errs = append(errs, usererror.Errorf("there is no transactional id %q", x.GetTransactionalId()))
 			}
 			if a.IsData() {
@@ -48,6 +51,10 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 // describeTransaction prints a line for each property, and a table of the partitions.
 func describeTransaction(a *cli.AdminFlags, x *adminpb.DescribedTransaction) error {
 	id := table.Plain(x.GetTransactionalId())
+	if x.GetAtBroker() {
+		fmt.Printf("%s: at the broker\n", id)
+		return nil
+	}
 	if !x.GetExists() && !x.GetQuarantined() {
 		fmt.Printf("%s: does not exist\n", id)
 		return nil

@@ -2,7 +2,9 @@
 package txns
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strconv"
 	"time"
 
@@ -32,11 +34,12 @@ type listCommand struct {
 	ProducerID []int64        `placeholder:"ID" help:"List only transactions of these producer ids."`
 	LongerThan *time.Duration `placeholder:"DURATION" help:"List only transactions that have been open for longer than this, for example 10m or 1d."`
 	Pattern    string         `placeholder:"REGEXP" help:"List only transactional ids that match this regular expression (RE2) completely."`
+	cli.OwnerFlag
 }
 
 // Run lists transactional ids.
 func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
-	req := &adminpb.ListTransactionsRequest{States: l.State, ProducerIds: l.ProducerID, Pattern: l.Pattern}
+	req := &adminpb.ListTransactionsRequest{States: l.State, ProducerIds: l.ProducerID, Pattern: l.Pattern, Broker: l.WantsBroker()}
 	if l.LongerThan != nil {
 		ms := l.LongerThan.Milliseconds()
 		req.LongerThanMs = &ms
@@ -46,10 +49,17 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if err != nil {
 			return err
 		}
-		t := table.New("TRANSACTIONAL-ID", "STATE", ">PRODUCER-ID")
-		for _, x := range resp.GetTransactions() {
-			t.Row(x.GetTransactionalId(), x.GetState(), strconv.FormatInt(x.GetProducerId(), 10))
+		if !l.WantsKcoord() {
+			resp.Transactions = nil
 		}
-		return a.Print(resp, t, "no transactions")
+		all := slices.Concat(resp.GetTransactions(), resp.GetBrokerTransactions())
+		slices.SortFunc(all, func(a, b *adminpb.ListedTransaction) int {
+			return cmp.Compare(a.GetTransactionalId(), b.GetTransactionalId())
+		})
+		t := table.New("TRANSACTIONAL-ID", "STATE", ">PRODUCER-ID", "OWNER")
+		for _, x := range all {
+			t.Row(x.GetTransactionalId(), x.GetState(), strconv.FormatInt(x.GetProducerId(), 10), cli.FormatOwner(x.GetOwner(), x.GetMovingTo()))
+		}
+		return cmp.Or(a.Print(resp, t, "no transactions"), l.WarnOfBroker("transactional ids", resp.GetBrokerUnknown()))
 	})
 }

@@ -1,0 +1,123 @@
+// Package atbroker reads groups and transactional ids from the brokers' own coordinators. It does not know who owns them.
+package atbroker
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// Group is a group at the broker.
+type Group struct {
+	kmsg.ListGroupsResponseGroup
+	Members []string                             // their ids; set by AddMembers
+	Offsets []kmsg.OffsetFetchResponseGroupTopic // set by AddOffsets
+
+	coordinator int // the same number for the groups of one broker
+}
+
+// Groups lists all groups.
+func Groups(ctx context.Context, b ownership.Brokers) (all []*Group, err error) {
+	responses, err := b.Each(ctx, kmsg.NewPtrListGroupsRequest())
+	for i, r := range responses {
+		resp := r.(*kmsg.ListGroupsResponse)
+		err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
+		for _, g := range resp.Groups {
+			g.GroupType = cmp.Or(g.GroupType, "classic")
+			all = append(all, &Group{ListGroupsResponseGroup: g, coordinator: i})
+		}
+	}
+	return all, err
+}
+
+// Transactions lists the transactional ids that match a request.
+func Transactions(ctx context.Context, b ownership.Brokers, req *kmsg.ListTransactionsRequest) (all []kmsg.ListTransactionsResponseTransactionState, err error) {
+	responses, err := b.Each(ctx, req)
+	for _, r := range responses {
+		resp := r.(*kmsg.ListTransactionsResponse)
+		err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
+		all = append(all, resp.TransactionStates...)
+	}
+	return all, err
+}
+
+// Find returns one group with its type, members and offsets. The type is empty if the broker cannot describe the group.
+func Find(ctx context.Context, b ownership.Brokers, id string) (*Group, error) {
+	g := &Group{ListGroupsResponseGroup: kmsg.ListGroupsResponseGroup{Group: id}}
+	for _, groupType := range []string{"classic", "consumer", "streams", "share"} {
+		found, err := members(ctx, b, groupType, []string{id})
+		if err != nil {
+			return nil, err
+		}
+		if ids, ok := found[id]; ok {
+			g.GroupType, g.Members = groupType, ids
+			break
+		}
+	}
+	return g, AddOffsets(ctx, b, []*Group{g})
+}
+
+// AddMembers sets the members of groups.
+func AddMembers(ctx context.Context, b ownership.Brokers, groups []*Group) error {
+	for _, batch := range batches(slices.DeleteFunc(slices.Clone(groups), func(g *Group) bool { return g.GroupState == "Empty" })) {
+		found, err := members(ctx, b, batch[0].GroupType, idsOf(batch))
+		if err != nil {
+			return err
+		}
+		for _, g := range batch {
+			g.Members = found[g.Group]
+		}
+	}
+	return nil
+}
+
+// AddOffsets sets the committed offsets of groups. After an error, the other groups may have theirs.
+func AddOffsets(ctx context.Context, b ownership.Brokers, groups []*Group) (failed error) {
+	for _, batch := range batches(groups) {
+		for len(batch) > 0 && batch[0].GroupType != "share" {
+			found, err := offsets(ctx, b, idsOf(batch))
+			if err != nil {
+				return err
+			}
+			n := min(max(len(found), 1), len(batch)) // old brokers only answer for the first group
+			for _, g := range batch[:n] {
+				if code := found[g.Group].ErrorCode; code != kerr.GroupIDNotFound.Code {
+					failed = cmp.Or(failed, kerr.ErrorForCode(code))
+				}
+				g.Offsets = found[g.Group].Topics
+			}
+			batch = batch[n:]
+		}
+	}
+	return failed
+}
+
+// batches splits groups so that each part fits one request: its groups have the same coordinator and type.
+func batches(groups []*Group) (parts [][]*Group) {
+	const most = 200
+	type key struct {
+		coordinator int
+		groupType   string
+	}
+	open := map[key]int{}
+	for _, g := range groups {
+		k := key{g.coordinator, g.GroupType}
+		if i, ok := open[k]; !ok || len(parts[i]) == most {
+			open[k], parts = len(parts), append(parts, nil)
+		}
+		parts[open[k]] = append(parts[open[k]], g)
+	}
+	return parts
+}
+
+func idsOf(groups []*Group) (ids []string) {
+	for _, g := range groups {
+		ids = append(ids, g.Group)
+	}
+	return ids
+}

@@ -1,0 +1,246 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/atbroker"
+	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/recordbin"
+)
+
+// The owners of groups and transactional ids, as the API names them.
+const (
+	OwnerKcoord = "kcoord"
+	OwnerBroker = "broker"
+)
+
+// AtBroker returns the message for a call about a group or transactional id that the broker owns.
+func AtBroker(id string, isTxn bool) string {
+	noun := "group"
+	if isTxn {
+		noun = "transactional id"
+	}
+	return fmt.Sprintf("the broker owns %s %q: use Kafka's tools on it, or first run `%s`", noun, id, audit.Move{IsTxn: isTxn}.Command(id))
+}
+
+// atBrokerError has the code NOT_FOUND, which releases without owners gave for the broker's names.
+type atBrokerError struct {
+	id    string
+	isTxn bool
+}
+
+func (e atBrokerError) Error() string              { return AtBroker(e.id, e.isTxn) }
+func (e atBrokerError) GRPCStatus() *status.Status { return status.New(codes.NotFound, e.Error()) }
+
+func isAtBroker(err error) bool { return errors.As(err, &atBrokerError{}) }
+
+// nameOwnerError replaces coordinator.ErrAtBroker with an error that has the name.
+func nameOwnerError(err error, req interface{ Entity() (string, bool) }, isTxn bool) error {
+	if id, _ := req.Entity(); errors.Is(err, coordinator.ErrAtBroker) {
+		return atBrokerError{id, isTxn}
+	}
+	return err
+}
+
+// owners returns the current Node. If it is nil, kcoord owns all names.
+type owners func() *coordinator.Node
+
+// brokers returns the client for the brokers' own coordinators, or nil if they cannot own names.
+func (o owners) brokers() ownership.Brokers {
+	if o == nil || o().CheckOwners() != nil {
+		return nil
+	}
+	return o().Cluster()
+}
+
+// moving returns the targets of the running moves, by name.
+func (o owners) moving(kind ownership.Kind) map[string]string {
+	targets := map[string]string{}
+	if o == nil {
+		return targets
+	}
+	for _, m := range o().Moves() {
+		if m.Kind == kind {
+			targets[m.ID] = m.To.String()
+		}
+	}
+	return targets
+}
+
+// keepBrokers returns those of the broker's listed names that match a pattern and are not kcoord's. The broker also has
+// the mirror's copies, and the transactional ids that kcoord has taken. The argument own has some of kcoord's names.
+func keepBrokers[T any](ctx context.Context, o owners, kind ownership.Kind, listed []T, id func(T) string, pattern *regexp.Regexp, own map[string]bool) (kept []T, err error) {
+	const perCall = 2000 // each call has a time limit
+	listed = slices.DeleteFunc(listed, func(l T) bool { return own[id(l)] || pattern != nil && !pattern.MatchString(id(l)) })
+	slices.SortFunc(listed, func(a, b T) int { return cmp.Compare(id(a), id(b)) })
+	moving := o.moving(kind)
+	for part := range slices.Chunk(listed, perCall) {
+		questions := make([]ownership.Question, len(part))
+		for i, l := range part {
+			questions[i] = ownership.Question{Name: ownership.Name{Kind: kind, ID: id(l)}, IsListed: true, NoWait: true}
+		}
+		for i, a := range o().Owners(ctx, questions) {
+			switch {
+			case a.Owner == ownership.Broker, a.Owner == ownership.Nobody && moving[id(part[i])] != "":
+				kept = append(kept, part[i])
+			case a.Owner == ownership.Nobody:
+				err = fmt.Errorf("the owner of %s %q is not known yet", kind, id(part[i]))
+			}
+		}
+	}
+	return kept, err
+}
+
+// addOwners sets the owner, the move and the mirror's state of kcoord's groups.
+func (o owners) addOwners(resp *adminpb.ListGroupsResponse) {
+	resp.MirrorOff = o.brokers() == nil || !o().MirrorStats().Enabled
+	moving := o.moving(ownership.Group)
+	for _, g := range resp.Groups {
+		g.Owner, g.MovingTo = OwnerKcoord, moving[g.Group]
+		if !resp.MirrorOff {
+			s := o().MirrorStatus(g.Group)
+			g.Bypass, g.MirrorProblem = s.Bypass, validText(s.Problem)
+		}
+	}
+}
+
+// addBrokerGroups lists the broker's groups. If the request asks for lag, it returns their offsets.
+func (o owners) addBrokerGroups(ctx context.Context, req *adminpb.ListGroupsRequest, pattern *regexp.Regexp, resp *adminpb.ListGroupsResponse) map[string][]*adminpb.PartitionOffset {
+	b := o.brokers()
+	if b == nil || !req.GetBroker() {
+		return nil
+	}
+	listCtx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	all, listErr := atbroker.Groups(listCtx, b)
+	all = slices.DeleteFunc(all, func(g *atbroker.Group) bool {
+		return !isSelected(req.GetStates(), g.GroupState) || !isSelected(req.GetTypes(), g.GroupType)
+	})
+	own := map[string]bool{}
+	for _, g := range resp.Groups {
+		own[g.Group] = true
+	}
+	ctx, cancel = context.WithTimeout(ctx, 3*brokerTimeout)
+	defer cancel()
+	all, err := keepBrokers(ctx, o, ownership.Group, all, func(g *atbroker.Group) string { return g.Group }, pattern, own)
+	if req.GetLag() {
+		err = cmp.Or(err, brokerError(atbroker.AddMembers(ctx, b, all)), brokerError(atbroker.AddOffsets(ctx, b, all)))
+	}
+	resp.BrokerUnknown = errorText(cmp.Or(brokerError(listErr), err))
+	moving, offsets := o.moving(ownership.Group), map[string][]*adminpb.PartitionOffset{}
+	for _, g := range all {
+		l := &adminpb.ListedGroup{
+			Group: validText(g.Group), State: g.GroupState, Type: g.GroupType, ProtocolType: validText(g.ProtocolType), Members: int32(len(g.Members)),
+			Owner: OwnerBroker, MovingTo: moving[g.Group],
+		}
+		resp.BrokerGroups, offsets[l.Group] = append(resp.BrokerGroups, l), brokerOffsets(g)
+	}
+	return offsets
+}
+
+func isSelected(filter []string, value string) bool {
+	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(strings.TrimSpace(f), value) })
+}
+
+func brokerOffsets(g *atbroker.Group) (offsets []*adminpb.PartitionOffset) {
+	for _, t := range g.Offsets {
+		for _, p := range t.Partitions {
+			if p.Offset >= 0 {
+				offsets = append(offsets, &adminpb.PartitionOffset{Topic: t.Topic, Partition: p.Partition, Offset: p.Offset})
+			}
+		}
+	}
+	return offsets
+}
+
+// brokerTxns lists the broker's transactional ids. The argument own has some of kcoord's.
+func (o owners) brokerTxns(ctx context.Context, req *adminpb.ListTransactionsRequest, pattern *regexp.Regexp, own []*adminpb.ListedTransaction) (found []*adminpb.ListedTransaction, _ error) {
+	b := o.brokers()
+	if b == nil {
+		return nil, nil
+	}
+	list := kmsg.NewPtrListTransactionsRequest()
+	list.StateFilters, list.ProducerIDFilters = transactionStates(req.GetStates()), req.GetProducerIds()
+	if req.LongerThanMs != nil {
+		list.DurationFilterMillis = max(req.GetLongerThanMs(), 0)
+	}
+	listCtx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	all, listErr := atbroker.Transactions(listCtx, b, list)
+	if req.LongerThanMs != nil { // the broker also lists ended transactions that began long ago
+		all = slices.DeleteFunc(all, func(t kmsg.ListTransactionsResponseTransactionState) bool { return !isOpen(t.TransactionState) })
+	}
+	isOwn := map[string]bool{}
+	for _, t := range own {
+		isOwn[t.TransactionalId] = true
+	}
+	all, err := keepBrokers(ctx, o, ownership.Txn, all, func(t kmsg.ListTransactionsResponseTransactionState) string { return t.TransactionalID }, pattern, isOwn)
+	moving := o.moving(ownership.Txn)
+	for _, t := range all {
+		found = append(found, &adminpb.ListedTransaction{
+			TransactionalId: validText(t.TransactionalID), State: t.TransactionState, ProducerId: t.ProducerID, Owner: OwnerBroker, MovingTo: moving[t.TransactionalID],
+		})
+	}
+	return found, cmp.Or(brokerError(listErr), err)
+}
+
+// checkImport returns an error unless changes may take a group from the broker. They must not leave offsets behind,
+// because consumers would skip records there. Members that pass through kcoord need a move.
+func (o owners) checkImport(ctx context.Context, id string, changes []group.OffsetChange) error {
+	b := o.brokers()
+	if b == nil {
+		return atBrokerError{id: id}
+	}
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	g, err := atbroker.Find(ctx, b, id)
+	if err != nil {
+		return status.Error(codes.Unavailable, brokerError(err).Error())
+	}
+	s, err := o().Inspect(ctx, ownership.Name{Kind: ownership.Group, ID: id})
+	if err != nil {
+		return coordinatorStatus(err)
+	}
+	isSet := map[topicPartition]bool{}
+	for _, c := range changes {
+		isSet[topicPartition{c.Topic, c.Partition}] = c.New >= 0
+	}
+	offsets := brokerOffsets(g)
+	missing := slices.IndexFunc(offsets, func(p *adminpb.PartitionOffset) bool { return !isSet[topicPartition{p.Topic, p.Partition}] })
+	switch take := (audit.Move{}).Command(id); {
+	case g.GroupType == "streams", g.GroupType == "share":
+		return status.Errorf(codes.FailedPrecondition, "group %q is a %s group, which stays with the broker: use Kafka's tools on it", id, g.GroupType)
+	case s.Move != nil:
+		return status.Errorf(codes.FailedPrecondition, "group %q is being moved: wait until kcoord groups list shows its new owner", id)
+	case slices.ContainsFunc(g.Members, func(m string) bool { return !s.Askers[m].IsZero() }):
+		return status.Errorf(codes.FailedPrecondition, "group %q has members that pass through kcoord to the broker: stop them, or run `%s`", id, take)
+	case missing >= 0:
+		return status.Errorf(codes.FailedPrecondition, "the broker owns group %q, and the plan lacks its offset of %s-%d: first run `%s`",
+			id, offsets[missing].Topic, offsets[missing].Partition, take)
+	}
+	return nil
+}
+
+// validText makes a text fit for protobuf, which only accepts UTF-8.
+func validText(s string) string { return recordbin.JavaString([]byte(s)) }
+
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return validText(err.Error())
+}

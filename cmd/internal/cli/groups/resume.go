@@ -1,0 +1,51 @@
+package groups
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/cli/moves"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+type resumeCommand struct{ moves.Flags }
+
+// Run shows the bypassed groups that match the pattern, and lets the mirror overwrite their offsets at the broker. If
+// the mirror is off, bypasses are unknown, so all matching groups count.
+func (r *resumeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	var resp *adminpb.ListGroupsResponse
+	err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+		resp, err = api.ListGroups(ctx, &adminpb.ListGroupsRequest{Pattern: r.Pattern})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if len(resp.GetGroups()) == 0 {
+		return r.NoMatch("group of kcoord")
+	}
+	resp.Groups = slices.DeleteFunc(resp.Groups, func(g *adminpb.ListedGroup) bool { return g.GetBypass() == "" && !resp.GetMirrorOff() })
+	t := table.New("GROUP", "BYPASS")
+	for _, g := range resp.GetGroups() {
+		t.Row(g.GetGroup(), g.GetMirrorProblem())
+	}
+	if err := a.Print(resp, t, "None of these groups is bypassed."); err != nil || t.Len() == 0 {
+		return err
+	}
+	if ok, err := r.Confirm(ctx, a, "overwrite the broker's offsets of "+table.Count(int64(t.Len()), "group")); !ok {
+		return err
+	}
+	var errs []error
+	for _, g := range resp.GetGroups() {
+		err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+			_, err := api.ResumeMirror(ctx, &adminpb.ResumeMirrorRequest{Group: g.GetGroup()})
+			return err
+		})
+		if err != nil {
+			errs = append(errs, err)
+		}
+	}
+	return cli.JoinErrors(append(errs, a.PrintNote("Resumed the mirror of "+table.Count(int64(t.Len()-len(errs)), "group")+".")))
+}
