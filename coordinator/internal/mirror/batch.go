@@ -84,7 +84,7 @@ func (m *Mirror) runAt(ctx context.Context, node int32, rounds []*round, p purpo
 	b.fetch(ctx, rounds)
 	var describing []*round
 	for _, r := range rounds {
-		if r.broker = b; r.err == nil && (p != update || r.note.taken != 0) { // in an update, the commit reveals members
+		if r.broker = b; r.err == nil && r.needsMembers() {
 			describing = append(describing, r)
 		}
 	}

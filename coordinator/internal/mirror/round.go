@@ -78,6 +78,12 @@ func (r *round) read() {
 	}
 }
 
+// needsMembers reports whether the round must ask for members at the broker. In a normal update, the commit reveals them.
+func (r *round) needsMembers() bool {
+	_, hasForeign := r.foreign()
+	return r.purpose != update || r.note.taken != 0 || hasForeign
+}
+
 // finish compares the group with the broker's answers, and writes the difference.
 func (r *round) finish(ctx context.Context) {
 	if r.broker != nil && r.err == nil {
@@ -173,7 +179,7 @@ func (r *round) mirror(ctx context.Context) error {
 	}
 	var writeErr error
 	if len(changed) > 0 {
-		if writeErr = r.write(ctx, changed, now); writeErr == nil && len(changed) == len(r.Offsets) {
+		if writeErr = r.write(ctx, changed, now); r.hasWritten && isAnswer(writeErr) && len(changed) == len(r.Offsets) {
 			r.note.refreshed = now.UnixMilli()
 		}
 	}

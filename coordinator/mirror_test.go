@@ -1,0 +1,146 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/memlog"
+)
+
+// mirrorTarget lets a node play the broker.
+type mirrorTarget struct {
+	t *testing.T
+	n *Node
+}
+
+func (b mirrorTarget) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
+	if req.GetVersion() == 0 {
+		req.SetVersion(req.MaxVersion())
+	}
+	switch r := req.(type) {
+	case *kmsg.FindCoordinatorRequest:
+		resp := &kmsg.FindCoordinatorResponse{}
+		for _, key := range r.CoordinatorKeys {
+			resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key})
+		}
+		return resp, nil
+	case *kmsg.OffsetFetchRequest:
+		resp := &kmsg.OffsetFetchResponse{}
+		for _, g := range r.Groups {
+			resp.Groups = append(resp.Groups, *do[*kmsg.OffsetFetchResponseGroup](b.t, b.n, group.Fetch{OffsetFetchRequestGroup: &g}))
+		}
+		return resp, nil
+	case *kmsg.DescribeGroupsRequest:
+		resp := &kmsg.DescribeGroupsResponse{Version: r.Version}
+		for _, id := range r.Groups {
+			resp.Groups = append(resp.Groups, *do[*kmsg.DescribeGroupsResponseGroup](b.t, b.n, group.Describe{Group: id}))
+		}
+		return resp, nil
+	case *kmsg.OffsetCommitRequest:
+		return do[*kmsg.OffsetCommitResponse](b.t, b.n, group.Commit{OffsetCommitRequest: r}), nil
+	case *kmsg.DeleteGroupsRequest:
+		deleted := do[group.GroupDeleted](b.t, b.n, group.Delete{Group: r.Groups[0]})
+		return &kmsg.DeleteGroupsResponse{Groups: []kmsg.DeleteGroupsResponseGroup{*deleted.DeleteGroupsResponseGroup}}, nil
+	}
+	return nil, ownership.ErrUnsupported
+}
+
+func newDisk(t *testing.T) storage.Backend {
+	b := memlog.New(Index)
+	t.Cleanup(func() { _ = b.Close() })
+	return b
+}
+
+// openMirrored opens a node whose offsets expire after ten minutes. The broker keeps them for an hour.
+func openMirrored(t *testing.T, b storage.Backend, broker *Node, isEnabled bool) *Node {
+	n, err := Open(Options{
+		Backend: b, Shards: 4, TxnShards: 1, Log: zerolog.Nop(), IdleMemory: 20 << 10,
+		Group:   group.Config{MetadataMaxChars: 4096, Retention: 10 * time.Minute, RetentionCheckInterval: time.Minute, LegacyTxnCommit: group.AllowLegacy},
+		Cluster: func() (ownership.Sender, func()) { return mirrorTarget{t, broker}, func() {} },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.ConfigureMirror(MirrorConfig{Enabled: isEnabled, Interval: time.Second, Rate: 250})
+	return n
+}
+
+func TestMirrorFollowsTheShards(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker, disk := openTest(t, newDisk(t)), newDisk(t)
+		defer broker.Close()
+		n := openMirrored(t, disk, broker, true)
+		defer func() { n.Close() }()
+		expect := func(after time.Duration, want int64, why string) {
+			t.Helper()
+			<-time.After(after)
+			if got := offset(t, broker, "g", "t"); got != want {
+				t.Fatalf("%s: the broker has %d, want %d", why, got, want)
+			}
+		}
+		<-time.After(5 * time.Second) // from now on, no sweep hides a change that was not reported
+		do[any](t, n, commit("g", "t", 1))
+		expect(2*time.Second, 1, "a commit")
+		do[any](t, n, group.TxnCommit{TxnOffsetCommitRequest: &kmsg.TxnOffsetCommitRequest{
+			Group: "g", ProducerID: 1, Generation: -1,
+			Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 2}}}},
+		}})
+		expect(2*time.Second, 1, "a pending offset")
+		if _, err := ask[group.Marked](n.groups[ShardOf("g", 4)], group.Request(group.Marker{Producer: 1, Commit: true})); err != nil {
+			t.Fatal(err)
+		}
+		expect(2*time.Second, 2, "a marker")
+		do[any](t, n, group.Delete{Group: "g"})
+		expect(2*time.Second, -1, "a deletion")
+		do[any](t, n, commit("g", "t", 3))
+		expect(2*time.Second, 3, "a new group")
+		expect(12*time.Minute, -1, "expiry")
+
+		do[any](t, n, commit("g", "t", 4))
+		expect(2*time.Second, 4, "a new group")
+		do[any](t, n, group.Delete{Group: "g"})
+		n.Close()
+		n = openMirrored(t, disk, broker, false)
+		if expect(time.Minute, 4, "the mirror is off"); offset(t, n, "g", "t") != -1 {
+			t.Error("the deleted group has come back")
+		}
+		n.ConfigureMirror(MirrorConfig{Enabled: true, Interval: time.Second, Rate: 250})
+		expect(2*time.Second, -1, "a deletion before the start")
+		if left, err := (mirrorStore{n}).Groups(); len(left) > 0 || err != nil {
+			t.Errorf("records of %q are left: %v", left, err)
+		}
+	})
+}
+
+func TestMirrorEvictsNoGroupInUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker, disk := openTest(t, newDisk(t)), newDisk(t)
+		defer broker.Close()
+		n := openMirrored(t, disk, broker, false)
+		for i := range 100 {
+			do[any](t, n, commit(fmt.Sprint("g", i), "t", 1))
+		}
+		n.Close()
+		n = openMirrored(t, disk, broker, true)
+		defer n.Close()
+		offset(t, n, "g0", "t")
+		<-time.After(10 * time.Second)
+		n.groups[ShardOf("g0", 4)].Look(func(m groupMachine) {
+			if !m.Has("g0") {
+				t.Error("the sweep has evicted the only group in use")
+			}
+		})
+		if stats := n.MirrorStats(); stats.Writes != 100 {
+			t.Errorf("%+v", stats)
+		}
+	})
+}
