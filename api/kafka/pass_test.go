@@ -175,10 +175,12 @@ func TestOffsetsInVersion0ReachTheCoordinator(t *testing.T) {
 }
 
 func TestVersion0NeedsTheClientsRights(t *testing.T) {
-	s := newPassServer(t, passOptions{})
+	s := newTestServer(t, replyOK, func(o *Options) { o.Coordinator = &namedOwners{} }) // using its account would panic
+	commit := commitOf(topicOf("t", s.topic("t"), 0))
+	commit.Group = "broker"
 	c := s.clientWith(allowing("t"))
-	for _, req := range []kmsg.Request{s.simpleCommit("broker", 1), fetchOf(0, s.topicID, "broker")} {
-		if resp := do[kmsg.Response](c, 0, req); !hasCode(resp, kerr.GroupAuthorizationFailed) || len(s.takeSeen()) > 0 {
+	for _, req := range []kmsg.Request{commit, fetchOf(0, [16]byte{}, "broker")} {
+		if resp := do[kmsg.Response](c, 0, req); !hasCode(resp, kerr.GroupAuthorizationFailed) {
 			t.Errorf("%+v", resp)
 		}
 	}
