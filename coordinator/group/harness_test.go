@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard/shardtest"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -165,6 +167,10 @@ func (h *harness) load(group string) {
 func (h *harness) do(name string, req Request) {
 	if id, one := h.Machine.Touches(req); one {
 		h.Need(id)
+	}
+	if errors.Is(h.Machine.Admit(h.Now, req), ownership.ErrHeld) { // without a broker, other errors do not count
+		h.Printf("%s: held\n", name)
+		return
 	}
 	h.Token++
 	tok := h.Token

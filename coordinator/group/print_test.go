@@ -99,6 +99,10 @@ func (h *harness) answer(resp Response) string {
 			running += h.revoking(r.Consumer)
 		}
 		return fmt.Sprintf("observed generation=%d %s%s", r.Generation, h.answer(r.DescribeGroupsResponseGroup), running)
+	case Taken:
+		return takenText(r)
+	case Drained:
+		return drainedText(r)
 	case OffsetsSet:
 		return h.offsetsSet(r)
 	case []Quarantine:

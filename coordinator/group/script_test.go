@@ -28,7 +28,8 @@ func TestScripts(t *testing.T) {
 
 type script struct {
 	shardtest.Command
-	h *harness
+	h      *harness
+	broker *state.Groups // the records that the command take reads
 }
 
 func (s *script) run(line string) {
@@ -80,6 +81,7 @@ func init() {
 		"counters": func(s *script) { s.h.Printf("%+v\n", s.h.Machine.Counters()) },
 	}
 	maps.Copy(commands, consumerCommands)
+	maps.Copy(commands, moveCommands)
 }
 
 func named(h *harness, s string) string {

@@ -53,6 +53,7 @@ func (g *Group) Arrive(records *state.Group) {
 	if cat := g.catalog(); cat != nil && g.coversTopics(cat) {
 		g.putEpoch(g.meta.Epoch, g.topicsHash(cat))
 	}
+	g.scan.isDone = false // the next heartbeat compares the hashes
 	g.finish()
 }
 
