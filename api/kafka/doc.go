@@ -17,6 +17,13 @@
 // SyncGroup, which may be parked. Kafka does the same, because it handles one request of a connection at a time. A
 // request for the coordinator also waits until the broker has answered earlier requests.
 //
+// # Groups and transactional ids of the broker
+//
+// A handler first asks who owns the name (internal/call/pass.go). If the broker does, the handler sends the request over
+// the client's own connection, in the nearest version that the broker serves. The reader waits for the response, so such
+// requests keep their order. If the broker cannot be reached or the owner is unknown, the client gets NOT_COORDINATOR,
+// because all clients retry after it.
+//
 // # Rights
 //
 // Each handler checks the client's rights before it asks the coordinator, in the same order as Kafka. If a response has

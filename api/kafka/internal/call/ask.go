@@ -38,16 +38,8 @@ type Part struct {
 	Err  error
 }
 
-// AskAll sends several requests to the shards of their groups. The function respond reads the reply to request i with
+// ExpectParts prepares a call for n parts. Without parts, it completes the call. The function respond reads part i with
 // PartOr(i, err), where err is respond's own argument.
-func (k *Call) AskAll(reqs []group.Request, respond ResponseFunc) {
-	k.ExpectParts(len(reqs), respond)
-	for i, req := range reqs {
-		k.Conn.Groups().Group(req, func(resp group.Response, err error) { k.CompletePart(i, resp, err) })
-	}
-}
-
-// ExpectParts prepares a call for n parts. Without parts, it completes the call.
 func (k *Call) ExpectParts(n int, respond ResponseFunc) {
 	k.Respond = respond
 	k.parts = make([]Part, n)

@@ -63,19 +63,6 @@ func OnlyAllowed[T any](k *Call, r access.Right, items []T, name func(*T) string
 	return slices.DeleteFunc(items, func(item T) bool { return denied[name(&item)] })
 }
 
-// SplitDenied separates the names on which the client has a right from the others. Both keep their order.
-func (k *Call) SplitDenied(r access.Right, names []string) (allowed, denied []string) {
-	isDenied := k.Denied(r, names...)
-	for _, name := range names {
-		if isDenied[name] {
-			denied = append(denied, name)
-		} else {
-			allowed = append(allowed, name)
-		}
-	}
-	return allowed, denied
-}
-
 // FilterResponse waits for the coordinator, and lets filter remove the data that the client may not see. A handler
 // calls it last. The writer does not send the response until the handler has returned.
 func FilterResponse[R kmsg.Response](k *Call, filter func(R)) {
