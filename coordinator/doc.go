@@ -5,6 +5,12 @@
 // sequence of requests. Each one is durable before the next begins, so that a crash cannot leave an operation half
 // done.
 //
+// # Owners
+//
+// With Options.Cluster, a name that only the broker has stays there, and its requests get ErrAtBroker. Package
+// internal/ownership has the rules. A request for a group waits for its owner on the caller's goroutine, which keeps the
+// order of a connection. A request for a transactional id waits on its own goroutine, because replies send such requests.
+//
 // # Markers wait for offsets in flight
 //
 // A transaction can be decided after its offsets were verified, but before they have reached the group's shard. If the

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"fmt"
+	"regexp"
 	"sync"
 	"sync/atomic"
 
@@ -59,8 +60,8 @@ type Options struct {
 	// Cluster opens connections to the brokers' own coordinators. With it, groups and transactional ids that only the
 	// brokers have stay there. If it is nil, the node owns all names. The node calls the function close when it closes.
 	Cluster func() (s ownership.Sender, close func())
-	// BrokerGroups and BrokerTxns select the new names that are left to the broker.
-	BrokerGroups, BrokerTxns ownership.Patterns
+	// BrokerGroups and BrokerTxns match the new names that are left to the broker. They may be nil.
+	BrokerGroups, BrokerTxns *regexp.Regexp
 
 	// IdleMemory limits the memory of groups without members and transactional ids without an open transaction, in
 	// bytes. Other groups and ids always stay in memory. 0 stands for 32 MiB.

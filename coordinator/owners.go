@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"regexp"
 
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/shard"
@@ -27,7 +28,7 @@ func awaitOwner[Req, Rec, Resp, Eff any](n *Node, s *shard.Shard[Req, Rec, Resp,
 }
 
 // LeaveToBroker changes Options.BrokerGroups and BrokerTxns. Names that are in use keep their owner.
-func (n *Node) LeaveToBroker(groups, txns ownership.Patterns) { n.owners.Leave(groups, txns) }
+func (n *Node) LeaveToBroker(groups, txns *regexp.Regexp) { n.owners.Leave(groups, txns) }
 
 // CheckOwners returns nil if the broker can own names, and otherwise why the node owns all.
 func (n *Node) CheckOwners() error { return n.owners.Check() }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -224,7 +225,7 @@ func TestPatternsAndClaimsLeaveOnlyNewNames(t *testing.T) {
 			w.ask(ownership.Question{Name: ownership.Name{ID: id}, Claim: true})
 			w.expect(id, want)
 		}
-		w.LeaveToBroker(ownership.Patterns{"*"}, nil)
+		w.LeaveToBroker(regexp.MustCompile(".*"), nil)
 		w.expect("stored", ownership.Kcoord)
 		w.expect("hangs", ownership.Broker)
 		w.LeaveToBroker(nil, nil)

@@ -10,6 +10,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // counter allows all writes, and records their ends.
@@ -129,6 +130,20 @@ func TestWriteAllowedAfterSessionEnded(t *testing.T) {
 		close(c.release)
 		if got := <-c.ended; got != lost {
 			t.Errorf("got %+v", got)
+		}
+	})
+}
+
+func TestOwners(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		questions := []ownership.Question{{Name: ownership.Name{ID: "g"}}}
+		old, _, nc := connect(t) // its term refuses the call, like an older release
+		if a := old.Owners(t.Context(), questions); a[0].Owner != ownership.Kcoord {
+			t.Errorf("an older leader answers %v", a)
+		}
+		nc.isCut.Store(true)
+		if a := old.Owners(t.Context(), questions); a[0].Owner != ownership.Nobody {
+			t.Errorf("a silent leader answers %v", a)
 		}
 	})
 }

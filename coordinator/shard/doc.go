@@ -32,6 +32,11 @@
 // Whoever holds the lock handles the report before releasing the lock. The callbacks of all shards share a goroutine,
 // so one busy shard must not delay the replies of others.
 //
+// # Owners
+//
+// Offer asks the machine who owns an entity, and keeps the lock until the request is handled. A request that must wait
+// leaves no trace in the shard: its caller offers it again. Private records are loaded after Kafka's.
+//
 // # Failure
 //
 // After a failed append it is unknown whether the records were written, so the shard does not roll back. It drops the

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -31,6 +32,9 @@ func (v *Versions) PlanDowngrade(ctx context.Context, to metadataversion.Target,
 	var records int64
 	for i, s := range v.shards {
 		err := compactor.Latest(s.ID, func(_ storage.Offset, r storage.Record) error {
+			if ownership.IsPrivate(r.Key) { // no release of Kafka ever reads them
+				return nil
+			}
 			if records++; records%progressEvery == 0 {
 				if err := ctx.Err(); err != nil {
 					return err

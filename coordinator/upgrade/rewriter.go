@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -115,6 +116,9 @@ func (p *pass) run() error {
 		}
 		if rec.Value == nil {
 			return nil // Purge removes tombstones that the target cannot read
+		}
+		if ownership.IsPrivate(rec.Key) {
+			return nil
 		}
 		if err := p.visit(at, rec); err != nil {
 			return err

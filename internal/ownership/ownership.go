@@ -3,7 +3,6 @@ package ownership
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -83,35 +82,6 @@ var (
 	ErrUnknown  = errors.New("the broker has not said whether it has this group or transactional id")
 	ErrHeld     = errors.New("this group or transactional id is being moved")
 )
-
-// Patterns select names. In a pattern, * stands for any text. All other characters stand for themselves.
-type Patterns []string
-
-// Match reports whether any pattern matches the whole id.
-func (p Patterns) Match(id string) bool {
-	for _, pattern := range p {
-		if match(pattern, id) {
-			return true
-		}
-	}
-	return false
-}
-
-func match(pattern, id string) bool {
-	part, pattern, more := strings.Cut(pattern, "*")
-	id, ok := strings.CutPrefix(id, part)
-	if !ok || !more {
-		return ok && id == ""
-	}
-	for {
-		if part, pattern, more = strings.Cut(pattern, "*"); !more {
-			return strings.HasSuffix(id, part)
-		}
-		if _, id, ok = strings.Cut(id, part); !ok {
-			return false
-		}
-	}
-}
 
 // AnyBroker is the node id for requests that every broker can answer.
 const AnyBroker int32 = -1

@@ -2,23 +2,12 @@ package ownership
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"pgregory.net/rapid"
 )
-
-func TestPatternsMatchLikeRegularExpressions(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		pattern, id := rapid.StringMatching(`[ab.*]{0,6}`).Draw(t, "pattern"), rapid.StringMatching(`[ab.]{0,6}`).Draw(t, "id")
-		want := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, ".*") + "$").MatchString(id)
-		if got := (Patterns{"c", pattern}).Match(id); got != want {
-			t.Fatalf("got %t", got)
-		}
-	})
-}
 
 func TestKeysOfNamesDoNotOverlap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"time"
 
@@ -64,7 +65,8 @@ type Config struct {
 	NumPartitions    int  // partitions of new topics in the embedded broker
 	AutoCreateTopics bool // the embedded broker creates topics when clients use them
 
-	Mirror coordinator.MirrorConfig
+	BrokerGroups, BrokerTxns *regexp.Regexp // new names that are left to the broker
+	Mirror                   coordinator.MirrorConfig
 
 	Group group.Config
 	// The limits of the settings that kafka-configs sets for single groups.

@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
 // Key describes a setting.
@@ -197,6 +200,17 @@ func address(name, def string, field func(*Config) *string, doc string) Key {
 func text(name, allowed string, field func(*Config) *string, doc string) Key {
 	return Key{Name: name, Allowed: allowed, Doc: doc, parse: func(c *Config, s string) error {
 		*field(c) = s
+		return nil
+	}}
+}
+
+// pattern returns a key for a regular expression that must match a whole name. An empty value leaves the field nil.
+func pattern(name string, field func(*Config) **regexp.Regexp, doc string) Key {
+	return Key{Name: name, Allowed: "a regular expression (RE2) such as .* or connect-.*, or empty", Doc: doc, parse: func(c *Config, s string) error {
+		var code int16
+		if *field(c), code = txn.Pattern(&s); code != 0 {
+			return errValue
+		}
 		return nil
 	}}
 }

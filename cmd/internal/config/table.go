@@ -2,6 +2,7 @@ package config
 
 import (
 	"math"
+	"regexp"
 	"slices"
 	"time"
 )
@@ -24,6 +25,7 @@ var reloadable = []string{
 	"group.members.max.bytes", "offset.metadata.max.bytes", "offsets.retention.minutes", "offsets.retention.check.interval.ms",
 	"transaction.offset.commit.legacy", "transaction.offset.commit.legacy.groups", "legacy.clients", "legacy.clients.ids",
 	"authorization.cache.allow.ms", "authorization.cache.deny.ms", "authentication.timeout.ms", "sasl.server.max.receive.size",
+	"broker.groups", "broker.transactional.ids",
 	"quorum.node.principals", "offsets.mirror.enable", "offsets.mirror.interval.ms", "offsets.mirror.groups.per.second",
 	"group.consumer.session.timeout.ms", "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms",
 	"group.consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms",
@@ -89,6 +91,11 @@ func ownKeys() []Key {
 			"How long kcoord uses the last list of topics to check commits while the broker cannot be reached."),
 		integer("group.members.max.bytes", 256<<20, 1<<20, math.MaxInt, func(c *Config) *int { return &c.Group.MaxMemberBytes },
 			"The memory for the metadata and assignments of all group members. Beyond it, members that need more get COORDINATOR_NOT_AVAILABLE and retry."),
+		pattern("broker.groups", func(c *Config) **regexp.Regexp { return &c.BrokerGroups },
+			"New groups that kcoord leaves to the broker. The expression must match the whole name, and `.*` leaves all. Groups that kcoord has stored stay with kcoord, "+
+				"and groups that only the broker has always stay there. `dev` owns all groups."),
+		pattern("broker.transactional.ids", func(c *Config) **regexp.Regexp { return &c.BrokerTxns },
+			"Like `broker.groups`, for new transactional ids. A transaction of the broker can only commit offsets to groups of the broker."),
 		boolean("offsets.mirror.enable", true, func(c *Config) *bool { return &c.Mirror.Enabled },
 			"Copies the committed offsets of kcoord's groups to the broker, in the background. Tools that read `__consumer_offsets` need the copy, and so does "+
 				"a kcoord that replaces a lost one. With false, the copy becomes stale. `dev` has no mirror."),

@@ -31,7 +31,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	o.ProducerIDs, o.Brokers, o.Downgrades, o.Log = s.producerIDs, s.markers, s.path(datafolder.DowngradesFolder), s.log
 	o.Topics, o.Catalog = s.upstream.Topics(), s.upstream.Topics().Catalog
 	if !s.isEmbedded {
-		o.Cluster = s.upstream.Sender
+		o.Cluster, o.BrokerGroups, o.BrokerTxns = s.upstream.Sender, c.BrokerGroups, c.BrokerTxns
 	}
 	if node, err = coordinator.Open(o); err != nil {
 		return nil, nil, err
@@ -40,6 +40,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	defer s.mu.Unlock()
 	node.Configure(s.current.Group) // SIGHUP may have arrived meanwhile
 	node.ConfigureMirror(s.current.Mirror)
+	node.LeaveToBroker(s.current.BrokerGroups, s.current.BrokerTxns)
 	s.nodes.latest.Store(node)
 	s.nodes.open.Store(node)
 	return node, func() {

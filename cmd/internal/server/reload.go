@@ -38,6 +38,7 @@ func (s *server) reload() {
 	s.upstream.ConfigureGroups(current.Group.Consumer.Settings, current.MinConsumerSettings, current.MaxConsumerSettings)
 	if node := s.nodes.open.Load(); node != nil {
 		node.Configure(current.Group)
+		node.LeaveToBroker(current.BrokerGroups, current.BrokerTxns)
 		node.ConfigureMirror(current.Mirror)
 	}
 	if s.quorum != nil {

@@ -188,7 +188,7 @@ func (w *Owners) drive(name ownership.Name, first *ownership.Move, progress Prog
 // log makes a phase durable, and wakes the requests that wait.
 func (w *Owners) log(name ownership.Name, m *ownership.Move, isFirst bool) error {
 	m.Stamp = w.newStamp()
-	resp, err := w.ask(w.ctx, name, ownership.Log{Name: name, Move: *m, IsFirst: isFirst}, nil)
+	resp, err := w.ask(w.ctx, name, ownership.Log{Name: name, Move: *m, IsFirst: isFirst})
 	if refusal, is := resp.(error); is {
 		return refusal
 	}

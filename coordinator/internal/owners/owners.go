@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,8 +66,8 @@ type Owners struct {
 	cancel  context.CancelFunc
 	isOn    atomic.Bool
 	stamps  atomic.Uint64
-	left    atomic.Pointer[[2]ownership.Patterns] // by kind: new names that are left to the broker
-	lookups [2]*lookup                            // by kind
+	left    atomic.Pointer[[2]*regexp.Regexp] // by kind: new names that are left to the broker
+	lookups [2]*lookup                        // by kind
 	driver  driver
 	level   levelUsers
 }
@@ -103,9 +104,9 @@ func (w *Owners) Close() {
 // Wait returns when all moves have stopped. A move may wait for a shard, so close the shards first.
 func (w *Owners) Wait() { w.driver.done.Wait() }
 
-// Leave sets the patterns of new names that are left to the broker.
-func (w *Owners) Leave(groups, txns ownership.Patterns) {
-	w.left.Store(&[2]ownership.Patterns{ownership.Group: groups, ownership.Txn: txns})
+// Leave sets the patterns of new names that are left to the broker. They may be nil.
+func (w *Owners) Leave(groups, txns *regexp.Regexp) {
+	w.left.Store(&[2]*regexp.Regexp{ownership.Group: groups, ownership.Txn: txns})
 }
 
 // Check returns nil if the broker can own names. Otherwise kcoord owns all. Once the broker can, that lasts.
@@ -172,7 +173,8 @@ func (w *Owners) Covers(name ownership.Name) bool {
 
 // find finds out who gets a name that kcoord does not have, and tells its shard.
 func (w *Owners) find(ctx context.Context, name ownership.Name) error {
-	atBroker := w.left.Load()[name.Kind].Match(name.ID)
+	left := w.left.Load()[name.Kind]
+	atBroker := left != nil && left.MatchString(name.ID)
 	if !atBroker {
 		var err error
 		if atBroker, err = w.lookups[name.Kind].has(ctx, name.ID); err != nil {
@@ -187,7 +189,12 @@ func (w *Owners) find(ctx context.Context, name ownership.Name) error {
 }
 
 // ask sends a request to the shard of a name, and waits for the response.
-func (w *Owners) ask(ctx context.Context, name ownership.Name, req, again ownership.Request) (any, error) {
+func (w *Owners) ask(ctx context.Context, name ownership.Name, req ownership.Request) (any, error) {
+	return w.askUntil(ctx, time.Now().Add(maxHold), name, req)
+}
+
+// askUntil is ask with a deadline for the broker and for a move. The deadline does not apply to the disk.
+func (w *Owners) askUntil(ctx context.Context, deadline time.Time, name ownership.Name, req ownership.Request) (any, error) {
 	type result struct {
 		resp any
 		err  error
@@ -195,7 +202,13 @@ func (w *Owners) ask(ctx context.Context, name ownership.Name, req, again owners
 	done := make(chan result, 1)
 	reply := func(resp any, err error) { done <- result{resp, err} }
 	if why := w.o.Shards.Offer(name, req, reply); why != nil {
-		if err := w.Await(ctx, name, why, func() error { return w.o.Shards.Offer(name, again, reply) }); err != nil {
+		if q, is := req.(ownership.Ask); is {
+			q.Recheck = false // it would discard the broker's answer
+			req = q
+		}
+		waiting, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+		if err := w.Await(waiting, name, why, func() error { return w.o.Shards.Offer(name, req, reply) }); err != nil {
 			return nil, err
 		}
 	}
@@ -209,13 +222,14 @@ func (w *Owners) ask(ctx context.Context, name ownership.Name, req, again owners
 
 // Owner answers a question.
 func (w *Owners) Owner(ctx context.Context, q ownership.Question) (ownership.Answer, error) {
+	return w.owner(ctx, time.Now().Add(maxHold), q)
+}
+
+func (w *Owners) owner(ctx context.Context, deadline time.Time, q ownership.Question) (ownership.Answer, error) {
 	if !w.Covers(q.Name) {
 		return ownership.Answer{Owner: ownership.Kcoord}, nil
 	}
-	first := ownership.Ask{Question: q, Fresh: w.newStamp()}
-	again := first
-	again.Recheck = false
-	resp, err := w.ask(ctx, q.Name, first, again)
+	resp, err := w.askUntil(ctx, deadline, q.Name, ownership.Ask{Question: q, Fresh: w.newStamp()})
 	a, _ := resp.(ownership.Answer)
 	return a, err
 }
@@ -223,13 +237,12 @@ func (w *Owners) Owner(ctx context.Context, q ownership.Question) (ownership.Ans
 // Owners answers several questions at the same time, so that they share the requests to the brokers. The owner is
 // Nobody if a question has failed.
 func (w *Owners) Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer {
-	ctx, cancel := context.WithTimeout(ctx, maxHold)
-	defer cancel()
+	deadline := time.Now().Add(maxHold)
 	answers := make([]ownership.Answer, len(questions))
 	var next atomic.Int64
 	work := func() {
 		for i := next.Add(1) - 1; i < int64(len(questions)); i = next.Add(1) - 1 {
-			answers[i], _ = w.Owner(ctx, questions[i])
+			answers[i], _ = w.owner(ctx, deadline, questions[i])
 		}
 	}
 	var others sync.WaitGroup
@@ -243,7 +256,7 @@ func (w *Owners) Owners(ctx context.Context, questions []ownership.Question) []o
 
 // Inspect returns the state of a name. It does not ask the broker, and does not wait for a move.
 func (w *Owners) Inspect(ctx context.Context, name ownership.Name) (ownership.Status, error) {
-	resp, err := w.ask(ctx, name, ownership.Inspect{Name: name}, nil)
+	resp, err := w.ask(ctx, name, ownership.Inspect{Name: name})
 	status, _ := resp.(ownership.Status)
 	return status, err
 }
@@ -251,7 +264,7 @@ func (w *Owners) Inspect(ctx context.Context, name ownership.Name) (ownership.St
 // Write writes private records, and waits until they are durable. It fails with ownership.ErrWrongOwner if kcoord does not
 // have the name.
 func (w *Owners) Write(ctx context.Context, name ownership.Name, records ...ownership.Record) error {
-	resp, err := w.ask(ctx, name, ownership.Write{Name: name, Records: records}, nil)
+	resp, err := w.ask(ctx, name, ownership.Write{Name: name, Records: records})
 	if isWritten, _ := resp.(bool); err == nil && !isWritten {
 		return ownership.ErrWrongOwner
 	}
