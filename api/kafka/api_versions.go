@@ -125,6 +125,7 @@ type announcement struct {
 	brokerResponse *kmsg.ApiVersionsResponse // the response that resp is built from; nil: the broker has not answered
 	finalizedEpoch int64                     // epoch of the finalized version that resp is built from
 	brokerFeatures map[string]bool           // names of the features whose level the broker decides, and not kcoord
+	isEmbedded     bool
 }
 
 // announcement returns the current announcement. It is built again after a new response of the broker and after a
@@ -190,7 +191,7 @@ func newAnnouncement(apis []call.API, brokerResponse *kmsg.ApiVersionsResponse, 
 	for i := range apis {
 		l := &apis[i]
 		minVersion, maxVersion := l.Min, l.Max
-		if v, ok := brokerAPIs[l.Key.Int16()]; !l.IsLocal() && brokerResponse != nil {
+		if v, ok := brokerAPIs[l.Key.Int16()]; (!l.IsLocal() || l.Optional) && brokerResponse != nil {
 			if !ok {
 				continue
 			}
@@ -198,7 +199,7 @@ func newAnnouncement(apis []call.API, brokerResponse *kmsg.ApiVersionsResponse, 
 			if v.MinVersion > l.Current { // otherwise kcoord can translate the earlier versions
 				minVersion = max(minVersion, v.MinVersion)
 			}
-		} else if !l.IsLocal() && l.Optional {
+		} else if l.Optional {
 			continue
 		}
 		if l.Key == kmsg.Produce && transactionVersion < 2 {

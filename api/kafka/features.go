@@ -22,9 +22,11 @@ type Versions interface {
 // records and protocols, because it may not support the broker's level. One of them is metadata.version: clients see
 // the version in which kcoord writes its records. The metadata.version of the broker's cluster concerns KRaft's
 // records, and is changed through the cluster's controllers. Features of KRaft belong to the broker if it has them. An
-// embedded broker has none.
+// embedded broker has none. Any other broker decides the features of share groups and streams groups.
 func (a *announcement) isOwnFeature(f metadataversion.Feature) bool {
 	switch f {
+	case metadataversion.ShareVersion, metadataversion.StreamsVersion:
+		return a.isEmbedded
 	case metadataversion.KRaftVersion, metadataversion.EligibleLeaderReplicasVersion:
 		return !a.brokerFeatures[f.String()]
 	}
@@ -35,7 +37,7 @@ func (a *announcement) isOwnFeature(f metadataversion.Feature) bool {
 // epoch is the sum of kcoord's and the broker's, which grows when either of them changes its features.
 func (a *announcement) addFeatures(f *upgrade.Finalized, transactionVersion int16, embedded bool) {
 	resp := &a.resp
-	a.brokerFeatures = map[string]bool{}
+	a.brokerFeatures, a.isEmbedded = map[string]bool{}, embedded
 	if a.brokerResponse != nil {
 		resp.FinalizedFeaturesEpoch = max(a.brokerResponse.FinalizedFeaturesEpoch, 0)
 		for _, s := range a.brokerResponse.SupportedFeatures {
@@ -76,7 +78,12 @@ func (a *announcement) addFeatures(f *upgrade.Finalized, transactionVersion int1
 func isBrokerFeature(name string, embedded bool) bool {
 	f, known := metadataversion.FeatureByName(name)
 	return !known && name != metadataversion.FeatureName ||
-		known && !embedded && (f == metadataversion.KRaftVersion || f == metadataversion.EligibleLeaderReplicasVersion)
+		known && !embedded && (f == metadataversion.KRaftVersion || f == metadataversion.EligibleLeaderReplicasVersion || isOfBrokerGroups(name))
+}
+
+// isOfBrokerGroups reports whether a feature switches on a type of group that only the broker coordinates.
+func isOfBrokerGroups(name string) bool {
+	return name == metadataversion.ShareVersion.String() || name == metadataversion.StreamsVersion.String()
 }
 
 // addFeature adds a supported feature, and its finalized level. As in Kafka, the response has no finalized level for

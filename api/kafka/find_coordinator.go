@@ -25,7 +25,7 @@ const (
 )
 
 // findCoordinator handles FindCoordinator requests. The broker locates the groups and transactional ids that it owns.
-// For share groups and unknown types the response is INVALID_REQUEST, as in a Kafka without share groups.
+// It also locates the state of share groups, unless it is embedded. For unknown types the response is INVALID_REQUEST.
 //
 // For kcoord's own names, the response has the node id of the broker that the client knows at this address. While that
 // id or the owner is unknown, the response is COORDINATOR_NOT_AVAILABLE, and clients ask again.
@@ -94,14 +94,30 @@ func unavailable(k *call.Call, key string) foundCoordinator {
 // passKeys returns the broker's answers for the keys that it owns.
 func (c *conn) passKeys(k *call.Call, req *kmsg.FindCoordinatorRequest) map[string]call.Part {
 	kind := ownership.Group
-	if req.CoordinatorType == transactionCoordinator {
+	switch typ := req.CoordinatorType; {
+	case typ == transactionCoordinator:
 		kind = ownership.Txn
-	} else if req.CoordinatorType != groupCoordinator {
+	case typ == shareCoordinator && k.Version >= 6 && !c.srv.o.Embedded:
+		return c.passShareKeys(k, req.CoordinatorKeys)
+	case typ != groupCoordinator:
 		return nil
 	}
 	return call.PassBatch(k, kind, req.CoordinatorKeys,
 		func(keys []string) ([]foundCoordinator, error) { return c.findAtBroker(k, req.CoordinatorType, keys) },
 		func(f *foundCoordinator) string { return f.Key })
+}
+
+// passShareKeys returns the broker's answers for partitions of share groups. Brokers ask for these through their sidecars.
+func (c *conn) passShareKeys(k *call.Call, keys []string) map[string]call.Part {
+	parts := make(map[string]call.Part, len(keys))
+	for _, key := range keys {
+		parts[key] = call.Part{Err: kerr.CoordinatorNotAvailable}
+	}
+	found, _ := c.findAtBroker(k, shareCoordinator, keys) // after an error, no key is found
+	for i := range found {
+		parts[found[i].Key] = call.Part{Resp: &found[i]}
+	}
+	return parts
 }
 
 // findAtBroker asks the broker for the coordinators of some keys, and returns the addresses of their kcoord ports.

@@ -91,6 +91,9 @@ func New(o Options) *Server {
 		o.TransactionVersion = 2
 	}
 	apis := served(o.TransactionVersion)
+	if o.Embedded {
+		apis = withoutBrokerGroups(apis)
+	}
 	s := &Server{
 		o: o, apis: apis, table: make(map[kmsg.Key]*call.API, len(apis)), m: newMetrics(o.Metrics, apis), stop: make(chan struct{}),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{}, perIP: map[string]int{}, perListener: map[*Listener]int{},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/brokergroups"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/internal/groups"
 	"github.com/kcoord/kcoord/api/kafka/internal/offsets"
@@ -21,10 +22,7 @@ var kafkaNames = strings.NewReplacer("ACLs", "Acls", "SASL", "Sasl", "SCRAM", "S
 func apiName(key kmsg.Key) string { return kafkaNames.Replace(key.Name()) }
 
 // served returns the dispatch table, with all APIs that kcoord serves. Other APIs are not announced, and a request for
-// them closes its connection, as in Kafka:
-//
-//   - the APIs of share and streams groups (76–79, 83–93), which kcoord does not coordinate;
-//   - the APIs that only brokers and controllers use.
+// them closes its connection, as in Kafka. Only brokers and controllers use them.
 //
 // Produce has fewer versions with transaction version 1, because its latest versions need transaction version 2.
 func served(transactionVersion int16) []call.API {
@@ -74,7 +72,7 @@ func served(transactionVersion int16) []call.API {
 		{Key: kmsg.RemoveRaftVoter, Max: 0},
 		{Key: kmsg.UnregisterController, Max: 0},
 	}
-	apis = slices.Concat(apis, groups.APIs, offsets.APIs, txns.APIs)
+	apis = slices.Concat(apis, groups.APIs, offsets.APIs, txns.APIs, brokergroups.APIs)
 	slices.SortFunc(apis, func(a, b call.API) int { return cmp.Compare(a.Key, b.Key) })
 	if transactionVersion < 2 {
 		apis[0].Max = proxy.MaxProduceOfTV1
@@ -83,6 +81,13 @@ func served(transactionVersion int16) []call.API {
 		apis[i].Flexible = flexibleSince(apis[i].Key, apis[i].Max)
 	}
 	return apis
+}
+
+// withoutBrokerGroups removes the APIs of streams and share groups, because an embedded broker owns no groups.
+func withoutBrokerGroups(apis []call.API) []call.API {
+	return slices.DeleteFunc(apis, func(a call.API) bool {
+		return slices.ContainsFunc(brokergroups.APIs, func(b call.API) bool { return a.Key == b.Key })
+	})
 }
 
 // flexibleSince returns the first flexible version of an API, from kmsg's copy of Kafka's definitions.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,11 +35,18 @@ const (
 //
 // As in Kafka, either all updates are made or none. A safe downgrade loses no stored data. Kafka does not support
 // unsafe downgrades. kcoord does, and writes a checkpoint first. The response is sent when the version has changed.
-// Records are rewritten later.
+// Records are rewritten later. The broker gets requests that only name share.version and streams.version.
 func (c *conn) updateFeatures(k *call.Call, body []byte) error {
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.Version = k.Version
 	if err := wire.DecodeRequest(req, body); err != nil {
+		return err
+	}
+	if !c.srv.o.Embedded && updatesOnlyBrokerGroups(req) {
+		resp, err := k.ForwardAsIs(req)
+		if err == nil {
+			k.CompleteWith(resp)
+		}
 		return err
 	}
 	if !k.Authorize(access.ClusterAlter, access.Cluster, updateFeaturesResponse) {
@@ -77,6 +85,11 @@ func (c *conn) updateFeatures(k *call.Call, body []byte) error {
 		k.Complete(u.withResult(err), nil)
 	}()
 	return nil
+}
+
+func updatesOnlyBrokerGroups(req *kmsg.UpdateFeaturesRequest) bool {
+	isOther := func(f kmsg.UpdateFeaturesRequestFeatureUpdate) bool { return !isOfBrokerGroups(f.Feature) }
+	return len(req.FeatureUpdates) > 0 && !slices.ContainsFunc(req.FeatureUpdates, isOther)
 }
 
 // featureUpdate collects the result of a request.
@@ -151,6 +164,11 @@ func (u *featureUpdate) planFeature(f *kmsg.UpdateFeaturesRequestFeatureUpdate, 
 			return
 		}
 		current, to.Levels[feature] = now.Levels[feature], f.MaxVersionLevel
+	case isOfBrokerGroups(f.Feature):
+		if a.brokerLevel(f.Feature) != f.MaxVersionLevel {
+			u.refuse(f.Feature, "The broker manages this feature: change it without other features.")
+		}
+		return
 	case a.brokerFeatures[f.Feature]:
 		if a.brokerLevel(f.Feature) != f.MaxVersionLevel {
 			u.refuse(f.Feature, "KRaft manages this feature: change it with --bootstrap-controller.")
@@ -172,7 +190,7 @@ func (u *featureUpdate) planFeature(f *kmsg.UpdateFeaturesRequestFeatureUpdate, 
 }
 
 func (a *announcement) brokerLevel(name string) int16 {
-	for _, f := range a.brokerResponse.FinalizedFeatures {
+	for _, f := range a.resp.FinalizedFeatures {
 		if f.Name == name {
 			return f.MaxVersionLevel
 		}

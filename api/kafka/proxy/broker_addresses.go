@@ -10,18 +10,22 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// The responses of four APIs contain the brokers' addresses. Everything around them is relayed without changes:
+// The responses of six APIs contain the brokers' addresses. Everything around them is relayed without changes:
 //
 //	Metadata, DescribeCluster   the list of brokers, near the start
 //	Produce v10+, Fetch v16+    NodeEndpoints, a tagged field at the very end. It exists if a partition's leader has
 //	                            moved (KIP-951)
+//	ShareFetch,                 NodeEndpoints, the last field before the tagged ones. It is empty unless a partition's
+//	ShareAcknowledge            leader has moved
 //
 // DescribeQuorum contains the addresses of controllers, and no client of a gateway connects to those.
 const (
-	keyProduce         = int16(kmsg.Produce)
-	keyFetch           = int16(kmsg.Fetch)
-	keyMetadata        = int16(kmsg.Metadata)
-	keyDescribeCluster = int16(kmsg.DescribeCluster)
+	keyProduce          = int16(kmsg.Produce)
+	keyFetch            = int16(kmsg.Fetch)
+	keyShareFetch       = int16(kmsg.ShareFetch)
+	keyShareAcknowledge = int16(kmsg.ShareAcknowledge)
+	keyMetadata         = int16(kmsg.Metadata)
+	keyDescribeCluster  = int16(kmsg.DescribeCluster)
 )
 
 // hasAddresses reports whether a response can contain the brokers' addresses.
@@ -31,7 +35,7 @@ func hasAddresses(key, version int16) bool {
 		return version >= 10
 	case keyFetch:
 		return version >= 16
-	case keyMetadata, keyDescribeCluster:
+	case keyMetadata, keyDescribeCluster, keyShareFetch, keyShareAcknowledge:
 		return true
 	}
 	return false
@@ -185,9 +189,13 @@ func replaceController(field []byte, usable []int32) {
 	binary.BigEndian.PutUint32(field, uint32(id))
 }
 
-// skipToTags moves w to the tagged fields at the end of a Produce or Fetch response.
-func skipToTags(key, version int16, w *wire.Walker) {
+// skipToTail moves w to the tail of a response.
+func skipToTail(key, version int16, w *wire.Walker) {
 	w.SkipTags() // the tags of the header
+	if isShare(key) {
+		skipSharePartitions(key, version, w)
+		return
+	}
 	if key == keyProduce {
 		w.Array(true, func() {
 			skipTopic(w, version)
@@ -217,6 +225,38 @@ func skipToTags(key, version int16, w *wire.Walker) {
 			})
 			w.Skip(4)
 			w.SkipString(true) // records
+			w.SkipTags()
+		})
+		w.SkipTags()
+	})
+}
+
+func isShare(key int16) bool { return key == keyShareFetch || key == keyShareAcknowledge }
+
+func skipSharePartitions(key, version int16, w *wire.Walker) {
+	skipError := func() {
+		w.Skip(2)
+		w.SkipString(true)
+	}
+	w.Skip(4) // throttle time
+	if skipError(); key == keyShareFetch || version >= 2 {
+		w.Skip(4) // timeout of the acquisition locks
+	}
+	w.Array(true, func() {
+		w.Skip(16)
+		w.Array(true, func() {
+			w.Skip(4)
+			if skipError(); key == keyShareFetch {
+				skipError() // of the acknowledgements
+			}
+			w.Skip(4 + 4) // current leader
+			if w.SkipTags(); key == keyShareFetch {
+				w.SkipString(true)     // records
+				w.Array(true, func() { // acquired records
+					w.Skip(8 + 8 + 2)
+					w.SkipTags()
+				})
+			}
 			w.SkipTags()
 		})
 		w.SkipTags()

@@ -16,14 +16,43 @@ type tagged struct {
 	value []byte
 }
 
-// rewriteTags reads the tagged fields at the end of a response. It returns them with the gateway's addresses.
-func (a addresses) rewriteTags(w *wire.Walker) (all []tagged) {
+// tail is the end of a response, with the brokers' addresses.
+type tail struct {
+	endpoints []byte // the encoded list of ShareFetch and ShareAcknowledge; nil if the addresses are among the tags
+	tags      []tagged
+}
+
+// isEmpty reports whether the tail has no fields. Then the broker's own encoding of it is kept.
+func (t tail) isEmpty() bool { return t.endpoints == nil && len(t.tags) == 0 }
+
+func (t tail) appendTo(out []byte) []byte { return appendTags(append(out, t.endpoints...), t.tags) }
+
+// fit encodes the tail in exactly size bytes, as fitTags does.
+func (t tail) fit(size int) []byte {
+	if t.endpoints == nil {
+		return fitTags(t.tags, size)
+	}
+	if out := t.appendTo(nil); len(out) == size {
+		return out
+	} else if tags := padTags(t.tags, size-len(out)); tags != nil {
+		return slices.Concat(t.endpoints, tags)
+	}
+	const emptyList = 1
+	return append([]byte{emptyList}, fitTags(t.tags, size-1)...)
+}
+
+// rewriteTail reads the tail of a response. It returns it with the gateway's addresses.
+func (a addresses) rewriteTail(key int16, w *wire.Walker) (t tail) {
+	endpoints := brokerList{flexible: true, hasRack: true}
+	if isShare(key) {
+		t.endpoints, _ = a.rewrite(endpoints, w, nil)
+	}
 	for n := w.Uvarint(); n > 0 && w.Err == nil; n-- {
 		tag, size := w.Uvarint(), w.Uvarint()
 		at := w.Pos
 		var value []byte
-		if tag == nodeEndpoints {
-			value, _ = a.rewrite(brokerList{flexible: true, hasRack: true}, w, nil)
+		if tag == nodeEndpoints && !isShare(key) {
+			value, _ = a.rewrite(endpoints, w, nil)
 		} else {
 			w.Skip(size)
 			if w.Err == nil {
@@ -33,12 +62,12 @@ func (a addresses) rewriteTags(w *wire.Walker) (all []tagged) {
 		if w.Err == nil && w.Pos != at+size {
 			w.Err = wire.ErrMismatch
 		}
-		all = append(all, tagged{tag, value})
+		t.tags = append(t.tags, tagged{tag, value})
 	}
 	if w.Err == nil && w.Pos != w.Left {
 		w.Err = wire.ErrMismatch
 	}
-	return all
+	return t
 }
 
 func appendTags(out []byte, all []tagged) []byte {

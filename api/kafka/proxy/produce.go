@@ -331,7 +331,7 @@ func (b *BrokerConn) relayProduce(r Response, client net.Conn, out *[]byte, size
 	return nil
 }
 
-// replace does the same as rewriteTags, but for a response that is already decoded.
+// replace does the same as rewriteTail, but for a response that is already decoded.
 func (a addresses) replace(resp *kmsg.ProduceResponse) {
 	kept := resp.Brokers[:0]
 	for _, b := range resp.Brokers {

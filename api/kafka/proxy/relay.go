@@ -104,21 +104,19 @@ func (b *BrokerConn) relayEndpoints(r Response, client net.Conn, out *[]byte, si
 	if _, err := b.in.Peek(size); err != nil {
 		return err
 	}
-	skipToTags(r.Key, r.Version, w)
+	skipToTail(r.Key, r.Version, w)
 	if w.Err != nil {
 		return w.Err
 	}
-	start, tagsStart := len(*out), w.Pos
-	tags := b.addresses(client).rewriteTags(w)
+	start, tailStart := len(*out), w.Pos
+	t := b.addresses(client).rewriteTail(r.Key, w)
 	if w.Err != nil {
 		return w.Err
 	}
-	if len(tags) == 0 { // keep the broker's encoding of an empty list
-		tagsStart = size
-	}
-	*out = append(r.appendHead(*out, 0), w.Walked()[:tagsStart]...)
-	if len(tags) > 0 {
-		*out = appendTags(*out, tags)
+	if *out = r.appendHead(*out, 0); t.isEmpty() {
+		*out = append(*out, w.Walked()...)
+	} else {
+		*out = t.appendTo(append(*out, w.Walked()[:tailStart]...))
 	}
 	binary.BigEndian.PutUint32((*out)[start:], uint32(len(*out)-start-4))
 	b.in.Discard(size)
@@ -129,20 +127,20 @@ func (b *BrokerConn) relayEndpoints(r Response, client net.Conn, out *[]byte, si
 // length is sent before the addresses arrive.
 func (b *BrokerConn) streamEndpoints(r Response, client net.Conn, out *[]byte, size int) error {
 	w := &wire.Walker{In: &b.in, Left: size, Out: client, Lead: r.appendHead(*out, size), ChunkSize: chunkSize}
-	if skipToTags(r.Key, r.Version, w); w.Err == nil {
+	if skipToTail(r.Key, r.Version, w); w.Err == nil {
 		w.Flush(w.Pos)
 	}
 	if w.Lead == nil {
 		*out = (*out)[:0]
 	}
 	w.Out = nil
-	tags := b.addresses(client).rewriteTags(w)
+	t := b.addresses(client).rewriteTail(r.Key, w)
 	if w.Err != nil {
 		return w.Err
 	}
 	end := w.Walked()
-	if len(tags) > 0 {
-		end = fitTags(tags, w.Left)
+	if !t.isEmpty() {
+		end = t.fit(w.Left)
 	}
 	b.in.Discard(w.Left)
 	if _, err := client.Write(end); err != nil {

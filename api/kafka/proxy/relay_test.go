@@ -167,6 +167,49 @@ func (d dice) describeCluster(r, want *kmsg.DescribeClusterResponse, version int
 	want.ControllerID = controllerAmong(usable, r.ControllerID)
 }
 
+// shareFetch makes a response of about size bytes.
+func (d dice) shareFetch(r, want *kmsg.ShareFetchResponse, size int, host func() string) {
+	r.ErrorMessage, r.AcquisitionLockTimeoutMillis = d.strp(), d.Int32()
+	for range d.IntN(4) {
+		t := kmsg.NewShareFetchResponseTopic()
+		d.tags(&t.UnknownTags)
+		for range d.IntN(5) {
+			p := kmsg.NewShareFetchResponseTopicPartition()
+			p.ErrorMessage, p.AcknowledgeErrorMessage, p.CurrentLeader.LeaderID = d.strp(), d.strp(), d.Int32()
+			p.Records = make([]byte, d.IntN(size/8+1))
+			p.AcquiredRecords = make([]kmsg.ShareFetchResponseTopicPartitionAcquiredRecord, d.IntN(3))
+			d.tags(&p.UnknownTags)
+			t.Partitions = append(t.Partitions, p)
+		}
+		r.Topics = append(r.Topics, t)
+	}
+	d.tags(&r.UnknownTags)
+	*want = *r
+	for _, id := range d.ids() {
+		b := kmsg.ShareFetchResponseNodeEndpoint{NodeID: id, Host: host(), Port: d.Int32(), Rack: d.strp()}
+		r.NodeEndpoints = append(r.NodeEndpoints, b)
+		if id != 7 {
+			b.Host, b.Port = advertised(id).Host, int32(advertised(id).Port)
+			want.NodeEndpoints = append(want.NodeEndpoints, b)
+		}
+	}
+}
+
+func asAcknowledgement(f *kmsg.ShareFetchResponse) *kmsg.ShareAcknowledgeResponse {
+	r := &kmsg.ShareAcknowledgeResponse{ErrorMessage: f.ErrorMessage, AcquisitionLockTimeoutMillis: f.AcquisitionLockTimeoutMillis, UnknownTags: f.UnknownTags}
+	for _, from := range f.Topics {
+		t := kmsg.ShareAcknowledgeResponseTopic{UnknownTags: from.UnknownTags}
+		for _, p := range from.Partitions {
+			t.Partitions = append(t.Partitions, kmsg.ShareAcknowledgeResponseTopicPartition{ErrorMessage: p.ErrorMessage, UnknownTags: p.UnknownTags})
+		}
+		r.Topics = append(r.Topics, t)
+	}
+	for _, b := range f.NodeEndpoints {
+		r.NodeEndpoints = append(r.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint(b))
+	}
+	return r
+}
+
 // fetch makes a response of about size bytes.
 func (d dice) fetch(r, want *kmsg.FetchResponse, size int, host func() string) {
 	r.ThrottleMillis, r.SessionID = d.Int32(), d.Int32()
@@ -297,12 +340,23 @@ func TestNodeEndpoints(t *testing.T) {
 		var req kmsg.Request
 		var came, want, got kmsg.Response
 		var v int16
-		if seed%3 == 0 {
+		switch seed % 5 {
+		case 0:
+			v = int16(1 + d.IntN(2))
+			a, b := kmsg.NewPtrShareFetchResponse(), kmsg.NewPtrShareFetchResponse()
+			d.shareFetch(a, b, size, host)
+			req, came, want = kmsg.NewPtrShareFetchRequest(), a, b
+		case 1:
+			v = int16(1 + d.IntN(2))
+			a, b := kmsg.NewPtrShareFetchResponse(), kmsg.NewPtrShareFetchResponse()
+			d.shareFetch(a, b, 0, host)
+			req, came, want = kmsg.NewPtrShareAcknowledgeRequest(), asAcknowledgement(a), asAcknowledgement(b)
+		case 2:
 			v = int16(9 + d.IntN(5))
 			a, b := kmsg.NewPtrProduceResponse(), kmsg.NewPtrProduceResponse()
 			d.produce(a, b, size, host)
 			req, came, want = kmsg.NewPtrProduceRequest(), a, b
-		} else {
+		default:
 			v = int16(15 + d.IntN(4))
 			a, b := kmsg.NewPtrFetchResponse(), kmsg.NewPtrFetchResponse()
 			d.fetch(a, b, size, host)
@@ -352,6 +406,10 @@ func hasBrokers(r kmsg.Response) bool {
 		return len(r.Brokers) > 0
 	case *kmsg.ProduceResponse:
 		return len(r.Brokers) > 0
+	case *kmsg.ShareFetchResponse:
+		return len(r.NodeEndpoints) > 0
+	case *kmsg.ShareAcknowledgeResponse:
+		return len(r.NodeEndpoints) > 0
 	}
 	return false
 }
@@ -362,6 +420,8 @@ func dropBrokers(r kmsg.Response) {
 		r.Brokers = nil
 	case *kmsg.ProduceResponse:
 		r.Brokers = nil
+	case *kmsg.ShareFetchResponse:
+		r.NodeEndpoints = nil
 	}
 }
 
@@ -373,6 +433,8 @@ func unpad(r kmsg.Response) {
 	case *kmsg.FetchResponse:
 		had = &r.UnknownTags
 	case *kmsg.ProduceResponse:
+		had = &r.UnknownTags
+	case *kmsg.ShareFetchResponse:
 		had = &r.UnknownTags
 	}
 	had.Each(func(tag uint32, value []byte) {
@@ -441,9 +503,9 @@ type trickle struct {
 
 func (t trickle) Read(b []byte) (int, error) { return t.r.Read(b[:min(len(b), t.n)]) }
 
-// FuzzSkipToTags checks that any bytes are written without changes, and that nothing is read after the end of the
+// FuzzSkipToTail checks that any bytes are written without changes, and that nothing is read after the end of the
 // response.
-func FuzzSkipToTags(f *testing.F) {
+func FuzzSkipToTail(f *testing.F) {
 	d := dice{rand.New(rand.NewPCG(1, 4))}
 	for range 8 {
 		a, b := kmsg.NewPtrFetchResponse(), kmsg.NewPtrFetchResponse()
@@ -459,7 +521,7 @@ func FuzzSkipToTags(f *testing.F) {
 		var out bytes.Buffer
 		in := &wire.Reader{Src: trickle{bytes.NewReader(slices.Concat(body, []byte("next"))), int(chunk) + 1}, Activity: new(atomic.Uint64)}
 		w := &wire.Walker{In: in, Out: &out, Left: len(body), ChunkSize: 100}
-		skipToTags(key&1, version, w)
+		skipToTail(key&1, version, w)
 		if w.Err != nil {
 			return
 		}
@@ -470,8 +532,8 @@ func FuzzSkipToTags(f *testing.F) {
 	})
 }
 
-// BenchmarkSkipToTags uses a Fetch of many small partitions, which is the slowest kind.
-func BenchmarkSkipToTags(b *testing.B) {
+// BenchmarkSkipToTail uses a Fetch of many small partitions, which is the slowest kind.
+func BenchmarkSkipToTail(b *testing.B) {
 	resp := kmsg.NewPtrFetchResponse()
 	resp.Version = 16
 	rt := kmsg.NewFetchResponseTopic()
@@ -488,7 +550,7 @@ func BenchmarkSkipToTags(b *testing.B) {
 	for b.Loop() {
 		in.Src = bytes.NewReader(body)
 		w := &wire.Walker{In: in, Out: io.Discard, Left: len(body), ChunkSize: chunkSize}
-		skipToTags(keyFetch, 16, w)
+		skipToTail(keyFetch, 16, w)
 		w.Flush(w.Pos)
 		in.Discard(w.Left)
 		if w.Err != nil {

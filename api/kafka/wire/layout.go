@@ -29,6 +29,7 @@ import (
 //	_           no bytes; [i _] is a list of structs with one field, and [i] a list of numbers
 //	[…]         a list, with the fields of its elements
 //	[…]?        a list that may be null
+//	{…}         a struct that may be null
 //
 // A field may exist only in some versions: @3 stands for version 3 and later, @-3 for version 3 and earlier, and
 // @2@-4 for versions 2 to 4.
@@ -60,6 +61,16 @@ var layouts = map[kmsg.Key][]field{
 	kmsg.ConsumerGroupHeartbeat: layout("s s i s s i [s]? s@1 s [u [i]]?"),
 	kmsg.ConsumerGroupDescribe:  layout("[s] z"),
 
+	// These are the requests of streams groups and share groups.
+	kmsg.StreamsGroupHeartbeat: layout("s s i i s s i {i [s [s] [s] [s i h [s s]] [s] [s i h [s s]] [[h] [h] [h]]]} " +
+		"[s [i]]? [s [i]]? [s [i]]? s {s h} [s s]? [s i l]? [s i l]? z"),
+	kmsg.StreamsGroupDescribe:      layout("[s] z z@1"),
+	kmsg.ShareGroupHeartbeat:       layout("s s i s [s]?"),
+	kmsg.ShareGroupDescribe:        layout("[s] z"),
+	kmsg.DescribeShareGroupOffsets: layout("[s [s [i]]?]"),
+	kmsg.AlterShareGroupOffsets:    layout("s [s [i l]]"),
+	kmsg.DeleteShareGroupOffsets:   layout("s [s _]"),
+
 	// These are the requests of the quorum port.
 	kmsg.DescribeQuorum:  layout("[s [i _]]"),
 	kmsg.DescribeCluster: layout("z z@1 z@2"),
@@ -89,7 +100,7 @@ var layouts = map[kmsg.Key][]field{
 type field struct {
 	kind     byte
 	min, max int16   // the versions that have the field
-	elements []field // the fields of each element of a list
+	elements []field // the fields of a struct, or of each element of a list
 	nullable bool    // whether a list may be null
 }
 
@@ -106,11 +117,14 @@ func layout(text string) []field {
 
 // parseFields parses the fields of a layout or list, and returns the text after them.
 func parseFields(text string) (fields []field, rest string) {
-	for text != "" && text[0] != ']' {
+	for text != "" && text[0] != ']' && text[0] != '}' {
 		f := field{kind: text[0], max: math.MaxInt16}
 		if text = text[1:]; f.kind == '[' {
 			f.elements, text = parseFields(text)
 			text, f.nullable = strings.CutPrefix(strings.TrimPrefix(text, "]"), "?")
+		} else if f.kind == '{' {
+			f.elements, text = parseFields(text)
+			text = strings.TrimPrefix(text, "}")
 		}
 		for strings.HasPrefix(text, "@") {
 			text = f.parseVersions(text[1:])
@@ -153,9 +167,23 @@ func (d *Decoder) skipFields(fields []field, version int16) {
 			d.SkipTags()
 		case f.kind == '[':
 			d.skipList(f, version)
+		case f.kind == '{':
+			d.skipStruct(f, version)
 		default:
 			d.Next(fixedSizes[f.kind])
 		}
+	}
+}
+
+// skipStruct skips a struct that may be null. Kafka takes all negative markers for null, but kmsg only -1.
+func (d *Decoder) skipStruct(f *field, version int16) {
+	switch marker := d.Next(1); {
+	case d.Malformed, int8(marker[0]) == -1:
+	case int8(marker[0]) < 0:
+		d.Malformed = true
+	default:
+		d.skipFields(f.elements, version)
+		d.SkipTags()
 	}
 }
 

@@ -1,0 +1,18 @@
+// Package brokergroups handles the requests of streams groups (KIP-1071) and share groups (KIP-932). Only the broker
+// coordinates these groups, but they share their names with kcoord's groups.
+//
+// # Requests that create a group
+//
+// FindCoordinator does not name the type of a group, so a client with a new name is sent to kcoord. Its first heartbeat
+// claims the name for the broker. If another broker is the coordinator, the client gets NOT_COORDINATOR, and its next
+// FindCoordinator is passed through.
+//
+// As in Kafka, an empty classic group can become a streams group. kcoord first gives it back with its offsets. For its
+// other groups, kcoord answers GROUP_ID_NOT_FOUND.
+//
+// # Other requests
+//
+// The broker gets them whoever owns the name, because it checks the client's rights and the fields. But it may not be
+// the coordinator of a name that kcoord owns. The client would then be sent to kcoord again and again, so it gets the
+// answer for a missing group instead.
+package brokergroups

@@ -1,0 +1,171 @@
+package brokergroups
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+)
+
+// maxWait limits the wait for a give-back, and for the broker's coordinator to start. Clients give up after 30 s.
+const maxWait = 10 * time.Second
+
+// request is a request about one group.
+type request struct {
+	k       *call.Call
+	req     kmsg.Request
+	kind    kind
+	group   string
+	creates bool // the request creates a missing group
+	status  func(kmsg.Response) status
+}
+
+// giver is a coordinator that can give groups back: a *coordinator.Node.
+type giver interface {
+	CheckOwners() error
+	GiveBackEmpty(ctx context.Context, group string) (isAtBroker bool, err error)
+}
+
+func (r request) handle() {
+	switch {
+	case r.pass(false):
+	case !r.creates || r.group == "":
+		r.askAboutOwnName()
+	case !r.k.May(access.GroupRead, r.group):
+		r.failWith(access.GroupRead.Denial())
+	case r.pass(true):
+	default:
+		r.replaceOwnGroup()
+	}
+}
+
+// pass completes the call and returns true, unless kcoord owns the name.
+func (r request) pass(claims bool) bool {
+	q := call.OfGroup(r.group, "")
+	q.Claim = claims
+	p, isPassed := r.k.Pass(q, r.forwardWhenReady)
+	if p.Err != nil {
+		r.failWith(p.Err)
+	} else if isPassed {
+		r.k.Complete(p.Resp, nil)
+	}
+	return isPassed
+}
+
+func (r request) forward() (kmsg.Response, error) { return r.k.ForwardAsIs(r.req) }
+
+// forwardWhenReady waits while the broker's coordinator starts. kcoord answers FindCoordinator for a new name, so the
+// broker may never have got one. Only that request makes it create __consumer_offsets.
+func (r request) forwardWhenReady() (kmsg.Response, error) {
+	const (
+		pause = 50 * time.Millisecond
+		grace = 10 * pause // for a broker that has just become the coordinator, and does not know yet
+	)
+	ctx, cancel := context.WithTimeout(r.k.Conn.Context(), maxWait)
+	defer cancel()
+	var startingAt time.Time
+	for {
+		resp, err := r.forward()
+		if err != nil || !r.status(resp).lacksCoordinator() {
+			return resp, err
+		}
+		if *r.status(resp).code == kerr.CoordinatorLoadInProgress.Code || r.brokersLackCoordinator() {
+			startingAt = time.Now()
+		} else if time.Since(startingAt) > grace {
+			return resp, nil // another broker is the coordinator
+		}
+		select {
+		case <-ctx.Done():
+			return resp, nil
+		case <-time.After(pause):
+		}
+	}
+}
+
+func (r request) brokersLackCoordinator() bool {
+	resp, err := r.k.ForwardAsIs(&kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: r.group})
+	return err == nil && resp.(*kmsg.FindCoordinatorResponse).ErrorCode == kerr.CoordinatorNotAvailable.Code
+}
+
+// askAboutOwnName handles a request that cannot create a group, for a name that is new or kcoord's.
+func (r request) askAboutOwnName() {
+	resp, err := r.forward()
+	switch {
+	case err != nil:
+		r.failWith(err)
+	case !r.status(resp).lacksCoordinator():
+		r.k.CompleteWith(resp)
+	case r.k.Conn.IsFollower(): // without a leader, all names seem to be kcoord's
+		r.failWith(coordinator.ErrNotCoordinator)
+	default:
+		r.fail(r.kind.notFound(r.group))
+	}
+}
+
+// replaceOwnGroup handles a request that would create a group with a name of kcoord.
+func (r request) replaceOwnGroup() {
+	node, isLeader := r.k.Conn.Groups().(giver)
+	if !isLeader {
+		r.failWith(coordinator.ErrNotCoordinator)
+		return
+	}
+	if err := node.CheckOwners(); err != nil {
+		r.fail(failure{kerr.UnsupportedVersion.Code, new("kcoord cannot leave " + string(r.kind) + " groups to the broker: " + err.Error())})
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.k.Conn.Context(), maxWait)
+	defer cancel()
+	isReplaced, err := r.mayReplace(ctx)
+	if isReplaced {
+		isReplaced, err = node.GiveBackEmpty(ctx, r.group)
+	}
+	switch {
+	case err != nil:
+		r.fail(failure{kerr.CoordinatorNotAvailable.Code, new("kcoord cannot give the group to the broker yet: " + err.Error())})
+	case !isReplaced:
+		r.fail(r.kind.notFound(r.group))
+	case !r.pass(true):
+		r.failWith(coordinator.ErrNotCoordinator)
+	}
+}
+
+// mayReplace reports whether Kafka would create the group. A deleted group is still kcoord's until its mirror is deleted.
+func (r request) mayReplace(ctx context.Context) (bool, error) {
+	classic, err := ask[*kmsg.DescribeGroupsResponseGroup](ctx, r.k, group.Describe{Group: r.group})
+	if err != nil {
+		return false, err
+	}
+	if classic.State != "Dead" {
+		return r.kind == streams && classic.State == "Empty", nil
+	}
+	consumer, err := ask[*kmsg.ConsumerGroupDescribeResponseGroup](ctx, r.k, group.ConsumerDescribe{Group: r.group})
+	return err == nil && consumer.ErrorCode == kerr.GroupIDNotFound.Code, err
+}
+
+// ask waits for the coordinator's reply.
+func ask[T any](ctx context.Context, k *call.Call, req group.Request) (resp T, err error) {
+	replied := make(chan call.Part, 1)
+	k.Conn.Groups().Group(req, func(resp group.Response, err error) { replied <- call.Part{Resp: resp, Err: err} })
+	select {
+	case p := <-replied:
+		resp, _ = p.Resp.(T)
+		return resp, p.Err
+	case <-ctx.Done():
+		return resp, ctx.Err()
+	}
+}
+
+func (r request) failWith(err error) { r.fail(failure{code: call.Code(err)}) }
+
+func (r request) fail(f failure) {
+	resp := r.req.ResponseKind()
+	r.status(resp).set(f)
+	r.k.CountError(f.code)
+	r.k.CompleteWith(resp)
+}
