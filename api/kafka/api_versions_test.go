@@ -39,10 +39,8 @@ func TestAnnouncedVersions(t *testing.T) {
 				t.Errorf("v%d: %s is announced as %v", v, kmsg.NameForKey(key), m[key])
 			}
 		}
-		for _, key := range []int16{76, 77, 78, 79, 88, 90} {
-			if _, ok := m[key]; ok {
-				t.Errorf("v%d: %s is announced", v, kmsg.NameForKey(key))
-			}
+		if _, has := m[88]; has || m[76] != [2]int16{1, 1} { // this broker has share groups, but no streams groups
+			t.Errorf("v%d: the heartbeats of streams groups are announced as %v, and those of share groups as %v", v, m[88], m[76])
 		}
 		for _, f := range got.FinalizedFeatures {
 			if !isBrokerFeature(f.Name, false) && f.Name != "transaction.version" {
@@ -52,6 +50,13 @@ func TestAnnouncedVersions(t *testing.T) {
 		if v >= 4 && len(got.SupportedFeatures) == 0 {
 			t.Errorf("v%d: no features", v)
 		}
+	}
+}
+
+func TestDevHasNoShareGroups(t *testing.T) {
+	s := newTestServer(t, replyOK, func(o *Options) { o.Embedded = true })
+	if versions, has := announcedVersions(do[*kmsg.ApiVersionsResponse](s.client(), 4, apiVersionsRequest()))[76]; has {
+		t.Errorf("ShareGroupHeartbeat is announced as %v", versions)
 	}
 }
 

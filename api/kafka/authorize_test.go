@@ -117,7 +117,7 @@ func TestEveryHandlerAuthorizes(t *testing.T) {
 		}
 	}
 	for _, a := range s.srv.apis {
-		if (a.Handle != nil || a.Route != nil) && !tested[a.Key] {
+		if (a.Handle != nil || a.Route != nil) && !tested[a.Key] && !a.Optional { // the broker authorizes streams and share groups
 			t.Errorf("%s is missing in accesstest.Names.Requests", apiName(a.Key))
 		}
 	}

@@ -51,9 +51,20 @@ func levels(resp *kmsg.ApiVersionsResponse) map[string]int16 {
 	return m
 }
 
+func TestBrokerDecidesFeaturesOfItsGroups(t *testing.T) {
+	a := newAnnouncement(nil, &kmsg.ApiVersionsResponse{
+		SupportedFeatures: []kmsg.ApiVersionsResponseSupportedFeature{{Name: "share.version", MaxVersion: 1}},
+		FinalizedFeatures: []kmsg.ApiVersionsResponseFinalizedFeature{{Name: "share.version", MinVersionLevel: 1, MaxVersionLevel: 1}},
+	}, 2)
+	a.addFeatures(&newFinalizer().now, 2, false)
+	if m := levels(&a.resp); m["share.version"] != 1 || m["streams.version"] != 0 || m["group.version"] != 1 {
+		t.Errorf("the levels are %v", m)
+	}
+}
+
 func TestFeaturesAreAnnounced(t *testing.T) {
 	v := newFinalizer()
-	s := newTestServer(t, replyOK, func(o *Options) { o.Versions = v })
+	s := newTestServer(t, replyOK, func(o *Options) { o.Versions, o.Embedded = v, true })
 	c := s.client()
 	got := do[*kmsg.ApiVersionsResponse](c, 4, apiVersionsRequest())
 	m := levels(got)

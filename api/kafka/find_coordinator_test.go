@@ -22,13 +22,13 @@ func TestFindCoordinator(t *testing.T) {
 			} else if len(all) != 3 || all[1].Key != "h" {
 				t.Errorf("v%d: %+v", v, got)
 			}
-			if v == 0 {
+			if v == 0 || v == 6 && typ == 2 { // the broker locates the state of share groups
 				want = 0
 			}
 			for _, c := range all {
 				here := c.Host == host && strconv.Itoa(int(c.Port)) == port && c.NodeID == 0
 				nowhere := c.Host == "" && c.Port == -1 && c.NodeID == -1
-				if v >= 4 && (*c.ErrorMessage != "") != (typ == 3) { // only unknown types have a message
+				if v >= 4 && (c.ErrorMessage != nil && *c.ErrorMessage != "") != (typ == 3) { // only unknown types have a message
 					t.Errorf("v%d type %d: %q", v, typ, *c.ErrorMessage)
 				}
 				if c.ErrorCode != want || want == 0 && !here || want != 0 && !nowhere {

@@ -47,6 +47,7 @@ func TestUpdateFeatures(t *testing.T) {
 		{"no such feature", updateOf(upgradeOnly, "left.version", 1), false, 95, "no such feature", 0, 2},
 		{"twice", updateOf(safeDowngrade, tv, 1, tv, 0), false, 95, "twice", 0, 2},
 		{"all or none", updateOf(safeDowngrade, tv, 1, "left.version", 0), false, 95, "no such feature", 0, 2},
+		{"mixed owners", updateOf(safeDowngrade, tv, 1, "streams.version", 7), false, 95, "without other features", 0, 2},
 		{"the broker's", updateOf(safeDowngrade, "kraft.version", 0), false, 95, "KRaft manages this feature", 0, 2},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

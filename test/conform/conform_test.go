@@ -83,8 +83,12 @@ func TestEachTranscriptHasOneScenario(t *testing.T) {
 
 func transcriptFile(s scenario.Scenario) string { return filepath.Join("testdata", s.Name+".txt") }
 
-// coordinatorScenarios matches all scenarios except those for old clients and quorums.
-const coordinatorScenarios = `^(group|consumer|offsets|txn|crash|bugs|better)/`
+const (
+	// coordinatorScenarios matches the scenarios of kcoord's own coordinators, except those for old clients and quorums.
+	coordinatorScenarios = `^(group|consumer|offsets|txn|crash|bugs|better)/`
+	// brokerScenarios matches the scenarios of groups that kcoord leaves to the broker.
+	brokerScenarios = `^(streams|share)/`
+)
 
 // pick returns the scenarios that match a regular expression, without the exclusions.
 func pick(t *testing.T, pattern string, exclusions ...exclusion) []scenario.Scenario {
@@ -121,6 +125,8 @@ type suite struct {
 	// differences contains, by scenario, a text that the first differing line must contain.
 	differences map[string]string
 
+	afterEach func(*testing.T) // may be nil
+
 	record bool // write the transcripts instead of comparing them
 }
 
@@ -131,14 +137,24 @@ func (s suite) target(t *testing.T, sc scenario.Scenario) scenario.Target {
 	return s.shared
 }
 
-// run does not use t.Parallel: most scenarios only wait, so more of them can run at once than there are cores.
 func (s suite) run(t *testing.T) {
+	t.Helper()
+	if !s.runSelected(t) {
+		t.Fatal("no scenario was selected")
+	}
+}
+
+// runSelected reports whether -run has selected any scenario. It does not use t.Parallel: most scenarios only wait, so
+// more of them can run at once than there are cores.
+func (s suite) runSelected(t *testing.T) bool {
 	t.Helper()
 	var ran atomic.Bool
 	subtest := func(sc scenario.Scenario) {
 		t.Run(sc.Name, func(t *testing.T) {
 			ran.Store(true)
-			s.runOne(t, sc)
+			if s.runOne(t, sc); s.afterEach != nil {
+				s.afterEach(t)
+			}
 		})
 	}
 	var running sync.WaitGroup
@@ -159,9 +175,7 @@ func (s suite) run(t *testing.T) {
 	for _, sc := range exclusive {
 		subtest(sc)
 	}
-	if !ran.Load() {
-		t.Fatal("no scenario was selected")
-	}
+	return ran.Load()
 }
 
 func (s suite) runOne(t *testing.T, sc scenario.Scenario) {

@@ -10,6 +10,9 @@
 // A failure shows the first line that differs. The tables in exceptions_test.go and older_test.go list all scenarios
 // that are left out or may differ. An entry that no longer applies is a failure.
 //
+// kcoord leaves the groups of streams/ and share/ to the broker, so these scenarios need a real one. In all other
+// scenarios, the sidecar must pass no group or transactional id through. Otherwise Kafka would be compared with itself.
+//
 // # Adding or changing a scenario
 //
 // Transcripts never come from kcoord. The TestReference tests run Kafka alone, and only they can record:

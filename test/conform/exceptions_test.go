@@ -35,6 +35,10 @@ var racesWithTimer = []string{
 	"offsets/fetch-as-member-of-consumer-group",
 	"crash/consumer-group-.*",
 
+	// Streams groups and share groups have sessions of 5 s, and get a new assignment once a second.
+	"streams/.*",
+	"share/.*",
+
 	// A node that stalls for 3 s causes an election, and a leader without a majority resigns after 4.5 s.
 	"quorum/.*",
 }

@@ -51,7 +51,7 @@ func TestReferenceBroker(t *testing.T) {
 		broker.Start()
 		return nil
 	}}
-	scenarios := sample(pick(t, coordinatorScenarios, kafkaIsWrong), "bugs/crash/deleted-stays-deleted")
+	scenarios := sample(pick(t, coordinatorScenarios+"|"+brokerScenarios, kafkaIsWrong), "bugs/crash/deleted-stays-deleted")
 	suite{scenarios: scenarios, shared: target, record: *record}.run(t)
 }
 

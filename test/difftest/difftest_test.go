@@ -52,6 +52,7 @@ func TestDifferences(t *testing.T) {
 	}
 	close(seeds)
 	workers.Wait()
+	sharedKcoord().node.ExpectNothingPassed(t)
 	t.Logf("%d sequences, %d of them without a verdict and with %d ops not run", *count, found.noVerdicts, found.left)
 	for k, n := range found.kinds {
 		t.Logf("%d times: %s", n, k)

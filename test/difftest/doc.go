@@ -65,5 +65,6 @@
 //     a commit contains the topic's name, kcoord stores the offset for the old topic, like a Kafka whose metadata lags.
 //     The offset is then deleted with the old topic's other offsets.
 //
-// The package sends no requests of share groups or streams groups, because kcoord does not serve them.
+// The package sends no requests of share groups or streams groups, because kcoord leaves them to its broker.
+// TestDifferences fails if kcoord passes any other group or transactional id through.
 package difftest

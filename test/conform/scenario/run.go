@@ -92,6 +92,8 @@ type Run struct {
 	want       string
 	transcript strings.Builder
 	quiet      bool
+
+	hidesEpochs bool // epochs differ between runs, so those above 0 appear as "some"
 }
 
 // Fail ends the scenario.

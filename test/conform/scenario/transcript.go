@@ -28,8 +28,10 @@ func (r *Run) Label(name string, value any) {
 // omittedFields contain values that no client may rely on.
 var omittedFields = []string{
 	"Version", "ThrottleMillis", "ErrorMessage", "UnknownTags", "Host", "Port", "NodeID", "Rack", "ClientHost",
-	"TimeoutMillis", "StartTimestamp", "UpdateTimestamp",
+	"TimeoutMillis", "StartTimestamp", "UpdateTimestamp", "StatusDetail",
 }
+
+var epochFields = []string{"MemberEpoch", "GroupEpoch", "AssignmentEpoch", "Generation"}
 
 // show formats a request or response for the transcript.
 func (r *Run) show(message any) string {
@@ -85,6 +87,8 @@ func (r *Run) normalizeStruct(v reflect.Value) map[string]any {
 		case slices.Contains(omittedFields, f.Name) || !f.IsExported():
 		case strings.HasSuffix(f.Name, "ErrorCode"):
 			fields[f.Name] = showCode(int16(value.Int()))
+		case r.hidesEpochs && slices.Contains(epochFields, f.Name) && value.Int() > 0:
+			fields[f.Name] = "some"
 		case f.Name == "ProducerID":
 			fields[f.Name] = r.showProducerID(value.Int())
 		case f.Name == "ProducerIDFilters":

@@ -1,0 +1,30 @@
+package rig
+
+import (
+	"io"
+	"net/http"
+	"regexp"
+	"testing"
+)
+
+var (
+	passedCounts = regexp.MustCompile(`(?m)^kcoord_listener_passed_requests_total\{.*request="(\w+)".*\} [1-9].*`)
+	// alwaysPassed matches the requests that may reach the broker even if kcoord owns all names.
+	alwaysPassed = regexp.MustCompile(`^(ListGroups|ListTransactions|FindCoordinator)$`)
+)
+
+// ExpectNothingPassed fails the test if the broker has served a group or a transactional id since the node's latest
+// start. Tests of kcoord's own coordinators would otherwise pass with the broker's responses.
+func (n *Node) ExpectNothingPassed(t testing.TB) {
+	t.Helper()
+	resp, err := (&http.Client{Timeout: patience}).Get("http://" + n.Settings["http"] + "/metrics")
+	Check(t, err)
+	defer resp.Body.Close()
+	metrics, err := io.ReadAll(resp.Body)
+	Check(t, err)
+	for _, count := range passedCounts.FindAllSubmatch(metrics, -1) {
+		if !alwaysPassed.Match(count[1]) {
+			t.Errorf("%s has passed requests to the broker, so they did not test its own coordinator: %s", n, count[0])
+		}
+	}
+}
