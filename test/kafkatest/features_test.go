@@ -22,6 +22,7 @@ func TestKafkaFeatures(t *testing.T) {
 	// metadata.version of its own.
 	f.succeeds("describe", `kraft.version .*FinalizedVersionLevel: 1 `)
 	f.fails("downgrade --feature eligible.leader.replicas.version=0", `KRaft manages this feature`)
+	f.fails("downgrade --feature group.version=0 --feature streams.version=0", `The broker manages this feature`)
 	f.succeeds("downgrade --unsafe --feature metadata.version=25", `metadata.version was downgraded to 25`)
 	controller := s.broker.Settings["controller.quorum.bootstrap.servers"]
 	rig.Expect(t, outputOf(t)(rig.Tool(t, featureTool, "--bootstrap-controller", controller, "describe")),

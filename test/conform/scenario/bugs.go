@@ -246,3 +246,245 @@ func pseudoRandomBytes(n int, seed byte) []byte {
 func (r *Run) noteEqual(what string, got, want []byte) {
 	r.Note("%s: %d bytes, checksum %08x, the same: %t", what, len(got), crc32.ChecksumIEEE(got), bytes.Equal(got, want))
 }
+
+// The bugs/crash/ scenarios replay public bug reports that involve a restart. The better/ scenarios replay bugs of
+// Kafka 4.4.0 itself. Their transcripts show the correct behavior, and each comment gives the transcript's origin.
+
+func init() {
+	// redpanda-data/redpanda#4900: deleted groups and offsets came back after a restart.
+	add("bugs/crash/deleted-stays-deleted", func(r *Run) {
+		var ids []string
+		for _, s := range []string{"offsets", "members", "part", "kept", "pending", "consumers"} {
+			ids = append(ids, r.ID(s))
+			r.awaitGroupCoordinator(r.ID(s))
+		}
+		offsets, members, part, kept, pending, consumers := ids[0], ids[1], ids[2], ids[3], ids[4], ids[5]
+		x := r.ID("x")
+		t := r.newTopic("t", 3)
+		r.awaitProducerIDs(x)
+		c := r.Conn("a")
+		m, gen := c.joinAloneV3(members, "m")
+		c.commitAs(8, committer{group: members, member: m, generation: gen}, t.offsets(at(0, 1)))
+		c.leave(members, m)
+		for _, g := range []string{offsets, part, kept, pending} {
+			c.commitAs(8, nonMember(g), t.offsets(at(0, 1), at(1, 2)))
+		}
+		epoch := c.joinConsumerGroup(consumers, "member-1", 3, t)
+		c.summarize("OffsetCommit v9 by member-1", func() kmsg.Response {
+			return c.commitAs(9, committer{group: consumers, member: "member-1", generation: epoch}, t.offsets(at(2, 3)))
+		})
+		r.Quiet(func() { c.consumerHeartbeat(consumers, "member-1", -1) })
+		p := c.newProducer(4, x, 10*time.Minute, "pid")
+		p.addOffsets(3, pending)
+		p.commit(3, nonMember(pending), t.offsets(at(2, 4)))
+		c.deleteGroups(2, offsets, members, pending, consumers)
+		c.deleteOffsets(part, t.partitions(1))
+		all := func() {
+			c := r.Conn("a")
+			for _, g := range ids {
+				c.fetchOffsets(8, false, query(g))
+				c.describeGroups(6, g)
+			}
+			c.fetchOffsets(8, true, query(pending, t.partitions(0, 1, 2)))
+			c.noteGroups(5, nil, nil)
+		}
+		all()
+		r.restartAndAwait(ids, []string{x})
+		all()
+		c = r.Conn("a")
+		p.c = c
+		r.Note("the transaction commits nothing into the deleted group")
+		p.endAndAwait(true)
+		c.fetchOffsets(8, true, query(pending, t.partitions(0, 1, 2)))
+		r.Note("the ids begin anew")
+		c.commitAs(9, committer{group: offsets, member: "m", generation: 1}, t.offsets(at(0, 5)))
+		c.commitAs(9, nonMember(offsets), t.offsets(at(1, 5)))
+		c.fetchOffsets(8, false, query(offsets))
+		c.heartbeat(4, members, m, "", gen)
+		c.joinAloneV3(members, "m again")
+	})
+
+	// redpanda-data/redpanda#9850, apache/kafka#5689, #5690 and #6401, compatibility tests of tansu-io/tansu:
+	// committed offsets lost their leader epochs, metadata or expiry times, or got wrong ones.
+	add("bugs/crash/epochs-metadata-and-expiry", func(r *Run) {
+		g := r.ID("g")
+		t := r.newTopic("t", 9)
+		r.awaitGroupCoordinator(g)
+		c := r.Conn("a")
+		c.commitAs(8, nonMember(g), t.offsets(partitionOffset{0, baseOffset, 5, "five"}, partitionOffset{1, 0, 0, ""},
+			partitionOffset{2, baseOffset, -1, "ä 漢字 \x00 \n"}))
+		c.commitAs(5, nonMember(g), t.offsets(partitionOffset{3, baseOffset + 1, 7, "v5 has no epoch"}))
+		req := commitRequest(9, nonMember(g), t.offsets(at(4, 1)))
+		req.Topics[0].Partitions[0].Metadata = nil
+		Do[*kmsg.OffsetCommitResponse](c, 9, req)
+		who := nonMember(g)
+		c.commitAs(2, who, t.offsets(at(5, 2)))
+		who.retention = time.Hour
+		c.commitAs(3, who, t.offsets(at(6, 3)))
+		r.Note("committed again without a limit")
+		who.retention = 5 * time.Second
+		c.commitAs(4, who, t.offsets(at(7, 4)))
+		c.commitAs(6, nonMember(g), t.offsets(partitionOffset{7, baseOffset + 5, 2, "no limit"}))
+		all := func() {
+			c := r.Conn("a")
+			for _, v := range []int16{1, 2, 4, 5, 7, 8, 9} {
+				c.fetchOffsets(v, false, query(g, t.partitions(0, 1, 2, 3, 4, 5, 6, 7)))
+				if v > 1 {
+					c.fetchOffsets(v, false, query(g))
+				}
+			}
+		}
+		all()
+		r.Note("and one that is to expire")
+		who.retention = 5 * time.Second
+		c.commitAs(4, who, t.offsets(partitionOffset{8, baseOffset + 6, -1, "short"}))
+		r.restartAndAwait([]string{g}, nil)
+		r.Until("the offset has expired", func() bool { return r.Conn("a").offsetIs(g, t, 8, -1) })
+		all()
+	})
+
+	// redpanda-data/redpanda#31483, apache/kafka#15183: a restart changed which of several commits for a partition was
+	// the latest.
+	add("bugs/crash/plain-and-transactional-offsets", func(r *Run) {
+		x, y, z, g := r.ID("x"), r.ID("y"), r.ID("z"), r.ID("g")
+		t := r.newTopic("t", 7)
+		r.awaitGroupCoordinator(g)
+		r.awaitProducerIDs(x, y, z)
+		c := r.Conn("a")
+		open := func(id, label string) *txn {
+			p := c.newProducer(4, id, 10*time.Minute, label)
+			p.addOffsets(3, g)
+			return p
+		}
+		p, q, s := open(x, "pid of x"), open(y, "pid of y"), open(z, "pid of z")
+		r.Note("0: pending, plain, end; 1: plain, pending, end; 2: two transactions, the later one ends first; 3: aborted")
+		c.commitAs(8, nonMember(g), t.offsets(at(1, 1)))
+		p.commit(3, nonMember(g), t.offsets(at(0, 1), at(1, 2), at(2, 1), at(3, 1)))
+		q.commit(3, nonMember(g), t.offsets(at(2, 2), at(3, 2)))
+		c.commitAs(8, nonMember(g), t.offsets(at(0, 2)))
+		q.endAndAwait(true)
+		p.endAndAwait(true)
+		p.addOffsets(3, g)
+		p.commit(3, nonMember(g), t.offsets(at(3, 3)))
+		p.endAndAwait(false)
+		r.Note("4: open; 5: open over an offset that is to expire; 6: expires")
+		who := nonMember(g)
+		who.retention = 100 * time.Millisecond
+		s.commit(3, nonMember(g), t.offsets(at(4, 4), at(5, 5)))
+		c.commitAs(4, who, t.offsets(at(5, 6), at(6, 7)))
+		r.Until("6 has expired", func() bool { return c.offsetIs(g, t, 6, -1) })
+		all := func() { r.Conn("a").fetchOffsetsBothWays(g, t, 0, 1, 2, 3, 4, 5, 6) }
+		all()
+		r.restartAndAwait([]string{g}, []string{x, y, z})
+		all()
+		s.c = r.Conn("a")
+		s.c.describeTxn(z)
+		s.endAndAwait(true)
+		r.Note("5 was committed to later than it was pending, so that offset counts, and expires")
+		r.Until("5 has expired", func() bool { return r.Conn("a").offsetIs(g, t, 5, -1) })
+		all()
+	})
+
+	// apache/kafka#23204: in transaction.version 2, a commit after an abort by the coordinator must fence the
+	// producer. Kafka 4.4.0 returns INVALID_TXN_STATE, which is fatal for clients. The transcript is Kafka's, with
+	// this one code edited.
+	add("better/commit-after-an-abort-by-the-coordinator", func(r *Run) {
+		x, g := r.ID("x"), r.ID("g")
+		t := r.newTopic("t", 1)
+		r.awaitGroupCoordinator(g)
+		r.awaitProducerIDs(x)
+		c := r.Conn("a")
+		p := c.newProducer(5, x, time.Second, "pid")
+		p.commit(5, nonMember(g), t.offsets(at(0, 1)))
+		r.Until("the transaction has timed out", func() bool {
+			return c.describeTxn(x).TransactionStates[0].State == "CompleteAbort"
+		})
+		p.end(5, true)
+		c.describeTxn(x)
+		c.fetchOffsets(8, true, query(g, t.partitions(0)))
+		r.Note("it starts anew")
+		p = c.newProducer(5, x, time.Minute, "pid")
+		p.commit(5, nonMember(g), t.offsets(at(0, 2)))
+		p.end(5, true)
+		p.awaitCompletion()
+		c.fetchOffsets(8, true, query(g, t.partitions(0)))
+		r.Note("a commit that it had heard of is still a retry")
+		p.withEpoch(p.epoch-1).end(5, true)
+	})
+
+	// apache/kafka#22096: a producer with an exhausted epoch gets a new producer id, and a retry must get the same
+	// one. Kafka 4.4.0 fences the retry after a restart. The transcript is from a Kafka that did not restart.
+	add("better/crash/last-epoch-asked-for-again", func(r *Run) {
+		x := r.ID("x")
+		r.awaitProducerIDs(x)
+		p := r.producerAtLastEpoch(r.Conn("a"), x, "pid")
+		next := func() *kmsg.InitProducerIDResponse {
+			return awaitProducerID(r.Conn("a").initID(4, &x, time.Minute, p.pid, p.epoch), "pid")
+		}
+		next()
+		r.restartAndAwait(nil, []string{x})
+		p = &txn{r.Conn("a"), x, p.pid, p.epoch}
+		n := next()
+		r.Note("another one with the old id is not mistaken for it")
+		awaitProducerID(p.c.initID(4, &x, time.Minute, p.pid, p.epoch-1), "pid")
+		p.end(3, true)
+		p.addOffsets(3, r.ID("g"))
+		p.pid, p.epoch = n.ProducerID, n.ProducerEpoch
+		p.addOffsets(3, r.ID("g"))
+		p.endAndAwait(false)
+	})
+
+	// After a restart, Kafka 4.4.0 treats a partition without a known leader as deleted, skips its marker and
+	// completes the transaction. Committed offsets then never appear, and aborted ones stay pending. The transcript is
+	// from a Kafka that did not restart.
+	add("better/crash/markers-come-after-a-restart", func(r *Run) {
+		x, y, v, w, g := r.ID("x"), r.ID("y"), r.ID("v"), r.ID("w"), r.ID("g")
+		t := r.newTopic("t", 4)
+		r.awaitGroupCoordinator(g)
+		r.awaitProducerIDs(x, y, v, w)
+		c := r.Conn("a")
+		c.commitAs(8, nonMember(g), t.offsets(at(0, 1), at(1, 1), at(2, 1), at(3, 1)))
+		px, pv := c.newProducer(4, x, 5*time.Minute, "pid of x"), c.newProducer(4, v, 5*time.Minute, "pid of v")
+		py, pw := c.newProducer(5, y, 5*time.Minute, "pid of y"), c.newProducer(5, w, 4*time.Second, "pid of w")
+		for i, p := range []*txn{px, pv} {
+			p.addOffsets(3, g)
+			p.commit(3, nonMember(g), t.offsets(at(int32(i), 2)))
+		}
+		for i, p := range []*txn{py, pw} {
+			p.commit(5, nonMember(g), t.offsets(at(int32(i)+2, 2)))
+		}
+		r.Note("x and y commit, v aborts, w is left to its timeout")
+		px.end(3, true)
+		pv.end(3, false)
+		py.end(5, true)
+		r.restartAndAwait([]string{g}, []string{x, y, v, w})
+		c = r.Conn("a")
+		for _, p := range []*txn{px, pv, py, pw} {
+			p.c = c
+			p.awaitCompletion()
+			c.describeTxn(p.id)
+		}
+		c.fetchOffsetsBothWays(g, t, 0, 1, 2, 3)
+		r.Note("w is fenced")
+		pw.commit(5, nonMember(g), t.offsets(at(3, 3)))
+		pw.addOffsets(4, g)
+		r.Note("the others go on")
+		for i, p := range []*txn{px, pv} {
+			p.addOffsets(3, g)
+			p.commit(3, nonMember(g), t.offsets(at(int32(i), 4)))
+			p.endAndAwait(true)
+		}
+		py.commit(5, nonMember(g), t.offsets(at(2, 4)))
+		py.end(5, false)
+		py.awaitCompletion()
+		c.fetchOffsetsBothWays(g, t, 0, 1, 2, 3)
+	})
+}
+
+// restartAndAwait restarts the server, and waits until it coordinates some groups and transactional ids.
+func (r *Run) restartAndAwait(groups, txns []string) {
+	r.Restart(groups...)
+	if len(txns) > 0 {
+		r.awaitProducerIDs(txns...)
+	}
+}

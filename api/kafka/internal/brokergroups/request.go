@@ -65,7 +65,7 @@ func (r request) forward() (kmsg.Response, error) { return r.k.ForwardAsIs(r.req
 func (r request) forwardWhenReady() (kmsg.Response, error) {
 	const (
 		pause = 50 * time.Millisecond
-		grace = 10 * pause // for a broker that has just become the coordinator, and does not know yet
+		grace = 3 * time.Second // for a broker that has just become the coordinator, and does not know yet
 	)
 	ctx, cancel := context.WithTimeout(r.k.Conn.Context(), maxWait)
 	defer cancel()
