@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -10,11 +11,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/shell"
 )
 
-// FindHanging finds transactions that are open at the brokers but unknown to kcoord.
+// FindHanging finds transactions that are open at the brokers but unknown to the owner of their id.
 //
 // It asks the brokers, then kcoord, then the brokers again, because transactions may start and end meanwhile. kcoord
 // stores a partition before the producer writes to it, and removes it after the broker has written the marker. So a
@@ -37,6 +39,9 @@ func (t *transactions) hanging(ctx context.Context, partitions []*adminpb.TopicP
 		return nil, failed, nil
 	}
 	ids, err := t.removeKnown(ctx, open)
+	if err == nil && len(open) > 0 {
+		err = t.removeBrokers(ctx, open)
+	}
 	if err != nil || len(open) == 0 {
 		return nil, failed, err
 	}
@@ -107,13 +112,46 @@ func (t *transactions) removeKnown(ctx context.Context, open map[openTxn]kadm.De
 	return ids, nil
 }
 
+// removeBrokers deletes from the map open the transactions of ids that the broker owns, because the broker will end them.
+func (t *transactions) removeBrokers(ctx context.Context, open map[openTxn]kadm.DescribedProducer) error {
+	ctx, cancel := context.WithTimeout(ctx, t.broker.timeout)
+	defer cancel()
+	described, err := t.broker.client.DescribeTransactions(ctx)
+	if err != nil {
+		return status.Errorf(codes.Unavailable, "the broker's own transactions cannot be listed: %v", brokerError(err))
+	}
+	for _, d := range described {
+		for o := range open {
+			if o.producer != d.ProducerID || !d.Topics.Lookup(o.topic, o.partition) {
+				continue
+			}
+			isAtBroker, err := await(ctx, func(reply func(bool, error)) {
+				t.coordinator.Txn(txn.Describe{TransactionalID: d.TxnID}, func(_ txn.Response, err error) {
+					if errors.Is(err, coordinator.ErrAtBroker) {
+						reply(true, nil)
+						return
+					}
+					reply(false, err)
+				})
+			})
+			if err != nil {
+				return err
+			}
+			if isAtBroker {
+				delete(open, o)
+			}
+		}
+	}
+	return nil
+}
+
 // isOpen reports whether a transaction in this state can still be open in a partition.
 func isOpen(state string) bool {
 	return state == "Ongoing" || state == "PrepareCommit" || state == "PrepareAbort"
 }
 
 func contains(topics txn.Topics, p topicPartition) bool {
-	return slices.ContainsFunc(topics, func(t txn.Topic) bool { return t.Name == p.topic && slices.Contains(t.Partitions, p.partition) })
+	return topics.Has(txn.NameInTxn(p.topic), p.partition)
 }
 
 func hangingTransaction(d kadm.DescribedProducer, id string) *adminpb.HangingTransaction {

@@ -65,7 +65,7 @@ func (t *transactions) endHanging(ctx context.Context, plan *adminpb.AbortPlan, 
 		return nil
 	}
 	if mayArrive && id != "" {
-		r := txn.Retire{TransactionalID: id, ProducerID: txn.ProducerID(h.GetProducerId()), InDoubt: []txn.Topic{{Name: h.GetTopic(), Partitions: []int32{h.GetPartition()}}}}
+		r := txn.Retire{TransactionalID: id, ProducerID: txn.ProducerID(h.GetProducerId()), InDoubt: []txn.Topic{{Name: txn.NameInTxn(h.GetTopic()), Partitions: []int32{h.GetPartition()}}}}
 		if _, err := askTxn[txn.Result](ctx, t.coordinator, r); err != nil {
 			return err
 		}
