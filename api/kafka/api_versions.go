@@ -141,7 +141,7 @@ func (c *conn) announcement() *announcement {
 	}
 	a := newAnnouncement(c.srv.apis, broker, c.srv.transactionVersion(finalized))
 	a.finalizedEpoch = epoch
-	a.addFeatures(finalized, c.srv.transactionVersion(finalized), c.srv.o.Embedded)
+	a.addFeatures(finalized, c.srv.announcedTransactionVersion(finalized, broker), c.srv.o.Embedded)
 	if c.srv.o.Embedded {
 		a.hideFromJava()
 		a.addOldLeaderEpochs()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -106,6 +107,26 @@ func (s *Server) transactionVersion(f *upgrade.Finalized) int16 {
 		return s.o.TransactionVersion
 	}
 	return min(f.Levels[metadataversion.TransactionVersion], s.o.TransactionVersion)
+}
+
+// announcedTransactionVersion returns the transaction.version that clients see. They use it for the broker's
+// transactional ids too. Kafka serves transaction version 2 at level 1, but at level 0 such a transaction blocks its id.
+// So clients see 1 then. Running producers can still use version 2 with kcoord's ids.
+func (s *Server) announcedTransactionVersion(f *upgrade.Finalized, broker *kmsg.ApiVersionsResponse) int16 {
+	own := s.transactionVersion(f)
+	if broker == nil || s.o.Embedded {
+		return own
+	}
+	hasLevel := slices.ContainsFunc(broker.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
+		return f.Name == metadataversion.TransactionVersion.String() && f.MaxVersionLevel > 0
+	})
+	isBeforeKafka4 := slices.ContainsFunc(broker.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+		return k.ApiKey == kmsg.Produce.Int16() && k.MaxVersion <= proxy.MaxProduceOfTV1
+	})
+	if isBeforeKafka4 || len(broker.FinalizedFeatures) > 0 && !hasLevel {
+		return min(own, 1)
+	}
+	return own
 }
 
 // finalized returns the finalized version, or nil if Options.Versions is nil.

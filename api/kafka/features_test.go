@@ -93,3 +93,16 @@ func TestFeaturesAreAnnounced(t *testing.T) {
 		t.Errorf("a version without a level: %v, epoch %d after %d", levels(got), got.FinalizedFeaturesEpoch, before)
 	}
 }
+
+func TestTransactionVersionSuitsTheBroker(t *testing.T) {
+	s := &Server{o: Options{TransactionVersion: 2}}
+	for _, c := range []struct{ produce, level, want int16 }{{13, 2, 2}, {13, 1, 2}, {13, 0, 1}, {11, 0, 1}} {
+		broker := &kmsg.ApiVersionsResponse{
+			ApiKeys:           []kmsg.ApiVersionsResponseApiKey{{MaxVersion: c.produce}},
+			FinalizedFeatures: []kmsg.ApiVersionsResponseFinalizedFeature{{Name: "transaction.version", MaxVersionLevel: c.level}},
+		}
+		if got := s.announcedTransactionVersion(nil, broker); got != c.want {
+			t.Errorf("%+v: %d", c, got)
+		}
+	}
+}
