@@ -23,7 +23,7 @@ type txnOwners struct {
 
 // startTxnMover returns the mover of transactional ids, and starts to expire what earlier moves have left.
 func (n *Node) startTxnMover() *txnmove.Mover {
-	m := &txnmove.Mover{Owners: n.owners, Txn: n.awaitStoredTxn, Fresh: n.awaitProducerID, MaxTimeout: n.o.Txn.MaxTimeout, Started: time.Now()}
+	m := &txnmove.Mover{Owners: n.owners, Txn: n.awaitStoredTxn, Fresh: n.awaitProducerID, MaxTimeout: n.o.Txn.MaxTimeout, Started: time.Now(), Log: n.o.Log}
 	n.txnOwners.mover = m
 	if n.owners.Cluster == nil {
 		return m

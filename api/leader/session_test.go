@@ -147,3 +147,33 @@ func TestOwners(t *testing.T) {
 		}
 	})
 }
+
+// A follower forwards the Produce of the broker's transaction, so it must learn who owns the id.
+func TestIDOfTheBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		go Term{Coordinator: brokersID{}}.Serve(t.Context(), far)
+		s, err := Open(t.Context(), near)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, req := range []txn.Request{begin, txn.AddImplicit{}, txn.BeginOffsets{}} {
+			if got := ask(s, req); got != coordinator.ErrAtBroker {
+				t.Errorf("%T: %v", req, got)
+			}
+		}
+		if got := ask(s, txn.Pass{Producer: begin.Producer}); got != (txn.Passage{IsAnswered: true, Next: begin.Producer}) {
+			t.Errorf("Pass: %v", got)
+		}
+	})
+}
+
+type brokersID struct{ *counter }
+
+func (brokersID) Txn(req txn.Request, reply func(txn.Response, error)) {
+	if pass, is := req.(txn.Pass); is {
+		reply(txn.Passage{IsAnswered: true, Next: pass.Producer}, nil)
+		return
+	}
+	reply(nil, coordinator.ErrAtBroker)
+}

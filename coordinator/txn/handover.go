@@ -26,8 +26,8 @@ type handover struct {
 	// Formers has several elements if the producer was idle during several moves. The oldest is first.
 	Formers    []Former  `json:"formers"`
 	Next       Producer  `json:"next"`
-	IsAtBroker bool      `json:"atBroker"`   // the broker has issued Next
-	IsReplaced bool      `json:"isReplaced"` // another producer has initialised the id at the broker
+	IsAtBroker bool      `json:"atBroker"` // the broker has issued Next
+	IsUsed     bool      `json:"isUsed"`   // the broker has accepted a request of Next or of a later producer
 	At         time.Time `json:"at"`
 }
 
@@ -37,7 +37,7 @@ const maxFormers = 8
 // followedBy returns the producers that may get the new id after the next move. If nobody has used h.Next, its producer
 // may not know it yet. h may be nil.
 func (h *handover) followedBy(f Former) []Former {
-	if h == nil || h.IsReplaced || f.Status != state.Empty || f.Producer != h.Next {
+	if h == nil || h.IsUsed || f.Status != state.Empty || f.Producer != h.Next {
 		return []Former{f}
 	}
 	all := append(slices.Clone(h.Formers), f)

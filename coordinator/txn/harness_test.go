@@ -11,6 +11,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard/shardtest"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -58,7 +59,7 @@ func (h *harness) open() {
 func (h *harness) stored() []string {
 	var ids []string
 	for _, r := range h.Log {
-		if !slices.Contains(ids, r.ID) && h.latest(r.ID) >= 0 {
+		if r.Kind != state.KindOther && !slices.Contains(ids, r.ID) && h.latest(r.ID) >= 0 {
 			ids = append(ids, r.ID)
 		}
 	}
@@ -80,6 +81,11 @@ func (h *harness) latest(id string) int {
 }
 
 func (h *harness) load(id string) {
+	for i := range h.Log {
+		if of, _, isPrivate := ownership.ParseKey(h.Log[i].Key); isPrivate && of == id {
+			h.Machine.Apply(storage.Offset(i), &h.Log[i])
+		}
+	}
 	if i := h.latest(id); i >= 0 {
 		h.Machine.Apply(storage.Offset(i), &h.Log[i])
 	}
@@ -162,6 +168,9 @@ func topics(ts Topics) (s string) {
 // record prints a record.
 func record(r state.Record) string {
 	switch t := r.Txn; {
+	case r.Kind == state.KindOther:
+		id, label, _ := ownership.ParseKey(r.Key)
+		return fmt.Sprintf("record %s: %s deleted=%t", id, label, r.Tombstone)
 	case r.Tombstone:
 		return fmt.Sprintf("record %s: tombstone", r.ID)
 	case t == nil:
@@ -212,6 +221,11 @@ func answer(r Response) string {
 			s += fmt.Sprintf(" unknown: %v", r.UnknownStateFilters)
 		}
 		return s
+	case Passage:
+		if !r.IsAnswered {
+			return fmt.Sprintf("forward awaits-use=%t", r.AwaitsUse)
+		}
+		return granted(r.Code, int64(r.Next.ID), int16(r.Next.Epoch))
 	case Stale:
 		return fmt.Sprintf("stale: connection %d is newer", r.Client.Conn)
 	case Explanation:

@@ -19,8 +19,8 @@ const (
 	ActCommitOffsets // a TxnOffsetCommit of version 1
 	ActCommit
 	ActAbort
-	// ActReplaced follows an InitProducerId with which the broker has accepted a new producer.
-	ActReplaced
+	// ActUsed follows an InitProducerId or EndTxn that the broker has accepted, if Passage.AwaitsUse was set.
+	ActUsed
 )
 
 // Pass asks whether a producer's request may be forwarded to the broker, which owns its id. The response is a Passage.
@@ -40,6 +40,8 @@ type Passage struct {
 	IsAnswered bool
 	Code       int16
 	Next       Producer // for an InitProducerId, and an EndTxn of version 2
+	// AwaitsUse is true while the former producer of an id that was given back may still get its new producer id.
+	AwaitsUse bool
 }
 
 func answered(code int16) Passage {
@@ -97,17 +99,19 @@ func PassOf(req Request) Pass {
 // beginning its next transaction.
 func (m *Machine) pass(e *entry, r Pass, out *output) Passage {
 	e.moving().passed = m.now
+	var through Passage
 	if h := e.handover(); h != nil && h.IsAtBroker {
-		if r.Action == ActReplaced && !h.IsReplaced {
-			h.IsReplaced = true
+		if r.Action == ActUsed && !h.IsUsed {
+			h.IsUsed = true
 			writeHandover(e, h, out)
 		}
-		if p := h.answer(r, !h.IsReplaced); p.IsAnswered {
+		if p := h.answer(r, !h.IsUsed); p.IsAnswered {
 			return p
 		}
+		through.AwaitsUse = !h.IsUsed
 	}
 	if !m.isDraining(e) {
-		return Passage{}
+		return through
 	}
 	switch r.Action {
 	case ActCommit, ActAbort:
@@ -119,7 +123,7 @@ func (m *Machine) pass(e *entry, r Pass, out *output) Passage {
 		}
 	default:
 	}
-	return Passage{}
+	return through
 }
 
 // drainFor is how long a Drain lasts.

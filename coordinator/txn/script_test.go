@@ -126,6 +126,14 @@ func init() {
 		"retire": func(s *script) {
 			s.ask(Retire{TransactionalID: s.id(), ProducerID: s.producer().ID, Topics: s.topics(), Skipped: s.topicsIn("skip"), InDoubt: s.topicsIn("doubt")})
 		},
+		"drain": func(s *script) { s.ask(Drain{s.id()}) },
+		"adopt": (*script).adopt, "pass": (*script).pass,
+		"release":         func(s *script) { s.ask(Release{TransactionalID: s.id(), Next: s.producer()}) },
+		"expire-handover": func(s *script) { s.ask(ExpireHandover{s.id()}) },
+		"broker-offsets": func(s *script) {
+			verify := VerifyOffsets{Client: s.client(), TransactionalID: s.id(), Producer: s.producer(), Group: "g"}
+			s.ask(BeginOffsets{VerifyOffsets: verify, BrokerPartition: int32(s.Int("p", 0))})
+		},
 		"pause":  func(s *script) { s.ask(Pause{TransactionalID: s.id(), End: s.Has("end")}) },
 		"hold":   func(s *script) { s.h.Machine.HoldMarkers() },
 		"resume": func(s *script) { s.ask(Resume{}) },
@@ -190,6 +198,7 @@ func (s *script) addOffsets() {
 	r := kmsg.NewPtrAddOffsetsToTxnRequest()
 	p := s.producer()
 	r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = s.id(), int64(p.ID), int16(p.Epoch), "g"
+	r.Version = int16(s.Int("v", 0))
 	s.ask(AddOffsets{Client: s.client(), AddOffsetsToTxnRequest: r, Partition: int32(s.Int("p", 0))})
 }
 
@@ -275,4 +284,21 @@ func (s *script) memory() {
 		s.h.Printf("%s in-memory=%v stored=%v %v\n", e.id, e.InMemory, e.Stored, e.status)
 	}
 	s.h.Printf("%d bytes are idle, %d loads, %d events\n", s.h.Machine.IdleSize(), s.h.Loads, s.h.Machine.events.Len())
+}
+
+// adopt takes an id whose producer at the broker is in the argument as. The option retry lets its previous epoch retry.
+func (s *script) adopt() {
+	status, _ := state.StatusOf(s.Str("status", "Empty"))
+	f := Former{Producer: s.producer(), Status: status, Predecessor: state.NoProducer}
+	if s.Has("retry") {
+		f.Predecessor = Producer{ID: f.Producer.ID, Epoch: f.Producer.Epoch - 1}
+	}
+	s.h.fresh++
+	s.h.producers[s.id()] = f.Producer
+	s.ask(Adopt{TransactionalID: s.id(), Former: f, Timeout: time.Minute, Fresh: s.h.fresh})
+}
+
+func (s *script) pass() {
+	actions := map[string]Action{"init": ActInit, "add": ActAddPartitions, "implicit": ActAddImplicit, "write": ActWrite, "commit": ActCommit, "abort": ActAbort, "used": ActUsed}
+	s.ask(Pass{TransactionalID: s.id(), Producer: s.producer(), Action: actions[s.Options[0]], Version: int16(s.Int("v", 1))})
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/kcoord/kcoord/coordinator/internal/movereport"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -32,6 +34,7 @@ type Mover struct {
 	Fresh      func() (txn.ProducerID, error)
 	MaxTimeout time.Duration
 	Started    time.Time // when the node began to serve
+	Log        zerolog.Logger
 }
 
 func nameOf(id string) ownership.Name { return ownership.Name{Kind: ownership.Txn, ID: id} }
@@ -180,7 +183,11 @@ func (v *move) moveDrained(ctx context.Context) movereport.Report {
 		first.Phase = phaseInit
 	}
 	began := time.Now()
-	last, err := v.Owners.Move(ctx, nameOf(v.id), first, nil)
+	last, err := v.Owners.Move(ctx, nameOf(v.id), first, func(m ownership.Move, _ error) {
+		if m.Phase == first.Phase {
+			v.Log.Info().Str("transactionalId", v.id).Stringer("to", v.to).Msg("moving a transactional id")
+		}
+	})
 	switch {
 	case errors.Is(err, ownership.ErrMoving), errors.Is(err, ownership.ErrWrongOwner):
 		return v.result(movereport.Refused, err.Error())

@@ -21,16 +21,15 @@ func (k *Call) AwaitTxn(req txn.Request) (txn.Response, error) {
 func (k *Call) PassProducer(pass txn.Pass, forward func() (kmsg.Response, error)) (p Part, passage txn.Passage, isPassed bool) {
 	p, isPassed = k.Pass(OfTxn(pass.TransactionalID), func() (kmsg.Response, error) {
 		resp, err := k.AwaitTxn(pass)
-		allowed, ok := resp.(txn.Passage)
-		switch {
+		var ok bool
+		switch passage, ok = resp.(txn.Passage); {
 		case err != nil || !ok:
 			return nil, coordinator.ErrNotCoordinator
-		case !allowed.IsAnswered:
+		case !passage.IsAnswered:
 			return forward()
 		case !k.May(access.TxnWrite, pass.TransactionalID):
 			return nil, access.TxnWrite.Denial()
 		}
-		passage = allowed
 		return nil, nil
 	})
 	passage.IsAnswered = passage.IsAnswered && p.Err == nil

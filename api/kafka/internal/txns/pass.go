@@ -5,7 +5,6 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator/txn"
-	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -13,14 +12,11 @@ import (
 // would get it. The function respond builds the response unless the broker has sent one.
 func passThrough(k *call.Call, local txn.Request, req kmsg.Request, respond call.ResponseFunc) bool {
 	pass := txn.PassOf(local)
-	p, passage, isPassed := k.PassProducer(pass, func() (kmsg.Response, error) {
-		resp, err := k.Forward(req)
-		if granted, is := resp.(*kmsg.InitProducerIDResponse); is && granted.ErrorCode == 0 && pass.Producer == state.NoProducer {
-			pass.Action = txn.ActReplaced
-			_, _ = k.AwaitTxn(pass) // after a failure the broker fences the former producer, one request later
-		}
-		return resp, err
-	})
+	p, passage, isPassed := k.PassProducer(pass, func() (kmsg.Response, error) { return k.Forward(req) })
+	if passage.AwaitsUse && isAccepted(p.Resp) {
+		pass.Action = txn.ActUsed
+		_, _ = k.AwaitTxn(pass) // after a failure, the next transaction reports it
+	}
 	switch {
 	case !isPassed:
 		return false
@@ -33,6 +29,17 @@ func passThrough(k *call.Call, local txn.Request, req kmsg.Request, respond call
 	}
 	k.Complete(p.Resp, p.Err)
 	return true
+}
+
+// isAccepted reports whether the broker has accepted an InitProducerId or an EndTxn.
+func isAccepted(resp any) bool {
+	switch r := resp.(type) {
+	case *kmsg.InitProducerIDResponse:
+		return r.ErrorCode == 0
+	case *kmsg.EndTxnResponse:
+		return r.ErrorCode == 0
+	}
+	return false
 }
 
 // passBatch passes the broker's transactions of an AddPartitionsToTxn from a broker through. Behind a sidecar, brokers

@@ -106,5 +106,5 @@ func refuseOpenTransactions(ctx context.Context, api cli.API) error {
 	}
 	id := listed.GetTransactions()[0].GetTransactionalId()
 	return cli.Refuse(fmt.Errorf("transactional id %q has an open transaction, which could block read_committed consumers forever: stop its producer, or run `%s`",
-		id, shell.Command("kcoord txns give-back %s", id)))
+		id, shell.Command("kcoord txns give-back %s", shell.Pattern(id))))
 }

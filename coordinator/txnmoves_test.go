@@ -1,0 +1,245 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/storage/memlog"
+)
+
+// txnBroker is a broker whose coordinator has the transactional id "x".
+type txnBroker struct {
+	mu       sync.Mutex
+	producer txn.Producer
+	state    string
+	verifies string
+	initCode int16
+}
+
+func (b *txnBroker) set(change func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	change()
+}
+
+func (b *txnBroker) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
+	time.Sleep(time.Millisecond)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch r := req.(type) {
+	case *kmsg.MetadataRequest:
+		return &kmsg.MetadataResponse{
+			Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1}},
+			Topics:  []kmsg.MetadataResponseTopic{{Partitions: make([]kmsg.MetadataResponseTopicPartition, 3)}},
+		}, nil
+	case *kmsg.FindCoordinatorRequest:
+		return &kmsg.FindCoordinatorResponse{NodeID: 1}, nil
+	case *kmsg.ApiVersionsRequest:
+		return &kmsg.ApiVersionsResponse{FinalizedFeatures: []kmsg.ApiVersionsResponseFinalizedFeature{{Name: "transaction.version", MaxVersionLevel: 2}}}, nil
+	case *kmsg.DescribeConfigsRequest:
+		return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{{
+			Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: r.Resources[0].ConfigNames[0], Value: new(b.verifies)}},
+		}}}, nil
+	case *kmsg.DescribeTransactionsRequest:
+		return &kmsg.DescribeTransactionsResponse{TransactionStates: []kmsg.DescribeTransactionsResponseTransactionState{{
+			TransactionalID: "x", State: b.state, TimeoutMillis: 30_000, ProducerID: int64(b.producer.ID), ProducerEpoch: int16(b.producer.Epoch),
+		}}}, nil
+	case *kmsg.InitProducerIDRequest:
+		if r.ProducerID >= 0 {
+			return &kmsg.InitProducerIDResponse{ErrorCode: kerr.ProducerFenced.Code}, nil
+		}
+		if b.initCode == 0 {
+			b.state, b.producer.Epoch = "Empty", b.producer.Epoch+1
+		}
+		return &kmsg.InitProducerIDResponse{ErrorCode: b.initCode, ProducerID: int64(b.producer.ID), ProducerEpoch: int16(b.producer.Epoch)}, nil
+	}
+	return nil, ownership.ErrUnsupported
+}
+
+// txnSite is a node in front of a txnBroker.
+type txnSite struct {
+	*Node
+	t       *testing.T
+	backend *memlog.Backend
+	broker  *txnBroker
+	cluster *cluster
+}
+
+var brokersProducer = txn.Producer{ID: 900, Epoch: 4}
+
+func inTxnSite(t *testing.T, test func(s *txnSite)) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &txnSite{t: t, backend: memlog.New(Index), cluster: &cluster{}, broker: &txnBroker{producer: brokersProducer, state: "CompleteCommit", verifies: "false"}}
+		s.open()
+		defer func() { s.Close(); s.backend.Close() }()
+		test(s)
+	})
+}
+
+func (s *txnSite) open() {
+	var err error
+	s.Node, err = Open(Options{
+		Backend: s.backend, Shards: 4, TxnShards: 4, Log: zerolog.Nop(), ProducerIDs: s.cluster, Brokers: s.cluster,
+		Cluster: func() (ownership.Sender, func()) { return s.broker, func() {} },
+		Txn:     txn.Config{MaxTimeout: time.Hour, AbortInterval: time.Second, Expiration: time.Hour, RemoveInterval: time.Minute, TransactionVersion: 2},
+	})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+type moveTxns func(*Node, context.Context, []string, bool, func(MoveReport)) error
+
+func (s *txnSite) move(move moveTxns) (last MoveReport) {
+	if err := move(s.Node, s.t.Context(), []string{"x"}, false, func(r MoveReport) { last = r }); err != nil {
+		s.t.Error(err)
+	}
+	return last
+}
+
+// crashDuring starts a move, and crashes when the given number of writes is durable. It returns false if the move has
+// fewer writes.
+func (s *txnSite) crashDuring(move moveTxns, writes int) (isInterrupted bool) {
+	n, old, ended := s.Node, s.backend, make(chan struct{})
+	old.Hold()
+	go func() {
+		defer close(ended)
+		_ = move(n, s.t.Context(), []string{"x"}, false, func(MoveReport) {})
+	}()
+	for range writes {
+		time.Sleep(200 * time.Millisecond)
+		old.Release(1)
+	}
+	time.Sleep(200 * time.Millisecond)
+	isInterrupted = old.Pending() > 0
+	s.backend = old.Crash()
+	old.Close()
+	n.Close()
+	<-ended
+	s.open()
+	time.Sleep(5 * time.Second)
+	return isInterrupted
+}
+
+// goOn lets a producer of version 2 begin a transaction, or abort if it must. It returns its producer afterwards.
+func (s *txnSite) goOn(p txn.Producer) (txn.Producer, ownership.Owner) {
+	a, err := s.Owner(s.t.Context(), ownership.Question{Name: ownership.Name{Kind: ownership.Txn, ID: "x"}})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	if a.Owner == ownership.Broker {
+		if passage, _ := txnAsk[txn.Passage](s.Node, txn.Pass{TransactionalID: "x", Producer: p, Action: txn.ActAbort, Version: 2}); passage.IsAnswered {
+			p = passage.Next
+		}
+		s.broker.set(func() {
+			if p != s.broker.producer {
+				s.t.Errorf("the broker has fenced %v with %v", p, s.broker.producer)
+			}
+		})
+		return p, a.Owner
+	}
+	resp, failed := endOf(s.Node, "x", &kmsg.InitProducerIDResponse{ProducerID: int64(p.ID), ProducerEpoch: int16(p.Epoch)}, false)
+	if failed || resp.ErrorCode != 0 || resp.ProducerID == int64(brokersProducer.ID) {
+		s.t.Fatalf("the abort of %v at kcoord: %+v", p, resp)
+	}
+	s.broker.set(func() {
+		if s.broker.producer == brokersProducer {
+			s.t.Error("the id has two owners")
+		}
+	})
+	return txn.Producer{ID: txn.ProducerID(resp.ProducerID), Epoch: txn.Epoch(resp.ProducerEpoch)}, a.Owner
+}
+
+func TestTxnMovesWithCrashes(t *testing.T) {
+	for _, isTake := range []bool{true, false} {
+		var owners []ownership.Owner
+		for writes, isInterrupted := 0, true; isInterrupted; writes++ {
+			inTxnSite(t, func(s *txnSite) {
+				p, move := brokersProducer, moveTxns((*Node).TakeTxns)
+				if !isTake {
+					s.move(move)
+					p, _ = s.goOn(p)
+					move = (*Node).GiveBackTxns
+				} else if err := s.owners.RequireLevel(); err != nil {
+					t.Error(err)
+				}
+				isInterrupted = s.crashDuring(move, writes)
+				_, owner := s.goOn(p)
+				owners = append(owners, owner)
+			})
+		}
+		if len(owners) < 4 || len(slices.Compact(slices.Clone(owners))) != 2 {
+			t.Errorf("take=%t: the owners after a crash at each write are %v", isTake, owners)
+		}
+	}
+}
+
+func TestTakeWaitsForTheTransaction(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		pass := func(a txn.Action) txn.Passage {
+			passage, _ := txnAsk[txn.Passage](s.Node, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: a, Version: 2})
+			return passage
+		}
+		s.broker.state = "Ongoing"
+		result := make(chan MoveReport)
+		go func() { result <- s.move((*Node).TakeTxns) }()
+		time.Sleep(10 * time.Second)
+		if got := fmt.Sprint(pass(txn.ActAddImplicit).Code, pass(txn.ActCommit).Code, pass(txn.ActAddImplicit).Code); got != "0 0 51" {
+			t.Errorf("a write, the commit and the next write: %s", got)
+		}
+		s.broker.set(func() { s.broker.state = "CompleteCommit" })
+		if r := <-result; r.Status != MoveDone {
+			t.Errorf("%+v", r)
+		}
+	})
+}
+
+func TestUnsafeTakesAreRefused(t *testing.T) {
+	for reason, change := range map[string]func(*txnBroker){
+		"set transaction.partition.verification.enable=false": func(b *txnBroker) { b.verifies = "true" },
+		"grant kcoord's account Write":                        func(b *txnBroker) { b.initCode = kerr.TransactionalIDAuthorizationFailed.Code },
+		"its transaction has not ended":                       func(b *txnBroker) { b.state = "Ongoing" },
+	} {
+		inTxnSite(t, func(s *txnSite) {
+			change(s.broker)
+			if r := s.move((*Node).TakeTxns); r.Status != MoveRefused || !strings.Contains(r.Detail, reason) {
+				t.Errorf("%s: %+v", reason, r)
+			}
+			if p, owner := s.goOn(brokersProducer); owner != ownership.Broker || p != brokersProducer {
+				t.Errorf("%s: %v at %v", reason, p, owner)
+			}
+		})
+	}
+}
+
+// The broker has three partitions, and kcoord has four shards.
+func TestMarkerReachesTheBrokersGroupAfterACrash(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		s.move((*Node).TakeTxns)
+		p, _ := s.goOn(brokersProducer)
+		begin := txn.BeginOffsets{Implicit: true, VerifyOffsets: txn.VerifyOffsets{TransactionalID: "x", Producer: p, Group: "g"}}
+		if verdict, failed := txnAsk[txn.WriteVerdict](s.Node, begin); failed || verdict.Code != 0 {
+			t.Errorf("%+v", verdict)
+		}
+		s.crashDuring(func(*Node, context.Context, []string, bool, func(MoveReport)) error { return errors.ErrUnsupported }, 0)
+		time.Sleep(time.Minute) // the transaction times out
+		s.cluster.mu.Lock()
+		defer s.cluster.mu.Unlock()
+		if want := fmt.Sprintf("__consumer_offsets-1 %d/1 commit=false", p.ID); !slices.Equal(s.cluster.markers, []string{want}) {
+			t.Errorf("%q, not %q", s.cluster.markers, want)
+		}
+	})
+}

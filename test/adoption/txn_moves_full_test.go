@@ -1,0 +1,77 @@
+//go:build kafka && full
+
+package adoption
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+func processCopier(t *testing.T, cmd *exec.Cmd) copier {
+	p := rig.Background(t, "the copier", cmd)
+	return copier{
+		commits: func() int { return strings.Count("\n"+p.Log(), "\ncommitted") },
+		failure: func() error {
+			if p.Runs() {
+				return nil
+			}
+			return errors.New("the copier has exited")
+		},
+		stop: p.Kill,
+	}
+}
+
+func startJavaCopier(t *testing.T, bootstrap, name string) copier {
+	return processCopier(t, rig.Java(context.Background(), rig.Jars(t, rig.KafkaVersion), "testdata/TxnCopier.java", bootstrap, name))
+}
+
+func startLibrdkafkaCopier(t *testing.T, bootstrap, name string) copier {
+	python, err := rig.Python(rig.ConfluentKafka)
+	rig.Check(t, err)
+	return processCopier(t, exec.Command(python, "testdata/txn_copier.py", bootstrap, name))
+}
+
+// librdkafka only has transaction version 1. TestTxnRoundTrips has franz-go with version 2.
+func TestTxnRoundTripsOfLibraries(t *testing.T) {
+	for _, c := range []struct {
+		name, version string
+		start         startCopier
+	}{
+		{"java-2", "2", startJavaCopier}, {"java-1", "1", startJavaCopier}, {"librdkafka", "2", startLibrdkafkaCopier}, {"franz-1", "1", startFranzCopier},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			settings := rig.Settings{"transaction.version": c.version}
+			maps.Copy(settings, txnsAtBroker)
+			g := startGateway(t, settings)
+			startCopying(t, g.broker, rig.Alone(g.Node), c.start).roundTrips()
+		})
+	}
+}
+
+// The leader is killed when a move is logged. The next one finishes or undoes it.
+func TestTxnMovesWithKilledLeader(t *testing.T) {
+	t.Parallel()
+	broker := sharedBrokers()[0].For(t)
+	quorum := rig.StartQuorum(broker, quickGroups(txnsAtBroker))
+	c := startCopying(t, broker, quorum, startJavaCopier)
+	for _, verb := range []string{"take", "give-back"} {
+		leader := quorum.Leader()
+		moves := strings.Count(leader.Log(), "moving a transactional id")
+		command := rig.Background(t, "txns "+verb, exec.Command(rig.Executable(t), "txns", verb, c.name, "--yes", "--admin", leader.Settings["admin"]))
+		rig.Await(t, "the move", func() bool { return strings.Count(leader.Log(), "moving a transactional id") > moves })
+		leader.Kill()
+		command.Kill()
+		c.awaitProgress("a failover during txns " + verb)
+		leader.Start()
+		c.move("txns", verb)
+		c.awaitProgress("txns " + verb)
+	}
+	c.finish()
+}
