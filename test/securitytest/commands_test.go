@@ -39,7 +39,7 @@ func TestCheckPrintsGrants(t *testing.T) {
 	settings := k.accountSettings(withOAuth.as(user))
 	out := expectOutput(t, false, "--operation DescribeConfigs", settings, "check")
 	var rights []rig.Right
-	for _, m := range regexp.MustCompile(`--add --allow-principal 'User:`+user+`' --operation (\w+) (--cluster|--topic '\*'|--group '\*')`).FindAllStringSubmatch(out, -1) {
+	for _, m := range regexp.MustCompile(`--add --allow-principal 'User:`+user+`' --operation (\w+) (--cluster|--topic '\*'|--group '\*'|--transactional-id '\*')`).FindAllStringSubmatch(out, -1) {
 		operation, err := kmsg.ParseACLOperation(m[1])
 		rig.Check(t, err)
 		r := rig.OnTopic("*", operation)
@@ -48,6 +48,8 @@ func TestCheckPrintsGrants(t *testing.T) {
 			r = rig.OnCluster(operation)
 		case "--group '*'":
 			r = rig.OnGroup("*", operation)
+		case "--transactional-id '*'":
+			r = rig.OnTransaction("*", operation)
 		}
 		rights = append(rights, r)
 	}

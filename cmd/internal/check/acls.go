@@ -13,11 +13,11 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 )
 
-// Scope is a right on all topics or on all groups.
+// Scope is a right on all topics, groups or transactional ids.
 type Scope struct {
-	Noun      string // "topics" or "groups"
+	Noun      string // such as "topics"
 	right     access.Right
-	unneeded  access.Right // another right on these resources, which kcoord never needs
+	unneeded  access.Right // another right, which this scope does not need
 	resource  kmsg.ACLResourceType
 	operation kmsg.ACLOperation
 }

@@ -11,8 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/kcoord/kcoord/api/kafka/access"
 )
 
 // versions checks that the broker supports the requests that kcoord sends.
@@ -68,43 +66,6 @@ func (c *checker) settings(ctx context.Context) {
 	}
 	if v, has := values["offsets.topic.num.partitions"]; has && v != strconv.Itoa(c.config.Shards) {
 		c.add(Warn, "The broker has offsets.topic.num.partitions=%s, and kcoord must have the same value from its first start on. Pass the broker's server.properties to kcoord serve with --properties.", v)
-	}
-}
-
-// groups warns if the broker's groups have members, because their offsets may still change while they are copied to
-// kcoord. It also warns about groups that kcoord does not support.
-func (c *checker) groups(ctx context.Context) {
-	if allowed, err := access.Allowed(c.conn, access.ClusterDescribe, access.Cluster); err == nil && !allowed {
-		c.add(Warn, "The broker's groups were not checked. This check needs Describe on the cluster.")
-		c.addGrant("Describe", onCluster)
-		return
-	}
-	listed, err := c.admin.ListGroups(ctx)
-	if err != nil {
-		c.add(Warn, "The broker's groups cannot be listed: %s.", ShortError(err))
-		return
-	}
-	var active, others []string
-	for _, g := range listed.Sorted() {
-		if g.GroupType != "" && g.GroupType != "classic" && g.GroupType != "consumer" {
-			others = append(others, fmt.Sprintf("%s (%s)", g.Group, g.GroupType))
-		}
-		if g.State != "Empty" && g.State != "Dead" && g.State != "" {
-			active = append(active, g.Group)
-		}
-	}
-	switch {
-	case len(listed) == 0:
-		c.add(OK, "The broker has no groups, so there are no offsets to copy.")
-	case len(active) == 0:
-		c.add(OK, "None of the broker's groups (%d) has members. Copy their offsets with kcoord offsets import.", len(listed))
-	default:
-		c.add(Warn, "Of the broker's groups (%d), these have members (%d): %s. Stop the members before the last kcoord offsets import, so that no offsets change afterwards.",
-			len(listed), len(active), firstNames(active))
-	}
-	if len(others) > 0 {
-		c.add(Warn, "These groups (%d) use a protocol that kcoord does not support yet: %s. Set group.protocol=classic in the applications of streams groups. Share groups have no such alternative.",
-			len(others), firstNames(others))
 	}
 }
 

@@ -79,7 +79,7 @@ func All(ctx context.Context, planned config.Config, cluster string) []Finding {
 	for _, l := range planned.Listeners {
 		c.listener(ctx, l)
 	}
-	for _, run := range []func(context.Context){c.nodeID, c.settings, c.limits, c.rights, c.groupSettings, c.groups, c.authorizer, c.clock} {
+	for _, run := range []func(context.Context){c.nodeID, c.settings, c.limits, c.rights, c.owners, c.groupSettings, c.groups, c.authorizer, c.clock} {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		run(ctx)
 		cancel()

@@ -125,7 +125,8 @@ func TestBrokerWithDefaultSettings(t *testing.T) {
 	expect(t, all, OK, "responds. It belongs to cluster ")
 	expect(t, all, OK, "versions are new enough")
 	expect(t, all, Warn, "The broker does not advertise kcoord's address")
-	expect(t, all, Warn, "these have members (1): reading.")
+	expect(t, all, OK, "The broker's groups (1) stay there until you move them")
+	expect(t, all, OK, "may move groups and transactional ids")
 	expect(t, all, OK, "The clock shows ")
 	for _, f := range all {
 		if f.Level == Fail {
@@ -134,8 +135,7 @@ func TestBrokerWithDefaultSettings(t *testing.T) {
 	}
 }
 
-// TestUnsupportedGroups finds share groups (KIP-932), which kcoord does not support yet.
-func TestUnsupportedGroups(t *testing.T) {
+func TestGroupsThatStay(t *testing.T) {
 	b := startBroker(t)
 	b.ControlKey(16, func(r kmsg.Request) (kmsg.Response, error, bool) {
 		b.KeepControl()
@@ -146,8 +146,8 @@ func TestUnsupportedGroups(t *testing.T) {
 		return resp, nil, true
 	})
 	all := run(t, "upstream="+b.ListenAddrs()[0], "listen="+freeport.Address())
-	expect(t, all, OK, "None of the broker's groups (4) has members")
-	expect(t, all, Warn, "(1) use a protocol that kcoord does not support yet: queue (share). Set group.protocol=classic")
+	expect(t, all, OK, "The broker's groups (3) stay there")
+	expect(t, all, OK, "(1) work through kcoord, but always stay with the broker: queue (share).")
 }
 
 func TestRightToReadGroupSettings(t *testing.T) {
@@ -178,7 +178,11 @@ func TestBrokerWithoutRights(t *testing.T) {
 	refuse(22, func(r kmsg.Request) kmsg.Response {
 		return &kmsg.InitProducerIDResponse{Version: r.GetVersion(), ErrorCode: kerr.ClusterAuthorizationFailed.Code}
 	})
+	refuse(12, func(r kmsg.Request) kmsg.Response {
+		return &kmsg.HeartbeatResponse{Version: r.GetVersion(), ErrorCode: kerr.GroupAuthorizationFailed.Code}
+	})
 	all := run(t, "upstream="+b.ListenAddrs()[0], "listen="+freeport.Address())
+	expect(t, all, Warn, "lacks Read on all groups, so kcoord can neither move nor mirror them")
 	expect(t, all, Fail, "None of the brokers (")
 	expect(t, all, Warn, "The broker's settings cannot be read (CLUSTER_AUTHORIZATION_FAILED)")
 	expect(t, all, Fail, "lacks IdempotentWrite on the cluster")

@@ -127,7 +127,7 @@ func (c *checker) advertised(ctx context.Context, l config.Listener, brokers []k
 		at = append(at, fmt.Sprintf("%d at %s", b.NodeID, addressOf(b)))
 	}
 	if len(at) == 1 {
-		c.add(Warn, "The broker does not advertise kcoord's address (broker %s), so clients would bypass kcoord. To let kcoord take over, replace this address with %s in the broker's advertised.listeners, and restart the broker.", at[0], advertisedBy(l))
+		c.add(Warn, "The broker does not advertise kcoord's address (broker %s), so clients would bypass kcoord. To put kcoord in front, replace this address with %s in the broker's advertised.listeners, and restart the broker.", at[0], advertisedBy(l))
 		return
 	}
 	c.add(Fail, "None of the brokers (%s) advertises kcoord's address, %s, so clients would bypass kcoord. Set advertised.listeners of the broker behind kcoord to this address, or run kcoord as a gateway (gateway.listen).",

@@ -157,7 +157,9 @@ const onCluster = "--cluster"
 var openedToAll = map[string]string{
 	"ClusterAction":   "act as a broker: read the records of all topics, and commit or abort any transaction",
 	"IdempotentWrite": "get producer ids",
-	"Read":            "read the records of these topics",
+	"Read":            "read the records of these topics, or join these groups and change their offsets",
+	"Delete":          "delete all groups and their offsets",
+	"Write":           "use any transactional id, and fence its producer",
 	"Describe":        "list these topics, or the cluster's groups and ACLs",
 	"DescribeConfigs": "read the brokers' settings, or those of groups",
 }

@@ -1,0 +1,83 @@
+package check
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+)
+
+// ownerRights are the rights with which kcoord leaves names to the broker, mirrors offsets and moves names. kcoord also
+// runs without them. Each of them includes Describe.
+var ownerRights = []struct {
+	Scope
+	flag    string
+	without string
+}{
+	{
+		Scope{"groups", access.GroupRead, access.TopicWrite, kmsg.ACLResourceTypeGroup, kmsg.ACLOperationRead}, "--group",
+		"kcoord can neither move nor mirror them. Without Describe, which Read includes, it treats the broker's groups as new, and their consumers lose their offsets",
+	},
+	{
+		Scope{"groups", access.GroupDelete, access.TopicWrite, kmsg.ACLResourceTypeGroup, kmsg.ACLOperationDelete}, "--group",
+		"the mirror cannot delete their offsets at the broker",
+	},
+	{
+		Scope{"transactional ids", access.TxnWrite, access.TopicWrite, kmsg.ACLResourceTypeTransactionalId, kmsg.ACLOperationWrite}, "--transactional-id",
+		"kcoord cannot move them. Without Describe, which Write includes, it treats the broker's ids as new, and does not fence their producers",
+	},
+}
+
+var operationNames = map[kmsg.ACLOperation]string{kmsg.ACLOperationRead: "Read", kmsg.ACLOperationDelete: "Delete", kmsg.ACLOperationWrite: "Write"}
+
+// owners checks the rights of ownerRights.
+func (c *checker) owners(context.Context) {
+	before := len(c.found)
+	for _, need := range ownerRights {
+		operation := operationNames[need.operation]
+		switch has, err := Cover(c.conn, need.Scope); {
+		case err != nil:
+			c.add(Warn, "The broker does not show whether kcoord's account has %s on all %s: %s.", operation, need.Noun, ShortError(err))
+		case !has.HasDefault:
+			c.add(Warn, "kcoord's account lacks %s on all %s, so %s.", operation, need.Noun, need.without)
+			c.addGrant(operation, need.flag+" '*'")
+		case has.Exceptions != nil:
+			c.add(Warn, "kcoord's account lacks %s on some %s (%s), so %s. Grant it on just these, and remove ACLs that deny it.",
+				operation, need.Noun, NameExceptions(has.Exceptions), need.without)
+		}
+	}
+	if len(c.found) == before {
+		c.add(OK, "kcoord's account may move groups and transactional ids, and mirror offsets.")
+	}
+}
+
+// groups says which of the broker's groups can move to kcoord.
+func (c *checker) groups(ctx context.Context) {
+	if allowed, err := access.Allowed(c.conn, access.ClusterDescribe, access.Cluster); err == nil && !allowed {
+		c.add(Warn, "The broker's groups were not checked. This check needs Describe on the cluster.")
+		c.addGrant("Describe", onCluster)
+		return
+	}
+	listed, err := c.admin.ListGroups(ctx)
+	if err != nil {
+		c.add(Warn, "The broker's groups cannot be listed: %s.", ShortError(err))
+		return
+	}
+	var staying []string
+	for _, g := range listed.Sorted() {
+		if g.GroupType != "" && g.GroupType != "classic" && g.GroupType != "consumer" {
+			staying = append(staying, fmt.Sprintf("%s (%s)", g.Group, g.GroupType))
+		}
+	}
+	if len(listed) == 0 {
+		c.add(OK, "The broker has no groups.")
+	}
+	if n := len(listed) - len(staying); n > 0 {
+		c.add(OK, "The broker's groups (%d) stay there until you move them with kcoord groups take. Their consumers can keep running.", n)
+	}
+	if len(staying) > 0 {
+		c.add(OK, "Streams groups and share groups (%d) work through kcoord, but always stay with the broker: %s.", len(staying), firstNames(staying))
+	}
+}
