@@ -29,6 +29,32 @@ groups:
           summary: "A transaction on {{ $labels.instance }} ended {{ $value | humanizeDuration }} ago, and its markers are not all written."
           description: read_committed consumers of its partitions wait. Check the brokers that lead these partitions. `kcoord txns list --state PrepareCommit,PrepareAbort` lists the transactions.
 
+      - alert: KcoordGroupBypassed
+        expr: kcoord_mirror_bypassed_groups > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} groups of {{ $labels.instance }} are also used directly at the broker."
+          description: Records may be processed twice, and these groups are not mirrored. `kcoord groups list` marks them and says what to do. Point their clients at kcoord.
+
+      - alert: KcoordMirrorOld
+        expr: kcoord_mirror_age_seconds > 60
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Offsets of {{ $labels.instance }} have not reached the broker for {{ $value | humanizeDuration }}."
+          description: Tools at the broker show false lag, and losing kcoord would repeat more records. `kcoord groups list` shows the mirror's errors. If there are none, raise offsets.mirror.groups.per.second.
+
+      - alert: KcoordMoveStuck
+        expr: kcoord_moves_age_seconds > 120
+        labels:
+          severity: critical
+        annotations:
+          summary: "A move on {{ $labels.instance }} began {{ $value | humanizeDuration }} ago, and has not finished."
+          description: Its clients may be waiting. `kcoord groups list` and `kcoord txns list` show the move, and the log of kcoord has the cause. Check the brokers.
+
       - alert: KcoordGroupLags # adapt the number of records to your topics
         expr: sum by (instance, consumergroup) (min_over_time(kafka_consumergroup_lag_sum[15m])) > 10000
         labels:

@@ -19,6 +19,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
@@ -35,7 +36,7 @@ func describeMetrics(t *testing.T) []string {
 	t.Cleanup(func() { _ = k.Shutdown(t.Context()) })
 	all.MustRegister(&coordinatorMetrics{
 		func() coordinator.Stats { return coordinator.Stats{} }, func() pebblelog.Stats { return pebblelog.Stats{} },
-	}, &txnMetrics{}, &lagMetrics{}, &quorumMetrics{}, diskMetric(nil))
+	}, &txnMetrics{}, &ownerMetrics{}, &lagMetrics{}, &quorumMetrics{}, diskMetric(nil))
 	var lines []string
 	for _, c := range all.collectors {
 		ch := make(chan *prometheus.Desc, 100)
@@ -155,6 +156,24 @@ func TestTxnMetricsAreCollected(t *testing.T) {
 	} {
 		if got[name] != want {
 			t.Errorf("%s is %v, not %v", name, got[name], want)
+		}
+	}
+}
+
+func TestOwnerMetricsAreCollected(t *testing.T) {
+	now := time.Unix(1000, 0)
+	giveBack := func(age time.Duration) ownership.Moving {
+		return ownership.Moving{Move: ownership.Move{To: ownership.Broker, Began: now.Add(-age)}}
+	}
+	got := gather(t, &ownerMetrics{func() (coordinator.MirrorStats, []ownership.Moving) {
+		return coordinator.MirrorStats{Enabled: true, Age: 3 * time.Second, Bypassed: 4}, []ownership.Moving{giveBack(time.Minute), giveBack(time.Second)}
+	}, func() time.Time { return now }})
+	for name, want := range map[string]float64{
+		"kcoord_mirror_enabled": 1, "kcoord_mirror_age_seconds": 3, "kcoord_mirror_bypassed_groups": 4,
+		"kcoord_moves_running broker": 2, "kcoord_moves_running kcoord": 0, "kcoord_moves_age_seconds": 60,
+	} {
+		if value, ok := got[name]; !ok || value != want {
+			t.Errorf("%s is %v, not %v", name, value, want)
 		}
 	}
 }

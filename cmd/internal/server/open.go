@@ -45,7 +45,7 @@ func (s *server) open(startBroker BrokerStarter) error {
 	if err != nil {
 		return err
 	}
-	s.metrics.MustRegister(&coordinatorMetrics{s.nodes.stats, s.logStats}, &txnMetrics{s.nodes.txnStats, time.Now})
+	s.metrics.MustRegister(&coordinatorMetrics{s.nodes.stats, s.logStats}, &txnMetrics{s.nodes.txnStats, time.Now}, &ownerMetrics{s.nodes.ownerStats, time.Now})
 	if s.isEmbedded {
 		s.awaitEmbedded()
 	}
