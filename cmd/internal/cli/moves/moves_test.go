@@ -1,0 +1,132 @@
+package moves
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+)
+
+type stream = grpc.ServerStreamingServer[adminpb.MovesResponse]
+
+// server is an admin API whose broker has the groups g0, g1 and so on. It refuses to move the group "bad\n".
+type server struct {
+	adminpb.UnimplementedGroupsServer
+	adminpb.UnimplementedMovesServer
+	groups        int
+	hasBad        bool
+	isReleased    bool // it has no service Moves
+	brokerUnknown string
+	afterFirst    func(context.Context) error // may end ApplyMoves
+}
+
+func (s *server) ListGroups(context.Context, *adminpb.ListGroupsRequest) (*adminpb.ListGroupsResponse, error) {
+	resp := &adminpb.ListGroupsResponse{BrokerUnknown: s.brokerUnknown}
+	for i := range s.groups {
+		resp.BrokerGroups = append(resp.BrokerGroups, &adminpb.ListedGroup{Group: fmt.Sprint("g", i)})
+	}
+	if s.hasBad {
+		resp.BrokerGroups = append(resp.BrokerGroups, &adminpb.ListedGroup{Group: "bad\n"})
+	}
+	return resp, nil
+}
+
+func (s *server) PlanMoves(req *adminpb.MovesRequest, out stream) error {
+	resp := &adminpb.MovesResponse{}
+	for _, name := range req.GetGroups() {
+		r := &adminpb.MoveReport{Name: name, Status: "planned", Detail: "no rebalance"}
+		if name == "bad\n" {
+			r.Status, r.Detail = "refused", "member \x1b[31m is elsewhere"
+		}
+		resp.Moves = append(resp.Moves, r)
+	}
+	return out.Send(resp)
+}
+
+func (s *server) ApplyMoves(req *adminpb.MovesRequest, out stream) error {
+	for _, name := range req.GetGroups() {
+		steps := []*adminpb.MoveReport{{Name: name, Status: "running", Detail: "copying"}, {Name: name, Status: "moved", HeldMs: 7}}
+		if err := out.Send(&adminpb.MovesResponse{Moves: steps}); err != nil {
+			return err
+		}
+		if s.afterFirst != nil {
+			return s.afterFirst(out.Context())
+		}
+	}
+	return nil
+}
+
+// take runs kcoord groups take, and returns its exit code and all its output.
+func (s *server) take(ctx context.Context, t *testing.T, output string) (int, []byte) {
+	l, listenErr := net.Listen("tcp", "127.0.0.1:0")
+	file, err := os.Create(filepath.Join(t.TempDir(), "output"))
+	if err = errors.Join(err, listenErr); err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	g := grpc.NewServer()
+	adminpb.RegisterGroupsServer(g, s)
+	if !s.isReleased {
+		adminpb.RegisterMovesServer(g, s)
+	}
+	go g.Serve(l) //nolint:errcheck // ends with Stop
+	defer g.Stop()
+	defer func(stdout, stderr *os.File) { os.Stdout, os.Stderr = stdout, stderr }(os.Stdout, os.Stderr)
+	os.Stdout, os.Stderr = file, file
+	command := Take[Groups]{Flags{Pattern: ".*", ChangeFlags: cli.ChangeFlags{Yes: true}}}
+	code := cli.PrintError(command.Run(ctx, &cli.AdminFlags{Admin: l.Addr().String(), Output: output}))
+	text, err := os.ReadFile(file.Name())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return code, text
+}
+
+func TestTake(t *testing.T) {
+	interrupted, interrupt := context.WithCancelCause(t.Context())
+	defer interrupt(nil)
+	for name, c := range map[string]struct {
+		server
+		output, want  string
+		code          int
+		isInterrupted bool
+	}{
+		"one":  {server: server{groups: 1}, want: `move \(1\)\n\(1\) Cost: no rebalance.\ng0: copying\ng0: moved, requests waited 7ms\nMoved 1 group to kcoord.\n$`},
+		"many": {server: server{groups: 5000}, want: `\(1\) Cost: no rebalance.\ng0: moved.*\ng1: moved(?s:.*)\nMoved 5000 groups to kcoord.\n$`},
+		"json": {server: server{groups: 2}, output: "json", want: `^\{"moves":.*"planned".*\n\{"moves":.*"g1","status":"moved".*\n$`},
+		"refusal": {
+			server: server{groups: 2, hasBad: true}, code: 3,
+			want: `bad\\n .* refused \(1\)(?s:.*)Refused: member \\x1b(?s:.*)Moved 2 groups to kcoord.\nkcoord: cannot move group "bad\\n": member \\x1b`,
+		},
+		"no match":    {code: 2, want: `^kcoord: no group matches`},
+		"release":     {server: server{isReleased: true}, code: 2, want: `^kcoord: the kcoord on \S+ cannot move groups: upgrade it`},
+		"broker down": {server: server{groups: 1, brokerUnknown: "no answer"}, code: 1, want: `^kcoord: nothing was changed, .*: no answer\n$`},
+		"failover": {
+			server: server{groups: 3, afterFirst: func(context.Context) error { return status.Error(codes.Unavailable, "") }}, code: 1,
+			want: `Moved 1 group to kcoord.\nkcoord: kcoord stopped or lost its leader, with 2 groups left: `,
+		},
+		"interrupt": {
+			server: server{groups: 3, afterFirst: func(ctx context.Context) error { interrupt(errors.New("interrupted")); <-ctx.Done(); return nil }},
+			code:   1, isInterrupted: true, want: `kcoord: interrupted, with \d groups left: kcoord finishes or undoes`,
+		},
+	} {
+		ctx := t.Context()
+		if c.isInterrupted {
+			ctx = interrupted
+		}
+		if code, text := c.take(ctx, t, c.output); code != c.code || !regexp.MustCompile(c.want).Match(text) {
+			t.Errorf("%s: exit code %d, and this output:\n%.2000s", name, code, text)
+		}
+	}
+}
