@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -18,9 +19,9 @@ const (
 	verification = "transaction.partition.verification.enable"
 )
 
-// TestMigration follows docs/sidecar.md: from a plain Kafka to Kafka with kcoord, and back. A consumer group reads
-// records between the steps. After each change of coordinator it must continue from its committed offsets, and so read
-// every record exactly once.
+// TestMigration follows docs/sidecar.md and docs/adoption.md: from a plain Kafka to Kafka with kcoord, and back. The
+// consumer of the group "live" runs all the time, and its group is moved. The consumers of the group "reading" stop
+// between the steps, and its offsets are copied. Both must read every record exactly once.
 func TestMigration(t *testing.T) {
 	b := rig.NewBrokers(t, 1, quickSettings)[0]
 	b.Settings["inter.broker.listener.name"] = b.Client.Name // as with a single listener
@@ -44,32 +45,53 @@ func TestMigration(t *testing.T) {
 	restart(upstream, "true")
 	a := &application{t: t, bootstrap: rig.Address(upstream)}
 	b.CreateTopic("records", partitions, 1)
+	b.CreateTopic("live", partitions, 1)
 	a.process(10)
+	live := startRunningConsumer(t, a.bootstrap)
+	live.process(6)
+	move := func(verb, pattern string) (out string) {
+		rig.Retry(t, verb, func() (err error) { // a take is refused until the member's heartbeats pass through kcoord
+			out, err = kcoord.Admin("groups", verb, pattern, "--yes")
+			return err
+		})
+		return out
+	}
 
 	// 1. Check the setup.
 	rig.Expect(t, check("--data", kcoord.Data()),
 		`(?m)^WARN  The broker does not advertise kcoord's address \(broker 1 at `+upstream+`\)`,
 		`(?m)^WARN  `+verification+` is true`,
 		`(?m)^OK    kcoord's account may read all topics, write transaction markers and get producer ids`,
-		`(?m)^OK    None of the broker's groups \(1\) has members`)
+		`(?m)^OK    The broker's groups \(2\) stay there until you move them`)
 
 	// 2. Start kcoord next to the broker. No client uses it yet.
 	kcoord.Flags = []string{"--properties", b.PropertiesFile()}
 	kcoord.Start()
 	a.process(5)
 
-	// 3. Copy the offsets for the first time: first the plan, then the copy.
-	rig.Expect(t, must(kcoord.Admin("offsets", "import", "--from", upstream)), planned)
-	rig.Expect(t, must(kcoord.Admin("offsets", "import", "--from", upstream, "--yes")), copied)
+	// Copy the offsets of "reading" for the first time: first the plan, then the copy.
+	importReading := []string{"offsets", "import", "--from", upstream, "--group", "reading", "--yes"}
+	rig.Expect(t, must(kcoord.Admin(importReading[:6]...)), planned)
+	rig.Expect(t, must(kcoord.Admin(importReading...)), copied)
 	a.process(5) // still with the broker's coordinator
+	rig.Expect(t, must(kcoord.Admin(importReading...)), copied)
 
-	// 4 and 5. Copy the remaining offsets, and let the broker advertise kcoord's address.
-	rig.Expect(t, must(kcoord.Admin("offsets", "import", "--from", upstream, "--yes")), copied)
+	// 3. Let the broker advertise kcoord's address.
 	restart(front, "false")
-	rig.Expect(t, must(kcoord.Admin("offsets", "import", "--from", upstream, "--yes")), `There is nothing to copy.`)
+	rig.Expect(t, must(kcoord.Admin(importReading...)), `There is nothing to copy.`)
 	rig.Expect(t, check(), `OK    Broker 1 advertises kcoord's address`, `OK    `+verification+` is false`)
+	live.process(6)
+	rig.Expect(t, must(kcoord.Admin("groups", "list")), `(?m)^live +Stable +1 +0 +classic +broker$`, `(?m)^reading +Empty .* kcoord`)
 
-	// 6. The consumers continue.
+	// 4. Move the running group.
+	rig.Expect(t, move("take", "live"), `Moved 1 group to kcoord.`)
+	live.process(6)
+	rig.Expect(t, must(kcoord.Admin("groups", "list")), `(?m)^live +Stable +1 +0 +classic +kcoord$`)
+
+	// Move out: leave new names to the broker. Without the mirror, the export below has something to copy.
+	kcoord.Stop()
+	kcoord.Settings["broker.groups"], kcoord.Settings["broker.transactional.ids"], kcoord.Settings["offsets.mirror.enable"] = ".*", ".*", "false"
+	kcoord.Start()
 	a.process(7)
 	rig.Expect(t, must(kcoord.Admin("groups", "describe", "reading")), `(?m)^reading: Empty`)
 	rig.Expect(t, must(rig.Tool(t, groupTool, "--bootstrap-server", front, "--describe", "--group", "reading")), `reading +records +0 `)
@@ -84,12 +106,42 @@ func TestMigration(t *testing.T) {
 		t.Errorf("the committed offsets in kcoord add up to %d, not %d", sum, a.processed)
 	}
 
-	// Go back: return the offsets, let the broker advertise its own address, and stop kcoord.
-	rig.Expect(t, must(kcoord.Admin("offsets", "export", "--to", upstream)), planned)
-	rig.Expect(t, must(kcoord.Admin("offsets", "export", "--to", upstream, "--yes")), copied)
+	// Return the offsets and the groups, let the broker advertise its own address, and stop kcoord.
+	rig.Expect(t, must(kcoord.Admin("offsets", "export", "--to", upstream, "--group", "reading")), planned)
+	rig.Expect(t, must(kcoord.Admin("offsets", "export", "--to", upstream, "--group", "reading", "--yes")), copied)
+	live.process(6)
+	rig.Expect(t, move("give-back", ".*"), `Moved \d groups? to the broker.`)
+	rig.Expect(t, must(kcoord.Admin("groups", "list", "--owner", "kcoord")), `^no groups`)
+	live.process(6)
 	restart(upstream, "true")
 	kcoord.Stop()
 	a.process(3)
+	live.process(3)
+}
+
+// runningConsumer is a member of the group "live" that is never restarted.
+type runningConsumer struct {
+	t         *testing.T
+	client    *kgo.Client
+	processed int
+}
+
+func startRunningConsumer(t *testing.T, bootstrap rig.Address) *runningConsumer {
+	client := bootstrap.Franz(t, kgo.ConsumerGroup("live"), kgo.ConsumeTopics("live"), kgo.DisableAutoCommit(),
+		kgo.HeartbeatInterval(200*time.Millisecond), kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchMaxWait(200*time.Millisecond))
+	return &runningConsumer{t: t, client: client}
+}
+
+// process produces some records, reads exactly these, and commits.
+func (c *runningConsumer) process(count int) {
+	c.t.Helper()
+	if n := c.client.PollFetches(nil).NumRecords(); n > 0 { //nolint:staticcheck // discards the errors of a restart without waiting
+		c.t.Fatalf("%d records were read again", n)
+	}
+	produce(c.t, c.client, "live", c.processed, c.processed+count)
+	consume(c.t, c.client, c.processed, c.processed+count)
+	rig.Check(c.t, c.client.CommitUncommittedOffsets(c.t.Context()))
+	c.processed += count
 }
 
 // application produces to the topic "records", and consumes it with the group "reading".
