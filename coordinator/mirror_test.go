@@ -144,3 +144,30 @@ func TestMirrorEvictsNoGroupInUse(t *testing.T) {
 		}
 	})
 }
+
+func TestMirrorSendsResetsFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := openTest(t, newDisk(t))
+		defer broker.Close()
+		n := openMirrored(t, newDisk(t), broker, true)
+		defer n.Close()
+		n.ConfigureMirror(MirrorConfig{Enabled: true, Interval: time.Second, Rate: 5})
+		for _, id := range []string{"ahead", "reset", "deleted"} {
+			do[any](t, n, commit(id, "t", 10))
+		}
+		<-time.After(5 * time.Second)
+		for i := range 100 {
+			do[any](t, n, commit(fmt.Sprint("busy", i), "t", 1))
+		}
+		do[any](t, n, commit("ahead", "t", 11))
+		do[any](t, n, commit("reset", "t", 11))
+		do[any](t, n, commit("reset", "t", 9))
+		do[any](t, n, group.Delete{Group: "deleted"})
+		<-time.After(3 * time.Second)
+		for id, want := range map[string]int64{"ahead": 10, "reset": 9, "deleted": -1} {
+			if got := offset(t, broker, id, "t"); got != want {
+				t.Errorf("%s has %d at the broker, want %d", id, got, want)
+			}
+		}
+	})
+}

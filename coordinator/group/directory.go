@@ -24,7 +24,9 @@ type entry struct {
 	kind         groupKind
 	protocolType string // the protocol type that List returns while the group is not in memory
 
-	isReported  bool // a change was reported since the latest Copy
+	reported change // since the latest Copy
+	resets   int    // state.Group.Resets at the latest report
+
 	quarantined bool
 	hasPending  bool // the group has pending offsets, so it stays in memory until their marker arrives
 

@@ -31,7 +31,7 @@ type Machine struct {
 	mustThaw    bool // consumer groups were turned on after the latest step
 	isUnlimited bool // the step has records of a consumer group, which checks their sizes itself
 
-	changed func(id string) // see ReportChanges
+	changed func(id string, isUrgent bool) // see ReportChanges
 
 	counts Counters
 	before Counters // counts at the start of the step
@@ -70,7 +70,7 @@ func New(cfg Config, rand io.Reader) *Machine {
 	m.dir = directory.New(newEntry, m.unload)
 	m.step.Timers, m.step.Rand, m.consumers.Rand = &m.timers, rand, rand
 	m.ShareMemberLimit(m.MemberBytes)
-	m.ReportChanges(func(string) {})
+	m.ReportChanges(func(string, bool) {})
 	m.ShareCatalog(func() *Catalog { return nil })
 	m.setConfig(cfg)
 	return m
@@ -217,8 +217,11 @@ func (m *Machine) Apply(offset storage.Offset, rec *state.Record) {
 	g := m.hard.Apply(offset, rec)
 	m.dir.Applied(e, offset)
 	m.measure(e, g, rec.Kind)
-	if !e.isReported && (rec.Tombstone || rec.Kind == state.KindOffset && rec.Txn.Kind != storage.Pending) {
-		m.report(e)
+	switch {
+	case rec.Kind == state.KindOffset && rec.Tombstone:
+		m.report(e, g, wentBack)
+	case rec.Kind == state.KindOffset && rec.Txn.Kind != storage.Pending, rec.Tombstone:
+		m.report(e, g, advanced)
 	}
 }
 

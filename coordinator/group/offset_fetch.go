@@ -150,20 +150,36 @@ type Copied struct {
 	IsQuarantined bool
 }
 
-// ReportChanges sets a function that learns of the first change of a group's committed offsets after each Copy. It is
-// called during the step, so the change may not be durable yet. It must not block.
-func (m *Machine) ReportChanges(changed func(id string)) { m.changed = changed }
+// change is a kind of change of a group's committed offsets. Higher values are more urgent.
+type change uint8
+
+const (
+	unchanged change = iota
+	advanced
+	wentBack // an offset was reset or deleted, so an older copy would skip records
+)
+
+// ReportChanges sets a function that learns of the first change of a group's committed offsets after each Copy, and of
+// the first reset or deletion, which is urgent. It is called during the step, so the change may not be durable yet. It
+// must not block.
+func (m *Machine) ReportChanges(changed func(id string, isUrgent bool)) { m.changed = changed }
 
 // report ignores the records that are applied while a group is loaded.
-func (m *Machine) report(e *entry) {
-	if e.InMemory && !e.isReported {
-		e.isReported = true
-		m.changed(e.id)
+func (m *Machine) report(e *entry, g *state.Group, c change) {
+	if g != nil && g.Resets() != e.resets {
+		if g.Resets() > e.resets {
+			c = wentBack
+		}
+		e.resets = g.Resets()
+	}
+	if c > e.reported && e.InMemory {
+		e.reported = c
+		m.changed(e.id, c == wentBack)
 	}
 }
 
 func (m *Machine) copy(e *entry, r Copy) Copied {
-	e.isReported = false
+	e.reported = unchanged
 	c := Copied{
 		Record: e.own.Record(r.Label), Exists: e.exists(), IsNew: e.own.WasNew(), IsMoving: e.own.Move() != nil, IsQuarantined: e.quarantined,
 	}

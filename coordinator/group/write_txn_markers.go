@@ -50,6 +50,6 @@ func (m *Machine) applyMarker(offset storage.Offset, rec *state.Record) {
 		m.dir.Applied(e, offset)
 		m.measure(e, m.hard.Group(id), rec.Kind)
 		m.checkSoon(e)
-		m.report(e)
+		m.report(e, m.hard.Group(id), advanced)
 	}
 }

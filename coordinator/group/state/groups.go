@@ -32,6 +32,7 @@ type Group struct {
 	otherTypes map[groupmeta.Type]int    // the number of these records for each type
 	problems   map[recordKey]Record      // unreadable records
 	last       storage.Offset
+	resets     int
 
 	pending      map[int64]pending // pending records, by producer id
 	pendingCount int

@@ -87,6 +87,8 @@ func (g *Group) putCurrent(offset storage.Offset, name string, partition int32, 
 	if !found {
 		t.parts = slices.Insert(t.parts, i, compactOffset{})
 		g.count++
+	} else if o.Offset < t.parts[i].offset {
+		g.resets++
 	}
 	g.text += len(o.Metadata) - len(t.parts[i].metadata)
 	t.parts[i] = compact(offset, partition, o)
@@ -125,6 +127,9 @@ func (g *Group) Offset(topic string, partition int32) (Offset, bool) {
 	}
 	return k.expand(), true
 }
+
+// Resets returns how often a committed offset has gone back since the group was loaded.
+func (g *Group) Resets() int { return g.resets }
 
 // Offsets returns the number of committed offsets.
 func (g *Group) Offsets() int { return g.count + len(g.legacy) }

@@ -27,8 +27,9 @@
 //
 // # The order of rounds
 //
-// A shard reports a group's first change after each round. Changed groups wait in one queue, the oldest first. Groups
-// that failed or are bypassed wait in another, so that a slow broker does not delay the groups of other brokers. A sweep
-// compares all other groups, at the start and then periodically. It finds the changes that a crash has removed from
-// the queue. All rounds share one rate.
+// A shard reports a group's first change after each round. Changed groups wait in a list, the oldest first. Resets and
+// deletions have their own list, because the broker's older offsets would skip records. Groups that failed or are
+// bypassed wait in a third list, so that a slow broker does not delay the groups of other brokers. A sweep compares all
+// other groups, at the start and then periodically. It finds the changes that a crash has removed from the lists. All
+// rounds share one rate.
 package mirror

@@ -107,15 +107,17 @@ func (m *Mirror) isOn() bool { return m.config.Load().Enabled && m.store.IsActiv
 // Run mirrors groups until the context ends.
 func (m *Mirror) Run(ctx context.Context) {
 	var loops sync.WaitGroup
+	loops.Go(func() { m.drain(ctx, &m.queue.urgent, update) })
 	loops.Go(func() { m.drain(ctx, &m.queue.changed, update) })
 	loops.Go(func() { m.drain(ctx, &m.queue.retries, retry) })
 	m.runSweeps(ctx)
 	loops.Wait()
 }
 
-// Changed notes that a group's offsets have changed. It does not block.
-func (m *Mirror) Changed(group string) {
-	if c := m.config.Load(); !c.Enabled || !m.queue.add(group, c.Interval) {
+// Changed notes that a group's offsets have changed. An urgent change, such as a reset, overtakes the others.
+// Changed does not block.
+func (m *Mirror) Changed(group string, isUrgent bool) {
+	if c := m.config.Load(); !c.Enabled || !m.queue.add(group, isUrgent, c.Interval) {
 		m.mustSweep.Store(true)
 	}
 }

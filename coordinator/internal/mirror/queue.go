@@ -18,13 +18,14 @@ const (
 
 // entry is a group that needs a round. Outside its rounds, it is in one of the lists of the queue.
 type entry struct {
-	group   string
-	since   time.Time // of the oldest change that may be missing at the broker
-	again   time.Time // of the first change since the latest round began; zero: none
-	due     time.Time
-	backoff time.Duration
-	err     error // of the latest round
-	list    *list // nil during a round
+	group    string
+	since    time.Time // of the oldest change that may be missing at the broker
+	again    time.Time // of the first change since the latest round began; zero: none
+	isUrgent bool      // one of these later changes is urgent
+	due      time.Time
+	backoff  time.Duration
+	err      error // of the latest round
+	list     *list // nil during a round
 }
 
 // list contains entries in the order of their arrival. It may contain entries that have left it: see entry.list.
@@ -32,10 +33,10 @@ type list []*entry
 
 // queue holds the groups that wait for a round, and ensures that a group has only one round at a time.
 type queue struct {
-	mu               sync.Mutex
-	entries          map[string]*entry
-	changed, retries list
-	running          map[string]chan struct{} // by group; closed at the end of the round
+	mu                       sync.Mutex
+	entries                  map[string]*entry
+	changed, urgent, retries list
+	running                  map[string]chan struct{} // by group; closed at the end of the round
 }
 
 func (l *list) push(e *entry, due time.Time) {
@@ -44,19 +45,24 @@ func (l *list) push(e *entry, due time.Time) {
 }
 
 // add notes a change. It returns false if the queue is full.
-func (q *queue) add(group string, interval time.Duration) bool {
+func (q *queue) add(group string, isUrgent bool, interval time.Duration) bool {
 	now := time.Now()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	switch e := q.entries[group]; {
-	case e == nil && len(q.entries) >= maxEntries:
-		return false
-	case e == nil:
-		e = &entry{group: group, since: now, again: now}
+	e := q.entries[group]
+	if e == nil {
+		if len(q.entries) >= maxEntries {
+			return false
+		}
+		e = &entry{group: group, since: now}
 		q.entries[group] = e
 		q.changed.push(e, now.Add(interval))
-	case e.again.IsZero():
+	}
+	if e.again.IsZero() {
 		e.again = now
+	}
+	if e.isUrgent = e.isUrgent || isUrgent; e.isUrgent && e.list == &q.changed {
+		q.urgent.push(e, e.due)
 	}
 	return true
 }
@@ -70,7 +76,7 @@ func (q *queue) begin(group string) bool {
 	}
 	q.running[group] = make(chan struct{})
 	if e := q.entries[group]; e != nil {
-		e.again, e.list = time.Time{}, nil
+		e.again, e.isUrgent, e.list = time.Time{}, false, nil
 	}
 	return true
 }
@@ -156,7 +162,11 @@ func (q *queue) end(r *round, interval time.Duration) (previous error) {
 		delete(q.entries, group)
 	case e.list == nil:
 		e.since, e.backoff = e.again, 0
-		q.changed.push(e, e.again.Add(interval))
+		next := &q.changed
+		if e.isUrgent {
+			next = &q.urgent
+		}
+		next.push(e, e.again.Add(interval))
 	}
 	return previous
 }
@@ -178,7 +188,7 @@ func backoffAfter(r *round, previous time.Duration) time.Duration {
 func (q *queue) clear() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.entries, q.changed, q.retries = map[string]*entry{}, nil, nil
+	q.entries, q.changed, q.urgent, q.retries = map[string]*entry{}, nil, nil, nil
 }
 
 func (q *queue) status(group string) Status {

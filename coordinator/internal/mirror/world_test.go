@@ -107,12 +107,12 @@ func (w *world) put(side map[string]offsets, group string, values ...int64) {
 
 func (w *world) commit(group string, values ...int64) {
 	w.put(w.kcoord, group, values...)
-	w.Changed(group)
+	w.Changed(group, false)
 }
 
 func (w *world) delete(group string) {
 	w.do(func() { delete(w.kcoord, group) })
-	w.Changed(group)
+	w.Changed(group, true)
 }
 
 // expect checks the broker's offsets of a group, and its bypass.
