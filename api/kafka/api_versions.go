@@ -119,6 +119,16 @@ func (c *conn) isBroker(id, sidecarNode int32) bool {
 	return node < 0 || id == node
 }
 
+// ReachesBroker implements call.Broker. A gateway's own port may reach any broker.
+func (c *conn) ReachesBroker(id int32) bool {
+	up := c.srv.o.Upstream
+	if c.port.listener.Gateway != nil && c.port.node < 0 {
+		return slices.Equal(up.Live(), []int32{id})
+	}
+	cluster, _ := up.Cluster()
+	return c.isBroker(id, cluster.NodeID)
+}
+
 // announcement is an ApiVersions response that all connections of a port share.
 type announcement struct {
 	resp           kmsg.ApiVersionsResponse

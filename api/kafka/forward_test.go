@@ -74,7 +74,7 @@ func TestForwardUnchanged(t *testing.T) {
 		if a.Handle != nil {
 			continue
 		}
-		for v := a.Current; v <= a.Max; v++ {
+		for v := max(a.Min, a.Current); v <= a.Max; v++ {
 			body := make([]byte, sizes[n%len(sizes)])
 			random.Read(body)
 			if a.Key == kmsg.Produce { // with acks, and without a transactional id

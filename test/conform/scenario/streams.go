@@ -550,6 +550,7 @@ func init() {
 		m2.c.commitAs(9, committer{group: g, member: m2.id, generation: m2.epoch}, t.offsets(at(2, 2), at(0, 2)))
 		m2.c.commitAs(9, committer{group: g, member: m2.id, generation: m2.epoch - 1}, t.offsets(at(2, 3)))
 		m1.c.fetchOffsets(8, false, query(g))
+		m1.seen, m2.seen = 0, 0 // the epoch of endpoints starts again only if the broker has restarted, too
 		r.Note("m2 leaves, and m1 gets everything")
 		m2.leave(-1)
 		r.Until("m1 has all tasks", func() bool { m1.ack(); return countTasks(m1.active) == 4 })

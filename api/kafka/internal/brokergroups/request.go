@@ -13,8 +13,11 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 )
 
-// maxWait limits the wait for a give-back, and for the broker's coordinator to start. Clients give up after 30 s.
-const maxWait = 10 * time.Second
+const (
+	// maxWait limits the wait for a give-back, and for the broker's coordinator to start. Clients give up after 30 s.
+	maxWait    = 10 * time.Second
+	retryPause = 100 * time.Millisecond
+)
 
 // request is a request about one group.
 type request struct {
@@ -63,34 +66,29 @@ func (r request) forward() (kmsg.Response, error) { return r.k.ForwardAsIs(r.req
 // forwardWhenReady waits while the broker's coordinator starts. kcoord answers FindCoordinator for a new name, so the
 // broker may never have got one. Only that request makes it create __consumer_offsets.
 func (r request) forwardWhenReady() (kmsg.Response, error) {
-	const (
-		pause = 50 * time.Millisecond
-		grace = 3 * time.Second // for a broker that has just become the coordinator, and does not know yet
-	)
 	ctx, cancel := context.WithTimeout(r.k.Conn.Context(), maxWait)
 	defer cancel()
-	var startingAt time.Time
 	for {
 		resp, err := r.forward()
-		if err != nil || !r.status(resp).lacksCoordinator() {
+		if err != nil || !r.status(resp).lacksCoordinator() || !r.mayBecomeCoordinator() {
 			return resp, err
-		}
-		if *r.status(resp).code == kerr.CoordinatorLoadInProgress.Code || r.brokersLackCoordinator() {
-			startingAt = time.Now()
-		} else if time.Since(startingAt) > grace {
-			return resp, nil // another broker is the coordinator
 		}
 		select {
 		case <-ctx.Done():
 			return resp, nil
-		case <-time.After(pause):
+		case <-time.After(retryPause):
 		}
 	}
 }
 
-func (r request) brokersLackCoordinator() bool {
+// mayBecomeCoordinator reports whether the group has no coordinator yet, or has the broker of the client's connection.
+func (r request) mayBecomeCoordinator() bool {
 	resp, err := r.k.ForwardAsIs(&kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: r.group})
-	return err == nil && resp.(*kmsg.FindCoordinatorResponse).ErrorCode == kerr.CoordinatorNotAvailable.Code
+	if err != nil {
+		return false
+	}
+	found := resp.(*kmsg.FindCoordinatorResponse)
+	return found.ErrorCode == kerr.CoordinatorNotAvailable.Code || found.ErrorCode == 0 && r.k.Conn.ReachesBroker(found.NodeID)
 }
 
 // askAboutOwnName handles a request that cannot create a group, for a name that is new or kcoord's.

@@ -70,6 +70,8 @@ type Rights interface {
 type Broker interface {
 	ConnectToBroker() error
 	AskBroker() access.Broker
+	// ReachesBroker reports whether the connection is known to reach the broker with this id.
+	ReachesBroker(id int32) bool
 	// BrokerVersions returns the versions of an API that the broker serves, or kerr.UnsupportedVersion.
 	BrokerVersions(key kmsg.Key) (first, last int16, err error)
 	// Forward passes a request through, and waits for the response. Handlers use it through Call.Forward.
