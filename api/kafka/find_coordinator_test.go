@@ -22,12 +22,15 @@ func TestFindCoordinator(t *testing.T) {
 			} else if len(all) != 3 || all[1].Key != "h" {
 				t.Errorf("v%d: %+v", v, got)
 			}
-			if v == 0 || v == 6 && typ == 2 { // the broker locates the state of share groups
+			if v == 0 {
 				want = 0
 			}
 			for _, c := range all {
 				here := c.Host == host && strconv.Itoa(int(c.Port)) == port && c.NodeID == 0
 				nowhere := c.Host == "" && c.Port == -1 && c.NodeID == -1
+				if v == 6 && typ == 2 { // the broker has refused these keys, in its own way
+					nowhere = c.Host == "" && c.Port == 0
+				}
 				if v >= 4 && (c.ErrorMessage != nil && *c.ErrorMessage != "") != (typ == 3) { // only unknown types have a message
 					t.Errorf("v%d type %d: %q", v, typ, *c.ErrorMessage)
 				}
