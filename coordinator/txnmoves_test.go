@@ -27,6 +27,7 @@ type txnBroker struct {
 	state    string
 	verifies string
 	initCode int16
+	started  int64
 }
 
 func (b *txnBroker) set(change func()) {
@@ -55,7 +56,7 @@ func (b *txnBroker) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Res
 		}}}, nil
 	case *kmsg.DescribeTransactionsRequest:
 		return &kmsg.DescribeTransactionsResponse{TransactionStates: []kmsg.DescribeTransactionsResponseTransactionState{{
-			TransactionalID: "x", State: b.state, TimeoutMillis: 30_000, ProducerID: int64(b.producer.ID), ProducerEpoch: int16(b.producer.Epoch),
+			TransactionalID: "x", State: b.state, StartTimestamp: b.started, TimeoutMillis: 30_000, ProducerID: int64(b.producer.ID), ProducerEpoch: int16(b.producer.Epoch),
 		}}}, nil
 	case *kmsg.InitProducerIDRequest:
 		if r.ProducerID >= 0 {
@@ -211,6 +212,7 @@ func TestUnsafeTakesAreRefused(t *testing.T) {
 	for reason, change := range map[string]func(*txnBroker){
 		"set transaction.partition.verification.enable=false": func(b *txnBroker) { b.verifies = "true" },
 		"grant kcoord's account Write":                        func(b *txnBroker) { b.initCode = kerr.TransactionalIDAuthorizationFailed.Code },
+		"bypasses kcoord":                                     func(b *txnBroker) { b.started = time.Now().UnixMilli() + 1 },
 		"its transaction has not ended":                       func(b *txnBroker) { b.state = "Ongoing" },
 	} {
 		inTxnSite(t, func(s *txnSite) {

@@ -87,8 +87,8 @@ func (c *ProduceChecker) pass(client Client, version int16, req *kmsg.ProduceReq
 
 // ask passes a request to the transaction's shard and waits for the response, because the client's next request may be
 // about the same transaction. If the shard cannot be asked, the response is a txn.Result. If the broker owns the id,
-// the error is ownership.ErrAtBroker. If the connection is closed
-// before the response arrives, ask returns an error. It then calls late(response) when the response arrives.
+// the error is ownership.ErrAtBroker. If the connection is closed before the response arrives, ask returns an error. It
+// then calls late(response) when the response arrives.
 func (c *ProduceChecker) ask(client Client, req txn.Request, late func(txn.Response)) (txn.Response, error) {
 	ch := make(chan txn.Response, 1)
 	c.Transactions.Txn(req, func(resp txn.Response, err error) {

@@ -147,8 +147,8 @@ func (v *move) check(ctx context.Context, f facts) error {
 		return err
 	}
 	passed, err := ask[time.Time](v.Mover, txn.LastPassed{TransactionalID: v.id})
-	// The shard forgets an idle id, so only a recent transaction proves a bypass.
-	if err == nil && passed.IsZero() && f.started.After(v.Started) && time.Since(f.started) < 10*time.Second {
+	// The shard forgets an idle id, so only an open or recent transaction proves a bypass.
+	if err == nil && passed.IsZero() && f.started.After(v.Started) && (f.status.Open() || time.Since(f.started) < 10*time.Second) {
 		return errors.New("its producer bypasses kcoord, and would be fenced: point it at kcoord")
 	}
 	return err

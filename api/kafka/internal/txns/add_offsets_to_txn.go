@@ -11,7 +11,7 @@ import (
 
 // addOffsetsToTxn handles AddOffsetsToTxn requests.
 func addOffsetsToTxn(k *call.Call, req *kmsg.AddOffsetsToTxnRequest) error {
-	add := txn.AddOffsets{Client: k.Conn.ControlClient(req.TransactionalID), AddOffsetsToTxnRequest: req}
+	var add txn.Request = txn.AddOffsets{Client: k.Conn.ControlClient(req.TransactionalID), AddOffsetsToTxnRequest: req}
 	if passThrough(k, add, req, addOffsetsResponse) {
 		return nil
 	}

@@ -36,9 +36,7 @@ func addPartitionsToTxn(k *call.Call, req *kmsg.AddPartitionsToTxnRequest) error
 	k.Respond = func(k *call.Call, _ group.Response, err error) kmsg.Response {
 		return addPartitionsResponse(k, all, err, func(i int) call.Part { return k.PartOr(i, err) })
 	}
-	if k.Version < 4 && passThrough(k, txn.AddPartitions{AddPartitionsToTxnRequestTransaction: &all[0]}, req, func(k *call.Call, resp group.Response, err error) kmsg.Response {
-		return addPartitionsResponse(k, all, err, func(int) call.Part { return call.Part{Resp: resp, Err: err} })
-	}) {
+	if k.Version < 4 && !k.Conn.Owns(call.OfTxn(req.TransactionalID).Name) && passPartitions(k, req, all) {
 		return nil
 	}
 	right, name := access.TxnWrite, req.TransactionalID

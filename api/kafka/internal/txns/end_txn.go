@@ -17,8 +17,8 @@ func endTxn(k *call.Call, req *kmsg.EndTxnRequest) error {
 		end.TransactionVersion = 2
 		end.PredatesTerm = false // the epoch shows whether the request is late
 	}
-	if !passThrough(k, end, req, endTxnResponse) && k.Authorize(access.TxnWrite, req.TransactionalID, endTxnResponse) {
-		k.AskTxn(end, endTxnResponse)
+	if r := txn.Request(end); !passThrough(k, r, req, endTxnResponse) && k.Authorize(access.TxnWrite, req.TransactionalID, endTxnResponse) {
+		k.AskTxn(r, endTxnResponse)
 	}
 	return nil
 }

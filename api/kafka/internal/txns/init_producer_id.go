@@ -32,7 +32,7 @@ func initProducerID(k *call.Call, req *kmsg.InitProducerIDRequest) error {
 	if req.TransactionalID == nil {
 		return refuseIdempotent(k, req)
 	}
-	r := txn.Init{Client: k.Conn.ControlClient(*req.TransactionalID), InitProducerIDRequest: req}
+	var r txn.Request = txn.Init{Client: k.Conn.ControlClient(*req.TransactionalID), InitProducerIDRequest: req}
 	if !passThrough(k, r, req, initProducerIDResponse) && k.Authorize(access.TxnWrite, *req.TransactionalID, initProducerIDResponse) {
 		k.AskTxn(r, initProducerIDResponse)
 	}

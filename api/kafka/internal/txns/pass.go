@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
@@ -40,6 +41,13 @@ func isAccepted(resp any) bool {
 		return r.ErrorCode == 0
 	}
 	return false
+}
+
+// passPartitions is passThrough for a client's AddPartitionsToTxn. The argument all has its only transaction.
+func passPartitions(k *call.Call, req *kmsg.AddPartitionsToTxnRequest, all []kmsg.AddPartitionsToTxnRequestTransaction) bool {
+	return passThrough(k, txn.AddPartitions{AddPartitionsToTxnRequestTransaction: &all[0]}, req, func(k *call.Call, resp group.Response, err error) kmsg.Response {
+		return addPartitionsResponse(k, all, err, func(int) call.Part { return call.Part{Resp: resp, Err: err} })
+	})
 }
 
 // passBatch passes the broker's transactions of an AddPartitionsToTxn from a broker through. Behind a sidecar, brokers
