@@ -102,7 +102,7 @@ func runAll(t *testing.T, b *rig.Broker, n *rig.Node) {
 
 var readLine = regexp.MustCompile(`(?m)^read (.*)$`)
 
-// run runs the client's program. Its members must receive each record once, and only kcoord may know their group.
+// run runs the client's program. Its members must receive each record once, and must not join at the broker.
 func (c client) run(t *testing.T, b *rig.Broker, n *rig.Node, user string) {
 	cmd := c.install(t)
 	cmd.Args = slices.Concat(cmd.Args, []string{string(n.Address), c.name, user}, c.args)
@@ -131,7 +131,8 @@ func (c client) run(t *testing.T, b *rig.Broker, n *rig.Node, user string) {
 	}
 	resp, err := rig.Ask[*kmsg.ListGroupsResponse](b.Direct, &kmsg.ListGroupsRequest{})
 	rig.Check(t, err)
-	if resp.ErrorCode != 0 || len(resp.Groups) > 0 {
+	hadMembers := func(g kmsg.ListGroupsResponseGroup) bool { return g.ProtocolType != "" } // the mirror's copies have no type
+	if resp.ErrorCode != 0 || slices.ContainsFunc(resp.Groups, hadMembers) {
 		t.Errorf("the broker lists the groups %v, with the error %v", resp.Groups, kerr.ErrorForCode(resp.ErrorCode))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/kcoord/kcoord/test/livegroup"
@@ -21,6 +22,7 @@ func TestGroupOfTheBrokerPassesThroughWithSASL(t *testing.T) {
 	broker, at := k.Brokers[0].For(t), rig.Address(k.startGateway(t).at["CLIENT"])
 	seeds := rig.Alone(&rig.Node{Address: broker.Direct})
 	g := livegroup.New(t, broker, seeds)
+	k.Grant(t, "kcoord", rig.OnGroup(g.ID, kmsg.ACLOperationDescribe))
 	g.Join(rig.Classic, "franz")
 	g.AwaitProgress()
 	g.Leave(rig.Classic, "franz")
