@@ -30,7 +30,7 @@ type movingGroup struct {
 }
 
 func startMovingGroup(t *testing.T, kind groupKind, libraries ...string) *movingGroup {
-	gw := startGateway(t, rig.Settings{"broker.groups": "*"})
+	gw := startGateway(t, rig.Settings{"broker.groups": nameOf(t)})
 	g := &movingGroup{t: t, kcoord: rig.Alone(gw.Node)}
 	g.Group = livegroup.New(t, gw.broker, g.kcoord)
 	g.IsCooperative, g.IsStatic = kind.isCooperative, kind.isStatic
@@ -42,13 +42,18 @@ func startMovingGroup(t *testing.T, kind groupKind, libraries ...string) *moving
 	return g
 }
 
+// admin returns a node that runs. A follower passes commands to the leader.
+func (g *movingGroup) admin() *rig.Node {
+	return g.kcoord.Nodes[slices.IndexFunc(g.kcoord.Nodes, (*rig.Node).Runs)]
+}
+
 var waited = regexp.MustCompile(`: moved(?:, requests waited (\S+))?`)
 
 // move runs a command while the members are busy. It returns how long kcoord held their requests.
 func (g *movingGroup) move(verb string) (held time.Duration) {
 	g.t.Helper()
 	g.During(func() {
-		out, err := g.kcoord.Leader().Admin("groups", verb, g.ID, "--yes")
+		out, err := g.admin().Admin("groups", verb, g.ID, "--yes")
 		rig.Check(g.t, err)
 		match := waited.FindStringSubmatch(out)
 		if match == nil {

@@ -48,7 +48,7 @@ func (m *Mover) GiveBack(ctx context.Context, ids []string, dryRun bool, report 
 		case err != nil:
 			r.refuse(rep, err)
 		case !dryRun:
-			return m.move(ctx, rep, first, r)
+			return m.move(ctx, rep, first, false, r)
 		case rep.Members == 0:
 			r.send(rep, movereport.Planned, "no rebalance")
 		default:

@@ -221,6 +221,15 @@ func TestTake(t *testing.T) {
 			w.expectOwner(w.kcoord, map[bool]int64{false: 1, true: 2}[isCommit])
 		})
 	}
+	inWorld(t, "is repeated after a slow transaction", func(w *world) {
+		w.must(nobody("g").commit(w.broker, 1))
+		w.whenHeld(func() {
+			commitInTxn(w.broker, "g", 2)
+			time.AfterFunc(3*time.Second, func() { endTxn(w.broker, true) })
+		})
+		w.expect(take, "moved")
+		w.expectOwner(w.kcoord, 2)
+	})
 	for want, fault := range map[string]func(w *world){
 		"has pending offsets": func(w *world) { commitInTxn(w.broker, "g", 2) },
 		"the broker is down":  func(w *world) { w.failWith(func(kmsg.Request) error { return errDown }) },

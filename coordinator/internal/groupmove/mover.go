@@ -82,7 +82,7 @@ func (m *Mover) Step(ctx context.Context, id string, move ownership.Move) (owner
 		return m.flush(ctx, id, move)
 	case undoing, deleting:
 		_, err := m.Ask(group.Discard{Group: id})
-		return ownership.Move{Phase: ownership.Done, Serves: ownership.Broker, Problem: move.Problem}, err
+		return ownership.Move{Phase: ownership.Done, Serves: ownership.Broker, Problem: move.Problem, Data: move.Data}, err
 	}
 	return move, fmt.Errorf("this release does not know the phase %q: upgrade kcoord", move.Phase)
 }
@@ -126,8 +126,13 @@ func (r *reporter) close() {
 	r.report = nil
 }
 
-// move runs a move and reports it. It returns an error only if the result is not known.
-func (m *Mover) move(ctx context.Context, rep movereport.Report, first ownership.Move, r *reporter) error {
+// wasEarly is the Data of a take that was undone because of an obstacle that may end by itself.
+const wasEarly = "early"
+
+var errRepeat = errors.New("the move was undone, and may succeed later")
+
+// move runs a move and reports it. It reports no result if it returns an error. That may be errRepeat if mayRepeat is true.
+func (m *Mover) move(ctx context.Context, rep movereport.Report, first ownership.Move, mayRepeat bool, r *reporter) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -155,6 +160,8 @@ func (m *Mover) move(ctx context.Context, rep movereport.Report, first ownership
 		r.refuse(result, err)
 	case err != nil:
 		return err
+	case mayRepeat && string(last.Data) == wasEarly:
+		return errRepeat
 	case last.Serves != first.To:
 		result.Held = held
 		r.send(result, movereport.Refused, last.Problem)

@@ -24,7 +24,9 @@ const (
 	// longest heartbeat interval that Kafka's defaults allow.
 	patience = 20 * time.Second
 	// While requests wait, a take waits maxPending for transactions, and maxCopy for the broker.
-	maxPending, maxCopy = 500 * time.Millisecond, 2 * time.Second
+	maxPending, maxCopy = 750 * time.Millisecond, 2 * time.Second
+	// maxAttempts limits how often one command makes the requests of a group wait.
+	maxAttempts = 3
 	// maxRelease limits the attempts to remove the members at the broker. By then most sessions have ended anyway.
 	maxRelease = time.Minute
 )
@@ -91,6 +93,7 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 		t.send(movereport.Report{Name: id}, movereport.Running, "reading "+offsetslog.Name)
 	}
 	err := t.source.catchUp(ctx)
+	attempts := map[string]int{}
 	deadline, older := time.Now().Add(patience), t.source.reader.Next()
 	for pause := 50 * time.Millisecond; err == nil; pause = min(2*pause, time.Second) {
 		isLast, position := time.Now().After(deadline), t.source.reader.Next()
@@ -108,7 +111,11 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 			case t.dryRun:
 				t.send(rep, movereport.Planned, "no rebalance")
 			default:
-				if err := t.take(ctx, rep); err != nil {
+				attempts[id]++
+				if err := t.take(ctx, rep, !isLast && attempts[id] < maxAttempts); errors.Is(err, errRepeat) {
+					waiting = append(waiting, id)
+					continue
+				} else if err != nil {
 					return err
 				}
 			}
@@ -130,7 +137,7 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 }
 
 // take lends the source to the phase copy. After an error, that phase may still use it.
-func (t *taking) take(ctx context.Context, rep movereport.Report) error {
+func (t *taking) take(ctx context.Context, rep movereport.Report, mayRepeat bool) error {
 	m := t.Mover
 	m.mu.Lock()
 	isBusy := m.sources[rep.Name] != nil
@@ -147,10 +154,10 @@ func (t *taking) take(ctx context.Context, rep movereport.Report) error {
 		defer m.mu.Unlock()
 		delete(m.sources, rep.Name)
 	}()
-	return m.move(ctx, rep, ownership.Move{To: ownership.Kcoord, Phase: copying, Serves: ownership.Nobody}, t.reporter)
+	return m.move(ctx, rep, ownership.Move{To: ownership.Kcoord, Phase: copying, Serves: ownership.Nobody}, mayRepeat, t.reporter)
 }
 
-// copy is the phase that stores the group. Its result is never a repetition, because requests wait.
+// copy is the phase that stores the group. It is undone instead of repeated, because requests wait.
 func (m *Mover) copy(ctx context.Context, id string, move ownership.Move) ownership.Move {
 	m.mu.Lock()
 	s := m.sources[id]
@@ -162,7 +169,11 @@ func (m *Mover) copy(ctx context.Context, id string, move ownership.Move) owners
 		err = m.store(ctx, id, s)
 	}
 	if err != nil {
-		return ownership.Move{Phase: undoing, Serves: ownership.Nobody, Problem: err.Error()}
+		undo := ownership.Move{Phase: undoing, Serves: ownership.Nobody, Problem: err.Error()}
+		if _, mayPass := errors.AsType[notYet](err); mayPass {
+			undo.Data = []byte(wasEarly)
+		}
+		return undo
 	}
 	return ownership.Move{Phase: releasing, Serves: ownership.Kcoord}
 }
