@@ -43,7 +43,7 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (mo
 	if _, mayPass := errors.AsType[notYet](obstacle); obstacle != nil && !mayPass {
 		return rep, obstacle
 	}
-	if err := cmp.Or(t.checkRight(ctx, id), t.checkProducers(ctx, t.source.producers(id)), obstacle); err != nil {
+	if err := cmp.Or(t.checkRight(ctx, id), t.checkProducers(ctx, t.source.producers(id))); err != nil {
 		return rep, err
 	}
 	for _, txn := range records.Transactions() {
@@ -51,7 +51,7 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (mo
 			return rep, errPending(txn)
 		}
 	}
-	return rep, nil
+	return rep, obstacle
 }
 
 // checkRecords returns the group as kcoord would store it, and what prevents that. described is the broker's response to
