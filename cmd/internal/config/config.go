@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/ssl"
-	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
@@ -66,7 +65,7 @@ type Config struct {
 	AutoCreateTopics bool // the embedded broker creates topics when clients use them
 
 	BrokerGroups, BrokerTxns *regexp.Regexp // new names that are left to the broker
-	Mirror                   coordinator.MirrorConfig
+	Mirror                   Mirror
 
 	Group group.Config
 	// The limits of the settings that kafka-configs sets for single groups.
@@ -264,4 +263,11 @@ func mustNumber(s Setting) int64 {
 		panic("config: " + s.Key + " is not a number")
 	}
 	return n
+}
+
+// Mirror contains the settings offsets.mirror.*. It converts to a coordinator.MirrorConfig.
+type Mirror struct {
+	Enabled  bool
+	Interval time.Duration
+	Rate     int // groups per second
 }

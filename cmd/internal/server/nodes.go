@@ -39,7 +39,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	node.Configure(s.current.Group) // SIGHUP may have arrived meanwhile
-	node.ConfigureMirror(s.current.Mirror)
+	node.ConfigureMirror(coordinator.MirrorConfig(s.current.Mirror))
 	node.LeaveToBroker(s.current.BrokerGroups, s.current.BrokerTxns)
 	s.nodes.latest.Store(node)
 	s.nodes.open.Store(node)

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/clienthost"
 )
 
@@ -39,7 +40,7 @@ func (s *server) reload() {
 	if node := s.nodes.open.Load(); node != nil {
 		node.Configure(current.Group)
 		node.LeaveToBroker(current.BrokerGroups, current.BrokerTxns)
-		node.ConfigureMirror(current.Mirror)
+		node.ConfigureMirror(coordinator.MirrorConfig(current.Mirror))
 	}
 	if s.quorum != nil {
 		s.quorum.port.SetNodes(current.Quorum.NodePrincipals)
