@@ -1,8 +1,8 @@
 // Package ecosystem runs Kafka Streams, Kafka Connect and MirrorMaker 2 through kcoord, each with exactly-once
-// processing. kcoord is the sidecar of a real Apache Kafka, has its default settings, and is killed once in each run.
+// processing. It also runs share consumers. kcoord is the sidecar of a real Apache Kafka, has its default settings, and
+// is killed once in each run.
 //
 //	go test -tags kafka,full ./test/ecosystem
 //
-// The tests need Java 17 and Maven. Each one checks the records, and that the groups, offsets and transactions are in
-// kcoord and not in the broker.
+// The tests need Java 17 and Maven. Each one checks the records, and who has served the groups and transactions.
 package ecosystem

@@ -38,7 +38,11 @@ type cluster struct {
 // startCluster starts a cluster. Its id has 22 characters of Base64.
 func startCluster(t *testing.T, id string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, broker: rig.NewBrokers(t, 1, nil)[0]}
+	c := &cluster{t: t, broker: rig.NewBrokers(t, 1, rig.Settings{
+		"group.streams.min.session.timeout.ms": "10000", "group.streams.session.timeout.ms": "10000",
+		"group.streams.min.heartbeat.interval.ms": "1000", "group.streams.heartbeat.interval.ms": "1000",
+		"share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
+	})[0]}
 	c.broker.ClusterID = id
 	c.kcoord = rig.NewSidecar(c.broker, nil)
 	c.broker.Start()
@@ -118,8 +122,8 @@ func (c *cluster) awaitGroup(group, protocolType string, members int) {
 	})
 }
 
-// expectInKcoord checks that kcoord's admin API lists a group, and a transactional id with some prefix. The broker
-// must never have started its own coordinators, which would create their topics.
+// expectInKcoord checks that kcoord's admin API lists a group, and a transactional id with some prefix. kcoord must
+// have served them itself.
 func (c *cluster) expectInKcoord(group, transactionalID string) {
 	c.t.Helper()
 	for command, name := range map[string]string{"groups": group + " ", "txns": transactionalID} {
@@ -129,9 +133,16 @@ func (c *cluster) expectInKcoord(group, transactionalID string) {
 			c.t.Errorf("kcoord %s list does not show %s:\n%s", command, name, out)
 		}
 	}
+	c.kcoord.ExpectNothingPassed(c.t)
+	c.expectNoTransactionsAtBroker()
+}
+
+// expectNoTransactionsAtBroker checks that the broker has never started its transaction coordinator.
+func (c *cluster) expectNoTransactionsAtBroker() {
+	c.t.Helper()
 	topics, err := kadm.NewClient(c.broker.Direct.Franz(c.t)).ListTopicsWithInternal(c.t.Context())
 	rig.Check(c.t, err)
-	if topics.Has("__consumer_offsets") || topics.Has("__transaction_state") {
-		c.t.Errorf("the broker's own coordinators were used: it has the topics %v", topics.Names())
+	if topics.Has("__transaction_state") {
+		c.t.Errorf("the broker's transaction coordinator was used: it has the topics %v", topics.Names())
 	}
 }

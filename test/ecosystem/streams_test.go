@@ -6,12 +6,33 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/test/rig"
 )
 
 // TestStreams adds up numbers by key with two instances of testdata/Sum.java. Right after new input, first kcoord is
 // killed, and then one instance. The other one restores its state from the changelog. Each number must be added once.
 func TestStreams(t *testing.T) {
+	c := addUp(t, "classic", func(c *cluster, members int) { c.awaitGroup("sum", "consumer", members) })
+	c.expectInKcoord("sum", "sum-")
+}
+
+// TestStreamsGroup does the same with a streams group (KIP-1071). The broker has the group, and kcoord the transactions.
+func TestStreamsGroup(t *testing.T) {
+	c := addUp(t, "streams", func(c *cluster, members int) {
+		rig.Retry(t, "the streams group", func() error {
+			resp, err := rig.Ask[*kmsg.StreamsGroupDescribeResponse](c.broker.Direct, &kmsg.StreamsGroupDescribeRequest{Groups: []string{"sum"}})
+			if err == nil && (resp.Groups[0].State != "Stable" || len(resp.Groups[0].Members) != members) {
+				return fmt.Errorf("it is %+v", resp.Groups[0])
+			}
+			return err
+		})
+	})
+	c.expectNoTransactionsAtBroker()
+}
+
+func addUp(t *testing.T, protocol string, awaitMembers func(*cluster, int)) *cluster {
 	const partitions, keys, perStep = 4, 8, 1000
 	classPath, err := rig.JavaClient(rig.KafkaVersion, "kafka-streams")
 	rig.Check(t, err)
@@ -22,9 +43,9 @@ func TestStreams(t *testing.T) {
 	for i := range 2 {
 		dir := t.TempDir() // RocksDB unpacks its library into java.io.tmpdir
 		instances = append(instances, rig.Background(t, fmt.Sprint("instance ", i),
-			rig.Java(t.Context(), classPath, "-Djava.io.tmpdir="+dir, "testdata/Sum.java", c.address, dir)))
+			rig.Java(t.Context(), classPath, "-Djava.io.tmpdir="+dir, "testdata/Sum.java", c.address, dir, protocol)))
 	}
-	c.awaitGroup("sum", "consumer", 2)
+	awaitMembers(c, 2)
 
 	sums, total := c.newReader("sums"), 0
 	for _, fault := range []func(){func() {}, c.crashAndRestartKcoord, instances[0].Kill} {
@@ -33,7 +54,7 @@ func TestStreams(t *testing.T) {
 		total += perStep
 		sums.await(total)
 	}
-	c.awaitGroup("sum", "consumer", 1)
+	awaitMembers(c, 1)
 	rig.Retry(t, "the offsets", func() error {
 		offsets, err := c.admin.FetchOffsets(t.Context(), "sum")
 		var sum int64
@@ -60,5 +81,5 @@ func TestStreams(t *testing.T) {
 		}
 		expectValues(t, fmt.Sprint("key ", key), got[fmt.Sprint(key)], want)
 	}
-	c.expectInKcoord("sum", "sum-")
+	return c
 }

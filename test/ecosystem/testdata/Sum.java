@@ -4,8 +4,8 @@ import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.StreamsBuilder;
 
 /**
- * "Sum BOOTSTRAP STATE_DIR" adds up the topic "numbers" until it is killed. A number's key is its remainder modulo 8. The
- * application uses a repartition topic and a RocksDB store, and writes each new sum to the topic "sums".
+ * "Sum BOOTSTRAP STATE_DIR PROTOCOL" adds up the topic "numbers" until it is killed. A number's key is its remainder modulo
+ * 8. The application uses a repartition topic and a RocksDB store, and writes each new sum to the topic "sums".
  */
 public class Sum {
     public static void main(String[] args) {
@@ -15,7 +15,10 @@ public class Sum {
         p.put("application.id", "sum");
         p.put("processing.guarantee", "exactly_once_v2");
         p.put("statestore.cache.max.bytes", "0"); // a cache would skip sums
-        p.put("session.timeout.ms", "10000"); // the group notices a killed instance sooner
+        p.put("group.protocol", args[2]);
+        if (args[2].equals("classic")) {
+            p.put("session.timeout.ms", "10000"); // the group notices a killed instance sooner
+        }
         p.put("default.key.serde", Serdes.StringSerde.class);
         p.put("default.value.serde", Serdes.StringSerde.class);
 
