@@ -30,6 +30,9 @@ var racesWithTimer = []string{
 	"better/crash/markers-come-after-a-restart",
 	"crash/ongoing-transactions",
 
+	// A sidecar waits 2 s for the broker to say whether it has a new group.
+	"crash/many-groups",
+
 	// Consumer groups have sessions of 3 s, and get a new assignment once a second.
 	"consumer/.*",
 	"offsets/fetch-as-member-of-consumer-group",
