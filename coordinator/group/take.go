@@ -65,6 +65,9 @@ func (m *Machine) take(e *entry, r Take, out *output) Taken {
 	if !g.Empty() && kind.Exceeds(Refusal{Bytes: g.MemberBytes(), Used: m.step.UsedMemberBytes()}, len(taken.Members), m.cfg.MaxMemberBytes) {
 		taken.Obstacle = "its members do not fit in memory: raise group.members.max.bytes"
 	}
+	if taken.Obstacle == "" && m.wouldExpire(g, r.Records) {
+		taken.Obstacle = "kcoord would delete its oldest offsets: raise offsets.retention.minutes to the broker's value"
+	}
 	if taken.Obstacle != "" || r.DryRun {
 		g.Close()
 		return taken
@@ -99,6 +102,16 @@ func (m *Machine) checkSession(member string, timeout time.Duration) string {
 		return fmt.Sprintf("member %q has a session timeout of %s: raise group.max.session.timeout.ms", member, timeout)
 	}
 	return ""
+}
+
+// wouldExpire reports whether the broker has kept an offset for longer than kcoord would.
+func (m *Machine) wouldExpire(g members, records *state.Group) (would bool) {
+	records.EachOffset(func(topic string, _ int32, o state.Offset) {
+		start, paused := g.RetentionStart(o.Committed)
+		isOverdue := m.now.Sub(start)-m.cfg.Retention > m.cfg.RetentionCheckInterval
+		would = would || isOverdue && !paused && o.Expires.IsZero() && !isSubscribed(g, topic)
+	})
+	return would
 }
 
 // writeTaken writes a broker's records. Offsets keep their times, so they expire as they would have there.
