@@ -131,6 +131,21 @@ func TestMoveHidesTheBrokersResponse(t *testing.T) {
 	}
 }
 
+// TestConsumerOfALostKcoordJoinsAgain has a broker with only the mirror of the member's group.
+func TestConsumerOfALostKcoordJoinsAgain(t *testing.T) {
+	s := newPassServer(t, passOptions{})
+	s.create("broker")
+	for epoch, want := range map[int32]*kerr.Error{0: kerr.GroupIDNotFound, 3: kerr.UnknownMemberID} {
+		s.answer(kmsg.ConsumerGroupHeartbeat, func(kmsg.Request) kmsg.Response {
+			return &kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: kerr.GroupIDNotFound.Code, ErrorMessage: new("Group broker is not a consumer group.")}
+		})
+		req := &kmsg.ConsumerGroupHeartbeatRequest{Group: "broker", MemberID: "m", MemberEpoch: epoch, RebalanceTimeoutMillis: -1}
+		if resp := do[kmsg.Response](s.client(), 1, req); !hasCode(resp, want) {
+			t.Errorf("epoch %d: %+v", epoch, resp)
+		}
+	}
+}
+
 // TestOffsetsInAllVersions commits and fetches in each pair of versions.
 func TestOffsetsInAllVersions(t *testing.T) {
 	for _, versions := range []versionRanges{kafka4, kafka39, kafka28} {

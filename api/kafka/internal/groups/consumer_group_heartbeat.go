@@ -2,6 +2,7 @@ package groups
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -61,7 +62,29 @@ func forwardConsumerHeartbeat(k *call.Call) (kmsg.Response, error) {
 	if regex := req.SubscribedTopicRegex; regex != nil && *regex != "" && k.BrokerVersion() < 1 {
 		return nil, kerr.UnsupportedVersion
 	}
-	return k.Forward(req)
+	resp, err := k.Forward(req)
+	if err != nil || req.MemberEpoch <= 0 || !isOfOtherType(resp.(*kmsg.ConsumerGroupHeartbeatResponse)) {
+		return resp, err
+	}
+	return rejoinAtMirror(k)
+}
+
+func isOfOtherType(r *kmsg.ConsumerGroupHeartbeatResponse) bool {
+	return r.ErrorCode == kerr.GroupIDNotFound.Code && r.ErrorMessage != nil && strings.HasSuffix(*r.ErrorMessage, " is not a consumer group.")
+}
+
+// rejoinAtMirror tells the member of a lost kcoord to join again. The broker has only the mirror of its group, which is
+// an empty classic group. The broker's answer, GROUP_ID_NOT_FOUND, would end the client.
+func rejoinAtMirror(k *call.Call) (kmsg.Response, error) {
+	req := &k.Consumer.Request
+	resp, err := k.ForwardAsIs(&kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{req.Group}})
+	if err != nil {
+		return nil, err
+	}
+	if groups := resp.(*kmsg.DescribeGroupsResponse).Groups; len(groups) != 1 || groups[0].State != "Empty" {
+		return k.Forward(req) // another member may have joined in the meantime
+	}
+	return &kmsg.ConsumerGroupHeartbeatResponse{Version: k.Version, ErrorCode: kerr.UnknownMemberID.Code}, nil
 }
 
 var errNoTopicIDs = errors.New("consumer groups need topic ids, which Kafka 2.8 introduced: upgrade the brokers, or set group.protocol=classic")
