@@ -56,7 +56,7 @@ func nameOwnerError(err error, req interface{ Entity() (string, bool) }, isTxn b
 	return err
 }
 
-// owners returns the current Node. If it is nil, kcoord owns all names.
+// owners returns the current Node. If it is nil, kcoord owns all names, and listings name no owner.
 type owners func() *coordinator.Node
 
 // brokers returns the client for the brokers' own coordinators, or nil if they cannot own names.
@@ -70,9 +70,6 @@ func (o owners) brokers() ownership.Brokers {
 // moving returns the targets of the running moves, by name.
 func (o owners) moving(kind ownership.Kind) map[string]string {
 	targets := map[string]string{}
-	if o == nil {
-		return targets
-	}
 	for _, m := range o().Moves() {
 		if m.Kind == kind {
 			targets[m.ID] = m.To.String()
@@ -107,6 +104,9 @@ func keepBrokers[T any](ctx context.Context, o owners, kind ownership.Kind, list
 
 // addOwners sets the owner, the move and the mirror's state of kcoord's groups.
 func (o owners) addOwners(resp *adminpb.ListGroupsResponse) {
+	if o == nil {
+		return
+	}
 	resp.MirrorOff = o.brokers() == nil || !o().MirrorStats().Enabled
 	moving := o.moving(ownership.Group)
 	for _, g := range resp.Groups {
@@ -115,6 +115,17 @@ func (o owners) addOwners(resp *adminpb.ListGroupsResponse) {
 			s := o().MirrorStatus(g.Group)
 			g.Bypass, g.MirrorProblem = s.Bypass, validText(s.Problem)
 		}
+	}
+}
+
+// addTxnOwners sets the owner and the move of kcoord's transactional ids.
+func (o owners) addTxnOwners(listed []*adminpb.ListedTransaction) {
+	if o == nil {
+		return
+	}
+	moving := o.moving(ownership.Txn)
+	for _, x := range listed {
+		x.Owner, x.MovingTo = OwnerKcoord, moving[x.TransactionalId]
 	}
 }
 

@@ -21,7 +21,6 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/clienthost"
-	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/table"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -70,10 +69,7 @@ func (t *transactions) ListTransactions(ctx context.Context, req *adminpb.ListTr
 	if err != nil {
 		return nil, err
 	}
-	moving := t.owners.moving(ownership.Txn)
-	for _, x := range listed {
-		x.Owner, x.MovingTo = OwnerKcoord, moving[x.TransactionalId]
-	}
+	t.owners.addTxnOwners(listed)
 	resp := &adminpb.ListTransactionsResponse{Transactions: listed}
 	if req.GetBroker() {
 		resp.BrokerTransactions, err = t.owners.brokerTxns(ctx, req, l.Pattern, listed)
