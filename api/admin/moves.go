@@ -58,17 +58,15 @@ func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) e
 		running := map[string]bool{}
 		err := move(ctx, names, dryRun, func(r coordinator.MoveReport) {
 			delete(running, r.Name)
-			switch r.Status {
-			case coordinator.MoveRunning:
-				running[r.Name] = true
-			case coordinator.MoveDone:
+			if r.Status == coordinator.MoveDone {
 				kind.Done(m.log, by, r.Name)
-			default:
+			} else if r.Status == coordinator.MoveRunning && !dryRun {
+				running[r.Name] = true
 			}
 			reports.update(func() { reports.unsent = append(reports.unsent, moveReport(r)) })
 		})
 		for name := range running {
-			kind.Begun(m.log, by, name)
+			kind.Unconfirmed(m.log, by, name)
 		}
 		reports.update(func() { reports.isOver, reports.err = true, err })
 	}()

@@ -29,9 +29,9 @@ func (m Move) Done(log zerolog.Logger, by Caller, name string) {
 	m.line(log, by, name).Msg("moved to " + m.target())
 }
 
-// Begun logs a move that was still running when its caller left.
-func (m Move) Begun(log zerolog.Logger, by Caller, name string) {
-	m.line(log, by, name).Msg("began a move to " + m.target() + ", which continues without its caller")
+// Unconfirmed logs a move that was still running when its caller left.
+func (m Move) Unconfirmed(log zerolog.Logger, by Caller, name string) {
+	m.line(log, by, name).Msg("the caller left during a move to " + m.target() + ", but it may take effect")
 }
 
 func (m Move) line(log zerolog.Logger, by Caller, name string) *zerolog.Event {

@@ -67,6 +67,10 @@ func (c *checker) settings(ctx context.Context) {
 	if v, has := values["offsets.topic.num.partitions"]; has && v != strconv.Itoa(c.config.Shards) {
 		c.add(Warn, "The broker has offsets.topic.num.partitions=%s, and kcoord must have the same value from its first start on. Pass the broker's server.properties to kcoord serve with --properties.", v)
 	}
+	own := int64(c.config.Group.Retention / time.Minute)
+	if minutes, err := strconv.ParseInt(values["offsets.retention.minutes"], 10, 64); err == nil && minutes > own {
+		c.add(Warn, "The broker has offsets.retention.minutes=%d, but kcoord has %d, so the offsets of moved groups would expire earlier. Pass the broker's server.properties to kcoord serve with --properties.", minutes, own)
+	}
 }
 
 // firstNames returns the first few names of a list and the number of the others.

@@ -98,7 +98,7 @@ func TestOtherService(t *testing.T) {
 }
 
 func TestBrokerWithDefaultSettings(t *testing.T) {
-	b := startBroker(t, kfake.BrokerConfigs(map[string]string{"transaction.partition.verification.enable": "true"}))
+	b := startBroker(t, kfake.BrokerConfigs(map[string]string{"transaction.partition.verification.enable": "true", "offsets.retention.minutes": "99999"}))
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.ListenAddrs()...), kgo.ConsumerGroup("reading"), kgo.ConsumeTopics("t"))
 	if err != nil {
 		t.Fatal(err)
@@ -127,6 +127,7 @@ func TestBrokerWithDefaultSettings(t *testing.T) {
 	expect(t, all, Warn, "The broker does not advertise kcoord's address")
 	expect(t, all, OK, "The broker's groups (1) stay there until you move them")
 	expect(t, all, OK, "may move groups and transactional ids")
+	expect(t, all, Warn, "offsets.retention.minutes=99999, but kcoord has 10080")
 	expect(t, all, OK, "The clock shows ")
 	for _, f := range all {
 		if f.Level == Fail {
