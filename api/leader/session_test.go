@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"errors"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -158,7 +159,7 @@ func TestIDOfTheBroker(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, req := range []txn.Request{begin, txn.AddImplicit{}, txn.BeginOffsets{}} {
-			if got := ask(s, req); got != coordinator.ErrAtBroker {
+			if got, _ := ask(s, req).(error); !errors.Is(got, coordinator.ErrAtBroker) {
 				t.Errorf("%T: %v", req, got)
 			}
 		}
