@@ -141,8 +141,10 @@ func (m *Machine) handle(e *entry, req Request, out *output) Response {
 		return m.noteOffsetsRefused(e, r)
 	case Explain:
 		return m.explain(e)
+	case Pass, Drain, LastPassed, Adopt, Release, ExpireHandover:
+		return m.handleMove(e, req, out)
 	}
-	return m.handleMove(e, req, out)
+	panic(fmt.Sprintf("transactional id %q: unknown request %T", e.id, req))
 }
 
 // handleAll handles a request about all ids of the shard.

@@ -20,16 +20,19 @@ var txnEffects = []string{"SendMarkers", "WantsProducerID"}
 // the response that the API's handler expects. Package coordinator/group has its own test.
 func TestTxnRequestsAreDispatched(t *testing.T) {
 	var requests []string
-	cases := map[string][]string{} // by the name of the method
+	cases := map[string][]string{} // by the name of the function
 	for n := range nodesOf(t, "coordinator/txn") {
 		f, ok := n.(*ast.FuncDecl)
-		if !ok || f.Recv == nil {
+		if !ok {
+			continue
+		}
+		cases[f.Name.Name] = append(cases[f.Name.Name], casesOf(f)...)
+		if f.Recv == nil {
 			continue
 		}
 		if receiver := types.ExprString(f.Recv.List[0].Type); f.Name.Name == "Entity" && !slices.Contains(txnEffects, receiver) {
 			requests = append(requests, receiver)
 		}
-		cases[f.Name.Name] = append(cases[f.Name.Name], casesOf(f)...)
 	}
 	var fromKafka []string
 	for n := range nodesOf(t, "api/kafka/internal/txns") {
@@ -47,8 +50,8 @@ func TestTxnRequestsAreDispatched(t *testing.T) {
 		case slices.Contains(cases["handleAll"], r):
 		case !slices.Contains(cases["handle"], r):
 			t.Errorf("txn.%s has no case in Machine.handle or Machine.handleAll", r)
-		case slices.Contains(fromKafka, r) && !slices.Contains(cases["refusal"], r):
-			t.Errorf("txn.%s has no case in Machine.refusal", r)
+		case slices.Contains(fromKafka, r) && !slices.Contains(cases["failure"], r):
+			t.Errorf("txn.%s has no case in the function failure", r)
 		}
 	}
 }
