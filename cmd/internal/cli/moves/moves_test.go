@@ -80,7 +80,7 @@ func (s *server) take(ctx context.Context, t *testing.T, output string) (int, []
 	if !s.isReleased {
 		adminpb.RegisterMovesServer(g, s)
 	}
-	go g.Serve(l) //nolint:errcheck // ends with Stop
+	go g.Serve(l)
 	defer g.Stop()
 	defer func(stdout, stderr *os.File) { os.Stdout, os.Stderr = stdout, stderr }(os.Stdout, os.Stderr)
 	os.Stdout, os.Stderr = file, file
