@@ -190,7 +190,7 @@ func TestCompleteLogIsNoRestore(t *testing.T) {
 			reopen(w)
 			bystander.end(true)
 			w.expect("the bystander", x, "commit")
-			if idle.producer = before; idle.add(0) || idle.code != kerr.InvalidProducerIDMapping.Code {
+			if idle.producer = before; idle.add(0) || idle.code != kerr.UnknownProducerID.Code {
 				w.fatalf("the ended epoch: code %d", idle.code)
 			}
 		})

@@ -168,7 +168,7 @@ func TestAbortWithLostRecord(t *testing.T) {
 		for code == 51 { // until the markers are written
 			code = tryAddPartition(c, p)
 		}
-		if code != 49 { // INVALID_PRODUCER_ID_MAPPING
+		if code != 59 { // UNKNOWN_PRODUCER_ID
 			t.Errorf("AddPartitionsToTxn after EndTxn %d: %d", version, code)
 		}
 		again := kmsg.NewPtrInitProducerIDRequest()

@@ -24,7 +24,7 @@ func (m *Machine) add(e *entry, request string, by Client, p Producer, topics To
 		m.noteRefused(e, t, request, by, p)
 		return producerFenced
 	case e.epochOver:
-		return invalidProducerIDMapping // see endV1
+		return unknownProducerID // see endV1
 	case t.Status == state.Ongoing && t.Topics.Contain(topics):
 		return none
 	case e.pauses > 0, t.Status != state.Ongoing && m.isDraining(e):
@@ -87,7 +87,20 @@ func (m *Machine) addOffsets(e *entry, r AddOffsets, out *output) Response {
 	if stale, is := m.checkControl(e, "AddOffsetsToTxn", r.Client, p); is {
 		return stale
 	}
-	return offsetsReply(m.add(e, "AddOffsetsToTxn", r.Client, p, offsetsPartition(r.Partition), 0, out))
+	code := m.add(e, "AddOffsetsToTxn", r.Client, p, offsetsPartition(r.Partition), 0, out)
+	if code == unknownProducerID {
+		code = mustInitialise(r.Version)
+	}
+	return offsetsReply(code)
+}
+
+// mustInitialise returns the code for an AddOffsetsToTxn whose producer must send InitProducerId first. librdkafka,
+// which sends version 0, would abort after an error and never initialise. So its TxnOffsetCommit fails instead.
+func mustInitialise(version int16) int16 {
+	if version == 0 {
+		return none
+	}
+	return unknownProducerID
 }
 
 func (m *Machine) addImplicit(e *entry, r AddImplicit, out *output) int16 {
@@ -101,6 +114,9 @@ func (m *Machine) verifyOffsets(e *entry, r VerifyOffsets) Response {
 	}
 	if stale, is := m.checkCommitter(e, r); is {
 		return stale
+	}
+	if e.epochOver {
+		return Result{unknownProducerID} // see mustInitialise
 	}
 	return Result{membership(t, OffsetsTopic, r.Partition)}
 }

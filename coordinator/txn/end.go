@@ -26,10 +26,11 @@ func (m *Machine) end(e *entry, r End, out *output) Response {
 // next transaction.
 //
 // If records of an aborted transaction may still arrive, its markers have the next epoch. Partitions then refuse these
-// records, and all others of the old epoch. The producer's next transaction gets INVALID_PRODUCER_ID_MAPPING. Clients
-// then request their next epoch with an InitProducerId that names the current one (KIP-360).
+// records, and all others of the old epoch. The producer's next transaction gets UNKNOWN_PRODUCER_ID, because
+// INVALID_PRODUCER_ID_MAPPING is fatal in Java 4. Clients then abort, and request their next epoch with an
+// InitProducerId that names the current one (KIP-360).
 //
-// So do the markers of a commit, if offsets for a group of the broker may still arrive. They have no sequence numbers,
+// A commit also ends the epoch, if offsets for a group of the broker may still arrive. Offsets have no sequence numbers,
 // so the broker would take a late copy for the start of another transaction.
 //
 // With transaction.version 0, records cannot store that an epoch is over. So the markers keep the epoch, as in Kafka,
@@ -57,6 +58,8 @@ func (m *Machine) endV1(e *entry, r End, t *state.Txn, p Producer, out *output) 
 		m.decide(e, t, r.Commit, 0, false, state.NoProducerID, out)
 		e.abortedItself = !r.Commit
 		return endReply(none)
+	case e.epochOver && !r.Commit: // the producer aborts the transaction that it could not begin
+		return endReply(unknownProducerID)
 	case t.Status == ended(r.Commit):
 		return endReply(none)
 	}

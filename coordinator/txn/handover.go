@@ -81,9 +81,8 @@ func (f Former) answerCurrent(r Pass, next Producer) Passage {
 		return answered(invalidTxnState)
 	case r.Action == ActCommit, r.Action == ActAddImplicit, r.Action == ActWrite:
 		return answered(transactionAbortable)
-	case r.Action == ActAddOffsets && r.Version == 0:
-		// After an error, librdkafka would abort without asking for a new id. So its TxnOffsetCommit fails instead.
-		return answered(none)
+	case r.Action == ActAddOffsets:
+		return answered(mustInitialise(r.Version))
 	}
 	return answered(unknownProducerID) // for an abort: see endV1
 }

@@ -288,7 +288,7 @@ func (w *world) begin(c *producer, t *rapid.T) {
 		switch code {
 		case 0:
 			c.open = true
-		case 49, 90:
+		case 49, 59, 90:
 			c.me, c.open = state.NoProducer, false
 		case 51:
 		default:

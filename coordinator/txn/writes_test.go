@@ -99,7 +99,7 @@ func (p *v1Producer) send() {
 		case none:
 		case concurrentTransactions:
 			return
-		case invalidProducerIDMapping: // the producer's epoch is over
+		case unknownProducerID: // the producer's epoch is over
 			p.initialise(true)
 			return
 		default:

@@ -62,7 +62,7 @@ func TestLateRecord(t *testing.T) {
 				err = p.WriteOnce(s.Address, topic.Name, "in the old epoch")
 				return !errors.Is(err, kerr.ConcurrentTransactions) && !errors.Is(err, kerr.CoordinatorLoadInProgress)
 			})
-			if !errors.Is(err, kerr.InvalidProducerIDMapping) {
+			if !errors.Is(err, kerr.UnknownProducerID) {
 				t.Errorf("AddPartitionsToTxn in the old epoch: %v", err)
 			}
 			p.BumpEpoch()
