@@ -19,6 +19,8 @@ type Former struct {
 	Status   state.Status `json:"status"` // Empty, CompleteCommit or CompleteAbort
 	// Predecessor may repeat the InitProducerId or EndTxn that led to Producer. NoProducer: nobody may.
 	Predecessor Producer `json:"predecessor"`
+	// MayInit is true if the old owner would also accept an InitProducerId of Predecessor, so it is no zombie.
+	MayInit bool `json:"mayInit,omitempty"`
 }
 
 // handover is a private record. It is stored as JSON.
@@ -34,8 +36,8 @@ type handover struct {
 // maxFormers limits the record of an id that moves back and forth without a transaction.
 const maxFormers = 8
 
-// followedBy returns the producers that may get the new id after the next move. If nobody has used h.Next, its producer
-// may not know it yet. h may be nil.
+// followedBy returns the producers that may get the new id after the next move. The earlier ones stay while nobody has
+// used h.Next, because an idle producer still has its old id. h may be nil.
 func (h *handover) followedBy(f Former) []Former {
 	if h == nil || h.IsUsed || f.Status != state.Empty || f.Producer != h.Next {
 		return []Former{f}
@@ -91,7 +93,7 @@ func (f Former) answerCurrent(r Pass, next Producer) Passage {
 func (f Former) answerRetry(r Pass, next Producer) Passage {
 	isEnd := (r.Action == ActCommit || r.Action == ActAbort) && r.Version >= 2
 	switch {
-	case r.Action == ActInit && f.Status == state.Empty, isEnd && f.Status == ended(r.Action == ActCommit):
+	case r.Action == ActInit && (f.Status == state.Empty || f.MayInit), isEnd && f.Status == ended(r.Action == ActCommit):
 		return Passage{IsAnswered: true, Next: next}
 	case isEnd && f.Status == state.CompleteCommit:
 		return answered(invalidTxnState)

@@ -106,7 +106,7 @@ func (m *Machine) release(e *entry, r Release, out *output) Response {
 	case t.Status.Open():
 		return Result{concurrentTransactions}
 	}
-	former := Former{Producer: t.Producer, Status: t.Status, Predecessor: e.predecessor}
+	former := Former{Producer: t.Producer, Status: t.Status, Predecessor: e.predecessor, MayInit: true}
 	writeHandover(e, &handover{Formers: e.handover().followedBy(former), Next: r.Next, IsAtBroker: true, At: m.now}, out)
 	out.Record(state.Record{Kind: state.KindTxn, ID: e.id, Tombstone: true})
 	e.times = nil
@@ -140,7 +140,7 @@ func (m *Machine) answerFormer(e *entry, req Request) (_ Response, isAnswered bo
 	return p.Response(req), p.IsAnswered
 }
 
-// This method returns the id's handover, or nil.
+// This method returns nil if no move has left a handover.
 func (e *entry) handover() *handover { return decodeHandover(e.own.Record(ownership.Handover)) }
 
 func writeHandover(e *entry, h *handover, out *output) {
