@@ -128,7 +128,7 @@ func (n *Node) hasBrokerOffsets() bool {
 }
 
 // refuseBrokersCommit returns the error code for offsets that a transaction of the broker sends to a group of kcoord.
-// The broker's marker would never reach them, so the group goes back. It may block.
+// The broker's marker would never reach them, so it also starts to give the group back. It may block.
 func (n *Node) refuseBrokersCommit(r TxnCommit, pass txn.Pass) int16 {
 	resp, err := n.awaitStoredTxn(pass)
 	if passage, _ := resp.(txn.Passage); passage.IsAnswered {
@@ -140,8 +140,10 @@ func (n *Node) refuseBrokersCommit(r TxnCommit, pass txn.Pass) int16 {
 	if err == nil {
 		isCurrent, err = n.txnOwners.mover.IsCurrentAtBroker(ctx, r.TransactionalID, pass.Producer)
 	}
+	// A take fences the producer at the broker, and then lets it continue at kcoord. So ask for the owner last.
+	answer, _ := n.Owner(ctx, ownership.Question{Name: ownership.Name{Kind: ownership.Txn, ID: r.TransactionalID}, NoWait: true})
 	switch {
-	case err != nil:
+	case err != nil || answer.Owner != ownership.Broker:
 		return kerr.NotCoordinator.Code
 	case !isCurrent: // a zombie must not move a group
 		return kerr.ProducerFenced.Code

@@ -227,6 +227,27 @@ func TestUnsafeTakesAreRefused(t *testing.T) {
 	}
 }
 
+// The take's own fence must not make the running producer look like a zombie.
+func TestCommitToOwnGroupDuringATake(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		r := TxnCommit{}
+		r.TxnOffsetCommitRequest = &kmsg.TxnOffsetCommitRequest{TransactionalID: "x", Group: "g"}
+		var moving sync.WaitGroup
+		defer moving.Wait()
+		moving.Go(func() { s.move((*Node).TakeTxns) })
+		time.Sleep(time.Millisecond / 2) // each request to the broker takes a millisecond
+		for {
+			code := s.refuseBrokersCommit(r, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: txn.ActAddImplicit})
+			if code == kerr.ProducerFenced.Code {
+				t.Error("the producer is fenced")
+			}
+			if code != kerr.NotCoordinator.Code || s.Has(ownership.Name{Kind: ownership.Txn, ID: "x"}) {
+				return
+			}
+		}
+	})
+}
+
 // The broker has three partitions, and kcoord has four shards.
 func TestMarkerReachesTheBrokersGroupAfterACrash(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
