@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator"
@@ -72,5 +73,15 @@ func TestLateTxnOffsetCommit(t *testing.T) {
 	old.closed()
 	if at := do[*kmsg.TxnOffsetCommitResponse](c, 3, commit).Topics[0].Partitions[0]; at.ErrorCode != 0 {
 		t.Errorf("%+v", at)
+	}
+}
+
+// TestTxnCommitNeedsTheBrokerToAddTheGroup sends version 5 for an id of a broker that ends with version 4.
+func TestTxnCommitNeedsTheBrokerToAddTheGroup(t *testing.T) {
+	s := newPassServer(t, passOptions{versions: versionRanges{kmsg.TxnOffsetCommit: {0, 4}}})
+	req := &kmsg.TxnOffsetCommitRequest{TransactionalID: "broker-x", Group: "broker-g", Generation: -1}
+	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 1}}}}
+	if code := do[*kmsg.TxnOffsetCommitResponse](s.client(), 5, req).Topics[0].Partitions[0].ErrorCode; code != kerr.UnsupportedVersion.Code {
+		t.Errorf("code %d", code)
 	}
 }

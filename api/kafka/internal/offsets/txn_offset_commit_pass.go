@@ -3,6 +3,7 @@ package offsets
 import (
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
@@ -21,8 +22,8 @@ import (
 //	kcoord   broker   kcoord adds the broker's partition to its transaction, forwards the request, and sends the marker
 //	broker   kcoord   no marker would ever come: a new group is left to the broker, and any other one is given back
 
-// lastWithoutAdding is the last version of TxnOffsetCommit in which the broker does not add its partition to a
-// transaction of its own coordinator.
+// lastWithoutAdding is the last version of TxnOffsetCommit that only stores offsets. In later ones the broker also asks
+// its own coordinator to add the group to the transaction.
 const lastWithoutAdding = 4
 
 // txnCommitOwners returns the owners of the id and of the group.
@@ -63,6 +64,9 @@ func passTxnCommit(k *call.Call, req *kmsg.TxnOffsetCommitRequest, ofID ownershi
 }
 
 func forwardInBrokersTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, pass txn.Pass) (kmsg.Response, error) {
+	if k.Version > lastWithoutAdding && k.BrokerVersion() <= lastWithoutAdding {
+		return nil, kerr.UnsupportedVersion // nobody would add the partition, so the offsets would stay pending
+	}
 	p, passage, isPassed := k.PassProducer(pass, func() (kmsg.Response, error) {
 		if k.BrokerVersion() == k.Version {
 			return forwardUnchanged(k, req)
