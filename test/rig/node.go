@@ -198,8 +198,9 @@ func (n *Node) AwaitReady() {
 	Retry(n.t, n.String()+" to be ready", func() error { return n.Probe("/readyz") })
 }
 
-// Leads reports whether the node answers as the coordinator.
+// Leads reports whether the node answers as the coordinator. It also works while the broker is down: the group's name is
+// too long to be stored, so the node does not ask the broker whether it has the group.
 func (n *Node) Leads() bool {
-	_, err := n.Offset("nobody", "nothing")
+	_, err := n.Offset(strings.Repeat("x", 1<<15), "nothing")
 	return err == nil
 }
