@@ -45,6 +45,7 @@ func (m *Mover) GiveBack(ctx context.Context, ids []string, dryRun bool, report 
 		rep, first, err := m.planGiveBack(ctx, id)
 		switch {
 		case ctx.Err() != nil:
+			return ctx.Err()
 		case err != nil:
 			r.refuse(rep, err)
 		case !dryRun:
