@@ -33,6 +33,7 @@ type namesAtBrokers struct {
 	lacks    bool // the brokers have no internal topics
 	deleted  bool // the brokers have no names
 	requests map[kmsg.Key]int
+	loadedAt time.Time // until then, the brokers load all groups
 }
 
 func (b *namesAtBrokers) count(key kmsg.Key) int {
@@ -73,7 +74,7 @@ func (b *namesAtBrokers) Send(ctx context.Context, node int32, req kmsg.Request)
 	case *kmsg.DescribeGroupsResponse: // like Kafka 3.9
 		for _, id := range req.(*kmsg.DescribeGroupsRequest).Groups {
 			g := kmsg.DescribeGroupsResponseGroup{Group: id, State: "Dead"}
-			if strings.Contains(id, "loading") {
+			if strings.Contains(id, "loading") || time.Now().Before(b.loadedAt) {
 				g.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 			} else if has(id) && !strings.Contains(id, "consumer") {
 				g.State = "Empty"
@@ -180,6 +181,13 @@ func TestOwnersOfUnknownNames(t *testing.T) {
 		if !strings.Contains(w.log.String(), "lacks the right Describe on this group") {
 			t.Errorf("no warning in %s", &w.log)
 		}
+	})
+}
+
+func TestNewNamesWaitForLoadingBrokers(t *testing.T) {
+	withOwners(t, func(t *testing.T, w *ownersWorld) {
+		w.brokers.loadedAt = time.Now().Add(4 * time.Second)
+		w.expect("new", ownership.Kcoord)
 	})
 }
 

@@ -18,7 +18,10 @@ import (
 
 const (
 	// lookupTimeout limits a lookup with its retries, because other requests of the client's connection wait behind it.
-	lookupTimeout = 2 * time.Second
+	// It is long enough for a busy broker to load its internal topic.
+	lookupTimeout = maxHold - 500*time.Millisecond
+	// unreachableTimeout is the shorter limit for a broker that refuses or closes connections.
+	unreachableTimeout = 2 * time.Second
 	// failFast is how long a failure is repeated without asking again. Otherwise a request with many names would wait
 	// for lookupTimeout with each of them.
 	failFast = 500 * time.Millisecond
@@ -76,7 +79,7 @@ func newLookup(ctx context.Context, kind ownership.Kind, c *cluster.Client, log 
 func (l *lookup) has(ctx context.Context, id string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	done := make(chan finding, 1)
+	done, began := make(chan finding, 1), time.Now()
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
 		l.enqueue(ownership.AnyBroker, query{strings.Clone(id), done})
 		var f finding
@@ -99,6 +102,8 @@ func (l *lookup) has(ctx context.Context, id string) (bool, error) {
 			return false, nil
 		case l.hasJustGivenUp():
 			return false, f.err
+		case !isSlow(f.err) && time.Since(began) >= unreachableTimeout:
+			return false, l.giveUp(id, f.err)
 		}
 		select {
 		case <-time.After(pause):
@@ -109,6 +114,9 @@ func (l *lookup) has(ctx context.Context, id string) (bool, error) {
 		}
 	}
 }
+
+// isSlow reports whether an error comes from a broker that runs, but is loading or busy.
+func isSlow(err error) bool { return kerr.IsRetriable(err) || errors.Is(err, context.DeadlineExceeded) }
 
 func (l *lookup) giveUp(id string, err error) error {
 	l.mu.Lock()
