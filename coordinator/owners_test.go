@@ -353,7 +353,7 @@ func TestMoveHoldsRequestsAndIsResumed(t *testing.T) {
 		if _, err := o.Move(t.Context(), name, ownership.Move{To: ownership.Broker, Phase: "watch"}, nil); !errors.Is(err, ownership.ErrWrongOwner) {
 			t.Errorf("giving back a group of the broker: %v", err)
 		}
-		go o.Move(t.Context(), name, first, nil) //nolint:errcheck // the crash ends it
+		go o.Move(t.Context(), name, first, nil)
 		synctest.Wait()
 		if _, err := o.Move(t.Context(), name, first, nil); !errors.Is(err, ownership.ErrMoving) || len(w.Moves()) != 1 {
 			t.Errorf("a second move: %v, %v", err, w.Moves())

@@ -52,7 +52,7 @@ type Options struct {
 	Shards Shards
 	Level  Level
 	// Connect opens connections to the brokers. If it is nil, kcoord owns all names.
-	Connect func() (s ownership.Sender, close func())
+	Connect func() (s ownership.Sender, disconnect func())
 	Log     zerolog.Logger
 }
 
