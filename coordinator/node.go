@@ -58,7 +58,7 @@ type Options struct {
 	Failover bool
 
 	// Cluster opens connections to the brokers' own coordinators. With it, groups and transactional ids that only the
-	// brokers have stay there. If it is nil, the node owns all names. The node calls the function close when it closes.
+	// brokers have stay there. If it is nil, the node owns all names. The node calls disconnect when it closes.
 	Cluster func() (s ownership.Sender, disconnect func())
 	// BrokerGroups and BrokerTxns match the new names that are left to the broker. They may be nil.
 	BrokerGroups, BrokerTxns *regexp.Regexp
