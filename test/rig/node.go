@@ -3,6 +3,7 @@ package rig
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -11,6 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/internal/launch"
@@ -180,16 +183,21 @@ func (n *Node) Log() string { return n.log.String()[n.logFrom:] }
 
 // Probe returns an error unless an HTTP path, such as /readyz, answers with status 200.
 func (n *Node) Probe(path string) error {
+	_, err := n.get(path)
+	return err
+}
+
+func (n *Node) get(path string) (string, error) {
 	resp, err := (&http.Client{Timeout: patience}).Get("http://" + n.Settings["http"] + path)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s of %s: %s: %s", path, n, resp.Status, body)
+		return "", fmt.Errorf("%s of %s: %s: %s", path, n, resp.Status, body)
 	}
-	return err
+	return string(body), err
 }
 
 // AwaitReady waits until /readyz succeeds.
@@ -198,9 +206,13 @@ func (n *Node) AwaitReady() {
 	Retry(n.t, n.String()+" to be ready", func() error { return n.Probe("/readyz") })
 }
 
-// Leads reports whether the node answers as the coordinator. It also works while the broker is down: the group's name is
-// too long to be stored, so the node does not ask the broker whether it has the group.
+// Leads reports whether the node answers as the coordinator. While the broker is down, a leader cannot answer for an
+// unknown group either, so the metrics decide.
 func (n *Node) Leads() bool {
-	_, err := n.Offset(strings.Repeat("x", 1<<15), "nothing")
-	return err == nil
+	_, err := n.Offset("nobody", "nothing")
+	if !errors.Is(err, kerr.NotCoordinator) || !strings.Contains(n.Log(), "the broker does not say whether") {
+		return err == nil
+	}
+	metrics, err := n.get("/metrics")
+	return err == nil && !strings.Contains(metrics, "\nkcoord_quorum_leader 0\n")
 }

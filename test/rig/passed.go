@@ -1,8 +1,6 @@
 package rig
 
 import (
-	"io"
-	"net/http"
 	"regexp"
 	"testing"
 )
@@ -17,13 +15,10 @@ var (
 // start. Tests of kcoord's own coordinators would otherwise pass with the broker's responses.
 func (n *Node) ExpectNothingPassed(t testing.TB) {
 	t.Helper()
-	resp, err := (&http.Client{Timeout: patience}).Get("http://" + n.Settings["http"] + "/metrics")
+	metrics, err := n.get("/metrics")
 	Check(t, err)
-	defer resp.Body.Close()
-	metrics, err := io.ReadAll(resp.Body)
-	Check(t, err)
-	for _, count := range passedCounts.FindAllSubmatch(metrics, -1) {
-		if !alwaysPassed.Match(count[1]) {
+	for _, count := range passedCounts.FindAllStringSubmatch(metrics, -1) {
+		if !alwaysPassed.MatchString(count[1]) {
 			t.Errorf("%s has passed requests to the broker, so they did not test its own coordinator: %s", n, count[0])
 		}
 	}
