@@ -83,12 +83,8 @@ func TestEachTranscriptHasOneScenario(t *testing.T) {
 
 func transcriptFile(s scenario.Scenario) string { return filepath.Join("testdata", s.Name+".txt") }
 
-const (
-	// coordinatorScenarios matches the scenarios of kcoord's own coordinators, except those for old clients and quorums.
-	coordinatorScenarios = `^(group|consumer|offsets|txn|crash|bugs|better)/`
-	// brokerScenarios matches the scenarios of groups that kcoord leaves to the broker.
-	brokerScenarios = `^(streams|share)/`
-)
+// coordinatorScenarios matches the scenarios of kcoord's own coordinators, except those for old clients and quorums.
+const coordinatorScenarios = `^(group|consumer|offsets|txn|crash|bugs|better)/`
 
 // pick returns the scenarios that match a regular expression, without the exclusions.
 func pick(t *testing.T, pattern string, exclusions ...exclusion) []scenario.Scenario {

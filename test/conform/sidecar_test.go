@@ -9,6 +9,9 @@ import (
 	"github.com/kcoord/kcoord/test/rig"
 )
 
+// brokerScenarios matches the scenarios of groups that kcoord leaves to the broker.
+const brokerScenarios = `^(streams|share)/`
+
 // brokerSettings returns the settings of a Kafka with a single broker.
 func brokerSettings() rig.Settings {
 	all := rig.Settings{

@@ -26,9 +26,10 @@ func AddBrokersNames[T any](k *Call, kind ownership.Kind, own *[]T, list func() 
 		questions[i] = Question{Name: ownership.Name{Kind: kind, ID: name(&listed[i])}, IsListed: true}
 	}
 	for i, v := range k.Conn.Owners(questions) {
-		if v.Owner == ownership.Nobody {
+		switch v.Owner {
+		case ownership.Nobody:
 			code = kerr.CoordinatorLoadInProgress.Code
-		} else if v.Owner == ownership.Broker {
+		case ownership.Broker:
 			*own = append(*own, listed[i])
 		}
 	}
