@@ -203,7 +203,7 @@ func (b *broker) answer(req kmsg.Request) kmsg.Response {
 }
 
 func (b *broker) metadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
-	resp.ClusterID = &b.cluster
+	resp.ClusterID = new(b.cluster)
 	br := kmsg.NewMetadataResponseBroker()
 	br.NodeID, br.Host, br.Port = 4, "h", 1
 	resp.Brokers = append(resp.Brokers, br)
