@@ -26,10 +26,10 @@ import (
 var noTimeout = kgo.TransactionTimeout(10 * time.Minute)
 
 // TestHangingTransactions tests `kcoord txns find-hanging`. It must find the transactions that are open in Kafka's
-// partitions but unknown to kcoord. The commands that it prints must end these transactions, so that the last stable
-// offset advances. The test creates two hanging transactions. The first one is opened by a late batch that belongs to
-// no transaction: a broker without partition verification accepts it. The second one belongs to the broker's own
-// coordinator. A third transaction is open in kcoord and must not be reported.
+// partitions but unknown to their coordinator. The commands that it prints must end these transactions, so that the last
+// stable offset advances. The hanging transaction is opened by a late batch that belongs to no transaction: a broker
+// without partition verification accepts it. Two more transactions are open, at the broker's own coordinator and in
+// kcoord. They must not be reported.
 func TestHangingTransactions(t *testing.T) {
 	s, must := startSidecar(t), outputOf(t)
 	topic := s.newTopic("records")
@@ -39,17 +39,13 @@ func TestHangingTransactions(t *testing.T) {
 	late := writeLateRecord(t, s.broker.Direct, topic.Name)
 	foreigner := s.broker.Direct.Franz(t, kgo.TransactionalID("foreign"), noTimeout, kgo.MaxVersions(kversion.V3_7_0()))
 	begin(t, foreigner, topic.Name, 1, "foreign")
-	foreign, foreignEpoch, err := foreigner.ProducerID(t.Context())
-	rig.Check(t, err)
 	begin(t, s.Franz(t, kgo.TransactionalID("alive"), noTimeout), topic.Name, 2, "alive")
 	awaitStableOffsets(t, client, topic.Name, map[int32]int64{0: 2, 1: 2, 2: 2})
 
 	out := must(s.Admin("txns", "find-hanging"))
-	rig.Expect(t, out,
-		fmt.Sprintf(`(?m)^%s +0 +2 +%d/0 +2\S+ +-$`, topic.Name, late),
-		fmt.Sprintf(`(?m)^%s +1 +2 +%d/%d +2\S+ +-$`, topic.Name, foreign, foreignEpoch))
+	rig.Expect(t, out, fmt.Sprintf(`(?m)^%s +0 +2 +%d/0 +2\S+ +-$`, topic.Name, late))
 	commands := regexp.MustCompile(`(?m)^kcoord (txns abort .*)$`).FindAllStringSubmatch(out, -1)
-	if len(commands) != 2 {
+	if len(commands) != 1 {
 		t.Fatalf("there are %d commands in\n%s", len(commands), out)
 	}
 
@@ -57,12 +53,11 @@ func TestHangingTransactions(t *testing.T) {
 	plan := strings.Fields(strings.TrimSuffix(commands[0][1], " --yes"))
 	rig.Expect(t, must(s.Admin(plan...)), `Nothing was changed. To abort the transaction, add --yes.`)
 	awaitStableOffsets(t, client, topic.Name, map[int32]int64{0: 2, 1: 2, 2: 2})
-	for _, c := range commands {
-		rig.Expect(t, must(s.Admin(strings.Fields(c[1])...)), `(?m)^Aborted\.$`)
-	}
+	rig.Expect(t, must(s.Admin(strings.Fields(commands[0][1])...)), `(?m)^Aborted\.$`)
+	rig.Check(t, foreigner.EndTransaction(t.Context(), kgo.TryAbort))
 	awaitStableOffsets(t, client, topic.Name, map[int32]int64{0: 4, 1: 4, 2: 2}) // one more record and its marker
 	rig.Expect(t, must(s.Admin("txns", "find-hanging")), `^no hanging transactions\s*$`)
-	out, err = s.Admin(strings.Fields(commands[0][1])...)
+	out, err := s.Admin(strings.Fields(commands[0][1])...)
 	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 2 {
 		t.Errorf("a second abort must exit with code 2: %v", err)
 	}
