@@ -23,6 +23,7 @@ import (
 type namedOwners struct {
 	*recordingCoordinator
 	stamp   atomic.Uint64
+	isTaken atomic.Bool // kcoord has taken the broker's names
 	account ownership.Brokers
 }
 
@@ -41,7 +42,7 @@ func (a fakeAccount) Coordinator(_ context.Context, name ownership.Name, req kms
 func (o *namedOwners) Owners(_ context.Context, questions []ownership.Question) (answers []ownership.Answer) {
 	for _, q := range questions {
 		a := ownership.Answer{Owner: ownership.Kcoord}
-		if strings.HasPrefix(q.ID, "broker") {
+		if strings.HasPrefix(q.ID, "broker") && !o.isTaken.Load() {
 			a = ownership.Answer{Owner: ownership.Broker, Stamp: ownership.Stamp(o.stamp.Load())}
 		} else if strings.HasPrefix(q.ID, "unknown") {
 			a = ownership.Answer{}

@@ -131,6 +131,23 @@ func TestMoveHidesTheBrokersResponse(t *testing.T) {
 	}
 }
 
+// TestTakeRepeatsCommitsAndHeartbeats takes the group while the broker handles the request.
+func TestTakeRepeatsCommitsAndHeartbeats(t *testing.T) {
+	s := newPassServer(t, passOptions{})
+	c := s.client()
+	for i, req := range []kmsg.Request{s.simpleCommit("broker", 7), &kmsg.HeartbeatRequest{Group: "broker", MemberID: "m"}} {
+		s.owners.isTaken.Store(false)
+		s.fake.ControlKey(req.Key(), func(kmsg.Request) (kmsg.Response, error, bool) {
+			s.fake.DropControl()
+			s.owners.isTaken.Store(true)
+			return nil, nil, false
+		})
+		if resp := do[kmsg.Response](c, req.MaxVersion(), req); hasCode(resp, kerr.NotCoordinator) || s.coordinator.count() != i+1 {
+			t.Errorf("%s: %+v, and the coordinator got %d requests", kmsg.NameForKey(req.Key()), resp, s.coordinator.count())
+		}
+	}
+}
+
 // TestConsumerOfALostKcoordJoinsAgain has a broker with only the mirror of the member's group.
 func TestConsumerOfALostKcoordJoinsAgain(t *testing.T) {
 	s := newPassServer(t, passOptions{})

@@ -49,17 +49,18 @@ func (k *Call) Pass(q Question, forward func() (kmsg.Response, error)) (p Part, 
 		resp, err = forward()
 		return err
 	})[q.ID]
-	if err != nil {
-		return Part{Err: err}, true
+	if err != nil || !isPassed {
+		return Part{Err: err}, isPassed
 	}
-	return Part{Resp: resp}, isPassed
+	return Part{Resp: resp}, true
 }
 
 // PassAll calls forward once with the distinct names that the broker owns, unless there are none. The result has an
 // entry for each name that kcoord must not handle. The entry is nil if the client may get the broker's answer.
 //
 // The owners are checked again after the broker has answered. A move that has begun in between may have missed the
-// request, so the client must send it again.
+// request, so the client must send it again. After a take, kcoord handles commits and heartbeats itself instead: they are
+// all that a stable classic group sends, and clients back off after NOT_COORDINATOR.
 func (k *Call) PassAll(questions []Question, forward func(names []string) error) map[string]error {
 	passed := map[string]error{}
 	var atBroker []Question
@@ -86,7 +87,10 @@ func (k *Call) PassAll(questions []Question, forward func(names []string) error)
 		return passed
 	}
 	for i, v := range k.Conn.Owners(atBroker) {
-		if v != before[i] {
+		switch {
+		case v.Owner == ownership.Kcoord && (k.API.Key == kmsg.OffsetCommit || k.API.Key == kmsg.Heartbeat):
+			delete(passed, names[i])
+		case v != before[i]:
 			passed[names[i]] = coordinator.ErrNotCoordinator
 		}
 	}

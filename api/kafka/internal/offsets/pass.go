@@ -38,6 +38,7 @@ func (k *offsetCall) passCommit() bool {
 		}
 		return k.forward(req.Group, req)
 	})
+	req.Version = k.Version // forward may have set the broker's
 	if isPassed {
 		k.Respond = offsetCommitResponse
 		k.Complete(p.Resp, p.Err)
