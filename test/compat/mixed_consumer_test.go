@@ -47,6 +47,15 @@ func expectRefusedData(t *testing.T, n *rig.Node) {
 	}
 }
 
+// awaitRewrite waits for the end of a downgrade. Until then, the older release refuses the data.
+func awaitRewrite(t *testing.T, n *rig.Node) {
+	t.Helper()
+	rig.Await(t, "the end of the downgrade", func() bool {
+		out, _ := n.Admin("downgrade", "status")
+		return strings.Contains(out, "Latest downgrade")
+	})
+}
+
 // TestConsumerGroupsInMixedQuorum upgrades a quorum, lets the older release return, and then goes back to it.
 func TestConsumerGroupsInMixedQuorum(t *testing.T) {
 	release := buildRelease(t, releaseWithoutConsumerGroups)
@@ -119,6 +128,7 @@ func TestConsumerGroupsInMixedQuorum(t *testing.T) {
 	c.Do("a heartbeat at the new node", m.heartbeat)
 
 	c.Admin("downgrade", "--to", "3.9", "--force")
+	awaitRewrite(t, last)
 	c.AwaitReplication()
 	for _, n := range c.Nodes {
 		restart(n, release)
@@ -155,6 +165,7 @@ func TestConsumerGroupsInBackup(t *testing.T) {
 	if err := m.heartbeat(n); !errors.Is(err, kerr.UnsupportedVersion) {
 		t.Errorf("a heartbeat after the downgrade: %v", err)
 	}
+	awaitRewrite(t, n)
 	for _, executable := range []string{release, ""} {
 		n.Stop()
 		n.Executable = executable
