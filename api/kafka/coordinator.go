@@ -89,11 +89,11 @@ func (c *conn) Owners(questions []call.Question) []ownership.Answer {
 	return slices.Repeat([]ownership.Answer{{Owner: ownership.Kcoord}}, len(questions))
 }
 
-// ListsBroker implements call.Ownership. A gateway's own port stands for no broker, and a follower lists its
-// broker itself.
+// ListsBroker implements call.Ownership. A follower lists its broker itself. In a quorum of gateways, clients ask the
+// leader's own port in addition to the brokers' ports, so it must not repeat their names.
 func (c *conn) ListsBroker() bool {
 	_, hasOwners := c.latestCoordinator().(ownerSource)
-	return hasOwners && !c.srv.o.Embedded && !c.isRelayed && (c.port.listener.Gateway == nil || c.port.node >= 0)
+	return hasOwners && !c.srv.o.Embedded && !c.isRelayed && (c.port.listener.Gateway == nil || c.port.node >= 0 || c.srv.o.Quorum == nil)
 }
 
 // accountTimeout limits ForwardWithAccount with its retries.

@@ -238,6 +238,8 @@ func (k *cluster) coordinatedByBrokers(t *testing.T) (names string) {
 		if err != nil {
 			return err
 		}
+		// The mirror's copies have never had members, so they have no protocol type.
+		maps.DeleteFunc(groups, func(_ string, g kadm.ListedGroup) bool { return g.ProtocolType == "" })
 		transactions, err := k.admin.ListTransactions(ctx, nil, nil)
 		names = fmt.Sprint(groups.Groups(), transactions.TransactionalIDs())
 		return err
