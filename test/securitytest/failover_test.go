@@ -101,7 +101,7 @@ func (k *cluster) testQuorumOfGateways(t *testing.T) {
 	k.transactAround(t, others[0], gatewayIdentities, nodes[leader].Kill)
 	k.checkRightsApply(t, others[awaitLeader(t, others)], gatewayIdentities)
 	rig.Check(t, w.checkOffsets(t, others[0]))
-	k.testConsumerProtocol(t, others[0], withOAuth)
+	k.testConsumerProtocol(t, others[0], withPlain, withOAuth)
 }
 
 // testQuorumOfSidecars kills the leader, and starts it again after the election. The markers pass through all sidecars.
