@@ -54,6 +54,9 @@ func checkRewritten(t testing.TB, b compactorBackend, to metadataversion.Target,
 		if kind, _ := groupmeta.TypeOfKey(was.Key); was.log == metadataversion.GroupLog && kind == groupmeta.TypeGroupMetadata && (want != nil) == has {
 			continue // the group changes when the sessions of its members end
 		}
+		if was.log == metadataversion.GroupLog && !has && hasShortSession(was.Record) {
+			continue // the member has timed out
+		}
 		if was.log == metadataversion.TransactionsLog && isDecided(was.Value) && (want != nil) == has {
 			continue // the transaction ends when its markers are written
 		}
@@ -61,6 +64,18 @@ func checkRewritten(t testing.TB, b compactorBackend, to metadataversion.Target,
 			t.Errorf("to %s: %x is %x, want %x", to, was.Key, got.Value, want)
 		}
 	}
+}
+
+// hasShortSession reports whether a record is a classic member of a consumer group whose own session timeout may end
+// during a test.
+func hasShortSession(r storage.Record) bool {
+	if kind, _ := groupmeta.TypeOfKey(r.Key); kind != groupmeta.TypeConsumerGroupMemberMetadata {
+		return false
+	}
+	v := groupmeta.NewConsumerGroupMemberMetadataValue()
+	_, err := v.Decode(r.Value)
+	c := v.ClassicMemberMetadata
+	return err == nil && c != nil && len(c.SupportedProtocols) > 0 && c.SessionTimeoutMs < 3600_000
 }
 
 // isDecided reports whether a transaction waits for its markers.

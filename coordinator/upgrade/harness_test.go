@@ -39,6 +39,7 @@ func openNode(t testing.TB, b storage.Backend, checkpoint func(string) (int64, e
 		},
 		Txn: txn.Config{MaxTimeout: 1 << 60, Expiration: 1 << 60, RemoveInterval: 1 << 60, TransactionVersion: 2},
 	}
+	o.Group.Consumer.SessionTimeout = time.Hour
 	for _, change := range changes {
 		change(&o)
 	}
