@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,7 +56,7 @@ func TestACLTable(t *testing.T) {
 			conns[rights] = k.userWith(t, line.rights(t)...).connect(t, n.at)
 		}
 		got := map[string]string{}
-		addFields(got, "", reflect.ValueOf(exchange(t, conns[rights], line.request(t))))
+		addFields(got, "", reflect.ValueOf(withoutOtherTests(exchange(t, conns[rights], line.request(t)))))
 		for field, want := range line.Says {
 			if field == "ErrorCode" && want == int(kerr.CoordinatorLoadInProgress.Code) {
 				want = 0 // Kafka was still starting
@@ -65,6 +66,17 @@ func TestACLTable(t *testing.T) {
 			}
 		}
 	}
+}
+
+// withoutOtherTests removes the names of other tests from a listing, because the broker is shared.
+func withoutOtherTests(resp kmsg.Response) kmsg.Response {
+	switch r := resp.(type) {
+	case *kmsg.ListGroupsResponse:
+		r.Groups = slices.DeleteFunc(r.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return g.Group != "g1" })
+	case *kmsg.ListTransactionsResponse:
+		r.TransactionStates = slices.DeleteFunc(r.TransactionStates, func(s kmsg.ListTransactionsResponseTransactionState) bool { return s.TransactionalID != "x1" })
+	}
+	return resp
 }
 
 func (l tableLine) rights(t *testing.T) (rights []rig.Right) {
