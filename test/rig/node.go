@@ -187,6 +187,9 @@ func (n *Node) Probe(path string) error {
 	return err
 }
 
+// Metrics returns the page /metrics.
+func (n *Node) Metrics() (string, error) { return n.get("/metrics") }
+
 func (n *Node) get(path string) (string, error) {
 	resp, err := (&http.Client{Timeout: patience}).Get("http://" + n.Settings["http"] + path)
 	if err != nil {
@@ -213,6 +216,6 @@ func (n *Node) Leads() bool {
 	if !errors.Is(err, kerr.NotCoordinator) || !strings.Contains(n.Log(), "the broker does not say whether") {
 		return err == nil
 	}
-	metrics, err := n.get("/metrics")
+	metrics, err := n.Metrics()
 	return err == nil && !strings.Contains(metrics, "\nkcoord_quorum_leader 0\n")
 }
