@@ -63,6 +63,15 @@ groups:
           summary: "Group {{ $labels.consumergroup }} has lagged by {{ $value | humanize }} records or more for 15 minutes."
           description: "`kcoord groups describe {{ $labels.consumergroup }}` shows the partitions that lag, their members, and open transactions that block them."
 
+      - alert: KcoordLagIncomplete
+        expr: kcoord_lag_complete == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} does not know the lag of all groups, so KcoordGroupLags may miss some."
+          description: "`kcoord groups list` names the cause: a broker that does not answer, a topic that kcoord may not describe, or offsets that cannot be read."
+
       - alert: KcoordGroupKeepsRebalancing
         expr: sum by (instance) (kafka_coordinator_group_groups{state=~"PreparingRebalance|CompletingRebalance|Assigning|Reconciling"}) > 0
         for: 15m

@@ -1,18 +1,15 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -43,79 +40,6 @@ func NewBroker(options ...kgo.Opt) (*Broker, error) {
 
 // Close closes the connections.
 func (b *Broker) Close() { b.client.Close() }
-
-// logRange has the first offset of a partition, and the offset after its last record.
-type logRange struct{ start, end int64 }
-
-// logRanges returns the ranges of all partitions of some topics. It leaves out topics that do not exist. If it fails
-// for some partitions, it returns the other ones and an error.
-func (b *Broker) logRanges(ctx context.Context, topics []string) (map[string]map[int32]logRange, error) {
-	ctx, cancel := context.WithTimeout(ctx, b.timeout)
-	defer cancel()
-	topics, failed := b.existing(ctx, topics)
-	if len(topics) == 0 {
-		return nil, failed
-	}
-	starts, err := b.client.ListStartOffsets(ctx, topics...)
-	failed = cmp.Or(brokerError(err), failed)
-	if len(starts) == 0 && failed != nil {
-		return nil, failed
-	}
-	ends, err := b.client.ListEndOffsets(ctx, topics...)
-	if err != nil {
-		failed = brokerError(err)
-	}
-	ranges := map[string]map[int32]logRange{}
-	for topic, partitions := range ends {
-		for p, end := range partitions {
-			start, ok := starts.Lookup(topic, p)
-			if err := errors.Join(end.Err, start.Err); err != nil || !ok {
-				if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-					failed = fmt.Errorf("%s-%d: %w", topic, p, err)
-				}
-				continue
-			}
-			if ranges[topic] == nil {
-				ranges[topic] = map[int32]logRange{}
-			}
-			ranges[topic][p] = logRange{start.Offset, end.Offset}
-		}
-	}
-	return ranges, failed
-}
-
-var topicName = regexp.MustCompile(`^[\w.-]{1,249}$`)
-
-// isTopicName reports whether Kafka allows a topic with this name.
-func isTopicName(name string) bool { return topicName.MatchString(name) && name != "." && name != ".." }
-
-// existing returns those topics that the brokers describe, and an error if they refuse some. Members may be assigned
-// any topics, and kadm fails for all topics if one is illegal or forbidden.
-func (b *Broker) existing(ctx context.Context, topics []string) (found []string, failed error) {
-	req := kmsg.NewPtrMetadataRequest()
-	for _, name := range topics {
-		if isTopicName(name) {
-			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-		}
-	}
-	if req.Topics == nil {
-		return nil, nil
-	}
-	resp, err := b.raw.RequestCachedMetadata(ctx, req, 0)
-	if err != nil {
-		return nil, brokerError(err)
-	}
-	for _, t := range resp.Topics {
-		switch {
-		case t.Topic == nil, t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
-		case t.ErrorCode == 0:
-			found = append(found, *t.Topic)
-		default:
-			failed = fmt.Errorf("%s: %w", *t.Topic, kerr.ErrorForCode(t.ErrorCode))
-		}
-	}
-	return found, failed
-}
 
 // offsetsAt returns the offset of the first record at or after a time, for each partition. If there is no such record,
 // it returns the end of the partition.

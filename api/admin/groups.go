@@ -8,14 +8,14 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/recordbin"
 )
 
@@ -23,6 +23,8 @@ type groups struct {
 	adminpb.UnimplementedGroupsServer
 	coordinator Coordinator
 	owners      owners
+	node        func() *coordinator.Node // may return nil
+	lags        *lag.Cache
 	broker      *Broker
 	log         zerolog.Logger
 	draining    <-chan struct{}
@@ -31,91 +33,6 @@ type groups struct {
 
 func (g *groups) each(ctx context.Context, req group.Request) ([]group.Response, error) {
 	return await(ctx, func(reply func([]group.Response, error)) { g.coordinator.EachGroup(req, reply) })
-}
-
-// ListGroups lists the groups of all shards. It refuses unknown states and types.
-func (g *groups) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest) (*adminpb.ListGroupsResponse, error) {
-	list := group.List{States: req.GetStates(), Types: req.GetTypes()}
-	if err := list.Validate(); err != nil {
-		return nil, status.Error(codes.InvalidArgument, err.Error())
-	}
-	pattern, err := compilePattern(req.GetPattern())
-	if err != nil {
-		return nil, err
-	}
-	shards, err := g.each(ctx, list)
-	if err != nil {
-		return nil, err
-	}
-	resp := &adminpb.ListGroupsResponse{}
-	for _, s := range shards {
-		for _, l := range s.([]kmsg.ListGroupsResponseGroup) {
-			if pattern != nil && !pattern.MatchString(l.Group) {
-				continue
-			}
-			resp.Groups = append(resp.Groups, &adminpb.ListedGroup{
-				Group: l.Group, State: l.GroupState, Type: l.GroupType, ProtocolType: l.ProtocolType,
-			})
-		}
-	}
-	slices.SortFunc(resp.Groups, func(a, b *adminpb.ListedGroup) int { return cmp.Compare(a.Group, b.Group) })
-	g.owners.addOwners(resp)
-	atBroker := g.owners.addBrokerGroups(ctx, req, pattern, resp)
-	if req.GetLag() {
-		err = g.addMembersAndLag(ctx, resp, atBroker)
-	}
-	return resp, err
-}
-
-// addMembersAndLag sets the members and the lag of listed groups, and counts their partitions without a committed offset.
-// Groups that cannot be read have no lag. The argument atBroker has the offsets of the broker's groups.
-func (g *groups) addMembersAndLag(ctx context.Context, resp *adminpb.ListGroupsResponse, atBroker map[string][]*adminpb.PartitionOffset) error {
-	var ids []string
-	members := map[string][]*adminpb.Member{}
-	for _, l := range resp.Groups {
-		if l.MovingTo != "" { // the requests would wait for the move
-			continue
-		}
-		ids = append(ids, l.Group)
-		if l.State == "Empty" {
-			continue
-		}
-		o, err := askGroup[group.Observed](ctx, g.coordinator, group.Observe{Group: l.Group})
-		if err != nil && !isAtBroker(err) { // it may have been given back since the listing
-			return err
-		}
-		l.Members = int32(len(o.Members))
-		members[l.Group] = described(o).Members
-	}
-	lags, all, err := readable(ctx, g.coordinator, ids)
-	if err != nil {
-		return err
-	}
-	missing := map[string][]*adminpb.PartitionOffset{}
-	for id, m := range members {
-		if offsets, isReadable := lags[id]; isReadable {
-			missing[id] = uncommitted(m, offsets)
-			all = append(all, missing[id]...)
-		}
-	}
-	for id, offsets := range atBroker {
-		lags[id], all = offsets, append(all, offsets...)
-	}
-	resp.EndsUnknown = addLogRanges(ctx, g.broker, all)
-	for _, l := range slices.Concat(resp.Groups, resp.BrokerGroups) {
-		for _, o := range lags[l.Group] {
-			if o.Lag != nil {
-				sum := l.GetLag() + max(o.GetLag(), 0)
-				l.Lag = &sum
-			}
-		}
-		for _, o := range missing[l.Group] {
-			if o.GetEndOffset() > o.GetStartOffset() {
-				l.UncommittedPartitions++
-			}
-		}
-	}
-	return nil
 }
 
 // DescribeGroups describes each group.

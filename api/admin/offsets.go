@@ -65,31 +65,33 @@ func committedOffsets(ctx context.Context, c Coordinator, id string, wanted []*a
 	return offsets, nil
 }
 
-// uncommitted returns the partitions that are assigned to members but have no committed offset. It leaves out
-// partitions that cannot exist.
+// uncommitted returns the partitions that are assigned to members but have no committed offset.
 func uncommitted(members []*adminpb.Member, committed []*adminpb.PartitionOffset) []*adminpb.PartitionOffset {
 	seen := map[topicPartition]bool{}
 	for _, o := range committed {
 		seen[topicPartition{o.Topic, o.Partition}] = true
 	}
 	var missing []*adminpb.PartitionOffset
+	for _, p := range assignedExcept(members, seen) {
+		missing = append(missing, &adminpb.PartitionOffset{Topic: p.topic, Partition: p.partition, Offset: -1, LeaderEpoch: -1})
+	}
+	return missing
+}
+
+// assignedExcept returns the sorted partitions that are assigned to members and not in seen. It adds them to seen,
+// because a partition can be assigned to two members. It leaves out partitions that cannot exist.
+func assignedExcept(members []*adminpb.Member, seen map[topicPartition]bool) (found []topicPartition) {
 	for _, m := range members {
 		for _, t := range m.Assignment {
-			if !isTopicName(t.Topic) {
-				continue
-			}
 			for _, p := range t.Partitions {
-				if tp := (topicPartition{t.Topic, p}); p >= 0 && !seen[tp] {
-					seen[tp] = true // a partition can be assigned to two members
-					missing = append(missing, &adminpb.PartitionOffset{Topic: t.Topic, Partition: p, Offset: -1, LeaderEpoch: -1})
+				if tp := (topicPartition{t.Topic, p}); p >= 0 && !seen[tp] && isTopicName(t.Topic) {
+					seen[tp], found = true, append(found, tp)
 				}
 			}
 		}
 	}
-	slices.SortFunc(missing, func(a, b *adminpb.PartitionOffset) int {
-		return topicPartition{a.Topic, a.Partition}.compare(topicPartition{b.Topic, b.Partition})
-	})
-	return missing
+	slices.SortFunc(found, topicPartition.compare)
+	return found
 }
 
 // addLogRanges sets the start offset, the end offset and the lag of each partition. If some of them are unknown, it
@@ -108,9 +110,9 @@ func addLogRanges(ctx context.Context, b *Broker, offsets []*adminpb.PartitionOf
 		if !ok {
 			continue
 		}
-		o.StartOffset, o.EndOffset = &log.start, &log.end
+		o.StartOffset, o.EndOffset = &log.Start, &log.End
 		if o.Offset >= 0 {
-			lag := log.end - o.Offset
+			lag := log.End - o.Offset
 			o.Lag = &lag
 		}
 	}

@@ -79,10 +79,10 @@ func (o owners) moving(kind ownership.Kind) map[string]string {
 }
 
 // keepBrokers returns those of the broker's listed names that match a pattern and are not kcoord's. The broker also has
-// the mirror's copies, and the transactional ids that kcoord has taken. The argument own has some of kcoord's names.
-func keepBrokers[T any](ctx context.Context, o owners, kind ownership.Kind, listed []T, id func(T) string, pattern *regexp.Regexp, own map[string]bool) (kept []T, err error) {
+// the mirror's copies, and the transactional ids that kcoord has taken. The function isOwn knows some of kcoord's names.
+func keepBrokers[T any](ctx context.Context, o owners, kind ownership.Kind, listed []T, id func(T) string, pattern *regexp.Regexp, isOwn func(string) bool) (kept []T, err error) {
 	const perCall = 2000 // each call has a time limit
-	listed = slices.DeleteFunc(listed, func(l T) bool { return own[id(l)] || pattern != nil && !pattern.MatchString(id(l)) })
+	listed = slices.DeleteFunc(listed, func(l T) bool { return isOwn(id(l)) || pattern != nil && !pattern.MatchString(id(l)) })
 	slices.SortFunc(listed, func(a, b T) int { return cmp.Compare(id(a), id(b)) })
 	moving := o.moving(kind)
 	for part := range slices.Chunk(listed, perCall) {
@@ -141,13 +141,9 @@ func (o owners) addBrokerGroups(ctx context.Context, req *adminpb.ListGroupsRequ
 	all = slices.DeleteFunc(all, func(g *atbroker.Group) bool {
 		return !isSelected(req.GetStates(), g.GroupState) || !isSelected(req.GetTypes(), g.GroupType)
 	})
-	own := map[string]bool{}
-	for _, g := range resp.Groups {
-		own[g.Group] = true
-	}
 	ctx, cancel = context.WithTimeout(ctx, 3*brokerTimeout)
 	defer cancel()
-	all, err := keepBrokers(ctx, o, ownership.Group, all, func(g *atbroker.Group) string { return g.Group }, pattern, own)
+	all, err := keepBrokers(ctx, o, ownership.Group, all, func(g *atbroker.Group) string { return g.Group }, pattern, o().HasGroup)
 	if req.GetLag() {
 		err = cmp.Or(err, brokerError(atbroker.AddMembers(ctx, b, all)), brokerError(atbroker.AddOffsets(ctx, b, all)))
 	}
@@ -199,7 +195,8 @@ func (o owners) brokerTxns(ctx context.Context, req *adminpb.ListTransactionsReq
 	for _, t := range own {
 		isOwn[t.TransactionalId] = true
 	}
-	all, err := keepBrokers(ctx, o, ownership.Txn, all, func(t kmsg.ListTransactionsResponseTransactionState) string { return t.TransactionalID }, pattern, isOwn)
+	all, err := keepBrokers(ctx, o, ownership.Txn, all, func(t kmsg.ListTransactionsResponseTransactionState) string { return t.TransactionalID }, pattern,
+		func(id string) bool { return isOwn[id] })
 	moving := o.moving(ownership.Txn)
 	for _, t := range all {
 		found = append(found, &adminpb.ListedTransaction{

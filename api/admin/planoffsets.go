@@ -14,13 +14,14 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/lag"
 )
 
 // offsetsPlanner has the facts that a plan needs.
 type offsetsPlanner struct {
 	req       *adminpb.PlanOffsetsRequest
 	committed map[topicPartition]int64
-	logs      map[string]map[int32]logRange
+	logs      lag.Ranges
 	atTime    kadm.ListedOffsets // the offsets at the requested time, if the target is a timestamp
 	logsErr   error              // why the logs of some partitions are unknown
 	set       map[topicPartition]*adminpb.OffsetToSet
@@ -219,26 +220,26 @@ func (p *offsetsPlanner) change(tp topicPartition) (*adminpb.OffsetChange, error
 	}
 	switch target := p.req.GetTarget().(type) {
 	case *adminpb.PlanOffsetsRequest_Earliest:
-		c.New = &log.start
+		c.New = &log.Start
 	case *adminpb.PlanOffsetsRequest_Latest:
-		c.New = &log.end
+		c.New = &log.End
 	case *adminpb.PlanOffsetsRequest_Offset:
-		c.New, c.Note = log.nearest(target.Offset)
+		c.New, c.Note = nearest(log, target.Offset)
 	case *adminpb.PlanOffsetsRequest_Timestamp:
 		found, ok := p.atTime.Lookup(tp.topic, tp.partition)
 		if !ok || found.Err != nil {
 			return nil, status.Errorf(codes.Unavailable, "%s-%d: %v", tp.topic, tp.partition, cmp.Or(found.Err, p.logsErr))
 		}
-		c.New, c.Note = log.nearest(found.Offset)
+		c.New, c.Note = nearest(log, found.Offset)
 	case *adminpb.PlanOffsetsRequest_ShiftBy:
 		if !isCommitted {
 			return nil, status.Errorf(codes.FailedPrecondition, "group %q has no offset for %s-%d that could be shifted", p.req.GetGroup(), tp.topic, tp.partition)
 		}
-		c.New, c.Note = log.nearest(shift(current, target.ShiftBy))
+		c.New, c.Note = nearest(log, shift(current, target.ShiftBy))
 	case *adminpb.PlanOffsetsRequest_Set:
 		// Use exactly the requested offset. The note warns if the log does not contain it.
 		s := p.set[tp]
-		_, c.Note = log.nearest(s.GetOffset())
+		_, c.Note = nearest(log, s.GetOffset())
 		c.New, c.LeaderEpoch, c.Metadata = &s.Offset, s.LeaderEpoch, s.GetMetadata()
 	}
 	return c, nil
@@ -246,12 +247,12 @@ func (p *offsetsPlanner) change(tp topicPartition) (*adminpb.OffsetChange, error
 
 // nearest returns the offset in the log that is nearest to the given one, and a note if they differ. Kafka's tool
 // chooses the same offset.
-func (r logRange) nearest(offset int64) (*int64, string) {
+func nearest(r lag.Range, offset int64) (*int64, string) {
 	switch {
-	case offset < r.start:
-		return &r.start, fmt.Sprintf("%d is before the log", offset)
-	case offset > r.end:
-		return &r.end, fmt.Sprintf("%d is after the log", offset)
+	case offset < r.Start:
+		return &r.Start, fmt.Sprintf("%d is before the log", offset)
+	case offset > r.End:
+		return &r.End, fmt.Sprintf("%d is after the log", offset)
 	}
 	return &offset, ""
 }

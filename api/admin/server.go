@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/lag"
 )
 
 // Coordinator serves the requests of the API. It is a *coordinator.Node.
@@ -57,6 +59,16 @@ type Options struct {
 	Backups     Backups        // nil: SaveBackup is not implemented
 	// CurrentNode returns the Node behind Coordinator, for moves and the broker's names. nil: kcoord owns everything.
 	CurrentNode func() *coordinator.Node
+	Lag         *lag.Cache // shares the lag of groups with other readers; may be nil
+}
+
+// node returns the Node behind Coordinator, or nil if there is none.
+func (o Options) node() *coordinator.Node {
+	if o.CurrentNode != nil {
+		return o.CurrentNode()
+	}
+	n, _ := o.Coordinator.(*coordinator.Node)
+	return n
 }
 
 // New returns a server that reports itself as healthy until Drain is called.
@@ -70,12 +82,15 @@ func New(o Options) *Server {
 		Server: grpc.NewServer(append(options, o.Access.serverOptions()...)...), followers: grpc.NewServer(options...),
 		health: health.NewServer(), draining: make(chan struct{}),
 	}
+	lags := cmp.Or(o.Lag, &lag.Cache{})
 	watching := make(chan struct{}, maxWatching)
 	saving := make(chan struct{}, maxSaving)
 	refusals := o.Log.Sample(&zerolog.BurstSampler{Burst: 10, Period: time.Minute})
 	for _, g := range []guard{{Server: s.Server, authenticate: o.Access.authenticate, onReceive: o.Access.OnReceive}, {Server: s.followers, authenticate: trustFollower}} {
 		g.router, g.log, g.refusals = o.Router, o.Log, refusals
-		adminpb.RegisterGroupsServer(g, &groups{coordinator: o.Coordinator, owners: o.CurrentNode, broker: o.Broker, log: o.Log, draining: s.draining, watching: watching})
+		adminpb.RegisterGroupsServer(g, &groups{
+			coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, lags: lags, broker: o.Broker, log: o.Log, draining: s.draining, watching: watching,
+		})
 		adminpb.RegisterOffsetsServer(g, &offsets{coordinator: o.Coordinator, owners: o.CurrentNode, broker: o.Broker, log: o.Log})
 		adminpb.RegisterTransactionsServer(g, &transactions{coordinator: o.Coordinator, owners: o.CurrentNode, broker: o.Broker, log: o.Log})
 		adminpb.RegisterMovesServer(g, &moves{node: o.CurrentNode, log: o.Log, draining: s.draining})

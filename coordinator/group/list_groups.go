@@ -39,17 +39,37 @@ func validate(filter []string, what string, names []string, trim func(string) st
 // list returns the groups of the shard that match the request's filters, sorted by id.
 func (m *Machine) list(r List) []kmsg.ListGroupsResponseGroup {
 	out := []kmsg.ListGroupsResponseGroup{}
+	for _, l := range m.overview(r) {
+		out = append(out, kmsg.ListGroupsResponseGroup{Group: l.ID, ProtocolType: l.ProtocolType, GroupState: l.State, GroupType: l.Type})
+	}
+	slices.SortFunc(out, func(a, b kmsg.ListGroupsResponseGroup) int { return strings.Compare(a.Group, b.Group) })
+	return out
+}
+
+// Overview is like List, but also counts the members. The response is an unsorted []Listed.
+type Overview struct{ List }
+
+// Entity implements Request.
+func (r Overview) Entity() (string, bool) { return "", false }
+
+// Listed is a group in the response to Overview.
+type Listed struct {
+	ID, State, Type, ProtocolType string
+	Members                       int
+}
+
+func (m *Machine) overview(r List) (out []Listed) {
 	r.States = reduce(r.States, stateNames, trimmed)
 	r.Types = reduce(r.Types, kindNames[:], untrimmed)
-	for e := range m.dir.All() {
+	for e := range m.dir.Unsorted() {
 		if !e.exists() {
 			continue
 		}
-		l := kmsg.ListGroupsResponseGroup{Group: e.id, ProtocolType: e.protocolType, GroupState: e.state(), GroupType: kindNames[e.kind]}
+		l := Listed{ID: e.id, ProtocolType: e.protocolType, State: e.state(), Type: kindNames[e.kind]}
 		if e.members != nil {
-			l.ProtocolType = e.members.ProtocolType()
+			l.ProtocolType, l.Members = e.members.ProtocolType(), e.members.MemberCount()
 		}
-		if matches(r.States, l.GroupState, trimmed) && matches(r.Types, l.GroupType, untrimmed) {
+		if matches(r.States, l.State, trimmed) && matches(r.Types, l.Type, untrimmed) {
 			out = append(out, l)
 		}
 	}

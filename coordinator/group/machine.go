@@ -133,6 +133,8 @@ func (m *Machine) handleAll(req Request, out *output) Response {
 		return m.marker(r, out)
 	case List:
 		return m.list(r)
+	case Overview:
+		return m.overview(r.List)
 	case IDs:
 		return m.ids()
 	case Quarantined:

@@ -43,6 +43,7 @@ type members interface {
 	// to join.
 	Empty() bool
 	Idle() bool
+	MemberCount() int
 
 	State() string
 	ProtocolType() string

@@ -151,7 +151,15 @@ type ListGroupsRequest struct {
 	// Return the members and lag of each group too. This reads the offsets of all listed groups.
 	Lag bool `protobuf:"varint,4,opt,name=lag,proto3" json:"lag,omitempty"`
 	// Return the groups that the broker owns too, in "broker_groups".
-	Broker        bool `protobuf:"varint,5,opt,name=broker,proto3" json:"broker,omitempty"`
+	Broker bool `protobuf:"varint,5,opt,name=broker,proto3" json:"broker,omitempty"`
+	// Accept the lag of a recent computation, which all readers share. With many groups that is much faster. The lag of
+	// groups that are newer than the computation is absent. With few groups it makes no difference.
+	RecentLag bool `protobuf:"varint,6,opt,name=recent_lag,json=recentLag,proto3" json:"recent_lag,omitempty"`
+	// Accept the groups in several responses. Each one is sorted, but they follow no order. Without pages, a response for
+	// a million groups takes hundreds of megabytes.
+	Paged bool `protobuf:"varint,7,opt,name=paged,proto3" json:"paged,omitempty"`
+	// The "next_page" of the previous response. The other fields must stay the same. 0: the first page.
+	Page          int32 `protobuf:"varint,8,opt,name=page,proto3" json:"page,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -221,6 +229,27 @@ func (x *ListGroupsRequest) GetBroker() bool {
 	return false
 }
 
+func (x *ListGroupsRequest) GetRecentLag() bool {
+	if x != nil {
+		return x.RecentLag
+	}
+	return false
+}
+
+func (x *ListGroupsRequest) GetPaged() bool {
+	if x != nil {
+		return x.Paged
+	}
+	return false
+}
+
+func (x *ListGroupsRequest) GetPage() int32 {
+	if x != nil {
+		return x.Page
+	}
+	return 0
+}
+
 type ListGroupsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The groups that kcoord owns.
@@ -232,9 +261,15 @@ type ListGroupsResponse struct {
 	// Why "broker_groups" may be incomplete. Empty: it is complete.
 	BrokerUnknown string `protobuf:"bytes,4,opt,name=broker_unknown,json=brokerUnknown,proto3" json:"broker_unknown,omitempty"`
 	// kcoord does not mirror offsets to the broker, and so detects no bypass.
-	MirrorOff     bool `protobuf:"varint,5,opt,name=mirror_off,json=mirrorOff,proto3" json:"mirror_off,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	MirrorOff bool `protobuf:"varint,5,opt,name=mirror_off,json=mirrorOff,proto3" json:"mirror_off,omitempty"`
+	// The "page" of the next request. Absent: this is the last page. Only the last page has "broker_groups".
+	NextPage *int32 `protobuf:"varint,6,opt,name=next_page,json=nextPage,proto3,oneof" json:"next_page,omitempty"`
+	// How long ago the computation of the lag of kcoord's groups began. Absent: it began during this call.
+	LagAgeMs *int64 `protobuf:"varint,7,opt,name=lag_age_ms,json=lagAgeMs,proto3,oneof" json:"lag_age_ms,omitempty"`
+	// Why the offsets of some groups of kcoord could not be read. Their lag is absent. Empty: all were read.
+	OffsetsUnknown string `protobuf:"bytes,8,opt,name=offsets_unknown,json=offsetsUnknown,proto3" json:"offsets_unknown,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListGroupsResponse) Reset() {
@@ -300,6 +335,27 @@ func (x *ListGroupsResponse) GetMirrorOff() bool {
 		return x.MirrorOff
 	}
 	return false
+}
+
+func (x *ListGroupsResponse) GetNextPage() int32 {
+	if x != nil && x.NextPage != nil {
+		return *x.NextPage
+	}
+	return 0
+}
+
+func (x *ListGroupsResponse) GetLagAgeMs() int64 {
+	if x != nil && x.LagAgeMs != nil {
+		return *x.LagAgeMs
+	}
+	return 0
+}
+
+func (x *ListGroupsResponse) GetOffsetsUnknown() string {
+	if x != nil {
+		return x.OffsetsUnknown
+	}
+	return ""
 }
 
 type ListedGroup struct {
@@ -2456,20 +2512,31 @@ const file_admin_proto_rawDesc = "" +
 	"advertised\x18\x03 \x01(\tR\n" +
 	"advertised\x12\x1a\n" +
 	"\bupstream\x18\x04 \x01(\tR\bupstream\x12\x1a\n" +
-	"\binstance\x18\x05 \x01(\tR\binstance\"\x85\x01\n" +
+	"\binstance\x18\x05 \x01(\tR\binstance\"\xce\x01\n" +
 	"\x11ListGroupsRequest\x12\x16\n" +
 	"\x06states\x18\x01 \x03(\tR\x06states\x12\x14\n" +
 	"\x05types\x18\x02 \x03(\tR\x05types\x12\x18\n" +
 	"\apattern\x18\x03 \x01(\tR\apattern\x12\x10\n" +
 	"\x03lag\x18\x04 \x01(\bR\x03lag\x12\x16\n" +
-	"\x06broker\x18\x05 \x01(\bR\x06broker\"\xf6\x01\n" +
+	"\x06broker\x18\x05 \x01(\bR\x06broker\x12\x1d\n" +
+	"\n" +
+	"recent_lag\x18\x06 \x01(\bR\trecentLag\x12\x14\n" +
+	"\x05paged\x18\a \x01(\bR\x05paged\x12\x12\n" +
+	"\x04page\x18\b \x01(\x05R\x04page\"\x81\x03\n" +
 	"\x12ListGroupsResponse\x124\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1c.kcoord.admin.v1.ListedGroupR\x06groups\x12!\n" +
 	"\fends_unknown\x18\x02 \x01(\tR\vendsUnknown\x12A\n" +
 	"\rbroker_groups\x18\x03 \x03(\v2\x1c.kcoord.admin.v1.ListedGroupR\fbrokerGroups\x12%\n" +
 	"\x0ebroker_unknown\x18\x04 \x01(\tR\rbrokerUnknown\x12\x1d\n" +
 	"\n" +
-	"mirror_off\x18\x05 \x01(\bR\tmirrorOff\"\xd4\x02\n" +
+	"mirror_off\x18\x05 \x01(\bR\tmirrorOff\x12 \n" +
+	"\tnext_page\x18\x06 \x01(\x05H\x00R\bnextPage\x88\x01\x01\x12!\n" +
+	"\n" +
+	"lag_age_ms\x18\a \x01(\x03H\x01R\blagAgeMs\x88\x01\x01\x12'\n" +
+	"\x0foffsets_unknown\x18\b \x01(\tR\x0eoffsetsUnknownB\f\n" +
+	"\n" +
+	"_next_pageB\r\n" +
+	"\v_lag_age_ms\"\xd4\x02\n" +
 	"\vListedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
@@ -2783,6 +2850,7 @@ func file_admin_proto_init() {
 	if File_admin_proto != nil {
 		return
 	}
+	file_admin_proto_msgTypes[3].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[4].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[7].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[8].OneofWrappers = []any{}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/base64"
-	"encoding/json"
 	"io"
 	"os"
 	"slices"
@@ -23,7 +22,10 @@ func (a *AdminFlags) IsData() bool { return a.Output == "json" || a.Output == "y
 
 // PrintData prints a message as a line of JSON or as a YAML document.
 func (a *AdminFlags) PrintData(m proto.Message) error {
-	return WriteData(os.Stdout, a.Output, messageNode(m.ProtoReflect()))
+	if a.Output == "yaml" {
+		return WriteData(os.Stdout, a.Output, messageNode(m.ProtoReflect()))
+	}
+	return writeMessage(os.Stdout, m.ProtoReflect())
 }
 
 func WriteData(w io.Writer, format string, n *yaml.Node) error {
@@ -49,12 +51,17 @@ func messageNode(m protoreflect.Message) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.MappingNode}
 	for i := range m.Descriptor().Fields().Len() {
 		f := m.Descriptor().Fields().Get(i)
-		if f.ContainingOneof() != nil && !m.Has(f) { // leave out a field that is not set; optional fields belong to a oneof, too
+		if isOmitted(f, m) {
 			continue
 		}
 		n.Content = append(n.Content, TextNode(string(f.Name())), fieldNode(f, m))
 	}
 	return n
+}
+
+// isOmitted reports whether a field of a oneof is not set. Optional fields belong to a oneof, too.
+func isOmitted(f protoreflect.FieldDescriptor, m protoreflect.Message) bool {
+	return f.ContainingOneof() != nil && !m.Has(f)
 }
 
 func fieldNode(f protoreflect.FieldDescriptor, m protoreflect.Message) *yaml.Node {
@@ -132,10 +139,7 @@ func writeJSON(b *bytes.Buffer, n *yaml.Node) {
 		}
 		b.WriteByte(']')
 	case n.Tag == "!!str":
-		e := json.NewEncoder(b)
-		e.SetEscapeHTML(false)
-		_ = e.Encode(n.Value) // a string can always be encoded
-		b.Truncate(b.Len() - len("\n"))
+		writeString(b, n.Value)
 	default:
 		b.WriteString(n.Value)
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,6 +21,7 @@ var dataMessages = []proto.Message{
 		Offsets: []*adminpb.PartitionOffset{{Topic: "a\nb\x1b[31m\u009b\u202e日", Offset: 1<<53 + 1, Lag: proto.Int64(0)}, {}},
 	}}},
 	&adminpb.DescribeVersionsResponse{Features: map[string]int32{"b": 1, "a": 2}, Rewrite: &adminpb.Rewrite{UnderWay: true, Lost: map[string]int64{"x": 1 << 40}}},
+	&adminpb.ListGroupsResponse{Groups: slices.Repeat([]*adminpb.ListedGroup{{Group: strings.Repeat("日", 10_000)}}, 4)}, // needs several writes
 	&adminpb.PlanOffsetsRequest{Target: &adminpb.PlanOffsetsRequest_Offset{Offset: 5}},
 }
 
@@ -30,6 +32,10 @@ func TestJSONEqualsProtojson(t *testing.T) {
 		var out strings.Builder
 		if err := WriteData(&out, "json", messageNode(m.ProtoReflect())); err != nil {
 			t.Fatal(err)
+		}
+		var streamed strings.Builder
+		if err := writeMessage(&streamed, m.ProtoReflect()); err != nil || streamed.String() != out.String() {
+			t.Errorf("%v: without a tree, the output is\n%s, not\n%s", err, streamed.String(), out.String())
 		}
 		read := m.ProtoReflect().New().Interface()
 		if err := protojson.Unmarshal([]byte(out.String()), read); err != nil || !proto.Equal(m, read) {

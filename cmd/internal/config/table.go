@@ -81,8 +81,8 @@ func ownKeys() []Key {
 		choice("log.format", func(c *Config) *string { return &c.LogFormat },
 			"The format of log lines. `auto` is `console` if stderr is a terminal, and `json` otherwise.", "auto", "console", "json"),
 		choice("metrics.group.lag", func(c *Config) *string { return &c.GroupLag },
-			"The metrics for the lag of groups: by topic, also by partition, or none. Each request for `/metrics` reads the offsets of all groups and the ends of their "+
-				"partitions. That takes about a second for a million offsets.", "topics", "partitions", "off"),
+			"The metrics for the lag of groups: by topic, also by partition, or none. `topics` gives one series for each topic of each group. "+
+				"[metrics.md](metrics.md) says how current the lag is.", "topics", "partitions", "off"),
 		duration("shutdown.timeout.ms", 10_000, 0, maxInt32, func(c *Config) *time.Duration { return &c.ShutdownTimeout },
 			"How long kcoord waits for requests in flight after SIGTERM or SIGINT. A second signal ends the process at once."),
 		duration("topics.refresh.interval.ms", 1_000, 10, maxInt32, func(c *Config) *time.Duration { return &c.TopicsRefresh },

@@ -78,7 +78,7 @@ func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string
 	if q := s.quorum; q != nil {
 		o.Router, o.Quorum = q.roles.route, q.replica
 	}
-	o.Access, o.Backups, o.CurrentNode = s.adminAccess, s, s.nodes.latest.Load
+	o.Access, o.Backups, o.CurrentNode, o.Lag = s.adminAccess, s, s.nodes.latest.Load, &s.lags
 	limited := limitAdmin(l.admin, s.fileLimits.admin, &o.Access)
 	a := admin.New(o)
 	s.onClose(func(ctx context.Context) error { a.Drain(ctx); return nil })

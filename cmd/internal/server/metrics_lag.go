@@ -1,66 +1,76 @@
 package server
 
 import (
-	"context"
+	"bufio"
+	"fmt"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
-	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/lag"
 )
 
-// groupLags contains the committed offsets of groups with their lags.
-type groupLags = map[string][]*adminpb.PartitionOffset
+// lagGauge describes a metric that writeLag writes.
+type lagGauge struct{ name, labels, help string }
 
-// lagMetrics collects the lag of all groups, also of those without members. The metrics have the names and labels of
-// kafka_exporter, so that its dashboards and alerts work.
-type lagMetrics struct {
-	lags       func(context.Context) (groupLags, error)
-	partitions bool // also collect the lag of each partition
-}
-
-// lagTimeout limits how long the lags may take. Prometheus waits ten seconds for all metrics.
-const lagTimeout = 5 * time.Second
-
+// The first two metrics have the names and labels of kafka_exporter, so that its dashboards and alerts work.
 var (
-	descLagSum = desc("kafka_consumergroup_lag_sum", "Records in a topic that a group has not committed yet.", "consumergroup", "topic")
-	descLag    = desc("kafka_consumergroup_lag", "Records in a partition that a group has not committed yet. Only with `metrics.group.lag=partitions`.", "consumergroup", "topic", "partition")
+	gaugeLagSum      = lagGauge{"kafka_consumergroup_lag_sum", "consumergroup,topic", "Records in a topic that a group has not committed yet."}
+	gaugeLag         = lagGauge{"kafka_consumergroup_lag", "consumergroup,topic,partition", "Records in a partition that a group has not committed yet. Only with `metrics.group.lag=partitions`."}
+	gaugeLagAge      = lagGauge{"kcoord_lag_age_seconds", "", "Age of the offsets and end offsets behind the lag of groups. Absent until the lag is computed."}
+	gaugeLagComplete = lagGauge{"kcoord_lag_complete", "", "1 if the lag of all groups is known. 0 if it is not computed yet, or if offsets or end offsets could not be read."}
 )
 
-// Describe implements prometheus.Collector.
-func (m *lagMetrics) Describe(ch chan<- *prometheus.Desc) {
-	ch <- descLagSum
-	ch <- descLag
+func (g lagGauge) header() string {
+	return fmt.Sprintf("# HELP %s %s\n# TYPE %[1]s gauge\n", g.name, g.help)
 }
 
-// Collect implements prometheus.Collector. It leaves out partitions whose end is unknown, for example because the
-// broker does not respond.
-func (m *lagMetrics) Collect(ch chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), lagTimeout)
-	defer cancel()
-	lags, err := m.lags(ctx)
-	if err != nil {
+// writeLag writes the lag of all groups, also of those without members. The snapshot may be nil.
+func writeLag(w *bufio.Writer, s *lag.Snapshot) {
+	fmt.Fprintf(w, "%s%s %v\n", gaugeLagComplete.header(), gaugeLagComplete.name, oneIf(s != nil && s.IsComplete()))
+	if s == nil {
 		return
 	}
-	for group, offsets := range lags {
-		if !utf8.ValidString(group) { // Prometheus refuses labels with invalid UTF-8
+	fmt.Fprintf(w, "%s%s %.3f\n", gaugeLagAge.header(), gaugeLagAge.name, time.Since(s.Began).Seconds())
+	writeTopics(w, s, gaugeLagSum, func(lines, prefix []byte, t lag.Topic) []byte {
+		return appendSample(append(lines, prefix...), t.Name, t.Lag)
+	})
+	writeTopics(w, s, gaugeLag, func(lines, prefix []byte, t lag.Topic) []byte {
+		for partition, n := range t.Partitions() {
+			lines = append(append(lines, prefix...), `",partition="`...)
+			lines = appendSample(strconv.AppendInt(lines, int64(partition), 10), t.Name, n)
+		}
+		return lines
+	})
+}
+
+var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
+
+// writeTopics writes the lines of each group and topic. Each line begins with prefix, which ends with the group's id.
+func writeTopics(w *bufio.Writer, s *lag.Snapshot, gauge lagGauge, appendLines func(lines, prefix []byte, t lag.Topic) []byte) {
+	header, prefix := gauge.header(), []byte(gauge.name+`{consumergroup="`)
+	beforeID := len(prefix)
+	for g := range s.Groups() {
+		if !utf8.ValidString(g.ID) { // Prometheus would refuse the whole page
 			continue
 		}
-		sums := map[string]int64{}
-		for _, o := range offsets {
-			if o.Lag == nil {
+		prefix = append(prefix[:beforeID], labelEscaper.Replace(g.ID)...)
+		for t := range g.Topics() {
+			lines := appendLines(append(w.AvailableBuffer(), header...), prefix, t)
+			if len(lines) == len(header) { // a metric without series has no header
 				continue
 			}
-			lag := max(o.GetLag(), 0) // the lag is negative if the topic was deleted and created again
-			sums[o.GetTopic()] += lag
-			if m.partitions {
-				ch <- prometheus.MustNewConstMetric(descLag, prometheus.GaugeValue, float64(lag), group, o.GetTopic(), strconv.Itoa(int(o.GetPartition())))
+			header = ""
+			if _, err := w.Write(lines); err != nil {
+				return
 			}
 		}
-		for topic, sum := range sums {
-			ch <- prometheus.MustNewConstMetric(descLagSum, prometheus.GaugeValue, float64(sum), group, topic)
-		}
 	}
+}
+
+// appendSample ends the value of a label, and appends the rest of its line. Names of existing topics need no escapes.
+func appendSample(line []byte, topic string, value int64) []byte {
+	line = append(append(append(line, `",topic="`...), topic...), `"} `...)
+	return append(strconv.AppendInt(line, value, 10), '\n')
 }

@@ -4,56 +4,92 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"google.golang.org/protobuf/proto"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/lag"
 )
 
-// TestLagMetricsAreCollected checks which lags are exported, and that one unusual group does not affect the others.
-func TestLagMetricsAreCollected(t *testing.T) {
-	offsets := []*adminpb.PartitionOffset{
-		{Topic: "orders", Partition: 0, Lag: proto.Int64(5)},
-		{Topic: "orders", Partition: 1, Lag: proto.Int64(-3)},
+// oddGroups is a lag.Source with names that need care in labels.
+type oddGroups struct{ brokerErr error }
+
+func (oddGroups) Shards() int { return 1 }
+
+func (oddGroups) Scan(_ int, visit func(string, []lag.Offset)) error {
+	offsets := []lag.Offset{
+		{Topic: "deleted"}, {Topic: "orders", Partition: 0, Offset: 5}, {Topic: "orders", Partition: 1, Offset: 13},
 		{Topic: "orders", Partition: 2}, // its end is unknown
-		{Topic: "deleted"},
 	}
-	lags, err := groupLags{"payments": offsets, "\xff": offsets, "new": nil}, error(nil)
-	m := &lagMetrics{partitions: true, lags: func(context.Context) (groupLags, error) { return lags, err }}
-	if got, want := gather(t, m), (map[string]float64{
-		"kafka_consumergroup_lag_sum payments orders": 5, "kafka_consumergroup_lag payments 0 orders": 5, "kafka_consumergroup_lag payments 1 orders": 0,
-	}); !maps.Equal(got, want) {
-		t.Errorf("%v, not %v", got, want)
-	}
-	m.partitions = false
-	if got, want := gather(t, m), (map[string]float64{"kafka_consumergroup_lag_sum payments orders": 5}); !maps.Equal(got, want) {
-		t.Errorf("%v, not %v", got, want)
-	}
-	err = errors.New("a shard is loading")
-	if got := gather(t, m); len(got) != 0 {
-		t.Errorf("%v after an error", got)
+	visit("a\"\\\n日", offsets)
+	visit("\xff", offsets)
+	visit("new", nil)
+	return nil
+}
+
+func (g oddGroups) Ranges([]string) (lag.Ranges, error) {
+	return lag.Ranges{"orders": {0: {End: 10}, 1: {End: 10}}}, g.brokerErr
+}
+
+// TestLagMetrics checks which lags are exported, and that one unusual group does not affect the others.
+func TestLagMetrics(t *testing.T) {
+	const sum, odd = "kafka_consumergroup_lag_sum ", "a\"\\\n日"
+	for name, tc := range map[string]struct {
+		snapshot   *lag.Snapshot
+		isFollower bool
+		want       map[string]float64
+	}{
+		"topics": {snapshot: new(lag.Cache).Fresh(t.Context(), oddGroups{}), want: map[string]float64{"kcoord_lag_complete": 1, sum + odd + " orders": 5}},
+		"partitions": {snapshot: (&lag.Cache{KeepPartitions: true}).Fresh(t.Context(), oddGroups{}), want: map[string]float64{
+			"kcoord_lag_complete": 1, sum + odd + " orders": 5, "kafka_consumergroup_lag " + odd + " 0 orders": 5, "kafka_consumergroup_lag " + odd + " 1 orders": 0,
+		}},
+		"a broker is down": {
+			snapshot: new(lag.Cache).Fresh(t.Context(), oddGroups{errors.New("down")}), want: map[string]float64{"kcoord_lag_complete": 0, sum + odd + " orders": 5},
+		},
+		"not computed yet": {want: map[string]float64{"kcoord_lag_complete": 0}},
+		"follower":         {isFollower: true},
+	} {
+		h := metricsHandler{prometheus.NewRegistry(), func(context.Context) (*lag.Snapshot, bool) { return tc.snapshot, !tc.isFollower }}
+		for _, isCompressed := range []bool{false, true} {
+			got := scrapeGauges(t, h, isCompressed)
+			if _, hasAge := got["kcoord_lag_age_seconds"]; hasAge != (tc.snapshot != nil) {
+				t.Errorf("%s: has an age: %t", name, hasAge)
+			}
+			if delete(got, "kcoord_lag_age_seconds"); !maps.Equal(got, tc.want) {
+				t.Errorf("%s: %v, not %v", name, got, tc.want)
+			}
+		}
 	}
 }
 
-// gather returns the values of all metrics by their names and labels.
-func gather(t *testing.T, c prometheus.Collector) map[string]float64 {
+// scrapeGauges reads a page with Prometheus's parser. It returns the values by their names and labels.
+func scrapeGauges(t *testing.T, h http.Handler, isCompressed bool) map[string]float64 {
 	t.Helper()
-	r := prometheus.NewPedanticRegistry()
-	r.MustRegister(c)
-	families, err := r.Gather()
+	server := httptest.NewServer(h)
+	defer server.Close()
+	server.Client().Transport.(*http.Transport).DisableCompression = !isCompressed
+	resp, err := server.Client().Get(server.URL)
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer resp.Body.Close()
+	parser := expfmt.NewTextParser(model.UTF8Validation)
+	families, err := parser.TextToMetricFamilies(resp.Body)
+	if err != nil || resp.Uncompressed != isCompressed {
+		t.Fatalf("%v; compressed: %t, not %t", err, resp.Uncompressed, isCompressed)
+	}
 	got := map[string]float64{}
-	for _, f := range families {
+	for family, f := range families {
 		for _, m := range f.GetMetric() {
-			name := f.GetName()
+			name := family
 			for _, l := range m.GetLabel() {
 				name += " " + l.GetValue()
 			}
-			got[name] = m.GetCounter().GetValue() + m.GetGauge().GetValue()
+			got[name] = m.GetGauge().GetValue()
 		}
 	}
 	return got

@@ -36,8 +36,11 @@ func describeMetrics(t *testing.T) []string {
 	t.Cleanup(func() { _ = k.Shutdown(t.Context()) })
 	all.MustRegister(&coordinatorMetrics{
 		func() coordinator.Stats { return coordinator.Stats{} }, func() pebblelog.Stats { return pebblelog.Stats{} },
-	}, &txnMetrics{}, &ownerMetrics{}, &lagMetrics{}, &quorumMetrics{}, diskMetric(nil))
+	}, &txnMetrics{}, &ownerMetrics{}, &quorumMetrics{}, diskMetric(nil))
 	var lines []string
+	for _, g := range []lagGauge{gaugeLagSum, gaugeLag, gaugeLagAge, gaugeLagComplete} {
+		lines = append(lines, g.name+"|"+g.labels+"|"+g.help)
+	}
 	for _, c := range all.collectors {
 		ch := make(chan *prometheus.Desc, 100)
 		c.Describe(ch)
@@ -176,4 +179,26 @@ func TestOwnerMetricsAreCollected(t *testing.T) {
 			t.Errorf("%s is %v, not %v", name, value, want)
 		}
 	}
+}
+
+// gather returns the values of all metrics by their names and labels.
+func gather(t *testing.T, c prometheus.Collector) map[string]float64 {
+	t.Helper()
+	r := prometheus.NewPedanticRegistry()
+	r.MustRegister(c)
+	families, err := r.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := map[string]float64{}
+	for _, f := range families {
+		for _, m := range f.GetMetric() {
+			name := f.GetName()
+			for _, l := range m.GetLabel() {
+				name += " " + l.GetValue()
+			}
+			got[name] = m.GetCounter().GetValue() + m.GetGauge().GetValue()
+		}
+	}
+	return got
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
@@ -140,6 +141,7 @@ func (s *server) serveClients(l listeners, advertised string) error {
 		return err
 	}
 	s.onClose(func(context.Context) error { broker.Close(); return nil })
+	s.lags.KeepPartitions = s.config.GroupLag == "partitions"
 	if l.http != nil {
 		s.serveHTTP(l.http, broker)
 	}
@@ -162,15 +164,18 @@ func (s *server) serveClients(l listeners, advertised string) error {
 }
 
 func (s *server) serveHTTP(l net.Listener, broker *admin.Broker) {
+	metrics := metricsHandler{gatherer: s.metrics}
 	if s.config.GroupLag != "off" {
-		s.metrics.MustRegister(&lagMetrics{partitions: s.config.GroupLag == "partitions", lags: func(ctx context.Context) (groupLags, error) {
-			if node := s.nodes.open.Load(); node != nil {
-				return admin.AllLags(ctx, node, broker)
+		metrics.lag = func(ctx context.Context) (*lag.Snapshot, bool) {
+			node := s.nodes.open.Load()
+			if node == nil {
+				return nil, false
 			}
-			return nil, coordinator.ErrNotCoordinator
-		}})
+			snapshot := s.lags.Quick(ctx, admin.LagSource(node, broker))
+			return snapshot, s.nodes.open.Load() == node
+		}
 	}
-	h := newHTTP(s.metrics, s.checkReady, s.warning)
+	h := newHTTP(metrics, s.checkReady, s.warning)
 	s.onClose(func(context.Context) error { return h.Close() }) // does not wait for requests: monitoring repeats them
 	s.serve("http", func() error { return h.Serve(limitConnections(l, s.fileLimits.http)) })
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
@@ -41,6 +42,7 @@ type server struct {
 	log         zerolog.Logger
 	metrics     *prometheus.Registry
 	nodes       nodes
+	lags        lag.Cache
 	backend     *pebblelog.Backend // nil in a quorum
 	quorum      *quorumNode        // nil if kcoord runs alone
 	logStats    func() pebblelog.Stats

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -24,7 +25,7 @@ type listCommand struct {
 // Run lists groups with their members and lag.
 func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
-		resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{States: l.State, Types: l.Type, Pattern: l.Pattern, Lag: true, Broker: l.WantsBroker()})
+		resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{States: l.State, Types: l.Type, Pattern: l.Pattern, Lag: true, RecentLag: true, Broker: l.WantsBroker()})
 		if err != nil {
 			return err
 		}
@@ -39,15 +40,8 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			empty = "no group lags"
 			resp.Groups, resp.BrokerGroups = slices.DeleteFunc(resp.Groups, hasNoLag), slices.DeleteFunc(resp.BrokerGroups, hasNoLag)
 		}
-		all := slices.Concat(resp.Groups, resp.BrokerGroups)
-		for _, groups := range [][]*adminpb.ListedGroup{resp.Groups, resp.BrokerGroups, all} {
-			slices.SortFunc(groups, compareLag)
-		}
-		if err := a.Print(resp, groupTable(a, all), empty); err != nil {
+		if err := printGroups(a, resp, empty); err != nil {
 			return err
-		}
-		if !a.IsData() {
-			printMirrorProblems(all)
 		}
 		if err := l.WarnOfBroker("groups", resp.GetBrokerUnknown()); err != nil {
 			return err
@@ -60,6 +54,28 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		}
 		return a.PrintEndsUnknown(resp.GetEndsUnknown())
 	})
+}
+
+// noticeableAge is the age of the lag from which a table says how old it is.
+const noticeableAge = 2 * time.Second
+
+// printGroups prints the groups with the highest lag first.
+func printGroups(a *cli.AdminFlags, resp *adminpb.ListGroupsResponse, empty string) error {
+	if a.IsData() {
+		slices.SortFunc(resp.Groups, compareLag)
+		slices.SortFunc(resp.BrokerGroups, compareLag)
+		return a.PrintData(resp)
+	}
+	all := slices.Concat(resp.Groups, resp.BrokerGroups)
+	slices.SortFunc(all, compareLag)
+	if err := a.PrintTable(groupTable(a, all), empty); err != nil {
+		return err
+	}
+	printMirrorProblems(all)
+	if age := time.Duration(resp.GetLagAgeMs()) * time.Millisecond; age >= noticeableAge {
+		fmt.Fprintf(os.Stderr, "The lag is %s old. kcoord groups describe shows the current lag of a group.\n", age.Round(time.Second))
+	}
+	return nil
 }
 
 // hasNoLag reports whether a group certainly has no lag. If a partition has no committed offset, the group may lag: its

@@ -100,6 +100,9 @@ func (g *Group) Changes() uint64 { return g.changes }
 // Empty reports whether the group has no members.
 func (g *Group) Empty() bool { return len(g.members) == 0 }
 
+// MemberCount returns the number of members.
+func (g *Group) MemberCount() int { return len(g.members) }
+
 // Idle reports whether the group has no members and expects none.
 func (g *Group) Idle() bool { return g.Empty() }
 

@@ -1,0 +1,142 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/lag"
+)
+
+// A page consists of whole shards, and its number is that of its first shard. It grows by a twentieth of the shards at a
+// time, until it has pageSize groups.
+const (
+	pageSteps = 20
+	pageSize  = lag.MaxFreshWork
+)
+
+// ListGroups lists the groups of all shards, or a page of them. It refuses unknown states and types.
+func (g *groups) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest) (*adminpb.ListGroupsResponse, error) {
+	began := time.Now()
+	list := group.List{States: req.GetStates(), Types: req.GetTypes()}
+	if err := list.Validate(); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	pattern, err := compilePattern(req.GetPattern())
+	if err != nil {
+		return nil, err
+	}
+	resp, err := g.listPage(ctx, req, group.Overview{List: list}, pattern)
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(resp.Groups, func(a, b *adminpb.ListedGroup) int { return cmp.Compare(a.Group, b.Group) })
+	g.owners.addOwners(resp)
+	if req.GetLag() {
+		if err := g.addLag(ctx, req, resp, began); err != nil {
+			return nil, err
+		}
+	}
+	if resp.NextPage == nil {
+		g.addBrokerLag(ctx, resp, g.owners.addBrokerGroups(ctx, req, pattern, resp))
+	}
+	return resp, nil
+}
+
+// listPage lists kcoord's groups without their owners and lag.
+func (g *groups) listPage(ctx context.Context, req *adminpb.ListGroupsRequest, list group.Overview, pattern *regexp.Regexp) (*adminpb.ListGroupsResponse, error) {
+	resp := &adminpb.ListGroupsResponse{}
+	add := func(shards []group.Response, err error) error {
+		for _, s := range shards {
+			for _, l := range s.([]group.Listed) {
+				if pattern != nil && !pattern.MatchString(l.ID) {
+					continue
+				}
+				listed := &adminpb.ListedGroup{Group: l.ID, State: l.State, Type: l.Type, ProtocolType: l.ProtocolType}
+				if req.GetLag() {
+					listed.Members = int32(l.Members)
+				}
+				resp.Groups = append(resp.Groups, listed)
+			}
+		}
+		return err
+	}
+	node := g.node()
+	if node == nil || !req.GetPaged() {
+		return resp, add(g.each(ctx, list))
+	}
+	from, shards := int(req.GetPage()), int(node.Partitions())
+	if from < 0 || from >= shards {
+		return nil, status.Errorf(codes.InvalidArgument, "there is no page %d: use the next_page of the previous response", from)
+	}
+	for from < shards && len(resp.Groups) < pageSize {
+		to := min(from+shards/pageSteps+1, shards)
+		if err := add(await(ctx, func(reply func([]group.Response, error)) { node.SomeGroups(from, to, list, reply) })); err != nil {
+			return nil, err
+		}
+		from = to
+	}
+	if from < shards {
+		resp.NextPage = new(int32(from))
+	}
+	return resp, nil
+}
+
+// addLag sets the lag of kcoord's groups. A group has none while it moves, because its offsets may be incomplete.
+func (g *groups) addLag(ctx context.Context, req *adminpb.ListGroupsRequest, resp *adminpb.ListGroupsResponse, began time.Time) error {
+	node := g.node()
+	if node == nil {
+		resp.OffsetsUnknown = "this server cannot scan its groups"
+		return nil
+	}
+	get := g.lags.Fresh
+	if req.GetPaged() && req.GetPage() > 0 {
+		get = g.lags.Latest // at least as new as the lag of the first page
+	} else if req.GetRecentLag() {
+		get = g.lags.Recent
+	}
+	snapshot := get(ctx, LagSource(node, g.broker))
+	if snapshot == nil {
+		return status.FromContextError(ctx.Err()).Err()
+	}
+	resp.EndsUnknown, resp.OffsetsUnknown = errorText(snapshot.EndsUnknown), errorText(snapshot.GroupsUnknown)
+	if snapshot.Began.Before(began) {
+		resp.LagAgeMs = new(time.Since(snapshot.Began).Milliseconds())
+	}
+	for _, l := range resp.Groups {
+		found, ok := snapshot.Find(int(coordinator.ShardOf(l.Group, int(node.Partitions()))), l.Group)
+		if !ok || l.MovingTo != "" {
+			continue
+		}
+		if sum, isKnown := found.Lag(); isKnown {
+			l.Lag = &sum
+		}
+		l.UncommittedPartitions = int32(found.Uncommitted)
+	}
+	return nil
+}
+
+// addBrokerLag sets the lag of the broker's groups from their offsets.
+func (g *groups) addBrokerLag(ctx context.Context, resp *adminpb.ListGroupsResponse, offsets map[string][]*adminpb.PartitionOffset) {
+	all := slices.Concat(slices.Collect(maps.Values(offsets))...)
+	if len(all) == 0 {
+		return
+	}
+	resp.EndsUnknown = cmp.Or(resp.EndsUnknown, addLogRanges(ctx, g.broker, all))
+	for _, l := range resp.BrokerGroups {
+		for _, o := range offsets[l.Group] {
+			if o.Lag != nil {
+				l.Lag = new(l.GetLag() + max(o.GetLag(), 0))
+			}
+		}
+	}
+}

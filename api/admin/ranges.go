@@ -1,0 +1,114 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/lag"
+)
+
+// logRanges returns the ranges of all partitions of some topics. It leaves out topics that do not exist. If it fails
+// for some partitions, it returns the other ones and an error.
+func (b *Broker) logRanges(ctx context.Context, topics []string) (lag.Ranges, error) {
+	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	defer cancel()
+	topics, failed := b.existing(ctx, topics)
+	if len(topics) == 0 {
+		return nil, failed
+	}
+	// Both requests run at once, because a broker that does not answer uses up the time of the first.
+	var (
+		starts   kadm.ListedOffsets
+		startErr error
+		wg       sync.WaitGroup
+	)
+	wg.Go(func() { starts, startErr = b.client.ListStartOffsets(ctx, topics...) })
+	ends, endErr := b.client.ListEndOffsets(ctx, topics...)
+	wg.Wait()
+	failed = cmp.Or(brokerError(endErr), brokerError(startErr), failed)
+	ranges := lag.Ranges{}
+	for topic, partitions := range ends {
+		for p, end := range partitions {
+			start, ok := starts.Lookup(topic, p)
+			if err := errors.Join(end.Err, start.Err); err != nil || !ok {
+				if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+					failed = fmt.Errorf("%s-%d: %w", topic, p, err)
+				}
+				continue
+			}
+			if ranges[topic] == nil {
+				ranges[topic] = map[int32]lag.Range{}
+			}
+			ranges[topic][p] = lag.Range{Start: start.Offset, End: end.Offset}
+		}
+	}
+	return ranges, failed
+}
+
+var topicName = regexp.MustCompile(`^[\w.-]{1,249}$`)
+
+// isTopicName reports whether Kafka allows a topic with this name.
+func isTopicName(name string) bool { return topicName.MatchString(name) && name != "." && name != ".." }
+
+// existing returns those topics that the brokers describe, and an error if they refuse some. Members may be assigned
+// any topics, and kadm fails for all topics if one is illegal or forbidden.
+func (b *Broker) existing(ctx context.Context, topics []string) (found []string, failed error) {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, name := range topics {
+		if isTopicName(name) {
+			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+		}
+	}
+	if req.Topics == nil {
+		return nil, nil
+	}
+	resp, err := b.metadata(ctx, req)
+	if err != nil {
+		return nil, brokerError(err)
+	}
+	for _, t := range resp.Topics {
+		switch {
+		case t.Topic == nil, t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
+		case t.ErrorCode == 0:
+			found = append(found, *t.Topic)
+		default:
+			failed = fmt.Errorf("%s: %w", *t.Topic, kerr.ErrorForCode(t.ErrorCode))
+		}
+	}
+	return found, failed
+}
+
+// metadata returns the first response of any broker. While there is none, it repeats the request, which the client then
+// sends to its next broker.
+func (b *Broker) metadata(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type result struct {
+		resp *kmsg.MetadataResponse
+		err  error
+	}
+	first := make(chan result, 1)
+	for {
+		go func(req kmsg.MetadataRequest) { // a copy, because the client sets the version
+			resp, err := b.raw.RequestCachedMetadata(ctx, &req, 0)
+			select {
+			case first <- result{resp, err}:
+			default:
+			}
+		}(*req)
+		select {
+		case r := <-first:
+			return r.resp, r.err
+		case <-time.After(b.timeout / 10):
+		}
+	}
+}

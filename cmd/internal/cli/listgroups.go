@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+// ListGroups asks for all pages, and returns them as one response. It warns if the offsets of some groups are unknown.
+func (a API) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest, options ...grpc.CallOption) (*adminpb.ListGroupsResponse, error) {
+	req = proto.CloneOf(req)
+	req.Paged = true
+	all, err := a.GroupsClient.ListGroups(ctx, req, options...)
+	if err != nil {
+		return nil, err
+	}
+	for all.NextPage != nil { // older releases send all groups at once
+		req.Page = all.GetNextPage()
+		page, err := a.GroupsClient.ListGroups(ctx, req, options...)
+		if err != nil {
+			return nil, err
+		}
+		page.Groups, page.LagAgeMs = append(all.Groups, page.Groups...), all.LagAgeMs // the first page has the oldest lag
+		page.EndsUnknown, page.OffsetsUnknown = cmp.Or(all.EndsUnknown, page.EndsUnknown), cmp.Or(all.OffsetsUnknown, page.OffsetsUnknown)
+		all = page
+	}
+	slices.SortFunc(all.Groups, func(a, b *adminpb.ListedGroup) int { return cmp.Compare(a.GetGroup(), b.GetGroup()) })
+	if all.OffsetsUnknown != "" {
+		fmt.Fprintf(os.Stderr, "Warning: the offsets of some groups are unknown: %s\n", table.Plain(all.OffsetsUnknown))
+	}
+	return all, nil
+}

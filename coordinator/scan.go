@@ -1,0 +1,137 @@
+package coordinator
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// SomeGroups is like EachGroup, for the shards with from <= number < to.
+func (n *Node) SomeGroups(from, to int, req group.Request, reply func([]group.Response, error)) {
+	askAll(n.groups[from:to], req, reply)
+}
+
+// HasGroup reports whether an open shard has a group. It does not load the group.
+func (n *Node) HasGroup(id string) (has bool) {
+	_ = n.lookAtGroups(int(ShardOf(id, len(n.groups))), func(m *group.Machine) { has = m.Exists(id) })
+	return has
+}
+
+func (n *Node) lookAtGroups(shard int, see func(*group.Machine)) error {
+	err := ErrLoading
+	n.groups[shard].Look(func(m groupMachine) {
+		if m != nil {
+			see(m.(*group.Machine))
+			err = nil
+		}
+	})
+	return err
+}
+
+// ScanGroups visits each group of a shard once, in any order. It neither loads nor uses a group, so it evicts none. It
+// sees all commits that were acknowledged before the call, and may see some that are not durable yet. The offsets are
+// valid only during visit, which runs without the shard's lock.
+func (n *Node) ScanGroups(shard int, visit func(group.Scanned)) error {
+	if err := n.groups[shard].Open(); err != nil {
+		return err
+	}
+	var resident, stored []string
+	if err := n.lookAtGroups(shard, func(m *group.Machine) { resident, stored = m.Residents() }); err != nil {
+		return err
+	}
+	var batch group.ScanBatch
+	for len(resident) > 0 {
+		if err := n.lookAtGroups(shard, func(m *group.Machine) { resident = m.Scan(resident, &batch) }); err != nil {
+			return err
+		}
+		for _, g := range batch.Groups {
+			visit(g)
+		}
+		stored = append(stored, batch.Evicted...)
+	}
+	if len(stored) == 0 {
+		return nil
+	}
+	slices.Sort(stored)
+	s := storedScan{ids: stored, visit: visit}
+	if err := n.groups[shard].ScanBodies(stored, s.add); err != nil {
+		return err
+	}
+	s.advance(len(stored))
+	return nil
+}
+
+// storedScan collects the offsets of one stored group after the other. These groups have no members.
+type storedScan struct {
+	ids   []string
+	visit func(group.Scanned)
+
+	current      int // index in ids
+	offsets      []lag.Offset
+	at           []storage.Offset // of the record of each offset
+	hasLegacy    bool
+	isUnreadable bool
+	topicKey     []byte // the key of the last offset without its partition
+}
+
+func (s *storedScan) add(i int, at storage.Offset, r storage.Record) {
+	s.advance(i)
+	// Most keys differ from the previous one only in the partition, and need no decoding.
+	if n := len(s.topicKey); n > 0 && len(r.Key) == n+4 && bytes.HasPrefix(r.Key, s.topicKey) {
+		var v groupmeta.OffsetCommitValue
+		_, err := v.Decode(r.Value)
+		s.isUnreadable = s.isUnreadable || err != nil
+		s.put(at, s.offsets[len(s.offsets)-1].Topic, int32(binary.BigEndian.Uint32(r.Key[n:])), v.Offset)
+		return
+	}
+	s.topicKey = s.topicKey[:0]
+	switch rec := new(state.Codec).Decode(r); {
+	case rec.Kind == state.KindUnreadable:
+		s.isUnreadable = true
+	case rec.Kind == state.KindOffset:
+		s.put(at, rec.Topic, rec.Partition, rec.Offset.Offset)
+		if s.hasLegacy = s.hasLegacy || rec.LegacyKey; !rec.LegacyKey {
+			s.topicKey = append(s.topicKey, r.Key[:len(r.Key)-4]...)
+		}
+	}
+}
+
+func (s *storedScan) put(at storage.Offset, topic string, partition int32, offset int64) {
+	s.offsets, s.at = append(s.offsets, lag.Offset{Topic: topic, Partition: partition, Offset: offset}), append(s.at, at)
+}
+
+// advance visits the groups before an index.
+func (s *storedScan) advance(to int) {
+	for ; s.current < to; s.current++ {
+		g := group.Scanned{ID: s.ids[s.current], Offsets: s.offsets, IsUnreadable: s.isUnreadable}
+		if s.hasLegacy {
+			g.Offsets = s.latest()
+		}
+		s.visit(g)
+		s.offsets, s.at, s.topicKey, s.hasLegacy, s.isUnreadable = s.offsets[:0], s.at[:0], s.topicKey[:0], false, false
+	}
+}
+
+// latest returns the offsets of a group that has keys of version 0. If a partition has keys of both versions, the later
+// record counts.
+func (s *storedScan) latest() (offsets []lag.Offset) {
+	order := make([]int, len(s.offsets))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(i, j int) int {
+		a, b := s.offsets[i], s.offsets[j]
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(s.at[j], s.at[i]))
+	})
+	for _, i := range order {
+		offsets = append(offsets, s.offsets[i])
+	}
+	return slices.CompactFunc(offsets, func(a, b lag.Offset) bool { return a.Topic == b.Topic && a.Partition == b.Partition })
+}

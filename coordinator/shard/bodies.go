@@ -1,0 +1,30 @@
+package shard
+
+import "github.com/kcoord/kcoord/storage"
+
+// ScanBodies reads stored records like a storage.BodyScanner, but it may visit headers too. It loads nothing into the
+// machine, and does not hold the shard's lock while it reads.
+func (s *Shard[Req, Rec, Resp, Eff]) ScanBodies(entities []string, visit func(entity int, at storage.Offset, r storage.Record)) error {
+	s.mu.Lock()
+	err := s.ensureOpen()
+	log := s.log
+	s.unlock()
+	if err != nil {
+		return err
+	}
+	if scanner, ok := log.(storage.BodyScanner); ok {
+		return scanner.ScanBodies(entities, visit)
+	}
+	for i, entity := range entities {
+		err := log.Load([]byte(entity), func(at storage.Offset, r storage.Record) error {
+			if r.Txn.Kind != storage.Pending {
+				visit(i, at, r)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,138 @@
+package lag
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+)
+
+const (
+	// MaxFreshWork is the number of groups, offsets and partitions up to which results are not reused. Computing that
+	// many takes a few milliseconds.
+	MaxFreshWork = 25_000
+	// reuseFactor is how long a larger result is reused, as a multiple of the time that it took.
+	reuseFactor = 9
+	// patience is how long Quick waits for a computation if it has an older result.
+	patience = 600 * time.Millisecond
+	// keepFor is how long Quick may use a result after the time of its reuse. It exceeds the usual intervals of scrapes.
+	keepFor = 90 * time.Second
+)
+
+// Cache shares computations between readers. The zero value is ready for use. Its methods return nil if ctx ends
+// before there is a result.
+type Cache struct {
+	KeepPartitions bool // keep the lag of each partition, and not only of each topic
+
+	mu      sync.Mutex
+	latest  *run // nil: none has finished, or it is too old
+	running *run
+	started int // the number of runs so far
+	expiry  *time.Timer
+}
+
+// run is one computation.
+type run struct {
+	number int
+	source Source
+	done   chan struct{}
+
+	// These fields are valid when done is closed.
+	result     *Snapshot
+	reuseUntil time.Time
+}
+
+// Fresh returns a result that is newer than the call.
+func (c *Cache) Fresh(ctx context.Context, source Source) *Snapshot {
+	c.mu.Lock()
+	number := c.started + 1
+	c.mu.Unlock()
+	return c.await(ctx, source, number)
+}
+
+// Recent returns the latest result if it may be reused. Otherwise it waits for the next one.
+func (c *Cache) Recent(ctx context.Context, source Source) *Snapshot {
+	switch r := c.latestOf(source); {
+	case r == nil || r.isSmall():
+		return c.Fresh(ctx, source)
+	case time.Now().Before(r.reuseUntil):
+		return r.result
+	default:
+		return c.await(ctx, source, r.number+1)
+	}
+}
+
+// Quick is like Recent, but returns the latest result if the next one is slow. The computation goes on for later
+// readers.
+func (c *Cache) Quick(ctx context.Context, source Source) *Snapshot {
+	// After a small and complete result the next one is usually quick. If not, many groups have been added, or a broker
+	// has failed. The older result would hide both.
+	old := c.latestOf(source)
+	if old == nil || old.isSmall() && old.result.IsComplete() {
+		return c.Recent(ctx, source)
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return cmp.Or(c.Recent(ctx, source), old.result)
+}
+
+// Latest returns the latest result. It computes one only if there is none.
+func (c *Cache) Latest(ctx context.Context, source Source) *Snapshot {
+	return c.await(ctx, source, 0)
+}
+
+func (r *run) isSmall() bool { return r.result.work <= MaxFreshWork }
+
+func (c *Cache) latestOf(source Source) *run {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.latest == nil || c.latest.source != source {
+		return nil
+	}
+	return c.latest
+}
+
+// await returns the result of a run with at least the given number.
+func (c *Cache) await(ctx context.Context, source Source, number int) *Snapshot {
+	for {
+		c.mu.Lock()
+		if r := c.latest; r != nil && r.source == source && r.number >= number {
+			c.mu.Unlock()
+			return r.result
+		}
+		if c.running == nil {
+			c.started++
+			c.running = &run{number: c.started, source: source, done: make(chan struct{})}
+			go c.finish(c.running)
+		}
+		done := c.running.done
+		c.mu.Unlock()
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// finish computes the result of a run, and makes it the latest.
+func (c *Cache) finish(r *run) {
+	defer close(r.done)
+	r.result = compute(r.source, time.Now(), c.KeepPartitions)
+	reuse := reuseFactor * time.Since(r.result.Began)
+	r.reuseUntil = time.Now().Add(reuse)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.latest, c.running = r, nil
+	if c.expiry != nil {
+		c.expiry.Stop()
+	}
+	c.expiry = time.AfterFunc(reuse+keepFor, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.latest == r {
+			c.latest = nil
+		}
+	})
+}

@@ -1,0 +1,10 @@
+// Package lag computes the lag of all groups, and shares the result between its readers.
+//
+// A computation reads the offsets of all groups, and then asks the brokers for the ends of their partitions. So the
+// lag may be slightly too high, but a commit during the computation never hides it. A failed shard or broker removes
+// only its own part, and the Snapshot says that it is incomplete.
+//
+// Only a reader starts a computation, and one runs at a time. With few groups, each reader gets a result that is newer
+// than its call. With many, a result is used for nine times as long as it took, so computing takes at most a tenth
+// of a core.
+package lag
