@@ -37,7 +37,7 @@ func (b *bench) backup() {
 	for range b.repeats {
 		record(0, b.measure(s, commits, func() { time.Sleep(2 * b.turn) }))
 		record(1, b.measure(s, commits, func() { b.runBackup(commands, 0, file, "--admin", c.Nodes[0].Settings["admin"]) }))
-		restored = rig.NewGateway(upstream, b.kcoordSettings())
+		restored = b.newKcoord(upstream)
 		b.runBackup(commands, 1, file, "--data", restored.Data())
 	}
 	restored.Start()

@@ -3,7 +3,8 @@
 // Command bench takes the measurements of docs/performance.md, and prints them as Markdown tables.
 //
 //	go run ./test/bench all
-//	go run ./test/bench -rounds 21 -partitions 10 commits transactions
+//	go run ./test/bench -plot docs/performance.svg scale
+//	go run ./test/bench -sizes 1000 -rounds 21 node
 //	go run ./test/bench -against ./other-kcoord commits
 //
 // It starts kcoord and Apache Kafka itself, so it needs Java 17 and Maven. Nothing else may run on the machine. The flag
@@ -11,7 +12,8 @@
 // still run.
 //
 // The servers get their load in short turns, so that a slow minute of the machine affects all of them. A value is the
-// median of the rounds. A ratio is the median of the rounds' ratios, with their quartiles in brackets.
+// median of the rounds. A ratio is the median of the rounds' ratios, with their quartiles in brackets. The modes node
+// and quorum report the mean CPU time instead, which includes background work.
 //
 // To check that all modes work, without measuring anything:
 //

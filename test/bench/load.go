@@ -4,18 +4,13 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"syscall"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kcoord/kcoord/internal/quantile"
-	"github.com/kcoord/kcoord/internal/rawclient"
 )
 
 // operation is what one client repeats, such as a commit or a whole transaction.
@@ -23,16 +18,20 @@ type operation func() error
 
 // load is one kind of traffic.
 type load struct {
-	name        string
-	warmup      time.Duration
-	showsMemory bool
-	batch       int // requests in one operation, if the results count requests; the latency is that of the whole batch
+	name   string
+	warmup time.Duration
+	// countsBackground charges a server for all of its CPU time from the first round to the last, also between its turns.
+	// The result is a mean, because a median would leave out rare work such as a compaction.
+	countsBackground bool
+	batch            int // requests in one operation, if the results count requests; the latency is that of the whole batch
 
 	// prepare connects the clients. The optional function verify checks the server's state after the last round.
 	prepare func(*server) (clients []operation, verify func() error)
 	// reset deletes the data of the previous turn. It is optional.
 	reset func()
 }
+
+func (l load) cpuLabel() string { return l.name + ", CPU (µs)" }
 
 // compare warms the servers up, gives them the load in turns, and adds the results to a table.
 func (b *bench) compare(results *table, servers []*server, l load) {
@@ -50,6 +49,15 @@ func (b *bench) compare(results *table, servers []*server, l load) {
 			b.takeTurn(s, clients[i])
 		}
 	}
+	spent, operations := make([]time.Duration, len(servers)), make([]float64, len(servers))
+	if l.countsBackground {
+		for _, s := range servers {
+			b.awaitIdle(s)
+		}
+	}
+	for i, s := range servers {
+		spent[i] = b.cpuTime(s)
+	}
 	for round := range b.rounds {
 		for position := range servers {
 			i := (round + position) % len(servers)
@@ -59,19 +67,40 @@ func (b *bench) compare(results *table, servers []*server, l load) {
 				syscall.Sync() // otherwise kcoord's syncs would wait for the pages that Kafka has written
 			}
 			var turn sample
-			b.alone(servers[i], func() { turn = b.takeTurn(servers[i], clients[i]) })
+			b.alone(servers[i], func() {
+				if turn = b.takeTurn(servers[i], clients[i]); l.countsBackground {
+					b.awaitIdle(servers[i])
+				}
+			})
+			operations[i] += turn.count
 			batch := float64(max(l.batch, 1))
 			results.add(l.name+", per second", i, turn.rate*batch)
-			results.add(l.name+", CPU (µs)", i, turn.cpu/batch)
-			results.add(l.name+", p99 (ms)", i, turn.p99)
-			if l.showsMemory {
-				results.add("Resident memory (MiB)", i, servers[i].residentMiB())
+			if !l.countsBackground {
+				results.add(l.cpuLabel(), i, turn.cpu/batch)
 			}
+			results.add(l.name+", p99 (ms)", i, turn.p99)
+		}
+	}
+	if l.countsBackground {
+		for i, s := range servers {
+			results.add(l.cpuLabel(), i, (b.cpuTime(s)-spent[i]).Seconds()*1e6/operations[i])
 		}
 	}
 	for i, verify := range verifiers {
 		if verify != nil {
 			b.checkServer(servers[i], verify())
+		}
+	}
+}
+
+// awaitIdle lets a server finish its background work, which would slow the next server down. It waits for at most two
+// turns.
+func (b *bench) awaitIdle(s *server) {
+	window := b.turn / 20
+	for range 40 {
+		before := b.cpuTime(s)
+		if time.Sleep(window); b.cpuTime(s)-before < window/5 {
+			return
 		}
 	}
 }
@@ -93,9 +122,10 @@ func (b *bench) checkServer(s *server, err error) {
 
 // sample is the result of one turn.
 type sample struct {
-	rate float64 // operations per second
-	cpu  float64 // µs for one operation
-	p99  float64 // ms
+	count float64 // operations
+	rate  float64 // operations per second
+	cpu   float64 // µs for one operation
+	p99   float64 // ms
 }
 
 func (b *bench) takeTurn(s *server, clients []operation) sample {
@@ -109,9 +139,10 @@ func (b *bench) measure(s *server, clients []operation, meanwhile func()) sample
 	b.checkServer(s, err)
 	count := float64(len(latencies))
 	return sample{
-		rate: count / time.Since(began).Seconds(),
-		cpu:  (b.cpuTime(s) - cpu).Seconds() * 1e6 / count,
-		p99:  milliseconds(quantile.Of(latencies, 0.99)),
+		count: count,
+		rate:  count / time.Since(began).Seconds(),
+		cpu:   (b.cpuTime(s) - cpu).Seconds() * 1e6 / count,
+		p99:   milliseconds(quantile.Of(latencies, 0.99)),
 	}
 }
 
@@ -146,40 +177,6 @@ func each[T any](clients []T, f func(T) error) error {
 		running.Go(func() error { return f(c) })
 	}
 	return running.Wait()
-}
-
-// backoff is much shorter than that of real clients, so that waiting hardly affects the results.
-const backoff = 2 * time.Millisecond
-
-// retry repeats a request after the error codes that a real client would retry.
-func retry(request func() error) error {
-	for began := time.Now(); ; time.Sleep(backoff) {
-		err := request()
-		isRetriable := kerr.IsRetriable(err) || errors.Is(err, kerr.ConcurrentTransactions)
-		if !isRetriable || time.Since(began) > rawclient.ResponseTimeout {
-			return err
-		}
-	}
-}
-
-// ask sends a request until the response has no error code, or one that clients do not retry.
-func ask[T kmsg.Response](conn *rawclient.Conn, req kmsg.Request, errorCode func(T) int16) (resp T, err error) {
-	err = retry(func() error {
-		if resp, err = rawclient.Do(conn, req, req.ResponseKind().(T)); err != nil {
-			return err
-		}
-		return kerr.ErrorForCode(errorCode(resp))
-	})
-	if err != nil {
-		err = fmt.Errorf("%s: %w", kmsg.NameForKey(req.Key()), err)
-	}
-	return resp, err
-}
-
-// send is like ask, for a caller that needs no response.
-func send[T kmsg.Response](conn *rawclient.Conn, req kmsg.Request, errorCode func(T) int16) error {
-	_, err := ask(conn, req, errorCode)
-	return err
 }
 
 func milliseconds(d time.Duration) float64 { return d.Seconds() * 1e3 }

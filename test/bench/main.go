@@ -17,38 +17,67 @@ import (
 	"github.com/kcoord/kcoord/test/rig"
 )
 
+// page has the published figures.
+const page = "docs/performance.md"
+
 type mode struct {
 	name, help  string
 	run         func(*bench)
 	sharesKafka bool
 }
 
+// scaleModes are the parts of the mode scale.
+var scaleModes = []mode{
+	{"node", "commits by number of groups, transactions, listing and memory, beside Kafka", func(b *bench) { b.scale("One node", 1) }, false},
+	{"quorum", "the same with three nodes, beside three brokers", func(b *bench) { b.scale("Three nodes", 3) }, false},
+	{"capped", "start, listing, failover and expiry under a memory cap", (*bench).capped, false},
+}
+
 // modes is in the order of the mode all. Modes that share a Kafka must follow each other.
-var modes = []mode{
+var modes = slices.Concat(scaleModes, []mode{
 	{"start", "start after SIGKILL, beside Kafka", (*bench).start, false},
 	{"failover", "time without a leader in a quorum", (*bench).failover, false},
-	{"commits", "OffsetCommit, beside Kafka", (*bench).commits, true},
-	{"transactions", "transactions that commit one offset, beside Kafka", (*bench).transactions, true},
+	{"commits", "OffsetCommit by number of partitions, beside Kafka", (*bench).commits, true},
 	{"fetches", "OffsetFetch, beside Kafka", (*bench).fetches, true},
 	{"groups", "heartbeats and rebalances, beside Kafka", (*bench).membership, true},
 	{"forwarding", "Produce and Fetch, directly and through kcoord", (*bench).forwarding, true},
 	{"consumers", "consumer groups of KIP-848, beside Kafka", (*bench).consumers, false},
-	{"quorum", "OffsetCommit with three nodes, beside three brokers", (*bench).quorum, false},
 	{"backup", "save and restore, and commits during a save", (*bench).backup, false},
 	{"mirror", "OffsetCommit without and with the mirror", (*bench).mirror, false},
 	{"security", "OffsetCommit with PLAINTEXT, SASL and TLS", (*bench).security, false},
-}
+})
 
 type options struct {
 	modes                        []mode
 	groups, connections, offsets int
 	members                      int
-	partitions                   []int
+	partitions, sizes            numbers
+	storedGroups, storedIDs      numbers
+	cappedPartitions, capMiB     int
 	rounds, repeats, failovers   int
 	turn                         time.Duration
 	warmup, minorWarmup          time.Duration // the second is for loads that are no headline figures
-	against                      string
+	against, plot                string
 	settings                     rig.Settings
+}
+
+// numbers is the value of a flag with a list.
+type numbers []int
+
+func (n *numbers) String() string {
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(*n), "[]"), " ", ",")
+}
+
+func (n *numbers) Set(list string) error {
+	*n = nil
+	for text := range strings.SplitSeq(list, ",") {
+		number, err := strconv.Atoi(text)
+		if err != nil || number < 1 {
+			return errors.New("use positive numbers, such as 10,100")
+		}
+		*n = append(*n, number)
+	}
+	return nil
 }
 
 // bench is the state of a run.
@@ -57,6 +86,7 @@ type bench struct {
 	t   rig.T // owns the processes of the current mode
 	out io.Writer
 
+	env    []string     // the current mode's additional variables for kcoord
 	common rig.Settings // the current mode's additional settings for both Kafka and kcoord
 
 	kafka      *rig.Broker // shared by consecutive modes; nil if it does not run
@@ -75,17 +105,26 @@ func main() {
 }
 
 func parseOptions(args []string) (options, error) {
-	o := options{settings: rig.Settings{}}
+	o := options{
+		partitions: numbers{10, 1, 100}, sizes: numbers{1000, 10_000, 100_000},
+		storedGroups: numbers{100_000, 1_000_000}, storedIDs: numbers{10_000, 100_000}, settings: rig.Settings{},
+	}
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
-	flags.IntVar(&o.groups, "groups", 1000, "groups that commit or fetch")
+	flags.IntVar(&o.groups, "groups", 1000, "groups that commit or fetch, except in the mode scale")
+	flags.Var(&o.sizes, "sizes", "ascending `numbers` of groups that commit in the modes node and quorum")
+	flags.Var(&o.storedGroups, "stored-groups", "`numbers` of groups in the mode capped")
+	flags.Var(&o.storedIDs, "stored-ids", "`numbers` of transactional ids in the mode capped")
+	flags.IntVar(&o.cappedPartitions, "stored-partitions", 1, "offsets of each group in the mode capped")
+	flags.IntVar(&o.capMiB, "cap", 512, "memory of each kcoord in the mode capped, in `MiB`")
+	flags.StringVar(&o.plot, "plot", "", "draws the CPU time of a commit into an SVG `file`; without a mode, from the tables in "+page)
 	flags.IntVar(&o.connections, "connections", 64, "connections to each server; each has one request in flight")
 	flags.IntVar(&o.offsets, "offsets", 1_000_000, "stored offsets for start, failover and backup")
 	flags.IntVar(&o.members, "members", 100_000, "stored members in the mode consumers; a thousandth converge, and a hundredth are assigned")
-	partitions := flags.String("partitions", "10,1,100", "partitions in a request; only the mode commits uses more than the first number")
+	flags.Var(&o.partitions, "partitions", "`numbers` of partitions in a request; only the mode commits uses more than the first number")
 	flags.IntVar(&o.rounds, "rounds", 7, "rounds of each load")
-	flags.IntVar(&o.repeats, "repeats", 3, "restarts in the modes start and consumers, and saves in the mode backup")
+	flags.IntVar(&o.repeats, "repeats", 3, "restarts, saves, later scrapes, and failovers in the mode capped")
 	flags.IntVar(&o.failovers, "failovers", 20, "failovers with each signal")
-	flags.DurationVar(&o.turn, "turn", time.Second, "duration of the load on one server in a round")
+	flags.DurationVar(&o.turn, "turn", time.Second, "duration of the load on one server in a round; twice as long in the modes node and quorum")
 	flags.DurationVar(&o.warmup, "warmup", time.Minute, "warm-up of Kafka with each load; kcoord gets a twentieth")
 	flags.StringVar(&o.against, "against", "", "another kcoord `executable` that replaces Kafka in the modes that say \"beside\"")
 	flags.Func("set", "a setting for all kcoords, as `KEY=VALUE`; can be repeated", func(pair string) error {
@@ -98,7 +137,10 @@ func parseOptions(args []string) (options, error) {
 	})
 	flags.Usage = func() {
 		fmt.Fprint(flags.Output(), "Usage: go run ./test/bench [FLAGS] MODE...\n\nModes:\n")
-		for _, m := range append(modes, mode{name: "all", help: "all of these in about 19 minutes; minor loads get a third of the warm-up"}) {
+		for _, m := range append(modes,
+			mode{name: "scale", help: "node, quorum and capped, in about 15 minutes"},
+			mode{name: "all", help: "all of these in about 30 minutes; minor loads get a third of the warm-up"},
+		) {
 			fmt.Fprintf(flags.Output(), "  %-14s%s\n", m.name, m.help)
 		}
 		fmt.Fprint(flags.Output(), "\nFlags:\n")
@@ -108,14 +150,10 @@ func parseOptions(args []string) (options, error) {
 	for _ = flags.Parse(args); flags.NArg() > 0; _ = flags.Parse(flags.Args()[1:]) { // Parse exits after an error
 		names = append(names, flags.Arg(0))
 	}
-	for number := range strings.SplitSeq(*partitions, ",") {
-		n, err := strconv.Atoi(number)
-		if err != nil || n < 1 {
-			return o, fmt.Errorf("-partitions has %q: use positive numbers, such as 10,1,100", number)
-		}
-		o.partitions = append(o.partitions, n)
+	if !slices.IsSorted(o.sizes) || len(slices.Compact(slices.Clone(o.sizes))) < len(o.sizes) {
+		return o, fmt.Errorf("-sizes has %s: each number must be larger than the one before", &o.sizes)
 	}
-	if min(o.groups, o.connections, o.offsets, o.members, o.rounds, o.repeats, o.failovers) < 1 || o.turn <= 0 {
+	if min(o.groups, o.connections, o.offsets, o.members, o.rounds, o.repeats, o.failovers, o.cappedPartitions, o.capMiB) < 1 || o.turn <= 0 {
 		return o, errors.New("all numbers and -turn must be positive")
 	}
 	err := o.selectModes(names)
@@ -128,13 +166,17 @@ func (o *options) selectModes(names []string) error {
 		return nil
 	}
 	for _, name := range names {
+		if name == "scale" {
+			o.modes = append(o.modes, scaleModes...)
+			continue
+		}
 		i := slices.IndexFunc(modes, func(m mode) bool { return m.name == name })
 		if i < 0 {
 			return fmt.Errorf("unknown mode %q: -h lists the modes", name)
 		}
 		o.modes = append(o.modes, modes[i])
 	}
-	if len(names) == 0 {
+	if len(names) == 0 && o.plot == "" {
 		return errors.New("name a mode: -h lists them")
 	}
 	return nil
@@ -142,7 +184,15 @@ func (o *options) selectModes(names []string) error {
 
 // run runs all selected modes, even if some of them fail.
 func run(t rig.T, o options, out io.Writer) error {
-	b := &bench{options: o, out: out, kafkaOwner: newScope(t)}
+	if len(o.modes) == 0 {
+		tables, err := os.ReadFile(page)
+		if err != nil {
+			return err
+		}
+		return writePlot(o.plot, string(tables))
+	}
+	var printed strings.Builder
+	b := &bench{options: o, out: io.MultiWriter(out, &printed), kafkaOwner: newScope(t)}
 	defer b.stopKafka()
 	var failed []string
 	for _, m := range o.modes {
@@ -151,7 +201,7 @@ func run(t rig.T, o options, out io.Writer) error {
 		}
 		began, s := time.Now(), newScope(t)
 		fmt.Fprintf(out, "## %s\n\n", m.name)
-		if b.t, b.common = s, nil; !m.sharesKafka {
+		if b.t, b.common, b.env = s, nil, nil; !m.sharesKafka {
 			b.stopKafka()
 		}
 		if !s.run(func() { m.run(b) }) {
@@ -160,10 +210,14 @@ func run(t rig.T, o options, out io.Writer) error {
 		}
 		t.Logf("%s took %s", m.name, time.Since(began).Round(time.Second))
 	}
+	var err error
 	if failed != nil {
-		return fmt.Errorf("these modes failed: %s", strings.Join(failed, ", "))
+		err = fmt.Errorf("these modes failed: %s", strings.Join(failed, ", "))
 	}
-	return nil
+	if o.plot != "" {
+		err = errors.Join(err, writePlot(o.plot, printed.String()))
+	}
+	return err
 }
 
 func (b *bench) check(err error) { rig.Check(b.t, err) }

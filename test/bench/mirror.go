@@ -13,9 +13,8 @@ import (
 func (b *bench) mirror() {
 	upstream := b.startUpstream()
 	start := func(name, enable string) *server {
-		settings := b.kcoordSettings()
-		settings["offsets.mirror.enable"] = enable
-		n := rig.NewGateway(upstream, settings)
+		n := b.newKcoord(upstream)
+		n.Settings["offsets.mirror.enable"] = enable
 		n.Start()
 		n.AwaitReady()
 		return &server{name: name, address: n.Address, processes: []process{n}}

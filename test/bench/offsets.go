@@ -25,10 +25,12 @@ type group struct {
 	name               string
 	seed               uint32
 	sent, acknowledged int64 // numbers of the latest commits
+
+	producer producerID // only if the name is also a transactional id
 }
 
 func newGroup(prefix string, number int) *group {
-	name := fmt.Sprintf("%s-%06d", prefix, number)
+	name := fmt.Sprintf("%s-%07d", prefix, number)
 	return &group{name: name, seed: crc32.ChecksumIEEE([]byte(name))}
 }
 
@@ -42,11 +44,13 @@ func (g *group) offset(commit int64, partition int32) int64 {
 // offsetClient is a connection that commits and fetches the offsets of its own groups in turn.
 type offsetClient struct {
 	conn   *rawclient.Conn
+	prefix string
 	groups []*group
 	next   int
 
 	commitRequest *kmsg.OffsetCommitRequest
 	fetchRequest  *kmsg.OffsetFetchRequest
+	committer     *exchange[*kmsg.OffsetCommitResponse]
 }
 
 type offsetClients []*offsetClient
@@ -55,17 +59,36 @@ type offsetClients []*offsetClient
 func (b *bench) newOffsetClients(s *server, connections, groups, partitions int) offsetClients {
 	prefix, clients := b.newName(), make(offsetClients, connections)
 	for i := range clients {
+		commit := rawclient.CommitRequest("", "", -1, topic, 0, partitions, 0, new(""))
 		clients[i] = &offsetClient{
-			conn:          b.connect(s),
-			commitRequest: rawclient.CommitRequest("", "", -1, topic, 0, partitions, 0, new("")),
-			fetchRequest:  rawclient.FetchRequest("", topic, 0, partitions),
+			conn: b.connect(s), prefix: prefix, commitRequest: commit, committer: newExchange(commit, firstCommitError),
+			fetchRequest: rawclient.FetchRequest("", topic, 0, partitions),
 		}
 	}
-	for i := range max(groups, connections) {
-		c := clients[i%connections]
-		c.groups = append(c.groups, newGroup(prefix, i))
-	}
+	clients.grow(max(groups, connections))
 	return clients
+}
+
+func firstCommitError(resp *kmsg.OffsetCommitResponse) (code int16) {
+	for _, p := range resp.Topics[0].Partitions {
+		code = cmp.Or(code, p.ErrorCode)
+	}
+	return code
+}
+
+// grow adds groups until the clients have this many.
+func (clients offsetClients) grow(groups int) {
+	for i := clients.size(); i < groups; i++ {
+		c := clients[i%len(clients)]
+		c.groups = append(c.groups, newGroup(c.prefix, i))
+	}
+}
+
+func (clients offsetClients) size() (groups int) {
+	for _, c := range clients {
+		groups += len(c.groups)
+	}
+	return groups
 }
 
 // store commits as many offsets as -offsets says.
@@ -87,14 +110,8 @@ func (c *offsetClient) commit(g *group) error {
 	for i := range partitions {
 		partitions[i].Offset = g.offset(g.sent, partitions[i].Partition)
 	}
-	resp, err := rawclient.Do(c.conn, c.commitRequest, kmsg.NewPtrOffsetCommitResponse())
-	if err != nil {
-		return err
-	}
-	for _, p := range resp.Topics[0].Partitions {
-		if p.ErrorCode != 0 {
-			return fmt.Errorf("committing for %s: %w", g.name, kerr.ErrorForCode(p.ErrorCode))
-		}
+	if err := c.committer.once(c.conn); err != nil {
+		return fmt.Errorf("committing for %s: %w", g.name, err)
 	}
 	g.acknowledged = g.sent
 	return nil
@@ -179,7 +196,6 @@ func (b *bench) commitLoad(partitions int, warmup time.Duration) load {
 
 func (b *bench) commits() {
 	loads := []load{b.commitLoad(b.partitions[0], b.warmup)}
-	loads[0].showsMemory = true
 	for _, partitions := range b.partitions[1:] {
 		loads = append(loads, b.commitLoad(partitions, b.minorWarmup))
 	}
@@ -188,8 +204,4 @@ func (b *bench) commits() {
 
 func (b *bench) fetches() {
 	b.report(b.pairWithSharedKafka(), b.offsetLoad("Fetch", (*offsetClient).fetch, b.partitions[0], b.minorWarmup))
-}
-
-func (b *bench) quorum() {
-	b.report(b.pairWithOwnKafka(3), b.commitLoad(b.partitions[0], b.warmup))
 }

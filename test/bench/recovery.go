@@ -29,8 +29,7 @@ func (b *bench) start() {
 	for range b.repeats {
 		for i, s := range servers {
 			clients := stored[i]
-			// The load is short, because each commit makes Kafka's log longer. The kill makes it fail.
-			_, _ = repeat(clients.operations((*offsetClient).commit), func() { time.Sleep(b.turn / 10); s.kill() })
+			b.killUnderLoad(s, clients.operations((*offsetClient).commit))
 			began := b.relaunch(s)
 			results.add("First response (s)", i, time.Since(began).Seconds())
 			b.checkServer(s, clients.reconnect(s))
@@ -42,6 +41,11 @@ func (b *bench) start() {
 		}
 	}
 	results.print(b.out)
+}
+
+// killUnderLoad keeps the load short, because each commit makes Kafka's log longer.
+func (b *bench) killUnderLoad(s *server, clients []operation) {
+	_, _ = repeat(clients, func() { time.Sleep(b.turn / 10); s.kill() }) // the kill makes the load fail
 }
 
 // relaunch starts a killed server, and waits until it responds. It returns the time of the launch.
@@ -82,39 +86,50 @@ func fetchAfterStart(s *server) groupRequest {
 func (b *bench) failover() {
 	c := b.startKcoord(b.startUpstream(), 3, "")
 	clients := b.store(kcoordServer("kcoord", c))
-	if len(clients) < 2 {
-		b.t.Fatal("the mode failover needs at least 2 connections")
-	}
-	c.Kill()
-	for _, n := range c.Nodes {
-		if _, isSet := b.settings["quorum.fetch.timeout.ms"]; !isSet {
-			delete(n.Settings, "quorum.fetch.timeout.ms") // the rig's is longer than the default
-		}
-	}
+	b.useDefaultTimeout(c)
 	results := &table{columns: []string{"SIGKILL", "SIGTERM"}}
 	for column, end := range []func(*rig.Node){(*rig.Node).Kill, (*rig.Node).Stop} {
 		var times []float64
 		for range b.failovers {
-			times = append(times, milliseconds(b.replaceLeader(c, clients, end)))
+			times = append(times, milliseconds(b.replaceLeader(c, clients, (*offsetClient).commit, end)))
 		}
 		results.add("Median (ms)", column, quantile.Median(times))
 		results.add("Longest (ms)", column, slices.Max(times))
 	}
+	b.verifyAtLeader(c, clients, (*offsetClient).fetch)
+	results.print(b.out)
+}
+
+// useDefaultTimeout kills the nodes. They start again without the rig's quorum.fetch.timeout.ms, which is longer.
+func (b *bench) useDefaultTimeout(c *rig.Cluster) {
+	c.Kill()
+	for _, n := range c.Nodes {
+		if _, isSet := b.settings["quorum.fetch.timeout.ms"]; !isSet {
+			delete(n.Settings, "quorum.fetch.timeout.ms")
+		}
+	}
+}
+
+// verifyAtLeader reads all groups. It begins again if the leader changes.
+func (b *bench) verifyAtLeader(c *rig.Cluster, clients offsetClients, read groupRequest) {
 	c.Start()
-	c.Do("all stored offsets", func(leader *rig.Node) error {
+	c.Do("all stored groups", func(leader *rig.Node) error {
 		if err := clients.reconnect(&server{address: leader.Address}); err != nil {
 			return err
 		}
-		err := clients.verify()
-		if errors.Is(err, errWrongOffset) {
+		err := clients.forAllGroups(read)
+		if errors.Is(err, errWrongOffset) || errors.Is(err, errWrongProducer) {
 			b.t.Fatal(err)
 		}
 		return err
 	})
-	results.print(b.out)
 }
 
-func (b *bench) replaceLeader(c *rig.Cluster, clients offsetClients, end func(*rig.Node)) time.Duration {
+// replaceLeader returns the time from the end of the leader until a follower acknowledges a write.
+func (b *bench) replaceLeader(c *rig.Cluster, clients offsetClients, write groupRequest, end func(*rig.Node)) time.Duration {
+	if len(clients) < 2 {
+		b.t.Fatal("a failover needs at least 2 connections")
+	}
 	c.Start()
 	c.AwaitReplication()
 	// A node does not vote right after its start. The random part spreads the signals between the leader's heartbeats.
@@ -129,7 +144,7 @@ func (b *bench) replaceLeader(c *rig.Cluster, clients offsetClients, end func(*r
 	go func() {
 		done <- each(followers, func(f *offsetClient) error {
 			for g := f.nextGroup(); len(committed) == 0; time.Sleep(backoff) {
-				if err := f.commit(g); err == nil {
+				if err := write(f, g); err == nil {
 					committed <- time.Since(began)
 				} else if !kerr.IsRetriable(err) || time.Since(began) > rawclient.ResponseTimeout {
 					return err

@@ -32,6 +32,8 @@ type server struct {
 	isKafka   bool
 	broker    *rig.Broker // has the server's topics; only pairs need it
 
+	kcoord *rig.Node // the leader; nil for Kafka
+
 	// bystander is stopped during the server's measured turns. It may be nil.
 	bystander *rig.Node
 
@@ -70,9 +72,12 @@ func (b *bench) cpuTime(s *server) (sum time.Duration) {
 	return sum
 }
 
-func (s *server) residentMiB() (sum float64) {
+func (s *server) residentMiB() float64 { return s.memoryMiB("VmRSS") }
+func (s *server) peakMiB() float64     { return s.memoryMiB("VmHWM") }
+
+func (s *server) memoryMiB(field string) (sum float64) {
 	for _, p := range s.processes {
-		sum += memoryMiB(p, "VmRSS")
+		sum += memoryMiB(p, field)
 	}
 	return sum
 }
@@ -100,14 +105,14 @@ func (b *bench) startKafka(t rig.T, count int) rig.Brokers {
 	}
 	brokers.Start()
 	b.createTopic(brokers[0])
-	b.create(brokers[0], offsetsTopic(count))
+	b.create(brokers[0], coordinatorTopic("__consumer_offsets", count))
 	return brokers
 }
 
-// offsetsTopic returns __consumer_offsets with Kafka's own settings. Broker 1 leads all partitions, so that it
-// coordinates all groups, like the leader of a quorum.
-func offsetsTopic(brokers int) kmsg.CreateTopicsRequestTopic {
-	t := kmsg.CreateTopicsRequestTopic{Topic: "__consumer_offsets", NumPartitions: -1, ReplicationFactor: -1}
+// coordinatorTopic returns the log of groups or transactions with Kafka's own settings. Broker 1 leads all partitions,
+// so that it coordinates everything, like the leader of a quorum.
+func coordinatorTopic(name string, brokers int) kmsg.CreateTopicsRequestTopic {
+	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
 	for name, value := range map[string]string{
 		"cleanup.policy": "compact", "segment.bytes": "104857600", "min.insync.replicas": fmt.Sprint(min(brokers, 2)),
 	} {
@@ -121,7 +126,7 @@ func offsetsTopic(brokers int) kmsg.CreateTopicsRequestTopic {
 }
 
 func (b *bench) createTopic(broker *rig.Broker) {
-	partitions := max(slices.Max(b.partitions), storedPartitions)
+	partitions := max(slices.Max(b.partitions), storedPartitions, b.cappedPartitions)
 	b.create(broker, kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: int32(partitions), ReplicationFactor: 1})
 }
 
@@ -184,11 +189,18 @@ func (b *bench) kcoordSettings() rig.Settings {
 	return settings
 }
 
+// newKcoord returns a gateway that is not started.
+func (b *bench) newKcoord(upstream *rig.Broker) *rig.Node {
+	n := rig.NewGateway(upstream, b.kcoordSettings())
+	n.Env = b.env
+	return n
+}
+
 // startKcoord starts a single node or a quorum of three. An empty executable is the current build.
 func (b *bench) startKcoord(upstream *rig.Broker, nodes int, executable string) *rig.Cluster {
 	all := make([]*rig.Node, nodes)
 	for i := range all {
-		all[i] = rig.NewGateway(upstream, b.kcoordSettings())
+		all[i] = b.newKcoord(upstream)
 		all[i].Executable = executable
 	}
 	c := rig.Alone(all[0])
@@ -202,7 +214,7 @@ func (b *bench) startKcoord(upstream *rig.Broker, nodes int, executable string) 
 
 func kcoordServer(name string, c *rig.Cluster) *server {
 	leader := c.Leader()
-	s := &server{name: name, address: leader.Address, kill: leader.Kill, launch: leader.Start}
+	s := &server{name: name, address: leader.Address, kcoord: leader, kill: leader.Kill, launch: leader.Start}
 	for _, n := range c.Nodes {
 		s.processes = append(s.processes, n)
 	}

@@ -16,7 +16,7 @@ func TestMain(m *testing.M) { rig.Main(m) }
 // runTiny runs the command with sizes that are too small to measure anything.
 func runTiny(t *testing.T, args ...string) (string, error) {
 	o, err := parseOptions(append(strings.Fields(
-		"-groups 4 -connections 2 -offsets 400 -members 200 -rounds 1 -repeats 1 -failovers 1 -turn 20ms -warmup 20ms -set quorum.fetch.timeout.ms=2000",
+		"-sizes 4,8 -stored-groups 20,40 -stored-ids 20,40 -groups 4 -connections 2 -offsets 400 -members 200 -rounds 1 -repeats 1 -failovers 1 -turn 20ms -warmup 20ms -set quorum.fetch.timeout.ms=2000",
 	), args...))
 	rig.Check(t, err)
 	var out strings.Builder
@@ -27,20 +27,37 @@ func runTiny(t *testing.T, args ...string) (string, error) {
 
 // TestAllModes also checks that docs/performance.md has each row that the command prints.
 func TestAllModes(t *testing.T) {
-	out, err := runTiny(t, "all")
+	plot := t.TempDir() + "/plot.svg"
+	out, err := runTiny(t, "-plot", plot, "all")
 	rig.Check(t, err)
+	if svg, err := os.ReadFile(plot); err != nil || strings.Count(string(svg), "<polyline") != 4 {
+		t.Errorf("want a plot with two lines for one node and two for three; got %s, %v", svg, err)
+	}
 	if tables := regexp.MustCompile(`(?m)^## \w+\n\n\|`).FindAllString(out, -1); len(tables) != len(modes) {
 		t.Errorf("%d of %d modes printed a table", len(tables), len(modes))
 	}
 	if strings.Contains(out, "NaN") || strings.Contains(out, "Inf") {
 		t.Error("a value is no number")
 	}
-	page, err := os.ReadFile("../../docs/performance.md")
+	published, err := os.ReadFile("../../" + page)
 	rig.Check(t, err)
+	sizes := regexp.MustCompile(`\d[\d,]*( groups| to)`)
 	for _, label := range regexp.MustCompile(`(?m)^\| [^|]+ \|`).FindAllString(out, -1) {
-		if !strings.Contains(string(page), label) {
-			t.Errorf("docs/performance.md lacks the row %s", label)
+		if !strings.Contains(sizes.ReplaceAllString(string(published), "N"), sizes.ReplaceAllString(label, "N")) {
+			t.Errorf("%s lacks the row %s", page, label)
 		}
+	}
+}
+
+func TestCapIsChecked(t *testing.T) {
+	b := &bench{options: options{capMiB: 100}}
+	results := &table{columns: []string{"10"}, title: "Groups"}
+	results.add("Expiry (s)", 0, 200)
+	results.add(peakLabel("expiry"), 0, 100)
+	rig.Check(t, b.checkCap(results))
+	results.add(peakLabel("listing"), 0, 101)
+	if err := b.checkCap(results); err == nil || !strings.Contains(err.Error(), "listing (MiB) is 101 with 10 groups") {
+		t.Errorf("got %v", err)
 	}
 }
 

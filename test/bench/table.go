@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 // table collects the values of all rounds.
 type table struct {
+	title     string // optional
 	columns   []string
 	hasRatios bool // each column after the first is followed by its ratio to the first
 	rows      []row
@@ -41,11 +43,16 @@ func (t *table) add(label string, column int, value float64) {
 	t.rows[i].values[column] = append(t.rows[i].values[column], value)
 }
 
+// median returns the value of a cell.
+func (t *table) median(label string, column int) float64 {
+	return quantile.Median(t.rows[slices.IndexFunc(t.rows, func(r row) bool { return r.label == label })].values[column])
+}
+
 func (t *table) print(out io.Writer) {
-	header := t.line("", func(i int) string { return t.columns[i] }, func(int) string { return "ratio" })
+	header := t.line(t.title, func(i int) string { return t.columns[i] }, func(int) string { return "ratio" })
 	fmt.Fprintf(out, "%s\n|%s\n", header, strings.Repeat("---|", strings.Count(header, "|")-1))
 	for _, r := range t.rows {
-		fmt.Fprintln(out, t.line(r.label, func(i int) string { return formatNumber(quantile.Median(r.values[i])) }, r.ratio))
+		fmt.Fprintln(out, t.line(r.label, r.value, r.ratio))
 	}
 	fmt.Fprintln(out)
 }
@@ -61,10 +68,25 @@ func (t *table) line(label string, value, ratio func(column int) string) string 
 	return line
 }
 
+const noValue = "–"
+
+func (r row) value(column int) string {
+	if len(r.values[column]) == 0 {
+		return noValue
+	}
+	return formatNumber(quantile.Median(r.values[column]))
+}
+
 func (r row) ratio(column int) string {
+	if len(r.values[column]) != len(r.values[0]) || len(r.values[0]) == 0 || slices.Contains(r.values[0], 0) {
+		return noValue
+	}
 	var ratios []float64
 	for round, value := range r.values[column] {
 		ratios = append(ratios, value/r.values[0][round])
+	}
+	if len(ratios) == 1 {
+		return formatNumber(ratios[0])
 	}
 	return fmt.Sprintf("%s (%s–%s)",
 		formatNumber(quantile.Median(ratios)), formatNumber(quantile.Of(ratios, 0.25)), formatNumber(quantile.Of(ratios, 0.75)))
@@ -74,12 +96,19 @@ func (r row) ratio(column int) string {
 func formatNumber(x float64) string {
 	decimals := 0
 	for _, limit := range []float64{100, 10, 0.1, 0.01} {
-		if x < limit {
+		if x < limit && x != 0 {
 			decimals++
 		}
 	}
-	text := strconv.FormatFloat(x, 'f', decimals, 64)
-	for i := len(text) - 3; i > 0 && decimals == 0; i -= 3 {
+	if decimals == 0 {
+		return formatCount(int(math.Round(x)))
+	}
+	return strconv.FormatFloat(x, 'f', decimals, 64)
+}
+
+func formatCount(n int) string {
+	text := strconv.Itoa(n)
+	for i := len(text) - 3; i > 0; i -= 3 {
 		text = text[:i] + "," + text[i:]
 	}
 	return text
