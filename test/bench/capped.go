@@ -49,7 +49,7 @@ func (b *bench) capped() {
 			p := &population{bench: b, kind: k, results: results, column: column, upstream: b.startUpstream()}
 			p.fill(size, partitions)
 			p.restart()
-			p.listAfterStart()
+			p.inspect()
 			p.failOver()
 			all = append(all, p)
 		}
@@ -113,13 +113,20 @@ func (p *population) restart() {
 	p.add(peakLabel("start"), s.peakMiB())
 }
 
-// listAfterStart lists while nothing is loaded.
-func (p *population) listAfterStart() {
-	p.server.kill()
-	p.relaunch(p.server)
-	p.server.kcoord.AwaitReady()
-	p.bench.list(p.results, p.column, p.server, p.kind, p.clients)
-	p.add(peakLabel("listing"), p.server.peakMiB())
+// inspect restarts kcoord before it scrapes and before it lists, so that neither finds anything in memory.
+func (p *population) inspect() {
+	s := p.server
+	afterStart := func(step string, measure func()) {
+		s.kill()
+		p.relaunch(s)
+		s.kcoord.AwaitReady()
+		measure()
+		p.add(peakLabel(step), s.peakMiB())
+	}
+	if p.hasLag {
+		afterStart("scraping", func() { p.scrape(p.results, p.column, s, p.clients) })
+	}
+	afterStart("listing", func() { p.bench.list(p.results, p.column, s, p.kind, p.clients) })
 }
 
 var clusterID = regexp.MustCompile(`(?m)^cluster.id=(.+)$`)
@@ -183,7 +190,7 @@ func (p *population) expire() {
 	p.add(peakLabel("expiry"), s.peakMiB())
 	left, err := p.listAt(s)
 	p.checkServer(s, err)
-	if count := strings.Count(left, p.clients[0].prefix); count > 0 {
+	if count := strings.Count(left, p.clients.prefix()); count > 0 {
 		p.t.Fatalf("%d expired %s are still listed", count, p.plural)
 	}
 	s.kill()

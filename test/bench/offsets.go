@@ -84,6 +84,8 @@ func (clients offsetClients) grow(groups int) {
 	}
 }
 
+func (clients offsetClients) prefix() string { return clients[0].prefix }
+
 func (clients offsetClients) size() (groups int) {
 	for _, c := range clients {
 		groups += len(c.groups)

@@ -4,8 +4,11 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/rawclient"
 )
 
 // scale compares the servers while the number of active groups grows. Memory and listing refer to the largest number.
@@ -46,7 +49,11 @@ func (b *bench) scale(title string, nodes int) {
 		}
 		results.add("Resident memory (MiB)", i, s.residentMiB())
 	}
-	for i, s := range servers {
+	for i, s := range slices.Backward(servers) { // kcoord has all rows, and so sets their order
+		if !s.isKafka {
+			// The list must not profit from the scrapes. kcoord reuses the lag for nine times as long as it took.
+			time.Sleep(9 * b.scrape(results, i, s, clients[s]))
+		}
 		b.list(results, i, s, groupKind, clients[s])
 	}
 	for i, s := range servers {
@@ -54,36 +61,48 @@ func (b *bench) scale(title string, nodes int) {
 	}
 }
 
-// list measures the ways to see all groups or transactional ids, and checks that the lists are complete.
+// scrape measures /metrics, beginning with the first request for the lag. It returns the time until the lag was complete.
+func (b *bench) scrape(results *table, column int, s *server, clients offsetClients) time.Duration {
+	once := func() (seconds float64, withLag int) {
+		began := time.Now()
+		metrics, err := s.kcoord.Metrics()
+		seconds = time.Since(began).Seconds()
+		b.checkServer(s, err)
+		return seconds, strings.Count(metrics, "\nkafka_consumergroup_lag_sum{consumergroup=\""+clients.prefix())
+	}
+	record := func(label string) int {
+		seconds, withLag := once()
+		results.add("`/metrics`, "+label+" (s)", column, seconds)
+		results.add("Groups with their lag in "+label, column, float64(withLag))
+		return withLag
+	}
+	began := time.Now()
+	for withLag := record("the first scrape"); withLag < clients.size(); _, withLag = once() {
+		if time.Since(began) > rawclient.ResponseTimeout {
+			b.t.Fatalf("%s: /metrics has the lag of only %d of %d groups", s.name, withLag, clients.size())
+		}
+	}
+	complete := time.Since(began)
+	results.add("Until a scrape has all lag (s)", column, complete.Seconds())
+	for range b.repeats {
+		record("later scrapes")
+	}
+	return complete
+}
+
+// list measures Kafka's request and kcoord's command for all groups or transactional ids. The lists must be complete.
 func (b *bench) list(results *table, column int, s *server, k kind, clients offsetClients) {
-	prefix := clients[0].prefix + "-"
-	measure := func(label string, list func() (string, error)) string {
+	measure := func(label string, list func() (string, error)) {
 		began := time.Now()
 		text, err := list()
 		results.add(label+" (s)", column, time.Since(began).Seconds())
 		b.checkServer(s, err)
-		return text
-	}
-	measureComplete := func(label string, list func() (string, error)) {
-		if listed := strings.Count(measure(label, list), prefix); listed != clients.size() {
+		if listed := strings.Count(text, clients.prefix()); listed != clients.size() {
 			b.t.Fatalf("%s: %s has %d of %d %s", s.name, label, listed, clients.size(), k.plural)
 		}
 	}
-	measureComplete(k.listRequest, func() (string, error) { return k.listAt(s) })
-	if s.isKafka {
-		return
+	measure(k.listRequest, func() (string, error) { return k.listAt(s) })
+	if !s.isKafka {
+		measure("`kcoord "+k.command+" list`", func() (string, error) { return s.kcoord.Admin(k.command, "list") })
 	}
-	if k.hasLag {
-		scrape := func(label string) {
-			metrics := measure("`/metrics`, "+label, s.kcoord.Metrics)
-			withLag := strings.Count(metrics, "\nkafka_consumergroup_lag_sum{consumergroup=\""+prefix)
-			results.add("Groups with their lag in "+label, column, float64(withLag))
-		}
-		scrape("the first scrape")
-		for range b.repeats {
-			time.Sleep(b.turn)
-			scrape("later scrapes")
-		}
-	}
-	measureComplete("`kcoord "+k.command+" list`", func() (string, error) { return s.kcoord.Admin(k.command, "list") })
 }
