@@ -14,15 +14,13 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/lag"
 )
 
 // A page consists of whole shards, and its number is that of its first shard. It grows by a twentieth of the shards at a
 // time, until it has pageSize groups.
-const (
-	pageSteps = 20
-	pageSize  = lag.MaxFreshWork
-)
+const pageSteps = 20
+
+var pageSize = 25_000 // tests lower it
 
 // ListGroups lists the groups of all shards, or a page of them. It refuses unknown states and types.
 func (g *groups) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest) (*adminpb.ListGroupsResponse, error) {

@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// MaxFreshWork is the number of groups, offsets and partitions up to which results are not reused. Computing that
+	// maxFreshWork is the number of groups, offsets and partitions up to which results are not reused. Computing that
 	// many takes a few milliseconds.
-	MaxFreshWork = 25_000
+	maxFreshWork = 25_000
 	// reuseFactor is how long a larger result is reused, as a multiple of the time that it took.
 	reuseFactor = 9
 	// patience is how long Quick waits for a computation if it has an older result.
@@ -81,7 +81,7 @@ func (c *Cache) Latest(ctx context.Context, source Source) *Snapshot {
 	return c.await(ctx, source, 0)
 }
 
-func (r *run) isSmall() bool { return r.result.work <= MaxFreshWork }
+func (r *run) isSmall() bool { return r.result.work <= maxFreshWork }
 
 func (c *Cache) latestOf(source Source) *run {
 	c.mu.Lock()

@@ -1,0 +1,106 @@
+package lag
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// fakeSource has groups in its first shard, all at offset 0 of one partition. The end of that partition is the number of
+// the computation, so each lag tells which computation it is from.
+type fakeSource struct {
+	groups   int
+	takes    time.Duration
+	shardErr error // of the second shard
+	runs     atomic.Int64
+}
+
+func (*fakeSource) Shards() int { return 2 }
+
+func (s *fakeSource) Scan(shard int, visit func(string, []Offset)) error {
+	if shard == 1 {
+		return s.shardErr
+	}
+	s.runs.Add(1)
+	for i := range s.groups {
+		visit(fmt.Sprint(i), []Offset{{Topic: "t"}})
+	}
+	time.Sleep(s.takes)
+	return nil
+}
+
+func (s *fakeSource) Ranges([]string) (Ranges, error) {
+	return Ranges{"t": {0: {End: s.runs.Load()}}}, nil
+}
+
+// expectRun checks from which computation a result is. 0: there is no result.
+func expectRun(t *testing.T, s *Snapshot, want int64) {
+	t.Helper()
+	var got int64
+	if s != nil {
+		g, _ := s.Find(0, "0")
+		got, _ = g.Lag()
+	}
+	if got != want {
+		t.Errorf("the result is from computation %d, not %d", got, want)
+	}
+}
+
+func TestSmallResultsAreAlwaysFresh(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := &Cache{}, &fakeSource{groups: 1, takes: time.Second}
+		expectRun(t, c.Quick(t.Context(), s), 1)
+		expectRun(t, c.Quick(t.Context(), s), 2)
+
+		// Readers that arrive during a computation share the next one.
+		var readers sync.WaitGroup
+		readers.Go(func() { expectRun(t, c.Recent(t.Context(), s), 3) })
+		synctest.Wait()
+		for range 5 {
+			readers.Go(func() { expectRun(t, c.Recent(t.Context(), s), 4) })
+		}
+		readers.Wait()
+	})
+}
+
+func TestLargeResultsAreReused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, c, s := t.Context(), &Cache{}, &fakeSource{groups: maxFreshWork / 2, takes: time.Second}
+		expectRun(t, c.Quick(ctx, s), 1)
+		time.Sleep(8 * time.Second)
+		expectRun(t, c.Recent(ctx, s), 1)
+		time.Sleep(time.Second)
+		expectRun(t, c.Latest(ctx, s), 1)
+		expectRun(t, c.Quick(ctx, s), 1) // it starts the next computation, but does not wait that long
+		expectRun(t, c.Recent(ctx, s), 2)
+		expectRun(t, c.Fresh(ctx, s), 3)
+
+		// Without readers nothing is computed, and the old result is dropped.
+		time.Sleep(2 * time.Minute)
+		expectRun(t, c.Quick(ctx, s), 4)
+
+		// A new term does not see the lag of the previous one.
+		short, cancel := context.WithTimeout(ctx, s.takes/2)
+		defer cancel()
+		next := &fakeSource{groups: 1, takes: time.Second}
+		expectRun(t, c.Quick(short, next), 0)
+		expectRun(t, c.Latest(ctx, next), 1)
+	})
+}
+
+func TestFailedShardLeavesTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := &Cache{}, &fakeSource{groups: 1, takes: time.Second, shardErr: errors.New("unreadable")}
+		result := c.Quick(t.Context(), s)
+		if expectRun(t, result, 1); result.IsComplete() || !errors.Is(result.GroupsUnknown, s.shardErr) {
+			t.Errorf("the result is complete: %t, %v", result.IsComplete(), result.GroupsUnknown)
+		}
+		expectRun(t, c.Quick(t.Context(), s), 1) // scrapes do not wait for a lasting failure again and again
+		expectRun(t, c.Recent(t.Context(), s), 3)
+	})
+}
