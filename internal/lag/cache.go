@@ -118,7 +118,11 @@ func (c *Cache) await(ctx context.Context, source Source, number int) *Snapshot 
 // finish computes the result of a run, and makes it the latest.
 func (c *Cache) finish(r *run) {
 	defer close(r.done)
-	r.result = compute(r.source, time.Now(), c.KeepPartitions)
+	workers := 1 // leaves the other cores to requests
+	if old := c.latestOf(r.source); old == nil || old.isSmall() {
+		workers = 2 // scrapes wait for this result
+	}
+	r.result = compute(r.source, workers, c.KeepPartitions)
 	reuse := reuseFactor * time.Since(r.result.Began)
 	r.reuseUntil = time.Now().Add(reuse)
 

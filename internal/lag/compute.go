@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -13,8 +14,8 @@ import (
 // term.
 type Source interface {
 	Shards() int
-	// Scan visits each readable group of a shard once. The offsets of a topic must be adjacent. After an error, the
-	// visited groups count nevertheless.
+	// Scan visits each readable group of a shard once. Several shards may be scanned at once. The offsets of a
+	// topic must be adjacent. After an error, the visited groups count nevertheless.
 	Scan(shard int, visit func(id string, offsets []Offset)) error
 	// Ranges returns the ranges of the partitions of those topics that exist. After an error, the returned ones count
 	// nevertheless.
@@ -45,17 +46,23 @@ func (r Range) Behind(offset int64) int64 { return max(r.End-offset, 0) }
 type computation struct {
 	*Snapshot
 	keepPartitions bool
-	indexes        map[string]int64 // of Snapshot.topics
-	buffer         varints
+
+	mu      sync.Mutex       // guards indexes and the Snapshot while shards are scanned
+	indexes map[string]int64 // of Snapshot.topics
 }
 
-func compute(source Source, began time.Time, keepPartitions bool) *Snapshot {
-	c := computation{Snapshot: &Snapshot{Began: began, shards: make([]shard, source.Shards())}, keepPartitions: keepPartitions, indexes: map[string]int64{}}
-	for i := range c.shards {
-		if err := c.scan(source, i); err != nil {
-			c.GroupsUnknown = cmp.Or(c.GroupsUnknown, fmt.Errorf("shard %d: %w", i, err))
-		}
+// compute scans as many shards at a time as there are workers.
+func compute(source Source, workers int, keepPartitions bool) *Snapshot {
+	c := computation{Snapshot: &Snapshot{Began: time.Now(), shards: make([]shard, source.Shards())}, keepPartitions: keepPartitions, indexes: map[string]int64{}}
+	var wg sync.WaitGroup
+	for first := range workers {
+		wg.Go(func() {
+			for i := first; i < len(c.shards); i += workers {
+				c.scan(source, i)
+			}
+		})
 	}
+	wg.Wait()
 	var byName Ranges
 	byName, c.EndsUnknown = source.Ranges(c.topics)
 	ranges := make([]map[int32]Range, len(c.topics))
@@ -70,30 +77,41 @@ func compute(source Source, began time.Time, keepPartitions bool) *Snapshot {
 }
 
 // scan reads the offsets of a shard.
-func (c *computation) scan(source Source, i int) error {
-	var groups []position
-	c.buffer = c.buffer[:0]
+func (c *computation) scan(source Source, i int) {
+	var (
+		groups []position
+		data   varints
+		work   int
+	)
 	err := source.Scan(i, func(id string, offsets []Offset) {
-		groups = append(groups, position{id, len(c.buffer)})
-		c.work += 1 + len(offsets)
+		groups = append(groups, position{id, len(data)})
+		work += 1 + len(offsets)
 		for len(offsets) > 0 {
 			topic := offsets[0].Topic
-			c.buffer.add(c.index(topic))
+			data.add(c.index(topic))
 			for ; len(offsets) > 0 && offsets[0].Topic == topic; offsets = offsets[1:] {
 				if o := offsets[0]; o.Partition >= 0 {
-					c.buffer.add(int64(o.Partition), o.Offset)
+					data.add(int64(o.Partition), o.Offset)
 				}
 			}
-			c.buffer.add(end)
+			data.add(end)
 		}
-		c.buffer.add(end)
+		data.add(end)
 	})
 	slices.SortFunc(groups, func(a, b position) int { return strings.Compare(a.id, b.id) })
-	c.shards[i] = shard{slices.Clone(groups), bytes.Clone(c.buffer)} // without spare capacity
-	return err
+	c.shards[i] = shard{slices.Clone(groups), bytes.Clone(data)} // without spare capacity
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.work += work
+	if err != nil {
+		c.GroupsUnknown = cmp.Or(c.GroupsUnknown, fmt.Errorf("shard %d: %w", i, err))
+	}
 }
 
 func (c *computation) index(topic string) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	i, isKnown := c.indexes[topic]
 	if !isKnown {
 		i = int64(len(c.topics))
@@ -104,8 +122,7 @@ func (c *computation) index(topic string) int64 {
 
 // subtract replaces the offsets of a shard with their lags.
 func (c *computation) subtract(s *shard, ranges []map[int32]Range) {
-	var topics, partitions varints
-	c.buffer = c.buffer[:0]
+	var data, topics, partitions varints
 	for i := range s.groups {
 		r, uncommitted := varints(s.data[s.groups[i].at:]), int64(0)
 		topics = topics[:0]
@@ -129,10 +146,10 @@ func (c *computation) subtract(s *shard, ranges []map[int32]Range) {
 				topics = append(topics, partitions...)
 			}
 		}
-		s.groups[i].at = len(c.buffer)
-		c.buffer.add(uncommitted)
-		c.buffer = append(c.buffer, topics...)
-		c.buffer.add(end)
+		s.groups[i].at = len(data)
+		data.add(uncommitted)
+		data = append(data, topics...)
+		data.add(end)
 	}
-	s.data = bytes.Clone(c.buffer)
+	s.data = bytes.Clone(data)
 }

@@ -5,6 +5,6 @@
 // only its own part, and the Snapshot says that it is incomplete.
 //
 // Only a reader starts a computation, and one runs at a time. With few groups, each reader gets a result that is newer
-// than its call. With many, a result is used for nine times as long as it took, so computing takes at most a tenth
-// of a core.
+// than its call. With many, a result is used for nine times as long as it took, so computing takes about a tenth
+// of a core at most. Only Cache.Fresh ignores this limit.
 package lag
