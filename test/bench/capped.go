@@ -78,7 +78,12 @@ func (b *bench) checkCap(results *table) (err error) {
 	return err
 }
 
-func (p *population) add(label string, value float64) { p.results.add(label, p.column, value) }
+// add also shows the progress.
+func (p *population) add(label string, value float64) {
+	p.t.Logf("%s %s: %s: %s", p.results.columns[p.column], p.plural, label, formatNumber(value))
+	p.results.add(label, p.column, value)
+}
+
 func (p *population) addTime(label string, began time.Time) {
 	p.add(label+" (s)", time.Since(began).Seconds())
 }

@@ -22,6 +22,8 @@ import (
 // topic is the topic of all committed offsets.
 const topic = "bench"
 
+const coordinatorPartitions = 50 // the default of Kafka
+
 type process interface{ PID() int }
 
 // server is one column of a comparison.
@@ -118,7 +120,7 @@ func coordinatorTopic(name string, brokers int) kmsg.CreateTopicsRequestTopic {
 	} {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
 	}
-	for partition := range int32(50) {
+	for partition := range int32(coordinatorPartitions) {
 		t.ReplicaAssignment = append(t.ReplicaAssignment,
 			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: partition, Replicas: []int32{1, 2, 3}[:brokers]})
 	}
@@ -170,6 +172,10 @@ func kafkaServer(brokers ...*rig.Broker) *server {
 func (b *bench) startUpstream() *rig.Broker {
 	broker := rig.Dev(b.t)
 	b.createTopic(broker)
+	// Kafka has these topics. Without them, kcoord would list all of the broker's names to find the owner of a new one.
+	for _, name := range []string{"__consumer_offsets", "__transaction_state"} {
+		b.create(broker, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: coordinatorPartitions, ReplicationFactor: 1})
+	}
 	return broker
 }
 
