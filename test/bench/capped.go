@@ -39,14 +39,14 @@ func (b *bench) capped() {
 		}
 	}()
 	var all []*population
-	measure := func(title string, k kind, sizes []int, partitions int) {
+	measure := func(title string, k kind, sizes []int, partitions int, upstream func() *rig.Broker) {
 		results := &table{title: title, hasRatios: true}
 		tables = append(tables, results)
 		for _, size := range sizes {
 			results.columns = append(results.columns, formatCount(size))
 		}
 		for column, size := range sizes {
-			p := &population{bench: b, kind: k, results: results, column: column, upstream: b.startUpstream()}
+			p := &population{bench: b, kind: k, results: results, column: column, upstream: upstream()}
 			p.fill(size, partitions)
 			p.restart()
 			p.inspect()
@@ -54,8 +54,10 @@ func (b *bench) capped() {
 			all = append(all, p)
 		}
 	}
-	measure("Stored groups", groupKind, b.storedGroups, b.cappedPartitions)
-	measure("Transactional ids", idKind, b.storedIDs, 1)
+	measure("Stored groups", groupKind, b.storedGroups, b.cappedPartitions, b.startUpstream)
+	kafka := rig.StartBrokers(b.t, 1, nil)[0] // kcoord dev would sync its disk for each producer id
+	b.createTopic(kafka)
+	measure("Transactional ids", idKind, b.storedIDs, 1, func() *rig.Broker { return kafka })
 	for _, p := range all { // last, so that the retention time passes during the other steps
 		p.expire()
 	}
