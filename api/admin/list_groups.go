@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/lag"
 )
 
 // A page consists of whole shards, and its number is that of its first shard. It grows by a twentieth of the shards at a
@@ -96,15 +97,13 @@ func (g *groups) addLag(ctx context.Context, req *adminpb.ListGroupsRequest, res
 		resp.OffsetsUnknown = "this server cannot scan its groups"
 		return nil
 	}
-	get := g.lags.Fresh
-	if req.GetPaged() && req.GetPage() > 0 {
-		get = g.lags.Latest // at least as new as the lag of the first page
-	} else if req.GetRecentLag() {
-		get = g.lags.Recent
+	snapshot := g.lag(ctx, req, LagSource(node, g.broker))
+	if err := ctx.Err(); err != nil {
+		return status.FromContextError(err).Err()
 	}
-	snapshot := get(ctx, LagSource(node, g.broker))
 	if snapshot == nil {
-		return status.FromContextError(ctx.Err()).Err()
+		resp.EndsUnknown = "kcoord is still computing the lag: try again"
+		return nil
 	}
 	resp.EndsUnknown, resp.OffsetsUnknown = errorText(snapshot.EndsUnknown), errorText(snapshot.GroupsUnknown)
 	if snapshot.Began.Before(began) {
@@ -121,6 +120,25 @@ func (g *groups) addLag(ctx context.Context, req *adminpb.ListGroupsRequest, res
 		l.UncommittedPartitions = int32(found.Uncommitted)
 	}
 	return nil
+}
+
+// recentLagTimeout is shorter than the time limit of kcoord's commands, so that they list the groups in any case.
+const recentLagTimeout = 15 * time.Second
+
+// lag returns the lag that a request asks for. It returns nil if that takes too long.
+func (g *groups) lag(ctx context.Context, req *adminpb.ListGroupsRequest, source lag.Source) *lag.Snapshot {
+	get, timeout := g.lags.Fresh, recentLagTimeout
+	if req.GetPaged() && req.GetPage() > 0 {
+		get, timeout = g.lags.Latest, 0 // the first page has waited already
+	} else if req.GetRecentLag() {
+		get = g.lags.Recent
+	}
+	if req.GetRecentLag() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+	return get(ctx, source)
 }
 
 // addBrokerLag sets the lag of the broker's groups from their offsets.

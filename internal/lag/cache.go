@@ -44,36 +44,38 @@ type run struct {
 
 // Fresh returns a result that is newer than the call.
 func (c *Cache) Fresh(ctx context.Context, source Source) *Snapshot {
-	c.mu.Lock()
-	number := c.started + 1
-	c.mu.Unlock()
-	return c.await(ctx, source, number)
+	return c.await(ctx, source, c.next())
 }
 
-// Recent returns the latest result if it may be reused. Otherwise it waits for the next one.
+// Recent returns the latest result if it may be reused, and otherwise waits for the next one. If ctx ends first, it
+// returns the latest one unless that was cheap. The computation goes on for later readers.
 func (c *Cache) Recent(ctx context.Context, source Source) *Snapshot {
-	switch r := c.latestOf(source); {
-	case r == nil || r.isSmall():
-		return c.Fresh(ctx, source)
-	case time.Now().Before(r.reuseUntil):
-		return r.result
-	default:
-		return c.await(ctx, source, r.number+1)
+	next, old := c.next(), c.latestOf(source)
+	if old != nil && !old.result.isSmall() && time.Now().Before(old.reuseUntil) {
+		return old.result
 	}
+	number := 0
+	if old != nil {
+		number = old.number + 1
+	}
+	s := c.await(ctx, source, number)
+	if s != nil && s.isSmall() { // it may have begun before this call
+		s = cmp.Or(c.await(ctx, source, next), s)
+	}
+	if s == nil && old != nil && !old.result.isCheap() {
+		return old.result
+	}
+	return s
 }
 
-// Quick is like Recent, but returns the latest result if the next one is slow. The computation goes on for later
-// readers.
+// Quick is like Recent, but does not wait long if the latest result was not cheap.
 func (c *Cache) Quick(ctx context.Context, source Source) *Snapshot {
-	// After a small and complete result the next one is usually quick. If not, many groups have been added, or a broker
-	// has failed. The older result would hide both.
-	old := c.latestOf(source)
-	if old == nil || old.isSmall() && old.result.IsComplete() {
-		return c.Recent(ctx, source)
+	if old := c.latestOf(source); old != nil && !old.result.isCheap() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, patience)
+		defer cancel()
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	return cmp.Or(c.Recent(ctx, source), old.result)
+	return c.Recent(ctx, source)
 }
 
 // Latest returns the latest result. It computes one only if there is none.
@@ -81,7 +83,18 @@ func (c *Cache) Latest(ctx context.Context, source Source) *Snapshot {
 	return c.await(ctx, source, 0)
 }
 
-func (r *run) isSmall() bool { return r.result.work <= maxFreshWork }
+// next returns the number of the next run that starts.
+func (c *Cache) next() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.started + 1
+}
+
+func (s *Snapshot) isSmall() bool { return s.work <= maxFreshWork }
+
+// isCheap reports whether the next computation should be quick. If it is slow, many groups have been added or a broker
+// has failed. A cheap result would hide both, so readers wait for the new one.
+func (s *Snapshot) isCheap() bool { return s.isSmall() && s.IsComplete() }
 
 func (c *Cache) latestOf(source Source) *run {
 	c.mu.Lock()
@@ -119,7 +132,7 @@ func (c *Cache) await(ctx context.Context, source Source, number int) *Snapshot 
 func (c *Cache) finish(r *run) {
 	defer close(r.done)
 	workers := 1 // leaves the other cores to requests
-	if old := c.latestOf(r.source); old == nil || old.isSmall() {
+	if old := c.latestOf(r.source); old == nil || old.result.isSmall() {
 		workers = 2 // scrapes wait for this result
 	}
 	r.result = compute(r.source, workers, c.KeepPartitions)

@@ -71,7 +71,9 @@ func TestSmallResultsAreAlwaysFresh(t *testing.T) {
 func TestLargeResultsAreReused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, c, s := t.Context(), &Cache{}, &fakeSource{groups: maxFreshWork / 2, takes: time.Second}
-		expectRun(t, c.Quick(ctx, s), 1)
+		go c.Quick(ctx, s)
+		synctest.Wait()
+		expectRun(t, c.Quick(ctx, s), 1) // a large computation also serves the readers that arrive meanwhile
 		time.Sleep(8 * time.Second)
 		expectRun(t, c.Recent(ctx, s), 1)
 		time.Sleep(time.Second)
