@@ -23,10 +23,10 @@ type Group struct {
 	id         string
 	classic    *Classic
 	classicAt  storage.Offset
-	offsets    map[string]*topic         // offsets with keys of version 1, by topic
-	recent     *topic                    // the last topic that was looked up
-	count      int                       // number of offsets in the map offsets
-	text       int                       // size of names, metadata and other records in bytes
+	topics     map[string]*topic         // offsets with keys of version 1; nil until there are two topics
+	recent     *topic                    // the last topic that was looked up, or the only one
+	count      int                       // number of offsets with keys of version 1
+	bytes      int                       // memory of topics, names, metadata and other records
 	legacy     map[TopicPartition]Offset // offsets with keys of version 0, which new offsets do not use
 	other      map[string]other          // records of the kind KindOther, by key
 	otherTypes map[groupmeta.Type]int    // the number of these records for each type
@@ -167,7 +167,7 @@ func (g *Group) putOffset(offset storage.Offset, rec *Record) {
 	if rec.LegacyKey {
 		tp := TopicPartition{rec.Topic, rec.Partition}
 		if was, has := g.legacy[tp]; has {
-			g.text -= len(tp.Topic) + len(was.Metadata)
+			g.bytes -= len(tp.Topic) + len(was.Metadata)
 		}
 		if rec.Tombstone {
 			delete(g.legacy, tp)
@@ -179,7 +179,7 @@ func (g *Group) putOffset(offset storage.Offset, rec *Record) {
 		o := rec.Offset
 		o.At = offset
 		g.legacy[tp] = o
-		g.text += len(tp.Topic) + len(o.Metadata)
+		g.bytes += len(tp.Topic) + len(o.Metadata)
 		return
 	}
 	if rec.Tombstone {
@@ -227,8 +227,8 @@ func (g *Group) HasLegacy(topic string, partition int32) bool {
 
 // HasCurrent reports whether a partition has a committed or pending offset with a key of version 1.
 func (g *Group) HasCurrent(topic string, partition int32) bool {
-	has := g.current(topic, partition) != nil
-	return has || g.hasPending(recordKey{kind: KindOffset, topic: topic, partition: partition})
+	t, _ := g.current(topic, partition)
+	return t != nil || g.hasPending(recordKey{kind: KindOffset, topic: topic, partition: partition})
 }
 
 // Problems is an iterator: it calls visit for each unreadable record, sorted by key. The pending ones come last.

@@ -2,7 +2,9 @@ package state
 
 import (
 	"cmp"
+	"maps"
 	"slices"
+	"unsafe"
 
 	"github.com/kcoord/kcoord/internal/recordbin"
 	"github.com/kcoord/kcoord/storage"
@@ -10,36 +12,69 @@ import (
 
 // topic contains a group's committed offsets of one topic, sorted by partition. In most topics all partitions have an
 // offset. Then the index in parts is the partition's number.
+//
+// Offsets take most of a node's memory. So parts has no pointers, which the garbage collector would have to visit, and
+// no fields that are usually the same for all partitions.
 type topic struct {
 	name  string
+	id    [16]byte // of the first offset
 	parts []compactOffset
+	// details has an element for each element of parts. It is nil until an offset has metadata, an expiry time or another id.
+	details []details
 }
 
-// compactOffset contains the same fields as Offset, but takes less memory. This matters, because groups can have many
-// offsets. Times are in milliseconds; -1 means none.
+// compactOffset and details together contain the fields of an Offset. Times are in milliseconds; -1 means none.
 type compactOffset struct {
 	offset      int64
 	committed   int64
-	expires     int64
 	at          storage.Offset
 	partition   int32
 	leaderEpoch int32
-	metadata    string
-	topicID     [16]byte
 }
 
-func compact(at storage.Offset, partition int32, o *Offset) compactOffset {
-	return compactOffset{
-		offset: o.Offset, committed: recordbin.Millis(o.Committed), expires: recordbin.Millis(o.Expires), at: at,
-		partition: partition, leaderEpoch: o.LeaderEpoch, metadata: o.Metadata, topicID: o.TopicID,
+type details struct {
+	metadata string
+	expires  int64
+	topicID  [16]byte
+}
+
+func (t *topic) detailsAt(i int) details {
+	if t.details == nil {
+		return details{expires: -1, topicID: t.id}
 	}
+	return t.details[i]
 }
 
-func (k *compactOffset) expand() Offset {
+func (t *topic) offsetAt(i int) Offset {
+	k, d := &t.parts[i], t.detailsAt(i)
 	return Offset{
-		Offset: k.offset, LeaderEpoch: k.leaderEpoch, Metadata: k.metadata,
-		Committed: recordbin.Instant(k.committed), Expires: recordbin.Instant(k.expires), TopicID: k.topicID, At: k.at,
+		Offset: k.offset, LeaderEpoch: k.leaderEpoch, Metadata: d.metadata,
+		Committed: recordbin.Instant(k.committed), Expires: recordbin.Instant(d.expires), TopicID: d.topicID, At: k.at,
 	}
+}
+
+func (t *topic) set(i int, at storage.Offset, partition int32, o *Offset) {
+	t.parts[i] = compactOffset{offset: o.Offset, committed: recordbin.Millis(o.Committed), at: at, partition: partition, leaderEpoch: o.LeaderEpoch}
+	if t.details == nil {
+		if o.Metadata == "" && o.Expires.IsZero() && o.TopicID == t.id {
+			return
+		}
+		t.details = slices.Repeat([]details{t.detailsAt(i)}, len(t.parts))
+	}
+	t.details[i] = details{o.Metadata, recordbin.Millis(o.Expires), o.TopicID}
+}
+
+// size returns the memory of the topic without its name and metadata.
+func (t *topic) size() int {
+	return int(unsafe.Sizeof(*t)) + cap(t.parts)*int(unsafe.Sizeof(compactOffset{})) + cap(t.details)*int(unsafe.Sizeof(details{}))
+}
+
+// insert inserts a zero element. It grows the slice by a quarter, whereas append would double it.
+func insert[E any](s []E, i int) []E {
+	if len(s) == cap(s) {
+		s = append(slices.Grow([]E(nil), len(s)+len(s)/4+1), s...)
+	}
+	return slices.Insert(s, i, *new(E))
 }
 
 // find returns the index of a partition, or where to insert it.
@@ -50,14 +85,15 @@ func (t *topic) find(partition int32) (at int, found bool) {
 	return slices.BinarySearchFunc(t.parts, partition, func(k compactOffset, p int32) int { return cmp.Compare(k.partition, p) })
 }
 
-// current returns the committed offset with a key of version 1, or nil.
-func (g *Group) current(name string, partition int32) *compactOffset {
+// current returns the topic and the index of a committed offset with a key of version 1. The topic is nil if there is no
+// such offset.
+func (g *Group) current(name string, partition int32) (*topic, int) {
 	if t := g.topic(name); t != nil {
 		if i, found := t.find(partition); found {
-			return &t.parts[i]
+			return t, i
 		}
 	}
-	return nil
+	return nil, 0
 }
 
 // topic returns the offsets of a topic, or nil. It remembers the last topic, because most requests concern only one.
@@ -65,10 +101,23 @@ func (g *Group) topic(name string) *topic {
 	if t := g.recent; t != nil && t.name == name {
 		return t
 	}
-	t := g.offsets[name]
+	t := g.topics[name]
 	if t != nil {
 		g.recent = t
 	}
+	return t
+}
+
+func (g *Group) addTopic(name string, id [16]byte) *topic {
+	t := &topic{name: name, id: id}
+	if g.topics == nil && g.recent != nil {
+		g.topics = map[string]*topic{g.recent.name: g.recent}
+	}
+	if g.topics != nil {
+		g.topics[t.name] = t
+	}
+	g.recent = t
+	g.bytes += t.size() + len(name)
 	return t
 }
 
@@ -76,56 +125,55 @@ func (g *Group) topic(name string) *topic {
 func (g *Group) putCurrent(offset storage.Offset, name string, partition int32, o *Offset) {
 	t := g.topic(name)
 	if t == nil {
-		if g.offsets == nil {
-			g.offsets = map[string]*topic{}
-		}
-		t = &topic{name: name}
-		g.offsets[name], g.recent = t, t
-		g.text += len(name)
+		t = g.addTopic(name, o.TopicID)
 	}
+	before := t.size()
 	i, found := t.find(partition)
 	if !found {
-		t.parts = slices.Insert(t.parts, i, compactOffset{})
+		if t.parts = insert(t.parts, i); t.details != nil {
+			t.details = insert(t.details, i)
+		}
 		g.count++
 	} else if o.Offset < t.parts[i].offset {
 		g.resets++
 	}
-	g.text += len(o.Metadata) - len(t.parts[i].metadata)
-	t.parts[i] = compact(offset, partition, o)
+	if t.details != nil {
+		before += len(t.details[i].metadata)
+	}
+	t.set(i, offset, partition, o)
+	g.bytes += t.size() + len(o.Metadata) - before
 }
 
 // deleteCurrent deletes an offset with a key of version 1.
 func (g *Group) deleteCurrent(name string, partition int32) {
-	t := g.topic(name)
+	t, i := g.current(name, partition)
 	if t == nil {
 		return
 	}
-	i, found := t.find(partition)
-	if !found {
-		return
+	if t.parts = slices.Delete(t.parts, i, i+1); t.details != nil {
+		g.bytes -= len(t.details[i].metadata)
+		t.details = slices.Delete(t.details, i, i+1)
 	}
-	g.text -= len(t.parts[i].metadata)
-	t.parts = slices.Delete(t.parts, i, i+1)
 	g.count--
 	if len(t.parts) == 0 {
-		delete(g.offsets, name)
+		delete(g.topics, name)
 		g.recent = nil
-		g.text -= len(name)
+		g.bytes -= t.size() + len(name)
 	}
 }
 
 // Offset returns a committed offset. If there are records with keys of both versions, the later one counts.
 func (g *Group) Offset(topic string, partition int32) (Offset, bool) {
-	k := g.current(topic, partition)
+	t, i := g.current(topic, partition)
 	if len(g.legacy) > 0 {
-		if l, has := g.legacy[TopicPartition{topic, partition}]; has && (k == nil || l.At > k.at) {
+		if l, has := g.legacy[TopicPartition{topic, partition}]; has && (t == nil || l.At > t.parts[i].at) {
 			return l, true
 		}
 	}
-	if k == nil {
+	if t == nil {
 		return Offset{}, false
 	}
-	return k.expand(), true
+	return t.offsetAt(i), true
 }
 
 // Resets returns how often a committed offset has gone back since the group was loaded.
@@ -136,40 +184,48 @@ func (g *Group) Offsets() int { return g.count + len(g.legacy) }
 
 // Size returns the approximate size of the group in memory, without members and pending offsets.
 func (g *Group) Size() int {
-	const group, topic, offset, record = 350, 100, 80, 500
-	return group + len(g.offsets)*topic + g.count*offset + (len(g.legacy)+len(g.other))*record + g.text
+	const mapBase, mapEntry, record = 200, 40, 500
+	size := int(unsafe.Sizeof(*g)) + mapEntry + (len(g.legacy)+len(g.other))*record + g.bytes
+	if g.topics != nil {
+		size += mapBase + len(g.topics)*mapEntry
+	}
+	if g.classic != nil {
+		size += int(unsafe.Sizeof(*g.classic))
+	}
+	return size
+}
+
+// sortedTopics returns the topics that have offsets with keys of version 1, by name.
+func (g *Group) sortedTopics() []*topic {
+	if g.topics == nil && g.recent != nil {
+		return []*topic{g.recent}
+	}
+	return slices.SortedFunc(maps.Values(g.topics), func(a, b *topic) int { return cmp.Compare(a.name, b.name) })
 }
 
 // EachOffset calls visit for each committed offset, sorted by topic and partition.
 func (g *Group) EachOffset(visit func(topic string, partition int32, o Offset)) {
-	names := make([]string, 0, len(g.offsets))
-	for name := range g.offsets {
-		names = append(names, name)
-	}
 	if len(g.legacy) > 0 {
-		g.eachWithLegacy(names, visit)
+		g.eachWithLegacy(visit)
 		return
 	}
-	slices.Sort(names)
-	for _, name := range names {
-		parts := g.offsets[name].parts
-		for i := range parts {
-			visit(name, parts[i].partition, parts[i].expand())
+	for _, t := range g.sortedTopics() {
+		for i := range t.parts {
+			visit(t.name, t.parts[i].partition, t.offsetAt(i))
 		}
 	}
 }
 
 // eachWithLegacy does the same as EachOffset, for groups that also have offsets with keys of version 0.
-func (g *Group) eachWithLegacy(names []string, visit func(topic string, partition int32, o Offset)) {
+func (g *Group) eachWithLegacy(visit func(topic string, partition int32, o Offset)) {
 	tps := make([]TopicPartition, 0, g.Offsets())
-	for _, name := range names {
-		parts := g.offsets[name].parts
-		for i := range parts {
-			tps = append(tps, TopicPartition{name, parts[i].partition})
+	for _, t := range g.sortedTopics() {
+		for i := range t.parts {
+			tps = append(tps, TopicPartition{t.name, t.parts[i].partition})
 		}
 	}
 	for tp := range g.legacy {
-		if g.current(tp.Topic, tp.Partition) == nil {
+		if t, _ := g.current(tp.Topic, tp.Partition); t == nil {
 			tps = append(tps, tp)
 		}
 	}

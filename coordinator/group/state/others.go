@@ -25,7 +25,7 @@ func (g *Group) putOther(offset storage.Offset, rec *Record) {
 	}
 	g.other[key] = other{offset, rec.Value}
 	g.otherTypes[rec.Type()]++
-	g.text += len(key) + len(rec.Value)
+	g.bytes += len(key) + len(rec.Value)
 }
 
 func (g *Group) deleteOther(key string) {
@@ -34,7 +34,7 @@ func (g *Group) deleteOther(key string) {
 		return
 	}
 	delete(g.other, key)
-	g.text -= len(key) + len(was.value)
+	g.bytes -= len(key) + len(was.value)
 	t, _ := groupmeta.TypeOfKey([]byte(key))
 	if g.otherTypes[t]--; g.otherTypes[t] == 0 {
 		delete(g.otherTypes, t)

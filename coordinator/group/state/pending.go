@@ -112,7 +112,9 @@ func (s *Groups) deletePending(g *Group, key recordKey) {
 
 // removeProducer removes a producer's pending records from a group.
 func (s *Groups) removeProducer(g *Group, id int64) {
-	delete(g.pending, id)
+	if delete(g.pending, id); len(g.pending) == 0 {
+		g.pending = nil
+	}
 	if delete(s.producers[id].groups, g.id); len(s.producers[id].groups) == 0 {
 		delete(s.producers, id)
 	}
@@ -149,8 +151,8 @@ func (g *Group) currentAt(key recordKey) storage.Offset {
 			if o, has := g.legacy[TopicPartition{key.topic, key.partition}]; has {
 				return o.At
 			}
-		} else if k := g.current(key.topic, key.partition); k != nil {
-			return k.at
+		} else if t, i := g.current(key.topic, key.partition); t != nil {
+			return t.parts[i].at
 		}
 	case KindGroup:
 		if g.classic != nil {
