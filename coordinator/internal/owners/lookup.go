@@ -43,7 +43,7 @@ type lookup struct {
 	cluster *cluster.Client
 	log     zerolog.Logger
 
-	hasTopic atomic.Bool // the brokers' internal topic exists, or kcoord may not describe it
+	hasTopic atomic.Bool // the brokers' internal topic exists or is not needed, or kcoord may not describe it
 
 	mu       sync.Mutex
 	queues   map[int32]*queue
@@ -214,6 +214,7 @@ func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error 
 		switch {
 		case errors.Is(err, kerr.UnknownTopicOrPartition):
 			listed := list(ctx, l.cluster, l.kind, live)
+			l.hasTopic.Store(len(listed) > 0) // these brokers need no topic, and their lists may be long
 			for _, one := range batch {
 				one.done <- finding{has: listed[one.id]}
 			}
