@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/storage/memlog"
 )
@@ -139,6 +140,80 @@ func TestRetentionCheckAfterStart(t *testing.T) {
 		time.Sleep(n.o.Group.Retention)
 		if all := n.Stats().Groups[group.Kind{Protocol: "classic", State: "Empty"}]; all != 0 {
 			t.Errorf("%d groups have not expired", all)
+		}
+	})
+}
+
+// TestScansKeepGroupsInUse fills the limit with groups that are in use, and then reads ten times as many other groups for
+// each kind of background work.
+func TestScansKeepGroupsInUse(t *testing.T) {
+	const inUse, stored = 20, 200
+	synctest.Test(t, func(t *testing.T) {
+		b := memlog.New(Index)
+		n, _ := openWith(t, b, 0)
+		commitTo := func(groups int) {
+			for i := range groups {
+				time.Sleep(time.Second)
+				do[*kmsg.OffsetCommitResponse](t, n, commit(fmt.Sprint("g", 1000+i), "t", 1))
+			}
+		}
+		commitTo(inUse)
+		limit := n.Stats().Idle * 101 / 100
+		commitTo(stored)
+		n.Close()
+		b = b.Crash()
+		defer b.Close()
+		n, loads := openWith(t, b, limit)
+		defer n.Close()
+		commitTo(inUse)
+		each := func(request func(id string) group.Request) func() {
+			return func() {
+				for i := range stored {
+					n.StoredGroup(request(fmt.Sprint("g", 1000+i)), func(group.Response, error) {})
+				}
+			}
+		}
+		for name, scan := range map[string]func(){
+			"listing":   func() { n.EachGroup(group.List{}, func([]group.Response, error) {}) },
+			"expiry":    func() { time.Sleep(n.o.Group.RetentionCheckInterval) },
+			"mirror":    each(func(id string) group.Request { return group.Copy{Group: id} }),
+			"downgrade": each(func(id string) group.Request { return machine.Rewrite{ID: id} }),
+			"deleted topic": each(func(id string) group.Request {
+				return group.DeleteTopicOffsets{Group: id, Topics: map[string][16]byte{"other": {}}}
+			}),
+		} {
+			scan()
+			synctest.Wait()
+			loads.Store(0)
+			commitTo(inUse)
+			if s := n.Stats(); loads.Load() > 0 || s.Evictions > 0 || s.Idle > limit {
+				t.Errorf("after %s: %d loads, %d evictions, %d of %d bytes", name, loads.Load(), s.Evictions, s.Idle, limit)
+			}
+		}
+		misses := n.Stats().Misses
+		commitTo(stored)
+		if s := n.Stats(); s.Evictions < stored-inUse || s.Misses-misses != stored-inUse {
+			t.Errorf("%d misses and %d evictions after commits to all groups", s.Misses-misses, s.Evictions)
+		}
+	})
+}
+
+// TestUnknownNamesStaySmall checks that names without records cannot fill a large limit.
+func TestUnknownNamesStaySmall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := memlog.New(Index)
+		defer b.Close()
+		n, loads := openWith(t, b, 1<<30)
+		defer n.Close()
+		do[*kmsg.OffsetCommitResponse](t, n, commit("stored", "t", 1))
+		for i := range 1500 {
+			time.Sleep(time.Second)
+			offset(t, n, fmt.Sprint(i, strings.Repeat("x", 30_000)), "t")
+		}
+		synctest.Wait()
+		loads.Store(0)
+		if offset(t, n, "stored", "t"); loads.Load() > 0 || n.Stats().Idle > 33<<20 {
+			t.Errorf("%d loads, %d idle bytes", loads.Load(), n.Stats().Idle)
 		}
 	})
 }

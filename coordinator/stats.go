@@ -8,15 +8,18 @@ import (
 
 // Stats are the numbers behind a node's metrics.
 type Stats struct {
-	Groups   group.Census
-	Counters group.Counters // since the node was opened; only Quarantined is the present number
-	Open     int            // open shards
-	Shards   int
-	Loads    LoadTimes
-	Idle     int64 // memory of idle groups and transactional ids, in bytes
-	Resident int   // groups and offsets in memory
-	Gated    int   // replies that wait until their records are durable
-	Parked   int   // requests that wait for other members or a timer
+	Groups    group.Census
+	Counters  group.Counters // since the node was opened; only Quarantined is the present number
+	Open      int            // open shards
+	Shards    int
+	Loads     LoadTimes
+	Idle      int64 // memory of idle groups and transactional ids, in bytes
+	IdleLimit int64 // Options.IdleMemory
+	Misses    int64 // groups and transactional ids that were read from the log
+	Evictions int64 // groups and transactional ids that were evicted after a request had used them
+	Resident  int   // groups and offsets in memory
+	Gated     int   // replies that wait until their records are durable
+	Parked    int   // requests that wait for other members or a timer
 
 	RevocationWait time.Duration // the longest time that a consumer group has been waiting for a member to revoke partitions
 	Assignments    LoadTimes     // the large assignments, which are computed outside the shards
@@ -69,7 +72,8 @@ func addGroups(a, b group.Counters) group.Counters {
 
 // Stats visits one shard after the other. It does not open any.
 func (n *Node) Stats() Stats {
-	s := Stats{Groups: group.Census{}, Shards: len(n.groups), Idle: n.memory.Used(), Assignments: n.assignments.times()}
+	s := Stats{Groups: group.Census{}, Shards: len(n.groups), Assignments: n.assignments.times()}
+	s.Idle, s.IdleLimit, s.Misses, s.Evictions = n.memory.Used(), n.o.IdleMemory, n.memory.Misses(), n.memory.Evictions()
 	for i, sh := range n.groups {
 		t := &n.groupTallies[i]
 		sh.Look(func(m groupMachine) {

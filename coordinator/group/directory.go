@@ -15,17 +15,13 @@ import (
 // even if the group does not exist.
 type entry struct {
 	directory.Entry
-	id          string
-	members     members // nil if the group is not in memory, does not exist, is in quarantine or is not supported
-	memberBytes int     // the group's part of Machine.MemberBytes
+	*resident // notResident while nothing of the group is in memory
+	id        string
 
-	own ownership.State // valid while the group is in memory
-
-	kind         groupKind
 	protocolType string // the protocol type that List returns while the group is not in memory
+	kind         groupKind
 
 	reported change // since the latest Copy
-	resets   int    // state.Group.Resets at the latest report
 
 	quarantined bool
 	hasPending  bool // the group has pending offsets, so it stays in memory until their marker arrives
@@ -33,11 +29,31 @@ type entry struct {
 	check timerheap.Timer[*entry] // fires when something in the group may expire; not set if nothing will
 }
 
+// resident is the part of an entry that only groups in memory have.
+type resident struct {
+	members     members // nil if the group does not exist, is in quarantine or is not supported
+	memberBytes int     // the group's part of Machine.MemberBytes
+	own         ownership.State
+	resets      int // state.Group.Resets at the latest report
+}
+
+// notResident must not be changed: see residentEntry.
+var notResident resident
+
+// residentEntry returns the entry of a group that is in memory or is being loaded.
+func (m *Machine) residentEntry(id string) *entry {
+	e := m.dir.Entry(id)
+	if e.resident == &notResident {
+		e.resident = new(resident)
+	}
+	return e
+}
+
 // ID implements directory.Entity.
 func (e *entry) ID() string { return e.id }
 
 func newEntry(id string) *entry {
-	e := &entry{id: id}
+	e := &entry{resident: &notResident, id: id}
 	e.check.Of = e
 	return e
 }
@@ -72,7 +88,12 @@ func (m *Machine) measure(e *entry, g *state.Group, kind state.Kind) {
 	if g != nil {
 		quarantined, hasPending = g.Quarantined(), g.Pending() > 0
 	}
-	e.Stored = g != nil
+	if e.Stored != (g != nil) {
+		if e.Stored = g != nil; e.Stored {
+			e.own.Created()
+		}
+		m.dir.Changed(e, m.now, e.idle())
+	}
 	m.resize(e, g)
 	if kind == state.KindOther || kind == state.KindUnreadable && e.kind != kindClassic {
 		e.kind, e.protocolType = kindClassic, ""
@@ -100,10 +121,13 @@ func (m *Machine) measure(e *entry, g *state.Group, kind state.Kind) {
 
 // resize updates the memory size of an entry and its group.
 func (m *Machine) resize(e *entry, g *state.Group) {
-	const base = 500
-	size := base + 2*len(e.id) + e.own.Size()
+	// Eviction does not free the entry of a stored group. It frees the empty classic or consumer group.
+	const inMemory, unstored, emptyGroup = 144, 160, 240
+	size := inMemory + len(e.id) + e.own.Size()
 	if g != nil {
-		size += g.Size()
+		size += emptyGroup + g.Size()
+	} else {
+		size += unstored
 	}
 	if e.members != nil {
 		size += e.members.ReportSize()
@@ -114,7 +138,7 @@ func (m *Machine) resize(e *entry, g *state.Group) {
 // Loaded implements machine.Machine.
 func (m *Machine) Loaded(now time.Time, id string, out *output) {
 	m.begin(now, out)
-	e := m.dir.Entry(id)
+	e := m.residentEntry(id)
 	m.resize(e, m.hard.Group(id))
 	if e.Stored && !e.check.Set() {
 		m.checkSoon(e)
@@ -139,6 +163,17 @@ func (m *Machine) Evict(durable storage.Offset, before time.Time) (oldest, lates
 	return m.dir.Evict(durable, before)
 }
 
+// TransientSize implements machine.Cache.
+func (m *Machine) TransientSize() int { return m.dir.TransientSize() }
+
+// EvictTransient implements machine.Cache.
+func (m *Machine) EvictTransient(durable storage.Offset, before time.Time) (oldest, latest time.Time, some bool) {
+	return m.dir.EvictTransient(durable, before)
+}
+
+// Evictions implements machine.Cache.
+func (m *Machine) Evictions() int64 { return m.dir.Evictions() }
+
 // Unload implements machine.Machine.
 func (m *Machine) Unload(id string) { m.dir.Unload(m.dir.Entry(id)) }
 
@@ -150,8 +185,8 @@ func (m *Machine) unload(e *entry) {
 	if e.quarantined {
 		m.counts.Quarantined--
 	}
-	e.members, e.quarantined, e.hasPending, e.own = nil, false, false, ownership.State{}
-	m.countMembers(e)
+	m.memberBytes -= e.memberBytes
+	e.resident, e.quarantined, e.hasPending = &notResident, false, false
 	m.hard.Evict(e.id)
 	if !e.Stored {
 		m.expiry.Cancel(&e.check)

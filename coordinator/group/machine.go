@@ -46,6 +46,7 @@ type Effect = any
 var (
 	_ machine.Machine[Request, state.Record, Response, Effect] = (*Machine)(nil)
 	_ machine.Admitter[Request]                                = (*Machine)(nil)
+	_ machine.Cache                                            = (*Machine)(nil)
 	_ machine.Shifter                                          = (*Machine)(nil)
 )
 
@@ -215,7 +216,7 @@ func (m *Machine) Apply(offset storage.Offset, rec *state.Record) {
 		m.applyPrivate(offset, rec)
 		return
 	}
-	e := m.dir.Entry(rec.Group)
+	e := m.residentEntry(rec.Group)
 	g := m.hard.Apply(offset, rec)
 	m.dir.Applied(e, offset)
 	m.measure(e, g, rec.Kind)

@@ -56,7 +56,7 @@ func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
 	if !ok {
 		return
 	}
-	e := m.dir.Entry(id)
+	e := m.residentEntry(id)
 	wasIdle := e.idle()
 	e.own.Apply(rec.Key, rec.Value)
 	m.dir.Applied(e, offset)

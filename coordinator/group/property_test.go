@@ -260,6 +260,9 @@ func (w *walk) replayed() {
 	if got := dumped(latest); got != want {
 		w.t.Fatalf("latest records:\n%s\nall:\n%s", got, want)
 	}
+	if notResident != (resident{}) {
+		w.t.Fatalf("a step has changed a group that is not in memory: %+v", notResident)
+	}
 	for e := range w.h.Machine.dir.All() {
 		if id := e.id; e.InMemory {
 			if got, want := dumpedGroup(w.h.Machine.hard, id), dumpedGroup(all, id); got != want {

@@ -46,7 +46,7 @@ func (m *Machine) applyMarker(offset storage.Offset, rec *state.Record) {
 	ids := m.hard.Open(rec.Txn.Producer)
 	m.hard.Apply(offset, rec)
 	for _, id := range ids {
-		e := m.dir.Entry(id)
+		e := m.residentEntry(id)
 		m.dir.Applied(e, offset)
 		m.measure(e, m.hard.Group(id), rec.Kind)
 		m.checkSoon(e)

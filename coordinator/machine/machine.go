@@ -132,6 +132,15 @@ type Machine[Req, Rec, Resp, Eff any] interface {
 	Evict(durable storage.Offset, before time.Time) (oldest, latest time.Time, some bool)
 }
 
+// Cache is a Machine that tells its transient entities from the other idle ones: see package directory.
+type Cache interface {
+	// TransientSize and EvictTransient are like IdleSize and Evict, for the transient entities.
+	TransientSize() int
+	EvictTransient(durable storage.Offset, before time.Time) (oldest, latest time.Time, some bool)
+	// Evictions returns how many entities were evicted after a request had used them.
+	Evictions() int64
+}
+
 // Shifter is a Machine with timers that measure the time that has passed, and not the time of day.
 type Shifter interface {
 	// Shift moves these timers after the clock has jumped by the given time.

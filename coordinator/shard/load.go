@@ -75,6 +75,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureOpen() error {
 	}
 	s.m, s.log, s.progress, s.required, s.loads = m, log, p, first, map[string]*load{}
 	s.admitter, _ = m.(machine.Admitter[Req])
+	s.cache, _ = m.(machine.Cache)
 	s.end = position{offset: log.End()}
 	s.durable = s.end
 	p.end.Store(int64(s.end.offset))
@@ -143,6 +144,9 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureLoaded(entity string) error {
 func (s *Shard[Req, Rec, Resp, Eff]) load(entity string) error {
 	epoch, log := s.epoch, s.log
 	s.pause()
+	if s.o.Memory != nil {
+		s.o.Memory.misses.Add(1)
+	}
 	recs, pending, err := s.read(epoch, log, entity)
 	s.mu.Lock()
 	if s.epoch != epoch {

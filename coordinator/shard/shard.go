@@ -59,6 +59,7 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 	m        machine.Machine[Req, Rec, Resp, Eff] // nil: not open
 	log      storage.Log
 	admitter machine.Admitter[Req] // m, if it is one
+	cache    machine.Cache         // m, if it is one
 	// end is the log's end after the shard's own appends. It differs from the log's End after a failed append, until
 	// the log has reported the failure. Replies of steps that saw the failed records must stay gated.
 	end     position
@@ -76,9 +77,9 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 	progress *progress   // what the log has reported
 	reported atomic.Bool // progress has changed
 
-	idle  int       // memory of idle entities that was reported to Memory, in bytes
-	due   time.Time // the time that was last passed to Options.Timer
-	jumps Jumps
+	footprint footprint
+	due       time.Time // the time that was last passed to Options.Timer
+	jumps     Jumps
 	// The latest error that was reported to Options.Failed, and when to repeat it.
 	failure  string
 	repeatAt time.Time
@@ -338,7 +339,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) drop() {
 		s.released = append(s.released, delivery[Resp, Eff]{kind: failure, reply: fn})
 	}
 	clear(s.parked)
-	s.m, s.admitter, s.log, s.progress, s.required, s.loads = nil, nil, nil, nil, nil, nil
+	s.m, s.admitter, s.cache, s.log, s.progress, s.required, s.loads = nil, nil, nil, nil, nil, nil, nil
 	s.epoch++
 	s.setTimer(s.o.Now().Add(reopenAfter), !s.closed)
 	s.stepped()

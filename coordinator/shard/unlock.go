@@ -100,18 +100,6 @@ func (s *Shard[Req, Rec, Resp, Eff]) openGate() {
 	}
 }
 
-// reportIdle reports the memory of idle entities to Memory.
-func (s *Shard[Req, Rec, Resp, Eff]) reportIdle() {
-	idle := 0
-	if s.m != nil {
-		idle = s.m.IdleSize()
-	}
-	if idle != s.idle && s.o.Memory != nil {
-		s.o.Memory.add(int64(idle - s.idle))
-		s.idle = idle
-	}
-}
-
 func (s *Shard[Req, Rec, Resp, Eff]) deliver(d *delivery[Resp, Eff]) {
 	switch d.kind {
 	case response:

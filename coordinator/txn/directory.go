@@ -151,6 +151,17 @@ func (m *Machine) Evict(durable storage.Offset, before time.Time) (oldest, lates
 	return m.dir.Evict(durable, before)
 }
 
+// TransientSize is part of machine.Cache.
+func (m *Machine) TransientSize() int { return m.dir.TransientSize() }
+
+// EvictTransient is part of machine.Cache.
+func (m *Machine) EvictTransient(durable storage.Offset, before time.Time) (oldest, latest time.Time, some bool) {
+	return m.dir.EvictTransient(durable, before)
+}
+
+// Evictions is part of machine.Cache.
+func (m *Machine) Evictions() int64 { return m.dir.Evictions() }
+
 // Unload is part of machine.Machine.
 func (m *Machine) Unload(id string) { m.dir.Unload(m.dir.Entry(id)) }
 

@@ -36,6 +36,7 @@ type output = machine.Output[state.Record, Response, Effect]
 var (
 	_ machine.Machine[Request, state.Record, Response, Effect] = (*Machine)(nil)
 	_ machine.Admitter[Request]                                = (*Machine)(nil)
+	_ machine.Cache                                            = (*Machine)(nil)
 	_ machine.Shifter                                          = (*Machine)(nil)
 )
 
@@ -85,7 +86,11 @@ func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) 
 		panic(fmt.Sprintf("transactional id %q: %T before it was loaded", id, in.Req))
 	}
 	out.Reply(in.Token, m.handle(e, in.Req, out))
-	m.noteUse(e)
+	switch in.Req.(type) {
+	case Check, machine.Rewrite: // background work is no use of the id
+	default:
+		m.noteUse(e)
+	}
 }
 
 // handle handles a request about one id.
@@ -229,7 +234,7 @@ func (m *Machine) Apply(offset storage.Offset, rec *state.Record) {
 	e := m.dir.Entry(rec.ID)
 	m.dir.Applied(e, offset)
 	m.update(e, rec)
-	m.noteUse(e)
+	m.dir.Changed(e, m.now, e.idle())
 }
 
 // Dump prints the hard state in memory. Tests compare it with the state after a replay.

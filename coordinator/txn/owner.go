@@ -30,6 +30,8 @@ func (m *Machine) Admit(now time.Time, req Request) (err error) {
 		}
 	case ownership.Ask:
 		err = e.own.AdmitQuestion(now, e.Stored, r.Question)
+	default:
+		return nil
 	}
 	m.dir.Used(e, now, e.idle())
 	return err
@@ -52,5 +54,5 @@ func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
 	e.own.Apply(rec.Key, rec.Value)
 	m.dir.Applied(e, offset)
 	m.resize(e)
-	m.noteUse(e)
+	m.dir.Changed(e, m.now, e.idle())
 }

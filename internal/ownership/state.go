@@ -28,9 +28,16 @@ const (
 // says whether the machine has members or Kafka's records of the name.
 type State struct {
 	move    *Move
-	records map[string][]byte
-	size    int      // of records, in bytes
+	records *record
 	outside *outside // soft state; nil until the name was found to be new or the broker's
+	wasNew  bool     // replaces outside after Created
+}
+
+// record is a private record in a list, which is much smaller than a map for the one or two records of a name.
+type record struct {
+	label string
+	value []byte
+	next  *record
 }
 
 // outside is what is known about a name that kcoord does not have.
@@ -46,28 +53,62 @@ type outside struct {
 func (s *State) Move() *Move { return s.move }
 
 // Record returns the value of a private record, or nil. The caller must not change it.
-func (s *State) Record(label string) []byte { return s.records[label] }
+func (s *State) Record(label string) []byte {
+	if r := *s.find(label); r != nil {
+		return r.value
+	}
+	return nil
+}
+
+// find returns the link to a record, or the nil link at the end of the list.
+func (s *State) find(label string) **record {
+	link := &s.records
+	for *link != nil && (*link).label != label {
+		link = &(*link).next
+	}
+	return link
+}
+
+func (s *State) recordsByLabel() (all map[string][]byte) {
+	for r := s.records; r != nil; r = r.next {
+		if all == nil {
+			all = map[string][]byte{}
+		}
+		all[r.label] = r.value
+	}
+	return all
+}
 
 // WasNew reports whether the broker did not have the name when it was last asked. The answer is lost with the soft state.
-func (s *State) WasNew() bool { return s.outside != nil && s.outside.Owner == Kcoord }
+func (s *State) WasNew() bool { return s.wasNew || s.outside != nil && s.outside.Owner == Kcoord }
+
+// Created frees the broker's answer about a new name. Call it when the machine stores the name.
+func (s *State) Created() {
+	if s.WasNew() {
+		s.outside, s.wasNew = nil, true
+	}
+}
 
 // Labels returns the sorted labels of the private records.
-func (s *State) Labels() []string { return slices.Sorted(maps.Keys(s.records)) }
+func (s *State) Labels() []string { return slices.Sorted(maps.Keys(s.recordsByLabel())) }
 
 // hasRecords reports whether private records make the name kcoord's.
 func (s *State) hasRecords() bool {
-	return len(s.records) > 1 || len(s.records) == 1 && s.records[Handover] == nil
+	return s.records != nil && (s.records.next != nil || s.records.label != Handover)
 }
 
 // Size returns the memory of the state, in bytes.
-func (s *State) Size() int {
-	if s.outside == nil {
-		return s.size
+func (s *State) Size() (size int) {
+	for r := s.records; r != nil; r = r.next {
+		size += mapEntry + len(r.label) + len(r.value)
 	}
-	return s.size + 2*mapEntry + s.outside.askerBytes
+	if s.outside != nil {
+		size += 2*mapEntry + s.outside.askerBytes
+	}
+	return size
 }
 
-// Apply applies a private record of the name. It keeps the value.
+// Apply applies a private record of the name.
 func (s *State) Apply(key, value []byte) {
 	if bytes.HasPrefix(key, []byte(MovePrefix)) {
 		if s.move = nil; value != nil {
@@ -79,18 +120,13 @@ func (s *State) Apply(key, value []byte) {
 		return
 	}
 	_, label, _ := ParseKey(key)
-	if old, ok := s.records[label]; ok {
-		s.size -= mapEntry + len(label) + len(old)
-		delete(s.records, label)
+	link := s.find(label)
+	if *link != nil {
+		*link = (*link).next
 	}
-	if value == nil {
-		return
+	if value != nil {
+		*link = &record{label, bytes.Clone(value), *link}
 	}
-	if s.records == nil {
-		s.records = map[string][]byte{}
-	}
-	s.records[label] = value
-	s.size += mapEntry + len(label) + len(value)
 }
 
 // answer returns the owner. The error is ErrHeld or ErrUnknown if that is Nobody.
@@ -163,7 +199,7 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 		}
 		return nil
 	case Inspect:
-		status := Status{Owner: current.Owner, Move: s.move, Records: maps.Clone(s.records)}
+		status := Status{Owner: current.Owner, Move: s.move, Records: s.recordsByLabel()}
 		if s.outside != nil {
 			status.Askers = maps.Clone(s.outside.askers)
 		}
@@ -201,7 +237,7 @@ func (s *State) log(now time.Time, current Answer, r Log, write func(key, value 
 	}
 	write(keyOf(MovePrefix, r.ID), nil)
 	if m.Serves != Broker {
-		s.outside = nil
+		s.outside, s.wasNew = nil, false
 		return
 	}
 	for _, label := range s.Labels() {
@@ -225,7 +261,7 @@ func (s *State) remember(now time.Time, a Answer) {
 	if s.outside == nil || s.outside.Owner != a.Owner {
 		s.outside = new(outside)
 	}
-	s.outside.Answer, s.outside.at = a, now
+	s.outside.Answer, s.outside.at, s.wasNew = a, now, false
 }
 
 // addAsker notes that a member or producer passes through kcoord. Without room it does not, so a take is refused.

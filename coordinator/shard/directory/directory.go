@@ -7,10 +7,13 @@
 // An entity is idle when nothing needs it in memory: it has no parked request, no timer, and no pending records of a
 // transaction. Evict removes idle entities, the least recently used first. Their records must be durable, because the
 // next use reads them again.
+//
+// An idle entity is transient if it is not stored, or if only background work has read it. Transient entities have their
+// own, small limit. Otherwise scans and requests for arbitrary names would fill all memory that the node may use.
 package directory
 
 import (
-	"container/list"
+	"cmp"
 	"iter"
 	"maps"
 	"slices"
@@ -31,10 +34,7 @@ type Entry struct {
 	Stored   bool // it has records in the log
 	InMemory bool
 
-	last storage.Offset // offset of its latest record that was applied since the start
-	size int            // bytes in memory
-	used time.Time      // when a request last used it; zero: not since it was loaded
-	idle *list.Element  // nil: busy, or not in memory
+	usage *usage // nil while nothing of it is in memory
 }
 
 // Base is part of Entity.
@@ -46,9 +46,10 @@ type Directory[E Entity] struct {
 	create  func(id string) E
 	unload  func(E)
 
-	recent E         // the latest result of Find, because a step looks up the same entity several times
-	idle   list.List // of E, the least recently used first
-	size   int       // memory of idle entities, in bytes
+	recent E // the latest result of Find, because a step looks up the same entity several times
+
+	kept, transient lru // the idle entities
+	evictions       int64
 }
 
 // New returns an empty directory. create returns the entity of a new id. unload removes an entity's state from memory.
@@ -74,7 +75,6 @@ func (d *Directory[E]) Entry(id string) E {
 	e := d.Find(id)
 	if none := *new(E); e == none {
 		e = d.create(id)
-		e.Base().last = -1
 		d.entries[id], d.recent = e, e
 	}
 	return e
@@ -89,8 +89,10 @@ func (d *Directory[E]) Has(id string) bool {
 // All returns the entities, sorted by id.
 func (d *Directory[E]) All() iter.Seq[E] {
 	return func(yield func(E) bool) {
-		for _, id := range slices.Sorted(maps.Keys(d.entries)) {
-			if !yield(d.entries[id]) {
+		all := slices.AppendSeq(make([]E, 0, len(d.entries)), maps.Values(d.entries))
+		slices.SortFunc(all, func(a, b E) int { return cmp.Compare(a.ID(), b.ID()) })
+		for _, e := range all {
+			if !yield(e) {
 				return
 			}
 		}
@@ -100,78 +102,111 @@ func (d *Directory[E]) All() iter.Seq[E] {
 // Unsorted returns the entities in any order.
 func (d *Directory[E]) Unsorted() iter.Seq[E] { return maps.Values(d.entries) }
 
+func usageOf[E Entity](e E) *usage {
+	b := e.Base()
+	if b.usage == nil {
+		b.usage = &usage{id: e.ID(), last: -1}
+	}
+	return b.usage
+}
+
 // Applied must be called after a record of the entity was applied.
 func (d *Directory[E]) Applied(e E, at storage.Offset) {
-	b := e.Base()
-	b.last = max(b.last, at)
+	u := usageOf(e)
+	u.last = max(u.last, at)
 }
 
 // Loaded must be called after the entity was loaded into memory. Until the entity is used, it is the first to be
 // evicted.
 func (d *Directory[E]) Loaded(e E, idle bool) {
 	e.Base().InMemory = true
-	e.Base().used = time.Time{}
-	if d.Keep(e); idle {
-		e.Base().idle = d.idle.PushFront(e)
-		d.size += e.Base().size
+	u := usageOf(e)
+	u.used = time.Time{}
+	if u.unlink(); idle {
+		d.transient.insert(u, d.transient.first)
 	}
 }
 
 // Used must be called after each use of an entity. idle tells whether the entity is idle now.
 func (d *Directory[E]) Used(e E, now time.Time, idle bool) {
-	b := e.Base()
-	switch {
+	u := usageOf(e)
+	u.used = now
+	u.unlink()
+	switch b := e.Base(); {
 	case !idle || !b.InMemory:
-		d.Keep(e)
-	case b.idle != nil:
-		d.idle.MoveToBack(b.idle)
+	case b.Stored:
+		d.kept.insert(u, nil)
 	default:
-		b.idle = d.idle.PushBack(e)
-		d.size += b.size
+		d.transient.insert(u, nil)
 	}
-	b.used = now
+}
+
+// Changed must be called after a record may have changed Stored, or whether the entity is idle. Other records do not
+// count as a use, because background work writes them, too.
+func (d *Directory[E]) Changed(e E, now time.Time, idle bool) {
+	u := usageOf(e)
+	if idle != (u.list != nil) || !u.used.IsZero() && e.Base().Stored != (u.list == &d.kept) {
+		d.Used(e, now, idle)
+	}
 }
 
 // Keep marks an entity as busy, so that it stays in memory.
-func (d *Directory[E]) Keep(e E) {
-	if b := e.Base(); b.idle != nil {
-		d.idle.Remove(b.idle)
-		b.idle = nil
-		d.size -= b.size
-	}
-}
+func (d *Directory[E]) Keep(e E) { usageOf(e).unlink() }
 
 // Resize sets how much memory an entity takes, in bytes.
 func (d *Directory[E]) Resize(e E, size int) {
-	b := e.Base()
-	if b.idle != nil {
-		d.size += size - b.size
+	u := usageOf(e)
+	if u.list != nil {
+		u.list.size += size - u.size
 	}
-	b.size = size
+	u.size = size
 }
 
 // IdleSize returns the memory that the idle entities take, in bytes.
-func (d *Directory[E]) IdleSize() int { return d.size }
+func (d *Directory[E]) IdleSize() int { return d.kept.size + d.transient.size }
+
+// TransientSize returns the part of IdleSize that transient entities take.
+func (d *Directory[E]) TransientSize() int { return d.transient.size }
+
+// Evictions returns how many entities were evicted after a request had used them.
+func (d *Directory[E]) Evictions() int64 { return d.evictions }
 
 // Evict evicts idle entities that were last used before a time, if all their records have offsets below the argument
 // durable. For the remaining idle entities it returns the earliest and the latest time of use. The last result is false
 // if no idle entity remains.
 func (d *Directory[E]) Evict(durable storage.Offset, before time.Time) (oldest, latest time.Time, some bool) {
-	for el := d.idle.Front(); el != nil; {
-		e := el.Value.(E)
-		b := e.Base()
-		if !b.used.Before(before) {
-			break
+	return d.evict(durable, before, &d.transient, &d.kept)
+}
+
+// EvictTransient is like Evict, for the transient entities.
+func (d *Directory[E]) EvictTransient(durable storage.Offset, before time.Time) (oldest, latest time.Time, some bool) {
+	return d.evict(durable, before, &d.transient)
+}
+
+func (d *Directory[E]) evict(durable storage.Offset, before time.Time, lists ...*lru) (oldest, latest time.Time, some bool) {
+	for _, l := range lists {
+		for u := l.first; u != nil && u.used.Before(before); {
+			next := u.next
+			if u.last < durable {
+				if !u.used.IsZero() {
+					d.evictions++
+				}
+				d.Unload(d.entries[u.id])
+			}
+			u = next
 		}
-		el = el.Next()
-		if b.last < durable {
-			d.Unload(e)
+		if l.first == nil {
+			continue
 		}
+		if !some || l.first.used.Before(oldest) {
+			oldest = l.first.used
+		}
+		if l.last.used.After(latest) {
+			latest = l.last.used
+		}
+		some = true
 	}
-	if d.idle.Len() == 0 {
-		return oldest, latest, false
-	}
-	return d.idle.Front().Value.(E).Base().used, d.idle.Back().Value.(E).Base().used, true
+	return oldest, latest, some
 }
 
 // Unload removes an entity from memory, even if it is busy.
@@ -179,7 +214,7 @@ func (d *Directory[E]) Unload(e E) {
 	d.Keep(e)
 	d.unload(e)
 	b := e.Base()
-	b.InMemory, b.size = false, 0
+	b.InMemory, b.usage = false, nil
 	if !b.Stored {
 		delete(d.entries, e.ID())
 		d.recent = *new(E)

@@ -1,0 +1,62 @@
+package directory
+
+import (
+	"time"
+
+	"github.com/kcoord/kcoord/storage"
+)
+
+// usage describes an entity in memory. It is apart from Entry, because most stored entities may not be in memory.
+type usage struct {
+	id   string
+	last storage.Offset // offset of its latest record
+	size int            // bytes in memory
+	used time.Time      // when a request last used it; zero: not since it was loaded
+
+	list       *lru // nil: busy, or being loaded
+	prev, next *usage
+}
+
+// lru is a list of idle entities, the least recently used first.
+type lru struct {
+	first, last *usage
+	size        int // of all entities, in bytes
+}
+
+// insert puts u before next, or at the end if next is nil.
+//
+// REQUIRES: u is in no list.
+func (l *lru) insert(u, next *usage) {
+	u.list, u.next = l, next
+	if next == nil {
+		u.prev, l.last = l.last, u
+	} else {
+		u.prev, next.prev = next.prev, u
+	}
+	if u.prev == nil {
+		l.first = u
+	} else {
+		u.prev.next = u
+	}
+	l.size += u.size
+}
+
+// unlink removes u from its list, if it is in one.
+func (u *usage) unlink() {
+	l := u.list
+	if l == nil {
+		return
+	}
+	if u.prev == nil {
+		l.first = u.next
+	} else {
+		u.prev.next = u.next
+	}
+	if u.next == nil {
+		l.last = u.prev
+	} else {
+		u.next.prev = u.prev
+	}
+	l.size -= u.size
+	u.list, u.prev, u.next = nil, nil, nil
+}
