@@ -32,6 +32,7 @@ type Backend struct {
 	foldQueue    queue[*shard]        // shards with a long tail
 	cleanQueue   queue[*shard]        // shards with many superseded records
 	allTailBytes atomic.Int64         // sum of the shards' tailBytes
+	deferrals    deferrals
 
 	leader  atomic.Pointer[Leader] // the latest leader, until its uncommitted records are dropped
 	decoded decodedEntry           // memory that Apply reuses
@@ -99,6 +100,7 @@ func openLocked(dir string, index storage.Index, opts Options, lock io.Closer, i
 	b.reportQueue.init(b.err)
 	b.foldQueue.init(b.err)
 	b.cleanQueue.init(b.err)
+	b.startDeferrals()
 	b.commits.Go(b.commitLoop)
 	b.reports.Go(b.reportLoop)
 	b.folds.Go(b.foldLoop)
@@ -136,6 +138,9 @@ func (b *Backend) shard(id storage.ShardID) *shard {
 	s := b.shards[id]
 	if s == nil {
 		s = newShard(b, id)
+		if b.deferrals.limit > 0 {
+			s.tail.deferrals = &b.deferrals
+		}
 		b.shards[id] = s
 	}
 	return s
@@ -199,6 +204,7 @@ func (b *Backend) close(unlock func() error) error {
 	b.mu.Unlock()
 	b.stopping.Store(true)
 	b.compactionTimer.Stop()
+	b.deferrals.timer.Stop()
 	shards := b.allShards()
 	for _, s := range shards {
 		s.mu.Lock()

@@ -11,7 +11,7 @@ import (
 
 var _ storage.BodyScanner = (*Log)(nil)
 
-// ScanBodies implements storage.BodyScanner. It folds the tail once, and reads all entities with one iterator.
+// ScanBodies implements storage.BodyScanner. It folds their part of the tail, and reads all entities with one iterator.
 func (l *Log) ScanBodies(entities []string, visit func(entity int, at storage.Offset, r storage.Record)) error {
 	done, err := l.beginUse("scan")
 	if err != nil {
@@ -19,7 +19,14 @@ func (l *Log) ScanBodies(entities []string, visit func(entity int, at storage.Of
 	}
 	defer done()
 	s := l.shard
-	if err := s.fold(); err != nil {
+	var end storage.Offset
+	s.mu.Lock()
+	for _, entity := range entities {
+		end = max(end, s.tail.endOfEntity(entity))
+	}
+	end = max(end, s.tail.control+1) // it may commit pending records of any entity
+	s.mu.Unlock()
+	if err := s.foldUpTo(end); err != nil {
 		return fmt.Errorf("scan: %w", err)
 	}
 	bodies := regionKey(nil, s.id, regionBodies)

@@ -26,12 +26,17 @@
 // deletes superseded records below the fold position. A crash may undo a fold or a cleaning. Both are then repeated.
 //
 // Load and Entities read only the key table. They fold first if the tail has records that they need. Options.FoldBytes
-// limits the tail, and so the time to open a shard after a crash.
+// and Options.DeferredBytes limit the tail, and so the time to open a shard after a crash.
 //
 // Most steps are superseded by the next step of the same entity, because groups commit the same partitions over and
 // over. The tail index notices this during Append. A fold deletes such batches without reading them. A long tail is
 // folded in chunks, so the superseding step may be in a later chunk. This is safe: the step is durable, and Load folds
 // it before it reads the entity.
+//
+// With many groups, a tail of Options.FoldBytes would be folded before their next steps arrive. Each commit would then
+// write a row for each partition, and pebble would compact these rows again and again. So the latest step of an entity is
+// deferred: it does not count against the limits. Such a tail is folded from its old end, a little at a time. A follower
+// knows no entities and defers nothing, so its tail is short when it becomes the leader.
 //
 // # Transactions
 //

@@ -2,6 +2,7 @@ package pebblelog
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/kcoord/kcoord/storage"
@@ -28,7 +29,7 @@ func (b *Backend) foldLoop() {
 		}
 		for _, s := range shards {
 			s.foldQueued.Store(false)
-			if s.tailBytes.Load() >= b.opts.FoldBytes && !b.foldShard(s) {
+			if s.tailBytes.Load() >= b.opts.FoldBytes && !b.foldShard(s, s.endOfNextFold()) {
 				return
 			}
 		}
@@ -48,11 +49,11 @@ func (b *Backend) foldLongest() bool {
 			longest = s
 		}
 	}
-	return b.foldShard(longest)
+	return b.foldShard(longest, longest.endOfNextFold())
 }
 
-func (b *Backend) foldShard(s *shard) bool {
-	if err := s.fold(); err != nil {
+func (b *Backend) foldShard(s *shard, to storage.Offset) bool {
+	if err := s.foldUpTo(to); err != nil {
 		b.fail(fmt.Errorf("fold: %w", err))
 		return false
 	}
@@ -63,17 +64,23 @@ func (b *Backend) foldShard(s *shard) bool {
 //
 // The rows and the new fold position are written in one pebble batch without a sync. A crash may undo that batch. The
 // records are still in the log then, and are folded again.
-func (s *shard) fold() error {
+func (s *shard) fold() error { return s.foldUpTo(math.MaxInt64) }
+
+// foldUpTo is like fold, for the durable batches that begin below an offset.
+func (s *shard) foldUpTo(to storage.Offset) error {
 	s.folding.Lock()
 	defer s.folding.Unlock()
-	return s.foldTail(s.tailBytes.Load())
+	s.mu.Lock()
+	size := s.tail.sizeBelow(to)
+	s.mu.Unlock()
+	return s.foldTail(to, size)
 }
 
-// foldTail folds the tail, which has about tailBytes bytes.
+// foldTail is foldUpTo for batches that have about tailBytes bytes.
 //
 // REQUIRES: shard.folding held.
-func (s *shard) foldTail(tailBytes int64) error {
-	to := storage.Offset(s.durable.Load())
+func (s *shard) foldTail(to storage.Offset, tailBytes int64) error {
+	to = min(to, storage.Offset(s.durable.Load()))
 	for s.meta.folded < to {
 		began := time.Now()
 		size, err := s.foldChunk(to, tailBytes)

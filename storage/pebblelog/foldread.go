@@ -69,7 +69,7 @@ func (f *fold) reset() {
 func (f *fold) read(from, to storage.Offset, tailBytes int64) (storage.Offset, error) {
 	s := f.shard
 	s.mu.Lock()
-	f.obsolete = s.tail.supersededBatches(to, f.obsolete)
+	f.obsolete = s.tail.supersededBatches(to, storage.Offset(s.durable.Load()), f.obsolete)
 	s.mu.Unlock()
 	from, _ = f.skipObsolete(from)
 	iter, err := s.logIter(from)

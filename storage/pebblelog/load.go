@@ -26,7 +26,7 @@ func (l *Log) beginUse(operation string) (done func(), err error) {
 	return s.b.uses.Done, nil
 }
 
-// Load implements storage.Log. It folds the tail first if the tail has records of the entity. This is rare, because an
+// Load implements storage.Log. It first folds the tail up to the entity's last record. This is rare, because an
 // entity is only loaded if it was not used for a while.
 func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) error) error {
 	done, err := l.beginUse("load from")
@@ -36,16 +36,20 @@ func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) err
 	defer done()
 	s := l.shard
 	s.mu.Lock()
-	_, inTail := s.tail.entities[string(entity)]
-	controlInTail := s.tail.control >= 0
+	end, controlInTail := s.tail.endOfEntity(string(entity)), s.tail.control >= 0
 	s.mu.Unlock()
+	if end > 0 {
+		if err := s.foldUpTo(end); err != nil {
+			return fmt.Errorf("load: %w", err)
+		}
+	}
 	iter, err := s.pendingIter(entity)
 	if err != nil {
 		return err
 	}
 	defer func() { iter.Close() }()
 	hasPending := iter.First()
-	if inTail || hasPending && controlInTail {
+	if hasPending && controlInTail {
 		if err := s.fold(); err != nil {
 			return fmt.Errorf("load: %w", err)
 		}
@@ -90,10 +94,10 @@ func (l *Log) LoadOrphans(prefixes [][]byte, visit func(storage.Offset, storage.
 	defer done()
 	s := l.shard
 	s.mu.Lock()
-	inTail := slices.ContainsFunc(prefixes, s.tail.hasOrphan)
+	end := s.tail.endOfOrphans(prefixes)
 	s.mu.Unlock()
-	if inTail {
-		if err := s.fold(); err != nil {
+	if end > 0 {
+		if err := s.foldUpTo(end); err != nil {
 			return fmt.Errorf("load: %w", err)
 		}
 	}

@@ -48,8 +48,15 @@ func noFoldOptions(fs vfs.FS) Options {
 	return o
 }
 
+// deferringOptions returns options with which folds often end within the tail.
+func deferringOptions(fs vfs.FS) Options {
+	o := smallOptions(fs)
+	o.FoldBytes, o.FoldTotalBytes, o.DeferredBytes = 200, 400, 4*minCharge
+	return o
+}
+
 func TestLog(t *testing.T) {
-	for name, opts := range map[string]func(vfs.FS) Options{"folding": smallOptions, "tail": noFoldOptions} {
+	for name, opts := range map[string]func(vfs.FS) Options{"folding": smallOptions, "tail": noFoldOptions, "deferring": deferringOptions} {
 		t.Run(name, func(t *testing.T) {
 			seed := uint64(0)
 			logtest.Run(t, func(t logtest.TB) *logtest.Store {

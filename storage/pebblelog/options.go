@@ -25,6 +25,11 @@ type Options struct {
 	// then delete most superseded records before pebble writes them to a table.
 	FoldBytes, FoldTotalBytes int64
 
+	// DeferredBytes lets the tails exceed these limits by the latest step of each entity, up to this size in total. The
+	// entity's next step can then supersede it, even if very many entities take turns. This saves most rows of the key
+	// table, but makes a start after a crash longer. The default is 0.
+	DeferredBytes int64
+
 	// CleanBytes is how much a shard's log must grow before it is cleaned again. The default is 4 MiB.
 	CleanBytes int64
 	// TombstoneRetention is how long tombstones stay in the log. The default is 24 h.
@@ -32,8 +37,8 @@ type Options struct {
 	// Now returns the time that is compared with the times of tombstones. The default is time.Now.
 	Now func() time.Time
 
-	// CacheBytes is the size of pebble's block cache. The default is 32 MiB. MemTableBytes is the size of a memtable.
-	// The default is 16 MiB. There can be several memtables at a time.
+	// CacheBytes is the size of pebble's block cache. The default is 48 MiB. MemTableBytes is the size of a memtable.
+	// The default is 16 MiB. There are usually two memtables, and pebble takes their memory from the cache.
 	CacheBytes    int64
 	MemTableBytes uint64
 
@@ -60,7 +65,7 @@ func (o *Options) setDefaults() {
 	setDefault(&o.FoldTotalBytes, 8<<20)
 	setDefault(&o.CleanBytes, 4<<20)
 	setDefault(&o.TombstoneRetention, 24*time.Hour)
-	setDefault(&o.CacheBytes, 32<<20)
+	setDefault(&o.CacheBytes, 48<<20)
 	setDefault(&o.MemTableBytes, 16<<20)
 	setDefault(&o.Writes, new(WriteTimer))
 	if o.Now == nil {

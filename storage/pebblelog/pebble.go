@@ -52,15 +52,15 @@ func (b *Backend) pebbleOptions() *pebble.Options {
 		}
 	}}
 	o := &pebble.Options{
-		FS:                 watch,
+		FS:                 tableFS{watch},
 		FormatMajorVersion: pebble.FormatTableFormatV6, // fixed, because it decides which releases can read the folder
 		CacheSize:          b.opts.CacheBytes,
 		MemTableSize:       b.opts.MemTableBytes,
 		MaxOpenFiles:       b.opts.MaxOpenFiles,
 		// Writes wait when more than two memtables are waiting for their flush.
 		MemTableStopWritesThreshold: 3,
-		// Every Load reads L0, so it must stay small.
-		L0CompactionThreshold: 4,
+		// Every Load reads L0, so it must stay small. But a compaction of L0 may rewrite the whole key table.
+		L0CompactionThreshold: 8,
 		// L0 needs room for everything that is flushed before the compactions start.
 		L0StopWritesThreshold: stopWrites,
 		Logger:                logger{b},

@@ -42,7 +42,7 @@ type shard struct {
 	// fullSets are earlier write sets that wait for their own entries. Only a quorum has them.
 	fullSets []writeSet
 
-	tailBytes   atomic.Int64 // sum of tailBatch.weight for all durable batches that are not folded
+	tailBytes   atomic.Int64 // sum of tailBatch.weight for all durable batches that are not folded, without tailIndex.deferred
 	foldQueued  atomic.Bool
 	cleanQueued atomic.Bool
 
@@ -107,7 +107,7 @@ func (s *shard) load() error {
 	defer s.folding.Unlock()
 	// This tail is not added to Backend.allTailBytes. Otherwise the fold loop would fold this shard too, and end the
 	// process if the shard is unreadable.
-	if err := s.foldTail(tailBytes); err != nil {
+	if err := s.foldTail(end, tailBytes); err != nil {
 		return err
 	}
 	s.loaded.Store(true)

@@ -88,7 +88,7 @@ func (w *work) snapshot() Work {
 func (b *Backend) Stats() Stats {
 	s := Stats{
 		Flush: b.counts.flush.snapshot(), Append: b.counts.append.snapshot(), Batch: b.counts.batch.snapshot(),
-		Tail: b.allTailBytes.Load(), Folds: b.counts.folds.snapshot(), Cleans: b.counts.cleans.snapshot(),
+		Tail: b.allTailBytes.Load() + b.deferrals.bytes.Load(), Folds: b.counts.folds.snapshot(), Cleans: b.counts.cleans.snapshot(),
 	}
 	if b.err() != nil || !b.beginUse() {
 		return s

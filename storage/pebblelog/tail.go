@@ -31,6 +31,10 @@ type tailIndex struct {
 	superseded []storage.Offset
 	replicated bool
 
+	deferrals *deferrals     // nil: no step is deferred
+	deferred  int64          // the sum of the entities' deferred bytes
+	old       storage.Offset // the durable end at the latest call of foldOld
+
 	// The entity of the previous record. Records of one step mostly belong to the same entity.
 	lastName   []byte
 	lastEntity *tailEntity
@@ -41,7 +45,8 @@ type tailEntity struct {
 	lastOffset storage.Offset // the offset of its last record
 	// lastBatch contains the last step, if another step can supersede that step as a whole. Otherwise it is nil.
 	lastBatch *tailBatch
-	lastKeys  []byte // the keys of that step, each with its length before it
+	lastKeys  []byte // the keys of that step: see appendKeys
+	deferred  int64  // bytes of that step that do not count in shard.tailBytes
 }
 
 // tailBatch describes a batch in the tail. There can be one for each commit, so it is small.
@@ -95,19 +100,36 @@ func (x *tailIndex) beginStep(recs []storage.Record) step {
 // lastStepWrote reports whether the entity's last step wrote exactly the keys of recs, in the same order. It is false
 // if recs contains a tombstone or a record of a transaction.
 func (t *tailEntity) lastStepWrote(recs []storage.Record) bool {
-	keys := t.lastKeys
+	keys, previous := t.lastKeys, []byte(nil)
 	for i := range recs {
 		r := &recs[i]
-		if r.Value == nil || r.Txn != (storage.Txn{}) || len(keys) < 4 {
+		if r.Value == nil || r.Txn != (storage.Txn{}) || len(keys) == 0 {
 			return false
 		}
-		n := binary.LittleEndian.Uint32(keys)
-		if uint64(len(keys)-4) < uint64(n) || !bytes.Equal(keys[4:4+n], r.Key) {
+		shared, n := binary.Uvarint(keys)
+		size, m := binary.Uvarint(keys[n:])
+		rest := keys[n+m:][:size]
+		if uint64(len(r.Key)) != shared+size || !bytes.HasPrefix(r.Key, previous[:shared]) || !bytes.HasSuffix(r.Key, rest) {
 			return false
 		}
-		keys = keys[4+n:]
+		keys, previous = keys[n+m+len(rest):], r.Key
 	}
 	return len(keys) == 0
+}
+
+// appendKeys appends the keys of records. For each key it stores how many bytes it shares with the previous one, and the
+// other bytes with their length.
+func appendKeys(keys []byte, recs []storage.Record) []byte {
+	var previous []byte
+	for i := range recs {
+		key, shared := recs[i].Key, 0
+		for shared < min(len(key), len(previous)) && key[shared] == previous[shared] {
+			shared++
+		}
+		keys = binary.AppendUvarint(binary.AppendUvarint(keys, uint64(shared)), uint64(len(key)-shared))
+		keys, previous = append(keys, key[shared:]...), key
+	}
+	return keys
 }
 
 // addRecord adds a record of the step. The record is in the batch that began last.
@@ -146,12 +168,9 @@ func (x *tailIndex) endStep(s *step, recs []storage.Record, end storage.Offset) 
 		}
 		lighter -= previous.weight()
 	case s.repeatable:
-		keys := s.entity.lastKeys[:0]
-		for i := range recs {
-			keys = binary.LittleEndian.AppendUint32(keys, uint32(len(recs[i].Key)))
-			keys = append(keys, recs[i].Key...)
-		}
-		s.entity.lastKeys = keys
+		var buf [256]byte
+		s.entity.lastKeys = append(s.entity.lastKeys[:0], appendKeys(buf[:0], recs)...)
+		lighter = x.deferStep(s.entity, recs)
 	default:
 		return 0
 	}
@@ -177,36 +196,56 @@ func (x *tailIndex) entityOf(key []byte) *tailEntity {
 	return t
 }
 
-// hasOrphan reports whether the tail has an orphan whose key begins with a prefix.
-func (x *tailIndex) hasOrphan(prefix []byte) bool {
-	for key := range x.orphans {
-		if len(key) >= len(prefix) && key[:len(prefix)] == string(prefix) {
-			return true
-		}
+// endOfEntity returns the offset after the last record of an entity, or 0 if the tail has none.
+func (x *tailIndex) endOfEntity(name string) storage.Offset {
+	if t := x.entities[name]; t != nil {
+		return t.lastOffset + 1
 	}
-	return false
+	return 0
 }
 
-// supersededBatches finds the batches that a fold up to a durable offset need not read. It appends them to a slice, in
-// log order.
-func (x *tailIndex) supersededBatches(to storage.Offset, all []*tailBatch) []*tailBatch {
+// endOfOrphans returns the offset after the last orphan whose key begins with a prefix, or 0 if the tail has none.
+func (x *tailIndex) endOfOrphans(prefixes [][]byte) (end storage.Offset) {
+	for key, at := range x.orphans {
+		for _, prefix := range prefixes {
+			if len(key) >= len(prefix) && key[:len(prefix)] == string(prefix) {
+				end = max(end, at+1)
+			}
+		}
+	}
+	return end
+}
+
+// supersededBatches finds the batches below the offset to that durable steps have superseded, so that a fold need not
+// read them. It appends them to a slice, in log order.
+func (x *tailIndex) supersededBatches(to, durable storage.Offset, all []*tailBatch) []*tailBatch {
 	for _, b := range x.batches {
 		if b.base >= to {
 			break
 		}
-		if b.liveSteps == 0 && b.supersededAt <= to {
+		if b.liveSteps == 0 && b.supersededAt <= durable {
 			all = append(all, b)
 		}
 	}
 	return all
 }
 
-// dropFolded removes everything below the fold position, which is the end of a batch. It returns the weight of the
-// removed batches.
+// sizeBelow returns the weight of the batches that begin below an offset.
+func (x *tailIndex) sizeBelow(to storage.Offset) (size int64) {
+	n, _ := x.search(to)
+	for _, b := range x.batches[:n] {
+		size += b.weight()
+	}
+	return size
+}
+
+// dropFolded removes everything below the fold position, which is the end of a batch. It returns by how much the
+// weight of the tail has decreased.
 func (x *tailIndex) dropFolded(folded storage.Offset) (weight int64) {
 	for name, t := range x.entities {
 		if t.lastOffset < folded {
 			delete(x.entities, name)
+			weight -= x.endDeferral(t)
 		}
 	}
 	maps.DeleteFunc(x.orphans, func(_ string, at storage.Offset) bool { return at < folded })
@@ -239,6 +278,9 @@ func (x *tailIndex) dropUncommitted(from storage.Offset) (heavier int64) {
 			b.liveSteps = 1
 			heavier += b.weight()
 		}
+	}
+	for _, t := range x.entities {
+		heavier += x.endDeferral(t)
 	}
 	clear(x.entities)
 	clear(x.orphans)

@@ -130,7 +130,7 @@ func TestFoldSkipsSupersededBatches(t *testing.T) {
 
 func bases(x *tailIndex, to storage.Offset) string {
 	var all []string
-	for _, b := range x.supersededBatches(to, nil) {
+	for _, b := range x.supersededBatches(to, to, nil) {
 		all = append(all, fmt.Sprint(b.base))
 	}
 	return strings.Join(all, " ")
