@@ -52,6 +52,7 @@ type Config struct {
 
 	NodeID               int // the broker's node id; -1 if not set
 	Shards               int // partitions of __consumer_offsets
+	IdleMemory           int // bytes; 0 follows the memory of the process
 	MaxRequestBytes      int
 	MaxIdle              time.Duration // negative: no limit
 	MaxConnections       int

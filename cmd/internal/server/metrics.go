@@ -39,6 +39,9 @@ var (
 	descGroupsGone = desc("kcoord_group_removed_groups_total", "Removed groups, by reason.", "reason")
 	descQuarantine = desc("kcoord_quarantined_groups", "Groups that are unavailable because one of their records cannot be read.")
 	descIdle       = desc("kcoord_idle_memory_bytes", "Memory of groups and transactional ids that are loaded but not in use, in bytes.")
+	descIdleLimit  = desc("kcoord_idle_memory_max_bytes", "Limit of kcoord_idle_memory_bytes: the setting idle.memory.max.bytes, or its default.")
+	descMisses     = desc("kcoord_idle_memory_misses_total", "Groups and transactional ids that were looked up on disk, including new names and background work.")
+	descEvictions  = desc("kcoord_idle_memory_evictions_total", "Groups and transactional ids that clients had used and that were evicted. If it grows with the requests, raise idle.memory.max.bytes.")
 	descResident   = desc("kcoord_group_resident_entries", "Groups and offsets in memory. Deprecated: use kcoord_idle_memory_bytes.")
 	descWaiting    = desc("kcoord_group_waiting_requests", "Requests that wait for the disk, or for other members and timers.", "for")
 	descTail       = desc("kcoord_log_tail_bytes", "Size of the log that is not folded into the key table yet.")
@@ -52,7 +55,7 @@ func (m *coordinatorMetrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		descGroups, descShards, descLoad, descLoadMax, descCommits, descExpired, descDeleted, descRebalance, descFlush, descAppend, descBatch,
 		descLogSize, descEvicted, descGroupsGone, descQuarantine, descIdle, descResident, descWaiting, descTail, descWork, descWorkBytes, descWorkTime,
-		descEpochs, descAssign, descRevocation,
+		descEpochs, descAssign, descRevocation, descIdleLimit, descMisses, descEvictions,
 	} {
 		ch <- d
 	}
@@ -85,6 +88,9 @@ func (m *coordinatorMetrics) Collect(ch chan<- prometheus.Metric) {
 	count(descGroupsGone, s.Counters.GroupsDeleted, "deleted")
 	gauge(descQuarantine, float64(s.Counters.Quarantined))
 	gauge(descIdle, float64(s.Idle))
+	gauge(descIdleLimit, float64(s.IdleLimit))
+	count(descMisses, s.Misses)
+	count(descEvictions, s.Evictions)
 	gauge(descResident, float64(s.Resident))
 	gauge(descWaiting, float64(s.Gated), "disk")
 	gauge(descWaiting, float64(s.Parked), "members")

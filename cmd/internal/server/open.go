@@ -98,11 +98,16 @@ func (s *server) openStorage() error {
 	return nil
 }
 
+// maxDeferredBytes is enough for the commits of 150,000 groups with ten partitions. It limits the time to start after a
+// crash.
+const maxDeferredBytes = 128 << 20
+
 func (s *server) logOptions() pebblelog.Options {
 	return pebblelog.Options{
-		IndexVersion: coordinator.IndexVersion,
-		MaxOpenFiles: s.fileLimits.tables,
-		Logf:         func(format string, args ...any) { s.log.Debug().Str("part", "pebble").Msgf(format, args...) },
+		IndexVersion:  coordinator.IndexVersion,
+		MaxOpenFiles:  s.fileLimits.tables,
+		DeferredBytes: min(s.idleMemory, maxDeferredBytes),
+		Logf:          func(format string, args ...any) { s.log.Debug().Str("part", "pebble").Msgf(format, args...) },
 	}
 }
 

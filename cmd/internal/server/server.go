@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -26,6 +27,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/memory"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
@@ -36,6 +38,7 @@ type server struct {
 	config      config.Config                 // settings at the start
 	version     string
 	fileLimits  fileLimits
+	idleMemory  int64 // idle.memory.max.bytes, or its default
 	systemd     *systemdNotifier
 	kafka       *kafka.Server
 	adminAccess admin.Access
@@ -84,6 +87,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	s := &server{
 		load: o.Load, version: o.Version, systemd: newSystemdNotifier(), config: c, fileLimits: divideFileLimit(openFileLimit()), current: c, log: newLog(c),
 		metrics: prometheus.NewRegistry(), failed: make(chan error, 3), instance: rand.Text(), isEmbedded: o.StartBroker != nil,
+		idleMemory: cmp.Or(int64(c.IdleMemory), memory.Setup().Idle()),
 	}
 	s.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	if len(c.Ignored) > 0 {
