@@ -1,0 +1,73 @@
+package pebblelog
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/kcoord/kcoord/storage"
+)
+
+// TestDeferral lets entities take turns whose steps together exceed the limit of the tail. With room for all of them,
+// they write no rows until they are idle or loaded.
+func TestDeferral(t *testing.T) {
+	const entities, rounds = 100, 5
+	for _, room := range []int64{entities, entities / 10} {
+		fs := vfs.NewCrashableMem()
+		o := smallOptions(fs)
+		o.FoldBytes, o.FoldTotalBytes, o.DeferredBytes = 3000, 3000, room*minCharge
+		b := mustOpen(t, "data", o)
+		log, durable := openShard(t, b, 0)
+		for i := range entities * rounds {
+			name, value := fmt.Sprint("e", i%entities), fmt.Sprint(i/entities)
+			if err := log.Append([]storage.Record{body(name, "a", value), body(name, "b", value)}); err != nil {
+				t.Fatal(err)
+			}
+			durable.Wait(t, log.End())
+		}
+		s := b.shard(0)
+		rows := func() int {
+			live, _, err := s.liveOffsets(log.End(), 0, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return len(live)
+		}
+		if got := rows(); (got == 0) != (room == entities) || b.deferrals.charged.Load() > o.DeferredBytes {
+			t.Errorf("room for %d: %d rows, %d bytes are charged", room, got, b.deferrals.charged.Load())
+		}
+		check := func(log storage.Log, entity int) {
+			t.Helper()
+			var got string
+			err := log.Load(fmt.Append(nil, "e", entity), func(_ storage.Offset, r storage.Record) error {
+				got += string(r.Value)
+				return nil
+			})
+			if err != nil || got != "44" {
+				t.Fatalf("room for %d: e%d has %q, error %v", room, entity, got, err)
+			}
+		}
+		if check(log, 9); room == entities && rows() != 20 {
+			t.Errorf("the load of the tenth entity has written %d rows", rows())
+		}
+
+		o.FS = fs.CrashClone(vfs.CrashCloneCfg{})
+		crashed := mustOpen(t, "data", o)
+		again, _ := openShard(t, crashed, 0)
+		for i := range entities {
+			check(again, i)
+		}
+
+		b.foldOld()
+		b.foldOld()
+		if room == entities && (rows() != 2*entities || b.Stats().Tail != 0 || b.deferrals.charged.Load() != 0) {
+			t.Errorf("when idle: %d rows, %d bytes in the tail, %d are charged", rows(), b.Stats().Tail, b.deferrals.charged.Load())
+		}
+		for _, b := range []*Backend{b, crashed} {
+			if err := b.Close(); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+}
