@@ -163,8 +163,8 @@ func (m *Machine) Evict(durable storage.Offset, before time.Time) (oldest, lates
 	return m.dir.Evict(durable, before)
 }
 
-// TransientSize implements machine.Cache.
-func (m *Machine) TransientSize() int { return m.dir.TransientSize() }
+// TransientSizes implements machine.Cache.
+func (m *Machine) TransientSizes() (unused, unstored int) { return m.dir.TransientSizes() }
 
 // EvictTransient implements machine.Cache.
 func (m *Machine) EvictTransient(durable storage.Offset, before time.Time) (oldest, latest time.Time, some bool) {

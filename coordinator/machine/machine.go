@@ -134,8 +134,10 @@ type Machine[Req, Rec, Resp, Eff any] interface {
 
 // Cache is a Machine that tells its transient entities from the other idle ones: see package directory.
 type Cache interface {
-	// TransientSize and EvictTransient are like IdleSize and Evict, for the transient entities.
-	TransientSize() int
+	// TransientSizes returns two parts of IdleSize: of the entities that no request has used since they were loaded, and
+	// of the other entities without records.
+	TransientSizes() (unused, unstored int)
+	// EvictTransient is like Evict, for these two kinds.
 	EvictTransient(durable storage.Offset, before time.Time) (oldest, latest time.Time, some bool)
 	// Evictions returns how many entities were evicted after a request had used them.
 	Evictions() int64

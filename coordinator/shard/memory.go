@@ -10,27 +10,25 @@ const maxTransient = 32 << 20
 
 // Memory limits the memory of idle entities for all shards of a node.
 type Memory struct {
-	idle, transient budget
-	full            chan struct{}
+	limit int64
+	full  chan struct{}
+
+	// The memory of entities that no request has used since they were loaded, of the others, and of those others that
+	// have no records.
+	unused, used, unstored atomic.Int64
 
 	misses, evictions atomic.Int64
 }
 
-// budget is the memory of some entities, in bytes.
-type budget struct {
-	limit int64
-	used  atomic.Int64
-}
-
-func (b *budget) isExceeded() bool { return b.used.Load() > b.limit }
-
 // NewMemory returns a Memory with a limit in bytes.
-func NewMemory(limit int64) *Memory {
-	return &Memory{idle: budget{limit: limit}, transient: budget{limit: maxTransient}, full: make(chan struct{}, 1)}
-}
+func NewMemory(limit int64) *Memory { return &Memory{limit: limit, full: make(chan struct{}, 1)} }
 
 // Used returns how many bytes the idle entities of all shards take.
-func (m *Memory) Used() int64 { return m.idle.used.Load() }
+func (m *Memory) Used() int64 { return m.unused.Load() + m.used.Load() }
+
+func (m *Memory) isExceeded() bool {
+	return m.Used() > m.limit || m.unused.Load()+m.unstored.Load() > maxTransient
+}
 
 // Misses returns how often an entity was read from a log, for a request or for background work.
 func (m *Memory) Misses() int64 { return m.misses.Load() }
@@ -43,8 +41,8 @@ func (m *Memory) Full() <-chan struct{} { return m.full }
 
 // footprint is what a shard has reported to its Memory.
 type footprint struct {
-	idle, transient int
-	evictions       int64
+	idle, unused, unstored int
+	evictions              int64
 }
 
 // reportIdle reports the memory of idle entities to Memory.
@@ -54,7 +52,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) reportIdle() {
 		now.idle = s.m.IdleSize()
 	}
 	if s.cache != nil {
-		now.transient, now.evictions = s.cache.TransientSize(), s.cache.Evictions()
+		now.unused, now.unstored = s.cache.TransientSizes()
+		now.evictions = s.cache.Evictions()
 	}
 	if now != s.footprint && s.o.Memory != nil {
 		s.o.Memory.update(s.footprint, now)
@@ -63,10 +62,11 @@ func (s *Shard[Req, Rec, Resp, Eff]) reportIdle() {
 }
 
 func (m *Memory) update(was, now footprint) {
-	m.idle.used.Add(int64(now.idle - was.idle))
-	m.transient.used.Add(int64(now.transient - was.transient))
+	m.unused.Add(int64(now.unused - was.unused))
+	m.used.Add(int64(now.idle - now.unused - (was.idle - was.unused)))
+	m.unstored.Add(int64(now.unstored - was.unstored))
 	m.evictions.Add(max(now.evictions-was.evictions, 0)) // a new machine counts from 0
-	if now.idle > was.idle && m.idle.isExceeded() || now.transient > was.transient && m.transient.isExceeded() {
+	if now.idle > was.idle && m.isExceeded() {
 		select {
 		case m.full <- struct{}{}:
 		default:
@@ -98,22 +98,30 @@ func (t transients[Req, Rec, Resp, Eff]) Evict(before time.Time) (oldest, latest
 // NeverUsed is an argument for Evict. It selects entities that no request has used since they were loaded.
 var NeverUsed = time.Time{}.Add(1)
 
-// Evict evicts the least recently used entities of all shards, until an eighth of the limit is free. It keeps the
-// entity that was used last, even if it is too large. Otherwise each request would load it again. If it is enough to
-// evict the entities that only background work has read, Evict keeps all others.
+// Evict first evicts the entities that only background work has read. If the others exceed a limit by themselves, it
+// evicts the least recently used ones until an eighth of that limit is free. It keeps the entity that was used last, even
+// if it is too large. Otherwise each request would load it again.
 func (m *Memory) Evict(shards []Evicter) {
+	if !m.isExceeded() {
+		return
+	}
 	var transient []Evicter
 	for _, s := range shards {
+		s.Evict(NeverUsed)
 		if s, ok := s.(interface{ transients() Evicter }); ok {
 			transient = append(transient, s.transients())
 		}
 	}
-	m.transient.evict(transient)
-	m.idle.evict(shards)
+	evictOldest(transient, &m.unstored, maxTransient)
+	evictOldest(shards, &m.used, m.limit)
 }
 
-func (b *budget) evict(shards []Evicter) {
-	for before, goal := NeverUsed, b.limit; b.used.Load() > goal; {
+// evictOldest reduces the memory that the argument used counts, if it exceeds a limit.
+func evictOldest(shards []Evicter, used *atomic.Int64, limit int64) {
+	if used.Load() <= limit {
+		return
+	}
+	for before := NeverUsed; used.Load() > limit-limit/8; {
 		var oldest, latest time.Time
 		none := true
 		for _, s := range shards {
@@ -131,9 +139,6 @@ func (b *budget) evict(shards []Evicter) {
 		}
 		if none || !oldest.Before(latest) || !before.Before(latest) {
 			return
-		}
-		if before.After(NeverUsed) {
-			goal = b.limit - b.limit/8
 		}
 		// Continue with the next eighth of the time between the oldest and the latest use.
 		if next := oldest.Add(latest.Sub(oldest)/8 + 1); next.After(before) {

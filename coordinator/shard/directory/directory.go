@@ -48,8 +48,9 @@ type Directory[E Entity] struct {
 
 	recent E // the latest result of Find, because a step looks up the same entity several times
 
-	kept, transient lru // the idle entities
-	evictions       int64
+	// The idle entities: those that no request has used since they were loaded, and the others by Entry.Stored.
+	unused, unstored, stored lru
+	evictions                int64
 }
 
 // New returns an empty directory. create returns the entity of a new id. unload removes an entity's state from memory.
@@ -123,7 +124,7 @@ func (d *Directory[E]) Loaded(e E, idle bool) {
 	u := usageOf(e)
 	u.used = time.Time{}
 	if u.unlink(); idle {
-		d.transient.insert(u, d.transient.first)
+		d.unused.push(u)
 	}
 }
 
@@ -135,9 +136,9 @@ func (d *Directory[E]) Used(e E, now time.Time, idle bool) {
 	switch b := e.Base(); {
 	case !idle || !b.InMemory:
 	case b.Stored:
-		d.kept.insert(u, nil)
+		d.stored.push(u)
 	default:
-		d.transient.insert(u, nil)
+		d.unstored.push(u)
 	}
 }
 
@@ -145,7 +146,7 @@ func (d *Directory[E]) Used(e E, now time.Time, idle bool) {
 // count as a use, because background work writes them, too.
 func (d *Directory[E]) Changed(e E, now time.Time, idle bool) {
 	u := usageOf(e)
-	if idle != (u.list != nil) || !u.used.IsZero() && e.Base().Stored != (u.list == &d.kept) {
+	if idle != (u.list != nil) || !u.used.IsZero() && e.Base().Stored != (u.list == &d.stored) {
 		d.Used(e, now, idle)
 	}
 }
@@ -163,10 +164,10 @@ func (d *Directory[E]) Resize(e E, size int) {
 }
 
 // IdleSize returns the memory that the idle entities take, in bytes.
-func (d *Directory[E]) IdleSize() int { return d.kept.size + d.transient.size }
+func (d *Directory[E]) IdleSize() int { return d.unused.size + d.unstored.size + d.stored.size }
 
-// TransientSize returns the part of IdleSize that transient entities take.
-func (d *Directory[E]) TransientSize() int { return d.transient.size }
+// TransientSizes returns the parts of IdleSize that the two kinds of transient entities take.
+func (d *Directory[E]) TransientSizes() (unused, unstored int) { return d.unused.size, d.unstored.size }
 
 // Evictions returns how many entities were evicted after a request had used them.
 func (d *Directory[E]) Evictions() int64 { return d.evictions }
@@ -175,12 +176,12 @@ func (d *Directory[E]) Evictions() int64 { return d.evictions }
 // durable. For the remaining idle entities it returns the earliest and the latest time of use. The last result is false
 // if no idle entity remains.
 func (d *Directory[E]) Evict(durable storage.Offset, before time.Time) (oldest, latest time.Time, some bool) {
-	return d.evict(durable, before, &d.transient, &d.kept)
+	return d.evict(durable, before, &d.unused, &d.unstored, &d.stored)
 }
 
 // EvictTransient is like Evict, for the transient entities.
 func (d *Directory[E]) EvictTransient(durable storage.Offset, before time.Time) (oldest, latest time.Time, some bool) {
-	return d.evict(durable, before, &d.transient)
+	return d.evict(durable, before, &d.unused, &d.unstored)
 }
 
 func (d *Directory[E]) evict(durable storage.Offset, before time.Time, lists ...*lru) (oldest, latest time.Time, some bool) {

@@ -23,21 +23,16 @@ type lru struct {
 	size        int // of all entities, in bytes
 }
 
-// insert puts u before next, or at the end if next is nil.
+// push appends u.
 //
 // REQUIRES: u is in no list.
-func (l *lru) insert(u, next *usage) {
-	u.list, u.next = l, next
-	if next == nil {
-		u.prev, l.last = l.last, u
-	} else {
-		u.prev, next.prev = next.prev, u
-	}
-	if u.prev == nil {
+func (l *lru) push(u *usage) {
+	if u.list, u.prev = l, l.last; l.last == nil {
 		l.first = u
 	} else {
-		u.prev.next = u
+		l.last.next = u
 	}
+	l.last = u
 	l.size += u.size
 }
 
