@@ -131,8 +131,8 @@ func TestMetricsAreCollected(t *testing.T) {
 	for _, f := range families {
 		got[f.GetName()] = f.String()
 	}
-	if len(got) != 25 {
-		t.Errorf("%d metrics were collected, not 25", len(got))
+	if len(got) != 28 {
+		t.Errorf("%d metrics were collected, not 28", len(got))
 	}
 	flush := got["kafka_coordinator_group_batch_flush_time_seconds"]
 	for _, want := range []string{"sample_count:6", "cumulative_count:1", "cumulative_count:3"} {
