@@ -6,6 +6,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/groupscan"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -98,6 +99,24 @@ func (n *Node) StoredGroup(req group.Request, reply func(group.Response, error))
 // or the first error.
 func (n *Node) EachGroup(req group.Request, reply func([]group.Response, error)) {
 	askAll(n.groups, req, reply)
+}
+
+// SomeGroups is like EachGroup, for the shards with from <= number < to.
+func (n *Node) SomeGroups(from, to int, req group.Request, reply func([]group.Response, error)) {
+	askAll(n.groups[from:to], req, reply)
+}
+
+// HasGroup reports whether an open shard has a group. It does not load the group.
+func (n *Node) HasGroup(id string) (has bool) {
+	n.groups[ShardOf(id, len(n.groups))].Look(func(m groupMachine) { has = m != nil && m.(*group.Machine).Exists(id) })
+	return has
+}
+
+// ScanGroups visits each group of a shard once, in any order. It neither loads nor uses a group, so it evicts none. It
+// sees all commits that were acknowledged before the call, and may see some that are not durable yet. The offsets are
+// valid only during visit, which runs without the shard's lock.
+func (n *Node) ScanGroups(shard int, visit func(group.Scanned)) error {
+	return groupscan.Scan(n.groups[shard], visit)
 }
 
 // Partitions returns the number of partitions of __consumer_offsets, which are the shards of groups.

@@ -79,11 +79,11 @@ func (h metricsHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if acceptsGzip(r) {
 		w.Header().Set("Content-Encoding", "gzip")
 		compressed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // fails only for an invalid level
-		defer compressed.Close()
+		defer func() { _ = compressed.Close() }()
 		body = compressed
 	}
 	out := bufio.NewWriterSize(body, 64<<10)
-	defer out.Flush() // writes fail only if the scraper has left
+	defer func() { _ = out.Flush() }() // writes fail only if the scraper has left
 	for _, f := range families {
 		_, _ = expfmt.MetricFamilyToText(out, f)
 	}

@@ -1,4 +1,5 @@
-package coordinator
+// Package groupscan reads the offsets of all groups of a shard: from memory if they are loaded, and otherwise from disk.
+package groupscan
 
 import (
 	"bytes"
@@ -8,25 +9,19 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/storage"
 )
 
-// SomeGroups is like EachGroup, for the shards with from <= number < to.
-func (n *Node) SomeGroups(from, to int, req group.Request, reply func([]group.Response, error)) {
-	askAll(n.groups[from:to], req, reply)
-}
+type groupShard = shard.Shard[group.Request, state.Record, group.Response, group.Effect]
 
-// HasGroup reports whether an open shard has a group. It does not load the group.
-func (n *Node) HasGroup(id string) (has bool) {
-	_ = n.lookAtGroups(int(ShardOf(id, len(n.groups))), func(m *group.Machine) { has = m.Exists(id) })
-	return has
-}
-
-func (n *Node) lookAtGroups(shard int, see func(*group.Machine)) error {
-	err := ErrLoading
-	n.groups[shard].Look(func(m groupMachine) {
+// look calls see between two steps of an open shard.
+func look(s *groupShard, see func(*group.Machine)) error {
+	err := shard.ErrLoading
+	s.Look(func(m machine.Machine[group.Request, state.Record, group.Response, group.Effect]) {
 		if m != nil {
 			see(m.(*group.Machine))
 			err = nil
@@ -35,20 +30,18 @@ func (n *Node) lookAtGroups(shard int, see func(*group.Machine)) error {
 	return err
 }
 
-// ScanGroups visits each group of a shard once, in any order. It neither loads nor uses a group, so it evicts none. It
-// sees all commits that were acknowledged before the call, and may see some that are not durable yet. The offsets are
-// valid only during visit, which runs without the shard's lock.
-func (n *Node) ScanGroups(shard int, visit func(group.Scanned)) error {
-	if err := n.groups[shard].Open(); err != nil {
+// Scan implements coordinator.Node.ScanGroups.
+func Scan(s *groupShard, visit func(group.Scanned)) error {
+	if err := s.Open(); err != nil {
 		return err
 	}
 	var resident, stored []string
-	if err := n.lookAtGroups(shard, func(m *group.Machine) { resident, stored = m.Residents() }); err != nil {
+	if err := look(s, func(m *group.Machine) { resident, stored = m.Residents() }); err != nil {
 		return err
 	}
 	var batch group.ScanBatch
 	for len(resident) > 0 {
-		if err := n.lookAtGroups(shard, func(m *group.Machine) { resident = m.Scan(resident, &batch) }); err != nil {
+		if err := look(s, func(m *group.Machine) { resident = m.Scan(resident, &batch) }); err != nil {
 			return err
 		}
 		for _, g := range batch.Groups {
@@ -60,11 +53,11 @@ func (n *Node) ScanGroups(shard int, visit func(group.Scanned)) error {
 		return nil
 	}
 	slices.Sort(stored)
-	s := storedScan{ids: stored, visit: visit}
-	if err := n.groups[shard].ScanBodies(stored, s.add); err != nil {
+	disk := storedScan{ids: stored, visit: visit}
+	if err := s.ScanBodies(stored, disk.add); err != nil {
 		return err
 	}
-	s.advance(len(stored))
+	disk.advance(len(stored))
 	return nil
 }
 
@@ -92,10 +85,10 @@ func (s *storedScan) add(i int, at storage.Offset, r storage.Record) {
 		return
 	}
 	s.topicKey = s.topicKey[:0]
-	switch rec := new(state.Codec).Decode(r); {
-	case rec.Kind == state.KindUnreadable:
+	switch rec := new(state.Codec).Decode(r); rec.Kind {
+	case state.KindUnreadable:
 		s.isUnreadable = true
-	case rec.Kind == state.KindOffset:
+	case state.KindOffset:
 		s.put(at, rec.Topic, rec.Partition, rec.Offset.Offset)
 		if s.hasLegacy = s.hasLegacy || rec.LegacyKey; !rec.LegacyKey {
 			s.topicKey = append(s.topicKey, r.Key[:len(r.Key)-4]...)
