@@ -195,7 +195,8 @@ func (p *population) expire() {
 	p.addTime("Expiry", began)
 	p.add("Expiry, CPU (s)", p.cpuTime(s).Seconds())
 	p.add(peakLabel("expiry"), s.peakMiB())
-	left, err := p.listAt(s)
+	s.kcoord.AwaitReady()
+	left, err := s.kcoord.Admin(p.command, "list", "--owner=kcoord") // the broker may still have the mirror's copies
 	p.checkServer(s, err)
 	if count := strings.Count(left, p.clients.prefix()); count > 0 {
 		p.t.Fatalf("%d expired %s are still listed", count, p.plural)
