@@ -9,6 +9,7 @@ import (
 	"net/http/pprof"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/klauspost/compress/gzip"
@@ -62,14 +63,18 @@ type metricsHandler struct {
 const lagTimeout = 5 * time.Second
 
 func (h metricsHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	var snapshot *lag.Snapshot
-	hasLag := h.lag != nil
-	if hasLag {
+	var (
+		snapshot *lag.Snapshot
+		hasLag   bool
+		wg       sync.WaitGroup
+	)
+	if h.lag != nil {
 		ctx, cancel := context.WithTimeout(r.Context(), lagTimeout)
 		defer cancel()
-		snapshot, hasLag = h.lag(ctx)
+		wg.Go(func() { snapshot, hasLag = h.lag(ctx) })
 	}
 	families, err := h.gatherer.Gather()
+	wg.Wait()
 	if err != nil {
 		http.Error(w, "collecting the metrics: "+err.Error(), http.StatusInternalServerError)
 		return
