@@ -57,8 +57,9 @@ func compute(source Source, workers int, keepPartitions bool) *Snapshot {
 	var wg sync.WaitGroup
 	for first := range workers {
 		wg.Go(func() {
+			var spare shard
 			for i := first; i < len(c.shards); i += workers {
-				c.scan(source, i)
+				spare = c.scan(source, i, spare)
 			}
 		})
 	}
@@ -76,13 +77,9 @@ func compute(source Source, workers int, keepPartitions bool) *Snapshot {
 	return c.Snapshot
 }
 
-// scan reads the offsets of a shard.
-func (c *computation) scan(source Source, i int) {
-	var (
-		groups []position
-		data   varints
-		work   int
-	)
+// scan reads the offsets of a shard. It works in the memory of spare, and returns that memory for the next call.
+func (c *computation) scan(source Source, i int, spare shard) shard {
+	groups, data, work := spare.groups[:0], varints(spare.data[:0]), 0
 	err := source.Scan(i, func(id string, offsets []Offset) {
 		groups = append(groups, position{id, len(data)})
 		work += 1 + len(offsets)
@@ -107,6 +104,7 @@ func (c *computation) scan(source Source, i int) {
 	if err != nil {
 		c.GroupsUnknown = cmp.Or(c.GroupsUnknown, fmt.Errorf("shard %d: %w", i, err))
 	}
+	return shard{groups, data}
 }
 
 func (c *computation) index(topic string) int64 {

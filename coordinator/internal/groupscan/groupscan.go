@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+	"sync"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
@@ -17,6 +18,8 @@ import (
 )
 
 type groupShard = shard.Shard[group.Request, state.Record, group.Response, group.Effect]
+
+var batches = sync.Pool{New: func() any { return &group.ScanBatch{} }}
 
 // look calls see between two steps of an open shard.
 func look(s *groupShard, see func(*group.Machine)) error {
@@ -39,9 +42,10 @@ func Scan(s *groupShard, visit func(group.Scanned)) error {
 	if err := look(s, func(m *group.Machine) { resident, stored = m.Residents() }); err != nil {
 		return err
 	}
-	var batch group.ScanBatch
+	batch := batches.Get().(*group.ScanBatch)
+	defer batches.Put(batch)
 	for len(resident) > 0 {
-		if err := look(s, func(m *group.Machine) { resident = m.Scan(resident, &batch) }); err != nil {
+		if err := look(s, func(m *group.Machine) { resident = m.Scan(resident, batch) }); err != nil {
 			return err
 		}
 		for _, g := range batch.Groups {
