@@ -205,6 +205,9 @@ func (s *Shard[Req, Rec, Resp, Eff]) read(epoch uint64, log storage.Log, entity 
 				runtime.Gosched() // let requests run
 			}
 		}
+		if recs == nil {
+			recs = make([]located[Rec], 0, batch/4) // enough for most entities
+		}
 		recs = append(recs, located[Rec]{at, s.o.Codec.Decode(r)})
 		pending = pending || r.Txn.Kind == storage.Pending
 		return nil

@@ -33,6 +33,7 @@ type Backend struct {
 	cleanQueue   queue[*shard]        // shards with many superseded records
 	allTailBytes atomic.Int64         // sum of the shards' tailBytes
 	deferrals    deferrals
+	foldSlots    chan struct{} // has an element for each running fold
 
 	leader  atomic.Pointer[Leader] // the latest leader, until its uncommitted records are dropped
 	decoded decodedEntry           // memory that Apply reuses
@@ -89,6 +90,7 @@ func Open(dir string, index storage.Index, opts Options) (*Backend, error) {
 func openLocked(dir string, index storage.Index, opts Options, lock io.Closer, isNew bool) (*Backend, error) {
 	b := &Backend{dir: dir, index: index, opts: opts, lock: lock, shards: map[storage.ShardID]*shard{}}
 	b.builders.New = func() any { return new(recordbatch.Builder) }
+	b.foldSlots = make(chan struct{}, maxFolds)
 	b.opening.Store(true)
 	if err := b.openDB(isNew); err != nil {
 		return nil, errors.Join(err, lock.Close())

@@ -11,6 +11,9 @@ import (
 // maxFoldChunk is the size of a chunk: the part of a tail that a fold reads into memory and writes as one pebble batch.
 const maxFoldChunk = 4 << 20
 
+// maxFolds limits the chunks in memory. After a crash, clients make all shards fold at the same time.
+const maxFolds = 4
+
 // queueFold queues a shard if its tail, or all tails together, are too long.
 func (b *Backend) queueFold(s *shard) {
 	long := s.tailBytes.Load() >= b.opts.FoldBytes || b.allTailBytes.Load() >= b.opts.FoldTotalBytes
@@ -102,10 +105,12 @@ func (s *shard) foldTail(to storage.Offset, tailBytes int64) error {
 //
 // REQUIRES: shard.folding held.
 func (s *shard) foldChunk(to storage.Offset, tailBytes int64) (size int64, err error) {
+	s.b.foldSlots <- struct{}{}
 	f := foldPool.Get().(*fold)
 	defer func() {
 		f.reset()
 		foldPool.Put(f)
+		<-s.b.foldSlots
 		if err != nil {
 			s.pending = nil // it may contain changes from a part of the chunk
 		}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
-	"maps"
 	"slices"
 
 	"github.com/kcoord/kcoord/storage"
@@ -21,7 +20,7 @@ import (
 type tailIndex struct {
 	index    func(key []byte) (entity []byte, class storage.Class)
 	entities map[string]*tailEntity
-	orphans  map[string]storage.Offset // the offset of the last record of each key
+	orphans  []tailOrphan // sorted by key
 	// control is the offset of the last control record, or -1. A control record may concern any entity.
 	control storage.Offset
 	batches []*tailBatch // in log order, including those that are not committed yet
@@ -71,7 +70,7 @@ func (b *tailBatch) weight() int64 {
 }
 
 func (x *tailIndex) init(index func([]byte) ([]byte, storage.Class)) {
-	*x = tailIndex{index: index, entities: map[string]*tailEntity{}, orphans: map[string]storage.Offset{}, control: -1}
+	*x = tailIndex{index: index, entities: map[string]*tailEntity{}, control: -1}
 }
 
 func (x *tailIndex) beginBatch(base storage.Offset) {
@@ -149,7 +148,7 @@ func (x *tailIndex) addRecord(s *step, r *storage.Record, at storage.Offset) {
 	if t != nil {
 		t.lastOffset, t.lastBatch = at, nil
 	} else {
-		x.orphans[string(r.Key)] = at
+		x.addOrphan(r.Key, at)
 	}
 	s.repeatable = s.repeatable && t == s.entity && r.Value != nil && r.Txn == storage.Txn{}
 }
@@ -204,18 +203,6 @@ func (x *tailIndex) endOfEntity(name string) storage.Offset {
 	return 0
 }
 
-// endOfOrphans returns the offset after the last orphan whose key begins with a prefix, or 0 if the tail has none.
-func (x *tailIndex) endOfOrphans(prefixes [][]byte) (end storage.Offset) {
-	for key, at := range x.orphans {
-		for _, prefix := range prefixes {
-			if len(key) >= len(prefix) && key[:len(prefix)] == string(prefix) {
-				end = max(end, at+1)
-			}
-		}
-	}
-	return end
-}
-
 // supersededBatches finds the batches below the offset to that durable steps have superseded, so that a fold need not
 // read them. It appends them to a slice, in log order.
 func (x *tailIndex) supersededBatches(to, durable storage.Offset, all []*tailBatch) []*tailBatch {
@@ -248,7 +235,7 @@ func (x *tailIndex) dropFolded(folded storage.Offset) (weight int64) {
 			weight -= x.endDeferral(t)
 		}
 	}
-	maps.DeleteFunc(x.orphans, func(_ string, at storage.Offset) bool { return at < folded })
+	x.orphans = slices.DeleteFunc(x.orphans, func(o tailOrphan) bool { return o.lastOffset < folded })
 	x.lastEntity = nil
 	if x.control < folded {
 		x.control = -1
@@ -283,7 +270,6 @@ func (x *tailIndex) dropUncommitted(from storage.Offset) (heavier int64) {
 		heavier += x.endDeferral(t)
 	}
 	clear(x.entities)
-	clear(x.orphans)
-	x.lastEntity, x.control, x.superseded = nil, -1, nil
+	x.orphans, x.lastEntity, x.control, x.superseded = nil, nil, -1, nil
 	return heavier
 }

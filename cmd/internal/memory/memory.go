@@ -63,7 +63,7 @@ func (l Limits) softLimit() int64 { return max(l.Cgroup-l.Cgroup/10-outsideHeap,
 // percentFor returns GOGC for a live heap. With Go's default, garbage would double the memory of many groups. Each
 // cycle allows minGarbage or minPercent of the live heap, so the collector's cost for each request stays bounded.
 func percentFor(live uint64) int {
-	const minGarbage, minPercent, step = 48 << 20, 40, 10
+	const minGarbage, minPercent, step = 40 << 20, 30, 10
 	return int(min(max(100*minGarbage/max(live, 1)/step*step, minPercent), 100))
 }
 

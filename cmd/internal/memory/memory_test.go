@@ -51,7 +51,7 @@ func TestSetup(t *testing.T) {
 		t.Fatalf("GOGC is %d, want %d", percent[0].Value.Uint64(), want)
 	}
 	large := make([]byte, 200*mib)
-	await(40)
+	await(30)
 	runtime.KeepAlive(large)
 	await(100)
 }
