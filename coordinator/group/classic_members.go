@@ -17,6 +17,20 @@ type classicMembers struct {
 	step *classic.Step
 }
 
+// noMembers stands in for the members of all groups that only have offsets, which saves a quarter of their memory.
+// Commits, fetches and background work only read it. Other requests first call ownMembers.
+type noMembers struct{ classicMembers }
+
+func (*noMembers) Close() {}
+
+// ownMembers replaces noMembers with a classic group that may be changed.
+func (m *Machine) ownMembers(e *entry) {
+	if e.members == members(m.noMembers) {
+		e.members = &classicMembers{classic.New(e.id, m.now), &m.step}
+		m.resize(e, m.hard.Group(e.id))
+	}
+}
+
 // classic returns the members as a classic group, or nil if they are of another kind or not in memory.
 func (e *entry) classic() *classic.Group {
 	if c, is := e.members.(*classicMembers); is {
@@ -83,6 +97,7 @@ func (m *Machine) join(tok machine.Token, e *entry, r Join, out *output) {
 	default:
 		m.deleteMembers(e, out)
 		m.create(e)
+		m.ownMembers(e)
 		e.members.Join(tok, r, out)
 		// Write the new group, even if its first member was refused. Its members are written later, with the first
 		// generation.

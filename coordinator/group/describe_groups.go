@@ -53,10 +53,14 @@ type Revision struct {
 
 // Revision returns the current Revision of a group. It must not be called during a step.
 func (m *Machine) Revision(id string) Revision {
-	if e := m.dir.Find(id); e != nil && e.members != nil {
-		return Revision{e.members, e.members.Changes()}
+	e := m.dir.Find(id)
+	switch {
+	case e == nil || e.members == nil:
+		return Revision{}
+	case e.classic() != nil && e.members.Changes() == 0 && e.members.Empty():
+		return Revision{members: m.noMembers} // ownMembers is no change
 	}
-	return Revision{}
+	return Revision{e.members, e.members.Changes()}
 }
 
 func (m *Machine) observe(e *entry, _ Observe, _ *output) Observed { return m.describe(e) }

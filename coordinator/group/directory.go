@@ -122,15 +122,15 @@ func (m *Machine) measure(e *entry, g *state.Group, kind state.Kind) {
 // resize updates the memory size of an entry and its group.
 func (m *Machine) resize(e *entry, g *state.Group) {
 	// Eviction does not free the entry of a stored group. It frees the empty classic or consumer group.
-	const inMemory, unstored, emptyGroup = 144, 160, 240
+	const inMemory, unstored, emptyGroup = 144, 160, 370
 	size := inMemory + len(e.id) + e.own.Size()
 	if g != nil {
-		size += emptyGroup + g.Size()
+		size += g.Size()
 	} else {
 		size += unstored
 	}
-	if e.members != nil {
-		size += e.members.ReportSize()
+	if e.members != nil && e.members != members(m.noMembers) {
+		size += emptyGroup + e.members.ReportSize()
 	}
 	m.dir.Resize(e, size)
 }
@@ -139,11 +139,11 @@ func (m *Machine) resize(e *entry, g *state.Group) {
 func (m *Machine) Loaded(now time.Time, id string, out *output) {
 	m.begin(now, out)
 	e := m.residentEntry(id)
-	m.resize(e, m.hard.Group(id))
 	if e.Stored && !e.check.Set() {
 		m.checkSoon(e)
 	}
 	m.revive(e)
+	m.resize(e, m.hard.Group(id))
 	m.dir.Loaded(e, e.idle())
 }
 

@@ -24,6 +24,7 @@ type Machine struct {
 	now       time.Time // time of the current step
 	step      classic.Step
 	timers    classic.Timers
+	noMembers *noMembers
 	consumers consumer.Step
 	expiry    timerheap.Sweep[*entry]
 
@@ -70,6 +71,7 @@ func New(cfg Config, rand io.Reader) *Machine {
 	m := &Machine{hard: state.NewGroups()}
 	m.dir = directory.New(newEntry, m.unload)
 	m.step.Timers, m.step.Rand, m.consumers.Rand = &m.timers, rand, rand
+	m.noMembers = &noMembers{classicMembers{classic.New("", time.Time{}), &m.step}}
 	m.ShareMemberLimit(m.MemberBytes)
 	m.ReportChanges(func(string, bool) {})
 	m.ShareCatalog(func() *Catalog { return nil })

@@ -64,7 +64,9 @@ func (m *Machine) revive(e *entry) {
 	}
 	switch hard := m.hard.Group(e.id); e.kind {
 	case kindClassic:
-		e.members = &classicMembers{classic.Load(&m.step, e.id, hard.Classic()), &m.step}
+		if e.members = m.noMembers; hard.Classic() != nil {
+			e.members = &classicMembers{classic.Load(&m.step, e.id, hard.Classic()), &m.step}
+		}
 	case kindConsumer:
 		e.members = &consumerMembers{consumer.Load(&m.consumers, hard), m}
 	}
@@ -99,7 +101,7 @@ func (m *Machine) countMembers(e *entry) {
 // create creates a classic group in memory, for its first member or offset.
 func (m *Machine) create(e *entry) {
 	if e.members == nil && e.isSupported() {
-		e.members = &classicMembers{classic.New(e.id, m.now), &m.step}
+		e.members = m.noMembers
 	}
 }
 

@@ -18,6 +18,11 @@ type operation struct {
 // run handles or refuses a request. Any request may meet a group in quarantine or write too much. So each line names
 // both a handler and a refusal.
 func (o *operation) run(req Request) {
+	switch req.(type) {
+	case Commit, TxnCommit, Fetch, DeleteTopicOffsets:
+	default:
+		o.m.ownMembers(o.e)
+	}
 	if o.e.isDraining() && o.e.members != nil && o.drains(req) {
 		return
 	}

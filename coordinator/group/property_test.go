@@ -260,6 +260,9 @@ func (w *walk) replayed() {
 	if got := dumped(latest); got != want {
 		w.t.Fatalf("latest records:\n%s\nall:\n%s", got, want)
 	}
+	if g := w.h.Machine.noMembers; !g.Idle() || g.Changes() > 0 {
+		w.t.Fatalf("a step has changed noMembers: %+v", g.Group)
+	}
 	if notResident != (resident{}) {
 		w.t.Fatalf("a step has changed a group that is not in memory: %+v", notResident)
 	}

@@ -37,7 +37,7 @@ type Options struct {
 	// Now returns the time that is compared with the times of tombstones. The default is time.Now.
 	Now func() time.Time
 
-	// CacheBytes is the size of pebble's block cache. The default is 48 MiB. MemTableBytes is the size of a memtable.
+	// CacheBytes is the size of pebble's block cache. The default is 40 MiB. MemTableBytes is the size of a memtable.
 	// The default is 16 MiB. There are usually two memtables, and pebble takes their memory from the cache.
 	CacheBytes    int64
 	MemTableBytes uint64
@@ -65,7 +65,7 @@ func (o *Options) setDefaults() {
 	setDefault(&o.FoldTotalBytes, 8<<20)
 	setDefault(&o.CleanBytes, 4<<20)
 	setDefault(&o.TombstoneRetention, 24*time.Hour)
-	setDefault(&o.CacheBytes, 48<<20)
+	setDefault(&o.CacheBytes, 40<<20)
 	setDefault(&o.MemTableBytes, 16<<20)
 	setDefault(&o.Writes, new(WriteTimer))
 	if o.Now == nil {
