@@ -171,7 +171,7 @@ func failAfter(n int, err error, match func(errorfs.Op) bool) func() errorfs.Inj
 // diskFaults contains the operations that can fail while a backend runs.
 var diskFaults = map[string]func() errorfs.Injector{
 	"wal-write-enospc": failAfter(20, syscall.ENOSPC, func(op errorfs.Op) bool {
-		return op.Kind == errorfs.OpFileWrite && onLog(op)
+		return (op.Kind == errorfs.OpFileWrite || op.Kind == errorfs.OpFileWriteAt) && onLog(op)
 	}),
 	"wal-create-enospc": failAfter(2, syscall.ENOSPC, func(op errorfs.Op) bool {
 		return (op.Kind == errorfs.OpCreate || op.Kind == errorfs.OpReuseForWrite) && onLog(op)

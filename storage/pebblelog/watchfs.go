@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/kcoord/kcoord/storage/internal/directio"
 )
 
 // watchFS times the writes and syncs in a folder. If one of them fails, it reports the error to a callback before
@@ -41,9 +43,15 @@ func (w watchFS) check(operation, path string, err error) error {
 	return err
 }
 
+// walSuffix ends the names of pebble's WAL files.
+const walSuffix = ".log"
+
 func (w watchFS) file(f vfs.File, path string, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
+	}
+	if strings.HasSuffix(path, walSuffix) && strings.HasPrefix(path, w.dir) {
+		f = directio.Wrap(f)
 	}
 	return watchFile{f, w, path}, nil
 }

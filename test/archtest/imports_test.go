@@ -59,7 +59,7 @@ var rules = []rule{
 	},
 	{of: []string{"coordinator"}, never: []string{"api/...", "cmd/...", "storage/pebblelog", "storage/memlog"}, why: "imports point down"},
 	{of: []string{"storage"}, only: []string{}, std: true, why: "the contract is a leaf"},
-	{of: []string{"storage/pebblelog", "storage/memlog"}, only: []string{"storage", "storage/recordbatch"}, why: "backends depend only on storage's interfaces"},
+	{of: []string{"storage/pebblelog", "storage/memlog"}, only: []string{"storage", "storage/recordbatch", "storage/internal/directio"}, why: "backends depend only on storage's interfaces"},
 	{of: []string{"storage/quorum"}, only: []string{"storage", "storage/raftlog", "storage/quorum/link"}, why: "the quorum replicates bytes and does not know the coordinator"},
 	{of: []string{"storage/raftlog"}, only: []string{"storage", "storage/pebblelog"}, why: "a replica's disk knows neither the network nor the coordinator"},
 	{of: []string{"storage/recordbatch"}, only: []string{"storage"}, why: "record batches are bytes in, bytes out"},
