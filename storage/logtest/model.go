@@ -73,7 +73,7 @@ func (m *model) read(from storage.Offset) []string {
 	for _, r := range m.recs {
 		switch l := line(r.Offset, r.Record); {
 		case r.Offset < from:
-		case live[r.Offset] || r.Txn.Kind != storage.Plain:
+		case live[r.Offset]:
 			lines = append(lines, l)
 		default:
 			lines = append(lines, superseded+l)

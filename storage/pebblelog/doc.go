@@ -42,7 +42,8 @@
 //
 // In the log, as in Kafka's, the records of a transaction have their own batches, and a control record ends them. The
 // key table stores pending records apart from the latest ones. A fold reads the log in order and applies the control
-// records. Most transactions begin and end within one fold, so their pending records never become rows.
+// records. Most transactions begin and end within one fold, so their pending records never become rows. The fold
+// deletes such a transaction from the log, with its control record, if it was aborted or all of its records are superseded.
 //
 // A row that was committed in a transaction contains the offset of the control record. Cleaning keeps that control
 // record as long as the row exists. A control record in the tail can concern any entity with pending records, so Load

@@ -19,10 +19,11 @@ type fold struct {
 	arena       []byte       // copies of the batches, uncompressed
 	obsolete    []*tailBatch // batches that need not be read, in log order
 	skipped     int          // number of batches in obsolete that the fold has passed
-	batches     []foldBatch  // batches outside transactions
-	current     int          // index of the batch that is being read, or inTxn
-	storedBytes int64        // size of the chunk in the log
-	readBytes   int64        // size of the chunk, uncompressed
+	batches     []foldBatch
+	txns        map[int64]int // producer → the unit of its open transaction
+	current     int           // the unit of the batch that is being read
+	storedBytes int64         // size of the chunk in the log
+	readBytes   int64         // size of the chunk, uncompressed
 
 	// The latest record of each key in the chunk.
 	latest  map[string]int // record key → index in rows
@@ -43,14 +44,15 @@ type foldRow struct {
 	rowKey    []byte // in the key table
 	recordKey []byte
 	latest    row
-	batch     int // the latest record's batch, as an index in fold.batches, or inTxn
+	unit      int // of the latest record's batch
 }
 
 // foldPool reuses the memory of folds, which is as large as their chunk.
-var foldPool = sync.Pool{New: func() any { return &fold{latest: map[string]int{}, entities: map[string]bool{}} }}
+var foldPool = sync.Pool{New: func() any { return &fold{txns: map[int64]int{}, latest: map[string]int{}, entities: map[string]bool{}} }}
 
 func (f *fold) reset() {
 	clear(f.obsolete)
+	clear(f.txns)
 	clear(f.latest)
 	clear(f.entities)
 	clear(f.rows)
@@ -58,7 +60,7 @@ func (f *fold) reset() {
 	clear(f.changedPending)
 	clear(f.deletedPending)
 	*f = fold{
-		arena: f.arena[:0], obsolete: f.obsolete[:0], batches: f.batches[:0],
+		arena: f.arena[:0], obsolete: f.obsolete[:0], batches: f.batches[:0], txns: f.txns,
 		latest: f.latest, rows: f.rows[:0], runs: f.runs[:0], rowKeys: f.rowKeys[:0],
 		entities: f.entities, entityNames: f.entityNames[:0],
 		changedPending: f.changedPending[:0], deletedPending: f.deletedPending[:0],
@@ -121,7 +123,7 @@ func (f *fold) skipObsolete(from storage.Offset) (to storage.Offset, skipped boo
 		if b.base > from {
 			break
 		}
-		f.batches = append(f.batches, foldBatch{base: b.base, size: int64(b.stored)})
+		f.batches = append(f.batches, foldBatch{base: b.base, size: int64(b.stored), unit: len(f.batches)})
 		f.storedBytes += int64(b.stored)
 		f.readBytes += int64(b.size)
 		from, skipped = b.base+storage.Offset(b.records), true
@@ -136,10 +138,7 @@ func (f *fold) addBatch(stored *recordbatch.Batch) (storage.Offset, error) {
 		return 0, err
 	}
 	f.arena = arena
-	if f.current = inTxn; batch.Plain() {
-		f.current = len(f.batches)
-		f.batches = append(f.batches, foldBatch{base: storage.Offset(batch.BaseOffset), size: int64(len(stored.Bytes()))})
-	}
+	f.beginBatch(&batch, len(stored.Bytes()))
 	it := batch.Iter()
 	for it.Next() {
 		switch r := &it.Record; {
@@ -171,14 +170,13 @@ func (f *fold) setLatest(recordKey []byte, r row) (key string) {
 	if !ok {
 		i = len(f.rows)
 		f.latest[key] = i
-		f.rows = append(f.rows, foldRow{recordKey: recordKey, batch: inTxn})
+		f.rows = append(f.rows, foldRow{recordKey: recordKey})
 	}
 	updated := &f.rows[i]
-	if updated.batch != inTxn {
-		f.batches[updated.batch].live--
+	if ok {
+		f.batches[updated.unit].live--
 	}
-	if updated.latest, updated.batch = r, f.current; f.current != inTxn {
-		f.batches[f.current].live++
-	}
+	updated.latest, updated.unit = r, f.current
+	f.batches[f.current].live++
 	return key
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
 // run is a range of a fold's rows that are in the order of the key table.
@@ -153,27 +154,40 @@ func (f *fold) hasOtherLiveRecord(entity []byte) (found bool, err error) {
 // errStopVisit ends a visit early. It is not a failure.
 var errStopVisit = errors.New("stop")
 
-// foldBatch is a record batch in the fold's chunk, outside of transactions. It is dead if it has no live records.
+// foldBatch is a record batch in the fold's chunk. The batches of a transaction form a unit, which is kept or deleted as
+// a whole. Any other batch is its own unit. A unit is dead if it has no live records.
 type foldBatch struct {
 	base storage.Offset
 	size int64 // bytes in the log
-	live int   // records that are the latest of their keys, or that must stay for another reason
+	unit int   // the index of the unit's first batch in fold.batches
+	// live counts the unit's records that are the latest of their keys, and other reasons to keep the unit. Only the
+	// first batch of a unit has the count.
+	live int
 }
 
-// inTxn stands for any batch of a transaction. Such a batch has no index in fold.batches.
-const inTxn = -1
+// beginBatch adds a batch to its unit. A transaction is live until its marker. It stays live if it began before the
+// chunk, because its earlier records need the marker.
+func (f *fold) beginBatch(batch *recordbatch.Batch, size int) {
+	b := foldBatch{base: storage.Offset(batch.BaseOffset), size: int64(size), unit: len(f.batches)}
+	if producer := batch.ProducerID; !batch.Plain() {
+		if unit, isOpen := f.txns[producer]; isOpen {
+			b.unit = unit
+		} else {
+			f.txns[producer], b.live = b.unit, 1+len(f.shard.pending.byProducer[producer])
+		}
+	}
+	f.batches, f.current = append(f.batches, b), b.unit
+}
 
 // keepBatch keeps the current batch in the log, even if all of its records are superseded.
-func (f *fold) keepBatch() {
-	if f.current != inTxn {
-		f.batches[f.current].live++
-	}
-}
+func (f *fold) keepBatch() { f.batches[f.current].live++ }
+
+func (f *fold) isDead(batch int) bool { return f.batches[f.batches[batch].unit].live == 0 }
 
 // deadBytes returns the size of the dead batches in the log.
 func (f *fold) deadBytes() (size int64) {
 	for i := range f.batches {
-		if f.batches[i].live == 0 {
+		if f.isDead(i) {
 			size += f.batches[i].size
 		}
 	}
@@ -188,7 +202,7 @@ func (f *fold) deadBytes() (size int64) {
 func (f *fold) deleteDeadBatches(batch *pebble.Batch) error {
 	var buf [logKeySize]byte
 	for i := range f.batches {
-		if f.batches[i].live > 0 {
+		if !f.isDead(i) {
 			continue
 		}
 		if err := batch.SingleDelete(logKey(buf[:0], f.shard.id, f.batches[i].base), nil); err != nil {

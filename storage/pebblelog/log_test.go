@@ -250,6 +250,55 @@ func TestFoldDeletesDeadBatches(t *testing.T) {
 	}
 }
 
+// TestFoldDeletesDeadTransactions checks that a fold deletes a transaction as a whole, or not at all.
+func TestFoldDeletesDeadTransactions(t *testing.T) {
+	in := func(producer int64, key string) storage.Record {
+		r := body("e", key, "v")
+		r.Txn = storage.Txn{Producer: producer, Kind: storage.Pending}
+		return r
+	}
+	end := func(kind storage.TxnKind) func(int64) storage.Record {
+		return func(producer int64) storage.Record {
+			key, value := storage.AppendControl(nil, nil, kind, 1)
+			return storage.Record{Key: key, Value: value, Txn: storage.Txn{Producer: producer, Kind: kind}}
+		}
+	}
+	commit, abort := end(storage.Commit), end(storage.Abort)
+	for name, test := range map[string]struct {
+		folds [][]storage.Record // each record is a step
+		kept  string
+	}{
+		"superseded":          {[][]storage.Record{{in(7, "a"), commit(7), in(7, "a"), commit(7)}}, "[2 3]"},
+		"superseded in part":  {[][]storage.Record{{in(7, "a"), in(7, "b"), commit(7), body("e", "a", "")}}, "[0 1 2 3]"},
+		"aborted":             {[][]storage.Record{{in(7, "a"), commit(7), in(7, "a"), in(7, "b"), abort(7)}}, "[0 1]"},
+		"before an open one":  {[][]storage.Record{{in(7, "a"), commit(7), in(7, "a")}}, "[0 1 2]"},
+		"interleaved":         {[][]storage.Record{{in(7, "a"), in(8, "a"), commit(8), commit(7)}}, "[1 2]"},
+		"from an earlier one": {[][]storage.Record{{in(7, "a")}, {in(7, "a"), abort(7), in(7, "a"), abort(7)}}, "[0 1 2]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := mustOpen(t, "data", noFoldOptions(vfs.NewMem()))
+			defer b.Close()
+			log, d := openShard(t, b, 0)
+			for _, steps := range test.folds {
+				for _, r := range steps {
+					if err := log.Append([]storage.Record{r}); err != nil {
+						t.Fatal(err)
+					}
+					d.Wait(t, log.End())
+				}
+				if err := b.shards[0].fold(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			var kept []storage.Offset
+			err := log.Read(0, func(at storage.Offset, _ storage.Record) error { kept = append(kept, at); return nil })
+			if err != nil || fmt.Sprint(kept) != test.kept {
+				t.Errorf("the log has %v, want %s: %v", kept, test.kept, err)
+			}
+		})
+	}
+}
+
 // TestReindex opens a shard with an Index that knows more keys than the previous one.
 func TestReindex(t *testing.T) {
 	opts := smallOptions(vfs.NewMem())

@@ -167,6 +167,10 @@ func (f *fold) endTransaction(control storage.Txn, offset int64) error {
 		}
 		f.removePending(control.Producer, key, p)
 	}
+	if _, isOpen := f.txns[control.Producer]; isOpen {
+		delete(f.txns, control.Producer)
+		f.batches[f.current].live--
+	}
 	return nil
 }
 
