@@ -8,8 +8,19 @@ import "sync"
 type workers struct {
 	mu      sync.Mutex
 	queues  map[workerKey][]func() // a key is present while its worker runs
+	idle    []chan job             // of goroutines that wait for another key, the latest last
 	running sync.WaitGroup
 	closed  bool
+}
+
+// maxIdleWorkers limits the goroutines that are kept. A new one would have to grow its stack several times, which costs
+// about as much as its work.
+const maxIdleWorkers = 64
+
+// job is the first function of a worker.
+type job struct {
+	key workerKey
+	f   func()
 }
 
 // workerKey names a group. If the field group is empty, it stands for all groups of a shard.
@@ -35,34 +46,54 @@ func (w *workers) run(key workerKey, f func()) {
 			w.queues = map[workerKey][]func(){}
 		}
 		w.queues[key] = nil
-		w.running.Go(func() { w.work(key, f) })
+		w.takeIdle() <- job{key, f}
 	}
 }
 
-func (w *workers) work(key workerKey, f func()) {
-	for f != nil {
-		f()
-		f = w.next(key)
+// takeIdle returns the channel of an idle goroutine, or of a new one. REQUIRES mu.
+func (w *workers) takeIdle() chan job {
+	if last := len(w.idle) - 1; last >= 0 {
+		jobs := w.idle[last]
+		w.idle = w.idle[:last]
+		return jobs
 	}
+	jobs := make(chan job, 1)
+	w.running.Go(func() {
+		for j := range jobs {
+			for f := j.f; f != nil; f = w.next(j.key, jobs) {
+				f()
+			}
+		}
+	})
+	return jobs
 }
 
-// next takes the next function from a queue. If the queue is empty, next returns nil, and the worker ends.
-func (w *workers) next(key workerKey) func() {
+// next takes the next function from a queue. If the queue is empty, next returns nil, and the goroutine that reads jobs
+// becomes idle or ends.
+func (w *workers) next(key workerKey, jobs chan job) func() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	queue := w.queues[key]
-	if len(queue) == 0 {
-		delete(w.queues, key)
-		return nil
+	if queue := w.queues[key]; len(queue) > 0 {
+		w.queues[key] = queue[1:]
+		return queue[0]
 	}
-	w.queues[key] = queue[1:]
-	return queue[0]
+	delete(w.queues, key)
+	if w.closed || len(w.idle) == maxIdleWorkers {
+		close(jobs)
+	} else {
+		w.idle = append(w.idle, jobs)
+	}
+	return nil
 }
 
 // close waits until all workers have ended.
 func (w *workers) close() {
 	w.mu.Lock()
 	w.closed = true
+	for _, jobs := range w.idle {
+		close(jobs)
+	}
+	w.idle = nil
 	w.mu.Unlock()
 	w.running.Wait()
 }
