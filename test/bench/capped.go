@@ -29,9 +29,10 @@ type population struct {
 	lastWrite time.Time
 }
 
-// capped tells kcoord its memory with GOMEMLIMIT, and fails if the resident memory exceeds that.
+// capped fails if kcoord's resident memory exceeds the cap. GOMEMLIMIT is a third lower, because it does not cover the
+// program's code and pebble's memory.
 func (b *bench) capped() {
-	b.env = []string{fmt.Sprintf("GOMEMLIMIT=%dMiB", b.capMiB)}
+	b.env = []string{fmt.Sprintf("GOMEMLIMIT=%dMiB", b.capMiB*2/3)}
 	var tables []*table
 	defer func() { // also after a failure, because the rows take minutes
 		for _, results := range tables {

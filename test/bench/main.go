@@ -115,7 +115,7 @@ func parseOptions(args []string) (options, error) {
 	flags.Var(&o.storedGroups, "stored-groups", "`numbers` of groups in the mode capped")
 	flags.Var(&o.storedIDs, "stored-ids", "`numbers` of transactional ids in the mode capped")
 	flags.IntVar(&o.cappedPartitions, "stored-partitions", 1, "offsets of each group in the mode capped")
-	flags.IntVar(&o.capMiB, "cap", 512, "memory of each kcoord in the mode capped, in `MiB`")
+	flags.IntVar(&o.capMiB, "cap", 768, "memory of each kcoord in the mode capped, in `MiB`")
 	flags.StringVar(&o.plot, "plot", "", "draws the CPU time of a commit into an SVG `file`; without a mode, from the tables in "+page)
 	flags.IntVar(&o.connections, "connections", 64, "connections to each server; each has one request in flight")
 	flags.IntVar(&o.offsets, "offsets", 1_000_000, "stored offsets for start, failover and backup")

@@ -37,8 +37,8 @@ func (b *bench) scale(title string, nodes int) {
 		}}
 	}
 
-	compare(b.transactionLoad())
 	costs := []string{compare(commits(b.sizes[0], b.warmup))}
+	compare(b.transactionLoad()) // after the commits, whose compiled code it shares
 	for _, groups := range b.sizes[1:] {
 		costs = append(costs, compare(commits(groups, b.warmup/6))) // Kafka has compiled this code
 	}
