@@ -6,33 +6,44 @@ import (
 	"github.com/kcoord/kcoord/coordinator/shard"
 )
 
+// await waits for the reply of an asynchronous call.
+func await[T any](call func(reply func(T, error))) (result T, err error) {
+	done := make(chan struct{})
+	call(func(r T, e error) {
+		result, err = r, e
+		close(done)
+	})
+	<-done
+	return result, err
+}
+
 // ask sends a request to a shard and waits for the response.
 func ask[T, Req, Rec, Resp, Eff any](s *shard.Shard[Req, Rec, Resp, Eff], req Req) (T, error) {
-	type result struct {
-		resp Resp
-		err  error
-	}
-	ch := make(chan result, 1)
-	s.Do(req, func(resp Resp, err error) { ch <- result{resp, err} })
-	r := <-ch
-	if r.err != nil {
+	resp, err := await(func(reply func(Resp, error)) { s.Do(req, reply) })
+	if err != nil {
 		var none T
-		return none, r.err
+		return none, err
 	}
-	return any(r.resp).(T), nil
+	return any(resp).(T), nil
 }
 
 // askAll sends a request to all shards. The function reply gets the responses in the order of the shards, or the first
 // error.
 func askAll[Req, Rec, Resp, Eff any](shards []*shard.Shard[Req, Rec, Resp, Eff], req Req, reply func([]Resp, error)) {
+	gather(len(shards), reply, func(i int, reply func(Resp, error)) { shards[i].Do(req, reply) })
+}
+
+// gather sends count requests without waiting in between. The function reply gets their responses in order, or the first
+// error.
+func gather[Resp any](count int, reply func([]Resp, error), send func(i int, reply func(Resp, error))) {
 	var (
 		mu      sync.Mutex
-		all     = make([]Resp, len(shards))
-		pending = len(shards)
+		all     = make([]Resp, count)
+		pending = count
 		failure error
 	)
-	for i, s := range shards {
-		s.Do(req, func(resp Resp, err error) {
+	for i := range count {
+		send(i, func(resp Resp, err error) {
 			mu.Lock()
 			all[i] = resp
 			if failure == nil {

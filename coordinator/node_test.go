@@ -134,12 +134,16 @@ func TestDeleteTopicOffsets(t *testing.T) {
 		b := memlog.New(state.Index)
 		n := openTest(t, b)
 		defer func() { n.Close(); b.Close() }()
-		for _, g := range []string{"a", "b", "c"} {
+		groups := []string{"b"}
+		for i := range 2 * deletionsInFlight * len(n.groups) {
+			groups = append(groups, fmt.Sprint("g", i))
+		}
+		for _, g := range groups {
 			do[*kmsg.OffsetCommitResponse](t, n, commit(g, "t", 1))
 			do[*kmsg.OffsetCommitResponse](t, n, commit(g, "kept", 2))
 		}
 		deleted, err := n.DeleteTopicOffsets(map[string][16]byte{"t": {}})
-		if err != nil || deleted != 3 {
+		if err != nil || deleted != len(groups) {
 			t.Fatalf("%d offsets, %v", deleted, err)
 		}
 		if got := offset(t, n, "b", "t"); got != -1 {

@@ -34,6 +34,8 @@ type Topics interface {
 const (
 	topicWait    = time.Second // how long a request waits for a check of the topics
 	topicBackoff = time.Second // the pause after a failed check
+
+	deletionsInFlight = 128 // groups whose deletions of a topic's offsets can share a sync
 )
 
 var errTopicReplaced = fmt.Errorf("%w: the offsets of an earlier topic of the same name are not deleted yet", ErrLoading)
@@ -132,7 +134,7 @@ func (n *Node) replaceTopics(ctx context.Context, ids map[string][16]byte) error
 	return err
 }
 
-// DeleteTopicOffsets deletes the offsets of deleted topics in every group, one group after the other. For the argument
+// DeleteTopicOffsets deletes the offsets of deleted topics in every group. For the argument
 // topics, see group.DeleteTopicOffsets. It returns the number of deleted offsets once the deletions are durable.
 func (n *Node) DeleteTopicOffsets(topics map[string][16]byte) (offsets int, err error) {
 	n.topics.deleting.Lock()
@@ -156,12 +158,18 @@ func (n *Node) deleteTopicOffsets(topics map[string][16]byte, until map[string]t
 		if err != nil {
 			return offsets, err
 		}
-		for _, id := range ids {
-			deleted, err := ask[group.DeletedOffsets](s, group.Request(group.DeleteTopicOffsets{Group: id, Topics: topics, Until: until}))
+		for ids := range slices.Chunk(ids, deletionsInFlight) {
+			deleted, err := await(func(reply func([]group.Response, error)) {
+				gather(len(ids), reply, func(i int, reply func(group.Response, error)) {
+					s.Do(group.DeleteTopicOffsets{Group: ids[i], Topics: topics, Until: until}, reply)
+				})
+			})
 			if err != nil {
 				return offsets, err
 			}
-			offsets += deleted.Offsets
+			for _, d := range deleted {
+				offsets += d.(group.DeletedOffsets).Offsets
+			}
 		}
 	}
 	if n.o.Topics == nil {

@@ -52,17 +52,6 @@ func (n *Node) GiveBackTxns(ctx context.Context, ids []string, dryRun bool, repo
 	return n.txnOwners.mover.Move(ctx, ids, ownership.Broker, dryRun, report)
 }
 
-// await waits for the reply of an asynchronous call.
-func await[T any](call func(reply func(T, error))) (result T, err error) {
-	done := make(chan struct{})
-	call(func(r T, e error) {
-		result, err = r, e
-		close(done)
-	})
-	<-done
-	return result, err
-}
-
 func (n *Node) awaitStoredTxn(req txn.Request) (txn.Response, error) {
 	return await(func(reply func(txn.Response, error)) { n.StoredTxn(req, reply) })
 }
