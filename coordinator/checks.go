@@ -9,8 +9,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
-// checks is a queue of requests that timers have created for groups and transactional ids that are not in memory. After
-// a start, the retention check adds one request for each stored group.
+// checks is a queue of requests that timers have created for groups and transactional ids that are not in memory. It
+// stays short, because each shard waits for its earlier requests: see timerheap.Sweep.Delegate.
 type checks struct {
 	mu    sync.Mutex
 	queue []any // group.Check or txn.Check

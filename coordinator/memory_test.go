@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -140,6 +141,45 @@ func TestRetentionCheckAfterStart(t *testing.T) {
 		time.Sleep(n.o.Group.Retention)
 		if all := n.Stats().Groups[group.Kind{Protocol: "classic", State: "Empty"}]; all != 0 {
 			t.Errorf("%d groups have not expired", all)
+		}
+	})
+}
+
+// TestSlowRetentionCheck lets the reading of groups take much longer than the interval between retention checks. Each
+// group must be read about once. Unreadable groups must not stop the others from expiring.
+func TestSlowRetentionCheck(t *testing.T) {
+	const groups, unreadable = 2000, 400
+	synctest.Test(t, func(t *testing.T) {
+		b := memlog.New(Index)
+		n, _ := openWith(t, b, 1<<20)
+		for i := range groups {
+			do[*kmsg.OffsetCommitResponse](t, n, commit(fmt.Sprintf("g%04d", i), "t", 1))
+		}
+		n.Close()
+		b = b.Crash()
+		defer b.Close()
+		time.Sleep(25 * time.Hour)
+		n, _ = openWith(t, b, 1<<20)
+		defer n.Close()
+		b.OnLoad(func(id string, read int) error {
+			if read == 0 {
+				time.Sleep(10 * time.Millisecond)
+			}
+			if id < fmt.Sprintf("g%04d", unreadable) {
+				return errors.New("injected")
+			}
+			return nil
+		})
+		n.Configure(group.Config{Retention: 24 * time.Hour, RetentionCheckInterval: time.Second})
+		longest := 0
+		for range 30 * 60 {
+			time.Sleep(time.Second)
+			n.checks.mu.Lock()
+			longest = max(longest, len(n.checks.queue))
+			n.checks.mu.Unlock()
+		}
+		if expired := n.Stats().Counters.GroupsExpired; expired != groups-unreadable || longest > groups/4 {
+			t.Errorf("%d groups have expired, and up to %d checks have waited", expired, longest)
 		}
 	})
 }

@@ -76,7 +76,7 @@ func (m *Machine) checkFirst(out *output) {
 		m.expire(e, out)
 		return
 	}
-	m.expiry.Postpone(&e.check, m.now) // check again later if the group cannot be loaded
+	m.expiry.Delegate(&e.check, m.now) // it fires again later if the group cannot be loaded
 	out.Effect(Check{e.id})
 }
 

@@ -113,6 +113,7 @@ func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) 
 		out.Reply(in.Token, m.copy(e, r))
 		return
 	case Check:
+		m.expiry.Done()
 		m.expire(e, out)
 		out.Reply(in.Token, Checked{})
 		return

@@ -28,8 +28,11 @@ func (m *Machine) nextSweep() (at time.Time, s *timerheap.Sweep[*entry], some bo
 func (m *Machine) fire(s *timerheap.Sweep[*entry], out *output) {
 	t := s.First()
 	switch {
+	case !t.Of.InMemory && s == &m.aborts: // a timeout never waits for other checks
+		s.Postpone(t, m.now) // it fires again later if the id is unreadable
+		out.Effect(Check{t.Of.id})
 	case !t.Of.InMemory:
-		s.Postpone(t, m.now) // check again later if the id is unreadable
+		s.Delegate(t, m.now)
 		out.Effect(Check{t.Of.id})
 	case s == &m.aborts:
 		m.timedOut(t.Of, out)
@@ -40,6 +43,7 @@ func (m *Machine) fire(s *timerheap.Sweep[*entry], out *output) {
 
 // check does what the timer would have done, unless the id was used after the timer was due.
 func (m *Machine) check(e *entry, out *output) Response {
+	m.expiry.Done()
 	switch t := m.hard.Txn(e.id); {
 	case t == nil:
 	case t.Status == state.Ongoing && !t.Unbounded() && !m.deadline(e, t).After(m.now):

@@ -11,7 +11,17 @@ type Sweep[T any] struct {
 	// sweep is replaced within its first interval, for example because of frequent elections.
 	CatchUp bool
 	start   time.Time // start of the first interval
+
+	delegated   int       // calls of Delegate without their call of Done
+	pausedUntil time.Time // only valid while delegated is maxDelegated
 }
+
+const (
+	// maxDelegated limits the work that waits elsewhere. Otherwise each interval would add all overdue timers again.
+	maxDelegated = 64
+	// maxPause ends the wait for work that has failed.
+	maxPause = time.Minute
+)
 
 // Begin sets the start of the first interval. Later calls do nothing.
 func (s *Sweep[T]) Begin(now time.Time) {
@@ -31,19 +41,32 @@ func (s *Sweep[T]) Next() (time.Time, bool) {
 	}
 	const far = 100 * 365 * 24 * time.Hour // a longer duration would overflow
 	in := min(first.When().Sub(s.start), far)
-	if s.CatchUp && in <= -s.Interval {
-		return s.start, true
+	at := s.start
+	if !s.CatchUp || in > -s.Interval {
+		at = at.Add(max((in+s.Interval-1)/s.Interval, 1) * s.Interval)
 	}
-	n := max((in+s.Interval-1)/s.Interval, 1)
-	return s.start.Add(n * s.Interval), true
+	if s.delegated == maxDelegated && at.Before(s.pausedUntil) {
+		at = s.pausedUntil
+	}
+	return at, true
 }
 
 // Postpone moves a timer to the next fixed time after now.
 func (s *Sweep[T]) Postpone(t *Timer[T], now time.Time) { s.Set(t, now.Add(1)) }
 
+// Delegate postpones a timer whose work is done elsewhere. Call Done afterwards. The sweep pauses while too much of this
+// work is unfinished.
+func (s *Sweep[T]) Delegate(t *Timer[T], now time.Time) {
+	s.Postpone(t, now)
+	s.delegated, s.pausedUntil = s.delegated%maxDelegated+1, now.Add(maxPause) // the count starts again after a whole pause
+}
+
+// Done reports that the work of a delegated timer is finished.
+func (s *Sweep[T]) Done() { s.delegated = max(s.delegated-1, 0) }
+
 // Jump is called after the clock has jumped. It moves the fixed times by the same duration.
 func (s *Sweep[T]) Jump(by time.Duration) {
 	if !s.start.IsZero() {
-		s.start = s.start.Add(by)
+		s.start, s.pausedUntil = s.start.Add(by), s.pausedUntil.Add(by)
 	}
 }
