@@ -3,6 +3,7 @@ package pebblelog
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -70,4 +71,40 @@ func TestDeferral(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestFoldIgnoresLaterSteps lets a step supersede another one while a fold of the whole tail waits. The fold must keep the
+// first step, because it ends before the second. Otherwise a downgrade or a backup would miss both.
+func TestFoldIgnoresLaterSteps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := mustOpen(t, "data", noFoldOptions(vfs.NewMem()))
+		defer b.Close()
+		log, durable := openShard(t, b, 0)
+		commit := func(value string) {
+			if err := log.Append([]storage.Record{body("e", "a", value)}); err != nil {
+				t.Fatal(err)
+			}
+			durable.Wait(t, log.End())
+		}
+		commit("first")
+		for range maxFolds {
+			b.foldSlots <- struct{}{}
+		}
+		var latest []string
+		done := make(chan error)
+		go func() {
+			done <- b.Latest(0, func(_ storage.Offset, r storage.Record) error {
+				latest = append(latest, string(r.Value))
+				return nil
+			})
+		}()
+		synctest.Wait()
+		commit("second")
+		for range maxFolds {
+			<-b.foldSlots
+		}
+		if err := <-done; err != nil || len(latest) != 1 {
+			t.Errorf("the latest records are %q, error %v", latest, err)
+		}
+	})
 }

@@ -83,10 +83,13 @@ func (s *shard) foldUpTo(to storage.Offset) error {
 //
 // REQUIRES: shard.folding held.
 func (s *shard) foldTail(to storage.Offset, tailBytes int64) error {
-	to = min(to, storage.Offset(s.durable.Load()))
+	// Later steps do not count as superseding. Otherwise a fold of the whole tail could skip a step, and end before the
+	// step that replaces it.
+	durable := storage.Offset(s.durable.Load())
+	to = min(to, durable)
 	for s.meta.folded < to {
 		began := time.Now()
-		size, err := s.foldChunk(to, tailBytes)
+		size, err := s.foldChunk(to, durable, tailBytes)
 		if err != nil {
 			return fmt.Errorf("shard %d: %w", s.id, err)
 		}
@@ -104,7 +107,7 @@ func (s *shard) foldTail(to storage.Offset, tailBytes int64) error {
 // foldChunk folds up to maxFoldChunk bytes of the tail, and returns how many.
 //
 // REQUIRES: shard.folding held.
-func (s *shard) foldChunk(to storage.Offset, tailBytes int64) (size int64, err error) {
+func (s *shard) foldChunk(to, durable storage.Offset, tailBytes int64) (size int64, err error) {
 	s.b.foldSlots <- struct{}{}
 	f := foldPool.Get().(*fold)
 	defer func() {
@@ -121,7 +124,7 @@ func (s *shard) foldChunk(to storage.Offset, tailBytes int64) (size int64, err e
 			return 0, err
 		}
 	}
-	folded, err := f.read(s.meta.folded, to, tailBytes)
+	folded, err := f.read(s.meta.folded, to, durable, tailBytes)
 	if err != nil {
 		return 0, err
 	}

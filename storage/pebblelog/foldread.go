@@ -67,11 +67,12 @@ func (f *fold) reset() {
 	}
 }
 
-// read reads the chunk and collects the latest record of each key. It returns the end of the chunk.
-func (f *fold) read(from, to storage.Offset, tailBytes int64) (storage.Offset, error) {
+// read reads the chunk and collects the latest record of each key. It skips the batches that steps below the
+// offset durable have superseded. It returns the end of the chunk.
+func (f *fold) read(from, to, durable storage.Offset, tailBytes int64) (storage.Offset, error) {
 	s := f.shard
 	s.mu.Lock()
-	f.obsolete = s.tail.supersededBatches(to, storage.Offset(s.durable.Load()), f.obsolete)
+	f.obsolete = s.tail.supersededBatches(to, durable, f.obsolete)
 	s.mu.Unlock()
 	from, _ = f.skipObsolete(from)
 	iter, err := s.logIter(from)
