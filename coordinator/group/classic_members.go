@@ -17,7 +17,7 @@ type classicMembers struct {
 	step *classic.Step
 }
 
-// noMembers stands in for the members of all groups that only have offsets, which saves a quarter of their memory.
+// noMembers is an empty classic group that all groups with only offsets share. This saves a quarter of their memory.
 // Commits, fetches and background work only read it. Other requests first call ownMembers.
 type noMembers struct{ classicMembers }
 

@@ -13,9 +13,9 @@ type Memory struct {
 	limit int64
 	full  chan struct{}
 
-	// The memory of entities that no request has used since they were loaded, of the others, and of those others that
-	// have no records.
-	unused, used, unstored atomic.Int64
+	unused   atomic.Int64 // bytes of the entities that no request has used since they were loaded
+	used     atomic.Int64 // bytes of the other entities
+	unstored atomic.Int64 // the part of used that belongs to entities without records
 
 	misses, evictions atomic.Int64
 }
@@ -39,7 +39,7 @@ func (m *Memory) Evictions() int64 { return m.evictions.Load() }
 // Full returns a channel that gets a signal when the limit is exceeded. The receiver should then call Evict.
 func (m *Memory) Full() <-chan struct{} { return m.full }
 
-// footprint is what a shard has reported to its Memory.
+// footprint contains the numbers that a shard has last reported to its Memory.
 type footprint struct {
 	idle, unused, unstored int
 	evictions              int64
@@ -116,7 +116,7 @@ func (m *Memory) Evict(shards []Evicter) {
 	evictOldest(shards, &m.used, m.limit)
 }
 
-// evictOldest reduces the memory that the argument used counts, if it exceeds a limit.
+// evictOldest evicts the least recently used entities if a counter of their memory exceeds a limit.
 func evictOldest(shards []Evicter, used *atomic.Int64, limit int64) {
 	if used.Load() <= limit {
 		return

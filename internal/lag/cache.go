@@ -92,8 +92,8 @@ func (c *Cache) next() int {
 
 func (s *Snapshot) isSmall() bool { return s.work <= maxFreshWork }
 
-// isCheap reports whether the next computation should be quick. If it is slow, many groups have been added or a broker
-// has failed. A cheap result would hide both, so readers wait for the new one.
+// isCheap reports whether the result is small and complete. If the next computation is slow nevertheless, many groups have
+// been added or a broker has failed. The old result would hide that, so readers wait for the new one.
 func (s *Snapshot) isCheap() bool { return s.isSmall() && s.IsComplete() }
 
 func (c *Cache) latestOf(source Source) *run {

@@ -11,8 +11,8 @@ const (
 	// maxDeferred is the most that one step defers, in bytes. So the tail grows with the number of entities, which a start
 	// has to list anyway, and not with their size.
 	maxDeferred = 2 << 10
-	// minCharge is the least that a deferred step counts against Options.DeferredBytes. It limits the memory of the tail
-	// indexes, which need about a third of it for each entity.
+	// minCharge is the least that a deferred step counts against Options.DeferredBytes. This limits the memory of the tail
+	// indexes: an entity takes about a third of minCharge there.
 	minCharge = 700
 	// A step is deferred for one to two times deferralTime. After that its entity is unlikely to supersede it.
 	deferralTime = 30 * time.Second

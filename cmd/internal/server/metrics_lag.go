@@ -18,7 +18,7 @@ type lagGauge struct{ name, labels, help string }
 var (
 	gaugeLagSum      = lagGauge{"kafka_consumergroup_lag_sum", "consumergroup,topic", "Records in a topic that a group has not committed yet."}
 	gaugeLag         = lagGauge{"kafka_consumergroup_lag", "consumergroup,topic,partition", "Records in a partition that a group has not committed yet. Only with `metrics.group.lag=partitions`."}
-	gaugeLagAge      = lagGauge{"kcoord_lag_age_seconds", "", "Age of the offsets and end offsets behind the lag of groups. Absent until the lag is computed."}
+	gaugeLagAge      = lagGauge{"kcoord_lag_age_seconds", "", "Age of the data from which the lag of groups was computed. Absent until the lag is computed."}
 	gaugeLagComplete = lagGauge{"kcoord_lag_complete", "", "1 if the lag of all groups is known. 0 if it is not computed yet, or if offsets or end offsets could not be read."}
 )
 
