@@ -29,12 +29,11 @@ type deferrals struct {
 // deferStep defers the fold of an entity's latest step, if there is room. It returns by how much the weight of the tail
 // has decreased. Steps with headers are not deferred, because they are rarely superseded soon.
 func (x *tailIndex) deferStep(t *tailEntity, recs []storage.Record) (lighter int64) {
-	d := x.deferrals
-	if d == nil {
+	if x.deferrals == nil {
 		return 0
 	}
-	lighter = -x.endDeferral(t)
-	if _, class := x.index(recs[0].Key); class != storage.Body || d.charged.Load() >= d.limit {
+	lighter = -x.endDeferral(&t.deferred)
+	if _, class := x.index(recs[0].Key); class != storage.Body {
 		return lighter
 	}
 	const batchHeader, recordHeader = 61, 8
@@ -42,16 +41,26 @@ func (x *tailIndex) deferStep(t *tailEntity, recs []storage.Record) (lighter int
 	for i := range recs {
 		size += recordHeader + len(recs[i].Key) + len(recs[i].Value)
 	}
-	t.deferred = int64(min(size, maxDeferred))
-	x.deferred += t.deferred
-	d.bytes.Add(t.deferred)
-	d.charged.Add(max(t.deferred, minCharge))
-	return lighter + t.deferred
+	return lighter + x.beginDeferral(&t.deferred, size)
+}
+
+// beginDeferral defers a step or a batch of a size, if there is room. It sets the bytes that are deferred, and returns them.
+func (x *tailIndex) beginDeferral(deferred *int32, size int) (lighter int64) {
+	d := x.deferrals
+	if d == nil || d.charged.Load() >= d.limit {
+		return 0
+	}
+	*deferred = int32(min(size, maxDeferred))
+	lighter = int64(*deferred)
+	x.deferred += lighter
+	d.bytes.Add(lighter)
+	d.charged.Add(max(lighter, minCharge))
+	return lighter
 }
 
 // endDeferral returns by how much the weight of the tail has increased.
-func (x *tailIndex) endDeferral(t *tailEntity) (heavier int64) {
-	if heavier, t.deferred = t.deferred, 0; heavier > 0 {
+func (x *tailIndex) endDeferral(deferred *int32) (heavier int64) {
+	if heavier, *deferred = int64(*deferred), 0; heavier > 0 {
 		x.deferred -= heavier
 		x.deferrals.bytes.Add(-heavier)
 		x.deferrals.charged.Add(-max(heavier, minCharge))

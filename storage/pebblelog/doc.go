@@ -36,7 +36,8 @@
 // With many groups, a tail of Options.FoldBytes would be folded before their next steps arrive. Each commit would then
 // write a row for each partition, and pebble would compact these rows again and again. So the latest step of an entity is
 // deferred: it does not count against the limits. Such a tail is folded from its old end, a little at a time. A follower
-// knows no entities and defers nothing, so its tail is short when it becomes the leader.
+// knows no entities, so it defers whole batches until the leader reports them as superseded. It folds them when it becomes
+// the leader.
 //
 // # Transactions
 //

@@ -66,6 +66,7 @@ type decodedBatch struct {
 	base          storage.Offset
 	records, size int32
 	data          []byte
+	isPlain       bool // not part of a transaction
 }
 
 // decode replaces the content of d. It verifies the checksums of the batches.
@@ -79,9 +80,11 @@ func (d *decodedEntry) decode(data []byte) error {
 		return fmt.Errorf("%w: invalid write sets at byte %d of %d", storage.ErrCorrupt, len(data)-len(d.rest), len(data))
 	}
 	for i := range d.batches {
-		if _, err := checkBatch(d.batches[i].base, d.batches[i].data); err != nil {
+		batch, err := checkBatch(d.batches[i].base, d.batches[i].data)
+		if err != nil {
 			return err
 		}
+		d.batches[i].isPlain = batch.Plain()
 	}
 	return nil
 }

@@ -141,7 +141,8 @@ func (s *shard) applied(w *decodedSet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x := &s.tail
-	if s.end < w.end { // a follower
+	isFollower := s.end < w.end
+	if isFollower {
 		s.end, s.reportedEnd = w.end, w.end
 		for _, r := range w.batches {
 			x.batches = append(x.batches, &tailBatch{base: r.base, liveSteps: 1})
@@ -153,13 +154,16 @@ func (s *shard) applied(w *decodedSet) {
 		b := x.batches[first+i]
 		b.records, b.size, b.stored = r.records, r.size, int32(len(r.data))
 		weight += b.weight()
+		if isFollower && r.isPlain {
+			weight -= x.beginDeferral(&b.deferred, int(r.size))
+		}
 	}
 	for _, base := range w.superseded {
 		if i, found := x.search(base); found && x.batches[i].liveSteps > 0 {
 			b := x.batches[i]
 			weight -= b.weight()
 			b.liveSteps, b.supersededAt = 0, w.end
-			weight += b.weight()
+			weight += b.weight() + x.endDeferral(&b.deferred)
 		}
 	}
 	s.durable.Store(int64(w.end))

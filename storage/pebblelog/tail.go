@@ -31,7 +31,7 @@ type tailIndex struct {
 	replicated bool
 
 	deferrals *deferrals     // nil: no step is deferred
-	deferred  int64          // the sum of the entities' deferred bytes
+	deferred  int64          // the sum of the deferred bytes of entities and batches
 	old       storage.Offset // the durable end at the latest call of foldOld
 
 	// The entity of the previous record. Records of one step mostly belong to the same entity.
@@ -45,7 +45,7 @@ type tailEntity struct {
 	// lastBatch contains the last step, if another step can supersede that step as a whole. Otherwise it is nil.
 	lastBatch *tailBatch
 	lastKeys  []byte // the keys of that step: see appendKeys
-	deferred  int64  // bytes of that step that do not count in shard.tailBytes
+	deferred  int32  // bytes of that step that do not count in shard.tailBytes
 }
 
 // tailBatch describes a batch in the tail. There can be one for each commit, so it is small.
@@ -58,6 +58,8 @@ type tailBatch struct {
 	records int32
 	size    int32 // uncompressed size in bytes
 	stored  int32 // size in the log in bytes
+	// deferred is the part of the weight that does not count in shard.tailBytes. Only a follower defers batches.
+	deferred int32
 }
 
 // weight returns how many bytes the batch adds to shard.tailBytes: its uncompressed size if the fold has to read it,
@@ -232,7 +234,7 @@ func (x *tailIndex) dropFolded(folded storage.Offset) (weight int64) {
 	for name, t := range x.entities {
 		if t.lastOffset < folded {
 			delete(x.entities, name)
-			weight -= x.endDeferral(t)
+			weight -= x.endDeferral(&t.deferred)
 		}
 	}
 	x.orphans = slices.DeleteFunc(x.orphans, func(o tailOrphan) bool { return o.lastOffset < folded })
@@ -241,7 +243,7 @@ func (x *tailIndex) dropFolded(folded storage.Offset) (weight int64) {
 		x.control = -1
 	}
 	for len(x.batches) > 0 && x.batches[0].base < folded {
-		weight += x.batches[0].weight()
+		weight += x.batches[0].weight() - x.endDeferral(&x.batches[0].deferred)
 		x.batches[0] = nil
 		x.batches = x.batches[1:]
 	}
@@ -267,7 +269,7 @@ func (x *tailIndex) dropUncommitted(from storage.Offset) (heavier int64) {
 		}
 	}
 	for _, t := range x.entities {
-		heavier += x.endDeferral(t)
+		heavier += x.endDeferral(&t.deferred)
 	}
 	clear(x.entities)
 	x.orphans, x.lastEntity, x.control, x.superseded = nil, nil, -1, nil

@@ -35,7 +35,7 @@ func get[T any](v T, err error) T {
 
 func options(fs vfs.FS) Options {
 	return Options{Checkpoints: "downgrades", Log: pebblelog.Options{
-		FS: fs, FoldBytes: 1500, FoldTotalBytes: 3000, CleanBytes: 1 << 40, CacheBytes: 1 << 20, MemTableBytes: 256 << 10,
+		FS: fs, FoldBytes: 1500, FoldTotalBytes: 3000, DeferredBytes: 20 << 10, CleanBytes: 1 << 40, CacheBytes: 1 << 20, MemTableBytes: 256 << 10,
 		Now: func() time.Time { return time.Unix(0, 0) }, Fatal: must,
 		Logf: func(format string, args ...any) {
 			if message := fmt.Sprintf(format, args...); strings.Contains(message, pebble.NondeterministicSingleDelete.String()) {

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -105,6 +106,29 @@ func TestFollowerKnowsSupersededBatches(t *testing.T) {
 	}
 	if leader, follower := c.stores[0].Stats().Tail, c.stores[1].Stats().Tail; leader != follower || leader == 0 {
 		t.Errorf("the leader's tail counts %d bytes, the follower's %d", leader, follower)
+	}
+}
+
+// TestFollowerDefersFolds lets entities take turns whose steps together exceed the limit of the tail. The follower must
+// keep their latest steps in its tail, and serve them when it becomes the leader.
+func TestFollowerDefersFolds(t *testing.T) {
+	const entities, rounds = 20, 5
+	c := newCluster(t, 2)
+	log, d := openLog(c.lead(0))
+	padding := strings.Repeat(" ", 800)
+	for i := range entities * rounds {
+		d.Append(t, log, step(fmt.Sprint(i%entities), fmt.Sprint(i/entities, padding)))
+		c.commit(<-c.proposals)
+	}
+	if tail := c.stores[1].Stats().Tail; tail < int64(entities*len(padding)) {
+		t.Errorf("the follower's tail has only %d bytes", tail)
+	}
+	log, _ = openLog(c.lead(1))
+	for i := range entities {
+		expectLoad(t, log, fmt.Sprint(i), fmt.Sprint(rounds-1, padding))
+	}
+	if tail := c.stores[1].Stats().Tail; tail != 0 {
+		t.Errorf("after the election, the tail counts %d bytes", tail)
 	}
 }
 

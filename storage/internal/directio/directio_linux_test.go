@@ -11,9 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
-
 )
-
 
 // disk counts the syncs of a file, and lets its writes fail.
 type disk struct {
