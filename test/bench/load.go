@@ -67,11 +67,10 @@ func (b *bench) compare(results *table, servers []*server, l load) {
 				syscall.Sync() // otherwise kcoord's syncs would wait for the pages that Kafka has written
 			}
 			var turn sample
-			b.alone(servers[i], func() {
-				if turn = b.takeTurn(servers[i], clients[i]); l.countsBackground {
-					b.awaitIdle(servers[i])
-				}
-			})
+			b.alone(servers[i], func() { turn = b.takeTurn(servers[i], clients[i]) })
+			if l.countsBackground { // with the bystander: a leader hands over if its broker is silent for long
+				b.awaitIdle(servers[i])
+			}
 			operations[i] += turn.count
 			batch := float64(max(l.batch, 1))
 			results.add(l.name+", per second", i, turn.rate*batch)
