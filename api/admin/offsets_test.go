@@ -2,6 +2,7 @@ package admin
 
 import (
 	"net"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -12,6 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc/codes"
 )
+
+// brokerIsDown matches a timeout and a refused connection. Either can come first.
+var brokerIsDown = regexp.MustCompile(`"ends_unknown":"the (broker does not answer|request to the broker failed)`)
 
 // An offset beyond the end of the log must not look like a lag of 0.
 func TestListOffsets(t *testing.T) {
@@ -32,7 +36,7 @@ func TestListOffsets(t *testing.T) {
 	}
 	w.cluster.Close()
 	w.apiBroker.timeout = 200 * time.Millisecond
-	if got := w.call("Groups/DescribeGroups", `{"groups":["g"],"offsets":true}`); !strings.Contains(got, `"ends_unknown":"the broker`) || !strings.Contains(got, `"offset":"12"`) {
+	if got := w.call("Groups/DescribeGroups", `{"groups":["g"],"offsets":true}`); !brokerIsDown.MatchString(got) || !strings.Contains(got, `"offset":"12"`) {
 		t.Errorf("without a broker: %s", got)
 	}
 	if st, _ := w.mustFail("Offsets/PlanOffsets", `{"group":"g","latest":true}`); st.Code() != codes.Unavailable {
