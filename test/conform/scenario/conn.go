@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/rawclient"
@@ -166,12 +167,30 @@ func (f *Future) response() kmsg.Response {
 	return resp
 }
 
+// finalResponse is like response, but repeats an InitProducerId that finds the broker between two blocks of producer
+// ids. That can happen to any such request, and producers repeat it too.
+func (f *Future) finalResponse() (resp kmsg.Response) {
+	isFinal := func() bool {
+		init, ok := resp.(*kmsg.InitProducerIDResponse)
+		return !ok || init.ErrorCode != kerr.CoordinatorLoadInProgress.Code
+	}
+	if resp = f.response(); !isFinal() {
+		f.c.r.Quiet(func() {
+			f.c.r.UntilStarted("the broker has new producer ids", func() bool {
+				resp = f.c.Send(f.version, f.req).response()
+				return isFinal()
+			})
+		})
+	}
+	return resp
+}
+
 // Wait waits for a response and writes it to the transcript.
 func Wait[T kmsg.Response](f *Future) T { return WaitAnd(f, func(T) {}) }
 
 // WaitAnd is like Wait, but first calls prepare, which can label values or remove them from the response.
 func WaitAnd[T kmsg.Response](f *Future, prepare func(T)) T {
-	resp, ok := f.response().(T)
+	resp, ok := f.finalResponse().(T)
 	if !ok {
 		f.c.r.Fail("%s: the connection closed", f.title)
 	}
