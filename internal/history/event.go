@@ -1,0 +1,82 @@
+package history
+
+import "time"
+
+// Kind is the kind of an Event. The values are stored, so they never change.
+type Kind uint8
+
+// The events of a group.
+const (
+	// Progress is a sample of ordinary commits. All other events are exact.
+	Progress Kind = iota + 1
+	// Reset is a change by an operator or a tool, in any direction.
+	Reset
+	// Rewind is a consumer's commit that moves offsets back.
+	Rewind
+	OffsetsDeleted
+	OffsetsExpired
+	GroupDeleted
+	GroupExpired
+	// Taken and GivenBack are moves between the broker and kcoord.
+	Taken
+	GivenBack
+	Rebalanced
+	// CommitRefused is a transactional commit that the group has refused.
+	CommitRefused
+)
+
+// None is the offset of a partition without a committed offset.
+const None = -1
+
+// Event is an entry in the history of a group.
+type Event struct {
+	At   time.Time // in whole milliseconds
+	Kind Kind
+	By   Actor
+	// Detail says more about the cause, in a few words: "undo", "the topic was deleted", "ILLEGAL_GENERATION".
+	Detail string
+	// Count is the number of equal events that this one stands for. At is the time of the latest one. 0 means 1.
+	Count     int
+	Changes   []Change   // sorted by topic and partition
+	Rebalance *Rebalance // only for the kind Rebalanced
+}
+
+// Actor is the client or operator behind an event. Unknown fields are empty. kcoord itself is the zero value.
+type Actor struct {
+	Principal       string
+	User            string // the name that kcoord's own commands send; not verified
+	ClientID        string
+	Host            string
+	MemberID        string
+	Generation      int32 // the generation or member epoch; only valid with a MemberID
+	TransactionalID string
+}
+
+// Change is the change of one partition's offset. A sample has only the position After.
+type Change struct {
+	Topic         string
+	Partition     int32
+	Before, After Position
+}
+
+// Position is a committed offset.
+type Position struct {
+	Offset      int64     // None if there is no offset
+	Committed   time.Time // zero: unknown
+	LeaderEpoch int32     // -1: unknown
+	Metadata    string    // samples may lack it
+	TopicID     [16]byte  // zero: unknown
+}
+
+// Rebalance is a finished or interrupted rebalance. Event.By is the member that caused it, and Event.At is its end.
+type Rebalance struct {
+	Cause         string
+	Reason        string // the client's own explanation
+	Duration      time.Duration
+	Generation    int32
+	MemberCount   int
+	Late          int // members that were removed because they did not join in time
+	IsInterrupted bool
+	// Joined and Left are the ids of the members that came and went since the previous rebalance. Long lists are cut.
+	Joined, Left []string
+}
