@@ -380,6 +380,12 @@ type ListedGroup struct {
 	Bypass string `protobuf:"bytes,10,opt,name=bypass,proto3" json:"bypass,omitempty"`
 	// Why the group's offsets do not reach the broker, as text. Empty: there is no problem.
 	MirrorProblem string `protobuf:"bytes,11,opt,name=mirror_problem,json=mirrorProblem,proto3" json:"mirror_problem,omitempty"`
+	// The age of the oldest record that the group has not committed, if the lag is requested. It is an estimate. 0: the
+	// group has no lag. Absent if unknown.
+	LagSeconds *float64 `protobuf:"fixed64,12,opt,name=lag_seconds,json=lagSeconds,proto3,oneof" json:"lag_seconds,omitempty"`
+	// The change of the lag in records per minute, if the lag is requested. Absent until kcoord has computed the group's
+	// lag twice, some seconds apart.
+	LagChange     *int64 `protobuf:"varint,13,opt,name=lag_change,json=lagChange,proto3,oneof" json:"lag_change,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -489,6 +495,20 @@ func (x *ListedGroup) GetMirrorProblem() string {
 		return x.MirrorProblem
 	}
 	return ""
+}
+
+func (x *ListedGroup) GetLagSeconds() float64 {
+	if x != nil && x.LagSeconds != nil {
+		return *x.LagSeconds
+	}
+	return 0
+}
+
+func (x *ListedGroup) GetLagChange() int64 {
+	if x != nil && x.LagChange != nil {
+		return *x.LagChange
+	}
+	return 0
 }
 
 type DescribeGroupsRequest struct {
@@ -1725,7 +1745,9 @@ type PartitionOffset struct {
 	EndOffset   *int64 `protobuf:"varint,7,opt,name=end_offset,json=endOffset,proto3,oneof" json:"end_offset,omitempty"`
 	// end_offset - offset, as in Kafka's tools. It is negative if the partition has lost the records that the group read,
 	// for example because the topic was created again.
-	Lag           *int64 `protobuf:"varint,8,opt,name=lag,proto3,oneof" json:"lag,omitempty"`
+	Lag *int64 `protobuf:"varint,8,opt,name=lag,proto3,oneof" json:"lag,omitempty"`
+	// The age of the oldest record that the group has not committed. 0: there is none. Absent if unknown.
+	LagSeconds    *float64 `protobuf:"fixed64,9,opt,name=lag_seconds,json=lagSeconds,proto3,oneof" json:"lag_seconds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1812,6 +1834,13 @@ func (x *PartitionOffset) GetEndOffset() int64 {
 func (x *PartitionOffset) GetLag() int64 {
 	if x != nil && x.Lag != nil {
 		return *x.Lag
+	}
+	return 0
+}
+
+func (x *PartitionOffset) GetLagSeconds() float64 {
+	if x != nil && x.LagSeconds != nil {
+		return *x.LagSeconds
 	}
 	return 0
 }
@@ -2536,7 +2565,7 @@ const file_admin_proto_rawDesc = "" +
 	"\x0foffsets_unknown\x18\b \x01(\tR\x0eoffsetsUnknownB\f\n" +
 	"\n" +
 	"_next_pageB\r\n" +
-	"\v_lag_age_ms\"\xd4\x02\n" +
+	"\v_lag_age_ms\"\xbd\x03\n" +
 	"\vListedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
@@ -2549,8 +2578,14 @@ const file_admin_proto_rawDesc = "" +
 	"\tmoving_to\x18\t \x01(\tR\bmovingTo\x12\x16\n" +
 	"\x06bypass\x18\n" +
 	" \x01(\tR\x06bypass\x12%\n" +
-	"\x0emirror_problem\x18\v \x01(\tR\rmirrorProblemB\x06\n" +
-	"\x04_lag\"I\n" +
+	"\x0emirror_problem\x18\v \x01(\tR\rmirrorProblem\x12$\n" +
+	"\vlag_seconds\x18\f \x01(\x01H\x01R\n" +
+	"lagSeconds\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"lag_change\x18\r \x01(\x03H\x02R\tlagChange\x88\x01\x01B\x06\n" +
+	"\x04_lagB\x0e\n" +
+	"\f_lag_secondsB\r\n" +
+	"\v_lag_change\"I\n" +
 	"\x15DescribeGroupsRequest\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\tR\x06groups\x12\x18\n" +
 	"\aoffsets\x18\x02 \x01(\bR\aoffsets\"Q\n" +
@@ -2663,7 +2698,7 @@ const file_admin_proto_rawDesc = "" +
 	"partitions\"t\n" +
 	"\x13ListOffsetsResponse\x12:\n" +
 	"\aoffsets\x18\x01 \x03(\v2 .kcoord.admin.v1.PartitionOffsetR\aoffsets\x12!\n" +
-	"\fends_unknown\x18\x02 \x01(\tR\vendsUnknown\"\xa7\x02\n" +
+	"\fends_unknown\x18\x02 \x01(\tR\vendsUnknown\"\xdd\x02\n" +
 	"\x0fPartitionOffset\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -2673,10 +2708,13 @@ const file_admin_proto_rawDesc = "" +
 	"\fstart_offset\x18\x06 \x01(\x03H\x00R\vstartOffset\x88\x01\x01\x12\"\n" +
 	"\n" +
 	"end_offset\x18\a \x01(\x03H\x01R\tendOffset\x88\x01\x01\x12\x15\n" +
-	"\x03lag\x18\b \x01(\x03H\x02R\x03lag\x88\x01\x01B\x0f\n" +
+	"\x03lag\x18\b \x01(\x03H\x02R\x03lag\x88\x01\x01\x12$\n" +
+	"\vlag_seconds\x18\t \x01(\x01H\x03R\n" +
+	"lagSeconds\x88\x01\x01B\x0f\n" +
 	"\r_start_offsetB\r\n" +
 	"\v_end_offsetB\x06\n" +
-	"\x04_lag\"\xd2\x02\n" +
+	"\x04_lagB\x0e\n" +
+	"\f_lag_seconds\"\xd2\x02\n" +
 	"\x12PlanOffsetsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12@\n" +
 	"\n" +
