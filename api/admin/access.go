@@ -125,6 +125,8 @@ var readMethods = map[string]bool{
 	adminpb.Transactions_PlanAbort_FullMethodName:                   true,
 	adminpb.Transactions_FindHanging_FullMethodName:                 true,
 	adminpb.Transactions_ExplainTransaction_FullMethodName:          true,
+	adminpb.Producers_ListFences_FullMethodName:                     true,
+	adminpb.Producers_ListOpenTransactions_FullMethodName:           true,
 	adminpb.Transactions_ListQuarantinedTransactions_FullMethodName: true,
 	adminpb.Versions_DescribeVersions_FullMethodName:                true,
 	adminpb.Versions_PlanDowngrade_FullMethodName:                   true,

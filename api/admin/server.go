@@ -92,7 +92,9 @@ func New(o Options) *Server {
 			coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, lags: lags, broker: o.Broker, log: o.Log, draining: s.draining, watching: watching,
 		})
 		adminpb.RegisterOffsetsServer(g, &offsets{coordinator: o.Coordinator, owners: o.CurrentNode, broker: o.Broker, log: o.Log})
-		adminpb.RegisterTransactionsServer(g, &transactions{coordinator: o.Coordinator, owners: o.CurrentNode, broker: o.Broker, log: o.Log})
+		txns := &transactions{coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, broker: o.Broker, log: o.Log}
+		adminpb.RegisterTransactionsServer(g, txns)
+		adminpb.RegisterProducersServer(g, txns)
 		adminpb.RegisterMovesServer(g, &moves{node: o.CurrentNode, log: o.Log, draining: s.draining})
 		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, draining: s.draining})
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})

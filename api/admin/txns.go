@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
@@ -27,6 +28,8 @@ import (
 
 type transactions struct {
 	adminpb.UnimplementedTransactionsServer
+	adminpb.UnimplementedProducersServer
+	node        func() *coordinator.Node
 	coordinator Coordinator
 	owners      owners
 	broker      *Broker

@@ -496,7 +496,11 @@ type DescribedTransaction struct {
 	// What the transaction waits for, as text. Empty: nothing.
 	Pending string `protobuf:"bytes,17,opt,name=pending,proto3" json:"pending,omitempty"`
 	// The broker owns the id, so kcoord cannot describe it, and "exists" is false.
-	AtBroker      bool `protobuf:"varint,18,opt,name=at_broker,json=atBroker,proto3" json:"at_broker,omitempty"`
+	AtBroker bool `protobuf:"varint,18,opt,name=at_broker,json=atBroker,proto3" json:"at_broker,omitempty"`
+	// The principal of the client in "owner_client_id". Empty: unknown.
+	OwnerPrincipal string `protobuf:"bytes,19,opt,name=owner_principal,json=ownerPrincipal,proto3" json:"owner_principal,omitempty"`
+	// When kcoord aborts the transaction. Absent: it is not ongoing, or it has no time limit.
+	DeadlineMs    *int64 `protobuf:"varint,20,opt,name=deadline_ms,json=deadlineMs,proto3,oneof" json:"deadline_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -655,6 +659,20 @@ func (x *DescribedTransaction) GetAtBroker() bool {
 		return x.AtBroker
 	}
 	return false
+}
+
+func (x *DescribedTransaction) GetOwnerPrincipal() string {
+	if x != nil {
+		return x.OwnerPrincipal
+	}
+	return ""
+}
+
+func (x *DescribedTransaction) GetDeadlineMs() int64 {
+	if x != nil && x.DeadlineMs != nil {
+		return *x.DeadlineMs
+	}
+	return 0
 }
 
 type PlanAbortRequest struct {
@@ -1234,7 +1252,9 @@ type ExplainTransactionResponse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Transaction *DescribedTransaction  `protobuf:"bytes,1,opt,name=transaction,proto3" json:"transaction,omitempty"`
 	// The latest events, the oldest first.
-	Events        []*TransactionEvent `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
+	Events []*TransactionEvent `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
+	// kcoord records no history now, so a restart clears the events.
+	HistoryOff    bool `protobuf:"varint,3,opt,name=history_off,json=historyOff,proto3" json:"history_off,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1283,10 +1303,216 @@ func (x *ExplainTransactionResponse) GetEvents() []*TransactionEvent {
 	return nil
 }
 
+func (x *ExplainTransactionResponse) GetHistoryOff() bool {
+	if x != nil {
+		return x.HistoryOff
+	}
+	return false
+}
+
+type ListFencesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Return at most this many events. 0: 100. The maximum is 1,000.
+	Limit         int32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListFencesRequest) Reset() {
+	*x = ListFencesRequest{}
+	mi := &file_admin_txns_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListFencesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListFencesRequest) ProtoMessage() {}
+
+func (x *ListFencesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_txns_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListFencesRequest.ProtoReflect.Descriptor instead.
+func (*ListFencesRequest) Descriptor() ([]byte, []int) {
+	return file_admin_txns_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *ListFencesRequest) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type ListFencesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Events with the rules init-aborts, timeout, admin, refused, stale, retired and offsets-refused, and with the rule
+	// init if another client had the id before.
+	Events []*TransactionEvent `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
+	// kcoord records no history now, so a restart clears the events.
+	HistoryOff    bool `protobuf:"varint,2,opt,name=history_off,json=historyOff,proto3" json:"history_off,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListFencesResponse) Reset() {
+	*x = ListFencesResponse{}
+	mi := &file_admin_txns_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListFencesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListFencesResponse) ProtoMessage() {}
+
+func (x *ListFencesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_txns_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListFencesResponse.ProtoReflect.Descriptor instead.
+func (*ListFencesResponse) Descriptor() ([]byte, []int) {
+	return file_admin_txns_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ListFencesResponse) GetEvents() []*TransactionEvent {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
+func (x *ListFencesResponse) GetHistoryOff() bool {
+	if x != nil {
+		return x.HistoryOff
+	}
+	return false
+}
+
+type ListOpenTransactionsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Return at most this many transactions. 0: 100. The maximum is 1,000.
+	Limit         int32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListOpenTransactionsRequest) Reset() {
+	*x = ListOpenTransactionsRequest{}
+	mi := &file_admin_txns_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListOpenTransactionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListOpenTransactionsRequest) ProtoMessage() {}
+
+func (x *ListOpenTransactionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_txns_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListOpenTransactionsRequest.ProtoReflect.Descriptor instead.
+func (*ListOpenTransactionsRequest) Descriptor() ([]byte, []int) {
+	return file_admin_txns_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *ListOpenTransactionsRequest) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type ListOpenTransactionsResponse struct {
+	state        protoimpl.MessageState  `protogen:"open.v1"`
+	Transactions []*DescribedTransaction `protobuf:"bytes,1,rep,name=transactions,proto3" json:"transactions,omitempty"`
+	// The number of open transactions, without the limit.
+	Total         int32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListOpenTransactionsResponse) Reset() {
+	*x = ListOpenTransactionsResponse{}
+	mi := &file_admin_txns_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListOpenTransactionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListOpenTransactionsResponse) ProtoMessage() {}
+
+func (x *ListOpenTransactionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_txns_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListOpenTransactionsResponse.ProtoReflect.Descriptor instead.
+func (*ListOpenTransactionsResponse) Descriptor() ([]byte, []int) {
+	return file_admin_txns_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ListOpenTransactionsResponse) GetTransactions() []*DescribedTransaction {
+	if x != nil {
+		return x.Transactions
+	}
+	return nil
+}
+
+func (x *ListOpenTransactionsResponse) GetTotal() int32 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
 type TransactionEvent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	AtMs  int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	// init, init-aborts, timeout, admin, rotated, refused, stale, epoch-over, retired, gone or offsets-refused.
+	// init, init-aborts, timeout, admin, rotated, refused, stale, epoch-over, retired, gone, offsets-refused,
+	// commit-ends-epoch, taken, given-back or expired.
 	Rule       string `protobuf:"bytes,2,opt,name=rule,proto3" json:"rule,omitempty"`
 	ClientId   string `protobuf:"bytes,3,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
 	ClientHost string `protobuf:"bytes,4,opt,name=client_host,json=clientHost,proto3" json:"client_host,omitempty"`
@@ -1298,15 +1524,24 @@ type TransactionEvent struct {
 	ProducerIdAfter     int64 `protobuf:"varint,8,opt,name=producer_id_after,json=producerIdAfter,proto3" json:"producer_id_after,omitempty"`
 	ProducerEpochAfter  int32 `protobuf:"varint,9,opt,name=producer_epoch_after,json=producerEpochAfter,proto3" json:"producer_epoch_after,omitempty"`
 	// The number of equal events in a row.
-	Count         int32  `protobuf:"varint,10,opt,name=count,proto3" json:"count,omitempty"`
-	Words         string `protobuf:"bytes,11,opt,name=words,proto3" json:"words,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Count int32 `protobuf:"varint,10,opt,name=count,proto3" json:"count,omitempty"`
+	// The event as a sentence, without its time and its transactional id.
+	Words string `protobuf:"bytes,11,opt,name=words,proto3" json:"words,omitempty"`
+	// The principal of the client in "client_id". Empty: unknown.
+	Principal       string `protobuf:"bytes,12,opt,name=principal,proto3" json:"principal,omitempty"`
+	TransactionalId string `protobuf:"bytes,13,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
+	// The other side: the client that the event has fenced or, for a refused request, the client that has the id now.
+	// Empty: unknown, or there is none.
+	OtherPrincipal  string `protobuf:"bytes,14,opt,name=other_principal,json=otherPrincipal,proto3" json:"other_principal,omitempty"`
+	OtherClientId   string `protobuf:"bytes,15,opt,name=other_client_id,json=otherClientId,proto3" json:"other_client_id,omitempty"`
+	OtherClientHost string `protobuf:"bytes,16,opt,name=other_client_host,json=otherClientHost,proto3" json:"other_client_host,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *TransactionEvent) Reset() {
 	*x = TransactionEvent{}
-	mi := &file_admin_txns_proto_msgTypes[19]
+	mi := &file_admin_txns_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1318,7 +1553,7 @@ func (x *TransactionEvent) String() string {
 func (*TransactionEvent) ProtoMessage() {}
 
 func (x *TransactionEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[19]
+	mi := &file_admin_txns_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1331,7 +1566,7 @@ func (x *TransactionEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionEvent.ProtoReflect.Descriptor instead.
 func (*TransactionEvent) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{19}
+	return file_admin_txns_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TransactionEvent) GetAtMs() int64 {
@@ -1411,6 +1646,41 @@ func (x *TransactionEvent) GetWords() string {
 	return ""
 }
 
+func (x *TransactionEvent) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *TransactionEvent) GetTransactionalId() string {
+	if x != nil {
+		return x.TransactionalId
+	}
+	return ""
+}
+
+func (x *TransactionEvent) GetOtherPrincipal() string {
+	if x != nil {
+		return x.OtherPrincipal
+	}
+	return ""
+}
+
+func (x *TransactionEvent) GetOtherClientId() string {
+	if x != nil {
+		return x.OtherClientId
+	}
+	return ""
+}
+
+func (x *TransactionEvent) GetOtherClientHost() string {
+	if x != nil {
+		return x.OtherClientHost
+	}
+	return ""
+}
+
 type SendOffsetsToTransactionRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	TransactionalId string                 `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
@@ -1424,7 +1694,7 @@ type SendOffsetsToTransactionRequest struct {
 
 func (x *SendOffsetsToTransactionRequest) Reset() {
 	*x = SendOffsetsToTransactionRequest{}
-	mi := &file_admin_txns_proto_msgTypes[20]
+	mi := &file_admin_txns_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1706,7 @@ func (x *SendOffsetsToTransactionRequest) String() string {
 func (*SendOffsetsToTransactionRequest) ProtoMessage() {}
 
 func (x *SendOffsetsToTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[20]
+	mi := &file_admin_txns_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1719,7 @@ func (x *SendOffsetsToTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendOffsetsToTransactionRequest.ProtoReflect.Descriptor instead.
 func (*SendOffsetsToTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{20}
+	return file_admin_txns_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SendOffsetsToTransactionRequest) GetTransactionalId() string {
@@ -1503,7 +1773,7 @@ type ConsumerGroupMetadata struct {
 
 func (x *ConsumerGroupMetadata) Reset() {
 	*x = ConsumerGroupMetadata{}
-	mi := &file_admin_txns_proto_msgTypes[21]
+	mi := &file_admin_txns_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1515,7 +1785,7 @@ func (x *ConsumerGroupMetadata) String() string {
 func (*ConsumerGroupMetadata) ProtoMessage() {}
 
 func (x *ConsumerGroupMetadata) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[21]
+	mi := &file_admin_txns_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1528,7 +1798,7 @@ func (x *ConsumerGroupMetadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerGroupMetadata.ProtoReflect.Descriptor instead.
 func (*ConsumerGroupMetadata) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{21}
+	return file_admin_txns_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ConsumerGroupMetadata) GetGroup() string {
@@ -1567,7 +1837,7 @@ type SendOffsetsToTransactionResponse struct {
 
 func (x *SendOffsetsToTransactionResponse) Reset() {
 	*x = SendOffsetsToTransactionResponse{}
-	mi := &file_admin_txns_proto_msgTypes[22]
+	mi := &file_admin_txns_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1579,7 +1849,7 @@ func (x *SendOffsetsToTransactionResponse) String() string {
 func (*SendOffsetsToTransactionResponse) ProtoMessage() {}
 
 func (x *SendOffsetsToTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[22]
+	mi := &file_admin_txns_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1592,7 +1862,7 @@ func (x *SendOffsetsToTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendOffsetsToTransactionResponse.ProtoReflect.Descriptor instead.
 func (*SendOffsetsToTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{22}
+	return file_admin_txns_proto_rawDescGZIP(), []int{26}
 }
 
 // A detail of FAILED_PRECONDITION: the refused commit, with Kafka's error code and the name of the error.
@@ -1608,7 +1878,7 @@ type OffsetsRefused struct {
 
 func (x *OffsetsRefused) Reset() {
 	*x = OffsetsRefused{}
-	mi := &file_admin_txns_proto_msgTypes[23]
+	mi := &file_admin_txns_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1620,7 +1890,7 @@ func (x *OffsetsRefused) String() string {
 func (*OffsetsRefused) ProtoMessage() {}
 
 func (x *OffsetsRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[23]
+	mi := &file_admin_txns_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1633,7 +1903,7 @@ func (x *OffsetsRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsRefused.ProtoReflect.Descriptor instead.
 func (*OffsetsRefused) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{23}
+	return file_admin_txns_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *OffsetsRefused) GetGroup() string {
@@ -1696,7 +1966,7 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x1bDescribeTransactionsRequest\x12+\n" +
 	"\x11transactional_ids\x18\x01 \x03(\tR\x10transactionalIds\"i\n" +
 	"\x1cDescribeTransactionsResponse\x12I\n" +
-	"\ftransactions\x18\x01 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\ftransactions\"\xdc\x05\n" +
+	"\ftransactions\x18\x01 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\ftransactions\"\xbb\x06\n" +
 	"\x14DescribedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x16\n" +
 	"\x06exists\x18\x02 \x01(\bR\x06exists\x12 \n" +
@@ -1723,11 +1993,15 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x06groups\x18\x0f \x03(\tR\x06groups\x12-\n" +
 	"\x12offsets_partitions\x18\x10 \x03(\x05R\x11offsetsPartitions\x12\x18\n" +
 	"\apending\x18\x11 \x01(\tR\apending\x12\x1b\n" +
-	"\tat_broker\x18\x12 \x01(\bR\batBrokerB\x12\n" +
+	"\tat_broker\x18\x12 \x01(\bR\batBroker\x12'\n" +
+	"\x0fowner_principal\x18\x13 \x01(\tR\x0eownerPrincipal\x12$\n" +
+	"\vdeadline_ms\x18\x14 \x01(\x03H\x04R\n" +
+	"deadlineMs\x88\x01\x01B\x12\n" +
 	"\x10_owner_client_idB\r\n" +
 	"\v_owner_hostB\v\n" +
 	"\t_heard_msB\r\n" +
-	"\v_started_ms\"\xe6\x01\n" +
+	"\v_started_msB\x0e\n" +
+	"\f_deadline_ms\"\xe6\x01\n" +
 	"\x10PlanAbortRequest\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
@@ -1777,10 +2051,23 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x10transactional_id\x18\b \x01(\tR\x0ftransactionalId\x12\x14\n" +
 	"\x05abort\x18\t \x01(\tR\x05abort\"F\n" +
 	"\x19ExplainTransactionRequest\x12)\n" +
-	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\"\xa0\x01\n" +
+	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\"\xc1\x01\n" +
 	"\x1aExplainTransactionResponse\x12G\n" +
 	"\vtransaction\x18\x01 \x01(\v2%.kcoord.admin.v1.DescribedTransactionR\vtransaction\x129\n" +
-	"\x06events\x18\x02 \x03(\v2!.kcoord.admin.v1.TransactionEventR\x06events\"\xff\x02\n" +
+	"\x06events\x18\x02 \x03(\v2!.kcoord.admin.v1.TransactionEventR\x06events\x12\x1f\n" +
+	"\vhistory_off\x18\x03 \x01(\bR\n" +
+	"historyOff\")\n" +
+	"\x11ListFencesRequest\x12\x14\n" +
+	"\x05limit\x18\x01 \x01(\x05R\x05limit\"p\n" +
+	"\x12ListFencesResponse\x129\n" +
+	"\x06events\x18\x01 \x03(\v2!.kcoord.admin.v1.TransactionEventR\x06events\x12\x1f\n" +
+	"\vhistory_off\x18\x02 \x01(\bR\n" +
+	"historyOff\"3\n" +
+	"\x1bListOpenTransactionsRequest\x12\x14\n" +
+	"\x05limit\x18\x01 \x01(\x05R\x05limit\"\x7f\n" +
+	"\x1cListOpenTransactionsResponse\x12I\n" +
+	"\ftransactions\x18\x01 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\ftransactions\x12\x14\n" +
+	"\x05total\x18\x02 \x01(\x05R\x05total\"\xc5\x04\n" +
 	"\x10TransactionEvent\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
 	"\x04rule\x18\x02 \x01(\tR\x04rule\x12\x1b\n" +
@@ -1794,7 +2081,12 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x14producer_epoch_after\x18\t \x01(\x05R\x12producerEpochAfter\x12\x14\n" +
 	"\x05count\x18\n" +
 	" \x01(\x05R\x05count\x12\x14\n" +
-	"\x05words\x18\v \x01(\tR\x05words\"\xb7\x02\n" +
+	"\x05words\x18\v \x01(\tR\x05words\x12\x1c\n" +
+	"\tprincipal\x18\f \x01(\tR\tprincipal\x12)\n" +
+	"\x10transactional_id\x18\r \x01(\tR\x0ftransactionalId\x12'\n" +
+	"\x0fother_principal\x18\x0e \x01(\tR\x0eotherPrincipal\x12&\n" +
+	"\x0fother_client_id\x18\x0f \x01(\tR\rotherClientId\x12*\n" +
+	"\x11other_client_host\x18\x10 \x01(\tR\x0fotherClientHost\"\xb7\x02\n" +
 	"\x1fSendOffsetsToTransactionRequest\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12$\n" +
 	"\vproducer_id\x18\x02 \x01(\x03H\x00R\n" +
@@ -1831,7 +2123,11 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\vFindHanging\x12#.kcoord.admin.v1.FindHangingRequest\x1a$.kcoord.admin.v1.FindHangingResponse\x12m\n" +
 	"\x12ExplainTransaction\x12*.kcoord.admin.v1.ExplainTransactionRequest\x1a+.kcoord.admin.v1.ExplainTransactionResponse\x12\x88\x01\n" +
 	"\x1bListQuarantinedTransactions\x123.kcoord.admin.v1.ListQuarantinedTransactionsRequest\x1a4.kcoord.admin.v1.ListQuarantinedTransactionsResponse\x12\x7f\n" +
-	"\x18SendOffsetsToTransaction\x120.kcoord.admin.v1.SendOffsetsToTransactionRequest\x1a1.kcoord.admin.v1.SendOffsetsToTransactionResponseB,Z*github.com/kcoord/kcoord/api/admin/adminpbb\x06proto3"
+	"\x18SendOffsetsToTransaction\x120.kcoord.admin.v1.SendOffsetsToTransactionRequest\x1a1.kcoord.admin.v1.SendOffsetsToTransactionResponse2\xd7\x01\n" +
+	"\tProducers\x12U\n" +
+	"\n" +
+	"ListFences\x12\".kcoord.admin.v1.ListFencesRequest\x1a#.kcoord.admin.v1.ListFencesResponse\x12s\n" +
+	"\x14ListOpenTransactions\x12,.kcoord.admin.v1.ListOpenTransactionsRequest\x1a-.kcoord.admin.v1.ListOpenTransactionsResponseB,Z*github.com/kcoord/kcoord/api/admin/adminpbb\x06proto3"
 
 var (
 	file_admin_txns_proto_rawDescOnce sync.Once
@@ -1845,7 +2141,7 @@ func file_admin_txns_proto_rawDescGZIP() []byte {
 	return file_admin_txns_proto_rawDescData
 }
 
-var file_admin_txns_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_admin_txns_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_admin_txns_proto_goTypes = []any{
 	(*ListQuarantinedTransactionsRequest)(nil),  // 0: kcoord.admin.v1.ListQuarantinedTransactionsRequest
 	(*ListQuarantinedTransactionsResponse)(nil), // 1: kcoord.admin.v1.ListQuarantinedTransactionsResponse
@@ -1866,53 +2162,63 @@ var file_admin_txns_proto_goTypes = []any{
 	(*HangingTransaction)(nil),                  // 16: kcoord.admin.v1.HangingTransaction
 	(*ExplainTransactionRequest)(nil),           // 17: kcoord.admin.v1.ExplainTransactionRequest
 	(*ExplainTransactionResponse)(nil),          // 18: kcoord.admin.v1.ExplainTransactionResponse
-	(*TransactionEvent)(nil),                    // 19: kcoord.admin.v1.TransactionEvent
-	(*SendOffsetsToTransactionRequest)(nil),     // 20: kcoord.admin.v1.SendOffsetsToTransactionRequest
-	(*ConsumerGroupMetadata)(nil),               // 21: kcoord.admin.v1.ConsumerGroupMetadata
-	(*SendOffsetsToTransactionResponse)(nil),    // 22: kcoord.admin.v1.SendOffsetsToTransactionResponse
-	(*OffsetsRefused)(nil),                      // 23: kcoord.admin.v1.OffsetsRefused
-	(*UnreadableRecord)(nil),                    // 24: kcoord.admin.v1.UnreadableRecord
-	(*TopicPartitions)(nil),                     // 25: kcoord.admin.v1.TopicPartitions
-	(*OffsetToSet)(nil),                         // 26: kcoord.admin.v1.OffsetToSet
+	(*ListFencesRequest)(nil),                   // 19: kcoord.admin.v1.ListFencesRequest
+	(*ListFencesResponse)(nil),                  // 20: kcoord.admin.v1.ListFencesResponse
+	(*ListOpenTransactionsRequest)(nil),         // 21: kcoord.admin.v1.ListOpenTransactionsRequest
+	(*ListOpenTransactionsResponse)(nil),        // 22: kcoord.admin.v1.ListOpenTransactionsResponse
+	(*TransactionEvent)(nil),                    // 23: kcoord.admin.v1.TransactionEvent
+	(*SendOffsetsToTransactionRequest)(nil),     // 24: kcoord.admin.v1.SendOffsetsToTransactionRequest
+	(*ConsumerGroupMetadata)(nil),               // 25: kcoord.admin.v1.ConsumerGroupMetadata
+	(*SendOffsetsToTransactionResponse)(nil),    // 26: kcoord.admin.v1.SendOffsetsToTransactionResponse
+	(*OffsetsRefused)(nil),                      // 27: kcoord.admin.v1.OffsetsRefused
+	(*UnreadableRecord)(nil),                    // 28: kcoord.admin.v1.UnreadableRecord
+	(*TopicPartitions)(nil),                     // 29: kcoord.admin.v1.TopicPartitions
+	(*OffsetToSet)(nil),                         // 30: kcoord.admin.v1.OffsetToSet
 }
 var file_admin_txns_proto_depIdxs = []int32{
 	2,  // 0: kcoord.admin.v1.ListQuarantinedTransactionsResponse.transactions:type_name -> kcoord.admin.v1.QuarantinedTransaction
-	24, // 1: kcoord.admin.v1.QuarantinedTransaction.record:type_name -> kcoord.admin.v1.UnreadableRecord
+	28, // 1: kcoord.admin.v1.QuarantinedTransaction.record:type_name -> kcoord.admin.v1.UnreadableRecord
 	5,  // 2: kcoord.admin.v1.ListTransactionsResponse.transactions:type_name -> kcoord.admin.v1.ListedTransaction
 	5,  // 3: kcoord.admin.v1.ListTransactionsResponse.broker_transactions:type_name -> kcoord.admin.v1.ListedTransaction
 	8,  // 4: kcoord.admin.v1.DescribeTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
-	25, // 5: kcoord.admin.v1.DescribedTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	25, // 6: kcoord.admin.v1.AbortPlan.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	29, // 5: kcoord.admin.v1.DescribedTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	29, // 6: kcoord.admin.v1.AbortPlan.partitions:type_name -> kcoord.admin.v1.TopicPartitions
 	10, // 7: kcoord.admin.v1.CommitHangingRequest.plan:type_name -> kcoord.admin.v1.AbortPlan
-	25, // 8: kcoord.admin.v1.FindHangingRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	29, // 8: kcoord.admin.v1.FindHangingRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
 	16, // 9: kcoord.admin.v1.FindHangingResponse.hanging:type_name -> kcoord.admin.v1.HangingTransaction
 	8,  // 10: kcoord.admin.v1.ExplainTransactionResponse.transaction:type_name -> kcoord.admin.v1.DescribedTransaction
-	19, // 11: kcoord.admin.v1.ExplainTransactionResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
-	21, // 12: kcoord.admin.v1.SendOffsetsToTransactionRequest.group:type_name -> kcoord.admin.v1.ConsumerGroupMetadata
-	26, // 13: kcoord.admin.v1.SendOffsetsToTransactionRequest.offsets:type_name -> kcoord.admin.v1.OffsetToSet
-	3,  // 14: kcoord.admin.v1.Transactions.ListTransactions:input_type -> kcoord.admin.v1.ListTransactionsRequest
-	6,  // 15: kcoord.admin.v1.Transactions.DescribeTransactions:input_type -> kcoord.admin.v1.DescribeTransactionsRequest
-	9,  // 16: kcoord.admin.v1.Transactions.PlanAbort:input_type -> kcoord.admin.v1.PlanAbortRequest
-	10, // 17: kcoord.admin.v1.Transactions.ApplyAbort:input_type -> kcoord.admin.v1.AbortPlan
-	12, // 18: kcoord.admin.v1.Transactions.CommitHanging:input_type -> kcoord.admin.v1.CommitHangingRequest
-	14, // 19: kcoord.admin.v1.Transactions.FindHanging:input_type -> kcoord.admin.v1.FindHangingRequest
-	17, // 20: kcoord.admin.v1.Transactions.ExplainTransaction:input_type -> kcoord.admin.v1.ExplainTransactionRequest
-	0,  // 21: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:input_type -> kcoord.admin.v1.ListQuarantinedTransactionsRequest
-	20, // 22: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:input_type -> kcoord.admin.v1.SendOffsetsToTransactionRequest
-	4,  // 23: kcoord.admin.v1.Transactions.ListTransactions:output_type -> kcoord.admin.v1.ListTransactionsResponse
-	7,  // 24: kcoord.admin.v1.Transactions.DescribeTransactions:output_type -> kcoord.admin.v1.DescribeTransactionsResponse
-	10, // 25: kcoord.admin.v1.Transactions.PlanAbort:output_type -> kcoord.admin.v1.AbortPlan
-	11, // 26: kcoord.admin.v1.Transactions.ApplyAbort:output_type -> kcoord.admin.v1.ApplyAbortResponse
-	13, // 27: kcoord.admin.v1.Transactions.CommitHanging:output_type -> kcoord.admin.v1.CommitHangingResponse
-	15, // 28: kcoord.admin.v1.Transactions.FindHanging:output_type -> kcoord.admin.v1.FindHangingResponse
-	18, // 29: kcoord.admin.v1.Transactions.ExplainTransaction:output_type -> kcoord.admin.v1.ExplainTransactionResponse
-	1,  // 30: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:output_type -> kcoord.admin.v1.ListQuarantinedTransactionsResponse
-	22, // 31: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:output_type -> kcoord.admin.v1.SendOffsetsToTransactionResponse
-	23, // [23:32] is the sub-list for method output_type
-	14, // [14:23] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	23, // 11: kcoord.admin.v1.ExplainTransactionResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
+	23, // 12: kcoord.admin.v1.ListFencesResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
+	8,  // 13: kcoord.admin.v1.ListOpenTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
+	25, // 14: kcoord.admin.v1.SendOffsetsToTransactionRequest.group:type_name -> kcoord.admin.v1.ConsumerGroupMetadata
+	30, // 15: kcoord.admin.v1.SendOffsetsToTransactionRequest.offsets:type_name -> kcoord.admin.v1.OffsetToSet
+	3,  // 16: kcoord.admin.v1.Transactions.ListTransactions:input_type -> kcoord.admin.v1.ListTransactionsRequest
+	6,  // 17: kcoord.admin.v1.Transactions.DescribeTransactions:input_type -> kcoord.admin.v1.DescribeTransactionsRequest
+	9,  // 18: kcoord.admin.v1.Transactions.PlanAbort:input_type -> kcoord.admin.v1.PlanAbortRequest
+	10, // 19: kcoord.admin.v1.Transactions.ApplyAbort:input_type -> kcoord.admin.v1.AbortPlan
+	12, // 20: kcoord.admin.v1.Transactions.CommitHanging:input_type -> kcoord.admin.v1.CommitHangingRequest
+	14, // 21: kcoord.admin.v1.Transactions.FindHanging:input_type -> kcoord.admin.v1.FindHangingRequest
+	17, // 22: kcoord.admin.v1.Transactions.ExplainTransaction:input_type -> kcoord.admin.v1.ExplainTransactionRequest
+	0,  // 23: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:input_type -> kcoord.admin.v1.ListQuarantinedTransactionsRequest
+	24, // 24: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:input_type -> kcoord.admin.v1.SendOffsetsToTransactionRequest
+	19, // 25: kcoord.admin.v1.Producers.ListFences:input_type -> kcoord.admin.v1.ListFencesRequest
+	21, // 26: kcoord.admin.v1.Producers.ListOpenTransactions:input_type -> kcoord.admin.v1.ListOpenTransactionsRequest
+	4,  // 27: kcoord.admin.v1.Transactions.ListTransactions:output_type -> kcoord.admin.v1.ListTransactionsResponse
+	7,  // 28: kcoord.admin.v1.Transactions.DescribeTransactions:output_type -> kcoord.admin.v1.DescribeTransactionsResponse
+	10, // 29: kcoord.admin.v1.Transactions.PlanAbort:output_type -> kcoord.admin.v1.AbortPlan
+	11, // 30: kcoord.admin.v1.Transactions.ApplyAbort:output_type -> kcoord.admin.v1.ApplyAbortResponse
+	13, // 31: kcoord.admin.v1.Transactions.CommitHanging:output_type -> kcoord.admin.v1.CommitHangingResponse
+	15, // 32: kcoord.admin.v1.Transactions.FindHanging:output_type -> kcoord.admin.v1.FindHangingResponse
+	18, // 33: kcoord.admin.v1.Transactions.ExplainTransaction:output_type -> kcoord.admin.v1.ExplainTransactionResponse
+	1,  // 34: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:output_type -> kcoord.admin.v1.ListQuarantinedTransactionsResponse
+	26, // 35: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:output_type -> kcoord.admin.v1.SendOffsetsToTransactionResponse
+	20, // 36: kcoord.admin.v1.Producers.ListFences:output_type -> kcoord.admin.v1.ListFencesResponse
+	22, // 37: kcoord.admin.v1.Producers.ListOpenTransactions:output_type -> kcoord.admin.v1.ListOpenTransactionsResponse
+	27, // [27:38] is the sub-list for method output_type
+	16, // [16:27] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_admin_txns_proto_init() }
@@ -1925,17 +2231,17 @@ func file_admin_txns_proto_init() {
 	file_admin_txns_proto_msgTypes[8].OneofWrappers = []any{}
 	file_admin_txns_proto_msgTypes[9].OneofWrappers = []any{}
 	file_admin_txns_proto_msgTypes[10].OneofWrappers = []any{}
-	file_admin_txns_proto_msgTypes[20].OneofWrappers = []any{}
-	file_admin_txns_proto_msgTypes[21].OneofWrappers = []any{}
+	file_admin_txns_proto_msgTypes[24].OneofWrappers = []any{}
+	file_admin_txns_proto_msgTypes[25].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_txns_proto_rawDesc), len(file_admin_txns_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   24,
+			NumMessages:   28,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_admin_txns_proto_goTypes,
 		DependencyIndexes: file_admin_txns_proto_depIdxs,

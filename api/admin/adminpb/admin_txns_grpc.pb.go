@@ -56,7 +56,7 @@ type TransactionsClient interface {
 	// read_committed consumers cannot read past them. UNAVAILABLE: no broker answers.
 	FindHanging(ctx context.Context, in *FindHangingRequest, opts ...grpc.CallOption) (*FindHangingResponse, error)
 	// ExplainTransaction describes a transactional id and the latest events of its producers: who fenced whom, when and by
-	// which rule. Events are kept in memory, so a restart of kcoord clears them.
+	// which rule. It also works for an id that has expired. If history is off, a restart of kcoord clears the events.
 	ExplainTransaction(ctx context.Context, in *ExplainTransactionRequest, opts ...grpc.CallOption) (*ExplainTransactionResponse, error)
 	// ListQuarantinedTransactions lists the transactional ids that have an unreadable record.
 	ListQuarantinedTransactions(ctx context.Context, in *ListQuarantinedTransactionsRequest, opts ...grpc.CallOption) (*ListQuarantinedTransactionsResponse, error)
@@ -195,7 +195,7 @@ type TransactionsServer interface {
 	// read_committed consumers cannot read past them. UNAVAILABLE: no broker answers.
 	FindHanging(context.Context, *FindHangingRequest) (*FindHangingResponse, error)
 	// ExplainTransaction describes a transactional id and the latest events of its producers: who fenced whom, when and by
-	// which rule. Events are kept in memory, so a restart of kcoord clears them.
+	// which rule. It also works for an id that has expired. If history is off, a restart of kcoord clears the events.
 	ExplainTransaction(context.Context, *ExplainTransactionRequest) (*ExplainTransactionResponse, error)
 	// ListQuarantinedTransactions lists the transactional ids that have an unreadable record.
 	ListQuarantinedTransactions(context.Context, *ListQuarantinedTransactionsRequest) (*ListQuarantinedTransactionsResponse, error)
@@ -470,6 +470,154 @@ var Transactions_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SendOffsetsToTransaction",
 			Handler:    _Transactions_SendOffsetsToTransaction_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "admin_txns.proto",
+}
+
+const (
+	Producers_ListFences_FullMethodName           = "/kcoord.admin.v1.Producers/ListFences"
+	Producers_ListOpenTransactions_FullMethodName = "/kcoord.admin.v1.Producers/ListOpenTransactions"
+)
+
+// ProducersClient is the client API for Producers service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Producers gives an overview of the producers of all transactional ids that kcoord coordinates.
+type ProducersClient interface {
+	// ListFences lists the latest fences and refusals of all transactional ids, the latest first.
+	ListFences(ctx context.Context, in *ListFencesRequest, opts ...grpc.CallOption) (*ListFencesResponse, error)
+	// ListOpenTransactions describes the transactions that are open or still lack markers, the oldest first.
+	ListOpenTransactions(ctx context.Context, in *ListOpenTransactionsRequest, opts ...grpc.CallOption) (*ListOpenTransactionsResponse, error)
+}
+
+type producersClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewProducersClient(cc grpc.ClientConnInterface) ProducersClient {
+	return &producersClient{cc}
+}
+
+func (c *producersClient) ListFences(ctx context.Context, in *ListFencesRequest, opts ...grpc.CallOption) (*ListFencesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListFencesResponse)
+	err := c.cc.Invoke(ctx, Producers_ListFences_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *producersClient) ListOpenTransactions(ctx context.Context, in *ListOpenTransactionsRequest, opts ...grpc.CallOption) (*ListOpenTransactionsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListOpenTransactionsResponse)
+	err := c.cc.Invoke(ctx, Producers_ListOpenTransactions_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// ProducersServer is the server API for Producers service.
+// All implementations must embed UnimplementedProducersServer
+// for forward compatibility.
+//
+// Producers gives an overview of the producers of all transactional ids that kcoord coordinates.
+type ProducersServer interface {
+	// ListFences lists the latest fences and refusals of all transactional ids, the latest first.
+	ListFences(context.Context, *ListFencesRequest) (*ListFencesResponse, error)
+	// ListOpenTransactions describes the transactions that are open or still lack markers, the oldest first.
+	ListOpenTransactions(context.Context, *ListOpenTransactionsRequest) (*ListOpenTransactionsResponse, error)
+	mustEmbedUnimplementedProducersServer()
+}
+
+// UnimplementedProducersServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedProducersServer struct{}
+
+func (UnimplementedProducersServer) ListFences(context.Context, *ListFencesRequest) (*ListFencesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListFences not implemented")
+}
+func (UnimplementedProducersServer) ListOpenTransactions(context.Context, *ListOpenTransactionsRequest) (*ListOpenTransactionsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListOpenTransactions not implemented")
+}
+func (UnimplementedProducersServer) mustEmbedUnimplementedProducersServer() {}
+func (UnimplementedProducersServer) testEmbeddedByValue()                   {}
+
+// UnsafeProducersServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to ProducersServer will
+// result in compilation errors.
+type UnsafeProducersServer interface {
+	mustEmbedUnimplementedProducersServer()
+}
+
+func RegisterProducersServer(s grpc.ServiceRegistrar, srv ProducersServer) {
+	// If the following call panics, it indicates UnimplementedProducersServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Producers_ServiceDesc, srv)
+}
+
+func _Producers_ListFences_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListFencesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ProducersServer).ListFences(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Producers_ListFences_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ProducersServer).ListFences(ctx, req.(*ListFencesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Producers_ListOpenTransactions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListOpenTransactionsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ProducersServer).ListOpenTransactions(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Producers_ListOpenTransactions_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ProducersServer).ListOpenTransactions(ctx, req.(*ListOpenTransactionsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Producers_ServiceDesc is the grpc.ServiceDesc for Producers service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Producers_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "kcoord.admin.v1.Producers",
+	HandlerType: (*ProducersServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "ListFences",
+			Handler:    _Producers_ListFences_Handler,
+		},
+		{
+			MethodName: "ListOpenTransactions",
+			Handler:    _Producers_ListOpenTransactions_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
