@@ -628,7 +628,7 @@ type DescribedGroup struct {
 	// Partitions that are assigned to a member but have no committed offset, if offsets are requested. Their offset is -1,
 	// and they have no lag.
 	Uncommitted []*PartitionOffset `protobuf:"bytes,11,rep,name=uncommitted,proto3" json:"uncommitted,omitempty"`
-	// The latest rebalance. Absent if there was none since kcoord started.
+	// The latest rebalance. One before kcoord's start comes from the history, if the request names at most 100 groups.
 	Rebalance *Rebalance `protobuf:"bytes,12,opt,name=rebalance,proto3" json:"rebalance,omitempty"`
 	// The open transactions that keep read_committed consumers of the group from reading further, if offsets are requested.
 	Blocking []*BlockingTransaction `protobuf:"bytes,13,rep,name=blocking,proto3" json:"blocking,omitempty"`
@@ -2157,8 +2157,11 @@ type OffsetsPlan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	// The state of the group when the plan was made. ApplyOffsets ignores it.
-	State         string          `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
-	Changes       []*OffsetChange `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`
+	State   string          `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	Changes []*OffsetChange `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`
+	// What the group's history shows as the reason of the change, such as "undo". At most 200 bytes. A plan with a reason
+	// is never an import.
+	Reason        *string `protobuf:"bytes,4,opt,name=reason,proto3,oneof" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2214,6 +2217,13 @@ func (x *OffsetsPlan) GetChanges() []*OffsetChange {
 	return nil
 }
 
+func (x *OffsetsPlan) GetReason() string {
+	if x != nil && x.Reason != nil {
+		return *x.Reason
+	}
+	return ""
+}
+
 type OffsetChange struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Topic     string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -2226,7 +2236,9 @@ type OffsetChange struct {
 	LeaderEpoch *int32 `protobuf:"varint,5,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
 	Metadata    string `protobuf:"bytes,6,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	// A remark for the operator, for example that the partition does not have the requested offset.
-	Note          string `protobuf:"bytes,7,opt,name=note,proto3" json:"note,omitempty"`
+	Note string `protobuf:"bytes,7,opt,name=note,proto3" json:"note,omitempty"`
+	// The id of the topic, as Kafka's tools print it. ApplyOffsets refuses the plan if the topic has another id by then.
+	TopicId       *string `protobuf:"bytes,8,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2306,6 +2318,13 @@ func (x *OffsetChange) GetMetadata() string {
 func (x *OffsetChange) GetNote() string {
 	if x != nil {
 		return x.Note
+	}
+	return ""
+}
+
+func (x *OffsetChange) GetTopicId() string {
+	if x != nil && x.TopicId != nil {
+		return *x.TopicId
 	}
 	return ""
 }
@@ -2736,11 +2755,13 @@ const file_admin_proto_rawDesc = "" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12&\n" +
 	"\fleader_epoch\x18\x04 \x01(\x05H\x00R\vleaderEpoch\x88\x01\x01\x12\x1a\n" +
 	"\bmetadata\x18\x05 \x01(\tR\bmetadataB\x0f\n" +
-	"\r_leader_epoch\"r\n" +
+	"\r_leader_epoch\"\x9a\x01\n" +
 	"\vOffsetsPlan\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x127\n" +
-	"\achanges\x18\x03 \x03(\v2\x1d.kcoord.admin.v1.OffsetChangeR\achanges\"\xf5\x01\n" +
+	"\achanges\x18\x03 \x03(\v2\x1d.kcoord.admin.v1.OffsetChangeR\achanges\x12\x1b\n" +
+	"\x06reason\x18\x04 \x01(\tH\x00R\x06reason\x88\x01\x01B\t\n" +
+	"\a_reason\"\xa2\x02\n" +
 	"\fOffsetChange\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1d\n" +
@@ -2748,11 +2769,13 @@ const file_admin_proto_rawDesc = "" +
 	"\x03new\x18\x04 \x01(\x03H\x01R\x03new\x88\x01\x01\x12&\n" +
 	"\fleader_epoch\x18\x05 \x01(\x05H\x02R\vleaderEpoch\x88\x01\x01\x12\x1a\n" +
 	"\bmetadata\x18\x06 \x01(\tR\bmetadata\x12\x12\n" +
-	"\x04note\x18\a \x01(\tR\x04noteB\n" +
+	"\x04note\x18\a \x01(\tR\x04note\x12\x1e\n" +
+	"\btopic_id\x18\b \x01(\tH\x03R\atopicId\x88\x01\x01B\n" +
 	"\n" +
 	"\b_currentB\x06\n" +
 	"\x04_newB\x0f\n" +
-	"\r_leader_epoch\"\x16\n" +
+	"\r_leader_epochB\v\n" +
+	"\t_topic_id\"\x16\n" +
 	"\x14ApplyOffsetsResponse\"k\n" +
 	"\n" +
 	"GroupInUse\x12\x14\n" +
@@ -2905,6 +2928,7 @@ func file_admin_proto_init() {
 		(*PlanOffsetsRequest_Set)(nil),
 	}
 	file_admin_proto_msgTypes[26].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[27].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[28].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}
