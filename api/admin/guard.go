@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inprocess"
 	"github.com/kcoord/kcoord/api/audit"
 )
 
@@ -21,6 +22,7 @@ import (
 // refuses a call, gRPC keeps the call's timer until a deadline that the client chooses.
 type guard struct {
 	*grpc.Server
+	inProcess    inprocess.Conn // also gets the services; may be nil
 	authenticate func(context.Context) (id identity, valid context.Context, err error)
 	onReceive    func(net.Addr) (done func()) // may be nil
 	router       Router                       // nil if kcoord runs alone
@@ -48,6 +50,9 @@ func (g guard) RegisterService(desc *grpc.ServiceDesc, service any) {
 		guarded.Streams = append(guarded.Streams, s)
 	}
 	g.Server.RegisterService(&guarded, service)
+	if g.inProcess != nil {
+		g.inProcess.RegisterService(&guarded, service)
+	}
 }
 
 func (g guard) handler(method string, serve func(grpc.ServerStream) error) grpc.StreamHandler {

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inprocess"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -38,6 +39,7 @@ type Coordinator interface {
 type Server struct {
 	*grpc.Server
 	followers *grpc.Server // serves the same API to other nodes, which name the caller themselves
+	inProcess inprocess.Conn
 	health    *health.Server
 	draining  chan struct{}
 }
@@ -80,13 +82,16 @@ func New(o Options) *Server {
 	}
 	s := &Server{
 		Server: grpc.NewServer(append(options, o.Access.serverOptions()...)...), followers: grpc.NewServer(options...),
-		health: health.NewServer(), draining: make(chan struct{}),
+		inProcess: inprocess.Conn{}, health: health.NewServer(), draining: make(chan struct{}),
 	}
 	lags := cmp.Or(o.Lag, &lag.Cache{})
 	watching := make(chan struct{}, maxWatching)
 	saving := make(chan struct{}, maxSaving)
 	refusals := o.Log.Sample(&zerolog.BurstSampler{Burst: 10, Period: time.Minute})
-	for _, g := range []guard{{Server: s.Server, authenticate: o.Access.authenticate, onReceive: o.Access.OnReceive}, {Server: s.followers, authenticate: trustFollower}} {
+	for _, g := range []guard{
+		{Server: s.Server, inProcess: s.inProcess, authenticate: o.Access.authenticate, onReceive: o.Access.OnReceive},
+		{Server: s.followers, authenticate: trustFollower},
+	} {
 		g.router, g.log, g.refusals = o.Router, o.Log, refusals
 		adminpb.RegisterGroupsServer(g, &groups{
 			coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, lags: lags, broker: o.Broker, log: o.Log, draining: s.draining, watching: watching,
@@ -106,6 +111,10 @@ func New(o Options) *Server {
 	}
 	return s
 }
+
+// InProcess returns a connection for callers in this process. Their calls are authenticated, authorized and forwarded
+// like all others. The context of a call must have a peer with the client's address and, with TLS, its certificates.
+func (s *Server) InProcess() grpc.ClientConnInterface { return s.inProcess }
 
 // drainTimeout is how long Drain waits for calls in flight.
 const drainTimeout = 300 * time.Millisecond
