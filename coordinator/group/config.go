@@ -24,6 +24,8 @@ type Config struct {
 	LegacyTxnCommitOf map[string]LegacyPolicy
 
 	Consumer ConsumerConfig // group.consumer.*
+
+	History bool // history.enable
 }
 
 // Configure changes the settings. It must not be called during a step. Running timers keep their times, and members

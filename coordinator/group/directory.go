@@ -21,7 +21,8 @@ type entry struct {
 	protocolType string // the protocol type that List returns while the group is not in memory
 	kind         groupKind
 
-	reported change // since the latest Copy
+	reported    change // since the latest Copy
+	isUnsampled bool   // the group is in Machine.unsampled
 
 	quarantined bool
 	hasPending  bool // the group has pending offsets, so it stays in memory until their marker arrives

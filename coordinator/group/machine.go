@@ -10,6 +10,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard/directory"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/timerheap"
 	"github.com/kcoord/kcoord/storage"
@@ -32,7 +33,8 @@ type Machine struct {
 	mustThaw    bool // consumer groups were turned on after the latest step
 	isUnlimited bool // the step has records of a consumer group, which checks their sizes itself
 
-	changed func(id string, isUrgent bool) // see ReportChanges
+	changed   func(id string, isUrgent bool) // see ReportChanges
+	unsampled []string                       // see Unsampled
 
 	counts Counters
 	before Counters // counts at the start of the step
@@ -147,6 +149,11 @@ func (m *Machine) handleAll(req Request, out *output) Response {
 		return m.hard.Open(r.Producer)
 	case machine.Rewrite:
 		return machine.RewriteOrphans(r, state.Exactly, out)
+	case history.Put:
+		for _, rec := range r.Records {
+			out.Record(private(rec.Key, rec.Value))
+		}
+		return nil
 	}
 	panic(fmt.Sprintf("unknown request %T", req))
 }

@@ -43,11 +43,14 @@ func (m *Machine) Admit(now time.Time, req Request) (err error) {
 // handleOwnership handles a request of package ownership. Another request can call it with an ownership.Log, to log a
 // phase of a move in the same step as its own records.
 func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Response {
-	resp := e.own.Handle(m.now, e.exists(), r, func(key, value []byte) {
-		out.Record(state.Record{Kind: state.KindOrphan, Key: key, Value: value, Tombstone: value == nil})
-	})
+	resp := e.own.Handle(m.now, e.exists(), r, func(key, value []byte) { out.Record(private(key, value)) })
 	m.resize(e, m.hard.Group(e.id))
 	return resp
+}
+
+// private returns a private record. A nil value makes it a tombstone.
+func private(key, value []byte) state.Record {
+	return state.Record{Kind: state.KindOrphan, Key: key, Value: value, Tombstone: value == nil}
 }
 
 // applyPrivate applies an orphan if it is a private record of a group.

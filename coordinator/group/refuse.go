@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -23,7 +24,7 @@ func (m *Machine) Limit(req Request) int {
 	switch req.(type) {
 	case Delete, DeleteOffsets, DeleteTopicOffsets, SetOffsets:
 		return maxDeletion
-	case machine.Rewrite, Marker, Check, ownership.Request:
+	case machine.Rewrite, Marker, Check, ownership.Request, history.Put:
 		return math.MaxInt // these requests only change what is already stored, so their size is not limited
 	}
 	return machine.MaxBatch

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group/classic"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
 // Request is a request to the shard of a group: one of the types in this package, or a machine.Rewrite. Requests
@@ -53,7 +54,10 @@ type Fetch struct {
 }
 
 // DeleteOffsets is an OffsetDelete request. The response is an OffsetsDeleted.
-type DeleteOffsets struct{ *kmsg.OffsetDeleteRequest }
+type DeleteOffsets struct {
+	*kmsg.OffsetDeleteRequest
+	By history.Actor
+}
 
 // OffsetsDeleted contains the response for the client. Changes lists the deleted offsets, so that operators can undo
 // the deletion.
@@ -71,7 +75,10 @@ type Describe struct{ Group string }
 type List struct{ States, Types []string }
 
 // Delete is a DeleteGroups request for one group. The response is a GroupDeleted.
-type Delete struct{ Group string }
+type Delete struct {
+	Group string
+	By    history.Actor
+}
 
 // GroupDeleted contains the response for the client. Changes lists the deleted offsets, so that operators can undo the
 // deletion.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
 // SetOffsets changes a group's offsets on an operator's request. It applies all changes or none, and only if each
@@ -20,6 +21,10 @@ type SetOffsets struct {
 	Group    string
 	Changes  []OffsetChange
 	DryRun   bool // check the changes, but write nothing
+
+	// By and Detail go into the history.
+	By     history.Actor
+	Detail string
 }
 
 // OffsetChange changes the offset of one partition.

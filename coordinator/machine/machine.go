@@ -149,6 +149,13 @@ type Shifter interface {
 	Shift(by time.Duration)
 }
 
+// Historian is a Machine that writes history records (package history). They come last in a step, and do not count
+// against its Limit.
+type Historian interface {
+	// Opened is called with the end of the log, before the first step.
+	Opened(end storage.Offset)
+}
+
 // Admitter is a Machine whose entities may belong to the broker, and may have private records (package ownership). The
 // shard applies these records when it loads an entity.
 type Admitter[Req any] interface {

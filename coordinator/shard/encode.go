@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -27,16 +28,21 @@ type span struct {
 }
 
 // encode returns the records of a step in Kafka's format. They are valid until the next call. It returns false if their
-// batch would exceed limit bytes.
+// batch would exceed limit bytes. The history records at the end do not count, because Kafka does not write them.
 func encode[Rec any](e *encoder, codec machine.Codec[Rec], recs []Rec, now time.Time, limit int) ([]storage.Record, bool) {
 	e.key, e.value, e.ends, e.recs = e.key[:0], e.value[:0], e.ends[:0], e.recs[:0]
+	counted := 0
 	for i := range recs {
+		keyAt := len(e.key)
 		codec.RemoveUnsupported(&recs[i])
 		var sp span
 		e.key, e.value, sp.tombstone = codec.Append(e.key, e.value, &recs[i])
 		sp.key, sp.value, sp.txn = len(e.key), len(e.value), codec.Txn(&recs[i])
 		e.ends = append(e.ends, sp)
-		if sp.key+sp.value > limit {
+		if history.IsKey(e.key[keyAt:]) {
+			continue
+		}
+		if counted = i + 1; sp.key+sp.value > limit {
 			return nil, false
 		}
 	}
@@ -49,5 +55,5 @@ func encode[Rec any](e *encoder, codec machine.Codec[Rec], recs []Rec, now time.
 		e.recs = append(e.recs, r)
 		from = to
 	}
-	return e.recs, storage.BatchSize(e.recs) <= limit
+	return e.recs, storage.BatchSize(e.recs[:counted]) <= limit
 }

@@ -78,6 +78,9 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureOpen() error {
 	s.cache, _ = m.(machine.Cache)
 	s.end = position{offset: log.End()}
 	s.durable = s.end
+	if h, ok := m.(machine.Historian); ok {
+		h.Opened(s.end.offset)
+	}
 	p.end.Store(int64(s.end.offset))
 	s.setTimer(s.m.NextTimer())
 	if s.o.Opened != nil {

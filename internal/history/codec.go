@@ -1,0 +1,221 @@
+package history
+
+import (
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// An event is stored as its version, followed by fields in protobuf's wire format. Zero values are left out, and readers
+// skip unknown fields. So a new field needs no new version.
+const eventVersion = 1
+
+// The numbers of the fields. They are stored, so they never change.
+const (
+	fieldAt protowire.Number = iota + 1
+	fieldKind
+	fieldPrincipal
+	fieldUser
+	fieldClientID
+	fieldHost
+	fieldMemberID
+	fieldGeneration
+	fieldTransactionalID
+	fieldDetail
+	fieldCount
+	fieldChanges   // see appendChanges
+	fieldRebalance // has the fields below
+)
+
+const (
+	fieldCause protowire.Number = iota + 1
+	fieldReason
+	fieldDuration
+	fieldRebalanceGeneration
+	fieldMemberCount
+	fieldLate
+	fieldIsInterrupted
+	fieldJoined
+	fieldLeft
+)
+
+// maxText limits the texts of an event that clients choose, in bytes.
+const maxText = 1024
+
+// AppendEvent appends the stored form of an event. It cuts texts after maxText bytes, and leaves out the metadata of
+// offsets that exceeds maxMetadata.
+func AppendEvent(b []byte, e Event) []byte {
+	b = append(b, eventVersion)
+	b = appendInt(b, fieldAt, millis(e.At))
+	b = appendInt(b, fieldKind, int64(e.Kind))
+	b = appendText(b, fieldPrincipal, e.By.Principal)
+	b = appendText(b, fieldUser, e.By.User)
+	b = appendText(b, fieldClientID, e.By.ClientID)
+	b = appendText(b, fieldHost, e.By.Host)
+	b = appendText(b, fieldMemberID, e.By.MemberID)
+	b = appendInt(b, fieldGeneration, int64(e.By.Generation))
+	b = appendText(b, fieldTransactionalID, e.By.TransactionalID)
+	b = appendText(b, fieldDetail, e.Detail)
+	b = appendInt(b, fieldCount, int64(e.Count))
+	if len(e.Changes) > 0 {
+		b = appendBytes(b, fieldChanges, appendChanges(nil, e.Changes))
+	}
+	if e.Rebalance != nil {
+		b = appendBytes(b, fieldRebalance, appendRebalance(nil, e.Rebalance))
+	}
+	return b
+}
+
+// DecodeEvent is the reverse of AppendEvent, and keeps no reference to b. The result is false for a damaged value or an
+// unknown version; skip such a record. The kind may be one of a later release.
+func DecodeEvent(b []byte) (Event, bool) {
+	if len(b) == 0 || b[0] != eventVersion {
+		return Event{}, false
+	}
+	var e Event
+	ok := eachField(b[1:], func(field protowire.Number, n int64, text []byte) (ok bool) {
+		switch field {
+		case fieldAt:
+			e.At = instant(n)
+		case fieldKind:
+			e.Kind = Kind(n)
+		case fieldPrincipal:
+			e.By.Principal = string(text)
+		case fieldUser:
+			e.By.User = string(text)
+		case fieldClientID:
+			e.By.ClientID = string(text)
+		case fieldHost:
+			e.By.Host = string(text)
+		case fieldMemberID:
+			e.By.MemberID = string(text)
+		case fieldGeneration:
+			e.By.Generation = int32(n)
+		case fieldTransactionalID:
+			e.By.TransactionalID = string(text)
+		case fieldDetail:
+			e.Detail = string(text)
+		case fieldCount:
+			e.Count = int(n)
+		case fieldChanges:
+			e.Changes, ok = decodeChanges(text)
+			return ok
+		case fieldRebalance:
+			e.Rebalance, ok = decodeRebalance(text)
+			return ok
+		}
+		return true
+	})
+	if !ok || e.Kind == 0 {
+		return Event{}, false
+	}
+	return e, true
+}
+
+func appendRebalance(b []byte, r *Rebalance) []byte {
+	b = appendText(b, fieldCause, r.Cause)
+	b = appendText(b, fieldReason, r.Reason)
+	b = appendInt(b, fieldDuration, r.Duration.Milliseconds())
+	b = appendInt(b, fieldRebalanceGeneration, int64(r.Generation))
+	b = appendInt(b, fieldMemberCount, int64(r.MemberCount))
+	b = appendInt(b, fieldLate, int64(r.Late))
+	if r.IsInterrupted {
+		b = appendInt(b, fieldIsInterrupted, 1)
+	}
+	for _, id := range r.Joined {
+		b = appendText(b, fieldJoined, id)
+	}
+	for _, id := range r.Left {
+		b = appendText(b, fieldLeft, id)
+	}
+	return b
+}
+
+func decodeRebalance(b []byte) (*Rebalance, bool) {
+	r := new(Rebalance)
+	return r, eachField(b, func(field protowire.Number, n int64, text []byte) bool {
+		switch field {
+		case fieldCause:
+			r.Cause = string(text)
+		case fieldReason:
+			r.Reason = string(text)
+		case fieldDuration:
+			r.Duration = time.Duration(n) * time.Millisecond
+		case fieldRebalanceGeneration:
+			r.Generation = int32(n)
+		case fieldMemberCount:
+			r.MemberCount = int(n)
+		case fieldLate:
+			r.Late = int(n)
+		case fieldIsInterrupted:
+			r.IsInterrupted = n != 0
+		case fieldJoined:
+			r.Joined = append(r.Joined, string(text))
+		case fieldLeft:
+			r.Left = append(r.Left, string(text))
+		}
+		return true
+	})
+}
+
+func appendInt(b []byte, field protowire.Number, n int64) []byte {
+	if n == 0 {
+		return b
+	}
+	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), protowire.EncodeZigZag(n))
+}
+
+func appendText(b []byte, field protowire.Number, s string) []byte {
+	if len(s) > maxText {
+		s = strings.ToValidUTF8(s[:maxText], "")
+	}
+	if s == "" {
+		return b
+	}
+	return protowire.AppendString(protowire.AppendTag(b, field, protowire.BytesType), s)
+}
+
+func appendBytes(b []byte, field protowire.Number, content []byte) []byte {
+	return protowire.AppendBytes(protowire.AppendTag(b, field, protowire.BytesType), content)
+}
+
+// eachField visits the fields of b, each with its number or its text. It returns false if b is damaged, or visit does.
+func eachField(b []byte, visit func(field protowire.Number, n int64, text []byte) bool) bool {
+	for len(b) > 0 {
+		field, wireType, size := protowire.ConsumeTag(b)
+		if size < 0 {
+			return false
+		}
+		var n uint64
+		var text []byte
+		switch b = b[size:]; wireType {
+		case protowire.VarintType:
+			n, size = protowire.ConsumeVarint(b)
+		case protowire.BytesType:
+			text, size = protowire.ConsumeBytes(b)
+		default:
+			return false
+		}
+		if size < 0 || !visit(field, protowire.DecodeZigZag(n), text) {
+			return false
+		}
+		b = b[size:]
+	}
+	return true
+}
+
+// millis returns the stored form of a time. The zero time is 0.
+func millis(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixMilli()
+}
+
+func instant(ms int64) time.Time {
+	if ms == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(ms).UTC()
+}
