@@ -45,6 +45,8 @@ type Client struct {
 	Conn uint64
 	// PredatesTerm is true if the connection was opened before the current term of a quorum's leader.
 	PredatesTerm bool
+	// Principal is the authenticated identity of the client. It is empty if it is unknown.
+	Principal string
 }
 
 // Init is an InitProducerId with a transactional id. The response is a *kmsg.InitProducerIDResponse. After
@@ -289,6 +291,8 @@ type Config struct {
 	HasBrokers bool
 	// Events limits the events that a shard keeps for Explain. 0 stands for 4096.
 	Events int
+	// History makes the events durable: see history.go.
+	History bool
 }
 
 // OffsetsTopic is the topic whose partitions store groups.
