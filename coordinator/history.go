@@ -18,7 +18,7 @@ import (
 // at each start whether they have seen later epochs. Transactions wait for the answer.
 
 // history stores whether the logs of transactional ids were found to be complete.
-type history struct {
+type comparison struct {
 	restored []atomic.Int64  // by shard: the log's end at the latest restore
 	retiring sync.Mutex      // held by RetireProducers
 	noted    atomic.Bool     // a restore was found since the start
@@ -33,7 +33,7 @@ type history struct {
 }
 
 // hasRestore reports whether any shard has records from before a restore.
-func (h *history) hasRestore() bool {
+func (h *comparison) hasRestore() bool {
 	for i := range h.restored {
 		if h.restored[i].Load() > 0 {
 			return true
@@ -44,7 +44,7 @@ func (h *history) hasRestore() bool {
 
 // This method calls f(nil) as soon as transactions are served. If the brokers do not answer, f gets an error that wraps
 // ErrLoading.
-func (h *history) after(f func(error)) {
+func (h *comparison) after(f func(error)) {
 	h.mu.Lock()
 	known, closed := h.known.Load(), h.closed
 	if !known && !closed {
@@ -60,7 +60,7 @@ func (h *history) after(f func(error)) {
 }
 
 // release calls all waiting functions with err. If err is nil, transactions are served from now on.
-func (h *history) release(err error) {
+func (h *comparison) release(err error) {
 	h.mu.Lock()
 	h.known.Store(err == nil)
 	h.closed = errors.Is(err, ErrNotCoordinator)

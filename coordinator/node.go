@@ -100,7 +100,7 @@ type Node struct {
 	txnOwners   txnOwners
 
 	owners   *owners.Owners
-	history  history
+	history  comparison
 	Versions *upgrade.Versions // the finalized metadata.version
 
 	memory      *shard.Memory

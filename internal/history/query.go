@@ -1,0 +1,22 @@
+package history
+
+import (
+	"slices"
+	"time"
+)
+
+// Query selects events. The zero value selects all.
+type Query struct {
+	Since, Until time.Time // both are included; zero: no limit
+	Kinds        []Kind    // empty: all
+	// Last selects only so many of the latest events that match; 0: all.
+	Last int
+}
+
+// HasKind reports whether the query selects a kind.
+func (q Query) HasKind(k Kind) bool { return len(q.Kinds) == 0 || slices.Contains(q.Kinds, k) }
+
+// Overlaps reports whether the query selects a time in a range.
+func (q Query) Overlaps(first, last time.Time) bool {
+	return !last.Before(q.Since) && (q.Until.IsZero() || !first.After(q.Until))
+}
