@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/past"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
@@ -26,12 +27,13 @@ func (o *offsets) apply(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun b
 	if err != nil {
 		return err
 	}
-	if err := o.checkPartitions(ctx, changes); err != nil {
+	if err := o.checkPartitions(ctx, plan.GetChanges()); err != nil {
 		return err
 	}
-	req, message := group.SetOffsets{Group: plan.GetGroup(), Changes: changes, DryRun: dryRun}, "changed offsets"
+	req := group.SetOffsets{Group: plan.GetGroup(), Changes: changes, DryRun: dryRun, By: actorOf(ctx), Detail: plan.GetReason()}
+	message := "changed offsets"
 	set, err := askGroup[group.OffsetsSet](context.WithoutCancel(ctx), o.coordinator, req)
-	if isAtBroker(err) && !dryRun {
+	if isAtBroker(err) && !dryRun && plan.Reason == nil {
 		if err = o.owners.checkImport(ctx, req.Group, changes); err == nil {
 			req.IsImport, message = true, "imported a group of the broker"
 			set, err = askGroup[group.OffsetsSet](context.WithoutCancel(ctx), o.coordinator, req)
@@ -59,8 +61,13 @@ func (o *offsets) apply(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun b
 	return nil
 }
 
+const maxReason = 200
+
 // changesOf validates the changes of a plan, and converts them for the request to the group.
 func changesOf(plan *adminpb.OffsetsPlan) (changes []group.OffsetChange, err error) {
+	if len(plan.GetReason()) > maxReason {
+		return nil, status.Errorf(codes.InvalidArgument, "the reason of the plan has %d bytes: use at most %d", len(plan.GetReason()), maxReason)
+	}
 	seen := map[topicPartition]bool{}
 	for _, c := range plan.GetChanges() {
 		p := topicPartition{c.GetTopic(), c.GetPartition()}
@@ -79,11 +86,12 @@ func changesOf(plan *adminpb.OffsetsPlan) (changes []group.OffsetChange, err err
 	return changes, nil
 }
 
-// checkPartitions returns an error if a change sets the offset of a partition that the broker does not have.
-func (o *offsets) checkPartitions(ctx context.Context, changes []group.OffsetChange) error {
+// checkPartitions returns an error if a change sets the offset of a partition that the broker does not have, or
+// if it is meant for an earlier topic of the same name.
+func (o *offsets) checkPartitions(ctx context.Context, changes []*adminpb.OffsetChange) error {
 	names := map[string]bool{}
 	for _, c := range changes {
-		if c.New >= 0 {
+		if c.New != nil {
 			names[c.Topic] = true
 		}
 	}
@@ -95,11 +103,14 @@ func (o *offsets) checkPartitions(ctx context.Context, changes []group.OffsetCha
 		return status.Error(codes.Unavailable, err.Error())
 	}
 	for _, c := range changes {
-		if c.New < 0 {
+		if c.New == nil {
 			continue
 		}
 		if err := checkPartition(topics, topicPartition{c.Topic, c.Partition}); err != nil {
 			return err
+		}
+		if c.TopicId != nil && c.GetTopicId() != past.FormatID(topics[c.Topic].ID) {
+			return status.Errorf(codes.FailedPrecondition, "topic %q was deleted and created again since the plan was made: make a new plan", c.Topic)
 		}
 	}
 	return nil

@@ -45,6 +45,12 @@ var (
 	errLeaderLost = status.Error(codes.Unavailable, "the quorum's leader changed or failed during the call: check whether the call took effect before you try again")
 )
 
+// IsLeaderChange reports whether a call has failed because the quorum has lost its leader. The node that was called is
+// still running.
+func IsLeaderChange(err error) bool {
+	return errors.Is(err, errNoLeader) || errors.Is(err, errLeaderLost)
+}
+
 // DialLeader returns a connection to a node that runs ServeFollowers. The function dial takes care of TLS.
 func DialLeader(dial func(context.Context) (net.Conn, error)) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///leader",

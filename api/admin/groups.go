@@ -35,6 +35,9 @@ func (g *groups) each(ctx context.Context, req group.Request) ([]group.Response,
 	return await(ctx, func(reply func([]group.Response, error)) { g.coordinator.EachGroup(req, reply) })
 }
 
+// maxRecalled is the highest number of groups in a request for which DescribeGroups reads the history.
+const maxRecalled = 100
+
 // DescribeGroups describes each group.
 func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroupsRequest) (*adminpb.DescribeGroupsResponse, error) {
 	resp := &adminpb.DescribeGroupsResponse{}
@@ -48,6 +51,9 @@ func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroups
 			return nil, err
 		}
 		d := described(o)
+		if d.Rebalance == nil && len(req.GetGroups()) <= maxRecalled {
+			d.Rebalance = pastRebalance(ctx, g.node(), o)
+		}
 		if req.GetOffsets() && o.ErrorCode == 0 {
 			if d.Offsets, err = committedOffsets(ctx, g.coordinator, id, nil); err != nil {
 				return nil, err
@@ -126,7 +132,7 @@ func member(m kmsg.DescribeGroupsResponseGroupMember, consumer bool) *adminpb.Me
 // DeleteGroup deletes a group. If the group has members, the error names them.
 func (g *groups) DeleteGroup(ctx context.Context, req *adminpb.DeleteGroupRequest) (*adminpb.DeleteGroupResponse, error) {
 	id := req.GetGroup()
-	deleted, err := askGroup[group.GroupDeleted](context.WithoutCancel(ctx), g.coordinator, group.Delete{Group: id})
+	deleted, err := askGroup[group.GroupDeleted](context.WithoutCancel(ctx), g.coordinator, group.Delete{Group: id, By: actorOf(ctx)})
 	if err != nil {
 		return nil, err
 	}

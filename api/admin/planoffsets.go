@@ -33,8 +33,8 @@ func (o *offsets) PlanOffsets(ctx context.Context, req *adminpb.PlanOffsetsReque
 	if err != nil {
 		return nil, err
 	}
-	if !isDeletion(req) && (len(d.Members) > 0 || d.State != "Empty" && d.ErrorCode == 0) {
-		return nil, inUseError(req.GetGroup(), d.State, d.Members, nil)
+	if err := checkUnused(d); err != nil && !isDeletion(req) {
+		return nil, err
 	}
 	p, err := o.newPlanner(ctx, req)
 	if err != nil {
@@ -62,6 +62,14 @@ func (o *offsets) PlanOffsets(ctx context.Context, req *adminpb.PlanOffsetsReque
 		}
 	}
 	return plan, nil
+}
+
+// checkUnused returns an error if a group has members, or if one is about to join.
+func checkUnused(d group.Observed) error {
+	if len(d.Members) > 0 || d.State != "Empty" && d.ErrorCode == 0 {
+		return inUseError(d.Group, d.State, d.Members, nil)
+	}
+	return nil
 }
 
 func isDeletion(req *adminpb.PlanOffsetsRequest) bool {

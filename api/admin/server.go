@@ -100,6 +100,7 @@ func New(o Options) *Server {
 		txns := &transactions{coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, broker: o.Broker, log: o.Log}
 		adminpb.RegisterTransactionsServer(g, txns)
 		adminpb.RegisterProducersServer(g, txns)
+		adminpb.RegisterHistoryServer(g, &historyService{coordinator: o.Coordinator, node: o.node, broker: o.Broker})
 		adminpb.RegisterMovesServer(g, &moves{node: o.CurrentNode, log: o.Log, draining: s.draining})
 		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, draining: s.draining})
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})

@@ -38,7 +38,15 @@ func (g *groups) WatchGroup(req *adminpb.WatchGroupRequest, stream grpc.ServerSt
 		if err != nil {
 			return err
 		}
-		if now := described(o); last == nil || !proto.Equal(now, last) {
+		now := described(o)
+		switch {
+		case now.Rebalance != nil:
+		case last == nil:
+			now.Rebalance = pastRebalance(stream.Context(), g.node(), o)
+		case last.Generation == now.Generation:
+			now.Rebalance = last.Rebalance
+		}
+		if last == nil || !proto.Equal(now, last) {
 			if err := stream.Send(now); err != nil {
 				return err
 			}

@@ -1,0 +1,195 @@
+// Package past turns the history of a group into responses of the admin API: lists of events, and plans that restore
+// offsets. It asks neither the coordinator nor the broker.
+package past
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/recordbin"
+)
+
+var kindNames = []string{
+	history.Progress: "progress", history.Reset: "reset", history.Rewind: "rewind",
+	history.OffsetsDeleted: "offsets-deleted", history.OffsetsExpired: "offsets-expired",
+	history.GroupDeleted: "group-deleted", history.GroupExpired: "group-expired",
+	history.Taken: "taken", history.GivenBack: "given-back", history.Rebalanced: "rebalanced", history.CommitRefused: "commit-refused",
+}
+
+// Kinds parses the names of kinds.
+func Kinds(names []string) (kinds []history.Kind, err error) {
+	for _, name := range names {
+		i := slices.Index(kindNames, name)
+		if i <= 0 {
+			return nil, status.Errorf(codes.InvalidArgument, "%.40q is not a kind of event: use one of %v", name, kindNames[1:])
+		}
+		kinds = append(kinds, history.Kind(i))
+	}
+	return kinds, nil
+}
+
+// Select removes the changes of unwanted partitions, and the events that had only such changes. The deletion of a group
+// stays, because it concerns all partitions.
+func Select(events []history.Event, isWanted func(topic string, partition int32) bool) (kept []history.Event) {
+	for _, e := range events {
+		had := len(e.Changes)
+		e.Changes = slices.DeleteFunc(slices.Clone(e.Changes), func(c history.Change) bool { return !isWanted(c.Topic, c.Partition) })
+		if len(e.Changes) > 0 || had == 0 || e.Kind == history.GroupDeleted || e.Kind == history.GroupExpired {
+			kept = append(kept, e)
+		}
+	}
+	return kept
+}
+
+// DefaultLimit is the length of a list whose request has no limit.
+const DefaultLimit = 1000
+
+// maxChanges limits the changes in a list of events, except for its latest event.
+const maxChanges = 200_000
+
+// List returns at most limit events. It thins the samples first, and then leaves out the oldest events.
+func List(events []history.Event, limit int) *adminpb.ListGroupEventsResponse {
+	samples, widest, room := 0, 1, maxChanges
+	for _, e := range events {
+		if e.Kind == history.Progress {
+			samples, widest = samples+1, max(widest, len(e.Changes))
+		} else {
+			room -= len(e.Changes)
+		}
+	}
+	kept := thin(events, samples, min(limit-(len(events)-samples), room/widest))
+	resp := &adminpb.ListGroupEventsResponse{}
+	room = maxChanges
+	for _, e := range slices.Backward(kept) {
+		if room -= len(e.Changes); len(resp.Events) == limit || room < 0 && len(resp.Events) > 0 {
+			break
+		}
+		resp.Events = append(resp.Events, Event(e))
+	}
+	slices.Reverse(resp.Events)
+	resp.Truncated = len(resp.Events) < len(events)
+	return resp
+}
+
+// thin keeps evenly spaced samples, among them the latest. A kept sample inherits the positions of the dropped ones,
+// because a sample may lack the partitions that have not moved.
+func thin(events []history.Event, samples, keep int) (kept []history.Event) {
+	if samples <= keep {
+		return events
+	}
+	seen, dropped := 0, map[restore.Partition]history.Change{}
+	for _, e := range events {
+		for _, c := range e.Changes {
+			if p := (restore.Partition{Topic: c.Topic, Number: c.Partition}); e.Kind == history.Progress {
+				dropped[p] = c
+			} else {
+				delete(dropped, p)
+			}
+		}
+		if e.Kind == history.Progress {
+			if seen++; keep <= 0 || seen*keep/samples == (seen-1)*keep/samples {
+				continue
+			}
+			e.Changes = slices.SortedFunc(maps.Values(dropped), func(a, b history.Change) int {
+				return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+			})
+			clear(dropped)
+		}
+		kept = append(kept, e)
+	}
+	return kept
+}
+
+// Event converts an event to its protobuf message.
+func Event(e history.Event) *adminpb.GroupEvent {
+	out := &adminpb.GroupEvent{AtMs: e.At.UnixMilli(), Kind: "unknown", By: actor(e.By), Detail: text(e.Detail), Count: int32(max(e.Count, 1))}
+	if int(e.Kind) < len(kindNames) {
+		out.Kind = kindNames[e.Kind]
+	}
+	for _, c := range e.Changes {
+		move := &adminpb.OffsetMove{Topic: text(c.Topic), Partition: c.Partition, After: offset(c.After.Offset)}
+		if e.Kind != history.Progress {
+			move.Before = offset(c.Before.Offset)
+		}
+		out.Changes = append(out.Changes, move)
+	}
+	if r := e.Rebalance; r != nil {
+		out.Rebalance = &adminpb.PastRebalance{
+			Rebalance: &adminpb.Rebalance{
+				Cause: text(r.Cause), MemberId: text(e.By.MemberID), ClientHost: text(e.By.Host), Reason: text(r.Reason), LateMembers: int32(r.Late),
+				BeganMs: e.At.UnixMilli() - r.Duration.Milliseconds(), DurationMs: proto.Int64(r.Duration.Milliseconds()),
+			},
+			Generation: r.Generation, Members: int32(r.MemberCount), Interrupted: r.IsInterrupted, Joined: texts(r.Joined), Left: texts(r.Left),
+		}
+	}
+	return out
+}
+
+func actor(a history.Actor) *adminpb.Actor {
+	if a == (history.Actor{}) {
+		return nil
+	}
+	out := &adminpb.Actor{
+		Principal: text(a.Principal), User: text(a.User), ClientId: text(a.ClientID), ClientHost: text(a.Host),
+		MemberId: text(a.MemberID), TransactionalId: text(a.TransactionalID),
+	}
+	if a.MemberID != "" {
+		out.Generation = &a.Generation
+	}
+	return out
+}
+
+// offset returns nil for history.None.
+func offset(n int64) *int64 {
+	if n == history.None {
+		return nil
+	}
+	return &n
+}
+
+// text makes a string fit for protobuf, which only accepts UTF-8.
+func text(s string) string { return recordbin.JavaString([]byte(s)) }
+
+func texts(all []string) (out []string) {
+	for _, s := range all {
+		out = append(out, text(s))
+	}
+	return out
+}
+
+// Latest collects the groups that were deleted last. Its memory does not depend on the number of groups.
+type Latest struct {
+	Limit  int
+	groups []*adminpb.DeletedGroup
+	total  int32
+}
+
+// Add adds a group with the event that ended it.
+func (l *Latest) Add(id string, e history.Event) {
+	l.total++
+	l.groups = append(l.groups, &adminpb.DeletedGroup{Group: text(id), AtMs: e.At.UnixMilli(), Expired: e.Kind == history.GroupExpired, By: actor(e.By)})
+	if len(l.groups) > 2*l.Limit {
+		l.cut()
+	}
+}
+
+func (l *Latest) cut() {
+	slices.SortFunc(l.groups, func(a, b *adminpb.DeletedGroup) int {
+		return cmp.Or(cmp.Compare(b.AtMs, a.AtMs), cmp.Compare(a.Group, b.Group))
+	})
+	l.groups = l.groups[:min(len(l.groups), l.Limit)]
+}
+
+// Response returns the groups, the latest first.
+func (l *Latest) Response() *adminpb.ListDeletedGroupsResponse {
+	l.cut()
+	return &adminpb.ListDeletedGroupsResponse{Groups: l.groups, Total: l.total}
+}

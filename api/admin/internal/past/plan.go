@@ -1,0 +1,266 @@
+package past
+
+import (
+	"encoding/base64"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/shell"
+)
+
+// Topic is a topic as the broker has it now.
+type Topic struct {
+	ID   [16]byte
+	Logs map[int32]lag.Range
+}
+
+// FormatID formats a topic id as Kafka's tools do.
+func FormatID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
+
+// Facts are the inputs of a plan. Events and Committed have only the partitions of the request.
+type Facts struct {
+	Events    []history.Event
+	Committed []*adminpb.PartitionOffset
+	IsOff     bool // kcoord records no history now
+	// Topics returns those of the topics that exist.
+	Topics func(names []string) (map[string]Topic, error)
+}
+
+const reasonUndo = "undo"
+
+type planner struct {
+	Facts
+	group   string
+	current map[restore.Partition]*adminpb.PartitionOffset
+	resp    *adminpb.PlanRestoreResponse
+}
+
+// Plan returns the plan for a request, with its warnings. Its errors have a gRPC status.
+func Plan(req *adminpb.PlanRestoreRequest, f Facts) (*adminpb.PlanRestoreResponse, error) {
+	p := &planner{Facts: f, group: req.GetGroup(), current: map[restore.Partition]*adminpb.PartitionOffset{}}
+	p.resp = &adminpb.PlanRestoreResponse{Plan: &adminpb.OffsetsPlan{Group: p.group}}
+	offsets := map[restore.Partition]int64{}
+	for _, o := range f.Committed {
+		tp := restore.Partition{Topic: o.Topic, Number: o.Partition}
+		p.current[tp], offsets[tp] = o, o.Offset
+	}
+	var r restore.Result
+	var err error
+	switch target := req.GetTarget().(type) {
+	case *adminpb.PlanRestoreRequest_Undo:
+		r, err = p.undo(offsets)
+	case *adminpb.PlanRestoreRequest_AtMs:
+		r, err = p.at(time.UnixMilli(target.AtMs), offsets)
+	case *adminpb.PlanRestoreRequest_Deleted:
+		r, err = p.deleted(offsets)
+	default:
+		err = status.Error(codes.InvalidArgument, "the plan has no target: set undo, at_ms or deleted")
+	}
+	if err != nil {
+		return nil, err
+	}
+	if r.Reverses.Kind != 0 {
+		p.resp.Reverses = Event(r.Reverses)
+	}
+	if f.IsOff {
+		p.warn("history.enable is false, so the history lacks later changes, and this change cannot be undone from it")
+	}
+	return p.resp, p.addChanges(r.Targets)
+}
+
+func (p *planner) warn(format string, args ...any) {
+	p.resp.Warnings = append(p.resp.Warnings, fmt.Sprintf(format, args...))
+}
+
+// notFound returns the error for a history that lacks something.
+func (p *planner) notFound(format string, args ...any) error {
+	message := fmt.Sprintf("the history of group %q has no ", p.group) + fmt.Sprintf(format, args...)
+	if p.IsOff {
+		return status.Error(codes.NotFound, message+": history.enable is false")
+	}
+	return status.Errorf(codes.NotFound, "%s: see `%s`", message, shell.Command("kcoord offsets history %s", p.group))
+}
+
+func (p *planner) undo(offsets map[restore.Partition]int64) (restore.Result, error) {
+	r := restore.Undo(p.Events, offsets)
+	switch {
+	case r.Reverses.Kind == 0:
+		return r, p.notFound("reset, rewind, deletion or expiry to undo")
+	case len(r.Targets) == 0:
+		return r, status.Errorf(codes.FailedPrecondition, "the consumers of group %q have gone on since the change at %s, so nothing is left to undo: to go back, use `%s`",
+			p.group, formatTime(r.Reverses.At), shell.Command("kcoord offsets restore %s --at TIME", p.group))
+	case r.Reverses.Detail == reasonUndo:
+		p.warn("the latest change is itself an undo, so this plan repeats the change before it: to go further back, use `%s`",
+			shell.Command("kcoord offsets restore %s --at TIME", p.group))
+	}
+	if r.Continued != nil {
+		p.warn("the group has committed %s since the change: its consumers may read some records again", list(r.Continued))
+	}
+	if r.Kept != nil {
+		p.warn("the plan leaves out %s, because the consumers are now ahead of the position before the change", list(r.Kept))
+	}
+	p.resp.Plan.Reason = proto.String(reasonUndo)
+	return r, nil
+}
+
+func (p *planner) deleted(offsets map[restore.Partition]int64) (restore.Result, error) {
+	r := restore.Deleted(p.Events, offsets)
+	switch {
+	case r.Reverses.Kind == 0:
+		return r, p.notFound("deletion or expiry of the group")
+	case len(r.Targets) == 0:
+		return r, p.notFound("offsets from before its end")
+	case r.Continued != nil:
+		p.warn("the group exists again, and the plan replaces its new offsets of %s", list(r.Continued))
+	}
+	p.resp.Plan.Reason = proto.String("restore of the group")
+	return r, nil
+}
+
+// maxClockSkew is how far the caller's clock may be ahead.
+const maxClockSkew = time.Second
+
+func (p *planner) at(at time.Time, offsets map[restore.Partition]int64) (restore.Result, error) {
+	r := restore.At(p.Events, at, offsets)
+	switch now := time.Now(); {
+	case at.After(now.Add(maxClockSkew)):
+		return r, status.Errorf(codes.InvalidArgument, "%s is in the future: it is %s now, and times without a zone are in UTC", formatTime(at), formatTime(now))
+	case len(r.Targets) == 0 && len(p.Events) > 0 && !p.Events[0].At.Before(at):
+		return r, p.notFound("offsets from before %s, because it begins at %s", formatTime(at), formatTime(p.Events[0].At))
+	case len(r.Targets) == 0:
+		return r, p.notFound("offsets for %s", formatTime(at))
+	}
+	if r.Kept != nil {
+		p.warn("the plan leaves out %s, because no offset from before that time is known: `kcoord offsets reset --to-datetime` goes by the time of the records",
+			list(r.Kept))
+	}
+	if restore.WasAtBroker(p.Events, at) {
+		p.warn("the broker owned the group at that time, so the plan has the offsets from before the move")
+	}
+	p.resp.Plan.Reason = proto.String("restore to " + formatTime(at))
+	return r, nil
+}
+
+// addChanges checks the targets against the broker's topics, and adds them to the plan.
+func (p *planner) addChanges(targets map[restore.Partition]restore.Target) error {
+	partitions := slices.SortedFunc(maps.Keys(targets), restore.Partition.Compare)
+	topics, err := p.Topics(topicsOf(partitions))
+	if err != nil {
+		return err
+	}
+	deletedAt := restore.TopicDeletions(p.Events)
+	var missing, recreated, usable, before, after, deleted []restore.Partition
+	differs := false
+	for _, tp := range partitions {
+		t, topic, now := targets[tp], topics[tp.Topic], p.current[tp]
+		log, exists := topic.Logs[tp.Number]
+		c := &adminpb.OffsetChange{Topic: tp.Topic, Partition: tp.Number}
+		if now != nil {
+			c.Current = &now.Offset
+		}
+		switch {
+		case t.Offset < 0 && now == nil:
+			continue
+		case topic.Logs != nil && (!deletedAt[tp.Topic].Before(t.KnownAt) || isKnown(t.TopicID) && isKnown(topic.ID) && t.TopicID != topic.ID):
+			recreated = append(recreated, tp)
+			continue
+		case t.Offset < 0:
+			deleted = append(deleted, tp)
+		case !exists:
+			missing = append(missing, tp)
+			continue
+		case t.Offset < log.Start: // with this offset, a consumer might jump to the end
+			before = append(before, tp)
+			c.New, c.Metadata, c.Note = &log.Start, t.Metadata, fmt.Sprintf("%d is before the log", t.Offset)
+		default:
+			setPosition(c, t, now)
+			if t.Offset > log.End {
+				after, c.Note = append(after, tp), fmt.Sprintf("%d is after the log", t.Offset)
+			}
+		}
+		if isKnown(topic.ID) {
+			c.TopicId = proto.String(FormatID(topic.ID))
+		}
+		differs = differs || now == nil || c.New == nil || *c.New != now.Offset
+		usable, p.resp.Plan.Changes = append(usable, tp), append(p.resp.Plan.Changes, c)
+	}
+	switch {
+	case recreated != nil:
+		return p.recreatedError(topicsOf(recreated), topicsOf(usable))
+	case usable == nil && missing != nil:
+		return status.Errorf(codes.NotFound, "the broker no longer has %s, so group %q has nothing to restore", list(missing), p.group)
+	case !differs:
+		return status.Errorf(codes.NotFound, "group %q already has these offsets: nothing was changed", p.group)
+	}
+	p.warnOf(missing, "the plan leaves out %s, which the broker no longer has")
+	p.warnOf(before, "the broker has deleted records of %s that the group had not read: the plan uses the start of the log")
+	p.warnOf(after, "the log of %s ends before the restored offset: consumers will start where auto.offset.reset says")
+	p.warnOf(deleted, "the group had no offset for %s: consumers will start where auto.offset.reset says")
+	return nil
+}
+
+func (p *planner) warnOf(partitions []restore.Partition, format string) {
+	if partitions != nil {
+		p.warn(format, list(partitions))
+	}
+}
+
+// setPosition sets the new offset of a change. A sample may lack the metadata, so an offset that stays keeps its own.
+func setPosition(c *adminpb.OffsetChange, t restore.Target, now *adminpb.PartitionOffset) {
+	if now != nil && now.Offset == t.Offset && t.Metadata == "" {
+		t.LeaderEpoch, t.Metadata = now.LeaderEpoch, now.Metadata
+	}
+	c.New, c.Metadata = &t.Offset, text(t.Metadata)
+	if t.LeaderEpoch >= 0 {
+		c.LeaderEpoch = &t.LeaderEpoch
+	}
+	if t.IsSample {
+		c.Note = "as of " + formatTime(t.KnownAt)
+	}
+}
+
+func isKnown(id [16]byte) bool { return id != [16]byte{} }
+
+func (p *planner) recreatedError(recreated, others []string) error {
+	others = slices.DeleteFunc(others, func(t string) bool { return slices.Contains(recreated, t) })
+	advice := "choose new offsets with `kcoord offsets reset`"
+	if len(others) > 0 {
+		advice = "to restore only the other topics, add --topic " + strings.Join(others, " --topic ") // the broker's names need no quotes
+	}
+	return status.Errorf(codes.FailedPrecondition, "the old offsets of group %q do not fit %s, which was deleted and created again: %s",
+		p.group, "topic "+strings.Join(recreated, " and topic "), advice)
+}
+
+// topicsOf returns the topics of sorted partitions.
+func topicsOf(partitions []restore.Partition) (topics []string) {
+	for _, p := range partitions {
+		topics = append(topics, p.Topic)
+	}
+	return slices.Compact(topics)
+}
+
+// list names the first partitions, and says how many more there are.
+func list(partitions []restore.Partition) string {
+	const most = 5
+	var names []string
+	for _, p := range partitions[:min(len(partitions), most)] {
+		names = append(names, fmt.Sprint(text(p.Topic), "-", p.Number))
+	}
+	if more := len(partitions) - most; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), more)
+	}
+	return strings.Join(names, ", ")
+}
+
+func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
