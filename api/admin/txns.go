@@ -12,11 +12,13 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/txnevents"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -160,20 +162,28 @@ func (t *transactions) describe(ctx context.Context, id string) (*adminpb.Descri
 	if err != nil {
 		return nil, x, err
 	}
-	d := &adminpb.DescribedTransaction{TransactionalId: id, Exists: x.Exists, Quarantined: x.Quarantined}
+	x.TransactionalID = id // the shard does not repeat an invalid id
+	d, err := t.described(ctx, x)
+	return d, x, err
+}
+
+// described converts an explanation, and adds the groups of its transaction.
+func (t *transactions) described(ctx context.Context, x txn.Explanation) (*adminpb.DescribedTransaction, error) {
+	d := &adminpb.DescribedTransaction{TransactionalId: x.TransactionalID, Exists: x.Exists, Quarantined: x.Quarantined}
 	if !x.LastSeen.IsZero() {
 		d.OwnerClientId, d.OwnerHost, d.HeardMs = &x.Owner.ID, &x.Owner.Host, millis(x.LastSeen)
+		d.OwnerPrincipal = x.Owner.Principal
 	}
 	switch {
 	case x.Quarantined:
 		d.State, d.Pending = "Unknown", "nothing: its record cannot be read (kcoord txns quarantined)"
-		return d, x, nil
+		return d, nil
 	case !x.Exists:
-		return d, x, nil
+		return d, nil
 	}
 	d.State, d.ProducerId, d.ProducerEpoch = x.Status, int64(x.Producer.ID), int32(x.Producer.Epoch)
 	d.StartedMs, d.UpdatedMs, d.TimeoutMs = millis(x.Started), x.Updated.UnixMilli(), x.Timeout.Milliseconds()
-	d.TransactionVersion = int32(max(x.Version, 1))
+	d.TransactionVersion, d.DeadlineMs = int32(max(x.Version, 1)), millis(x.Deadline)
 	for _, topic := range x.Topics {
 		if topic.Name == txn.OffsetsTopic {
 			d.OffsetsPartitions = slices.Clone(topic.Partitions)
@@ -181,11 +191,12 @@ func (t *transactions) describe(ctx context.Context, id string) (*adminpb.Descri
 			d.Partitions = append(d.Partitions, &adminpb.TopicPartitions{Topic: topic.Name, Partitions: slices.Clone(topic.Partitions)})
 		}
 	}
+	var err error
 	if d.Groups, err = t.groups(ctx, x); err != nil {
-		return nil, x, err
+		return nil, err
 	}
 	d.Pending = waitsFor(x)
-	return d, x, nil
+	return d, nil
 }
 
 // groups returns the groups with pending offsets in a transaction. The record of a transaction does not name its
@@ -232,20 +243,81 @@ func millis(at time.Time) *int64 {
 
 // ExplainTransaction describes a transactional id and the latest events of its producers.
 func (t *transactions) ExplainTransaction(ctx context.Context, req *adminpb.ExplainTransactionRequest) (*adminpb.ExplainTransactionResponse, error) {
-	d, x, err := t.describe(ctx, req.GetTransactionalId())
+	id := req.GetTransactionalId()
+	d, x, describeErr := t.describe(ctx, id)
+	if isAtBroker(describeErr) { // the id may have a history from before its move
+		d = &adminpb.DescribedTransaction{TransactionalId: id, AtBroker: true}
+	} else if describeErr != nil {
+		return nil, describeErr
+	}
+	reader := txnevents.Reader{Node: t.node()}
+	events, err := reader.Of(ctx, id, x.Events)
+	if err != nil {
+		return nil, coordinatorStatus(err)
+	}
+	if !d.GetExists() && len(events) == 0 {
+		return nil, cmp.Or(describeErr, unknownIDError(id))
+	}
+	return &adminpb.ExplainTransactionResponse{Transaction: d, Events: events, HistoryOff: reader.IsOff()}, nil
+}
+
+// overviewLimit returns the length of a list of the service Producers.
+func overviewLimit(requested int32) (int, error) {
+	if requested < 0 {
+		return 0, status.Errorf(codes.InvalidArgument, "the limit %d is negative: use 0 for the default", requested)
+	}
+	return int(min(cmp.Or(requested, 100), 1000)), nil
+}
+
+// ListFences lists the latest fences and refusals of all shards.
+func (t *transactions) ListFences(ctx context.Context, req *adminpb.ListFencesRequest) (*adminpb.ListFencesResponse, error) {
+	limit, err := overviewLimit(req.GetLimit())
 	if err != nil {
 		return nil, err
 	}
-	if !d.GetExists() && len(x.Events) == 0 {
-		return nil, unknownIDError(req.GetTransactionalId())
+	shards, err := await(ctx, func(reply func([]txn.Response, error)) { t.coordinator.EachTxn(txn.ListFences{Limit: limit}, reply) })
+	if err != nil {
+		return nil, err
 	}
-	resp := &adminpb.ExplainTransactionResponse{Transaction: d}
-	for _, ev := range x.Events {
-		resp.Events = append(resp.Events, &adminpb.TransactionEvent{
-			AtMs: ev.At.UnixMilli(), Rule: ev.Rule.String(), ClientId: ev.By.ID, ClientHost: ev.By.Host, Request: ev.Request,
-			ProducerIdBefore: int64(ev.Before.ID), ProducerEpochBefore: int32(ev.Before.Epoch),
-			ProducerIdAfter: int64(ev.After.ID), ProducerEpochAfter: int32(ev.After.Epoch), Count: int32(ev.Count), Words: ev.String(),
+	var inMemory []txn.Event
+	for _, s := range shards {
+		inMemory = append(inMemory, s.([]txn.Event)...)
+	}
+	reader := txnevents.Reader{Node: t.node()}
+	events, err := reader.Fences(ctx, limit, inMemory)
+	if err != nil {
+		return nil, coordinatorStatus(err)
+	}
+	return &adminpb.ListFencesResponse{Events: events, HistoryOff: reader.IsOff()}, nil
+}
+
+// ListOpenTransactions describes the oldest open transactions of all shards.
+func (t *transactions) ListOpenTransactions(ctx context.Context, req *adminpb.ListOpenTransactionsRequest) (*adminpb.ListOpenTransactionsResponse, error) {
+	limit, err := overviewLimit(req.GetLimit())
+	if err != nil {
+		return nil, err
+	}
+	shards, err := await(ctx, func(reply func([]txn.Response, error)) { t.coordinator.EachTxn(txn.ListOpen{Limit: limit}, reply) })
+	if err != nil {
+		return nil, err
+	}
+	resp := &adminpb.ListOpenTransactionsResponse{}
+	var open []txn.Explanation
+	for _, s := range shards {
+		open = append(open, s.(txn.OpenTxns).Oldest...)
+		resp.Total += int32(s.(txn.OpenTxns).Total)
+	}
+	slices.SortFunc(open, txn.ByAge)
+	resp.Transactions = make([]*adminpb.DescribedTransaction, min(len(open), limit))
+	var all errgroup.Group // the search for a transaction's groups waits for the syncs of their shards
+	for i := range resp.Transactions {
+		all.Go(func() (err error) {
+			resp.Transactions[i], err = t.described(ctx, open[i])
+			return err
 		})
+	}
+	if err := all.Wait(); err != nil {
+		return nil, err
 	}
 	return resp, nil
 }
@@ -272,7 +344,7 @@ func txnStatus(code int16, id string) error {
 
 // caller returns the client of a gRPC call, as the events of a transactional id show it.
 func caller(ctx context.Context) txn.Client {
-	c := txn.Client{ID: "kcoord-admin"}
+	c := txn.Client{ID: "kcoord-admin", Principal: identityOf(ctx).principal}
 	if p, ok := peer.FromContext(ctx); ok && p.Addr != nil {
 		c.Host = clienthost.Of(p.Addr)
 	}

@@ -38,6 +38,7 @@ type entry struct {
 	committer     committer
 	lastSeen      time.Time       // when the owner sent the producer's latest control request
 	events        []*list.Element // of Machine.events
+	budgetFull    int64           // when the id has its whole budget of writes again, in milliseconds since 1970: see hasBudget
 
 	jumped          time.Duration // deadline() subtracts this from Machine.jumped: see startTimeout
 	aborts, expires timerheap.Timer[*entry]
@@ -108,7 +109,7 @@ func (m *Machine) resetSoftState(e *entry) {
 
 // Loaded is part of machine.Machine.
 func (m *Machine) Loaded(now time.Time, id string, out *output) {
-	m.beginStep(now)
+	m.beginStep(now, out)
 	e := m.dir.Entry(id)
 	t := m.hard.Txn(id)
 	if t != nil && !e.initialised {

@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +15,7 @@ const (
 	defaultEvents = 4096
 )
 
-// Rule is the reason of an Event.
+// Rule is the reason of an Event. The values are stored, so they never change.
 type Rule uint8
 
 const (
@@ -46,15 +45,20 @@ const (
 	RuleCommitEndsEpoch
 	// RuleTaken: a move took the id from the broker.
 	RuleTaken
+	// RuleGivenBack: a move gave the id back to the broker.
+	RuleGivenBack
+	// RuleExpired: the id was deleted, because it was not used.
+	RuleExpired
 )
 
 var ruleNames = [...]string{
 	"init", "init-aborts", "timeout", "admin", "rotated", "refused", "stale", "epoch-over", "retired", "gone", "offsets-refused", "commit-ends-epoch", "taken",
+	"given-back", "expired",
 }
 
 func (r Rule) String() string { return ruleNames[r] }
 
-// Event is an event in the history of a transactional id. Events are kept only in memory.
+// Event is an event in the history of a transactional id.
 type Event struct {
 	At      time.Time
 	Rule    Rule
@@ -62,12 +66,21 @@ type Event struct {
 	Request string // for refusals: the name of the refused request
 	// Before is the producer before the event, or the refused one. After is the producer after the event.
 	Before, After Producer
-	Topics        Topics        // for RuleGone; for RuleRetired: the partitions in doubt
+	Topics        Topics        // for RuleGone; for RuleRetired: the partitions in doubt. The history has only their number.
 	Member        RefusedMember // for RuleOffsetsRefused
-	// Count is the number of equal refusals in a row. The field At then has the time of the latest one.
+	// Count is the number of equal events that this one stands for. At and After are those of the latest one.
 	Count int
 
-	id string
+	TransactionalID string
+	// Other is the client that was fenced or, for RuleRefused, the one that has the id. It is zero if it is unknown.
+	Other Client
+	User  string // for RuleAdmin: see Abort
+
+	first      time.Time // of the first of the equal events; with serial, it identifies the event
+	serial     uint64
+	partitions int       // the number of partitions in Topics
+	savedCount int       // the Count in the history
+	savedAt    time.Time // when that record was written
 }
 
 // Explanation contains all known facts about an id.
@@ -91,13 +104,13 @@ type Explanation struct {
 	// After a restart, both are unknown until the next control request.
 	Owner    Client
 	LastSeen time.Time
-	// Events are the latest events since the start, in order.
+	// Events are the latest events in memory, in order. MergeEvents adds those of the history.
 	Events []Event
 }
 
-// short returns the client with at most 255 bytes of its id, which saves memory. The protocol allows 32 KB.
+// short returns the client with at most 255 bytes of its id and principal, which saves memory. The protocol allows 32 KB.
 func (c Client) short() Client {
-	c.ID = shortened(c.ID)
+	c.ID, c.Principal = shortened(c.ID), shortened(c.Principal)
 	return c
 }
 
@@ -109,25 +122,88 @@ func shortened(name string) string {
 	return name
 }
 
-// note stores an event. Equal refusals in a row count as one event.
-func (m *Machine) note(e *entry, ev Event) {
-	ev.At, ev.id, ev.Count, ev.By = m.now, e.id, 1, ev.By.short()
-	if n := len(e.events); n > 0 {
-		last := e.events[n-1].Value.(*Event)
-		if last.Request != "" && last.Rule == ev.Rule && last.Request == ev.Request && last.By == ev.By && last.Before == ev.Before && last.After == ev.After &&
-			last.Member == ev.Member {
-			last.At = m.now
-			last.Count++
-			return
-		}
+// newEvent adds the time, the id and the other side to an event.
+func (m *Machine) newEvent(e *entry, ev Event) *Event {
+	m.serial++
+	ev.At, ev.TransactionalID, ev.Count, ev.By = m.now, e.id, 1, ev.By.short()
+	ev.first, ev.serial, ev.partitions = m.now, m.serial, ev.Topics.Len()
+	if ev.otherProducer() != state.NoProducer {
+		ev.Other = e.owner
 	}
-	e.events = append(e.events, m.events.PushBack(&ev))
+	return &ev
+}
+
+// note keeps an event in memory, and saves it in the history.
+func (m *Machine) note(e *entry, happened Event) {
+	ev := m.newEvent(e, happened)
+	if i := m.findRepeated(e, ev); i >= 0 {
+		el := e.events[i]
+		earlier := el.Value.(*Event)
+		earlier.At, earlier.By, earlier.Other, earlier.After = ev.At, ev.By, ev.Other, ev.After
+		earlier.Count++
+		e.events = append(slices.Delete(e.events, i, i+1), el)
+		m.events.MoveToBack(el)
+		m.save(e, earlier)
+		return
+	}
+	m.save(e, ev)
+	e.events = append(e.events, m.events.PushBack(ev))
 	if len(e.events) > eventsOfID {
 		m.removeOldestEvent(e)
 	}
 	for m.events.Len() > m.cfg.Events {
-		m.removeOldestEvent(m.dir.Find(m.events.Front().Value.(*Event).id))
+		m.removeOldestEvent(m.dir.Find(m.events.Front().Value.(*Event).TransactionalID))
 	}
+}
+
+// findRepeated returns the index of the event that counts ev as its repetition, or -1. It searches back to the id's
+// latest change of hands. It ignores the current producer, whose epoch may grow with each transaction. Events other than
+// refusals are counted only while the id has no budget for more records.
+func (m *Machine) findRepeated(e *entry, ev *Event) int {
+	isRefusal, isCounting := ev.Request != "", !m.hasBudget(e)
+	if !isRefusal && !(isCounting && ev.isRoutine()) {
+		return -1
+	}
+	for i, el := range slices.Backward(e.events) {
+		old := el.Value.(*Event)
+		if old.Request == "" && !(isCounting && old.isRoutine()) {
+			break
+		}
+		if old.Rule == ev.Rule && old.Request == ev.Request && old.By.is(ev.By) && old.Member == ev.Member &&
+			(old.Before == ev.Before || ev.Rule != RuleRefused) {
+			return i
+		}
+	}
+	return -1
+}
+
+// isRoutine reports whether an event leaves the id with the same client. A client can cause such events in a tight loop.
+func (ev *Event) isRoutine() bool {
+	switch ev.Rule {
+	case RuleInit, RuleInitAborts:
+		return ev.Other.is(ev.By) && ev.Before != state.NoProducer
+	case RuleEpochOver, RuleCommitEndsEpoch:
+		return true
+	default:
+		return ev.Request != ""
+	}
+}
+
+// otherProducer returns the producer of the client in the field Other, or NoProducer if the event has only one side.
+func (ev *Event) otherProducer() Producer {
+	switch ev.Rule {
+	case RuleInit, RuleInitAborts, RuleTimeout, RuleAdmin, RuleRotated, RuleRetired:
+		return ev.Before
+	case RuleRefused:
+		return ev.After
+	default:
+		return state.NoProducer
+	}
+}
+
+// is reports whether two requests came from the same client, as far as kcoord can tell.
+func (c Client) is(d Client) bool {
+	return c.ID == d.ID && c.Host == d.Host && c.Principal == d.Principal
 }
 
 // removeOldestEvent removes the oldest event of an id.
@@ -150,6 +226,15 @@ func (m *Machine) noteRefused(e *entry, t *state.Txn, request string, by Client,
 }
 
 func (m *Machine) explain(e *entry) Response {
+	x := m.facts(e)
+	for _, el := range e.events {
+		x.Events = append(x.Events, *el.Value.(*Event))
+	}
+	return x
+}
+
+// facts returns an id's explanation without the events.
+func (m *Machine) facts(e *entry) Explanation {
 	x := Explanation{TransactionalID: e.id, Exists: e.Stored, Quarantined: e.quarantined, Frozen: m.isFrozen(e), Owner: e.owner, LastSeen: e.lastSeen}
 	if t := m.hard.Txn(e.id); t != nil {
 		x.Status, x.Producer, x.Previous, x.Next = t.Status.String(), t.Producer, t.Previous, t.Next
@@ -159,62 +244,5 @@ func (m *Machine) explain(e *entry) Response {
 			x.Deadline = m.deadline(e, t)
 		}
 	}
-	for _, el := range e.events {
-		x.Events = append(x.Events, *el.Value.(*Event))
-	}
 	return x
-}
-
-// String describes the event in one line, without its time.
-func (ev Event) String() string {
-	by := ev.By.words()
-	switch ev.Rule {
-	case RuleInit:
-		if ev.Before == state.NoProducer {
-			return fmt.Sprintf("%s initialised the new id: %v", by, ev.After)
-		}
-		return fmt.Sprintf("%s initialised the id: %v, fencing %v", by, ev.After, ev.Before)
-	case RuleInitAborts:
-		return fmt.Sprintf("%s initialised the id: the open transaction of %v was aborted under %v", by, ev.Before, ev.After)
-	case RuleTimeout:
-		return fmt.Sprintf("the transaction of %v, of %s, took too long and was aborted under %v", ev.Before, by, ev.After)
-	case RuleAdmin:
-		return fmt.Sprintf("%s aborted the transaction of %v under %v", by, ev.Before, ev.After)
-	case RuleRotated:
-		return fmt.Sprintf("%s used up the epochs of %v and got %v", by, ev.Before, ev.After)
-	case RuleRefused:
-		return fmt.Sprintf("%s of %s as %v was refused%s: the producer is %v", ev.Request, by, ev.Before, ev.times(), ev.After)
-	case RuleStale:
-		return fmt.Sprintf("%s of %s as %v was refused%s: it came on connection %d, but a newer one was used before",
-			ev.Request, by, ev.Before, ev.times(), ev.By.Conn)
-	case RuleOffsetsRefused:
-		return fmt.Sprintf("group %q refused the offsets of %s%s: %s", ev.Member.Group, by, ev.times(), ev.Member.words())
-	case RuleEpochOver:
-		return fmt.Sprintf("%s aborted the transaction of %v while records might still arrive: it must continue in its next epoch", by, ev.Before)
-	case RuleCommitEndsEpoch:
-		return fmt.Sprintf("%s committed the transaction of %v while offsets might still arrive at the broker: it must continue in its next epoch", by, ev.Before)
-	case RuleTaken:
-		return fmt.Sprintf("the id was taken from the broker: its producer %v continues as %v", ev.Before, ev.After)
-	case RuleRetired:
-		if len(ev.Topics) > 0 {
-			return fmt.Sprintf("producer id %d was retired, and its transaction is in doubt: run `kcoord txns find-hanging`", ev.Before.ID)
-		}
-		return fmt.Sprintf("producer id %d was retired, because the log lacks some of its transactions: it was restored from a backup, or records were written late", ev.Before.ID)
-	}
-	return fmt.Sprintf("%d partitions were deleted before they got the markers of %v", ev.Topics.Len(), ev.Before)
-}
-
-// words describes a client. After a restart it may be unknown.
-func (c Client) words() string {
-	if c.ID == "" && c.Host == "" {
-		return "a client that is unknown since the restart"
-	}
-	return fmt.Sprintf("client %q at %s", c.ID, c.Host)
-}
-
-func (ev Event) times() string {
-	if ev.Count == 1 {
-		return ""
-	}
-	return fmt.Sprintf(" %d times", ev.Count)
 }

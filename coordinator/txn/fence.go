@@ -7,7 +7,7 @@ import "github.com/kcoord/kcoord/coordinator/txn/state"
 //
 // With transaction.version 2 the producer may continue: it can send an InitProducerId with its own id and epoch. Kafka
 // 4.4.0 allows that for clients of all versions. After the last epoch, the producer id is replaced immediately.
-func (m *Machine) fence(e *entry, t *state.Txn, why Rule, by Client, fresh *ProducerID, out *output) bool {
+func (m *Machine) fence(e *entry, t *state.Txn, why Event, fresh *ProducerID, out *output) bool {
 	next, before, after, version := state.NoProducerID, state.NoProducer, t.Producer, int16(0)
 	if m.cfg.TransactionVersion >= 2 {
 		before, version = t.Producer, m.cfg.TransactionVersion
@@ -26,7 +26,8 @@ func (m *Machine) fence(e *entry, t *state.Txn, why Rule, by Client, fresh *Prod
 	}
 	m.decide(e, t, false, version, bump, next, out)
 	e.predecessor, e.abortedItself = before, false
-	m.note(e, Event{Rule: why, By: by, Before: t.Producer, After: after})
+	why.Before, why.After = t.Producer, after
+	m.note(e, why)
 	return true
 }
 
@@ -42,7 +43,7 @@ func (m *Machine) timedOut(e *entry, out *output) {
 		m.aborts.Postpone(&e.aborts, m.now)
 		return
 	}
-	if m.fence(e, t, RuleTimeout, e.owner, nil, out) {
+	if m.fence(e, t, Event{Rule: RuleTimeout, By: e.owner}, nil, out) {
 		m.counts.TimedOut++
 		return
 	}
@@ -66,11 +67,11 @@ func (m *Machine) abort(e *entry, r Abort, out *output) Response {
 	case t.Status != state.Ongoing, r.timedOut && m.deadline(e, t).After(m.now):
 		return Result{invalidTxnState}
 	}
-	why, by, count := RuleAdmin, r.Client, &m.counts.Killed
+	why, count := Event{Rule: RuleAdmin, By: r.Client, User: shortened(r.User)}, &m.counts.Killed
 	if r.timedOut {
-		why, by, count = RuleTimeout, e.owner, &m.counts.TimedOut
+		why, count = Event{Rule: RuleTimeout, By: e.owner}, &m.counts.TimedOut
 	}
-	if !m.fence(e, t, why, by, r.Fresh, out) {
+	if !m.fence(e, t, why, r.Fresh, out) {
 		return NeedProducerID{}
 	}
 	*count++

@@ -72,7 +72,7 @@ func (m *Machine) initNew(e *entry, r Init, timeout time.Duration, out *output) 
 // initAborts fences the producer of an ongoing transaction with an epoch that no producer gets. The client retries
 // until the transaction is aborted.
 func (m *Machine) initAborts(e *entry, r Init, t *state.Txn, out *output) Response {
-	if !m.fence(e, t, RuleInitAborts, r.Client, r.Fresh, out) {
+	if !m.fence(e, t, Event{Rule: RuleInitAborts, By: r.Client}, r.Fresh, out) {
 		return NeedProducerID{}
 	}
 	m.counts.Fenced++

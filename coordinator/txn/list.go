@@ -1,7 +1,9 @@
 package txn
 
 import (
+	"cmp"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -70,4 +72,48 @@ func (e *entry) began(m *Machine, r List) bool {
 		started = time.UnixMilli(-1)
 	}
 	return m.now.Sub(started) > r.LongerThan
+}
+
+// ListOpen describes the shard's transactions that are ongoing or wait for markers. It loads no idle id. The response is
+// an OpenTxns.
+type ListOpen struct{ Limit int }
+
+// Entity is part of Request.
+func (ListOpen) Entity() (string, bool) { return "", false }
+
+// OpenTxns is the response to ListOpen.
+type OpenTxns struct {
+	Oldest []Explanation // without events, sorted by ByAge
+	Total  int
+}
+
+// ByAge sorts the oldest transaction first.
+func ByAge(a, b Explanation) int {
+	return cmp.Or(a.Started.Compare(b.Started), cmp.Compare(a.TransactionalID, b.TransactionalID))
+}
+
+func (m *Machine) listOpen(r ListOpen) OpenTxns {
+	var open []Explanation
+	for e := range m.dir.Unsorted() {
+		if e.status.Open() && e.InMemory {
+			open = append(open, m.facts(e))
+		}
+	}
+	slices.SortFunc(open, ByAge)
+	return OpenTxns{Oldest: open[:min(len(open), r.Limit)], Total: len(open)}
+}
+
+// Census counts transactional ids by the state of their latest transaction.
+type Census map[string]int
+
+// Census adds the transactional ids of the shard to c. It visits all of them, so call it rarely.
+func (m *Machine) Census(c Census) {
+	for e := range m.dir.Unsorted() {
+		switch {
+		case e.quarantined:
+			c[stateUnknown]++
+		case e.Stored:
+			c[e.status.String()]++
+		}
+	}
 }

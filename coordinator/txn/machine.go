@@ -9,6 +9,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard/directory"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/timerheap"
 	"github.com/kcoord/kcoord/storage"
@@ -22,11 +23,16 @@ type Machine struct {
 	dir  *directory.Directory[*entry]
 
 	now    time.Time               // the time of the step
+	out    *output                 // of the step; only for the records of events
 	jumped time.Duration           // the sum of all jumps of the clock
 	aborts timerheap.Sweep[*entry] // timeouts of open transactions
 	expiry timerheap.Sweep[*entry] // expiry of unused ids
 	events list.List               // of *Event, for all ids, in order
 	counts Counters
+
+	serial  uint64 // of the latest event
+	journal history.Journal
+	saveAt  time.Time // when saveDelayed runs; zero: all events are saved
 
 	holdsMarkers bool // from HoldMarkers until Resume
 }
@@ -36,6 +42,7 @@ type output = machine.Output[state.Record, Response, Effect]
 var (
 	_ machine.Machine[Request, state.Record, Response, Effect] = (*Machine)(nil)
 	_ machine.Admitter[Request]                                = (*Machine)(nil)
+	_ machine.Historian                                        = (*Machine)(nil)
 	_ machine.Cache                                            = (*Machine)(nil)
 	_ machine.Shifter                                          = (*Machine)(nil)
 )
@@ -67,6 +74,9 @@ func New(cfg Config) *Machine {
 	return m
 }
 
+// SetTransactionVersion sets the finalized transaction.version for all later requests.
+func (m *Machine) SetTransactionVersion(v int16) { m.cfg.TransactionVersion = v }
+
 // Counters returns the counters. Call it between two steps.
 func (m *Machine) Counters() Counters { return m.counts }
 
@@ -75,7 +85,7 @@ func (m *Machine) Touches(req Request) (string, bool) { return req.Entity() }
 
 // Handle is part of machine.Machine.
 func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) {
-	m.beginStep(now)
+	m.beginStep(now, out)
 	id, one := in.Req.Entity()
 	if !one {
 		out.Reply(in.Token, m.handleAll(in.Req, out))
@@ -159,6 +169,15 @@ func (m *Machine) handleAll(req Request, out *output) Response {
 		return m.list(r)
 	case Quarantined:
 		return m.quarantined()
+	case ListOpen:
+		return m.listOpen(r)
+	case ListFences:
+		return m.listFences(r)
+	case history.Put:
+		for _, rec := range r.Records {
+			out.Record(state.Exactly(rec.Key, rec.Value))
+		}
+		return nil
 	case Producers:
 		return m.producers()
 	case HasBrokerOffsets:
@@ -173,8 +192,8 @@ func (m *Machine) handleAll(req Request, out *output) Response {
 
 // beginStep sets the time of the step. The time is in whole milliseconds, as in records. Otherwise the state in memory
 // would differ from the one after a replay.
-func (m *Machine) beginStep(now time.Time) {
-	m.now = now.Truncate(time.Millisecond)
+func (m *Machine) beginStep(now time.Time, out *output) {
+	m.now, m.out = now.Truncate(time.Millisecond), out
 	m.aborts.Begin(m.now)
 	m.expiry.Begin(m.now)
 }
@@ -186,6 +205,9 @@ func (m *Machine) Shift(by time.Duration) {
 	m.aborts.Jump(by)
 	m.expiry.Jump(by)
 	m.jumped += by
+	if !m.saveAt.IsZero() {
+		m.saveAt = m.saveAt.Add(by)
+	}
 	m.aborts.Shift(by)
 }
 
@@ -213,14 +235,19 @@ func (m *Machine) write(e *entry, t state.Txn, out *output) {
 // NextTimer is part of machine.Machine.
 func (m *Machine) NextTimer() (time.Time, bool) {
 	at, _, some := m.nextSweep()
+	if !m.saveAt.IsZero() && (!some || m.saveAt.Before(at)) {
+		return m.saveAt, true
+	}
 	return at, some
 }
 
 // Fire is part of machine.Machine.
 func (m *Machine) Fire(now time.Time, out *output) {
-	m.beginStep(now)
+	m.beginStep(now, out)
 	if at, s, some := m.nextSweep(); some && !at.After(m.now) {
 		m.fire(s, out)
+	} else if !m.saveAt.IsZero() && !m.saveAt.After(m.now) {
+		m.saveDelayed()
 	}
 }
 

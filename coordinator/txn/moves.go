@@ -109,6 +109,7 @@ func (m *Machine) release(e *entry, r Release, out *output) Response {
 	former := Former{Producer: t.Producer, Status: t.Status, Predecessor: e.predecessor, MayInit: true}
 	writeHandover(e, &handover{Formers: e.handover().followedBy(former), Next: r.Next, IsAtBroker: true, At: m.now}, out)
 	out.Record(state.Record{Kind: state.KindTxn, ID: e.id, Tombstone: true})
+	m.noteRemoval(e, RuleGivenBack, t.Producer, r.Next)
 	e.times = nil
 	return Result{none}
 }
@@ -135,7 +136,7 @@ func (m *Machine) answerFormer(e *entry, req Request) (_ Response, isAnswered bo
 	}
 	p := h.answer(r, t.Status == state.Empty && t.Producer == h.Next)
 	if p.Code == producerFenced {
-		m.counts.Refused++
+		m.noteRefused(e, t, requestNames[r.Action], req.(interface{ sender() Client }).sender(), r.Producer)
 	}
 	return p.Response(req), p.IsAnswered
 }

@@ -23,6 +23,12 @@ const (
 	ActUsed
 )
 
+// requestNames has the name of each action's request, for events.
+var requestNames = [...]string{
+	ActInit: "InitProducerId", ActAddPartitions: "AddPartitionsToTxn", ActAddOffsets: "AddOffsetsToTxn", ActAddImplicit: "Produce or TxnOffsetCommit",
+	ActWrite: "Produce", ActCommitOffsets: "TxnOffsetCommit", ActCommit: "EndTxn", ActAbort: "EndTxn",
+}
+
 // Pass asks whether a producer's request may be forwarded to the broker, which owns its id. The response is a Passage.
 type Pass struct {
 	TransactionalID string

@@ -49,6 +49,9 @@ type Client struct {
 	Principal string
 }
 
+// The requests that embed a Client have this method, too.
+func (c Client) sender() Client { return c }
+
 // Init is an InitProducerId with a transactional id. The response is a *kmsg.InitProducerIDResponse. After
 // CONCURRENT_TRANSACTIONS the client retries.
 type Init struct {
@@ -164,6 +167,7 @@ type Abort struct {
 	// Started identifies the transaction, because those of version 1 share an epoch. If it is zero, it is not checked.
 	Started time.Time
 	Fresh   *ProducerID
+	User    string // the name that kcoord's own commands send; not verified
 
 	timedOut bool // the transaction timed out, and the abort needed a producer id
 }
@@ -225,7 +229,7 @@ type Attempt struct {
 // Is reports whether two attempts are the same.
 func (a Attempt) Is(b Attempt) bool { return a.Producer == b.Producer && a.Decided.Equal(b.Decided) }
 
-// Effect is work outside of the machine: a SendMarkers, a WantsProducerID or a Check.
+// Effect is work outside of the machine: a SendMarkers, a WantsProducerID, a Check or a history.Written.
 type Effect interface{ Entity() (id string, one bool) }
 
 // SendMarkers requests markers for all partitions, including those of __consumer_offsets. Each partition must be

@@ -99,9 +99,9 @@ func (m *Machine) retire(e *entry, r Retire, out *output) Response {
 		n = t.Retired(marked.With(others), m.now)
 	}
 	m.write(e, n, out)
+	m.note(e, Event{Rule: RuleRetired, Before: t.Producer, After: n.Producer, Topics: inDoubt})
 	m.resetSoftState(e)
 	e.initialised, e.writes = true, writes{}
-	m.note(e, Event{Rule: RuleRetired, Before: t.Producer, After: n.Producer, Topics: inDoubt})
 	if n.Status.Preparing() {
 		m.advance(e, &n, out)
 	}

@@ -62,5 +62,6 @@ func (m *Machine) expire(e *entry, out *output) {
 		return
 	}
 	m.counts.Expired++
+	m.noteRemoval(e, RuleExpired, t.Producer, state.NoProducer)
 	out.Record(state.Record{Kind: state.KindTxn, ID: e.id, Tombstone: true})
 }

@@ -26,6 +26,8 @@ const (
 	fieldCount
 	fieldChanges   // see appendChanges
 	fieldRebalance // has the fields below
+
+	fieldTxn protowire.Number = 20 // see appendTxn
 )
 
 const (
@@ -63,6 +65,9 @@ func AppendEvent(b []byte, e Event) []byte {
 	}
 	if e.Rebalance != nil {
 		b = appendBytes(b, fieldRebalance, appendRebalance(nil, e.Rebalance))
+	}
+	if e.Txn != nil {
+		b = appendBytes(b, fieldTxn, appendTxn(nil, e.Txn))
 	}
 	return b
 }
@@ -103,6 +108,9 @@ func DecodeEvent(b []byte) (Event, bool) {
 			return ok
 		case fieldRebalance:
 			e.Rebalance, ok = decodeRebalance(text)
+			return ok
+		case fieldTxn:
+			e.Txn, ok = decodeTxn(text)
 			return ok
 		}
 		return true

@@ -25,10 +25,17 @@ const (
 	CommitRefused
 )
 
+// The events of a transactional id. Txn.Rule tells them apart further.
+const (
+	// ProducerStarted gives a client a producer id or an epoch.
+	ProducerStarted Kind = iota + 32
+	ProducerEvent
+)
+
 // None is the offset of a partition without a committed offset.
 const None = -1
 
-// Event is an entry in the history of a group.
+// Event is an entry in the history of a group or a transactional id.
 type Event struct {
 	At   time.Time // in whole milliseconds
 	Kind Kind
@@ -39,6 +46,7 @@ type Event struct {
 	Count     int
 	Changes   []Change   // sorted by topic and partition
 	Rebalance *Rebalance // only for the kind Rebalanced
+	Txn       *Txn       // only for the events of a transactional id
 }
 
 // Actor is the client or operator behind an event. Unknown fields are empty. kcoord itself is the zero value.

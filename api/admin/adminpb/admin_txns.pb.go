@@ -1358,7 +1358,7 @@ func (x *ListFencesRequest) GetLimit() int32 {
 type ListFencesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Events with the rules init-aborts, timeout, admin, refused, stale, retired and offsets-refused, and with the rule
-	// init if another client had the id before.
+	// init unless the same client had the id before. Each id has at most ten.
 	Events []*TransactionEvent `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
 	// kcoord records no history now, so a restart clears the events.
 	HistoryOff    bool `protobuf:"varint,2,opt,name=history_off,json=historyOff,proto3" json:"history_off,omitempty"`
@@ -1523,9 +1523,9 @@ type TransactionEvent struct {
 	ProducerEpochBefore int32 `protobuf:"varint,7,opt,name=producer_epoch_before,json=producerEpochBefore,proto3" json:"producer_epoch_before,omitempty"`
 	ProducerIdAfter     int64 `protobuf:"varint,8,opt,name=producer_id_after,json=producerIdAfter,proto3" json:"producer_id_after,omitempty"`
 	ProducerEpochAfter  int32 `protobuf:"varint,9,opt,name=producer_epoch_after,json=producerEpochAfter,proto3" json:"producer_epoch_after,omitempty"`
-	// The number of equal events in a row.
+	// The number of equal events that this one stands for.
 	Count int32 `protobuf:"varint,10,opt,name=count,proto3" json:"count,omitempty"`
-	// The event as a sentence, without its time and its transactional id.
+	// The event as a sentence, without its time, its transactional id and the other side.
 	Words string `protobuf:"bytes,11,opt,name=words,proto3" json:"words,omitempty"`
 	// The principal of the client in "client_id". Empty: unknown.
 	Principal       string `protobuf:"bytes,12,opt,name=principal,proto3" json:"principal,omitempty"`
@@ -1535,8 +1535,10 @@ type TransactionEvent struct {
 	OtherPrincipal  string `protobuf:"bytes,14,opt,name=other_principal,json=otherPrincipal,proto3" json:"other_principal,omitempty"`
 	OtherClientId   string `protobuf:"bytes,15,opt,name=other_client_id,json=otherClientId,proto3" json:"other_client_id,omitempty"`
 	OtherClientHost string `protobuf:"bytes,16,opt,name=other_client_host,json=otherClientHost,proto3" json:"other_client_host,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// For the rule admin: the name that kcoord's own commands send. It is not verified.
+	User          string `protobuf:"bytes,17,opt,name=user,proto3" json:"user,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TransactionEvent) Reset() {
@@ -1677,6 +1679,13 @@ func (x *TransactionEvent) GetOtherClientId() string {
 func (x *TransactionEvent) GetOtherClientHost() string {
 	if x != nil {
 		return x.OtherClientHost
+	}
+	return ""
+}
+
+func (x *TransactionEvent) GetUser() string {
+	if x != nil {
+		return x.User
 	}
 	return ""
 }
@@ -2067,7 +2076,7 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x05limit\x18\x01 \x01(\x05R\x05limit\"\x7f\n" +
 	"\x1cListOpenTransactionsResponse\x12I\n" +
 	"\ftransactions\x18\x01 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\ftransactions\x12\x14\n" +
-	"\x05total\x18\x02 \x01(\x05R\x05total\"\xc5\x04\n" +
+	"\x05total\x18\x02 \x01(\x05R\x05total\"\xd9\x04\n" +
 	"\x10TransactionEvent\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
 	"\x04rule\x18\x02 \x01(\tR\x04rule\x12\x1b\n" +
@@ -2086,7 +2095,8 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x10transactional_id\x18\r \x01(\tR\x0ftransactionalId\x12'\n" +
 	"\x0fother_principal\x18\x0e \x01(\tR\x0eotherPrincipal\x12&\n" +
 	"\x0fother_client_id\x18\x0f \x01(\tR\rotherClientId\x12*\n" +
-	"\x11other_client_host\x18\x10 \x01(\tR\x0fotherClientHost\"\xb7\x02\n" +
+	"\x11other_client_host\x18\x10 \x01(\tR\x0fotherClientHost\x12\x12\n" +
+	"\x04user\x18\x11 \x01(\tR\x04user\"\xb7\x02\n" +
 	"\x1fSendOffsetsToTransactionRequest\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12$\n" +
 	"\vproducer_id\x18\x02 \x01(\x03H\x00R\n" +

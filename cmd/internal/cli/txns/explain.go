@@ -6,6 +6,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -27,12 +28,35 @@ func (e *explainCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			return err
 		}
 		fmt.Println()
-		if len(resp.GetEvents()) == 0 {
+		switch {
+		case len(resp.GetEvents()) > 0:
+		case resp.GetHistoryOff():
 			fmt.Println("No events since kcoord started.")
+		default:
+			fmt.Println("The history has no events of this id.")
 		}
 		for _, ev := range resp.GetEvents() {
 			fmt.Printf("%s  %s\n  %s\n", cli.FormatTime(ev.GetAtMs()), ev.GetRule(), table.Plain(ev.GetWords()))
+			if side := otherSide(ev); side != "" {
+				fmt.Printf("  %s\n", table.Plain(side))
+			}
+			if ev.GetUser() != "" {
+				fmt.Printf("  user: %s\n", table.Plain(ev.GetUser()))
+			}
 		}
 		return nil
 	})
+}
+
+// otherSide names the client that an event has fenced, or the one that has the id. It is empty if that client is unknown,
+// or if the event's sentence names it.
+func otherSide(ev *adminpb.TransactionEvent) string {
+	if ev.GetOtherClientId() == "" && ev.GetOtherClientHost() == "" || ev.GetRule() == "timeout" {
+		return ""
+	}
+	role := "fenced"
+	if ev.GetRule() == "refused" {
+		role = "owner"
+	}
+	return fmt.Sprintf("%s: %s", role, txn.Client{ID: ev.GetOtherClientId(), Host: ev.GetOtherClientHost(), Principal: ev.GetOtherPrincipal()}.Words())
 }

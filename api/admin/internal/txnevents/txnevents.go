@@ -1,0 +1,99 @@
+// Package txnevents reads the events of transactional ids from the history, and converts them for the admin API.
+package txnevents
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+const (
+	// maxRecords limits the records that are read for one id. A producer that is refused for a month causes fewer.
+	maxRecords = 4096
+	// maxEvents limits the events that Of returns.
+	maxEvents = 256
+	// maxFencesOfID keeps one id from filling the list of all fences.
+	maxFencesOfID = 10
+)
+
+// Reader reads from the history of a node. Without a node or a history, only the events in memory count.
+type Reader struct{ Node *coordinator.Node }
+
+// IsOff reports whether there is no history.
+func (r Reader) IsOff() bool { return r.Node == nil || !r.Node.HasHistory() }
+
+// Of returns the latest events of an id, the oldest first.
+func (r Reader) Of(ctx context.Context, id string, inMemory []txn.Event) ([]*adminpb.TransactionEvent, error) {
+	if _, isValid := (txn.Explain{TransactionalID: id}).Entity(); !isValid || r.IsOff() {
+		return convert(inMemory), nil
+	}
+	stored, err := r.Node.TxnHistory(ctx, id, history.Query{Last: maxRecords})
+	if err != nil {
+		return nil, err
+	}
+	events := txn.MergeEvents(id, stored, inMemory)
+	events = events[max(len(events)-maxEvents, 0):]
+	for i := range events {
+		if err := r.findOther(ctx, &events[i]); err != nil {
+			return nil, err
+		}
+	}
+	return convert(events), nil
+}
+
+// Fences returns the latest fences and refusals of all ids, the latest first.
+func (r Reader) Fences(ctx context.Context, limit int, inMemory []txn.Event) ([]*adminpb.TransactionEvent, error) {
+	var stored []history.Event
+	if !r.IsOff() {
+		var err error
+		// Some records are left out below, and a repeated event has several.
+		if stored, err = r.Node.TxnShardHistories(ctx, history.Query{Last: limit + 100}); err != nil {
+			return nil, err
+		}
+	}
+	var fences []txn.Event
+	ofID := map[string]int{}
+	for _, ev := range slices.Backward(txn.MergeEvents("", stored, inMemory)) {
+		if len(fences) == limit {
+			break
+		}
+		if ofID[ev.TransactionalID]++; ofID[ev.TransactionalID] > maxFencesOfID {
+			continue
+		}
+		if err := r.findOther(ctx, &ev); err != nil {
+			return nil, err
+		}
+		fences = append(fences, ev)
+	}
+	return convert(fences), nil
+}
+
+// findOther looks up the other side of an event, if that client initialised the id before a restart.
+func (r Reader) findOther(ctx context.Context, ev *txn.Event) error {
+	if !ev.LacksOther() || r.IsOff() {
+		return nil
+	}
+	// The event itself may be among them, and later ones of the same millisecond.
+	q := history.Query{Kinds: []history.Kind{history.ProducerStarted}, Until: ev.At, Last: 16}
+	starts, err := r.Node.TxnHistory(ctx, ev.TransactionalID, q)
+	ev.FindOther(txn.MergeEvents(ev.TransactionalID, starts, nil))
+	return err
+}
+
+func convert(events []txn.Event) []*adminpb.TransactionEvent {
+	var all []*adminpb.TransactionEvent
+	for _, ev := range events {
+		all = append(all, &adminpb.TransactionEvent{
+			TransactionalId: ev.TransactionalID, AtMs: ev.At.UnixMilli(), Rule: ev.Rule.String(), Request: ev.Request,
+			ClientId: ev.By.ID, ClientHost: ev.By.Host, Principal: ev.By.Principal, User: ev.User,
+			OtherClientId: ev.Other.ID, OtherClientHost: ev.Other.Host, OtherPrincipal: ev.Other.Principal,
+			ProducerIdBefore: int64(ev.Before.ID), ProducerEpochBefore: int32(ev.Before.Epoch),
+			ProducerIdAfter: int64(ev.After.ID), ProducerEpochAfter: int32(ev.After.Epoch), Count: int32(ev.Count), Words: ev.String(),
+		})
+	}
+	return all
+}

@@ -1,0 +1,108 @@
+package txn
+
+import (
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// With Config.History, an event is written in the step that causes it. Only routine events may wait, because a client
+// can cause them in a tight loop: each id has a budget for their records, and a repeated event is written ever less
+// often. Each of its records has the whole count so far, so a crash loses only the latest repetitions.
+//
+// A shard also writes its fences and refusals into the history of the empty id, which no producer can have. So a list of
+// all fences reads one history for each shard.
+
+const (
+	// An id may write burstOfWrites routine events at once, and then one for each writeInterval.
+	burstOfWrites = 16
+	writeInterval = time.Minute
+	// maxCountDelay is the longest time between two records of a repeated event.
+	maxCountDelay = time.Hour
+	// saveInterval is how often a shard looks at the events that wait.
+	saveInterval = 5 * time.Second
+)
+
+// Opened is part of machine.Historian.
+func (m *Machine) Opened(end storage.Offset) { m.journal.Begin(int64(end)) }
+
+// save writes an event into the history, now or later.
+func (m *Machine) save(e *entry, ev *Event) {
+	if !m.cfg.History {
+		return
+	}
+	isDue := ev.savedCount == 0 || m.now.Sub(ev.savedAt).Abs() >= min(ev.savedAt.Sub(ev.first), maxCountDelay)
+	switch {
+	case !ev.isRoutine():
+		e.budgetFull = 0 // the fenced producer's first refusals are not delayed
+	case isDue && m.hasBudget(e):
+		e.budgetFull = max(e.budgetFull, m.now.UnixMilli()) + writeInterval.Milliseconds()
+	default:
+		if m.saveAt.IsZero() {
+			m.saveAt = m.now.Add(saveInterval)
+		}
+		return
+	}
+	ev.savedCount, ev.savedAt = ev.Count, m.now
+	m.writeEvent(e.id, ev)
+	if ev.IsFence() {
+		m.writeEvent("", ev)
+	}
+}
+
+// hasBudget reports whether the id may write a routine event now.
+func (m *Machine) hasBudget(e *entry) bool {
+	debt := time.Duration(e.budgetFull-m.now.UnixMilli()) * time.Millisecond
+	if debt > burstOfWrites*writeInterval { // the clock was set back
+		e.budgetFull = 0
+		return true
+	}
+	return debt <= (burstOfWrites-1)*writeInterval
+}
+
+// saveDelayed tries again to write the events that wait.
+func (m *Machine) saveDelayed() {
+	m.saveAt = time.Time{}
+	for el := m.events.Front(); el != nil; el = el.Next() {
+		if ev := el.Value.(*Event); ev.savedCount < ev.Count {
+			m.save(m.dir.Find(ev.TransactionalID), ev)
+		}
+	}
+}
+
+// noteRemoval saves the last event of an id. It is not kept in memory, where many expired ids would push out the events
+// of the others.
+func (m *Machine) noteRemoval(e *entry, why Rule, before, after Producer) {
+	m.save(e, m.newEvent(e, Event{Rule: why, Before: before, After: after}))
+}
+
+func (m *Machine) writeEvent(id string, ev *Event) {
+	rec, written := m.journal.Add(ownership.Name{Kind: ownership.Txn, ID: id}, ev.stored(m.now, id == ""))
+	m.out.Record(state.Exactly(rec.Key, rec.Value))
+	m.out.Effect(written)
+}
+
+// stored returns the event for a record that is written now. The copy for the empty id names the real one.
+func (ev *Event) stored(now time.Time, withID bool) history.Event {
+	kind := history.ProducerEvent
+	if ev.Rule == RuleInit || ev.Rule == RuleRotated {
+		kind = history.ProducerStarted
+	}
+	t := &history.Txn{
+		Rule: uint8(ev.Rule), Serial: ev.serial, SinceFirst: now.Sub(ev.first), SinceLast: now.Sub(ev.At),
+		Before: history.Producer{ID: int64(ev.Before.ID), Epoch: int16(ev.Before.Epoch)},
+		After:  history.Producer{ID: int64(ev.After.ID), Epoch: int16(ev.After.Epoch)},
+		Other:  history.Actor{Principal: ev.Other.Principal, ClientID: ev.Other.ID, Host: ev.Other.Host},
+		Conn:   ev.By.Conn, Group: ev.Member.Group, Code: ev.Member.Code, Partitions: ev.partitions,
+	}
+	if withID {
+		t.ID = ev.TransactionalID
+	}
+	by := history.Actor{
+		Principal: ev.By.Principal, User: ev.User, ClientID: ev.By.ID, Host: ev.By.Host, MemberID: ev.Member.ID, Generation: ev.Member.Generation,
+	}
+	return history.Event{At: now, Kind: kind, By: by, Detail: ev.Request, Count: ev.Count, Txn: t}
+}

@@ -1,0 +1,92 @@
+package txn
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// eventOf is the reverse of Event.stored. The result is false for an event of a later release.
+func eventOf(id string, e history.Event) (Event, bool) {
+	t := e.Txn
+	if t == nil || int(t.Rule) >= len(ruleNames) {
+		return Event{}, false
+	}
+	return Event{
+		TransactionalID: cmp.Or(id, t.ID), At: e.At.Add(-t.SinceLast), Rule: Rule(t.Rule), Request: e.Detail, Count: max(e.Count, 1), User: e.By.User,
+		By:     Client{ID: e.By.ClientID, Host: e.By.Host, Principal: e.By.Principal, Conn: t.Conn},
+		Other:  Client{ID: t.Other.ClientID, Host: t.Other.Host, Principal: t.Other.Principal},
+		Before: Producer{ID: ProducerID(t.Before.ID), Epoch: Epoch(t.Before.Epoch)},
+		After:  Producer{ID: ProducerID(t.After.ID), Epoch: Epoch(t.After.Epoch)},
+		Member: RefusedMember{Group: t.Group, ID: e.By.MemberID, Generation: e.By.Generation, Code: t.Code},
+		first:  e.At.Add(-t.SinceFirst), serial: t.Serial, partitions: t.Partitions,
+	}, true
+}
+
+// MergeEvents returns the events of an id from its history and from memory, the oldest first. A repeated event occurs
+// once, with its latest count.
+func MergeEvents(id string, stored []history.Event, inMemory []Event) []Event {
+	all := slices.Clone(inMemory)
+	for _, e := range stored {
+		if ev, ok := eventOf(id, e); ok {
+			all = append(all, ev)
+		}
+	}
+	identity := func(a, b Event) int {
+		return cmp.Or(a.first.Compare(b.first), cmp.Compare(a.serial, b.serial), cmp.Compare(a.TransactionalID, b.TransactionalID))
+	}
+	slices.SortStableFunc(all, func(a, b Event) int { return cmp.Or(identity(a, b), b.Count-a.Count) })
+	all = slices.CompactFunc(all, func(a, b Event) bool { return identity(a, b) == 0 })
+	slices.SortStableFunc(all, func(a, b Event) int { return a.At.Compare(b.At) })
+	return all
+}
+
+// LacksOther reports whether the machine did not know the other side, because that client had sent no request since
+// kcoord started.
+func (ev *Event) LacksOther() bool {
+	return ev.Other.isUnknown() && ev.otherProducer() != state.NoProducer
+}
+
+// FindOther sets the other side to the client that got its producer id, in the closest earlier epoch. The argument
+// starts has the id's events of the kind history.ProducerStarted.
+func (ev *Event) FindOther(starts []Event) {
+	wanted, closest := ev.otherProducer(), state.NoEpoch
+	for _, s := range starts {
+		if s.After.ID == wanted.ID && s.After.Epoch <= wanted.Epoch && s.After.Epoch > closest {
+			ev.Other, closest = s.By, s.After.Epoch
+		}
+	}
+	if ev.Rule == RuleTimeout {
+		ev.By = ev.Other
+	}
+}
+
+// IsFence reports whether the event has fenced a producer against its will, or has refused a request.
+func (ev *Event) IsFence() bool {
+	switch ev.Rule {
+	case RuleInit, RuleRotated:
+		return ev.Before != state.NoProducer && !ev.Other.is(ev.By)
+	case RuleInitAborts, RuleTimeout, RuleAdmin, RuleRetired:
+		return true
+	default:
+		return ev.Request != ""
+	}
+}
+
+// ListFences lists the shard's latest events in memory for which IsFence is true. The response is a []Event.
+type ListFences struct{ Limit int }
+
+// Entity is part of Request.
+func (ListFences) Entity() (string, bool) { return "", false }
+
+func (m *Machine) listFences(r ListFences) []Event {
+	var fences []Event
+	for el := m.events.Back(); el != nil && len(fences) < r.Limit; el = el.Prev() {
+		if ev := el.Value.(*Event); ev.IsFence() {
+			fences = append(fences, *ev)
+		}
+	}
+	return fences
+}
