@@ -54,6 +54,7 @@ type API struct {
 	adminpb.QuorumClient
 	adminpb.BackupsClient
 	adminpb.MovesClient
+	adminpb.HistoryClient
 }
 
 // CallAPI runs f with a client of the admin API. f must return within CallTimeout.
@@ -85,7 +86,7 @@ func (a *AdminFlags) StreamAPI(ctx context.Context, f func(context.Context, API)
 	return a.ConvertError(f(ctx, API{
 		adminpb.NewGroupsClient(conn), adminpb.NewOffsetsClient(conn), adminpb.NewNodeClient(conn), adminpb.NewTransactionsClient(conn),
 		adminpb.NewVersionsClient(conn), adminpb.NewClientsClient(conn), adminpb.NewQuorumClient(conn), adminpb.NewBackupsClient(conn),
-		adminpb.NewMovesClient(conn),
+		adminpb.NewMovesClient(conn), adminpb.NewHistoryClient(conn),
 	}))
 }
 

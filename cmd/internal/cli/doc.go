@@ -2,5 +2,6 @@
 // or data, the confirmation of changes, and exit codes.
 //
 // Each family of commands is a package below this one. A family exports only its command types, which cmd/kcoord lists
-// for kong. Families do not import each other. Package moves is no family: it has the commands that groups and txns share.
+// for kong. Families do not import each other. Packages moves and history are no families: they have commands
+// that two families share.
 package cli

@@ -2,11 +2,10 @@ package groups
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/cmd/internal/cli/history"
 )
 
 func isRunning(r *adminpb.Rebalance) bool { return r != nil && r.DurationMs == nil }
@@ -18,7 +17,7 @@ func formatRebalance(r *adminpb.Rebalance) string {
 	if isRunning(r) {
 		line("rebalances since", cli.FormatTime(r.GetBeganMs()))
 	} else {
-		line("last rebalance", fmt.Sprintf("%s, took %s", cli.FormatTime(r.GetBeganMs()), formatMillis(r.GetDurationMs())))
+		line("last rebalance", fmt.Sprintf("%s, took %s", cli.FormatTime(r.GetBeganMs()), history.FormatMillis(r.GetDurationMs())))
 	}
 	line("cause", r.GetCause())
 	if r.GetMemberId() != "" {
@@ -28,28 +27,7 @@ func formatRebalance(r *adminpb.Rebalance) string {
 		line("client's reason", r.GetReason())
 	}
 	if r.GetLateMembers() > 0 {
-		line("removed", formatLate(r))
+		line("removed", history.FormatLate(r))
 	}
 	return text
 }
-
-func formatLate(r *adminpb.Rebalance) string {
-	return table.Count(int64(r.GetLateMembers()), "member") + " that did not join in time"
-}
-
-// formatCause describes in one line why a group has rebalanced, and which member caused it.
-func formatCause(r *adminpb.Rebalance) string {
-	text := r.GetCause()
-	if r.GetMemberId() != "" {
-		text += fmt.Sprintf(": %s at %s", r.GetMemberId(), r.GetClientHost())
-	}
-	if r.GetReason() != "" {
-		text += fmt.Sprintf(" (%s)", r.GetReason())
-	}
-	if r.GetLateMembers() > 0 {
-		text += "; removed " + formatLate(r)
-	}
-	return table.Plain(text)
-}
-
-func formatMillis(ms int64) string { return (time.Duration(ms) * time.Millisecond).String() }

@@ -6,15 +6,20 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/cli/history"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
 type watchCommand struct {
 	Group string `arg:"" help:"Group id."`
+	Past  int32  `default:"10" placeholder:"N" help:"Begin with this many earlier rebalances from the history (default: ${default})."`
 }
 
 // stuckAfter is how long a member may hold up a rebalance before the command names it. A healthy member needs one
@@ -23,11 +28,20 @@ const stuckAfter = 10 * time.Second
 
 // Run prints each rebalance of the group and what it changed, until the user interrupts it or kcoord shuts down.
 func (w *watchCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	if w.Past < 0 || w.Past > maxPast {
+		return usererror.Errorf("--past %d: use 0 to %d", w.Past, maxPast)
+	}
 	return a.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
-		stream, err := api.WatchGroup(ctx, &adminpb.WatchGroupRequest{Group: w.Group})
-		if err == nil {
-			err = printChanges(a, stream.Recv)
+		changes := groupChanges{past: w.Past}
+		if !a.IsData() {
+			changes.recall = func(since int64, limit int32) []*adminpb.GroupEvent {
+				// The watch goes on without the history, which earlier releases do not have.
+				resp, _ := api.ListGroupEvents(ctx, &adminpb.ListGroupEventsRequest{Group: w.Group, SinceMs: since, Kinds: []string{"rebalanced"}, Limit: limit})
+				return resp.GetEvents()
+			}
 		}
+		stream := watchStream{api: api, group: w.Group}
+		err := printChanges(a, &changes, func() (*adminpb.DescribedGroup, error) { return stream.receive(ctx) })
 		if ctx.Err() != nil {
 			return nil //nolint:nilerr // an interrupt is the normal way to end the command
 		}
@@ -35,9 +49,38 @@ func (w *watchCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	})
 }
 
+// watchStream receives the descriptions of a group, also from the next leader of a quorum.
+type watchStream struct {
+	api    cli.API
+	group  string
+	stream grpc.ServerStreamingClient[adminpb.DescribedGroup] // nil: not open
+}
+
+// electionPause is the time between two attempts to reach a new leader.
+const electionPause = 200 * time.Millisecond
+
+func (s *watchStream) receive(ctx context.Context) (g *adminpb.DescribedGroup, err error) {
+	for giveUp := (time.Time{}); ; time.Sleep(electionPause) {
+		wasOpen := s.stream != nil
+		if !wasOpen {
+			s.stream, err = s.api.WatchGroup(ctx, &adminpb.WatchGroupRequest{Group: s.group})
+		}
+		if s.stream != nil {
+			g, err = s.stream.Recv()
+		}
+		if wasOpen {
+			giveUp = time.Now().Add(cli.CallTimeout)
+		}
+		if !admin.IsLeaderChange(err) || time.Now().After(giveUp) {
+			return g, err
+		}
+		s.stream = nil
+	}
+}
+
 // printChanges prints the descriptions of a group until it gets an error. A stuck member changes nothing, so a ticker
 // looks for such members in between.
-func printChanges(a *cli.AdminFlags, receive func() (*adminpb.DescribedGroup, error)) error {
+func printChanges(a *cli.AdminFlags, changes *groupChanges, receive func() (*adminpb.DescribedGroup, error)) error {
 	type result struct {
 		group *adminpb.DescribedGroup
 		err   error
@@ -49,7 +92,6 @@ func printChanges(a *cli.AdminFlags, receive func() (*adminpb.DescribedGroup, er
 	}
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
-	var changes groupChanges
 	go receiveNext()
 	for {
 		var text string
@@ -63,7 +105,7 @@ func printChanges(a *cli.AdminFlags, receive func() (*adminpb.DescribedGroup, er
 			if err := groupError(r.group); err != nil && changes.latest == nil {
 				return err
 			}
-			text = changes.next(r.group, time.Now())
+			text = changes.missed(r.group) + changes.next(r.group, time.Now())
 			if a.IsData() {
 				if err := a.PrintData(r.group); err != nil {
 					return err
@@ -85,6 +127,39 @@ type groupChanges struct {
 	settled *adminpb.DescribedGroup // the latest description outside a rebalance; if there is none yet, the first description
 	// reported is the start of the latest wait for a member that was printed, in milliseconds since 1970.
 	reported int64
+
+	// recall returns the latest rebalances in the history since a time. It is nil if they are not needed.
+	recall func(since int64, limit int32) []*adminpb.GroupEvent
+	past   int32 // the number of rebalances to print before the first description
+}
+
+// maxPast limits the rebalances that are read from the history at once.
+const maxPast = 1000
+
+// missed returns paragraphs about the rebalances before a description that no description has shown. They happened before
+// the watch, during a failover, or in quick succession.
+func (c *groupChanges) missed(g *adminpb.DescribedGroup) (text string) {
+	limit := int32(maxPast)
+	if c.latest == nil {
+		limit = c.past
+	} else if isRebalancing(g) || g.GetGeneration() <= c.settled.GetGeneration()+1 {
+		return ""
+	}
+	if c.recall == nil || limit == 0 {
+		return ""
+	}
+	for _, e := range c.recall(c.settled.GetRebalance().GetBeganMs(), limit) {
+		r := e.GetRebalance()
+		if c.latest == nil || !r.GetInterrupted() && c.settled.GetGeneration() < r.GetGeneration() && r.GetGeneration() < g.GetGeneration() {
+			text += history.FormatEvent(e)
+		}
+	}
+	return text
+}
+
+// isRebalancing also covers a consumer group that continues its rebalance after a restart of kcoord, without the cause.
+func isRebalancing(g *adminpb.DescribedGroup) bool {
+	return isRunning(g.GetRebalance()) || g.GetState() == "Assigning" || g.GetState() == "Reconciling"
 }
 
 // stuck returns a paragraph about the members that have held up the rebalance for long. It reports each wait once.
@@ -103,8 +178,7 @@ func (c *groupChanges) stuck(now time.Time) string {
 func (c *groupChanges) next(g *adminpb.DescribedGroup, now time.Time) string {
 	before, settled := c.latest, c.settled
 	c.latest = g
-	// After a restart of kcoord, a consumer group continues its rebalance, but the cause is lost.
-	running := isRunning(g.GetRebalance()) || g.GetState() == "Assigning" || g.GetState() == "Reconciling"
+	running := isRebalancing(g)
 	if !running || before == nil {
 		c.settled = g
 	}
@@ -115,18 +189,25 @@ func (c *groupChanges) next(g *adminpb.DescribedGroup, now time.Time) string {
 	case isRunning(r) && isRunning(before.GetRebalance()) && !proto.Equal(r, before.GetRebalance()):
 		interrupted := before.GetRebalance()
 		return fmt.Sprintf("%s  interrupted after %s: %s\n", cli.FormatTime(r.GetBeganMs()),
-			formatMillis(r.GetBeganMs()-interrupted.GetBeganMs()), formatCause(interrupted))
+			history.FormatMillis(r.GetBeganMs()-interrupted.GetBeganMs()), history.FormatCause(interrupted))
 	case running:
 		return ""
-	case r != nil && !proto.Equal(r, settled.GetRebalance()):
+	case r != nil && !isSameRebalance(g, settled):
 		return fmt.Sprintf("%s  %s after %s: %s\n%s", cli.FormatTime(r.GetBeganMs()+r.GetDurationMs()), formatEpoch(g),
-			formatMillis(r.GetDurationMs()), formatCause(r), formatMemberChanges(settled, g))
+			history.FormatMillis(r.GetDurationMs()), history.FormatCause(r), formatMemberChanges(settled, g))
 	}
 	changes := formatMemberChanges(settled, g)
 	if changes == "" && formatState(settled) == formatState(g) {
 		return ""
 	}
 	return fmt.Sprintf("%s  %s\n%s", cli.FormatTime(now.UnixMilli()), formatState(g), changes)
+}
+
+// isSameRebalance reports whether two descriptions have the same finished rebalance. After a failover it comes from the
+// history, whose times may differ by a millisecond.
+func isSameRebalance(a, b *adminpb.DescribedGroup) bool {
+	x, y := a.GetRebalance(), b.GetRebalance()
+	return a.GetGeneration() == b.GetGeneration() && !isRunning(y) && x.GetCause() == y.GetCause() && max(x.GetBeganMs()-y.GetBeganMs(), y.GetBeganMs()-x.GetBeganMs()) <= 1
 }
 
 // maxChanges limits how many members are listed after a rebalance.

@@ -2,16 +2,12 @@ package offsets
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/table"
 )
 
 type applyCommand struct {
@@ -32,7 +28,7 @@ func (f *applyCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	if err := checkOwner(ctx, a, plan.GetGroup()); err != nil {
 		return err
 	}
-	return confirmAndApply(ctx, a, &f.ChangeFlags, plan)
+	return cli.ConfirmAndApply(ctx, a, &f.ChangeFlags, plan)
 }
 
 // checkOwner refuses a group of the broker, because kcoord would take the plan for an import.
@@ -60,68 +56,5 @@ func planAndApply(ctx context.Context, a *cli.AdminFlags, req *adminpb.PlanOffse
 	if err != nil {
 		return err
 	}
-	return confirmAndApply(ctx, a, f, plan)
-}
-
-// confirmAndApply prints plans, and applies them if that is confirmed.
-func confirmAndApply(ctx context.Context, a *cli.AdminFlags, f *cli.ChangeFlags, plans ...*adminpb.OffsetsPlan) error {
-	for _, plan := range plans {
-		if err := printPlan(a, plan); err != nil {
-			return err
-		}
-		if len(plan.GetChanges()) == 0 {
-			return usererror.Mark(errors.New("the plan is empty: nothing was changed"))
-		}
-	}
-	change := "apply the plan"
-	if len(plans) > 1 {
-		change += "s"
-	}
-	if ok, err := f.Confirm(ctx, a, change); !ok {
-		return err
-	}
-	return applyPlans(ctx, a, plans, a.PrintNote)
-}
-
-// applyPlans applies plans until one fails. Each plan is atomic, but groups cannot change together.
-func applyPlans(ctx context.Context, a *cli.AdminFlags, plans []*adminpb.OffsetsPlan, report func(string) error) error {
-	for i, plan := range plans {
-		err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
-			_, err := api.ApplyOffsets(ctx, plan)
-			return err
-		})
-		if err != nil && i > 0 {
-			return fmt.Errorf("applied %d of %d plans, and stopped at group %q: %w", i, len(plans), plan.GetGroup(), err)
-		} else if err != nil {
-			return err
-		}
-		if err := report(fmt.Sprintf("Applied to group %s.", table.Plain(plan.GetGroup()))); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func printPlan(a *cli.AdminFlags, plan *adminpb.OffsetsPlan) error {
-	if a.IsData() {
-		return a.PrintData(plan)
-	}
-	fmt.Printf("Plan for group %s:\n", table.Plain(plan.GetGroup()))
-	hasNotes := false
-	for _, c := range plan.GetChanges() {
-		hasNotes = hasNotes || c.GetNote() != ""
-	}
-	header := []string{"TOPIC", ">PARTITION", ">CURRENT-OFFSET", ">NEW-OFFSET"}
-	if hasNotes {
-		header = append(header, "NOTE")
-	}
-	t := table.New(header...)
-	for _, c := range plan.GetChanges() {
-		to := "delete"
-		if c.New != nil {
-			to = cli.FormatOptional(c.New)
-		}
-		t.Row(c.GetTopic(), strconv.Itoa(int(c.GetPartition())), cli.FormatOptional(c.Current), to, c.GetNote())
-	}
-	return a.PrintTable(t, "no changes")
+	return cli.ConfirmAndApply(ctx, a, f, plan)
 }

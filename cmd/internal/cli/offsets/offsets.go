@@ -1,14 +1,13 @@
-// Package offsets implements kcoord offsets, which lists, changes, imports and exports committed offsets.
+// Package offsets implements kcoord offsets, which lists, changes, restores, imports and exports committed offsets.
 package offsets
 
 import (
 	"context"
 	"errors"
-	"strconv"
-	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/cli/history"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
@@ -16,13 +15,16 @@ import (
 type Command struct {
 	cli.AdminFlags
 
-	List   listCommand   `cmd:"" help:"List the committed offsets of a group, and its lag."`
-	Reset  resetCommand  `cmd:"" help:"Reset offsets to a position in the topic, for example its beginning."`
-	Set    setCommand    `cmd:"" help:"Set the offsets of single partitions."`
-	Delete deleteCommand `cmd:"" help:"Delete committed offsets."`
-	Apply  applyCommand  `cmd:"" help:"Apply a plan that another offsets command printed with -o json or yaml."`
-	Import importCommand `cmd:"" help:"Copy offsets from the broker's own coordinator to kcoord."`
-	Export exportCommand `cmd:"" help:"Copy offsets from kcoord to the broker's own coordinator."`
+	List    listCommand            `cmd:"" help:"List the committed offsets of a group, and its lag."`
+	Reset   resetCommand           `cmd:"" help:"Reset offsets to a position in the topic, for example its beginning."`
+	Set     setCommand             `cmd:"" help:"Set the offsets of single partitions."`
+	Delete  deleteCommand          `cmd:"" help:"Delete committed offsets."`
+	History history.Offsets        `cmd:"" help:"Show how the offsets of a group have moved, and who has reset or deleted them."`
+	Undo    history.Undo           `cmd:"" help:"Undo the latest reset, rewind, deletion or expiry of a group's offsets."`
+	Restore history.RestoreOffsets `cmd:"" help:"Restore the offsets that a group had at an earlier time."`
+	Apply   applyCommand           `cmd:"" help:"Apply a plan that another offsets command printed with -o json or yaml."`
+	Import  importCommand          `cmd:"" help:"Copy offsets from the broker's own coordinator to kcoord."`
+	Export  exportCommand          `cmd:"" help:"Copy offsets from kcoord to the broker's own coordinator."`
 }
 
 // topicFlags select partitions in the same way as Kafka's tools.
@@ -36,23 +38,7 @@ func (f *topicFlags) partitions() ([]*adminpb.TopicPartitions, error) {
 	if (len(f.Topic) == 0) != f.AllTopics {
 		return nil, usererror.Mark(errors.New("select topics with either --topic TOPIC, --topic TOPIC:0,1 or --all-topics"))
 	}
-	var selected []*adminpb.TopicPartitions
-	for _, arg := range f.Topic {
-		topic, partitions, hasPartitions := strings.Cut(arg, ":")
-		tp := &adminpb.TopicPartitions{Topic: topic}
-		for n := range strings.SplitSeq(partitions, ",") {
-			if !hasPartitions {
-				break
-			}
-			p, err := strconv.ParseInt(n, 10, 32)
-			if err != nil || p < 0 {
-				return nil, usererror.Errorf("--topic %s: use the form TOPIC or TOPIC:0,1", arg)
-			}
-			tp.Partitions = append(tp.Partitions, int32(p))
-		}
-		selected = append(selected, tp)
-	}
-	return selected, nil
+	return cli.ParseTopics(f.Topic)
 }
 
 type listCommand struct {

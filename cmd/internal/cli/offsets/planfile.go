@@ -40,8 +40,9 @@ func parsePlan(text []byte) (*adminpb.OffsetsPlan, error) {
 	}
 	plan := &adminpb.OffsetsPlan{}
 	return plan, readFields(root, fields{
-		"group": textField(&plan.Group),
-		"state": textField(&plan.State),
+		"group":  textField(&plan.Group),
+		"state":  textField(&plan.State),
+		"reason": optionalTextField(&plan.Reason),
 		"changes": func(_ string, list *yaml.Node) (err error) {
 			plan.Changes, err = readChanges(list)
 			return err
@@ -60,6 +61,7 @@ func readChanges(list *yaml.Node) (changes []*adminpb.OffsetChange, err error) {
 		err := readFields(n, fields{
 			"topic": textField(&c.Topic), "partition": numberField(&partition), "current": numberField(&c.Current), "new": numberField(&c.New),
 			"leader_epoch": numberField(&c.LeaderEpoch), "metadata": textField(&c.Metadata), "note": textField(&c.Note),
+			"topic_id": optionalTextField(&c.TopicId),
 		}, "topic", "partition")
 		if err != nil {
 			return nil, err
@@ -81,6 +83,9 @@ func readChanges(list *yaml.Node) (changes []*adminpb.OffsetChange, err error) {
 // fields has a function for each key of a mapping, which stores its value.
 type fields map[string]func(key string, value *yaml.Node) error
 
+// grpcKeys has the keys that gRPC tools spell differently.
+var grpcKeys = map[string]string{"leaderEpoch": "leader_epoch", "topicId": "topic_id"}
+
 func readFields(n *yaml.Node, known fields, required ...string) error {
 	keys := func() string { return strings.Join(slices.Sorted(maps.Keys(known)), ", ") }
 	if n = cmp.Or(n.Alias, n); n.Kind != yaml.MappingNode {
@@ -89,9 +94,7 @@ func readFields(n *yaml.Node, known fields, required ...string) error {
 	values := map[string]*yaml.Node{}
 	for pair := range slices.Chunk(n.Content, 2) {
 		key, value := pair[0].Value, cmp.Or(pair[1].Alias, pair[1])
-		if key == "leaderEpoch" { // as gRPC tools write it
-			key = "leader_epoch"
-		}
+		key = cmp.Or(grpcKeys[key], key)
 		switch {
 		case known[key] == nil:
 			return fmt.Errorf("line %d: unknown key %.40q: use %s", pair[0].Line, key, keys())
@@ -122,6 +125,16 @@ func textField(to *string) func(string, *yaml.Node) error {
 			*to = n.Value
 		}
 		return nil
+	}
+}
+
+func optionalTextField(to **string) func(string, *yaml.Node) error {
+	return func(key string, n *yaml.Node) error {
+		if isNull(n) {
+			return nil
+		}
+		*to = new(string)
+		return textField(*to)(key, n)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/mattn/go-isatty"
@@ -53,7 +52,7 @@ func (r *resetCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	case r.Export:
 		return r.export(ctx, a, plans)
 	}
-	return confirmAndApply(ctx, a, &r.ChangeFlags, plans...)
+	return cli.ConfirmAndApply(ctx, a, &r.ChangeFlags, plans...)
 }
 
 func (r *resetCommand) planFromFlags(ctx context.Context, a *cli.AdminFlags) (plans []*adminpb.OffsetsPlan, err error) {
@@ -116,7 +115,7 @@ func (r *resetCommand) export(ctx context.Context, a *cli.AdminFlags, plans []*a
 	if _, err := fmt.Print(formatCSV(plans, len(r.Groups) != 1, show)); err != nil || !r.Yes {
 		return err
 	}
-	return applyPlans(ctx, a, plans, func(note string) error {
+	return cli.ApplyPlans(ctx, a, plans, func(note string) error {
 		_, err := fmt.Fprintln(os.Stderr, note)
 		return err
 	})
@@ -135,7 +134,7 @@ func (r *resetCommand) setTarget(req *adminpb.PlanOffsetsRequest, now time.Time)
 	case r.ShiftBy != nil:
 		req.Target = &adminpb.PlanOffsetsRequest_ShiftBy{ShiftBy: *r.ShiftBy}
 	case r.ToDatetime != "":
-		at, err := parseTime(r.ToDatetime)
+		at, err := cli.ParseTime(r.ToDatetime)
 		if err != nil {
 			return usererror.Errorf("--to-datetime: %w", err)
 		}
@@ -144,17 +143,4 @@ func (r *resetCommand) setTarget(req *adminpb.PlanOffsetsRequest, now time.Time)
 		return usererror.Mark(errors.New("choose the new position with --to-earliest, --to-latest, --to-offset, --to-datetime, --by-duration, --shift-by, --to-current or --from-file"))
 	}
 	return nil
-}
-
-// parseTime parses a date, or a date and a time. Without a zone it is in UTC, as for kafka-consumer-groups.
-func parseTime(s string) (time.Time, error) {
-	s = strings.Replace(s, " ", "T", 1)
-	for _, clock := range []string{"T15:04:05", "T15:04", ""} {
-		for _, zone := range []string{"", "Z07:00", "Z0700", "Z07"} {
-			if at, err := time.Parse("2006-01-02"+clock+zone, s); err == nil {
-				return at, nil
-			}
-		}
-	}
-	return time.Time{}, fmt.Errorf("%q is not a time: use the form 2026-09-01 or 2026-09-01T12:00:00Z", s)
 }

@@ -1,0 +1,184 @@
+// Package history has the commands of kcoord groups and kcoord offsets that show the history of a group, and restore its
+// offsets from it.
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+// eventFlags select events of a group.
+type eventFlags struct {
+	Group string `arg:"" help:"Group id."`
+	Since string `placeholder:"TIME" help:"Show only events since this time, for example 2026-09-01T12:00:00Z, or 2h for two hours ago. The default time zone is UTC."`
+	Until string `placeholder:"TIME" help:"Show only events up to this time."`
+	Limit int32  `default:"50" placeholder:"N" help:"Show at most this many events (default: ${default})."`
+}
+
+// offsetKinds are the exact events that change offsets.
+var offsetKinds = []string{"reset", "rewind", "offsets-deleted", "offsets-expired", "group-deleted", "group-expired", "taken", "given-back"}
+
+// list prints the selected events as data, or with the function show.
+func (f *eventFlags) list(ctx context.Context, a *cli.AdminFlags, req *adminpb.ListGroupEventsRequest, show func([]*adminpb.GroupEvent) error) error {
+	var sinceErr, untilErr error
+	if f.Since != "" {
+		req.SinceMs, sinceErr = cli.ParsePast("--since", f.Since, time.Now())
+	}
+	if f.Until != "" {
+		req.UntilMs, untilErr = cli.ParsePast("--until", f.Until, time.Now())
+	}
+	if err := cli.JoinErrors([]error{sinceErr, untilErr, checkLimit(f.Limit)}); err != nil {
+		return err
+	}
+	if req.UntilMs != 0 && req.UntilMs < req.SinceMs {
+		return usererror.Errorf("--until %s is before --since %s: swap them", f.Until, f.Since)
+	}
+	req.Group, req.Limit = f.Group, f.Limit
+	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+		resp, err := api.ListGroupEvents(ctx, req)
+		if err == nil && len(resp.GetEvents()) == 0 && !resp.GetHistoryOff() {
+			err = checkKnown(ctx, api, f.Group)
+		}
+		switch {
+		case err != nil:
+			return err
+		case a.IsData():
+			return a.PrintData(resp)
+		case len(resp.GetEvents()) == 0:
+			err = a.PrintNote("no events")
+		default:
+			err = show(resp.GetEvents())
+		}
+		if resp.GetTruncated() {
+			err = errors.Join(err, a.PrintNote("Some events are left out. To see them, raise --limit, or use --since and --until."))
+		}
+		return errors.Join(err, warnIfOff(resp.GetHistoryOff()))
+	})
+}
+
+func checkLimit(limit int32) error {
+	if limit < 1 {
+		return usererror.Errorf("--limit %d: use 1 or more", limit)
+	}
+	return nil
+}
+
+// checkKnown returns an error if kcoord has neither a group nor any history of it.
+func checkKnown(ctx context.Context, api cli.API, group string) error {
+	resp, err := api.ListGroupEvents(ctx, &adminpb.ListGroupEventsRequest{Group: group, Limit: 1})
+	if err != nil || len(resp.GetEvents()) > 0 {
+		return err
+	}
+	described, err := api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: []string{group}})
+	for _, g := range described.GetGroups() {
+		if g.GetAtBroker() {
+			return usererror.Mark(errors.New(admin.AtBroker(group, false)))
+		} else if g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code) {
+			return usererror.Errorf("there is no group %q", group)
+		}
+	}
+	return err
+}
+
+func warnIfOff(isOff bool) error {
+	if !isOff {
+		return nil
+	}
+	return warn("history.enable is false, so kcoord records no events now")
+}
+
+func warn(text string) error {
+	_, err := fmt.Fprintf(os.Stderr, "Warning: %s.\n", table.Plain(text))
+	return err
+}
+
+// Offsets is kcoord offsets history.
+type Offsets struct {
+	eventFlags
+	Topic      []string `sep:"none" placeholder:"TOPIC[:P,P]" help:"Show only this topic, optionally with partitions. May be repeated."`
+	NoProgress bool     `help:"Leave out the samples of ordinary commits."`
+}
+
+// Run prints a row for each event and partition.
+func (o *Offsets) Run(ctx context.Context, a *cli.AdminFlags) (err error) {
+	req := &adminpb.ListGroupEventsRequest{Kinds: offsetKinds}
+	if !o.NoProgress {
+		req.Kinds = append([]string{"progress"}, offsetKinds...)
+	}
+	if req.Partitions, err = cli.ParseTopics(o.Topic); err != nil {
+		return err
+	}
+	return o.list(ctx, a, req, func(events []*adminpb.GroupEvent) error {
+		t := table.New("TIME", "EVENT", "TOPIC", ">PARTITION", ">BEFORE", ">AFTER", "BY")
+		for _, e := range events {
+			at, kind, by := cli.FormatTime(e.GetAtMs()), formatKind(e), formatActor(e.GetBy())
+			if len(e.GetChanges()) == 0 {
+				t.Row(at, kind, "", "", "", "", by)
+			}
+			for _, c := range e.GetChanges() {
+				t.Row(at, kind, c.GetTopic(), strconv.Itoa(int(c.GetPartition())), cli.FormatOptional(c.Before), cli.FormatOptional(c.After), by)
+			}
+		}
+		return a.PrintTable(t, "")
+	})
+}
+
+// Group is kcoord groups history.
+type Group struct{ eventFlags }
+
+// Run prints a paragraph for each event except the samples.
+func (g *Group) Run(ctx context.Context, a *cli.AdminFlags) error {
+	req := &adminpb.ListGroupEventsRequest{Kinds: append([]string{"rebalanced", "commit-refused"}, offsetKinds...)}
+	return g.list(ctx, a, req, func(events []*adminpb.GroupEvent) error {
+		for _, e := range events {
+			if _, err := fmt.Print(FormatEvent(e)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Deleted is kcoord groups deleted.
+type Deleted struct {
+	Pattern string `placeholder:"REGEXP" help:"List only groups whose id matches this regular expression (RE2) completely."`
+	Limit   int32  `default:"1000" placeholder:"N" help:"List at most this many groups (default: ${default})."`
+}
+
+// Run lists the deleted and expired groups, the latest first.
+func (d *Deleted) Run(ctx context.Context, a *cli.AdminFlags) error {
+	if err := checkLimit(d.Limit); err != nil {
+		return err
+	}
+	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+		resp, err := api.ListDeletedGroups(ctx, &adminpb.ListDeletedGroupsRequest{Pattern: d.Pattern, Limit: d.Limit})
+		if err != nil {
+			return err
+		}
+		t := table.New("GROUP", "TIME", "EVENT", "BY")
+		for _, g := range resp.GetGroups() {
+			event := "deleted"
+			if g.GetExpired() {
+				event = "expired"
+			}
+			t.Row(g.GetGroup(), cli.FormatTime(g.GetAtMs()), event, formatActor(g.GetBy()))
+		}
+		err = a.Print(resp, t, "no deleted groups")
+		if int(resp.GetTotal()) > t.Len() {
+			err = errors.Join(err, a.PrintNote(fmt.Sprintf("These are the latest %d of %d groups. To see more, raise --limit, or use --pattern.", t.Len(), resp.GetTotal())))
+		}
+		return errors.Join(err, warnIfOff(resp.GetHistoryOff()))
+	})
+}
