@@ -11,6 +11,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard/shardtest"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -43,6 +44,7 @@ func newHarness(fail func(string, ...any)) *harness {
 // open starts a machine on the log, for the first time or after a crash.
 func (h *harness) open() {
 	h.Machine = New(h.cfg)
+	h.Machine.Opened(storage.Offset(len(h.Log)))
 	clear(h.markers)
 	var load []string
 	for _, id := range h.stored() {
@@ -89,6 +91,18 @@ func (h *harness) load(id string) {
 	if i := h.latest(id); i >= 0 {
 		h.Machine.Apply(storage.Offset(i), &h.Log[i])
 	}
+}
+
+// history returns the events of an id in the log.
+func (h *harness) history(id string) []history.Event {
+	var events []history.Event
+	for _, r := range h.Log {
+		if key, ok := history.ParseKey(r.Key); ok && key.ID == id {
+			e, _ := history.DecodeEvent(r.Value)
+			events = append(events, e)
+		}
+	}
+	return events
 }
 
 // do sends a request, and sends it again with a fresh producer id if it needs one.
@@ -168,6 +182,10 @@ func topics(ts Topics) (s string) {
 // record prints a record.
 func record(r state.Record) string {
 	switch t := r.Txn; {
+	case history.IsKey(r.Key):
+		key, _ := history.ParseKey(r.Key)
+		e, _ := history.DecodeEvent(r.Value)
+		return fmt.Sprintf("history of %q: %v count=%d", key.ID, Rule(e.Txn.Rule), e.Count)
 	case r.Kind == state.KindOther:
 		id, label, _ := ownership.ParseKey(r.Key)
 		return fmt.Sprintf("record %s: %s deleted=%t", id, label, r.Tombstone)

@@ -27,7 +27,10 @@ const (
 )
 
 // Opened is part of machine.Historian.
-func (m *Machine) Opened(end storage.Offset) { m.journal.Begin(int64(end)) }
+func (m *Machine) Opened(end storage.Offset) {
+	m.journal.Begin(int64(end))
+	m.serial = uint64(end) << 20 // so that events of the same millisecond differ across a restart
+}
 
 // save writes an event into the history, now or later.
 func (m *Machine) save(e *entry, ev *Event) {

@@ -63,11 +63,13 @@ func (ev *Event) FindOther(starts []Event) {
 	}
 }
 
-// IsFence reports whether the event has fenced a producer against its will, or has refused a request.
+// IsFence reports whether the event has fenced a producer, or has refused a request.
 func (ev *Event) IsFence() bool {
 	switch ev.Rule {
-	case RuleInit, RuleRotated:
-		return ev.Before != state.NoProducer && !ev.Other.is(ev.By)
+	case RuleInit: // even of the same client id and host: two instances of an application often share both
+		return ev.Before != state.NoProducer
+	case RuleRotated:
+		return !ev.Other.is(ev.By)
 	case RuleInitAborts, RuleTimeout, RuleAdmin, RuleRetired:
 		return true
 	default:

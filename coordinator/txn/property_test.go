@@ -104,7 +104,7 @@ func TestRandomProducers(t *testing.T) {
 			cfg: txn.Config{
 				MaxTimeout: 15 * time.Minute, AbortInterval: 200 * time.Millisecond, Expiration: 40 * time.Minute, RemoveInterval: 10 * time.Minute,
 				TransactionVersion: rapid.SampledFrom([]int16{1, 2}).Draw(t, "transaction.version"),
-				FenceStale:         rapid.Bool().Draw(t, "fence stale"), Events: 20,
+				FenceStale:         rapid.Bool().Draw(t, "fence stale"), Events: 20, History: rapid.Bool().Draw(t, "history"),
 			},
 		}
 		// The state in memory must not contain anything that records of the finalized version cannot store.

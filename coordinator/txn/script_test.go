@@ -2,15 +2,18 @@ package txn
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/shard/shardtest"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -33,7 +36,7 @@ type script struct {
 func (s *script) id() string { return s.Str("id", "x") }
 
 func (s *script) client() Client {
-	return Client{ID: s.Str("client", "c"), Host: "/127.0.0.1", Conn: uint64(s.Int("conn", 0))}
+	return Client{ID: s.Str("client", "c"), Host: "/127.0.0.1", Conn: uint64(s.Int("conn", 0)), Principal: s.Str("principal", "")}
 }
 
 // producer returns the producer that the argument as=ID/EPOCH names, or else the client's current producer. The
@@ -97,7 +100,9 @@ func init() {
 	commands = map[string]func(*script){
 		"config": (*script).config, "init": (*script).init, "add": (*script).add, "end": (*script).end, "done": (*script).done,
 		"add-offsets": (*script).addOffsets, "list": (*script).listTxns, "append": (*script).append, "memory": (*script).memory,
-		"epoch": (*script).epoch,
+		"epoch": (*script).epoch, "repeat": (*script).repeat,
+		"history": func(s *script) { s.history(s.id()) },
+		"fences":  func(s *script) { s.history("") },
 		"implicit": func(s *script) {
 			s.ask(AddImplicit{Client: s.client(), TransactionalID: s.id(), Producer: s.producer(), Topics: s.topics()})
 		},
@@ -115,7 +120,11 @@ func init() {
 		"gone": func(s *script) {
 			s.ask(PartitionsDeleted{TransactionalID: s.id(), Attempt: s.h.markers[s.id()].Attempt, Topics: s.topics()})
 		},
-		"abort":       (*script).abort,
+		"abort": (*script).abort,
+		"offsets-refused": func(s *script) {
+			member := RefusedMember{Group: "g", ID: "m", Generation: 3, Code: kerr.IllegalGeneration.Code}
+			s.ask(OffsetsRefused{Client: s.client(), TransactionalID: s.id(), Member: member})
+		},
 		"describe":    func(s *script) { s.ask(Describe{s.id()}) },
 		"explain":     func(s *script) { s.ask(Explain{s.id()}) },
 		"quarantined": func(s *script) { s.ask(Quarantined{}) },
@@ -156,6 +165,7 @@ func (s *script) config() {
 	c.Expiration = s.Duration("expiration", c.Expiration)
 	c.RemoveInterval = s.Duration("remove", c.RemoveInterval)
 	s.h.IdleLimit = int(s.Int("idle", int64(s.h.IdleLimit)))
+	c.History = s.Has("history")
 	c.Events = int(s.Int("events", int64(c.Events)))
 }
 
@@ -222,7 +232,7 @@ func (s *script) done() {
 }
 
 func (s *script) abort() {
-	r := Abort{Client: s.client(), TransactionalID: s.id()}
+	r := Abort{Client: s.client(), TransactionalID: s.id(), User: s.Str("user", "")}
 	if _, has := s.Args["as"]; has {
 		p := s.producer()
 		r.Only = &p
@@ -301,4 +311,37 @@ func (s *script) adopt() {
 func (s *script) pass() {
 	actions := map[string]Action{"init": ActInit, "add": ActAddPartitions, "implicit": ActAddImplicit, "write": ActWrite, "commit": ActCommit, "abort": ActAbort, "used": ActUsed}
 	s.ask(Pass{TransactionalID: s.id(), Producer: s.producer(), Action: actions[s.Options[0]], Version: int16(s.Int("v", 1))})
+}
+
+// repeat runs the commands in the argument do several times, with a pause after each round. In their arguments, ":" stands
+// for "=", "+" for a space, and "#" for the number of the round. It prints only the number of history records.
+func (s *script) repeat() {
+	times, pause, lines := s.Int("times", 1), s.Duration("pause", 0), s.List("do")
+	before, records := s.h.Take(), len(s.h.history(""))
+	for round := range times {
+		for _, line := range lines {
+			s.run(strings.NewReplacer(":", "=", "+", " ", "#", strconv.FormatInt(round, 10)).Replace(line))
+		}
+		s.h.Advance(pause)
+	}
+	s.h.Take()
+	s.h.Printf("%s%d new records in the list of fences, %d in the history of x\n", before, len(s.h.history(""))-records, len(s.h.history("x")))
+}
+
+// history prints the events that the log has for an id, with their other side. The option last limits them.
+func (s *script) history(id string) {
+	events := MergeEvents(id, s.h.history(id), nil)
+	for _, ev := range events[max(len(events)-int(s.Int("last", 100)), 0):] {
+		if ev.LacksOther() {
+			starts := slices.DeleteFunc(s.h.history(ev.TransactionalID), func(e history.Event) bool { return e.Kind != history.ProducerStarted })
+			ev.FindOther(MergeEvents(ev.TransactionalID, starts, nil))
+		}
+		s.h.Printf("%s %s %v: %v\n", shardtest.Elapsed(ev.At), ev.TransactionalID, ev.Rule, ev)
+		if !ev.Other.isUnknown() {
+			s.h.Printf("    other side: %s\n", ev.Other.Words())
+		}
+		if ev.User != "" {
+			s.h.Printf("    user: %s\n", ev.User)
+		}
+	}
 }

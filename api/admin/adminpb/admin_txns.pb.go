@@ -1358,7 +1358,7 @@ func (x *ListFencesRequest) GetLimit() int32 {
 type ListFencesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Events with the rules init-aborts, timeout, admin, refused, stale, retired and offsets-refused, and with the rule
-	// init unless the same client had the id before. Each id has at most ten.
+	// init unless the id is new. Each id has at most ten.
 	Events []*TransactionEvent `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
 	// kcoord records no history now, so a restart clears the events.
 	HistoryOff    bool `protobuf:"varint,2,opt,name=history_off,json=historyOff,proto3" json:"history_off,omitempty"`
