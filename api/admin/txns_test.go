@@ -376,3 +376,36 @@ func (w *harness) awaitState(id, state string) {
 	}
 	w.t.Fatalf("%s is not %s", id, state)
 }
+
+func TestProducersOverview(t *testing.T) {
+	w := newHarness(t)
+	zombie := w.initTxn("idle")
+	for range 12 {
+		w.initTxn("idle")
+	}
+	w.txn(txn.AddImplicit{Client: txn.Client{ID: "zombie", Host: "/10.0.0.6", Principal: "User:z"}, TransactionalID: "idle", Producer: zombie})
+	first := w.initTxn("pay-1")
+	w.write("pay-1", first, 0, 1)
+	w.call("Transactions/SendOffsetsToTransaction", fmt.Sprintf(`{"transactional_id":"pay-1","producer_id":%d,"producer_epoch":0,`+
+		`"group":{"group":"g","generation":1,"member_id":%q},"offsets":[{"topic":"orders","offset":3}]}`, first.ID, w.join("g")))
+	w.write("pay-2", w.initTxn("pay-2"), 1)
+
+	open := w.call("Producers/ListOpenTransactions", `{"limit":1}`)
+	for _, want := range []string{
+		`{"transactions":[{"transactional_id":"pay-1"`, `"partitions":[{"topic":"orders","partitions":[0,1]}],"groups":["g"]`, `"deadline_ms":"`, `"}],"total":2}`,
+	} {
+		if !strings.Contains(open, want) || strings.Contains(open, "pay-2") {
+			t.Errorf("%s is not in %s, or the limit is ignored", want, open)
+		}
+	}
+	fences := w.call("Producers/ListFences", `{}`)
+	latest, _, _ := strings.Cut(fences, "},")
+	if !strings.Contains(latest, `"principal":"User:z","transactional_id":"idle","other_client_id":"payer"`) || strings.Count(fences, `"rule"`) != 10 {
+		t.Errorf("want the refusal first, and ten events of the id: %s", fences)
+	}
+	for _, method := range []string{"Producers/ListFences", "Producers/ListOpenTransactions"} {
+		if st, _ := w.mustFail(method, `{"limit":-1}`); st.Code() != codes.InvalidArgument {
+			t.Errorf("%s: %v", method, st)
+		}
+	}
+}
