@@ -31,6 +31,7 @@ func (n *Node) newGroupShard(i int) *groupShard {
 			m := group.New(n.groupConfigOf(i), rand.Reader)
 			m.ShareMemberLimit(n.members.total)
 			m.ShareCatalog(n.o.Catalog)
+			m.ShareTopicIDs(func(name string) [16]byte { t, _ := n.topics.get(name); return t.id })
 			m.ReportChanges(n.mirror.Changed)
 			n.groupTallies[i].begin(m)
 			return m

@@ -10,6 +10,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
 // TxnCommit is a TxnOffsetCommit. The reply is a group.TxnCommitted, whose partitions may have error codes of groups
@@ -99,6 +100,7 @@ func (n *Node) beginCommit(producer int64, check txn.Request, retry bool, reply 
 // commitPending stores offsets in the group's shard. It returns when the shard has decided. reply is called when the
 // offsets are durable.
 func (n *Node) commitPending(r TxnCommit, reply func(group.TxnCommitted, error)) {
+	r.By = history.Actor{Principal: r.Principal, ClientID: r.Client.ID, Host: r.Host}
 	n.Group(r.TxnCommit, func(resp group.Response, err error) {
 		done, _ := resp.(group.TxnCommitted)
 		refused, isRefused := refusedMember(r, done)

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
 type moves struct {
@@ -50,7 +51,7 @@ func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) e
 	}
 	names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(req.GetGroups(), req.GetTransactionalIds()))))
 	move, by := mover(m.node(), kind), auditCaller(stream.Context())
-	ctx, cancel := context.WithCancel(stream.Context())
+	ctx, cancel := context.WithCancel(history.WithActor(stream.Context(), actorOf(stream.Context())))
 	defer cancel()
 
 	reports := reportQueue{changed: make(chan struct{}, 1)}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
 // The functions in this file that may ask the broker require conn.reading, which the connection's reader holds.
@@ -43,10 +45,24 @@ func (c *conn) authorizer() access.Authorizer {
 
 // Caller returns the client, as audit lines show it.
 func (c *conn) Caller() (_ audit.Caller, err error) {
-	if c.Authorizes() && c.principal == "" && c.brokerServes(kmsg.CreateDelegationToken) {
+	if (c.Authorizes() || c.session != nil) && c.principal == "" && c.brokerServes(kmsg.CreateDelegationToken) {
 		c.principal, err = access.Principal(c.AskBroker())
 	}
 	return audit.Caller{Address: c.remote, ClientID: c.clientID, Principal: c.principal}, err
+}
+
+// Sender implements call.Client. On an authenticated connection, the first call asks the broker for the principal. If the
+// broker does not answer, the connection is closed.
+func (c *conn) Sender() *group.Sender {
+	if c.sender == nil && (c.session != nil || c.certificate != nil) {
+		if _, err := c.Caller(); err != nil && !errors.Is(err, errDrained) {
+			c.close(cmp.Or(c.endError(), err))
+		}
+	}
+	if c.sender == nil || c.sender.ClientID != c.clientID || c.sender.Principal != c.principal {
+		c.sender = group.NewSender(history.Actor{Principal: c.principal, ClientID: c.clientID, Host: c.host}, c.number)
+	}
+	return c.sender
 }
 
 func (c *conn) brokerServes(key kmsg.Key) bool {

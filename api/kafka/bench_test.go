@@ -23,7 +23,7 @@ func (instantCoordinator) Group(req group.Request, reply func(group.Response, er
 	switch req.(type) {
 	case group.Heartbeat:
 		reply(benchBeat, nil)
-	case group.Commit:
+	case *group.CommitBy:
 		reply(benchCommit, nil)
 	case group.Fetch:
 		reply(benchFetch, nil)

@@ -57,7 +57,8 @@ type conn struct {
 	certificate *x509.Certificate // the client's verified certificate, or nil
 	session     *access.Session   // nil on a listener without SASL
 	rights      access.Cache      // used by the reader
-	principal   string            // empty until an audit line needs it; used by the reader
+	principal   string            // empty until an audit line or the history needs it; used by the reader
+	sender      *group.Sender     // nil until Sender is called; used by the reader
 	saslErr     error             // ends the connection after the response that reports it; used by the reader
 
 	role          *Role       // the role for the current request; nil outside a quorum; used by the reader

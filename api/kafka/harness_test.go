@@ -124,7 +124,7 @@ func replyOK(req group.Request) (group.Response, error, bool) {
 			out.Members = append(out.Members, kmsg.LeaveGroupResponseMember{MemberID: m.MemberID, InstanceID: m.InstanceID})
 		}
 		return out, nil, true
-	case group.Commit:
+	case *group.CommitBy:
 		out := kmsg.NewPtrOffsetCommitResponse()
 		for _, t := range r.Topics {
 			rt := kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}

@@ -38,7 +38,7 @@ func TestCommitByVersion(t *testing.T) {
 		if want := name + " 0:0 1:0; "; showCommit(got) != want {
 			t.Errorf("v%d: %s, not %s", v, showCommit(got), want)
 		}
-		asked := s.coordinator.last().(group.Commit)
+		asked := s.coordinator.last().(*group.CommitBy)
 		// Only compare values, because the next request overwrites the memory of this one.
 		if asked.Group != "g" || asked.MemberID != "m" || asked.Generation != 2 {
 			t.Errorf("v%d: asked %+v", v, asked)

@@ -41,6 +41,9 @@ func (c *conn) RelayToLeader(k *call.Call, req kmsg.Request) bool {
 	if !c.IsForLeader(k) {
 		return false
 	}
+	if k.API.Key == kmsg.OffsetCommit {
+		c.Sender() // the leader cannot ask for the principal
+	}
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(c.clientID)).AppendRequest(nil, req, k.Correlation)
 	answer, err := c.role.Leader.Answer(c.Context(), c.remote, c.principal, frame[4:])
 	resp := req.ResponseKind()

@@ -25,15 +25,16 @@ func (c *conn) RefuseStale(k *call.Call, s txn.Stale) {
 	c.close(errStale)
 }
 
-// TxnClient returns the sender of a transactional request.
+// TxnClient returns the sender of a transactional request. It has a principal only after a call of Sender.
 func (c *conn) TxnClient() txn.Client {
-	return txn.Client{ID: c.clientID, Host: c.host, Conn: c.number, PredatesTerm: c.predatesTerm}
+	return txn.Client{ID: c.clientID, Host: c.host, Principal: c.principal, Conn: c.number, PredatesTerm: c.predatesTerm}
 }
 
 // ControlClient returns the sender of a control request, such as EndTxn. It records that the connection controls the
 // transactional id.
 func (c *conn) ControlClient(id string) txn.Client {
 	c.controlledID = id
+	c.Sender()
 	return c.TxnClient()
 }
 

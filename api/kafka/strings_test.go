@@ -54,7 +54,7 @@ func TestInvalidUTF8(t *testing.T) {
 			l := r.(group.Leave)
 			return fmt.Sprint(l.Group, l.Members[0].MemberID, *l.Members[0].InstanceID)
 		}},
-		{9, commit, func(r group.Request) string { return r.(group.Commit).Group }},
+		{9, commit, func(r group.Request) string { return r.(*group.CommitBy).Group }},
 		{8, fetch, func(r group.Request) string {
 			f := r.(group.Fetch)
 			return fmt.Sprint(f.Group, f.Topics[0].Topic)

@@ -2,7 +2,6 @@ package group
 
 import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
-	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/lag"
 )
 
@@ -117,33 +116,18 @@ func (m *Machine) Scan(ids []string, b *ScanBatch) (rest []string) {
 	return ids
 }
 
-// Unsampled returns the ids of the groups whose committed offsets may have changed since the previous call, while
-// Config.History was set. The groups may since have been evicted or deleted, and an id may occur twice. It must not be
-// called during a step.
-func (m *Machine) Unsampled() (ids []string) {
-	ids, m.unsampled = m.unsampled, nil
-	for _, id := range ids {
-		if e := m.dir.Find(id); e != nil {
-			e.isUnsampled = false
+// quarantined returns the groups in quarantine, with their unreadable records.
+func (m *Machine) quarantined() []Quarantine {
+	var out []Quarantine
+	for e := range m.dir.All() {
+		if !e.quarantined {
+			continue
 		}
-	}
-	return ids
-}
-
-// Sample appends a group's committed offsets as the positions After. They may not be durable yet. The second result is
-// false if the group exists, but is not in memory. Sample does not count as a use of the group.
-func (m *Machine) Sample(id string, changes []history.Change) (_ []history.Change, ok bool) {
-	if e := m.dir.Find(id); e != nil && !e.InMemory {
-		return changes, !e.exists()
-	}
-	if g := m.hard.Group(id); g != nil {
-		g.EachOffset(func(topic string, partition int32, o state.Offset) {
-			changes = append(changes, history.Change{Topic: topic, Partition: partition, After: position(&o)})
+		q := Quarantine{Group: e.id}
+		m.hard.Group(e.id).Problems(func(r state.Record) {
+			q.Problems = append(q.Problems, Problem{Key: r.Key, Value: r.Value, Err: r.Problem})
 		})
+		out = append(out, q)
 	}
-	return changes, true
-}
-
-func position(o *state.Offset) history.Position {
-	return history.Position{Offset: o.Offset, Committed: o.Committed, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, TopicID: o.TopicID}
+	return out
 }

@@ -149,6 +149,7 @@ func (m *Machine) fireClassic(out *output) {
 	if m.revive(e); e.classic() == t.Of.Group {
 		t.Of.Group.Fire(&m.step, t)
 		m.end(e, out)
+		m.remember(e, nil, out)
 	}
 }
 

@@ -169,6 +169,7 @@ func (m *Machine) fireConsumer(out *output) {
 	if m.revive(e); e.consumer() == t.Of.Group {
 		t.Of.Group.Fire(t.Of)
 		m.end(e, out)
+		m.remember(e, nil, out)
 	}
 }
 

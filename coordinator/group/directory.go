@@ -3,6 +3,7 @@ package group
 import (
 	"time"
 
+	"github.com/kcoord/kcoord/coordinator/group/internal/changes"
 	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/shard/directory"
@@ -21,11 +22,14 @@ type entry struct {
 	protocolType string // the protocol type that List returns while the group is not in memory
 	kind         groupKind
 
-	reported    change // since the latest Copy
-	isUnsampled bool   // the group is in Machine.unsampled
+	reported    change         // since the latest Copy
+	committer   changes.Client // of the latest commit without a member
+	isUnsampled bool           // the group is in Machine.unsampled
 
 	quarantined bool
 	hasPending  bool // the group has pending offsets, so it stays in memory until their marker arrives
+
+	resetLimits *changes.Resets // nil until a commit looks like a reset
 
 	check timerheap.Timer[*entry] // fires when something in the group may expire; not set if nothing will
 }

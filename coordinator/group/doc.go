@@ -38,5 +38,11 @@
 // checks whether the transaction is open. After this check, the commit must reach Machine before the marker of its
 // transaction. The caller of Machine makes sure of that.
 //
+// # History
+//
+// After a handler has decided, Machine compares the step's records with the hard state, and adds a record for each exact
+// event (package history). So an event is durable together with its change. Machine never reads these records. Ordinary
+// commits add none: the caller samples them.
+//
 // docs/differences.md lists the differences from Kafka, with the reasons.
 package group

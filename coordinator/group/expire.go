@@ -16,6 +16,11 @@ type Checked struct{}
 // Entity implements Request.
 func (r Check) Entity() (string, bool) { return r.Group, true }
 
+func (m *Machine) check(e *entry, out *output) {
+	m.expire(e, out)
+	m.remember(e, Check{}, out)
+}
+
 // expire deletes the expired offsets of a group. If the group then has neither offsets nor members, it is deleted, too
 // (KIP-211). Otherwise expire sets the time of the next check.
 func (m *Machine) expire(e *entry, out *output) {
@@ -73,7 +78,7 @@ func (m *Machine) checkFirst(out *output) {
 	e := m.expiry.First().Of
 	if e.InMemory {
 		m.revive(e)
-		m.expire(e, out)
+		m.check(e, out)
 		return
 	}
 	m.expiry.Delegate(&e.check, m.now) // it fires again later if the group cannot be loaded

@@ -33,8 +33,12 @@ type Machine struct {
 	mustThaw    bool // consumer groups were turned on after the latest step
 	isUnlimited bool // the step has records of a consumer group, which checks their sizes itself
 
-	changed   func(id string, isUrgent bool) // see ReportChanges
-	unsampled []string                       // see Unsampled
+	changed func(id string, isUrgent bool) // see ReportChanges
+
+	journal    history.Journal
+	txnSenders map[int64]txnSender // by producer id, until the marker
+	topicID    func(topic string) [16]byte
+	unsampled  []string // see Unsampled
 
 	counts Counters
 	before Counters // counts at the start of the step
@@ -42,14 +46,15 @@ type Machine struct {
 
 type output = machine.Output[state.Record, Response, Effect]
 
-// Effect is a Check, an Assign, a Rebalance or a Refusal. The caller sends a Check back to the machine as a request,
-// runs an Assign, and logs the others.
+// Effect is a Check, an Assign, a Rebalance, a Refusal or a history.Written. The caller sends a Check back to the
+// machine as a request, runs an Assign, and logs a Rebalance or a Refusal.
 type Effect = any
 
 var (
 	_ machine.Machine[Request, state.Record, Response, Effect] = (*Machine)(nil)
 	_ machine.Admitter[Request]                                = (*Machine)(nil)
 	_ machine.Cache                                            = (*Machine)(nil)
+	_ machine.Historian                                        = (*Machine)(nil)
 	_ machine.Shifter                                          = (*Machine)(nil)
 )
 
@@ -70,13 +75,14 @@ type Counters struct {
 
 // New returns a machine without groups. rand is the source of member ids.
 func New(cfg Config, rand io.Reader) *Machine {
-	m := &Machine{hard: state.NewGroups()}
+	m := &Machine{hard: state.NewGroups(), txnSenders: map[int64]txnSender{}}
 	m.dir = directory.New(newEntry, m.unload)
 	m.step.Timers, m.step.Rand, m.consumers.Rand = &m.timers, rand, rand
 	m.noMembers = &noMembers{classicMembers{classic.New("", time.Time{}), &m.step}}
 	m.ShareMemberLimit(m.MemberBytes)
 	m.ReportChanges(func(string, bool) {})
 	m.ShareCatalog(func() *Catalog { return nil })
+	m.ShareTopicIDs(func(string) (unknown [16]byte) { return unknown })
 	m.setConfig(cfg)
 	return m
 }
@@ -116,11 +122,12 @@ func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) 
 		return
 	case Check:
 		m.expiry.Done()
-		m.expire(e, out)
+		m.check(e, out)
 		out.Reply(in.Token, Checked{})
 		return
 	case DeleteTopicOffsets:
 		op.run(in.Req)
+		m.remember(e, in.Req, out)
 		return
 	}
 	if e.quarantined {
@@ -130,6 +137,7 @@ func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) 
 	}
 	op.run(in.Req)
 	m.end(e, out)
+	m.remember(e, in.Req, out)
 }
 
 // handleAll handles a request about all groups of the shard.

@@ -31,7 +31,7 @@ func TestEvictOnlyDurable(t *testing.T) {
 		return at
 	}
 	end := step(0, Commit{commitOf("a", 2)})
-	end = step(end, Delete{"a"})
+	end = step(end, Delete{Group: "a"})
 	end = step(end, Commit{commitOf("b", 1)})
 	later := epoch.Add(time.Second)
 	for durable := range end {

@@ -18,7 +18,7 @@ var moveCommands = map[string]func(*script){
 	"give-back": func(s *script) { s.logMove("drain") },
 	"undo":      func(s *script) { s.logMove(ownership.Done) },
 	"drain":     func(s *script) { s.h.do("drain", Drain{s.group()}) },
-	"discard":   func(s *script) { s.h.do("discard", Discard{s.group()}) },
+	"discard":   func(s *script) { s.h.do("discard", Discard{Group: s.group()}) },
 }
 
 // toBroker makes the log so far that of a broker, which hashes topics in its own way. kcoord starts without records.

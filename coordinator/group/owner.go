@@ -22,7 +22,7 @@ func (m *Machine) Admit(now time.Time, req Request) (err error) {
 	}
 	e := m.dir.Find(id)
 	switch r := req.(type) {
-	case Commit, TxnCommit, Fetch, Heartbeat, ConsumerHeartbeat, ConsumerDescribe, Join, Sync, Leave, DeleteOffsets, Describe, Observe, Delete:
+	case *CommitBy, Commit, TxnCommit, Fetch, Heartbeat, ConsumerHeartbeat, ConsumerDescribe, Join, Sync, Leave, DeleteOffsets, Describe, Observe, Delete:
 		if err = e.own.Admit(now, e.exists()); e.isDraining() && m.waitsForBroker(e, req) {
 			err = ownership.ErrHeld
 		}

@@ -160,11 +160,11 @@ func (w *walk) step() {
 		r := kmsg.NewPtrOffsetDeleteRequest()
 		r.Group = w.group()
 		r.Topics = []kmsg.OffsetDeleteRequestTopic{{Topic: w.topic(), Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}, {Partition: 1}}}}
-		w.h.do("delete offsets", DeleteOffsets{r})
+		w.h.do("delete offsets", DeleteOffsets{OffsetDeleteRequest: r})
 	case "describe":
 		w.h.do("describe", Describe{w.group()})
 	case "delete":
-		w.h.do("delete", Delete{w.group()})
+		w.h.do("delete", Delete{Group: w.group()})
 	case "delete topic":
 		w.h.do("delete topic", DeleteTopicOffsets{Group: w.group(), Topics: map[string][16]byte{w.topic(): {}}})
 	case "list":
@@ -239,7 +239,7 @@ func (w *walk) txnCommit() {
 	p.Partition = int32(rapid.IntRange(0, 1).Draw(w.t, "partition"))
 	p.Offset = int64(len(w.h.Log))
 	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: w.topic(), Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}
-	w.h.do("txn commit", TxnCommit{r, true})
+	w.h.do("txn commit", TxnCommit{TxnOffsetCommitRequest: r, HasMember: true})
 }
 
 // replayed compares the live hard state with two replays: of all records, and of the latest record of each key.

@@ -2,6 +2,7 @@ package group
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/machine"
@@ -34,6 +35,7 @@ func (m *Machine) Limit(req Request) int {
 func (m *Machine) Refuse(now time.Time, in machine.Input[Request], out *output) {
 	m.begin(now, out)
 	m.counts = m.before
+	out.Effects = slices.DeleteFunc(out.Effects, func(e Effect) bool { _, is := e.(history.Written); return is })
 	id, _ := in.Req.Entity()
 	e := m.dir.Entry(id)
 	switch r := in.Req.(type) {

@@ -45,6 +45,13 @@ type Leave struct{ *kmsg.LeaveGroupRequest }
 // Version is the client's, because members of the consumer protocol must use version 9 or later.
 type Commit struct{ *kmsg.OffsetCommitRequest }
 
+// CommitBy is a Commit with its sender, for the history. Send it as a pointer, which needs no allocation if the caller
+// reuses it after the reply.
+type CommitBy struct {
+	Commit
+	Sender *Sender
+}
+
 // Fetch is an OffsetFetch request for one group. The response is a *kmsg.OffsetFetchResponseGroup. If Topics is nil,
 // the response contains all offsets. Otherwise all topics have names.
 type Fetch struct {

@@ -60,7 +60,7 @@ func init() {
 		"config": (*script).config, "join": (*script).join, "sync": (*script).sync, "heartbeat": (*script).heartbeat,
 		"leave": (*script).leave, "commit": (*script).commit, "fetch": (*script).fetch, "offset-delete": (*script).offsetDelete,
 		"describe":    func(s *script) { s.h.do(s.group(), Describe{s.group()}) },
-		"delete":      func(s *script) { s.h.do(s.group(), Delete{s.group()}) },
+		"delete":      func(s *script) { s.h.do(s.group(), Delete{Group: s.group()}) },
 		"forget":      (*script).deleteTopics,
 		"list":        func(s *script) { s.h.do("list", List{s.List("states"), s.List("types")}) },
 		"ids":         func(s *script) { s.h.do("ids", IDs{}) },
@@ -312,7 +312,7 @@ func (s *script) offsetDelete() {
 		t := &r.Topics[len(r.Topics)-1]
 		t.Partitions = append(t.Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: p})
 	}
-	s.h.do(s.who(), DeleteOffsets{r})
+	s.h.do(s.who(), DeleteOffsets{OffsetDeleteRequest: r})
 }
 
 // append adds a record directly to the log, without the machine.

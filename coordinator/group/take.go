@@ -8,6 +8,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
 // Take stores the members and the committed offsets that a broker has for a group, in one step. The members keep their
@@ -16,6 +17,7 @@ type Take struct {
 	Group   string
 	Records *state.Group // from the broker's log; they must not change until the reply
 	DryRun  bool
+	By      history.Actor
 }
 
 // Taken is the response to Take.
@@ -26,7 +28,12 @@ type Taken struct {
 }
 
 // Discard deletes Kafka's records of a group that the broker has from now on. The response is a Done.
-type Discard struct{ Group string }
+type Discard struct {
+	Group string
+	// By and Detail go into the history.
+	By     history.Actor
+	Detail string
+}
 
 // Entity implements Request.
 func (r Take) Entity() (string, bool) { return r.Group, true }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -13,7 +14,8 @@ import (
 // have names and ids. The response is a TxnCommitted.
 type TxnCommit struct {
 	*kmsg.TxnOffsetCommitRequest
-	HasMember bool // the request's version has fields for the generation and the member (v3, KIP-447)
+	HasMember bool          // the request's version has fields for the generation and the member (v3, KIP-447)
+	By        history.Actor // the client; the machine adds the member and the transactional id
 }
 
 // TxnCommitted contains Kafka's response. The code for a missing group is GROUP_ID_NOT_FOUND; api/kafka replaces it
@@ -71,7 +73,9 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 	if len(r.Topics) == 0 {
 		return resp // a request without offsets is not checked, as in Kafka
 	}
-	if code := m.mayTxnCommit(e, r, resp.Legacy); code != none {
+	code := m.mayTxnCommit(e, r, resp.Legacy)
+	m.rememberTxnCommit(r, code, resp.Legacy, out)
+	if code != none {
 		resp.TxnOffsetCommitResponse = TxnCommitReply(r.TxnOffsetCommitRequest, code)
 		return resp
 	}

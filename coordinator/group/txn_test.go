@@ -72,7 +72,7 @@ func (s *script) txnCommit() {
 		}
 		r.Topics[i].Partitions = append(r.Topics[i].Partitions, cp)
 	}
-	s.h.do(s.who(), TxnCommit{r, hasMember})
+	s.h.do(s.who(), TxnCommit{TxnOffsetCommitRequest: r, HasMember: hasMember})
 }
 
 // endTxn sends the marker of a transaction. The arguments pid and pe are the id and the epoch of its producer.

@@ -1,7 +1,9 @@
 package history
 
 import (
+	"crypto/sha256"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -13,7 +15,7 @@ const RepeatWindow = 10 * time.Second
 
 const (
 	// separateRepeats is how many equal events get their own records in one RepeatWindow.
-	separateRepeats = 4
+	separateRepeats = 8
 	// maxRuns and maxRunBytes limit a Journal's memory.
 	maxRuns     = 32
 	maxRunBytes = 16 << 10
@@ -22,16 +24,16 @@ const (
 // Journal turns the exact events of one shard into records. It is soft state of a machine, and deterministic.
 type Journal struct {
 	sequence uint64
-	runs     []run // oldest first
+	runs     []run // the least recently repeated one first
 }
 
 // run is a series of events that differ only in their times and positions.
 type run struct {
-	key   Key // of the latest record
-	event Event
-	bytes int
-	began time.Time
-	count int
+	signature [sha256.Size]byte
+	key       Key // of the latest record
+	rec       Record
+	began     time.Time
+	count     int
 }
 
 // Begin sets the next sequence number to the end of the shard's log. So no key repeats after a restart.
@@ -45,36 +47,44 @@ func (j *Journal) Add(name ownership.Name, e Event) (Record, Written) {
 	return written(j.nextKey(name, e), e, 0)
 }
 
-// Repeat is like Add, for events that a client can cause in a tight loop. After a few events with the same kind, actor,
-// detail and partitions, it overwrites the latest record until RepeatWindow ends. That record has the positions before
-// its first event, and those after its latest one. Repeat keeps e.
+// Repeat is like Add, for events that a client can cause in a tight loop. After a few events that differ only in their
+// times and positions, it overwrites the latest record until RepeatWindow ends. That record has the positions before its
+// first event, and those after its latest one. Repeat may change e.Changes.
 func (j *Journal) Repeat(name ownership.Name, e Event) (Record, Written) {
-	j.runs = slices.DeleteFunc(j.runs, func(r run) bool { return e.At.Sub(r.began) >= RepeatWindow || e.At.Before(r.event.At) })
-	i := slices.IndexFunc(j.runs, func(r run) bool { return r.key.Name == name && isRepetition(&r.event, &e) })
-	r := run{began: e.At}
-	if i >= 0 {
+	j.runs = slices.DeleteFunc(j.runs, func(r run) bool { return e.At.Sub(r.began) >= RepeatWindow || e.At.Before(r.key.At) })
+	r := run{signature: signature(e), began: e.At}
+	if i := slices.IndexFunc(j.runs, func(other run) bool { return other.key.Name == name && other.signature == r.signature }); i >= 0 {
 		r = j.runs[i]
 		j.runs = slices.Delete(j.runs, i, i+1)
 	}
 	if r.count++; r.count <= separateRepeats {
-		r.key, r.bytes = j.nextKey(name, e), 0
+		name.ID = strings.Clone(name.ID) // it may be part of a large request
+		r.key, r.rec = j.nextKey(name, e), Record{}
 	} else {
 		e.Count = r.count - separateRepeats + 1
-		for i := range e.Changes {
-			e.Changes[i].Before = r.event.Changes[i].Before
+		previous, _ := DecodeEvent(r.rec.Value)
+		for i, c := range previous.Changes {
+			e.Changes[i].Before = c.Before
 		}
 	}
-	rec, w := written(r.key, e, r.bytes)
-	if r.event, r.bytes = e, r.bytes+w.Bytes; r.bytes <= maxRunBytes {
+	rec, w := written(r.key, e, r.rec.size())
+	if r.rec = rec; rec.size() <= maxRunBytes {
 		j.runs = append(slices.Delete(j.runs, 0, max(len(j.runs)+1-maxRuns, 0)), r)
 	}
 	return rec, w
 }
 
-func isRepetition(a, b *Event) bool {
-	return a.Kind == b.Kind && a.By == b.By && a.Detail == b.Detail &&
-		slices.EqualFunc(a.Changes, b.Changes, func(a, b Change) bool { return a.Topic == b.Topic && a.Partition == b.Partition })
+// signature returns a hash of an event without its time and positions.
+func signature(e Event) [sha256.Size]byte {
+	partitions := make([]Change, len(e.Changes))
+	for i, c := range e.Changes {
+		partitions[i].Topic, partitions[i].Partition = c.Topic, c.Partition
+	}
+	e.At, e.Changes = time.Time{}, partitions
+	return sha256.Sum256(AppendEvent(nil, e))
 }
+
+func (r Record) size() int { return len(r.Key) + len(r.Value) }
 
 func (j *Journal) nextKey(name ownership.Name, e Event) Key {
 	k := Key{Stream: Events, Name: name, At: e.At, Sequence: j.sequence}
@@ -87,5 +97,5 @@ func (j *Journal) nextKey(name ownership.Name, e Event) Key {
 
 func written(k Key, e Event, replacedBytes int) (Record, Written) {
 	rec := Record{k.Bytes(), AppendEvent(nil, e)}
-	return rec, Written{k, len(rec.Key) + len(rec.Value) - replacedBytes}
+	return rec, Written{k, rec.size() - replacedBytes}
 }

@@ -40,14 +40,16 @@ func (g *Group) beginRebalance(s *Step, cause Cause, mb *member, reason *string)
 	}
 	g.latest = &Rebalance{Group: g.id, Cause: cause, Reason: kind.Reason(reason), Began: s.Now}
 	if mb != nil {
-		g.latest.Member, g.latest.Host = mb.id, mb.clientHost
+		g.latest.Member, g.latest.Host, g.latest.ClientID = mb.id, mb.clientHost, mb.clientID
 	}
 }
 
 // endRebalance completes the report about the latest rebalance and passes it to the state machine.
 func (g *Group) endRebalance(s *Step) {
 	g.latest.Ended, g.latest.Generation, g.latest.Members = s.Now, g.generation, len(g.sorted)
-	s.Rebalanced = append(s.Rebalanced, *g.latest)
+	r := *g.latest
+	r.Turnover, g.turnover = g.turnover, nil
+	s.Rebalanced = append(s.Rebalanced, r)
 }
 
 // ReportSize returns the size of the stored report about the latest rebalance, in bytes.

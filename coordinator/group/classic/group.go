@@ -42,6 +42,7 @@ type Group struct {
 
 	join, sync Timer
 	latest     *Rebalance // latest rebalance; nil if there was none since the group was loaded
+	turnover   *kind.Turnover
 }
 
 // New returns a group without members.

@@ -145,6 +145,7 @@ func (g *Group) admit(s *Step, tok machine.Token, id string, ps []protocol, r Jo
 		g.protocolType = r.ProtocolType
 	}
 	g.add(mb)
+	g.turnover = g.turnover.Join(mb.id)
 	g.setSession(s, mb, newMemberTimeout)
 	g.rebalanceOrComplete(s, MemberJoined, mb, r.Reason)
 }

@@ -65,6 +65,7 @@ func (g *Group) remove(s *Step, mb *member) {
 	s.Timers.cancel(&mb.session)
 	g.changes++
 	delete(g.members, mb.id)
+	g.turnover = g.turnover.Leave(mb.id)
 	if i, found := g.find(mb.id); found {
 		g.sorted = slices.Delete(g.sorted, i, i+1)
 	}
@@ -94,6 +95,7 @@ func (g *Group) replace(old *member, id string) *member {
 	}
 	wasLeader := g.leader == old
 	delete(g.members, old.id)
+	g.turnover = g.turnover.Leave(old.id).Join(id)
 	if i, found := g.find(old.id); found {
 		g.sorted = slices.Delete(g.sorted, i, i+1)
 	}

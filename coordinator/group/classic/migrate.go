@@ -4,7 +4,7 @@ import "github.com/kcoord/kcoord/coordinator/group/internal/kind"
 
 // Roster returns the members, so that a group of another kind can take them over.
 func (g *Group) Roster() kind.Roster {
-	r := kind.Roster{Generation: g.generation, Protocol: g.protocol, Settled: g.state == stable}
+	r := kind.Roster{Generation: g.generation, Protocol: g.protocol, Settled: g.state == stable, Turnover: g.turnover.Clone()}
 	for _, mb := range g.sorted {
 		m := kind.Member{Member: mb.written(nil)}
 		for _, p := range mb.protocols {
@@ -21,7 +21,7 @@ func (g *Group) HandOver(s *Step) { g.replyToParked(s, rebalanceInProgress) }
 // Adopt writes and returns a group with the members of a group of another kind. They must have a protocol in common.
 func Adopt(s *Step, id string, r kind.Roster) *Group {
 	g := New(id, s.Now)
-	g.state, g.protocolType, g.generation = stable, kind.ConsumerProtocol, r.Generation
+	g.state, g.protocolType, g.generation, g.turnover = stable, kind.ConsumerProtocol, r.Generation, r.Turnover
 	for i := range r.Members {
 		var ps []protocol
 		for _, p := range r.Members[i].Protocols {

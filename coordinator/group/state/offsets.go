@@ -176,6 +176,16 @@ func (g *Group) Offset(topic string, partition int32) (Offset, bool) {
 	return t.offsetAt(i), true
 }
 
+// GoesBack reports whether the record of an offset has a lower value than the committed offset of its partition.
+func (g *Group) GoesBack(r *Record) bool {
+	if len(g.legacy) > 0 {
+		o, has := g.Offset(r.Topic, r.Partition)
+		return has && r.Offset.Offset < o.Offset
+	}
+	t, i := g.current(r.Topic, r.Partition)
+	return t != nil && r.Offset.Offset < t.parts[i].offset
+}
+
 // Resets returns how often a committed offset has gone back since the group was loaded.
 func (g *Group) Resets() int { return g.resets }
 

@@ -140,6 +140,33 @@ func (s *Groups) endTransaction(offset storage.Offset, marker *Record) {
 	}
 }
 
+// Rewinds returns the pending offsets of a producer that would move committed offsets back if its transaction committed
+// now. There is one list for each group, in the order of their ids. The records no longer belong to the transaction.
+func (s *Groups) Rewinds(producerID int64) (all [][]Record) {
+	p := s.producers[producerID]
+	if p == nil {
+		return nil
+	}
+	for id := range p.groups {
+		g := s.byID[id]
+		var recs []Record
+		for _, rec := range g.pending[producerID] {
+			if rec.Kind != KindOffset || !g.GoesBack(&rec) {
+				continue
+			}
+			if o, _ := g.Offset(rec.Topic, rec.Partition); rec.Offset.At > o.At {
+				recs = append(recs, rec.stored(rec.Offset.At))
+			}
+		}
+		if recs != nil {
+			slices.SortFunc(recs, func(a, b Record) int { return cmp.Compare(a.Offset.At, b.Offset.At) })
+			all = append(all, recs)
+		}
+	}
+	slices.SortFunc(all, func(a, b []Record) int { return cmp.Compare(a[0].Group, b[0].Group) })
+	return all
+}
+
 // currentAt returns the offset of the current record with a key, or -1.
 func (g *Group) currentAt(key recordKey) storage.Offset {
 	if rec, unreadable := g.problems[key]; unreadable {

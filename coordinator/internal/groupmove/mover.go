@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/movereport"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -60,13 +61,36 @@ type Mover struct {
 	Options
 
 	mu      sync.Mutex
-	sources map[string]*source // of the groups that are being taken
-	soon    map[string]bool    // the groups that GiveBackSoon works on
+	sources map[string]*source       // of the groups that are being taken
+	soon    map[string]bool          // the groups that GiveBackSoon works on
+	actors  map[string]history.Actor // the operators who wait for moves, by group
 }
 
 // New returns a Mover.
 func New(o Options) *Mover {
-	return &Mover{Options: o, sources: map[string]*source{}, soon: map[string]bool{}}
+	return &Mover{Options: o, sources: map[string]*source{}, soon: map[string]bool{}, actors: map[string]history.Actor{}}
+}
+
+// actor returns the operator behind a group's move. That is unknown after a restart or a failover.
+func (m *Mover) actor(id string) history.Actor {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.actors[id]
+}
+
+// setActor notes the operator behind a move, until the result is called. The first of two operators counts.
+func (m *Mover) setActor(id string, by history.Actor) (unset func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, isSet := m.actors[id]; isSet {
+		return func() {}
+	}
+	m.actors[id] = by
+	return func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		delete(m.actors, id)
+	}
 }
 
 // Step implements ownership.Mover.
@@ -81,7 +105,11 @@ func (m *Mover) Step(ctx context.Context, id string, move ownership.Move) (owner
 	case flushing:
 		return m.flush(ctx, id, move)
 	case undoing, deleting:
-		_, err := m.Ask(group.Discard{Group: id})
+		discard := group.Discard{Group: id, By: m.actor(id)}
+		if move.Phase == undoing {
+			discard.Detail = "the take was undone"
+		}
+		_, err := m.Ask(discard)
 		return ownership.Move{Phase: ownership.Done, Serves: ownership.Broker, Problem: move.Problem, Data: move.Data}, err
 	}
 	return move, fmt.Errorf("this release does not know the phase %q: upgrade kcoord", move.Phase)
@@ -136,6 +164,7 @@ func (m *Mover) move(ctx context.Context, rep movereport.Report, first ownership
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	defer m.setActor(rep.Name, history.ActorOf(ctx))()
 	var held time.Duration
 	var heldSince time.Time
 	var latest string

@@ -211,7 +211,7 @@ func (m *Mover) store(ctx context.Context, id string, s *source) error {
 	if err != nil {
 		return err
 	}
-	if taken, err = ask[group.Taken](m, group.Take{Group: id, Records: records}); err != nil || taken.Obstacle != "" {
+	if taken, err = ask[group.Taken](m, group.Take{Group: id, Records: records, By: m.actor(id)}); err != nil || taken.Obstacle != "" {
 		return cmp.Or(err, errors.New(taken.Obstacle))
 	}
 	var offsets []mirror.Offset

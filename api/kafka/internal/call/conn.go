@@ -41,6 +41,8 @@ type Conn interface {
 // Client names the sender of a request.
 type Client interface {
 	Caller() (audit.Caller, error)
+	// Sender returns the client as the history names it. It may wait for the broker.
+	Sender() *group.Sender
 	GroupClient() group.Client
 	TxnClient() txn.Client
 	// ControlClient is like TxnClient, and records that the connection controls a transactional id.

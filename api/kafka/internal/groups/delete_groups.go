@@ -35,7 +35,7 @@ func deleteGroups(k *call.Call, req *kmsg.DeleteGroupsRequest) error {
 			return err
 		}
 	}
-	deletion := func(id string) group.Request { return group.Delete{Group: id} }
+	deletion := func(id string) group.Request { return group.Delete{Group: id, By: k.Conn.Sender().Actor} }
 	askGroups(k, groups, passed, access.GroupDelete, deletion, func(k *call.Call, _ group.Response, err error) kmsg.Response {
 		results := make([]kmsg.DeleteGroupsResponseGroup, len(groups))
 		for i, id := range groups {

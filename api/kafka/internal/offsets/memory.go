@@ -1,11 +1,15 @@
 package offsets
 
-import "github.com/kcoord/kcoord/api/kafka/internal/call"
+import (
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/coordinator/group"
+)
 
 // offsetCall is a call with the memory for an OffsetCommit or OffsetFetch.
 type offsetCall struct {
 	*call.Call
 	commit commitMemory
+	asked  group.CommitBy
 	fetch  fetchMemory
 }
 

@@ -45,7 +45,8 @@ func offsetCommit(c *call.Call, body []byte) error {
 		return nil
 	}
 	if k.Version > 0 || !k.passCommit() {
-		k.Ask(group.Commit{OffsetCommitRequest: &k.commit.request}, offsetCommitResponse)
+		k.asked = group.CommitBy{Commit: group.Commit{OffsetCommitRequest: &k.commit.request}, Sender: k.Conn.Sender()}
+		k.Ask(&k.asked, offsetCommitResponse)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ func offsetDelete(k *call.Call, req *kmsg.OffsetDeleteRequest) error {
 		return err
 	}
 	failures := removeRefusedDeletions(k, req)
-	k.Ask(group.DeleteOffsets{OffsetDeleteRequest: req}, func(k *call.Call, resp group.Response, err error) kmsg.Response {
+	k.Ask(group.DeleteOffsets{OffsetDeleteRequest: req, By: k.Conn.Sender().Actor}, func(k *call.Call, resp group.Response, err error) kmsg.Response {
 		if err != nil {
 			return offsetDeleteError(k, nil, err)
 		}

@@ -61,6 +61,7 @@ func txnOffsetCommit(k *call.Call, body []byte) error {
 		passTxnCommit(k, req, ofID)
 		return nil
 	}
+	k.Conn.Sender() // so TxnClient has the principal
 	k.Conn.Transactions().CommitInTxn(
 		coordinator.TxnCommit{
 			Client: k.Conn.TxnClient(), TxnCommit: group.TxnCommit{TxnOffsetCommitRequest: req, HasMember: k.Version >= 3}, Implicit: k.Version >= 5,

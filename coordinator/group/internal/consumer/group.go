@@ -53,6 +53,7 @@ type Group struct {
 	isDowngradePending bool
 	changes            uint64          // counts the written records
 	latest             *kind.Rebalance // nil if there was none since the group was loaded
+	turnover           *kind.Turnover
 }
 
 func newGroup(s *Step, id string) *Group {
@@ -144,7 +145,7 @@ func (g *Group) raiseEpoch(cat *Catalog, cause kind.Cause, mb *member) {
 	}
 	g.latest = &kind.Rebalance{Group: g.id, Cause: cause, Began: g.s.Now, IsConsumer: true}
 	if mb != nil {
-		g.latest.Member, g.latest.Host = mb.id, mb.info.ClientHost
+		g.latest.Member, g.latest.Host, g.latest.ClientID = mb.id, mb.info.ClientHost, mb.info.ClientID
 	}
 }
 
@@ -167,6 +168,8 @@ func (g *Group) finish() {
 func (g *Group) endRebalance(interrupted bool) {
 	if r := g.latest; r != nil && r.Running() {
 		r.Ended, r.Generation, r.Members, r.Interrupted = g.s.Now, g.meta.Epoch, len(g.members), interrupted
-		g.s.Rebalanced = append(g.s.Rebalanced, *r)
+		report := *r
+		report.Turnover, g.turnover = g.turnover, nil
+		g.s.Rebalanced = append(g.s.Rebalanced, report)
 	}
 }

@@ -42,6 +42,7 @@ func Upgrade(s *Step, id, protocolType string, r kind.Roster) (*Group, *Failure)
 	for _, mb := range members {
 		g.putInfo(mb, &mb.info)
 	}
+	g.turnover = r.Turnover       // these members are not new
 	epoch := max(r.Generation, 1) // a member that got the epoch 0 would join again and again
 	g.putEpoch(epoch, g.topicsHash(cat))
 	for _, mb := range members {
@@ -138,7 +139,7 @@ func (g *Group) fitsClassicRecord() bool {
 // target differs. Unless the assignment is settled, the classic group rebalances. Its generation is the group epoch
 // before the request, as in Kafka.
 func (g *Group) downgrade(cat *Catalog, generation int32, isSettled bool) {
-	r := &kind.Roster{Generation: generation, Settled: isSettled}
+	r := &kind.Roster{Generation: generation, Settled: isSettled, Turnover: g.turnover}
 	for _, mb := range g.sorted() {
 		in := &mb.info
 		m := kind.Member{Member: state.Member{

@@ -53,6 +53,7 @@ func (g *Group) putInfo(mb *member, next *info) {
 	} else {
 		mb.info = *next
 		g.add(mb)
+		g.turnover = g.turnover.Join(mb.id)
 	}
 	g.write(&groupmeta.ConsumerGroupMemberMetadataKey{Group: g.id, MemberID: mb.id}, &mb.info)
 	g.deleteUnused(oldRegex)
@@ -114,6 +115,7 @@ func (g *Group) deleteMember(mb *member) {
 	g.stopTimers(mb)
 	g.index(mb, -1)
 	delete(g.members, mb.id)
+	g.turnover = g.turnover.Leave(mb.id)
 	g.write(&groupmeta.ConsumerGroupCurrentMemberAssignmentKey{Group: g.id, MemberID: mb.id}, nil)
 	g.write(&groupmeta.ConsumerGroupTargetAssignmentMemberKey{Group: g.id, MemberID: mb.id}, nil)
 	g.write(&groupmeta.ConsumerGroupMemberMetadataKey{Group: g.id, MemberID: mb.id}, nil)

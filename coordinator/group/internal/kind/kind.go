@@ -31,7 +31,8 @@ type Roster struct {
 	Protocol   *string // of the generation; nil if it has none
 	Members    []Member
 	// Settled means that the members' assignments are complete and up to date.
-	Settled bool
+	Settled  bool
+	Turnover *Turnover
 }
 
 // Member is a classic member with all of its protocols. Its field Subscription is not set.

@@ -27,6 +27,7 @@ type Rebalance struct {
 	Cause      Cause
 	Member     string // id of the member that caused it; "" if no member did
 	Host       string // host of that member's client
+	ClientID   string // id of that member's client
 	Reason     string // the client's own explanation, if it sent one (KIP-800)
 	Began      time.Time
 	Ended      time.Time // zero while the rebalance runs
@@ -37,6 +38,8 @@ type Rebalance struct {
 	Interrupted bool
 	// IsConsumer means that the group is a consumer group (KIP-848).
 	IsConsumer bool
+	// Turnover is only set in the report at the end of the rebalance. It is nil if the members are the same.
+	Turnover *Turnover
 }
 
 // Running reports whether the rebalance has begun and not ended.
@@ -47,7 +50,7 @@ func ReportSize(r *Rebalance) int {
 	if r == nil {
 		return 0
 	}
-	return 200 + len(r.Member) + len(r.Host) + len(r.Reason)
+	return 200 + len(r.Member) + len(r.Host) + len(r.ClientID) + len(r.Reason)
 }
 
 // Reason returns at most 255 bytes of a client's reason, which may be nil. Kafka's clients send no longer reasons, but

@@ -1,0 +1,233 @@
+package group
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/coordinator/group/internal/changes"
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// Sender is the client of a connection, as the history names it.
+type Sender = changes.Sender
+
+// NewSender returns a sender. Each connection has its own number.
+func NewSender(by history.Actor, connection uint64) *Sender { return changes.NewSender(by, connection) }
+
+var unknownSender = NewSender(history.Actor{}, 0)
+
+// txnSender is the sender of a producer's latest pending offsets.
+type txnSender struct {
+	history.Actor
+	group string
+}
+
+// Opened implements machine.Historian.
+func (m *Machine) Opened(end storage.Offset) { m.journal.Begin(int64(end)) }
+
+// ShareTopicIDs sets the source of the topic ids for offsets whose records have none. Like the time, it is an input of
+// the machine. The function returns zero for an unknown topic.
+func (m *Machine) ShareTopicIDs(id func(topic string) [16]byte) { m.topicID = id }
+
+// remember adds the events of a step to its records. It runs after the handler, and before the records are applied. req
+// is nil for the timers of members.
+func (m *Machine) remember(e *entry, req Request, out *output) {
+	if !m.cfg.History {
+		return
+	}
+	switch r := req.(type) {
+	case *CommitBy:
+		m.rememberCommit(e, r.Commit, r.Sender, out)
+	case Commit:
+		m.rememberCommit(e, r, unknownSender, out)
+	default:
+		if len(out.Records) > 0 {
+			m.rememberChanges(e, req, out)
+		}
+	}
+	for _, effect := range out.Effects {
+		if r, is := effect.(Rebalance); is {
+			e.resetLimits = nil
+			m.writeEvent(e.id, rebalanced(r), m.journal.Add, out)
+		}
+	}
+}
+
+// rememberChanges writes an event for any step that changes offsets, or moves or deletes the group.
+func (m *Machine) rememberChanges(e *entry, req Request, out *output) {
+	ev := history.Event{Kind: history.Reset, Changes: changes.Of(m.hard.Group(e.id), out.Records)}
+	if !slices.ContainsFunc(ev.Changes, func(c history.Change) bool { return c.After.Offset != history.None }) {
+		ev.Kind = history.OffsetsDeleted
+	}
+	isOfGroup := true // the event counts even without changes
+	switch r := req.(type) {
+	case Delete:
+		ev.Kind, ev.By = history.GroupDeleted, r.By
+	case Take:
+		ev.Kind, ev.By = history.Taken, r.By
+	case Discard:
+		ev.Kind, ev.By, ev.Detail = history.GivenBack, r.By, r.Detail
+	case Check:
+		if ev.Kind = history.GroupExpired; e.members != nil {
+			ev.Kind, isOfGroup = history.OffsetsExpired, false
+		}
+	case SetOffsets:
+		ev.By, ev.Detail, isOfGroup = r.By, r.Detail, false
+	case DeleteOffsets:
+		ev.By, isOfGroup = r.By, false
+	case DeleteTopicOffsets:
+		ev.Detail, isOfGroup = history.TopicDeleted, false
+	default:
+		isOfGroup = false
+	}
+	if isOfGroup || len(ev.Changes) > 0 {
+		m.writeEvent(e.id, ev, m.journal.Add, out)
+	}
+}
+
+// rememberCommit writes an event for a reset, or for the offsets that a consumer moves back.
+func (m *Machine) rememberCommit(e *entry, r Commit, s *Sender, out *output) {
+	if len(out.Records) == 0 {
+		return
+	}
+	g, isReset := m.hard.Group(e.id), false
+	if r.Generation < 0 && s.MayReset(&e.committer, e.members != nil && e.members.ProtocolType() != "") {
+		if e.resetLimits == nil {
+			e.resetLimits = new(changes.Resets)
+		}
+		isReset = e.resetLimits.Admit(s, m.now)
+	}
+	if !isReset && !changes.GoBack(g, out.Records) {
+		return
+	}
+	ev := history.Event{Kind: history.Reset, By: withMember(s.Actor, r.MemberID, r.Generation), Changes: changes.Of(g, out.Records)}
+	if !isReset && (r.Generation >= 0 || !s.IsTool()) {
+		ev.Kind, ev.Changes = history.Rewind, slices.DeleteFunc(ev.Changes, changes.IsForward)
+	}
+	if len(ev.Changes) > 0 {
+		m.writeEvent(e.id, ev, m.journal.Repeat, out)
+	}
+}
+
+// rememberTxnCommit writes an event for a refusal. Otherwise it keeps the sender for rememberMarker.
+func (m *Machine) rememberTxnCommit(r TxnCommit, code int16, legacy LegacyCommit, out *output) {
+	if !m.cfg.History {
+		return
+	}
+	by := withMember(r.By, r.MemberID, r.Generation)
+	by.TransactionalID = r.TransactionalID
+	if code == none {
+		m.txnSenders[r.ProducerID] = txnSender{by, r.Group}
+		return
+	}
+	ev := history.Event{Kind: history.CommitRefused, By: by, Detail: kerr.TypedErrorForCode(code).Message}
+	if legacy == LegacyDenied {
+		ev.Detail += ": the commit names no member (transaction.offset.commit.legacy)"
+	}
+	m.writeEvent(r.Group, ev, m.journal.Repeat, out)
+}
+
+// rememberMarker writes an event for each group whose offsets a transaction moves back. The sender is unknown if the
+// shard was opened during the transaction.
+func (m *Machine) rememberMarker(r Marker, out *output) {
+	sender, isKnown := m.txnSenders[r.Producer]
+	delete(m.txnSenders, r.Producer)
+	if !m.cfg.History || !r.Commit {
+		return
+	}
+	for _, recs := range m.hard.Rewinds(r.Producer) {
+		id := recs[0].Group
+		ev := history.Event{Kind: history.Rewind, By: sender.Actor, Changes: changes.Of(m.hard.Group(id), recs)}
+		if id != sender.group {
+			ev.By.MemberID, ev.By.Generation = "", 0
+		}
+		if !isKnown {
+			ev.Detail = fmt.Sprintf("a transaction of producer %d", r.Producer)
+		}
+		m.writeEvent(id, ev, m.journal.Repeat, out)
+	}
+}
+
+func withMember(by history.Actor, id string, generation int32) history.Actor {
+	if id != "" {
+		by.MemberID, by.Generation = id, generation
+	}
+	return by
+}
+
+func rebalanced(r Rebalance) history.Event {
+	ev := history.Event{
+		Kind: history.Rebalanced, By: withMember(history.Actor{ClientID: r.ClientID, Host: r.Host}, r.Member, r.Generation),
+		Rebalance: &history.Rebalance{
+			Cause: string(r.Cause), Reason: r.Reason, Duration: max(r.Ended.Sub(r.Began), 0), Generation: r.Generation, MemberCount: r.Members,
+			Late: r.Late, IsInterrupted: r.Interrupted,
+		},
+	}
+	if r.Turnover != nil {
+		ev.Rebalance.Joined, ev.Rebalance.Left = r.Turnover.Joined, r.Turnover.Left
+	}
+	return ev
+}
+
+// writeEvent completes an event, and adds its record to the step. The argument add is a method of the journal.
+func (m *Machine) writeEvent(id string, ev history.Event, add func(ownership.Name, history.Event) (history.Record, history.Written), out *output) {
+	if state.TooLong(id) {
+		return
+	}
+	ev.At = m.now
+	m.addTopicIDs(ev.Changes)
+	rec, written := add(ownership.Name{Kind: ownership.Group, ID: id}, ev)
+	out.Record(private(rec.Key, rec.Value))
+	out.Effect(written)
+}
+
+// addTopicIDs completes positions, so that a restore can recognize a topic that was created again.
+func (m *Machine) addTopicIDs(all []history.Change) {
+	var id [16]byte
+	for i := range all {
+		c := &all[i]
+		if i == 0 || c.Topic != all[i-1].Topic {
+			id = m.topicID(c.Topic)
+		}
+		for _, p := range [...]*history.Position{&c.Before, &c.After} {
+			if !p.Committed.IsZero() {
+				p.TopicID = cmp.Or(p.TopicID, id)
+			}
+		}
+	}
+}
+
+// Unsampled returns the ids of the groups whose committed offsets may have changed since the previous call, while
+// Config.History was set. The groups may since have been evicted or deleted, and an id may occur twice. It must not be
+// called during a step.
+func (m *Machine) Unsampled() (ids []string) {
+	ids, m.unsampled = m.unsampled, nil
+	for _, id := range ids {
+		if e := m.dir.Find(id); e != nil {
+			e.isUnsampled = false
+		}
+	}
+	return ids
+}
+
+// Sample appends a group's committed offsets as the positions After. They may not be durable yet. The second result is
+// false if the group exists, but is not in memory. Sample does not count as a use of the group.
+func (m *Machine) Sample(id string, all []history.Change) (_ []history.Change, ok bool) {
+	if e := m.dir.Find(id); e != nil && !e.InMemory {
+		return all, !e.exists()
+	}
+	if g := m.hard.Group(id); g != nil {
+		first := len(all)
+		g.EachOffset(func(topic string, partition int32, o state.Offset) {
+			all = append(all, history.Change{Topic: topic, Partition: partition, After: changes.Position(&o)})
+		})
+		m.addTopicIDs(all[first:])
+	}
+	return all, true
+}

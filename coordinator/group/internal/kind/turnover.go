@@ -1,0 +1,47 @@
+package kind
+
+import "slices"
+
+// maxTurnover limits each list of a Turnover, in bytes. It is enough for about 200 members.
+const maxTurnover = 16 << 10
+
+// Turnover lists the ids of the members that came and went since the latest rebalance ended. The methods accept nil, and
+// return the new value.
+type Turnover struct {
+	Joined, Left           []string
+	joinedBytes, leftBytes int
+}
+
+// Join adds a new member. A member that returns with its id was never away.
+func (t *Turnover) Join(id string) *Turnover {
+	if t == nil {
+		t = new(Turnover)
+	}
+	if i := slices.Index(t.Left, id); i >= 0 {
+		t.Left, t.leftBytes = slices.Delete(t.Left, i, i+1), t.leftBytes-sizeOf(id)
+	} else if t.joinedBytes+sizeOf(id) <= maxTurnover {
+		t.Joined, t.joinedBytes = append(t.Joined, id), t.joinedBytes+sizeOf(id)
+	}
+	return t
+}
+
+// Leave adds a member that has gone.
+func (t *Turnover) Leave(id string) *Turnover {
+	if t == nil {
+		t = new(Turnover)
+	}
+	if t.leftBytes+sizeOf(id) <= maxTurnover {
+		t.Left, t.leftBytes = append(t.Left, id), t.leftBytes+sizeOf(id)
+	}
+	return t
+}
+
+// Clone returns a copy.
+func (t *Turnover) Clone() *Turnover {
+	if t == nil {
+		return nil
+	}
+	return &Turnover{slices.Clone(t.Joined), slices.Clone(t.Left), t.joinedBytes, t.leftBytes}
+}
+
+func sizeOf(id string) int { return 16 + len(id) }
