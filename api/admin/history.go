@@ -117,12 +117,16 @@ func (h *historyService) PlanRestore(ctx context.Context, req *adminpb.PlanResto
 	if f.Committed, err = committedOffsets(ctx, h.coordinator, id, req.GetPartitions()); err != nil {
 		return nil, err
 	}
-	q := history.Query{Kinds: restore.Changes}
-	if _, isTime := req.GetTarget().(*adminpb.PlanRestoreRequest_AtMs); isTime {
-		q.Kinds = nil
+	queries := []history.Query{{Kinds: restore.Changes}}
+	if _, isTime := req.GetTarget().(*adminpb.PlanRestoreRequest_AtMs); isTime { // a long read keeps only its last sample for certain
+		queries = []history.Query{{Until: time.UnixMilli(max(req.GetAtMs(), 0) - 1)}, {Since: time.UnixMilli(req.GetAtMs())}}
 	}
-	if f.Events, err = readHistory(ctx, h.node(), id, q, req.GetPartitions()); err != nil {
-		return nil, err
+	for _, q := range queries {
+		events, err := readHistory(ctx, h.node(), id, q, req.GetPartitions())
+		if err != nil {
+			return nil, err
+		}
+		f.Events = append(f.Events, events...)
 	}
 	if d.ErrorCode != 0 && len(f.Events) == 0 && len(req.GetPartitions()) == 0 && !f.IsOff {
 		return nil, groupStatus(d.ErrorCode, id)
@@ -161,11 +165,11 @@ func pastRebalance(ctx context.Context, n *coordinator.Node, o group.Observed) *
 	if !o.Rebalance.Began.IsZero() || o.Generation <= 0 {
 		return nil
 	}
-	events, _ := readHistory(ctx, n, o.Group, history.Query{Kinds: []history.Kind{history.Rebalanced}}, nil)
+	events, _ := readHistory(ctx, n, o.Group, history.Query{Kinds: []history.Kind{history.Rebalanced}, Last: 1}, nil)
 	if len(events) == 0 {
 		return nil
 	}
-	if r := past.Event(events[len(events)-1]).GetRebalance(); r.GetGeneration() == o.Generation && !r.GetInterrupted() {
+	if r := past.Event(events[0]).GetRebalance(); r.GetGeneration() == o.Generation && !r.GetInterrupted() {
 		return r.GetRebalance()
 	}
 	return nil

@@ -114,7 +114,7 @@ func movedBy(e history.Event) []history.Change {
 }
 
 func isTopicDeletion(e history.Event) bool {
-	return e.Kind == history.OffsetsDeleted && e.Detail == "the topic was deleted"
+	return e.Kind == history.OffsetsDeleted && e.Detail == history.TopicDeleted
 }
 
 func isSameCause(a, b history.Event) bool {
@@ -181,6 +181,9 @@ func At(events []history.Event, at time.Time, current map[Partition]int64) Resul
 			case e.At.Before(at):
 				if e.Kind == history.GivenBack {
 					c.After = c.Before // the offset lives on at the broker
+				}
+				if known := r.Targets[p]; e.Kind == history.Progress && known.Offset == c.After.Offset {
+					c.After.Metadata = known.Metadata // samples have none
 				}
 				lastSeen[p], r.Targets[p] = e.At, Target{Position: c.After, KnownAt: e.At, IsSample: true}
 				if c.After.Offset < 0 { // a consumer may have committed a new offset since

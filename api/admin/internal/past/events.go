@@ -4,7 +4,6 @@ package past
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"google.golang.org/grpc/codes"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/recordbin"
 )
 
@@ -79,29 +77,14 @@ func List(events []history.Event, limit int) *adminpb.ListGroupEventsResponse {
 	return resp
 }
 
-// thin keeps evenly spaced samples, among them the latest. A kept sample inherits the positions of the dropped ones,
-// because a sample may lack the partitions that have not moved.
+// thin keeps evenly spaced samples, among them the latest.
 func thin(events []history.Event, samples, keep int) (kept []history.Event) {
-	if samples <= keep {
-		return events
-	}
-	seen, dropped := 0, map[restore.Partition]history.Change{}
+	seen := 0
 	for _, e := range events {
-		for _, c := range e.Changes {
-			if p := (restore.Partition{Topic: c.Topic, Number: c.Partition}); e.Kind == history.Progress {
-				dropped[p] = c
-			} else {
-				delete(dropped, p)
-			}
-		}
 		if e.Kind == history.Progress {
-			if seen++; keep <= 0 || seen*keep/samples == (seen-1)*keep/samples {
+			if seen++; seen*keep/samples <= (seen-1)*keep/samples {
 				continue
 			}
-			e.Changes = slices.SortedFunc(maps.Values(dropped), func(a, b history.Change) int {
-				return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-			})
-			clear(dropped)
 		}
 		kept = append(kept, e)
 	}

@@ -87,3 +87,25 @@ func TestGroupChanges(t *testing.T) {
 		t.Errorf("after a rebalance that was running at the start: got %q", text)
 	}
 }
+
+// TestMissedRebalances checks that the history fills only the gaps between two descriptions.
+func TestMissedRebalances(t *testing.T) {
+	var past []*adminpb.GroupEvent
+	changes := groupChanges{past: 1, recall: func(_ int64, limit int32) []*adminpb.GroupEvent { return past[max(len(past)-int(limit), 0):] }}
+	var got string
+	for _, generation := range []int32{2, 3, 6, 6} {
+		for n := int32(len(past)) + 1; n <= generation; n++ {
+			past = append(past, &adminpb.GroupEvent{Rebalance: &adminpb.PastRebalance{Generation: n}})
+		}
+		r := &adminpb.Rebalance{BeganMs: 10 * int64(generation), DurationMs: proto.Int64(0)}
+		g := &adminpb.DescribedGroup{State: "Stable", Generation: generation, Rebalance: r}
+		for line := range strings.Lines(changes.missed(g) + changes.next(g, time.UnixMilli(0))) {
+			if words := strings.Fields(line); len(words) > 2 && words[1] == "generation" {
+				got += words[2]
+			}
+		}
+	}
+	if got != "23456" {
+		t.Errorf("the printed generations are %s", got)
+	}
+}

@@ -1,0 +1,83 @@
+package past
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/lag"
+)
+
+// TestPlanAgainstTopics restores a deleted group with two topics. The broker has the offsets 10 to 20 of both.
+func TestPlanAgainstTopics(t *testing.T) {
+	id := [16]byte{1}
+	topic := Topic{ID: id, Logs: map[int32]lag.Range{0: {Start: 10, End: 20}}}
+	lost := func(topic string, offset int64, id [16]byte) history.Change {
+		return history.Change{
+			Topic: topic, Before: history.Position{Offset: offset, LeaderEpoch: 3, Metadata: "m", TopicID: id}, After: history.Position{Offset: history.None},
+		}
+	}
+	for _, c := range []struct {
+		lost history.Change
+		want string
+	}{
+		{lost("b", 20, id), "a=15/3/m b=20/3/m"},
+		{lost("b", 10, [16]byte{}), "a=15/3/m b=10/3/m"},
+		{lost("b", 9, id), "a=15/3/m b=10/0/m the broker has deleted records of b-0"},
+		{lost("b", 21, id), "a=15/3/m b=21/3/m the log of b-0 ends before"},
+		{lost("gone", 15, id), "a=15/3/m the plan leaves out gone-0"},
+		{lost("b", 15, [16]byte{2}), `FailedPrecondition the old offsets of group "g" do not fit topic b, which was deleted and created again: to restore only the other topics, add --topic a`},
+	} {
+		resp, err := Plan(&adminpb.PlanRestoreRequest{Group: "g", Target: &adminpb.PlanRestoreRequest_Deleted{Deleted: true}}, Facts{
+			Events: []history.Event{{At: time.Unix(1, 0), Kind: history.GroupDeleted, Changes: []history.Change{lost("a", 15, id), c.lost}}},
+			Topics: func([]string) (map[string]Topic, error) { return map[string]Topic{"a": topic, "b": topic}, nil },
+		})
+		var words []string
+		for _, c := range resp.GetPlan().GetChanges() {
+			words = append(words, fmt.Sprintf("%s=%d/%d/%s", c.GetTopic(), c.GetNew(), c.GetLeaderEpoch(), c.GetMetadata()))
+		}
+		got := strings.Join(append(words, resp.GetWarnings()...), " ")
+		if err != nil {
+			got = fmt.Sprint(status.Code(err), " ", status.Convert(err).Message())
+		}
+		if !strings.HasPrefix(got, c.want) || len(resp.GetWarnings()) > 0 != strings.Contains(c.want, "-0") {
+			t.Errorf("got %s\nwant %s", got, c.want)
+		}
+	}
+}
+
+func TestListThinsSamplesFirst(t *testing.T) {
+	var events []history.Event
+	for i, kind := range "rppppppRpp" {
+		e := history.Event{At: time.UnixMilli(int64(i)), Kind: history.Progress}
+		if kind != 'p' {
+			e.Kind, e.By.ClientID = history.Reset, "\xff"
+		}
+		events = append(events, e)
+	}
+	for limit, want := range map[int]string{1: "7", 2: "07", 3: "079", 6: "024679", 10: "0123456789", 50: "0123456789"} {
+		resp, got := List(events, limit), ""
+		for _, e := range resp.GetEvents() {
+			got += fmt.Sprint(e.GetAtMs())
+		}
+		if _, err := proto.Marshal(resp); err != nil || got != want || resp.GetTruncated() != (limit < 10) {
+			t.Errorf("limit %d: got %s, truncated: %t, %v; want %s", limit, got, resp.GetTruncated(), err, want)
+		}
+	}
+}
+
+func TestLatestDeletedGroups(t *testing.T) {
+	latest := Latest{Limit: 2}
+	for i := range int64(20) {
+		latest.Add(fmt.Sprint(i*7%20), history.Event{At: time.UnixMilli(i * 7 % 20)})
+	}
+	if r := latest.Response(); r.GetTotal() != 20 || len(r.GetGroups()) != 2 || r.GetGroups()[0].GetGroup() != "19" || r.GetGroups()[1].GetGroup() != "18" {
+		t.Error(r)
+	}
+}

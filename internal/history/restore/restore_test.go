@@ -1,0 +1,165 @@
+package restore
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+var kinds = map[string]history.Kind{
+	"sample": history.Progress, "reset": history.Reset, "rewind": history.Rewind, "delete": history.OffsetsDeleted, "drop": history.OffsetsDeleted,
+	"expire": history.OffsetsExpired, "deleted": history.GroupDeleted, "expired": history.GroupExpired, "taken": history.Taken, "given": history.GivenBack,
+}
+
+func number(s string) int64 {
+	n, err := strconv.ParseInt(s, 10, 64)
+	if err != nil {
+		return history.None
+	}
+	return n
+}
+
+// parse reads events like "20 reset@bob a:5~12>0 b:->3; 30 sample a:>4": the second, the kind with the user, and for each
+// topic the offsets before and after. ~12 is the second of the commit. "drop" deletes a topic, and "*3" is a count.
+func parse(text string) (events []history.Event) {
+	for line := range strings.SplitSeq(text, ";") {
+		words := strings.Fields(line)
+		kind, count, _ := strings.Cut(words[1], "*")
+		kind, user, _ := strings.Cut(kind, "@")
+		e := history.Event{At: time.Unix(number(words[0]), 0), Kind: kinds[kind], By: history.Actor{User: user}, Count: int(max(number(count), 0))}
+		if kind == "drop" {
+			e.Detail = history.TopicDeleted
+		}
+		for _, word := range words[2:] {
+			topic, move, _ := strings.Cut(word, ":")
+			before, after, _ := strings.Cut(move, ">")
+			before, committed, hasTime := strings.Cut(before, "~")
+			c := history.Change{Topic: topic, Before: history.Position{Offset: number(before)}, After: history.Position{Offset: number(after)}}
+			if hasTime {
+				c.Before.Committed = time.Unix(number(committed), 0)
+			}
+			e.Changes = append(e.Changes, c)
+		}
+		events = append(events, e)
+	}
+	return events
+}
+
+func format(r Result) string {
+	var words []string
+	for _, p := range slices.SortedFunc(maps.Keys(r.Targets), Partition.Compare) {
+		words = append(words, fmt.Sprint(p.Topic, "=", r.Targets[p].Offset))
+	}
+	for _, p := range r.Continued {
+		words = append(words, "continued:"+p.Topic)
+	}
+	for _, p := range r.Kept {
+		words = append(words, "kept:"+p.Topic)
+	}
+	return strings.Join(words, " ")
+}
+
+func TestRules(t *testing.T) {
+	at50 := func(events []history.Event, current map[Partition]int64) Result { return At(events, time.Unix(50, 0), current) }
+	for _, c := range []struct {
+		name                  string
+		rule                  func([]history.Event, map[Partition]int64) Result
+		events, current, want string
+	}{
+		{"undo: no change", Undo, "1 sample a:>5; 2 taken a:->5", "a=5", ""},
+		{"undo: only the latest", Undo, "1 reset a:9>5 b:9>5; 2 reset a:5>0", "a=0 b=5", "a=5"},
+		{"undo: a request for each topic", Undo, "1 reset a:9>0; 8 reset b:7>0; 15 reset c:6>0", "a=0 b=0 c=0", "a=9 b=7 c=6"},
+		{"undo: after a pause", Undo, "1 reset a:9>0; 12 reset b:7>0", "a=0 b=0", "b=7"},
+		{"undo: another operator", Undo, "1 reset@ann a:9>0; 2 reset@bob b:7>0", "a=0 b=0", "b=7"},
+		{"undo: members rewind together", Undo, "1 rewind@ann a:9>0; 2 rewind@bob b:7>0", "a=0 b=0", "a=9 b=7"},
+		{"undo: a reset that moved nothing", Undo, "1 reset a:9>0; 60 reset a:0>0", "a=0", "a=9"},
+		{"undo: the deletion of a topic", Undo, "1 reset a:9>0; 60 drop b:4>-", "a=0", "a=9"},
+		{"undo: the consumer is on its way", Undo, "1 reset a:9>0", "a=4", "a=9 continued:a"},
+		{"undo: the consumer has caught up", Undo, "1 reset a:9>0 b:9>0", "a=9 b=0", "b=9 kept:a"},
+		{"undo: the consumer has skipped records", Undo, "1 reset a:2>9", "a=12", "a=2 continued:a"},
+		{"undo: a new offset", Undo, "1 reset a:->9 b:->9", "a=9 b=12", "a=-1 kept:b"},
+		{"undo: a consumer after a deletion", Undo, "1 delete a:5>-", "a=12", "a=5 continued:a"},
+		{"undo: a group that expired empty", Undo, "1 expire a:5>-; 2 expired", "", "a=5"},
+
+		{"deleted: never", Deleted, "1 delete a:5>-", "", ""},
+		{"deleted: not the offsets that expired long before", Deleted, "1 expire b:3>-; 90 deleted a:5>-", "", "a=5"},
+		{"deleted: offsets expire one by one", Deleted, "1 delete c:1>-; 2 expire b:3>-; 90 expired a:5>-", "", "a=5 b=3"},
+		{"deleted: an offset expired twice", Deleted, "1 expire a:3>-; 90 expire a:5>-; 91 expired", "", "a=5"},
+		{"deleted: not an earlier group", Deleted, "1 expired b:3>-; 90 expired a:5>-", "", "a=5"},
+		{"deleted: a later group had no offsets", Deleted, "1 deleted a:3>-; 90 expired", "", "a=3"},
+		{"deleted: not a deleted topic", Deleted, "1 drop a:3>-; 90 expired", "", ""},
+		{"deleted: it exists again", Deleted, "1 expired a:5>-; 9 reset a:->1", "a=1", "a=5 continued:a"},
+
+		{"at: strictly before", at50, "40 sample a:>4; 50 sample a:>5", "a=9", "a=4"},
+		{"at: before the history", at50, "60 sample a:>4", "a=9", "kept:a"},
+		{"at: before the first offset", at50, "60 reset a:->4", "a=4", "kept:a"},
+		{"at: an unknown partition", at50, "40 sample a:>4; 60 sample a:>5 b:>5", "a=9 b=9", "a=4 kept:b"},
+		{"at: a partition without an offset", at50, "40 sample a:>4; 60 reset b:->5", "a=9 b=5", "a=4 b=-1"},
+		{"at: an offset may have come back", at50, "30 sample a:>4 b:>4; 40 delete b:4>-", "a=9 b=9", "a=4 kept:b"},
+		{"at: a later reset knows better", at50, "40 sample a:>4; 60 reset a:7~45>0", "a=0", "a=7"},
+		{"at: a later commit", at50, "40 sample a:>4; 60 reset a:7~55>0", "a=0", "a=4"},
+		{"at: a false commit time", at50, "40 sample a:>4; 60 reset a:7~1>0", "a=0", "a=4"},
+		{"at: an idle group without samples", at50, "60 deleted a:7~1>-", "", "a=7"},
+		{"at: among counted rewinds", at50, "44 rewind a:9>8; 52 rewind*5 a:8~44>2", "a=2", "a=2"},
+		{"at: the broker had the group", at50, "40 given a:4>-; 60 taken a:->9", "a=9", "a=4"},
+	} {
+		current := map[Partition]int64{}
+		for word := range strings.FieldsSeq(c.current) {
+			topic, offset, _ := strings.Cut(word, "=")
+			current[Partition{Topic: topic}] = number(offset)
+		}
+		if got := format(c.rule(parse(c.events), current)); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+// TestAtSkipsNothing compares At with the true offsets of a group that commits, and is reset and sampled at random.
+func TestAtSkipsNothing(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		none := history.Position{Offset: history.None}
+		now := []history.Position{none, none}
+		var truth [][]history.Position // before each second
+		var events []history.Event
+		for second := range rapid.Int64Range(1, 40).Draw(t, "seconds") {
+			truth = append(truth, slices.Clone(now))
+			at, p := time.Unix(second, 0), rapid.Int32Range(0, 1).Draw(t, "partition")
+			e := history.Event{At: at, Kind: rapid.SampledFrom([]history.Kind{0, 0, history.Progress, history.Reset, history.OffsetsDeleted}).Draw(t, "kind")}
+			before := now[p]
+			switch e.Kind {
+			case history.Progress:
+				for p, o := range now {
+					if o != none {
+						e.Changes = append(e.Changes, history.Change{Partition: int32(p), Before: none, After: history.Position{Offset: o.Offset}})
+					}
+				}
+			case history.Reset:
+				now[p] = history.Position{Offset: rapid.Int64Range(0, 9).Draw(t, "offset"), Committed: at}
+			case history.OffsetsDeleted:
+				now[p] = none
+			default:
+				now[p] = history.Position{Offset: before.Offset + rapid.Int64Range(1, 3).Draw(t, "records"), Committed: at}
+				continue
+			}
+			if e.Kind != history.Progress && before != now[p] {
+				e.Changes = []history.Change{{Partition: p, Before: before, After: now[p]}}
+			}
+			events = append(events, e)
+		}
+		for second, want := range truth {
+			for p, got := range At(events, time.Unix(int64(second), 0), nil).Targets {
+				if w := want[p.Number].Offset; got.Offset > w || got.Offset != w && (!got.IsSample || got.Offset < 0) {
+					t.Fatalf("second %d, partition %d: got %+v, but the offset was %d", second, p.Number, got, w)
+				}
+			}
+		}
+	})
+}
