@@ -19,6 +19,7 @@ type Config struct {
 	Advertise string // address that clients get for kcoord; if empty, it is Listen
 	Admin     string // address of the gRPC admin API; "" if off
 	HTTP      string // address for metrics and health checks; "" if off
+	HasPage   bool   // the HTTP port serves the page, too
 	Data      string // data folder; "" if not set
 	ClusterID string // the Kafka cluster that the data folder belongs to; if empty, it is the one that the folder names
 	Upstream  string // address of the broker, or a comma-separated list for a gateway

@@ -2,11 +2,15 @@ package server
 
 import (
 	"bufio"
+	"cmp"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/pprof"
+	"net/url"
 	"strconv"
 	"strings"
 	"sync"
@@ -16,12 +20,87 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
 
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/cmd/internal/web"
 	"github.com/kcoord/kcoord/internal/lag"
 )
 
-// newHTTP returns a server for metrics, health checks and profiles. The function checkReady returns why clients cannot
-// be served yet, or nil. The function warning returns a less serious problem, or "".
-func newHTTP(metrics http.Handler, checkReady func() error, warning func() string) *http.Server {
+// serveHTTP serves the HTTP port, or else the port for the page of kcoord dev.
+func (s *server) serveHTTP(l listeners, broker *admin.Broker, a *admin.Server) error {
+	socket, mux := l.page, http.NewServeMux()
+	if l.http != nil {
+		socket, mux = l.http, monitoringRoutes(s.metricsHandler(broker), s.checkReady, s.warning)
+	}
+	if socket == nil {
+		return nil
+	}
+	socket = limitConnections(socket, s.fileLimits.http)
+	if s.config.HasPage {
+		access := web.Access{Access: s.adminAccess}
+		if l.admin != nil {
+			access.Address = l.admin.Addr().(*net.TCPAddr).AddrPort()
+			access.Host, _, _ = net.SplitHostPort(s.config.Admin)
+		}
+		if access.TLS != nil {
+			stores, err := s.openStores(s.config.AdminSSL)
+			if err != nil {
+				return err
+			}
+			socket = web.WithHTTPS(socket, stores)
+		}
+		page := web.New(web.Options{Admin: a.InProcess(), Access: access, Health: s.problem})
+		page.Register(mux)
+		s.onClose(func(context.Context) error { page.Close(); return nil })
+	}
+	h := newHTTP(mux)
+	s.onClose(func(context.Context) error { return h.Close() }) // does not wait for requests: monitoring repeats them
+	s.serve("http", func() error { return h.Serve(socket) })
+	return nil
+}
+
+// pageURL returns the address of the page for a browser on this machine, or "" if the page is off.
+func (s *server) pageURL(l listeners) string {
+	socket := cmp.Or(l.http, l.page)
+	if socket == nil || l.admin == nil || !s.config.HasPage {
+		return ""
+	}
+	at := socket.Addr().(*net.TCPAddr)
+	u := url.URL{Scheme: "http", Host: at.String(), Path: "/"}
+	if at.IP.IsUnspecified() {
+		u.Host = net.JoinHostPort("localhost", strconv.Itoa(at.Port))
+	}
+	if c := s.adminAccess.TLS; c != nil && (c.ClientAuth != tls.NoClientCert || !at.IP.IsLoopback() && !at.IP.IsUnspecified()) {
+		u.Scheme = "https"
+	}
+	return u.String()
+}
+
+// problem returns what /readyz reports, or "" if all is well.
+func (s *server) problem() string {
+	if err := s.checkReady(); err != nil {
+		return err.Error()
+	}
+	return s.warning()
+}
+
+func (s *server) metricsHandler(broker *admin.Broker) metricsHandler {
+	metrics := metricsHandler{gatherer: s.metrics}
+	if s.config.GroupLag != "off" {
+		metrics.lag = func(ctx context.Context) (*lag.Snapshot, bool) {
+			node := s.nodes.open.Load()
+			if node == nil {
+				return nil, false
+			}
+			snapshot := s.lags.Quick(ctx, admin.LagSource(node, broker))
+			return snapshot, s.nodes.open.Load() == node
+		}
+	}
+	return metrics
+}
+
+// monitoringRoutes returns the routes for metrics, health checks and profiles. The function checkReady returns why
+// clients cannot be served yet, or nil. The function warning returns a less serious problem, or "".
+func monitoringRoutes(metrics http.Handler, checkReady func() error, warning func() string) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", metrics)
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
@@ -40,6 +119,11 @@ func newHTTP(metrics http.Handler, checkReady func() error, warning func() strin
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
 	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
+	return mux
+}
+
+// newHTTP returns a server that limits the size and the duration of requests.
+func newHTTP(mux *http.ServeMux) *http.Server {
 	return &http.Server{
 		Handler:        http.MaxBytesHandler(mux, 64<<10),
 		MaxHeaderBytes: 32 << 10,

@@ -9,8 +9,9 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
-// listeners are the open ports. kafka belongs to the first client listener; admin and http may be nil.
-type listeners struct{ kafka, admin, http net.Listener }
+// listeners are the open ports. kafka belongs to the first client listener; the others may be nil. kcoord dev opens page
+// if the setting http is absent.
+type listeners struct{ kafka, admin, http, page net.Listener }
 
 func (s *server) openListeners() (l listeners, err error) {
 	for _, c := range s.config.Listeners {
@@ -19,11 +20,15 @@ func (s *server) openListeners() (l listeners, err error) {
 		}
 	}
 	l.kafka = s.clientListeners[0].socket
+	page := ""
+	if s.isEmbedded && s.config.HasPage && s.config.Admin != "" && s.config.IsDefault("http") {
+		page = "127.0.0.1:0" // a fixed port could take one that the user needs
+	}
 	for _, one := range []struct {
 		listener *net.Listener
 		address  string
 		flag     string
-	}{{&l.admin, s.config.Admin, "--admin"}, {&l.http, s.config.HTTP, "--http"}} {
+	}{{&l.admin, s.config.Admin, "--admin"}, {&l.http, s.config.HTTP, "--http"}, {&l.page, page, "--http"}} {
 		if one.address == "" {
 			continue
 		}

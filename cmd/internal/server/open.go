@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"net"
 	"path/filepath"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
@@ -147,11 +145,11 @@ func (s *server) serveClients(l listeners, advertised string) error {
 	}
 	s.onClose(func(context.Context) error { broker.Close(); return nil })
 	s.lags.KeepPartitions = s.config.GroupLag == "partitions"
-	if l.http != nil {
-		s.serveHTTP(l.http, broker)
-	}
 	s.kafka = s.newKafka()
 	a := s.serveAdmin(l, broker, advertised)
+	if err := s.serveHTTP(l, broker, a); err != nil {
+		return err
+	}
 	s.onClose(func(ctx context.Context) error {
 		if err := s.kafka.Shutdown(ctx); err != nil {
 			s.log.Warn().Msg("closed connections with pending requests, because shutdown.timeout.ms had passed")
@@ -166,23 +164,6 @@ func (s *server) serveClients(l listeners, advertised string) error {
 	}
 	s.listening.Store(true)
 	return nil
-}
-
-func (s *server) serveHTTP(l net.Listener, broker *admin.Broker) {
-	metrics := metricsHandler{gatherer: s.metrics}
-	if s.config.GroupLag != "off" {
-		metrics.lag = func(ctx context.Context) (*lag.Snapshot, bool) {
-			node := s.nodes.open.Load()
-			if node == nil {
-				return nil, false
-			}
-			snapshot := s.lags.Quick(ctx, admin.LagSource(node, broker))
-			return snapshot, s.nodes.open.Load() == node
-		}
-	}
-	h := newHTTP(metrics, s.checkReady, s.warning)
-	s.onClose(func(context.Context) error { return h.Close() }) // does not wait for requests: monitoring repeats them
-	s.serve("http", func() error { return h.Serve(limitConnections(l, s.fileLimits.http)) })
 }
 
 func (s *server) newKafka() *kafka.Server {

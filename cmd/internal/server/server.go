@@ -180,7 +180,14 @@ func (s *server) logStarted(l listeners, advertised string) {
 	if s.quorum != nil {
 		e = e.Stringer("quorum", s.quorum.port.Addr()).Int32("node", s.quorum.membership.NodeID)
 	}
+	page := s.pageURL(l)
+	if page != "" {
+		e = e.Str("page", page)
+	}
 	e.Msg("kcoord has started")
+	if page != "" && s.isEmbedded {
+		s.log.Info().Msgf("see your groups and transactions at %s", page)
+	}
 }
 
 // currentConfig returns the settings after the latest reload.

@@ -1,0 +1,11 @@
+// Package web serves the read-only page on the HTTP port.
+//
+// The page has no rights of its own. It passes the visitor's token and certificate to the admin API with each call, and
+// access.go adds the rules that the admin API gets from its address and its TLS. The only state is a cache of downgrade
+// plans, which all visitors share, because everyone who may read sees everything.
+//
+// Each view is complete HTML. The script fetches the same URL again and applies the differences.
+//
+// Clients choose most names. Templates pass them through the template "name" or the function text, and commands come
+// from package shell. A name is never a part of a URL's path, because browsers would resolve "..".
+package web

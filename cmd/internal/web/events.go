@@ -1,0 +1,124 @@
+package web
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+)
+
+var (
+	undoableKinds = []string{"reset", "rewind", "offsets-deleted", "offsets-expired", "group-deleted", "group-expired"}
+	exactKinds    = append([]string{"taken", "given-back", "rebalanced", "commit-refused"}, undoableKinds...)
+)
+
+// event is an event of a group, with the words that describe it.
+type event struct{ *adminpb.GroupEvent }
+
+func newestFirst(events []*adminpb.GroupEvent) (all []event) {
+	for _, e := range slices.Backward(events) {
+		all = append(all, event{e})
+	}
+	return all
+}
+
+// latestChange returns the first event that can be undone, or nil.
+func latestChange(newestFirst []event) *event {
+	if i := slices.IndexFunc(newestFirst, event.IsUndoable); i >= 0 {
+		return &newestFirst[i]
+	}
+	return nil
+}
+
+// IsUndoable reports whether the history has the offsets from before the event.
+func (e event) IsUndoable() bool { return slices.Contains(undoableKinds, e.GetKind()) }
+
+// EndsGroup reports whether the group was deleted or has expired.
+func (e event) EndsGroup() bool { return strings.HasPrefix(e.GetKind(), "group-") }
+
+// Label returns the kind in one or two words.
+func (e event) Label() string { return strings.ReplaceAll(e.GetKind(), "-", " ") }
+
+// Headline returns the beginning of a sentence about an event that can be undone.
+func (e event) Headline() string {
+	return map[string]string{
+		"reset": "Offsets were reset", "rewind": "Offsets were moved back", "offsets-deleted": "Offsets were deleted",
+		"offsets-expired": "Offsets expired", "group-deleted": "The group was deleted", "group-expired": "The group expired",
+	}[e.GetKind()]
+}
+
+// Who describes the client or operator behind the event. It returns "" if there is none.
+func (e event) Who() string { return actor(e.GetBy()) }
+
+func actor(a *adminpb.Actor) string {
+	who := client(a.GetPrincipal(), cmp.Or(a.GetUser(), a.GetClientId()), a.GetClientHost())
+	var more []string
+	if who != "" {
+		more = append(more, who)
+	}
+	if a.GetMemberId() != "" {
+		more = append(more, "member "+short(a.GetMemberId()))
+	}
+	if a.GetMemberId() != "" && a.Generation != nil {
+		more = append(more, fmt.Sprint("generation ", a.GetGeneration()))
+	}
+	if a.GetTransactionalId() != "" {
+		more = append(more, "transaction "+short(a.GetTransactionalId()))
+	}
+	return strings.Join(more, ", ")
+}
+
+// What describes the cause and the effect of the event.
+func (e event) What() string {
+	var parts []string
+	add := func(isKnown bool, format string, args ...any) {
+		if isKnown {
+			parts = append(parts, sentence(fmt.Sprintf(format, args...)))
+		}
+	}
+	if past := e.GetRebalance(); past != nil {
+		r := past.GetRebalance()
+		add(r.GetCause() != "", "%s", r.GetCause())
+		add(!past.GetInterrupted(), "Generation %d has %s after %s", past.GetGeneration(), count(past.GetMembers(), "member"), millis(r.GetDurationMs()))
+		add(past.GetInterrupted(), "The next rebalance interrupted it after %s", millis(r.GetDurationMs()))
+		add(r.GetLateMembers() > 0, "%s did not join in time", count(r.GetLateMembers(), "member"))
+		add(r.GetReason() != "", "The client says: %s", cut(r.GetReason(), 200))
+	}
+	add(len(e.GetChanges()) > 0, "%s", summarize(e.GetChanges()))
+	add(e.GetDetail() != "", "Cause: %s", e.GetDetail())
+	add(e.GetCount() > 1, "This happened %s", count(e.GetCount(), "time"))
+	return strings.Join(parts, " ")
+}
+
+// summarize says how far some offsets have moved.
+func summarize(moves []*adminpb.OffsetMove) string {
+	var back, forward, deleted, set int64
+	for _, m := range moves {
+		switch {
+		case m.After == nil:
+			deleted++
+		case m.Before == nil:
+			set++
+		default:
+			back, forward = back+max(m.GetBefore()-m.GetAfter(), 0), forward+max(m.GetAfter()-m.GetBefore(), 0)
+		}
+	}
+	var parts []string
+	add := func(n int64, noun, verb string) {
+		if n > 0 {
+			parts = append(parts, count(n, noun)+" "+verb)
+		}
+	}
+	add(back, "record", "back")
+	add(forward, "record", "skipped")
+	add(deleted, "offset", "removed")
+	add(set, "offset", "added")
+	return count(len(moves), "partition") + ": " + cmp.Or(enumerate(parts), "no change")
+}
+
+// FirstChanges returns as many changes as a table shows.
+func (e event) FirstChanges() []*adminpb.OffsetMove {
+	return e.GetChanges()[:min(len(e.GetChanges()), 12)]
+}

@@ -1,0 +1,159 @@
+package web
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/web/chart"
+)
+
+// charts are the charts of a group. They share their axis of time.
+type charts struct {
+	Lag, Offsets chart.Plot
+	LagUnknown   string // why the lag has gaps
+	InSeconds    bool   // the unit of Lag
+	Chosen       string // the only partition in Offsets, or ""
+	Ticks        []chart.Tick
+	Lanes        paged[lane]
+	Rebalances   []chart.Mark
+}
+
+func (g *groupView) draw(lag *adminpb.ListGroupLagResponse, exact, samples []*adminpb.GroupEvent) charts {
+	events := slices.Concat(samples, exact)
+	slices.SortStableFunc(events, func(a, b *adminpb.GroupEvent) int { return cmp.Compare(a.GetAtMs(), b.GetAtMs()) })
+	axis := g.axis(lag.GetPoints(), events)
+	var changes, rebalances []chart.Event
+	for _, e := range newestFirst(exact) {
+		mark := chart.Event{At: e.GetAtMs(), Label: e.Label(), Title: formatTime(e.GetAtMs()) + " " + e.Label() + ". " + e.What()}
+		if r := e.GetRebalance().GetRebalance(); r != nil {
+			mark.Label, mark.Since = short(r.GetCause()), e.GetAtMs()-r.GetDurationMs()
+			rebalances = append(rebalances, mark)
+		} else if e.IsUndoable() {
+			changes = append(changes, mark)
+		}
+	}
+	c := charts{
+		LagUnknown: lag.GetEndsUnknown(), InSeconds: g.Param("unit") == "seconds", Chosen: partitions(g.chosenPartition()), Ticks: axis.Ticks(),
+		Lanes: pageOf(g.view, "lanes", g.lanes(axis, exact), 12), Rebalances: axis.Marks(rebalances),
+	}
+	c.Lag = chart.Area(axis, lagLine(lag.GetPoints(), c.InSeconds), c.InSeconds)
+	c.Offsets = chart.Steps(axis, g.offsetLines(axis, events))
+	c.Lag.Marks = axis.Marks(changes)
+	c.Offsets.Marks = c.Lag.Marks
+	return c
+}
+
+// axis returns the chosen range of time. If the visitor has chosen none, a short history gets the whole width.
+func (g *groupView) axis(lag []*adminpb.LagPoint, events []*adminpb.GroupEvent) chart.Axis {
+	now := g.Now.UnixMilli()
+	axis := chart.Axis{From: now - g.Range.Length.Milliseconds(), To: now}
+	if g.Param("range") != "" || len(events) == 0 {
+		return axis
+	}
+	first := events[0].GetAtMs() - events[0].GetRebalance().GetRebalance().GetDurationMs()
+	if i := slices.IndexFunc(lag, func(p *adminpb.LagPoint) bool { return p.Lag != nil }); i >= 0 {
+		first = min(first, lag[i].GetAtMs())
+	}
+	axis.From = max(axis.From, now-max((now-first)*51/50, (10*time.Second).Milliseconds()))
+	return axis
+}
+
+func lagLine(points []*adminpb.LagPoint, inSeconds bool) chart.Line {
+	line := chart.Line{Name: "Lag"}
+	for _, p := range points {
+		point := chart.Point{At: p.GetAtMs(), Value: p.GetLag(), IsGap: p.Lag == nil}
+		if inSeconds {
+			point.Value, point.IsGap = int64(p.GetLagSeconds()), p.LagSeconds == nil
+		}
+		line.Points = append(line.Points, point)
+	}
+	return line
+}
+
+// maxLines is the number of colors for lines.
+const maxLines = 6
+
+// offsetLines returns a line for each partition. If these are too many, a line is the sum of a topic, or of all topics.
+func (g *groupView) offsetLines(axis chart.Axis, events []*adminpb.GroupEvent) []chart.Line {
+	now := &adminpb.GroupEvent{AtMs: axis.To, Kind: "progress"}
+	for _, o := range g.Group.GetOffsets() {
+		now.Changes = append(now.Changes, &adminpb.OffsetMove{Topic: o.GetTopic(), Partition: o.GetPartition(), After: new(o.GetOffset())})
+	}
+	events = append(events, now)
+
+	// A partition begins with its first known offset. Otherwise a sum would jump at the first sample of each partition.
+	offsets, chosen := map[partitionID]*int64{}, g.chosenPartition()
+	for _, e := range events {
+		for _, m := range e.GetChanges() {
+			id := partitionID{m.GetTopic(), m.GetPartition()}
+			if _, isKnown := offsets[id]; isKnown || chosen != nil && id != (partitionID{chosen[0].Topic, chosen[0].Partitions[0]}) {
+				continue
+			}
+			if offsets[id] = m.Before; e.GetKind() == "progress" {
+				offsets[id] = m.After
+			}
+		}
+	}
+	lines, lineOf := assignLines(slices.Collect(maps.Keys(offsets)))
+	sums, counts := make([]int64, len(lines)), make([]int, len(lines))
+	count := func(id partitionID, sign int) {
+		if offset := offsets[id]; offset != nil {
+			sums[lineOf[id]] += int64(sign) * *offset
+			counts[lineOf[id]] += sign
+		}
+	}
+	for id := range offsets {
+		count(id, 1)
+	}
+	apply := func(e *adminpb.GroupEvent, offset func(*adminpb.OffsetMove) *int64) {
+		isChanged := e == now
+		for _, m := range e.GetChanges() {
+			id := partitionID{m.GetTopic(), m.GetPartition()}
+			if _, isShown := lineOf[id]; isShown {
+				count(id, -1)
+				offsets[id], isChanged = offset(m), true
+				count(id, 1)
+			}
+		}
+		for i := range lines {
+			if isChanged {
+				lines[i].Points = append(lines[i].Points, chart.Point{At: e.GetAtMs(), Value: sums[i], IsGap: counts[i] == 0})
+			}
+		}
+	}
+	for _, e := range events {
+		if e.GetKind() != "progress" {
+			apply(e, func(m *adminpb.OffsetMove) *int64 { return m.Before })
+		}
+		apply(e, func(m *adminpb.OffsetMove) *int64 { return m.After })
+	}
+	return lines
+}
+
+// assignLines returns at most maxLines empty lines, and the index of the line of each partition.
+func assignLines(ids []partitionID) (lines []chart.Line, lineOf map[partitionID]int) {
+	slices.SortFunc(ids, func(a, b partitionID) int {
+		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.number, b.number))
+	})
+	sizes := map[string]int{}
+	for _, id := range ids {
+		sizes[id.topic]++
+	}
+	lineOf = map[partitionID]int{}
+	for i, id := range ids {
+		switch isNewTopic := i == 0 || id.topic != ids[i-1].topic; {
+		case len(ids) <= maxLines:
+			lines = append(lines, chart.Line{Name: fmt.Sprint(short(id.topic), " ", id.number)})
+		case len(sizes) <= maxLines && isNewTopic:
+			lines = append(lines, chart.Line{Name: short(id.topic) + ", sum of " + count(sizes[id.topic], "partition")})
+		case i == 0:
+			lines = append(lines, chart.Line{Name: "sum of " + count(len(ids), "partition") + " in " + count(len(sizes), "topic")})
+		}
+		lineOf[id] = len(lines) - 1
+	}
+	return lines, lineOf
+}

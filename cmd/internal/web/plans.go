@@ -1,0 +1,111 @@
+package web
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+)
+
+const (
+	maxPlans = 32
+	// planWait is how long a view waits for a plan before it shows the progress.
+	planWait = 200 * time.Millisecond
+	// planBackoff is the time after which a failed plan is tried again.
+	planBackoff = 10 * time.Second
+)
+
+// plans computes downgrade plans in the background, and keeps the latest ones. A plan reads all records, so only one
+// runs at a time.
+type plans struct {
+	closed context.Context
+	cancel context.CancelFunc
+
+	mu      sync.Mutex
+	byKey   map[planKey]*planState
+	running chan struct{} // closed when the running plan ends; nil if none runs
+}
+
+type planKey struct {
+	to    string
+	epoch int64 // of the finalized version
+}
+
+// planState is a plan, its progress or its error. The zero value waits for another plan.
+type planState struct {
+	Began    time.Time
+	Progress *adminpb.PlanProgress
+	Result   *adminpb.DowngradePlan
+	Error    string
+}
+
+func newPlans() *plans {
+	p := &plans{byKey: map[planKey]*planState{}}
+	p.closed, p.cancel = context.WithCancel(context.Background())
+	return p
+}
+
+// get returns the state of a plan that began after a time. It starts one if necessary, with the credentials of ctx.
+func (p *plans) get(ctx context.Context, client adminpb.VersionsClient, key planKey, after time.Time) planState {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	state := p.byKey[key]
+	if state == nil || state.Began.Before(after) || state.Error != "" && time.Since(state.Began) > planBackoff {
+		if p.running != nil {
+			return planState{}
+		}
+		state = p.start(ctx, client, key)
+	}
+	if state.Result == nil && state.Error == "" {
+		running := p.running
+		p.mu.Unlock()
+		select {
+		case <-running:
+		case <-time.After(planWait):
+		}
+		p.mu.Lock()
+	}
+	return *state
+}
+
+// start starts a plan, and evicts the oldest one if necessary. The caller holds p.mu.
+func (p *plans) start(ctx context.Context, client adminpb.VersionsClient, key planKey) *planState {
+	if len(p.byKey) >= maxPlans {
+		delete(p.byKey, slices.MinFunc(slices.Collect(maps.Keys(p.byKey)), func(a, b planKey) int { return p.byKey[a].Began.Compare(p.byKey[b].Began) }))
+	}
+	state := &planState{Began: time.Now()}
+	p.byKey[key], p.running = state, make(chan struct{})
+	go func() {
+		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		defer cancel()
+		defer context.AfterFunc(p.closed, cancel)()
+		plan, err := p.compute(ctx, client, key.to, state)
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		state.Result, state.Error = plan, status.Convert(err).Message()
+		close(p.running)
+		p.running = nil
+	}()
+	return state
+}
+
+func (p *plans) compute(ctx context.Context, client adminpb.VersionsClient, to string, state *planState) (*adminpb.DowngradePlan, error) {
+	stream, err := client.PlanDowngrade(ctx, &adminpb.PlanDowngradeRequest{To: to})
+	if err != nil {
+		return nil, err
+	}
+	for {
+		resp, err := stream.Recv()
+		if err != nil || resp.GetPlan() != nil {
+			return resp.GetPlan(), err
+		}
+		p.mu.Lock()
+		state.Progress = resp.GetProgress()
+		p.mu.Unlock()
+	}
+}

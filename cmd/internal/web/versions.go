@@ -1,0 +1,55 @@
+package web
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/metadataversion"
+)
+
+// versionsView shows the finalized version, and what a downgrade would lose.
+type versionsView struct {
+	*view
+	Versions *adminpb.DescribeVersionsResponse
+	Releases []string // older ones, the newest first
+	To       string   // as the visitor wrote it
+	Invalid  string   // why To is no version
+	Plan     *planState
+}
+
+func (p *Page) loadVersions(ctx context.Context, v *view) any {
+	v.Title = "Versions"
+	s := &versionsView{view: v, To: strings.TrimSpace(v.Param("to"))}
+	fetch(ctx, v, "the version", &s.Versions, v.api.DescribeVersions, &adminpb.DescribeVersionsRequest{})
+	v.calls.Wait()
+	current, err := metadataversion.Parse(s.Versions.GetMetadataVersion())
+	if err != nil {
+		return s
+	}
+	for version := range metadataversion.All() {
+		if version < current && version.Release() != current.Release() {
+			s.Releases = append(s.Releases, version.Release())
+		}
+	}
+	s.Releases = slices.Compact(s.Releases)
+	slices.Reverse(s.Releases)
+	if s.To == "" {
+		return s
+	}
+	if _, err := metadataversion.ParseTarget(s.To); err != nil {
+		s.Invalid, v.status = err.Error(), http.StatusBadRequest
+		return s
+	}
+	// The link for a new plan has the time of the click, so that updates of the view do not start further plans.
+	after, _ := strconv.ParseInt(v.Param("after"), 10, 64)
+	if after > v.Now.UnixMilli() {
+		after = 0
+	}
+	s.Plan = new(p.plans.get(ctx, v.api, planKey{s.To, s.Versions.GetEpoch()}, time.UnixMilli(after)))
+	return s
+}

@@ -1,0 +1,119 @@
+package web
+
+import (
+	"bytes"
+	"context"
+	"embed"
+	"errors"
+	"html/template"
+	"net/http"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+)
+
+//go:embed templates static/page.css static/page.js static/icon.svg
+var files embed.FS
+
+// templates are parsed on first use, so that they delay neither the start nor kcoord's commands.
+var templates = sync.OnceValue(func() *template.Template {
+	return template.Must(template.New("").Funcs(functions).ParseFS(files, "templates/*.html"))
+})
+
+// Options configures a Page.
+type Options struct {
+	Admin  grpc.ClientConnInterface // from admin.Server.InProcess
+	Access Access
+	// Health returns what /readyz reports about this node, or "" if all is well.
+	Health func() string
+}
+
+// Page serves the views and their files.
+type Page struct {
+	Options
+	api     api
+	renders chan struct{} // one element for each view in flight
+	plans   *plans
+}
+
+// api is the part of the admin API that the page reads.
+type api struct {
+	adminpb.NodeClient
+	adminpb.GroupsClient
+	adminpb.LagsClient
+	adminpb.HistoryClient
+	adminpb.TransactionsClient
+	adminpb.ProducersClient
+	adminpb.QuorumClient
+	adminpb.VersionsClient
+}
+
+const (
+	maxRenders = 16
+	// renderWait is how long a request waits if maxRenders views are in flight.
+	renderWait = time.Second
+)
+
+var errBusy = errors.New("kcoord is serving too many views of its page: try again")
+
+// New returns a page. Call Close to end its work in the background.
+func New(o Options) *Page {
+	c := o.Admin
+	return &Page{Options: o, renders: make(chan struct{}, maxRenders), plans: newPlans(), api: api{
+		adminpb.NewNodeClient(c), adminpb.NewGroupsClient(c), adminpb.NewLagsClient(c), adminpb.NewHistoryClient(c),
+		adminpb.NewTransactionsClient(c), adminpb.NewProducersClient(c), adminpb.NewQuorumClient(c), adminpb.NewVersionsClient(c),
+	}}
+}
+
+// Close cancels the downgrade plan that is being computed.
+func (p *Page) Close() { p.plans.cancel() }
+
+// Register adds the routes of the page. All of them are in one folder, so that links can be relative.
+func (p *Page) Register(mux *http.ServeMux) {
+	mux.Handle("GET /{$}", p.view("now", loadNow))
+	mux.Handle("GET /group", p.view("group", loadGroup))
+	mux.Handle("GET /transactions", p.view("transactions", loadTransactions))
+	mux.Handle("GET /versions", p.view("versions", p.loadVersions))
+	for name, contentType := range map[string]string{
+		"page.css": "text/css; charset=utf-8", "page.js": "text/javascript; charset=utf-8", "icon.svg": "image/svg+xml",
+	} {
+		mux.Handle("GET /"+name, p.guard(func(w http.ResponseWriter, r *http.Request, _ *adminpb.DescribeNodeResponse) {
+			w.Header().Set("Content-Type", contentType)
+			http.ServeFileFS(w, r, files, "static/"+name)
+		}))
+	}
+}
+
+// view returns the handler of a view. The function load returns the data for the template of that name.
+func (p *Page) view(name string, load func(context.Context, *view) any) http.Handler {
+	return p.guard(func(w http.ResponseWriter, r *http.Request, node *adminpb.DescribeNodeResponse) {
+		page, status, err := p.render(r, name, node, load)
+		if err != nil {
+			http.Error(w, err.Error(), status)
+			return
+		}
+		w.Header().Set("Content-Type", "text/html; charset=utf-8")
+		w.WriteHeader(status)
+		_, _ = w.Write(page) // fails only if the browser has left
+	})
+}
+
+func (p *Page) render(r *http.Request, name string, node *adminpb.DescribeNodeResponse, load func(context.Context, *view) any) (page []byte, status int, err error) {
+	select {
+	case p.renders <- struct{}{}:
+		defer func() { <-p.renders }()
+	case <-time.After(renderWait):
+		return nil, http.StatusServiceUnavailable, errBusy
+	}
+	v := p.newView(r, name, node)
+	ctx, cancel := context.WithTimeout(r.Context(), v.timeout())
+	defer cancel()
+	var out bytes.Buffer
+	if err := templates().ExecuteTemplate(&out, name+".html", load(ctx, v)); err != nil {
+		return nil, http.StatusInternalServerError, err
+	}
+	return out.Bytes(), v.status, nil
+}
