@@ -119,6 +119,8 @@ var readMethods = map[string]bool{
 	adminpb.History_ListGroupEvents_FullMethodName:                  true,
 	adminpb.History_ListDeletedGroups_FullMethodName:                true,
 	adminpb.History_PlanRestore_FullMethodName:                      true,
+	adminpb.Lags_ListGroupLag_FullMethodName:                        true,
+	adminpb.Lags_SurveyGroups_FullMethodName:                        true,
 	adminpb.Moves_PlanMoves_FullMethodName:                          true,
 	adminpb.Offsets_ListOffsets_FullMethodName:                      true,
 	adminpb.Offsets_PlanOffsets_FullMethodName:                      true,

@@ -14,6 +14,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/logtimes"
+	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
 
 // Broker asks the brokers for what only they know: which partitions exist, where their logs start and end, and which
@@ -22,6 +24,11 @@ type Broker struct {
 	raw     *kgo.Client
 	client  *kadm.Client
 	timeout time.Duration // limits each call of a method
+
+	// Each kind of caller has a Finder of its own, because a Finder keeps only the answers that its latest query needs.
+	allAges  *timeline.Finder // for all groups at once
+	someAges *timeline.Finder // for the partitions of single groups
+	pastAges *timeline.Finder // for charts
 }
 
 const brokerTimeout = 5 * time.Second
@@ -35,7 +42,12 @@ func NewBroker(options ...kgo.Opt) (*Broker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("admin: a client for the broker: %w", err)
 	}
-	return &Broker{client, kadm.NewClient(client), brokerTimeout}, nil
+	b := &Broker{raw: client, client: kadm.NewClient(client), timeout: brokerTimeout}
+	finder := func(precision float64) *timeline.Finder {
+		return &timeline.Finder{Brokers: logtimes.Brokers{Client: client, Metadata: b.metadata}, Precision: precision}
+	}
+	b.allAges, b.someAges, b.pastAges = finder(0.05), finder(0.005), finder(0.2)
+	return b, nil
 }
 
 // Close closes the connections.

@@ -7,12 +7,15 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/lags"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
 
 // LagSource returns the source from which the lag of a node's groups is computed.
@@ -23,8 +26,11 @@ type lagSource struct {
 	broker *Broker
 }
 
-// rangesTimeout is shorter than the wait of a scrape, so that it gets the lag of the other brokers if one hangs.
-const rangesTimeout = 4 * time.Second
+// Together, these limits are shorter than the wait of a scrape, so that it gets the lag of the other brokers if one hangs.
+const (
+	rangesTimeout = 4 * time.Second
+	agesTimeout   = 800 * time.Millisecond // the next computation continues the search
+)
 
 func (s lagSource) Shards() int { return int(s.node.Partitions()) }
 
@@ -34,7 +40,13 @@ func (s lagSource) Ranges(topics []string) (lag.Ranges, error) {
 	return s.broker.logRanges(ctx, topics)
 }
 
-func (s lagSource) Scan(shard int, visit func(string, []lag.Offset)) error {
+func (s lagSource) Lines(queries []timeline.Query) []*timeline.Line {
+	ctx, cancel := context.WithTimeout(context.Background(), agesTimeout)
+	defer cancel()
+	return s.broker.allAges.Find(ctx, queries)
+}
+
+func (s lagSource) Scan(shard int, visit func(lag.Scanned)) error {
 	var unreadable error
 	err := s.node.ScanGroups(shard, func(g group.Scanned) {
 		if g.IsUnreadable {
@@ -42,13 +54,75 @@ func (s lagSource) Scan(shard int, visit func(string, []lag.Offset)) error {
 			return
 		}
 		if g.Members == nil {
-			visit(g.ID, slices.DeleteFunc(g.Offsets, isNegative))
-		} else {
-			visit(g.ID, withUncommitted(g.Offsets, described(*g.Members).Members))
+			visit(lag.Scanned{ID: g.ID, Offsets: slices.DeleteFunc(g.Offsets, isNegative)})
+			return
 		}
+		r := g.Members.Rebalance
+		scanned := lag.Scanned{
+			ID: g.ID, Offsets: withUncommitted(g.Offsets, described(*g.Members).Members),
+			Active: slices.MaxFunc([]time.Time{g.Committed, r.Began, r.Ended}, time.Time.Compare),
+		}
+		if r.Running() {
+			scanned.RebalancingSince = r.Began
+		}
+		visit(scanned)
 	})
 	return cmp.Or(err, unreadable)
 }
+
+// newLags returns the service Lags.
+func newLags(o Options, cache *lag.Cache) *lags.Server {
+	g := &groups{owners: o.CurrentNode, broker: o.Broker}
+	return &lags.Server{Backend: lagsBackend{o, cache, g}}
+}
+
+// lagsBackend implements lags.Backend.
+type lagsBackend struct {
+	options Options
+	cache   *lag.Cache
+	groups  *groups
+}
+
+func (b lagsBackend) Node() (*coordinator.Node, error) {
+	if n := b.options.node(); n != nil {
+		return n, nil
+	}
+	return nil, status.Error(codes.Unavailable, "this server cannot scan its groups")
+}
+
+func (b lagsBackend) Overview(ctx context.Context, n *coordinator.Node, from, to int) ([]group.Response, error) {
+	return await(ctx, func(reply func([]group.Response, error)) { n.SomeGroups(from, to, group.Overview{}, reply) })
+}
+
+func (b lagsBackend) Lag(ctx context.Context, n *coordinator.Node) *lag.Snapshot {
+	return b.cache.Best(ctx, LagSource(n, b.options.Broker))
+}
+
+func (b lagsBackend) AddOwners(resp *adminpb.ListGroupsResponse) { b.groups.owners.addOwners(resp) }
+
+func (b lagsBackend) BrokerGroups(ctx context.Context) *adminpb.ListGroupsResponse {
+	req, resp := &adminpb.ListGroupsRequest{Broker: true, Lag: true}, &adminpb.ListGroupsResponse{}
+	b.groups.addBrokerLag(ctx, resp, b.groups.owners.addBrokerGroups(ctx, req, nil, resp))
+	return resp
+}
+
+func (b lagsBackend) Offsets(ctx context.Context, id string) ([]*adminpb.PartitionOffset, error) {
+	offsets, err := committedOffsets(ctx, b.options.Coordinator, id, nil)
+	if isAtBroker(err) {
+		return nil, nil
+	}
+	return offsets, err
+}
+
+func (b lagsBackend) Ranges(ctx context.Context, topics []string) (lag.Ranges, error) {
+	return b.options.Broker.logRanges(ctx, topics)
+}
+
+func (b lagsBackend) Lines(ctx context.Context, queries []timeline.Query) []*timeline.Line {
+	return b.options.Broker.pastAges.Find(ctx, queries)
+}
+
+func (lagsBackend) Status(err error) error { return coordinatorStatus(err) }
 
 // isNegative reports whether a client has committed a negative offset, which has no lag.
 func isNegative(o lag.Offset) bool { return o.Offset < 0 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/lags"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/lag"
@@ -114,10 +115,7 @@ func (g *groups) addLag(ctx context.Context, req *adminpb.ListGroupsRequest, res
 		if !ok || l.MovingTo != "" {
 			continue
 		}
-		if sum, isKnown := found.Lag(); isKnown {
-			l.Lag = &sum
-		}
-		l.UncommittedPartitions = int32(found.Uncommitted)
+		lags.SetLag(l, &found)
 	}
 	return nil
 }
@@ -149,10 +147,15 @@ func (g *groups) addBrokerLag(ctx context.Context, resp *adminpb.ListGroupsRespo
 	}
 	resp.EndsUnknown = cmp.Or(resp.EndsUnknown, addLogRanges(ctx, g.broker, all))
 	for _, l := range resp.BrokerGroups {
+		isAgeUnknown := false
 		for _, o := range offsets[l.Group] {
 			if o.Lag != nil {
-				l.Lag = new(l.GetLag() + max(o.GetLag(), 0))
+				l.Lag, l.LagSeconds = new(l.GetLag()+max(o.GetLag(), 0)), new(max(l.GetLagSeconds(), o.GetLagSeconds()))
+				isAgeUnknown = isAgeUnknown || o.LagSeconds == nil
 			}
+		}
+		if isAgeUnknown && l.GetLagSeconds() == 0 { // as in lag.Total
+			l.LagSeconds = nil
 		}
 	}
 }

@@ -116,6 +116,7 @@ func addLogRanges(ctx context.Context, b *Broker, offsets []*adminpb.PartitionOf
 			o.Lag = &lag
 		}
 	}
+	b.addAges(ctx, logs, offsets)
 	return unknown
 }
 

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,7 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
 
 // logRanges returns the ranges of all partitions of some topics. It leaves out topics that do not exist. If it fails
@@ -21,7 +25,8 @@ import (
 func (b *Broker) logRanges(ctx context.Context, topics []string) (lag.Ranges, error) {
 	ctx, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
-	topics, failed := b.existing(ctx, topics)
+	ids, failed := b.existing(ctx, topics)
+	topics = slices.Collect(maps.Keys(ids))
 	if len(topics) == 0 {
 		return nil, failed
 	}
@@ -48,10 +53,37 @@ func (b *Broker) logRanges(ctx context.Context, topics []string) (lag.Ranges, er
 			if ranges[topic] == nil {
 				ranges[topic] = map[int32]lag.Range{}
 			}
-			ranges[topic][p] = lag.Range{Start: start.Offset, End: end.Offset}
+			ranges[topic][p] = lag.Range{Start: start.Offset, End: end.Offset, TopicID: ids[topic]}
 		}
 	}
 	return ranges, failed
+}
+
+// addAges sets the lag in seconds of the offsets that have a lag.
+func (b *Broker) addAges(ctx context.Context, logs lag.Ranges, offsets []*adminpb.PartitionOffset) {
+	ctx, cancel := context.WithTimeout(ctx, b.timeout/2)
+	defer cancel()
+	now, behind := time.Now().UnixMilli(), map[timeline.Partition][]int64{}
+	for _, o := range offsets {
+		if p := (timeline.Partition{Topic: o.Topic, Number: o.Partition}); o.GetLag() > 0 {
+			behind[p] = append(behind[p], o.Offset)
+		}
+	}
+	var queries []timeline.Query
+	for p, offsets := range behind {
+		slices.Sort(offsets)
+		log := logs[p.Topic][p.Number]
+		queries = append(queries, timeline.Query{Partition: p, Log: log, Ages: []timeline.Moment{{At: now, End: log.End, Offsets: offsets}}})
+	}
+	lines := map[timeline.Partition]*timeline.Line{}
+	for i, line := range b.someAges.Find(ctx, queries) {
+		lines[queries[i].Partition] = line
+	}
+	for _, o := range offsets {
+		if o.Lag != nil {
+			o.LagSeconds = lag.Of(o.Offset, o.GetEndOffset(), lines[timeline.Partition{Topic: o.Topic, Number: o.Partition}], now).Seconds()
+		}
+	}
 }
 
 var topicName = regexp.MustCompile(`^[\w.-]{1,249}$`)
@@ -59,9 +91,9 @@ var topicName = regexp.MustCompile(`^[\w.-]{1,249}$`)
 // isTopicName reports whether Kafka allows a topic with this name.
 func isTopicName(name string) bool { return topicName.MatchString(name) && name != "." && name != ".." }
 
-// existing returns those topics that the brokers describe, and an error if they refuse some. Members may be assigned
-// any topics, and kadm fails for all topics if one is illegal or forbidden.
-func (b *Broker) existing(ctx context.Context, topics []string) (found []string, failed error) {
+// existing returns the ids of those topics that the brokers describe, and an error if they refuse some. Members may be
+// assigned any topics, and kadm fails for all topics if one is illegal or forbidden.
+func (b *Broker) existing(ctx context.Context, topics []string) (found map[string][16]byte, failed error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range topics {
 		if isTopicName(name) {
@@ -75,11 +107,12 @@ func (b *Broker) existing(ctx context.Context, topics []string) (found []string,
 	if err != nil {
 		return nil, brokerError(err)
 	}
+	found = map[string][16]byte{}
 	for _, t := range resp.Topics {
 		switch {
 		case t.Topic == nil, t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
 		case t.ErrorCode == 0:
-			found = append(found, *t.Topic)
+			found[*t.Topic] = t.TopicID
 		default:
 			failed = fmt.Errorf("%s: %w", *t.Topic, kerr.ErrorForCode(t.ErrorCode))
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -99,8 +100,11 @@ func (s *reflectionClient) call(name, text string) string {
 	if err != nil {
 		s.t.Fatalf("%s %s: %v", name, text, err)
 	}
-	return resp
+	return lagSeconds.ReplaceAllString(resp, "")
 }
+
+// lagSeconds matches a field that changes with the clock.
+var lagSeconds = regexp.MustCompile(`,"lag_seconds":[\d.]+`)
 
 // mustFail makes a call that must fail. It returns the status, and its details as JSON.
 func (s *reflectionClient) mustFail(name, text string) (st *status.Status, details string) {

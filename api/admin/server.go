@@ -85,6 +85,7 @@ func New(o Options) *Server {
 		inProcess: inprocess.Conn{}, health: health.NewServer(), draining: make(chan struct{}),
 	}
 	lags := cmp.Or(o.Lag, &lag.Cache{})
+	lagService := newLags(o, lags)
 	watching := make(chan struct{}, maxWatching)
 	saving := make(chan struct{}, maxSaving)
 	refusals := o.Log.Sample(&zerolog.BurstSampler{Burst: 10, Period: time.Minute})
@@ -101,6 +102,7 @@ func New(o Options) *Server {
 		adminpb.RegisterTransactionsServer(g, txns)
 		adminpb.RegisterProducersServer(g, txns)
 		adminpb.RegisterHistoryServer(g, &historyService{coordinator: o.Coordinator, node: o.node, broker: o.Broker})
+		adminpb.RegisterLagsServer(g, lagService)
 		adminpb.RegisterMovesServer(g, &moves{node: o.CurrentNode, log: o.Log, draining: s.draining})
 		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, draining: s.draining})
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})

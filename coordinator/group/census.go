@@ -1,6 +1,8 @@
 package group
 
 import (
+	"time"
+
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/internal/lag"
 )
@@ -75,6 +77,7 @@ func (m *Machine) Residents() (resident, stored []string) {
 type Scanned struct {
 	ID           string
 	Offsets      []lag.Offset // the committed ones; those of a topic are adjacent
+	Committed    time.Time    // of the latest commit; zero if the group is not in memory
 	Members      *Observed    // nil if there are none
 	IsUnreadable bool
 }
@@ -104,6 +107,9 @@ func (m *Machine) Scan(ids []string, b *ScanBatch) (rest []string) {
 		if g := m.hard.Group(e.id); g != nil {
 			g.EachOffset(func(topic string, partition int32, o state.Offset) {
 				b.offsets = append(b.offsets, lag.Offset{Topic: topic, Partition: partition, Offset: o.Offset})
+				if o.Committed.After(s.Committed) {
+					s.Committed = o.Committed
+				}
 			})
 			s.Offsets = b.offsets[first:len(b.offsets):len(b.offsets)]
 		}

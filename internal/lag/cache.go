@@ -78,6 +78,15 @@ func (c *Cache) Quick(ctx context.Context, source Source) *Snapshot {
 	return c.Recent(ctx, source)
 }
 
+// Best is like Recent, but returns any older result if ctx ends first.
+func (c *Cache) Best(ctx context.Context, source Source) *Snapshot {
+	s := c.Recent(ctx, source)
+	if old := c.latestOf(source); s == nil && old != nil {
+		return old.result
+	}
+	return s
+}
+
 // Latest returns the latest result. It computes one only if there is none.
 func (c *Cache) Latest(ctx context.Context, source Source) *Snapshot {
 	return c.await(ctx, source, 0)
@@ -132,10 +141,14 @@ func (c *Cache) await(ctx context.Context, source Source, number int) *Snapshot 
 func (c *Cache) finish(r *run) {
 	defer close(r.done)
 	workers := 1 // leaves the other cores to requests
-	if old := c.latestOf(r.source); old == nil || old.result.isSmall() {
+	var previous *Snapshot
+	if old := c.latestOf(r.source); old != nil {
+		previous = old.result
+	}
+	if previous == nil || previous.isSmall() {
 		workers = 2 // scrapes wait for this result
 	}
-	r.result = compute(r.source, workers, c.KeepPartitions)
+	r.result = compute(r.source, previous, workers, c.KeepPartitions)
 	reuse := reuseFactor * time.Since(r.result.Began)
 	r.reuseUntil = time.Now().Add(reuse)
 

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
 
 // fakeSource has groups in its first shard, all at offset 0 of one partition. The end of that partition is the number of
@@ -22,13 +24,13 @@ type fakeSource struct {
 
 func (*fakeSource) Shards() int { return 2 }
 
-func (s *fakeSource) Scan(shard int, visit func(string, []Offset)) error {
+func (s *fakeSource) Scan(shard int, visit func(Scanned)) error {
 	if shard == 1 {
 		return s.shardErr
 	}
 	s.runs.Add(1)
 	for i := range s.groups {
-		visit(fmt.Sprint(i), []Offset{{Topic: "t"}})
+		visit(Scanned{ID: fmt.Sprint(i), Offsets: []Offset{{Topic: "t"}}})
 	}
 	time.Sleep(s.takes)
 	return nil
@@ -37,6 +39,8 @@ func (s *fakeSource) Scan(shard int, visit func(string, []Offset)) error {
 func (s *fakeSource) Ranges([]string) (Ranges, error) {
 	return Ranges{"t": {0: {End: s.runs.Load()}}}, nil
 }
+
+func (*fakeSource) Lines([]timeline.Query) []*timeline.Line { return nil }
 
 // expectRun checks from which computation a result is. 0: there is no result.
 func expectRun(t *testing.T, s *Snapshot, want int64) {

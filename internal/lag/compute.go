@@ -8,18 +8,30 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
 
 // Source provides the offsets of one coordinator. Sources are compared, so a new leader never sees the lag of an earlier
 // term.
 type Source interface {
 	Shards() int
-	// Scan visits each readable group of a shard once. Several shards may be scanned at once. The offsets of a
-	// topic must be adjacent. After an error, the visited groups count nevertheless.
-	Scan(shard int, visit func(id string, offsets []Offset)) error
+	// Scan visits each readable group of a shard once. Several shards may be scanned at once. After an error,
+	// the visited groups count nevertheless.
+	Scan(shard int, visit func(Scanned)) error
 	// Ranges returns the ranges of the partitions of those topics that exist. After an error, the returned ones count
 	// nevertheless.
 	Ranges(topics []string) (Ranges, error)
+	// Lines answers queries about the timestamps of records, like timeline.Finder.
+	Lines([]timeline.Query) []*timeline.Line
+}
+
+// Scanned is a group as a Source provides it.
+type Scanned struct {
+	ID               string
+	Offsets          []Offset  // those of a topic are adjacent
+	Active           time.Time // of the latest commit or rebalance; zero: the group has no members
+	RebalancingSince time.Time // zero: no rebalance runs
 }
 
 // Offset is a group's position in a partition.
@@ -33,27 +45,41 @@ type Offset struct {
 const Uncommitted = -1
 
 // Range has the first offset of a partition, and the offset after its last record.
-type Range struct{ Start, End int64 }
+type Range = timeline.Log
 
 // Ranges contains ranges by topic and partition.
 type Ranges = map[string]map[int32]Range
 
-// Behind returns the lag of a committed offset. An offset can be beyond the end if its topic was created again.
-func (r Range) Behind(offset int64) int64 { return max(r.End-offset, 0) }
-
-// computation builds a Snapshot. Until the ranges are known, the data of its shards contains offsets instead of lags:
-// for each topic its index, pairs of partition and offset, and the value end; then the value end.
+// computation builds a Snapshot. Until the ranges are known, the data of its shards contains offsets instead of lags.
+// A group begins with the times Active and RebalancingSince. Then follow for each topic its index, pairs of
+// partition and offset, and the value end; then the value end.
 type computation struct {
 	*Snapshot
-	keepPartitions bool
 
 	mu      sync.Mutex       // guards indexes and the Snapshot while shards are scanned
 	indexes map[string]int64 // of Snapshot.topics
+
+	logs [][]*log // by the index of the topic, and the partition
+	now  int64    // when the ends were known, in milliseconds since 1970
 }
 
-// compute scans as many shards at a time as there are workers.
-func compute(source Source, workers int, keepPartitions bool) *Snapshot {
-	c := computation{Snapshot: &Snapshot{Began: time.Now(), shards: make([]shard, source.Shards())}, keepPartitions: keepPartitions, indexes: map[string]int64{}}
+// log is a partition whose range is known.
+type log struct {
+	Range
+	behind []int64        // the offsets of the groups that lag
+	line   *timeline.Line // nil if no group lags
+}
+
+func (c *computation) log(topic, partition int64) *log {
+	if logs := c.logs[topic]; partition < int64(len(logs)) {
+		return logs[partition]
+	}
+	return nil
+}
+
+// compute scans as many shards at a time as there are workers. The previous snapshot may be nil.
+func compute(source Source, previous *Snapshot, workers int, keepPartitions bool) *Snapshot {
+	c := computation{Snapshot: &Snapshot{Began: time.Now(), shards: make([]shard, source.Shards()), HasPartitions: keepPartitions}, indexes: map[string]int64{}}
 	var wg sync.WaitGroup
 	for first := range workers {
 		wg.Go(func() {
@@ -66,24 +92,71 @@ func compute(source Source, workers int, keepPartitions bool) *Snapshot {
 	wg.Wait()
 	var byName Ranges
 	byName, c.EndsUnknown = source.Ranges(c.topics)
-	ranges := make([]map[int32]Range, len(c.topics))
+	c.now, c.logs = time.Now().UnixMilli(), make([][]*log, len(c.topics))
 	for i, name := range c.topics {
-		ranges[i] = byName[name]
-		c.work += len(ranges[i])
+		for partition, r := range byName[name] {
+			if missing := int(partition) + 1 - len(c.logs[i]); missing > 0 {
+				c.logs[i] = append(c.logs[i], make([]*log, missing)...)
+			}
+			c.logs[i][partition] = &log{Range: r}
+		}
+		c.work += len(byName[name])
 	}
+	c.findLines(source)
 	for i := range c.shards {
-		c.subtract(&c.shards[i], ranges)
+		var old shard
+		if previous != nil {
+			old = previous.shards[i]
+		}
+		c.subtract(&c.shards[i], old)
 	}
 	return c.Snapshot
+}
+
+// findLines asks for the timestamps at the offsets of all groups that lag.
+func (c *computation) findLines(source Source) {
+	for _, s := range c.shards {
+		for r := varints(s.data); len(r) > 0; {
+			_, _ = r.next(), r.next()
+			for topic := r.next(); topic != end; topic = r.next() {
+				for partition := r.next(); partition != end; partition = r.next() {
+					if l, offset := c.log(topic, partition), r.next(); l != nil && offset >= 0 && offset < l.End {
+						l.behind = append(l.behind, offset)
+					}
+				}
+			}
+		}
+	}
+	var (
+		queries []timeline.Query
+		asked   []*log
+	)
+	for topic, logs := range c.logs {
+		for partition, l := range logs {
+			if l == nil || l.behind == nil {
+				continue
+			}
+			slices.Sort(l.behind)
+			asked, queries = append(asked, l), append(queries, timeline.Query{
+				Partition: timeline.Partition{Topic: c.topics[topic], Number: int32(partition)}, Log: l.Range,
+				Ages: []timeline.Moment{{At: c.now, End: l.End, Offsets: slices.Compact(l.behind)}},
+			})
+			l.behind = nil
+		}
+	}
+	for i, line := range source.Lines(queries) {
+		asked[i].line = line
+	}
 }
 
 // scan reads the offsets of a shard. It works in the memory of spare, and returns that memory for the next call.
 func (c *computation) scan(source Source, i int, spare shard) shard {
 	groups, data, work := spare.groups[:0], varints(spare.data[:0]), 0
-	err := source.Scan(i, func(id string, offsets []Offset) {
-		groups = append(groups, position{id, len(data)})
-		work += 1 + len(offsets)
-		for len(offsets) > 0 {
+	err := source.Scan(i, func(g Scanned) {
+		groups = append(groups, position{g.ID, len(data)})
+		work += 1 + len(g.Offsets)
+		data.add(millis(g.Active), millis(g.RebalancingSince))
+		for offsets := g.Offsets; len(offsets) > 0; {
 			topic := offsets[0].Topic
 			data.add(c.index(topic))
 			for ; len(offsets) > 0 && offsets[0].Topic == topic; offsets = offsets[1:] {
@@ -96,7 +169,7 @@ func (c *computation) scan(source Source, i int, spare shard) shard {
 		data.add(end)
 	})
 	slices.SortFunc(groups, func(a, b position) int { return strings.Compare(a.id, b.id) })
-	c.shards[i] = shard{slices.Clone(groups), bytes.Clone(data)} // without spare capacity
+	c.shards[i] = shard{groups: slices.Clone(groups), data: bytes.Clone(data)} // without spare capacity
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -104,7 +177,7 @@ func (c *computation) scan(source Source, i int, spare shard) shard {
 	if err != nil {
 		c.GroupsUnknown = cmp.Or(c.GroupsUnknown, fmt.Errorf("shard %d: %w", i, err))
 	}
-	return shard{groups, data}
+	return shard{groups: groups, data: data}
 }
 
 func (c *computation) index(topic string) int64 {
@@ -118,36 +191,56 @@ func (c *computation) index(topic string) int64 {
 	return i
 }
 
-// subtract replaces the offsets of a shard with their lags.
-func (c *computation) subtract(s *shard, ranges []map[int32]Range) {
+// subtract replaces the offsets of a shard with their lags. The argument old is the shard in the previous snapshot.
+func (c *computation) subtract(s *shard, old shard) {
 	var data, topics, partitions varints
-	for i := range s.groups {
-		r, uncommitted := varints(s.data[s.groups[i].at:]), int64(0)
-		topics = topics[:0]
+	for i, p := range s.groups {
+		r := varints(s.data[p.at:])
+		active, g := r.next(), Group{now: c.now}
+		g.rebalancingSince, topics = r.next(), topics[:0]
 		for topic := r.next(); topic != end; topic = r.next() {
-			sum, isKnown := int64(0), false
+			var sum Total
 			partitions = partitions[:0]
 			for partition := r.next(); partition != end; partition = r.next() {
-				log, exists := ranges[topic][int32(partition)]
-				switch offset := r.next(); {
-				case exists && offset >= 0:
-					sum, isKnown = sum+log.Behind(offset), true
-					if c.keepPartitions {
-						partitions.add(partition, log.Behind(offset))
+				switch l, offset := c.log(topic, partition), r.next(); {
+				case l == nil:
+				case offset >= 0:
+					one := Of(offset, l.End, l.line, c.now)
+					if g.partitions == 0 || one.isOlder(g.Total) {
+						g.oldest = fingerprint(partition, offset)
 					}
-				case offset == Uncommitted && log.End > log.Start:
-					uncommitted++
+					sum.Add(one)
+					g.Add(one)
+					if c.HasPartitions {
+						partitions.add(partition, one.records, one.age)
+					}
+				case offset == Uncommitted && l.End > l.Start:
+					g.Uncommitted++
 				}
 			}
-			if isKnown {
-				topics.add(topic, sum, int64(len(partitions)))
+			if sum.partitions > 0 {
+				topics.add(topic, sum.records, sum.age, int64(len(partitions)))
 				topics = append(topics, partitions...)
 			}
 		}
+		for len(old.groups) > 0 && old.groups[0].id < p.id {
+			old.groups = old.groups[1:]
+		}
+		var previous Group
+		if len(old.groups) > 0 && old.groups[0].id == p.id {
+			previous = old.group(old.groups[0], nil)
+		}
+		g.follow(previous, active)
 		s.groups[i].at = len(data)
-		data.add(uncommitted)
+		g.appendTo(&data)
 		data = append(data, topics...)
 		data.add(end)
 	}
-	s.data = bytes.Clone(data)
+	s.data, s.now = bytes.Clone(data), c.now
 }
+
+// fingerprint identifies a position well enough to notice that it moves.
+func fingerprint(partition, offset int64) int64 { return offset ^ partition<<20 }
+
+// millis returns 0 for the zero time.
+func millis(t time.Time) int64 { return max(t.UnixMilli(), 0) }

@@ -4,6 +4,9 @@
 // lag may be slightly too high, but a commit during the computation never hides it. A failed shard or broker removes
 // only its own part, and the Snapshot says that it is incomplete.
 //
+// The lag in seconds comes from package timeline. Trends and stalls come from a comparison with the previous
+// computation, so they are only known while readers keep asking.
+//
 // Only a reader starts a computation, and one runs at a time. With few groups, each reader gets a result that is newer
 // than its call. With many, a result is used for nine times as long as it took, so computing takes about a tenth
 // of a core at most. Only Cache.Fresh ignores this limit.

@@ -23,7 +23,7 @@ const (
 
 type SurveyGroupsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Return only groups whose id contains this text. The case of ASCII letters does not matter. Empty: all.
+	// Return only groups whose id contains this text. The case does not matter. Empty: all.
 	Search string `protobuf:"bytes,1,opt,name=search,proto3" json:"search,omitempty"`
 	// "name" (ascending), "lag" or "seconds" (both descending, unknown ones last). Empty: "name".
 	Sort string `protobuf:"bytes,2,opt,name=sort,proto3" json:"sort,omitempty"`
@@ -101,7 +101,8 @@ type SurveyGroupsResponse struct {
 	Matches int32 `protobuf:"varint,2,opt,name=matches,proto3" json:"matches,omitempty"`
 	// The totals and the findings are about all groups, whatever the search is.
 	Totals *GroupTotals `protobuf:"bytes,3,opt,name=totals,proto3" json:"totals,omitempty"`
-	// Groups with members and lag whose offsets have not moved for a minute or more. The most seconds of lag come first.
+	// Groups with members whose oldest offset has not moved for a minute or more, although a record was waiting. The most
+	// seconds of lag come first.
 	Stalled *GroupFindings `protobuf:"bytes,4,opt,name=stalled,proto3" json:"stalled,omitempty"`
 	// Other groups with members whose lag grows and is a minute or more. The most seconds of lag come first.
 	Growing *GroupFindings `protobuf:"bytes,5,opt,name=growing,proto3" json:"growing,omitempty"`
@@ -395,8 +396,7 @@ func (x *GroupFindings) GetWorst() []*GroupFinding {
 type GroupFinding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group *ListedGroup           `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	// When the rebalance began, or since when the offsets have not moved. The offsets may be older, because kcoord only
-	// compares them when it computes the lag. Absent for other findings.
+	// When the rebalance began, or the stall. A stall may have begun earlier. Absent for other findings.
 	SinceMs       *int64 `protobuf:"varint,2,opt,name=since_ms,json=sinceMs,proto3,oneof" json:"since_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

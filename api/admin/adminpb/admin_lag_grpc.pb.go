@@ -33,8 +33,8 @@ type LagsClient interface {
 	// SurveyGroups returns one page of all groups, their totals, and the groups that need attention. With many groups it
 	// uses a recent computation, which all readers share.
 	SurveyGroups(ctx context.Context, in *SurveyGroupsRequest, opts ...grpc.CallOption) (*SurveyGroupsResponse, error)
-	// ListGroupLag returns the lag of a group over time. It has no points for times that the group's history does not
-	// cover. Errors:
+	// ListGroupLag returns the lag of a group over time. It has no points for past times that the group's history does
+	// not cover. Errors:
 	//
 	//	INVALID_ARGUMENT  the range of time is empty
 	ListGroupLag(ctx context.Context, in *ListGroupLagRequest, opts ...grpc.CallOption) (*ListGroupLagResponse, error)
@@ -78,8 +78,8 @@ type LagsServer interface {
 	// SurveyGroups returns one page of all groups, their totals, and the groups that need attention. With many groups it
 	// uses a recent computation, which all readers share.
 	SurveyGroups(context.Context, *SurveyGroupsRequest) (*SurveyGroupsResponse, error)
-	// ListGroupLag returns the lag of a group over time. It has no points for times that the group's history does not
-	// cover. Errors:
+	// ListGroupLag returns the lag of a group over time. It has no points for past times that the group's history does
+	// not cover. Errors:
 	//
 	//	INVALID_ARGUMENT  the range of time is empty
 	ListGroupLag(context.Context, *ListGroupLagRequest) (*ListGroupLagResponse, error)

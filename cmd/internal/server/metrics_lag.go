@@ -16,10 +16,12 @@ type lagGauge struct{ name, labels, help string }
 
 // The first two metrics have the names and labels of kafka_exporter, so that its dashboards and alerts work.
 var (
-	gaugeLagSum      = lagGauge{"kafka_consumergroup_lag_sum", "consumergroup,topic", "Records in a topic that a group has not committed yet."}
-	gaugeLag         = lagGauge{"kafka_consumergroup_lag", "consumergroup,topic,partition", "Records in a partition that a group has not committed yet. Only with `metrics.group.lag=partitions`."}
-	gaugeLagAge      = lagGauge{"kcoord_lag_age_seconds", "", "Age of the data from which the lag of groups was computed. Absent until the lag is computed."}
-	gaugeLagComplete = lagGauge{"kcoord_lag_complete", "", "1 if the lag of all groups is known. 0 if it is not computed yet, or if offsets or end offsets could not be read."}
+	gaugeLagSum           = lagGauge{"kafka_consumergroup_lag_sum", "consumergroup,topic", "Records in a topic that a group has not committed yet."}
+	gaugeLag              = lagGauge{"kafka_consumergroup_lag", "consumergroup,topic,partition", "Records in a partition that a group has not committed yet. Only with `metrics.group.lag=partitions`."}
+	gaugeGroupSeconds     = lagGauge{"kcoord_group_lag_seconds", "consumergroup", "Age of the oldest record that a group has not committed yet. 0 without lag, and absent if unknown."}
+	gaugePartitionSeconds = lagGauge{"kcoord_group_partition_lag_seconds", "consumergroup,topic,partition", "Age of the oldest record in a partition that a group has not committed yet. Only with `metrics.group.lag=partitions`."}
+	gaugeLagAge           = lagGauge{"kcoord_lag_age_seconds", "", "Age of the data from which the lag of groups was computed. Absent until the lag is computed."}
+	gaugeLagComplete      = lagGauge{"kcoord_lag_complete", "", "1 if the lag of all groups is known. 0 if it is not computed yet, or if offsets or end offsets could not be read."}
 )
 
 func (g lagGauge) header() string {
@@ -33,13 +35,36 @@ func writeLag(w *bufio.Writer, s *lag.Snapshot) {
 		return
 	}
 	fmt.Fprintf(w, "%s%s %.3f\n", gaugeLagAge.header(), gaugeLagAge.name, time.Since(s.Began).Seconds())
-	writeTopics(w, s, gaugeLagSum, func(lines, prefix []byte, t lag.Topic) []byte {
-		return appendSample(append(lines, prefix...), t.Name, t.Lag)
+	writeGroups(w, s, gaugeLagSum, func(lines, prefix []byte, g *lag.Group) []byte {
+		for t := range g.Topics() {
+			lines = appendRecords(appendTopic(append(lines, prefix...), t.Name), t.Total)
+		}
+		return lines
 	})
-	writeTopics(w, s, gaugeLag, func(lines, prefix []byte, t lag.Topic) []byte {
-		for partition, n := range t.Partitions() {
-			lines = append(append(lines, prefix...), `",partition="`...)
-			lines = appendSample(strconv.AppendInt(lines, int64(partition), 10), t.Name, n)
+	writeGroups(w, s, gaugeGroupSeconds, func(lines, prefix []byte, g *lag.Group) []byte {
+		if _, isKnown := g.Age(); !isKnown {
+			return lines
+		}
+		return appendSeconds(append(lines, prefix...), g.Total)
+	})
+	if !s.HasPartitions {
+		return
+	}
+	writeGroups(w, s, gaugeLag, func(lines, prefix []byte, g *lag.Group) []byte {
+		for t := range g.Topics() {
+			for partition, total := range t.Partitions() {
+				lines = appendRecords(appendPartition(append(lines, prefix...), t.Name, partition), total)
+			}
+		}
+		return lines
+	})
+	writeGroups(w, s, gaugePartitionSeconds, func(lines, prefix []byte, g *lag.Group) []byte {
+		for t := range g.Topics() {
+			for partition, total := range t.Partitions() {
+				if _, isKnown := total.Age(); isKnown {
+					lines = appendSeconds(appendPartition(append(lines, prefix...), t.Name, partition), total)
+				}
+			}
 		}
 		return lines
 	})
@@ -47,30 +72,48 @@ func writeLag(w *bufio.Writer, s *lag.Snapshot) {
 
 var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
-// writeTopics writes the lines of each group and topic. Each line begins with prefix, which ends with the group's id.
-func writeTopics(w *bufio.Writer, s *lag.Snapshot, gauge lagGauge, appendLines func(lines, prefix []byte, t lag.Topic) []byte) {
+// writeGroups writes the lines of each group. Each line begins with prefix, which ends with the group's id.
+func writeGroups(w *bufio.Writer, s *lag.Snapshot, gauge lagGauge, appendLines func(lines, prefix []byte, g *lag.Group) []byte) {
 	header, prefix := gauge.header(), []byte(gauge.name+`{consumergroup="`)
 	beforeID := len(prefix)
-	for g := range s.Groups() {
+	var (
+		g     lag.Group
+		lines []byte
+	)
+	for g = range s.Groups() {
 		if !utf8.ValidString(g.ID) { // Prometheus would refuse the whole page
 			continue
 		}
 		prefix = append(prefix[:beforeID], labelEscaper.Replace(g.ID)...)
-		for t := range g.Topics() {
-			lines := appendLines(append(w.AvailableBuffer(), header...), prefix, t)
-			if len(lines) == len(header) { // a metric without series has no header
-				continue
-			}
-			header = ""
-			if _, err := w.Write(lines); err != nil {
-				return
-			}
+		lines = appendLines(append(lines[:0], header...), prefix, &g)
+		if len(lines) == len(header) { // a metric without series has no header
+			continue
+		}
+		header = ""
+		if _, err := w.Write(lines); err != nil {
+			return
 		}
 	}
 }
 
-// appendSample ends the value of a label, and appends the rest of its line. Names of existing topics need no escapes.
-func appendSample(line []byte, topic string, value int64) []byte {
-	line = append(append(append(line, `",topic="`...), topic...), `"} `...)
-	return append(strconv.AppendInt(line, value, 10), '\n')
+// appendTopic ends the value of a label, and begins the next one. Names of existing topics need no escapes.
+func appendTopic(line []byte, topic string) []byte {
+	return append(append(line, `",topic="`...), topic...)
+}
+
+func appendPartition(line []byte, topic string, partition int32) []byte {
+	return appendTopic(strconv.AppendInt(append(line, `",partition="`...), int64(partition), 10), topic)
+}
+
+// appendRecords ends the value of a label, and appends the rest of its line.
+func appendRecords(line []byte, t lag.Total) []byte {
+	records, _ := t.Lag()
+	return append(strconv.AppendInt(append(line, `"} `...), records, 10), '\n')
+}
+
+// appendSeconds is like appendRecords. It rounds to tenths, which is finer than the estimate.
+func appendSeconds(line []byte, t lag.Total) []byte {
+	millis, _ := t.Age()
+	tenths := (millis + 50) / 100
+	return append(strconv.AppendInt(append(line, `"} `...), tenths/10, 10), '.', byte('0'+tenths%10), '\n')
 }

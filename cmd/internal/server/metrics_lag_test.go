@@ -7,12 +7,15 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
 	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
 
 // oddGroups is a lag.Source with names that need care in labels.
@@ -20,14 +23,14 @@ type oddGroups struct{ brokerErr error }
 
 func (oddGroups) Shards() int { return 1 }
 
-func (oddGroups) Scan(_ int, visit func(string, []lag.Offset)) error {
+func (oddGroups) Scan(_ int, visit func(lag.Scanned)) error {
 	offsets := []lag.Offset{
 		{Topic: "deleted"}, {Topic: "orders", Partition: 0, Offset: 5}, {Topic: "orders", Partition: 1, Offset: 13},
 		{Topic: "orders", Partition: 2}, // its end is unknown
 	}
-	visit("a\"\\\n日", offsets)
-	visit("\xff", offsets)
-	visit("new", nil)
+	visit(lag.Scanned{ID: "a\"\\\n日", Offsets: offsets})
+	visit(lag.Scanned{ID: "\xff", Offsets: offsets})
+	visit(lag.Scanned{ID: "new"})
 	return nil
 }
 
@@ -35,20 +38,40 @@ func (g oddGroups) Ranges([]string) (lag.Ranges, error) {
 	return lag.Ranges{"orders": {0: {End: 10}, 1: {End: 10}}}, g.brokerErr
 }
 
+func (g oddGroups) Lines(queries []timeline.Query) []*timeline.Line {
+	return (&timeline.Finder{Brokers: g}).Find(context.Background(), queries)
+}
+
+// Search finds the record that the groups must read next. It is an hour old.
+func (oddGroups) Search(context.Context, map[timeline.Partition]int64) map[timeline.Partition]timeline.Record {
+	return map[timeline.Partition]timeline.Record{{Topic: "orders"}: {Offset: 5, Timestamp: time.Now().Add(-time.Hour).UnixMilli()}}
+}
+
+func (oddGroups) SkipMarkers(context.Context, map[timeline.Partition]int64) map[timeline.Partition]int64 {
+	return nil
+}
+
+// compute returns a snapshot that has taken no time.
+func (g oddGroups) compute(t *testing.T, keepPartitions bool) (s *lag.Snapshot) {
+	synctest.Test(t, func(t *testing.T) { s = (&lag.Cache{KeepPartitions: keepPartitions}).Fresh(t.Context(), g) })
+	return s
+}
+
 // TestLagMetrics checks which lags are exported, and that one unusual group does not affect the others.
 func TestLagMetrics(t *testing.T) {
-	const sum, odd = "kafka_consumergroup_lag_sum ", "a\"\\\n日"
+	const sum, seconds, odd = "kafka_consumergroup_lag_sum ", "kcoord_group_lag_seconds ", "a\"\\\n日"
 	for name, tc := range map[string]struct {
 		snapshot   *lag.Snapshot
 		isFollower bool
 		want       map[string]float64
 	}{
-		"topics": {snapshot: new(lag.Cache).Fresh(t.Context(), oddGroups{}), want: map[string]float64{"kcoord_lag_complete": 1, sum + odd + " orders": 5}},
-		"partitions": {snapshot: (&lag.Cache{KeepPartitions: true}).Fresh(t.Context(), oddGroups{}), want: map[string]float64{
+		"topics": {snapshot: oddGroups{}.compute(t, false), want: map[string]float64{"kcoord_lag_complete": 1, sum + odd + " orders": 5, seconds + odd: 3600}},
+		"partitions": {snapshot: oddGroups{}.compute(t, true), want: map[string]float64{
 			"kcoord_lag_complete": 1, sum + odd + " orders": 5, "kafka_consumergroup_lag " + odd + " 0 orders": 5, "kafka_consumergroup_lag " + odd + " 1 orders": 0,
+			seconds + odd: 3600, "kcoord_group_partition_lag_seconds " + odd + " 0 orders": 3600, "kcoord_group_partition_lag_seconds " + odd + " 1 orders": 0,
 		}},
 		"a broker is down": {
-			snapshot: new(lag.Cache).Fresh(t.Context(), oddGroups{errors.New("down")}), want: map[string]float64{"kcoord_lag_complete": 0, sum + odd + " orders": 5},
+			snapshot: oddGroups{errors.New("down")}.compute(t, false), want: map[string]float64{"kcoord_lag_complete": 0, sum + odd + " orders": 5, seconds + odd: 3600},
 		},
 		"not computed yet": {want: map[string]float64{"kcoord_lag_complete": 0}},
 		"follower":         {isFollower: true},

@@ -38,7 +38,7 @@ func describeMetrics(t *testing.T) []string {
 		func() coordinator.Stats { return coordinator.Stats{} }, func() pebblelog.Stats { return pebblelog.Stats{} },
 	}, &txnMetrics{}, &ownerMetrics{}, &quorumMetrics{}, diskMetric(nil))
 	var lines []string
-	for _, g := range []lagGauge{gaugeLagSum, gaugeLag, gaugeLagAge, gaugeLagComplete} {
+	for _, g := range []lagGauge{gaugeLagSum, gaugeLag, gaugeGroupSeconds, gaugePartitionSeconds, gaugeLagAge, gaugeLagComplete} {
 		lines = append(lines, g.name+"|"+g.labels+"|"+g.help)
 	}
 	for _, c := range all.collectors {

@@ -1,0 +1,60 @@
+package lags
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+)
+
+const (
+	// A list of the broker's groups is reused for minReuse, or for reuseFactor times as long as it took. The broker also
+	// lists the mirror's copies of kcoord's groups, which can be many.
+	minReuse    = 2 * time.Second
+	reuseFactor = 20
+	// maxStale is how long a list is still used after that time, while the next one is not ready.
+	maxStale = time.Minute
+)
+
+// brokerGroups shares the list of the broker's groups between calls.
+type brokerGroups struct {
+	mu         sync.Mutex
+	latest     *adminpb.ListGroupsResponse // never changes
+	reuseUntil time.Time
+	running    chan struct{} // closed when the next list is ready; nil if none is requested
+}
+
+// get returns a recent list, or nil if ctx ends before there is one.
+func (b *brokerGroups) get(ctx context.Context, backend Backend) *adminpb.ListGroupsResponse {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if time.Now().Before(b.reuseUntil) {
+		return b.latest
+	}
+	if time.Since(b.reuseUntil) > maxStale {
+		b.latest = nil
+	}
+	if b.running == nil {
+		b.running = make(chan struct{})
+		go b.list(backend)
+	}
+	done := b.running
+	b.mu.Unlock()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+	b.mu.Lock()
+	return b.latest
+}
+
+func (b *brokerGroups) list(backend Backend) {
+	began := time.Now()
+	resp := backend.BrokerGroups(context.Background()) // each of its steps has a time limit
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	close(b.running)
+	b.latest, b.running = resp, nil
+	b.reuseUntil = time.Now().Add(min(max(minReuse, reuseFactor*time.Since(began)), maxStale))
+}

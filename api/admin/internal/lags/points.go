@@ -1,0 +1,137 @@
+package lags
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/lag/timeline"
+)
+
+// maxJumps is the number of resets, deletions and the like that get points of their own. The latest ones count.
+const maxJumps = 20
+
+// position is a committed offset.
+type position struct {
+	offset  int64
+	topicID [16]byte // zero: unknown
+}
+
+// positions are the offsets of a group. Points share them, so they never change.
+type positions map[timeline.Partition]position
+
+// point is a time at which the offsets of a group are known. Times are in milliseconds since 1970.
+type point struct {
+	at      int64
+	offsets positions
+}
+
+// plot chooses the points of a chart.
+//
+// Between two samples, the offsets of a busy group are unknown, and the older sample would show lag that never was. So
+// there are points between events only if the next sample is overdue, which means that the offsets have not moved.
+type plot struct {
+	since, until int64
+	step         int64                // points between events are at its multiples, so that later calls ask for the same ones
+	spacing      func(at int64) int64 // the usual distance between the samples of a busy group
+
+	points  []point
+	current point // the state after the latest event
+}
+
+// choose returns the points for some events, which may begin before the range and end after it.
+func (p *plot) choose(events []history.Event) []point {
+	jumps := 0
+	for _, e := range events {
+		if e.Kind != history.Progress {
+			jumps++
+		}
+	}
+	for _, e := range events {
+		at := e.At.UnixMilli()
+		before, after := apply(p.current.offsets, e)
+		if spacing := p.spacing(p.current.at); maps.EqualFunc(before, p.current.offsets, isSameOffset) {
+			p.fill(at)
+		} else if at-p.current.at > 3*spacing {
+			p.fill(at - spacing)
+		}
+		if e.Kind != history.Progress {
+			jumps--
+		}
+		switch n := len(p.points); {
+		case e.Kind != history.Progress && jumps < maxJumps:
+			p.add(point{at - 1, before})
+			p.add(point{at, after})
+		case n == 0, at/p.step > p.points[n-1].at/p.step, at == p.until:
+			p.add(point{at, after})
+		}
+		p.current = point{at, after}
+	}
+	p.fill(p.until + 1)
+	return p.points
+}
+
+func isSameOffset(a, b position) bool { return a.offset == b.offset }
+
+// fill adds points with the current offsets before a time.
+func (p *plot) fill(next int64) {
+	for at := (max(p.current.at, p.since-1)/p.step + 1) * p.step; at < min(next, p.until+1) && len(p.current.offsets) > 0; at += p.step {
+		p.add(point{at, p.current.offsets})
+	}
+}
+
+func (p *plot) add(next point) {
+	n := len(p.points)
+	switch {
+	case next.at < p.since, next.at > p.until, n == 0 && len(next.offsets) == 0:
+	case n == 0 || next.at > p.points[n-1].at:
+		p.points = append(p.points, next)
+	case next.at == p.points[n-1].at:
+		p.points[n-1] = next
+	}
+}
+
+// offsetKinds are the kinds of events that contain offsets.
+var offsetKinds = []history.Kind{
+	history.Progress, history.Reset, history.Rewind, history.OffsetsDeleted, history.OffsetsExpired, history.GroupDeleted,
+	history.GroupExpired, history.Taken, history.GivenBack,
+}
+
+// apply returns the offsets directly before and after an event.
+func apply(last positions, e history.Event) (before, after positions) {
+	before, after = positions{}, positions{}
+	if e.Kind == history.Progress { // a sample has all partitions
+		for _, c := range e.Changes {
+			after.set(c, c.After)
+		}
+		return after, after
+	}
+	maps.Copy(before, last)
+	maps.Copy(after, last)
+	for _, c := range e.Changes {
+		before.set(c, c.Before)
+		after.set(c, c.After)
+	}
+	if slices.Contains([]history.Kind{history.GroupDeleted, history.GroupExpired, history.GivenBack}, e.Kind) {
+		after = nil
+	}
+	return before, after
+}
+
+func (p positions) set(c history.Change, to history.Position) {
+	if key := (timeline.Partition{Topic: c.Topic, Number: c.Partition}); to.Offset < 0 {
+		delete(p, key)
+	} else {
+		p[key] = position{to.Offset, to.TopicID}
+	}
+}
+
+// stepFor returns a power of two seconds that divides a span into at most n parts.
+func stepFor(span, n int64) int64 {
+	step := time.Second.Milliseconds()
+	for step*n < span {
+		step *= 2
+	}
+	return step
+}

@@ -1,0 +1,216 @@
+package timeline
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+)
+
+const (
+	// youth is added to ages before they are compared, so that the precision for small ages is absolute.
+	youth = 10_000
+	// maxSkew is how far a producer's clock may be ahead.
+	maxSkew = 60_000
+	// earliest is the lowest real timestamp. Records without one have 0 or -1.
+	earliest = 1
+	// firstGuess is the age that is tried before the start of a log, which may be in slow, remote storage.
+	firstGuess = 3_600_000
+	// maxSpare is the number of knots and skips that a Line keeps although no query needs them.
+	maxSpare = 32
+)
+
+// Line is the knowledge about one partition. It does not change after Find has returned it.
+type Line struct {
+	log       Log
+	now       int64
+	precision float64
+
+	first int64           // no record before this offset has a timestamp
+	knots []knot          // the offsets and both bounds ascend
+	skips map[int64]int64 // from an offset to the first one, at or after it, that may be a record and not a marker
+}
+
+// knot bounds the time of an offset. Both bounds are inclusive.
+type knot struct{ offset, low, high int64 }
+
+// Age returns the age that the first record at or after an offset had at a time. It is 0 if there is no such record.
+// The result is false if the age is unknown, or less precise than the Finder demands.
+func (l *Line) Age(offset, at int64) (millis int64, isKnown bool) {
+	if offset = l.next(offset); offset >= l.log.End {
+		return 0, true
+	}
+	before, after := l.around(offset)
+	low, high := before.low, min(after.high, at)
+	switch {
+	case low < earliest, low > l.now+maxSkew, !l.isPrecise(low, high, at):
+		return 0, false
+	case low >= high:
+		return max(at-low, 0), true
+	case before.offset == after.offset:
+		return at - (low+high)/2, true
+	}
+	share := float64(offset-before.offset) / float64(after.offset-before.offset)
+	return at - low - int64(share*float64(high-low)), true
+}
+
+// EndAt returns the end that the partition had at a time. It is the start of the log if those records are deleted.
+func (l *Line) EndAt(at int64) (end int64, isKnown bool) {
+	k, isKnown := l.firstAt(at)
+	return k.offset, isKnown && k.low <= l.now+maxSkew
+}
+
+// firstAt returns the first record at or after a time, or the end of the log.
+func (l *Line) firstAt(at int64) (_ knot, isKnown bool) {
+	i, first := l.firstFrom(at), knot{offset: l.log.End}
+	if i < len(l.knots) && l.knots[i].offset < l.log.End {
+		first = l.knots[i]
+	}
+	if first.offset <= max(l.log.Start, l.first) {
+		return first, true
+	}
+	_, previous := l.around(first.offset - 1)
+	return first, previous.high < at
+}
+
+// firstFrom returns the index of the first knot that is certainly not older than a time.
+func (l *Line) firstFrom(at int64) int {
+	i, _ := slices.BinarySearchFunc(l.knots, at, func(k knot, at int64) int { return cmp.Compare(k.low, at) })
+	return i
+}
+
+// next returns the first offset, at or after the given one, that may be a record.
+func (l *Line) next(offset int64) int64 {
+	offset = max(offset, l.log.Start, l.first)
+	for l.skips[offset] > offset {
+		offset = l.skips[offset]
+	}
+	return offset
+}
+
+// index returns the index of the first knot at or after an offset. It runs for each offset of each group, so it avoids
+// the callback of slices.BinarySearchFunc.
+func (l *Line) index(offset int64) int {
+	from, to := 0, len(l.knots)
+	for from < to {
+		if middle := (from + to) / 2; l.knots[middle].offset < offset {
+			from = middle + 1
+		} else {
+			to = middle
+		}
+	}
+	return from
+}
+
+// around returns the nearest knots at or before, and at or after an offset.
+func (l *Line) around(offset int64) (before, after knot) {
+	i, after := l.index(offset), knot{offset: l.log.End, high: math.MaxInt64}
+	if i < len(l.knots) {
+		after = l.knots[i]
+	}
+	if after.offset == offset {
+		return after, after
+	} else if i > 0 {
+		before = l.knots[i-1]
+	}
+	return before, after
+}
+
+func (l *Line) isPrecise(low, high, at int64) bool {
+	return float64(high-low) <= l.precision*float64(at-high+youth)
+}
+
+// split returns the timestamp whose search narrows two bounds most. The result is false if no search is needed.
+func (l *Line) split(low, high, at int64) (int64, bool) {
+	high = min(high, at)
+	switch {
+	case low < earliest && high > at-firstGuess:
+		return max(at-firstGuess, earliest), true
+	case low < earliest:
+		return earliest, high >= earliest
+	case l.isPrecise(low, high, at):
+		return 0, false
+	}
+	age := math.Sqrt(float64(at-low+youth)*float64(at-high+youth)) - youth
+	return min(max(at-int64(age), low+1), high), true
+}
+
+// learn adds the answer to a search for a timestamp.
+func (l *Line) learn(asked int64, r Record) {
+	if r.Offset < 0 {
+		l.add(knot{l.log.End - 1, 0, asked - 1})
+		return
+	}
+	if asked == earliest {
+		l.first = r.Offset
+	} else {
+		l.add(knot{r.Offset - 1, 0, asked - 1})
+	}
+	l.add(knot{r.Offset, r.Timestamp, r.Timestamp})
+}
+
+// add adds a knot. If it contradicts the others, the log has changed, and they are dropped.
+func (l *Line) add(k knot) {
+	if k.offset < l.log.Start {
+		return
+	}
+	before, after := l.around(k.offset)
+	if before.low > k.high || after.high < k.low {
+		l.knots = []knot{k}
+		return
+	}
+	k.low, k.high = max(k.low, before.low), min(k.high, after.high)
+	i := l.index(k.offset)
+	if i == len(l.knots) || l.knots[i].offset != k.offset {
+		l.knots = slices.Insert(l.knots, i, k)
+	}
+	l.knots[i] = k
+	for j := i - 1; j >= 0 && l.knots[j].high > k.high; j-- {
+		l.knots[j].high = k.high
+	}
+	for j := i + 1; j < len(l.knots) && l.knots[j].low < k.low; j++ {
+		l.knots[j].low = k.low
+	}
+}
+
+// inherit copies the knowledge of an earlier Line, unless the topic was created again or its log was truncated.
+func (l *Line) inherit(old *Line) {
+	if old == nil || old.log.TopicID != l.log.TopicID || old.log.End > l.log.End || old.log.Start > l.log.Start {
+		return
+	}
+	l.first, l.knots = old.first, slices.Clone(old.knots[old.index(l.log.Start):])
+	if len(old.skips) > 0 {
+		l.skips = maps.Clone(old.skips)
+	}
+}
+
+// prune drops the knowledge that a query does not need, if there is much of it.
+func (l *Line) prune(q Query) {
+	if len(l.knots) <= maxSpare && len(l.skips) <= maxSpare {
+		return
+	}
+	isNeeded, skips := make([]bool, len(l.knots)+2), map[int64]int64{} // isNeeded[i+1] is about knot i
+	need := func(i int) { isNeeded[i], isNeeded[i+1] = true, true }
+	for _, at := range q.Ends {
+		need(l.firstFrom(at))
+	}
+	for _, m := range q.Ages {
+		for _, offset := range m.Offsets {
+			offset = max(offset, l.log.Start, l.first)
+			for to, ok := l.skips[offset]; ok; to, ok = l.skips[offset] {
+				if skips[offset] = to; to == offset {
+					break
+				}
+				offset = to
+			}
+			need(l.index(offset))
+		}
+	}
+	var knots []knot
+	for i, k := range l.knots {
+		if isNeeded[i+1] || i == len(l.knots)-1 {
+			knots = append(knots, k)
+		}
+	}
+	l.knots, l.skips = knots, skips
+}
