@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -22,6 +23,8 @@ import (
 type saslBroker struct {
 	lifetime   time.Duration
 	isComplete bool
+
+	principalsAsked atomic.Int32
 }
 
 func (b *saslBroker) answer(req kmsg.Request) (resp kmsg.Response, keepsOpen bool) {
@@ -49,6 +52,10 @@ func (b *saslBroker) answer(req kmsg.Request) (resp kmsg.Response, keepsOpen boo
 	}
 	if !b.isComplete {
 		return req.ResponseKind(), false
+	}
+	if req.Key() == kmsg.CreateDelegationToken.Int16() {
+		b.principalsAsked.Add(1)
+		return &kmsg.CreateDelegationTokenResponse{ErrorCode: 67, PrincipalType: "User", PrincipalName: "alice"}, true
 	}
 	return &kmsg.MetadataResponse{ClusterID: ptr("cluster")}, true
 }

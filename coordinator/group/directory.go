@@ -22,14 +22,13 @@ type entry struct {
 	protocolType string // the protocol type that List returns while the group is not in memory
 	kind         groupKind
 
-	reported    change         // since the latest Copy
-	committer   changes.Client // of the latest commit without a member
-	isUnsampled bool           // the group is in Machine.unsampled
+	reported    change // since the latest Copy
+	isUnsampled bool   // the group is in Machine.unsampled
 
 	quarantined bool
 	hasPending  bool // the group has pending offsets, so it stays in memory until their marker arrives
 
-	resetLimits *changes.Resets // nil until a commit looks like a reset
+	outsiders changes.Resets // judges the commits without a member
 
 	check timerheap.Timer[*entry] // fires when something in the group may expire; not set if nothing will
 }

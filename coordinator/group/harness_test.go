@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard/shardtest"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -67,6 +68,8 @@ func newHarness(fail func(string, ...any)) *harness {
 func (h *harness) open() {
 	h.Machine = New(h.cfg, &h.rand)
 	h.Machine.ShareCatalog(func() *Catalog { return h.catalog })
+	h.Machine.ShareTopicIDs(func(topic string) [16]byte { return map[string][16]byte{"known": {15: 9}}[topic] })
+	h.Machine.Opened(storage.Offset(len(h.Log)))
 	clear(h.waiting)
 	var load []string
 	stored := h.stored()
@@ -123,6 +126,7 @@ func (h *harness) stored() map[string][]located {
 		l := located{storage.Offset(i), r}
 		at := place{group: r.Group, key: recordKey(r)}
 		switch {
+		case history.IsKey(r.Key):
 		case r.Kind == state.KindMarker:
 			for p, l := range pending {
 				if p.producer != r.Txn.Producer {
@@ -197,12 +201,14 @@ func (h *harness) do(name string, req Request) {
 	}
 }
 
-// size returns the size of a batch with the records of the step.
+// size returns the size of a batch with Kafka's records of the step.
 func (h *harness) size() int {
 	var codec state.Codec
-	recs := make([]storage.Record, len(h.Out.Records))
-	for i := range recs {
-		recs[i].Key, recs[i].Value, _ = codec.Append(nil, nil, &h.Out.Records[i])
+	var recs []storage.Record
+	for i := range h.Out.Records {
+		if key, value, _ := codec.Append(nil, nil, &h.Out.Records[i]); !history.IsKey(key) {
+			recs = append(recs, storage.Record{Key: key, Value: value})
+		}
 	}
 	return storage.BatchSize(recs)
 }
@@ -221,8 +227,10 @@ func lend(c Commit) (lent [][]byte) {
 	return lent
 }
 
+type reply = machine.Reply[Response]
+
 // replied prints the replies of a step.
-func (h *harness) replied(replies []machine.Reply[Response]) {
+func (h *harness) replied(replies []reply) {
 	for _, r := range replies { // name all members first, since other replies may contain them
 		if j, is := r.Resp.(*kmsg.JoinGroupResponse); is && (j.ErrorCode == none || j.ErrorCode == kerr.MemberIDRequired.Code) {
 			h.name(j.MemberID, h.waiting[r.Token])
@@ -255,7 +263,7 @@ func (h *harness) effect(eff Effect) {
 		h.jobs = append(h.jobs, job)
 	}
 	c, is := eff.(Check)
-	if !is { // a Refusal
+	if !is { // a Refusal or a history.Written
 		return
 	}
 	h.Need(c.Group)

@@ -53,7 +53,7 @@ func (m *Machine) remember(e *entry, req Request, out *output) {
 	}
 	for _, effect := range out.Effects {
 		if r, is := effect.(Rebalance); is {
-			e.resetLimits = nil
+			e.outsiders = changes.Resets{}
 			m.writeEvent(e.id, rebalanced(r), m.journal.Add, out)
 		}
 	}
@@ -96,13 +96,8 @@ func (m *Machine) rememberCommit(e *entry, r Commit, s *Sender, out *output) {
 	if len(out.Records) == 0 {
 		return
 	}
-	g, isReset := m.hard.Group(e.id), false
-	if r.Generation < 0 && s.MayReset(&e.committer, e.members != nil && e.members.ProtocolType() != "") {
-		if e.resetLimits == nil {
-			e.resetLimits = new(changes.Resets)
-		}
-		isReset = e.resetLimits.Admit(s, m.now)
-	}
+	g := m.hard.Group(e.id)
+	isReset := r.Generation < 0 && e.outsiders.IsReset(s, e.members != nil && e.members.ProtocolType() != "", m.now)
 	if !isReset && !changes.GoBack(g, out.Records) {
 		return
 	}
@@ -128,7 +123,7 @@ func (m *Machine) rememberTxnCommit(r TxnCommit, code int16, legacy LegacyCommit
 	}
 	ev := history.Event{Kind: history.CommitRefused, By: by, Detail: kerr.TypedErrorForCode(code).Message}
 	if legacy == LegacyDenied {
-		ev.Detail += ": the commit names no member (transaction.offset.commit.legacy)"
+		ev.Detail += ": transaction.offset.commit.legacy requires a member"
 	}
 	m.writeEvent(r.Group, ev, m.journal.Repeat, out)
 }

@@ -13,7 +13,7 @@ import (
 var moveCommands = map[string]func(*script){
 	"to-broker": (*script).toBroker,
 	"take": func(s *script) {
-		s.h.do("take", Take{Group: s.group(), Records: s.broker.Group(s.group()), DryRun: s.Has("dry")})
+		s.h.do("take", Take{Group: s.group(), Records: s.broker.Group(s.group()), DryRun: s.Has("dry"), By: s.actor()})
 	},
 	"give-back": func(s *script) { s.logMove("drain") },
 	"undo":      func(s *script) { s.logMove(ownership.Done) },

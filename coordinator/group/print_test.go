@@ -10,6 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/shard/shardtest"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
 // answer returns a response as text.
@@ -122,6 +123,8 @@ func (h *harness) answer(resp Response) string {
 // record returns a record as text.
 func (h *harness) record(r state.Record) string {
 	switch {
+	case history.IsKey(r.Key):
+		return h.event(r)
 	case r.Kind == state.KindOffset && r.Tombstone && r.LegacyKey:
 		return fmt.Sprintf("record %s: tombstone of %s-%d under a legacy key", r.Group, r.Topic, r.Partition)
 	case r.Kind == state.KindOffset && r.Tombstone:

@@ -56,6 +56,8 @@ type walk struct {
 	h       *harness
 	clients []*client
 	joining *client // the client whose join is handled now
+
+	goesBack bool // commits have any offsets, and often no member
 }
 
 // client is a client with a member id.
@@ -90,7 +92,7 @@ func (w *walk) seldom(what string, of int) bool { return rapid.IntRange(1, of).D
 
 // client returns a client, in most cases with the right member id, instance and generation.
 func (w *walk) client() client {
-	if len(w.clients) == 0 || w.seldom("stranger", 12) {
+	if len(w.clients) == 0 || w.seldom("stranger", 12) || w.goesBack && w.seldom("no member", 3) {
 		return client{group: w.group(), id: rapid.SampledFrom([]string{"", "nobody"}).Draw(w.t, "id"), generation: -1, instance: w.instance()}
 	}
 	c := *rapid.SampledFrom(w.recent()).Draw(w.t, "client")
@@ -187,6 +189,13 @@ func (w *walk) step() {
 	}
 }
 
+func (w *walk) offset() int64 {
+	if w.goesBack {
+		return rapid.Int64Range(0, 5).Draw(w.t, "offset")
+	}
+	return int64(len(w.h.Log))
+}
+
 func (w *walk) producer() int64 { return rapid.Int64Range(1, 2).Draw(w.t, "producer") }
 
 func (w *walk) epoch() int16 { return int16(rapid.IntRange(0, 1).Draw(w.t, "epoch")) }
@@ -226,7 +235,7 @@ func (w *walk) commit() {
 	r.RetentionTimeMillis = rapid.SampledFrom([]int64{-1, -1, 0, 5000}).Draw(w.t, "retention")
 	p := kmsg.NewOffsetCommitRequestTopicPartition()
 	p.Partition = int32(rapid.IntRange(0, 1).Draw(w.t, "partition"))
-	p.Offset = int64(len(w.h.Log))
+	p.Offset = w.offset()
 	r.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: w.topic(), Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}}
 	w.h.do("commit", Commit{r})
 }
@@ -237,7 +246,7 @@ func (w *walk) txnCommit() {
 	r.ProducerID, r.ProducerEpoch = w.producer(), w.epoch()
 	p := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 	p.Partition = int32(rapid.IntRange(0, 1).Draw(w.t, "partition"))
-	p.Offset = int64(len(w.h.Log))
+	p.Offset = w.offset()
 	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: w.topic(), Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}
 	w.h.do("txn commit", TxnCommit{TxnOffsetCommitRequest: r, HasMember: true})
 }

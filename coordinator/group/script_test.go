@@ -45,6 +45,9 @@ func (s *script) run(line string) {
 	if s.h.Machine != nil {
 		s.h.checkConsumers()
 	}
+	if s.h.cfg.History {
+		s.h.Printf("%s", withoutKafkaRecords(s.h.Take()))
+	}
 }
 
 func (s *script) group() string { return s.Str("g", "g") }
@@ -60,7 +63,7 @@ func init() {
 		"config": (*script).config, "join": (*script).join, "sync": (*script).sync, "heartbeat": (*script).heartbeat,
 		"leave": (*script).leave, "commit": (*script).commit, "fetch": (*script).fetch, "offset-delete": (*script).offsetDelete,
 		"describe":    func(s *script) { s.h.do(s.group(), Describe{s.group()}) },
-		"delete":      func(s *script) { s.h.do(s.group(), Delete{Group: s.group()}) },
+		"delete":      func(s *script) { s.h.do(s.group(), Delete{Group: s.group(), By: s.actor()}) },
 		"forget":      (*script).deleteTopics,
 		"list":        func(s *script) { s.h.do("list", List{s.List("states"), s.List("types")}) },
 		"ids":         func(s *script) { s.h.do("ids", IDs{}) },
@@ -99,6 +102,7 @@ func (s *script) config() {
 	c.RetentionCheckInterval = s.Duration("check", c.RetentionCheckInterval)
 	c.MetadataMaxChars = int(s.Int("metadata", int64(c.MetadataMaxChars)))
 	s.h.IdleLimit = int(s.Int("idle", int64(s.h.IdleLimit)))
+	c.History = c.History || s.Has("history")
 	s.legacyConfig()
 	s.consumerConfig()
 }
@@ -267,7 +271,7 @@ func (s *script) commit() {
 			r.Topics[i].Partitions = append(r.Topics[i].Partitions, cp)
 		}
 	}
-	s.h.do(s.who(), Commit{r})
+	s.h.do(s.who(), s.commitBy(Commit{r}))
 }
 
 // deleteTopics deletes the offsets of the topics in the argument topics=t,u. The argument id=n means that there are new
@@ -312,7 +316,7 @@ func (s *script) offsetDelete() {
 		t := &r.Topics[len(r.Topics)-1]
 		t.Partitions = append(t.Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: p})
 	}
-	s.h.do(s.who(), DeleteOffsets{OffsetDeleteRequest: r})
+	s.h.do(s.who(), DeleteOffsets{OffsetDeleteRequest: r, By: s.actor()})
 }
 
 // append adds a record directly to the log, without the machine.

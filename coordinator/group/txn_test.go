@@ -44,6 +44,7 @@ func (s *script) txnCommit() {
 	r := kmsg.NewPtrTxnOffsetCommitRequest()
 	r.Group, r.MemberID, r.Generation, r.InstanceID = s.group(), s.h.id(s.Str("m", "")), int32(s.Int("gen", -1)), s.StrPtr("instance")
 	r.ProducerID, r.ProducerEpoch = s.Int("pid", 7), int16(s.Int("pe", 0))
+	r.TransactionalID = s.Str("txn", "")
 	hasMember := s.Int("v", 3) >= 3
 	if !hasMember {
 		r.MemberID, r.Generation, r.InstanceID = "", -1, nil
@@ -72,7 +73,7 @@ func (s *script) txnCommit() {
 		}
 		r.Topics[i].Partitions = append(r.Topics[i].Partitions, cp)
 	}
-	s.h.do(s.who(), TxnCommit{TxnOffsetCommitRequest: r, HasMember: hasMember})
+	s.h.do(s.who(), TxnCommit{TxnOffsetCommitRequest: r, HasMember: hasMember, By: s.actor()})
 }
 
 // endTxn sends the marker of a transaction. The arguments pid and pe are the id and the epoch of its producer.

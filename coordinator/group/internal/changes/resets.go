@@ -13,18 +13,18 @@ import (
 type Sender struct {
 	history.Actor
 	connection uint64
-	client     Client
+	client     client
 	isTool     bool
 }
 
-// Client is a hash of a sender's principal, client id and host. 0 means unknown.
-type Client uint32
+// client is a hash of a principal and a client id. It lacks the host, which often changes in a restart. 0 means unknown.
+type client uint32
 
 // NewSender returns the sender with the given number of its connection.
 func NewSender(by history.Actor, connection uint64) *Sender {
 	h := fnv.New32a()
-	h.Write([]byte(by.Principal + "\x00" + by.ClientID + "\x00" + by.Host))
-	return &Sender{Actor: by, connection: connection, client: Client(max(h.Sum32(), 1)), isTool: isTool(by.ClientID)}
+	h.Write([]byte(by.Principal + "\x00" + by.ClientID))
+	return &Sender{Actor: by, connection: connection, client: client(max(h.Sum32(), 1)), isTool: isTool(by.ClientID)}
 }
 
 // The default client ids of tools that reset offsets. The admin clients of franz-go, librdkafka and Sarama have the same
@@ -41,17 +41,6 @@ func isTool(id string) bool {
 // IsTool reports whether the sender has the client id of an admin tool.
 func (s *Sender) IsTool() bool { return s.isTool }
 
-// MayReset reports whether a commit without a member looks like a reset. It updates previous, the client of the group's
-// previous such commit. Tools do not count for that, so a consumer can go on after a reset without causing another one.
-func (s *Sender) MayReset(previous *Client, hadMembers bool) bool {
-	if s.isTool {
-		return true
-	}
-	isOther := *previous != 0 && *previous != s.client
-	*previous = s.client
-	return hadMembers || isOther
-}
-
 // Consumers that choose their own partitions commit just like tools, but all day. So commits count as progress once one
 // connection has sent too many in a row, or once the group has had too many without a pause. Tools have their own limits,
 // so that such consumers cannot hide them.
@@ -64,26 +53,45 @@ const pause = time.Hour
 
 type limits struct{ inRow, total uint8 }
 
-// Resets limits how many commits of one group count as resets. It is soft state.
-type Resets struct{ tools, others series }
+// Resets decides which commits without a member reset the offsets of one group. It is soft state, and small enough for
+// every stored group.
+type Resets struct {
+	usual client                          // the consumer that commits without being a member
+	used  *struct{ tools, others series } // nil until a commit looks like a reset
+}
 
 type series struct {
 	connection uint64 // of the latest commit
-	at         int64  // of the latest commit that was not a repetition by the same connection, in Unix milliseconds
+	at         int64  // when that connection took over, in Unix milliseconds
 	limits            // how much of them is used
 }
 
-// Admit reports whether a commit that looks like a reset counts as one.
-func (r *Resets) Admit(s *Sender, now time.Time) bool {
-	c, most := &r.others, otherLimits
-	if s.isTool {
-		c, most = &r.tools, toolLimits
+// IsReset reports whether a commit without a member is a reset, even if it moves forward. It looks like one if it comes
+// from a tool, if the group has had members, or if another client usually commits.
+func (r *Resets) IsReset(s *Sender, hadMembers bool, now time.Time) bool {
+	if !s.isTool && !hadMembers && (r.usual == 0 || r.usual == s.client) {
+		r.usual = s.client
+		return false
 	}
-	if s.connection != c.connection {
+	if r.used == nil {
+		r.used = new(struct{ tools, others series })
+	}
+	if s.isTool {
+		return r.used.tools.admit(s.connection, toolLimits, now)
+	}
+	isReset := r.used.others.admit(s.connection, otherLimits, now)
+	if !isReset {
+		r.usual = s.client
+	}
+	return isReset
+}
+
+func (c *series) admit(connection uint64, most limits, now time.Time) bool {
+	if connection != c.connection {
 		if now.UnixMilli()-c.at >= pause.Milliseconds() {
 			c.total = 0
 		}
-		c.connection, c.at, c.inRow = s.connection, now.UnixMilli(), 0
+		c.connection, c.at, c.inRow = connection, now.UnixMilli(), 0
 	}
 	if c.inRow == most.inRow || c.total == most.total {
 		return false

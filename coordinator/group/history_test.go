@@ -1,0 +1,219 @@
+package group
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/shard/shardtest"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/storage"
+)
+
+var kindTexts = map[history.Kind]string{
+	history.Reset: "Reset", history.Rewind: "Rewind", history.OffsetsDeleted: "OffsetsDeleted", history.OffsetsExpired: "OffsetsExpired",
+	history.GroupDeleted: "GroupDeleted", history.GroupExpired: "GroupExpired", history.Taken: "Taken", history.GivenBack: "GivenBack",
+	history.Rebalanced: "Rebalanced", history.CommitRefused: "CommitRefused",
+}
+
+// actor returns the client with the arguments client and principal.
+func (s *script) actor() history.Actor {
+	return history.Actor{ClientID: s.Str("client", ""), Principal: s.Str("principal", "")}
+}
+
+// commitBy adds a sender to a commit if there is an argument client. The argument conn is the number of its connection.
+func (s *script) commitBy(c Commit) Request {
+	if s.Str("client", "") == "" {
+		return c
+	}
+	return &CommitBy{c, NewSender(s.actor(), uint64(s.Int("conn", 1)))}
+}
+
+// withoutKafkaRecords leaves Kafka's records out of a transcript.
+func withoutKafkaRecords(transcript string) (rest string) {
+	for line := range strings.Lines(transcript) {
+		if !strings.HasPrefix(line, "  ") || strings.HasPrefix(line, "  event ") {
+			rest += line
+		}
+	}
+	return rest
+}
+
+func (h *harness) event(r state.Record) string {
+	k, _ := history.ParseKey(r.Key)
+	e, ok := history.DecodeEvent(r.Value)
+	if !ok {
+		h.Fail("the event %q is unreadable: %q", r.Key, r.Value)
+	}
+	s := fmt.Sprintf("event %s %c%d: %s", k.ID, k.Stream, k.Sequence, kindTexts[e.Kind])
+	if e.Count > 0 {
+		s += fmt.Sprintf(" %d times", e.Count)
+	}
+	if by := strings.Fields(e.By.Principal + " " + e.By.ClientID + " " + e.By.TransactionalID); len(by) > 0 {
+		s += " by " + strings.Join(by, " ")
+	}
+	if e.By.MemberID != "" {
+		s += fmt.Sprintf(" member=%s/%d", e.By.MemberID, e.By.Generation)
+	}
+	if e.Detail != "" {
+		s += " (" + e.Detail + ")"
+	}
+	for _, c := range e.Changes {
+		s += fmt.Sprintf(" %s-%d:%s>%s", c.Topic, c.Partition, positionText(c.Before), positionText(c.After))
+	}
+	if e.Rebalance != nil {
+		s += fmt.Sprintf(": %s, %s, joined %v, left %v", e.Rebalance.Cause, e.Rebalance.Duration, e.Rebalance.Joined, e.Rebalance.Left)
+	}
+	return named(h, s)
+}
+
+func positionText(p history.Position) string {
+	if p.Offset == history.None {
+		return "none"
+	}
+	s := fmt.Sprintf("%d%s@%s", p.Offset, extras(p.LeaderEpoch, p.Metadata), shardtest.Elapsed(p.Committed))
+	if p.TopicID != ([16]byte{}) {
+		s += fmt.Sprintf("#%d", p.TopicID[15])
+	}
+	return s
+}
+
+// TestEventsExplainAllLosses sends random requests. After each step, every offset that has gone back or is missing must be
+// in an event of that step. Each event must have the true offsets, and a key of its own unless it is repeated.
+func TestEventsExplainAllLosses(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		h := newHarness(t.Fatalf)
+		h.cfg.History, h.cfg.LegacyTxnCommit = true, AllowLegacy
+		h.cfg.Retention, h.cfg.RetentionCheckInterval = time.Minute, 10*time.Second
+		h.IdleLimit = rapid.SampledFrom([]int{0, 1 << 20}).Draw(t, "idle")
+		replay := eventReplay{t: t, groups: state.NewGroups(), keys: map[string]bool{}}
+		h.Replied = func(replies []reply) {
+			replay.step(h.Log)
+			h.replied(replies)
+		}
+		h.open()
+		w := walk{t: t, h: h, goesBack: true}
+		h.seen = w.see
+		for range rapid.IntRange(20, 80).Draw(t, "steps") {
+			switch rapid.IntRange(0, 5).Draw(t, "kind") {
+			case 0:
+				w.commit()
+			case 1:
+				w.txnCommit()
+				h.do("marker", Marker{Producer: w.producer(), Epoch: 1, Commit: !w.seldom("abort", 4)})
+			default:
+				w.step()
+			}
+			h.Take()
+		}
+		h.Advance(time.Hour)
+	})
+}
+
+// eventReplay follows a log, and compares its events with its offsets.
+type eventReplay struct {
+	t      *rapid.T
+	groups *state.Groups
+	next   int
+	keys   map[string]bool
+}
+
+type groupPartition struct {
+	group, topic string
+	partition    int32
+}
+
+func (r *eventReplay) offsets() map[groupPartition]int64 {
+	all := map[groupPartition]int64{}
+	r.groups.All(func(g *state.Group) {
+		g.EachOffset(func(topic string, p int32, o state.Offset) { all[groupPartition{g.ID(), topic, p}] = o.Offset })
+	})
+	return all
+}
+
+// step applies the new records of the log.
+func (r *eventReplay) step(log []state.Record) {
+	before, first := r.offsets(), r.next
+	for ; r.next < len(log); r.next++ {
+		r.groups.Apply(storage.Offset(r.next), &log[r.next])
+	}
+	after, unexplained := r.offsets(), maps.Clone(before)
+	offsetIn := func(offsets map[groupPartition]int64, p groupPartition) int64 {
+		if o, has := offsets[p]; has {
+			return o
+		}
+		return history.None
+	}
+	maps.DeleteFunc(unexplained, func(p groupPartition, was int64) bool { return offsetIn(after, p) >= was })
+	for _, rec := range log[first:] {
+		k, isEvent := history.ParseKey(rec.Key)
+		if !isEvent {
+			continue
+		}
+		e, _ := history.DecodeEvent(rec.Value)
+		if r.keys[string(rec.Key)] != (e.Count > 0) {
+			r.t.Fatalf("%+v has the key %+v", e, k)
+		}
+		r.keys[string(rec.Key)] = true
+		for _, c := range e.Changes {
+			p := groupPartition{k.ID, c.Topic, c.Partition}
+			if e.Count == 0 && c.Before.Offset != offsetIn(before, p) || c.After.Offset != offsetIn(after, p) {
+				r.t.Fatalf("%+v, but the offsets went from %v to %v", e, before, after)
+			}
+			delete(unexplained, p)
+		}
+	}
+	if len(unexplained) > 0 {
+		r.t.Fatalf("no event for %v; the offsets are now %v", unexplained, after)
+	}
+}
+
+func TestHistoryAddsNothingToCommits(t *testing.T) {
+	cost := func(isOn bool) (allocations float64, records storage.Offset) {
+		s := serve()
+		s.m.cfg.History = isOn
+		req := &CommitBy{Commit{commitOf("g", 10)}, NewSender(history.Actor{ClientID: "app"}, 1)}
+		return testing.AllocsPerRun(100, func() {
+			req.Topics[0].Partitions[0].Offset++
+			s.do(req)
+		}), s.end
+	}
+	allocations, records := cost(true)
+	if wantAllocations, wantRecords := cost(false); allocations != wantAllocations || records != wantRecords {
+		t.Errorf("%v allocations and %d records, but %v and %d without history", allocations, records, wantAllocations, wantRecords)
+	}
+}
+
+// TestEndlessCommitsAreNoResets runs consumers without membership for a day.
+func TestEndlessCommitsAreNoResets(t *testing.T) {
+	for _, tc := range []struct {
+		name     string
+		client   func(commit int) (id string, connection int)
+		interval time.Duration
+		want     int
+	}{
+		{"one consumer", func(int) (string, int) { return "app", 1 }, time.Minute, 0},
+		{"one consumer that reconnects", func(i int) (string, int) { return "app", i }, time.Minute, 0},
+		{"one consumer with a tool's id", func(int) (string, int) { return "adminclient-1", 1 }, 2 * time.Hour, 8},
+		{"one that also reconnects", func(i int) (string, int) { return "adminclient-1", i }, time.Minute, 32},
+		{"many consumers", func(i int) (string, int) { return fmt.Sprint("task-", i%50), i % 50 }, time.Minute, 8},
+	} {
+		s := serve()
+		s.m.cfg.History = true
+		commits := int(24 * time.Hour / tc.interval)
+		for i := range commits {
+			id, connection := tc.client(i)
+			r := commitOf("g", 1)
+			r.Topics[0].Partitions[0].Offset, s.now = int64(i), s.now.Add(tc.interval)
+			s.do(&CommitBy{Commit{r}, NewSender(history.Actor{ClientID: id}, uint64(connection+1))})
+		}
+		if events := int(s.end) - commits; events != tc.want {
+			t.Errorf("%s: %d events, not %d", tc.name, events, tc.want)
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package history
+
+import (
+	"bytes"
+	"math"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+var (
+	codecTime  = time.UnixMilli(1_700_000_000_000).UTC()
+	codecEvent = Event{
+		At: codecTime, Kind: Reset, By: Actor{"User:a", "u", "c", "/h", "m", 3, "x"}, Detail: "undo", Count: 2,
+		Changes: []Change{
+			{"t", 0, Position{9, codecTime, 4, "note", [16]byte{1}}, Position{Offset: None, LeaderEpoch: -1}},
+			{"t", math.MaxInt32, Position{math.MaxInt64, codecTime, 4, "", [16]byte{1}}, Position{Offset: math.MinInt64}},
+			{Topic: "u", Partition: -2},
+		},
+		Rebalance: &Rebalance{"cause", "why", time.Second, 5, 2, 1, true, []string{"a", "b"}, []string{"c"}},
+	}
+)
+
+// storedEvent is codecEvent as it was first stored. All later releases must read it.
+const storedEvent = "\x01\b\x80\xa0\xab\xfe\xf9b\x10\x04\x1a\x06User:a\"\x01u*\x01c2\x02/h:\x01m@\x06J\x01xR\x04undoX\x04bt?\x12\x80" +
+	"\xa0\xab\xfe\xf9b\b\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\bnote\x05\x01\x01\x02t\x00\x01" +
+	"\xec\xff\xff\xff\xff\xff\xff\xff\xff\x01\x05\xfd\xff\xff\xff\xff\xff\xff\xff\xff\x01\x02\xfe\xff\xff\xff\x0f/\xfd" +
+	"\xff\xff\xff\xff\xff\xff\xff\xff\x01\xff\x9f\xab\xfe\xf9b\a\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00" +
+	"\x00\x00\x00\x01\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01\x02u\xfe\xff\xff\xff\x0fj \n\x05cause\x12\x03why\x18\xd0" +
+	"\x0f \n(\x040\x028\x02B\x01aB\x01bJ\x01c"
+
+func TestEventRoundTrip(t *testing.T) {
+	const unknownField = "\xf8\x01\x07"
+	for _, value := range []string{string(AppendEvent(nil, codecEvent)), storedEvent, storedEvent + unknownField} {
+		if got, ok := DecodeEvent([]byte(value)); !ok || !reflect.DeepEqual(got, codecEvent) {
+			t.Errorf("%q is read as %+v, %t", value, got, ok)
+		}
+	}
+	for _, value := range []string{"", "\x01", "\x02" + storedEvent[1:], storedEvent[:len(storedEvent)-1]} {
+		if got, ok := DecodeEvent([]byte(value)); ok {
+			t.Errorf("%q is read as %+v", value, got)
+		}
+	}
+}
+
+func TestLargeEventKeepsItsOffsets(t *testing.T) {
+	e := Event{Kind: GroupDeleted, By: Actor{ClientID: strings.Repeat("€", 10_000)}}
+	metadata := strings.Repeat("x", 4096)
+	for p := range int32(10_000) {
+		e.Changes = append(e.Changes, Change{Topic: "t", Partition: p, Before: Position{Offset: int64(p), Metadata: metadata}})
+	}
+	value := AppendEvent(nil, e)
+	got, _ := DecodeEvent(value)
+	isSame := slices.EqualFunc(got.Changes, e.Changes, func(a, b Change) bool { return a.Before.Offset == b.Before.Offset })
+	if !isSame || len(value) > maxMetadata+100_000 || got.By.ClientID != strings.Repeat("€", maxText/3) {
+		t.Errorf("%d changes in %d bytes, by %q", len(got.Changes), len(value), got.By.ClientID)
+	}
+}
+
+func TestKeysArePrivateButNotLoaded(t *testing.T) {
+	name := ownership.Name{Kind: ownership.Txn, ID: "a"}
+	key := Key{Events, name, codecTime, 7}.Bytes()
+	if _, _, isLoaded := ownership.ParseKey(key); isLoaded || !ownership.IsPrivate(key) || !bytes.HasPrefix(key, Events.PrefixOf(name)) {
+		t.Errorf("key %q", key)
+	}
+	if other := (Key{Events, ownership.Name{Kind: ownership.Txn, ID: "ab"}, codecTime, 7}).Bytes(); bytes.HasPrefix(other, Events.PrefixOf(name)) {
+		t.Errorf("%q has the prefix of another name", other)
+	}
+}
+
+func FuzzDecodeEvent(f *testing.F) {
+	f.Add([]byte(storedEvent))
+	f.Fuzz(func(t *testing.T, value []byte) {
+		e, ok := DecodeEvent(value)
+		if !ok {
+			return
+		}
+		for range 2 { // the first round may cut texts
+			value = AppendEvent(nil, e)
+			if e, ok = DecodeEvent(value); !ok {
+				t.Fatalf("%q is unreadable", value)
+			}
+		}
+		if again := AppendEvent(nil, e); !bytes.Equal(again, value) {
+			t.Errorf("%q is written again as %q", value, again)
+		}
+	})
+}
+
+func FuzzParseKey(f *testing.F) {
+	f.Add(Key{Deletions, ownership.Name{ID: "g"}, codecTime, 7}.Bytes())
+	f.Fuzz(func(t *testing.T, key []byte) {
+		if k, ok := ParseKey(key); ok && !bytes.Equal(k.Bytes(), key) {
+			t.Errorf("%q is read as %+v", key, k)
+		}
+	})
+}
