@@ -9,6 +9,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/groupscan"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -63,6 +64,8 @@ func (n *Node) groupEffect(e group.Effect) {
 		n.rebalances.add(e)
 	case group.Assign:
 		n.assignments.add(e)
+	case history.Written:
+		n.keeper.Written(e)
 	case group.Refusal:
 		n.members.refused(e)
 	default:

@@ -2,32 +2,65 @@ package coordinator
 
 import (
 	"context"
-	"errors"
+	"time"
 
+	"github.com/kcoord/kcoord/coordinator/internal/keeper"
 	"github.com/kcoord/kcoord/internal/history"
 )
 
-var errNotYet = errors.New("the history cannot be read yet")
+type (
+	// HistoryConfig contains the settings of the history.
+	HistoryConfig = keeper.Config
+	// HistoryStats describes the size of the history.
+	HistoryStats = keeper.Stats
+)
 
-// HasHistory reports whether the node records a history.
-func (n *Node) HasHistory() bool { return n.groupConfig.Load().History }
+// IsDisposable reports whether a log may drop the tombstone of a key at once, because no reader of the log needs it.
+func IsDisposable(key []byte) bool { return history.IsKey(key) }
 
-// GroupHistory returns the durable events of a group, oldest first.
-func (n *Node) GroupHistory(context.Context, string, history.Query) ([]history.Event, error) {
-	return nil, errNotYet
+func (n *Node) openKeeper() {
+	n.keeper = keeper.New(n.o.History, n.groups, n.txns, func(topic string) [16]byte {
+		stored, _ := n.topics.get(topic)
+		return stored.id
+	}, n.o.Log)
 }
 
-// DeletedGroups visits the groups that were deleted or have expired, and do not exist now.
-func (n *Node) DeletedGroups(context.Context, func(id string, e history.Event)) error {
-	return errNotYet
+// ConfigureHistory changes the limits and the sample interval of the history. It ignores the field Enabled.
+func (n *Node) ConfigureHistory(c HistoryConfig) { n.keeper.Configure(c) }
+
+// HistoryStats returns the size of the history. It does not wait.
+func (n *Node) HistoryStats() HistoryStats { return n.keeper.Stats() }
+
+// HasHistory reports whether the node records a history. If not, it can still read an older one until that expires.
+func (n *Node) HasHistory() bool { return n.o.History.Enabled }
+
+// SampleSpacing returns the usual time between two samples of an age, for a group that keeps committing. It is longer in
+// a history that was trimmed to its share.
+func (n *Node) SampleSpacing(age time.Duration) time.Duration { return n.keeper.Spacing(age) }
+
+// GroupHistory returns the durable events of a group, oldest first. It includes all events that were acknowledged before
+// the call, and does not load the group.
+//
+// A sample has the kind Progress and all partitions of the group. At equal times, it comes before exact events. The
+// memory of a result is limited: too many samples are thinned evenly, without losing the latest one, and too many exact
+// events move the start of the result forward.
+func (n *Node) GroupHistory(ctx context.Context, id string, q history.Query) ([]history.Event, error) {
+	return n.keeper.Group(ctx, int(ShardOf(id, len(n.groups))), id, q)
+}
+
+// DeletedGroups visits the groups that were deleted or have expired, and do not exist now. The events have no Changes.
+func (n *Node) DeletedGroups(ctx context.Context, visit func(id string, e history.Event)) error {
+	return n.keeper.Deleted(ctx, visit)
 }
 
 // TxnHistory is like GroupHistory, for a transactional id.
-func (n *Node) TxnHistory(context.Context, string, history.Query) ([]history.Event, error) {
-	return nil, errNotYet
+func (n *Node) TxnHistory(ctx context.Context, id string, q history.Query) ([]history.Event, error) {
+	shard := int(ShardOf(id, len(n.txns)))
+	return n.keeper.Txn(ctx, shard, shard+1, id, q)
 }
 
-// TxnShardHistories returns the events that the shards of transactional ids keep under the empty id.
-func (n *Node) TxnShardHistories(context.Context, history.Query) ([]history.Event, error) {
-	return nil, errNotYet
+// TxnShardHistories returns the events that the shards of transactional ids keep under the empty id, one shard after the
+// other. The query applies to each shard.
+func (n *Node) TxnShardHistories(ctx context.Context, q history.Query) ([]history.Event, error) {
+	return n.keeper.Txn(ctx, 0, len(n.txns), "", q)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/internal/groupmove"
+	"github.com/kcoord/kcoord/coordinator/internal/keeper"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/shard"
@@ -63,6 +64,9 @@ type Options struct {
 	// BrokerGroups and BrokerTxns match the new names that are left to the broker. They may be nil.
 	BrokerGroups, BrokerTxns *regexp.Regexp
 
+	// History contains the settings of the history. Its field Enabled replaces the field History of Group and Txn.
+	History HistoryConfig
+
 	// IdleMemory limits the memory of groups without members and transactional ids without an open transaction, in
 	// bytes. Other groups and ids always stay in memory. 0 stands for 32 MiB.
 	IdleMemory int64
@@ -109,6 +113,7 @@ type Node struct {
 	rebalances  rebalances
 	assignments assignments
 	mirror      *mirror.Mirror
+	keeper      *keeper.Keeper
 	groupMover  *groupmove.Mover
 	opened      chan struct{} // gets a signal after a shard was opened
 	stop        chan struct{}
@@ -161,6 +166,7 @@ func Open(o Options) (*Node, error) {
 	for i := range n.txns {
 		n.txns[i] = n.newTxnShard(i)
 	}
+	n.openKeeper()
 	if err := n.openHistory(); err != nil {
 		n.Close()
 		return nil, fmt.Errorf("coordinator: %w", err)
@@ -182,6 +188,7 @@ func Open(o Options) (*Node, error) {
 	n.groupMover = n.newGroupMover()
 	n.owners.Start(owners.Moves{Groups: n.groupMover, Txns: n.startTxnMover(), NeedsLevel: n.hasBrokerOffsets})
 	n.done.Go(runMirror)
+	n.done.Go(func() { n.keeper.Run(n.stop) })
 	n.RenewProducerIDs()
 	return n, nil
 }

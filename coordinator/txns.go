@@ -9,6 +9,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
 	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
@@ -46,7 +47,7 @@ func (n *Node) newTxnShard(i int) *txnShard {
 			c := n.o.Txn
 			c.TransactionVersion = n.transactionVersion(n.Versions.Finalized())
 			c.RestoredBefore = storage.Offset(n.history.restored[i].Load())
-			c.HasBrokers = n.o.Brokers != nil
+			c.HasBrokers, c.History = n.o.Brokers != nil, n.HasHistory()
 			m := txn.New(c)
 			if !n.history.known.Load() {
 				m.HoldMarkers() // checkHistory sends txn.Resume later
@@ -182,6 +183,8 @@ func (n *Node) runEffect(e txn.Effect) {
 	switch e := e.(type) {
 	case txn.Check:
 		n.checks.add(e)
+	case history.Written:
+		n.keeper.Written(e)
 	case txn.SendMarkers:
 		n.markers.Send(e)
 	case txn.WantsProducerID:

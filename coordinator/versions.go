@@ -71,6 +71,7 @@ func (n *Node) transactionVersion(f upgrade.Finalized) int16 {
 // REQUIRES: the shard's lock held.
 func (n *Node) groupConfigOf(i int) group.Config {
 	c := *n.groupConfig.Load()
+	c.History = n.HasHistory()
 	c.Consumer.Enabled = n.groupCodecs[i].Versions.ConsumerGroup != metadataversion.None
 	return c
 }

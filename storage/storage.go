@@ -146,3 +146,10 @@ type OrphanLoader interface {
 	// their order, and ignores pending records.
 	LoadOrphans(prefixes [][]byte, visit func(Offset, Record) error) error
 }
+
+// OrphanScanner is an OrphanLoader that can read many orphans in several calls.
+type OrphanScanner interface {
+	OrphanLoader
+	// ScanOrphans is like LoadOrphans for one prefix, but skips the keys that sort before from.
+	ScanOrphans(prefix, from []byte, visit func(Offset, Record) error) error
+}

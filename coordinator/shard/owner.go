@@ -28,6 +28,19 @@ func (s *Shard[Req, Rec, Resp, Eff]) Owns(entity string) bool {
 	return s.admitter != nil && s.admitter.Owns(entity)
 }
 
+// Orphans opens the shard, and returns the reader of its durable orphans. The reader needs no lock.
+func (s *Shard[Req, Rec, Resp, Eff]) Orphans() (storage.OrphanScanner, error) {
+	s.mu.Lock()
+	defer s.unlock()
+	if err := s.ensureOpen(); err != nil {
+		return nil, err
+	}
+	if log, ok := s.log.(storage.OrphanScanner); ok {
+		return log, nil
+	}
+	return nil, errors.New("shard: the log is no storage.OrphanScanner")
+}
+
 // PrivateKeys visits the keys of the durable private records that begin with a prefix. It reads without the lock.
 func (s *Shard[Req, Rec, Resp, Eff]) PrivateKeys(prefix string, visit func(key []byte)) error {
 	s.mu.Lock()

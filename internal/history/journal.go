@@ -88,7 +88,7 @@ func (r Record) size() int { return len(r.Key) + len(r.Value) }
 
 func (j *Journal) nextKey(name ownership.Name, e Event) Key {
 	k := Key{Stream: Events, Name: name, At: e.At, Sequence: j.sequence}
-	if e.Kind == GroupDeleted || e.Kind == GroupExpired {
+	if e.Kind == GroupDeleted || e.Kind == GroupExpired || e.Kind == GivenBack {
 		k.Stream = Deletions
 	}
 	j.sequence++

@@ -19,7 +19,7 @@ type Stream byte
 const (
 	// Events has all exact events except those of Deletions.
 	Events Stream = 'e'
-	// Deletions has the events GroupDeleted and GroupExpired.
+	// Deletions has the events that end a group in kcoord: GroupDeleted, GroupExpired and GivenBack.
 	Deletions Stream = 'd'
 )
 

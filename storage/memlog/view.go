@@ -80,6 +80,16 @@ func (l *Log) LoadOrphans(prefixes [][]byte, visit func(storage.Offset, storage.
 	return show(recs, visit)
 }
 
+// ScanOrphans implements storage.OrphanScanner.
+func (l *Log) ScanOrphans(prefix, from []byte, visit func(storage.Offset, storage.Record) error) error {
+	return l.LoadOrphans([][]byte{prefix}, func(at storage.Offset, r storage.Record) error {
+		if bytes.Compare(r.Key, from) < 0 {
+			return nil
+		}
+		return visit(at, r)
+	})
+}
+
 // Entities implements storage.Log.
 func (l *Log) Entities(visit func(entity []byte, headers []storage.Located, pending bool) error) error {
 	l.b.mu.Lock()

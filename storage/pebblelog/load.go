@@ -83,10 +83,19 @@ func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) err
 	return nil
 }
 
-var _ storage.OrphanLoader = (*Log)(nil)
+var _ storage.OrphanScanner = (*Log)(nil)
 
 // LoadOrphans implements storage.OrphanLoader. Like Load, it folds the tail only if that has such records.
 func (l *Log) LoadOrphans(prefixes [][]byte, visit func(storage.Offset, storage.Record) error) error {
+	return l.loadOrphans(prefixes, nil, visit)
+}
+
+// ScanOrphans implements storage.OrphanScanner.
+func (l *Log) ScanOrphans(prefix, from []byte, visit func(storage.Offset, storage.Record) error) error {
+	return l.loadOrphans([][]byte{prefix}, from, visit)
+}
+
+func (l *Log) loadOrphans(prefixes [][]byte, from []byte, visit func(storage.Offset, storage.Record) error) error {
 	done, err := l.beginUse("load from")
 	if err != nil {
 		return err
@@ -106,15 +115,26 @@ func (l *Log) LoadOrphans(prefixes [][]byte, visit func(storage.Offset, storage.
 		return fmt.Errorf("read shard %d: %w", s.id, err)
 	}
 	defer iter.Close()
+	var low, high []byte
 	for _, prefix := range prefixes {
-		err := s.visitPrefix(iter, rowKey(nil, s.id, nil, storage.Orphan, prefix), storage.Orphan, func(_ storage.Class, rest []byte, r row) error {
-			if r.value == nil {
-				return nil
+		low = rowKey(low[:0], s.id, nil, storage.Orphan, prefix)
+		high = prefixEnd(append(high[:0], low...))
+		keyAt := len(low) - len(prefix)
+		iter.SetBounds(low, high)
+		if bytes.Compare(from, prefix) > 0 {
+			low = append(low[:keyAt], from...)
+		}
+		for ok := iter.SeekGE(low); ok; ok = iter.Next() {
+			r, err := s.rowAt(iter)
+			if err == nil && r.value != nil {
+				err = visit(storage.Offset(r.offset), r.record(iter.Key()[keyAt:]))
 			}
-			return visit(storage.Offset(r.offset), r.record(slices.Concat(prefix, rest)))
-		})
-		if err != nil {
-			return err
+			if err != nil {
+				return err
+			}
+		}
+		if err := iter.Error(); err != nil {
+			return fmt.Errorf("read shard %d: %w", s.id, err)
 		}
 	}
 	return nil

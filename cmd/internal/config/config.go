@@ -68,6 +68,7 @@ type Config struct {
 
 	BrokerGroups, BrokerTxns *regexp.Regexp // new names that are left to the broker
 	Mirror                   Mirror
+	History                  History
 
 	Group group.Config
 	// The limits of the settings that kafka-configs sets for single groups.
@@ -272,4 +273,12 @@ type Mirror struct {
 	Enabled  bool
 	Interval time.Duration
 	Rate     int // groups per second
+}
+
+// History contains the settings history.*. It converts to a coordinator.HistoryConfig.
+type History struct {
+	Enabled        bool
+	Retention      time.Duration
+	MaxBytes       int
+	SampleInterval time.Duration // 0 depends on the command
 }

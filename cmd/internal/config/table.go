@@ -27,6 +27,7 @@ var reloadable = []string{
 	"authorization.cache.allow.ms", "authorization.cache.deny.ms", "authentication.timeout.ms", "sasl.server.max.receive.size",
 	"broker.groups", "broker.transactional.ids",
 	"quorum.node.principals", "offsets.mirror.enable", "offsets.mirror.interval.ms", "offsets.mirror.groups.per.second",
+	"history.retention.ms", "history.max.bytes", "history.sample.interval.ms",
 	"group.consumer.session.timeout.ms", "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms",
 	"group.consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms",
 	"group.consumer.assignment.interval.ms", "group.consumer.min.assignment.interval.ms", "group.consumer.max.assignment.interval.ms",
@@ -108,6 +109,15 @@ func ownKeys() []Key {
 			"How long the mirror collects the changes of a group before it sends them to the broker."),
 		integer("offsets.mirror.groups.per.second", 250, 1, maxInt32, func(c *Config) *int { return &c.Mirror.Rate },
 			"The most groups that the mirror writes in a second. A large group counts once for each 100 offsets. If more groups change, they take turns, and the copy gets older."),
+		boolean("history.enable", true, func(c *Config) *bool { return &c.History.Enabled },
+			"Records the [history](history.md) of offsets, rebalances and fences. With false, kcoord adds nothing, and the existing history expires."),
+		duration("history.retention.ms", 2_592_000_000, 1_000, 100*365*86_400_000, func(c *Config) *time.Duration { return &c.History.Retention },
+			"How long the history keeps an entry."),
+		integer("history.max.bytes", 1<<30, 64<<10, math.MaxInt, func(c *Config) *int { return &c.History.MaxBytes },
+			"The disk space for the history. Beyond it, kcoord trims the largest histories first: their samples and rebalances, and then their resets and deletions."),
+		duration("history.sample.interval.ms", 0, 0, maxInt32, func(c *Config) *time.Duration { return &c.History.SampleInterval },
+			"How often the history samples the offsets of groups that have committed. 0 means a minute, and two seconds for `dev`. "+
+				"If more than 1,000 groups for each second of the interval have committed, they take turns."),
 		boolean("transaction.stale.connection.fencing", true, func(c *Config) *bool { return &c.Txn.FenceStale },
 			"A late request can end the wrong transaction. So kcoord refuses EndTxn, AddPartitionsToTxn, AddOffsetsToTxn and TxnOffsetCommit (up to version 4) "+
 				"if the producer has a newer connection. The older connection is closed. Set it to false if a proxy between clients and kcoord reorders connections. Applications in which one "+

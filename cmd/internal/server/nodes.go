@@ -3,7 +3,9 @@ package server
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
+	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
@@ -30,7 +32,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	o.Shards, o.TxnShards, o.Group, o.Txn = s.config.Shards, s.config.TxnShards, c.Group, s.config.Txn
 	o.ProducerIDs, o.Brokers, o.Downgrades, o.Log = s.producerIDs, s.markers, s.path(datafolder.DowngradesFolder), s.log
 	o.Topics, o.Catalog = s.upstream.Topics(), s.upstream.Topics().Catalog
-	o.IdleMemory = s.idleMemory
+	o.IdleMemory, o.History = s.idleMemory, s.historyConfig(c)
 	if !s.isEmbedded {
 		o.Cluster, o.BrokerGroups, o.BrokerTxns = s.upstream.Sender, c.BrokerGroups, c.BrokerTxns
 	}
@@ -41,6 +43,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	defer s.mu.Unlock()
 	node.Configure(s.current.Group) // SIGHUP may have arrived meanwhile
 	node.ConfigureMirror(coordinator.MirrorConfig(s.current.Mirror))
+	node.ConfigureHistory(s.historyConfig(s.current))
 	node.LeaveToBroker(s.current.BrokerGroups, s.current.BrokerTxns)
 	s.nodes.latest.Store(node)
 	s.nodes.open.Store(node)
@@ -48,6 +51,23 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 		s.nodes.open.Store(nil)
 		node.Close()
 	}, nil
+}
+
+// devSampleInterval is short, so that the page of kcoord dev soon has something to draw.
+const devSampleInterval = 2 * time.Second
+
+func (s *server) historyConfig(c config.Config) coordinator.HistoryConfig {
+	if c.History.SampleInterval == 0 && s.isEmbedded {
+		c.History.SampleInterval = devSampleInterval
+	}
+	return coordinator.HistoryConfig(c.History)
+}
+
+func (n *nodes) historyStats() coordinator.HistoryStats {
+	if node := n.open.Load(); node != nil {
+		return node.HistoryStats()
+	}
+	return coordinator.HistoryStats{}
 }
 
 func (n *nodes) stats() coordinator.Stats {

@@ -45,6 +45,7 @@ func (s *server) open(startBroker BrokerStarter) error {
 		return err
 	}
 	s.metrics.MustRegister(&coordinatorMetrics{s.nodes.stats, s.logStats}, &txnMetrics{s.nodes.txnStats, time.Now}, &ownerMetrics{s.nodes.ownerStats, time.Now})
+	s.metrics.MustRegister(historyMetrics(s.nodes.historyStats))
 	if s.isEmbedded {
 		s.awaitEmbedded()
 	}

@@ -40,6 +40,7 @@ func (s *server) reload() {
 	if node := s.nodes.open.Load(); node != nil {
 		node.Configure(current.Group)
 		node.LeaveToBroker(current.BrokerGroups, current.BrokerTxns)
+		node.ConfigureHistory(s.historyConfig(current))
 		node.ConfigureMirror(coordinator.MirrorConfig(current.Mirror))
 	}
 	if s.quorum != nil {
