@@ -1,0 +1,99 @@
+package lag
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/lag/timeline"
+)
+
+// steadySource has one group. Its two partitions have got a record each second since an hour before the test began.
+type steadySource struct {
+	began      time.Time
+	group      Scanned
+	lacksFirst bool // the end of partition 0 is unknown
+}
+
+func (*steadySource) Shards() int { return 1 }
+
+func (s *steadySource) Scan(_ int, visit func(Scanned)) error { visit(s.group); return nil }
+
+func (s *steadySource) end() int64 { return 3600 + int64(time.Since(s.began).Seconds()) }
+
+func (s *steadySource) Ranges([]string) (Ranges, error) {
+	ranges := Ranges{"t": {0: {End: s.end()}, 1: {End: s.end()}}}
+	if s.lacksFirst {
+		delete(ranges["t"], 0)
+	}
+	return ranges, nil
+}
+
+func (s *steadySource) Lines(queries []timeline.Query) []*timeline.Line {
+	return (&timeline.Finder{Brokers: s}).Find(context.Background(), queries)
+}
+
+func (s *steadySource) Search(_ context.Context, asked map[timeline.Partition]int64) map[timeline.Partition]timeline.Record {
+	found, first := map[timeline.Partition]timeline.Record{}, s.began.Add(-time.Hour).UnixMilli()
+	for p, at := range asked {
+		offset := max(at-first+999, 0) / 1000
+		found[p] = timeline.Record{Offset: offset, Timestamp: first + offset*1000}
+	}
+	return found
+}
+
+func (*steadySource) SkipMarkers(_ context.Context, from map[timeline.Partition]int64) map[timeline.Partition]int64 {
+	return from
+}
+
+func TestTrendAndStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const none = -1 << 62
+		c, s := &Cache{}, &steadySource{began: time.Now()}
+		for i, step := range []struct {
+			first               int64 // the offset in partition 0; partition 1 has no lag
+			isEmpty, lacksFirst bool
+			change              int64
+			age, stalled        time.Duration // in seconds
+		}{
+			{first: 3000, change: none, age: 600, stalled: 1},
+			{first: 3000, change: 60, age: 620, stalled: 21}, // commits in the other partition do not hide the stall
+			{first: 3000, change: 60, age: 640, stalled: 41},
+			{first: 3000, change: 60, age: 660, isEmpty: true},
+			{first: 3140, change: -150, age: 540, stalled: 1},
+			{first: 3140, change: none, lacksFirst: true}, // a failed broker is no trend
+			{first: 3140, change: none, age: 580, stalled: 1},
+		} {
+			s.lacksFirst, s.group = step.lacksFirst, Scanned{ID: "g", Offsets: []Offset{{"t", 0, step.first}, {"t", 1, s.end()}}}
+			if !step.isEmpty {
+				s.group.Active = time.Now().Add(-time.Second)
+			}
+			g, _ := c.Fresh(t.Context(), s).Find(0, "g")
+			change, isKnown := g.Change()
+			if !isKnown {
+				change = none
+			}
+			if age, _ := g.Age(); change != step.change || age != int64(step.age)*1000 || g.Stalled() != step.stalled*time.Second {
+				t.Errorf("step %d: change %d, age %d ms, stalled for %v", i, change, age, g.Stalled())
+			}
+			time.Sleep(20 * time.Second)
+		}
+	})
+}
+
+func TestUnknownAges(t *testing.T) {
+	current, unknown, late := Total{1, 0, 0}, Total{1, 5, unknownAge}, Total{1, 5, 9}
+	for _, tc := range []struct {
+		a, b Total
+		want int64
+	}{{current, unknown, unknownAge}, {late, unknown, 9}, {current, late, 9}} {
+		for _, order := range [][]Total{{tc.a, tc.b}, {tc.b, tc.a}} {
+			var sum Total
+			sum.Add(order[0])
+			if sum.Add(order[1]); sum.age != tc.want {
+				t.Errorf("%v has the age %d, not %d", order, sum.age, tc.want)
+			}
+		}
+	}
+}

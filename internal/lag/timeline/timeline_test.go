@@ -1,0 +1,169 @@
+package timeline
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+const second, day = 1000, 86_400_000
+
+var orders = Partition{Topic: "orders"}
+
+// fakeLog is the partition orders. It answers like a broker.
+type fakeLog struct {
+	times    []int64 // by offset
+	markers  map[int64]bool
+	start    int64
+	id       [16]byte
+	isDown   bool
+	requests atomic.Int64
+}
+
+func (f *fakeLog) log() Log { return Log{f.start, int64(len(f.times)), f.id} }
+
+func (f *fakeLog) Search(_ context.Context, asked map[Partition]int64) map[Partition]Record {
+	if f.requests.Add(1); f.isDown {
+		return nil
+	}
+	i := slices.IndexFunc(f.times[f.start:], func(t int64) bool { return t >= asked[orders] })
+	if i < 0 {
+		return map[Partition]Record{orders: {-1, -1}}
+	}
+	return map[Partition]Record{orders: {f.start + int64(i), f.times[f.start+int64(i)]}}
+}
+
+func (f *fakeLog) SkipMarkers(_ context.Context, asked map[Partition]int64) map[Partition]int64 {
+	f.requests.Add(1)
+	skipped := maps.Clone(asked)
+	for f.markers[skipped[orders]] {
+		skipped[orders]++
+	}
+	return skipped
+}
+
+func (f *fakeLog) find(finder *Finder, at int64, offsets ...int64) *Line {
+	return finder.Find(context.Background(), []Query{{Partition: orders, Log: f.log(), Ages: []Moment{{at, f.log().End, offsets}}}})[0]
+}
+
+// TestPrecision checks ages and ends while a log with bursts, pauses and unordered timestamps grows and loses records.
+func TestPrecision(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		now, f := time.Now().UnixMilli(), &fakeLog{}
+		finder := &Finder{Brokers: f, Precision: rapid.SampledFrom([]float64{0.005, 0.05, 0.2}).Draw(t, "precision")}
+		at := now - rapid.Int64Range(0, 400*day).Draw(t, "age")
+		jitter := rapid.SampledFrom([]int64{0, 0, 5 * second}).Draw(t, "jitter")
+		for range 4 {
+			for range rapid.IntRange(1, 100).Draw(t, "records") {
+				at = min(at+rapid.Int64Range(0, rapid.SampledFrom([]int64{1, second, day}).Draw(t, "pause")).Draw(t, "gap"), now)
+				f.times = append(f.times, at-rapid.Int64Range(0, jitter).Draw(t, "late"))
+			}
+			end := f.log().End
+			if jitter == 0 {
+				f.start = rapid.Int64Range(f.start, max(f.start, end/2)).Draw(t, "start")
+			}
+			offsets := rapid.SliceOfN(rapid.Int64Range(0, end), 1, 40).Draw(t, "offsets")
+			slices.Sort(offsets)
+			ends := rapid.SliceOfN(rapid.Int64Range(f.times[0]-second, now), 0, 20).Draw(t, "ends")
+			queries := []Query{{orders, f.log(), []Moment{{now, end, offsets}}, ends}}
+			line := finder.Find(context.Background(), queries)[0]
+			for _, offset := range offsets {
+				var want int64
+				if offset < end {
+					want = now - slices.Max(f.times[f.start:max(offset, f.start)+1])
+				}
+				got, isKnown := line.Age(offset, now)
+				if !isKnown || float64(max(got-want, want-got)) > finder.Precision*float64(want+youth) {
+					t.Fatalf("offset %d has the age %d (known: %t), not %d", offset, got, isKnown, want)
+				}
+			}
+			before := f.requests.Load()
+			if finder.Find(context.Background(), queries); f.requests.Load() != before {
+				t.Fatalf("the same query took %d more requests", f.requests.Load()-before)
+			}
+			for _, at := range ends {
+				want := f.Search(context.Background(), map[Partition]int64{orders: at})[orders].Offset
+				if want < 0 {
+					want = end
+				}
+				if got, isKnown := line.EndAt(at); !isKnown || got != want {
+					t.Fatalf("the end at %d is %d (known: %t), not %d", at, got, isKnown, want)
+				}
+			}
+		}
+	})
+}
+
+func TestOddLogs(t *testing.T) {
+	const unknown = -1
+	now := time.Now().UnixMilli()
+	for name, tc := range map[string]struct {
+		log          *fakeLog
+		offset, want int64
+	}{
+		"only markers follow":         {&fakeLog{times: []int64{now - day, now - day, now - day}, markers: map[int64]bool{1: true, 2: true}}, 1, 0},
+		"a record follows the marker": {&fakeLog{times: []int64{now - day, now - day, now - 9*second}, markers: map[int64]bool{1: true}}, 1, 9 * second},
+		"below the start":             {&fakeLog{times: []int64{now - 2*day, now - day}, start: 1}, 0, day},
+		"all records are deleted":     {&fakeLog{times: []int64{now - day}, start: 1}, 0, 0},
+		"no timestamps":               {&fakeLog{times: []int64{-1, 0}}, 0, unknown},
+		"timestamps begin later":      {&fakeLog{times: []int64{-1, now - day}}, 0, day},
+		"a clock is slightly ahead":   {&fakeLog{times: []int64{now + 5*second}}, 0, 0},
+		"before a future record":      {&fakeLog{times: []int64{now - day, now + day, now}}, 0, day},
+		"behind a future record":      {&fakeLog{times: []int64{now - day, now + day, now}}, 2, unknown},
+		"the broker is down":          {&fakeLog{times: []int64{now}, isDown: true}, 0, unknown},
+	} {
+		got, isKnown := tc.log.find(&Finder{Brokers: tc.log, Precision: 0.01}, now, tc.offset).Age(tc.offset, now)
+		if !isKnown {
+			got = unknown
+		}
+		if got != tc.want || tc.log.requests.Load() > 16 {
+			t.Errorf("%s: the age is %d, not %d, after %d requests", name, got, tc.want, tc.log.requests.Load())
+		}
+	}
+}
+
+func TestReplacedLog(t *testing.T) {
+	now := time.Now().UnixMilli()
+	for name, next := range map[string]*fakeLog{"another id": {times: []int64{now - second, now}, id: [16]byte{1}}, "shorter": {times: []int64{now - second}}} {
+		f := &fakeLog{times: []int64{now - day, now}}
+		finder := &Finder{Brokers: f, Precision: 0.01}
+		f.find(finder, now, 0)
+		finder.Brokers = next
+		if got, _ := next.find(finder, now, 0).Age(0, now); got != second {
+			t.Errorf("%s: the age is %d", name, got)
+		}
+	}
+}
+
+// TestCost checks that neither requests nor memory grow with the number of groups or with time.
+func TestCost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeLog{}
+		finder := &Finder{Brokers: f, Precision: 0.05}
+		var offsets []int64
+		for i := range int64(20_000) {
+			f.times, offsets = append(f.times, time.Now().UnixMilli()-(20_000-i)*second), append(offsets, i)
+		}
+		if f.find(finder, time.Now().UnixMilli(), offsets...); f.requests.Load() > 400 {
+			t.Errorf("%d requests", f.requests.Load())
+		}
+		for range 100 {
+			time.Sleep(15 * time.Second)
+			f.times = append(f.times, time.Now().UnixMilli()-second)
+			f.find(finder, time.Now().UnixMilli(), f.log().End-1)
+		}
+		if n := len(finder.lines[orders].knots); n > maxSpare {
+			t.Errorf("%d knots", n)
+		}
+		time.Sleep(time.Hour)
+		if finder.Find(t.Context(), nil); len(finder.lines) > 0 {
+			t.Error("an unused line is kept")
+		}
+	})
+}
