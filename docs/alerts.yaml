@@ -63,13 +63,22 @@ groups:
           summary: "Group {{ $labels.consumergroup }} has lagged by {{ $value | humanize }} records or more for 15 minutes."
           description: "`kcoord groups describe {{ $labels.consumergroup }}` shows the partitions that lag, their members, and open transactions that block them."
 
+      - alert: KcoordGroupIsLate # adapt the seconds, and exclude groups that run only now and then
+        expr: kcoord_group_lag_seconds > 900
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A record has waited {{ $value | humanizeDuration }} for group {{ $labels.consumergroup }}."
+          description: "`kcoord groups describe {{ $labels.consumergroup }}` shows the late partitions and their members. `kcoord offsets history {{ $labels.consumergroup }}` shows whether the offsets were reset."
+
       - alert: KcoordLagIncomplete
         expr: kcoord_lag_complete == 0
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} does not know the lag of all groups, so KcoordGroupLags may miss some."
+          summary: "{{ $labels.instance }} does not know the lag of all groups, so KcoordGroupLags and KcoordGroupIsLate may miss some."
           description: "`kcoord groups list` names the cause: a broker that does not answer, a topic that kcoord may not describe, or offsets that cannot be read."
 
       - alert: KcoordGroupKeepsRebalancing

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -26,6 +27,13 @@ import (
 //	leave                             stop the latest of these consumers
 //	broker [CLUSTER]                  start a broker with its own coordinator at $BROKER. It advertises $FRONT,
 //	                                  a free port for kcoord
+//	hide-days                         replace each LAG-TIME of several days in stdout with "days"
+
+var lagDays = regexp.MustCompile(`(?m)\d+d\d\dh$`)
+
+func hideDays(ts *testscript.TestScript, _ bool, _ []string) {
+	fmt.Fprint(ts.Stdout(), lagDays.ReplaceAllStringFunc(ts.ReadFile("stdout"), func(s string) string { return fmt.Sprintf("%*s", len(s), "days") }))
+}
 
 // scriptClient returns a Kafka client that always connects to $KAFKA, even if the server there advertises another address.
 func scriptClient(ts *testscript.TestScript, opts ...kgo.Opt) *kgo.Client {

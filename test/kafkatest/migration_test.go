@@ -81,12 +81,12 @@ func TestMigration(t *testing.T) {
 	rig.Expect(t, must(kcoord.Admin(importReading...)), `There is nothing to copy.`)
 	rig.Expect(t, check(), `OK    Broker 1 advertises kcoord's address`, `OK    `+verification+` is false`)
 	live.process(6)
-	rig.Expect(t, must(kcoord.Admin("groups", "list")), `(?m)^live +Stable +1 +0 +classic +broker$`, `(?m)^reading +Empty .* kcoord`)
+	rig.Expect(t, must(kcoord.Admin("groups", "list")), `(?m)^live +Stable +1 +0 +classic +broker\b`, `(?m)^reading +Empty .* kcoord`)
 
 	// 4. Move the running group.
 	rig.Expect(t, move("take", "live"), `Moved 1 group to kcoord.`)
 	live.process(6)
-	rig.Expect(t, must(kcoord.Admin("groups", "list")), `(?m)^live +Stable +1 +0 +classic +kcoord$`)
+	rig.Expect(t, must(kcoord.Admin("groups", "list")), `(?m)^live +Stable +1 +0 +classic +kcoord\b`)
 
 	// Move out: leave new names to the broker. Without the mirror, the export below has something to copy.
 	kcoord.Stop()

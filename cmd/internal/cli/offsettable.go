@@ -2,13 +2,16 @@ package cli
 
 import (
 	"fmt"
+	"math"
+	"slices"
 	"strconv"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
-// OffsetTable returns a table with the columns of kafka-consumer-groups. Without consumers it has no column for them.
+// OffsetTable returns a table with the columns of kafka-consumer-groups. Without consumers it has no column for them,
+// and without lag none for its time.
 func (a *AdminFlags) OffsetTable(offsets []*adminpb.PartitionOffset, consumers map[string]string) *table.Table {
 	header := []string{"TOPIC", ">PARTITION", ">CURRENT-OFFSET", ">LOG-END-OFFSET", ">LAG"}
 	wide := a.Output == "wide"
@@ -17,6 +20,10 @@ func (a *AdminFlags) OffsetTable(offsets []*adminpb.PartitionOffset, consumers m
 	}
 	if len(consumers) > 0 {
 		header = append(header, "CONSUMER-ID")
+	}
+	hasTimes := slices.ContainsFunc(offsets, HasLagTime)
+	if hasTimes {
+		header = append(header, ">LAG-TIME")
 	}
 	t := table.New(header...)
 	for _, o := range offsets {
@@ -35,9 +42,35 @@ func (a *AdminFlags) OffsetTable(offsets []*adminpb.PartitionOffset, consumers m
 		if len(consumers) > 0 {
 			row = append(row, consumers[fmt.Sprint(o.GetTopic(), "-", o.GetPartition())])
 		}
+		if hasTimes {
+			row = append(row, FormatLagTime(o.LagSeconds))
+		}
 		t.Row(row...)
 	}
 	return t
+}
+
+// HasLagTime reports whether a group or partition needs the column LAG-TIME.
+func HasLagTime[T interface{ GetLagSeconds() float64 }](row T) bool { return row.GetLagSeconds() > 0 }
+
+// FormatLagTime formats a lag in seconds with its two largest units, such as "3m20s". It returns "" for nil.
+func FormatLagTime(seconds *float64) string {
+	const minute, hour, day = 60, 3600, 86_400
+	if seconds == nil {
+		return ""
+	}
+	switch s := int64(math.Round(*seconds)); {
+	case *seconds > 0 && *seconds < 1:
+		return "<1s"
+	case s < minute:
+		return fmt.Sprintf("%ds", s)
+	case s < hour:
+		return fmt.Sprintf("%dm%02ds", s/minute, s%minute)
+	case s < day:
+		return fmt.Sprintf("%dh%02dm", s/hour, s%hour/minute)
+	default:
+		return fmt.Sprintf("%dd%02dh", s/day, s%day/hour)
+	}
 }
 
 // PrintEndsUnknown explains why the table has no end offsets and no lag.

@@ -114,14 +114,18 @@ func groupTable(a *cli.AdminFlags, groups []*adminpb.ListedGroup) *table.Table {
 	if a.Output == "wide" {
 		header = append(header, "PROTOCOL-TYPE")
 	}
-	t := table.New(append(header, "OWNER")...)
+	last := []string{"OWNER"}
+	if slices.ContainsFunc(groups, cli.HasLagTime) {
+		last = append(last, ">LAG-TIME")
+	}
+	t := table.New(slices.Concat(header, last)...)
 	for _, g := range groups {
 		row := []string{g.GetGroup(), g.GetState(), strconv.Itoa(int(g.GetMembers())), formatLag(g), g.GetType(), g.GetProtocolType()}
 		owner := cli.FormatOwner(g.GetOwner(), g.GetMovingTo())
 		if g.GetBypass() != "" {
 			owner += ", bypassed"
 		}
-		t.Row(append(row[:len(header)], owner)...)
+		t.Row(append(row[:len(header)], owner, cli.FormatLagTime(g.LagSeconds))...)
 	}
 	return t
 }
