@@ -111,7 +111,8 @@ func forwardsAdminCalls(t *testing.T, leader, follower *testNode) error {
 		expect("audited", strings.Contains(leader.logged(), fmt.Sprintf(`"client":"%s","user":"ada"`, own.LocalAddr)), true))
 }
 
-// TestFailover checks that clients which look up the coordinator in Metadata follow the leader.
+// TestFailover checks that clients which look up the coordinator in Metadata follow the leader, and that the
+// history of a transactional id survives.
 func TestFailover(t *testing.T) {
 	for name, stop := range map[string]func(*testNode){"kill": (*testNode).Kill, "shutdown": func(n *testNode) { n.stdin.Close(); <-n.Exited }} {
 		t.Run(name, func(t *testing.T) {
@@ -142,14 +143,42 @@ func TestFailover(t *testing.T) {
 			}
 			eventually(t, func() error { return write(1) })
 			eventually(t, read)
+			initProducer(t, seeds, "first")
 			stop(leader)
 			if name == "shutdown" && leader.Status() != "exit status 0" {
 				t.Error(leader.Status())
 			}
 			eventually(t, read)
 			eventually(t, func() error { return write(2) })
+			initProducer(t, seeds, "second")
+			for _, n := range followers {
+				eventually(t, func() error { return namesBothProducers(t, n) })
+			}
 		})
 	}
+}
+
+// initProducer initialises the transactional id "pay" with a client id.
+func initProducer(t *testing.T, seeds []string, clientID string) {
+	eventually(t, func() error {
+		producer := must(kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.TransactionalID("pay"), kgo.ClientID(clientID)))
+		defer producer.Close()
+		_, _, err := producer.ProducerID(t.Context())
+		return err
+	})
+}
+
+// namesBothProducers checks that the history names a fenced producer that only the previous leader has seen.
+func namesBothProducers(t *testing.T, n *testNode) error {
+	explained, err1 := adminpb.NewTransactionsClient(n.conn).ExplainTransaction(t.Context(), &adminpb.ExplainTransactionRequest{TransactionalId: "pay"})
+	listed, err2 := adminpb.NewProducersClient(n.conn).ListFences(t.Context(), &adminpb.ListFencesRequest{})
+	isFence := func(ev *adminpb.TransactionEvent) bool {
+		return ev.GetTransactionalId() == "pay" && ev.GetClientId() == "second" && ev.GetOtherClientId() == "first"
+	}
+	if !slices.ContainsFunc(explained.GetEvents(), isFence) || !slices.ContainsFunc(listed.GetEvents(), isFence) {
+		return errors.Join(err1, err2, fmt.Errorf("the fence is missing in %v, or in %v", explained, listed))
+	}
+	return nil
 }
 
 func TestMissingMajority(t *testing.T) {
