@@ -224,6 +224,10 @@ func testOrphans(t *testing.T, f Factory) {
 		expectEntities(t, log)
 		expectLoad(t, log, "")
 		expectOrphans(t, log, []storage.Offset{2}, []byte{78}, []byte{77})
+		expectScan(t, log, []storage.Offset{2}, []byte{77}, []byte{76})
+		expectScan(t, log, []storage.Offset{2}, []byte{77}, []byte{77})
+		expectScan(t, log, nil, []byte{77}, []byte{77, 255, 255})
+		expectScan(t, log, nil, []byte{77}, []byte{79})
 	}
 	expectOrphans(t, log, []storage.Offset{2}, []byte{77}) // before anything else has read the log
 	s = checkEachView(t, s, 0, check)
@@ -250,6 +254,20 @@ func expectOrphans(t TB, log storage.Log, want []storage.Offset, prefixes ...[]b
 	err := loader.LoadOrphans(prefixes, func(at storage.Offset, _ storage.Record) error { got = append(got, at); return nil })
 	if err != nil || !slices.Equal(got, want) {
 		t.Fatalf("the orphans with the prefixes %x are at %v, want %v: %v", prefixes, got, want, err)
+	}
+}
+
+// expectScan checks the offsets of the orphans with a prefix from a key on, if the log can scan them.
+func expectScan(t TB, log storage.Log, want []storage.Offset, prefix, from []byte) {
+	t.Helper()
+	scanner, ok := log.(storage.OrphanScanner)
+	if !ok {
+		return
+	}
+	var got []storage.Offset
+	err := scanner.ScanOrphans(prefix, from, func(at storage.Offset, _ storage.Record) error { got = append(got, at); return nil })
+	if err != nil || !slices.Equal(got, want) {
+		t.Fatalf("the orphans with the prefix %x from %x on are at %v, want %v: %v", prefix, from, got, want, err)
 	}
 }
 

@@ -1,6 +1,7 @@
 package pebblelog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -39,7 +40,9 @@ type Backend struct {
 	decoded decodedEntry           // memory that Apply reuses
 
 	compactions     compactionScheduler
-	compactionTimer *time.Timer // starts the compactions
+	compactionTimer *time.Timer     // starts the compactions
+	untilClose      context.Context // for waiting for a compaction
+	endWaiting      context.CancelFunc
 
 	// builders contains the batch builders that no write set uses. The shards share them, so that memory depends on the
 	// current load and not on the largest write set that each shard ever had.
@@ -60,6 +63,8 @@ type Backend struct {
 
 	// A checkpoint locks walCopy while it copies pebble's WAL. Writes lock it for reading.
 	walCopy sync.RWMutex
+	// flushing keeps shard.compact from ending the WAL while a checkpoint copies it. It is locked before walCopy.
+	flushing sync.Mutex
 
 	mu     sync.Mutex
 	shards map[storage.ShardID]*shard
@@ -97,6 +102,7 @@ func openLocked(dir string, index storage.Index, opts Options, lock io.Closer, i
 	}
 	b.opening.Store(false)
 	b.compactionTimer = time.AfterFunc(b.compactionDelay(), b.compactions.start)
+	b.untilClose, b.endWaiting = context.WithCancel(context.Background())
 	b.counts.init()
 	b.commitQueue.init(b.err)
 	b.reportQueue.init(b.err)
@@ -205,6 +211,7 @@ func (b *Backend) close(unlock func() error) error {
 	b.closed = true
 	b.mu.Unlock()
 	b.stopping.Store(true)
+	b.endWaiting()
 	b.compactionTimer.Stop()
 	b.deferrals.timer.Stop()
 	shards := b.allShards()

@@ -20,7 +20,14 @@ const maxCleanChunk = 2 << 20
 //
 // REQUIRES: shard.folding held.
 func (s *shard) needsCleaning() bool {
-	return s.meta.written > max(s.b.opts.CleanBytes, s.meta.live)
+	return s.meta.written > max(s.b.opts.CleanBytes, s.meta.live) || s.hasShrunk()
+}
+
+// hasShrunk reports whether much of the shard's data was disposed of since the last cleaning.
+//
+// REQUIRES: shard.folding held.
+func (s *shard) hasShrunk() bool {
+	return s.disposed > max(s.b.opts.CleanBytes/16, s.meta.live/2)
 }
 
 func (b *Backend) queueClean(s *shard) {
@@ -39,12 +46,16 @@ func (b *Backend) cleanLoop() {
 		for _, s := range shards {
 			s.cleanQueued.Store(false)
 			s.folding.Lock()
-			wants := s.needsCleaning()
+			wants, hasShrunk := s.needsCleaning(), s.hasShrunk()
 			s.folding.Unlock()
 			if !wants || b.stopping.Load() {
 				continue
 			}
-			if err := s.clean(b.opts.Now(), nil); err != nil {
+			err := s.clean(b.opts.Now(), nil)
+			if err == nil && hasShrunk {
+				err = s.compact()
+			}
+			if err != nil {
 				b.fail(fmt.Errorf("clean: %w", err))
 				return
 			}
@@ -54,8 +65,8 @@ func (b *Backend) cleanLoop() {
 
 // clean deletes superseded records from the log, below the fold position. A record is live if a row of the key table
 // has its offset. A control record is live if a row depends on it. Tombstones expire after Options.TombstoneRetention,
-// or at once if the function forget returns true for their key. This function may be nil. For an expired tombstone, the
-// row is deleted first. Its record in the log is then deleted like a superseded one.
+// or at once if their key is disposable or the function forget returns true for it. This function may be nil. For an
+// expired tombstone, the row is deleted first. Its record in the log is then deleted like a superseded one.
 //
 // A cleaning writes several pebble batches, from the start of the log to its end. So a tombstone never disappears
 // before the records that it deletes, even after a crash. In the same way, an abort marker never disappears before the
@@ -65,7 +76,7 @@ func (s *shard) clean(now time.Time, forget func(at storage.Offset, key []byte) 
 	s.cleaning.Lock()
 	defer s.cleaning.Unlock()
 	s.folding.Lock()
-	folded := s.meta.folded
+	folded, disposed := s.meta.folded, s.disposed
 	s.folding.Unlock()
 	live, expired, err := s.liveOffsets(folded, now.Add(-s.b.opts.TombstoneRetention).UnixMilli(), forget)
 	if err != nil {
@@ -82,7 +93,7 @@ func (s *shard) clean(now time.Time, forget func(at storage.Offset, key []byte) 
 		return nil // the cleaning may be incomplete, so the next start cleans again
 	}
 	s.folding.Lock()
-	s.meta.written, s.meta.live = 0, c.kept
+	s.meta.written, s.meta.live, s.disposed = 0, c.kept, s.disposed-disposed
 	s.b.counts.cleans.done(c.kept, began)
 	s.folding.Unlock()
 	return nil
@@ -122,7 +133,7 @@ func (s *shard) liveOffsets(folded storage.Offset, expiry int64, forget func(sto
 		}
 		switch {
 		case r.offset >= int64(folded):
-		case r.kind == rowTombstone && (r.timestamp < expiry || forget != nil && forgetsRow(iter.Key(), r.offset, forget)):
+		case r.kind == rowTombstone && (r.timestamp < expiry || s.isDisposable(iter.Key()) || forget != nil && forgetsRow(iter.Key(), r.offset, forget)):
 			expired = append(expired, expiredRow{bytes.Clone(iter.Key()), r.offset})
 		default:
 			live = append(live, r.offset)
@@ -130,6 +141,10 @@ func (s *shard) liveOffsets(folded storage.Offset, expiry int64, forget func(sto
 	}
 	slices.Sort(live)
 	return slices.Compact(live), expired, iter.Error() // several rows can depend on one control record
+}
+
+func (s *shard) isDisposable(row []byte) bool {
+	return row[regionKeySize-1] == regionOrphans && forgetsRow(row, 0, func(_ storage.Offset, key []byte) bool { return s.b.opts.IsDisposable(key) })
 }
 
 // forgetsRow returns what the function forget returns for the record key of a row. The row must not be a pending one.

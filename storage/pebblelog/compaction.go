@@ -1,6 +1,8 @@
 package pebblelog
 
 import (
+	"bytes"
+	"fmt"
 	"sync"
 	"time"
 
@@ -23,6 +25,19 @@ func (b *Backend) compactionDelay() time.Duration {
 		return 0
 	}
 	return maxCompactionDelay
+}
+
+// compact returns the disk space of a shard's deleted orphans. Pebble itself compacts only after many writes.
+func (s *shard) compact() error {
+	b := s.b
+	b.flushing.Lock()
+	defer b.flushing.Unlock()
+	for _, prefix := range [][]byte{regionKey(nil, s.id, regionOrphans), shardKey(nil, spaceLog, s.id)} {
+		if err := b.db.Compact(b.untilClose, prefix, prefixEnd(bytes.Clone(prefix)), false); err != nil && !b.stopping.Load() {
+			return fmt.Errorf("compact shard %d: %w", s.id, err)
+		}
+	}
+	return nil
 }
 
 // compactionScheduler lets pebble run one compaction at a time, and none before the first call of the method start.

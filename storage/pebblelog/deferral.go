@@ -85,7 +85,8 @@ func (b *Backend) startDeferrals() {
 	b.deferrals.timer = time.AfterFunc(deferralTime, b.foldOld)
 }
 
-// foldOld folds the steps that were already durable at its previous call, in the shards with deferred steps.
+// foldOld folds the steps that were already durable at its previous call, in the shards with deferred steps or
+// orphans. Orphans may be tombstones that free much disk space.
 func (b *Backend) foldOld() {
 	if b.opts.DeferredBytes == 0 || !b.beginUse() {
 		return
@@ -93,10 +94,10 @@ func (b *Backend) foldOld() {
 	defer b.uses.Done()
 	for _, s := range b.allShards() {
 		s.mu.Lock()
-		old, hasDeferred := s.tail.old, s.tail.deferred > 0
+		old, isDue := s.tail.old, s.tail.deferred > 0 || len(s.tail.orphans) > 0
 		s.tail.old = storage.Offset(s.durable.Load())
 		s.mu.Unlock()
-		if hasDeferred && (b.stopping.Load() || !b.foldShard(s, old)) {
+		if isDue && (b.stopping.Load() || !b.foldShard(s, old)) {
 			return
 		}
 	}

@@ -132,10 +132,14 @@ func (s *shard) foldChunk(to, durable storage.Offset, tailBytes int64) (size int
 	next := s.meta
 	next.folded = folded
 	next.written += f.storedBytes - f.deadBytes()
+	disposed, err := f.disposedBytes()
+	if err != nil {
+		return 0, err
+	}
 	if err := f.write(next); err != nil {
 		return 0, err
 	}
-	s.meta = next
+	s.meta, s.disposed = next, s.disposed+disposed
 	f.markPendingStored()
 	return f.readBytes, nil
 }

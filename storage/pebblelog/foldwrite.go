@@ -64,6 +64,26 @@ func (f *fold) sortRows() {
 	}
 }
 
+// disposedBytes returns the size of the rows that the chunk's disposable tombstones replace.
+func (f *fold) disposedBytes() (size int64, err error) {
+	b := f.shard.b
+	for i := range f.rows {
+		r := &f.rows[i]
+		if r.latest.value != nil || !b.opts.IsDisposable(r.recordKey) {
+			continue
+		}
+		value, closer, err := b.db.Get(r.rowKey)
+		if err == nil {
+			size += int64(len(r.rowKey) + len(value))
+			err = closer.Close()
+		}
+		if err != nil && !errors.Is(err, pebble.ErrNotFound) {
+			return 0, err
+		}
+	}
+	return size, nil
+}
+
 // write writes the rows and the new fold position in one pebble batch.
 func (f *fold) write(next meta) error {
 	s := f.shard

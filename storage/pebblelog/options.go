@@ -34,6 +34,10 @@ type Options struct {
 	CleanBytes int64
 	// TombstoneRetention is how long tombstones stay in the log. The default is 24 h.
 	TombstoneRetention time.Duration
+	// IsDisposable reports whether the key of an orphan belongs to bulky data that no reader of the log depends on. The
+	// next cleaning deletes its tombstone. After many such deletions, the shard returns their disk space without waiting
+	// for further writes. The default is false for all keys.
+	IsDisposable func(key []byte) bool
 	// Now returns the time that is compared with the times of tombstones. The default is time.Now.
 	Now func() time.Time
 
@@ -70,6 +74,9 @@ func (o *Options) setDefaults() {
 	setDefault(&o.Writes, new(WriteTimer))
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.IsDisposable == nil {
+		o.IsDisposable = func([]byte) bool { return false }
 	}
 	if o.Fatal == nil {
 		o.Fatal = exit

@@ -46,9 +46,10 @@ type shard struct {
 	foldQueued  atomic.Bool
 	cleanQueued atomic.Bool
 
-	folding sync.Mutex // guards meta, pending and writes to the key table
-	meta    meta
-	pending *pendingRecords // nil if the pending records must first be read from the key table
+	folding  sync.Mutex // guards meta, disposed, pending and writes to the key table
+	meta     meta
+	disposed int64           // bytes of the disposable records that folds have deleted since the last cleaning
+	pending  *pendingRecords // nil if the pending records must first be read from the key table
 
 	cleaning sync.Mutex // guards the log below the fold position; locked before the mutex folding
 }

@@ -104,6 +104,7 @@ const maxDeferredBytes = 128 << 20
 func (s *server) logOptions() pebblelog.Options {
 	return pebblelog.Options{
 		IndexVersion:  coordinator.IndexVersion,
+		IsDisposable:  coordinator.IsDisposable,
 		MaxOpenFiles:  s.fileLimits.tables,
 		DeferredBytes: min(s.idleMemory, maxDeferredBytes),
 		Logf:          func(format string, args ...any) { s.log.Debug().Str("part", "pebble").Msgf(format, args...) },

@@ -1,6 +1,7 @@
 package keeper_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
@@ -18,7 +20,7 @@ import (
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
-	"github.com/kcoord/kcoord/storage/memlog"
+	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -28,11 +30,13 @@ const (
 	day    = 24 * time.Hour
 )
 
-// world is a node on a log in memory. Time is fake.
+// world is a node with the real storage. Time is fake.
 type world struct {
 	*testing.T
 	*coordinator.Node
-	log     *memlog.Backend
+	fs      *vfs.MemFS // nil: the folder is on disk
+	folder  string
+	log     *pebblelog.Backend
 	options coordinator.Options
 }
 
@@ -45,24 +49,40 @@ func options(c coordinator.HistoryConfig) coordinator.Options {
 
 func run(t *testing.T, o coordinator.Options, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{T: t, log: memlog.New(coordinator.Index), options: o}
+		w := &world{T: t, fs: vfs.NewCrashableMem(), options: o}
 		w.open()
-		defer func() { w.Close(); w.log.Close() }()
+		defer w.close()
 		test(w)
 	})
 }
 
 func (w *world) open() {
+	o := pebblelog.Options{IndexVersion: coordinator.IndexVersion, IsDisposable: coordinator.IsDisposable, DeferredBytes: 128 << 20}
+	if w.fs != nil {
+		o.FS, o.MemTableBytes, o.CacheBytes = w.fs, 1<<20, 4<<20
+	}
 	var err error
+	if w.log, err = pebblelog.Open(cmp.Or(w.folder, "data"), coordinator.Index, o); err != nil {
+		w.Fatal(err)
+	}
 	w.options.Backend = w.log
 	if w.Node, err = coordinator.Open(w.options); err != nil {
 		w.Fatal(err)
 	}
 }
 
-func (w *world) crash() {
-	w.log = w.log.Crash()
+func (w *world) close() {
 	w.Close()
+	if err := w.log.Close(); err != nil {
+		w.Error(err)
+	}
+}
+
+// crash loses what was not synced, and starts again.
+func (w *world) crash() {
+	survivors := w.fs.CrashClone(vfs.CrashCloneCfg{})
+	w.close()
+	w.fs = survivors
 	w.open()
 }
 
@@ -302,7 +322,7 @@ func TestFairShares(t *testing.T) {
 				w.reset("new", 10, 3)
 				age()
 				want := [2]int{len(w.read("established", history.Query{})), len(w.read("new", history.Query{}))}
-				for i := range 500 {
+				for i := range 2000 {
 					noise(w, i)
 					time.Sleep(time.Millisecond)
 				}
