@@ -44,6 +44,7 @@ var modes = slices.Concat(scaleModes, []mode{
 	{"consumers", "consumer groups of KIP-848, beside Kafka", (*bench).consumers, false},
 	{"backup", "save and restore, and commits during a save", (*bench).backup, false},
 	{"mirror", "OffsetCommit without and with the mirror", (*bench).mirror, false},
+	{"history", "OffsetCommit, start and disk space with the history, and the views of the page", (*bench).history, false},
 	{"security", "OffsetCommit with PLAINTEXT, SASL and TLS", (*bench).security, false},
 })
 
@@ -55,7 +56,7 @@ type options struct {
 	storedGroups, storedIDs      numbers
 	cappedPartitions, capMiB     int
 	rounds, repeats, failovers   int
-	turn                         time.Duration
+	turn, simulate               time.Duration
 	warmup, minorWarmup          time.Duration // the second is for loads that are no headline figures
 	against, plot                string
 	settings                     rig.Settings
@@ -111,7 +112,7 @@ func parseOptions(args []string) (options, error) {
 	}
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
 	flags.IntVar(&o.groups, "groups", 1000, "groups that commit or fetch, except in the mode scale")
-	flags.Var(&o.sizes, "sizes", "ascending `numbers` of groups that commit in the modes node and quorum")
+	flags.Var(&o.sizes, "sizes", "ascending `numbers` of groups that commit in the modes node and quorum; the mode history uses the first and the last")
 	flags.Var(&o.storedGroups, "stored-groups", "`numbers` of groups in the mode capped")
 	flags.Var(&o.storedIDs, "stored-ids", "`numbers` of transactional ids in the mode capped")
 	flags.IntVar(&o.cappedPartitions, "stored-partitions", 1, "offsets of each group in the mode capped")
@@ -126,6 +127,7 @@ func parseOptions(args []string) (options, error) {
 	flags.IntVar(&o.failovers, "failovers", 20, "failovers with each signal")
 	flags.DurationVar(&o.turn, "turn", time.Second, "duration of the load on one server in a round; twice as long in the modes node and quorum")
 	flags.DurationVar(&o.warmup, "warmup", time.Minute, "warm-up of Kafka with each load; kcoord gets a twentieth")
+	flags.DurationVar(&o.simulate, "simulate", 30*24*time.Hour, "for how long the groups commit in the simulation of the mode history")
 	flags.StringVar(&o.against, "against", "", "another kcoord `executable` that replaces Kafka in the modes that say \"beside\"")
 	flags.Func("set", "a setting for all kcoords, as `KEY=VALUE`; can be repeated", func(pair string) error {
 		key, value, ok := strings.Cut(pair, "=")
@@ -139,7 +141,7 @@ func parseOptions(args []string) (options, error) {
 		fmt.Fprint(flags.Output(), "Usage: go run ./test/bench [FLAGS] MODE...\n\nModes:\n")
 		for _, m := range append(modes,
 			mode{name: "scale", help: "node, quorum and capped, in about 25 minutes"},
-			mode{name: "all", help: "all of these in about 40 minutes; minor loads get a third of the warm-up"},
+			mode{name: "all", help: "all of these in about 45 minutes; minor loads get a third of the warm-up"},
 		) {
 			fmt.Fprintf(flags.Output(), "  %-14s%s\n", m.name, m.help)
 		}
