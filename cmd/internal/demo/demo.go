@@ -36,7 +36,7 @@ func Run(ctx context.Context, kcoord string, out io.Writer) (err error) {
 	defer d.close()
 
 	for _, step := range []func(context.Context) error{
-		d.start, d.fill, d.join, d.consume, d.crash, d.restart, d.compare, d.resume, d.show, d.exactlyOnce, d.downgrade,
+		d.start, d.fill, d.join, d.consume, d.crash, d.restart, d.compare, d.resume, d.show, d.undo, d.exactlyOnce, d.downgrade,
 	} {
 		if err := step(ctx); err != nil {
 			if ctx.Err() != nil {

@@ -5,10 +5,12 @@
 // after the demo has read the stored offsets. Otherwise they could commit a lost offset again, and it would look as if
 // it had never been lost. Each stored offset must be the last acknowledged one, or one that was sent after it.
 //
-// The second part (exactly_once.go) copies records with transactions. One of two workers dies during a transaction, and
+// The second part (undo.go) resets the group by mistake, finds the reset in the history, and undoes it.
+//
+// The third part (exactly_once.go) copies records with transactions. One of two workers dies during a transaction, and
 // its late requests are refused.
 //
-// The third part (downgrade.go) downgrades kcoord. The downgrade is first refused, then forced, and then undone.
+// The fourth part (downgrade.go) downgrades kcoord. The downgrade is first refused, then forced, and then undone.
 //
 // kcoord runs as a child process with a port on the loopback interface and a temporary folder. Run ends the
 // process and removes the folder before it returns.
