@@ -64,7 +64,7 @@ func newHarness(t *testing.T) *harness {
 	}
 	b := memlog.New(coordinator.Index)
 	w.node, err = coordinator.Open(coordinator.Options{
-		Backend: b, Shards: 2, Log: zerolog.Nop(), Group: group.Config{
+		Backend: b, Shards: 2, Log: zerolog.Nop(), History: coordinator.HistoryConfig{Enabled: true}, Group: group.Config{
 			MinSessionTimeout: time.Second, MaxSessionTimeout: time.Hour, MaxSize: 100, MetadataMaxChars: 4096,
 			Retention: time.Hour, RetentionCheckInterval: time.Minute,
 		},

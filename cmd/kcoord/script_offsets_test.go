@@ -21,6 +21,7 @@ import (
 //
 //	topic NAME PARTITIONS RECORDS     create a topic with this number of records in each partition. Their times
 //	                                  are one second apart, from 2026-09-01 on
+//	! topic NAME                      delete a topic
 //	produce TOPIC PARTITIONS RECORDS  write more such records to the first partitions
 //	offsets GROUP TOPIC P=OFFSET…     commit offsets
 //	member GROUP TOPIC                join a consumer to the group, until the script ends or calls leave
@@ -52,9 +53,14 @@ func parseNumber(ts *testscript.TestScript, s string) int64 {
 	return n
 }
 
-func createTopic(ts *testscript.TestScript, _ bool, args []string) {
+func createTopic(ts *testscript.TestScript, isDeletion bool, args []string) {
 	c := scriptClient(ts)
 	defer c.Close()
+	if isDeletion {
+		_, err := kadm.NewClient(c).DeleteTopic(context.Background(), args[0])
+		ts.Check(err)
+		return
+	}
 	partitions := int32(parseNumber(ts, args[1]))
 	_, err := kadm.NewClient(c).CreateTopic(context.Background(), partitions, 1, nil, args[0])
 	ts.Check(err)
