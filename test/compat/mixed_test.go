@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -19,6 +20,7 @@ const latestRelease = "3e8f25a"
 
 // TestMixedQuorum upgrades a quorum one node at a time, while clients commit offsets. Each node leads at each stage.
 // A transaction stays open across each change, and writes through both followers, so the builds call each other.
+// Its offsets go back, so this build writes history records, which the release must replicate and keep.
 func TestMixedQuorum(t *testing.T) {
 	release := buildRelease(t, latestRelease)
 	b := rig.Kafka(t)
@@ -38,7 +40,7 @@ func TestMixedQuorum(t *testing.T) {
 		return written[len(written)-1]
 	}
 	inTransactions := func(change func()) {
-		offset := int64(len(written))
+		offset := int64(1000 - len(written))
 		for i, p := range producers {
 			p.Write(topic, next())
 			p.SendOffset("txn-"+strconv.Itoa(i), topic, offset)
@@ -75,6 +77,13 @@ func TestMixedQuorum(t *testing.T) {
 	if got := b.Committed(topic); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(written))) {
 		t.Errorf("committed records: %v, want %v", got, written)
 	}
+	c.Do("the history", func(leader *rig.Node) error {
+		out, err := leader.Admin("offsets", "history", "txn-0")
+		if err == nil && strings.Count(out, "rewind") < 2*len(c.Nodes) {
+			t.Errorf("the history lacks rewinds:\n%s", out)
+		}
+		return err
+	})
 }
 
 // commitInBackground runs a client for each of four groups. Before each commit, a client checks that its last
