@@ -136,7 +136,7 @@ func (n *Node) Marker(partition int32, m group.Marker, reply func(group.Response
 func (n *Node) writeGroupMarker(partition int32, m marker.Marker, reply func(error)) {
 	n.Marker(partition, group.Marker{
 		Producer: int64(m.Producer.ID), Epoch: int16(m.Producer.Epoch), Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch,
-		TransactionVersion: m.TransactionVersion,
+		TransactionVersion: m.TransactionVersion, TransactionalID: m.TransactionalID,
 	}, func(_ group.Response, err error) { reply(err) })
 }
 

@@ -128,10 +128,10 @@ func (m *Machine) rememberTxnCommit(r TxnCommit, code int16, legacy LegacyCommit
 	m.writeEvent(r.Group, ev, m.journal.Repeat, out)
 }
 
-// rememberMarker writes an event for each group whose offsets a transaction moves back. The sender is unknown if the
-// shard was opened during the transaction.
+// rememberMarker writes an event for each group whose offsets a transaction moves back. If the shard was opened during
+// the transaction, only the transactional id is known.
 func (m *Machine) rememberMarker(r Marker, out *output) {
-	sender, isKnown := m.txnSenders[r.Producer]
+	sender := m.txnSenders[r.Producer]
 	delete(m.txnSenders, r.Producer)
 	if !m.cfg.History || !r.Commit {
 		return
@@ -142,7 +142,7 @@ func (m *Machine) rememberMarker(r Marker, out *output) {
 		if id != sender.group {
 			ev.By.MemberID, ev.By.Generation = "", 0
 		}
-		if !isKnown {
+		if ev.By.TransactionalID = cmp.Or(sender.TransactionalID, r.TransactionalID); ev.By.TransactionalID == "" {
 			ev.Detail = fmt.Sprintf("a transaction of producer %d", r.Producer)
 		}
 		m.writeEvent(id, ev, m.journal.Repeat, out)

@@ -153,7 +153,7 @@ func (w *walk) step() {
 	case "txn commit":
 		w.txnCommit()
 	case "marker":
-		w.h.do("marker", Marker{w.producer(), w.epoch(), rapid.Bool().Draw(w.t, "commit"), 3, rapid.SampledFrom([]int16{0, 2}).Draw(w.t, "version")})
+		w.h.do("marker", Marker{w.producer(), w.epoch(), rapid.Bool().Draw(w.t, "commit"), 3, rapid.SampledFrom([]int16{0, 2}).Draw(w.t, "version"), "x"})
 	case "fetch stable":
 		w.h.do("fetch", Fetch{OffsetFetchRequestGroup: &kmsg.OffsetFetchRequestGroup{Group: w.group()}, RequireStable: true})
 	case "fetch":

@@ -78,7 +78,7 @@ func (s *script) txnCommit() {
 
 // endTxn sends the marker of a transaction. The arguments pid and pe are the id and the epoch of its producer.
 func (s *script) endTxn(commit bool) {
-	s.h.do("marker", Marker{Producer: s.Int("pid", 7), Epoch: int16(s.Int("pe", 0)), Commit: commit, CoordinatorEpoch: 5, TransactionVersion: int16(s.Int("v", 0))})
+	s.h.do("marker", Marker{Producer: s.Int("pid", 7), Epoch: int16(s.Int("pe", 0)), Commit: commit, CoordinatorEpoch: 5, TransactionVersion: int16(s.Int("v", 0)), TransactionalID: s.Str("txn", "")})
 }
 
 // pendingIn makes a record part of a transaction if there is an argument pid, which is the id of the producer.

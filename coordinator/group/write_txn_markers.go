@@ -15,6 +15,8 @@ type Marker struct {
 	// TransactionVersion is the version of the transaction. From version 2 on, the marker has a higher epoch than its
 	// transaction.
 	TransactionVersion int16
+	// TransactionalID goes into the history. It is empty if the marker comes from a broker or a tool.
+	TransactionalID string
 }
 
 // Marked is the response to Marker. The code is 0, or INVALID_PRODUCER_EPOCH for a transaction that has already ended.

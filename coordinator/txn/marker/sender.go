@@ -37,6 +37,7 @@ type Marker struct {
 	Commit             bool
 	CoordinatorEpoch   int32
 	TransactionVersion int16
+	TransactionalID    string
 }
 
 // Options are the parts that a Sender uses.
@@ -178,7 +179,7 @@ func (j *job) takeGroups(count int) (groups []int, others bool) {
 
 // writeGroups writes markers to shards of groups. The method run repeats markers that fail.
 func (s *Sender) writeGroups(j *job, groups []int) {
-	m := Marker{j.Attempt.Producer, j.Commit, s.coordinatorEpoch(), j.TransactionVersion}
+	m := Marker{j.Attempt.Producer, j.Commit, s.coordinatorEpoch(), j.TransactionVersion, j.TransactionalID}
 	for _, i := range groups {
 		s.o.Group(j.targets[i].index, m, func(err error) {
 			s.mu.Lock()
