@@ -1,15 +1,20 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
+	"math"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
@@ -113,5 +118,89 @@ func TestRangesWhileOneBrokerHangs(t *testing.T) {
 		if _, has := ranges["orders"][0]; !has || len(ranges["orders"]) != 1 || err == nil {
 			t.Errorf("%v, %v", ranges, err)
 		}
+	}
+}
+
+func TestSurveyGroups(t *testing.T) {
+	w := newHarness(t)
+	w.commit("Many", 0, 4)
+	w.commit("Many", 1, 4)
+	w.commit("current", 0, 10)
+	w.commitTo("many-deleted", "gone", 0, 1)
+	w.commit("few", 0, 9)
+	w.join("few")
+	api := adminpb.NewLagsClient(dial(t, New(Options{Coordinator: w.node, Broker: w.apiBroker})))
+	survey := func(req *adminpb.SurveyGroupsRequest) *adminpb.SurveyGroupsResponse {
+		for {
+			resp, err := api.SurveyGroups(t.Context(), req)
+			if err != nil {
+				t.Fatal(err)
+			} else if !resp.LagPending {
+				return resp
+			}
+		}
+	}
+	for req, want := range map[*adminpb.SurveyGroupsRequest]string{
+		{}:                               "4: Many current few many-deleted",
+		{Sort: "lag"}:                    "4: Many few current many-deleted",
+		{Sort: "seconds", Skip: 2}:       "4: current many-deleted",
+		{Sort: "lag", Skip: 1, Limit: 1}: "4: few",
+		{Search: "mAN"}:                  "2: Many many-deleted",
+		{Skip: math.MaxInt32}:            "4:",
+	} {
+		resp := survey(req)
+		got := fmt.Sprint(resp.Matches, ":")
+		for _, g := range resp.Groups {
+			got += " " + g.Group
+		}
+		totals := &adminpb.GroupTotals{Groups: 4, GroupsWithMembers: 1, Members: 1, GroupsWithLag: 2, Lag: 13}
+		if got != want || !proto.Equal(resp.Totals, totals) || resp.Stalled.Count > 0 { // few has just begun
+			t.Errorf("%v: %s, not %s; %v", req, got, want, resp)
+		}
+	}
+	got, want := survey(&adminpb.SurveyGroupsRequest{}).Groups[0].GetLagSeconds(), time.Since(recordsFrom).Seconds()
+	if math.Abs(got-want) > 0.05*want {
+		t.Errorf("%f seconds, not %f", got, want)
+	}
+	for req, call := range map[string]string{`{"sort":"age"}`: "SurveyGroups", `{"skip":-1}`: "SurveyGroups", `{"limit":1001}`: "SurveyGroups", `{"since_ms":5,"until_ms":5}`: "ListGroupLag"} {
+		if st, _ := w.mustFail("Lags/"+call, req); st.Code() != codes.InvalidArgument {
+			t.Errorf("%s: %v", req, st)
+		}
+	}
+}
+
+// TestAgesWhileOneBrokerFails checks that the other broker's partition keeps its lag in seconds.
+func TestAgesWhileOneBrokerFails(t *testing.T) {
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(2, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	b, err := NewBroker(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	var offsets []*adminpb.PartitionOffset
+	for p := range int32(2) {
+		record := &kgo.Record{Topic: "orders", Partition: p, Timestamp: recordsFrom}
+		if err := errors.Join(cluster.MoveTopicPartition("orders", p, p), b.raw.ProduceSync(t.Context(), record).FirstErr()); err != nil {
+			t.Fatal(err)
+		}
+		offsets = append(offsets, &adminpb.PartitionOffset{Topic: "orders", Partition: p})
+	}
+	var hasRecovered atomic.Bool
+	cluster.ControlKey(int16(kmsg.ListOffsets), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		req, resp := r.(*kmsg.ListOffsetsRequest), r.ResponseKind().(*kmsg.ListOffsetsResponse)
+		resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "orders", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Partition: 1, ErrorCode: kerr.UnknownServerError.Code}}}}
+		return resp, nil, cluster.CurrentNode() == 1 && req.Topics[0].Partitions[0].Timestamp > 0 && !hasRecovered.Load()
+	})
+	if addLogRanges(t.Context(), b, offsets); offsets[0].GetLagSeconds() == 0 || offsets[1].LagSeconds != nil || offsets[1].GetLag() != 1 {
+		t.Errorf("during the failure: %v", offsets)
+	}
+	hasRecovered.Store(true)
+	if addLogRanges(t.Context(), b, offsets); offsets[1].GetLagSeconds() != offsets[0].GetLagSeconds() {
+		t.Errorf("after the failure: %v", offsets)
 	}
 }

@@ -39,7 +39,7 @@ func (s *Server) ListGroupLag(ctx context.Context, req *adminpb.ListGroupLagRequ
 		return nil, err
 	}
 	p := plot{since: since, until: until, spacing: func(at int64) int64 {
-		return max(time.Minute.Milliseconds(), (now-at)/24)
+		return node.SampleSpacing(time.Duration(now-at) * time.Millisecond).Milliseconds()
 	}}
 	events, err := s.events(ctx, node, req.GetGroup(), since, min(until+4*p.spacing(until), now), now)
 	if err != nil {

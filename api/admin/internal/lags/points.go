@@ -53,7 +53,7 @@ func (p *plot) choose(events []history.Event) []point {
 		before, after := apply(p.current.offsets, e)
 		if spacing := p.spacing(p.current.at); maps.EqualFunc(before, p.current.offsets, isSameOffset) {
 			p.fill(at)
-		} else if at-p.current.at > 3*spacing {
+		} else if at-p.current.at > max(3*spacing, p.step) {
 			p.fill(at - spacing)
 		}
 		if e.Kind != history.Progress {

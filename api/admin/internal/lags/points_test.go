@@ -1,0 +1,60 @@
+package lags
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/lag/timeline"
+)
+
+func event(at int64, kind history.Kind, before, after int64) history.Event {
+	return history.Event{At: time.UnixMilli(at), Kind: kind, Changes: []history.Change{
+		{Topic: "t", Before: history.Position{Offset: before}, After: history.Position{Offset: after}},
+	}}
+}
+
+func sample(at, offset int64) history.Event { return event(at, history.Progress, history.None, offset) }
+
+// TestPoints plots the range from 100 to 200 in steps of 20.
+func TestPoints(t *testing.T) {
+	for name, tc := range map[string]struct {
+		spacing int64
+		events  []history.Event
+		want    string // time=offset
+	}{
+		"stalled since before the range": {10, []history.Event{sample(5, 1)}, "100=1 120=1 140=1 160=1 180=1 200=1"},
+		"one sample for each step":       {5, []history.Event{sample(170, 1), sample(175, 2), sample(181, 3), sample(186, 4), sample(200, 5)}, "170=1 181=3 200=5"},
+		"thinned samples are no stall":   {50, []history.Event{sample(90, 1), sample(140, 2), sample(190, 3), sample(240, 4)}, "140=2 190=3"},
+		"a stall ends":                   {10, []history.Event{sample(110, 1), sample(185, 2), sample(200, 3)}, "110=1 120=1 140=1 160=1 185=2 200=3"},
+		"a reset":                        {10, []history.Event{sample(165, 8), event(170, history.Reset, 9, 0)}, "165=8 169=9 170=0 180=0 200=0"},
+		"a deletion":                     {10, []history.Event{sample(110, 8), event(130, history.GroupDeleted, 8, history.None)}, "110=8 120=8 129=8 130=-"},
+		"taken from the broker":          {10, []history.Event{event(170, history.Taken, history.None, 3)}, "170=3 180=3 200=3"},
+	} {
+		p := plot{since: 100, until: 200, step: 20, spacing: func(int64) int64 { return tc.spacing }}
+		var got []string
+		for _, point := range p.choose(tc.events) {
+			text := "-"
+			if o, ok := point.offsets[timeline.Partition{Topic: "t"}]; ok {
+				text = fmt.Sprint(o.offset)
+			}
+			got = append(got, fmt.Sprint(point.at, "=", text))
+		}
+		if strings.Join(got, " ") != tc.want {
+			t.Errorf("%s: %s, not %s", name, got, tc.want)
+		}
+	}
+}
+
+func TestPointsAreBounded(t *testing.T) {
+	var events []history.Event
+	for at := range int64(10_000) {
+		events = append(events, event(1000*at, history.Rewind, at+1, at))
+	}
+	p := plot{until: 10_000_000, step: stepFor(10_000_000, maxSteps), spacing: func(int64) int64 { return 1000 }}
+	if n := len(p.choose(events)); n > maxSteps+2*maxJumps+1 {
+		t.Errorf("%d points", n)
+	}
+}

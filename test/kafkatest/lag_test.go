@@ -1,0 +1,77 @@
+//go:build kafka
+
+package kafkatest
+
+import (
+	"encoding/json"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+// TestLagInSeconds checks the ages that kcoord finds in a real log directly after its start.
+func TestLagInSeconds(t *testing.T) {
+	s, must := startSidecar(t), outputOf(t)
+	topic, client, began := s.newTopic("records").Name, s.Franz(t), time.Now()
+	for i := range 100 { // a burst three days ago, and then a record each minute
+		age := time.Duration(100-i) * time.Minute
+		if i < 40 {
+			age = 72 * time.Hour
+		}
+		client.Produce(t.Context(), &kgo.Record{Topic: topic, Timestamp: began.Add(-age)}, nil)
+	}
+	rig.Check(t, client.Flush(t.Context()))
+	first := kadm.Offsets{}
+	first.AddOffset(topic, 0, 10, -1)
+	_, err := kadm.NewClient(client).DeleteRecords(t.Context(), first)
+	rig.Check(t, err)
+
+	producer := s.Franz(t, kgo.TransactionalID("lag"))
+	rig.Check(t, producer.BeginTransaction())
+	rig.Check(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Partition: 1, Timestamp: began.Add(-time.Minute)}).FirstErr())
+	end(t, producer, kgo.TryCommit)
+	awaitStableOffsets(t, client, topic, map[int32]int64{0: 100, 1: 2, 2: 0})
+
+	groups := map[string]struct {
+		partition int32
+		offset    int64
+		age       time.Duration
+	}{
+		"deleted": {0, 3, 72 * time.Hour}, "burst": {0, 39, 72 * time.Hour}, "after-burst": {0, 40, time.Hour}, "steady": {0, 90, 10 * time.Minute},
+		"current": {0, 100, 0}, "before-marker": {1, 0, time.Minute}, "at-marker": {1, 1, 0}, "idle": {2, 0, 0},
+	}
+	for id, g := range groups {
+		offsets := kadm.Offsets{}
+		offsets.AddOffset(topic, g.partition, g.offset, -1)
+		rig.Check(t, kadm.NewClient(client).CommitAllOffsets(t.Context(), "lag-"+id, offsets))
+	}
+	s.crashAndRestart()
+
+	type row struct {
+		LagSeconds *float64 `json:"lag_seconds"`
+	}
+	for id, g := range groups {
+		for precision, command := range map[float64][]string{0.05: {"groups", "list", "--pattern"}, 0.005: {"offsets", "list"}} {
+			rig.Retry(t, "the lag of "+id, func() error { // a marker is only recognized when it is some seconds old
+				var listed struct{ Groups, Offsets []row }
+				least := (g.age + time.Since(began)).Seconds()
+				out := must(s.Admin(append(command, "lag-"+id, "-o", "json")...))
+				most := (g.age + time.Since(began)).Seconds()
+				rig.Check(t, json.Unmarshal([]byte(out), &listed))
+				got := append(listed.Groups, listed.Offsets...)[0].LagSeconds
+				switch tolerance := precision * (most + 10); {
+				case got != nil && g.age == 0 && *got == 0:
+				case got != nil && g.age > 0 && *got >= least-tolerance && *got <= most+tolerance:
+				default:
+					return errors.New(out)
+				}
+				return nil
+			})
+		}
+	}
+}
