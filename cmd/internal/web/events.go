@@ -24,14 +24,6 @@ func newestFirst(events []*adminpb.GroupEvent) (all []event) {
 	return all
 }
 
-// latestChange returns the first event that can be undone, or nil.
-func latestChange(newestFirst []event) *event {
-	if i := slices.IndexFunc(newestFirst, event.IsUndoable); i >= 0 {
-		return &newestFirst[i]
-	}
-	return nil
-}
-
 // IsUndoable reports whether the history has the offsets from before the event.
 func (e event) IsUndoable() bool { return slices.Contains(undoableKinds, e.GetKind()) }
 
@@ -53,21 +45,22 @@ func (e event) Headline() string {
 func (e event) Who() string { return actor(e.GetBy()) }
 
 func actor(a *adminpb.Actor) string {
-	who := client(a.GetPrincipal(), cmp.Or(a.GetUser(), a.GetClientId()), a.GetClientHost())
-	var more []string
-	if who != "" {
-		more = append(more, who)
+	return client(a.GetPrincipal(), cmp.Or(a.GetUser(), a.GetClientId()), a.GetClientHost())
+}
+
+// Member names the member and the transaction behind the event. It returns "" if there are none.
+func (e event) Member() string {
+	var parts []string
+	if by := e.GetBy(); by.GetMemberId() != "" {
+		parts = append(parts, "member "+short(by.GetMemberId()))
+		if by.Generation != nil && e.GetRebalance() == nil {
+			parts = append(parts, fmt.Sprint("generation ", by.GetGeneration()))
+		}
 	}
-	if a.GetMemberId() != "" {
-		more = append(more, "member "+short(a.GetMemberId()))
+	if id := e.GetBy().GetTransactionalId(); id != "" {
+		parts = append(parts, "transaction "+short(id))
 	}
-	if a.GetMemberId() != "" && a.Generation != nil {
-		more = append(more, fmt.Sprint("generation ", a.GetGeneration()))
-	}
-	if a.GetTransactionalId() != "" {
-		more = append(more, "transaction "+short(a.GetTransactionalId()))
-	}
-	return strings.Join(more, ", ")
+	return strings.Join(parts, ", ")
 }
 
 // What describes the cause and the effect of the event.

@@ -17,7 +17,7 @@ import (
 
 var functions = template.FuncMap{
 	"text": text, "short": short, "sentence": sentence, "number": number, "count": count, "seconds": seconds, "millis": millis,
-	"time": formatTime, "exactTime": cli.FormatTime, "partitions": partitions, "owner": cli.FormatOwner, "client": client, "actor": actor,
+	"time": formatTime, "exactTime": cli.FormatTime, "partitions": partitions, "owner": cli.FormatOwner, "client": client, "actor": actor, "fenceHeadline": fenceHeadline,
 	"tone": tone, "groupLink": groupLink, "txnLink": txnLink,
 }
 

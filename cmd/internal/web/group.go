@@ -54,6 +54,7 @@ type groupView struct {
 	Charts     charts
 
 	HistoryOff, IsTruncated bool
+	HasPast                 bool // the group has a history, or will get one
 }
 
 // partition is a row of the table of offsets.
@@ -77,6 +78,7 @@ func loadGroup(ctx context.Context, v *view) any {
 		since           = v.Now.Add(-g.Range.Length).UnixMilli()
 		quick, full     *adminpb.DescribeGroupsResponse
 		exact, progress *adminpb.ListGroupEventsResponse
+		earlier, latest *adminpb.ListGroupEventsResponse
 		lag             *adminpb.ListGroupLagResponse
 	)
 	// The call with offsets waits for the broker, which may be down.
@@ -87,23 +89,29 @@ func loadGroup(ctx context.Context, v *view) any {
 	fetch(ctx, v, "the history", &progress, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{
 		Group: g.ID, SinceMs: since, Kinds: []string{"progress"}, Partitions: g.chosenPartition(), Limit: maxSamples,
 	})
+	fetch(ctx, v, "the history", &earlier, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{Group: g.ID, UntilMs: since - 1, Kinds: []string{"progress"}, Limit: 1})
+	fetch(ctx, v, "the history", &latest, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{Group: g.ID, Kinds: undoableKinds, Limit: 1})
 	v.calls.Wait()
 	if described := cmp.Or(full, quick).GetGroups(); len(described) > 0 {
 		g.Group = described[0]
 	}
 	g.HistoryOff, g.IsTruncated = exact.GetHistoryOff(), exact.GetTruncated()
-	events := newestFirst(exact.GetEvents())
-	g.Events, g.Change = pageOf(v, "events", events, 10), latestChange(events)
-	if g.IsGone() && g.Change == nil { // its deletion may be older than the range
-		var older *adminpb.ListGroupEventsResponse
-		fetch(ctx, v, "the history", &older, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{Group: g.ID, Kinds: undoableKinds, Limit: 1})
-		v.calls.Wait()
-		if g.Change = latestChange(newestFirst(older.GetEvents())); g.Change == nil && older != nil && len(events) == 0 {
-			v.status = http.StatusNotFound
-		}
+	g.Events = pageOf(v, "events", newestFirst(exact.GetEvents()), 10)
+	samples := progress.GetEvents()
+	change := newestFirst(latest.GetEvents())
+	if len(change) > 0 && (change[0].GetAtMs() >= since || g.IsGone()) {
+		g.Change = &change[0]
 	}
+	// The lines begin with the last sample before the range, unless a change has superseded it.
+	if start := earlier.GetEvents(); len(start) > 0 && (len(change) == 0 || change[0].GetAtMs() < start[0].GetAtMs() || change[0].GetAtMs() >= since) {
+		samples = append(start, samples...)
+	}
+	if g.IsGone() && len(v.failures) == 0 && len(change)+len(samples)+g.Events.Total == 0 {
+		v.status = http.StatusNotFound
+	}
+	g.HasPast = len(samples)+g.Events.Total > 0 || !g.HistoryOff && !g.Group.GetAtBroker()
 	g.addTables()
-	g.Charts = g.draw(lag, exact.GetEvents(), progress.GetEvents())
+	g.Charts = g.draw(lag, exact.GetEvents(), samples)
 	return g
 }
 

@@ -102,5 +102,8 @@ func (n *nowView) Nodes() (nodes []quorumNode) {
 
 // DeletedLink returns a link to a deleted group, with a range of time that contains the deletion.
 func (n *nowView) DeletedLink(d *adminpb.DeletedGroup) string {
-	return groupLink(d.GetGroup()) + "&range=" + rangeSince(n.Now.Sub(time.UnixMilli(d.GetAtMs()))).Name
+	if r := rangeSince(n.Now.Sub(time.UnixMilli(d.GetAtMs()))); r != rangeSince(0) {
+		return groupLink(d.GetGroup()) + "&range=" + r.Name
+	}
+	return groupLink(d.GetGroup())
 }

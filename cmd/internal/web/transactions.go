@@ -1,9 +1,14 @@
 package web
 
 import (
+	"cmp"
 	"context"
+	"net/http"
 	"slices"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
@@ -21,6 +26,7 @@ const (
 type transactionsView struct {
 	*view
 	One        *adminpb.DescribedTransaction // the chosen id, or nil
+	Unknown    string                        // why the chosen id was not found
 	Total      int32                         // of open transactions
 	Open       paged[transaction]
 	Events     paged[*adminpb.TransactionEvent] // the latest first
@@ -43,10 +49,13 @@ func loadTransactions(ctx context.Context, v *view) any {
 	)
 	if id := v.Param("id"); id != "" {
 		v.Title = "Transactional id " + short(id)
-		var resp *adminpb.ExplainTransactionResponse
-		fetch(ctx, v, "the transactional id", &resp, v.api.ExplainTransaction, &adminpb.ExplainTransactionRequest{TransactionalId: id})
-		v.calls.Wait()
+		resp, err := v.api.ExplainTransaction(ctx, &adminpb.ExplainTransactionRequest{TransactionalId: id})
 		t.One, t.HistoryOff, events = resp.GetTransaction(), resp.GetHistoryOff(), resp.GetEvents()
+		if status.Code(err) == codes.NotFound {
+			t.Unknown, v.status = status.Convert(err).Message(), http.StatusNotFound
+		} else if err != nil {
+			v.fail("the transactional id", err)
+		}
 		slices.Reverse(events)
 		if slices.Contains([]string{"Ongoing", "PrepareCommit", "PrepareAbort"}, t.One.GetState()) {
 			open, t.Total = append(open, t.One), 1
@@ -96,4 +105,19 @@ func waitingGroups(ctx context.Context, v *view) map[string][]string {
 		}
 	}
 	return waiting
+}
+
+// fenceHeadline names both sides of an event. It returns "" if the other side is unknown.
+func fenceHeadline(e *adminpb.TransactionEvent) string {
+	who := client(e.GetPrincipal(), cmp.Or(e.GetUser(), e.GetClientId()), e.GetClientHost())
+	other := client(e.GetOtherPrincipal(), e.GetOtherClientId(), e.GetOtherClientHost())
+	switch rule := e.GetRule(); {
+	case other == "":
+		return ""
+	case rule == "init" || rule == "init-aborts" || rule == "admin":
+		return cmp.Or(who, "A client") + " fenced " + other + "."
+	case rule == "timeout":
+		return "kcoord fenced " + other + "."
+	}
+	return cmp.Or(who, "A client") + " was refused. The id belongs to " + other + "."
 }

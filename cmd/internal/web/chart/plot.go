@@ -184,7 +184,7 @@ func (s scale) ticks(format func(int64) string) (ticks []Tick) {
 // shortNumber formats a label such as "1.5M". It keeps all digits if neighbouring labels would otherwise look the same.
 func (s scale) shortNumber(n int64) string {
 	for i, unit := range []float64{1e12, 1e9, 1e6, 1e3} {
-		if n >= 10_000 && float64(n) >= unit {
+		if s.low+s.step*float64(s.steps) >= 10_000 && float64(n) >= unit {
 			if s.step < unit/100 {
 				break
 			}

@@ -1,0 +1,37 @@
+package server
+
+import (
+	"cmp"
+	"path/filepath"
+	"testing"
+)
+
+// TestPageOfAFollower also ends the leader, so that the other voter has no majority.
+func TestPageOfAFollower(t *testing.T) {
+	g := gatewayOf(startBroker(t, "one"))
+	all := startQuorum(t, g, g)
+	var leader, follower *testNode
+	eventually(t, func() error {
+		var others []*testNode
+		leader, others = findLeader(t, all)
+		follower = others[0]
+		return cmp.Or(
+			commit(t, leader, 8, "billing", 0),
+			follower.serves("/", `href="group?id=billing"`), follower.serves("/", " leads in epoch "),
+			follower.serves("/group?id=billing", `id="partitions"`),
+			follower.serves("/transactions", "No transaction is open"), follower.serves("/transactions", "--admin "+follower.Admin),
+			follower.serves("/versions?to=3.9", `id="verdict"`))
+	})
+	leader.Kill()
+	eventually(t, func() error { return follower.serves("/", "This node cannot reach a leader of its quorum.") })
+}
+
+func TestPageCanBeOff(t *testing.T) {
+	g := gatewayOf(startBroker(t, "one"))
+	for setting, want := range map[string]string{"http.page.enable=false": "404 page not found", "admin=": "the page is off, because the admin API is off"} {
+		n := startNode(t, g+" data="+filepath.Join(t.TempDir(), "data")+" "+setting)
+		if err := cmp.Or(n.serves("/", want), n.serves("/livez", "ok")); err != nil {
+			t.Errorf("%s: %v", setting, err)
+		}
+	}
+}

@@ -1,0 +1,276 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	pb "github.com/kcoord/kcoord/api/admin/adminpb"
+)
+
+// inBubble runs a test with fake time, which begins at midnight.
+func inBubble(t *testing.T, test func(*harness)) {
+	synctest.Test(t, func(t *testing.T) { test(newHarness(t, onLoopback)) })
+}
+
+func ago(d time.Duration) int64 { return time.Now().Add(-d).UnixMilli() }
+
+func TestNowExplainsProblems(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.get("/").expect(200, "Nothing needs attention", "This kcoord runs alone", "bootstrap.servers=secret-host:9092")
+		g := &pb.ListedGroup{Group: "billing", State: "Stable", Owner: "kcoord", Members: 2, Lag: new(int64(12345)), LagSeconds: new(130.0), LagChange: new(int64(-40))}
+		growing := &pb.ListedGroup{Group: "search", Owner: "broker", Lag: new(int64(9)), LagChange: new(int64(3))}
+		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{
+			Groups: []*pb.ListedGroup{g, growing}, Matches: 2, LagAgeMs: 25_000, EndsUnknown: "no leader",
+			Stalled: &pb.GroupFindings{Count: 8, Worst: []*pb.GroupFinding{{Group: g, SinceMs: new(ago(3 * time.Minute))}}},
+			Growing: &pb.GroupFindings{Count: 1, Worst: []*pb.GroupFinding{{Group: growing}}},
+		})
+		h.answers["ListOpenTransactions"] = with(&pb.ListOpenTransactionsResponse{Transactions: []*pb.DescribedTransaction{
+			{TransactionalId: "slow", StartedMs: new(ago(time.Hour))}, {TransactionalId: "quick", StartedMs: new(ago(time.Second))},
+		}})
+		h.answers["DescribeQuorum"] = with(&pb.DescribeQuorumResponse{
+			LeaderId: 1, LeaderEpoch: 4, Voters: []*pb.QuorumMember{{NodeId: 1, SilentMs: -1}, {NodeId: 2, SilentMs: 80}, {NodeId: 3, SilentMs: 9000}},
+		})
+		h.get("/").expect(200, "!Nothing needs attention",
+			"Node 3 does not respond", "!Node 1 does not", "!Node 2 does not", "Node 1 leads in epoch 4",
+			"Group billing has made no progress for 3 min, and is 12,345 records (2 min 10 s) behind.", "7 more groups",
+			"Group search is 9 records behind, and its lag grows by 3 records a minute.",
+			"Transaction slow has been open for 1 h", "!quick", "The lag of some groups is unknown: no leader.", "The lag is 25 s old",
+			"billing Stable kcoord 2 12,345 2 min 10 s -40/min", "broker 0 9 – +3/min")
+	})
+}
+
+func TestNowAsksForOnePage(t *testing.T) {
+	h := newHarness(t, onLoopback)
+	h.answers["SurveyGroups"] = func(_ context.Context, req any) (proto.Message, error) {
+		r := req.(*pb.SurveyGroupsRequest)
+		return &pb.SurveyGroupsResponse{Matches: 100_001, Groups: []*pb.ListedGroup{{Group: fmt.Sprintf("[%s %s %d %d]", r.Search, r.Sort, r.Skip, r.Limit)}}}, nil
+	}
+	h.get("/?page=-1&sort=nonsense").expect(200, "[ lag 0 50]", "1 to 50 of 100,001")
+	h.get("/?page=99999999999").expect(200, "[ lag 100000 50]", "100,001 to 100,001 of")
+	r := h.get("/?page=3&sort=name&q=a%26b")
+	if r.expect(200, "[a&b name 100 50]"); !strings.Contains(r.html, `rel="next" href="?page=4&amp;q=a%26b&amp;sort=name"`) {
+		t.Errorf("the link to the next page lacks the search: %s", r.html)
+	}
+}
+
+func TestMissingParts(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.health = "the broker does not respond"
+		h.answers["ListGroupLag"] = never
+		h.answers["DescribeGroups"] = func(ctx context.Context, req any) (proto.Message, error) {
+			if req.(*pb.DescribeGroupsRequest).Offsets {
+				return never(ctx, req)
+			}
+			return &pb.DescribeGroupsResponse{Groups: []*pb.DescribedGroup{{State: "Stable"}}}, nil
+		}
+		timeout, cancel := context.WithTimeout(context.Background(), time.Second/2)
+		defer cancel()
+		h.get("/group?id=a").expect(200, "Cannot show the lag and the offsets: the broker does not respond.", "State Stable")
+		if timeout.Err() != nil {
+			h.t.Error("the view has waited for the broker")
+		}
+
+		h.health = ""
+		for _, method := range []string{"SurveyGroups", "DescribeGroups", "ListGroupEvents", "ListGroupLag", "ListOpenTransactions", "ListFences", "DescribeVersions"} {
+			h.answers[method] = func(context.Context, any) (proto.Message, error) {
+				return nil, status.Error(codes.Unavailable, "no leader")
+			}
+		}
+		for _, path := range []string{"/", "/group?id=a", "/transactions", "/versions?to=3.0"} {
+			h.get(path).expect(200, ": no leader.", "!Nothing needs attention", "!no groups yet", "!no such group", "!No transaction is open")
+		}
+	})
+}
+
+func TestRendersAreBounded(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.answers["SurveyGroups"] = never
+		for range maxRenders {
+			go h.get("/")
+		}
+		synctest.Wait()
+		h.get("/versions").expect(http.StatusServiceUnavailable, "try again")
+		h.get("/page.css").expect(200)
+		<-time.After(time.Minute)
+		h.get("/versions").expect(200)
+	})
+}
+
+// events answers ListGroupEvents like the admin API.
+func events(all ...*pb.GroupEvent) answer {
+	return func(_ context.Context, req any) (proto.Message, error) {
+		r := req.(*pb.ListGroupEventsRequest)
+		return &pb.ListGroupEventsResponse{Events: slices.DeleteFunc(slices.Clone(all), func(e *pb.GroupEvent) bool {
+			return e.AtMs < r.SinceMs || r.UntilMs != 0 && e.AtMs > r.UntilMs || !slices.Contains(r.Kinds, e.Kind)
+		})}, nil
+	}
+}
+
+func described(g *pb.DescribedGroup) answer {
+	return with(&pb.DescribeGroupsResponse{Groups: []*pb.DescribedGroup{g}})
+}
+
+func TestGroupOffersTheRightCommand(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		moves := []*pb.OffsetMove{{Topic: "orders", Before: new(int64(1500)), After: new(int64(0))}, {Topic: "orders", Partition: 1, Before: new(int64(1)), After: new(int64(8))}}
+		by := &pb.Actor{Principal: "User:bob", ClientId: "tool", ClientHost: "/10.0.0.7"}
+		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Empty"})
+		h.answers["ListGroupEvents"] = events(&pb.GroupEvent{AtMs: ago(2 * time.Hour), Kind: "reset", By: by, Changes: moves})
+		h.get("/group?id=a").expect(200, "!kcoord offsets")
+		h.get("/group?id=-a&range=6h").expect(200,
+			"Offsets were reset 2 h ago by tool (User:bob) at 10.0.0.7. 2 partitions: 1,500 records back and 7 records skipped.",
+			"kcoord offsets undo %2Da --percent-encoded", "kcoord offsets restore %2Da --at 1999-12-31T22:00:00.000Z --percent-encoded")
+
+		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Dead"})
+		h.answers["ListGroupEvents"] = events(&pb.GroupEvent{AtMs: ago(9 * day), Kind: "group-expired"})
+		h.get("/group?id=").expect(200, "(empty name)", "The group expired 9 d ago.", "kcoord groups restore ''")
+		h.answers["ListGroupEvents"] = events()
+		h.get("/group?id=a").expect(http.StatusNotFound, "There is no such group")
+		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Dead", AtBroker: true, ErrorCode: 69})
+		h.get("/group?id=a").expect(200, "The broker owns this group", "kcoord groups take a")
+	})
+}
+
+func TestLinesBeginBeforeTheRange(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Empty", Offsets: []*pb.PartitionOffset{{Topic: "orders", Offset: 7}}})
+		h.answers["ListGroupEvents"] = events(&pb.GroupEvent{AtMs: ago(day), Kind: "progress", Changes: []*pb.OffsetMove{{Topic: "orders", After: new(int64(7))}}})
+		if r := h.get("/group?id=idle"); !strings.Contains(r.html, `d="M0.00 100.00V100.00H100.00V100.00"`) {
+			h.t.Errorf("an idle group has no flat line: %s", r.html)
+		}
+		h.answers["ListGroupEvents"] = with(&pb.ListGroupEventsResponse{HistoryOff: true})
+		h.get("/group?id=idle").expect(200, "history.enable=true", "orders 0 7", "!Over time")
+	})
+}
+
+func TestLargeGroup(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		g := &pb.DescribedGroup{State: "Stable"}
+		for p := range int32(1000) {
+			g.Offsets = append(g.Offsets, &pb.PartitionOffset{Topic: "orders", Partition: p, Offset: 5, Lag: new(int64(p))})
+		}
+		for m := range int32(500) {
+			g.Members = append(g.Members, &pb.Member{MemberId: fmt.Sprintf("m%03d", m), ClientId: fmt.Sprint("c", m), Assignment: []*pb.TopicPartitions{{Topic: "orders", Partitions: []int32{2 * m, 2*m + 1}}}})
+		}
+		h.answers["DescribeGroups"] = described(g)
+		r := h.get("/group?id=a&members=20")
+		r.expect(200, "Lag 499,500", "orders, sum of 1,000 partitions", "Client orders 999 5 – 999 – c499", "1 to 25 of 1,000", "1 to 12 of 500", "m499 c499 orders 998-999 476 to 500 of 500")
+		if len(r.html) > 50_000 {
+			h.t.Errorf("the view has %d bytes", len(r.html))
+		}
+	})
+}
+
+// fill sets each field of a message, so that a view shows all that it can. Fields that kcoord chooses get real values.
+func fill(m protoreflect.Message, hostile string) proto.Message {
+	own := map[protoreflect.Name]string{"kind": "reset", "state": "Ongoing", "metadata_version": "4.0", "owner": "kcoord", "moving_to": "broker", "from": "4.0", "to": "3.0", "feature": "f", "version": "v", "why": "w"}
+	fields := m.Descriptor().Fields()
+	for i := range fields.Len() {
+		f := fields.Get(i)
+		var value protoreflect.Value
+		switch {
+		case f.IsMap(), f.Name() == "error_code", f.Name() == "progress":
+			continue
+		case f.Kind() == protoreflect.MessageKind && f.IsList():
+			fill(m.Mutable(f).List().AppendMutable().Message(), hostile)
+			continue
+		case f.Kind() == protoreflect.MessageKind:
+			fill(m.Mutable(f).Message(), hostile)
+			continue
+		case f.Kind() == protoreflect.StringKind && own[f.Name()] != "":
+			value = protoreflect.ValueOf(own[f.Name()])
+		case f.Kind() == protoreflect.StringKind:
+			value = protoreflect.ValueOf(hostile)
+		case f.Kind() == protoreflect.Int64Kind:
+			value = protoreflect.ValueOf(int64(1))
+		case f.Kind() == protoreflect.Int32Kind:
+			value = protoreflect.ValueOf(int32(1))
+		default:
+			continue
+		}
+		if f.IsList() {
+			m.Mutable(f).List().Append(value)
+		} else {
+			m.Set(f, value)
+		}
+	}
+	return m.Interface()
+}
+
+func TestNamesStayText(t *testing.T) {
+	const hostile = "<x-tag a='\"\u202e\x1b\x00>"
+	h := newHarness(t, onLoopback)
+	for _, resp := range []proto.Message{
+		&pb.SurveyGroupsResponse{}, &pb.ListDeletedGroupsResponse{}, &pb.ListOpenTransactionsResponse{}, &pb.ListQuarantinedResponse{},
+		&pb.ListQuarantinedTransactionsResponse{}, &pb.DescribeVersionsResponse{}, &pb.DescribeQuorumResponse{}, &pb.DescribeGroupsResponse{},
+		&pb.ListGroupLagResponse{}, &pb.ListGroupEventsResponse{}, &pb.ListFencesResponse{}, &pb.ExplainTransactionResponse{}, &pb.PlanDowngradeResponse{},
+	} {
+		h.answers[strings.TrimSuffix(string(proto.MessageName(resp).Name()), "Response")] = with(fill(resp.ProtoReflect(), hostile))
+	}
+	name := url.QueryEscape(hostile + "\xff")
+	for _, path := range []string{"/", "/?q=" + name, "/group?id=" + name, "/group?partition=1&topic=" + name, "/transactions", "/transactions?id=" + name, "/versions?to=3.0", "/versions?to=" + name} {
+		r := h.get(path)
+		isOdd := func(r rune) bool { return r != '\n' && !strconv.IsPrint(r) }
+		if i := max(strings.Index(r.html, "<x-tag"), strings.IndexFunc(r.html, isOdd), strings.Index(r.html, "ZgotmplZ")); i >= 0 {
+			t.Errorf("%s contains %q", path, r.html[max(i-80, 0):i+10])
+		}
+		if r.status >= 500 || strings.Contains(r.html, "data-incomplete") || !strings.Contains(r.html, "&lt;x-tag") {
+			t.Errorf("%s: status %d: %s", path, r.status, r.text())
+		}
+	}
+}
+
+func TestPlansRunInTheBackground(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		steps := make(chan *pb.PlanDowngradeResponse)
+		h.answers["DescribeVersions"] = with(&pb.DescribeVersionsResponse{MetadataVersion: "4.0-IV0"})
+		h.answers["PlanDowngrade"] = func(ctx context.Context, req any) (proto.Message, error) {
+			select {
+			case step := <-steps:
+				if step == nil {
+					return nil, status.Error(codes.Unavailable, "the leader changed")
+				}
+				return step, nil
+			case <-ctx.Done():
+				return never(ctx, req)
+			}
+		}
+		send := func(step *pb.PlanDowngradeResponse) { steps <- step; synctest.Wait() }
+		finished := &pb.PlanDowngradeResponse{Step: &pb.PlanDowngradeResponse_Plan{Plan: &pb.DowngradePlan{From: "4.0", To: "3.0"}}}
+		h.get("/versions").expect(200, "3.93.8", "!reading")
+		h.get("/versions?to=nonsense").expect(http.StatusBadRequest, "nonsense")
+		h.get("/versions?to=3.0").expect(200, "kcoord is reading its records")
+		send(&pb.PlanDowngradeResponse{Step: &pb.PlanDowngradeResponse_Progress{Progress: &pb.PlanProgress{ShardsDone: 7, Shards: 100, Records: 5000}}})
+		h.get("/versions?to=3.0").expect(200, "5,000 records in 7 of 100 shards")
+		h.get("/versions?to=3.1").expect(200, "The plan waits")
+		send(finished)
+		<-time.After(time.Hour)
+		h.get("/versions?to=3.0").expect(200, "from 4.0 to 3.0 loses nothing", "is 1 h old", "kcoord downgrade --to 3.0")
+		h.get(fmt.Sprint("/versions?to=3.0&after=", ago(-time.Hour))).expect(200, "is 1 h old")
+
+		again := fmt.Sprint("/versions?to=3.0&after=", ago(0))
+		h.get(again).expect(200, "reading")
+		send(nil)
+		h.get(again).expect(200, "The leader changed.")
+		<-time.After(planBackoff)
+		h.get(again).expect(200, "reading")
+		send(finished)
+		h.get(again).expect(200, "is 0 s old")
+
+		h.answers["DescribeVersions"] = with(&pb.DescribeVersionsResponse{MetadataVersion: "3.9-IV0", Epoch: 1})
+		h.get("/versions?to=3.0").expect(200, "reading") // Close ends this plan
+	})
+}
