@@ -1,0 +1,249 @@
+//go:build browser
+
+package browser
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+func TestEmptyViews(t *testing.T) {
+	b := newTab(t, startDev(t).Node)
+	b.open("/")
+	b.see("#calm", "Nothing needs attention")
+	b.see("#groups", "There are no groups yet")
+	b.inspect("now-empty")
+
+	b.setScheme("light")
+	light := b.eval(`getComputedStyle(document.body).backgroundColor`)
+	if b.setScheme("dark"); b.eval(`getComputedStyle(document.body).backgroundColor`) == light {
+		t.Errorf("the dark scheme has the light background %s", light)
+	}
+
+	b.follow(`nav a[href="transactions"]`)
+	b.see("#open", "No transaction is open")
+	b.inspect("transactions-empty")
+	b.follow(`nav a[href="versions"]`)
+	b.see("#choose", "Choose a release")
+	b.inspect("versions-empty")
+
+	b.expected = regexp.MustCompile(`status of 404.*/group\?id=nobody`)
+	b.open("/group?id=nobody")
+	b.see("#unknown", "There is no such group")
+	b.inspect("group-unknown")
+}
+
+func TestLiveUpdate(t *testing.T) {
+	d := startDev(t)
+	d.produce(d.client, 100)
+	for i := range 30 {
+		d.commit(fmt.Sprint("group-", i), int64(50+i))
+	}
+	b := newTab(t, d.Node)
+	b.open("/")
+	b.see("#totals", "^Groups30 ")
+	b.inspect("now")
+
+	b.press("/")
+	b.press("x")
+	b.eval(`scrollTo(0, 200)`)
+	d.commit("newcomer", 0)
+	b.see("tbody tr", "^newcomer Empty kcoord 0 100 ")
+	b.expect(`[document.activeElement.id, $("#search").value, scrollY >= 200]`, "search,x,true")
+
+	// The focus stays on a row that moves.
+	b.eval(`$('a[href="group?id=group-9"]').focus()`)
+	d.commit("newcomer", 100)
+	d.commit("group-9", 1)
+	b.see("tbody tr", "^group-9 ")
+	b.expect(`document.activeElement.textContent`, "group-9")
+
+	b.eval(`getSelection().selectAllChildren($("tbody tr a"))`)
+	b.see("#status", "text is selected")
+	b.expect(`getSelection()`, "group-9")
+	b.eval(`getSelection().removeAllRanges()`)
+
+	b.expected = regexp.MustCompile(`ERR_CONNECTION_|ERR_EMPTY_RESPONSE`)
+	d.Stop()
+	b.see("#stale:not([hidden])", `^kcoord does not answer\. This view is from \d\d:`)
+	b.see("tbody tr", "^group-9 ")
+	b.inspect("now-stale")
+	d.Start()
+	b.see("#status", "^Live$")
+	b.expect(`$("#stale").hidden`, "true")
+}
+
+func TestKeyboard(t *testing.T) {
+	d := startDev(t)
+	d.commit("billing", 0)
+	d.commit("shipping", 0)
+	b := newTab(t, d.Node)
+	b.open("/")
+	b.see("#totals", "^Groups2 ")
+	b.press("Tab")
+	b.expect(`[document.activeElement.textContent, document.activeElement.getBoundingClientRect().top > 0]`, "Skip to the content,true")
+	b.press("Enter")
+	b.await(`document.activeElement.id`, "^main$")
+	for _, key := range []string{"/", "S", "h", "i"} {
+		b.press(key)
+	}
+	b.navigate(func() { b.press("Enter") })
+	b.expect(`$$("#groups tbody a").map(a => a.textContent)`, "shipping")
+	for presses := 0; b.eval(`document.activeElement.textContent`) != "shipping"; presses++ {
+		if b.press("Tab"); presses > 20 {
+			t.Fatal("the key Tab does not reach the group")
+		}
+		b.expect(`getComputedStyle(document.activeElement).outlineStyle`, "solid")
+	}
+	b.navigate(func() { b.press("Enter") })
+	b.see("h1", "^Groups shipping$")
+	b.navigate(func() { b.press("/") })
+	b.await(`document.activeElement.id`, "^search$")
+}
+
+func TestWithoutScript(t *testing.T) {
+	d := startDev(t)
+	d.commit("billing", 0)
+	b := newTab(t, d.Node)
+	b.call("Emulation.setScriptExecutionDisabled", params{"value": true}, nil)
+	b.open("/?q=bill")
+	b.follow("#groups tbody a")
+	b.see("#partitions tbody", "^orders 0 0 0 0 ")
+	b.open("/transactions")
+	b.expect(`$$("button").filter(e => e.checkVisibility()).map(e => e.textContent)`, "Show")
+}
+
+// TestHostileNames follows the link of each group, and runs the command that restores it.
+func TestHostileNames(t *testing.T) {
+	d := startDev(t)
+	d.produce(d.client, 10)
+	names := []string{
+		`<script>alert(1)</script><img src=x onerror=alert(2)>`, `"></a></title></svg>{{.}}&amp;`, `'; : > pwned; '$(: > pwned)`, "..", "a/b?c=d&e#f %41+",
+		"--help", "\u202egnp.exe\x1b[31m\n\x00", "שלום 世界", strings.Repeat("long-", 300) + "name",
+	}
+	for _, name := range names {
+		d.commit(name, 7)
+	}
+	member := d.join(names[0], names[1])
+	d.begin(names[0], names[6])
+	d.begin(names[0], names[8][:250])
+	b := newTab(t, d.Node)
+	check := func(view string) {
+		t.Helper()
+		b.inspect(view)
+		b.expect(`$$("main script, main img").length`, "0")
+		b.expect(`/[\u202e\x1b\x00]/.test(document.documentElement.outerHTML)`, "false")
+	}
+	b.open("/")
+	b.see("#totals", fmt.Sprintf("^Groups%d ", len(names)))
+	check("now-hostile")
+	b.open("/transactions")
+	b.see("#fences", regexp.QuoteMeta(table.Plain(names[6])))
+	check("transactions-hostile")
+	b.follow("#open tbody a")
+	b.expect(`$("h1 .name").textContent`, names[0])
+	d.paste(b.eval(`$("#open .command code").textContent`))
+	b.open("/?q=script")
+	b.follow("#groups tbody a")
+	b.see("#lanes", regexp.QuoteMeta(names[1]))
+	check("group-hostile")
+	member.Close()
+
+	for _, name := range names {
+		d.admin("groups", "delete", "--yes", "--percent-encoded", percentEncode(name))
+	}
+	b.open("/")
+	b.await(`$$("#deleted tbody a").length`, fmt.Sprintf("^%d$", len(names)))
+	check("now-deleted")
+	shown := map[string]bool{}
+	for link := range strings.FieldsSeq(b.eval(`$$("#deleted tbody a").map(a => a.getAttribute("href")).join(" ")`)) {
+		b.open("/" + link)
+		b.see("#undo", "^The group was deleted")
+		name := b.eval(`$("h1 .name").textContent`)
+		if shown[name] = true; name == names[8] {
+			check("group-deleted")
+		}
+		d.paste(b.eval(`$("#undo code").textContent`))
+	}
+	for _, name := range names {
+		if !shown[table.Plain(name)] || d.offset(name) != 7 {
+			t.Errorf("group %q: shown: %t, restored offset: %d", name, shown[table.Plain(name)], d.offset(name))
+		}
+	}
+}
+
+func percentEncode(s string) (encoded string) {
+	for _, c := range []byte(s) {
+		encoded += fmt.Sprintf("%%%02X", c)
+	}
+	return encoded
+}
+
+func TestTransactions(t *testing.T) {
+	d := startDev(t)
+	d.commit("ledger", 0)
+	zombie := d.begin("payments-0", "old-pod")
+	d.begin("payments-0", "new-pod")
+	if zombie.EndTransaction(t.Context(), kgo.TryCommit) == nil {
+		t.Fatal("the fenced producer has committed")
+	}
+	b := newTab(t, d.Node)
+	b.open("/transactions")
+	b.see("#open tbody", `^payments-0new-pod at 127\.0\.0\.1 Ongoing .* of 2 min .* in orders 0-2 `)
+	b.see("#fences tbody", `payments-0 init-aborts new-pod at 127\.0\.0\.1 fenced old-pod at 127\.0\.0\.1`)
+	b.eval(`$("#open summary").click()`)
+	age := b.eval(`$("#open .nowrap").firstChild.data`)
+	b.await(fmt.Sprintf(`$("#open .nowrap").firstChild.data != %q`, age), "true")
+	b.expect(`$("#open details").open`, "true")
+	b.inspect("transactions")
+
+	d.paste(b.eval(`$("#open .command code").textContent`))
+	b.see("#open", "No transaction is open")
+	b.follow("#fences tbody a")
+	b.see("#summary", "^StateCompleteAbort ")
+	b.inspect("transactions-one")
+}
+
+func TestVersions(t *testing.T) {
+	d := startDev(t)
+	d.commit("billing", 0)
+	b := newTab(t, d.Node)
+	b.open("/versions")
+	b.follow(`.chips a[href$="=3.9"]`)
+	b.see("#verdict", `^A downgrade from \S+ to 3\.9\S* `)
+	b.inspect("versions")
+	b.follow(`.chips a[href$="=2.0"]`)
+	b.see("#verdict", "would lose data")
+	b.see("#losses", "billing")
+	b.inspect("versions-lossy")
+	if output, _ := d.Admin("downgrade", "status"); strings.Contains(output, "2.0") {
+		t.Errorf("the plan has changed the version: %s", output)
+	}
+	rig.Expect(t, b.eval(`$("#verdict code").textContent`), `^kcoord downgrade --to 2\.0 --admin `+d.Settings["admin"]+"$")
+}
+
+// TestAddressOfDev opens the address that kcoord dev prints if it has no HTTP port.
+func TestAddressOfDev(t *testing.T) {
+	t.Parallel()
+	node := rig.NewDev(t, nil)
+	delete(node.Settings, "http")
+	node.Start()
+	var printed []string
+	rig.Await(t, "the address", func() bool {
+		printed = regexp.MustCompile(`see your groups .* http://(127\.0\.0\.1:\d+)/`).FindStringSubmatch(node.Log())
+		return printed != nil
+	})
+	node.Settings["http"] = printed[1]
+	b := newTab(t, node)
+	b.open("/")
+	if b.see("h1", "^Now$"); node.Probe("/metrics") == nil {
+		t.Error("the port of the page serves metrics")
+	}
+}
