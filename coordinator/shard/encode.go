@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/machine"
-	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -28,7 +28,7 @@ type span struct {
 }
 
 // encode returns the records of a step in Kafka's format. They are valid until the next call. It returns false if their
-// batch would exceed limit bytes. The history records at the end do not count, because Kafka does not write them.
+// batch would exceed limit bytes. Private records at the end do not count, because Kafka does not write them.
 func encode[Rec any](e *encoder, codec machine.Codec[Rec], recs []Rec, now time.Time, limit int) ([]storage.Record, bool) {
 	e.key, e.value, e.ends, e.recs = e.key[:0], e.value[:0], e.ends[:0], e.recs[:0]
 	counted := 0
@@ -39,7 +39,7 @@ func encode[Rec any](e *encoder, codec machine.Codec[Rec], recs []Rec, now time.
 		e.key, e.value, sp.tombstone = codec.Append(e.key, e.value, &recs[i])
 		sp.key, sp.value, sp.txn = len(e.key), len(e.value), codec.Txn(&recs[i])
 		e.ends = append(e.ends, sp)
-		if history.IsKey(e.key[keyAt:]) {
+		if ownership.IsPrivate(e.key[keyAt:]) {
 			continue
 		}
 		if counted = i + 1; sp.key+sp.value > limit {
