@@ -177,7 +177,7 @@ func At(events []history.Event, at time.Time, current map[Partition]int64) Resul
 	for _, e := range events {
 		for _, c := range e.Changes {
 			switch p := partitionOf(c); {
-			case e.Kind == history.CommitRefused, isDecided[p]:
+			case isDecided[p]:
 			case e.At.Before(at):
 				if e.Kind == history.GivenBack {
 					c.After = c.Before // the offset lives on at the broker
@@ -189,7 +189,9 @@ func At(events []history.Event, at time.Time, current map[Partition]int64) Resul
 				if c.After.Offset < 0 { // a consumer may have committed a new offset since
 					delete(r.Targets, p)
 				}
-			default:
+			case e.Kind == history.Taken: // the offsets at the broker are unknown
+				isDecided[p] = true
+			case e.Kind != history.Progress:
 				isDecided[p] = true
 				known, isKnown := r.Targets[p]
 				if t, ok := inHindsight(e, c, at, lastSeen[p], known, isKnown); ok {
@@ -209,20 +211,16 @@ func At(events []history.Event, at time.Time, current map[Partition]int64) Resul
 	return r
 }
 
-// inHindsight improves on the last known position with a partition's first change since the time at. That change may
-// show that nothing has happened in between.
+// inHindsight improves on the last known position with a partition's first exact change since the time at. That
+// change may show that nothing has happened in between.
 func inHindsight(e history.Event, c history.Change, at, lastSeen time.Time, known Target, isKnown bool) (_ Target, ok bool) {
-	isExact := e.Kind != history.Progress && e.Kind != history.Taken
-	next := Target{Position: c.After, KnownAt: at}
-	if isExact {
-		next.Position = c.Before
-	}
+	next := Target{Position: c.Before, KnownAt: at}
 	switch {
 	case e.Count > 1 && e.At.Sub(at) < history.RepeatWindow: // some of the repetitions may be from before the time
 		return Target{Position: c.After, KnownAt: e.At, IsSample: true}, isKnown && 0 <= c.After.Offset && c.After.Offset < known.Offset
 	case next.Offset < 0:
-		return next, isExact && !isKnown
-	case isExact && isKnown && next.Offset == known.Offset:
+		return next, !isKnown
+	case isKnown && next.Offset == known.Offset:
 		return next, true
 	}
 	return next, next.Committed.Before(at) && next.Committed.After(lastSeen) // old clients can choose any commit time

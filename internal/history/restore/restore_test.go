@@ -108,6 +108,7 @@ func TestRules(t *testing.T) {
 		{"at: a later commit", at50, "40 sample a:>4; 60 reset a:7~55>0", "a=0", "a=4"},
 		{"at: a false commit time", at50, "40 sample a:>4; 60 reset a:7~1>0", "a=0", "a=4"},
 		{"at: an idle group without samples", at50, "60 deleted a:7~1>-", "", "a=7"},
+		{"at: the first sample comes later", at50, "55 sample a:>7; 60 deleted a:7~45>-", "", "a=7"},
 		{"at: among counted rewinds", at50, "44 rewind a:9>8; 52 rewind*5 a:8~44>2", "a=2", "a=2"},
 		{"at: the broker had the group", at50, "40 given a:4>-; 60 taken a:->9", "a=9", "a=4"},
 	} {
