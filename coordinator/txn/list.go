@@ -45,7 +45,7 @@ func (m *Machine) list(r List) Response {
 	for _, id := range r.ProducerIDs {
 		producers[id] = true
 	}
-	for e := range m.dir.All() {
+	for e := range m.dir.Unsorted() {
 		switch {
 		case !e.Stored,
 			len(r.States) > 0 && (e.quarantined || !states[e.status]),
@@ -61,6 +61,9 @@ func (m *Machine) list(r List) Response {
 		}
 		resp.TransactionStates = append(resp.TransactionStates, l)
 	}
+	slices.SortFunc(resp.TransactionStates, func(a, b kmsg.ListTransactionsResponseTransactionState) int {
+		return cmp.Compare(a.TransactionalID, b.TransactionalID)
+	})
 	return resp
 }
 
