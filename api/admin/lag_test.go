@@ -176,6 +176,9 @@ func TestAgesWhileOneBrokerFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cluster.Close()
+	if err := errors.Join(cluster.MoveTopicPartition("orders", 0, 0), cluster.MoveTopicPartition("orders", 1, 1)); err != nil {
+		t.Fatal(err)
+	}
 	b, err := NewBroker(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
@@ -184,7 +187,7 @@ func TestAgesWhileOneBrokerFails(t *testing.T) {
 	var offsets []*adminpb.PartitionOffset
 	for p := range int32(2) {
 		record := &kgo.Record{Topic: "orders", Partition: p, Timestamp: recordsFrom}
-		if err := errors.Join(cluster.MoveTopicPartition("orders", p, p), b.raw.ProduceSync(t.Context(), record).FirstErr()); err != nil {
+		if err := b.raw.ProduceSync(t.Context(), record).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 		offsets = append(offsets, &adminpb.PartitionOffset{Topic: "orders", Partition: p})
