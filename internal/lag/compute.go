@@ -80,16 +80,8 @@ func (c *computation) log(topic, partition int64) *log {
 // compute scans as many shards at a time as there are workers. The previous snapshot may be nil.
 func compute(source Source, previous *Snapshot, workers int, keepPartitions bool) *Snapshot {
 	c := computation{Snapshot: &Snapshot{Began: time.Now(), shards: make([]shard, source.Shards()), HasPartitions: keepPartitions}, indexes: map[string]int64{}}
-	var wg sync.WaitGroup
-	for first := range workers {
-		wg.Go(func() {
-			var spare shard
-			for i := first; i < len(c.shards); i += workers {
-				spare = c.scan(source, i, spare)
-			}
-		})
-	}
-	wg.Wait()
+	spare := make([]shard, workers)
+	divide(len(c.shards), workers, func(worker, i int) { spare[worker] = c.scan(source, i, spare[worker]) })
 	var byName Ranges
 	byName, c.EndsUnknown = source.Ranges(c.topics)
 	c.now, c.logs = time.Now().UnixMilli(), make([][]*log, len(c.topics))
@@ -102,19 +94,32 @@ func compute(source Source, previous *Snapshot, workers int, keepPartitions bool
 		}
 		c.work += len(byName[name])
 	}
-	c.findLines(source)
-	for i := range c.shards {
+	c.findLines(source, workers)
+	divide(len(c.shards), workers, func(_, i int) {
 		var old shard
 		if previous != nil {
 			old = previous.shards[i]
 		}
 		c.subtract(&c.shards[i], old)
-	}
+	})
 	return c.Snapshot
 }
 
+// divide calls do for the numbers below n. Each worker is a goroutine.
+func divide(n, workers int, do func(worker, i int)) {
+	var wg sync.WaitGroup
+	for worker := range workers {
+		wg.Go(func() {
+			for i := worker; i < n; i += workers {
+				do(worker, i)
+			}
+		})
+	}
+	wg.Wait()
+}
+
 // findLines asks for the timestamps at the offsets of all groups that lag.
-func (c *computation) findLines(source Source) {
+func (c *computation) findLines(source Source, workers int) {
 	for _, s := range c.shards {
 		for r := varints(s.data); len(r) > 0; {
 			_, _ = r.next(), r.next()
@@ -136,14 +141,14 @@ func (c *computation) findLines(source Source) {
 			if l == nil || l.behind == nil {
 				continue
 			}
-			slices.Sort(l.behind)
 			asked, queries = append(asked, l), append(queries, timeline.Query{
 				Partition: timeline.Partition{Topic: c.topics[topic], Number: int32(partition)}, Log: l.Range,
-				Ages: []timeline.Moment{{At: c.now, End: l.End, Offsets: slices.Compact(l.behind)}},
+				Ages: []timeline.Moment{{At: c.now, End: l.End, Offsets: l.behind}},
 			})
 			l.behind = nil
 		}
 	}
+	divide(len(queries), workers, func(_, i int) { slices.Sort(queries[i].Ages[0].Offsets) })
 	for i, line := range source.Lines(queries) {
 		asked[i].line = line
 	}

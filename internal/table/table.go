@@ -4,6 +4,7 @@ package table
 
 import (
 	"bufio"
+	"bytes"
 	"io"
 	"strconv"
 	"strings"
@@ -71,22 +72,23 @@ func (t *Table) Len() int { return len(t.rows) }
 // Print writes the table. Lines are wider than the terminal only if different cells would otherwise look the same.
 func (t *Table) Print(w io.Writer, s Style) error {
 	shorten := t.fit(s.Width)
-	b := bufio.NewWriter(w)
+	b := bufio.NewWriterSize(w, 64<<10)
+	var line bytes.Buffer
 	for _, row := range append([][]string{t.header}, t.rows...) {
-		var line strings.Builder
+		line.Reset()
 		for i, cell := range row {
 			color := colorOf(t.header[i], cell)
 			cell = shorten[i].apply(cell)
 			pad := strings.Repeat(" ", shorten[i].width-columns(cell))
 			cell = s.Paint(color, cell)
 			if t.numbers[i] {
-				line.WriteString(pad + cell)
-			} else {
-				line.WriteString(cell + pad)
+				cell, pad = pad, cell
 			}
+			line.WriteString(cell)
+			line.WriteString(pad)
 			line.WriteString(strings.Repeat(" ", gap))
 		}
-		b.WriteString(strings.TrimRight(line.String(), " ") + "\n")
+		_, _ = b.Write(append(bytes.TrimRight(line.Bytes(), " "), '\n')) // Flush returns the error
 	}
 	return b.Flush()
 }

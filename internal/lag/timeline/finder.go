@@ -61,7 +61,7 @@ type Query struct {
 type Moment struct {
 	At      int64
 	End     int64   // of the partition at that time
-	Offsets []int64 // ascending
+	Offsets []int64 // sorted; they may repeat
 }
 
 // Finder answers queries, and keeps the brokers' answers for later ones. It is safe for concurrent use.
@@ -199,8 +199,8 @@ func (s *search) questions() (times []int64, marker int64) {
 				marker = offset
 			}
 			// The offsets between the same two knots need the same search.
-			same, _ := slices.BinarySearch(offsets, min(after.offset, m.End-MaxMarkers))
-			offsets = offsets[max(same, 1):]
+			same, _ := slices.BinarySearch(offsets, max(min(after.offset, m.End-MaxMarkers), offsets[0]+1))
+			offsets = offsets[same:]
 		}
 	}
 	slices.Sort(times)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -88,15 +89,17 @@ func hasNoLag(g *adminpb.ListedGroup) bool {
 // come before those without lag.
 func compareLag(a, b *adminpb.ListedGroup) int {
 	rank := func(g *adminpb.ListedGroup) int {
-		switch {
-		case g.GetLag() > 0:
+		if g.GetLag() == 0 && (g.Lag == nil || g.GetUncommittedPartitions() > 0) {
 			return 0
-		case g.Lag == nil || g.GetUncommittedPartitions() > 0:
-			return 1
 		}
-		return 2
+		return 1
 	}
-	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(b.GetLag(), a.GetLag()), cmp.Compare(a.GetGroup(), b.GetGroup()))
+	if c := cmp.Compare(b.GetLag(), a.GetLag()); c != 0 { // cmp.Or would also compare all names
+		return c
+	} else if c := cmp.Compare(rank(a), rank(b)); c != 0 {
+		return c
+	}
+	return strings.Compare(a.GetGroup(), b.GetGroup())
 }
 
 // formatLag returns the lag of a group. It adds a plus sign if the lag of some partitions is unknown, because they have
