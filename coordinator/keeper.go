@@ -18,13 +18,6 @@ type (
 // IsDisposable reports whether a log may drop the tombstone of a key at once, because no reader of the log needs it.
 func IsDisposable(key []byte) bool { return history.IsKey(key) }
 
-func (n *Node) openKeeper() {
-	n.keeper = keeper.New(n.o.History, n.groups, n.txns, func(topic string) [16]byte {
-		stored, _ := n.topics.get(topic)
-		return stored.id
-	}, n.o.Log)
-}
-
 // ConfigureHistory changes the limits and the sample interval of the history. It ignores the field Enabled.
 func (n *Node) ConfigureHistory(c HistoryConfig) { n.keeper.Configure(c) }
 

@@ -166,7 +166,7 @@ func Open(o Options) (*Node, error) {
 	for i := range n.txns {
 		n.txns[i] = n.newTxnShard(i)
 	}
-	n.openKeeper()
+	n.keeper = keeper.New(o.History, n.groups, n.txns, o.Log)
 	if err := n.openHistory(); err != nil {
 		n.Close()
 		return nil, fmt.Errorf("coordinator: %w", err)

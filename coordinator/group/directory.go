@@ -24,6 +24,7 @@ type entry struct {
 
 	reported    change // since the latest Copy
 	isUnsampled bool   // the group is in Machine.unsampled
+	wasLoaded   bool   // since the shard opened
 
 	quarantined bool
 	hasPending  bool // the group has pending offsets, so it stays in memory until their marker arrives
@@ -149,6 +150,7 @@ func (m *Machine) Loaded(now time.Time, id string, out *output) {
 	m.revive(e)
 	m.resize(e, m.hard.Group(id))
 	m.dir.Loaded(e, e.idle())
+	m.resample(e)
 }
 
 // idle reports whether the group may be evicted.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -196,6 +197,26 @@ func (m *Machine) addTopicIDs(all []history.Change) {
 			}
 		}
 	}
+}
+
+func (m *Machine) markUnsampled(e *entry) {
+	if !e.isUnsampled && e.InMemory && m.cfg.History {
+		e.isUnsampled, m.unsampled = true, append(m.unsampled, e.id)
+	}
+}
+
+// resample marks a group at its first load if it has committed recently. The previous machine may have ended before the
+// group's last commits were sampled. The first retention check loads all groups.
+func (m *Machine) resample(e *entry) {
+	if g := m.hard.Group(e.id); g != nil && !e.wasLoaded && m.cfg.History {
+		recently := m.now.Add(-time.Hour)
+		g.EachOffset(func(_ string, _ int32, o state.Offset) {
+			if o.Committed.After(recently) {
+				m.markUnsampled(e)
+			}
+		})
+	}
+	e.wasLoaded = true
 }
 
 // Unsampled returns the ids of the groups whose committed offsets may have changed since the previous call, while

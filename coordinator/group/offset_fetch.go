@@ -172,9 +172,7 @@ func (m *Machine) report(e *entry, g *state.Group, c change) {
 		}
 		e.resets = g.Resets()
 	}
-	if !e.isUnsampled && e.InMemory && m.cfg.History {
-		e.isUnsampled, m.unsampled = true, append(m.unsampled, e.id)
-	}
+	m.markUnsampled(e)
 	if c > e.reported && e.InMemory {
 		e.reported = c
 		m.changed(e.id, c == wentBack)

@@ -44,10 +44,8 @@ type Stats struct {
 type Keeper struct {
 	groups []*groupShard
 	stores []*store // of the groups, followed by those of transactional ids
-	// topicID returns the id of a topic, or zero. It completes offsets that were stored without it.
-	topicID func(topic string) [16]byte
-	log     zerolog.Logger
-	config  atomic.Pointer[Config]
+	log    zerolog.Logger
+	config atomic.Pointer[Config]
 
 	measured, grown  atomic.Int64 // the size on disk at the latest walk, and its growth since
 	samples, dropped atomic.Int64
@@ -60,8 +58,8 @@ type Keeper struct {
 }
 
 // New returns the keeper of some shards. It reads nothing.
-func New(c Config, groups []*groupShard, txns []*txnShard, topicID func(topic string) [16]byte, log zerolog.Logger) *Keeper {
-	k := &Keeper{groups: groups, topicID: topicID, log: log}
+func New(c Config, groups []*groupShard, txns []*txnShard, log zerolog.Logger) *Keeper {
+	k := &Keeper{groups: groups, log: log}
 	for _, s := range groups {
 		k.stores = append(k.stores, newStore(s))
 	}

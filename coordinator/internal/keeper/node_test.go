@@ -195,6 +195,17 @@ func TestIdleGroupsCostNothing(t *testing.T) {
 	})
 }
 
+func TestLastCommitsBeforeACrashAreSampled(t *testing.T) {
+	o := options(coordinator.HistoryConfig{})
+	o.Group.RetentionCheckInterval = 10 * time.Minute
+	run(t, o, func(w *world) {
+		w.commit("g", 10)
+		w.crash()
+		time.Sleep(time.Hour)
+		w.want(w.read("g", only(history.Progress)), "10")
+	})
+}
+
 func TestEvictedGroupsAreSampled(t *testing.T) {
 	o := options(coordinator.HistoryConfig{})
 	o.IdleMemory = 4 << 10

@@ -97,25 +97,11 @@ func (s *sampler) take() (samples map[string]sample, pause time.Duration) {
 			pause += pausePerLoad
 		}
 		if pause += pausePerGroup; isInMemory && len(s.changes) > 0 && len(id) <= history.MaxID {
-			s.completeTopicIDs()
 			samples[id] = newSample(at, s.changes)
 			pause += time.Duration(len(s.changes)) * pausePerOffset
 		}
 	}
 	return samples, pause
-}
-
-func (s *sampler) completeTopicIDs() {
-	var topic string
-	var id [16]byte
-	for i := range s.changes {
-		if c := &s.changes[i]; c.After.TopicID == [16]byte{} {
-			if c.Topic != topic {
-				topic, id = c.Topic, s.k.topicID(c.Topic)
-			}
-			c.After.TopicID = id
-		}
-	}
 }
 
 // write adds samples to the histories of their groups.

@@ -1,7 +1,7 @@
 package keeper
 
 import (
-	"hash/crc32"
+	"hash/fnv"
 	"math/bits"
 	"slices"
 )
@@ -74,7 +74,9 @@ type arrival int64
 const arrivalHashBits = 16
 
 func arrivalOf(u *usage) arrival {
-	return arrival(u.oldest<<arrivalHashBits | int64(uint16(crc32.ChecksumIEEE([]byte(u.name.ID)))))
+	hash := fnv.New32a()
+	hash.Write([]byte(u.name.ID))
+	return arrival(u.oldest<<arrivalHashBits | int64(uint16(hash.Sum32())))
 }
 
 // classAmong returns the class of a new name. The arrivals of its shard must be sorted.
