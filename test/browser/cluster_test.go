@@ -60,7 +60,7 @@ func (d dev) offset(group string) int64 {
 // join returns a member of a group once it has partitions.
 func (d dev) join(group, clientID string) *kgo.Client {
 	client := d.Franz(d.t, kgo.ClientID(clientID), kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(),
-		kgo.HeartbeatInterval(100*time.Millisecond), kgo.Balancers(kgo.RoundRobinBalancer()), kgo.FetchMaxPartitionBytes(1))
+		kgo.HeartbeatInterval(100*time.Millisecond), kgo.Balancers(kgo.RoundRobinBalancer()))
 	rig.Await(d.t, "a member", func() bool { _, generation := client.GroupMetadata(); return generation > 0 })
 	return client
 }

@@ -9,7 +9,9 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
@@ -29,17 +31,17 @@ func TestGroup(t *testing.T) {
 	b := newTab(t, d.Node)
 	b.open("/")
 	first := d.join("billing", "billing-1")
-	d.consume(rounds, 1050, first)
+	d.consume(rounds, 400, first)
 	second := d.join("billing", "billing-2")
-	d.consume(rounds, 1050, first, second)
+	d.consume(rounds, 300, first)
 	first.Close()
 	second.Close()
-	before := d.committed()
+	before := d.offset("billing")
 	d.paste("SUDO_USER=alice kcoord offsets reset billing --all-topics --to-earliest --admin " + d.Settings["admin"])
 	third := d.join("billing", "billing-3")
 	b.see("#groups tbody", "^billing ")
 	b.follow("#groups tbody a")
-	d.consume(rounds, 115*rounds, third)
+	d.consume(rounds, 35*rounds, third)
 	b.see("#undo", `^Offsets were reset \d+ s ago by alice at 127\.0\.0\.1\. 3 partitions: [\d,]+ records back\..* Stop the group's consumers`)
 	b.await(`$$("#lanes li > span").map(e => e.textContent)`, `^billing-3-\S+,billing-[12]-\S+ left,billing-[12]-\S+ left$`)
 	b.see("#lanes .over", "A member left")
@@ -61,22 +63,21 @@ func TestGroup(t *testing.T) {
 		t.Fatalf("the clipboard has %q", command)
 	}
 	d.paste(command)
-	if after := d.committed(); after < before {
-		t.Errorf("the offsets add up to %d after the undo, want at least %d", after, before)
+	if after := d.offset("billing"); after != before {
+		t.Errorf("the offset is %d after the undo, want %d", after, before)
 	}
 	b.see("#undo", "Cause: undo")
 }
 
-// committed returns the sum of the group's offsets.
-func (d dev) committed() (sum int64) {
+func (d dev) committed() kadm.OffsetResponses {
 	offsets, err := kadm.NewClient(d.client).FetchOffsets(d.t.Context(), "billing")
 	rig.Check(d.t, err)
-	offsets.Each(func(o kadm.OffsetResponse) { sum += o.At })
-	return sum
+	return offsets
 }
 
-// consume lets each member commit up to some records in each round. A round ends when the history has a new sample.
-func (d dev) consume(rounds, records int, members ...*kgo.Client) {
+// consume produces records in each round, and lets a member commit up to some of them. A round ends when the history has
+// a new sample.
+func (d dev) consume(rounds, records int, member *kgo.Client) {
 	conn, err := grpc.NewClient(d.Settings["admin"], grpc.WithTransportCredentials(insecure.NewCredentials()))
 	rig.Check(d.t, err)
 	defer conn.Close()
@@ -90,17 +91,23 @@ func (d dev) consume(rounds, records int, members ...*kgo.Client) {
 	}
 	for round := range rounds {
 		previous := latestSample()
-		d.produce(d.client, 200+round*37%90)
-		for _, m := range members {
-			rig.Retry(d.t, "a member's commit", func() error {
-				for read, fetches := 0, m.PollRecords(d.t.Context(), records); fetches.NumRecords() > 0; fetches = m.PollRecords(nil, records-read) { //nolint:staticcheck // nil: do not wait
-					if read += fetches.NumRecords(); read >= records {
-						break
-					}
-				}
-				return m.CommitUncommittedOffsets(d.t.Context())
-			})
+		d.produce(d.client, 280+round*37%90)
+		ends, err := kadm.NewClient(d.client).ListEndOffsets(d.t.Context(), "orders")
+		rig.Check(d.t, err)
+		committed, next := d.committed(), map[int32]kgo.EpochOffset{}
+		for p, end := range ends["orders"] {
+			step := int64(records) + int64(records)*int64(p)/2
+			next[p] = kgo.EpochOffset{Epoch: -1, Offset: min(committed["orders"][p].At+step, end.Offset-int64(round*53%150))}
 		}
+		rig.Retry(d.t, "a member's commit", func() (err error) {
+			member.CommitOffsetsSync(d.t.Context(), map[string]map[int32]kgo.EpochOffset{"orders": next},
+				func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, failure error) {
+					if err = failure; err == nil {
+						err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+					}
+				})
+			return err
+		})
 		rig.Await(d.t, "a sample", func() bool { return latestSample() > previous })
 	}
 }
@@ -108,7 +115,7 @@ func (d dev) consume(rounds, records int, members ...*kgo.Client) {
 func (b *tab) saveReadme() {
 	const file = "../../docs/page.png"
 	b.setScheme("light")
-	b.resize(1280, 1000)
+	b.resize(1280, 968)
 	b.save(file, false)
 	if info, err := os.Stat(file); err != nil || info.Size() >= 200_000 {
 		b.t.Errorf("%s must be smaller than 200 kB: %v", file, err)

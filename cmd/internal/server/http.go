@@ -75,12 +75,16 @@ func (s *server) pageURL(l listeners) string {
 	return u.String()
 }
 
-// problem returns what /readyz reports, or "" if all is well.
+// problem returns the error and the warning of /readyz, or "" if all is well.
 func (s *server) problem() string {
-	if err := s.checkReady(); err != nil {
+	err, warning := s.checkReady(), s.warning()
+	switch {
+	case err == nil:
+		return warning
+	case warning == "":
 		return err.Error()
 	}
-	return s.warning()
+	return err.Error() + ", and " + warning
 }
 
 func (s *server) metricsHandler(broker *admin.Broker) metricsHandler {

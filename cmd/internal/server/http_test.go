@@ -2,7 +2,6 @@ package server
 
 import (
 	"cmp"
-	"path/filepath"
 	"testing"
 )
 
@@ -23,13 +22,13 @@ func TestPageOfAFollower(t *testing.T) {
 			follower.serves("/versions?to=3.9", `id="verdict"`))
 	})
 	leader.Kill()
-	eventually(t, func() error { return follower.serves("/", "This node cannot reach a leader of its quorum.") })
+	eventually(t, func() error { return follower.serves("/", "cannot reach a leader of its quorum") })
 }
 
 func TestPageCanBeOff(t *testing.T) {
 	g := gatewayOf(startBroker(t, "one"))
 	for setting, want := range map[string]string{"http.page.enable=false": "404 page not found", "admin=": "the page is off, because the admin API is off"} {
-		n := startNode(t, g+" data="+filepath.Join(t.TempDir(), "data")+" "+setting)
+		n := addNode(t, nil, g+" "+setting)
 		if err := cmp.Or(n.serves("/", want), n.serves("/livez", "ok")); err != nil {
 			t.Errorf("%s: %v", setting, err)
 		}

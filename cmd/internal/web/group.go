@@ -12,7 +12,6 @@ import (
 )
 
 const (
-	rowsPerPage = 25
 	// maxSamples and maxEvents limit the history that a view reads.
 	maxSamples = 150
 	maxEvents  = 500

@@ -27,6 +27,9 @@ func (g *groupView) draw(lag *adminpb.ListGroupLagResponse, exact, samples []*ad
 	slices.SortStableFunc(events, func(a, b *adminpb.GroupEvent) int { return cmp.Compare(a.GetAtMs(), b.GetAtMs()) })
 	axis := g.axis(lag.GetPoints(), events)
 	var changes, rebalances []chart.Event
+	if r := g.Group.GetRebalance(); r != nil && r.DurationMs == nil {
+		rebalances = append(rebalances, chart.Event{Since: r.GetBeganMs(), At: axis.To, Label: short(r.GetCause()), Title: "This rebalance is running."})
+	}
 	for _, e := range newestFirst(exact) {
 		mark := chart.Event{At: e.GetAtMs(), Label: e.Label(), Title: formatTime(e.GetAtMs()) + " " + e.Label() + ". " + e.What()}
 		if r := e.GetRebalance().GetRebalance(); r != nil {

@@ -59,9 +59,10 @@ func TestLanes(t *testing.T) {
 		{"one replaces another", "a c", []*pb.GroupEvent{rebalance(30, 5, 3, "c", ""), rebalance(60, 6, 2, "", "b")}, "a 0-100 c 30-100 b 0-60"},
 		{"a member returns", "a", []*pb.GroupEvent{rebalance(30, 5, 0, "", "a"), rebalance(60, 6, 1, "a", "")}, "a 60-100 0-30"},
 		{"a cut list", "a b", []*pb.GroupEvent{rebalance(30, 5, 0, "", ""), rebalance(60, 6, 2, "a", "")}, "a 60-100 b 60-100"},
+		{"a running rebalance", "a b", []*pb.GroupEvent{rebalance(30, 2, 1, "a", "")}, "a 30-100 b 80-100"},
 		{"a cut list in a new group", "a b", []*pb.GroupEvent{rebalance(60, 1, 2, "a", "")}, "a 60-100 b 60-100"},
 	} {
-		g := &groupView{Group: &pb.DescribedGroup{}}
+		g := &groupView{Group: &pb.DescribedGroup{Rebalance: &pb.Rebalance{BeganMs: 80}}}
 		for id := range strings.FieldsSeq(c.members) {
 			g.Group.Members = append(g.Group.Members, &pb.Member{MemberId: id})
 		}

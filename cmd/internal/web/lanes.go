@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -13,16 +12,19 @@ import (
 type lane struct {
 	Member    string
 	IsCurrent bool
-	Bars      []chart.Bar
-	left      int64 // the end of the last bar
+	Bars      []chart.Bar // the latest first
+	left      int64       // the end of the latest bar
 }
 
 // lanes returns a lane for each member: first the current ones, and then those that left last. It goes back in time
 // from the current members, because the history may lack the first rebalances.
+//
+// A join is missing if a rebalance's list was cut, or if the rebalance still runs. The member's bar then begins where
+// the number of members proves that it was there.
 func (g *groupView) lanes(axis chart.Axis, events []*adminpb.GroupEvent) []lane {
 	lanes := map[string]*lane{}
 	until := map[string]int64{} // the members at the time that the loop has reached, and when they leave
-	join := func(member string, at int64) {
+	begin := func(member string, at int64) {
 		end, isMember := until[member]
 		if !isMember { // the list of those that left was cut
 			return
@@ -36,38 +38,47 @@ func (g *groupView) lanes(axis chart.Axis, events []*adminpb.GroupEvent) []lane 
 	for _, m := range g.Group.GetMembers() {
 		until[m.GetMemberId()] = axis.To
 	}
-	since := axis.From
+	joins := map[string]int{} // of each member, up to the time that the loop has reached
+	for _, e := range events {
+		for _, member := range e.GetRebalance().GetJoined() {
+			joins[member]++
+		}
+	}
+	next := g.Group.GetRebalance().GetBeganMs() // when the next rebalance began
 	for _, e := range slices.Backward(events) {
 		past := e.GetRebalance()
 		if past == nil {
 			continue
 		}
-		began := e.GetAtMs() - past.GetRebalance().GetDurationMs()
-		if past.GetMembers() == 0 { // the remaining members came with the next rebalance, whose list was cut
+		if len(until) > int(past.GetMembers()) {
 			for member := range until {
-				join(member, max(since, e.GetAtMs()))
+				if joins[member] == 0 {
+					begin(member, max(next, e.GetAtMs()))
+				}
 			}
 		}
+		next = e.GetAtMs() - past.GetRebalance().GetDurationMs()
 		for _, member := range past.GetJoined() {
-			join(member, began)
+			joins[member]--
+			begin(member, next)
 		}
 		for _, member := range past.GetLeft() {
-			until[member] = cmp.Or(until[member], began)
+			until[member] = cmp.Or(until[member], next)
 		}
-		if since = began; past.GetGeneration() <= 1 {
+		if past.GetGeneration() <= 1 {
 			for member := range until {
-				join(member, began)
+				begin(member, next)
 			}
 		}
 	}
 	if !g.IsTruncated {
-		since = axis.From
+		next = axis.From
 	}
 	for member := range until {
-		join(member, since)
+		begin(member, next)
 	}
 	var sorted []lane
-	for l := range maps.Values(lanes) {
+	for _, l := range lanes {
 		sorted = append(sorted, *l)
 	}
 	slices.SortFunc(sorted, func(a, b lane) int { return cmp.Or(cmp.Compare(b.left, a.left), cmp.Compare(a.Member, b.Member)) })

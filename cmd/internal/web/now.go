@@ -14,7 +14,6 @@ import (
 )
 
 const (
-	groupsPerPage = 50
 	// maxFindings limits the sentences about each kind of problem.
 	maxFindings = 5
 	// longOpen is the age from which a transaction needs attention.
@@ -44,7 +43,7 @@ func loadNow(ctx context.Context, v *view) any {
 	if sort := v.Param("sort"); sort == "name" || sort == "seconds" {
 		n.Sort = sort
 	}
-	survey := &adminpb.SurveyGroupsRequest{Search: n.Search, Sort: n.Sort, Skip: int32((v.pageNumber("page") - 1) * groupsPerPage), Limit: groupsPerPage}
+	survey := &adminpb.SurveyGroupsRequest{Search: n.Search, Sort: n.Sort, Skip: int32((v.pageNumber("page") - 1) * rowsPerPage), Limit: rowsPerPage}
 	deleted := &adminpb.ListDeletedGroupsRequest{Limit: 10}
 	if n.Search != "" {
 		deleted.Pattern = "(?is).*" + regexp.QuoteMeta(n.Search) + ".*"
@@ -62,7 +61,7 @@ func loadNow(ctx context.Context, v *view) any {
 	}
 	v.calls.Wait()
 
-	n.Pager = v.pager("page", int(n.Survey.GetMatches()), groupsPerPage)
+	n.Pager = v.pager("page", int(n.Survey.GetMatches()), rowsPerPage)
 	if skip := int32(n.Pager.First - 1); n.Survey != nil && skip != survey.Skip { // the requested page does not exist
 		survey.Skip = skip
 		fetch(ctx, v, "the groups", &n.Survey, v.api.SurveyGroups, survey)

@@ -37,7 +37,7 @@ type transactionsView struct {
 type transaction struct {
 	*adminpb.DescribedTransaction
 	Used    int64    // the percentage of its timeout that has passed
-	Waiting []string // groups whose consumers wait for it
+	Waiting []string // groups whose members wait for it if they use read_committed
 }
 
 func loadTransactions(ctx context.Context, v *view) any {
@@ -93,7 +93,7 @@ func waitingGroups(ctx context.Context, v *view) map[string][]string {
 	survey, _ := v.api.SurveyGroups(ctx, &adminpb.SurveyGroupsRequest{Sort: "lag", Limit: maxWaitingGroups})
 	req := &adminpb.DescribeGroupsRequest{Offsets: true}
 	for _, g := range survey.GetGroups() {
-		if g.GetLag() > 0 || g.GetUncommittedPartitions() > 0 {
+		if g.GetMembers() > 0 && (g.GetLag() > 0 || g.GetUncommittedPartitions() > 0) {
 			req.Groups = append(req.Groups, g.GetGroup())
 		}
 	}

@@ -135,6 +135,8 @@ func (a Access) addressFor(r *http.Request) string {
 	return net.JoinHostPort(host, strconv.Itoa(int(a.Address.Port())))
 }
 
+const rowsPerPage = 25
+
 // pager divides a list into pages.
 type pager struct {
 	First, Last, Total int    // the first item is 1

@@ -58,10 +58,10 @@ func TestNowAsksForOnePage(t *testing.T) {
 		r := req.(*pb.SurveyGroupsRequest)
 		return &pb.SurveyGroupsResponse{Matches: 100_001, Groups: []*pb.ListedGroup{{Group: fmt.Sprintf("[%s %s %d %d]", r.Search, r.Sort, r.Skip, r.Limit)}}}, nil
 	}
-	h.get("/?page=-1&sort=nonsense").expect(200, "[ lag 0 50]", "1 to 50 of 100,001")
-	h.get("/?page=99999999999").expect(200, "[ lag 100000 50]", "100,001 to 100,001 of")
+	h.get("/?page=-1&sort=nonsense").expect(200, "[ lag 0 25]", "1 to 25 of 100,001")
+	h.get("/?page=99999999999").expect(200, "[ lag 100000 25]", "100,001 to 100,001 of")
 	r := h.get("/?page=3&sort=name&q=a%26b")
-	if r.expect(200, "[a&b name 100 50]"); !strings.Contains(r.html, `rel="next" href="?page=4&amp;q=a%26b&amp;sort=name"`) {
+	if r.expect(200, "[a&b name 50 25]"); !strings.Contains(r.html, `rel="next" href="?page=4&amp;q=a%26b&amp;sort=name"`) {
 		t.Errorf("the link to the next page lacks the search: %s", r.html)
 	}
 }
