@@ -22,7 +22,7 @@ import (
 // refuses a call, gRPC keeps the call's timer until a deadline that the client chooses.
 type guard struct {
 	*grpc.Server
-	inProcess    inprocess.Conn // also gets the services; may be nil
+	inProcess    *inprocess.Conn // also gets the services; may be nil
 	authenticate func(context.Context) (id identity, valid context.Context, err error)
 	onReceive    func(net.Addr) (done func()) // may be nil
 	router       Router                       // nil if kcoord runs alone

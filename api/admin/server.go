@@ -39,7 +39,7 @@ type Coordinator interface {
 type Server struct {
 	*grpc.Server
 	followers *grpc.Server // serves the same API to other nodes, which name the caller themselves
-	inProcess inprocess.Conn
+	inProcess *inprocess.Conn
 	health    *health.Server
 	draining  chan struct{}
 }
@@ -82,7 +82,7 @@ func New(o Options) *Server {
 	}
 	s := &Server{
 		Server: grpc.NewServer(append(options, o.Access.serverOptions()...)...), followers: grpc.NewServer(options...),
-		inProcess: inprocess.Conn{}, health: health.NewServer(), draining: make(chan struct{}),
+		inProcess: &inprocess.Conn{}, health: health.NewServer(), draining: make(chan struct{}),
 	}
 	lags := cmp.Or(o.Lag, &lag.Cache{})
 	lagService := newLags(o, lags)
