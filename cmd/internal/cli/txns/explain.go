@@ -33,7 +33,7 @@ func (e *explainCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		case resp.GetHistoryOff():
 			fmt.Println("No events since kcoord started.")
 		default:
-			fmt.Println("The history has no events of this id.")
+			fmt.Println("No events are known.")
 		}
 		for _, ev := range resp.GetEvents() {
 			fmt.Printf("%s  %s\n  %s\n", cli.FormatTime(ev.GetAtMs()), ev.GetRule(), table.Plain(ev.GetWords()))
