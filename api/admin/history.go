@@ -43,6 +43,9 @@ func (h *historyService) ListGroupEvents(ctx context.Context, req *adminpb.ListG
 		return nil, err
 	}
 	q := history.Query{Kinds: kinds}
+	if len(req.GetPartitions()) == 0 && len(kinds) > 0 && (!q.HasKind(history.Progress) || len(kinds) == 1 && limit == 1) {
+		q.Last = limit + 1 // nothing is thinned, and the extra event shows that the list is cut
+	}
 	if req.GetSinceMs() != 0 {
 		q.Since = time.UnixMilli(req.GetSinceMs())
 	}
