@@ -68,7 +68,9 @@ func format(r Result) string {
 }
 
 func TestRules(t *testing.T) {
-	at50 := func(events []history.Event, current map[Partition]int64) Result { return At(events, time.Unix(50, 0), current) }
+	at50 := func(events []history.Event, current map[Partition]int64) Result {
+		return At(events, time.Unix(50, 0), current)
+	}
 	for _, c := range []struct {
 		name                  string
 		rule                  func([]history.Event, map[Partition]int64) Result
