@@ -44,7 +44,7 @@ func TestGroup(t *testing.T) {
 	d.consume(rounds, 35*rounds, third)
 	b.see("#undo", `^Offsets were reset \d+ s ago by alice at 127\.0\.0\.1\. 3 partitions: [\d,]+ records back\..* Stop the group's consumers`)
 	b.await(`$$("#lanes li > span").map(e => e.textContent)`, `^billing-3-\S+,billing-[12]-\S+ left,billing-[12]-\S+ left$`)
-	b.see("#lanes .over", "A member left")
+	b.see("#lanes .over", "A member joined")
 	b.see("#history", "rebalanced .* Generation 2 has 2 members")
 	b.await(`[$$("#lag .line").length, $$("#offsets .line").length, $("#offsets .mark .label").textContent]`, "^1,3,reset$")
 	b.expect(`$$(".line").every(path => path.getBBox().width > 0 && path.getBBox().height > 0)`, "true")
