@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,12 +43,15 @@ func (b *bench) historyCommits(upstream *rig.Broker) {
 	for _, s := range servers {
 		clients[s] = b.newOffsetClients(s, b.connections, 0, b.partitions[0])
 	}
-	for _, groups := range []int{b.sizes[0], b.sizes[len(b.sizes)-1]} {
+	for _, groups := range slices.Compact([]int{b.sizes[0], b.sizes[len(b.sizes)-1]}) {
+		// Otherwise only the second server would fold its new groups during the rounds.
+		b.check(each(servers, func(s *server) error {
+			clients[s].grow(groups)
+			return clients[s].fill()
+		}))
 		short.compare(results, servers, load{
 			name: "Commit, " + formatCount(groups) + " groups", countsBackground: true,
 			prepare: func(s *server) ([]operation, func() error) {
-				clients[s].grow(groups)
-				b.checkServer(s, clients[s].fill())
 				return clients[s].operations((*offsetClient).commit), clients[s].verify
 			},
 		})
@@ -92,10 +96,10 @@ func getComplete(url string) error {
 	return err
 }
 
-// historyStart compares two kcoords whose groups have committed for a minute and for -simulate.
+// historyStart compares two kcoords whose groups have committed for two minutes and for -simulate.
 func (b *bench) historyStart(upstream *rig.Broker) {
 	var servers []*server
-	results := &table{hasRatios: true, columns: []string{"new groups", fmt.Sprintf("after %g days", b.simulate.Hours()/24)}}
+	results := &table{hasRatios: true, columns: []string{"new groups", fmt.Sprintf("after %.3g days", b.simulate.Hours()/24)}}
 	for i, simulated := range []time.Duration{2 * time.Minute, b.simulate} {
 		n := b.newKcoord(upstream)
 		n.Start() // creates the data folder
