@@ -19,10 +19,10 @@ const (
 	maxRecentSamples = 16
 	maxRecentBytes   = 2 << 10
 
-	// These pauses keep the rounds at about 2 % of a core: 1,000 groups of ten partitions take a second.
-	pausePerGroup  = 800 * time.Microsecond
-	pausePerOffset = 20 * time.Microsecond
-	pausePerLoad   = 3 * time.Millisecond
+	// These pauses keep the rounds at about 1.5 % of a core, with folds and compactions: 500 groups of ten partitions take a second.
+	pausePerGroup  = 1600 * time.Microsecond
+	pausePerOffset = 40 * time.Microsecond
+	pausePerLoad   = 5 * time.Millisecond
 	// stepPause ends a step: it has the samples of as many groups as cause this pause.
 	stepPause = 200 * time.Millisecond
 )
