@@ -154,6 +154,20 @@ func TestTrimmingLeavesNoGap(t *testing.T) {
 	})
 }
 
+func TestDroppedResetTakesOlderSamples(t *testing.T) {
+	changes := []history.Change{{Topic: "t"}}
+	old := new(Keeper).extend(record{Key: recentKey(testName)}, new(newSample(time.UnixMilli(1), changes)))
+	var journal history.Journal
+	for i := range int64(5) {
+		r, w := journal.Add(testName, history.Event{At: time.UnixMilli(2 + i), Kind: history.Reset, Changes: changes})
+		old = append(old, record{w.Key, r.Value})
+	}
+	records, dropped := rewrite(testName, old, limits{now: 9, share: sizeOf(old) - 1})
+	if samples := ofKinds(readRecords(records, history.Query{}), history.Progress); dropped != 1 || len(samples) > 0 {
+		t.Errorf("%d resets were dropped, and %+v remain", dropped, samples)
+	}
+}
+
 func TestClockGoesBack(t *testing.T) {
 	now := time.UnixMilli(1_800_000_000_000)
 	k, changes := new(Keeper), []history.Change{{Topic: "t"}}
