@@ -2,7 +2,6 @@ package keeper
 
 import (
 	"encoding/binary"
-	"sync"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -45,18 +44,6 @@ type chunk struct {
 	isCompressed bool
 }
 
-var (
-	compressor = sync.OnceValue(func() *zstd.Encoder {
-		w, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(128<<10),
-			zstd.WithLowerEncoderMem(true), zstd.WithAllLitEntropyCompression(true)) // only invalid options fail
-		return w
-	})
-	decompressor = sync.OnceValue(func() *zstd.Decoder {
-		r, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxBody))
-		return r
-	})
-)
-
 // add counts an entry that the caller has appended to the body.
 func (c *chunk) add(at int64) {
 	if c.count == 0 {
@@ -70,7 +57,10 @@ func (c *chunk) compress() {
 	if len(c.body) > maxBody {
 		return
 	}
-	if small := compressor().EncodeAll(c.body, nil); len(small) < len(c.body) {
+	// Only invalid options fail. A shared encoder would save little, and its channel cannot cross tests with fake time.
+	w, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(2*fullChunk),
+		zstd.WithLowerEncoderMem(true), zstd.WithAllLitEntropyCompression(true))
+	if small := w.EncodeAll(c.body, nil); len(small) < len(c.body) {
 		c.body, c.isCompressed = small, true
 	}
 }
@@ -102,7 +92,9 @@ func (c *chunk) open() reader {
 	if !c.isCompressed {
 		return reader{rest: c.body}
 	}
-	body, err := decompressor().DecodeAll(c.body, nil)
+	r, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxBody))
+	defer r.Close()
+	body, err := r.DecodeAll(c.body, nil)
 	if err != nil {
 		return reader{isDamaged: true}
 	}
