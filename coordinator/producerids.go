@@ -47,7 +47,8 @@ type idPool struct {
 	ready      []txn.ProducerID
 	waiting    []func(txn.ProducerID, error)
 	refilling  bool
-	renewed    bool      // the cluster may have been rebuilt: check whether new ids are in use, until the pool is full
+	renewed    bool      // the cluster may have been rebuilt: check whether new ids are in use, until poolFull were not
+	passed     int       // ids that have passed the check since renew
 	failed     time.Time // the latest failure
 	logged     bool      // the present failure was logged
 	totalFresh int64     // ids received so far
@@ -91,7 +92,7 @@ func (p *idPool) renew() {
 	if p.source == nil || p.ctx.Err() != nil {
 		return
 	}
-	p.ready, p.renewed = nil, true
+	p.ready, p.renewed, p.passed = nil, true, 0
 	p.startRefill()
 }
 
@@ -148,7 +149,10 @@ func (p *idPool) refill(n int) (more bool) {
 		p.failed = time.Now()
 	}
 	more = err == nil && len(p.ready) < poolFull && p.ctx.Err() == nil
-	p.renewed = p.renewed || check && (more || err != nil)
+	if check { // a check reads all transactional ids, so it must end even if busy producers keep the pool empty
+		p.passed += len(ids)
+		p.renewed = p.renewed || p.passed < poolFull
+	}
 	if !more {
 		p.refilling = false
 	}

@@ -42,3 +42,26 @@ func TestProducerWaitsForOneIDOnly(t *testing.T) {
 		}
 	})
 }
+
+// A check reads all transactional ids, so it must end even if the pool never becomes full.
+func TestBusyPoolStopsChecking(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := make(slowIDs)
+		var checked atomic.Int64
+		p := newIDPool(source, func(ids []txn.ProducerID) ([]txn.ProducerID, error) { checked.Add(int64(len(ids))); return ids, nil }, zerolog.Nop())
+		defer p.close()
+		for range 2 {
+			for id := range txn.ProducerID(5 * poolFull) {
+				p.take(func(txn.ProducerID, error) {})
+				source <- id
+				synctest.Wait()
+			}
+			if n := checked.Swap(0); n != poolFull {
+				t.Fatalf("%d ids were checked", n)
+			}
+			p.renew()
+			source <- 0 // it was requested before
+			synctest.Wait()
+		}
+	})
+}
