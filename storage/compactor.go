@@ -13,3 +13,9 @@ type Compactor interface {
 	// crash may undo a purge until a later record of any shard is durable.
 	Purge(shard ShardID, forget func(key []byte) bool) error
 }
+
+// SkippingCompactor is a Compactor that can leave out orphans without reading them.
+type SkippingCompactor interface {
+	// LatestExcept is like Latest, but leaves out the orphans whose keys begin with a prefix, unless they are pending.
+	LatestExcept(shard ShardID, prefix []byte, visit func(Offset, Record) error) error
+}

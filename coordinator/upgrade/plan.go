@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
@@ -31,10 +32,7 @@ func (v *Versions) PlanDowngrade(ctx context.Context, to metadataversion.Target,
 	p := metadataversion.NewPlanner(v.Finalized().Target(), to)
 	var records int64
 	for i, s := range v.shards {
-		err := compactor.Latest(s.ID, func(_ storage.Offset, r storage.Record) error {
-			if ownership.IsPrivate(r.Key) { // no release of Kafka ever reads them
-				return nil
-			}
+		err := latestOfKafka(compactor, s.ID, func(_ storage.Offset, r storage.Record) error {
 			if records++; records%progressEvery == 0 {
 				if err := ctx.Err(); err != nil {
 					return err
@@ -50,6 +48,20 @@ func (v *Versions) PlanDowngrade(ctx context.Context, to metadataversion.Target,
 	}
 	progress(Progress{len(v.shards), len(v.shards), records})
 	return p.Plan(), nil
+}
+
+// latestOfKafka is like Compactor.Latest, without private records. No release of Kafka ever reads them.
+func latestOfKafka(c storage.Compactor, shard storage.ShardID, visit func(storage.Offset, storage.Record) error) error {
+	unlessPrivate := func(at storage.Offset, r storage.Record) error {
+		if ownership.IsPrivate(r.Key) {
+			return nil
+		}
+		return visit(at, r)
+	}
+	if skipping, can := c.(storage.SkippingCompactor); can {
+		return skipping.LatestExcept(shard, []byte(history.KeyPrefix), unlessPrivate)
+	}
+	return c.Latest(shard, unlessPrivate)
 }
 
 var errNoCompactor = errors.New("upgrade: this backend cannot list the latest record of each key")

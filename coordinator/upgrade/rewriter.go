@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/machine"
-	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -110,15 +109,12 @@ type pass struct {
 
 func (p *pass) run() error {
 	p.report.discard()
-	err := p.compactor.Latest(p.s.ID, func(at storage.Offset, rec storage.Record) error {
+	err := latestOfKafka(p.compactor, p.s.ID, func(at storage.Offset, rec storage.Record) error {
 		if p.v.isClosing() {
 			return errClosing
 		}
 		if rec.Value == nil {
 			return nil // Purge removes tombstones that the target cannot read
-		}
-		if ownership.IsPrivate(rec.Key) {
-			return nil
 		}
 		if err := p.visit(at, rec); err != nil {
 			return err

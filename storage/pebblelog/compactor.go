@@ -43,6 +43,16 @@ func (b *Backend) DurableEnd(id storage.ShardID) (storage.Offset, error) {
 
 // Latest implements storage.Compactor with one scan of the key table.
 func (b *Backend) Latest(id storage.ShardID, visit func(storage.Offset, storage.Record) error) error {
+	return b.latest(id, nil, visit)
+}
+
+// LatestExcept implements storage.SkippingCompactor.
+func (b *Backend) LatestExcept(id storage.ShardID, prefix []byte, visit func(storage.Offset, storage.Record) error) error {
+	return b.latest(id, rowKey(nil, id, nil, storage.Orphan, prefix), visit)
+}
+
+// latest leaves out the rows with the prefix skipped, unless that is nil.
+func (b *Backend) latest(id storage.ShardID, skipped []byte, visit func(storage.Offset, storage.Record) error) error {
 	s, done, err := b.useShard(id, "read")
 	if err != nil {
 		return err
@@ -56,6 +66,9 @@ func (b *Backend) Latest(id storage.ShardID, visit func(storage.Offset, storage.
 	defer iter.Close()
 	var scratch []byte
 	for ok := iter.First(); ok && !b.stopping.Load(); ok = iter.Next() {
+		if skipped != nil && bytes.HasPrefix(iter.Key(), skipped) && !iter.SeekGE(prefixEnd(bytes.Clone(skipped))) {
+			break
+		}
 		if err := s.latestAt(iter, &scratch, visit); err != nil {
 			return err
 		}

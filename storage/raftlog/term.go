@@ -91,3 +91,11 @@ func (t *Term) Latest(shard storage.ShardID, visit func(storage.Offset, storage.
 	}
 	return t.backend.Latest(shard, visit)
 }
+
+// LatestExcept implements storage.SkippingCompactor.
+func (t *Term) LatestExcept(shard storage.ShardID, prefix []byte, visit func(storage.Offset, storage.Record) error) error {
+	if err := t.Err(); err != nil {
+		return err
+	}
+	return t.backend.LatestExcept(shard, prefix, visit)
+}
