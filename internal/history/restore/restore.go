@@ -191,9 +191,14 @@ func At(events []history.Event, at time.Time, current map[Partition]int64) Resul
 				}
 			case e.Kind == history.Taken: // the offsets at the broker are unknown
 				isDecided[p] = true
-			case e.Kind != history.Progress:
-				isDecided[p] = true
+			default:
 				known, isKnown := r.Targets[p]
+				if hasFallen(e, c, known) {
+					delete(r.Targets, p)
+				}
+				if isDecided[p] = e.Kind != history.Progress; !isDecided[p] {
+					continue
+				}
 				if t, ok := inHindsight(e, c, at, lastSeen[p], known, isKnown); ok {
 					r.Targets[p] = t
 				}
@@ -209,6 +214,16 @@ func At(events []history.Event, at time.Time, current map[Partition]int64) Resul
 		}
 	}
 	return r
+}
+
+// hasFallen reports whether an event finds an offset below its last known position. Then it went back at an unknown time,
+// for example while the history was off.
+func hasFallen(e history.Event, c history.Change, known Target) bool {
+	found := c.Before.Offset
+	if e.Kind == history.Progress {
+		found = c.After.Offset
+	}
+	return e.Count <= 1 && 0 <= found && found < known.Offset
 }
 
 // inHindsight improves on the last known position with a partition's first exact change since the time at. That

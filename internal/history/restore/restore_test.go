@@ -112,6 +112,8 @@ func TestRules(t *testing.T) {
 		{"at: an idle group without samples", at50, "60 deleted a:7~1>-", "", "a=7"},
 		{"at: the first sample comes later", at50, "55 sample a:>7; 60 deleted a:7~45>-", "", "a=7"},
 		{"at: among counted rewinds", at50, "44 rewind a:9>8; 52 rewind*5 a:8~44>2", "a=2", "a=2"},
+		{"at: a sample shows a rewind without an event", at50, "40 sample a:>9 b:>4; 60 sample a:>2 b:>5", "a=3 b=9", "b=4 kept:a"},
+		{"at: a reset shows one", at50, "40 sample a:>9 b:>9; 60 reset a:2~55>0 b:2~45>0", "a=0 b=0", "b=2 kept:a"},
 		{"at: the broker had the group", at50, "40 given a:4>-; 60 taken a:->9", "a=9", "a=4"},
 	} {
 		current := map[Partition]int64{}
