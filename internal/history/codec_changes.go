@@ -3,8 +3,8 @@ package history
 import "encoding/binary"
 
 // maxMetadata limits the metadata of all offsets in one event, in bytes. The rest of a change is smaller than the record
-// of Kafka that it describes.
-const maxMetadata = 8 << 20
+// of Kafka that it describes. An event must fit well into the 16 MiB that a name may take on disk, where it is stored twice.
+const maxMetadata = 2 << 20
 
 // A stored position begins with these flags. Each says that a field differs from the previous position of the same side,
 // and follows. Numbers are stored as differences.

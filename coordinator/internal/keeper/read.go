@@ -68,7 +68,7 @@ func (r *reading) streams() []history.Stream {
 // endOf returns the latest time that an entry of a record can have.
 func endOf(r *record) time.Time {
 	c, _ := r.header()
-	if hasSamples(r.Stream) {
+	if hasSamples(r.Stream) || r.Kind == ownership.Txn { // only the events of groups are overwritten
 		return time.UnixMilli(c.last)
 	}
 	return time.UnixMilli(c.last).Add(history.RepeatWindow)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -238,4 +239,32 @@ func FuzzChunk(f *testing.F) {
 			t.Fatal("the value has changed")
 		}
 	})
+}
+
+func TestDeletionWithMuchMetadataFitsItsShare(t *testing.T) {
+	changes := make([]history.Change, 10_000)
+	for i := range changes {
+		changes[i] = history.Change{Topic: "t", Partition: int32(i), Before: history.Position{Offset: int64(i), Metadata: strings.Repeat("m", 1000)}}
+	}
+	r, w := new(history.Journal).Add(testName, history.Event{At: time.UnixMilli(1), Kind: history.GroupDeleted, Changes: changes})
+	if _, dropped := rewrite(testName, []record{{w.Key, r.Value}}, limits{now: 9, share: maxShare}); dropped > 0 {
+		t.Errorf("a deletion of %d bytes was dropped", len(r.Value))
+	}
+}
+
+func TestLatestEventsOfABurstDecodeFewRecords(t *testing.T) {
+	var journal history.Journal
+	r := reading{Query: history.Query{Last: 5}}
+	for i := range int64(1000) {
+		rec, w := journal.Add(ownership.Name{Kind: ownership.Txn}, history.Event{At: time.UnixMilli(1 + i), Kind: history.ProducerEvent, Txn: &history.Txn{Rule: 1}})
+		r.add(record{w.Key, rec.Value})
+	}
+	allocations := testing.AllocsPerRun(1, func() {
+		if r := r; len(r.result()) != 5 {
+			t.Error("the result has the wrong length")
+		}
+	})
+	if allocations > 100 {
+		t.Errorf("%v allocations", allocations)
+	}
 }
