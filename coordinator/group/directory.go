@@ -196,5 +196,6 @@ func (m *Machine) unload(e *entry) {
 	m.hard.Evict(e.id)
 	if !e.Stored {
 		m.expiry.Cancel(&e.check)
+		delete(m.unsampled, e)
 	}
 }

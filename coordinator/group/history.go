@@ -98,16 +98,17 @@ func (m *Machine) rememberCommit(e *entry, r Commit, s *Sender, out *output) {
 		return
 	}
 	g := m.hard.Group(e.id)
-	isReset := r.Generation < 0 && e.outsiders.IsReset(s, e.members != nil && e.members.ProtocolType() != "", m.now)
+	isReset := r.Generation < 0 && e.outsiders.IsReset(s, e.members != nil && e.members.ProtocolType() != "", m.now, g, out.Records)
 	if !isReset && !changes.GoBack(g, out.Records) {
 		return
 	}
 	ev := history.Event{Kind: history.Reset, By: withMember(s.Actor, r.MemberID, r.Generation), Changes: changes.Of(g, out.Records)}
+	add := m.journal.Add
 	if !isReset && (r.Generation >= 0 || !s.IsTool()) {
-		ev.Kind, ev.Changes = history.Rewind, slices.DeleteFunc(ev.Changes, changes.IsForward)
+		ev.Kind, ev.Changes, add = history.Rewind, slices.DeleteFunc(ev.Changes, changes.IsForward), m.journal.Repeat
 	}
 	if len(ev.Changes) > 0 {
-		m.writeEvent(e.id, ev, m.journal.Repeat, out)
+		m.writeEvent(e.id, ev, add, out)
 	}
 }
 
@@ -201,7 +202,7 @@ func (m *Machine) addTopicIDs(all []history.Change) {
 
 func (m *Machine) markUnsampled(e *entry) {
 	if !e.isUnsampled && e.InMemory && m.cfg.History {
-		e.isUnsampled, m.unsampled = true, append(m.unsampled, e.id)
+		e.isUnsampled, m.unsampled[e] = true, struct{}{}
 	}
 }
 
@@ -220,15 +221,13 @@ func (m *Machine) resample(e *entry) {
 }
 
 // Unsampled returns the ids of the groups whose committed offsets may have changed since the previous call, while
-// Config.History was set. The groups may since have been evicted or deleted, and an id may occur twice. It must not be
-// called during a step.
+// Config.History was set. The groups may since have been evicted or deleted. It must not be called during a step.
 func (m *Machine) Unsampled() (ids []string) {
-	ids, m.unsampled = m.unsampled, nil
-	for _, id := range ids {
-		if e := m.dir.Find(id); e != nil {
-			e.isUnsampled = false
-		}
+	for e := range m.unsampled {
+		e.isUnsampled, ids = false, append(ids, e.id)
 	}
+	m.unsampled = map[*entry]struct{}{}
+	slices.Sort(ids)
 	return ids
 }
 

@@ -162,7 +162,7 @@ func (r *eventReplay) step(log []state.Record) {
 		r.keys[string(rec.Key)] = true
 		for _, c := range e.Changes {
 			p := groupPartition{k.ID, c.Topic, c.Partition}
-			if e.Count == 0 && c.Before.Offset != offsetIn(before, p) || c.After.Offset != offsetIn(after, p) {
+			if e.Count == 0 && (c.Before.Offset != offsetIn(before, p) || c.After.Offset != offsetIn(after, p)) || c.After.Offset > offsetIn(after, p) {
 				r.t.Fatalf("%+v, but the offsets went from %v to %v", e, before, after)
 			}
 			delete(unexplained, p)
@@ -215,5 +215,60 @@ func TestEndlessCommitsAreNoResets(t *testing.T) {
 		if events := int(s.end) - commits; events != tc.want {
 			t.Errorf("%s: %d events, not %d", tc.name, events, tc.want)
 		}
+	}
+}
+
+// TestScriptsLoseNoReset resets one partition after the other, several times.
+func TestScriptsLoseNoReset(t *testing.T) {
+	for _, tc := range []struct {
+		name, client       string
+		reconnects, isBack bool
+		partitions, rounds int64
+	}{
+		{name: "a process for each partition", client: "adminclient-1", reconnects: true, partitions: 50, rounds: 3},
+		{name: "one admin client", client: "adminclient-1", partitions: 50, rounds: 3},
+		{name: "an unknown tool", client: "rdkafka", partitions: 50, rounds: 3},
+		{name: "one partition, back step by step", client: "kcl", isBack: true, partitions: 1, rounds: 20},
+	} {
+		h := newHarness(t.Fatalf)
+		h.cfg.History = true
+		h.open()
+		h.do("app", &CommitBy{Commit{commitOf("g", int32(tc.partitions))}, NewSender(history.Actor{ClientID: "app"}, 1)})
+		for i := range tc.partitions * tc.rounds {
+			r, connection := commitOf("g", 1), uint64(2)
+			p := &r.Topics[0].Partitions[0]
+			if p.Partition, p.Offset = int32(i%tc.partitions), 100+i; tc.isBack {
+				p.Offset = 100 - i
+			}
+			if tc.reconnects {
+				connection += uint64(i)
+			}
+			h.Advance(5 * time.Millisecond)
+			h.do("tool", &CommitBy{Commit{r}, NewSender(history.Actor{ClientID: tc.client}, connection)})
+		}
+		resets := map[string]bool{}
+		for _, rec := range h.Log {
+			if e, _ := history.DecodeEvent(rec.Value); history.IsKey(rec.Key) && e.Kind == history.Reset {
+				resets[string(rec.Key)] = true
+			}
+		}
+		if want := int(tc.partitions * tc.rounds); len(resets) != want {
+			t.Errorf("%s: %d resets, not %d", tc.name, len(resets), want)
+		}
+	}
+}
+
+func TestEvictionForgetsUnsampledDeletedGroups(t *testing.T) {
+	s := serve()
+	s.m.cfg.History = true
+	for range 100 {
+		s.do(Commit{commitOf("gone", 1)})
+		s.do(Delete{Group: "gone"})
+		s.m.Unload("gone")
+	}
+	s.do(Commit{commitOf("kept", 1)})
+	s.m.Unload("kept")
+	if len(s.m.unsampled) != 1 || fmt.Sprint(s.m.Unsampled()) != "[kept]" {
+		t.Errorf("%d groups wait for a sample", len(s.m.unsampled))
 	}
 }

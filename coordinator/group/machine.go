@@ -38,7 +38,7 @@ type Machine struct {
 	journal    history.Journal
 	txnSenders map[int64]txnSender // by producer id, until the marker
 	topicID    func(topic string) [16]byte
-	unsampled  []string // see Unsampled
+	unsampled  map[*entry]struct{} // see Unsampled
 
 	counts Counters
 	before Counters // counts at the start of the step
@@ -75,7 +75,7 @@ type Counters struct {
 
 // New returns a machine without groups. rand is the source of member ids.
 func New(cfg Config, rand io.Reader) *Machine {
-	m := &Machine{hard: state.NewGroups(), txnSenders: map[int64]txnSender{}}
+	m := &Machine{hard: state.NewGroups(), txnSenders: map[int64]txnSender{}, unsampled: map[*entry]struct{}{}}
 	m.dir = directory.New(newEntry, m.unload)
 	m.step.Timers, m.step.Rand, m.consumers.Rand = &m.timers, rand, rand
 	m.noMembers = &noMembers{classicMembers{classic.New("", time.Time{}), &m.step}}

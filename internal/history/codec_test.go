@@ -99,3 +99,17 @@ func FuzzParseKey(f *testing.F) {
 		}
 	})
 }
+
+// A restore to a time among the repetitions must not get ahead of any of them.
+func TestRepeatedRewindKeepsLowestOffset(t *testing.T) {
+	var j Journal
+	var rec Record
+	for i := range int64(separateRepeats + 2) {
+		rec, _ = j.Repeat(ownership.Name{ID: "g"}, Event{At: time.UnixMilli(1 + i), Kind: Rewind, Changes: []Change{
+			{Topic: "t", Before: Position{Offset: 100 + i}, After: Position{Offset: 1 + i}},
+		}})
+	}
+	if e, _ := DecodeEvent(rec.Value); e.Count != 3 || e.Changes[0].Before.Offset != 107 || e.Changes[0].After.Offset != 8 {
+		t.Errorf("got %+v", e)
+	}
+}

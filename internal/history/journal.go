@@ -49,7 +49,7 @@ func (j *Journal) Add(name ownership.Name, e Event) (Record, Written) {
 
 // Repeat is like Add, for events that a client can cause in a tight loop. After a few events that differ only in their
 // times and positions, it overwrites the latest record until RepeatWindow ends. That record has the positions before its
-// first event, and those after its latest one. Repeat may change e.Changes.
+// first event, and the lowest ones after any of them. Repeat may change e.Changes.
 func (j *Journal) Repeat(name ownership.Name, e Event) (Record, Written) {
 	j.runs = slices.DeleteFunc(j.runs, func(r run) bool { return e.At.Sub(r.began) >= RepeatWindow || e.At.Before(r.key.At) })
 	r := run{signature: signature(e), began: e.At}
@@ -64,6 +64,9 @@ func (j *Journal) Repeat(name ownership.Name, e Event) (Record, Written) {
 		e.Count = r.count - separateRepeats + 1
 		previous, _ := DecodeEvent(r.rec.Value)
 		for i, c := range previous.Changes {
+			if e.Changes[i].After.Offset > c.After.Offset {
+				e.Changes[i].After = c.After
+			}
 			e.Changes[i].Before = c.Before
 		}
 	}

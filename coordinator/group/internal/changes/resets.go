@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/internal/history"
 )
 
@@ -42,8 +43,9 @@ func isTool(id string) bool {
 func (s *Sender) IsTool() bool { return s.isTool }
 
 // Consumers that choose their own partitions commit just like tools, but all day. So commits count as progress once one
-// connection has sent too many in a row, or once the group has had too many without a pause. Tools have their own limits,
-// so that such consumers cannot hide them.
+// connection has sent too many rounds in a row, or once the group has had too many without a pause. A round lasts until a
+// partition is committed again, so a script can reset any number of partitions. Tools have their own limits, so that
+// consumers cannot hide them.
 var (
 	toolLimits  = limits{inRow: 8, total: 32}
 	otherLimits = limits{inRow: 3, total: 8}
@@ -63,12 +65,13 @@ type Resets struct {
 type series struct {
 	connection uint64 // of the latest commit
 	at         int64  // when that connection took over, in Unix milliseconds
+	round      int64  // when the current round began; 0 if the limits have refused it
 	limits            // how much of them is used
 }
 
 // IsReset reports whether a commit without a member is a reset, even if it moves forward. It looks like one if it comes
-// from a tool, if the group has had members, or if another client usually commits.
-func (r *Resets) IsReset(s *Sender, hadMembers bool, now time.Time) bool {
+// from a tool, if the group has had members, or if another client usually commits. g may be nil.
+func (r *Resets) IsReset(s *Sender, hadMembers bool, now time.Time, g *state.Group, recs []state.Record) bool {
 	if !s.isTool && !hadMembers && (r.usual == 0 || r.usual == s.client) {
 		r.usual = s.client
 		return false
@@ -76,16 +79,32 @@ func (r *Resets) IsReset(s *Sender, hadMembers bool, now time.Time) bool {
 	if r.used == nil {
 		r.used = new(struct{ tools, others series })
 	}
-	if s.isTool {
-		return r.used.tools.admit(s.connection, toolLimits, now)
+	if c := &r.used.tools; s.isTool {
+		return c.isInRound(now, g, recs) || c.admit(s.connection, toolLimits, now)
 	}
-	isReset := r.used.others.admit(s.connection, otherLimits, now)
-	if !isReset {
-		r.usual = s.client
+	c := &r.used.others
+	// In a group that never had members, other connections are usually the consumers of other partitions.
+	if (hadMembers || s.connection == c.connection) && c.isInRound(now, g, recs) || c.admit(s.connection, otherLimits, now) {
+		return true
 	}
-	return isReset
+	r.usual = s.client
+	return false
 }
 
+// isInRound reports whether a commit continues the current round.
+func (c *series) isInRound(now time.Time, g *state.Group, recs []state.Record) bool {
+	if c.round == 0 || now.UnixMilli() < c.round || g == nil {
+		return false
+	}
+	for i := range recs {
+		if o, has := g.Offset(recs[i].Topic, recs[i].Partition); has && o.Committed.UnixMilli() >= c.round {
+			return false
+		}
+	}
+	return true
+}
+
+// admit begins a round, if the limits allow it.
 func (c *series) admit(connection uint64, most limits, now time.Time) bool {
 	if connection != c.connection {
 		if now.UnixMilli()-c.at >= pause.Milliseconds() {
@@ -94,8 +113,10 @@ func (c *series) admit(connection uint64, most limits, now time.Time) bool {
 		c.connection, c.at, c.inRow = connection, now.UnixMilli(), 0
 	}
 	if c.inRow == most.inRow || c.total == most.total {
+		c.round = 0
 		return false
 	}
+	c.round = now.UnixMilli()
 	c.inRow++
 	c.total++
 	return true
