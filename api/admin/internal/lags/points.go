@@ -42,16 +42,17 @@ type plot struct {
 
 // choose returns the points for some events, which may begin before the range and end after it.
 func (p *plot) choose(events []history.Event) []point {
-	jumps := 0
+	var sampled []int64
 	for _, e := range events {
-		if e.Kind != history.Progress {
-			jumps++
+		if e.Kind == history.Progress {
+			sampled = append(sampled, e.At.UnixMilli())
 		}
 	}
+	jumps := len(events) - len(sampled)
 	for _, e := range events {
 		at := e.At.UnixMilli()
 		before, after := apply(p.current.offsets, e)
-		if spacing := p.spacing(p.current.at); maps.EqualFunc(before, p.current.offsets, isSameOffset) {
+		if spacing := max(p.spacing(p.current.at), nearbyGap(sampled, at)); maps.EqualFunc(before, p.current.offsets, isSameOffset) {
 			p.fill(at)
 		} else if at-p.current.at > max(3*spacing, p.step) {
 			p.fill(at - spacing)
@@ -70,6 +71,18 @@ func (p *plot) choose(events []history.Event) []point {
 	}
 	p.fill(p.until + 1)
 	return p.points
+}
+
+// nearbyGap returns the distance between the last two samples before a time, or else between the next two. Samples are
+// further apart than usual if the history was trimmed to its share, or if a read has thinned them.
+func nearbyGap(sampled []int64, at int64) int64 {
+	switch n, _ := slices.BinarySearch(sampled, at); {
+	case n >= 2:
+		return sampled[n-1] - sampled[n-2]
+	case len(sampled) >= n+2:
+		return sampled[n+1] - sampled[n]
+	}
+	return 0
 }
 
 func isSameOffset(a, b position) bool { return a.offset == b.offset }

@@ -28,6 +28,7 @@ func TestPoints(t *testing.T) {
 		"stalled since before the range": {10, []history.Event{sample(5, 1)}, "100=1 120=1 140=1 160=1 180=1 200=1"},
 		"one sample for each step":       {5, []history.Event{sample(170, 1), sample(175, 2), sample(181, 3), sample(186, 4), sample(200, 5)}, "170=1 181=3 200=5"},
 		"thinned samples are no stall":   {50, []history.Event{sample(90, 1), sample(140, 2), sample(190, 3), sample(240, 4)}, "140=2 190=3"},
+		"trimmed samples are no stall":   {5, []history.Event{sample(90, 1), sample(140, 2), sample(190, 3), sample(195, 4), sample(200, 5)}, "140=2 190=3 200=5"},
 		"a stall ends":                   {10, []history.Event{sample(110, 1), sample(185, 2), sample(200, 3)}, "110=1 120=1 140=1 160=1 185=2 200=3"},
 		"a reset":                        {10, []history.Event{sample(165, 8), event(170, history.Reset, 9, 0)}, "165=8 169=9 170=0 180=0 200=0"},
 		"a deletion":                     {10, []history.Event{sample(110, 8), event(130, history.GroupDeleted, 8, history.None)}, "110=8 120=8 129=8 130=-"},
