@@ -62,8 +62,21 @@ func newHarness(t *testing.T) *harness {
 	if _, err := w.kadm.DeleteRecords(t.Context(), first); err != nil {
 		t.Fatal(err)
 	}
+	w.node = openNode(t)
+	w.apiBroker, err = NewBroker(kgo.SeedBrokers(w.cluster.ListenAddrs()[0]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(w.apiBroker.Close)
+	w.server = New(Options{Coordinator: w.node, Versions: w.node.Versions, Broker: w.apiBroker, Node: &adminpb.DescribeNodeResponse{Listen: "here:1"}})
+	w.reflectionClient = newReflectionClient(t, dial(t, w.server))
+	return w
+}
+
+func openNode(t *testing.T) *coordinator.Node {
+	t.Helper()
 	b := memlog.New(coordinator.Index)
-	w.node, err = coordinator.Open(coordinator.Options{
+	node, err := coordinator.Open(coordinator.Options{
 		Backend: b, Shards: 2, Log: zerolog.Nop(), History: coordinator.HistoryConfig{Enabled: true}, Group: group.Config{
 			MinSessionTimeout: time.Second, MaxSessionTimeout: time.Hour, MaxSize: 100, MetadataMaxChars: 4096,
 			Retention: time.Hour, RetentionCheckInterval: time.Minute,
@@ -75,15 +88,8 @@ func newHarness(t *testing.T) *harness {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { w.node.Close(); b.Close() })
-	w.apiBroker, err = NewBroker(kgo.SeedBrokers(w.cluster.ListenAddrs()[0]))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(w.apiBroker.Close)
-	w.server = New(Options{Coordinator: w.node, Versions: w.node.Versions, Broker: w.apiBroker, Node: &adminpb.DescribeNodeResponse{Listen: "here:1"}})
-	w.reflectionClient = newReflectionClient(t, dial(t, w.server))
-	return w
+	t.Cleanup(func() { node.Close(); b.Close() })
+	return node
 }
 
 func ask[T any](t *testing.T, n *coordinator.Node, req group.Request) T {
@@ -121,8 +127,7 @@ func (w *harness) join(id string) string {
 	return w.joinWith(id, kmsg.ConsumerMemberAssignmentTopic{Topic: "orders", Partitions: []int32{0, 1}})
 }
 
-func (w *harness) joinWith(id string, assignment ...kmsg.ConsumerMemberAssignmentTopic) string {
-	w.t.Helper()
+func joinRequest(id string) *kmsg.JoinGroupRequest {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Group, req.ProtocolType, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = id, "consumer", 60_000, 60_000
 	instance := "i-" + rand.Text()
@@ -130,7 +135,12 @@ func (w *harness) joinWith(id string, assignment ...kmsg.ConsumerMemberAssignmen
 	req.Protocols = []kmsg.JoinGroupRequestProtocol{
 		{Name: "range", Metadata: (&kmsg.ConsumerMemberMetadata{Topics: []string{"orders"}}).AppendTo(nil)},
 	}
-	joined := ask[*kmsg.JoinGroupResponse](w.t, w.node, group.Join{Client: group.Client{ID: "c", Host: "/10.0.0.7"}, JoinGroupRequest: req})
+	return req
+}
+
+func (w *harness) joinWith(id string, assignment ...kmsg.ConsumerMemberAssignmentTopic) string {
+	w.t.Helper()
+	joined := ask[*kmsg.JoinGroupResponse](w.t, w.node, group.Join{Client: group.Client{ID: "c", Host: "/10.0.0.7"}, JoinGroupRequest: joinRequest(id)})
 	if joined.ErrorCode != 0 {
 		w.t.Fatalf("join: code %d", joined.ErrorCode)
 	}

@@ -205,6 +205,7 @@ func (c *computation) subtract(s *shard, old shard) {
 		g.rebalancingSince, topics = r.next(), topics[:0]
 		for topic := r.next(); topic != end; topic = r.next() {
 			var sum Total
+			uncommitted := g.Uncommitted
 			partitions = partitions[:0]
 			for partition := r.next(); partition != end; partition = r.next() {
 				switch l, offset := c.log(topic, partition), r.next(); {
@@ -223,8 +224,8 @@ func (c *computation) subtract(s *shard, old shard) {
 					g.Uncommitted++
 				}
 			}
-			if sum.partitions > 0 {
-				topics.add(topic, sum.records, sum.age, int64(len(partitions)))
+			if uncommitted = g.Uncommitted - uncommitted; sum.partitions > 0 || uncommitted > 0 {
+				topics.add(topic, sum.partitions, sum.records, sum.age, int64(uncommitted), int64(len(partitions)))
 				topics = append(topics, partitions...)
 			}
 		}

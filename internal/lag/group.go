@@ -27,8 +27,8 @@ type Group struct {
 	stillSince       int64 // when that offset last moved, or later
 	old, older       sample
 
-	// For each topic: its index in names, its lag and age, the size of its partitions in bytes, and the partitions. Then
-	// the value end.
+	// For each topic: its index in names, its Total, the number of uncommitted partitions, the size of its partitions in
+	// bytes, and the partitions. Then the value end.
 	topics varints
 	names  []string
 }
@@ -99,14 +99,33 @@ func (g *Group) At() time.Time { return time.UnixMilli(g.now) }
 // Topics returns the topics in which at least one partition has a known lag.
 func (g *Group) Topics() iter.Seq[Topic] {
 	return func(yield func(Topic) bool) {
-		r := g.topics
-		for i := r.next(); i != end; i = r.next() {
-			t := Topic{Name: g.names[i], Total: Total{1, r.next(), r.next()}}
-			size := r.next()
-			t.data, r = r[:size], r[size:]
-			if !yield(t) {
+		for t := range g.allTopics {
+			if t.partitions > 0 && !yield(t) {
 				return
 			}
+		}
+	}
+}
+
+// Unread returns the topics in which the group lags, or has an assigned partition with records but no offset.
+func (g *Group) Unread() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for t := range g.allTopics {
+			if (t.records > 0 || t.uncommitted > 0) && !yield(t.Name) {
+				return
+			}
+		}
+	}
+}
+
+func (g *Group) allTopics(yield func(Topic) bool) {
+	r := g.topics
+	for i := r.next(); i != end; i = r.next() {
+		t := Topic{Name: g.names[i], Total: Total{r.next(), r.next(), r.next()}, uncommitted: r.next()}
+		size := r.next()
+		t.data, r = r[:size], r[size:]
+		if !yield(t) {
+			return
 		}
 	}
 }
@@ -116,7 +135,8 @@ type Topic struct {
 	Name string
 	Total
 
-	data varints // for each partition its number, lag and age
+	uncommitted int64
+	data        varints // for each partition its number, lag and age
 }
 
 // Partitions returns the number and the lag of each partition. It returns none without Cache.KeepPartitions.

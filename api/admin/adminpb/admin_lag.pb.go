@@ -30,7 +30,9 @@ type SurveyGroupsRequest struct {
 	// Skip this many of the sorted groups.
 	Skip int32 `protobuf:"varint,3,opt,name=skip,proto3" json:"skip,omitempty"`
 	// Return at most this many groups, up to 1,000. 0: 50.
-	Limit         int32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	Limit int32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	// The topics for "readers", up to 1,000.
+	Topics        []string `protobuf:"bytes,5,rep,name=topics,proto3" json:"topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -93,6 +95,13 @@ func (x *SurveyGroupsRequest) GetLimit() int32 {
 	return 0
 }
 
+func (x *SurveyGroupsRequest) GetTopics() []string {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
 type SurveyGroupsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The page. It has the groups of kcoord and of the broker.
@@ -110,7 +119,7 @@ type SurveyGroupsResponse struct {
 	Rebalancing *GroupFindings `protobuf:"bytes,6,opt,name=rebalancing,proto3" json:"rebalancing,omitempty"`
 	// Groups with a "bypass" or a "mirror_problem".
 	Unmirrored *GroupFindings `protobuf:"bytes,7,opt,name=unmirrored,proto3" json:"unmirrored,omitempty"`
-	// kcoord is still computing the lag. The groups have none, and "stalled", "growing" and "rebalancing" are empty.
+	// kcoord is still computing the lag. The groups have none, and the findings except "unmirrored" are empty.
 	LagPending bool `protobuf:"varint,8,opt,name=lag_pending,json=lagPending,proto3" json:"lag_pending,omitempty"`
 	// How long ago the computation of the lag began.
 	LagAgeMs int64 `protobuf:"varint,9,opt,name=lag_age_ms,json=lagAgeMs,proto3" json:"lag_age_ms,omitempty"`
@@ -121,6 +130,8 @@ type SurveyGroupsResponse struct {
 	MirrorOff      bool   `protobuf:"varint,13,opt,name=mirror_off,json=mirrorOff,proto3" json:"mirror_off,omitempty"`
 	// kcoord is still listing the broker's groups, so they are missing.
 	BrokerPending bool `protobuf:"varint,14,opt,name=broker_pending,json=brokerPending,proto3" json:"broker_pending,omitempty"`
+	// For each requested topic, kcoord's groups with members that have not committed all of its records, by name.
+	Readers       map[string]*GroupFindings `protobuf:"bytes,15,rep,name=readers,proto3" json:"readers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -251,6 +262,13 @@ func (x *SurveyGroupsResponse) GetBrokerPending() bool {
 		return x.BrokerPending
 	}
 	return false
+}
+
+func (x *SurveyGroupsResponse) GetReaders() map[string]*GroupFindings {
+	if x != nil {
+		return x.Readers
+	}
+	return nil
 }
 
 type GroupTotals struct {
@@ -636,12 +654,13 @@ var File_admin_lag_proto protoreflect.FileDescriptor
 
 const file_admin_lag_proto_rawDesc = "" +
 	"\n" +
-	"\x0fadmin_lag.proto\x12\x0fkcoord.admin.v1\x1a\vadmin.proto\"k\n" +
+	"\x0fadmin_lag.proto\x12\x0fkcoord.admin.v1\x1a\vadmin.proto\"\x83\x01\n" +
 	"\x13SurveyGroupsRequest\x12\x16\n" +
 	"\x06search\x18\x01 \x01(\tR\x06search\x12\x12\n" +
 	"\x04sort\x18\x02 \x01(\tR\x04sort\x12\x12\n" +
 	"\x04skip\x18\x03 \x01(\x05R\x04skip\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\x05R\x05limit\"\x8a\x05\n" +
+	"\x05limit\x18\x04 \x01(\x05R\x05limit\x12\x16\n" +
+	"\x06topics\x18\x05 \x03(\tR\x06topics\"\xb4\x06\n" +
 	"\x14SurveyGroupsResponse\x124\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1c.kcoord.admin.v1.ListedGroupR\x06groups\x12\x18\n" +
 	"\amatches\x18\x02 \x01(\x05R\amatches\x124\n" +
@@ -662,7 +681,11 @@ const file_admin_lag_proto_rawDesc = "" +
 	"\x0ebroker_unknown\x18\f \x01(\tR\rbrokerUnknown\x12\x1d\n" +
 	"\n" +
 	"mirror_off\x18\r \x01(\bR\tmirrorOff\x12%\n" +
-	"\x0ebroker_pending\x18\x0e \x01(\bR\rbrokerPending\"\xce\x01\n" +
+	"\x0ebroker_pending\x18\x0e \x01(\bR\rbrokerPending\x12L\n" +
+	"\areaders\x18\x0f \x03(\v22.kcoord.admin.v1.SurveyGroupsResponse.ReadersEntryR\areaders\x1aZ\n" +
+	"\fReadersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x124\n" +
+	"\x05value\x18\x02 \x01(\v2\x1e.kcoord.admin.v1.GroupFindingsR\x05value:\x028\x01\"\xce\x01\n" +
 	"\vGroupTotals\x12\x16\n" +
 	"\x06groups\x18\x01 \x01(\x05R\x06groups\x12#\n" +
 	"\rbroker_groups\x18\x02 \x01(\x05R\fbrokerGroups\x12.\n" +
@@ -709,7 +732,7 @@ func file_admin_lag_proto_rawDescGZIP() []byte {
 	return file_admin_lag_proto_rawDescData
 }
 
-var file_admin_lag_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_admin_lag_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_admin_lag_proto_goTypes = []any{
 	(*SurveyGroupsRequest)(nil),  // 0: kcoord.admin.v1.SurveyGroupsRequest
 	(*SurveyGroupsResponse)(nil), // 1: kcoord.admin.v1.SurveyGroupsResponse
@@ -719,27 +742,30 @@ var file_admin_lag_proto_goTypes = []any{
 	(*ListGroupLagRequest)(nil),  // 5: kcoord.admin.v1.ListGroupLagRequest
 	(*ListGroupLagResponse)(nil), // 6: kcoord.admin.v1.ListGroupLagResponse
 	(*LagPoint)(nil),             // 7: kcoord.admin.v1.LagPoint
-	(*ListedGroup)(nil),          // 8: kcoord.admin.v1.ListedGroup
+	nil,                          // 8: kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry
+	(*ListedGroup)(nil),          // 9: kcoord.admin.v1.ListedGroup
 }
 var file_admin_lag_proto_depIdxs = []int32{
-	8,  // 0: kcoord.admin.v1.SurveyGroupsResponse.groups:type_name -> kcoord.admin.v1.ListedGroup
+	9,  // 0: kcoord.admin.v1.SurveyGroupsResponse.groups:type_name -> kcoord.admin.v1.ListedGroup
 	2,  // 1: kcoord.admin.v1.SurveyGroupsResponse.totals:type_name -> kcoord.admin.v1.GroupTotals
 	3,  // 2: kcoord.admin.v1.SurveyGroupsResponse.stalled:type_name -> kcoord.admin.v1.GroupFindings
 	3,  // 3: kcoord.admin.v1.SurveyGroupsResponse.growing:type_name -> kcoord.admin.v1.GroupFindings
 	3,  // 4: kcoord.admin.v1.SurveyGroupsResponse.rebalancing:type_name -> kcoord.admin.v1.GroupFindings
 	3,  // 5: kcoord.admin.v1.SurveyGroupsResponse.unmirrored:type_name -> kcoord.admin.v1.GroupFindings
-	4,  // 6: kcoord.admin.v1.GroupFindings.worst:type_name -> kcoord.admin.v1.GroupFinding
-	8,  // 7: kcoord.admin.v1.GroupFinding.group:type_name -> kcoord.admin.v1.ListedGroup
-	7,  // 8: kcoord.admin.v1.ListGroupLagResponse.points:type_name -> kcoord.admin.v1.LagPoint
-	0,  // 9: kcoord.admin.v1.Lags.SurveyGroups:input_type -> kcoord.admin.v1.SurveyGroupsRequest
-	5,  // 10: kcoord.admin.v1.Lags.ListGroupLag:input_type -> kcoord.admin.v1.ListGroupLagRequest
-	1,  // 11: kcoord.admin.v1.Lags.SurveyGroups:output_type -> kcoord.admin.v1.SurveyGroupsResponse
-	6,  // 12: kcoord.admin.v1.Lags.ListGroupLag:output_type -> kcoord.admin.v1.ListGroupLagResponse
-	11, // [11:13] is the sub-list for method output_type
-	9,  // [9:11] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	8,  // 6: kcoord.admin.v1.SurveyGroupsResponse.readers:type_name -> kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry
+	4,  // 7: kcoord.admin.v1.GroupFindings.worst:type_name -> kcoord.admin.v1.GroupFinding
+	9,  // 8: kcoord.admin.v1.GroupFinding.group:type_name -> kcoord.admin.v1.ListedGroup
+	7,  // 9: kcoord.admin.v1.ListGroupLagResponse.points:type_name -> kcoord.admin.v1.LagPoint
+	3,  // 10: kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry.value:type_name -> kcoord.admin.v1.GroupFindings
+	0,  // 11: kcoord.admin.v1.Lags.SurveyGroups:input_type -> kcoord.admin.v1.SurveyGroupsRequest
+	5,  // 12: kcoord.admin.v1.Lags.ListGroupLag:input_type -> kcoord.admin.v1.ListGroupLagRequest
+	1,  // 13: kcoord.admin.v1.Lags.SurveyGroups:output_type -> kcoord.admin.v1.SurveyGroupsResponse
+	6,  // 14: kcoord.admin.v1.Lags.ListGroupLag:output_type -> kcoord.admin.v1.ListGroupLagResponse
+	13, // [13:15] is the sub-list for method output_type
+	11, // [11:13] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_admin_lag_proto_init() }
@@ -756,7 +782,7 @@ func file_admin_lag_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_lag_proto_rawDesc), len(file_admin_lag_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -88,6 +88,7 @@ type survey struct {
 	totals   adminpb.GroupTotals
 
 	page, stalled, growing, rebalancing, unmirrored top
+	readers                                         map[string]*top // by topic
 }
 
 // SurveyGroups visits each group once. Its state and members are current, and its lag is from the shared snapshot.
@@ -100,6 +101,8 @@ func (s *Server) SurveyGroups(ctx context.Context, req *adminpb.SurveyGroupsRequ
 		return nil, status.Errorf(codes.InvalidArgument, "skip is %d: use 0 or more", skip)
 	case limit < 0 || limit > maxLimit:
 		return nil, status.Errorf(codes.InvalidArgument, "limit is %d: use at most %d, and no negative number", limit, maxLimit)
+	case len(req.GetTopics()) > maxLimit:
+		return nil, status.Errorf(codes.InvalidArgument, "the request has %d topics: use at most %d", len(req.GetTopics()), maxLimit)
 	}
 	node, err := s.Backend.Node()
 	if err != nil {
@@ -113,6 +116,10 @@ func (s *Server) SurveyGroups(ctx context.Context, req *adminpb.SurveyGroupsRequ
 		node: node, snapshot: s.Backend.Lag(waiting, node), search: strings.ToLower(req.GetSearch()), page: top{size: skip + limit, order: order},
 		stalled: top{size: maxWorst, order: byAge}, growing: top{size: maxWorst, order: byAge},
 		rebalancing: top{size: maxWorst, order: bySince}, unmirrored: top{size: maxWorst, order: byName},
+		readers: map[string]*top{},
+	}
+	for _, topic := range req.GetTopics() {
+		v.readers[topic] = &top{size: maxWorst, order: byName}
 	}
 	for from, shards := 0, int(node.Partitions()); from < shards; from += shards/steps + 1 {
 		found, err := s.Backend.Overview(ctx, node, from, min(from+shards/steps+1, shards))
@@ -163,6 +170,13 @@ func (v *survey) find(shard int, id string) (lag.Group, bool) {
 func (v *survey) judge(r *row, g *lag.Group) {
 	if r.Members == 0 {
 		return
+	}
+	if len(v.readers) > 0 {
+		for topic := range g.Unread() {
+			if readers := v.readers[topic]; readers != nil {
+				readers.add(r)
+			}
+		}
 	}
 	if change, _ := g.Change(); g.Stalled() >= longLag {
 		r.since = g.At().Add(-g.Stalled()).UnixMilli()
@@ -232,6 +246,10 @@ func (v *survey) response(skip int, backend Backend) *adminpb.SurveyGroupsRespon
 	resp := &adminpb.SurveyGroupsResponse{
 		Matches: v.page.count, Totals: &v.totals, LagPending: v.snapshot == nil,
 		Stalled: findings(&v.stalled), Growing: findings(&v.growing), Rebalancing: findings(&v.rebalancing), Unmirrored: findings(&v.unmirrored),
+		Readers: map[string]*adminpb.GroupFindings{},
+	}
+	for topic, readers := range v.readers {
+		resp.Readers[topic] = findings(readers)
 	}
 	rows := v.page.sorted()
 	for _, r := range rows[min(skip, len(rows)):] {
