@@ -76,7 +76,7 @@ func (b *bench) openViews(n *rig.Node, clients offsetClients) {
 		results.add(view[0], 0, time.Since(began).Seconds())
 		for range b.repeats {
 			began = time.Now()
-			b.check(getComplete(url))
+			rig.Retry(b.t, "a complete "+view[1], func() error { return getComplete(url) })
 			results.add(view[0], 1, time.Since(began).Seconds())
 		}
 	}

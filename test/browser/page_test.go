@@ -189,6 +189,7 @@ func percentEncode(s string) (encoded string) {
 func TestTransactions(t *testing.T) {
 	d := startDev(t)
 	d.commit("ledger", 0)
+	d.join("ledger", "reader")
 	zombie := d.begin("payments-0", "old-pod")
 	d.begin("payments-0", "new-pod")
 	if zombie.EndTransaction(t.Context(), kgo.TryCommit) == nil {
@@ -196,7 +197,7 @@ func TestTransactions(t *testing.T) {
 	}
 	b := newTab(t, d.Node)
 	b.open("/transactions")
-	b.see("#open tbody", `^payments-0new-pod at 127\.0\.0\.1 Ongoing .* of 2 min .* in orders 0-2 `)
+	b.see("#open tbody", `^payments-0new-pod at 127\.0\.0\.1 Ongoing .* of 2 min .* in orders 0-2 Groups that lag in these topics: ledger `)
 	b.see("#fences tbody", `payments-0 init-aborts new-pod at 127\.0\.0\.1 fenced old-pod at 127\.0\.0\.1`)
 	b.eval(`$("#open summary").click()`)
 	age := b.eval(`$("#open .nowrap").firstChild.data`)

@@ -138,7 +138,7 @@ func (b *tab) navigate(action func()) {
 	b.t.Helper()
 	b.eval("window.isOld = true")
 	action()
-	b.await(`!window.isOld && document.readyState`, "complete")
+	b.await(`!window.isOld && !$("#deferred") && document.readyState`, "complete")
 }
 
 func (b *tab) open(path string) {

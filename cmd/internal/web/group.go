@@ -82,8 +82,8 @@ func loadGroup(ctx context.Context, v *view) any {
 	)
 	// The call with offsets waits for the broker, which may be down.
 	fetch(ctx, v, "the group", &quick, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}})
-	fetch(ctx, v, "the offsets", &full, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Offsets: true})
-	fetch(ctx, v, "the lag", &lag, v.api.ListGroupLag, &adminpb.ListGroupLagRequest{Group: g.ID, SinceMs: since})
+	fetchOrDefer(ctx, v, "the offsets", &full, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Offsets: true})
+	fetchOrDefer(ctx, v, "the lag", &lag, v.api.ListGroupLag, &adminpb.ListGroupLagRequest{Group: g.ID, SinceMs: since})
 	fetch(ctx, v, "the history", &exact, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{Group: g.ID, SinceMs: since, Kinds: exactKinds, Limit: maxEvents})
 	fetch(ctx, v, "the history", &progress, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{
 		Group: g.ID, SinceMs: since, Kinds: []string{"progress"}, Partitions: g.chosenPartition(), Limit: maxSamples,

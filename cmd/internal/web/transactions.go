@@ -15,10 +15,9 @@ import (
 
 const (
 	maxTransactions = 1000
-	// maxWaitingGroups is the number of groups that are checked for transactions that block them. Each check asks the
-	// broker, so only the groups with the highest lag get one.
-	maxWaitingGroups = 20
-	// waitingAge is the age of a transaction from which these groups are checked.
+	// maxTopics is the number of topics whose readers a view names.
+	maxTopics = 1000
+	// waitingAge is the age of a transaction from which the view names these readers.
 	waitingAge = time.Second
 )
 
@@ -28,7 +27,7 @@ type transactionsView struct {
 	One        *adminpb.DescribedTransaction // the chosen id, or nil
 	Unknown    string                        // why the chosen id was not found
 	Total      int32                         // of open transactions
-	Open       paged[transaction]
+	Open       paged[*transaction]
 	Events     paged[*adminpb.TransactionEvent] // the latest first
 	HistoryOff bool
 }
@@ -36,8 +35,9 @@ type transactionsView struct {
 // transaction is an open transaction.
 type transaction struct {
 	*adminpb.DescribedTransaction
-	Used    int64    // the percentage of its timeout that has passed
-	Waiting []string // groups whose members wait for it if they use read_committed
+	Used           int64    // the percentage of its timeout that has passed
+	Waiting        []string // groups that lag in its topics
+	HasMoreWaiting bool
 }
 
 func loadTransactions(ctx context.Context, v *view) any {
@@ -72,39 +72,43 @@ func loadTransactions(ctx context.Context, v *view) any {
 		v.calls.Wait()
 		open, t.Total, events, t.HistoryOff = listed.GetTransactions(), listed.GetTotal(), fences.GetEvents(), fences.GetHistoryOff()
 	}
-	var waiting map[string][]string
-	if len(open) > 0 && v.Now.Sub(time.UnixMilli(open[0].GetStartedMs())) >= waitingAge {
-		waiting = waitingGroups(ctx, v)
-	}
-	var rows []transaction
+	var rows []*transaction
 	for _, d := range open {
 		used := (v.Now.UnixMilli() - d.GetStartedMs()) * 100 / max(d.GetTimeoutMs(), 1)
-		rows = append(rows, transaction{d, min(max(used, 0), 100), waiting[d.GetTransactionalId()]})
+		rows = append(rows, &transaction{DescribedTransaction: d, Used: min(max(used, 0), 100)})
 	}
 	t.Open, t.Events = pageOf(v, "open", rows, rowsPerPage), pageOf(v, "events", events, rowsPerPage)
 	t.Open.Total = int(t.Total)
+	t.addWaiting(ctx)
 	return t
 }
 
-// waitingGroups returns some groups that wait for each transactional id. It gives up rather than delay the view.
-func waitingGroups(ctx context.Context, v *view) map[string][]string {
-	ctx, cancel := context.WithTimeout(ctx, v.timeout()/8)
-	defer cancel()
-	survey, _ := v.api.SurveyGroups(ctx, &adminpb.SurveyGroupsRequest{Sort: "lag", Limit: maxWaitingGroups})
-	req := &adminpb.DescribeGroupsRequest{Offsets: true}
-	for _, g := range survey.GetGroups() {
-		if g.GetMembers() > 0 && (g.GetLag() > 0 || g.GetUncommittedPartitions() > 0) {
-			req.Groups = append(req.Groups, g.GetGroup())
+// addWaiting finds the groups that lag in the topics of the visible transactions.
+func (t *transactionsView) addWaiting(ctx context.Context) {
+	req := &adminpb.SurveyGroupsRequest{Limit: 1}
+	for _, x := range t.Open.Items {
+		for _, p := range x.GetPartitions() {
+			if t.Now.Sub(time.UnixMilli(x.GetStartedMs())) >= waitingAge && len(req.Topics) < maxTopics && !slices.Contains(req.Topics, p.GetTopic()) {
+				req.Topics = append(req.Topics, p.GetTopic())
+			}
 		}
 	}
-	described, _ := v.api.DescribeGroups(ctx, req)
-	waiting := map[string][]string{}
-	for _, g := range described.GetGroups() {
-		for _, b := range g.GetBlocking() {
-			waiting[b.GetTransactionalId()] = append(waiting[b.GetTransactionalId()], g.GetGroup())
-		}
+	if len(req.Topics) == 0 {
+		return
 	}
-	return waiting
+	var survey *adminpb.SurveyGroupsResponse
+	fetchOrDefer(ctx, t.view, "the groups that lag", &survey, t.api.SurveyGroups, req)
+	t.calls.Wait()
+	for _, x := range t.Open.Items {
+		for _, p := range x.GetPartitions() {
+			readers := survey.GetReaders()[p.GetTopic()]
+			for _, f := range readers.GetWorst() {
+				x.Waiting = append(x.Waiting, f.GetGroup().GetGroup())
+			}
+			x.HasMoreWaiting = x.HasMoreWaiting || int(readers.GetCount()) > len(readers.GetWorst())
+		}
+		x.Waiting = slices.Compact(slices.Sorted(slices.Values(x.Waiting)))
+	}
 }
 
 // fenceHeadline names both sides of an event. It returns "" if the other side is unknown.

@@ -30,33 +30,37 @@ type view struct {
 	Health      string
 	NeedsToken  bool // commands need KCOORD_TOKEN
 
-	api      api
-	query    url.Values
-	isUpdate bool   // the script has sent the request
-	admin    string // the address of the admin API, for commands
-	hasTLS   bool
-	status   int
+	api     api
+	query   url.Values
+	canWait bool   // the script has sent the request, or the visitor has chosen to wait
+	admin   string // the address of the admin API, for commands
+	hasTLS  bool
+	status  int
 
 	calls    sync.WaitGroup
 	mu       sync.Mutex
 	failures map[string][]string // the missing parts of the view, by reason
+	deferred []string            // the parts that the first update adds
 }
 
 func (p *Page) newView(r *http.Request, name string, node *adminpb.DescribeNodeResponse) *view {
 	return &view{
 		Name: name, Node: node, Now: time.Now(), Health: p.Health(), NeedsToken: p.Access.Tokens != nil,
-		api: p.api, query: r.URL.Query(), isUpdate: r.Header.Get("Kcoord-Update") != "",
+		api: p.api, query: r.URL.Query(), canWait: r.Header.Get("Kcoord-Update") != "" || r.URL.Query().Has("wait"),
 		admin: p.Access.addressFor(r), hasTLS: p.Access.TLS != nil, status: http.StatusOK, failures: map[string][]string{},
 	}
 }
 
+// patience is how long a visitor waits for the broker before the view opens.
+const patience = 400 * time.Millisecond
+
 // timeout returns how long the view waits for its data. It leaves out the parts that take longer.
 func (v *view) timeout() time.Duration {
 	switch {
-	case v.isUpdate: // nobody waits, so the admin API can time out first and give the reason
+	case v.canWait: // the admin API can time out first and give the reason
 		return 8 * time.Second
 	case v.Health != "":
-		return 400 * time.Millisecond
+		return patience
 	}
 	return 2 * time.Second
 }
@@ -70,6 +74,36 @@ func fetch[Req, Resp any](ctx context.Context, v *view, part string, resp **Resp
 			v.fail(part, err)
 		}
 	})
+}
+
+// fetchOrDefer is like fetch, but leaves a slow part to the first update.
+func fetchOrDefer[Req, Resp any](ctx context.Context, v *view, part string, resp **Resp, call func(context.Context, *Req, ...grpc.CallOption) (*Resp, error), req *Req) {
+	if v.canWait || v.Health != "" {
+		fetch(ctx, v, part, resp, call, req)
+		return
+	}
+	v.calls.Go(func() {
+		ctx, cancel := context.WithDeadline(ctx, v.Now.Add(patience))
+		defer cancel()
+		switch answer, err := call(ctx, req); {
+		case time.Since(v.Now) >= patience: // an answer may blame the broker for the deadline
+			v.mu.Lock()
+			defer v.mu.Unlock()
+			v.deferred = append(v.deferred, part)
+		case err != nil:
+			v.fail(part, err)
+		default:
+			*resp = answer
+		}
+	})
+}
+
+// Deferred names the parts that the first update adds, or returns "".
+func (v *view) Deferred() string {
+	if len(v.deferred) == 0 {
+		return ""
+	}
+	return enumerate(slices.Sorted(slices.Values(v.deferred)))
 }
 
 func (v *view) fail(part string, err error) {

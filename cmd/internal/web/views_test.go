@@ -84,6 +84,26 @@ func TestMissingParts(t *testing.T) {
 		}
 
 		h.health = ""
+		h.answers["ListGroupLag"] = nil
+		h.answers["DescribeGroups"] = func(ctx context.Context, req any) (proto.Message, error) {
+			if !req.(*pb.DescribeGroupsRequest).Offsets {
+				return &pb.DescribeGroupsResponse{Groups: []*pb.DescribedGroup{{State: "Stable"}}}, nil
+			}
+			select {
+			case <-time.After(3 * time.Second):
+				return &pb.DescribeGroupsResponse{Groups: []*pb.DescribedGroup{{Offsets: []*pb.PartitionOffset{{Topic: "orders"}}}}}, nil
+			case <-ctx.Done():
+				return never(ctx, req)
+			}
+		}
+		timeout, cancel = context.WithTimeout(context.Background(), time.Second/2)
+		defer cancel()
+		h.get("/group?id=a").expect(200, "Loading the offsets…", "State Stable", "!Cannot show")
+		if timeout.Err() != nil {
+			h.t.Error("the view has waited for a slow broker")
+		}
+		h.get("/group?id=a&wait=true").expect(200, "orders 0", "!Loading")
+
 		for _, method := range []string{"SurveyGroups", "DescribeGroups", "ListGroupEvents", "ListGroupLag", "ListOpenTransactions", "ListFences", "DescribeVersions"} {
 			h.answers[method] = func(context.Context, any) (proto.Message, error) {
 				return nil, status.Error(codes.Unavailable, "no leader")
@@ -272,5 +292,26 @@ func TestPlansRunInTheBackground(t *testing.T) {
 
 		h.answers["DescribeVersions"] = with(&pb.DescribeVersionsResponse{MetadataVersion: "3.9-IV0", Epoch: 1})
 		h.get("/versions?to=3.0").expect(200, "reading") // Close ends this plan
+	})
+}
+
+func TestTransactionsNameWaitingGroups(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		open := func(id string, topics ...string) *pb.DescribedTransaction {
+			x := &pb.DescribedTransaction{TransactionalId: id, State: "Ongoing", StartedMs: new(ago(time.Minute))}
+			for _, topic := range topics {
+				x.Partitions = append(x.Partitions, &pb.TopicPartitions{Topic: topic, Partitions: []int32{0}})
+			}
+			return x
+		}
+		h.answers["ListOpenTransactions"] = with(&pb.ListOpenTransactionsResponse{Total: 2, Transactions: []*pb.DescribedTransaction{open("x", "a", "bb"), open("y", "ccc")}})
+		h.answers["SurveyGroups"] = func(_ context.Context, req any) (proto.Message, error) {
+			readers := map[string]*pb.GroupFindings{}
+			for _, topic := range req.(*pb.SurveyGroupsRequest).Topics {
+				readers[topic] = &pb.GroupFindings{Count: int32(len(topic)), Worst: []*pb.GroupFinding{{Group: &pb.ListedGroup{Group: "all"}}, {Group: &pb.ListedGroup{Group: "only-" + topic}}}}
+			}
+			return &pb.SurveyGroupsResponse{Readers: readers}, nil
+		}
+		h.get("/transactions").expect(200, "topics: all, only-a, only-bb Abort", "topics: all, only-ccc and others Abort")
 	})
 }
