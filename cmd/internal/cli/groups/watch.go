@@ -54,6 +54,7 @@ type watchStream struct {
 	api    cli.API
 	group  string
 	stream grpc.ServerStreamingClient[adminpb.DescribedGroup] // nil: not open
+	latest *adminpb.DescribedGroup
 }
 
 // electionPause is the time between two attempts to reach a new leader.
@@ -71,11 +72,25 @@ func (s *watchStream) receive(ctx context.Context) (g *adminpb.DescribedGroup, e
 		if wasOpen {
 			giveUp = time.Now().Add(cli.CallTimeout)
 		}
+		if err == nil && !wasOpen && isSameState(g, s.latest) { // a script would take it for a change
+			continue
+		}
 		if !admin.IsLeaderChange(err) || time.Now().After(giveUp) {
+			s.latest = g
 			return g, err
 		}
 		s.stream = nil
 	}
+}
+
+// isSameState compares two descriptions without their rebalances, which a new leader reads from the history.
+func isSameState(a, b *adminpb.DescribedGroup) bool {
+	if b == nil {
+		return false
+	}
+	a = proto.CloneOf(a)
+	a.Rebalance = b.GetRebalance()
+	return proto.Equal(a, b)
 }
 
 // printChanges prints the descriptions of a group until it gets an error. A stuck member changes nothing, so a ticker

@@ -1,14 +1,20 @@
 package groups
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
 )
 
 // TestGroupChanges checks the text for a group that rebalances, is interrupted, and changes without a rebalance.
@@ -108,4 +114,41 @@ func TestMissedRebalances(t *testing.T) {
 	if got != "23456" {
 		t.Errorf("the printed generations are %s", got)
 	}
+}
+
+// leaders is an admin API whose streams each have some descriptions, and then lose their leader.
+type leaders struct {
+	adminpb.GroupsClient
+	grpc.ClientStream
+	terms [][]*adminpb.DescribedGroup
+}
+
+func (l *leaders) WatchGroup(context.Context, *adminpb.WatchGroupRequest, ...grpc.CallOption) (grpc.ServerStreamingClient[adminpb.DescribedGroup], error) {
+	return l, nil
+}
+
+func (l *leaders) Recv() (g *adminpb.DescribedGroup, _ error) {
+	if len(l.terms[0]) == 0 {
+		l.terms = l.terms[1:]
+		return nil, status.Error(codes.Unavailable, "the quorum's leader changed or failed during the call: check whether the call took effect before you try again")
+	}
+	g, l.terms[0] = l.terms[0][0], l.terms[0][1:]
+	return g, nil
+}
+
+// A script may wait for the second description of groups watch -o json.
+func TestFailoverIsNoChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		described := func(generation int32, began int64) *adminpb.DescribedGroup {
+			return &adminpb.DescribedGroup{Generation: generation, Rebalance: &adminpb.Rebalance{BeganMs: began}}
+		}
+		s := watchStream{api: cli.API{GroupsClient: &leaders{terms: [][]*adminpb.DescribedGroup{
+			{described(1, 10)}, {described(1, 11), described(2, 20)}, {described(3, 30)},
+		}}}}
+		for want := int32(1); want <= 3; want++ {
+			if g, err := s.receive(t.Context()); g.GetGeneration() != want {
+				t.Fatalf("%v, %v, not generation %d", g, err, want)
+			}
+		}
+	})
 }
