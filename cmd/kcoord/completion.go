@@ -106,6 +106,8 @@ func candidates(node *kong.Node, flag *kong.Flag, positional int, last string, w
 		return nil
 	case argument.Enum != "":
 		return argument.EnumSlice()
+	case node.Path() == "groups restore":
+		return storedNames("deleted group", words)
 	}
 	return storedNames(argument.Name, words)
 }
@@ -125,6 +127,12 @@ func storedNames(argument string, words []string) (names []string) {
 		switch argument {
 		case "group":
 			resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{})
+			for _, g := range resp.GetGroups() {
+				names = append(names, g.GetGroup())
+			}
+			return err
+		case "deleted group":
+			resp, err := api.ListDeletedGroups(ctx, &adminpb.ListDeletedGroupsRequest{})
 			for _, g := range resp.GetGroups() {
 				names = append(names, g.GetGroup())
 			}
