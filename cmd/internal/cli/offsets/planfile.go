@@ -20,6 +20,8 @@ import (
 // jsonStart tells JSON from YAML, which can also begin with a brace.
 var jsonStart = regexp.MustCompile(`^\s*\{\s*"`)
 
+var topicID = regexp.MustCompile(`^[\w-]{22}$`)
+
 // parsePlan reads a plan in JSON or YAML. It takes values as they are written, because YAML would read 020 as 16, and
 // a forgotten offset as an order to delete it.
 func parsePlan(text []byte) (*adminpb.OffsetsPlan, error) {
@@ -71,6 +73,8 @@ func readChanges(list *yaml.Node) (changes []*adminpb.OffsetChange, err error) {
 		switch {
 		case c.GetPartition() < 0 || c.GetNew() < 0:
 			return nil, fmt.Errorf("line %d: the partition and the new offset must not be negative", n.Line)
+		case c.TopicId != nil && !topicID.MatchString(*c.TopicId):
+			return nil, fmt.Errorf("line %d: topic_id is %.40q: use the 22 characters that Kafka's tools show, or remove the key", n.Line, *c.TopicId)
 		case lines[name] != 0:
 			return nil, fmt.Errorf("line %d: %s is already in line %d: remove one of them", n.Line, name, lines[name])
 		}

@@ -72,6 +72,7 @@ func TestPlansAreRefused(t *testing.T) {
 		inYAML("020", "0x14"):               "write a whole number",
 		inYAML("020", "-1"):                 "must not be negative",
 		inYAML("010", "4294967296"):         "out of range",
+		inYAML("note", "topic_id"):          `line 4: topic_id is "😀"`,
 		inYAML("new", "offset"):             `line 7: unknown key "offset"`,
 		inJSON(`"new"`, `"new":1,"new"`):    "the key new appears twice",
 		inYAML("    partition: 010\n", ""):  "line 4: partition is missing",
