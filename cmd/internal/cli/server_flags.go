@@ -16,7 +16,7 @@ type ServerFlags struct {
 	Listen     *string  `placeholder:"HOST:PORT" help:"Address for Kafka clients (default: 127.0.0.1:9092)."`
 	Advertise  *string  `placeholder:"HOST:PORT" help:"Address at which clients reach kcoord (default: that of --listen)."`
 	Admin      *string  `placeholder:"HOST:PORT" help:"Address of the gRPC admin API (default: off, or 127.0.0.1:9094 for kcoord dev)."`
-	HTTP       *string  `name:"http" placeholder:"HOST:PORT" help:"Address for the page, metrics and health checks (default: off)."`
+	HTTP       *string  `name:"http" placeholder:"HOST:PORT" help:"Address for the page, metrics and health checks (default: off, but kcoord dev serves the page on a free port)."`
 	Data       *string  `placeholder:"DIR" help:"Data folder (default for kcoord dev: a temporary one)."`
 	Properties string   `placeholder:"FILE" help:"File with settings in Kafka's format, for example the broker's server.properties."`
 	Config     string   `placeholder:"FILE" help:"File with settings in YAML."`

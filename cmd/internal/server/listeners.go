@@ -37,6 +37,10 @@ func (s *server) openListeners() (l listeners, err error) {
 			s.log.Warn().Err(err).Msg("the admin API is off")
 			continue
 		}
+		if err != nil && one.listener == &l.page {
+			s.log.Warn().Err(err).Msg("the page is off")
+			continue
+		}
 		if err != nil {
 			return l, err
 		}
