@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
@@ -59,7 +58,7 @@ func latestOfKafka(c storage.Compactor, shard storage.ShardID, visit func(storag
 		return visit(at, r)
 	}
 	if skipping, can := c.(storage.SkippingCompactor); can {
-		return skipping.LatestExcept(shard, []byte(history.KeyPrefix), unlessPrivate)
+		return skipping.LatestExcept(shard, []byte(ownership.KeyPrefix), unlessPrivate)
 	}
 	return c.Latest(shard, unlessPrivate)
 }

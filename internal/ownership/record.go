@@ -8,9 +8,9 @@ import (
 // The key of a private record is a prefix, the length of the id, the id, and the record's label. Moves have their own
 // prefix, so that a start finds them without reading the other records.
 const (
-	keyPrefix    = "kcoord.own."
-	MovePrefix   = keyPrefix + "m"
-	RecordPrefix = keyPrefix + "r"
+	KeyPrefix    = "kcoord.own."
+	MovePrefix   = KeyPrefix + "m"
+	RecordPrefix = KeyPrefix + "r"
 )
 
 // Record is a private record of a name. Its label says what it is, and begins with the name of the package that writes
@@ -35,7 +35,7 @@ func keyOf(prefix, id string) []byte {
 func Prefixes(id string) [][]byte { return [][]byte{keyOf(MovePrefix, id), keyOf(RecordPrefix, id)} }
 
 // IsPrivate reports whether a key belongs to a private record.
-func IsPrivate(key []byte) bool { return bytes.HasPrefix(key, []byte(keyPrefix)) }
+func IsPrivate(key []byte) bool { return bytes.HasPrefix(key, []byte(KeyPrefix)) }
 
 // ParseKey splits the key of a private record. A move has no label.
 func ParseKey(key []byte) (id, label string, ok bool) {
