@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,7 +17,6 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
-	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -128,18 +126,9 @@ func (l logLines) Write(line []byte) (int, error) {
 func TestPrincipalCannotBeForged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lines := make(logLines, 10)
-		routeTo := func(leader *grpc.ClientConn) Router {
-			return func(context.Context) (Route, bool) { return Route{leader, t.Context()}, true }
-		}
-		leader := New(Options{Access: testAccess(t), Router: routeTo(nil), Coordinator: slowDisk{}, Log: zerolog.New(lines)})
-		l := bufconn.Listen(1 << 16)
-		go func() { _ = leader.ServeFollowers(l) }()
-		toLeader, err := DialLeader(func(ctx context.Context) (net.Conn, error) { return l.DialContext(ctx) })
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer toLeader.Close()
-		for _, s := range []*Server{New(Options{Access: testAccess(t), Router: routeTo(toLeader)}), leader} {
+		leader := New(Options{Access: testAccess(t), Router: routeTo(t, nil), Coordinator: slowDisk{}, Log: zerolog.New(lines)})
+		toLeader := leaderConn(t, leader.ServeFollowers)
+		for _, s := range []*Server{New(Options{Access: testAccess(t), Router: routeTo(t, toLeader)}), leader} {
 			groups := adminpb.NewGroupsClient(dial(t, s))
 			deleteAs := func(secret string) codes.Code {
 				ctx := metadata.AppendToOutgoingContext(withToken(t, secret), principalKey, "Token:boss", callerKey, "10.0.0.1:1")

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/coordinator"
 )
 
 // Route tells a node of a quorum where calls are served.
@@ -43,7 +44,13 @@ const (
 var (
 	errNoLeader   = status.Error(codes.Unavailable, "this node cannot reach a leader of its quorum: check that a majority of the voters is running (kcoord quorum describe)")
 	errLeaderLost = status.Error(codes.Unavailable, "the quorum's leader changed or failed during the call: check whether the call took effect before you try again")
+	errOldLeader  = status.Error(codes.Unimplemented, "the quorum's leader runs an older release of kcoord, which lacks this call: upgrade it, or choose another leader with kcoord quorum transfer")
+	// errShardFailed is the first sign that a leader has lost its term: its shards fail before its route ends.
+	errShardFailed = coordinatorStatus(coordinator.ErrNotCoordinator)
 )
+
+// IsOldLeader reports whether the node that was called knows a call, but its leader does not.
+func IsOldLeader(err error) bool { return errors.Is(err, errOldLeader) }
 
 // IsLeaderChange reports whether a call has failed because the quorum has lost its leader. The node that was called is
 // still running.
@@ -116,7 +123,11 @@ func (r Router) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, 
 	case err != nil && !isAboutQuorum:
 		return nil, err
 	case err != nil, route.Leader == nil:
-		return serve(ctx, req)
+		resp, err := serve(ctx, req)
+		if errors.Is(err, errShardFailed) {
+			return nil, errLeaderLost
+		}
+		return resp, err
 	}
 	var trailer metadata.MD
 	resp := &emptypb.Empty{} // keeps all fields as unknown ones
@@ -124,9 +135,12 @@ func (r Router) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, 
 	return resp, err
 }
 
-// leaderError replaces errors of the connection to the leader, which clients would mistake for errors of their own.
+// leaderError replaces errors that clients would blame on their own connection, or on the node that they have called.
 func leaderError(err error, trailer *metadata.MD) error {
-	if code := status.Code(err); (code == codes.Unavailable || code == codes.Canceled) && len(trailer.Get(answeredKey)) == 0 {
+	switch code := status.Code(err); {
+	case code == codes.Unimplemented:
+		return errOldLeader
+	case (code == codes.Unavailable || code == codes.Canceled) && len(trailer.Get(answeredKey)) == 0:
 		return errLeaderLost
 	}
 	return err
@@ -150,7 +164,7 @@ func (r Router) stream(service any, stream grpc.ServerStream, method string, ser
 	} else {
 		err = forwardStream(ctx, route.Leader, method, stream)
 	}
-	if err != nil && route.Term.Err() != nil {
+	if err != nil && route.Term.Err() != nil || errors.Is(err, errShardFailed) {
 		return errLeaderLost
 	}
 	return err

@@ -123,6 +123,9 @@ func (a *AdminFlags) ConvertError(err error) error {
 			return fmt.Errorf("the connection to kcoord on %s broke before it responded: check whether the change was made when kcoord runs again", a.Admin)
 		}
 	case codes.Unimplemented:
+		if admin.IsOldLeader(err) {
+			return usererror.Mark(message)
+		}
 		return usererror.Errorf("%s is not the admin API of a kcoord, or kcoord has another version than this command: %w", a.Admin, message)
 	case codes.DeadlineExceeded:
 		return fmt.Errorf("kcoord on %s did not respond within %s: check later whether the change was made", a.Admin, CallTimeout)
