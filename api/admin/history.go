@@ -120,7 +120,7 @@ func (h *historyService) PlanRestore(ctx context.Context, req *adminpb.PlanResto
 	if f.Committed, err = committedOffsets(ctx, h.coordinator, id, req.GetPartitions()); err != nil {
 		return nil, err
 	}
-	queries := []history.Query{{Kinds: restore.Changes}}
+	queries := []history.Query{{Kinds: append(slices.Clip(restore.Changes), history.Taken)}}
 	if _, isTime := req.GetTarget().(*adminpb.PlanRestoreRequest_AtMs); isTime { // a long read keeps only its last sample for certain
 		queries = []history.Query{{Until: time.UnixMilli(max(req.GetAtMs(), 0) - 1)}, {Since: time.UnixMilli(req.GetAtMs())}}
 	}

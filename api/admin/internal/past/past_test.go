@@ -81,3 +81,32 @@ func TestLatestDeletedGroups(t *testing.T) {
 		t.Error(r)
 	}
 }
+
+// TestUndoWarnings undoes a reset of two topics from 15 to 10. Topic b has since been deleted.
+func TestUndoWarnings(t *testing.T) {
+	reset := history.Event{At: time.Unix(2, 0), Kind: history.Reset}
+	for _, topic := range []string{"a", "b"} {
+		reset.Changes = append(reset.Changes, history.Change{Topic: topic, Before: history.Position{Offset: 15}, After: history.Position{Offset: 10}})
+	}
+	taken := func(second int64) history.Event { return history.Event{At: time.Unix(second, 0), Kind: history.Taken} }
+	const gone = "the plan leaves out b-0, which the broker no longer has"
+	for _, c := range []struct {
+		events []history.Event
+		offset int64
+		want   string
+	}{
+		{[]history.Event{taken(1), reset}, 10, gone},
+		{[]history.Event{reset}, 12, "the group has committed a-0 since the change, and the plan replaces these offsets; " + gone},
+		{[]history.Event{reset, taken(3)}, 10, "the broker has owned the group since the change, so the history may lack later changes; " + gone},
+	} {
+		resp, err := Plan(&adminpb.PlanRestoreRequest{Group: "g", Target: &adminpb.PlanRestoreRequest_Undo{Undo: true}}, Facts{
+			Events: c.events, Committed: []*adminpb.PartitionOffset{{Topic: "a", Offset: c.offset}},
+			Topics: func([]string) (map[string]Topic, error) {
+				return map[string]Topic{"a": {Logs: map[int32]lag.Range{0: {End: 20}}}}, nil
+			},
+		})
+		if got := strings.Join(resp.GetWarnings(), "; "); err != nil || got != c.want {
+			t.Errorf("got %s, %v\nwant %s", got, err, c.want)
+		}
+	}
+}

@@ -104,8 +104,11 @@ func (p *planner) undo(offsets map[restore.Partition]int64) (restore.Result, err
 		p.warn("the latest change is itself an undo, so this plan repeats the change before it: to go further back, use `%s`",
 			shell.Command("kcoord offsets restore %s --at TIME", p.group))
 	}
-	if r.Continued != nil {
-		p.warn("the group has committed %s since the change: its consumers may read some records again", list(r.Continued))
+	if slices.ContainsFunc(p.Events, func(e history.Event) bool { return e.Kind == history.Taken && e.At.After(r.Reverses.At) }) {
+		p.warn("the broker has owned the group since the change, so the history may lack later changes")
+	}
+	if committed := slices.DeleteFunc(r.Continued, func(tp restore.Partition) bool { return p.current[tp] == nil }); len(committed) > 0 {
+		p.warn("the group has committed %s since the change, and the plan replaces these offsets", list(committed))
 	}
 	if r.Kept != nil {
 		p.warn("the plan leaves out %s, because the consumers are now ahead of the position before the change", list(r.Kept))
