@@ -67,8 +67,8 @@ func (b *bench) openViews(n *rig.Node, clients offsetClients) {
 	results := &table{title: "View, " + formatCount(clients.size()) + " groups", columns: []string{"first (s)", "later (s)"}}
 	id := clients[0].groups[0].name
 	for _, view := range [][2]string{
-		{"Now", "/"}, {"Now, with a search", "/?q=" + id[:len(id)-1]}, {"Group", "/group?range=30d&id=" + id},
-		{"Transactions", "/transactions"}, {"Versions", "/versions?to=3.9"},
+		{"Now", "/"}, {"Now, with a search", "/?q=" + id[:len(id)-1]}, {"Group", "/group?wait=true&range=30d&id=" + id},
+		{"Transactions", "/transactions?wait=true"}, {"Versions", "/versions?to=3.9"},
 	} {
 		url := "http://" + n.Settings["http"] + view[1]
 		began := time.Now()
@@ -76,7 +76,7 @@ func (b *bench) openViews(n *rig.Node, clients offsetClients) {
 		results.add(view[0], 0, time.Since(began).Seconds())
 		for range b.repeats {
 			began = time.Now()
-			rig.Retry(b.t, "a complete "+view[1], func() error { return getComplete(url) })
+			b.check(getComplete(url))
 			results.add(view[0], 1, time.Since(began).Seconds())
 		}
 	}
