@@ -4,6 +4,8 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"os"
 	"slices"
 	"syscall"
 	"time"
@@ -20,6 +22,9 @@ type operation func() error
 type load struct {
 	name   string
 	warmup time.Duration
+	// warmupCount extends Kafka's warm-up until it has done so many operations, to at most maxWarmups times its length. The
+	// JVM compiles a method after a number of calls, so a slow operation needs more time.
+	warmupCount float64
 	// countsBackground charges a server for all of its CPU time from the first round to the last, also between its turns.
 	// The result is a mean, because a median would leave out rare work such as a compaction.
 	countsBackground bool
@@ -31,6 +36,8 @@ type load struct {
 	reset func()
 }
 
+const maxWarmups = 4
+
 func (l load) cpuLabel() string { return l.name + ", CPU (µs)" }
 
 // compare warms the servers up, gives them the load in turns, and adds the results to a table.
@@ -38,16 +45,7 @@ func (b *bench) compare(results *table, servers []*server, l load) {
 	clients, verifiers := make([][]operation, len(servers)), make([]func() error, len(servers))
 	for i, s := range servers {
 		clients[i], verifiers[i] = l.prepare(s)
-		warmup := l.warmup
-		if !s.isKafka {
-			warmup = b.warmup / 20 // there is no compiler to wait for
-		}
-		for loaded := time.Duration(0); loaded < warmup; loaded += b.turn {
-			if l.reset != nil {
-				l.reset()
-			}
-			b.takeTurn(s, clients[i])
-		}
+		b.warmUp(s, clients[i], l)
 	}
 	spent, operations := make([]time.Duration, len(servers)), make([]float64, len(servers))
 	if l.countsBackground {
@@ -89,6 +87,22 @@ func (b *bench) compare(results *table, servers []*server, l load) {
 		if verify != nil {
 			b.checkServer(servers[i], verify())
 		}
+	}
+}
+
+func (b *bench) warmUp(s *server, clients []operation, l load) {
+	if !s.isKafka {
+		l.warmup, l.warmupCount = b.warmup/20, 0 // there is no compiler to wait for
+	}
+	missing := l.warmupCount
+	for loaded := time.Duration(0); loaded < l.warmup || missing > 0 && loaded < maxWarmups*l.warmup; loaded += b.turn {
+		if l.reset != nil {
+			l.reset()
+		}
+		missing -= b.takeTurn(s, clients).count
+	}
+	if missing > 0 {
+		fmt.Fprintf(os.Stderr, "bench: %s has done only %.0f of %.0f operations %q in its warm-up; raise -warmup\n", s.name, l.warmupCount-missing, l.warmupCount, l.name)
 	}
 }
 
