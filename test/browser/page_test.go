@@ -115,6 +115,8 @@ func TestWithoutScript(t *testing.T) {
 	b.call("Emulation.setScriptExecutionDisabled", params{"value": true}, nil)
 	b.open("/?q=bill")
 	b.follow("#groups tbody a")
+	b.see("#summary", "^StateEmpty ")
+	b.open("/group?id=billing&wait=true")
 	b.see("#partitions tbody", "^orders 0 0 0 0 ")
 	b.open("/transactions")
 	b.expect(`$$("button").filter(e => e.checkVisibility()).map(e => e.textContent)`, "Show")

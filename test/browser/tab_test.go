@@ -138,7 +138,7 @@ func (b *tab) navigate(action func()) {
 	b.t.Helper()
 	b.eval("window.isOld = true")
 	action()
-	b.await(`!window.isOld && !$("#deferred") && document.readyState`, "complete")
+	b.await(`!window.isOld && !$(".scripted #deferred") && document.readyState`, "complete")
 }
 
 func (b *tab) open(path string) {
@@ -177,6 +177,7 @@ func (b *tab) inspect(name string) {
 	for _, width := range []int{380, 1280} {
 		b.resize(width, 800)
 		b.expect(`document.documentElement.scrollWidth`, fmt.Sprint(width))
+		b.expect(`$$(".stacked").every(e => e.parentElement.scrollWidth == e.parentElement.clientWidth)`, "true")
 		if *screenshots != "" {
 			for _, scheme := range []string{"dark", "light"} {
 				b.setScheme(scheme)
