@@ -23,7 +23,7 @@ const (
 	minSteps, maxSteps, maxEnds = 12, 100, 6000
 	// rangesTimeout and linesTimeout limit the waits for the brokers. The next call continues an unfinished search.
 	rangesTimeout = time.Second
-	linesTimeout  = 300 * time.Millisecond
+	linesTimeout  = 2 * time.Second
 )
 
 // ListGroupLag compares the offsets in a group's history with the ends that its partitions had at those times.
