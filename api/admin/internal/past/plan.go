@@ -41,14 +41,15 @@ const reasonUndo = "undo"
 
 type planner struct {
 	Facts
-	group   string
-	current map[restore.Partition]*adminpb.PartitionOffset
-	resp    *adminpb.PlanRestoreResponse
+	group     string
+	isPartial bool // the request names partitions
+	current   map[restore.Partition]*adminpb.PartitionOffset
+	resp      *adminpb.PlanRestoreResponse
 }
 
 // Plan returns the plan for a request, with its warnings. Its errors have a gRPC status.
 func Plan(req *adminpb.PlanRestoreRequest, f Facts) (*adminpb.PlanRestoreResponse, error) {
-	p := &planner{Facts: f, group: req.GetGroup(), current: map[restore.Partition]*adminpb.PartitionOffset{}}
+	p := &planner{Facts: f, group: req.GetGroup(), isPartial: len(req.GetPartitions()) > 0, current: map[restore.Partition]*adminpb.PartitionOffset{}}
 	p.resp = &adminpb.PlanRestoreResponse{Plan: &adminpb.OffsetsPlan{Group: p.group}}
 	offsets := map[restore.Partition]int64{}
 	for _, o := range f.Committed {
@@ -86,6 +87,9 @@ func (p *planner) warn(format string, args ...any) {
 // notFound returns the error for a history that lacks something.
 func (p *planner) notFound(format string, args ...any) error {
 	message := fmt.Sprintf("the history of group %q has no ", p.group) + fmt.Sprintf(format, args...)
+	if p.isPartial {
+		message = "for the selected partitions, " + message
+	}
 	if p.IsOff {
 		return status.Error(codes.NotFound, message+": history.enable is false")
 	}
