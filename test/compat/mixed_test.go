@@ -3,6 +3,8 @@
 package compat
 
 import (
+	"errors"
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -72,6 +74,9 @@ func TestMixedQuorum(t *testing.T) {
 					return err
 				})
 			})
+			if n.Executable == release {
+				expectOldLeader(c, upgraded)
+			}
 		}
 	}
 	if got := b.Committed(topic); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(written))) {
@@ -83,6 +88,17 @@ func TestMixedQuorum(t *testing.T) {
 			t.Errorf("the history lacks rewinds:\n%s", out)
 		}
 		return err
+	})
+}
+
+// expectOldLeader checks that a follower of this build says why the leader lacks a call.
+func expectOldLeader(c *rig.Cluster, follower *rig.Node) {
+	c.Do("a call that the leader lacks", func(*rig.Node) error {
+		out, err := follower.Admin("groups", "deleted")
+		if got := fmt.Sprint(out, err); !strings.Contains(got, "kcoord: the quorum's leader runs an older release") {
+			return errors.New(got)
+		}
+		return nil
 	})
 }
 
