@@ -40,7 +40,8 @@ func deleteAndUndo(t *testing.T, ts *testscript.TestScript, shell string) {
 	}
 	list := func() string {
 		ts.Check(ts.Exec("kcoord", "groups", "list", "-o", "json", "--admin", ts.Getenv("ADMIN")))
-		return ts.ReadFile("stdout")
+		// These fields depend on the time.
+		return regexp.MustCompile(`,"lag_(seconds|change)":[^,}]*`).ReplaceAllString(ts.ReadFile("stdout"), "")
 	}
 	before := list()
 	_, err := client.DeleteGroups(t.Context(), oddGroups...)
