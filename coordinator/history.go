@@ -17,7 +17,7 @@ import (
 // kcoord's own commands leave a note of the restore, but a volume snapshot does not. So kcoord asks the brokers
 // at each start whether they have seen later epochs. Transactions wait for the answer.
 
-// history stores whether the logs of transactional ids were found to be complete.
+// comparison stores whether the logs of transactional ids were found to be complete.
 type comparison struct {
 	restored []atomic.Int64  // by shard: the log's end at the latest restore
 	retiring sync.Mutex      // held by RetireProducers
