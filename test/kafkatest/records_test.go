@@ -18,6 +18,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/rawclient"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
@@ -86,7 +87,7 @@ func joinClassic(t *testing.T, a rig.Address, group, topic string) {
 	rig.Check(t, cmp.Or(err, kerr.ErrorForCode(synced.ErrorCode)))
 }
 
-// consumerLog writes the records of all groups to a file for Replay.java. It fails if a type of record is missing.
+// consumerLog writes Kafka's records of all groups to a file for Replay.java. It fails if a type of record is missing.
 func consumerLog(t *testing.T, data string) (file string) {
 	b, err := pebblelog.Open(filepath.Join(data, "coordinator"), coordinator.Index, pebblelog.Options{IndexVersion: coordinator.IndexVersion})
 	rig.Check(t, err)
@@ -99,6 +100,9 @@ func consumerLog(t *testing.T, data string) (file string) {
 		log, err := b.Open(id, func(storage.Offset, error) {})
 		rig.Check(t, err)
 		rig.Check(t, log.Read(0, func(_ storage.Offset, r storage.Record) error {
+			if ownership.IsPrivate(r.Key) {
+				return nil
+			}
 			typ, err := groupmeta.TypeOfKey(r.Key)
 			missing = slices.DeleteFunc(missing, func(m groupmeta.Type) bool { return m == typ })
 			lines = fmt.Appendf(lines, "%x,%x\n", r.Key, r.Value)
