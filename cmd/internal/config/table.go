@@ -117,7 +117,7 @@ func ownKeys() []Key {
 			"The disk space for the history. Beyond it, kcoord trims the largest histories first: their samples and rebalances, and then their resets and deletions."),
 		duration("history.sample.interval.ms", 0, 0, maxInt32, func(c *Config) *time.Duration { return &c.History.SampleInterval },
 			"How often the history samples the offsets of groups that have committed. 0 means a minute, and two seconds for `dev`. "+
-				"kcoord samples about 500 groups a second, so a round can take longer than the interval."),
+				"kcoord samples about 250 groups a second, so a round can take longer than the interval."),
 		boolean("transaction.stale.connection.fencing", true, func(c *Config) *bool { return &c.Txn.FenceStale },
 			"A late request can end the wrong transaction. So kcoord refuses EndTxn, AddPartitionsToTxn, AddOffsetsToTxn and TxnOffsetCommit (up to version 4) "+
 				"if the producer has a newer connection. The older connection is closed. Set it to false if a proxy between clients and kcoord reorders connections. Applications in which one "+

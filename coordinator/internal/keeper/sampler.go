@@ -19,12 +19,13 @@ const (
 	maxRecentSamples = 16
 	maxRecentBytes   = 2 << 10
 
-	// These pauses keep the rounds at about 1.5 % of a core, with folds and compactions: 500 groups of ten partitions take a second.
-	pausePerGroup  = 1600 * time.Microsecond
-	pausePerOffset = 40 * time.Microsecond
+	// These pauses limit the CPU time of the rounds, and of the folds and compactions that they cause.
+	// 250 groups of ten partitions take a second.
+	pausePerGroup  = 3200 * time.Microsecond
+	pausePerOffset = 80 * time.Microsecond
 	pausePerLoad   = 5 * time.Millisecond
 	// stepPause ends a step: it has the samples of as many groups as cause this pause.
-	stepPause = 200 * time.Millisecond
+	stepPause = 800 * time.Millisecond
 )
 
 // keepSampling starts a round after each interval. If a round takes longer, the next one follows at once.
