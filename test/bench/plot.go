@@ -44,7 +44,7 @@ func readPanels(markdown string) (panels []panel) {
 				p.title, p.names = cells[0], [2]string{cells[1], cells[2]}
 			}
 		}
-		if len(p.groups) > 1 {
+		if hasTitle := !strings.HasPrefix(block, "| |"); hasTitle && len(p.groups) > 1 {
 			panels = append(panels, p)
 		}
 	}
