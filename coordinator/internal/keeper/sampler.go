@@ -24,6 +24,8 @@ const (
 	pausePerGroup  = 3200 * time.Microsecond
 	pausePerOffset = 80 * time.Microsecond
 	pausePerLoad   = 5 * time.Millisecond
+	// maxLoads limits the attempts to read an evicted group, because its shard may have failed.
+	maxLoads = 20
 	// stepPause ends a step: it has the samples of as many groups as cause this pause.
 	stepPause = 800 * time.Millisecond
 )
@@ -91,8 +93,10 @@ func (s *sampler) take() (samples map[string]sample, pause time.Duration) {
 			s.changes, isInMemory = m.Sample(id, s.changes[:0])
 			at = time.Now()
 		}
-		if look(s.shard, read); !isInMemory {
-			// An empty Rewrite loads the group without using it, so it is the first to be evicted again.
+		look(s.shard, read)
+		for loads := 0; !isInMemory && loads < maxLoads; loads++ {
+			// An empty Rewrite loads the group without using it. So it is the first to be evicted again, which can happen
+			// before it is read.
 			s.shard.Do(machine.Rewrite{ID: id}, func(group.Response, error) {})
 			look(s.shard, read)
 			pause += pausePerLoad
