@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/cmd/internal/yamltext"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -69,13 +70,13 @@ func settingNode(x config.Explanation) *yaml.Node {
 		if x.Literal {
 			return &yaml.Node{Kind: yaml.ScalarNode, Value: text}
 		}
-		return cli.TextNode(text)
+		return yamltext.Node(text)
 	}
 	flag := func(b bool) *yaml.Node { return &yaml.Node{Kind: yaml.ScalarNode, Value: strconv.FormatBool(b)} }
 	return &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{
-		cli.TextNode("key"), cli.TextNode(x.Name), cli.TextNode("value"), value(x.Value), cli.TextNode("default"), value(x.Default),
-		cli.TextNode("source"), cli.TextNode(cmp.Or(x.Source, "default")), cli.TextNode("allowed"), cli.TextNode(x.Allowed),
-		cli.TextNode("reloads"), flag(x.Reloads), cli.TextNode("acted_on"), flag(!x.Unsupported), cli.TextNode("kafka"), flag(x.Kafka),
+		yamltext.Node("key"), yamltext.Node(x.Name), yamltext.Node("value"), value(x.Value), yamltext.Node("default"), value(x.Default),
+		yamltext.Node("source"), yamltext.Node(cmp.Or(x.Source, "default")), yamltext.Node("allowed"), yamltext.Node(x.Allowed),
+		yamltext.Node("reloads"), flag(x.Reloads), yamltext.Node("acted_on"), flag(!x.Unsupported), yamltext.Node("kafka"), flag(x.Kafka),
 	}}
 }
 

@@ -8,12 +8,12 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/kcoord/kcoord/cmd/internal/yamltext"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -54,7 +54,7 @@ func messageNode(m protoreflect.Message) *yaml.Node {
 		if isOmitted(f, m) {
 			continue
 		}
-		n.Content = append(n.Content, TextNode(string(f.Name())), fieldNode(f, m))
+		n.Content = append(n.Content, yamltext.Node(string(f.Name())), fieldNode(f, m))
 	}
 	return n
 }
@@ -82,7 +82,7 @@ func fieldNode(f protoreflect.FieldDescriptor, m protoreflect.Message) *yaml.Nod
 		})
 		slices.SortFunc(keys, func(a, b protoreflect.MapKey) int { return cmp.Compare(a.String(), b.String()) })
 		for _, k := range keys {
-			n.Content = append(n.Content, TextNode(k.String()), valueNode(f.MapValue(), v.Map().Get(k)))
+			n.Content = append(n.Content, yamltext.Node(k.String()), valueNode(f.MapValue(), v.Map().Get(k)))
 		}
 		return n
 	case f.Message() != nil && !m.Has(f):
@@ -96,23 +96,13 @@ func valueNode(f protoreflect.FieldDescriptor, v protoreflect.Value) *yaml.Node 
 	case protoreflect.MessageKind:
 		return messageNode(v.Message())
 	case protoreflect.StringKind:
-		return TextNode(v.String())
+		return yamltext.Node(v.String())
 	case protoreflect.BytesKind:
-		return TextNode(base64.StdEncoding.EncodeToString(v.Bytes()))
+		return yamltext.Node(base64.StdEncoding.EncodeToString(v.Bytes()))
 	case protoreflect.BoolKind:
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!bool", Value: strconv.FormatBool(v.Bool())}
 	}
 	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: v.String()}
-}
-
-// TextNode returns a node with a string. If the string contains characters that table.JSON escapes, it must be in
-// quotes.
-func TextNode(s string) *yaml.Node {
-	n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: s}
-	if strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) }) {
-		n.Style = yaml.DoubleQuotedStyle
-	}
-	return n
 }
 
 // writeJSON writes a tree as JSON in one line.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/logdir"
+	"github.com/kcoord/kcoord/cmd/internal/rollback"
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -14,7 +15,7 @@ import (
 const maxDamaged = 100
 
 // readFolders replays one replica of each partition in the log folders of brokers.
-func (s *survey) readFolders(ctx context.Context, paths []string) error {
+func readFolders(ctx context.Context, s *rollback.Survey, paths []string) error {
 	folders, err := cli.OpenFolders(paths, logdir.OffsetsTopic, logdir.TransactionsTopic)
 	if err != nil {
 		return err
@@ -22,15 +23,15 @@ func (s *survey) readFolders(ctx context.Context, paths []string) error {
 	defer folders.Clear()
 	folders.OnDamage = func(d logdir.Damage) error {
 		// A replica can be read twice.
-		if place := (damage{text(d.File), d.Position, text(d.Problem)}); len(s.Damaged) < maxDamaged && !slices.Contains(s.Damaged, place) {
+		if place := (rollback.Damage{File: rollback.Text(d.File), Position: d.Position, Problem: rollback.Text(d.Problem)}); len(s.Damaged) < maxDamaged && !slices.Contains(s.Damaged, place) {
 			s.Damaged = append(s.Damaged, place)
 		}
 		return nil
 	}
-	for _, log := range logs {
+	for _, log := range rollback.Logs {
 		partitions, err := folders.Partitions(ctx, log.String())
 		if err == nil && len(partitions) > 0 {
-			err = s.readTopic(ctx, folders, log, partitions)
+			err = readTopic(ctx, s, folders, log, partitions)
 		}
 		if err != nil {
 			return err
@@ -39,16 +40,16 @@ func (s *survey) readFolders(ctx context.Context, paths []string) error {
 	if len(s.Topics) == 0 {
 		return cli.NoPartitions(paths)
 	}
-	for _, log := range logs {
+	for _, log := range rollback.Logs {
 		// A cluster creates these topics on first use, so this need not be a mistake.
-		if !slices.ContainsFunc(s.Topics, func(t topic) bool { return t.Name == log.String() }) {
+		if !slices.ContainsFunc(s.Topics, func(t rollback.Topic) bool { return t.Name == log.String() }) {
 			folders.Warn("no folder has %s, so the report does not cover it", log)
 		}
 	}
 	return nil
 }
 
-func (s *survey) readTopic(ctx context.Context, folders *cli.Folders, log mv.Log, partitions []logdir.Partition) error {
+func readTopic(ctx context.Context, s *rollback.Survey, folders *cli.Folders, log mv.Log, partitions []logdir.Partition) error {
 	var size int64
 	for _, p := range partitions {
 		for _, replica := range p {
@@ -58,32 +59,30 @@ func (s *survey) readTopic(ctx context.Context, folders *cli.Folders, log mv.Log
 	folders.Begin("reading "+log.String(), size)
 	var census logdir.Census
 	for _, p := range partitions {
-		replica, err := s.worstReplica(ctx, folders, log, p)
+		replica, err := worstReplica(ctx, s, folders, log, p)
 		if err != nil {
 			return err
 		}
-		replay := s.newReplay(log, replica.Partition)
-		if err := folders.Read(ctx, replica.Log, func(b *logdir.Batch) error { return replay.visit(b.Scanned) }); err != nil {
+		replay := s.NewReplay(log, replica.Partition)
+		if err := folders.Read(ctx, replica.Log, func(b *logdir.Batch) error { return replay.Visit(b.Scanned) }); err != nil {
 			return err
 		}
-		for _, name := range replay.finish() {
+		for _, name := range replay.Finish() {
 			census.Add(name, replica.Partition)
 		}
 	}
 	count := census.Partitions(partitions)
-	s.Topics = append(s.Topics, topic{log.String(), count, logdir.Missing(partitions, count)})
+	s.Topics = append(s.Topics, rollback.Topic{Name: log.String(), Partitions: count, Missing: logdir.Missing(partitions, count)})
 	return nil
 }
 
-var errStopsLoad = errors.New("a record stops the load")
-
 // worstReplica returns the most recent replica, unless only another one has a record that stops the load. Each broker
 // compacts its own replica, and any of them can become the leader.
-func (s *survey) worstReplica(ctx context.Context, folders *cli.Folders, log mv.Log, p logdir.Partition) (logdir.Replica, error) {
+func worstReplica(ctx context.Context, s *rollback.Survey, folders *cli.Folders, log mv.Log, p logdir.Partition) (logdir.Replica, error) {
 	reader := logdir.Reader{OnRead: folders.Add, OnDamage: folders.OnDamage}
 	fails := func(r logdir.Replica) (bool, error) {
-		err := reader.Read(ctx, r.Log, func(b *logdir.Batch) error { return s.checkLoad(log, b.Scanned) })
-		if errors.Is(err, errStopsLoad) {
+		err := reader.Read(ctx, r.Log, func(b *logdir.Batch) error { return s.CheckLoad(log, b.Scanned) })
+		if errors.Is(err, rollback.ErrStopsLoad) {
 			return true, nil
 		}
 		return false, err

@@ -7,41 +7,12 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/rollback"
 	"github.com/kcoord/kcoord/internal/table"
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 
-var entityNouns = [...]string{mv.GroupLog: "group", mv.TransactionsLog: "transactional id"}
-
-// reason describes a loss in one line.
-func (l *loss) reason() text {
-	records := table.Count(l.Records, "record")
-	var parts []string
-	if l.Superseded > 0 {
-		parts = append(parts, fmt.Sprint(l.Superseded, " superseded"))
-	}
-	if l.Tombstones > 0 {
-		parts = append(parts, table.Count(l.Tombstones, "tombstone"))
-	}
-	if parts != nil {
-		records += " (" + strings.Join(parts, ", ") + ")"
-	}
-	if l.key.what == mv.Damaged {
-		records = strings.Replace(records, "record", "damaged record", 1)
-	}
-	verb := "would lose " + l.What
-	switch {
-	case stopsLoad(l.key.outcome):
-		verb = "would stop the load"
-	case l.key.outcome == mv.Skipped:
-		verb = "would be skipped"
-	case l.key.what == mv.WholeRecord, l.key.what == mv.Damaged:
-		verb = "would not be used"
-	case l.key.isIgnored:
-		verb = "would be read without " + l.What
-	}
-	return text(fmt.Sprintf("%s: %s %s", l.Type, records, verb))
-}
+var entityNouns = map[string]string{mv.GroupLog.String(): "group", mv.TransactionsLog.String(): "transactional id"}
 
 // printer writes a report for people.
 type printer struct {
@@ -54,7 +25,7 @@ func (p *printer) line(format string, args ...any) {
 }
 
 // names lists the first of count groups or transactional ids.
-func (p *printer) names(log mv.Log, names []text, count int) string {
+func (p *printer) names(log string, names []rollback.Text, count int) string {
 	var shown []string
 	for _, name := range names[:min(len(names), p.maxNames)] {
 		shown = append(shown, printName(name))
@@ -65,7 +36,7 @@ func (p *printer) names(log mv.Log, names []text, count int) string {
 	return table.Count(int64(count), entityNouns[log]) + ": " + strings.Join(shown, ", ")
 }
 
-func printName(name text) string {
+func printName(name rollback.Text) string {
 	if name == "" {
 		return `""`
 	}
@@ -73,7 +44,7 @@ func printName(name text) string {
 }
 
 // format returns the report as text. With isWide, it has all names, and no line is wrapped.
-func (r *report) format(release mv.Release, isWide bool) string {
+func format(r *rollback.Report, release mv.Release, isWide bool) string {
 	p := &printer{width: 80, maxNames: 10}
 	if isWide {
 		p.width, p.maxNames = math.MaxInt, math.MaxInt
@@ -84,14 +55,14 @@ func (r *report) format(release mv.Release, isWide bool) string {
 			p.line("Not checked: %s.", cli.DescribeMissing(t.Name, t.Missing, t.Partitions))
 		}
 	}
-	stopping := slices.DeleteFunc(slices.Clone(r.Losses), func(l loss) bool { return !stopsLoad(l.key.outcome) })
+	stopping := slices.DeleteFunc(slices.Clone(r.Losses), func(l rollback.Loss) bool { return !l.StopsLoad() })
 	p.losses("Cannot be loaded:", stopping)
 	p.failures(r.FailedPartitions)
-	p.losses("Would be lost:", slices.DeleteFunc(slices.Clone(r.Losses), func(l loss) bool { return stopsLoad(l.key.outcome) }))
+	p.losses("Would be lost:", slices.DeleteFunc(slices.Clone(r.Losses), func(l rollback.Loss) bool { return l.StopsLoad() }))
 	p.section("Damaged places:", len(r.Damaged), func(i int) {
 		p.line("  %s", table.Plain(fmt.Sprintf("%s: byte %d: %s", r.Damaged[i].File, r.Damaged[i].Position, r.Damaged[i].Problem)))
 	})
-	if !r.isLossy() {
+	if !r.IsLossy() {
 		p.line("Nothing would be lost.")
 	}
 	p.section("Harmless:", len(r.Ignored), func(i int) { p.line("  %s", r.Ignored[i].Reason) })
@@ -109,42 +80,42 @@ func (p *printer) section(title string, items int, printItem func(i int)) {
 	}
 }
 
-func (p *printer) losses(title string, losses []loss) {
+func (p *printer) losses(title string, losses []rollback.Loss) {
 	p.section(title, len(losses), func(i int) {
 		l := losses[i]
 		p.line("  %s", l.Reason)
-		var names []text
+		var names []rollback.Text
 		for _, e := range l.Top {
-			if e.Latest > 0 || stopsLoad(l.key.outcome) {
+			if e.Latest > 0 || l.StopsLoad() {
 				names = append(names, e.Entity)
 			}
 		}
 		if l.AtLeast {
-			p.line("    in at least %s", p.names(l.key.log, names, len(names)))
+			p.line("    in at least %s", p.names(l.Log, names, len(names)))
 		} else if len(names) > 0 {
-			p.line("    in %s", p.names(l.key.log, names, len(names)))
+			p.line("    in %s", p.names(l.Log, names, len(names)))
 		}
-		if e := l.Examples[0]; e.Problem != "" && l.key.what&(mv.WholeRecord|mv.Damaged) != 0 {
+		if e := l.Examples[0]; e.Problem != "" && l.IsWhole() {
 			p.line("    at offset %d of partition %d: %s", e.Offset, e.Partition, table.Plain(string(e.Problem)))
 		}
 	})
 }
 
-func (p *printer) failures(failed []failedPartition) {
+func (p *printer) failures(failed []rollback.FailedPartition) {
 	p.section("Partitions that would fail:", len(failed), func(i int) {
 		f := failed[i]
-		effect := map[mv.Outcome]string{
-			mv.PartialPartition: "would lose everything from offset %d on",
-			mv.EmptyPartition:   "would appear empty, because of offset %d",
-			mv.FailedPartition:  "would be unavailable, because of offset %d",
-		}[f.outcome]
+		effect := map[string]string{
+			mv.PartialPartition.String(): "would lose everything from offset %d on",
+			mv.EmptyPartition.String():   "would appear empty, because of offset %d",
+			mv.FailedPartition.String():  "would be unavailable, because of offset %d",
+		}[f.Outcome]
 		if p.line("  %s-%d "+effect, f.Log, f.Partition, f.Offset); f.Entities > 0 {
-			p.line("    this affects %s", p.names(f.log, f.Names, f.Entities))
+			p.line("    this affects %s", p.names(f.Log, f.Names, f.Entities))
 		}
 	})
 }
 
-func (p *printer) clients(r *report) {
+func (p *printer) clients(r *rollback.Report) {
 	shown := r.Fatal[:min(len(r.Fatal), p.maxNames)]
 	p.section("Clients that cannot continue:", len(shown), func(i int) {
 		if f := shown[i]; f.Member != "" {

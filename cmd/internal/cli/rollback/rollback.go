@@ -1,3 +1,5 @@
+// Package rollback implements kcoord downgrade --source. It reads the folders of brokers or a running cluster, and prints
+// the report of package cmd/internal/rollback.
 package rollback
 
 import (
@@ -6,6 +8,7 @@ import (
 	"os"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/rollback"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
@@ -18,28 +21,26 @@ type Check struct {
 	Output        string
 }
 
-var logs = []mv.Log{mv.GroupLog, mv.TransactionsLog}
-
 // Run prints the report. It returns a refusal if something would be lost.
 func (c Check) Run(ctx context.Context) error {
 	to, err := mv.ParseTarget(c.To)
 	if err != nil {
 		return usererror.Mark(err)
 	}
-	s := newSurvey(to)
+	s := rollback.NewSurvey(to)
 	switch address, sourceErr := cli.BrokerAmong(c.Sources); {
 	case sourceErr != nil:
 		err = sourceErr
 	case address != "":
-		err = s.readCluster(ctx, address, c.CommandConfig)
+		err = readCluster(ctx, s, address, c.CommandConfig)
 	default:
-		err = s.readFolders(ctx, c.Sources)
+		err = readFolders(ctx, s, c.Sources)
 	}
 	if err != nil {
 		return err
 	}
-	r := s.finish()
-	if err := cli.PrintResult(os.Stdout, c.Output, r, r.format(to.Release, c.Output == "wide")); err != nil || !r.isLossy() {
+	r := s.Finish()
+	if err := cli.PrintResult(os.Stdout, c.Output, r, format(r, to.Release, c.Output == "wide")); err != nil || !r.IsLossy() {
 		return err
 	}
 	return cli.Refuse(fmt.Errorf("a rollback to Kafka %s would lose data, as listed in the report", to.Release))

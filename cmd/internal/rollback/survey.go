@@ -20,9 +20,12 @@ const (
 	maxExamples = 5
 )
 
-// survey collects the results of all partitions.
-type survey struct {
-	report
+// Logs contains the topics of the coordinators.
+var Logs = []mv.Log{mv.GroupLog, mv.TransactionsLog}
+
+// Survey collects the results of all partitions.
+type Survey struct {
+	Report
 	target  mv.Target
 	judge   *judge
 	planner *mv.Planner // sees the latest records, and finds the clients that cannot continue
@@ -32,12 +35,13 @@ type survey struct {
 	stopsTolerant bool   // a record stops even this release
 }
 
-func newSurvey(to mv.Target) *survey {
+// NewSurvey begins the survey for a rollback.
+func NewSurvey(to mv.Target) *Survey {
 	via := to
 	via.Release = to.Release.Tolerant()
 	via.Version, _ = mv.Parse(via.Release.String())
-	return &survey{
-		report: report{To: to.String(), Tolerates: to.Release.Tolerates()},
+	return &Survey{
+		Report: Report{To: to.String(), Tolerates: to.Release.Tolerates()},
 		target: to, judge: newJudge(to), tolerant: newJudge(via), planner: mv.NewPlanner(to, to), tallies: map[tallyKey]*tally{},
 	}
 }
@@ -52,12 +56,12 @@ type tallyKey struct {
 
 // tally counts one kind of loss in records of one type.
 type tally struct {
-	loss
-	byEntity map[string]*entityRecords
+	Loss
+	byEntity map[string]*EntityRecords
 }
 
 // eachTally calls visit for each thing that a record loses.
-func (s *survey) eachTally(rec *record, visit func(*tally)) {
+func (s *Survey) eachTally(rec *record, visit func(*tally)) {
 	for rest := rec.lost | rec.ignored; rest != 0; rest &= rest - 1 {
 		what := mv.Fields(1) << bits.TrailingZeros32(uint32(rest))
 		key := tallyKey{log: rec.log, typ: prefixOf(rec.key), what: what, isIgnored: rec.lost&what == 0}
@@ -65,7 +69,7 @@ func (s *survey) eachTally(rec *record, visit func(*tally)) {
 			key.outcome = rec.outcome
 		}
 		if s.tallies[key] == nil {
-			s.tallies[key] = &tally{byEntity: map[string]*entityRecords{}}
+			s.tallies[key] = &tally{byEntity: map[string]*EntityRecords{}}
 		}
 		visit(s.tallies[key])
 	}
@@ -80,7 +84,7 @@ func prefixOf(b []byte) int16 {
 }
 
 // count adds a stored record. It counts as superseded until countLatest sees it.
-func (s *survey) count(rec *record, f recordbatch.Frame, stored *recordbatch.Record) {
+func (s *Survey) count(rec *record, f recordbatch.Frame, stored *recordbatch.Record) {
 	s.Records++
 	if !rec.isTombstone {
 		s.Superseded++
@@ -102,7 +106,7 @@ func (s *survey) count(rec *record, f recordbatch.Frame, stored *recordbatch.Rec
 		case e != nil:
 			e.Records++
 		case len(t.byEntity) < maxEntities:
-			t.byEntity[rec.entity] = &entityRecords{Entity: text(rec.entity), Records: 1}
+			t.byEntity[rec.entity] = &EntityRecords{Entity: Text(rec.entity), Records: 1}
 		default:
 			t.AtLeast = true
 		}
@@ -110,7 +114,7 @@ func (s *survey) count(rec *record, f recordbatch.Frame, stored *recordbatch.Rec
 }
 
 // countLatest notes that a counted record is the latest of its key.
-func (s *survey) countLatest(rec *record) {
+func (s *Survey) countLatest(rec *record) {
 	if rec.isTombstone {
 		return
 	}
@@ -125,31 +129,31 @@ func (s *survey) countLatest(rec *record) {
 	})
 }
 
-func exampleOf(rec *record) example {
-	e := example{Entity: text(rec.entity), Partition: rec.partition, Offset: rec.offset, Key: text(fmt.Sprintf("%x", rec.key)), Version: prefixOf(rec.value)}
+func exampleOf(rec *record) Example {
+	e := Example{Entity: Text(rec.entity), Partition: rec.partition, Offset: rec.offset, Key: Text(fmt.Sprintf("%x", rec.key)), Version: prefixOf(rec.value)}
 	if rec.problem != nil {
-		e.Problem = text(rec.problem.Error())
+		e.Problem = Text(rec.problem.Error())
 	} else if rec.isTooNew {
-		e.Problem = text(fmt.Sprintf("the release does not know version %d", e.Version))
+		e.Problem = Text(fmt.Sprintf("the release does not know version %d", e.Version))
 	}
 	if k, err := txnlog.DecodeKey(rec.key); err == nil && rec.log == mv.TransactionsLog {
-		e.Key = text(k.AppendJSON(nil))
+		e.Key = Text(k.AppendJSON(nil))
 	} else if k, err := groupmeta.DecodeKey(rec.key); err == nil && rec.log == mv.GroupLog {
-		e.Key = text(k.AppendJSON(nil))
+		e.Key = Text(k.AppendJSON(nil))
 	}
 	return e
 }
 
 // addFailure adds a partition whose load stops at a record, with the names that are lost.
-func (s *survey) addFailure(rec *record, names []string) {
-	s.FailedPartitions = append(s.FailedPartitions, failedPartition{
+func (s *Survey) addFailure(rec *record, names []string) {
+	s.FailedPartitions = append(s.FailedPartitions, FailedPartition{
 		Log: rec.log.String(), Partition: rec.partition, Outcome: rec.outcome.String(), Offset: rec.offset,
 		Entities: len(names), Names: texts(names[:min(len(names), maxEntities)]), log: rec.log, outcome: rec.outcome,
 	})
 }
 
-// finish completes the report after the last partition.
-func (s *survey) finish() *report {
+// Finish completes the report after the last partition.
+func (s *Survey) Finish() *Report {
 	for _, key := range slices.SortedFunc(maps.Keys(s.tallies), func(a, b tallyKey) int {
 		return cmp.Or(cmp.Compare(a.log, b.log), cmp.Compare(a.typ, b.typ), cmp.Compare(b.outcome, a.outcome), cmp.Compare(a.what, b.what))
 	}) {
@@ -159,20 +163,20 @@ func (s *survey) finish() *report {
 		for _, e := range t.byEntity {
 			t.Top = append(t.Top, *e)
 		}
-		slices.SortFunc(t.Top, func(a, b entityRecords) int {
+		slices.SortFunc(t.Top, func(a, b EntityRecords) int {
 			return cmp.Or(cmp.Compare(min(b.Latest, 1), min(a.Latest, 1)), cmp.Compare(b.Records, a.Records), cmp.Compare(a.Entity, b.Entity))
 		})
 		if t.Reason = t.reason(); stopsLoad(key.outcome) || !key.isIgnored && t.Records > t.Superseded+t.Tombstones {
-			s.Losses = append(s.Losses, t.loss)
+			s.Losses = append(s.Losses, t.Loss)
 		} else {
-			s.Ignored = append(s.Ignored, t.loss)
+			s.Ignored = append(s.Ignored, t.Loss)
 		}
 	}
 	plan := s.planner.Plan()
 	s.FatalClients, s.DeletedConsumerGroups, s.ConsumerGroups = plan.FatalClients, plan.DeletedConsumerGroups, texts(plan.ConsumerGroups)
 	for _, f := range plan.Fatal {
-		s.Fatal = append(s.Fatal, fatalClient{text(f.Entity), text(f.Member), f.ProducerID, f.InTransaction})
+		s.Fatal = append(s.Fatal, FatalClient{Text(f.Entity), Text(f.Member), f.ProducerID, f.InTransaction})
 	}
 	s.Steps = s.steps()
-	return &s.report
+	return &s.Report
 }

@@ -94,9 +94,9 @@ func entityOf(log mv.Log, key []byte) (string, bool) {
 	return k.TransactionalID, true
 }
 
-// replay reads one partition as a coordinator does. Its memory depends on the partition's keys, and not on its length.
-type replay struct {
-	*survey
+// Replay reads one partition as a coordinator does. Its memory depends on the partition's keys, and not on its length.
+type Replay struct {
+	*Survey
 	log       mv.Log
 	partition int32
 
@@ -105,11 +105,13 @@ type replay struct {
 	failure *record                     // the first record that stops the load
 }
 
-func (s *survey) newReplay(log mv.Log, partition int32) *replay {
-	return &replay{survey: s, log: log, partition: partition, current: map[string]record{}, pending: map[int64]map[string]record{}}
+// NewReplay begins the replay of a partition.
+func (s *Survey) NewReplay(log mv.Log, partition int32) *Replay {
+	return &Replay{Survey: s, log: log, partition: partition, current: map[string]record{}, pending: map[int64]map[string]record{}}
 }
 
-func (p *replay) visit(b *recordbatch.Scanned) error {
+// Visit replays the next batch.
+func (p *Replay) Visit(b *recordbatch.Scanned) error {
 	frame := b.Frame()
 	for i := range b.Records {
 		r := &b.Records[i]
@@ -142,7 +144,7 @@ func (p *replay) visit(b *recordbatch.Scanned) error {
 	return nil
 }
 
-func (p *replay) put(key string, rec record) {
+func (p *Replay) put(key string, rec record) {
 	if rec.isTombstone {
 		delete(p.current, key)
 	} else {
@@ -150,7 +152,7 @@ func (p *replay) put(key string, rec record) {
 	}
 }
 
-func (p *replay) endTransaction(marker storage.Txn) {
+func (p *Replay) endTransaction(marker storage.Txn) {
 	if marker.Kind == storage.Commit {
 		for key, rec := range p.pending[marker.Producer] {
 			if latest, exists := p.current[key]; !exists || latest.offset < rec.offset {
@@ -163,8 +165,8 @@ func (p *replay) endTransaction(marker storage.Txn) {
 	}
 }
 
-// finish counts the latest records, including those of open transactions. It returns the partition's names.
-func (p *replay) finish() []string {
+// Finish counts the latest records, including those of open transactions. It returns the partition's names.
+func (p *Replay) Finish() []string {
 	latest := slices.Collect(maps.Values(p.current))
 	for _, records := range p.pending {
 		latest = slices.AppendSeq(latest, maps.Values(records))

@@ -9,24 +9,24 @@ import (
 )
 
 // steps says what to do before the rollback, in order.
-func (s *survey) steps() (steps []text) {
+func (s *Survey) steps() (steps []Text) {
 	add := func(applies bool, format string, args ...any) {
 		if applies {
-			steps = append(steps, text(fmt.Sprintf(format, args...)))
+			steps = append(steps, Text(fmt.Sprintf(format, args...)))
 		}
 	}
 	loses := func(typePrefix string) bool {
-		return slices.ContainsFunc(s.Losses, func(l loss) bool {
+		return slices.ContainsFunc(s.Losses, func(l Loss) bool {
 			return strings.HasPrefix(l.Type, typePrefix) && l.key.what == mv.WholeRecord && l.Records > l.Superseded+l.Tombstones
 		})
 	}
-	losesProducerFields := slices.ContainsFunc(s.Losses, func(l loss) bool {
+	losesProducerFields := slices.ContainsFunc(s.Losses, func(l Loss) bool {
 		return l.key.what&(mv.PreviousProducerID|mv.NextProducerID|mv.NextProducerEpoch|mv.ClientTransactionVersion) != 0
 	})
 	release, fails := s.target.Release, len(s.FailedPartitions) > 0
 
 	add(len(s.Damaged) > 0, "Replace the damaged replicas with intact ones.")
-	add(slices.ContainsFunc(s.FailedPartitions, func(f failedPartition) bool { return f.log == mv.GroupLog }),
+	add(slices.ContainsFunc(s.FailedPartitions, func(f FailedPartition) bool { return f.log == mv.GroupLog }),
 		"Save the offsets: copy the folders of __consumer_offsets. kcoord offsets import --from reads them.")
 	add(fails && !s.stopsTolerant, "Roll back to Kafka %s instead, which can load all these partitions (KIP-915).", release.Tolerant())
 	add(loses("ConsumerGroup"), "Restart the members of the consumer groups with group.protocol=classic. Their offsets stay, and so do those of empty groups.")

@@ -1,0 +1,126 @@
+package rollback
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/topiclog"
+	mv "github.com/kcoord/kcoord/metadataversion"
+	"github.com/kcoord/kcoord/storage/recordbatch"
+)
+
+// NoteFeatures takes the finalized levels of the cluster from the response of a broker.
+func (s *Survey) NoteFeatures(versions *kmsg.ApiVersionsResponse) {
+	for _, f := range versions.FinalizedFeatures {
+		if v, ok := mv.FromLevel(f.MaxVersionLevel); ok && f.Name == mv.FeatureName {
+			s.from, s.From = v, v.String()
+		}
+	}
+}
+
+// ReadTopic replays one replica of each partition of a running cluster. It returns the partitions with a follower that
+// it cannot read. The argument of progress grows from 0 to 1.
+func (s *Survey) ReadTopic(ctx context.Context, brokers *cluster.Client, log mv.Log, progress func(done float64)) (unchecked []int32, err error) {
+	t, err := topiclog.Open(ctx, brokers, log.String())
+	if err != nil {
+		return nil, err
+	}
+	for partition := range int32(t.Partitions) {
+		read := func(reader *topiclog.Reader, visit func(*recordbatch.Scanned) error) error {
+			scan := new(recordbatch.Scanner).Fetches(visit)
+			return reader.CatchUp(ctx, func(batches []byte, from int64) (int64, error) {
+				progress((float64(partition) + float64(from)/float64(reader.End())) / float64(t.Partitions))
+				return scan(batches, from)
+			})
+		}
+		check := func(b *recordbatch.Scanned) error { return s.CheckLoad(log, b) }
+		// As with folders, a follower counts if only it has a record that stops the load.
+		worst := t.Reader(partition)
+		followers, isComplete, err := openFollowers(ctx, brokers, log, partition)
+		if err != nil {
+			return nil, err
+		}
+		for _, follower := range followers {
+			err := read(follower.Reader(partition), check)
+			if errors.Is(err, ErrStopsLoad) {
+				if read(t.Reader(partition), check) == nil { // an error comes again when the leader is replayed
+					worst = follower.Reader(partition)
+				}
+				break
+			}
+			isComplete = isComplete && err == nil
+		}
+		if !isComplete {
+			unchecked = append(unchecked, partition)
+		}
+		replay := s.NewReplay(log, partition)
+		if err := read(worst, replay.Visit); errors.Is(err, kerr.LeaderNotAvailable) {
+			return nil, fmt.Errorf("%s-%d has no leader", log, partition)
+		} else if err != nil {
+			return nil, err
+		}
+		replay.Finish()
+	}
+	s.Topics = append(s.Topics, Topic{Name: log.String(), Partitions: t.Partitions})
+	return unchecked, nil
+}
+
+// ErrStopsLoad is the result of CheckLoad.
+var ErrStopsLoad = errors.New("a record stops the load")
+
+// CheckLoad returns ErrStopsLoad if the release cannot load a batch.
+func (s *Survey) CheckLoad(log mv.Log, b *recordbatch.Scanned) error {
+	for i := range b.Records {
+		if b.Attributes&recordbatch.Control == 0 && stopsLoad(s.judge.outcome(log, b.Frame(), &b.Records[i])) {
+			return ErrStopsLoad
+		}
+	}
+	return nil
+}
+
+// openFollowers returns the topic as each live follower of a partition has it, and reports whether all are live.
+func openFollowers(ctx context.Context, brokers *cluster.Client, log mv.Log, partition int32) (all []topiclog.Topic, areLive bool, err error) {
+	t, live, err := brokers.Topic(ctx, log.String())
+	i := slices.IndexFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Partition == partition })
+	if err != nil || i < 0 {
+		return nil, false, err
+	}
+	p := t.Partitions[i]
+	for _, node := range p.Replicas {
+		if node != p.Leader && slices.Contains(live, node) {
+			opened, _ := topiclog.Open(ctx, follower{brokers, node, t}, log.String()) // it sends no request
+			all = append(all, opened)
+		}
+	}
+	return all, len(all) == len(p.Replicas)-1, nil
+}
+
+// debuggingReplica is the replica id of Kafka's own tools. Followers answer it, and it needs only the rights of a consumer.
+const debuggingReplica = -2
+
+// follower implements topiclog.Brokers. It sends the requests for the leader to one follower.
+type follower struct {
+	brokers *cluster.Client
+	node    int32
+	topic   kmsg.MetadataResponseTopic
+}
+
+func (f follower) Topic(context.Context, string) (kmsg.MetadataResponseTopic, []int32, error) {
+	return f.topic, nil, nil
+}
+
+func (f follower) Leader(ctx context.Context, _ string, _ int32, req kmsg.Request) (kmsg.Response, error) {
+	switch req := req.(type) {
+	case *kmsg.ListOffsetsRequest:
+		req.ReplicaID = debuggingReplica
+	case *kmsg.FetchRequest:
+		req.ReplicaID = debuggingReplica
+	}
+	return f.brokers.Send(ctx, f.node, req)
+}
