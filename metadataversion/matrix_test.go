@@ -143,6 +143,9 @@ func differingFields(r stored, after []byte) Fields {
 		if name == "rebalanceTimeout" && of["rebalanceTimeout"] == of["sessionTimeout"] {
 			return // version 0 does not store this field, but implies this value
 		}
+		if name == "previousProducerId" && of["previousProducerId"] == of["producerId"] {
+			return // the producer id has not changed
+		}
 		for one := range allFields.each {
 			if one.name() == name {
 				f |= one

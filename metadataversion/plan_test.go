@@ -209,6 +209,18 @@ func TestFatalProducers(t *testing.T) {
 	}
 }
 
+func TestUnchangedProducerIDIsNoLoss(t *testing.T) {
+	key := must((&txnlog.TransactionLogKey{TransactionalID: "x"}).AppendTo(nil))
+	for previous, want := range map[int64]Fields{5: 0, 4: PreviousProducerID} {
+		v := txnlog.NewTransactionLogValue()
+		v.ProducerID, v.PreviousProducerID = 5, previous
+		r := NewRewriter(TargetOf(V3_9_IV0)).Rewrite(nil, TransactionsLog, key, must(v.AppendTo(nil, 1)))
+		if _, err := v.Decode(r.Value); err != nil || r.Lost != want || v.PreviousProducerID != -1 {
+			t.Errorf("previousProducerId %d: %+v, %v", previous, r, err)
+		}
+	}
+}
+
 func TestErrListsAllLosses(t *testing.T) {
 	target, _ := ParseTarget("3.3.2")
 	plan := planOf(sampleStore(), TargetOf(Latest), target)
