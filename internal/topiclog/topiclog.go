@@ -19,6 +19,9 @@ const (
 	fetchBytes = 4 << 20 // the broker exceeds it only for a single batch
 	attempts   = 50
 	backoff    = 100 * time.Millisecond
+
+	// LastFetchByName is the last version of Fetch that needs no topic id. Clusters with ZooKeeper may have none.
+	LastFetchByName = 12
 )
 
 // Brokers is the part of *cluster.Client that this package uses.
@@ -142,6 +145,9 @@ func (r *Reader) fetch(ctx context.Context, consume Consume) error {
 	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = r.partition, r.next, fetchBytes
 	req.MaxBytes, req.SessionEpoch = fetchBytes, -1
+	if r.topic.id == [16]byte{} {
+		req.Version = LastFetchByName // for kcoord's sender, this is the highest version to use
+	}
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.topic.name, TopicID: r.topic.id, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	resp, err := r.topic.brokers.Leader(ctx, r.topic.name, r.partition, req)
 	if err != nil {

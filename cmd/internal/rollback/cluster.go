@@ -42,7 +42,7 @@ func (s *Survey) ReadTopic(ctx context.Context, brokers *cluster.Client, log mv.
 		check := func(b *recordbatch.Scanned) error { return s.CheckLoad(log, b) }
 		// As with folders, a follower counts if only it has a record that stops the load.
 		worst := t.Reader(partition)
-		followers, isComplete, err := openFollowers(ctx, brokers, log, partition)
+		followers, isComplete, err := s.openFollowers(ctx, brokers, log, partition)
 		if err != nil {
 			return nil, err
 		}
@@ -85,7 +85,10 @@ func (s *Survey) CheckLoad(log mv.Log, b *recordbatch.Scanned) error {
 }
 
 // openFollowers returns the topic as each live follower of a partition has it, and reports whether all are live.
-func openFollowers(ctx context.Context, brokers *cluster.Client, log mv.Log, partition int32) (all []topiclog.Topic, areLive bool, err error) {
+func (s *Survey) openFollowers(ctx context.Context, brokers *cluster.Client, log mv.Log, partition int32) (all []topiclog.Topic, areLive bool, err error) {
+	if s.skipsFollowers {
+		return nil, true, nil
+	}
 	t, live, err := brokers.Topic(ctx, log.String())
 	i := slices.IndexFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Partition == partition })
 	if err != nil || i < 0 {
@@ -120,7 +123,7 @@ func (f follower) Leader(ctx context.Context, _ string, _ int32, req kmsg.Reques
 	case *kmsg.ListOffsetsRequest:
 		req.ReplicaID = debuggingReplica
 	case *kmsg.FetchRequest:
-		req.ReplicaID = debuggingReplica
+		req.ReplicaID, req.ReplicaState.ID = debuggingReplica, debuggingReplica // version 15 has moved the field
 	}
 	return f.brokers.Send(ctx, f.node, req)
 }

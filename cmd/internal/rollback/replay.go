@@ -20,11 +20,15 @@ type judge struct {
 	reader   mv.Reader
 	rewriter *mv.Rewriter
 	scratch  []byte
+
+	// writesVersion0 means that a release since 4.0 runs at transaction.version 0. It keeps an id's
+	// clientTransactionVersion in memory, but cannot write it. So each request for the id fails.
+	writesVersion0 bool
 }
 
 func newJudge(to mv.Target) *judge {
 	last, _ := mv.Parse(to.Version.Release())
-	return &judge{last, mv.ReaderOf(to.Release), mv.NewRewriter(to), make([]byte, 0, 1<<16)}
+	return &judge{last, mv.ReaderOf(to.Release), mv.NewRewriter(to), make([]byte, 0, 1<<16), false}
 }
 
 type verdict struct {
@@ -66,7 +70,22 @@ func (j *judge) judge(log mv.Log, f recordbatch.Frame, r *recordbatch.Record) ve
 	if v.outcome != mv.Read && v.lost&mv.Damaged == 0 && (r.Value != nil || stopsLoad(v.outcome)) {
 		v.lost, v.ignored = v.lost|mv.WholeRecord, 0
 	}
+	if j.writesVersion0 && clientVersion(log, r.Value) != 0 {
+		v.lost |= mv.ClientTransactionVersion
+	}
 	return v
+}
+
+// clientVersion returns the transaction version in the record of a transactional id, and 0 for all other records.
+func clientVersion(log mv.Log, value []byte) int16 {
+	if log != mv.TransactionsLog {
+		return 0
+	}
+	v := txnlog.NewTransactionLogValue()
+	if _, err := v.Decode(value); err != nil {
+		return 0
+	}
+	return v.ClientTransactionVersion
 }
 
 // record is a stored record with its verdict.

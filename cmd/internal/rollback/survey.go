@@ -31,6 +31,11 @@ type Survey struct {
 	planner *mv.Planner // sees the latest records, and finds the clients that cannot continue
 	tallies map[tallyKey]*tally
 
+	affected    map[Effect]*nameSet
+	hasVersion1 bool // an id in idsTooNew has transaction version 1, because a broker at that level has aborted its transaction
+
+	skipsFollowers bool
+
 	tolerant      *judge // the nearest release with KIP-915
 	stopsTolerant bool   // a record stops even this release
 }
@@ -43,6 +48,7 @@ func NewSurvey(to mv.Target) *Survey {
 	return &Survey{
 		Report: Report{To: to.String(), Tolerates: to.Release.Tolerates()},
 		target: to, judge: newJudge(to), tolerant: newJudge(via), planner: mv.NewPlanner(to, to), tallies: map[tallyKey]*tally{},
+		affected: map[Effect]*nameSet{},
 	}
 }
 
@@ -120,6 +126,7 @@ func (s *Survey) countLatest(rec *record) {
 	}
 	if s.Superseded--; rec.lost != 0 {
 		s.planner.Visit(rec.log, rec.partition, rec.key, rec.value)
+		s.noteEffects(rec)
 	}
 	s.eachTally(rec, func(t *tally) {
 		t.Superseded--
@@ -146,6 +153,7 @@ func exampleOf(rec *record) Example {
 
 // addFailure adds a partition whose load stops at a record, with the names that are lost.
 func (s *Survey) addFailure(rec *record, names []string) {
+	s.affect([...]Effect{mv.GroupLog: groupsNotLoaded, mv.TransactionsLog: idsNotLoaded}[rec.log], names...)
 	s.FailedPartitions = append(s.FailedPartitions, FailedPartition{
 		Log: rec.log.String(), Partition: rec.partition, Outcome: rec.outcome.String(), Offset: rec.offset,
 		Entities: len(names), Names: texts(names[:min(len(names), maxEntities)]), log: rec.log, outcome: rec.outcome,

@@ -19,9 +19,6 @@ import (
 	"github.com/kcoord/kcoord/internal/topiclog"
 )
 
-// lastFetchByName is the last version of Fetch that needs no topic id. Clusters with ZooKeeper may have none.
-const lastFetchByName = 12
-
 // readCluster replays one replica of each partition of a running cluster.
 func readCluster(ctx context.Context, s *rollback.Survey, address, commandConfig string) error {
 	account, err := cli.ReadAccount(commandConfig)
@@ -39,7 +36,7 @@ func readCluster(ctx context.Context, s *rollback.Survey, address, commandConfig
 		s.NoteFeatures(conn.Versions)
 	}
 	versions := kversion.Stable()
-	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), lastFetchByName)
+	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), topiclog.LastFetchByName)
 	client, err := kgo.NewClient(append(account.ClientOptions(address, account.Dial),
 		kgo.ClientID("kcoord"), kgo.MaxVersions(versions), kgo.RetryTimeout(5*time.Second))...)
 	if err != nil {

@@ -1,0 +1,69 @@
+package rollback
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	mv "github.com/kcoord/kcoord/metadataversion"
+)
+
+// maxObstacleNames limits the names in one obstacle, which becomes part of an error message.
+const maxObstacleNames = 20
+
+// groupFeatures has the features whose level 0 turns off a kind of group. Their other levels do not affect groups.
+var groupFeatures = map[mv.Feature]Effect{mv.GroupVersion: consumerGroupsStop, mv.StreamsVersion: streamsGroupsStop, mv.ShareVersion: shareGroupsStop}
+
+// Obstacles reads the records of the brokers' coordinators, and says what a change of the cluster's features would lose
+// or stop. Each result is a clause with names. Without results and without an error, the change is safe.
+//
+// The brokers keep running their release. If metadata.version goes back to an older release, the records must also suit
+// that release. Obstacles sends no request if the change cannot affect the records.
+func Obstacles(ctx context.Context, brokers *cluster.Client, from, to mv.Target) ([]string, error) {
+	turnsOff := func(f mv.Feature) bool { return from.Levels[f] > 0 && to.Levels[f] == 0 }
+	// A version that kcoord does not know is newer than all others.
+	isOlder := to.Version.Known() && (!from.Version.Known() || to.Version < from.Version && to.Version.Release() != from.Version.Release())
+
+	target := mv.TargetOf(mv.Latest) // with all features, so that those that were off before do not count
+	if isOlder {
+		target.Version, target.Release = to.Version, mv.ReleaseOf(to.Version)
+		if to.Release != (mv.Release{}) {
+			target.Release = to.Release
+		}
+	}
+	var caused []Effect
+	reads := map[mv.Log]bool{mv.GroupLog: isOlder, mv.TransactionsLog: isOlder}
+	for f, effect := range groupFeatures {
+		if turnsOff(f) {
+			target.Levels[f], reads[mv.GroupLog], caused = 0, true, append(caused, effect)
+		}
+	}
+	s := NewSurvey(target)
+	if turnsOff(mv.TransactionVersion) {
+		// An id whose record is too new to decode may have used any version.
+		s.judge.writesVersion0, reads[mv.TransactionsLog], caused = true, true, append(caused, idsTooNew, idsLoseData)
+	}
+	// A follower differs from its leader only in superseded records. They stop only releases without KIP-915.
+	s.skipsFollowers = target.Release.Tolerates()
+
+	for _, log := range Logs {
+		if !reads[log] {
+			continue
+		}
+		unchecked, err := s.ReadTopic(ctx, brokers, log, func(float64) {})
+		if err != nil {
+			return nil, err
+		}
+		if len(unchecked) > 0 {
+			return nil, fmt.Errorf("cannot read all followers of %s-%d", log, unchecked[0])
+		}
+	}
+	var obstacles []string
+	for _, a := range s.listAffected() {
+		if isOlder || slices.Contains(caused, a.Effect) {
+			obstacles = append(obstacles, a.Describe(maxObstacleNames))
+		}
+	}
+	return obstacles, nil
+}
