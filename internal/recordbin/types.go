@@ -25,3 +25,11 @@ func FromPtr(s *string) NullString {
 	}
 	return Some(*s)
 }
+
+// Ptr returns the string as package kmsg represents it: nil means null.
+func (s NullString) Ptr() *string {
+	if !s.Valid {
+		return nil
+	}
+	return &s.String
+}

@@ -3,7 +3,7 @@
 //
 // Each release has a folder in testdata/releases, so the tests need no git history:
 //
-//	go-api.gz      exported Go names, except those of internal, test and main packages
+//	go-api.gz      exported Go names, and the fields and methods of the internal types in their signatures
 //	*.txt          flags, settings, protos, metrics, JSON fields and exit codes, one promise per line
 //	*.zip          data folders that the release wrote
 //

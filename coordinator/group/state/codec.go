@@ -196,8 +196,8 @@ func decodeClassic(value []byte) (*Classic, error) {
 	c := &Classic{
 		ProtocolType: v.ProtocolType,
 		Generation:   v.Generation,
-		Protocol:     pointer(v.Protocol),
-		Leader:       pointer(v.Leader),
+		Protocol:     v.Protocol.Ptr(),
+		Leader:       v.Leader.Ptr(),
 		Since:        recordbin.Instant(v.CurrentStateTimestamp),
 		Members:      make([]Member, len(v.Members)),
 	}
@@ -208,7 +208,7 @@ func decodeClassic(value []byte) (*Classic, error) {
 		}
 		c.Members[i] = Member{
 			ID:               m.MemberID,
-			InstanceID:       pointer(m.GroupInstanceID),
+			InstanceID:       m.GroupInstanceID.Ptr(),
 			ClientID:         m.ClientID,
 			ClientHost:       m.ClientHost,
 			RebalanceTimeout: time.Duration(rebalance) * time.Millisecond,
@@ -225,11 +225,4 @@ func clone(b []byte) []byte {
 		return nil
 	}
 	return append(make([]byte, 0, len(b)), b...)
-}
-
-func pointer(s groupmeta.NullString) *string {
-	if !s.Valid {
-		return nil
-	}
-	return &s.String
 }

@@ -50,9 +50,9 @@ func (g *Group) describe(cat *Catalog, members []*member) *kmsg.ConsumerGroupDes
 	for i, mb := range members {
 		in := &mb.info
 		resp.Members[i] = kmsg.ConsumerGroupDescribeResponseGroupMember{
-			MemberID: mb.id, InstanceID: pointer(in.InstanceID), RackID: pointer(in.RackID), MemberEpoch: mb.epoch,
+			MemberID: mb.id, InstanceID: in.InstanceID.Ptr(), RackID: in.RackID.Ptr(), MemberEpoch: mb.epoch,
 			ClientID: in.ClientID, ClientHost: in.ClientHost, MemberType: consumerMember,
-			SubscribedTopics: slices.Clone(in.SubscribedTopicNames), SubscribedTopicRegex: pointer(in.SubscribedTopicRegex),
+			SubscribedTopics: slices.Clone(in.SubscribedTopicNames), SubscribedTopicRegex: in.SubscribedTopicRegex.Ptr(),
 			Assignment:       kmsg.Assignment{TopicPartitions: mb.held().named(cat)},
 			TargetAssignment: kmsg.Assignment{TopicPartitions: holdingsOf(mb.target).named(cat)},
 		}
@@ -118,11 +118,4 @@ func (hs holdings) named(cat *Catalog) (topics []kmsg.AssignmentTopicPartition) 
 	}
 	slices.SortFunc(topics, func(a, b kmsg.AssignmentTopicPartition) int { return strings.Compare(a.Topic, b.Topic) })
 	return topics
-}
-
-func pointer(s groupmeta.NullString) *string {
-	if !s.Valid {
-		return nil
-	}
-	return &s.String
 }

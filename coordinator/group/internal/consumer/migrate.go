@@ -143,7 +143,7 @@ func (g *Group) downgrade(cat *Catalog, generation int32, isSettled bool) {
 	for _, mb := range g.sorted() {
 		in := &mb.info
 		m := kind.Member{Member: state.Member{
-			ID: mb.id, InstanceID: pointer(in.InstanceID), ClientID: in.ClientID, ClientHost: in.ClientHost,
+			ID: mb.id, InstanceID: in.InstanceID.Ptr(), ClientID: in.ClientID, ClientHost: in.ClientHost,
 			RebalanceTimeout: millis(in.RebalanceTimeoutMs), SessionTimeout: millis(in.ClassicMemberMetadata.SessionTimeoutMs),
 			Assignment: mb.classicAssignment(cat, mb.held()),
 		}}

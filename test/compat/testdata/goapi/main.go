@@ -19,14 +19,17 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 
 	"golang.org/x/exp/apidiff"
 	"golang.org/x/tools/go/gcexportdata"
 	"golang.org/x/tools/go/packages"
 )
 
+const module = "github.com/kcoord/kcoord/"
+
 var (
-	privatePackage = regexp.MustCompile(`/internal(/|$)|^github.com/kcoord/kcoord/test/`)
+	privatePackage = regexp.MustCompile(`/internal(/|$)|^` + module + `test/`)
 	// A new RPC adds a method to the interfaces that gRPC generates.
 	newRPC = regexp.MustCompile(`/adminpb: \w+(Client|Server)\.\w+: added$`)
 )
@@ -143,7 +146,8 @@ func check(file string, public []*types.Package) error {
 			continue
 		}
 		for _, c := range changes(old, public[i]) {
-			if line := old.Path() + ": " + c.Message; !c.Compatible && !newRPC.MatchString(line) {
+			line := old.Path() + ": " + strings.ReplaceAll(c.Message, "."+old.Path()+".", ": ") // for methods of internal types
+			if !c.Compatible && !newRPC.MatchString(line) {
 				breaks = append(breaks, errors.New(line))
 			}
 		}
@@ -151,9 +155,17 @@ func check(file string, public []*types.Package) error {
 	return errors.Join(breaks...)
 }
 
-// changes compares two versions of a package. apidiff refuses a type that has moved and left an alias, so the type
-// counts as a member of its old package during the comparison.
+// changes compares two versions of a package. apidiff compares a type of another package only by its path and name. So
+// two kinds of types count as members of the package during the comparison:
+//
+//   - Types of internal packages. Applications can use their fields and methods, but not their names.
+//   - Types that have moved and left an alias.
 func changes(old, current *types.Package) []apidiff.Change {
+	for _, p := range []*types.Package{old, current} {
+		for _, t := range internalTypes(p, map[*types.Package]bool{}) {
+			defer adopt(p, t.Obj().Pkg().Name()+"."+t.Obj().Name(), t)() // this name is unexported, so it may change
+		}
+	}
 	for _, name := range old.Scope().Names() {
 		was, _ := old.Scope().Lookup(name).(*types.TypeName)
 		alias, _ := current.Scope().Lookup(name).(*types.TypeName)
@@ -161,10 +173,35 @@ func changes(old, current *types.Package) []apidiff.Change {
 			continue
 		}
 		if moved, ok := types.Unalias(alias.Type()).(*types.Named); ok {
-			original := *moved.Obj()
-			defer func() { *moved.Obj() = original }()
-			*moved.Obj() = *types.NewTypeName(token.NoPos, current, name, moved)
+			defer adopt(current, name, moved)()
 		}
 	}
 	return apidiff.Changes(old, current).Changes
+}
+
+// adopt makes a type a member of package p, and returns a function that undoes this.
+func adopt(p *types.Package, name string, t *types.Named) (undo func()) {
+	original := *t.Obj()
+	*t.Obj() = *types.NewTypeName(token.NoPos, p, name, t)
+	return func() { *t.Obj() = original }
+}
+
+// internalTypes returns the types of kcoord's internal packages that p imports, directly or indirectly.
+func internalTypes(p *types.Package, seen map[*types.Package]bool) (found []*types.Named) {
+	if seen[p] || !strings.HasPrefix(p.Path(), module) {
+		return nil
+	}
+	seen[p] = true
+	for _, imported := range p.Imports() {
+		found = append(found, internalTypes(imported, seen)...)
+	}
+	if !privatePackage.MatchString(p.Path()) {
+		return found
+	}
+	for _, name := range p.Scope().Names() {
+		if t, ok := p.Scope().Lookup(name).(*types.TypeName); ok && !t.IsAlias() {
+			found = append(found, t.Type().(*types.Named))
+		}
+	}
+	return found
 }
