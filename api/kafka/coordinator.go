@@ -57,6 +57,12 @@ type ownerSource interface {
 	Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer
 }
 
+// localOwner is a Coordinator or a Node that can tell without waiting that it owns a name.
+type localOwner interface{ Has(ownership.Name) bool }
+
+// clusterSource is a Coordinator or a Node that sends requests with kcoord's account.
+type clusterSource interface{ Cluster() ownership.Brokers }
+
 // latestCoordinator returns the coordinator or the leader of the latest term, because a request that the broker has
 // parked may outlast its own. It returns nil if there is none.
 func (c *conn) latestCoordinator() any {
@@ -73,7 +79,7 @@ func (c *conn) latestCoordinator() any {
 // Owns implements call.Ownership.
 func (c *conn) Owns(name ownership.Name) bool {
 	switch source := c.latestCoordinator().(type) {
-	case interface{ Has(ownership.Name) bool }:
+	case localOwner:
 		return source.Has(name)
 	case ownerSource:
 		return false
@@ -101,7 +107,7 @@ const accountTimeout = 5 * time.Second
 
 // ForwardWithAccount implements call.Broker.
 func (c *conn) ForwardWithAccount(name ownership.Name, req kmsg.Request) (kmsg.Response, error) {
-	node, ok := c.latestCoordinator().(interface{ Cluster() ownership.Brokers })
+	node, ok := c.latestCoordinator().(clusterSource)
 	if !ok {
 		return nil, coordinator.ErrNotCoordinator
 	}
