@@ -175,7 +175,7 @@ func TestAbortSparesTheNextTransaction(t *testing.T) {
 	p := w.initTxn("pay-1")
 	w.write("pay-1", p, 0)
 	plan := w.call("Transactions/PlanAbort", `{"transactional_id":"pay-1"}`)
-	w.txn(txn.End{EndTxnRequest: &kmsg.EndTxnRequest{TransactionalID: "pay-1", ProducerID: int64(p.ID)}, TransactionVersion: 1})
+	w.txn(txn.End{EndTxnRequest: &kmsg.EndTxnRequest{TransactionalID: "pay-1", ProducerID: int64(p.ID), Commit: true}, TransactionVersion: 1})
 	explain := func() txn.Explanation { return w.txn(txn.Explain{TransactionalID: "pay-1"}).(txn.Explanation) }
 	w.txn(txn.MarkersDone{TransactionalID: "pay-1", Attempt: txn.Attempt{Producer: p, Decided: explain().Updated}})
 	w.write("pay-1", p, 0)

@@ -104,7 +104,11 @@ func mustInitialise(version int16) int16 {
 }
 
 func (m *Machine) addImplicit(e *entry, r AddImplicit, out *output) int16 {
-	return m.add(e, "Produce or TxnOffsetCommit", r.Client, r.Producer, state.TopicsOf(r.Topics...), 2, out)
+	code := m.add(e, "Produce or TxnOffsetCommit", r.Client, r.Producer, state.TopicsOf(r.Topics...), 2, out)
+	if code == none && slices.ContainsFunc(r.Topics, isAtBroker) {
+		e.writes.uncounted = true
+	}
+	return code
 }
 
 func (m *Machine) verifyOffsets(e *entry, r VerifyOffsets) Response {

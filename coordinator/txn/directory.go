@@ -30,6 +30,7 @@ type entry struct {
 	exhausted     Producer // the producer in the last epoch of the previous producer id; its requests are fenced
 	abortedItself bool     // the latest abort came from the producer
 	epochOver     bool     // the markers of the latest transaction have the producer's next epoch: see endV1
+	epochRaised   bool     // like epochOver, but the record has the next epoch, too: see answerAborter
 	pauses        int32    // see Pause
 	abortNext     Topics   // partitions that Retire aborts after the commit is complete
 	writes        writes
@@ -104,6 +105,7 @@ func (m *Machine) update(e *entry, rec *state.Record) {
 // resetSoftState clears the state of an id's producers after the id was deleted.
 func (m *Machine) resetSoftState(e *entry) {
 	e.initialised, e.predecessor, e.exhausted, e.abortedItself, e.epochOver = false, state.NoProducer, state.NoProducer, false, false
+	e.epochRaised = false
 	e.owner, e.lastSeen, e.committer = Client{}, time.Time{}, committer{}
 }
 

@@ -34,20 +34,28 @@ func (m *Machine) end(e *entry, r End, out *output) Response {
 // so the broker would take a late copy for the start of another transaction.
 //
 // With transaction.version 0, records cannot store that an epoch is over. So the markers keep the epoch, as in Kafka,
-// and wait for writes in flight.
+// and wait for writes in flight. They cannot wait for writes that are not counted. After those, an abort raises the
+// epoch in the record, and answerAborter leads the producer to it.
 func (m *Machine) endV1(e *entry, r End, t *state.Txn, p Producer, out *output) Response {
 	switch {
 	case t.Producer.ID != p.ID:
 		return endReply(invalidProducerIDMapping)
+	case t.Status.Preparing() && e.epochRaised && p == e.predecessor: // a retry
+		return endReply(concurrentTransactions)
 	case t.Producer.Epoch != p.Epoch:
 		m.noteRefused(e, t, "EndTxn", r.Client, p)
 		return endReply(producerFenced)
 	case t.Status.Preparing(): // every EndTxn is refused, whether it commits or aborts
 		return endReply(concurrentTransactions)
-	case t.Status == state.Ongoing && !r.Commit && m.cfg.TransactionVersion > 0 && e.writes.mayArrive(t):
+	case t.Status == state.Ongoing && !r.Commit && m.cfg.TransactionVersion > 0 && e.writes.mayOutliveAbort(t):
 		m.decide(e, t, false, state.EpochOver, false, state.NoProducerID, out)
 		m.note(e, Event{Rule: RuleEpochOver, By: r.Client, Before: t.Producer, After: t.Producer})
 		e.abortedItself = true
+		return endReply(unknownProducerID)
+	case t.Status == state.Ongoing && !r.Commit && e.writes.uncounted && !t.Producer.Epoch.Fences():
+		n := m.decide(e, t, false, 0, true, state.NoProducerID, out)
+		m.note(e, Event{Rule: RuleEpochOver, By: r.Client, Before: t.Producer, After: n.Producer})
+		e.predecessor, e.abortedItself, e.epochRaised = t.Producer, true, true
 		return endReply(unknownProducerID)
 	case t.Status == state.Ongoing && m.cfg.TransactionVersion > 0 && includesBrokerOffsets(t) && e.writes.mayArrive(t):
 		m.decide(e, t, true, state.EpochOver, false, state.NoProducerID, out)
@@ -128,7 +136,8 @@ func ended(commit bool) state.Status {
 func (m *Machine) decide(e *entry, t *state.Txn, commit bool, version int16, bump bool, next ProducerID, out *output) state.Txn {
 	n := t.Prepared(commit, version, bump, next, m.now)
 	m.write(e, n, out)
-	e.epochOver, e.writes.unanswered = version == state.EpochOver, false
+	e.epochOver, e.epochRaised = version == state.EpochOver, false
+	e.writes.unanswered, e.writes.uncounted = false, false
 	if bump || e.epochOver { // partitions refuse writes that are in flight
 		e.writes.inFlight = 0
 	}

@@ -31,7 +31,9 @@ func (m *Machine) init(e *entry, r Init, out *output) Response {
 	}
 	last := t.Producer.Epoch.Exhausted()
 	// Partitions refuse an epoch that is over, so no producer may get it again.
-	bump := expected == t.Producer || e.epochOver && expected == e.predecessor
+	// Neither may a producer get the highest epoch, which an abort can reach.
+	isUnusable := e.epochOver || e.epochRaised && t.Producer.Epoch.Fences()
+	bump := expected == t.Producer || isUnusable && expected == e.predecessor
 	switch {
 	case !given && last, given && last && bump:
 		return m.initRotates(e, r, t, given, timeout, out)

@@ -117,6 +117,9 @@ func (m *Machine) handle(e *entry, req Request, out *output) Response {
 	if resp, isAnswered := m.answerFormer(e, req); isAnswered {
 		return resp
 	}
+	if resp, isAnswered := m.answerAborter(e, req); isAnswered {
+		return resp
+	}
 	switch r := req.(type) {
 	case Check:
 		return m.check(e, out)

@@ -13,13 +13,16 @@ import (
 // Partitions refuse the record only if the marker has a later epoch.
 //
 //   - In transaction version 2 all markers have the next epoch, so writes are not counted.
-//   - The markers of an abort of version 1 also have the next epoch, if records may still arrive (endV1).
+//   - The markers of an abort of version 1 also have the next epoch, if records may still arrive (endV1). A client can
+//     combine such an abort with the writes of version 2. These are not counted, so they may always arrive.
 //   - A commit of version 1 keeps its epoch. All of its records were acknowledged, so a late copy is a duplicate, which
 //     partitions recognise by its sequence number. The markers wait for writes in flight.
 type writes struct {
 	inFlight int
 	// unanswered reports that some records may still be written: their connection broke, or kcoord was restarted.
 	unanswered bool
+	// uncounted reports that the transaction has written to a broker with a request of transaction version 2.
+	uncounted bool
 }
 
 // mayArrive reports whether records may arrive after the end of the transaction. It returns false if there is no later
@@ -28,7 +31,35 @@ func (w writes) mayArrive(t *state.Txn) bool {
 	if t.Producer.Epoch.Fences() {
 		return false
 	}
-	return w.inFlight > 0 || w.unanswered && slices.ContainsFunc(t.Topics, func(t Topic) bool { return t.Name != OffsetsTopic })
+	return w.inFlight > 0 || w.unanswered && slices.ContainsFunc(t.Topics, isAtBroker)
+}
+
+// mayOutliveAbort is like mayArrive, but includes the writes that are not counted. Commits ignore these, because the
+// producer has got a response to each of them.
+func (w writes) mayOutliveAbort(t *state.Txn) bool {
+	return w.mayArrive(t) || w.uncounted && !t.Producer.Epoch.Fences()
+}
+
+// isAtBroker reports whether a broker stores the records of a topic. kcoord stores those of OffsetsTopic itself.
+func isAtBroker(t Topic) bool { return t.Name != OffsetsTopic }
+
+// answerAborter answers a producer whose own abort has raised its epoch (endV1). The producer gets the same codes as
+// if its epoch were over, so it requests the next one. After a restart, it is fenced instead.
+func (m *Machine) answerAborter(e *entry, req Request) (_ Response, isAnswered bool) {
+	if !e.epochRaised || e.status != state.CompleteAbort {
+		return nil, false
+	}
+	r := PassOf(req)
+	isEnd := r.Action == ActCommit || r.Action == ActAbort
+	switch {
+	case r.Action == 0, r.Action == ActInit, r.Producer != e.predecessor, isEnd && r.Version >= 2:
+		return nil, false
+	case r.Action == ActCommit:
+		return failure(req, invalidTxnState), true
+	case r.Action == ActAddOffsets:
+		return failure(req, mustInitialise(r.Version)), true
+	}
+	return failure(req, unknownProducerID), true
 }
 
 func (m *Machine) beginWrite(e *entry, r BeginWrite) Response {

@@ -39,17 +39,20 @@ func TestLateMarker(t *testing.T) {
 // TestLateRecord breaks the connection to the broker while a record is in flight. The record arrives after its
 // transaction was aborted, and the producer's next transaction must not commit it.
 func TestLateRecord(t *testing.T) {
-	for name, restarts := range map[string]bool{"running": false, "restarted": true} {
+	for name, c := range map[string]struct {
+		version  rig.TransactionVersion
+		restarts bool
+	}{"running": {rig.V1, false}, "restarted": {rig.V1, true}, "mixed-running": {rig.Mixed, false}, "mixed-restarted": {rig.Mixed, true}} {
 		t.Run(name, func(t *testing.T) {
 			s := startSidecar(t)
 			topic := s.newTopic("records")
-			p := rig.Alone(s.Node).NewProducer(name, rig.V1)
+			p := rig.Alone(s.Node).NewProducer(name, c.version)
 			p.Write(topic.Name, "one")
 			record := s.toBroker.Hold(kmsg.Produce.Int16())
 			lost := make(chan error, 1)
 			go func() { lost <- p.WriteOnce(s.Address, topic.Name, "two") }()
 			record.Held()
-			if restarts {
+			if c.restarts {
 				s.crashAndRestart()
 			}
 			if <-lost == nil {
@@ -60,10 +63,11 @@ func TestLateRecord(t *testing.T) {
 			var err error
 			rig.Await(t, "the end of the abort", func() bool {
 				err = p.WriteOnce(s.Address, topic.Name, "in the old epoch")
-				return !errors.Is(err, kerr.ConcurrentTransactions) && !errors.Is(err, kerr.CoordinatorLoadInProgress)
+				return !errors.Is(err, kerr.ConcurrentTransactions) && !errors.Is(err, kerr.CoordinatorLoadInProgress) &&
+					!errors.Is(err, kerr.NotEnoughReplicas)
 			})
 			if !errors.Is(err, kerr.UnknownProducerID) {
-				t.Errorf("AddPartitionsToTxn in the old epoch: %v", err)
+				t.Errorf("a write in the old epoch: %v", err)
 			}
 			p.BumpEpoch()
 			p.Write(topic.Name, "three")

@@ -3,11 +3,13 @@
 package quorum
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/test/rig"
@@ -83,6 +85,39 @@ func TestLateRecord(t *testing.T) {
 
 	payAndFailOver(t, b, c, payer)
 	expectCommitted(t, b, topic)
+}
+
+// A client writes with Produce 12, and aborts with EndTxn 2 while its record is on its way to the broker. Its next
+// transaction must not commit that record.
+func TestLateRecordOfMixedVersions(t *testing.T) {
+	b := rig.Kafka(t)
+	c := rig.StartQuorum(b, rig.Settings{"quorum.fetch.timeout.ms": "60000"}) // an election would end the epoch, too
+	abortBeforeRecord := func(name string, through *rig.Node) {
+		topic, p := b.NewTopic(), c.NewProducer(name, rig.Mixed)
+		c.Do("the first record", func(*rig.Node) error { return p.WriteOnce(through.Address, topic, "aborted") })
+		late := b.Proxy.Hold(kmsg.Produce.Int16())
+		rig.Await(t, "the proxy to hold the record back", func() bool {
+			return p.WriteOnce(through.Address, topic, "late") != nil && late.IsHeld()
+		})
+		p.Abort()
+		expectCommitted(t, b, topic)
+		late.Arrive()
+		rig.Await(t, "the end of the epoch", func() bool {
+			err := p.WriteOnce(through.Address, topic, "in the old epoch")
+			if err == nil {
+				t.Fatalf("%s: the producer keeps its epoch", name)
+			}
+			return errors.Is(err, kerr.UnknownProducerID)
+		})
+		p.BumpEpoch()
+		p.Write(topic, "committed")
+		p.Commit()
+		expectCommitted(t, b, topic, "committed")
+	}
+	abortBeforeRecord("at-leader", c.Leader())
+	abortBeforeRecord("at-follower", c.Others(c.Leader())[0])
+	downgrade(c)
+	abortBeforeRecord("with-version-0", c.Others(c.Leader())[0])
 }
 
 // A checkpoint contains an acknowledged commit whose marker was not written yet.

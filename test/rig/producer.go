@@ -16,6 +16,8 @@ type TransactionVersion int
 const (
 	V1 TransactionVersion = 1 // the producer adds partitions itself, and keeps its epoch
 	V2 TransactionVersion = 2 // each transaction has a new epoch (KIP-890)
+
+	Mixed TransactionVersion = 3 // the producer writes as in version 2, and ends transactions as in version 1
 )
 
 // Producer is a transactional producer. Unlike a real client, it does not recover if it is fenced: the test fails.
