@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/txnmove"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -116,9 +117,33 @@ func (n *Node) hasBrokerOffsets() bool {
 	return err != nil || slices.Contains(all, txn.Response(true))
 }
 
-// refuseBrokersCommit returns the error code for offsets that a transaction of the broker sends to a group of kcoord.
-// The broker's marker would never reach them, so it also starts to give the group back. It may block.
-func (n *Node) refuseBrokersCommit(r TxnCommit, pass txn.Pass) int16 {
+// refuseBrokersCommit returns the response to offsets that a transaction of the broker sends to a group of kcoord. The
+// broker's marker would never reach them, so it also starts to give the group back. It may block.
+func (n *Node) refuseBrokersCommit(r TxnCommit, pass txn.Pass) group.TxnCommitted {
+	if code := n.checkBrokersProducer(r, pass); code != 0 {
+		return r.refusal(code)
+	}
+	// A commit that the group refuses must not move it, because the broker might accept the retry.
+	withoutProducer := *r.TxnOffsetCommitRequest
+	withoutProducer.ProducerID = -1
+	check := r
+	check.TxnOffsetCommitRequest = &withoutProducer
+	done, err := await(func(reply func(group.TxnCommitted, error)) { n.commitPending(check, reply) })
+	if firstCode(done) != 0 {
+		return done
+	}
+	if err == nil {
+		n.GiveBackSoon(r.Group)
+	}
+	if r.HasMember && r.Generation >= 0 {
+		// The move needs a rebalance. A member that retried this request would not poll, and could not join.
+		return r.refusal(kerr.IllegalGeneration.Code)
+	}
+	return r.refusal(kerr.NotCoordinator.Code)
+}
+
+// checkBrokersProducer returns an error code unless the producer is the current one of an id that the broker owns.
+func (n *Node) checkBrokersProducer(r TxnCommit, pass txn.Pass) int16 {
 	resp, err := n.awaitStoredTxn(pass)
 	if passage, _ := resp.(txn.Passage); passage.IsAnswered {
 		return passage.Code
@@ -137,10 +162,5 @@ func (n *Node) refuseBrokersCommit(r TxnCommit, pass txn.Pass) int16 {
 	case !isCurrent: // a zombie must not move a group
 		return kerr.ProducerFenced.Code
 	}
-	n.GiveBackSoon(r.Group)
-	if r.HasMember && r.Generation >= 0 {
-		// The move needs a rebalance. A member that retried this request would not poll, and could not join.
-		return kerr.IllegalGeneration.Code
-	}
-	return kerr.NotCoordinator.Code
+	return 0
 }

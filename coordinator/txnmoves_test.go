@@ -231,13 +231,14 @@ func TestUnsafeTakesAreRefused(t *testing.T) {
 func TestCommitToOwnGroupDuringATake(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
 		r := TxnCommit{}
-		r.TxnOffsetCommitRequest = &kmsg.TxnOffsetCommitRequest{TransactionalID: "x", Group: "g"}
+		r.TxnOffsetCommitRequest = &kmsg.TxnOffsetCommitRequest{TransactionalID: "x", Group: "g", Generation: -1}
+		r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}}
 		var moving sync.WaitGroup
 		defer moving.Wait()
 		moving.Go(func() { s.move((*Node).TakeTxns) })
 		time.Sleep(time.Millisecond / 2) // each request to the broker takes a millisecond
 		for {
-			code := s.refuseBrokersCommit(r, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: txn.ActAddImplicit})
+			code := firstCode(s.refuseBrokersCommit(r, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: txn.ActAddImplicit}))
 			if code == kerr.ProducerFenced.Code {
 				t.Error("the producer is fenced")
 			}

@@ -30,9 +30,7 @@ type TxnCommit struct {
 // CommitInTxn returns. It must not block. If reply gets a txn.Stale as its error, the request was late, and its
 // connection must be closed without an answer.
 func (n *Node) CommitInTxn(r TxnCommit, reply func(group.TxnCommitted, error)) {
-	refuse := func(code int16) {
-		reply(group.TxnCommitted{TxnOffsetCommitResponse: group.TxnCommitReply(r.TxnOffsetCommitRequest, code)}, nil)
-	}
+	refuse := func(code int16) { reply(r.refusal(code), nil) }
 	if r.Group == "" { // Kafka checks this before the transaction
 		refuse(kerr.InvalidGroupID.Code)
 		return
@@ -53,7 +51,7 @@ func (n *Node) CommitInTxn(r TxnCommit, reply func(group.TxnCommitted, error)) {
 		switch {
 		case errors.Is(err, ErrAtBroker):
 			end()
-			go func() { refuse(n.refuseBrokersCommit(r, txn.PassOf(check))) }()
+			go func() { reply(n.refuseBrokersCommit(r, txn.PassOf(check)), nil) }()
 		case err != nil:
 			end()
 			reply(group.TxnCommitted{}, err)
@@ -117,11 +115,21 @@ func (n *Node) commitPending(r TxnCommit, reply func(group.TxnCommitted, error))
 // refusedMember reports whether a group has refused offsets because of the member that they name. The request that it
 // returns adds the refusal to the events of the transactional id.
 func refusedMember(r TxnCommit, done group.TxnCommitted) (_ txn.OffsetsRefused, isRefused bool) {
-	if done.TxnOffsetCommitResponse == nil || len(done.Topics) == 0 || len(done.Topics[0].Partitions) == 0 {
-		return txn.OffsetsRefused{}, false
-	}
-	member := txn.RefusedMember{Group: r.Group, ID: r.MemberID, Generation: r.Generation, Code: done.Topics[0].Partitions[0].ErrorCode}
+	member := txn.RefusedMember{Group: r.Group, ID: r.MemberID, Generation: r.Generation, Code: firstCode(done)}
 	return txn.OffsetsRefused{Client: r.Client, TransactionalID: r.TransactionalID, Member: member}, member.IsStale()
+}
+
+// firstCode returns the error code of the first partition. If a group refuses a member, all partitions have this code.
+func firstCode(done group.TxnCommitted) int16 {
+	if done.TxnOffsetCommitResponse == nil || len(done.Topics) == 0 || len(done.Topics[0].Partitions) == 0 {
+		return 0
+	}
+	return done.Topics[0].Partitions[0].ErrorCode
+}
+
+// refusal returns a response with the same error code for all partitions.
+func (r TxnCommit) refusal(code int16) group.TxnCommitted {
+	return group.TxnCommitted{TxnOffsetCommitResponse: group.TxnCommitReply(r.TxnOffsetCommitRequest, code)}
 }
 
 // Marker writes a transaction marker to a shard of groups. reply is called exactly once. It must not block.

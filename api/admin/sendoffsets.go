@@ -16,8 +16,8 @@ import (
 )
 
 // SendOffsetsToTransaction works like version 5 of TxnOffsetCommit: it also adds the group to the transaction
-// (KIP-890). Unlike TxnOffsetCommit, it always requires a group member, whatever the settings allow. The broker's
-// ACLs do not apply to it, so it needs the role write and is audited.
+// (KIP-890). Unlike TxnOffsetCommit, it must name a member and a generation, whatever the settings allow. The
+// broker's ACLs do not apply to it, so it needs the role write and is audited.
 func (t *transactions) SendOffsetsToTransaction(ctx context.Context, req *adminpb.SendOffsetsToTransactionRequest) (*adminpb.SendOffsetsToTransactionResponse, error) {
 	if field := missingField(req); field != "" {
 		return nil, status.Errorf(codes.InvalidArgument, "%s is missing: the request must name a producer, and the group, generation (or member epoch) and id of a member (KIP-447)", field)

@@ -314,6 +314,26 @@ func TestSendOffsetsNeedsMember(t *testing.T) {
 	}
 }
 
+// TestSendOffsetsOfOutsider names a member that the group never had.
+func TestSendOffsetsOfOutsider(t *testing.T) {
+	w := newHarness(t)
+	w.initTxn("pay-1")
+	w.join("stable")
+	ask[*kmsg.OffsetCommitResponse](t, w.node, group.Commit{OffsetCommitRequest: &kmsg.OffsetCommitRequest{
+		Group: "empty", Generation: -1, RetentionTimeMillis: -1,
+		Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 900}}}},
+	}})
+	for id, refusal := range map[string]string{"missing": "GROUP_ID_NOT_FOUND", "empty": "UNKNOWN_MEMBER_ID", "stable": "UNKNOWN_MEMBER_ID"} {
+		for generation, want := range map[int]string{-2: "generation is missing", -1: "generation is missing", 0: refusal, 1: refusal} {
+			st, _ := w.mustFail("Transactions/SendOffsetsToTransaction", fmt.Sprintf(`{"transactional_id":"pay-1","producer_id":1000,"producer_epoch":0,`+
+				`"group":{"group":%q,"generation":%d,"member_id":"stranger"},"offsets":[{"topic":"orders","offset":5}]}`, id, generation))
+			if !strings.Contains(st.Message(), want) {
+				t.Errorf("group %s, generation %d: got %v, want %s", id, generation, st, want)
+			}
+		}
+	}
+}
+
 // TestSendOffsetsOfStaleMember sends offsets of stale members and of a live one. Only those of the live member may be
 // committed with the transaction.
 func TestSendOffsetsOfStaleMember(t *testing.T) {

@@ -85,3 +85,48 @@ func TestTxnCommitNeedsTheBrokerToAddTheGroup(t *testing.T) {
 		t.Errorf("code %d", code)
 	}
 }
+
+// TestTxnCommitOfOutsider sends offsets of clients that are no members, in each version and with each policy. librdkafka
+// sends a member id with generation -1 if it uses assign() and group.protocol=consumer.
+func TestTxnCommitOfOutsider(t *testing.T) {
+	for _, policy := range []group.LegacyPolicy{group.DenyLegacy, group.WarnLegacy, group.AllowLegacy} {
+		s := newNodeServer(t, func(_ *Options, o *coordinator.Options) { o.Group.LegacyTxnCommit = policy })
+		topic, c := s.topic("t"), s.client()
+		p := begin(c, "x")
+		for version := int16(0); version <= 6; version++ {
+			for i, by := range []kmsg.TxnOffsetCommitRequest{
+				{Generation: -1}, {Generation: -1, MemberID: "m"}, {Generation: -2, MemberID: "m", InstanceID: ptr("i")}, {Generation: 0, MemberID: "m"},
+			} {
+				for _, isMissing := range []bool{true, false} {
+					req := by
+					req.TransactionalID, req.ProducerID, req.ProducerEpoch = "x", p.ProducerID, p.ProducerEpoch
+					req.Group = fmt.Sprint(version, i, isMissing)
+					req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", TopicID: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 5}}}}
+					if !isMissing {
+						do[*kmsg.OffsetCommitResponse](c, 8, &kmsg.OffsetCommitRequest{Group: req.Group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+							{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 900}}},
+						}})
+					}
+					do[*kmsg.AddOffsetsToTxnResponse](c, 3, &kmsg.AddOffsetsToTxnRequest{TransactionalID: "x", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Group: req.Group})
+
+					var want *kerr.Error
+					switch hasGeneration := version >= 3 && by.Generation >= 0; {
+					case hasGeneration && isMissing && version < 6:
+						want = kerr.IllegalGeneration
+					case hasGeneration && isMissing:
+						want = kerr.GroupIDNotFound
+					case hasGeneration, policy == group.DenyLegacy && version >= 3:
+						want = kerr.UnknownMemberID
+					case policy == group.DenyLegacy:
+						want = kerr.UnsupportedForMessageFormat
+					}
+					code := do[*kmsg.TxnOffsetCommitResponse](c, version, &req).Topics[0].Partitions[0].ErrorCode
+					if got := kerr.TypedErrorForCode(code); got != want {
+						t.Errorf("policy %d, version %d, member %q in generation %d, group missing: %t: got %v, want %v",
+							policy, version, by.MemberID, by.Generation, isMissing, got, want)
+					}
+				}
+			}
+		}
+	}
+}

@@ -17,7 +17,7 @@ type Config struct {
 	Retention              time.Duration // offsets.retention.minutes
 	RetentionCheckInterval time.Duration // offsets.retention.check.interval.ms
 
-	// LegacyTxnCommit is the policy for transactional commits that name no group member
+	// LegacyTxnCommit is the policy for transactional commits that are not from a current group member
 	// (transaction.offset.commit.legacy). LegacyTxnCommitOf contains the groups that have another policy. Kafka has no
 	// such setting.
 	LegacyTxnCommit   LegacyPolicy

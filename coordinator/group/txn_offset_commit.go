@@ -11,7 +11,8 @@ import (
 
 // TxnCommit commits offsets in a transaction. They are pending until the transaction's marker arrives. The
 // transaction's coordinator has already checked the producer and the transaction. As in Commit, all topics exist and
-// have names and ids. The response is a TxnCommitted.
+// have names and ids. The response is a TxnCommitted. With a negative producer id, the group only checks the member,
+// and stores no offsets.
 type TxnCommit struct {
 	*kmsg.TxnOffsetCommitRequest
 	HasMember bool          // the request's version has fields for the generation and the member (v3, KIP-447)
@@ -25,20 +26,20 @@ type TxnCommitted struct {
 	Legacy LegacyCommit
 }
 
-// LegacyCommit says whether a transactional commit named no group member, and whether that was allowed. The group
-// cannot fence such a commit, so it may come from a stale instance of the application.
+// LegacyCommit is the decision about a transactional commit that Kafka accepts although it is not from a current group
+// member. The group cannot fence such a commit, so it may come from a stale instance of the application.
 type LegacyCommit uint8
 
 const (
-	LegacyNot     LegacyCommit = iota // the commit named a member, or had no offsets
+	LegacyNot     LegacyCommit = iota // the commit is from a member, has no offsets, or is refused as in Kafka
 	LegacyAllowed                     // allowed without a warning, as in Kafka
 	LegacyWarned                      // allowed, with a warning in the log
 	LegacyDenied
 )
 
-// LegacyPolicy decides about transactional commits that name no group member (transaction.offset.commit.legacy).
-// DenyLegacy also refuses them if the group is empty or does not exist, because a stale instance may commit after all
-// members have left.
+// LegacyPolicy decides about transactional commits that are not from a current group member
+// (transaction.offset.commit.legacy). DenyLegacy also refuses them if the group is empty or does not exist, because a
+// stale instance may commit after all members have left.
 type LegacyPolicy uint8
 
 const (
@@ -50,11 +51,9 @@ const (
 // Entity implements Request.
 func (r TxnCommit) Entity() (string, bool) { return r.Group, true }
 
-func (c *Config) legacy(r TxnCommit) LegacyCommit {
-	if len(r.Topics) == 0 || r.Generation >= 0 || r.MemberID != "" {
-		return LegacyNot
-	}
-	policy, isException := c.LegacyTxnCommitOf[r.Group]
+// legacy returns the decision of a group's policy.
+func (c *Config) legacy(group string) LegacyCommit {
+	policy, isException := c.LegacyTxnCommitOf[group]
 	if !isException {
 		policy = c.LegacyTxnCommit
 	}
@@ -69,12 +68,16 @@ func (c *Config) legacy(r TxnCommit) LegacyCommit {
 
 // txnCommit writes pending offsets.
 func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
-	resp := TxnCommitted{TxnCommitReply(r.TxnOffsetCommitRequest, none), m.cfg.legacy(r)}
+	resp := TxnCommitted{TxnCommitReply(r.TxnOffsetCommitRequest, none), LegacyNot}
 	if len(r.Topics) == 0 {
 		return resp // a request without offsets is not checked, as in Kafka
 	}
-	code := m.mayTxnCommit(e, r, resp.Legacy)
-	m.rememberTxnCommit(r, code, resp.Legacy, out)
+	code, legacy := m.mayTxnCommit(e, r)
+	resp.Legacy = legacy
+	if code == none && r.ProducerID < 0 {
+		return resp
+	}
+	m.rememberTxnCommit(r, code, legacy, out)
 	if code != none {
 		resp.TxnOffsetCommitResponse = TxnCommitReply(r.TxnOffsetCommitRequest, code)
 		return resp
@@ -105,15 +108,31 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 	return resp
 }
 
-// mayTxnCommit checks the member and the producer, in Kafka's order (KIP-447). It does not renew the member's session,
-// because the request comes from the producer.
-func (m *Machine) mayTxnCommit(e *entry, r TxnCommit, legacy LegacyCommit) int16 {
-	switch {
-	case legacy == LegacyDenied && r.HasMember:
-		return unknownMemberID // the Java client aborts the transaction and can continue
-	case legacy == LegacyDenied:
-		return unsupportedForMessageFormat // old clients treat this code as fatal
-	case state.TooLong(r.Group):
+// mayTxnCommit is the fence. A commit passes if it names a current member, with a valid generation or member epoch.
+// The legacy policy decides about all other commits, unless Kafka refuses them, too.
+func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
+	if code := m.checkTxnCommit(e, r); code != none {
+		return code, LegacyNot
+	}
+	// Kafka's checks have compared the member and its generation with the group, unless the generation is negative or
+	// kcoord does not know the members of this kind of group.
+	if isMember := e.isSupported() && r.MemberID != "" && r.Generation >= 0; isMember {
+		return none, LegacyNot
+	}
+	switch legacy := m.cfg.legacy(r.Group); {
+	case legacy != LegacyDenied:
+		return none, legacy
+	case r.HasMember:
+		return unknownMemberID, legacy // the Java client aborts the transaction and can continue
+	default:
+		return unsupportedForMessageFormat, legacy // old clients treat this code as fatal
+	}
+}
+
+// checkTxnCommit has Kafka's checks of the member and the producer, in Kafka's order (KIP-447). It does not renew the
+// member's session, because the request comes from the producer.
+func (m *Machine) checkTxnCommit(e *entry, r TxnCommit) int16 {
+	if state.TooLong(r.Group) {
 		return invalidGroupID
 	}
 	by := kind.Committer{MemberID: r.MemberID, Instance: r.InstanceID, Epoch: r.Generation, Transactional: true}

@@ -11,7 +11,8 @@ var legacyPolicies = map[string]group.LegacyPolicy{"deny": group.DenyLegacy, "wa
 // legacyCommitKeys returns the keys for transactional offset commits without a member id.
 func legacyCommitKeys() []Key {
 	policy := choice("transaction.offset.commit.legacy", nil,
-		"What kcoord does with transactional offset commits that name no group member, as clients sent them before KIP-447. A stale instance could commit old "+
+		"What kcoord does with transactional offset commits that do not name a current group member with its generation or epoch. "+
+			"Consumers that use `assign()` send them, and so do clients from before KIP-447. A stale instance could commit old "+
 			"offsets in this way. `deny` refuses them, and the client aborts the transaction. `warn` accepts them and logs the client. `allow` accepts them like Kafka.", "deny", "warn", "allow")
 	policy.Unsupported = false
 	policy.parse = func(c *Config, s string) error {
