@@ -2,11 +2,13 @@ package metadataversion
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-multierror"
 	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/internal/versionarg"
 )
 
 func TestParse(t *testing.T) {
@@ -145,6 +147,19 @@ func TestKcoordReaderMatchesCodecs(t *testing.T) {
 		}
 		if f := familyOf(typ); reader.Knows(typ) && typ != groupmeta.TypeLegacyOffsetCommit && reader.highest[f] != typ.HighestVersion() {
 			t.Errorf("%s: up to version %d", typ, reader.highest[f])
+		}
+	}
+}
+
+// TestAmbiguousNumbers keeps package versionarg in step with the table.
+func TestAmbiguousNumbers(t *testing.T) {
+	for v := LowestLevel; v <= Latest; v++ {
+		_, notRelease := Parse(fmt.Sprint(v.Level(), ".0"))
+		for _, format := range []string{"%d", " 0%d\n", "+%d"} {
+			err := versionarg.Check(fmt.Sprintf(format, v.Level()))
+			if (err == nil) != (notRelease != nil) || err != nil && !strings.Contains(err.Error(), v.String()) {
+				t.Errorf("level %d: %v", v.Level(), err)
+			}
 		}
 	}
 }

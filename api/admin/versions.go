@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/versionarg"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -47,10 +48,18 @@ func (v *versions) DescribeVersions(context.Context, *adminpb.DescribeVersionsRe
 	return resp, nil
 }
 
+// parseTarget reads the version in a request.
+func parseTarget(text string) (metadataversion.Target, error) {
+	if err := versionarg.Check(text); err != nil {
+		return metadataversion.Target{}, err
+	}
+	return metadataversion.ParseTarget(text)
+}
+
 // downgradeTarget returns the version and the features after a downgrade. Features above the defaults of that version
 // are lowered to these defaults.
 func (v *versions) downgradeTarget(to string) (metadataversion.Target, error) {
-	t, err := metadataversion.ParseTarget(to)
+	t, err := parseTarget(to)
 	if err != nil {
 		return t, status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -130,7 +139,7 @@ func (v *versions) sendRewrite(stream grpc.ServerStreamingServer[adminpb.Downgra
 
 // Upgrade raises the version, and raises the features to the defaults of that version.
 func (v *versions) Upgrade(ctx context.Context, req *adminpb.UpgradeRequest) (*adminpb.UpgradeResponse, error) {
-	t, err := metadataversion.ParseTarget(req.GetTo())
+	t, err := parseTarget(req.GetTo())
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}

@@ -106,7 +106,7 @@ func TestDowngrade(t *testing.T) {
 		t.Errorf("%v, %v", up, err)
 	}
 
-	for _, to := range []string{"", "5.0", "99", "left"} {
+	for _, to := range []string{"", "5.0", "99", "left", "4", "03"} {
 		if _, err := plan(t, c, to); status.Code(err) != codes.InvalidArgument {
 			t.Errorf("plan to %q: %v", to, err)
 		}

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/versionarg"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -41,7 +43,8 @@ func (p *Page) loadVersions(ctx context.Context, v *view) any {
 	if s.To == "" {
 		return s
 	}
-	if _, err := metadataversion.ParseTarget(s.To); err != nil {
+	_, err = metadataversion.ParseTarget(s.To)
+	if err = cmp.Or(versionarg.Check(s.To), err); err != nil {
 		s.Invalid, v.status = err.Error(), http.StatusBadRequest
 		return s
 	}

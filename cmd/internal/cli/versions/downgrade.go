@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/versionarg"
 )
 
 // DowngradeCommand is kcoord downgrade.
@@ -47,6 +48,9 @@ func (*downgradeToCommand) Help() string {
 
 // Run prints the plan and applies it.
 func (d *downgradeToCommand) Run(ctx context.Context) error {
+	if err := versionarg.Check(d.To); err != nil { // an older kcoord would accept it
+		return usererror.Mark(err)
+	}
 	switch {
 	case len(d.Source) > 0 && (d.Force || d.Yes):
 		return usererror.Errorf("--source only reports, because kcoord cannot downgrade a Kafka cluster: leave out --force and --yes")
