@@ -20,6 +20,22 @@ type End struct {
 
 	batchEpoch int32   // of the last valid batch
 	damage     *Damage // after the last valid batch
+	isEmpty    bool    // the replica has neither a batch nor damage
+	epochs     []epochStart
+}
+
+// epochStart is an entry of the file leader-epoch-checkpoint.
+type epochStart struct {
+	epoch  int32
+	offset int64
+}
+
+// lacksRecordsOf reports whether another replica has records that this one has lost. That is so if this one is shorter,
+// or if one of its later epochs begins before the end of the other.
+func (e End) lacksRecordsOf(other End) bool {
+	return !other.isEmpty && (e.Offset < other.Offset || slices.ContainsFunc(e.epochs, func(s epochStart) bool {
+		return other.batchEpoch >= 0 && s.epoch > other.batchEpoch && s.offset < other.Offset
+	}))
 }
 
 // HasSameRecords reports whether two replicas end with the same batch. Their leader epochs can still differ, because
@@ -34,7 +50,7 @@ type Replica struct {
 	End End
 }
 
-// Partition contains the replicas of a partition. The most recent one is the first.
+// Partition contains the replicas of a partition. The most recent one is the first, and empty ones are the last.
 type Partition []Replica
 
 // Replicas returns the partitions of a topic among some logs, in the order of their numbers. It reads the end of each
@@ -64,6 +80,13 @@ func (r *Reader) Replicas(ctx context.Context, logs []Log, topic string) ([]Part
 		p := &partitions[len(partitions)-1]
 		*p = append(*p, Replica{l, end})
 		slices.SortStableFunc(*p, func(a, b Replica) int {
+			// A broker that has lost its disk may have led the empty partition in the latest epoch.
+			switch {
+			case a.End.isEmpty && !b.End.isEmpty:
+				return 1
+			case b.End.isEmpty && !a.End.isEmpty:
+				return -1
+			}
 			return cmp.Or(cmp.Compare(b.End.LeaderEpoch, a.End.LeaderEpoch), cmp.Compare(b.End.Offset, a.End.Offset))
 		})
 	}
@@ -79,8 +102,13 @@ func (r *Reader) Replicas(ctx context.Context, logs []Log, topic string) ([]Part
 // reportDoubts names the folders that may have had later records than the first replica of a partition.
 func (r *Reader) reportDoubts(ctx context.Context, p Partition, strays []Log) {
 	for _, other := range p[1:] {
-		if other.End.damage != nil {
+		switch {
+		case other.End.damage != nil:
 			r.OnDoubt(fmt.Sprintf("%v: the end of this replica cannot be read, so it may have had later records than %s", other.End.damage, p[0].Path))
+		case other.End.isEmpty && !p[0].End.isEmpty && other.End.LeaderEpoch > p[0].End.LeaderEpoch:
+			r.OnDoubt(fmt.Sprintf("%s has the latest leader epoch, but is empty: using %s instead", other.Path, p[0].Path))
+		case p[0].End.lacksRecordsOf(other.End):
+			r.OnDoubt(fmt.Sprintf("%s has records that %s lacks, but is ignored for its older leader epoch: to use it, leave out the other folder", other.Path, p[0].Path))
 		}
 	}
 	for _, stray := range strays {
@@ -124,13 +152,14 @@ func readFields(path string) []string {
 
 // end reads the last segment that has a batch.
 func (r *Reader) end(ctx context.Context, l Log) (End, error) {
-	end := End{LeaderEpoch: -1}
+	end := End{LeaderEpoch: -1, isEmpty: true}
 	for _, s := range slices.Backward(l.Segments) {
 		e, err := r.endOf(ctx, s)
 		if err != nil {
 			return end, err
 		}
 		end.damage = cmp.Or(end.damage, e.damage)
+		end.isEmpty = end.damage == nil && e.Offset <= s.Base
 		if end.LeaderEpoch, end.Offset = e.LeaderEpoch, max(end.Offset, e.Offset); e.Offset > s.Base {
 			break
 		}
@@ -143,6 +172,7 @@ func (r *Reader) end(ctx context.Context, l Log) (End, error) {
 		epoch, err := strconv.ParseInt(fields[i], 10, 32)
 		if start, startErr := strconv.ParseInt(fields[i+1], 10, 64); err == nil && startErr == nil && start <= end.Offset {
 			end.LeaderEpoch = max(end.LeaderEpoch, int32(epoch))
+			end.epochs = append(end.epochs, epochStart{int32(epoch), start})
 		}
 	}
 	return end, nil
