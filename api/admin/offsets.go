@@ -30,8 +30,46 @@ func (p topicPartition) compare(o topicPartition) int {
 	return cmp.Or(cmp.Compare(p.topic, o.topic), cmp.Compare(p.partition, o.partition))
 }
 
-// ListOffsets returns the committed offsets of a group.
+// ListOffsets returns the committed offsets of a group, or the partitions of topics.
 func (o *offsets) ListOffsets(ctx context.Context, req *adminpb.ListOffsetsRequest) (*adminpb.ListOffsetsResponse, error) {
+	if req.GetGroup() == "" && len(req.GetPartitions()) > 0 {
+		return o.listPartitions(ctx, req.GetPartitions()), nil
+	}
+	return o.listCommitted(ctx, req)
+}
+
+// listPartitions returns the wanted partitions that the brokers have. The result depends on no group's owner or state.
+func (o *offsets) listPartitions(ctx context.Context, wanted []*adminpb.TopicPartitions) *adminpb.ListOffsetsResponse {
+	resp := &adminpb.ListOffsetsResponse{}
+	found := map[topicPartition]*adminpb.PartitionOffset{}
+	var topics []string
+	for _, t := range wanted {
+		topics = append(topics, t.GetTopic())
+	}
+	logs, err := o.broker.logRanges(ctx, topics)
+	if err != nil {
+		resp.EndsUnknown = err.Error()
+	}
+	for topic, partitions := range logs {
+		for n, log := range partitions {
+			if isWanted(wanted, topic, n) {
+				found[topicPartition{topic, n}] = &adminpb.PartitionOffset{Topic: topic, Partition: n, Offset: -1, LeaderEpoch: -1, StartOffset: &log.Start, EndOffset: &log.End}
+			}
+		}
+	}
+	// Kafka allows a group with the empty id. If kcoord has one, its offsets are part of the result.
+	committed, _ := o.listCommitted(ctx, &adminpb.ListOffsetsRequest{Partitions: wanted})
+	for _, c := range committed.GetOffsets() {
+		found[topicPartition{c.Topic, c.Partition}] = c
+	}
+	for _, tp := range slices.SortedFunc(maps.Keys(found), topicPartition.compare) {
+		resp.Offsets = append(resp.Offsets, found[tp])
+	}
+	resp.EndsUnknown = cmp.Or(resp.EndsUnknown, committed.GetEndsUnknown())
+	return resp
+}
+
+func (o *offsets) listCommitted(ctx context.Context, req *adminpb.ListOffsetsRequest) (*adminpb.ListOffsetsResponse, error) {
 	d, err := askGroup[group.Observed](ctx, o.coordinator, group.Observe{Group: req.GetGroup()})
 	if err != nil {
 		return nil, err

@@ -17,6 +17,24 @@ import (
 // brokerIsDown matches a timeout and a refused connection. Either can come first.
 var brokerIsDown = regexp.MustCompile(`"ends_unknown":"the (broker does not answer|request to the broker failed)`)
 
+func TestListPartitionsWithoutGroup(t *testing.T) {
+	w := newHarness(t)
+	const request = `{"partitions":[{"topic":"orders","partitions":[0,1]},{"topic":"missing"}]}`
+	const first = `{"offsets":[{"topic":"orders","offset":"-1","leader_epoch":-1,"start_offset":"2","end_offset":"10"},`
+	if got := w.call("Offsets/ListOffsets", request); !strings.HasPrefix(got, first) || strings.Count(got, "topic") != 2 || strings.Contains(got, "unknown") {
+		t.Error(got)
+	}
+	w.commit("", 1, 4)
+	if got := w.call("Offsets/ListOffsets", request); !strings.HasPrefix(got, first) || !strings.Contains(got, `"lag":"6"`) {
+		t.Errorf("with offsets of the empty id: %s", got)
+	}
+	w.cluster.Close()
+	w.apiBroker.timeout = 200 * time.Millisecond
+	if got := w.call("Offsets/ListOffsets", request); !brokerIsDown.MatchString(got) {
+		t.Errorf("without a broker: %s", got)
+	}
+}
+
 // An offset beyond the end of the log must not look like a lag of 0.
 func TestListOffsets(t *testing.T) {
 	w := newHarness(t)

@@ -424,7 +424,8 @@ const (
 // whole or not at all.
 type OffsetsClient interface {
 	// ListOffsets lists the committed offsets of a group, sorted by topic and partition. It also returns the start and the
-	// end of each partition if the broker answers.
+	// end of each partition if the broker answers. A request with partitions and an empty group lists all of them that the
+	// brokers have. Their offset is -1, unless the group with the empty id has committed one.
 	ListOffsets(ctx context.Context, in *ListOffsetsRequest, opts ...grpc.CallOption) (*ListOffsetsResponse, error)
 	// PlanOffsets returns the changes that a request would make, without making them. Errors:
 	//
@@ -491,7 +492,8 @@ func (c *offsetsClient) ApplyOffsets(ctx context.Context, in *OffsetsPlan, opts 
 // whole or not at all.
 type OffsetsServer interface {
 	// ListOffsets lists the committed offsets of a group, sorted by topic and partition. It also returns the start and the
-	// end of each partition if the broker answers.
+	// end of each partition if the broker answers. A request with partitions and an empty group lists all of them that the
+	// brokers have. Their offset is -1, unless the group with the empty id has committed one.
 	ListOffsets(context.Context, *ListOffsetsRequest) (*ListOffsetsResponse, error)
 	// PlanOffsets returns the changes that a request would make, without making them. Errors:
 	//

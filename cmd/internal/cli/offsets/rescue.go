@@ -180,6 +180,10 @@ func compareWithTopics(ctx context.Context, api cli.API, copies []groupCopy) {
 			noted[change.Note][change.Topic] = true
 		}
 	}
+	maps.DeleteFunc(ends, func(_ string, known map[int32]int64) bool { return known != nil })
+	if topics := slices.Collect(maps.Keys(ends)); len(topics) > 0 {
+		cli.PrintWarnings([]string{"cannot tell whether the offsets fit these topics, because their ends are not known: " + firstOf(topics)})
+	}
 	if topics := slices.Collect(maps.Keys(noted[noPartition])); len(topics) > 0 {
 		cli.PrintWarnings([]string{"the brokers lack partitions of these topics, so their offsets cannot be copied: " + firstOf(topics)})
 	}
@@ -188,20 +192,20 @@ func compareWithTopics(ctx context.Context, api cli.API, copies []groupCopy) {
 	}
 }
 
-// endsOf returns the end offsets of a topic's partitions. The result is empty if the topic does not exist, and nil if
-// kcoord cannot tell. It asks for a plan, which changes nothing.
+// endsOf returns the end offsets of a topic's partitions at kcoord's brokers. The result is empty if the topic does not
+// exist, and nil if kcoord cannot tell.
 func endsOf(ctx context.Context, api cli.API, topic string) map[int32]int64 {
 	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
 	defer cancel()
-	plan, err := api.PlanOffsets(ctx, &adminpb.PlanOffsetsRequest{
-		Group: "kcoord-looks-for-partitions", Partitions: []*adminpb.TopicPartitions{{Topic: topic}}, Target: &adminpb.PlanOffsetsRequest_Latest{Latest: true},
-	})
-	if err != nil && status.Code(err) != codes.NotFound {
+	listed, err := api.ListOffsets(ctx, &adminpb.ListOffsetsRequest{Partitions: []*adminpb.TopicPartitions{{Topic: topic}}})
+	if err != nil || listed.GetEndsUnknown() != "" {
 		return nil
 	}
 	ends := map[int32]int64{}
-	for _, c := range plan.GetChanges() {
-		ends[c.GetPartition()] = c.GetNew()
+	for _, p := range listed.GetOffsets() {
+		if p.EndOffset != nil {
+			ends[p.GetPartition()] = p.GetEndOffset()
+		}
 	}
 	return ends
 }
