@@ -54,6 +54,6 @@ func TestRollbackReportReadsFollowers(t *testing.T) {
 	}
 
 	follower.Stop()
-	out := outputOf(t)(rig.Run(t, "downgrade", "--to", "3.4.0", "--source", string(leader.Direct)))
-	rig.Expect(t, out, `cannot read all followers of __consumer_offsets, partitions 0[,-]1`)
+	out := outputOf(t)(rig.Run(t, "downgrade", "--to", "4.4", "--source", string(leader.Direct)))
+	rig.Expect(t, out, `Cannot tell .*: cannot read all followers of __consumer_offsets, partitions 0[,-]1`)
 }

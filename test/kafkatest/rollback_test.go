@@ -29,7 +29,8 @@ import (
 
 // rollbackReport is the output of `kcoord downgrade --source`.
 type rollbackReport struct {
-	From                string
+	Verdict, From       string
+	Steps               []string
 	Records, Superseded int
 	Topics              []struct {
 		Name       string
@@ -52,7 +53,7 @@ type rollbackReport struct {
 	Damaged, Fatal []any
 }
 
-// checkRollback returns the report for a release. The exit code must be 3 if the report has losses, and 0 otherwise.
+// checkRollback returns the report for a release. The exit code must be 3 if the rollback is impossible or has losses, and 0 otherwise.
 func checkRollback(t *testing.T, release string, sources ...string) (r rollbackReport) {
 	t.Helper()
 	args := []string{"downgrade", "--to", release, "-o", "json"}
@@ -63,7 +64,11 @@ func checkRollback(t *testing.T, release string, sources ...string) (r rollbackR
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
-	if jsonErr := json.Unmarshal(out, &r); jsonErr != nil || cmd.ProcessState.ExitCode() != 3*min(len(r.Losses), 1) {
+	jsonErr, code := json.Unmarshal(out, &r), 0
+	if len(r.Losses) > 0 || r.Verdict == "impossible" {
+		code = 3
+	}
+	if jsonErr != nil || cmd.ProcessState.ExitCode() != code {
 		t.Fatalf("kcoord %s: %v: %s%s", args, errors.Join(err, jsonErr), &stderr, out)
 	}
 	return r
@@ -209,10 +214,42 @@ func expectSameReports(t *testing.T, release, address string, folders ...string)
 	rig.Retry(t, "the same reports", func() error {
 		r = checkRollback(t, release, address)
 		stored := checkRollback(t, release, folders...)
-		if stored.From = r.From; !reflect.DeepEqual(r, stored) {
+		if stored.Verdict, stored.From, stored.Steps = r.Verdict, r.From, r.Steps; !reflect.DeepEqual(r, stored) {
 			return fmt.Errorf("%s has\n%+v\nand the folders have\n%+v", address, r, stored)
 		}
 		return nil
 	})
 	return r
+}
+
+// TestRollbackThatKafkaRefuses checks the verdict for a finalized cluster, in which the advice to lower a feature would
+// only do harm.
+func TestRollbackThatKafkaRefuses(t *testing.T) {
+	b := sharedBroker().For(t)
+	name := "refused-" + rand.Text()[:8]
+	client := b.Direct.Franz(t, kgo.TransactionalID(name))
+	begin(t, client, b.NewTopic(), 0, "committed")
+	end(t, client, kgo.TryCommit)
+
+	r := checkRollback(t, "3.9.1", string(b.Direct))
+	if r.Verdict != "impossible" || len(r.Steps) > 0 {
+		t.Errorf("the report is %+v", r)
+	}
+	for _, l := range r.Losses {
+		if l.What == "previousProducerId" {
+			t.Errorf("no producer id has changed, but the report has %+v", l)
+		}
+	}
+	out, _ := rig.Run(t, "downgrade", "--to", "3.9.1", "--source", string(b.Direct), "-o", "wide")
+	rig.Expect(t, out, `\AA rollback to Kafka 3.9.1 is impossible: .* from 4.4-IV2 to 3.9-IV0`, `used transaction version 2, .*`+name)
+	out, err := brokerFeatures(t, b, "downgrade", "--unsafe", "--dry-run", "--feature", "metadata.version=21")
+	if err == nil {
+		t.Errorf("Kafka would lower metadata.version: %s", out)
+	}
+	rig.Expect(t, out, `Unsupported metadata.version downgrade from 33 to 21`)
+}
+
+// brokerFeatures runs kafka-features against a broker.
+func brokerFeatures(t *testing.T, b *rig.Broker, args ...string) (string, error) {
+	return rig.Tool(t, "org.apache.kafka.tools.FeatureCommand", append([]string{"--bootstrap-server", string(b.Direct)}, args...)...)
 }

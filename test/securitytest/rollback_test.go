@@ -52,5 +52,5 @@ func TestRollbackReportNeedsRead(t *testing.T) {
 	k.Grant(t, user, rig.OnTopic(offsets, kmsg.ACLOperationRead))
 	expectOutput(t, false, "does not let this user read "+transactions, nil, asUser...)
 	k.Grant(t, user, rig.OnTopic(transactions, kmsg.ACLOperationRead))
-	rig.Expect(t, expectOutput(t, false, "would lose data", nil, asUser...), `groups?: [^:]*`+name, `transactional ids?: [^:]*`+name)
+	rig.Expect(t, expectOutput(t, false, "is impossible", nil, asUser...), `groups?: [^:]*`+name, `transactional ids?: [^:]*`+name)
 }

@@ -15,15 +15,6 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// NoteFeatures takes the finalized levels of the cluster from the response of a broker.
-func (s *Survey) NoteFeatures(versions *kmsg.ApiVersionsResponse) {
-	for _, f := range versions.FinalizedFeatures {
-		if v, ok := mv.FromLevel(f.MaxVersionLevel); ok && f.Name == mv.FeatureName {
-			s.from, s.From = v, v.String()
-		}
-	}
-}
-
 // ReadTopic replays one replica of each partition of a running cluster. It returns the partitions with a follower that
 // it cannot read. The argument of progress grows from 0 to 1.
 func (s *Survey) ReadTopic(ctx context.Context, brokers *cluster.Client, log mv.Log, progress func(done float64)) (unchecked []int32, err error) {

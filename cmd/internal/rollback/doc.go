@@ -8,5 +8,6 @@
 //     the partition are lost with it.
 //   - A record that the release skips, or a field that it loses, is a loss only in the latest record of a key.
 //
-// Package metadataversion decides about each record.
+// Package metadataversion decides about each record. A [Survey] collects the results in a [Report]. [Obstacles] uses a
+// survey for a change of features in a running cluster.
 package rollback

@@ -11,6 +11,11 @@ import (
 
 // Report is the result. Its fields have the same names as those of kcoord's own DowngradePlan, where they mean the same.
 type Report struct {
+	Verdict   Verdict     `yaml:"verdict"`
+	Summary   Text        `yaml:"summary"` // the verdict as a sentence
+	Affected  []Affected  `yaml:"affected"`
+	Unchecked []Unchecked `yaml:"unchecked"`
+
 	From      string `yaml:"from"` // the cluster's metadata.version; empty if it is not known
 	To        string `yaml:"to"`
 	Tolerates bool   `yaml:"tolerates"`
@@ -30,12 +35,16 @@ type Report struct {
 	ConsumerGroups        []Text        `yaml:"consumer_groups"`
 
 	Steps []Text `yaml:"steps"`
-
-	from mv.Version // 0 if it is not known
 }
 
 // IsLossy reports whether the rollback would lose something.
 func (r *Report) IsLossy() bool { return len(r.Losses) > 0 || len(r.Damaged) > 0 }
+
+// Unchecked is something that the survey could not read.
+type Unchecked struct {
+	Reason Text `yaml:"reason"`
+	Advice Text `yaml:"advice"`
+}
 
 // Topic is a topic that the survey has read.
 type Topic struct {

@@ -2,49 +2,81 @@ package rollback
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 
-// steps says what to do before the rollback, in order.
-func (s *Survey) steps() (steps []Text) {
-	add := func(applies bool, format string, args ...any) {
-		if applies {
-			steps = append(steps, Text(fmt.Sprintf(format, args...)))
-		}
-	}
-	loses := func(typePrefix string) bool {
-		return slices.ContainsFunc(s.Losses, func(l Loss) bool {
-			return strings.HasPrefix(l.Type, typePrefix) && l.key.what == mv.WholeRecord && l.Records > l.Superseded+l.Tombstones
-		})
-	}
-	losesProducerFields := slices.ContainsFunc(s.Losses, func(l Loss) bool {
-		return l.key.what&(mv.PreviousProducerID|mv.NextProducerID|mv.NextProducerEpoch|mv.ClientTransactionVersion) != 0
-	})
-	release, fails := s.target.Release, len(s.FailedPartitions) > 0
+// firstTolerant is the oldest published release with KIP-915. The patch releases of 3.0 to 3.3 with it never appeared.
+var firstTolerant, _ = mv.ParseTarget("3.4.1")
 
-	add(len(s.Damaged) > 0, "Replace the damaged replicas with intact ones.")
-	add(slices.ContainsFunc(s.FailedPartitions, func(f FailedPartition) bool { return f.log == mv.GroupLog }),
-		"Save the offsets: copy the folders of __consumer_offsets. kcoord offsets import --from reads them.")
-	add(fails && !s.stopsTolerant, "Roll back to Kafka %s instead, which can load all these partitions (KIP-915).", release.Tolerant())
-	add(loses("ConsumerGroup"), "Restart the members of the consumer groups with group.protocol=classic. Their offsets stay, and so do those of empty groups.")
-	add(loses("StreamsGroup"), "Stop the applications of the streams groups, and start them with group.protocol=classic. Their offsets stay.")
-	add(loses("ShareGroup"), "Stop the consumers of the share groups, and delete these groups.")
-	add(losesProducerFields && s.target.Levels[mv.TransactionVersion] == 0,
-		"Run kafka-features.sh downgrade --feature transaction.version=0, and restart the transactional producers. This rewrites their records. The records of unused ids stay until they expire.")
-	add(losesProducerFields && s.target.Levels[mv.TransactionVersion] > 0, "Stop the transactional producers between two transactions.")
-	const compaction = "The cleaner leaves the active segment alone (segment.ms), and keeps tombstones for delete.retention.ms. Then run this check again."
-	add(fails && !s.stopsTolerant, "Go on to Kafka %s only after %s has overwritten the records that stop the load, and every replica has compacted them. "+
-		"A record whose type it does not know must be deleted before, with the present release. %s", release, release.Tolerant(), compaction)
-	add(fails && s.stopsTolerant, "Delete the groups or offsets whose records stop the load, and wait until every replica has compacted them. %s", compaction)
-	switch last := s.judge.last; {
-	case s.from > last:
-		add(true, "Lower metadata.version from %s to %s with kafka-features.sh, because Kafka %s does not start otherwise. "+
-			"Kafka refuses that if the records of its controller have changed in between.", s.from, last, release)
-	case s.from == 0:
-		add(true, "Check that metadata.version, or inter.broker.protocol.version with ZooKeeper, is at most %s. Kafka %s does not start otherwise.", last, release)
+// steps says what to do next. Kafka lowers a feature even if that stops clients. So the steps that do this appear only
+// when no client needs the feature any more. Package test/kafkatest carries out each step.
+func (s *Survey) steps() []Text {
+	switch fails := len(s.FailedPartitions) > 0; {
+	case fails && !s.stopsTolerant && s.judge.last >= mv.LowestLevel:
+		return []Text{Text(fmt.Sprintf("Choose Kafka %[1]s instead, which can load these partitions (KIP-915), and run this check with --to %[1]s.", firstTolerant.Release))}
+	case fails, len(s.Damaged) > 0:
+		return nil
+	}
+	if steps := s.clientSteps(); len(steps) > 0 {
+		return texts(append(steps, "Run this check again."))
+	}
+	if len(s.Unchecked) > 0 { // clients that the survey has missed may need the features
+		return nil
+	}
+	return texts(s.featureSteps())
+}
+
+// clientSteps returns the steps that move the clients to protocols that the older release has.
+func (s *Survey) clientSteps() (steps []string) {
+	if s.affected[consumerGroupsStop] != nil {
+		steps = append(steps, "Restart the consumers that use group.protocol=consumer with group.protocol=classic. "+
+			"If a group has no members, start one classic consumer in it for a moment. The offsets stay.")
+	}
+	if s.affected[streamsGroupsStop] != nil {
+		steps = append(steps, "Stop the applications that use group.protocol=streams. When their groups are empty, start them with group.protocol=classic. The offsets stay.")
+	}
+	if s.affected[shareGroupsStop] != nil {
+		steps = append(steps, "Stop the consumers of the share groups, and delete these groups with kafka-share-groups.sh --delete. Their progress is lost.")
+	}
+	if s.from == 0 || s.highest(mv.TransactionVersion) > 0 {
+		return steps
+	}
+	// Only a transaction of the older protocol resets an id's clientTransactionVersion, and only level 1 allows that.
+	level, hasIDs := s.levels[mv.TransactionVersion], s.affected[idsTooNew] != nil
+	switch {
+	case level > 1:
+		steps = append(steps, "Run kafka-features.sh downgrade --feature transaction.version=1.")
+	case level == 0 && hasIDs: // a failed write blocks its id until the broker loads it again
+		steps = append(steps, "Run kafka-features.sh upgrade --feature transaction.version=1, and restart the brokers one after the other.")
+	}
+	switch {
+	case hasIDs:
+		steps = append(steps, "Restart all transactional producers, and commit one transaction with each transactional id above.")
+	case level > 1:
+		steps = append(steps, "Restart all transactional producers.")
 	}
 	return steps
+}
+
+// featureSteps returns the steps that lower the cluster's levels to those with which the older release starts.
+func (s *Survey) featureSteps() []string {
+	var flags strings.Builder
+	for _, f := range mv.Features() {
+		if s.levels[f] > s.highest(f) {
+			fmt.Fprintf(&flags, " --feature %s=%d", f, s.highest(f))
+		}
+	}
+	if to := s.target.Version; s.from > to {
+		fmt.Fprintf(&flags, " --feature %s=%d", mv.FeatureName, to.Level())
+	}
+	if flags.Len() == 0 {
+		return nil
+	}
+	return []string{
+		"Run kafka-features.sh downgrade" + flags.String() + ".",
+		fmt.Sprintf("Wait until every broker and controller has a new .checkpoint file in __cluster_metadata-0. That takes up to "+
+			"metadata.log.max.snapshot.interval.ms, by default one hour. Before, Kafka %s replays the higher levels and does not start.", s.target.Release),
+	}
 }

@@ -31,23 +31,24 @@ type Survey struct {
 	planner *mv.Planner // sees the latest records, and finds the clients that cannot continue
 	tallies map[tallyKey]*tally
 
+	from    mv.Version // the cluster's metadata.version; 0 if it is not known
+	isNewer bool       // the cluster's metadata.version is higher than from, which is the latest known one
+	levels  mv.Levels  // of the cluster, if from is known
+
 	affected    map[Effect]*nameSet
 	hasVersion1 bool // an id in idsTooNew has transaction version 1, because a broker at that level has aborted its transaction
 
 	skipsFollowers bool
 
-	tolerant      *judge // the nearest release with KIP-915
+	tolerant      *judge // of firstTolerant
 	stopsTolerant bool   // a record stops even this release
 }
 
 // NewSurvey begins the survey for a rollback.
 func NewSurvey(to mv.Target) *Survey {
-	via := to
-	via.Release = to.Release.Tolerant()
-	via.Version, _ = mv.Parse(via.Release.String())
 	return &Survey{
 		Report: Report{To: to.String(), Tolerates: to.Release.Tolerates()},
-		target: to, judge: newJudge(to), tolerant: newJudge(via), planner: mv.NewPlanner(to, to), tallies: map[tallyKey]*tally{},
+		target: to, judge: newJudge(to), tolerant: newJudge(firstTolerant), planner: mv.NewPlanner(to, to), tallies: map[tallyKey]*tally{},
 		affected: map[Effect]*nameSet{},
 	}
 }
@@ -185,6 +186,7 @@ func (s *Survey) Finish() *Report {
 	for _, f := range plan.Fatal {
 		s.Fatal = append(s.Fatal, FatalClient{Text(f.Entity), Text(f.Member), f.ProducerID, f.InTransaction})
 	}
-	s.Steps = s.steps()
+	s.Affected = s.listAffected()
+	s.conclude()
 	return &s.Report
 }

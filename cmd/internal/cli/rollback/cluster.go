@@ -30,10 +30,14 @@ func readCluster(ctx context.Context, s *rollback.Survey, address, commandConfig
 		return err
 	}
 	conn.Close()
-	if isKcoord(ctx, account, address) { // it announces its own metadata.version
-		cli.PrintWarnings([]string{address + " is a kcoord: this report is about its brokers. For kcoord's own records, leave out --source"})
-	} else {
+	switch instance, err := instanceAt(ctx, account, address); {
+	case err != nil:
+		return fmt.Errorf("%s: %w: try again", address, err)
+	case instance == "":
 		s.NoteFeatures(conn.Versions)
+	default:
+		cli.PrintWarnings([]string{address + " is a kcoord: this report is about its brokers. For kcoord's own records, leave out --source"})
+		s.NoteUnchecked("this kcoord may show its own metadata.version instead of the cluster's", "Use a broker's own listener as --source.")
 	}
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), topiclog.LastFetchByName)
@@ -57,20 +61,22 @@ func readCluster(ctx context.Context, s *rollback.Survey, address, commandConfig
 		case err != nil:
 			return fmt.Errorf("%s: %w: try again, or use the brokers' folders as --source", address, err)
 		case len(unread) > 0:
-			progress.Warn("cannot read all followers of %s, %s: start their brokers, or use the folders as --source", log, cli.NamePartitions(unread))
+			reason := fmt.Sprintf("cannot read all followers of %s, %s", log, cli.NamePartitions(unread))
+			progress.Warn("%s: start their brokers, or use the folders as --source", reason)
+			s.NoteUnchecked(reason, "Start their brokers.")
 		}
 	}
 	return nil
 }
 
-func isKcoord(ctx context.Context, account upstream.Account, address string) bool {
+// instanceAt returns the instance of the kcoord at an address, or "" for a broker.
+func instanceAt(ctx context.Context, account upstream.Account, address string) (string, error) {
 	nc, err := account.Dial(ctx, address)
 	if err != nil {
-		return false
+		return "", err
 	}
 	defer nc.Close()
-	instance, _ := upstream.Instance(ctx, nc)
-	return instance != ""
+	return upstream.Instance(ctx, nc)
 }
 
 // sender implements ownership.Sender.

@@ -14,6 +14,8 @@ import (
 // maxDamaged limits the damaged places that a report lists.
 const maxDamaged = 100
 
+const addFolders = "Add the folders of the other brokers."
+
 // readFolders replays one replica of each partition in the log folders of brokers.
 func readFolders(ctx context.Context, s *rollback.Survey, paths []string) error {
 	folders, err := cli.OpenFolders(paths, logdir.OffsetsTopic, logdir.TransactionsTopic)
@@ -44,8 +46,10 @@ func readFolders(ctx context.Context, s *rollback.Survey, paths []string) error 
 		// A cluster creates these topics on first use, so this need not be a mistake.
 		if !slices.ContainsFunc(s.Topics, func(t rollback.Topic) bool { return t.Name == log.String() }) {
 			folders.Warn("no folder has %s, so the report does not cover it", log)
+			s.NoteUnchecked("no folder has "+log.String(), addFolders)
 		}
 	}
+	s.NoteUnchecked("kcoord does not read the cluster's metadata.version from folders", "Use a running broker as --source to see whether Kafka allows the rollback.")
 	return nil
 }
 
@@ -72,7 +76,11 @@ func readTopic(ctx context.Context, s *rollback.Survey, folders *cli.Folders, lo
 		}
 	}
 	count := census.Partitions(partitions)
-	s.Topics = append(s.Topics, rollback.Topic{Name: log.String(), Partitions: count, Missing: logdir.Missing(partitions, count)})
+	missing := logdir.Missing(partitions, count)
+	if len(missing) > 0 {
+		s.NoteUnchecked(cli.DescribeMissing(log.String(), missing, count), addFolders)
+	}
+	s.Topics = append(s.Topics, rollback.Topic{Name: log.String(), Partitions: count, Missing: missing})
 	return nil
 }
 

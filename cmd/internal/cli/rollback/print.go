@@ -26,49 +26,44 @@ func (p *printer) line(format string, args ...any) {
 
 // names lists the first of count groups or transactional ids.
 func (p *printer) names(log string, names []rollback.Text, count int) string {
-	var shown []string
-	for _, name := range names[:min(len(names), p.maxNames)] {
-		shown = append(shown, printName(name))
-	}
-	if count > len(shown) {
-		shown = append(shown, fmt.Sprintf("and %d more", count-len(shown)))
-	}
-	return table.Count(int64(count), entityNouns[log]) + ": " + strings.Join(shown, ", ")
+	return table.Count(int64(count), entityNouns[log]) + ": " + rollback.ListNames(names, count, p.maxNames)
 }
 
-func printName(name rollback.Text) string {
-	if name == "" {
-		return `""`
-	}
-	return table.Fit(table.Plain(string(name)), 249)
-}
-
-// format returns the report as text. With isWide, it has all names, and no line is wrapped.
+// format returns the report as text. With isWide, it has all names and the record types, and no line is wrapped.
 func format(r *rollback.Report, release mv.Release, isWide bool) string {
 	p := &printer{width: 80, maxNames: 10}
 	if isWide {
 		p.width, p.maxNames = math.MaxInt, math.MaxInt
 	}
-	p.line("Kafka %s would replay %s, of which %d are superseded.", release, table.Count(r.Records, "record"), r.Superseded)
-	for _, t := range r.Topics {
-		if len(t.Missing) > 0 {
-			p.line("Not checked: %s.", cli.DescribeMissing(t.Name, t.Missing, t.Partitions))
-		}
-	}
-	stopping := slices.DeleteFunc(slices.Clone(r.Losses), func(l rollback.Loss) bool { return !l.StopsLoad() })
-	p.losses("Cannot be loaded:", stopping)
-	p.failures(r.FailedPartitions)
-	p.losses("Would be lost:", slices.DeleteFunc(slices.Clone(r.Losses), func(l rollback.Loss) bool { return l.StopsLoad() }))
+	p.WriteString(string(r.Summary) + "\n") // never wrapped, because scripts read the first line
+	p.section("Affected:", len(r.Affected), func(i int) { p.line("  %s", r.Affected[i].Describe(p.maxNames)) })
+	p.clients(r)
 	p.section("Damaged places:", len(r.Damaged), func(i int) {
 		p.line("  %s", table.Plain(fmt.Sprintf("%s: byte %d: %s", r.Damaged[i].File, r.Damaged[i].Position, r.Damaged[i].Problem)))
 	})
-	if !r.IsLossy() {
-		p.line("Nothing would be lost.")
-	}
-	p.section("Harmless:", len(r.Ignored), func(i int) { p.line("  %s", r.Ignored[i].Reason) })
-	p.clients(r)
+	p.section("Not checked:", len(r.Unchecked), func(i int) { p.line("  %s. %s", r.Unchecked[i].Reason, r.Unchecked[i].Advice) })
 	p.section("Before the rollback:", len(r.Steps), func(i int) { p.line("  %d. %s", i+1, r.Steps[i]) })
+	switch {
+	case r.Verdict == rollback.Unknown:
+		p.WriteString("\nThe records that were checked would lose nothing.\n")
+	case r.Verdict == rollback.Safe && len(r.Steps) == 0:
+		p.WriteString("\n")
+		p.line("If you have just lowered a feature, first wait until every broker and controller has a new .checkpoint file in __cluster_metadata-0.")
+	}
+	if isWide {
+		p.records(r, release)
+	}
 	return p.String()
+}
+
+// records writes the losses by record type.
+func (p *printer) records(r *rollback.Report, release mv.Release) {
+	p.WriteString("\n")
+	p.line("Kafka %s would replay %s, of which %d are superseded.", release, table.Count(r.Records, "record"), r.Superseded)
+	p.losses("Cannot be loaded:", slices.DeleteFunc(slices.Clone(r.Losses), func(l rollback.Loss) bool { return !l.StopsLoad() }))
+	p.failures(r.FailedPartitions)
+	p.losses("Would be lost:", slices.DeleteFunc(slices.Clone(r.Losses), func(l rollback.Loss) bool { return l.StopsLoad() }))
+	p.section("Harmless:", len(r.Ignored), func(i int) { p.line("  %s", r.Ignored[i].Reason) })
 }
 
 func (p *printer) section(title string, items int, printItem func(i int)) {
@@ -119,9 +114,9 @@ func (p *printer) clients(r *rollback.Report) {
 	shown := r.Fatal[:min(len(r.Fatal), p.maxNames)]
 	p.section("Clients that cannot continue:", len(shown), func(i int) {
 		if f := shown[i]; f.Member != "" {
-			p.line("  member %s of group %s", printName(f.Member), printName(f.Entity))
+			p.line("  member %s of group %s", rollback.PrintName(f.Member), rollback.PrintName(f.Entity))
 		} else {
-			p.line("  producer %d of transactional id %s", f.ProducerID, printName(f.Entity))
+			p.line("  producer %d of transactional id %s", f.ProducerID, rollback.PrintName(f.Entity))
 		}
 	})
 	if more := r.FatalClients - int64(len(shown)); more > 0 {

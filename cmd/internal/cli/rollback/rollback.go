@@ -21,7 +21,7 @@ type Check struct {
 	Output        string
 }
 
-// Run prints the report. It returns a refusal if something would be lost.
+// Run prints the report. It returns a refusal if the rollback is impossible, or would lose something.
 func (c Check) Run(ctx context.Context) error {
 	to, err := mv.ParseTarget(c.To)
 	if err != nil {
@@ -40,8 +40,14 @@ func (c Check) Run(ctx context.Context) error {
 		return err
 	}
 	r := s.Finish()
-	if err := cli.PrintResult(os.Stdout, c.Output, r, format(r, to.Release, c.Output == "wide")); err != nil || !r.IsLossy() {
+	if err := cli.PrintResult(os.Stdout, c.Output, r, format(r, to.Release, c.Output == "wide")); err != nil {
 		return err
 	}
-	return cli.Refuse(fmt.Errorf("a rollback to Kafka %s would lose data, as listed in the report", to.Release))
+	switch r.Verdict {
+	case rollback.Impossible:
+		return cli.Refuse(fmt.Errorf("a rollback to Kafka %s is impossible, as the report explains", to.Release))
+	case rollback.Lossy:
+		return cli.Refuse(fmt.Errorf("a rollback to Kafka %s would lose data, as listed in the report", to.Release))
+	}
+	return nil
 }
