@@ -114,7 +114,8 @@ func (f follower) Leader(ctx context.Context, _ string, _ int32, req kmsg.Reques
 	case *kmsg.ListOffsetsRequest:
 		req.ReplicaID = debuggingReplica
 	case *kmsg.FetchRequest:
-		req.ReplicaID, req.ReplicaState.ID = debuggingReplica, debuggingReplica // version 15 has moved the field
+		// Version 15 has moved the replica id to a tagged field. kmsg would also send that in version 12, where brokers refuse it.
+		req.Version, req.ReplicaID = topiclog.LastFetchByName, debuggingReplica
 	}
 	return f.brokers.Send(ctx, f.node, req)
 }

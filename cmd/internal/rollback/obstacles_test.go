@@ -41,6 +41,9 @@ func (b *brokers) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Respo
 		if req.Version == 0 || req.Version > 12 {
 			b.t.Errorf("a fetch without a topic id has the version limit %d", req.Version)
 		}
+		if req.ReplicaState.ID != -1 {
+			b.t.Errorf("a fetch of version %d has a field of version 15", req.Version)
+		}
 		records := slices.Clone(b.topics[req.Topics[0].Topic])
 		for i := range records {
 			records[i].Offset, records[i].Headers = int64(i), []byte{0}
