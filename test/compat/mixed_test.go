@@ -17,14 +17,22 @@ import (
 	"github.com/kcoord/kcoord/test/rig"
 )
 
-// latestRelease is a commit in git's history.
-const latestRelease = "3e8f25a"
+// These releases are commits in git's history.
+const (
+	latestRelease         = "e65fcdbe"
+	releaseWithoutHistory = "3e8f25a"
+)
 
 // TestMixedQuorum upgrades a quorum one node at a time, while clients commit offsets. Each node leads at each stage.
 // A transaction stays open across each change, and writes through both followers, so the builds call each other.
-// Its offsets go back, so this build writes history records, which the release must replicate and keep.
+// Its offsets go back, so each leader that has a history writes records, which the other build must replicate and keep.
 func TestMixedQuorum(t *testing.T) {
-	release := buildRelease(t, latestRelease)
+	for _, commit := range []string{latestRelease, releaseWithoutHistory} {
+		t.Run(commit, func(t *testing.T) { upgradeQuorum(t, buildRelease(t, commit), commit != releaseWithoutHistory) })
+	}
+}
+
+func upgradeQuorum(t *testing.T, release string, hasHistory bool) {
 	b := rig.Kafka(t)
 	topic := b.NewTopic()
 	c := rig.NewQuorum(b, rig.Settings{"transaction.offset.commit.legacy": "allow"})
@@ -41,7 +49,9 @@ func TestMixedQuorum(t *testing.T) {
 		written = append(written, strconv.Itoa(len(written)))
 		return written[len(written)-1]
 	}
+	rewinds := -1 // the first commit is none
 	inTransactions := func(change func()) {
+		rewinds++
 		offset := int64(1000 - len(written))
 		for i, p := range producers {
 			p.Write(topic, next())
@@ -74,7 +84,9 @@ func TestMixedQuorum(t *testing.T) {
 					return err
 				})
 			})
-			if n.Executable == release {
+			if hasHistory {
+				expectRewinds(c, upgraded, rewinds)
+			} else if n.Executable == release {
 				expectOldLeader(c, upgraded)
 			}
 		}
@@ -82,10 +94,15 @@ func TestMixedQuorum(t *testing.T) {
 	if got := b.Committed(topic); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(written))) {
 		t.Errorf("committed records: %v, want %v", got, written)
 	}
-	c.Do("the history", func(leader *rig.Node) error {
-		out, err := leader.Admin("offsets", "history", "txn-0")
-		if err == nil && strings.Count(out, "rewind") < 2*len(c.Nodes) {
-			t.Errorf("the history lacks rewinds:\n%s", out)
+	expectRewinds(c, c.Leader(), 2*len(c.Nodes))
+}
+
+// expectRewinds asks a node for the history of the first producer's group. It must have at least this many rewinds.
+func expectRewinds(c *rig.Cluster, n *rig.Node, want int) {
+	c.Do("the rewinds in the history", func(*rig.Node) error {
+		out, err := n.Admin("offsets", "history", "txn-0")
+		if err == nil && strings.Count(out, "rewind") < want {
+			return fmt.Errorf("the history has fewer than %d rewinds:\n%s", want, out)
 		}
 		return err
 	})
