@@ -32,6 +32,12 @@ func writeData(t *testing.T, file string, isQuorum bool) {
 	s := newSite(t, dir, isQuorum)
 	ids, err := json.Marshal(s.fill())
 	rig.Check(t, errors.Join(err, os.WriteFile(filepath.Join(dir, "clients.json"), ids, 0o644)))
+	s.archive(dir, file)
+}
+
+// archive kills the node, and writes the site's folder to a file.
+func (s *site) archive(dir, file string) {
+	t := s.t
 	s.node.Kill()
 	s.broker.Stop()
 	var b bytes.Buffer
@@ -40,12 +46,18 @@ func writeData(t *testing.T, file string, isQuorum bool) {
 	rig.Check(t, os.WriteFile(file, b.Bytes(), 0o644))
 }
 
-func checkData(t *testing.T, file string, isQuorum bool) {
+// unpack returns a new folder with the contents of an archive.
+func unpack(t *testing.T, file string) string {
 	archive, err := zip.OpenReader(file)
 	rig.Check(t, err)
 	defer archive.Close()
 	dir := t.TempDir()
 	rig.Check(t, os.CopyFS(dir, archive))
+	return dir
+}
+
+func checkData(t *testing.T, file string, isQuorum bool) {
+	dir := unpack(t, file)
 	var c clients
 	ids, err := os.ReadFile(filepath.Join(dir, "clients.json"))
 	rig.Check(t, errors.Join(err, json.Unmarshal(ids, &c)))

@@ -5,7 +5,7 @@
 //
 //	go-api.gz      exported Go names, and the fields and methods of the internal types in their signatures
 //	*.txt          flags, settings, protos, metrics, JSON fields and exit codes, one promise per line
-//	*.zip          data folders that the release wrote
+//	*.zip          data folders that the release wrote; moves.zip also has a backup
 //
 // Additions always pass. If a test fails, restore the name or leave an alias. Never edit a release's files.
 //
@@ -16,5 +16,6 @@
 // Then set latestRelease in mixed_test.go. That test builds the release from git's history, and needs the tags kafka
 // and full.
 //
-// Release f91a498 has fewer files. It has no quorum, and CHANGELOG.md lists how 3e8f25a differs from it.
+// Releases before e65fcdbe have no moves, history or backups. Release f91a498 has even fewer files. It has no quorum,
+// and CHANGELOG.md lists how 3e8f25a differs from it.
 package compat

@@ -17,6 +17,7 @@ const (
 	leaderEpoch = 3 // a downgrade to 2.0 loses it
 	instanceID  = "reader-1"
 	never       = "2147483647"
+	century     = "52560000" // in minutes
 
 	abortInterval = "transaction.abort.timed.out.transaction.cleanup.interval.ms"
 )
@@ -55,11 +56,11 @@ type producer struct {
 
 // newSite starts only the broker. Offsets and ids do not expire, however old the data in dir is.
 func newSite(t *testing.T, dir string, isQuorum bool) *site {
-	s := &site{t: t, isQuorum: isQuorum, broker: rig.NewDev(t, rig.Settings{"data": filepath.Join(dir, "broker")})}
+	s := &site{t: t, isQuorum: isQuorum, broker: rig.NewDev(t, rig.Settings{"data": filepath.Join(dir, "broker"), "offsets.retention.minutes": century})}
 	s.broker.Start()
 	s.node = rig.NewNode(t, rig.Settings{
 		"data": filepath.Join(dir, "node"), "upstream": string(s.broker.Address), "gateway.listen": "0=" + freeport.Address(),
-		"group.initial.rebalance.delay.ms": "0", "offsets.retention.minutes": "52560000",
+		"group.initial.rebalance.delay.ms": "0", "offsets.retention.minutes": century,
 		abortInterval: never, "transaction.remove.expired.transaction.cleanup.interval.ms": never,
 	})
 	if s.Cluster = rig.Alone(s.node); isQuorum {

@@ -1,0 +1,188 @@
+package compat
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+// resets is enough events for a release to pack them into chunks.
+const resets = 40
+
+// pastCommands show the history. Their output must keep what the release has shown. Samples are thinned as they age,
+// so only a group with a single one shows its progress.
+var pastCommands = []string{
+	"offsets history solo --no-progress", "offsets history sampled", "groups history returned", "groups deleted", "txns explain fenced",
+}
+
+// past is what a release has told about its moves and its history.
+type past struct {
+	Former producer       // of an id that was then taken from the broker
+	Shown  map[string]any // the events or groups that each of pastCommands has listed
+}
+
+// TestReleasedMovesAndHistory opens kcoord's private records, in a data folder and in a backup of it.
+func TestReleasedMovesAndHistory(t *testing.T) {
+	eachRelease(t, "moves.zip", writeMoves, func(t *testing.T, file string) {
+		t.Run("folder", func(t *testing.T) {
+			s, p := openPast(t, unpack(t, file))
+			s.expectHistory(p)
+			// The give-back is overdue, unless the recording is less than a minute old.
+			rig.Await(t, "the end of the unfinished give-back", func() bool { return strings.Contains(s.node.Log(), "did not give up its partitions") })
+			s.expectOffset("readers", 10)
+			s.expectHandover(p.Former)
+		})
+		t.Run("backup", func(t *testing.T) {
+			dir := unpack(t, file)
+			rig.Check(t, os.RemoveAll(filepath.Join(dir, "node")))
+			rig.MustRun(t, "backup", "verify", filepath.Join(dir, "backup"))
+			rig.MustRun(t, "backup", "restore", filepath.Join(dir, "backup"), "--data", filepath.Join(dir, "node"))
+			s, p := openPast(t, dir)
+			s.expectHistory(p)
+		})
+	})
+}
+
+// newPastSite is like newSite, and its history does not expire.
+func newPastSite(t *testing.T, dir string) *site {
+	s := newSite(t, dir, false)
+	s.node.Settings["history.retention.ms"], s.node.Settings["history.sample.interval.ms"] = "3153600000000", "1000"
+	return s
+}
+
+func writeMoves(t *testing.T, file string) {
+	dir := t.TempDir()
+	s := newPastSite(t, dir)
+	rig.Check(t, s.broker.CreateTopic(topic))
+	atBroker := &site{t: t, Cluster: rig.Alone(s.broker)}
+	p := past{Former: atBroker.newProducer("taken")}
+	s.Start()
+	s.commit("returned", noMember, 20)
+	s.Admin("groups", "give-back", "returned", "--yes")
+	s.Admin("txns", "take", "taken", "--yes")
+	s.commit("deleted", noMember, 30)
+	s.Admin("groups", "delete", "deleted", "--yes")
+	s.newProducer("fenced")
+	s.newProducer("fenced")
+	s.commit("solo", noMember, 100+resets)
+	for i := range resets {
+		s.Admin("offsets", "set", "solo", topic+":0="+strconv.Itoa(99+resets-i), "--yes")
+	}
+	s.commit("sampled", noMember, 50)
+	rig.Await(t, "a sample", func() bool {
+		out, _ := s.node.Admin("offsets", "history", "sampled", "-o", "json")
+		return strings.Contains(out, "progress")
+	})
+	unpacked := s.historyBytes()
+	rig.Await(t, "the events to be old enough for chunks", func() bool { return s.historyBytes() < unpacked/2 })
+	p.Shown = s.showPast()
+	s.Admin("backup", "save", filepath.Join(dir, "backup"))
+
+	m := s.join()
+	s.commit("readers", m, 10)
+	interrupted := make(chan struct{})
+	go func() {
+		defer close(interrupted)
+		s.node.Admin("groups", "give-back", "readers", "--yes")
+	}()
+	rig.Await(t, "the give-back to wait for the member", func() bool {
+		resp, err := rig.Ask[*kmsg.HeartbeatResponse](s.node.Address, &kmsg.HeartbeatRequest{Group: "readers", MemberID: m.ID, Generation: m.Generation})
+		return err == nil && resp.ErrorCode == kerr.RebalanceInProgress.Code
+	})
+	told, err := json.Marshal(p)
+	rig.Check(t, errors.Join(err, os.WriteFile(filepath.Join(dir, "past.json"), told, 0o644)))
+	s.archive(dir, file)
+	<-interrupted
+}
+
+// historyBytes restarts the node, so that it packs and measures its history.
+func (s *site) historyBytes() (size int) {
+	s.node.Stop()
+	s.Start()
+	rig.Await(s.t, "the size of the history", func() bool {
+		_, value, _ := strings.Cut(scrape(s.t, s.node), "\nkcoord_history_bytes ")
+		fmt.Sscan(value, &size)
+		return size > 0
+	})
+	return size
+}
+
+func (s *site) showPast() map[string]any {
+	shown := map[string]any{}
+	for _, command := range pastCommands {
+		s.Do(command, func(n *rig.Node) error {
+			out, err := n.Admin(strings.Fields(command + " -o json")...)
+			var document struct{ Events, Groups []any }
+			err = errors.Join(err, json.Unmarshal([]byte(out), &document))
+			shown[command] = append(document.Events, document.Groups...)
+			return err
+		})
+	}
+	return shown
+}
+
+func openPast(t *testing.T, dir string) (s *site, p past) {
+	told, err := os.ReadFile(filepath.Join(dir, "past.json"))
+	rig.Check(t, errors.Join(err, json.Unmarshal(told, &p)))
+	s = newPastSite(t, dir)
+	s.Start()
+	return s, p
+}
+
+func (s *site) expectHistory(p past) {
+	s.t.Helper()
+	s.expectOffset("returned", 20)
+	for command, got := range s.showPast() {
+		if want := p.Shown[command]; want == nil || !includes(got, want) {
+			s.t.Errorf("%s shows %v, but the release has shown %v", command, got, want)
+		}
+	}
+	s.Admin("groups", "restore", "deleted", "--yes")
+	s.expectOffset("deleted", 30)
+}
+
+// includes reports whether a JSON value has all fields and elements of another one. Sentences may be reworded.
+func includes(got, want any) bool {
+	switch want := want.(type) {
+	case map[string]any:
+		fields, _ := got.(map[string]any)
+		for name, field := range want {
+			if name != "words" && name != "detail" && !includes(fields[name], field) {
+				return false
+			}
+		}
+		return true
+	case []any:
+		elements, _ := got.([]any)
+		for _, element := range want {
+			if !slices.ContainsFunc(elements, func(e any) bool { return includes(e, element) }) {
+				return false
+			}
+		}
+		return true
+	}
+	return got == want
+}
+
+// expectHandover checks that the producer from before the take gets the id that kcoord has issued for it.
+func (s *site) expectHandover(former producer) {
+	s.t.Helper()
+	resp := ask(s, &kmsg.InitProducerIDRequest{
+		Version: 4, TransactionalID: &former.Name, TransactionTimeoutMillis: 1, ProducerID: former.ID, ProducerEpoch: former.Epoch,
+	}, func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })
+	if resp.ProducerID == former.ID {
+		s.t.Errorf("the producer keeps the broker's producer id %d", former.ID)
+	}
+	s.expectTransaction(producer{former.Name, resp.ProducerID, resp.ProducerEpoch}, "Empty")
+}
