@@ -29,8 +29,7 @@ type Plan struct {
 	From, To Target
 	// Between contains the versions that are not backward compatible, above the version of To and up to that of From.
 	Between []Version
-	// Via is an intermediate release of Kafka. Downgrade to it first, because the target's release does not tolerate
-	// newer records. Via is zero if this step is not necessary.
+	// Via is the nearest release of Kafka that tolerates newer records. It is zero if the target's release does.
 	Via Release
 
 	Records, Rewritten, Deleted int64
@@ -181,16 +180,13 @@ func (p *Plan) NameConsumerGroups(limit int) string {
 	return fmt.Sprintf("%s would be deleted, but not the committed offsets: %s", table.Count(p.DeletedConsumerGroups, "consumer group"), strings.Join(names, ", "))
 }
 
-// Steps returns the steps to a release that does not tolerate newer records, or nil if no detour is needed.
+// Steps says what to do before the brokers go back to a release that does not tolerate newer records. It returns nil
+// for other releases.
 func (p *Plan) Steps() []string {
 	if p.Via == (Release{}) {
 		return nil
 	}
-	first := fmt.Sprintf("run kcoord downgrade --to %s and start Kafka %s, which skips record types and tagged fields that it does not know (KIP-915)", p.Via, p.Via)
-	if p.Via.last.Release() == p.To.Release.last.Release() && p.To.Release.Patch < 0 {
-		return []string{first, fmt.Sprintf("stay on that release: Kafka %s before %s cannot load a partition that holds a newer record, and serves it as if it were empty", p.To.Release, p.Via)}
-	}
-	return []string{first, fmt.Sprintf("when Kafka has compacted the log, run kcoord downgrade --to %s", target(p.To))}
+	return []string{"run kcoord downgrade --source BROKER --to " + target(p.To)}
 }
 
 // target returns the target as the command line accepts it.
@@ -267,8 +263,7 @@ func (p *Plan) writeClients(out io.Writer) {
 	}
 }
 
-// writeSteps writes whether the target's release tolerates newer records. If it does not, writeSteps also lists the
-// steps that lead to the target.
+// writeSteps writes whether the target's release tolerates newer records. If it does not, the steps follow.
 func (p *Plan) writeSteps(out io.Writer) {
 	steps := p.Steps()
 	switch {
@@ -276,7 +271,7 @@ func (p *Plan) writeSteps(out io.Writer) {
 	case len(steps) == 0:
 		fmt.Fprintf(out, "Kafka %s tolerates newer records (KIP-915).\n", p.To.Release)
 	default:
-		fmt.Fprintf(out, "Kafka %s does not tolerate newer records. Go through a release that does:\n", p.To.Release)
+		fmt.Fprintf(out, "Kafka %s does not tolerate newer records. Check the brokers before a rollback:\n", p.To.Release)
 	}
 	for i, s := range steps {
 		fmt.Fprintf(out, "  step %d: %s.\n", i+1, s)
