@@ -62,6 +62,8 @@ type Options struct {
 	// CurrentNode returns the Node behind Coordinator, for moves and the broker's names. nil: kcoord owns everything.
 	CurrentNode func() *coordinator.Node
 	Lag         *lag.Cache // shares the lag of groups with other readers; may be nil
+	// ClusterVersion returns the cluster's metadata.version, or "" if it is not known. nil: the broker is embedded.
+	ClusterVersion func() string
 }
 
 // node returns the Node behind Coordinator, or nil if there is none.
@@ -104,7 +106,7 @@ func New(o Options) *Server {
 		adminpb.RegisterHistoryServer(g, &historyService{coordinator: o.Coordinator, node: o.node, broker: o.Broker})
 		adminpb.RegisterLagsServer(g, lagService)
 		adminpb.RegisterMovesServer(g, &moves{node: o.CurrentNode, log: o.Log, draining: s.draining})
-		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, draining: s.draining})
+		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, clusterVersion: o.ClusterVersion, draining: s.draining})
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})
 		adminpb.RegisterQuorumServer(g, &quorumService{replica: o.Quorum, log: o.Log})
 		adminpb.RegisterBackupsServer(g, &backups{source: o.Backups, coordinator: o.Coordinator, log: o.Log, draining: s.draining, saving: saving})

@@ -26,8 +26,9 @@ type Versions interface {
 
 type versions struct {
 	adminpb.UnimplementedVersionsServer
-	versions Versions
-	draining chan struct{}
+	versions       Versions
+	clusterVersion func() string // may be nil
+	draining       chan struct{}
 }
 
 // progressInterval is the time between two messages about progress.
@@ -83,7 +84,21 @@ func (v *versions) PlanDowngrade(req *adminpb.PlanDowngradeRequest, stream grpc.
 	if err != nil {
 		return changeStatus(stream.Context(), err)
 	}
-	return stream.Send(&adminpb.PlanDowngradeResponse{Step: &adminpb.PlanDowngradeResponse_Plan{Plan: downgradePlan(plan)}})
+	return stream.Send(&adminpb.PlanDowngradeResponse{Step: &adminpb.PlanDowngradeResponse_Plan{Plan: downgradePlan(plan, v.unchangedCluster())}})
+}
+
+// unchangedCluster returns nil if there is no cluster apart from kcoord.
+func (v *versions) unchangedCluster() *adminpb.UnchangedCluster {
+	if v.clusterVersion == nil {
+		return nil
+	}
+	c := &adminpb.UnchangedCluster{MetadataVersion: v.clusterVersion(), Note: "This changes only kcoord's own records. "}
+	if c.MetadataVersion == "" {
+		c.Note += "The cluster keeps its metadata.version, which no broker has shown."
+	} else {
+		c.Note += "The cluster stays at metadata.version " + c.MetadataVersion + "."
+	}
+	return c
 }
 
 // throttle returns a function that sends the progress of a plan once per progressInterval, and at the end.
@@ -155,7 +170,7 @@ func (v *versions) Upgrade(ctx context.Context, req *adminpb.UpgradeRequest) (*a
 	if err != nil {
 		return nil, changeStatus(ctx, err)
 	}
-	return &adminpb.UpgradeResponse{From: now.Version.String(), To: t.Version.String(), Features: featureChanges(res.From, res.To)}, nil
+	return &adminpb.UpgradeResponse{From: now.Version.String(), To: t.Version.String(), Features: featureChanges(res.From, res.To), Cluster: v.unchangedCluster()}, nil
 }
 
 // changeStatus converts an error of Versions.Change or Versions.PlanDowngrade to a gRPC status.

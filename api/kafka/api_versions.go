@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/features"
 )
 
 // softwareName matches valid names and versions of client software (KIP-511).
@@ -150,9 +151,13 @@ func (c *conn) announcement() *announcement {
 	if a := c.port.announced.Load(); a != nil && a.brokerResponse == broker && a.finalizedEpoch == epoch {
 		return a
 	}
-	a := newAnnouncement(c.srv.apis, broker, c.srv.transactionVersion(finalized))
+	a := newAnnouncement(c.srv.apis, broker, c.srv.servedTransactionVersion(finalized))
 	a.finalizedEpoch = epoch
-	a.addFeatures(finalized, c.srv.announcedTransactionVersion(finalized, broker), c.srv.o.Embedded)
+	if c.srv.meansCluster() {
+		a.addClusterFeatures(c.srv.transactionVersion(finalized))
+	} else {
+		a.addFeatures(finalized, c.srv.announcedTransactionVersion(finalized, broker), c.srv.o.Embedded)
+	}
 	if c.srv.o.Embedded {
 		a.hideFromJava()
 		a.addOldLeaderEpochs()
@@ -182,10 +187,12 @@ func apiVersionsResponse(k *call.Call, resp group.Response, _ error) kmsg.Respon
 	return &out
 }
 
-// apiVersionsWithInstance adds the id of this kcoord process to the response. Only other kcoord processes get it.
+// apiVersionsWithInstance adds the id of this kcoord process and the broker's features to the response. Only other
+// kcoord processes get them.
 func (c *conn) apiVersionsWithInstance(k *call.Call, resp group.Response, err error) kmsg.Response {
-	out := apiVersionsResponse(k, resp, err)
-	upstream.SetInstance(out.(*kmsg.ApiVersionsResponse), c.srv.o.Instance)
+	out := apiVersionsResponse(k, resp, err).(*kmsg.ApiVersionsResponse)
+	upstream.SetInstance(out, c.srv.o.Instance)
+	features.AttachBroker(out, resp.(*announcement).brokerResponse)
 	return out
 }
 

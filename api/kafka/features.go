@@ -19,10 +19,28 @@ type Versions interface {
 	Change(ctx context.Context, c upgrade.Change) (*upgrade.Result, error)
 }
 
-// isOwnFeature reports whether kcoord decides a feature's level. kcoord decides all features of the coordinator's
-// records and protocols, because it may not support the broker's level. One of them is metadata.version: clients see
-// the version in which kcoord writes its records. The metadata.version of the broker's cluster concerns KRaft's
-// records, and is changed through the cluster's controllers. Features of KRaft belong to the broker if it has them. An
+// meansCluster reports whether clients see and change the cluster's features. Otherwise they see kcoord's own.
+func (s *Server) meansCluster() bool { return s.o.Features != nil && s.o.Features.MeansCluster() }
+
+// addClusterFeatures adds the broker's features. Clients choose their protocol by transaction.version, so they see
+// level 2 only if kcoord serves it. The levels 0 and 1 have the same protocol. The epoch is as in addFeatures.
+func (a *announcement) addClusterFeatures(ownTransactionVersion int16) {
+	broker := a.brokerResponse
+	if broker == nil || broker.FinalizedFeaturesEpoch < 0 {
+		return
+	}
+	a.resp.FinalizedFeaturesEpoch = broker.FinalizedFeaturesEpoch + a.finalizedEpoch
+	a.resp.SupportedFeatures, a.resp.FinalizedFeatures = broker.SupportedFeatures, slices.Clone(broker.FinalizedFeatures)
+	for i := range a.resp.FinalizedFeatures {
+		if f := &a.resp.FinalizedFeatures[i]; f.Name == metadataversion.TransactionVersion.String() {
+			f.MaxVersionLevel = min(f.MaxVersionLevel, max(ownTransactionVersion, 1))
+			f.MinVersionLevel = min(f.MinVersionLevel, f.MaxVersionLevel)
+		}
+	}
+}
+
+// isOwnFeature reports whether kcoord decides a feature's level, if clients see kcoord's own features. These are the
+// features of the coordinator's records and protocols. Features of KRaft belong to the broker if it has them. An
 // embedded broker has none. Any other broker decides the features of share groups and streams groups.
 func (a *announcement) isOwnFeature(f metadataversion.Feature) bool {
 	switch f {
@@ -107,6 +125,15 @@ func (s *Server) transactionVersion(f *upgrade.Finalized) int16 {
 		return s.o.TransactionVersion
 	}
 	return min(f.Levels[metadataversion.TransactionVersion], s.o.TransactionVersion)
+}
+
+// servedTransactionVersion returns the highest transaction version whose Produce is announced. Like Kafka, kcoord keeps
+// serving version 2 after the cluster has gone back to level 1, because running franz-go producers never switch back.
+func (s *Server) servedTransactionVersion(f *upgrade.Finalized) int16 {
+	if own := s.transactionVersion(f); own != 1 || !s.meansCluster() {
+		return own
+	}
+	return s.o.TransactionVersion
 }
 
 // announcedTransactionVersion returns the transaction.version that clients see. They use it for the broker's

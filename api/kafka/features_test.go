@@ -2,12 +2,15 @@ package kafka
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/featureupdate"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -104,5 +107,45 @@ func TestTransactionVersionSuitsTheBroker(t *testing.T) {
 		if got := s.announcedTransactionVersion(nil, broker); got != c.want {
 			t.Errorf("%+v: %d", c, got)
 		}
+	}
+}
+
+// clusterGuard means the cluster, and refuses everything.
+type clusterGuard struct{}
+
+func (clusterGuard) MeansCluster() bool                                { return true }
+func (clusterGuard) Do(context.Context, features.Call) (string, error) { return "No.", nil }
+
+func TestClusterFeaturesAreAnnounced(t *testing.T) {
+	for _, c := range []struct{ cluster, own, setting, shown, served int16 }{
+		{2, 2, 2, 2, 2}, {3, 2, 2, 2, 2}, {1, 2, 2, 1, 2}, {0, 2, 2, 0, 2},
+		{2, 1, 2, 1, 2}, {2, 0, 2, 1, 0}, {0, 0, 2, 0, 0}, {2, 2, 1, 1, 1}, {1, 1, 1, 1, 1},
+	} {
+		broker := &kmsg.ApiVersionsResponse{FinalizedFeaturesEpoch: 5, FinalizedFeatures: []kmsg.ApiVersionsResponseFinalizedFeature{
+			{Name: "metadata.version", MaxVersionLevel: 21}, {Name: "transaction.version", MinVersionLevel: c.cluster, MaxVersionLevel: c.cluster},
+		}}
+		s, own := &Server{o: Options{TransactionVersion: c.setting, Features: clusterGuard{}}}, newFinalizer().now
+		own.Levels[metadataversion.TransactionVersion] = c.own
+		a := &announcement{brokerResponse: broker, finalizedEpoch: own.Epoch}
+		a.addClusterFeatures(s.transactionVersion(&own))
+		m := levels(&a.resp)
+		if len(m) != 2 || m["metadata.version"] != 21 || m["transaction.version"] != c.shown || a.resp.FinalizedFeaturesEpoch != 12 {
+			t.Errorf("%+v: %v in epoch %d", c, m, a.resp.FinalizedFeaturesEpoch)
+		}
+		if got := s.servedTransactionVersion(&own); got != c.served || levels(broker)["transaction.version"] != c.cluster {
+			t.Errorf("%+v: kcoord serves %d, and the broker's response has %v", c, got, levels(broker))
+		}
+	}
+}
+
+// A follower relays the request only if it does not mean the cluster. The leader cannot ask in the client's name.
+func TestRelayedUpdateDoesNotPassForTheCluster(t *testing.T) {
+	v := newFinalizer()
+	s := newTestServer(t, replyOK, func(o *Options) { o.Versions, o.Features = v, clusterGuard{} })
+	req := updateOf(featureupdate.SafeDowngrade, "transaction.version", 1)
+	req.Version = 2
+	answer, err := s.srv.Answer(t.Context(), nil, "127.0.0.1:1", "", kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)[4:])
+	if err != nil || !strings.Contains(string(answer), "the same features.scope") || v.Finalized().Epoch != 7 {
+		t.Errorf("%q, %v, %+v", answer, err, v.Finalized())
 	}
 }

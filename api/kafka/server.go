@@ -18,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/legacy"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -26,6 +27,8 @@ type Options struct {
 	Coordinator  Coordinator
 	Transactions Transactions
 	Versions     Versions // nil: no version is finalized
+	// Features lets ApiVersions and UpdateFeatures concern the cluster. With nil, they concern Versions.
+	Features features.Guard
 	// Quorum replaces Coordinator and Transactions. It is nil if kcoord runs alone.
 	Quorum Quorum
 	// OffsetsPartitions is the number of partitions of __consumer_offsets.

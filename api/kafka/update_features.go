@@ -14,17 +14,12 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/internal/featureupdate"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/metadataversion"
-)
-
-// Types of an update (KIP-778).
-const (
-	upgradeOnly     = 1
-	safeDowngrade   = 2
-	unsafeDowngrade = 3
 )
 
 // updateFeatures handles UpdateFeatures requests. Differences between versions:
@@ -32,16 +27,70 @@ const (
 //	0  AllowDowngrade (KIP-584), which stands for a safe downgrade
 //	1  upgrade types, and ValidateOnly (KIP-778)
 //	2  no results for single features (KIP-1022)
-//
-// As in Kafka, either all updates are made or none. A safe downgrade loses no stored data. Kafka does not support
-// unsafe downgrades. kcoord does, and writes a checkpoint first. The response is sent when the version has changed.
-// Records are rewritten later. The broker gets requests that only name share.version and streams.version.
 func (c *conn) updateFeatures(k *call.Call, body []byte) error {
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.Version = k.Version
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
+	if !c.srv.meansCluster() {
+		return c.updateOwnFeatures(k, req)
+	}
+	resp, err := c.updateClusterFeatures(k, req)
+	if err == nil {
+		k.CountError(resp.ErrorCode)
+		k.CompleteWith(resp)
+	}
+	return err
+}
+
+// updateClusterFeatures passes a request to the cluster, unless kcoord's guard refuses it.
+func (c *conn) updateClusterFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
+	if c.isRelayed { // the client's own connection to a broker is on the follower
+		return featureupdate.Refuse(req, kerr.InvalidRequest, "Nothing was changed, because this node of kcoord does not pass the request to the cluster. "+
+			"Run the same release with the same features.scope on all nodes."), nil
+	}
+	_, last, err := c.BrokerVersions(kmsg.UpdateFeatures)
+	switch {
+	case errors.Is(err, kerr.UnsupportedVersion), err == nil && last < 1:
+		return featureupdate.Refuse(req, kerr.UnsupportedVersion, "Brokers before Kafka 3.3 have no features that can be changed."), nil
+	case err != nil:
+		return nil, err
+	}
+	by, err := c.Caller()
+	if err != nil {
+		return nil, err
+	}
+	req.Version = min(req.Version, last)
+	return featureupdate.Handler{Guard: c.srv.o.Features, By: by, Forward: k.ForwardAsIs, AwaitShown: c.srv.awaitShown}.Handle(c.Context(), req)
+}
+
+// awaitShown waits until all ports of this node announce the levels of a request, or until ctx ends.
+func (s *Server) awaitShown(ctx context.Context, r features.Request) {
+	up := s.o.Upstream
+	for {
+		isShown := r.IsShownBy(up.Versions())
+		for _, id := range up.Live() {
+			n := up.Node(id)
+			n.Lost() // starts a check
+			isShown = isShown && (n.Down(ctx) != nil || r.IsShownBy(n.Versions(ctx)))
+		}
+		if isShown {
+			return
+		}
+		up.Topics().Changed(false) // starts a refresh
+		select {
+		case <-time.After(50 * time.Millisecond):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// updateOwnFeatures changes only kcoord's records. As in Kafka, either all updates are made or none. A safe downgrade
+// loses no stored data, and an unsafe one writes a checkpoint first. The response is sent when the version has changed.
+// Records are rewritten later. The broker gets requests that only name share.version and streams.version.
+func (c *conn) updateOwnFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) error {
 	if !c.srv.o.Embedded && updatesOnlyBrokerGroups(req) {
 		resp, err := k.ForwardAsIs(req)
 		if err == nil {
@@ -113,18 +162,12 @@ func (u *featureUpdate) plan(now upgrade.Finalized, a *announcement) (c upgrade.
 	c.DryRun = u.req.ValidateOnly
 	for i := range u.req.FeatureUpdates {
 		f := &u.req.FeatureUpdates[i]
-		kind := f.UpgradeType
-		if u.req.Version == 0 {
-			kind = upgradeOnly
-			if f.AllowDowngrade {
-				kind = safeDowngrade
-			}
-		}
-		c.Force = c.Force || kind == unsafeDowngrade
+		kind := featureupdate.TypeOf(u.req.Version, f)
+		c.Force = c.Force || kind == featureupdate.UnsafeDowngrade
 		switch {
 		case named[f.Feature]:
 			u.refuse(f.Feature, "The request contains the feature twice.")
-		case kind < upgradeOnly || kind > unsafeDowngrade:
+		case kind < featureupdate.Upgrade || kind > featureupdate.UnsafeDowngrade:
 			u.refuse(f.Feature, "The controller does not support the given upgrade type.")
 		case f.MaxVersionLevel < 0:
 			u.refuse(f.Feature, "A feature version cannot be less than 0.")
@@ -165,12 +208,12 @@ func (u *featureUpdate) planFeature(f *kmsg.UpdateFeaturesRequestFeatureUpdate, 
 		}
 		current, to.Levels[feature] = now.Levels[feature], f.MaxVersionLevel
 	case isOfBrokerGroups(f.Feature):
-		if a.brokerLevel(f.Feature) != f.MaxVersionLevel {
+		if features.Level(&a.resp, f.Feature) != f.MaxVersionLevel {
 			u.refuse(f.Feature, "The broker manages this feature: change it without other features.")
 		}
 		return
 	case a.brokerFeatures[f.Feature]:
-		if a.brokerLevel(f.Feature) != f.MaxVersionLevel {
+		if features.Level(&a.resp, f.Feature) != f.MaxVersionLevel {
 			u.refuse(f.Feature, "KRaft manages this feature: change it with --bootstrap-controller.")
 		}
 		return
@@ -182,20 +225,11 @@ func (u *featureUpdate) planFeature(f *kmsg.UpdateFeaturesRequestFeatureUpdate, 
 		u.mainFeature = f.Feature
 	}
 	switch {
-	case f.MaxVersionLevel < current && kind == upgradeOnly:
+	case f.MaxVersionLevel < current && kind == featureupdate.Upgrade:
 		u.refuse(f.Feature, "Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
-	case f.MaxVersionLevel > current && kind != upgradeOnly:
+	case f.MaxVersionLevel > current && kind != featureupdate.Upgrade:
 		u.refuse(f.Feature, "Can't downgrade to a newer version.")
 	}
-}
-
-func (a *announcement) brokerLevel(name string) int16 {
-	for _, f := range a.resp.FinalizedFeatures {
-		if f.Name == name {
-			return f.MaxVersionLevel
-		}
-	}
-	return 0
 }
 
 // withResult returns the update with the result of the change.

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/api/kafka/internal/featureupdate"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -15,7 +16,7 @@ func updateOf(kind int8, of ...any) *kmsg.UpdateFeaturesRequest {
 	req.TimeoutMillis = 1000
 	for i := 0; i < len(of); i += 2 {
 		f := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-		f.Feature, f.MaxVersionLevel, f.UpgradeType, f.AllowDowngrade = of[i].(string), int16(of[i+1].(int)), kind, kind == safeDowngrade
+		f.Feature, f.MaxVersionLevel, f.UpgradeType, f.AllowDowngrade = of[i].(string), int16(of[i+1].(int)), kind, kind == featureupdate.SafeDowngrade
 		req.FeatureUpdates = append(req.FeatureUpdates, f)
 	}
 	return req
@@ -32,23 +33,23 @@ func TestUpdateFeatures(t *testing.T) {
 		to   metadataversion.Version // 0: unchanged
 		tv   int16
 	}{
-		{"safe downgrade", updateOf(safeDowngrade, mv, 30), false, 0, "", metadataversion.V4_3_IV0, 2},
-		{"validated", updateOf(safeDowngrade, mv, 30), true, 0, "", 0, 2},
-		{"lossy", updateOf(safeDowngrade, mv, 20), false, 95, "would lose what is stored", 0, 2},
-		{"forced", updateOf(unsafeDowngrade, mv, 20), false, 0, "", metadataversion.V3_8_IV0, 0},
-		{"forced, validated", updateOf(unsafeDowngrade, mv, 20), true, 0, "", 0, 2},
-		{"not said to be one", updateOf(upgradeOnly, mv, 20), false, 95, "Can't downgrade the version", 0, 2},
-		{"to a newer one", updateOf(safeDowngrade, mv, 99), false, 95, "from 1 to 33", 0, 2},
-		{"unchanged", updateOf(upgradeOnly, mv, 33, tv, 2), false, 0, "", 0, 2},
-		{"feature", updateOf(safeDowngrade, tv, 1), false, 0, "", 0, 1},
-		{"disabled", updateOf(safeDowngrade, tv, 0), false, 0, "", 0, 0},
-		{"no such level", updateOf(upgradeOnly, tv, 3), false, 95, "from 0 to 2", 0, 2},
-		{"negative", updateOf(safeDowngrade, tv, -1), false, 95, "less than 0", 0, 2},
-		{"no such feature", updateOf(upgradeOnly, "left.version", 1), false, 95, "no such feature", 0, 2},
-		{"twice", updateOf(safeDowngrade, tv, 1, tv, 0), false, 95, "twice", 0, 2},
-		{"all or none", updateOf(safeDowngrade, tv, 1, "left.version", 0), false, 95, "no such feature", 0, 2},
-		{"mixed owners", updateOf(safeDowngrade, tv, 1, "streams.version", 7), false, 95, "without other features", 0, 2},
-		{"the broker's", updateOf(safeDowngrade, "kraft.version", 0), false, 95, "KRaft manages this feature", 0, 2},
+		{"safe downgrade", updateOf(featureupdate.SafeDowngrade, mv, 30), false, 0, "", metadataversion.V4_3_IV0, 2},
+		{"validated", updateOf(featureupdate.SafeDowngrade, mv, 30), true, 0, "", 0, 2},
+		{"lossy", updateOf(featureupdate.SafeDowngrade, mv, 20), false, 95, "would lose what is stored", 0, 2},
+		{"forced", updateOf(featureupdate.UnsafeDowngrade, mv, 20), false, 0, "", metadataversion.V3_8_IV0, 0},
+		{"forced, validated", updateOf(featureupdate.UnsafeDowngrade, mv, 20), true, 0, "", 0, 2},
+		{"not said to be one", updateOf(featureupdate.Upgrade, mv, 20), false, 95, "Can't downgrade the version", 0, 2},
+		{"to a newer one", updateOf(featureupdate.SafeDowngrade, mv, 99), false, 95, "from 1 to 33", 0, 2},
+		{"unchanged", updateOf(featureupdate.Upgrade, mv, 33, tv, 2), false, 0, "", 0, 2},
+		{"feature", updateOf(featureupdate.SafeDowngrade, tv, 1), false, 0, "", 0, 1},
+		{"disabled", updateOf(featureupdate.SafeDowngrade, tv, 0), false, 0, "", 0, 0},
+		{"no such level", updateOf(featureupdate.Upgrade, tv, 3), false, 95, "from 0 to 2", 0, 2},
+		{"negative", updateOf(featureupdate.SafeDowngrade, tv, -1), false, 95, "less than 0", 0, 2},
+		{"no such feature", updateOf(featureupdate.Upgrade, "left.version", 1), false, 95, "no such feature", 0, 2},
+		{"twice", updateOf(featureupdate.SafeDowngrade, tv, 1, tv, 0), false, 95, "twice", 0, 2},
+		{"all or none", updateOf(featureupdate.SafeDowngrade, tv, 1, "left.version", 0), false, 95, "no such feature", 0, 2},
+		{"mixed owners", updateOf(featureupdate.SafeDowngrade, tv, 1, "streams.version", 7), false, 95, "without other features", 0, 2},
+		{"the broker's", updateOf(featureupdate.SafeDowngrade, "kraft.version", 0), false, 95, "KRaft manages this feature", 0, 2},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			for version := int16(0); version <= 2; version++ {
@@ -56,7 +57,7 @@ func TestUpdateFeatures(t *testing.T) {
 				s := newTestServer(t, replyOK, func(o *Options) { o.Versions = v })
 				tc.req.ValidateOnly = tc.dry
 				// Version 0 has neither ValidateOnly nor unsafe downgrades.
-				unsupported := version == 0 && (tc.dry || tc.req.FeatureUpdates[0].UpgradeType == unsafeDowngrade)
+				unsupported := version == 0 && (tc.dry || tc.req.FeatureUpdates[0].UpgradeType == featureupdate.UnsafeDowngrade)
 				if unsupported {
 					continue
 				}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -32,6 +33,7 @@ type request struct {
 	Owners               []ownership.Question
 	BeginOffsets         *txn.BeginOffsets
 	Pass                 *txn.Pass
+	Features             *features.Call
 }
 
 type marker struct {
@@ -57,6 +59,9 @@ type response struct {
 	Passage txn.Passage
 	// IsAtBroker stands for ownership.ErrAtBroker. Failed is set too, for older releases.
 	IsAtBroker bool
+	// These fields answer Features. Only older releases set Failed for that call.
+	Refusal      string
+	HasNoVerdict bool
 }
 
 // link sends and receives the messages of one connection.

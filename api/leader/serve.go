@@ -8,6 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -25,6 +26,7 @@ type Term struct {
 	GroupSettingsChanged func(groups []string)
 	Owners               func(ctx context.Context, questions []ownership.Question) []ownership.Answer
 	Answer               func(ctx context.Context, client, principal string, frame []byte) ([]byte, error)
+	GuardFeatures        func(ctx context.Context, c features.Call) (refusal string, err error)
 }
 
 // Serve serves a follower's session until ctx ends or the connection breaks. It closes the connection.
@@ -91,6 +93,9 @@ func (f *follower) handle(req request) response {
 		f.term.GroupSettingsChanged(req.GroupSettingsChanged)
 	case req.Owners != nil && f.term.Owners != nil:
 		return response{Owners: f.term.Owners(f.link.ctx, req.Owners)}
+	case req.Features != nil && f.term.GuardFeatures != nil:
+		refusal, err := f.term.GuardFeatures(f.link.ctx, *req.Features)
+		return response{Refusal: refusal, HasNoVerdict: err != nil}
 	case req.Kafka != nil:
 		frame, err := f.term.Answer(f.link.ctx, req.Kafka.Client, req.Kafka.Principal, req.Kafka.Frame)
 		return response{Frame: frame, Failed: err != nil}

@@ -11,6 +11,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -162,6 +163,18 @@ func (s *Session) GroupSettingsChanged(groups []string) {
 // TopicsChanged tells the leader that a client has changed topics through this node.
 func (s *Session) TopicsChanged(deleted bool) {
 	_, _ = s.call(request{TopicsChanged: &topicsChanged{deleted}}) // after a failure, the leader's next refresh finds the change
+}
+
+// GuardFeatures lets the leader do one step of a change of the cluster's features.
+func (s *Session) GuardFeatures(ctx context.Context, c features.Call) (refusal string, err error) {
+	resp, err := s.callUntil(ctx.Done(), request{Features: &c})
+	switch {
+	case resp.Failed:
+		return "Nothing was changed, because the leader of kcoord's quorum runs an older release. Upgrade all nodes first.", nil
+	case resp.HasNoVerdict:
+		return "", coordinator.ErrNotCoordinator
+	}
+	return resp.Refusal, err
 }
 
 // Answer returns the leader's response to a Kafka request of the client at host:port. The frames have no length prefix.

@@ -1,8 +1,10 @@
 package leader
 
 import (
+	"context"
 	"errors"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -11,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -177,4 +180,34 @@ func (brokersID) Txn(req txn.Request, reply func(txn.Response, error)) {
 		return
 	}
 	reply(nil, coordinator.ErrAtBroker)
+}
+
+func TestGuardFeatures(t *testing.T) {
+	guard := func(_ context.Context, c features.Call) (string, error) {
+		if c.Step == features.Follow {
+			return "", coordinator.ErrLoading
+		}
+		return c.Request.Principal, nil
+	}
+	for _, c := range []struct {
+		term  Term
+		step  features.Step
+		want  string
+		fails bool
+	}{
+		{Term{GuardFeatures: guard}, features.Begin, "User:alice", false},
+		{Term{GuardFeatures: guard}, features.Follow, "", true},
+		{Term{}, features.Begin, "runs an older release", false},
+	} {
+		near, far := net.Pipe()
+		go c.term.Serve(t.Context(), far)
+		s, err := Open(t.Context(), near)
+		if err != nil {
+			t.Fatal(err)
+		}
+		refusal, err := s.GuardFeatures(t.Context(), features.Call{Step: c.step, Request: features.Request{Principal: "User:alice"}})
+		if !strings.Contains(refusal, c.want) || (err != nil) != c.fails {
+			t.Errorf("step %d: got %q and %v", c.step, refusal, err)
+		}
+	}
 }

@@ -37,8 +37,8 @@ type commands struct {
 	Quorum    quorum.Command            `cmd:"" help:"Describe a quorum, change its voters or its leader, or recover it."`
 	Storage   quorum.StorageCommand     `cmd:"" help:"Format a data folder for a quorum."`
 	Backup    backups.Command           `cmd:"" help:"Save, verify and restore backups."`
-	Downgrade versions.DowngradeCommand `cmd:"" help:"Downgrade metadata.version. Shows the plan first."`
-	Upgrade   versions.UpgradeCommand   `cmd:"" help:"Upgrade metadata.version. Shows the plan first."`
+	Downgrade versions.DowngradeCommand `cmd:"" help:"Downgrade kcoord's own records, or check a rollback of Kafka."`
+	Upgrade   versions.UpgradeCommand   `cmd:"" help:"Upgrade kcoord's own records. Shows the plan first."`
 	Check     checkCommand              `cmd:"" help:"Check a broker's settings before putting kcoord in front of it."`
 	Config    configCommand             `cmd:"" help:"Explain the settings of kcoord."`
 	Token     tokenCommand              `cmd:"" help:"Create tokens for the admin API."`

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -35,6 +36,9 @@ type ledger struct {
 	// Restored holds where the logs of transactional ids ended when the backend was last restored from a backup.
 	Restored  map[storage.ShardID]storage.Offset `json:"restored,omitempty"`
 	HadOwners bool                               `json:"had_owners,omitempty"` // see KeepOwners
+	// Older releases drop these fields when they write the ledger.
+	PrefersCluster bool              `json:"prefers_cluster,omitempty"`
+	Pending        *features.Request `json:"pending,omitempty"`
 }
 
 // Rewrite is the stored progress of a rewrite. After a crash, the counts may lack the latest chunk of records.
@@ -84,6 +88,8 @@ type Finalized struct {
 	Level   Level // the lowest level of a release that can serve the stored data, apart from IsMoving
 	// IsMoving is true while the data may have an unfinished move, or a transaction with offsets at the broker.
 	IsMoving bool
+	// PrefersCluster is true if kafka-features means the cluster by default. Older releases created data without it.
+	PrefersCluster bool
 
 	hadOwners bool
 }
@@ -101,7 +107,7 @@ func (f Finalized) Writes() metadataversion.RecordVersions {
 // finalized returns the finalized version. It fails if a newer release of kcoord wrote the ledger and this one does not
 // know the version.
 func (l *ledger) finalized() (Finalized, error) {
-	f := Finalized{Epoch: l.Epoch, hadOwners: l.HadOwners}
+	f := Finalized{Epoch: l.Epoch, hadOwners: l.HadOwners, PrefersCluster: l.PrefersCluster}
 	if l.Format != ledgerFormat {
 		return f, fmt.Errorf("the finalized version is stored in format %d, and this build knows format %d: start the release of kcoord that wrote it, or a newer one", l.Format, ledgerFormat)
 	}
@@ -126,12 +132,12 @@ func (l *ledger) finalized() (Finalized, error) {
 	return f, nil
 }
 
-// This method returns a copy of the ledger that contains version f. l may be nil.
+// This method returns a copy of the ledger that contains version f. l is nil for new data.
 func (l *ledger) with(f Finalized) *ledger {
-	out := &ledger{Format: ledgerFormat, Epoch: f.Epoch, Version: f.Version.String(), Features: map[string]int16{}}
+	out := &ledger{Format: ledgerFormat, Epoch: f.Epoch, Version: f.Version.String(), Features: map[string]int16{}, PrefersCluster: true}
 	if l != nil {
 		out.Rewrite, out.Last, out.Restored = l.Rewrite.clone(), l.Last.clone(), l.Restored
-		out.HadOwners = l.HadOwners
+		out.HadOwners, out.PrefersCluster, out.Pending = l.HadOwners, l.PrefersCluster, l.Pending
 	}
 	for _, feature := range metadataversion.Features() {
 		out.Features[feature.String()] = f.Levels[feature]
@@ -231,7 +237,25 @@ func (v *Versions) NoteRestore(ends map[storage.ShardID]storage.Offset) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	l := v.ledger.with(v.Finalized())
-	l.Restored = ends
+	// The checkpoint of a downgrade contains the request for it, which must not be carried out again.
+	l.Restored, l.Pending = ends, nil
+	return v.store(l)
+}
+
+// Pending returns the change that the cluster may have accepted, and that kcoord has not followed yet, or nil. A
+// restore and each change of the version end it.
+func (v *Versions) Pending() *features.Request {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.ledger.Pending
+}
+
+// SetPending stores the result of Pending, and waits until it is durable.
+func (v *Versions) SetPending(r *features.Request) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	l := v.ledger.with(v.Finalized())
+	l.Pending = r
 	return v.store(l)
 }
 

@@ -54,14 +54,13 @@ func Open(o Options) (*Versions, error) {
 	}
 	v := &Versions{o: o}
 	v.closing, v.close = context.WithCancel(context.Background())
-	var f Finalized
 	if l == nil {
-		f = v.firstVersion()
-		l = l.with(f)
-		err = l.write(v.closing, o.Backend)
-	} else {
-		f, err = l.finalized()
+		l = l.with(v.firstVersion())
+		if err := l.write(v.closing, o.Backend); err != nil {
+			return nil, err
+		}
 	}
+	f, err := l.finalized()
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +136,7 @@ func (v *Versions) finalize(c Change, r *Rewrite) error {
 	before := v.Finalized()
 	f := Finalized{Version: c.To.Version, Levels: c.To.Levels, Epoch: before.Epoch + 1, Level: before.Level, IsMoving: before.IsMoving}
 	l := v.ledger.with(f)
-	l.Rewrite = r
+	l.Rewrite, l.Pending = r, nil
 	err := v.store(l)
 	v.mu.Unlock()
 	if err != nil {

@@ -13,9 +13,12 @@ import (
 
 const featureTool = "org.apache.kafka.tools.FeatureCommand"
 
-// TestKafkaFeatures runs Kafka's command line tool kafka-features against a sidecar.
+// TestKafkaFeatures runs Kafka's command line tool kafka-features against a sidecar that answers for itself alone.
 func TestKafkaFeatures(t *testing.T) {
 	s := startSidecar(t)
+	s.Settings["features.scope"] = "kcoord"
+	s.crashAndRestart()
+	rig.Expect(t, s.Log(), "and not the cluster, because features.scope is kcoord")
 	f := features{t, s.Address}
 	f.downgradeAndUpgrade(s.broker.NewTopic())
 	// KRaft's features are shown with the broker's levels, and cannot be changed through kcoord. The broker has a

@@ -200,8 +200,7 @@ func TestRollbackReportOfRunningBroker(t *testing.T) {
 		if r.findings()[c.finding] == 0 {
 			t.Errorf("the report of %s for %s lacks %q: %+v", c.source, c.release, c.finding, r)
 		}
-		// A sidecar announces its own metadata.version, which says nothing about the broker.
-		if isBroker := c.source == string(direct); strings.HasPrefix(r.From, "4.4-") != isBroker {
+		if !strings.HasPrefix(r.From, "4.4-") {
 			t.Errorf("%s has the metadata.version %q", c.source, r.From)
 		}
 	}

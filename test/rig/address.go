@@ -119,3 +119,13 @@ func retryLikeClient(t T, goal string, request func() error) {
 		return err
 	})
 }
+
+// Features returns the finalized levels by name.
+func (a Address) Features() (map[string]int16, error) {
+	resp, err := Ask[*kmsg.ApiVersionsResponse](a, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "rig", ClientSoftwareVersion: "1"})
+	levels := map[string]int16{}
+	for _, f := range resp.FinalizedFeatures {
+		levels[f.Name] = f.MaxVersionLevel
+	}
+	return levels, err
+}

@@ -506,8 +506,7 @@ type DowngradePlan struct {
 	Features  []*FeatureChange `protobuf:"bytes,4,rep,name=features,proto3" json:"features,omitempty"`
 	// The versions above "to" and up to "from" that are not backward compatible.
 	Between []*IncompatibleVersion `protobuf:"bytes,5,rep,name=between,proto3" json:"between,omitempty"`
-	// Instructions for a detour over a release that ignores newer records, if the target cannot ignore them. Empty: no
-	// detour is needed.
+	// What to do before the brokers go back to the target, if it cannot ignore newer records.
 	Steps     []string `protobuf:"bytes,6,rep,name=steps,proto3" json:"steps,omitempty"`
 	Records   int64    `protobuf:"varint,7,opt,name=records,proto3" json:"records,omitempty"`
 	Rewritten int64    `protobuf:"varint,8,opt,name=rewritten,proto3" json:"rewritten,omitempty"`
@@ -525,8 +524,10 @@ type DowngradePlan struct {
 	DeletedConsumerGroups int64 `protobuf:"varint,15,opt,name=deleted_consumer_groups,json=deletedConsumerGroups,proto3" json:"deleted_consumer_groups,omitempty"`
 	// The ids of these groups, up to 256 KiB.
 	ConsumerGroups []string `protobuf:"bytes,16,rep,name=consumer_groups,json=consumerGroups,proto3" json:"consumer_groups,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The cluster behind kcoord, which the downgrade does not change. Absent for kcoord dev.
+	Cluster       *UnchangedCluster `protobuf:"bytes,17,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DowngradePlan) Reset() {
@@ -671,6 +672,67 @@ func (x *DowngradePlan) GetConsumerGroups() []string {
 	return nil
 }
 
+func (x *DowngradePlan) GetCluster() *UnchangedCluster {
+	if x != nil {
+		return x.Cluster
+	}
+	return nil
+}
+
+type UnchangedCluster struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty if kcoord does not know it.
+	MetadataVersion string `protobuf:"bytes,1,opt,name=metadata_version,json=metadataVersion,proto3" json:"metadata_version,omitempty"`
+	// Says in two sentences that only kcoord's records change.
+	Note          string `protobuf:"bytes,2,opt,name=note,proto3" json:"note,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnchangedCluster) Reset() {
+	*x = UnchangedCluster{}
+	mi := &file_admin_versions_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnchangedCluster) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnchangedCluster) ProtoMessage() {}
+
+func (x *UnchangedCluster) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_versions_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnchangedCluster.ProtoReflect.Descriptor instead.
+func (*UnchangedCluster) Descriptor() ([]byte, []int) {
+	return file_admin_versions_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *UnchangedCluster) GetMetadataVersion() string {
+	if x != nil {
+		return x.MetadataVersion
+	}
+	return ""
+}
+
+func (x *UnchangedCluster) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
+}
+
 type FeatureChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Feature       string                 `protobuf:"bytes,1,opt,name=feature,proto3" json:"feature,omitempty"`
@@ -682,7 +744,7 @@ type FeatureChange struct {
 
 func (x *FeatureChange) Reset() {
 	*x = FeatureChange{}
-	mi := &file_admin_versions_proto_msgTypes[7]
+	mi := &file_admin_versions_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -694,7 +756,7 @@ func (x *FeatureChange) String() string {
 func (*FeatureChange) ProtoMessage() {}
 
 func (x *FeatureChange) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[7]
+	mi := &file_admin_versions_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -707,7 +769,7 @@ func (x *FeatureChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureChange.ProtoReflect.Descriptor instead.
 func (*FeatureChange) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{7}
+	return file_admin_versions_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FeatureChange) GetFeature() string {
@@ -741,7 +803,7 @@ type IncompatibleVersion struct {
 
 func (x *IncompatibleVersion) Reset() {
 	*x = IncompatibleVersion{}
-	mi := &file_admin_versions_proto_msgTypes[8]
+	mi := &file_admin_versions_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -753,7 +815,7 @@ func (x *IncompatibleVersion) String() string {
 func (*IncompatibleVersion) ProtoMessage() {}
 
 func (x *IncompatibleVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[8]
+	mi := &file_admin_versions_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -766,7 +828,7 @@ func (x *IncompatibleVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncompatibleVersion.ProtoReflect.Descriptor instead.
 func (*IncompatibleVersion) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{8}
+	return file_admin_versions_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *IncompatibleVersion) GetVersion() string {
@@ -807,7 +869,7 @@ type DowngradeLoss struct {
 
 func (x *DowngradeLoss) Reset() {
 	*x = DowngradeLoss{}
-	mi := &file_admin_versions_proto_msgTypes[9]
+	mi := &file_admin_versions_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -819,7 +881,7 @@ func (x *DowngradeLoss) String() string {
 func (*DowngradeLoss) ProtoMessage() {}
 
 func (x *DowngradeLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[9]
+	mi := &file_admin_versions_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -832,7 +894,7 @@ func (x *DowngradeLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradeLoss.ProtoReflect.Descriptor instead.
 func (*DowngradeLoss) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{9}
+	return file_admin_versions_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DowngradeLoss) GetLog() string {
@@ -908,7 +970,7 @@ type EntityRecords struct {
 
 func (x *EntityRecords) Reset() {
 	*x = EntityRecords{}
-	mi := &file_admin_versions_proto_msgTypes[10]
+	mi := &file_admin_versions_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -920,7 +982,7 @@ func (x *EntityRecords) String() string {
 func (*EntityRecords) ProtoMessage() {}
 
 func (x *EntityRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[10]
+	mi := &file_admin_versions_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -933,7 +995,7 @@ func (x *EntityRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntityRecords.ProtoReflect.Descriptor instead.
 func (*EntityRecords) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{10}
+	return file_admin_versions_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *EntityRecords) GetEntity() string {
@@ -965,7 +1027,7 @@ type LossExample struct {
 
 func (x *LossExample) Reset() {
 	*x = LossExample{}
-	mi := &file_admin_versions_proto_msgTypes[11]
+	mi := &file_admin_versions_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -977,7 +1039,7 @@ func (x *LossExample) String() string {
 func (*LossExample) ProtoMessage() {}
 
 func (x *LossExample) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[11]
+	mi := &file_admin_versions_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -990,7 +1052,7 @@ func (x *LossExample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossExample.ProtoReflect.Descriptor instead.
 func (*LossExample) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{11}
+	return file_admin_versions_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LossExample) GetEntity() string {
@@ -1043,7 +1105,7 @@ type FatalClient struct {
 
 func (x *FatalClient) Reset() {
 	*x = FatalClient{}
-	mi := &file_admin_versions_proto_msgTypes[12]
+	mi := &file_admin_versions_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1055,7 +1117,7 @@ func (x *FatalClient) String() string {
 func (*FatalClient) ProtoMessage() {}
 
 func (x *FatalClient) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[12]
+	mi := &file_admin_versions_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1068,7 +1130,7 @@ func (x *FatalClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FatalClient.ProtoReflect.Descriptor instead.
 func (*FatalClient) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{12}
+	return file_admin_versions_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FatalClient) GetEntity() string {
@@ -1112,7 +1174,7 @@ type DowngradeRefused struct {
 
 func (x *DowngradeRefused) Reset() {
 	*x = DowngradeRefused{}
-	mi := &file_admin_versions_proto_msgTypes[13]
+	mi := &file_admin_versions_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1124,7 +1186,7 @@ func (x *DowngradeRefused) String() string {
 func (*DowngradeRefused) ProtoMessage() {}
 
 func (x *DowngradeRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[13]
+	mi := &file_admin_versions_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1137,7 +1199,7 @@ func (x *DowngradeRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradeRefused.ProtoReflect.Descriptor instead.
 func (*DowngradeRefused) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{13}
+	return file_admin_versions_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DowngradeRefused) GetFrom() string {
@@ -1172,7 +1234,7 @@ type DowngradeRequest struct {
 
 func (x *DowngradeRequest) Reset() {
 	*x = DowngradeRequest{}
-	mi := &file_admin_versions_proto_msgTypes[14]
+	mi := &file_admin_versions_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1184,7 +1246,7 @@ func (x *DowngradeRequest) String() string {
 func (*DowngradeRequest) ProtoMessage() {}
 
 func (x *DowngradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[14]
+	mi := &file_admin_versions_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1197,7 +1259,7 @@ func (x *DowngradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradeRequest.ProtoReflect.Descriptor instead.
 func (*DowngradeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{14}
+	return file_admin_versions_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DowngradeRequest) GetTo() string {
@@ -1228,7 +1290,7 @@ type DowngradeResponse struct {
 
 func (x *DowngradeResponse) Reset() {
 	*x = DowngradeResponse{}
-	mi := &file_admin_versions_proto_msgTypes[15]
+	mi := &file_admin_versions_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1240,7 +1302,7 @@ func (x *DowngradeResponse) String() string {
 func (*DowngradeResponse) ProtoMessage() {}
 
 func (x *DowngradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[15]
+	mi := &file_admin_versions_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1253,7 +1315,7 @@ func (x *DowngradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradeResponse.ProtoReflect.Descriptor instead.
 func (*DowngradeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{15}
+	return file_admin_versions_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DowngradeResponse) GetStep() isDowngradeResponse_Step {
@@ -1328,7 +1390,7 @@ type DowngradeStarted struct {
 
 func (x *DowngradeStarted) Reset() {
 	*x = DowngradeStarted{}
-	mi := &file_admin_versions_proto_msgTypes[16]
+	mi := &file_admin_versions_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1340,7 +1402,7 @@ func (x *DowngradeStarted) String() string {
 func (*DowngradeStarted) ProtoMessage() {}
 
 func (x *DowngradeStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[16]
+	mi := &file_admin_versions_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1353,7 +1415,7 @@ func (x *DowngradeStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradeStarted.ProtoReflect.Descriptor instead.
 func (*DowngradeStarted) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{16}
+	return file_admin_versions_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DowngradeStarted) GetCheckpoint() string {
@@ -1395,7 +1457,7 @@ type UpgradeRequest struct {
 
 func (x *UpgradeRequest) Reset() {
 	*x = UpgradeRequest{}
-	mi := &file_admin_versions_proto_msgTypes[17]
+	mi := &file_admin_versions_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1407,7 +1469,7 @@ func (x *UpgradeRequest) String() string {
 func (*UpgradeRequest) ProtoMessage() {}
 
 func (x *UpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[17]
+	mi := &file_admin_versions_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1420,7 +1482,7 @@ func (x *UpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeRequest.ProtoReflect.Descriptor instead.
 func (*UpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{17}
+	return file_admin_versions_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UpgradeRequest) GetTo() string {
@@ -1442,14 +1504,16 @@ type UpgradeResponse struct {
 	From  string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
 	To    string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
 	// The features that change with the version.
-	Features      []*FeatureChange `protobuf:"bytes,3,rep,name=features,proto3" json:"features,omitempty"`
+	Features []*FeatureChange `protobuf:"bytes,3,rep,name=features,proto3" json:"features,omitempty"`
+	// The cluster behind kcoord, which the upgrade does not change. Absent for kcoord dev.
+	Cluster       *UnchangedCluster `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpgradeResponse) Reset() {
 	*x = UpgradeResponse{}
-	mi := &file_admin_versions_proto_msgTypes[18]
+	mi := &file_admin_versions_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1461,7 +1525,7 @@ func (x *UpgradeResponse) String() string {
 func (*UpgradeResponse) ProtoMessage() {}
 
 func (x *UpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[18]
+	mi := &file_admin_versions_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1474,7 +1538,7 @@ func (x *UpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeResponse.ProtoReflect.Descriptor instead.
 func (*UpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{18}
+	return file_admin_versions_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *UpgradeResponse) GetFrom() string {
@@ -1494,6 +1558,13 @@ func (x *UpgradeResponse) GetTo() string {
 func (x *UpgradeResponse) GetFeatures() []*FeatureChange {
 	if x != nil {
 		return x.Features
+	}
+	return nil
+}
+
+func (x *UpgradeResponse) GetCluster() *UnchangedCluster {
+	if x != nil {
+		return x.Cluster
 	}
 	return nil
 }
@@ -1547,7 +1618,7 @@ const file_admin_versions_proto_rawDesc = "" +
 	"\x15PlanDowngradeResponse\x12;\n" +
 	"\bprogress\x18\x01 \x01(\v2\x1d.kcoord.admin.v1.PlanProgressH\x00R\bprogress\x124\n" +
 	"\x04plan\x18\x02 \x01(\v2\x1e.kcoord.admin.v1.DowngradePlanH\x00R\x04planB\x06\n" +
-	"\x04step\"\xf5\x04\n" +
+	"\x04step\"\xb2\x05\n" +
 	"\rDowngradePlan\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1c\n" +
@@ -1565,7 +1636,11 @@ const file_admin_versions_proto_rawDesc = "" +
 	"\x05fatal\x18\r \x03(\v2\x1c.kcoord.admin.v1.FatalClientR\x05fatal\x12\x12\n" +
 	"\x04text\x18\x0e \x01(\tR\x04text\x126\n" +
 	"\x17deleted_consumer_groups\x18\x0f \x01(\x03R\x15deletedConsumerGroups\x12'\n" +
-	"\x0fconsumer_groups\x18\x10 \x03(\tR\x0econsumerGroups\"M\n" +
+	"\x0fconsumer_groups\x18\x10 \x03(\tR\x0econsumerGroups\x12;\n" +
+	"\acluster\x18\x11 \x01(\v2!.kcoord.admin.v1.UnchangedClusterR\acluster\"Q\n" +
+	"\x10UnchangedCluster\x12)\n" +
+	"\x10metadata_version\x18\x01 \x01(\tR\x0fmetadataVersion\x12\x12\n" +
+	"\x04note\x18\x02 \x01(\tR\x04note\"M\n" +
 	"\rFeatureChange\x12\x18\n" +
 	"\afeature\x18\x01 \x01(\tR\afeature\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x05R\x04from\x12\x0e\n" +
@@ -1619,11 +1694,12 @@ const file_admin_versions_proto_rawDesc = "" +
 	"\tunchanged\x18\x04 \x01(\bR\tunchanged\"9\n" +
 	"\x0eUpgradeRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"q\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\xae\x01\n" +
 	"\x0fUpgradeResponse\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12:\n" +
-	"\bfeatures\x18\x03 \x03(\v2\x1e.kcoord.admin.v1.FeatureChangeR\bfeatures2\xf9\x02\n" +
+	"\bfeatures\x18\x03 \x03(\v2\x1e.kcoord.admin.v1.FeatureChangeR\bfeatures\x12;\n" +
+	"\acluster\x18\x04 \x01(\v2!.kcoord.admin.v1.UnchangedClusterR\acluster2\xf9\x02\n" +
 	"\bVersions\x12g\n" +
 	"\x10DescribeVersions\x12(.kcoord.admin.v1.DescribeVersionsRequest\x1a).kcoord.admin.v1.DescribeVersionsResponse\x12`\n" +
 	"\rPlanDowngrade\x12%.kcoord.admin.v1.PlanDowngradeRequest\x1a&.kcoord.admin.v1.PlanDowngradeResponse0\x01\x12T\n" +
@@ -1642,7 +1718,7 @@ func file_admin_versions_proto_rawDescGZIP() []byte {
 	return file_admin_versions_proto_rawDescData
 }
 
-var file_admin_versions_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_admin_versions_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_admin_versions_proto_goTypes = []any{
 	(*DescribeVersionsRequest)(nil),  // 0: kcoord.admin.v1.DescribeVersionsRequest
 	(*DescribeVersionsResponse)(nil), // 1: kcoord.admin.v1.DescribeVersionsResponse
@@ -1651,52 +1727,55 @@ var file_admin_versions_proto_goTypes = []any{
 	(*PlanProgress)(nil),             // 4: kcoord.admin.v1.PlanProgress
 	(*PlanDowngradeResponse)(nil),    // 5: kcoord.admin.v1.PlanDowngradeResponse
 	(*DowngradePlan)(nil),            // 6: kcoord.admin.v1.DowngradePlan
-	(*FeatureChange)(nil),            // 7: kcoord.admin.v1.FeatureChange
-	(*IncompatibleVersion)(nil),      // 8: kcoord.admin.v1.IncompatibleVersion
-	(*DowngradeLoss)(nil),            // 9: kcoord.admin.v1.DowngradeLoss
-	(*EntityRecords)(nil),            // 10: kcoord.admin.v1.EntityRecords
-	(*LossExample)(nil),              // 11: kcoord.admin.v1.LossExample
-	(*FatalClient)(nil),              // 12: kcoord.admin.v1.FatalClient
-	(*DowngradeRefused)(nil),         // 13: kcoord.admin.v1.DowngradeRefused
-	(*DowngradeRequest)(nil),         // 14: kcoord.admin.v1.DowngradeRequest
-	(*DowngradeResponse)(nil),        // 15: kcoord.admin.v1.DowngradeResponse
-	(*DowngradeStarted)(nil),         // 16: kcoord.admin.v1.DowngradeStarted
-	(*UpgradeRequest)(nil),           // 17: kcoord.admin.v1.UpgradeRequest
-	(*UpgradeResponse)(nil),          // 18: kcoord.admin.v1.UpgradeResponse
-	nil,                              // 19: kcoord.admin.v1.DescribeVersionsResponse.FeaturesEntry
-	nil,                              // 20: kcoord.admin.v1.Rewrite.LostEntry
+	(*UnchangedCluster)(nil),         // 7: kcoord.admin.v1.UnchangedCluster
+	(*FeatureChange)(nil),            // 8: kcoord.admin.v1.FeatureChange
+	(*IncompatibleVersion)(nil),      // 9: kcoord.admin.v1.IncompatibleVersion
+	(*DowngradeLoss)(nil),            // 10: kcoord.admin.v1.DowngradeLoss
+	(*EntityRecords)(nil),            // 11: kcoord.admin.v1.EntityRecords
+	(*LossExample)(nil),              // 12: kcoord.admin.v1.LossExample
+	(*FatalClient)(nil),              // 13: kcoord.admin.v1.FatalClient
+	(*DowngradeRefused)(nil),         // 14: kcoord.admin.v1.DowngradeRefused
+	(*DowngradeRequest)(nil),         // 15: kcoord.admin.v1.DowngradeRequest
+	(*DowngradeResponse)(nil),        // 16: kcoord.admin.v1.DowngradeResponse
+	(*DowngradeStarted)(nil),         // 17: kcoord.admin.v1.DowngradeStarted
+	(*UpgradeRequest)(nil),           // 18: kcoord.admin.v1.UpgradeRequest
+	(*UpgradeResponse)(nil),          // 19: kcoord.admin.v1.UpgradeResponse
+	nil,                              // 20: kcoord.admin.v1.DescribeVersionsResponse.FeaturesEntry
+	nil,                              // 21: kcoord.admin.v1.Rewrite.LostEntry
 }
 var file_admin_versions_proto_depIdxs = []int32{
-	19, // 0: kcoord.admin.v1.DescribeVersionsResponse.features:type_name -> kcoord.admin.v1.DescribeVersionsResponse.FeaturesEntry
+	20, // 0: kcoord.admin.v1.DescribeVersionsResponse.features:type_name -> kcoord.admin.v1.DescribeVersionsResponse.FeaturesEntry
 	2,  // 1: kcoord.admin.v1.DescribeVersionsResponse.rewrite:type_name -> kcoord.admin.v1.Rewrite
-	20, // 2: kcoord.admin.v1.Rewrite.lost:type_name -> kcoord.admin.v1.Rewrite.LostEntry
+	21, // 2: kcoord.admin.v1.Rewrite.lost:type_name -> kcoord.admin.v1.Rewrite.LostEntry
 	4,  // 3: kcoord.admin.v1.PlanDowngradeResponse.progress:type_name -> kcoord.admin.v1.PlanProgress
 	6,  // 4: kcoord.admin.v1.PlanDowngradeResponse.plan:type_name -> kcoord.admin.v1.DowngradePlan
-	7,  // 5: kcoord.admin.v1.DowngradePlan.features:type_name -> kcoord.admin.v1.FeatureChange
-	8,  // 6: kcoord.admin.v1.DowngradePlan.between:type_name -> kcoord.admin.v1.IncompatibleVersion
-	9,  // 7: kcoord.admin.v1.DowngradePlan.losses:type_name -> kcoord.admin.v1.DowngradeLoss
-	9,  // 8: kcoord.admin.v1.DowngradePlan.ignored:type_name -> kcoord.admin.v1.DowngradeLoss
-	12, // 9: kcoord.admin.v1.DowngradePlan.fatal:type_name -> kcoord.admin.v1.FatalClient
-	10, // 10: kcoord.admin.v1.DowngradeLoss.top:type_name -> kcoord.admin.v1.EntityRecords
-	11, // 11: kcoord.admin.v1.DowngradeLoss.examples:type_name -> kcoord.admin.v1.LossExample
-	9,  // 12: kcoord.admin.v1.DowngradeRefused.losses:type_name -> kcoord.admin.v1.DowngradeLoss
-	4,  // 13: kcoord.admin.v1.DowngradeResponse.progress:type_name -> kcoord.admin.v1.PlanProgress
-	16, // 14: kcoord.admin.v1.DowngradeResponse.started:type_name -> kcoord.admin.v1.DowngradeStarted
-	2,  // 15: kcoord.admin.v1.DowngradeResponse.rewrite:type_name -> kcoord.admin.v1.Rewrite
-	7,  // 16: kcoord.admin.v1.UpgradeResponse.features:type_name -> kcoord.admin.v1.FeatureChange
-	0,  // 17: kcoord.admin.v1.Versions.DescribeVersions:input_type -> kcoord.admin.v1.DescribeVersionsRequest
-	3,  // 18: kcoord.admin.v1.Versions.PlanDowngrade:input_type -> kcoord.admin.v1.PlanDowngradeRequest
-	14, // 19: kcoord.admin.v1.Versions.Downgrade:input_type -> kcoord.admin.v1.DowngradeRequest
-	17, // 20: kcoord.admin.v1.Versions.Upgrade:input_type -> kcoord.admin.v1.UpgradeRequest
-	1,  // 21: kcoord.admin.v1.Versions.DescribeVersions:output_type -> kcoord.admin.v1.DescribeVersionsResponse
-	5,  // 22: kcoord.admin.v1.Versions.PlanDowngrade:output_type -> kcoord.admin.v1.PlanDowngradeResponse
-	15, // 23: kcoord.admin.v1.Versions.Downgrade:output_type -> kcoord.admin.v1.DowngradeResponse
-	18, // 24: kcoord.admin.v1.Versions.Upgrade:output_type -> kcoord.admin.v1.UpgradeResponse
-	21, // [21:25] is the sub-list for method output_type
-	17, // [17:21] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	8,  // 5: kcoord.admin.v1.DowngradePlan.features:type_name -> kcoord.admin.v1.FeatureChange
+	9,  // 6: kcoord.admin.v1.DowngradePlan.between:type_name -> kcoord.admin.v1.IncompatibleVersion
+	10, // 7: kcoord.admin.v1.DowngradePlan.losses:type_name -> kcoord.admin.v1.DowngradeLoss
+	10, // 8: kcoord.admin.v1.DowngradePlan.ignored:type_name -> kcoord.admin.v1.DowngradeLoss
+	13, // 9: kcoord.admin.v1.DowngradePlan.fatal:type_name -> kcoord.admin.v1.FatalClient
+	7,  // 10: kcoord.admin.v1.DowngradePlan.cluster:type_name -> kcoord.admin.v1.UnchangedCluster
+	11, // 11: kcoord.admin.v1.DowngradeLoss.top:type_name -> kcoord.admin.v1.EntityRecords
+	12, // 12: kcoord.admin.v1.DowngradeLoss.examples:type_name -> kcoord.admin.v1.LossExample
+	10, // 13: kcoord.admin.v1.DowngradeRefused.losses:type_name -> kcoord.admin.v1.DowngradeLoss
+	4,  // 14: kcoord.admin.v1.DowngradeResponse.progress:type_name -> kcoord.admin.v1.PlanProgress
+	17, // 15: kcoord.admin.v1.DowngradeResponse.started:type_name -> kcoord.admin.v1.DowngradeStarted
+	2,  // 16: kcoord.admin.v1.DowngradeResponse.rewrite:type_name -> kcoord.admin.v1.Rewrite
+	8,  // 17: kcoord.admin.v1.UpgradeResponse.features:type_name -> kcoord.admin.v1.FeatureChange
+	7,  // 18: kcoord.admin.v1.UpgradeResponse.cluster:type_name -> kcoord.admin.v1.UnchangedCluster
+	0,  // 19: kcoord.admin.v1.Versions.DescribeVersions:input_type -> kcoord.admin.v1.DescribeVersionsRequest
+	3,  // 20: kcoord.admin.v1.Versions.PlanDowngrade:input_type -> kcoord.admin.v1.PlanDowngradeRequest
+	15, // 21: kcoord.admin.v1.Versions.Downgrade:input_type -> kcoord.admin.v1.DowngradeRequest
+	18, // 22: kcoord.admin.v1.Versions.Upgrade:input_type -> kcoord.admin.v1.UpgradeRequest
+	1,  // 23: kcoord.admin.v1.Versions.DescribeVersions:output_type -> kcoord.admin.v1.DescribeVersionsResponse
+	5,  // 24: kcoord.admin.v1.Versions.PlanDowngrade:output_type -> kcoord.admin.v1.PlanDowngradeResponse
+	16, // 25: kcoord.admin.v1.Versions.Downgrade:output_type -> kcoord.admin.v1.DowngradeResponse
+	19, // 26: kcoord.admin.v1.Versions.Upgrade:output_type -> kcoord.admin.v1.UpgradeResponse
+	23, // [23:27] is the sub-list for method output_type
+	19, // [19:23] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_admin_versions_proto_init() }
@@ -1708,7 +1787,7 @@ func file_admin_versions_proto_init() {
 		(*PlanDowngradeResponse_Progress)(nil),
 		(*PlanDowngradeResponse_Plan)(nil),
 	}
-	file_admin_versions_proto_msgTypes[15].OneofWrappers = []any{
+	file_admin_versions_proto_msgTypes[16].OneofWrappers = []any{
 		(*DowngradeResponse_Progress)(nil),
 		(*DowngradeResponse_Started)(nil),
 		(*DowngradeResponse_Rewrite)(nil),
@@ -1719,7 +1798,7 @@ func file_admin_versions_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_versions_proto_rawDesc), len(file_admin_versions_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

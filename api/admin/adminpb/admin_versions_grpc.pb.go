@@ -31,8 +31,8 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Versions shows and changes the finalized metadata.version. A downgrade that would lose stored data is refused unless it
-// is forced.
+// Versions shows and changes the metadata.version of kcoord's own records, and never the cluster's. A downgrade that would
+// lose stored data is refused unless it is forced.
 type VersionsClient interface {
 	// DescribeVersions returns the finalized version, and the progress of a rewrite.
 	DescribeVersions(ctx context.Context, in *DescribeVersionsRequest, opts ...grpc.CallOption) (*DescribeVersionsResponse, error)
@@ -121,8 +121,8 @@ func (c *versionsClient) Upgrade(ctx context.Context, in *UpgradeRequest, opts .
 // All implementations must embed UnimplementedVersionsServer
 // for forward compatibility.
 //
-// Versions shows and changes the finalized metadata.version. A downgrade that would lose stored data is refused unless it
-// is forced.
+// Versions shows and changes the metadata.version of kcoord's own records, and never the cluster's. A downgrade that would
+// lose stored data is refused unless it is forced.
 type VersionsServer interface {
 	// DescribeVersions returns the finalized version, and the progress of a rewrite.
 	DescribeVersions(context.Context, *DescribeVersionsRequest) (*DescribeVersionsResponse, error)

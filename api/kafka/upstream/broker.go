@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -153,7 +154,11 @@ func (b *Broker) run(ctx context.Context) {
 	defer others.Wait()
 	others.Go(func() { b.groupSettings.Run(ctx) })
 	l := b.anyLink()
-	l.onVersions = b.versions.Store
+	l.onVersions = func(resp *kmsg.ApiVersionsResponse) {
+		if !reflect.DeepEqual(b.Versions(), resp) { // callers compare the pointers
+			b.versions.Store(resp)
+		}
+	}
 	l.onConnect = b.o.OnConnect
 	defer l.close()
 	b.second = b.anyLink()

@@ -15,6 +15,7 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 	if b.o.WithoutTopics {
 		names = []string{}
 	}
+	l.versionsAt = time.Time{} // clients see the broker's features, so they are refreshed too
 	resp, err := l.metadata(ctx, names, nil)
 	switch {
 	case err != nil:

@@ -57,7 +57,7 @@ func (s *sender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.R
 func isRead(req kmsg.Request) bool {
 	return slices.Contains([]kmsg.Key{
 		kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.DescribeTransactions, kmsg.ListGroups, kmsg.ListTransactions, kmsg.OffsetFetch,
-		kmsg.ListOffsets, kmsg.Fetch,
+		kmsg.ListOffsets, kmsg.Fetch, kmsg.ApiVersions,
 	}, kmsg.Key(req.Key()))
 }
 

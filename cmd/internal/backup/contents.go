@@ -18,6 +18,7 @@ type Contents struct {
 	Offsets          int64  `yaml:"offsets"`
 	TransactionalIDs int64  `yaml:"transactional_ids"`
 	LatestRecord     int64  `yaml:"latest_record"` // in milliseconds since 1970
+	PrefersCluster   bool   `yaml:"-"`             // see upgrade.Finalized
 }
 
 // Add counts a key and value of pebblelog.Backend.Export. It fails if this build does not know the finalized version.
@@ -49,7 +50,7 @@ func (c *Contents) addLedger(r storage.Record) error {
 		return usererror.Mark(err)
 	}
 	if found {
-		c.MetadataVersion = f.Version.String()
+		c.MetadataVersion, c.PrefersCluster = f.Version.String(), f.PrefersCluster
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 )
 
 // Level is the severity of a finding.
@@ -69,6 +70,9 @@ func All(ctx context.Context, planned config.Config, cluster string) []Finding {
 	}
 	c.adminAPI()
 	c.folder()
+	if warning := planned.FeaturesScope.Warning(planned.Data == "" || datafolder.PrefersCluster(planned.Data)); warning != "" {
+		c.add(Warn, "%s.", warning)
+	}
 	c.keystores()
 	if !c.connect(ctx) {
 		return c.found

@@ -47,6 +47,8 @@ type Config struct {
 
 	GroupLag string // the labels of the metrics for the lag of groups: "topics", "partitions" or "off"
 
+	FeaturesScope FeaturesScope
+
 	ShutdownTimeout time.Duration // how long kcoord waits for requests in flight when it shuts down
 	TopicsRefresh   time.Duration // interval for reading the broker's topics
 	TopicsMaxAge    time.Duration // how long the known topics are used while the broker does not respond

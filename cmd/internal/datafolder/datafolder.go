@@ -28,6 +28,8 @@ const (
 	DowngradesFolder = "downgrades"
 	// epochFile contains the latest coordinator epoch.
 	epochFile = "coordinator.epoch"
+	// prefersClusterFile exists if the log has upgrade.Finalized.PrefersCluster.
+	prefersClusterFile = "features.prefer.cluster"
 )
 
 // ClaimShards creates the file with the number of shards in a new data folder. In an existing data folder, it checks
@@ -59,6 +61,24 @@ func ClaimShards(folder, name string, shards int) error {
 		return usererror.Errorf("the data folder %s is not new, but its subfolder %q is missing: restore it from a backup, or use another data folder", folder, LogFolder)
 	}
 	return nil
+}
+
+// PrefersCluster returns upgrade.Finalized.PrefersCluster without opening the log. It is true for a new folder.
+func PrefersCluster(folder string) bool {
+	_, err := os.Stat(filepath.Join(folder, prefersClusterFile))
+	return err == nil || !IsUsed(folder)
+}
+
+// RememberPrefersCluster stores the result of PrefersCluster.
+func RememberPrefersCluster(folder string, prefers bool) error {
+	file := filepath.Join(folder, prefersClusterFile)
+	switch _, err := os.Stat(file); {
+	case prefers == (err == nil):
+		return nil
+	case prefers:
+		return writeDurably(file, "")
+	}
+	return os.Remove(file)
 }
 
 // firstEpoch is the time of coordinator epoch 0.

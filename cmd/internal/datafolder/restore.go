@@ -108,6 +108,9 @@ func (s *Staged) Commit() (*Membership, error) {
 	if err := keepEpoch(s.folder, s.epoch); err != nil {
 		return nil, err
 	}
+	if err := RememberPrefersCluster(s.folder, s.Contents.PrefersCluster); err != nil {
+		return nil, err
+	}
 	next, err := leaveQuorum(s.folder)
 	if err != nil {
 		return nil, err

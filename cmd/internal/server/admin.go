@@ -79,6 +79,9 @@ func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string
 		o.Router, o.Quorum = q.roles.route, q.replica
 	}
 	o.Access, o.Backups, o.CurrentNode, o.Lag = s.adminAccess, s, s.nodes.latest.Load, &s.lags
+	if !s.isEmbedded {
+		o.ClusterVersion = s.clusterVersion
+	}
 	limited := limitAdmin(l.admin, s.fileLimits.admin, &o.Access)
 	a := admin.New(o)
 	s.onClose(func(ctx context.Context) error { a.Drain(ctx); return nil })

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/featureguard"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -20,7 +21,8 @@ type nodes struct {
 	// latest stays set after its term, because a closed node refuses requests by itself. The admin API uses it only
 	// after this process has led.
 	latest atomic.Pointer[coordinator.Node]
-	open   atomic.Pointer[coordinator.Node] // nil unless this process coordinates
+	open   atomic.Pointer[coordinator.Node]   // nil unless this process coordinates
+	guard  atomic.Pointer[featureguard.Guard] // of the open node
 }
 
 // openNode opens a coordinator. The caller sets the options that concern storage.
@@ -47,8 +49,10 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	node.LeaveToBroker(s.current.BrokerGroups, s.current.BrokerTxns)
 	s.nodes.latest.Store(node)
 	s.nodes.open.Store(node)
+	stopGuard := s.startGuard(node)
 	return node, func() {
 		s.nodes.open.Store(nil)
+		stopGuard()
 		node.Close()
 	}, nil
 }

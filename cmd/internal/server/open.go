@@ -125,12 +125,13 @@ func (s *server) openBackend() error {
 
 // coordinateAlone opens the coordinator for the life of the process.
 func (s *server) coordinateAlone() error {
-	_, closeNode, err := s.openNode(coordinator.Options{
+	node, closeNode, err := s.openNode(coordinator.Options{
 		Backend: s.backend, Checkpoint: s.backend.Checkpoint, PreviousEpoch: datafolder.StoredEpoch(s.config.Data),
 		RaiseEpoch: func() (int32, error) { return datafolder.NextEpoch(s.config.Data, time.Now()) },
 	})
 	if err == nil {
 		s.onClose(func(context.Context) error { closeNode(); return nil })
+		s.noteFeaturesScope(node.Versions.Finalized())
 	}
 	return err
 }
@@ -174,6 +175,9 @@ func (s *server) newKafka() *kafka.Server {
 		OffsetsPartitions: int32(s.config.Shards), TransactionVersion: s.config.Txn.TransactionVersion, Embedded: s.isEmbedded,
 		Upstream: s.upstream, Instance: s.instance, OnlyClassicGroups: s.config.OnlyClassicGroups,
 		Limits: s.kafkaLimits(s.config), MaxSockets: s.fileLimits.sockets, Log: s.log, Metrics: s.metrics,
+	}
+	if !s.isEmbedded {
+		o.Features = leadersGuard{s}
 	}
 	if s.quorum != nil {
 		o.Quorum, o.Versions = s.quorum, s.quorum

@@ -58,6 +58,8 @@ type server struct {
 	listening   atomic.Bool // true while kcoord accepts Kafka clients
 	closers     []func(context.Context) error
 
+	isScopeNoted atomic.Bool // see noteFeaturesScope
+
 	clientListeners []*clientListener
 	stores          map[ssl.Settings]*ssl.Stores
 	watched         []*watchedFiles

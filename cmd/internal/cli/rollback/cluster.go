@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/rollback"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/topiclog"
 )
@@ -37,7 +38,11 @@ func readCluster(ctx context.Context, s *rollback.Survey, address, commandConfig
 		s.NoteFeatures(conn.Versions)
 	default:
 		cli.PrintWarnings([]string{address + " is a kcoord: this report is about its brokers. For kcoord's own records, leave out --source"})
-		s.NoteUnchecked("this kcoord may show its own metadata.version instead of the cluster's", "Use a broker's own listener as --source.")
+		if broker := features.OfBroker(conn.Versions); broker != nil {
+			s.NoteFeatures(broker)
+		} else {
+			s.NoteUnchecked("this kcoord does not show the cluster's metadata.version", "Use a broker's own listener as --source.")
+		}
 	}
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), topiclog.LastFetchByName)

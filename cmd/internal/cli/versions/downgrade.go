@@ -22,7 +22,7 @@ import (
 
 // DowngradeCommand is kcoord downgrade.
 type DowngradeCommand struct {
-	To      downgradeToCommand      `cmd:"" default:"withargs" help:"Downgrade metadata.version. Shows the plan first, and refuses to lose data."`
+	To      downgradeToCommand      `cmd:"" default:"withargs" help:"Downgrade the metadata.version of kcoord's own records. Shows the plan first, and refuses to lose data."`
 	Status  downgradeStatusCommand  `cmd:"" help:"Show the finalized versions and the progress of the latest downgrade."`
 	Restore downgradeRestoreCommand `cmd:"" help:"Undo a downgrade by restoring its checkpoint. kcoord must be stopped."`
 }

@@ -28,6 +28,11 @@ func (u *UpgradeCommand) Run(ctx context.Context) error {
 			return err
 		}
 	}
+	if plan.GetCluster() != nil {
+		if err := u.PrintNote(cli.WrapText(plan.GetCluster().GetNote(), 80)); err != nil {
+			return err
+		}
+	}
 	if plan.GetFrom() == plan.GetTo() && len(plan.GetFeatures()) == 0 {
 		return u.PrintNote(fmt.Sprintf("kcoord is already at %s: nothing was changed.", plan.GetTo()))
 	}

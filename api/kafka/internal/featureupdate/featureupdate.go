@@ -1,0 +1,159 @@
+// Package featureupdate passes UpdateFeatures to the cluster, between the steps of a features.Guard.
+package featureupdate
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/internal/features"
+)
+
+// Types of an update (KIP-778).
+const (
+	Upgrade         = 1
+	SafeDowngrade   = 2
+	UnsafeDowngrade = 3
+)
+
+// TypeOf returns the type of an update. Version 0 has only AllowDowngrade (KIP-584), which stands for a safe downgrade.
+func TypeOf(version int16, f *kmsg.UpdateFeaturesRequestFeatureUpdate) int8 {
+	switch {
+	case version > 0:
+		return f.UpgradeType
+	case f.AllowDowngrade:
+		return SafeDowngrade
+	}
+	return Upgrade
+}
+
+// Handler handles the requests of one client.
+type Handler struct {
+	Guard features.Guard
+	By    audit.Caller
+	// Forward sends a request to the broker with the client's identity. The broker must serve version 1.
+	Forward func(kmsg.Request) (kmsg.Response, error)
+	// AwaitShown waits until this node announces the requested levels, or until ctx ends.
+	AwaitShown func(ctx context.Context, r features.Request)
+}
+
+// maxShowWait limits how long the response waits for the brokers to learn about a change.
+const maxShowWait = 3 * time.Second
+
+// Handle returns the response to a request. If it fails, the cluster may have accepted the request or not.
+func (h Handler) Handle(ctx context.Context, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
+	// A client that times out sends the request again, and never shows the answer. So each wait ends before that.
+	timeout, began := max(time.Duration(req.TimeoutMillis)*time.Millisecond, time.Second), time.Now()
+	until := func(percent time.Duration) time.Duration { return timeout/100*percent - time.Since(began) }
+
+	resp, err := h.Forward(validationOf(req))
+	if err != nil {
+		return nil, err
+	}
+	validated := resp.(*kmsg.UpdateFeaturesResponse)
+	if code, _ := errorOf(validated); code != 0 || len(req.FeatureUpdates) == 0 {
+		return failAll(validated), nil
+	}
+
+	r, step := h.requestOf(req), features.Begin
+	if req.ValidateOnly {
+		step = features.Check
+	}
+	switch refusal, err := h.Guard.Do(ctx, features.Call{Step: step, Request: r, Timeout: until(70)}); {
+	case err != nil: // clients retry after this code
+		return Refuse(req, kerr.NotController, "Nothing was changed, because kcoord could not check the request. Its log, or that of its quorum's leader, has the cause."), nil
+	case refusal != "":
+		return Refuse(req, kerr.InvalidUpdateVersion, refusal), nil
+	case req.ValidateOnly:
+		return validated, nil
+	}
+
+	if resp, err = h.Forward(req); err != nil {
+		return nil, err
+	}
+	result := resp.(*kmsg.UpdateFeaturesResponse)
+	if code, _ := errorOf(result); code != 0 {
+		if isRefusal(code) {
+			_, _ = h.Guard.Do(ctx, features.Call{Step: features.Cancel, Request: r, Timeout: until(90)}) // otherwise the request expires
+		}
+		return result, nil
+	}
+
+	// After an error, the next leader follows.
+	refusal, _ := h.Guard.Do(ctx, features.Call{Step: features.Follow, Request: r, Timeout: until(85)})
+	ctx, cancel := context.WithTimeout(ctx, min(until(90), maxShowWait))
+	defer cancel()
+	h.AwaitShown(ctx, r)
+	if refusal != "" {
+		return Refuse(req, kerr.FeatureUpdateFailed, refusal), nil
+	}
+	return result, nil
+}
+
+// validationOf returns a request that changes nothing, and that the cluster refuses if it would refuse req.
+func validationOf(req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesRequest {
+	v := *req
+	v.Version, v.ValidateOnly, v.FeatureUpdates = max(req.Version, 1), true, slices.Clone(req.FeatureUpdates)
+	for i := range v.FeatureUpdates {
+		v.FeatureUpdates[i].UpgradeType = TypeOf(req.Version, &req.FeatureUpdates[i])
+	}
+	return &v
+}
+
+// requestOf makes a request unsafe only if all its downgrades are.
+func (h Handler) requestOf(req *kmsg.UpdateFeaturesRequest) features.Request {
+	r := features.Request{Address: h.By.Address, ClientID: h.By.ClientID, Principal: h.By.Principal}
+	has := map[int8]bool{}
+	for i := range req.FeatureUpdates {
+		f := &req.FeatureUpdates[i]
+		kind := TypeOf(req.Version, f)
+		has[kind] = true
+		r.Updates = append(r.Updates, features.Update{Name: f.Feature, Level: f.MaxVersionLevel, IsDowngrade: kind != Upgrade})
+	}
+	r.IsUnsafe = has[UnsafeDowngrade] && !has[SafeDowngrade]
+	return r
+}
+
+// errorOf returns the first error in a response.
+func errorOf(resp *kmsg.UpdateFeaturesResponse) (code int16, message *string) {
+	for _, r := range resp.Results {
+		if resp.ErrorCode == 0 && r.ErrorCode != 0 {
+			return r.ErrorCode, r.ErrorMessage
+		}
+	}
+	return resp.ErrorCode, resp.ErrorMessage
+}
+
+// isRefusal reports whether an error proves that the request had no effect. After others, such as a timeout, the
+// controller may still commit the change.
+func isRefusal(code int16) bool {
+	return slices.ContainsFunc([]*kerr.Error{
+		kerr.InvalidUpdateVersion, kerr.InvalidRequest, kerr.ClusterAuthorizationFailed, kerr.UnsupportedVersion,
+	}, func(e *kerr.Error) bool { return e.Code == code })
+}
+
+// failAll gives all features the first error of a validation. Kafka 3 judges each feature by itself, and the client
+// would take the others as changed.
+func failAll(validated *kmsg.UpdateFeaturesResponse) *kmsg.UpdateFeaturesResponse {
+	code, message := errorOf(validated)
+	for i := range validated.Results {
+		if r := &validated.Results[i]; r.ErrorCode == 0 {
+			r.ErrorCode, r.ErrorMessage = code, message
+		}
+	}
+	return validated
+}
+
+// Refuse returns a response in which all features have the same error.
+func Refuse(req *kmsg.UpdateFeaturesRequest, code *kerr.Error, message string) *kmsg.UpdateFeaturesResponse {
+	resp := kmsg.NewPtrUpdateFeaturesResponse()
+	resp.ErrorCode, resp.ErrorMessage = code.Code, &message
+	for _, f := range req.FeatureUpdates {
+		resp.Results = append(resp.Results, kmsg.UpdateFeaturesResponseResult{Feature: f.Feature, ErrorCode: code.Code, ErrorMessage: &message})
+	}
+	return resp
+}

@@ -1,0 +1,131 @@
+package featureguard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/internal/table"
+	mv "github.com/kcoord/kcoord/metadataversion"
+)
+
+// check returns kcoord's own version after a request, or the reasons against the request.
+func (g *Guard) check(ctx context.Context, r features.Request) (to mv.Target, refusal string, err error) {
+	if to, err = g.supportedTarget(ctx, r); err != nil {
+		return to, "", err
+	}
+	if r.IsUnsafe || !slices.ContainsFunc(r.Updates, func(u features.Update) bool { return u.IsDowngrade }) {
+		return to, "", nil
+	}
+	var atBrokers string
+	var reading sync.WaitGroup
+	reading.Go(func() { atBrokers = g.checkBrokers(ctx, r) })
+	own, err := g.checkOwn(ctx, to)
+	reading.Wait()
+	if reasons := strings.TrimSpace(own + " " + atBrokers); err == nil && reasons != "" {
+		refusal = "kcoord refuses this downgrade, and nothing was changed. " + reasons + " To downgrade anyway, add --unsafe."
+	}
+	return to, refusal, err
+}
+
+// checkOwn returns a sentence against a change of kcoord's records, or "".
+func (g *Guard) checkOwn(ctx context.Context, to mv.Target) (string, error) {
+	switch obstacles, err := g.ownObstacles(ctx, to); {
+	case errors.Is(err, context.DeadlineExceeded):
+		return "kcoord could not read its own records in time: raise request.timeout.ms in --command-config.", nil
+	case err != nil, len(obstacles) == 0:
+		return "", err
+	default:
+		return "In kcoord: " + strings.Join(obstacles, "; ") + ".", nil
+	}
+}
+
+func (g *Guard) ownObstacles(ctx context.Context, to mv.Target) (obstacles []string, err error) {
+	now := g.own.Finalized().Target()
+	if to == now {
+		return nil, nil
+	}
+	_, err = g.own.Change(ctx, upgrade.Change{To: to, DryRun: true})
+	if _, isLossy := errors.AsType[*upgrade.LossyError](err); isLossy || errors.Is(err, upgrade.ErrUnsupported) || errors.Is(err, upgrade.ErrRewriting) {
+		obstacles, err = append(obstacles, explain(err)), nil
+	}
+	if err != nil || now.Levels[mv.TransactionVersion] == 0 || to.Levels[mv.TransactionVersion] > 0 || to.Version < mv.V4_0_IV0 {
+		return obstacles, err
+	}
+	// Kafka 4 keeps the records of transaction version 2, so the plan had no loss. But at level 0 kcoord stops announcing
+	// the requests that their producers use. The plan for an older release names these ids.
+	older, err := g.own.PlanDowngrade(ctx, mv.TargetOf(mv.V3_9_IV0), nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range older.Losses {
+		if l.What == mv.ClientTransactionVersion {
+			obstacles = append(obstacles, "the producers of "+table.Count(l.Records, "transactional id")+" have used transaction version 2, and may fail until they restart"+nameEntities(l))
+		}
+	}
+	return obstacles, nil
+}
+
+// checkBrokers returns a sentence against a change at the brokers, or "".
+func (g *Guard) checkBrokers(ctx context.Context, r features.Request) string {
+	var from, to mv.Target
+	var obstacles []string
+	versions, err := g.brokers.Versions(ctx)
+	if err == nil {
+		from, to, err = clusterTargets(versions, r)
+	}
+	if err == nil && from != to {
+		obstacles, err = g.brokers.Obstacles(ctx, from, to)
+	}
+	if err != nil {
+		cause := explain(err)
+		if ctx.Err() != nil {
+			cause = "it takes longer than the client waits (request.timeout.ms)"
+		}
+		return fmt.Sprintf("kcoord cannot check the brokers' records: %s. Check them with kcoord downgrade --source BROKER --to %s -o wide.", cause, releaseFor(r))
+	}
+	if len(obstacles) == 0 {
+		return ""
+	}
+	return "At the brokers: " + strings.Join(obstacles, "; ") + "."
+}
+
+// explain returns an error on one line. For a lossy downgrade, it names the groups and transactional ids.
+func explain(err error) string {
+	lossy, is := errors.AsType[*upgrade.LossyError](err)
+	if !is {
+		return strings.Join(strings.Fields(err.Error()), " ")
+	}
+	var reasons []string
+	groups := lossy.Plan.NameConsumerGroups(20)
+	if groups != "" {
+		reasons = append(reasons, groups)
+	}
+	for _, l := range lossy.Plan.Losses {
+		if groups != "" && strings.HasPrefix(l.TypeName(), "ConsumerGroup") {
+			continue
+		}
+		l.Examples = nil
+		reasons = append(reasons, (&mv.Reason{Loss: l, To: lossy.Plan.To}).Error()+nameEntities(l))
+	}
+	return strings.Join(reasons, "; ")
+}
+
+func nameEntities(l mv.Loss) string {
+	var names []string
+	for _, e := range l.Top {
+		names = append(names, table.Fit(table.Plain(e.Entity), 249))
+	}
+	switch {
+	case names == nil:
+		return ""
+	case l.Entities > len(names):
+		names = append(names, "and more")
+	}
+	return " (" + strings.Join(names, ", ") + ")"
+}

@@ -1,0 +1,216 @@
+// Package featureguard checks a change of the cluster's features, and lets kcoord's own records follow it. Package
+// features describes the steps.
+package featureguard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/features"
+	mv "github.com/kcoord/kcoord/metadataversion"
+)
+
+// Versions is an *upgrade.Versions.
+type Versions interface {
+	Finalized() upgrade.Finalized
+	Change(ctx context.Context, c upgrade.Change) (*upgrade.Result, error)
+	PlanDowngrade(ctx context.Context, to mv.Target, progress func(upgrade.Progress)) (*mv.Plan, error)
+	RewriteStatus() upgrade.RewriteStatus
+	Pending() *features.Request
+	SetPending(r *features.Request) error
+}
+
+// Brokers reads the cluster with kcoord's account.
+type Brokers interface {
+	// Versions asks a broker for its features.
+	Versions(ctx context.Context) (*kmsg.ApiVersionsResponse, error)
+	// Obstacles returns what a change would lose or stop at the brokers' coordinators.
+	Obstacles(ctx context.Context, from, to mv.Target) ([]string, error)
+}
+
+const (
+	// pollInterval is the time between two looks at a pending request, or at a rewrite that delays one.
+	pollInterval = 250 * time.Millisecond
+	// maxPending is how long the cluster must show other levels before a pending request counts as lost. By default, a
+	// broker gives up on the controller after a minute.
+	maxPending = 90 * time.Second
+)
+
+// Guard serves one coordinator. At most one request is pending, and others wait for it.
+type Guard struct {
+	own     Versions
+	brokers Brokers
+	log     zerolog.Logger
+	busy    chan struct{} // a lock whose waiters can give up
+}
+
+// New returns a guard. Call Run to follow the requests that no client completes.
+func New(own Versions, brokers Brokers, log zerolog.Logger) *Guard {
+	return &Guard{own, brokers, log, make(chan struct{}, 1)}
+}
+
+// Do is the method of features.Guard.
+func (g *Guard) Do(ctx context.Context, c features.Call) (refusal string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	switch r := c.Request; c.Step {
+	case features.Check, features.Begin:
+		return g.begin(ctx, r, c.Step == features.Check)
+	case features.Follow:
+		audit.Line(g.log, "versions").EmbedObject(callerOf(r)).Str("features", describe(r)).Bool("unsafe", r.IsUnsafe).
+			Msg("the cluster has accepted a change of its features")
+		if err := g.lock(ctx); err != nil {
+			return "", err
+		}
+		defer g.unlock()
+		return g.follow(ctx, r)
+	case features.Cancel:
+		if err := g.lock(ctx); err != nil {
+			return "", err
+		}
+		defer g.unlock()
+		return "", g.drop(r)
+	}
+	return "", fmt.Errorf("featureguard: unknown step %d", c.Step)
+}
+
+func (g *Guard) lock(ctx context.Context) error {
+	select {
+	case g.busy <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (g *Guard) unlock() { <-g.busy }
+
+// pause returns false if ctx ends first.
+func pause(ctx context.Context) bool {
+	select {
+	case <-time.After(pollInterval):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// begin waits for earlier changes, checks a request, and stores it if kcoord's records would have to follow.
+func (g *Guard) begin(ctx context.Context, r features.Request, isDryRun bool) (refusal string, err error) {
+	if earlier := g.lockAfterEarlier(ctx, r); earlier != "" {
+		return "Nothing was changed, because " + earlier, nil
+	}
+	defer g.unlock()
+	to, refusal, err := g.check(ctx, r)
+	if refusal != "" || err != nil || isDryRun || to == g.own.Finalized().Target() {
+		return refusal, err
+	}
+	return "", g.own.SetPending(&r)
+}
+
+// lockAfterEarlier takes the lock once the earlier changes have ended. If ctx ends first, it describes one of them.
+func (g *Guard) lockAfterEarlier(ctx context.Context, r features.Request) (earlier string) {
+	earlier = "kcoord is busy with another change of features. Try again."
+	for g.lock(ctx) == nil {
+		if earlier = g.earlierChange(r); earlier == "" {
+			break
+		}
+		g.unlock()
+		if !pause(ctx) {
+			break
+		}
+	}
+	return earlier
+}
+
+// earlierChange describes the change that a request must wait for, or returns "".
+func (g *Guard) earlierChange(r features.Request) string {
+	if p := g.own.Pending(); p != nil && !slices.Equal(p.Updates, r.Updates) {
+		return fmt.Sprintf("kcoord does not know yet whether the cluster has accepted %s. Try again in %.0f seconds.", describe(*p), maxPending.Seconds())
+	}
+	if now := g.own.Finalized().Target(); g.own.RewriteStatus().Running && ownTarget(now, r) != now {
+		return "kcoord is still rewriting its records for an earlier downgrade. See kcoord downgrade status."
+	}
+	return ""
+}
+
+// follow changes kcoord's records after the cluster has accepted a request. If it fails, the request stays pending.
+//
+// REQUIRES: the lock held.
+func (g *Guard) follow(ctx context.Context, r features.Request) (refusal string, err error) {
+	to, err := g.supportedTarget(ctx, r)
+	if err == nil && to != g.own.Finalized().Target() {
+		_, err = g.own.Change(ctx, upgrade.Change{To: to, Force: r.IsUnsafe, By: callerOf(r)})
+	}
+	if err == nil {
+		return "", g.drop(r)
+	}
+	if ctx.Err() != nil || errors.Is(err, upgrade.ErrRewriting) {
+		return "", err
+	}
+	// A deposed leader cannot drop the request, so the next one tries again.
+	if err := g.drop(r); err != nil {
+		return "", err
+	}
+	refusal = fmt.Sprintf("The cluster has accepted %s, but kcoord's own records have not followed: %s. Correct this, and repeat the command.", describe(r), explain(err))
+	g.log.Warn().Str("audit", "versions").Msg(refusal)
+	return refusal, nil
+}
+
+// drop ends a request if it is pending.
+func (g *Guard) drop(r features.Request) error {
+	if p := g.own.Pending(); p == nil || !slices.Equal(p.Updates, r.Updates) {
+		return nil
+	}
+	return g.own.SetPending(nil)
+}
+
+// Run follows the pending request once the cluster shows its levels, and drops it if the cluster never does. It returns
+// when ctx ends.
+func (g *Guard) Run(ctx context.Context) {
+	var watched *features.Request
+	var unseen time.Duration // counts only the time in which the cluster answers
+	for pause(ctx) {
+		r := g.own.Pending()
+		if r != watched {
+			watched, unseen = r, 0
+		}
+		if r == nil {
+			continue
+		}
+		versions, err := g.brokers.Versions(ctx)
+		if err != nil {
+			continue
+		}
+		if unseen += pollInterval; r.IsShownBy(versions) || unseen >= maxPending {
+			g.resolve(ctx, r, r.IsShownBy(versions))
+		}
+	}
+}
+
+// resolve follows or drops a pending request. After an error it stays pending, and Run tries again.
+func (g *Guard) resolve(ctx context.Context, r *features.Request, isAccepted bool) {
+	if g.lock(ctx) != nil {
+		return
+	}
+	defer g.unlock()
+	switch {
+	case g.own.Pending() != r:
+	case isAccepted:
+		_, _ = g.follow(ctx, *r)
+	case g.drop(*r) == nil:
+		g.log.Info().Str("features", describe(*r)).Msg("a change of features has not reached the cluster: kcoord's records stay as they are")
+	}
+}
+
+func callerOf(r features.Request) audit.Caller {
+	return audit.Caller{Address: r.Address, ClientID: r.ClientID, Principal: r.Principal}
+}
