@@ -32,7 +32,7 @@ func (p topicPartition) compare(o topicPartition) int {
 
 // ListOffsets returns the committed offsets of a group, or the partitions of topics.
 func (o *offsets) ListOffsets(ctx context.Context, req *adminpb.ListOffsetsRequest) (*adminpb.ListOffsetsResponse, error) {
-	if req.GetGroup() == "" && len(req.GetPartitions()) > 0 {
+	if req.GetWithoutGroup() {
 		return o.listPartitions(ctx, req.GetPartitions()), nil
 	}
 	return o.listCommitted(ctx, req)
@@ -57,15 +57,9 @@ func (o *offsets) listPartitions(ctx context.Context, wanted []*adminpb.TopicPar
 			}
 		}
 	}
-	// Kafka allows a group with the empty id. If kcoord has one, its offsets are part of the result.
-	committed, _ := o.listCommitted(ctx, &adminpb.ListOffsetsRequest{Partitions: wanted})
-	for _, c := range committed.GetOffsets() {
-		found[topicPartition{c.Topic, c.Partition}] = c
-	}
 	for _, tp := range slices.SortedFunc(maps.Keys(found), topicPartition.compare) {
 		resp.Offsets = append(resp.Offsets, found[tp])
 	}
-	resp.EndsUnknown = cmp.Or(resp.EndsUnknown, committed.GetEndsUnknown())
 	return resp
 }
 

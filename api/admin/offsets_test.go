@@ -19,14 +19,13 @@ var brokerIsDown = regexp.MustCompile(`"ends_unknown":"the (broker does not answ
 
 func TestListPartitionsWithoutGroup(t *testing.T) {
 	w := newHarness(t)
-	const request = `{"partitions":[{"topic":"orders","partitions":[0,1]},{"topic":"missing"}]}`
+	const request = `{"without_group":true,"partitions":[{"topic":"orders","partitions":[0,1]},{"topic":"missing"}]}`
 	const first = `{"offsets":[{"topic":"orders","offset":"-1","leader_epoch":-1,"start_offset":"2","end_offset":"10"},`
 	if got := w.call("Offsets/ListOffsets", request); !strings.HasPrefix(got, first) || strings.Count(got, "topic") != 2 || strings.Contains(got, "unknown") {
 		t.Error(got)
 	}
-	w.commit("", 1, 4)
-	if got := w.call("Offsets/ListOffsets", request); !strings.HasPrefix(got, first) || !strings.Contains(got, `"lag":"6"`) {
-		t.Errorf("with offsets of the empty id: %s", got)
+	if st, _ := w.mustFail("Offsets/ListOffsets", `{"partitions":[{"topic":"orders"}]}`); st.Code() != codes.NotFound {
+		t.Errorf("the group with the empty id does not exist, but got %v", st)
 	}
 	w.cluster.Close()
 	w.apiBroker.timeout = 200 * time.Millisecond

@@ -1630,7 +1630,9 @@ type ListOffsetsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	// Return only the offsets of these partitions. A topic without partitions stands for all its partitions. Empty: all.
-	Partitions    []*TopicPartitions `protobuf:"bytes,2,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	Partitions []*TopicPartitions `protobuf:"bytes,2,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// Ignore the group, and list those of the named partitions that the brokers have. Their offset is -1.
+	WithoutGroup  bool `protobuf:"varint,3,opt,name=without_group,json=withoutGroup,proto3" json:"without_group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1677,6 +1679,13 @@ func (x *ListOffsetsRequest) GetPartitions() []*TopicPartitions {
 		return x.Partitions
 	}
 	return nil
+}
+
+func (x *ListOffsetsRequest) GetWithoutGroup() bool {
+	if x != nil {
+		return x.WithoutGroup
+	}
+	return false
 }
 
 type ListOffsetsResponse struct {
@@ -2709,12 +2718,13 @@ const file_admin_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\tR\x05group\"\x15\n" +
 	"\x13DeleteGroupResponse\")\n" +
 	"\x11WatchGroupRequest\x12\x14\n" +
-	"\x05group\x18\x01 \x01(\tR\x05group\"l\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\"\x91\x01\n" +
 	"\x12ListOffsetsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12@\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\n" +
-	"partitions\"t\n" +
+	"partitions\x12#\n" +
+	"\rwithout_group\x18\x03 \x01(\bR\fwithoutGroup\"t\n" +
 	"\x13ListOffsetsResponse\x12:\n" +
 	"\aoffsets\x18\x01 \x03(\v2 .kcoord.admin.v1.PartitionOffsetR\aoffsets\x12!\n" +
 	"\fends_unknown\x18\x02 \x01(\tR\vendsUnknown\"\xdd\x02\n" +

@@ -424,8 +424,7 @@ const (
 // whole or not at all.
 type OffsetsClient interface {
 	// ListOffsets lists the committed offsets of a group, sorted by topic and partition. It also returns the start and the
-	// end of each partition if the broker answers. A request with partitions and an empty group lists all of them that the
-	// brokers have. Their offset is -1, unless the group with the empty id has committed one.
+	// end of each partition if the broker answers.
 	ListOffsets(ctx context.Context, in *ListOffsetsRequest, opts ...grpc.CallOption) (*ListOffsetsResponse, error)
 	// PlanOffsets returns the changes that a request would make, without making them. Errors:
 	//
@@ -492,8 +491,7 @@ func (c *offsetsClient) ApplyOffsets(ctx context.Context, in *OffsetsPlan, opts 
 // whole or not at all.
 type OffsetsServer interface {
 	// ListOffsets lists the committed offsets of a group, sorted by topic and partition. It also returns the start and the
-	// end of each partition if the broker answers. A request with partitions and an empty group lists all of them that the
-	// brokers have. Their offset is -1, unless the group with the empty id has committed one.
+	// end of each partition if the broker answers.
 	ListOffsets(context.Context, *ListOffsetsRequest) (*ListOffsetsResponse, error)
 	// PlanOffsets returns the changes that a request would make, without making them. Errors:
 	//

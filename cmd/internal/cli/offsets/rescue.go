@@ -197,7 +197,7 @@ func compareWithTopics(ctx context.Context, api cli.API, copies []groupCopy) {
 func endsOf(ctx context.Context, api cli.API, topic string) map[int32]int64 {
 	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
 	defer cancel()
-	listed, err := api.ListOffsets(ctx, &adminpb.ListOffsetsRequest{Partitions: []*adminpb.TopicPartitions{{Topic: topic}}})
+	listed, err := api.ListOffsets(ctx, &adminpb.ListOffsetsRequest{WithoutGroup: true, Partitions: []*adminpb.TopicPartitions{{Topic: topic}}})
 	if err != nil || listed.GetEndsUnknown() != "" {
 		return nil
 	}
