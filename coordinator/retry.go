@@ -124,6 +124,8 @@ func isConcurrent(resp txn.Response) bool {
 	switch r := resp.(type) {
 	case txn.Result:
 		code = r.Code
+	case txn.WriteVerdict:
+		code = r.Code
 	case *kmsg.AddOffsetsToTxnResponse:
 		code = r.ErrorCode
 	case *kmsg.AddPartitionsToTxnResponseTransaction:

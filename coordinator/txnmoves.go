@@ -81,11 +81,7 @@ func (n *Node) beginOffsets(r txn.BeginOffsets, reply func(txn.Response, error))
 		n.txnShard(r).Do(r, reply)
 		return
 	}
-	add := txn.AddImplicit{Client: r.Client, TransactionalID: r.TransactionalID, Producer: r.Producer, Topics: r.Topics()}
-	n.Txn(add, func(resp txn.Response, err error) {
-		result, _ := resp.(txn.Result)
-		reply(txn.WriteVerdict{Code: result.Code}, err)
-	})
+	n.txnWithRetry(r, time.Now().Add(maxRetryTime), reply)
 }
 
 func (n *Node) brokerOffsetsPartitions() (int, error) {

@@ -267,3 +267,29 @@ func TestMarkerReachesTheBrokersGroupAfterACrash(t *testing.T) {
 		}
 	})
 }
+
+// A client combines TxnOffsetCommit 5 with an EndTxn before version 5. If the broker has not answered one copy of the
+// offsets, that copy could join the next transaction. So the commit must end the epoch.
+func TestCommitAfterImplicitOffsetsAtTheBroker(t *testing.T) {
+	for _, isUnanswered := range []bool{false, true} {
+		inTxnSite(t, func(s *txnSite) {
+			s.move((*Node).TakeTxns)
+			p, _ := s.goOn(brokersProducer)
+			begin := txn.BeginOffsets{Implicit: true, VerifyOffsets: txn.VerifyOffsets{TransactionalID: "x", Producer: p, Group: "g"}}
+			if verdict, _ := txnAsk[txn.WriteVerdict](s.Node, begin); verdict.Counted {
+				txnAsk[txn.Result](s.Node, txn.EndWrite{TransactionalID: "x", Producer: p, Unanswered: isUnanswered})
+			}
+			commit := &kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: int64(p.ID), ProducerEpoch: int16(p.Epoch), Commit: true}
+			if resp, failed := txnAsk[*kmsg.EndTxnResponse](s.Node, txn.End{EndTxnRequest: commit}); failed || resp.ErrorCode != 0 {
+				s.t.Fatalf("the commit: %+v", resp)
+			}
+			var want int16
+			if isUnanswered {
+				want = kerr.UnknownProducerID.Code
+			}
+			if next, failed := txnAsk[txn.WriteVerdict](s.Node, begin); failed || next.Code != want {
+				s.t.Errorf("unanswered: %t: the next transaction gets %+v, want the code %d", isUnanswered, next, want)
+			}
+		})
+	}
+}

@@ -30,7 +30,7 @@ func NameInTxn(topic string) string {
 // to the transaction. The response is a WriteVerdict. The node sets the numbers of the partitions.
 type BeginOffsets struct {
 	VerifyOffsets
-	// Implicit is true from version 5 of TxnOffsetCommit on, and the node then sends an AddImplicit instead. Earlier
+	// Implicit is true from version 5 of TxnOffsetCommit on. The request may then begin the transaction. Earlier
 	// clients have sent AddOffsetsToTxn, which adds kcoord's shard whoever owns the group.
 	Implicit        bool
 	BrokerPartition int32
@@ -48,6 +48,9 @@ type HasBrokerOffsets struct{}
 func (HasBrokerOffsets) Entity() (string, bool) { return "", false }
 
 func (m *Machine) beginOffsets(e *entry, r BeginOffsets, out *output) Response {
+	if r.Implicit {
+		return e.writes.count(m.add(e, requestNames[ActAddImplicit], r.Client, r.Producer, r.Topics(), 2, out))
+	}
 	verified := m.verifyOffsets(e, r.VerifyOffsets)
 	result, isResult := verified.(Result)
 	if !isResult {
@@ -57,10 +60,7 @@ func (m *Machine) beginOffsets(e *entry, r BeginOffsets, out *output) Response {
 	if code == none {
 		code = m.add(e, "TxnOffsetCommit", r.Client, r.Producer, r.Topics(), m.hard.Txn(e.id).Version, out)
 	}
-	if code == none {
-		e.writes.inFlight++
-	}
-	return WriteVerdict{Code: code, Counted: code == none}
+	return e.writes.count(code)
 }
 
 func (m *Machine) hasBrokerOffsets() bool {

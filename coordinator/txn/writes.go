@@ -25,6 +25,14 @@ type writes struct {
 	uncounted bool
 }
 
+// count returns the verdict with this code, and counts the write as in flight unless it is refused.
+func (w *writes) count(code int16) WriteVerdict {
+	if code == none {
+		w.inFlight++
+	}
+	return WriteVerdict{Code: code, Counted: code == none}
+}
+
 // mayArrive reports whether records may arrive after the end of the transaction. It returns false if there is no later
 // epoch that could make partitions refuse them.
 func (w writes) mayArrive(t *state.Txn) bool {
