@@ -119,7 +119,7 @@ func (n *Node) refuseBrokersCommit(r TxnCommit, pass txn.Pass) group.TxnCommitte
 	if code := n.checkBrokersProducer(r, pass); code != 0 {
 		return r.refusal(code)
 	}
-	// A commit that the group refuses must not move it, because the broker might accept the retry.
+	// Let the group check the member first. If a refused commit moved the group, the broker might accept its retry.
 	withoutProducer := *r.TxnOffsetCommitRequest
 	withoutProducer.ProducerID = -1
 	check := r
@@ -138,7 +138,8 @@ func (n *Node) refuseBrokersCommit(r TxnCommit, pass txn.Pass) group.TxnCommitte
 	return r.refusal(kerr.NotCoordinator.Code)
 }
 
-// checkBrokersProducer returns an error code unless the producer is the current one of an id that the broker owns.
+// checkBrokersProducer returns 0 if the broker owns the transactional id and the producer is its current one. Otherwise
+// it returns an error code.
 func (n *Node) checkBrokersProducer(r TxnCommit, pass txn.Pass) int16 {
 	resp, err := n.awaitStoredTxn(pass)
 	if passage, _ := resp.(txn.Passage); passage.IsAnswered {

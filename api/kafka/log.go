@@ -92,5 +92,5 @@ func (c *conn) ReportLegacyCommit(req *kmsg.TxnOffsetCommitRequest, what group.L
 		e = e.Int("unlogged", dropped)
 	}
 	e.Msgf("a transactional offset commit without a group member was %s (transaction.offset.commit.legacy): it may come from an instance that has lost its partitions. "+
-		"Consumers that use assign() and old clients also send such commits: to exempt this group, add %q to transaction.offset.commit.legacy.groups", outcome, req.Group+"=allow")
+		"Old clients and consumers that use assign() also send such commits. To exempt this group, add %q to transaction.offset.commit.legacy.groups", outcome, req.Group+"=allow")
 }

@@ -26,8 +26,8 @@ type TxnCommitted struct {
 	Legacy LegacyCommit
 }
 
-// LegacyCommit is the decision about a transactional commit that Kafka accepts although it is not from a current group
-// member. The group cannot fence such a commit, so it may come from a stale instance of the application.
+// LegacyCommit is the decision about a transactional commit that is not from a current group member. Kafka accepts some
+// of these commits, although they may come from a stale instance of the application.
 type LegacyCommit uint8
 
 const (
@@ -109,13 +109,13 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 }
 
 // mayTxnCommit is the fence. A commit passes if it names a current member, with a valid generation or member epoch.
-// The legacy policy decides about all other commits, unless Kafka refuses them, too.
+// Any other commit gets Kafka's error if Kafka would refuse it. Otherwise the legacy policy decides.
 func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
 	if code := m.checkTxnCommit(e, r); code != none {
 		return code, LegacyNot
 	}
-	// Kafka's checks have compared the member and its generation with the group, unless the generation is negative or
-	// kcoord does not know the members of this kind of group.
+	// Passing Kafka's checks does not prove membership. They accept some negative generations with any member id, and
+	// every commit to a streams or share group.
 	if isMember := e.isSupported() && r.MemberID != "" && r.Generation >= 0; isMember {
 		return none, LegacyNot
 	}
@@ -129,7 +129,7 @@ func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
 	}
 }
 
-// checkTxnCommit has Kafka's checks of the member and the producer, in Kafka's order (KIP-447). It does not renew the
+// checkTxnCommit checks the member and the producer as Kafka does, in the same order (KIP-447). It does not renew the
 // member's session, because the request comes from the producer.
 func (m *Machine) checkTxnCommit(e *entry, r TxnCommit) int16 {
 	if state.TooLong(r.Group) {

@@ -30,7 +30,7 @@ type entry struct {
 	exhausted     Producer // the producer in the last epoch of the previous producer id; its requests are fenced
 	abortedItself bool     // the latest abort came from the producer
 	epochOver     bool     // the markers of the latest transaction have the producer's next epoch: see endV1
-	epochRaised   bool     // like epochOver, but the record has the next epoch, too: see answerAborter
+	epochRaised   bool     // the producer's own abort has raised the stored epoch: see answerAborter
 	pauses        int32    // see Pause
 	abortNext     Topics   // partitions that Retire aborts after the commit is complete
 	writes        writes

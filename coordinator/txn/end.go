@@ -34,8 +34,8 @@ func (m *Machine) end(e *entry, r End, out *output) Response {
 // so the broker would take a late copy for the start of another transaction.
 //
 // With transaction.version 0, records cannot store that an epoch is over. So the markers keep the epoch, as in Kafka,
-// and wait for writes in flight. They cannot wait for writes that are not counted. After those, an abort raises the
-// epoch in the record, and answerAborter leads the producer to it.
+// and wait for writes in flight. But they cannot wait for Produce 12, which is not counted. If the transaction has used
+// it, an abort raises the stored epoch. answerAborter then makes the producer request that epoch.
 func (m *Machine) endV1(e *entry, r End, t *state.Txn, p Producer, out *output) Response {
 	switch {
 	case t.Producer.ID != p.ID:

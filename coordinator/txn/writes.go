@@ -14,14 +14,14 @@ import (
 //
 //   - In transaction version 2 all markers have the next epoch, so writes are not counted.
 //   - The markers of an abort of version 1 also have the next epoch, if records may still arrive (endV1). A client can
-//     combine such an abort with the writes of version 2. These are not counted, so they may always arrive.
+//     also send Produce 12 and then such an abort. Its writes are not counted, so the abort assumes that they may arrive.
 //   - A commit of version 1 keeps its epoch. All of its records were acknowledged, so a late copy is a duplicate, which
 //     partitions recognise by its sequence number. The markers wait for writes in flight.
 type writes struct {
 	inFlight int
 	// unanswered reports that some records may still be written: their connection broke, or kcoord was restarted.
 	unanswered bool
-	// uncounted reports that the transaction has written to a broker with a request of transaction version 2.
+	// uncounted reports that the transaction has used Produce 12 or later. inFlight does not include these requests.
 	uncounted bool
 }
 
@@ -42,17 +42,18 @@ func (w writes) mayArrive(t *state.Txn) bool {
 	return w.inFlight > 0 || w.unanswered && slices.ContainsFunc(t.Topics, isAtBroker)
 }
 
-// mayOutliveAbort is like mayArrive, but includes the writes that are not counted. Commits ignore these, because the
-// producer has got a response to each of them.
+// mayOutliveAbort is like mayArrive, but includes the writes that are not counted. Commits ignore those
+// writes, because a producer commits only after all of its records were acknowledged.
 func (w writes) mayOutliveAbort(t *state.Txn) bool {
 	return w.mayArrive(t) || w.uncounted && !t.Producer.Epoch.Fences()
 }
 
-// isAtBroker reports whether a broker stores the records of a topic. kcoord stores those of OffsetsTopic itself.
+// isAtBroker reports whether a broker stores the records of a topic. kcoord stores only OffsetsTopic itself.
 func isAtBroker(t Topic) bool { return t.Name != OffsetsTopic }
 
-// answerAborter answers a producer whose own abort has raised its epoch (endV1). The producer gets the same codes as
-// if its epoch were over, so it requests the next one. After a restart, it is fenced instead.
+// answerAborter answers a producer that still uses its old epoch after its own abort has raised the stored one (endV1).
+// The error codes make the producer request the new epoch with InitProducerId. A restart clears epochRaised, so the
+// producer is then fenced.
 func (m *Machine) answerAborter(e *entry, req Request) (_ Response, isAnswered bool) {
 	if !e.epochRaised || e.status != state.CompleteAbort {
 		return nil, false

@@ -25,7 +25,7 @@ const (
 
 // TestMixedQuorum upgrades a quorum one node at a time, while clients commit offsets. Each node leads at each stage.
 // A transaction stays open across each change, and writes through both followers, so the builds call each other.
-// Its offsets go back, so each leader that has a history writes records, which the other build must replicate and keep.
+// Its offsets go back, so the leader writes history records if its build has them. The other build must keep these.
 func TestMixedQuorum(t *testing.T) {
 	for _, commit := range []string{latestRelease, releaseWithoutHistory} {
 		t.Run(commit, func(t *testing.T) { upgradeQuorum(t, buildRelease(t, commit), commit != releaseWithoutHistory) })
@@ -49,7 +49,7 @@ func upgradeQuorum(t *testing.T, release string, hasHistory bool) {
 		written = append(written, strconv.Itoa(len(written)))
 		return written[len(written)-1]
 	}
-	rewinds := -1 // the first commit is none
+	rewinds := -1 // the first commit is not a rewind
 	inTransactions := func(change func()) {
 		rewinds++
 		offset := int64(1000 - len(written))

@@ -20,13 +20,13 @@ import (
 // resets is enough events for a release to pack them into chunks.
 const resets = 40
 
-// pastCommands show the history. Their output must keep what the release has shown. Samples are thinned as they age,
-// so only a group with a single one shows its progress.
+// pastCommands show the history. Their output must include the release's output. kcoord thins old samples, so the
+// commands show samples only for the group "sampled", which has just one.
 var pastCommands = []string{
 	"offsets history solo --no-progress", "offsets history sampled", "groups history returned", "groups deleted", "txns explain fenced",
 }
 
-// past is what a release has told about its moves and its history.
+// past is a release's output about its moves and its history.
 type past struct {
 	Former producer       // of an id that was then taken from the broker
 	Shown  map[string]any // the events or groups that each of pastCommands has listed
@@ -54,7 +54,7 @@ func TestReleasedMovesAndHistory(t *testing.T) {
 	})
 }
 
-// newPastSite is like newSite, and its history does not expire.
+// newPastSite is like newSite, but its history does not expire.
 func newPastSite(t *testing.T, dir string) *site {
 	s := newSite(t, dir, false)
 	s.node.Settings["history.retention.ms"], s.node.Settings["history.sample.interval.ms"] = "3153600000000", "1000"

@@ -291,8 +291,8 @@ func (s *sequence) fencedAfterAbort(n int) bool {
 	return is && kcoord != nil && kafka.ErrorCode == kerr.InvalidTxnState.Code && kcoord.ErrorCode == kerr.ProducerFenced.Code
 }
 
-// abortEndedEpoch reports whether, up to op n, a producer has sent Produce 12 or later, and has then aborted with EndTxn
-// 4 or earlier. Only kcoord ends its epoch.
+// abortEndedEpoch reports whether a producer has sent Produce 12 or later and then aborted with EndTxn 4 or earlier.
+// It looks at the ops up to n. kcoord ends the epoch at such an abort, and Kafka does not.
 func (s *sequence) abortEndedEpoch(n int) bool {
 	hasWritten := map[string]bool{}
 	for i := range n + 1 {

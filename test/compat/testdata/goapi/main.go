@@ -163,7 +163,7 @@ func check(file string, public []*types.Package) error {
 func changes(old, current *types.Package) []apidiff.Change {
 	for _, p := range []*types.Package{old, current} {
 		for _, t := range internalTypes(p, map[*types.Package]bool{}) {
-			defer adopt(p, t.Obj().Pkg().Name()+"."+t.Obj().Name(), t)() // this name is unexported, so it may change
+			defer adopt(p, t.Obj().Pkg().Name()+"."+t.Obj().Name(), t)() // an unexported name, because the type may be renamed
 		}
 	}
 	for _, name := range old.Scope().Names() {
