@@ -24,8 +24,8 @@ const (
 	upgrade, downgrade, unsafe         = 1, 2, 3
 )
 
-// TestClusterFeatures changes the features of a cluster through a sidecar with default settings. Each part begins
-// where the one before it has ended.
+// TestClusterFeatures changes the features of a cluster through a sidecar with default settings. Each part needs the
+// levels that the previous part has left.
 func TestClusterFeatures(t *testing.T) {
 	b := rig.NewBrokers(t, 1, quickSettings)[0]
 	b.Client.Advertised, b.FormatFlags = freeport.Address(), append(b.FormatFlags, "--release-version", "3.9")

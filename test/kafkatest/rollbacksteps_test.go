@@ -145,7 +145,8 @@ func (o *operator) carryOut(step string) {
 	case says(`Choose Kafka (\S+) instead`):
 		o.release = m[1]
 	case says(`Run kafka-features.sh (\w+(?: --feature [a-z.]+=\d+)+)(, and restart the brokers one after the other)?\.$`):
-		if o.changeFeatures(m[1]); m[2] != "" {
+		o.changeFeatures(m[1])
+		if m[2] != "" {
 			o.broker.Stop()
 			o.broker.Start()
 		}
