@@ -33,7 +33,11 @@ func TestOlderDataKeepsOwnFeatures(t *testing.T) {
 		rig.Check(t, archive.Close())
 		old := newSite(t, dir, kind == "quorum")
 		expect(old, true)
-		expect(old, true) // this build has written the folder by now
+		old.Start()
+		old.Admin("upgrade", "--to", "4.4", "--yes") // this build writes the finalized version
+		old.Admin("downgrade", "--to", "4.3", "--yes")
+		old.node.Stop()
+		expect(old, true)
 		old.node.Settings["features.scope"] = "cluster"
 		expect(old, false)
 
