@@ -31,7 +31,7 @@ func (s *Survey) ReadTopic(ctx context.Context, brokers *cluster.Client, log mv.
 			})
 		}
 		check := func(b *recordbatch.Scanned) error { return s.CheckLoad(log, b) }
-		// As with folders, a follower counts if only it has a record that stops the load.
+		// As with folders, a follower replaces the leader if it cannot be loaded and the leader can.
 		worst := t.Reader(partition)
 		followers, isComplete, err := s.openFollowers(ctx, brokers, log, partition)
 		if err != nil {
@@ -75,7 +75,7 @@ func (s *Survey) CheckLoad(log mv.Log, b *recordbatch.Scanned) error {
 	return nil
 }
 
-// openFollowers returns the topic as each live follower of a partition has it, and reports whether all are live.
+// openFollowers opens the topic on each live follower of a partition. It also reports whether all followers are live.
 func (s *Survey) openFollowers(ctx context.Context, brokers *cluster.Client, log mv.Log, partition int32) (all []topiclog.Topic, areLive bool, err error) {
 	if s.skipsFollowers {
 		return nil, true, nil

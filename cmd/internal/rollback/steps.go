@@ -77,6 +77,6 @@ func (s *Survey) featureSteps() []string {
 	return []string{
 		"Run kafka-features.sh downgrade" + flags.String() + ".",
 		fmt.Sprintf("Wait until every broker and controller has a new .checkpoint file in __cluster_metadata-0. That takes up to "+
-			"metadata.log.max.snapshot.interval.ms, by default one hour. Before, Kafka %s replays the higher levels and does not start.", s.target.Release),
+			"metadata.log.max.snapshot.interval.ms, by default one hour. Until then, Kafka %s replays the higher levels and does not start.", s.target.Release),
 	}
 }
