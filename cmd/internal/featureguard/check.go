@@ -33,7 +33,7 @@ func (g *Guard) check(ctx context.Context, r features.Request) (to mv.Target, re
 	return to, refusal, err
 }
 
-// checkOwn returns a sentence against a change of kcoord's records, or "".
+// checkOwn returns why kcoord's records forbid a change, as a sentence, or "".
 func (g *Guard) checkOwn(ctx context.Context, to mv.Target) (string, error) {
 	switch obstacles, err := g.ownObstacles(ctx, to); {
 	case errors.Is(err, context.DeadlineExceeded):
@@ -71,7 +71,7 @@ func (g *Guard) ownObstacles(ctx context.Context, to mv.Target) (obstacles []str
 	return obstacles, nil
 }
 
-// checkBrokers returns a sentence against a change at the brokers, or "".
+// checkBrokers returns why the brokers' records forbid a change, as a sentence, or "".
 func (g *Guard) checkBrokers(ctx context.Context, r features.Request) string {
 	var from, to mv.Target
 	var obstacles []string

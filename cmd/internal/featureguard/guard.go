@@ -37,7 +37,7 @@ type Brokers interface {
 }
 
 const (
-	// pollInterval is the time between two looks at a pending request, or at a rewrite that delays one.
+	// pollInterval is how often the guard checks a pending request, or a rewrite that delays a request.
 	pollInterval = 250 * time.Millisecond
 	// maxPending is how long the cluster must show other levels before a pending request counts as lost. By default, a
 	// broker gives up on the controller after a minute.
@@ -57,7 +57,7 @@ func New(own Versions, brokers Brokers, log zerolog.Logger) *Guard {
 	return &Guard{own, brokers, log, make(chan struct{}, 1)}
 }
 
-// Do is the method of features.Guard.
+// Do carries out one step of a request. See features.Guard.
 func (g *Guard) Do(ctx context.Context, c features.Call) (refusal string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()

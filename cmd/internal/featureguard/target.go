@@ -44,7 +44,7 @@ func ownTarget(now mv.Target, r features.Request) mv.Target {
 	return withVersion(now, version, levels)
 }
 
-// withVersion returns a target in which the features that kcoord does not serve go up with the version.
+// withVersion returns the target for a version. An upgrade raises the features that kcoord does not serve to their defaults.
 func withVersion(now mv.Target, version mv.Version, levels mv.Levels) mv.Target {
 	for _, f := range mv.Features() {
 		if !isServed(f) && version > now.Version {
