@@ -13,9 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/features"
 	mv "github.com/kcoord/kcoord/metadataversion"
+	"github.com/kcoord/kcoord/storage"
 )
 
 // Versions is an *upgrade.Versions.
@@ -63,7 +65,11 @@ func (g *Guard) Do(ctx context.Context, c features.Call) (refusal string, err er
 	defer cancel()
 	switch r := c.Request; c.Step {
 	case features.Check, features.Begin:
-		return g.begin(ctx, r, c.Step == features.Check)
+		refusal, err := g.begin(ctx, r, c.Step == features.Check)
+		if err != nil && !isEndOfTerm(err) { // a retry would fail too, and would hide the cause
+			return "Nothing was changed, because kcoord cannot check the request: " + explain(err) + ".", nil
+		}
+		return refusal, err
 	case features.Follow:
 		audit.Line(g.log, "versions").EmbedObject(callerOf(r)).Str("features", describe(r)).Bool("unsafe", r.IsUnsafe).
 			Msg("the cluster has accepted a change of its features")
@@ -80,6 +86,11 @@ func (g *Guard) Do(ctx context.Context, c features.Call) (refusal string, err er
 		return "", g.drop(r)
 	}
 	return "", fmt.Errorf("featureguard: unknown step %d", c.Step)
+}
+
+// isEndOfTerm reports whether another leader, or this kcoord after a restart, may not have the error.
+func isEndOfTerm(err error) bool {
+	return errors.Is(err, storage.ErrDeposed) || errors.Is(err, storage.ErrClosed) || errors.Is(err, coordinator.ErrNotCoordinator) || errors.Is(err, context.Canceled)
 }
 
 func (g *Guard) lock(ctx context.Context) error {

@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/features"
 	mv "github.com/kcoord/kcoord/metadataversion"
+	"github.com/kcoord/kcoord/storage"
 )
 
 const mdv, tv, gv = mv.FeatureName, "transaction.version", "group.version"
@@ -302,4 +303,14 @@ func TestChangesWaitForARewrite(t *testing.T) {
 		time.AfterFunc(5*time.Second, func() { w.set(func() { w.isRewriting = false }) })
 		do(features.Begin, request(tv+"-1"), "")
 	})
+}
+
+func TestOnlyALostLeaderIsRetried(t *testing.T) {
+	for failure, want := range map[error]string{storage.ErrDeposed: "^error: ", storage.ErrCorrupt: "^Nothing was changed, .*" + storage.ErrCorrupt.Error()} {
+		w := newWorld()
+		w.failure = failure
+		run(t, w, func(_ *testing.T, do func(features.Step, features.Request, string)) {
+			do(features.Begin, request(tv+"-1"), want)
+		})
+	}
 }

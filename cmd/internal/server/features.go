@@ -77,7 +77,7 @@ func (s *server) guardFeatures(ctx context.Context, c features.Call) (refusal st
 		return "", coordinator.ErrNotCoordinator
 	}
 	if refusal, err = guard.Do(ctx, c); err != nil {
-		s.log.Warn().Err(err).Msg("a step of a change of features has failed and will be retried")
+		s.log.Warn().Err(err).Msg("a step of a change of features has failed, and will be retried")
 	}
 	return refusal, err
 }
