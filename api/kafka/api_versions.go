@@ -192,7 +192,7 @@ func apiVersionsResponse(k *call.Call, resp group.Response, _ error) kmsg.Respon
 func (c *conn) apiVersionsWithInstance(k *call.Call, resp group.Response, err error) kmsg.Response {
 	out := apiVersionsResponse(k, resp, err).(*kmsg.ApiVersionsResponse)
 	upstream.SetInstance(out, c.srv.o.Instance)
-	features.AttachBroker(out, resp.(*announcement).brokerResponse)
+	features.AttachBroker(out, resp.(*announcement).brokerResponse, c.srv.meansCluster())
 	return out
 }
 

@@ -2,23 +2,31 @@ package features
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// brokerTag is the tagged field of an ApiVersions response in which kcoord gives its commands the broker's own levels.
-const brokerTag = 0x6b6366 // "kcf"
+// kcoord adds these tagged fields to the ApiVersions responses that its own commands get.
+const (
+	brokerTag   = 0x6b6366 // "kcf": the broker's own levels
+	ownScopeTag = 0x6b6373 // "kcs": UpdateFeatures does not reach the cluster
+)
 
 // AttachBroker adds the finalized features of a broker's response, which may be nil, to kcoord's response.
-func AttachBroker(resp, broker *kmsg.ApiVersionsResponse) {
+func AttachBroker(resp, broker *kmsg.ApiVersionsResponse, meansCluster bool) {
 	if broker != nil {
 		levels := kmsg.ApiVersionsResponse{Version: 3, FinalizedFeatures: broker.FinalizedFeatures}
 		resp.UnknownTags.Set(brokerTag, levels.AppendTo(nil))
 	}
+	if !meansCluster {
+		resp.UnknownTags.Set(ownScopeTag, nil)
+	}
 }
 
-// OfBroker returns the features that AttachBroker has added. The response of an older kcoord has none.
-func OfBroker(resp *kmsg.ApiVersionsResponse) (broker *kmsg.ApiVersionsResponse) {
+// OfBroker returns the arguments of AttachBroker. The result broker is nil for an older kcoord.
+func OfBroker(resp *kmsg.ApiVersionsResponse) (broker *kmsg.ApiVersionsResponse, meansCluster bool) {
+	isOwnScope := false
 	resp.UnknownTags.Each(func(tag uint32, value []byte) {
 		if levels := (&kmsg.ApiVersionsResponse{Version: 3}); tag == brokerTag && levels.ReadFrom(value) == nil {
 			broker = levels
 		}
+		isOwnScope = isOwnScope || tag == ownScopeTag
 	})
-	return broker
+	return broker, broker != nil && !isOwnScope
 }

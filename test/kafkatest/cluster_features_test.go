@@ -153,6 +153,9 @@ func (s *sidecar) guardsTransactionVersion(tool features) {
 func (s *sidecar) runPrintedCheck(text string) string {
 	s.t.Helper()
 	report, _ := rig.Run(s.t, printedCommand(s.t, strings.ReplaceAll(text, "BROKER", string(s.Address)), "downgrade --source")...)
+	if strings.Contains(report, "does not reach the cluster") {
+		s.t.Errorf("a wrong warning:\n%s", report)
+	}
 	return report
 }
 

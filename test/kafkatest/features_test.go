@@ -19,6 +19,8 @@ func TestKafkaFeatures(t *testing.T) {
 	s.Settings["features.scope"] = "kcoord"
 	s.crashAndRestart()
 	rig.Expect(t, s.Log(), "and not the cluster, because features.scope is kcoord")
+	report, _ := rig.Run(t, "downgrade", "--to", "4.3", "--source", string(s.Address))
+	rig.Expect(t, report, "does not reach the cluster")
 	f := features{t, s.Address}
 	f.downgradeAndUpgrade(s.broker.NewTopic())
 	// KRaft's features are shown with the broker's levels, and cannot be changed through kcoord. The broker has a

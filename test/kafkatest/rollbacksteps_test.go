@@ -144,7 +144,7 @@ func (o *operator) carryOut(step string) {
 	case says(`Run this check again\.`):
 	case says(`Choose Kafka (\S+) instead`):
 		o.release = m[1]
-	case says(`Run kafka-features.sh (\w+(?: --feature [a-z.]+=\d+)+)(, and restart the brokers one after the other)?\.$`):
+	case says(`Run kafka-features.sh --bootstrap-server BROKER (\w+(?: --feature [a-z.]+=\d+)+)(, and restart the brokers one after the other)?\.$`):
 		o.changeFeatures(m[1])
 		if m[2] != "" {
 			o.broker.Stop()

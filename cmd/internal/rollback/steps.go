@@ -47,9 +47,9 @@ func (s *Survey) clientSteps() (steps []string) {
 	level, hasIDs := s.levels[mv.TransactionVersion], s.affected[idsTooNew] != nil
 	switch {
 	case level > 1:
-		steps = append(steps, "Run kafka-features.sh downgrade --feature transaction.version=1.")
+		steps = append(steps, "Run kafka-features.sh --bootstrap-server BROKER downgrade --feature transaction.version=1.")
 	case level == 0 && hasIDs: // a failed write blocks its id until the broker loads it again
-		steps = append(steps, "Run kafka-features.sh upgrade --feature transaction.version=1, and restart the brokers one after the other.")
+		steps = append(steps, "Run kafka-features.sh --bootstrap-server BROKER upgrade --feature transaction.version=1, and restart the brokers one after the other.")
 	}
 	switch {
 	case hasIDs:
@@ -75,7 +75,7 @@ func (s *Survey) featureSteps() []string {
 		return nil
 	}
 	return []string{
-		"Run kafka-features.sh downgrade" + flags.String() + ".",
+		"Run kafka-features.sh --bootstrap-server BROKER downgrade" + flags.String() + ".",
 		fmt.Sprintf("Wait until every broker and controller has a new .checkpoint file in __cluster_metadata-0. That takes up to "+
 			"metadata.log.max.snapshot.interval.ms, by default one hour. Until then, Kafka %s replays the higher levels and does not start.", s.target.Release),
 	}

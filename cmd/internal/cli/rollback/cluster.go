@@ -38,7 +38,11 @@ func readCluster(ctx context.Context, s *rollback.Survey, address, commandConfig
 		s.NoteFeatures(conn.Versions)
 	default:
 		cli.PrintWarnings([]string{address + " is a kcoord: this report is about its brokers. For kcoord's own records, leave out --source"})
-		if broker := features.OfBroker(conn.Versions); broker != nil {
+		broker, meansCluster := features.OfBroker(conn.Versions)
+		if !meansCluster {
+			cli.PrintWarnings([]string{"kafka-features does not reach the cluster through this kcoord: send it to a broker's own listener"})
+		}
+		if broker != nil {
 			s.NoteFeatures(broker)
 		} else {
 			s.NoteUnchecked("this kcoord does not show the cluster's metadata.version", "Use a broker's own listener as --source.")
