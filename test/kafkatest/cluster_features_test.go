@@ -135,6 +135,12 @@ func (s *sidecar) guardsTransactionVersion(tool features) {
 	s.AwaitReady()
 	transact(own, "c")
 
+	// A restarted producer uses the older protocol, and its id no longer prevents level 0.
+	transact(s.Franz(t, kgo.TransactionalID("in-kcoord")), "c2")
+	if refusal := fmt.Sprint(s.update(downgrade, "transaction.version", 0, true)); strings.Contains(refusal, "in-kcoord") || !strings.Contains(refusal, "payments") {
+		t.Errorf("only the broker's id still needs level 1, but got %s", refusal)
+	}
+
 	stall := s.toBroker.Stall(kmsg.ListOffsets.Int16())
 	impatient := updateRequest(downgrade, "transaction.version", 0, false)
 	impatient.TimeoutMillis = 1000
@@ -146,7 +152,7 @@ func (s *sidecar) guardsTransactionVersion(tool features) {
 	rig.Check(t, s.update(unsafe, "transaction.version", 0, false))
 	s.expectLevels("transaction.version", 0, "0")
 	transact(s.Franz(t, kgo.TransactionalID("in-kcoord")), "d")
-	expectCommitted(t, topic, "a", "b", "c", "d")
+	expectCommitted(t, topic, "a", "b", "c", "c2", "d")
 }
 
 // runPrintedCheck runs the kcoord downgrade --source in a text, and returns the report.
