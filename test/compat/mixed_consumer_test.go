@@ -56,6 +56,12 @@ func awaitRewrite(t *testing.T, n *rig.Node) {
 	})
 }
 
+func featuresEpoch(t *testing.T, n *rig.Node) int64 {
+	resp, err := rig.Ask[*kmsg.ApiVersionsResponse](n.Address, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "test", ClientSoftwareVersion: "1"})
+	rig.Check(t, err)
+	return resp.FinalizedFeaturesEpoch
+}
+
 // TestConsumerGroupsInMixedQuorum upgrades a quorum, lets the older release return, and then goes back to it.
 func TestConsumerGroupsInMixedQuorum(t *testing.T) {
 	release := buildRelease(t, releaseWithoutConsumerGroups)
@@ -130,7 +136,10 @@ func TestConsumerGroupsInMixedQuorum(t *testing.T) {
 
 	c.Admin("downgrade", "--to", "3.9", "--force")
 	awaitRewrite(t, last)
-	c.AwaitReplication()
+	// Followers apply the end of the rewrite later than they store it. Their epoch of the features then grows.
+	for _, n := range c.Others(last) {
+		rig.Await(t, n.String()+" to apply the end of the rewrite", func() bool { return featuresEpoch(t, n) == featuresEpoch(t, last) })
+	}
 	for _, n := range c.Nodes {
 		restart(n, release)
 	}
