@@ -36,6 +36,17 @@ func TestChanges(t *testing.T) {
 			w.t.Errorf("the broker still has %v", w.copy)
 		}
 	})
+	run(t, "a deletion after that of the last offset", func(w *world) {
+		w.commit("g", 1)
+		w.pass(soon)
+		w.commit("g", -1)
+		w.pass(later)
+		w.delete("g")
+		w.pass(later)
+		if w.expectNotes(0); len(w.copy) != 0 {
+			w.t.Errorf("the broker still has %v, so it owns the name", w.copy)
+		}
+	})
 	run(t, "the broker's expiry", func(w *world) {
 		w.commit("g", 1, 2)
 		w.pass(soon)

@@ -68,9 +68,9 @@ func (n note) covers(o Offset) bool {
 		slices.ContainsFunc(n.sent, func(w write) bool { return contains(w.offsets, o) })
 }
 
-// encode returns nil if the note has no offsets. Later releases may append fields.
+// encode returns nil if the broker cannot have the group. Later releases may append fields.
 func (n note) encode() []byte {
-	if len(n.copies)+len(n.left)+len(n.sent) == 0 && n.taken == 0 {
+	if len(n.copies)+len(n.left)+len(n.sent) == 0 && n.taken == 0 && n.refreshed == 0 {
 		return nil
 	}
 	b := make([]byte, 0, 128+12*len(n.copies)*(1+len(n.sent)))

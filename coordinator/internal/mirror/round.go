@@ -177,6 +177,9 @@ func (r *round) mirror(ctx context.Context) error {
 			changed = append(changed, o)
 		}
 	}
+	if len(r.Offsets) == 0 && r.Note != nil {
+		r.note.refreshed = cmp.Or(r.note.refreshed, now.UnixMilli()) // keeps the note, because the broker keeps its empty group
+	}
 	var writeErr error
 	if len(changed) > 0 {
 		if writeErr = r.write(ctx, changed, now); r.hasWritten && isAnswer(writeErr) && len(changed) == len(r.Offsets) {
