@@ -49,10 +49,13 @@ func testConsumerProtocol(t *testing.T, isQuorum bool) {
 	g.AddTopic(g.ID + "-2") // directly at the brokers
 	before, epochs := g.AwaitProgress(), g.epochs()
 
-	faults := []func(){func() { g.kcoord.Kill(); g.kcoord.Start() }}
+	// The failover comes first. librdkafka needs its bootstrap servers for it, and may not return to them just after it
+	// has used them.
+	var faults []func()
 	if isQuorum {
 		faults = append(faults, func() { g.kcoord.Leader().Kill() })
 	}
+	faults = append(faults, func() { g.kcoord.Kill(); g.kcoord.Start() })
 	for _, fault := range faults {
 		fault()
 		if after := g.AwaitProgress(); after.Changes != before.Changes {
