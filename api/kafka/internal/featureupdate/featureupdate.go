@@ -80,7 +80,7 @@ func (h Handler) Handle(ctx context.Context, req *kmsg.UpdateFeaturesRequest) (*
 		if isRefusal(code) {
 			_, _ = h.Guard.Do(ctx, features.Call{Step: features.Cancel, Request: r, Timeout: until(90)}) // otherwise the request expires
 		}
-		return result, nil
+		return failAll(result), nil
 	}
 
 	// After an error, the next leader follows.
@@ -136,16 +136,16 @@ func isRefusal(code int16) bool {
 	}, func(e *kerr.Error) bool { return e.Code == code })
 }
 
-// failAll gives all features the first error of a validation. Kafka 3 judges each feature by itself, and the client
-// would take the others as changed.
-func failAll(validated *kmsg.UpdateFeaturesResponse) *kmsg.UpdateFeaturesResponse {
-	code, message := errorOf(validated)
-	for i := range validated.Results {
-		if r := &validated.Results[i]; r.ErrorCode == 0 {
-			r.ErrorCode, r.ErrorMessage = code, message
+// failAll gives the first error to the whole response and to all features. Kafka 3 reports errors only for single
+// features. The client would take the others as changed, and version 2 has no results for single features at all.
+func failAll(resp *kmsg.UpdateFeaturesResponse) *kmsg.UpdateFeaturesResponse {
+	resp.ErrorCode, resp.ErrorMessage = errorOf(resp)
+	for i := range resp.Results {
+		if r := &resp.Results[i]; r.ErrorCode == 0 {
+			r.ErrorCode, r.ErrorMessage = resp.ErrorCode, resp.ErrorMessage
 		}
 	}
-	return validated
+	return resp
 }
 
 // Refuse returns a response in which all features have the same error.
