@@ -60,6 +60,7 @@ func (w *world) runningAtKcoord(isConsumer bool) member {
 
 // crashAfter runs a command and crashes kcoord when some steps are durable. It reports whether the command had ended.
 func (w *world) crashAfter(steps int, c command, meanwhile func(*coordinator.Node)) (hasEnded bool) {
+	synctest.Wait() // background work must not keep a mutex while the disk is held, or the time would stand still
 	w.disk.Hold()
 	w.disk.Release(steps)
 	ctx, cancel := context.WithCancel(w.t.Context())
