@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/test/rig"
 )
 
@@ -144,7 +145,7 @@ func (o *operator) carryOut(step string) {
 	case says(`Run this check again\.`):
 	case says(`Choose Kafka (\S+) instead`):
 		o.release = m[1]
-	case says(`Run kafka-features.sh --bootstrap-server BROKER (\w+(?: --feature [a-z.]+=\d+)+)(, and restart the brokers one after the other)?\.$`):
+	case says(`Run kafka-features.sh --bootstrap-server ` + string(o.broker.Direct) + ` (\w+(?: --feature [a-z.]+=\d+)+)(, and restart the brokers one after the other)?\.$`):
 		o.changeFeatures(m[1])
 		if m[2] != "" {
 			o.broker.Stop()
@@ -305,4 +306,18 @@ func awaitCompleteCommit(t *testing.T, b *rig.Broker, id string) {
 		resp, _ := rig.Ask[*kmsg.DescribeTransactionsResponse](b.Direct, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}})
 		return len(resp.TransactionStates) == 1 && resp.TransactionStates[0].State == "CompleteCommit"
 	})
+}
+
+// TestNewToolWithKafka3 uses a version of UpdateFeatures that the broker lacks. Its refusals must still reach the tool.
+func TestNewToolWithKafka3(t *testing.T) {
+	b := rig.NewBrokers(t, 1, quickSettings)[0]
+	b.Client.Advertised, b.ClassPath = freeport.Address(), rig.Jars(t, "3.9.1")
+	b.Start()
+	s := rig.NewSidecar(b, nil)
+	s.Start()
+	s.AwaitReady()
+	tool := features{t, s.Address}
+	tool.fails("upgrade --feature metadata.version=33", `only supports versions`)
+	tool.fails("downgrade --feature metadata.version=14", `Refusing to perform`)
+	tool.succeeds("downgrade --feature metadata.version=20", `was downgraded to 20`)
 }

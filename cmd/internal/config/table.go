@@ -126,8 +126,8 @@ func ownKeys() []Key {
 			"A restored log lacks the commits that came after its backup. By default, kcoord aborts an open transaction if neither the log nor the brokers show a decision. "+
 				"With true, it stays open and blocks read_committed consumers until you end it; see `kcoord txns find-hanging`."),
 		choice("features.scope", func(c *Config) *FeaturesScope { return &c.FeaturesScope },
-			"What `kafka-features` shows and changes through kcoord. With `cluster`, it [reaches the cluster](metadata-versions.md), and kcoord guards downgrades. "+
-				"With `kcoord`, it concerns only kcoord's own records. `auto` is `cluster`, but `kcoord` for data that a release without this setting has written. `dev` ignores it.",
+			"What `kafka-features` shows and changes through kcoord. With `cluster`, it reaches the cluster, and kcoord guards downgrades. "+
+				"With `kcoord`, it concerns only kcoord's own records. The value `auto` means `cluster`, unless a release without this setting has written the data. `kcoord dev` ignores it.",
 			scopeAuto, scopeCluster, scopeKcoord),
 		integer("transaction.version", 2, 1, 2, func(c *Config) *int16 { return &c.Txn.TransactionVersion },
 			"The highest `transaction.version` that kcoord uses. With 2, the producer epoch grows with each transaction, and Produce adds partitions "+

@@ -65,7 +65,8 @@ func (g *Guard) ownObstacles(ctx context.Context, to mv.Target) (obstacles []str
 	}
 	for _, l := range older.Losses {
 		if l.What == mv.ClientTransactionVersion {
-			obstacles = append(obstacles, "the producers of "+table.Count(l.Records, "transactional id")+" have used transaction version 2, and may fail until they restart"+nameEntities(l))
+			obstacles = append(obstacles, "the producers of "+table.Count(l.Records, "transactional id")+" have used transaction version 2"+nameEntities(l)+
+				": go to transaction.version=1 first, restart them, and commit one transaction with each id")
 		}
 	}
 	return obstacles, nil
@@ -87,12 +88,12 @@ func (g *Guard) checkBrokers(ctx context.Context, r features.Request) string {
 		if ctx.Err() != nil {
 			cause = "it takes longer than the client waits (request.timeout.ms)"
 		}
-		return fmt.Sprintf("kcoord cannot check the brokers' records: %s. Check them with kcoord downgrade --source BROKER --to %s -o wide.", cause, releaseFor(r))
+		return fmt.Sprintf("kcoord cannot check the brokers' records with its account: %s. Check them with kcoord downgrade --source BROKER --to %s -o wide.", cause, releaseFor(r))
 	}
 	if len(obstacles) == 0 {
 		return ""
 	}
-	return "At the brokers: " + strings.Join(obstacles, "; ") + "."
+	return fmt.Sprintf("At the brokers: %s. For the safe steps, run kcoord downgrade --source BROKER --to %s -o wide.", strings.Join(obstacles, "; "), releaseFor(r))
 }
 
 // explain returns an error on one line. For a lossy downgrade, it names the groups and transactional ids.

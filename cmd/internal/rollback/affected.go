@@ -33,7 +33,7 @@ var effects = []Effect{groupsNotLoaded, idsNotLoaded, consumerGroupsStop, stream
 type Affected struct {
 	Effect  Effect `yaml:"effect"`
 	Reason  Text   `yaml:"reason"` // a clause without the names
-	Names   []Text `yaml:"names"`  // sorted; empty if the records name nobody
+	Names   []Text `yaml:"names"`  // sorted; may be empty
 	AtLeast bool   `yaml:"at_least"`
 }
 

@@ -1,9 +1,11 @@
 package rollback
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
+	"github.com/kcoord/kcoord/internal/shell"
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -47,17 +49,23 @@ func (s *Survey) clientSteps() (steps []string) {
 	level, hasIDs := s.levels[mv.TransactionVersion], s.affected[idsTooNew] != nil
 	switch {
 	case level > 1:
-		steps = append(steps, "Run kafka-features.sh --bootstrap-server BROKER downgrade --feature transaction.version=1.")
+		steps = append(steps, s.runFeatures("downgrade --feature transaction.version=1."))
 	case level == 0 && hasIDs: // a failed write blocks its id until the broker loads it again
-		steps = append(steps, "Run kafka-features.sh --bootstrap-server BROKER upgrade --feature transaction.version=1, and restart the brokers one after the other.")
+		steps = append(steps, s.runFeatures("upgrade --feature transaction.version=1, and restart the brokers one after the other."))
 	}
 	switch {
 	case hasIDs:
-		steps = append(steps, "Restart all transactional producers, and commit one transaction with each transactional id above.")
+		steps = append(steps, "Restart all transactional producers, and commit one transaction with each transactional id above. "+
+			"The flag -o wide lists them all. An id that is no longer used expires after transactional.id.expiration.ms.")
 	case level > 1:
 		steps = append(steps, "Restart all transactional producers.")
 	}
 	return steps
+}
+
+// runFeatures returns a step that begins with a call of kafka-features.
+func (s *Survey) runFeatures(rest string) string {
+	return "Run " + shell.Command("kafka-features.sh --bootstrap-server %s", cmp.Or(s.Bootstrap, "BROKER")) + " " + rest
 }
 
 // featureSteps returns the steps that lower the cluster's levels to those with which the older release starts.
@@ -75,7 +83,7 @@ func (s *Survey) featureSteps() []string {
 		return nil
 	}
 	return []string{
-		"Run kafka-features.sh --bootstrap-server BROKER downgrade" + flags.String() + ".",
+		s.runFeatures("downgrade" + flags.String() + "."),
 		fmt.Sprintf("Wait until every broker and controller has a new .checkpoint file in __cluster_metadata-0. That takes up to "+
 			"metadata.log.max.snapshot.interval.ms, by default one hour. Until then, Kafka %s replays the higher levels and does not start.", s.target.Release),
 	}

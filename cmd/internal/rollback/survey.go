@@ -26,6 +26,9 @@ var Logs = []mv.Log{mv.GroupLog, mv.TransactionsLog}
 // Survey collects the results of all partitions.
 type Survey struct {
 	Report
+	// Bootstrap is an address at which kafka-features reaches the cluster. It may be empty.
+	Bootstrap string
+
 	target  mv.Target
 	judge   *judge
 	planner *mv.Planner // sees the latest records, and finds the clients that cannot continue

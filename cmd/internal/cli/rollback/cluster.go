@@ -35,11 +35,14 @@ func readCluster(ctx context.Context, s *rollback.Survey, address, commandConfig
 	case err != nil:
 		return fmt.Errorf("%s: %w: try again", address, err)
 	case instance == "":
+		s.Bootstrap = address
 		s.NoteFeatures(conn.Versions)
 	default:
 		cli.PrintWarnings([]string{address + " is a kcoord: this report is about its brokers. For kcoord's own records, leave out --source"})
 		broker, meansCluster := features.OfBroker(conn.Versions)
-		if !meansCluster {
+		if meansCluster {
+			s.Bootstrap = address
+		} else {
 			cli.PrintWarnings([]string{"kafka-features does not reach the cluster through this kcoord: send it to a broker's own listener"})
 		}
 		if broker != nil {

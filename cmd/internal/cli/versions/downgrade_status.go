@@ -28,13 +28,17 @@ func (d *downgradeStatusCommand) Run(ctx context.Context) error {
 			fmt.Printf("%s %d\n", f, resp.GetFeatures()[f])
 		}
 		r := resp.GetRewrite()
+		what := fmt.Sprintf("from %s to %s", r.GetFrom(), r.GetTo())
+		if r.GetFrom() == r.GetTo() {
+			what = "of features at " + r.GetTo()
+		}
 		switch {
 		case r == nil:
 			return nil
 		case r.GetUnderWay():
-			fmt.Printf("Downgrade from %s to %s in progress: %d of %d shards, %s.\n", r.GetFrom(), r.GetTo(), r.GetShardsDone(), r.GetShards(), formatRewrite(r))
+			fmt.Printf("Downgrade %s in progress: %d of %d shards, %s.\n", what, r.GetShardsDone(), r.GetShards(), formatRewrite(r))
 		default:
-			fmt.Printf("Latest downgrade, from %s to %s: %s.\n", r.GetFrom(), r.GetTo(), formatRewrite(r))
+			fmt.Printf("Latest downgrade, %s: %s.\n", what, formatRewrite(r))
 		}
 		if r.GetCheckpoint() != "" {
 			fmt.Printf("Checkpoint, initially %s:\n  %s\n", cli.FormatBytes(r.GetCheckpointBytes()), table.Plain(r.GetCheckpoint()))
