@@ -42,7 +42,7 @@ func (n *Node) CommitInTxn(r TxnCommit, reply func(group.TxnCommitted, error)) {
 	}
 	if r.Implicit {
 		check = txn.AddImplicit{
-			Client: r.Client, TransactionalID: r.TransactionalID, Producer: producer,
+			Client: r.Client, TransactionalID: r.TransactionalID, Producer: producer, Group: r.Group,
 			Topics: []txn.Topic{{Name: txn.OffsetsTopic, Partitions: []int32{partition}}},
 		}
 	}

@@ -30,6 +30,9 @@ func (m *Machine) add(e *entry, request string, by Client, p Producer, topics To
 	case e.pauses > 0, t.Status != state.Ongoing && m.isDraining(e):
 		return concurrentTransactions
 	}
+	if t.Status != state.Ongoing {
+		e.groups = []string{}
+	}
 	m.write(e, t.With(topics, version, m.now), out)
 	return none
 }
@@ -108,6 +111,9 @@ func (m *Machine) addImplicit(e *entry, r AddImplicit, out *output) int16 {
 	if code == none && slices.ContainsFunc(r.Topics, isAtBroker) {
 		e.writes.uncounted = true
 	}
+	if code == none && r.Group != "" {
+		e.addGroup(r.Group)
+	}
 	return code
 }
 
@@ -122,6 +128,7 @@ func (m *Machine) verifyOffsets(e *entry, r VerifyOffsets) Response {
 	if e.epochOver {
 		return Result{unknownProducerID} // see mustInitialise
 	}
+	e.addGroup(r.Group)
 	return Result{membership(t, OffsetsTopic, r.Partition)}
 }
 

@@ -34,6 +34,7 @@ type entry struct {
 	pauses        int32    // see Pause
 	abortNext     Topics   // partitions that Retire aborts after the commit is complete
 	writes        writes
+	groups        []string   // that may have offsets of the open transaction; nil: any
 	times         *moveTimes // nil for most ids
 	owner         Client     // the sender of the producer's latest control request
 	committer     committer
@@ -79,6 +80,7 @@ func (m *Machine) update(e *entry, rec *state.Record) {
 		}
 	}
 	t := rec.Txn
+	m.trackCommit(e, t)
 	if t == nil {
 		e.status, e.producer, e.started = state.Dead, state.NoProducer, time.Time{}
 		m.aborts.Cancel(&e.aborts)

@@ -30,6 +30,8 @@ type Machine struct {
 	events list.List               // of *Event, for all ids, in order
 	counts Counters
 
+	committing map[*entry]bool // the ids in the state PrepareCommit
+
 	serial  uint64 // of the latest event
 	journal history.Journal
 	saveAt  time.Time // when saveDelayed runs; zero: all events are saved
@@ -67,7 +69,7 @@ func New(cfg Config) *Machine {
 	if cfg.Events == 0 {
 		cfg.Events = defaultEvents
 	}
-	m := &Machine{cfg: cfg, hard: state.NewTxns()}
+	m := &Machine{cfg: cfg, hard: state.NewTxns(), committing: map[*entry]bool{}}
 	m.dir = directory.New(newEntry, m.unload)
 	m.aborts.Interval, m.expiry.Interval = cfg.AbortInterval, cfg.RemoveInterval
 	m.aborts.CatchUp = true
@@ -185,6 +187,8 @@ func (m *Machine) handleAll(req Request, out *output) Response {
 		return m.producers()
 	case HasBrokerOffsets:
 		return m.hasBrokerOffsets()
+	case ListCommitting:
+		return m.listCommitting()
 	case Resume:
 		return m.resume(out)
 	case machine.Rewrite:

@@ -1,6 +1,64 @@
 package txn
 
-import "github.com/kcoord/kcoord/coordinator/txn/state"
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+)
+
+// ListCommitting asks for the commits of a shard that still lack markers. The response is a []Committing.
+type ListCommitting struct{}
+
+// Entity is part of Request.
+func (ListCommitting) Entity() (string, bool) { return "", false }
+
+// Committing is a commit that lacks markers.
+type Committing struct {
+	TransactionalID string
+	Decided         time.Time // identifies the transaction
+	Groups          []string  // that may have its offsets; nil: any, because that is lost in a restart
+}
+
+// maxGroups limits the names that a transaction remembers.
+const maxGroups = 64
+
+// addGroup notes that the open transaction may have offsets in a group.
+func (e *entry) addGroup(id string) {
+	switch {
+	case e.groups == nil, slices.Contains(e.groups, id):
+	case len(e.groups) == maxGroups:
+		e.groups = nil
+	default:
+		e.groups = append(e.groups, strings.Clone(id))
+	}
+}
+
+// trackCommit is called with each new state of an id. t is nil if the id has none.
+func (m *Machine) trackCommit(e *entry, t *state.Txn) {
+	if t != nil && t.Status == state.PrepareCommit {
+		m.committing[e] = true
+		return
+	}
+	delete(m.committing, e)
+	if t == nil || !t.Status.Open() {
+		e.groups = nil
+	}
+}
+
+func (m *Machine) listCommitting() (all []Committing) {
+	for e := range m.committing {
+		c := Committing{TransactionalID: e.id, Groups: slices.Clone(e.groups)}
+		if t := m.hard.Txn(e.id); t != nil {
+			c.Decided = t.Updated
+		}
+		all = append(all, c)
+	}
+	slices.SortFunc(all, func(a, b Committing) int { return cmp.Compare(a.TransactionalID, b.TransactionalID) })
+	return all
+}
 
 // sendMarkers returns the effect that writes the markers of a decided transaction.
 func (e *entry) sendMarkers(t *state.Txn) SendMarkers {

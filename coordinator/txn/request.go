@@ -88,6 +88,7 @@ type AddImplicit struct {
 	TransactionalID string
 	Producer        Producer
 	Topics          []Topic
+	Group           string // of a TxnOffsetCommit
 }
 
 // BeginWrite asks whether the records of a Produce before version 12 may be written as part of the transaction. The
