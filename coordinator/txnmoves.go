@@ -24,7 +24,8 @@ type txnOwners struct {
 
 // startTxnMover returns the mover of transactional ids, and starts to expire what earlier moves have left.
 func (n *Node) startTxnMover() *txnmove.Mover {
-	m := &txnmove.Mover{Owners: n.owners, Txn: n.awaitStoredTxn, Fresh: n.awaitProducerID, MaxTimeout: n.o.Txn.MaxTimeout, Started: time.Now(), Log: n.o.Log}
+	m := &txnmove.Mover{Owners: n.owners, Txn: n.awaitStoredTxn, Fresh: n.awaitProducerID, Started: time.Now(), Log: n.o.Log}
+	m.MaxTimeout = func() time.Duration { return n.o.Txn.MaxTimeout }
 	n.txnOwners.mover = m
 	if n.owners.Cluster == nil {
 		return m

@@ -32,8 +32,8 @@ type Mover struct {
 	Txn func(txn.Request) (txn.Response, error)
 	// Fresh returns an unused producer id, or the reason why kcoord cannot coordinate transactions.
 	Fresh      func() (txn.ProducerID, error)
-	MaxTimeout time.Duration
-	Started    time.Time // when the node began to serve
+	MaxTimeout func() time.Duration // the current transaction.max.timeout.ms
+	Started    time.Time            // when the node began to serve
 	Log        zerolog.Logger
 }
 
@@ -140,7 +140,7 @@ func (v *move) check(ctx context.Context, f facts) error {
 	if v.to == ownership.Broker {
 		return v.checkGiveBack(ctx, v.id, f)
 	}
-	if f.timeout > v.MaxTimeout {
+	if f.timeout > v.MaxTimeout() {
 		return fmt.Errorf("its transaction timeout of %v is above kcoord's: raise transaction.max.timeout.ms", f.timeout)
 	}
 	if err := v.verification(); err != nil {
