@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -95,6 +96,7 @@ type Node struct {
 	txns       []*txnShard
 	txnTallies []txnTally
 	txnCodecs  []*txnstate.Codec
+	txnConfig  atomic.Pointer[txn.Config] // Options.Txn with the limits of LimitTxns
 
 	producerIDs *idPool
 	markers     *marker.Sender
@@ -142,6 +144,7 @@ func Open(o Options) (*Node, error) {
 	}
 	n.watched, n.groupTallies, n.groupCodecs = make([]watchers, o.Shards), make([]groupTally, o.Shards), make([]*state.Codec, o.Shards)
 	n.groupConfig.Store(&o.Group)
+	n.txnConfig.Store(&o.Txn)
 	n.unreadableGroups.log, n.unreadableGroups.entity = o.Log, "group"
 	n.unreadableTxns.log, n.unreadableTxns.entity = o.Log, "transactional id"
 	versions, err := upgrade.Open(upgrade.Options{
@@ -191,6 +194,20 @@ func Open(o Options) (*Node, error) {
 	n.done.Go(func() { n.keeper.Run(n.stop) })
 	n.RenewProducerIDs()
 	return n, nil
+}
+
+// LimitTxns changes transaction.max.timeout.ms and transactional.id.expiration.ms. It is not safe for concurrent use.
+func (n *Node) LimitTxns(maxTimeout, expiration time.Duration) {
+	c := n.o.Txn
+	c.MaxTimeout, c.Expiration = maxTimeout, expiration
+	n.txnConfig.Store(&c)
+	for _, s := range n.txns {
+		s.Adjust(func(m txnMachine) {
+			if open, is := m.(*txn.Machine); is {
+				open.SetLimits(maxTimeout, expiration)
+			}
+		})
+	}
 }
 
 func (n *Node) fire(i int) {

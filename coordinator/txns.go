@@ -44,7 +44,7 @@ func (n *Node) newTxnShard(i int) *txnShard {
 		Backend: n.o.Backend,
 		Codec:   codec,
 		New: func() txnMachine {
-			c := n.o.Txn
+			c := *n.txnConfig.Load()
 			c.TransactionVersion = n.transactionVersion(n.Versions.Finalized())
 			c.RestoredBefore = storage.Offset(n.history.restored[i].Load())
 			c.HasBrokers, c.History = n.o.Brokers != nil, n.HasHistory()

@@ -79,6 +79,12 @@ func New(cfg Config) *Machine {
 // SetTransactionVersion sets the finalized transaction.version for all later requests.
 func (m *Machine) SetTransactionVersion(v int16) { m.cfg.TransactionVersion = v }
 
+// SetLimits changes Config.MaxTimeout and Config.Expiration. The new expiration also applies to the stored ids.
+func (m *Machine) SetLimits(maxTimeout, expiration time.Duration) {
+	m.expiry.Shift(expiration - m.cfg.Expiration)
+	m.cfg.MaxTimeout, m.cfg.Expiration = maxTimeout, expiration
+}
+
 // Counters returns the counters. Call it between two steps.
 func (m *Machine) Counters() Counters { return m.counts }
 
