@@ -25,7 +25,7 @@ type txnOwners struct {
 // startTxnMover returns the mover of transactional ids, and starts to expire what earlier moves have left.
 func (n *Node) startTxnMover() *txnmove.Mover {
 	m := &txnmove.Mover{Owners: n.owners, Txn: n.awaitStoredTxn, Fresh: n.awaitProducerID, Started: time.Now(), Log: n.o.Log}
-	m.MaxTimeout = func() time.Duration { return n.o.Txn.MaxTimeout }
+	m.MaxTimeout = func() time.Duration { return n.txnConfig.Load().MaxTimeout }
 	n.txnOwners.mover = m
 	if n.owners.Cluster == nil {
 		return m
