@@ -173,7 +173,7 @@ func (s *Sender) dispatch(now time.Time) {
 		for i := range j.targets {
 			p := &j.targets[i]
 			leader, known := s.leader(p, now)
-			if p.topic == txn.OffsetsTopic || !p.ready(now) || !known {
+			if p.topic == txn.OffsetsTopic || !p.ready(now) || !known || j.mustWait(p) {
 				continue
 			}
 			n := s.nodes[leader]
@@ -197,6 +197,14 @@ func (s *Sender) dispatch(now time.Time) {
 		s.nodes[leader].busy = true
 		s.done.Go(func() { s.write(b) })
 	}
+}
+
+// mustWait reports whether a marker would commit offsets at the broker before the transaction's records. If kcoord were
+// lost in between, the operator would abort these records, and their input would be skipped. REQUIRES mu.
+func (j *job) mustWait(p *target) bool {
+	return j.Commit && p.topic == txn.BrokerOffsetsTopic && slices.ContainsFunc(j.targets, func(other target) bool {
+		return other.topic != txn.OffsetsTopic && other.topic != txn.BrokerOffsetsTopic && (other.state == pending || other.state == sent)
+	})
 }
 
 // batch is the content of one request.

@@ -263,6 +263,19 @@ func TestLeaderChange(t *testing.T) {
 	})
 }
 
+func TestOffsetsAtTheBrokerAreCommittedLast(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.routes["t"], w.routes[txn.OffsetsTopic] = Route{Leaders: map[int32]int32{0: 2}}, Route{Leaders: map[int32]int32{0: 1}}
+		w.down[2] = true
+		w.s.Send(send("x", 10, at(txn.BrokerOffsetsTopic, 0), at("t", 0)))
+		w.expect(time.Minute, nil, nil)
+		w.set(func() { w.down[2] = false })
+		if written, _ := w.wait(2 * time.Second); len(written) != 2 {
+			t.Errorf("written: %v", written)
+		}
+	})
+}
+
 // An unavailable broker delays only its own partitions. The markers of other partitions are reported meanwhile.
 func TestUnavailableBroker(t *testing.T) {
 	inWorld(t, func(w *world) {
