@@ -7,6 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
+	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -84,7 +85,7 @@ func (m *Machine) drainHeartbeat(e *entry, r Heartbeat, _ *output) *kmsg.Heartbe
 
 // drainJoin removes a member, unless it must fetch an empty assignment first. An eager member has given up its
 // partitions before it joins. Other members do so when they learn that they were removed.
-func (m *Machine) drainJoin(e *entry, r Join, _ *output) *kmsg.JoinGroupResponse {
+func (m *Machine) drainJoin(e *entry, r Join, out *output) *kmsg.JoinGroupResponse {
 	generation, protocol, code := e.members.Holder(r.MemberID, r.InstanceID)
 	switch {
 	case r.MemberID == "": // a static member has restarted
@@ -98,9 +99,28 @@ func (m *Machine) drainJoin(e *entry, r Join, _ *output) *kmsg.JoinGroupResponse
 	default:
 		code = unknownMemberID
 	}
+	m.writeWithout(e, r, out)
 	leaving := kmsg.LeaveGroupRequestMember{MemberID: r.MemberID, InstanceID: r.InstanceID, Reason: new(kind.GivenBack)}
 	e.members.Leave(Leave{&kmsg.LeaveGroupRequest{Group: e.id, Members: []kmsg.LeaveGroupRequestMember{leaving}}})
 	return refuseJoin(r, code)
+}
+
+// writeWithout writes a classic group's latest generation again, without the sender of a join. Otherwise a restart would
+// bring the member back, and the give-back would wait for the end of its session.
+func (m *Machine) writeWithout(e *entry, r Join, out *output) {
+	g := m.hard.Group(e.id)
+	if e.classic() == nil || e.classic().MemberCount() == 1 || g == nil || g.Classic() == nil { // the last member writes a generation anyway
+		return
+	}
+	rest := *g.Classic()
+	rest.Members = slices.DeleteFunc(slices.Clone(rest.Members), func(mb state.Member) bool {
+		return mb.ID == r.MemberID || r.InstanceID != nil && mb.InstanceID != nil && *mb.InstanceID == *r.InstanceID
+	})
+	if len(rest.Members) == len(g.Classic().Members) {
+		return
+	}
+	rest.Leader, rest.Since = nil, m.now // without a leader, the group rebalances when it is loaded
+	out.Record(state.Record{Kind: state.KindGroup, Group: e.id, Classic: &rest})
 }
 
 func ownsPartitions(p kmsg.JoinGroupRequestProtocol) bool {

@@ -6,6 +6,9 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 )
 
+// moveGrace is the time by which a move puts off a retention check of its group.
+const moveGrace = time.Minute
+
 // Check is a request to delete the expired offsets of a group, and the group if it has expired. The response is a
 // Checked. Machine also returns a Check as an effect, if it is time to check a group that is not in memory.
 type Check struct{ Group string }
@@ -27,6 +30,10 @@ func (m *Machine) expire(e *entry, out *output) {
 	m.expiry.Cancel(&e.check)
 	if e.members == nil {
 		return // the group does not exist, is in quarantine or is not supported
+	}
+	if e.own.Move() != nil { // a give-back removes members that are about to join again
+		m.checkBy(e, m.now.Add(moveGrace))
+		return
 	}
 	hard := m.hard.Group(e.id)
 	if hard == nil || hard.Offsets()+hard.Pending() == 0 {
