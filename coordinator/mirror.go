@@ -8,6 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/coordinator/txn"
 	brokers "github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
@@ -40,6 +41,12 @@ func (n *Node) MirrorStats() MirrorStats { return n.mirror.Stats() }
 // error wraps ErrBypassed while the group has members there.
 func (n *Node) ResumeMirror(ctx context.Context, group string) error {
 	return n.mirror.Resume(ctx, group)
+}
+
+// AwaitMirror copies a group to the broker now. It fails if the broker may still have older offsets. It succeeds if the
+// mirror is off.
+func (n *Node) AwaitMirror(ctx context.Context, group string) error {
+	return n.mirror.Await(ctx, group)
 }
 
 // openMirror creates the mirror, and returns the function that runs it until the node is closed.
@@ -91,11 +98,17 @@ func (s mirrorStore) Read(id string) (mirror.Group, error) {
 	if err != nil {
 		return mirror.Group{}, err
 	}
-	g := mirror.Group{Offsets: make([]mirror.Offset, 0, len(c.Offsets)), Note: c.Record, Exists: c.Exists, IsNew: c.IsNew, IsHeld: c.IsMoving}
+	g := mirror.Group{
+		Offsets: make([]mirror.Offset, 0, len(c.Offsets)), TopicIDs: map[string][16]byte{},
+		Note: c.Record, Exists: c.Exists, IsNew: c.IsNew, IsHeld: c.IsMoving, IsConsumer: c.IsConsumer,
+	}
 	isReplaced := false
 	for i, o := range c.Offsets {
 		if i == 0 || o.Topic != c.Offsets[i-1].Topic {
-			isReplaced = s.isReplaced(o.Topic)
+			var id [16]byte
+			if id, isReplaced = s.topicID(o.Topic); id != [16]byte{} {
+				g.TopicIDs[o.Topic] = id
+			}
 		}
 		if !isReplaced {
 			g.Offsets = append(g.Offsets, mirror.Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.New, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata})
@@ -104,14 +117,28 @@ func (s mirrorStore) Read(id string) (mirror.Group, error) {
 	return g, nil
 }
 
-// isReplaced reports whether the stored offsets of a name belong to a deleted topic, and are about to be deleted.
-func (s mirrorStore) isReplaced(topic string) bool {
-	stored, isStored := s.n.topics.get(topic)
-	if !isStored {
-		return false
+// topicID returns the id of the topic to which the stored offsets of a name belong, or zero if that is unknown. The result
+// isReplaced is true if that topic was deleted, so that its offsets are about to be deleted.
+func (s mirrorStore) topicID(name string) (id [16]byte, isReplaced bool) {
+	if s.n.o.Topics == nil {
+		return id, false
 	}
-	id := s.n.o.Topics.ID(topic)
-	return id != [16]byte{} && id != stored.id && stored.cluster == s.n.o.Topics.ClusterID()
+	id = s.n.o.Topics.ID(name)
+	if stored, isStored := s.n.topics.get(name); isStored && stored.cluster == s.n.o.Topics.ClusterID() {
+		return stored.id, id != [16]byte{} && id != stored.id
+	}
+	return id, false
+}
+
+func (s mirrorStore) Committing() (all []mirror.Commit, err error) {
+	shards, err := await(func(reply func([]txn.Response, error)) { s.n.EachTxn(txn.ListCommitting{}, reply) })
+	for _, resp := range shards {
+		commits, _ := resp.([]txn.Committing)
+		for _, c := range commits {
+			all = append(all, mirror.Commit(c))
+		}
+	}
+	return all, err
 }
 
 func (s mirrorStore) Note(id string, note []byte) error {

@@ -235,13 +235,13 @@ func (m *Machine) Apply(offset storage.Offset, rec *state.Record) {
 		return
 	}
 	e := m.residentEntry(rec.Group)
-	g := m.hard.Apply(offset, rec)
+	g, oldKind := m.hard.Apply(offset, rec), e.kind
 	m.dir.Applied(e, offset)
 	m.measure(e, g, rec.Kind)
 	switch {
 	case rec.Kind == state.KindOffset && rec.Tombstone:
 		m.report(e, g, wentBack)
-	case rec.Kind == state.KindOffset && rec.Txn.Kind != storage.Pending, rec.Tombstone:
+	case rec.Kind == state.KindOffset && rec.Txn.Kind != storage.Pending, rec.Tombstone, e.kind != oldKind:
 		m.report(e, g, advanced)
 	}
 }

@@ -147,6 +147,7 @@ type Copied struct {
 	Exists        bool // the group has members, offsets or other records of Kafka's
 	IsNew         bool // the broker did not have the name when the group was created; soft state
 	IsMoving      bool
+	IsConsumer    bool // it is a consumer group of KIP-848
 	IsQuarantined bool
 }
 
@@ -159,9 +160,9 @@ const (
 	wentBack // an offset was reset or deleted, so an older copy would skip records
 )
 
-// ReportChanges sets a function that learns of the first change of a group's committed offsets after each Copy, and of
-// the first reset or deletion, which is urgent. It is called during the step, so the change may not be durable yet. It
-// must not block.
+// ReportChanges sets a function that learns of the first change of a group's committed offsets or type after each Copy,
+// and of the first reset or deletion, which is urgent. It is called during the step, so the change may not be durable
+// yet. It must not block.
 func (m *Machine) ReportChanges(changed func(id string, isUrgent bool)) { m.changed = changed }
 
 // report ignores the records that are applied while a group is loaded.
@@ -183,6 +184,7 @@ func (m *Machine) copy(e *entry, r Copy) Copied {
 	e.reported = unchanged
 	c := Copied{
 		Record: e.own.Record(r.Label), Exists: e.exists(), IsNew: e.own.WasNew(), IsMoving: e.own.Move() != nil, IsQuarantined: e.quarantined,
+		IsConsumer: e.kind == kindConsumer,
 	}
 	if g := m.hard.Group(e.id); g != nil {
 		c.Offsets = make([]OffsetChange, 0, g.Offsets())

@@ -122,32 +122,3 @@ func (m *Mover) transactionalIDs(ctx context.Context, producers []int64) (ids []
 	slices.Sort(ids)
 	return ids, nil
 }
-
-// makeConsumerGroup lets a member without topics join and leave at the broker. A member of kcoord that has missed its
-// removal is then told to join again. A group of another type would answer GROUP_ID_NOT_FOUND, which ends the client.
-func (m *Mover) makeConsumerGroup(ctx context.Context, id string) error {
-	for _, epoch := range []int32{0, -1} {
-		req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-		req.Group, req.MemberID, req.MemberEpoch = id, "kcoord-give-back", epoch
-		req.RebalanceTimeoutMillis, req.SubscribedTopicNames, req.Topics = 1000, []string{}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		resp, err := send[*kmsg.ConsumerGroupHeartbeatResponse](ctx, m, id, req)
-		if err == nil {
-			err = check(resp.ErrorCode, kerr.UnknownMemberID)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// restartRetention deletes the broker's classic group if it once had members. The broker would count the retention time
-// of new offsets from when those left, which may be almost that long ago. Without the right Delete, nothing happens.
-func (m *Mover) restartRetention(ctx context.Context, id string) error {
-	classic, err := m.describe(ctx, id)
-	if err != nil || classic.State != "Empty" || classic.ProtocolType == "" {
-		return err
-	}
-	_, err = send[*kmsg.DeleteGroupsResponse](ctx, m, id, &kmsg.DeleteGroupsRequest{Groups: []string{id}})
-	return err
-}

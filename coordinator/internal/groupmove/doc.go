@@ -16,7 +16,7 @@
 // # A give-back
 //
 //	drain    kcoord serves   the members give up their partitions, and transactions end
-//	flush    requests wait   make the broker's offsets equal to kcoord's
+//	flush    requests wait   make the broker's offsets equal to kcoord's, and read them back
 //	delete   requests wait   delete the group's records; the broker serves it afterwards
 //
 // The first two phases have time limits, after which kcoord keeps the group. The last one does not need the broker.

@@ -27,7 +27,7 @@ const (
 	maxSoon, retrySoon = 1024, 10 * time.Second
 )
 
-// The values of Move.Data say what the group was like before a give-back.
+// The values of Move.Data say what the group was like before a give-back. Release e65fcdbe needs them to resume it.
 const (
 	wasStopped  = "stopped"
 	wasClassic  = "classic"
@@ -43,9 +43,17 @@ func (m *Mover) GiveBack(ctx context.Context, ids []string, dryRun bool, report 
 	defer r.close()
 	return each(ctx, slices.Compact(slices.Sorted(slices.Values(ids))), giveBacksAtOnce, func(ctx context.Context, id string) error {
 		rep, first, err := m.planGiveBack(ctx, id)
+		late, isLate := errors.AsType[mirror.LateWrite](err)
+		if isLate && !dryRun {
+			r.send(rep, movereport.Running, "waiting, because "+late.Error())
+			_ = sleep(ctx, late.Left)
+			rep, first, err = m.planGiveBack(ctx, id)
+		}
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
+		case isLate && dryRun:
+			r.send(rep, movereport.Planned, "it waits first, because "+late.Error())
 		case err != nil:
 			r.refuse(rep, err)
 		case !dryRun:
@@ -137,7 +145,7 @@ func (m *Mover) planGiveBack(ctx context.Context, id string) (rep movereport.Rep
 		err = m.checkRight(ctx, id)
 	}
 	if err == nil {
-		err = retryUnlessBypassed(ctx, func() error { return m.Mirror.Check(ctx, id) })
+		err = retryMirror(ctx, id, m.Mirror.Check)
 	}
 	first = ownership.Move{To: ownership.Broker, Phase: draining, Serves: ownership.Kcoord, Data: []byte(was)}
 	return rep, first, err
@@ -176,7 +184,7 @@ func (m *Mover) flush(ctx context.Context, id string, move ownership.Move) (owne
 	}
 	limited, cancel := context.WithTimeout(ctx, maxFlush)
 	defer cancel()
-	err = retryUnlessBypassed(limited, func() error { return m.writeOffsets(limited, id, string(move.Data)) })
+	err = retryMirror(limited, id, m.Mirror.Flush)
 	switch {
 	case ctx.Err() != nil:
 		return move, ctx.Err()
@@ -186,24 +194,15 @@ func (m *Mover) flush(ctx context.Context, id string, move ownership.Move) (owne
 	return ownership.Move{Phase: deleting, Serves: ownership.Nobody}, nil
 }
 
-func (m *Mover) writeOffsets(ctx context.Context, id, was string) (err error) {
-	switch was {
-	case wasConsumer:
-		err = m.makeConsumerGroup(ctx, id)
-	case wasStopped: // members would restart the retention time by themselves
-		if err = m.Mirror.Check(ctx, id); err == nil {
-			err = m.restartRetention(ctx, id)
-		}
-	}
-	if err != nil {
-		return err
-	}
-	return m.Mirror.Flush(ctx, id)
-}
-
-func retryUnlessBypassed(ctx context.Context, try func() error) error {
+// retryMirror repeats a call of the mirror until ctx ends, unless its error will last.
+func retryMirror(ctx context.Context, id string, try func(context.Context, string) error) error {
+	var previous error
 	for pause := 20 * time.Millisecond; ; pause = min(2*pause, time.Second) {
-		if err := try(); err == nil || errors.Is(err, mirror.ErrBypassed) || sleep(ctx, pause) != nil {
+		err := try(ctx, id)
+		if err != nil && ctx.Err() != nil {
+			return cmp.Or(previous, err) // it says more than the timeout
+		}
+		if previous = err; err == nil || mirror.IsLasting(err) || sleep(ctx, pause) != nil {
 			return err
 		}
 	}

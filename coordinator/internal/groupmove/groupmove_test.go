@@ -90,6 +90,9 @@ func eachCrash(t *testing.T, test func(w *world, steps int, isConsumer bool) (ha
 	for _, isConsumer := range []bool{false, true} {
 		endsAtKcoord := map[bool]bool{}
 		for steps, hasEnded := 0, false; !hasEnded && !t.Failed(); steps++ {
+			if steps > 100 {
+				t.Fatal("the move never ends")
+			}
 			inWorld(t, fmt.Sprint("consumer=", isConsumer, "/steps=", steps), func(w *world) {
 				var owner *coordinator.Node
 				hasEnded, owner = test(w, steps, isConsumer)
@@ -303,6 +306,61 @@ func TestGiveBack(t *testing.T) {
 		w.expect(giveBack, "moved")
 		<-time.After(2 * time.Hour)
 		w.expectOwner(w.broker, 2)
+	})
+	inWorld(t, "restarts the broker's retention time if the last member has died", func(w *world) {
+		m := w.runningAtKcoord(false)
+		for end := time.Now().Add(w.config.Retention - time.Hour); time.Now().Before(end); <-time.After(9 * time.Minute) {
+			w.must(m.commit(w.kcoord, 2))
+		}
+		<-time.After(30 * time.Second) // its session ends during the move
+		w.expect(giveBack, "moved")
+		<-time.After(2 * time.Hour)
+		w.expectOwner(w.broker, 2)
+	})
+	inWorld(t, "lets no offset expire", func(w *world) {
+		m := w.runningAtKcoord(true)
+		for end := time.Now().Add(w.config.Retention + time.Hour); time.Now().Before(end); <-time.After(30 * time.Minute) {
+			do[any](w.kcoord, group.ConsumerHeartbeat{ConsumerGroupHeartbeatRequest: &kmsg.ConsumerGroupHeartbeatRequest{
+				Group: "g", MemberID: m.id, MemberEpoch: m.generation, RebalanceTimeoutMillis: -1,
+			}})
+		}
+		w.config.RetentionCheckInterval = time.Second
+		w.kcoord.Configure(w.config)
+		<-time.After(2 * time.Minute)
+		time.AfterFunc(time.Second, func() { do[any](w.kcoord, m.rejoinRequest()) })
+		w.whenHeld(func() {
+			down := time.Now()
+			w.failWith(func(kmsg.Request) error { return map[bool]error{true: errDown}[time.Since(down) < 5*time.Second] })
+		})
+		w.expect(giveBack, "moved")
+		w.expectOwner(w.broker, 2)
+	})
+	inWorld(t, "waits for a write without a response", func(w *world) {
+		w.must(nobody("g").commit(w.kcoord, 1))
+		w.failWith(failing(kmsg.OffsetCommit, errDown))
+		w.expect(giveBack, "may arrive within")
+		w.failWith(nil)
+		began := time.Now()
+		if w.expect(giveBack, "moved"); time.Since(began) < 50*time.Second {
+			w.t.Errorf("it has waited for %s", time.Since(began))
+		}
+	})
+	inWorld(t, "does not wait for a member that it removed before a restart", func(w *world) {
+		a := join(w.kcoord, "g", false)
+		joined := make(chan group.Response, 1)
+		w.kcoord.Group(member{group: "g"}.joinRequest(), func(r group.Response, _ error) { joined <- r })
+		a.generation = do[*kmsg.JoinGroupResponse](w.kcoord, a.joinRequest()).Generation
+		do[any](w.kcoord, group.Sync{SyncGroupRequest: &kmsg.SyncGroupRequest{Group: "g", MemberID: a.id, Generation: a.generation}})
+		b := member{group: "g", id: (<-joined).(*kmsg.JoinGroupResponse).MemberID}
+		w.must(a.commit(w.kcoord, 1))
+		w.kcoord.GiveBackSoon("g")
+		synctest.Wait()
+		do[any](w.kcoord, a.joinRequest())
+		w.kcoord.Close()
+		w.start()
+		do[any](w.kcoord, b.joinRequest())
+		<-time.After(time.Second)
+		w.expectOwner(w.broker, 1)
 	})
 	inWorld(t, "for a streams group leaves members alone", func(w *world) {
 		m := w.runningAtKcoord(true)

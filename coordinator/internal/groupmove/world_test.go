@@ -135,9 +135,11 @@ func (w *world) serveCluster(req kmsg.Request) kmsg.Response {
 	defer w.mu.Unlock()
 	switch r := req.(type) {
 	case *kmsg.MetadataRequest:
-		return &kmsg.MetadataResponse{
-			Brokers: make([]kmsg.MetadataResponseBroker, 1), Topics: []kmsg.MetadataResponseTopic{{Partitions: make([]kmsg.MetadataResponseTopicPartition, 1)}},
+		resp := &kmsg.MetadataResponse{Brokers: make([]kmsg.MetadataResponseBroker, 1)}
+		for _, t := range r.Topics {
+			resp.Topics = append(resp.Topics, kmsg.MetadataResponseTopic{Topic: t.Topic, Partitions: make([]kmsg.MetadataResponseTopicPartition, 1)})
 		}
+		return resp
 	case *kmsg.FindCoordinatorRequest:
 		resp := &kmsg.FindCoordinatorResponse{}
 		for _, key := range r.CoordinatorKeys {
@@ -195,6 +197,8 @@ func (w *world) serveGroups(req kmsg.Request) (kmsg.Response, error) {
 		return &do[*group.ConsumerReply](w.broker, group.ConsumerHeartbeat{ConsumerGroupHeartbeatRequest: r}).ConsumerGroupHeartbeatResponse, nil
 	case *kmsg.OffsetCommitRequest:
 		return do[kmsg.Response](w.broker, group.Commit{OffsetCommitRequest: r}), nil
+	case *kmsg.JoinGroupRequest:
+		return do[kmsg.Response](w.broker, group.Join{JoinGroupRequest: r, MemberIDRequired: true}), nil
 	case *kmsg.HeartbeatRequest:
 		return do[kmsg.Response](w.broker, group.Heartbeat{HeartbeatRequest: r}), nil
 	case *kmsg.LeaveGroupRequest:

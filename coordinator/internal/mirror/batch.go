@@ -32,6 +32,7 @@ func (m *Mirror) run(ctx context.Context, groups []string, p purpose) []*round {
 	} else {
 		each(all, (*round).read)
 	}
+	m.awaitMarkers(ctx, all, p)
 	byNode, rest := m.locate(ctx, all)
 	var running sync.WaitGroup
 	for node, rounds := range byNode {
@@ -82,13 +83,16 @@ func (m *Mirror) runAt(ctx context.Context, node int32, rounds []*round, p purpo
 	began := time.Now()
 	b := &broker{sender: m.brokers, node: node}
 	b.fetch(ctx, rounds)
-	var describing []*round
+	var fetched []*round
 	for _, r := range rounds {
-		if r.broker = b; r.err == nil && r.needsMembers() {
-			describing = append(describing, r)
+		if r.broker = b; r.err == nil {
+			fetched = append(fetched, r)
 		}
 	}
-	b.findMembers(ctx, describing)
+	if len(fetched) > 0 {
+		b.describe(ctx, fetched)
+		b.retention = m.retentionAt(ctx, b)
+	}
 	m.finish(ctx, rounds)
 	m.slow.Store(node, time.Since(began) > slowBatch)
 }

@@ -18,15 +18,35 @@ const (
 	requestTimeout = 10 * time.Second
 	maxRequest     = 256 << 10 // bytes of records; the broker refuses a batch above 1 MB
 
-	lastWithNames = 9 // later versions of OffsetCommit and OffsetFetch have only topic ids
+	lastWithNames     = 9 // later versions of OffsetCommit and OffsetFetch have only topic ids
+	firstWithIDs      = 10
+	lastWithRetention = 4 // of OffsetCommit
+
+	// ownRetention is the retention time that a commit requests if the broker's would end too early.
+	ownRetention = 365 * 24 * time.Hour
 )
 
 var errNoAnswer = errors.New("the response lacks the group")
 
+// unanswered is the error of a request that got no response. The broker may still handle the request.
+type unanswered struct{ error }
+
+func (u unanswered) Unwrap() error { return u.error }
+
+// unknownTopic is the error for an offset whose topic the broker does not have. It may be deleted, or the broker may lag.
+type unknownTopic struct{ topic string }
+
+func (u unknownTopic) Unwrap() error { return kerr.UnknownTopicOrPartition }
+
+func (u unknownTopic) Error() string {
+	return fmt.Sprintf("the group's coordinator at the brokers does not know the topic %q, or one of its partitions", u.topic)
+}
+
 // broker is the coordinator of a batch's groups. It sends each request once.
 type broker struct {
-	sender ownership.Sender
-	node   int32
+	sender    ownership.Sender
+	node      int32
+	retention time.Duration // the shorter one of the broker's and kcoord's
 }
 
 // ask returns an empty response after an error.
@@ -35,7 +55,9 @@ func ask[T kmsg.Response](ctx context.Context, b *broker, req kmsg.Request) (T, 
 	defer cancel()
 	resp, err := b.sender.Send(ctx, b.node, req)
 	if err != nil {
-		resp = req.ResponseKind()
+		if resp = req.ResponseKind(); !errors.Is(err, ownership.ErrUnsupported) {
+			err = unanswered{err}
+		}
 	}
 	return resp.(T), err
 }
@@ -50,7 +72,8 @@ func failure(req kmsg.Request, err error) error {
 
 // isAnswer reports whether the broker has accepted or refused a write for certain.
 func isAnswer(err error) bool {
-	return err == nil || isDenied(err) || errors.Is(err, ErrBypassed) || errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.InvalidGroupID)
+	_, isUnknown := errors.AsType[unknownTopic](err)
+	return err == nil || isUnknown || isDenied(err) || errors.Is(err, ErrBypassed) || errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.InvalidGroupID)
 }
 
 func isDenied(err error) bool {
@@ -110,33 +133,6 @@ func onlyGroup(group string, resp *kmsg.OffsetFetchResponse) kmsg.OffsetFetchRes
 	return g
 }
 
-// findMembers finds the groups with members at the broker. It ignores errors: the broker also refuses the mirror's
-// commits for such a group.
-func (b *broker) findMembers(ctx context.Context, rounds []*round) {
-	if len(rounds) == 0 {
-		return
-	}
-	classic, consumer, hasMembers := kmsg.NewPtrDescribeGroupsRequest(), kmsg.NewPtrConsumerGroupDescribeRequest(), map[string]bool{}
-	for _, r := range rounds {
-		classic.Groups = append(classic.Groups, r.id)
-	}
-	described, _ := ask[*kmsg.DescribeGroupsResponse](ctx, b, classic)
-	for _, g := range described.Groups {
-		if hasMembers[g.Group] = len(g.Members) > 0; g.State == "Dead" || g.ErrorCode == kerr.GroupIDNotFound.Code {
-			consumer.Groups = append(consumer.Groups, g.Group)
-		}
-	}
-	if len(consumer.Groups) > 0 {
-		described, _ := ask[*kmsg.ConsumerGroupDescribeResponse](ctx, b, consumer)
-		for _, g := range described.Groups {
-			hasMembers[g.Group] = len(g.Members) > 0
-		}
-	}
-	for _, r := range rounds {
-		r.hasMembers = hasMembers[r.id]
-	}
-}
-
 // chunks splits offsets into lists that fit into one request each.
 func chunks(group string, offsets []Offset) (all [][]Offset) {
 	const recordOverhead = 80
@@ -149,22 +145,27 @@ func chunks(group string, offsets []Offset) (all [][]Offset) {
 	return all
 }
 
-// commit commits offsets without a member, and returns those that the broker has stored. It skips deleted topics, and
-// drops metadata that is too large for the broker.
-func (b *broker) commit(ctx context.Context, group string, offsets []Offset) (written []Offset, refusal error) {
+// commit commits offsets without a member, and returns those that the broker has stored. It drops metadata that is too
+// large for the broker.
+func (r *round) commit(ctx context.Context, offsets []Offset) (written []Offset, refusal error) {
 	written = make([]Offset, 0, len(offsets))
 	defer func() { slices.SortFunc(written, byPartition) }()
-	for todo := chunks(group, offsets); len(todo) > 0; todo = todo[1:] {
-		req := commitRequest(group, todo[0])
-		resp, err := ask[*kmsg.OffsetCommitResponse](ctx, b, req)
+	var unknown error
+	for todo := chunks(r.id, offsets); len(todo) > 0; todo = todo[1:] {
+		req := r.commitRequest(todo[0])
+		resp, err := ask[*kmsg.OffsetCommitResponse](ctx, r.broker, req)
 		var shortened []Offset
 		for _, t := range resp.Topics {
+			if i := slices.IndexFunc(req.Topics, func(asked kmsg.OffsetCommitRequestTopic) bool { return asked.TopicID == t.TopicID }); t.Topic == "" && i >= 0 {
+				t.Topic = req.Topics[i].Topic
+			}
 			for _, p := range t.Partitions {
 				o, _ := find(todo[0], Offset{Topic: t.Topic, Partition: p.Partition})
 				switch code := kerr.ErrorForCode(p.ErrorCode); {
 				case code == nil:
 					written = append(written, o)
-				case errors.Is(code, kerr.UnknownTopicOrPartition):
+				case errors.Is(code, kerr.UnknownTopicOrPartition), errors.Is(code, kerr.UnknownTopicID):
+					unknown = unknownTopic{t.Topic}
 				case errors.Is(code, kerr.OffsetMetadataTooLarge) && o.Metadata != "":
 					o.Metadata = ""
 					shortened = append(shortened, o)
@@ -177,7 +178,7 @@ func (b *broker) commit(ctx context.Context, group string, offsets []Offset) (wr
 		}
 		switch {
 		case errors.Is(err, kerr.UnknownMemberID):
-			return written, &bypass{kind: BypassMembers, group: group}
+			return written, &bypass{kind: BypassMembers, group: r.id}
 		case err != nil:
 			return written, failure(req, err)
 		case len(shortened) > 0:
@@ -185,21 +186,30 @@ func (b *broker) commit(ctx context.Context, group string, offsets []Offset) (wr
 			todo = append(todo, shortened)
 		}
 	}
-	return written, refusal
+	return written, cmp.Or(refusal, unknown)
 }
 
-func commitRequest(group string, offsets []Offset) *kmsg.OffsetCommitRequest {
+// commitRequest names the topics by id if the broker allows that. Then no offset reaches a newer topic of the same name.
+func (r *round) commitRequest(offsets []Offset) *kmsg.OffsetCommitRequest {
 	req, partitions := kmsg.NewPtrOffsetCommitRequest(), make([]kmsg.OffsetCommitRequestTopicPartition, len(offsets))
-	req.Version, req.Group = lastWithNames, group
+	req.Version, req.Group = firstWithIDs, r.id
 	first := 0
 	for i := range offsets {
 		o := &offsets[i]
 		partitions[i] = kmsg.OffsetCommitRequestTopicPartition{
 			Partition: o.Partition, Offset: o.Offset, Timestamp: -1, LeaderEpoch: o.LeaderEpoch, Metadata: &o.Metadata,
 		}
-		if i == len(offsets)-1 || offsets[i+1].Topic != o.Topic {
-			req.Topics, first = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: o.Topic, Partitions: partitions[first : i+1]}), i+1
+		if i < len(offsets)-1 && offsets[i+1].Topic == o.Topic {
+			continue
 		}
+		id, hasID := r.TopicIDs[o.Topic]
+		if !hasID {
+			req.Version = lastWithNames
+		}
+		req.Topics, first = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: o.Topic, TopicID: id, Partitions: partitions[first : i+1]}), i+1
+	}
+	if r.needsOwnRetention() {
+		req.Version, req.RetentionTimeMillis = lastWithRetention, ownRetention.Milliseconds()
 	}
 	return req
 }

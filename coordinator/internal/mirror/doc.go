@@ -14,7 +14,20 @@
 // while, because it can still arrive.
 //
 // The note of a deleted group keeps the name with kcoord until the broker's copy is deleted, too. If that is impossible,
-// the note expires after the retention time, like the copy. A group whose offsets never reached the broker has no note.
+// the note expires after the retention time, like the copy. A group that never reached the broker has no note.
+//
+// # What the copy may contain
+//
+// The copy must never be ahead of what would survive the loss of kcoord. So a round waits until the transactions whose
+// offsets it has read have all their markers. Commands that move an offset back wait for a round.
+//
+// The copy must also be usable without kcoord. So a round gives the broker's group a form in which the offsets do not
+// expire early, and in which kcoord's members may join again.
+//
+// # A flush
+//
+// A give-back ends with a flush. It writes all offsets, deletes all others, and reads the result back. The broker cannot
+// fence a commit without a member, or a deletion. So a flush is refused for a minute after any write without a response.
 //
 // # A bypass
 //
@@ -28,7 +41,7 @@
 // # The order of rounds
 //
 // A shard reports a group's first change after each round. Changed groups wait in a list, the oldest first. Resets and
-// deletions have their own list, because the broker's older offsets would skip records. Groups that failed or are
+// deletions have their own list and do not wait, because the broker's older offsets would skip records. Groups that failed or are
 // bypassed wait in a third list, so that a slow broker does not delay the groups of other brokers. A sweep compares all
 // other groups, at the start and then periodically. It finds the changes that a crash has removed from the lists. All
 // rounds share one rate.

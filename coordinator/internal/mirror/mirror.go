@@ -8,10 +8,14 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/ownership"
 )
+
+// maxAwait limits how long a command waits for the mirror.
+const maxAwait = 5 * time.Second
 
 // Config contains the settings of the mirror. The zero value turns it off.
 type Config struct {
@@ -27,6 +31,16 @@ type Group struct {
 	Exists  bool     // false: the group was deleted, and at most its note is left
 	IsNew   bool     // the broker did not have the name when kcoord created the group
 	IsHeld  bool     // a move is unfinished
+
+	IsConsumer bool                // it is a consumer group of KIP-848
+	TopicIDs   map[string][16]byte // of the topics to which the offsets belong, as far as they are known
+}
+
+// Commit is a committed transaction that still lacks markers.
+type Commit struct {
+	TransactionalID string
+	Decided         time.Time // identifies the transaction
+	Groups          []string  // that may have its offsets; nil: any
 }
 
 // Store gives access to kcoord's groups. Its methods wait until their results are durable.
@@ -39,7 +53,9 @@ type Store interface {
 	Read(group string) (Group, error)
 	// Note replaces the note of a group; nil deletes it. It fails if kcoord no longer has the name.
 	Note(group string, note []byte) error
-	// Retention returns offsets.retention.minutes. The mirror assumes that the brokers have the same.
+	// Committing returns the commits that still lack markers.
+	Committing() ([]Commit, error)
+	// Retention returns kcoord's offsets.retention.minutes.
 	Retention() time.Duration
 }
 
@@ -86,6 +102,8 @@ type Mirror struct {
 	pacer pacer
 	slow  sync.Map // by node id: whether the broker's latest batch was slow
 
+	retentions sync.Map // of brokerRetention, by node id
+
 	mustSweep      atomic.Bool // changes may be missing from the queue
 	writes, errors atomic.Int64
 	failedAt       atomic.Int64 // the latest repeated failure, in Unix milliseconds
@@ -122,13 +140,38 @@ func (m *Mirror) Changed(group string, isUrgent bool) {
 	}
 }
 
-// Flush makes the broker's offsets of a group equal to kcoord's, even if the mirror is off or a move holds the group.
+// Await mirrors a group now, after an operator has changed it. It fails if the broker may still have older offsets. If the
+// mirror is off, Await only notes the broker's offsets of an imported group, so that they do not return after a deletion.
+func (m *Mirror) Await(ctx context.Context, group string) error {
+	if !m.store.IsActive() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxAwait)
+	defer cancel()
+	for {
+		switch err := m.runNow(ctx, group, command); {
+		case !m.isOn():
+			return nil
+		case !kerr.IsRetriable(err) || !sleep(ctx, poll):
+			return err
+		}
+	}
+}
+
+// Flush makes the broker's offsets of a group equal to kcoord's, and reads them back. It works even if the mirror is off or
+// a move holds the group. Afterwards no request of the mirror can change the group at the broker.
 func (m *Mirror) Flush(ctx context.Context, group string) error { return m.runNow(ctx, group, flush) }
 
-// Check returns the error of Flush for a bypassed group. It writes nothing.
+// Check returns the error that Flush would probably return. It writes nothing.
 func (m *Mirror) Check(ctx context.Context, group string) error { return m.runNow(ctx, group, check) }
 
-// Resume ends a bypass: it replaces the offsets that the broker has now. It fails while the group has members there. If the
+// IsLasting reports whether an error of Flush or Check will not end within seconds.
+func IsLasting(err error) bool {
+	_, isLate := errors.AsType[LateWrite](err)
+	return isLate || isDenied(err) || errors.Is(err, ErrBypassed)
+}
+
+// Resume ends a bypass: it replaces or deletes the offsets that the broker has now. It fails while the group has members there. If the
 // mirror is off, Resume only allows a later Flush to replace them.
 func (m *Mirror) Resume(ctx context.Context, group string) error {
 	if !m.store.IsActive() {

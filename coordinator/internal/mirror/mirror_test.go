@@ -53,7 +53,7 @@ func TestChanges(t *testing.T) {
 		w.put(w.copy, "g", -1)
 		w.pass(later)
 		w.expect("g", "", 1, 2)
-		if w.pass(retention * 3 / 4); w.commits != 3 {
+		if w.pass(retention / 3); w.commits != 3 {
 			w.t.Errorf("%d commits, want the first, a repair and one refresh", w.commits)
 		}
 	})
@@ -205,10 +205,10 @@ func TestNoFalseAlarms(t *testing.T) {
 		w.expect("ahead", BypassOffsets, 51)
 		w.delete("stale")
 		w.pass(soon)
-		w.expect("stale", "", 6)
+		w.expect("stale", "")
 	})
 	run(t, "a write that arrives late", func(w *world) {
-		w.do(func() { w.loseCommit = true })
+		w.do(func() { w.lose = kmsg.OffsetCommit })
 		w.commit("g", 10)
 		w.pass(1500 * time.Millisecond)
 		w.commit("g", 20)
@@ -340,7 +340,8 @@ func TestFlush(t *testing.T) {
 func TestDamagedNote(t *testing.T) {
 	whole := Taken([]Offset{{Topic: "a", Offset: 1}, {Topic: "b", Partition: 1, Offset: 2}}, time.Now())
 	for size := range len(whole) + 1 {
-		if got := decodeNote(whole[:size]).covers(Offset{Topic: "b", Partition: 1, Offset: 2}); got != (size == len(whole)) {
+		isComplete := size >= len(whole)-1 // the notes of e65fcdbe lack the last field
+		if got := decodeNote(whole[:size]).covers(Offset{Topic: "b", Partition: 1, Offset: 2}); got != isComplete {
 			t.Errorf("%d of %d bytes: covers = %t", size, len(whole), got)
 		}
 	}

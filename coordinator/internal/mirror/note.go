@@ -40,14 +40,16 @@ const Label = "mirror"
 // note is the mirror's record of a group. It stores neither leader epochs nor metadata.
 type note struct {
 	copies []Offset // at the broker; the mirror may replace or delete them
-	left   []Offset // found at the broker for partitions that kcoord lacked; replaced, but never deleted
-	sent   []write  // without an answer, the latest last
+	left   []Offset // found at the broker for partitions that kcoord lacked; ordinary rounds do not delete them
+	sent   []write  // whose result is unknown, the latest last
 	atTake []Offset // the broker's offsets at the take, while late requests are expected
 
 	// The times are in Unix milliseconds; 0: never.
 	taken     int64 // the group came from the broker; cleared with atTake
 	refreshed int64 // all offsets were written, which restarts the broker's retention time
 	deleted   int64 // a round first saw that kcoord has deleted the group
+	// unanswered is the time of the latest request that changes the group and got no response.
+	unanswered int64
 }
 
 // write is a commit that may have reached the broker, or may still reach it.
@@ -68,9 +70,27 @@ func (n note) covers(o Offset) bool {
 		slices.ContainsFunc(n.sent, func(w write) bool { return contains(w.offsets, o) })
 }
 
+// forgetOldWrites drops the requests that can no longer arrive.
+func (n *note) forgetOldWrites(now time.Time) {
+	isOld := func(at int64) bool { return now.Sub(time.UnixMilli(at)).Abs() > lateWrites }
+	n.sent = slices.DeleteFunc(n.sent, func(w write) bool { return isOld(w.at) })
+	if isOld(n.unanswered) {
+		n.unanswered = 0
+	}
+}
+
+// mayOvertake reports whether a late commit could put the broker ahead of the given offsets.
+func (n note) mayOvertake(offsets []Offset) bool {
+	isAhead := func(o Offset) bool {
+		own, hasOwn := find(offsets, o)
+		return !hasOwn || o.Offset > own.Offset
+	}
+	return n.unanswered != 0 && slices.ContainsFunc(n.sent, func(w write) bool { return slices.ContainsFunc(w.offsets, isAhead) })
+}
+
 // encode returns nil if the broker cannot have the group. Later releases may append fields.
 func (n note) encode() []byte {
-	if len(n.copies)+len(n.left)+len(n.sent) == 0 && n.taken == 0 && n.refreshed == 0 {
+	if len(n.copies)+len(n.left)+len(n.sent) == 0 && n.taken == 0 && n.refreshed == 0 && n.unanswered == 0 {
 		return nil
 	}
 	b := make([]byte, 0, 128+12*len(n.copies)*(1+len(n.sent)))
@@ -80,7 +100,7 @@ func (n note) encode() []byte {
 	for _, w := range n.sent {
 		b = appendOffsets(binary.AppendVarint(b, w.at), w.offsets)
 	}
-	return appendOffsets(appendOffsets(appendOffsets(b, n.copies), n.left), n.atTake)
+	return binary.AppendVarint(appendOffsets(appendOffsets(appendOffsets(b, n.copies), n.left), n.atTake), n.unanswered)
 }
 
 // appendOffsets writes a topic's name only for its first partition.
@@ -107,6 +127,11 @@ func decodeNote(b []byte) note {
 		n.sent = append(n.sent, write{at: d.number(), offsets: d.offsets()})
 	}
 	n.copies, n.left, n.atTake = d.offsets(), d.offsets(), d.offsets()
+	if len(d.rest) > 0 {
+		n.unanswered = d.number()
+	} else if len(n.sent) > 0 { // release e65fcdbe has written the note
+		n.unanswered = n.sent[len(n.sent)-1].at
+	}
 	if d.failed {
 		return note{}
 	}

@@ -62,7 +62,7 @@ func (q *queue) add(group string, isUrgent bool, interval time.Duration) bool {
 		e.again = now
 	}
 	if e.isUrgent = e.isUrgent || isUrgent; e.isUrgent && e.list == &q.changed {
-		q.urgent.push(e, e.due)
+		q.urgent.push(e, now)
 	}
 	return true
 }
@@ -162,11 +162,11 @@ func (q *queue) end(r *round, interval time.Duration) (previous error) {
 		delete(q.entries, group)
 	case e.list == nil:
 		e.since, e.backoff = e.again, 0
-		next := &q.changed
 		if e.isUrgent {
-			next = &q.urgent
+			q.urgent.push(e, now)
+		} else {
+			q.changed.push(e, e.again.Add(interval))
 		}
-		next.push(e, e.again.Add(interval))
 	}
 	return previous
 }

@@ -19,7 +19,8 @@ const (
 	update purpose = iota // the group has changed
 	verify                // a sweep
 	retry
-	expire // a sweep while the mirror is off; does not use the brokers
+	expire  // a sweep while the mirror is off; does not use the brokers
+	command // an operator waits for this round, and for those below
 	flush
 	check
 	resume
@@ -50,7 +51,7 @@ type round struct {
 	needsBroker bool
 	broker      *broker // nil: not asked
 	atBroker    []Offset
-	hasMembers  bool // at the broker
+	description
 
 	isDone     bool // the group needs no further round
 	hasWritten bool
@@ -68,31 +69,27 @@ func (r *round) read() {
 		r.note = decodeNote(r.Note)
 	}
 	switch {
-	case r.IsHeld && r.purpose == resume:
+	case r.IsHeld && (r.purpose == resume || r.purpose == command):
 		r.err = ownership.ErrHeld
 	case r.IsHeld && r.purpose != flush && r.purpose != check:
-	case r.Note == nil && (!r.Exists || len(r.Offsets) == 0 && r.purpose == update), r.purpose == expire:
+	case r.Note == nil && (!r.Exists || len(r.Offsets) == 0 && !r.IsConsumer && r.purpose == update), r.purpose == expire:
+		r.isDone = true
+	case r.purpose == command && !r.m.isOn() && (r.Note != nil || r.IsNew):
 		r.isDone = true
 	default:
 		r.needsBroker = true
 	}
 }
 
-// needsMembers reports whether the round must ask for members at the broker. In a normal update, the commit reveals them.
-func (r *round) needsMembers() bool {
-	_, hasForeign := r.foreign()
-	return r.purpose != update || r.note.taken != 0 || hasForeign
-}
-
 // finish compares the group with the broker's answers, and writes the difference.
 func (r *round) finish(ctx context.Context) {
 	if r.broker != nil && r.err == nil {
 		r.err = r.mirror(ctx)
-		r.isDone = r.err == nil && r.purpose != check
+		r.isDone = r.err == nil && r.purpose != check && !r.note.mayOvertake(r.Offsets)
 	}
 	if errors.Is(r.err, ErrBypassed) && r.isJustTaken() {
 		r.err = nil
-		if r.purpose >= flush {
+		if r.purpose >= command {
 			r.err = errJustTaken
 		}
 		return
@@ -104,9 +101,12 @@ func (r *round) finish(ctx context.Context) {
 	now := time.Now()
 	r.note.deleted = cmp.Or(r.note.deleted, now.UnixMilli())
 	if r.broker != nil && !r.hasFailed() || now.Sub(time.UnixMilli(r.note.deleted))-brokerExpiryCheck > r.m.store.Retention() {
-		r.note = note{sent: r.note.sent}
-		r.forgetOldWrites(now)
-		r.isDone, r.err = len(r.note.sent) == 0, nil
+		r.note = note{sent: r.note.sent, unanswered: r.note.unanswered}
+		r.note.forgetOldWrites(now)
+		isBypassed := errors.Is(r.err, ErrBypassed)
+		if r.isDone, r.err = r.note.encode() == nil, nil; isBypassed && r.purpose == command {
+			r.err = errors.New("a client that bypasses kcoord has used the group, so it continues at the broker")
+		}
 	}
 	if err := r.save(); err != nil {
 		r.isDone, r.err = false, err
@@ -162,42 +162,41 @@ func (r *round) findBypass() error {
 
 // mirror makes the broker's offsets equal to kcoord's, unless the group is bypassed.
 func (r *round) mirror(ctx context.Context) error {
-	if err := r.findBypass(); err != nil || r.purpose == check {
+	if err := r.findBypass(); err != nil {
 		return err
 	}
 	now := time.Now()
-	if r.adopt(now); r.purpose == resume && !r.m.isOn() {
+	r.adopt(now)
+	if r.needsOwnRetention() {
+		for i := range r.Offsets {
+			r.Offsets[i].LeaderEpoch = -1 // such a commit has none
+		}
+	}
+	switch {
+	case r.purpose == check:
+		return r.checkFlush(ctx, now)
+	case r.purpose == flush:
+		return r.flush(ctx, now)
+	case !r.m.isOn():
 		return r.save()
 	}
-	// The broker expires an offset that is never committed again, even if the group has members in kcoord.
-	mustRefresh := now.Sub(time.UnixMilli(r.note.refreshed)) > min(r.m.store.Retention()/2, 24*time.Hour)
-	changed := make([]Offset, 0, len(r.Offsets))
-	for _, o := range r.Offsets {
-		if there, _ := find(r.atBroker, o); there != o || mustRefresh {
-			changed = append(changed, o)
-		}
+	err := r.write(ctx, now)
+	switch _, isUnknown := errors.AsType[unknownTopic](err); {
+	case isUnknown && r.purpose != command:
+		return nil // kcoord deletes the offsets of a deleted topic, and the next sweep repeats the others
+	case err == nil && r.purpose == command && r.note.mayOvertake(r.Offsets):
+		return r.lateWrite(now)
 	}
-	if len(r.Offsets) == 0 && r.Note != nil {
-		r.note.refreshed = cmp.Or(r.note.refreshed, now.UnixMilli()) // keeps the note, because the broker keeps its empty group
-	}
-	var writeErr error
-	if len(changed) > 0 {
-		if writeErr = r.write(ctx, changed, now); r.hasWritten && isAnswer(writeErr) && len(changed) == len(r.Offsets) {
-			r.note.refreshed = now.UnixMilli()
-		}
-	}
-	if !errors.Is(writeErr, ErrBypassed) {
-		writeErr = cmp.Or(writeErr, r.deleteStale(ctx))
-	}
-	return cmp.Or(writeErr, r.save())
+	return err
 }
 
 // adopt puts the broker's offsets into the note. None of them is foreign.
 func (r *round) adopt(now time.Time) {
 	copies, left := make([]Offset, 0, len(r.atBroker)), []Offset(nil)
+	mustBeEqual := !r.Exists || r.purpose >= flush
 	for _, o := range r.atBroker {
 		_, hasOwn := find(r.Offsets, o)
-		if hasOwn || r.note.covers(o) && !contains(r.note.left, o) {
+		if mustBeEqual || hasOwn || r.note.covers(o) && !contains(r.note.left, o) {
 			copies = append(copies, o)
 		} else {
 			left = append(left, o)
@@ -210,41 +209,72 @@ func (r *round) adopt(now time.Time) {
 	if now.Sub(time.UnixMilli(r.note.taken)) > lateCommits {
 		r.note.taken, r.note.atTake = 0, nil
 	}
-	r.forgetOldWrites(now)
+	r.note.forgetOldWrites(now)
 }
 
-func (r *round) forgetOldWrites(now time.Time) {
-	r.note.sent = slices.DeleteFunc(r.note.sent, func(w write) bool { return now.Sub(time.UnixMilli(w.at)) > lateWrites })
-}
-
-// write notes offsets durably, and then commits them at the broker. The caller saves the result.
-func (r *round) write(ctx context.Context, offsets []Offset, now time.Time) error {
-	earlier := r.note.sent
-	r.note.sent = append(slices.Clone(earlier[max(len(earlier)+1-maxLateWrites, 0):]), write{now.UnixMilli(), offsets})
-	if err := r.save(); err != nil {
-		return err
+// write is the only method that changes the group at the broker. It notes its requests durably before it sends them.
+func (r *round) write(ctx context.Context, now time.Time) error {
+	steps, before := r.visits(), r.note
+	// The broker expires an offset that is never committed again, even if the group has members in kcoord.
+	mustRefresh := len(steps) > 0 || r.purpose == flush || now.Sub(time.UnixMilli(r.note.refreshed)) > min(r.broker.retention/4, 24*time.Hour)
+	changed := make([]Offset, 0, len(r.Offsets))
+	for _, o := range r.Offsets {
+		if there, _ := find(r.atBroker, o); there != o || mustRefresh {
+			changed = append(changed, o)
+		}
 	}
-	written, err := r.broker.commit(ctx, r.id, offsets)
+	if len(changed) > 0 {
+		r.note.sent = append(slices.Clone(before.sent[max(len(before.sent)+1-maxLateWrites, 0):]), write{now.UnixMilli(), changed})
+		steps = append(steps, func(ctx context.Context) error { return r.writeOffsets(ctx, changed, before.sent, now) })
+	}
+	if stale := without(r.note.copies, r.Offsets); len(stale) > 0 || !r.Exists && r.form != missing {
+		steps = append(steps, func(ctx context.Context) error { return r.delete(ctx, stale) })
+	}
+	if len(steps) > 0 {
+		r.note.unanswered = now.UnixMilli()
+		if err := r.save(); err != nil {
+			return err
+		}
+		r.note.unanswered = before.unanswered
+	}
+	var first error
+	for _, step := range steps {
+		err := step(ctx)
+		if _, isUnanswered := errors.AsType[unanswered](err); isUnanswered {
+			r.note.unanswered = time.Now().UnixMilli()
+		} else if !errors.Is(err, ErrBypassed) {
+			first = cmp.Or(first, err)
+			continue
+		}
+		first = err
+		break
+	}
+	if len(r.Offsets) == 0 && (r.form > missing || r.hasWritten || len(r.atBroker) > 0) {
+		r.note.refreshed = cmp.Or(r.note.refreshed, now.UnixMilli()) // keeps the note, because the broker keeps its empty group
+	}
+	return cmp.Or(first, r.save())
+}
+
+// writeOffsets commits offsets that are in the note. The argument earlier has the note's other commits.
+func (r *round) writeOffsets(ctx context.Context, offsets []Offset, earlier []write, now time.Time) error {
+	written, err := r.commit(ctx, offsets)
 	if isAnswer(err) {
-		r.note.sent = earlier
+		if r.note.sent = earlier; len(written) > 0 && len(offsets) == len(r.Offsets) {
+			r.note.refreshed = now.UnixMilli()
+		}
 	}
-	r.hasWritten = len(written) > 0
+	r.hasWritten = r.hasWritten || len(written) > 0
 	r.note.copies = append(written, without(r.note.copies, written)...)
 	slices.SortFunc(r.note.copies, byPartition)
 	return err
 }
 
-// deleteStale deletes the copies of offsets that kcoord no longer has.
-func (r *round) deleteStale(ctx context.Context) error {
-	stale := without(r.note.copies, r.Offsets)
-	var err error
-	switch {
-	case !r.Exists && len(r.note.left) == 0:
-		err = r.broker.deleteGroup(ctx, r.id)
-	case len(stale) > 0:
+// delete deletes the copies of offsets that kcoord no longer has, or the copy of a deleted group.
+func (r *round) delete(ctx context.Context, stale []Offset) (err error) {
+	if r.Exists {
 		err = r.broker.deleteOffsets(ctx, r.id, stale)
-	default:
-		return nil
+	} else {
+		err = r.broker.deleteGroup(ctx, r.id)
 	}
 	if err == nil {
 		r.hasWritten, r.note.copies = true, without(r.note.copies, stale)

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ const retention = 4 * time.Hour
 var (
 	defaults   = Config{Enabled: true, Interval: time.Second, Rate: 250}
 	errCrashed = errors.New("crashed")
+	firstID    = [16]byte{1}
 )
 
 // offsets are the offsets of a group by partition. All belong to the topic "t".
@@ -42,16 +44,23 @@ type world struct {
 	kcoord, copy map[string]offsets
 	notes        map[string][]byte
 	isOld, held  map[string]bool
-	members      map[string]string // at the broker: "classic" or "consumer"
+	members      map[string]string // at the broker: "classic", or the id of a member of a consumer group
+	forms        map[string]form   // at the broker; the default is simple, or missing without a copy
+	isConsumer   map[string]bool   // in kcoord
+	committing   []Commit
+	topicID      [16]byte // at the broker; kcoord knows firstID
 	output       bytes.Buffer
 	commits      int
 
-	crashIn    int                // the durable steps until a crash; negative: none
-	refusals   map[kmsg.Key]int16 // error codes of the brokers
-	hangs      bool               // broker 2 does not answer
-	loseCommit bool               // the next commit times out, and stays in late
-	late       *kmsg.OffsetCommitRequest
-	oldBroker  bool
+	crashIn   int                // the durable steps until a crash; negative: none
+	refusals  map[kmsg.Key]int16 // error codes of the brokers
+	hangs     bool               // broker 2 does not answer
+	lose      kmsg.Key           // the next request of this API times out, and stays in late
+	late      kmsg.Request
+	oldBroker bool // it has neither topic ids in commits, nor consumer groups
+
+	brokerRetention string // in minutes
+	ownRetentions   int    // commits that have requested one
 }
 
 func run(t *testing.T, name string, test func(w *world)) {
@@ -60,6 +69,7 @@ func run(t *testing.T, name string, test func(w *world)) {
 			w := &world{
 				t: t, kcoord: map[string]offsets{}, copy: map[string]offsets{}, notes: map[string][]byte{}, isOld: map[string]bool{},
 				held: map[string]bool{}, members: map[string]string{}, refusals: map[kmsg.Key]int16{}, stop: func() {},
+				forms: map[string]form{}, isConsumer: map[string]bool{}, topicID: firstID,
 			}
 			w.restart()
 			defer func() { w.stop() }()
@@ -129,6 +139,23 @@ func (w *world) expect(group, bypass string, want ...int64) {
 	}
 }
 
+func (w *world) expectForm(group string, want form) {
+	w.t.Helper()
+	w.do(func() {
+		if got := w.formOf(group); got != want || w.members[group] != "" {
+			w.t.Errorf("%s has the form %d and the member %q at the broker, want the form %d", group, got, w.members[group], want)
+		}
+	})
+}
+
+// expectError checks that an error contains a text. An empty text stands for no error.
+func (w *world) expectError(err error, want string) {
+	w.t.Helper()
+	if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+		w.t.Fatalf("got the error %v, want %q", err, want)
+	}
+}
+
 func (w *world) expectWarnings(want int) {
 	w.t.Helper()
 	if got := strings.Count(w.output.String(), `"warn"`); got != want {
@@ -170,8 +197,14 @@ func (s store) Groups() (all []string, _ error) {
 func (s store) Read(id string) (g Group, _ error) {
 	s.do(func() {
 		g = Group{Offsets: s.kcoord[id].sorted(), Note: s.notes[id], Exists: s.kcoord[id] != nil, IsNew: !s.isOld[id], IsHeld: s.held[id]}
+		g.IsConsumer, g.TopicIDs = s.isConsumer[id], map[string][16]byte{"t": firstID}
 	})
 	return g, nil
+}
+
+func (s store) Committing() (all []Commit, _ error) {
+	s.do(func() { all = slices.Clone(s.committing) })
+	return all, nil
 }
 
 func (s store) Note(id string, note []byte) error {
@@ -212,8 +245,8 @@ func (b brokers) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.R
 	if !b.survives() {
 		return nil, errCrashed
 	}
-	if commit, ok := req.(*kmsg.OffsetCommitRequest); ok && b.loseCommit {
-		b.loseCommit, b.late = false, commit
+	if req.Key() == b.lose.Int16() {
+		b.lose, b.late = kmsg.Produce, req
 		return nil, context.DeadlineExceeded
 	}
 	resp := b.handle(req)
@@ -232,9 +265,11 @@ func (w *world) handle(req kmsg.Request) kmsg.Response {
 	case *kmsg.OffsetCommitRequest:
 		return w.write(r, refusal)
 	case *kmsg.OffsetDeleteRequest:
-		for _, p := range r.Topics[0].Partitions {
-			if refusal == 0 {
-				delete(w.copy[r.Group], p.Partition)
+		for _, t := range r.Topics {
+			for _, p := range t.Partitions {
+				if refusal == 0 {
+					delete(w.copy[r.Group], p.Partition)
+				}
 			}
 		}
 		return &kmsg.OffsetDeleteResponse{ErrorCode: refusal}
@@ -243,12 +278,45 @@ func (w *world) handle(req kmsg.Request) kmsg.Response {
 			refusal = kerr.NonEmptyGroup.Code
 		} else if refusal == 0 {
 			delete(w.copy, r.Groups[0])
+			delete(w.forms, r.Groups[0])
 		}
 		return &kmsg.DeleteGroupsResponse{Groups: []kmsg.DeleteGroupsResponseGroup{{ErrorCode: refusal}}}
+	case *kmsg.MetadataRequest:
+		t := kmsg.MetadataResponseTopic{Topic: new("t"), TopicID: w.topicID, ErrorCode: refusal, Partitions: make([]kmsg.MetadataResponseTopicPartition, 2)}
+		return &kmsg.MetadataResponse{Topics: []kmsg.MetadataResponseTopic{t}}
+	case *kmsg.DescribeConfigsRequest:
+		setting := kmsg.DescribeConfigsResponseResourceConfig{Name: r.Resources[0].ConfigNames[0], Value: &w.brokerRetention}
+		return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{{Configs: []kmsg.DescribeConfigsResponseResourceConfig{setting}}}}
+	}
+	return w.handleMembers(req)
+}
+
+func (w *world) formOf(group string) form {
+	switch {
+	case w.members[group] == "classic":
+		return classic
+	case w.members[group] != "":
+		return consumer
+	case w.copy[group] != nil:
+		return cmp.Or(w.forms[group], simple)
+	}
+	return cmp.Or(w.forms[group], missing)
+}
+
+// REQUIRES: mu held.
+func (w *world) handleMembers(req kmsg.Request) kmsg.Response {
+	switch r := req.(type) {
 	case *kmsg.DescribeGroupsRequest:
 		resp := &kmsg.DescribeGroupsResponse{}
 		for _, id := range r.Groups {
 			g := kmsg.DescribeGroupsResponseGroup{Group: id, State: "Dead"}
+			switch w.formOf(id) {
+			case simple:
+				g.State = "Empty"
+			case classic:
+				g.State, g.ProtocolType = "Empty", "consumer"
+			default:
+			}
 			if w.members[id] == "classic" {
 				g.State, g.Members = "Stable", make([]kmsg.DescribeGroupsResponseGroupMember, 1)
 			}
@@ -258,13 +326,30 @@ func (w *world) handle(req kmsg.Request) kmsg.Response {
 	case *kmsg.ConsumerGroupDescribeRequest:
 		resp := &kmsg.ConsumerGroupDescribeResponse{}
 		for _, id := range r.Groups {
-			if w.members[id] == "consumer" {
-				resp.Groups = append(resp.Groups, kmsg.ConsumerGroupDescribeResponseGroup{
-					Group: id, Members: make([]kmsg.ConsumerGroupDescribeResponseGroupMember, 1),
-				})
+			g := kmsg.ConsumerGroupDescribeResponseGroup{Group: id}
+			switch {
+			case w.oldBroker:
+				g.ErrorCode = kerr.UnsupportedVersion.Code
+			case w.formOf(id) != consumer:
+				g.ErrorCode = kerr.GroupIDNotFound.Code
+			case w.members[id] != "":
+				g.Members = []kmsg.ConsumerGroupDescribeResponseGroupMember{{MemberID: w.members[id]}}
 			}
+			resp.Groups = append(resp.Groups, g)
 		}
 		return resp
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		if w.forms[r.Group], w.members[r.Group] = consumer, r.MemberID; r.MemberEpoch < 0 {
+			delete(w.members, r.Group)
+		}
+		return &kmsg.ConsumerGroupHeartbeatResponse{}
+	case *kmsg.JoinGroupRequest:
+		if w.formOf(r.Group) == consumer && w.members[r.Group] == "" {
+			w.forms[r.Group] = simple
+		}
+		return &kmsg.JoinGroupResponse{ErrorCode: kerr.MemberIDRequired.Code}
+	case *kmsg.LeaveGroupRequest:
+		return &kmsg.LeaveGroupResponse{}
 	}
 	panic(fmt.Sprintf("unexpected %T", req))
 }
@@ -295,7 +380,15 @@ func (w *world) write(r *kmsg.OffsetCommitRequest, refusal int16) *kmsg.OffsetCo
 	if len(r.Topics[0].Partitions) > 10_000 {
 		refusal = kerr.InvalidCommitOffsetSize.Code
 	}
+	if r.RetentionTimeMillis > 0 {
+		w.ownRetentions++
+	}
 	t := kmsg.OffsetCommitResponseTopic{Topic: "t"}
+	if r.Version >= firstWithIDs && !w.oldBroker {
+		if t.Topic, t.TopicID = "", r.Topics[0].TopicID; t.TopicID != w.topicID {
+			refusal = kerr.UnknownTopicID.Code
+		}
+	}
 	for _, p := range r.Topics[0].Partitions {
 		code := refusal
 		switch {

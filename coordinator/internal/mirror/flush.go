@@ -1,0 +1,115 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// LateWrite is the error for a group that an earlier request of the mirror may still change at the broker.
+type LateWrite struct{ Left time.Duration }
+
+func (l LateWrite) Error() string {
+	return fmt.Sprintf("the broker has not answered an earlier write of the mirror, which may arrive within %s", l.Left.Round(time.Second))
+}
+
+// lateWrite returns a LateWrite, or nil.
+func (r *round) lateWrite(now time.Time) error {
+	if r.note.unanswered == 0 {
+		return nil
+	}
+	return LateWrite{max(time.UnixMilli(r.note.unanswered).Add(lateWrites).Sub(now), 0) + time.Second}
+}
+
+// flush writes all offsets, and succeeds only if the broker then shows exactly these.
+func (r *round) flush(ctx context.Context, now time.Time) error {
+	if err := cmp.Or(r.describeErr, r.lateWrite(now)); err != nil {
+		return err
+	}
+	if err := r.write(ctx, now); err != nil {
+		return err
+	}
+	again := &round{id: r.id}
+	if r.broker.fetch(ctx, []*round{again}); again.err != nil {
+		return again.err
+	}
+	if extra := without(again.atBroker, r.Offsets); len(extra) > 0 {
+		return fmt.Errorf("the broker still has an offset for partition %d of %q, and kcoord has none", extra[0].Partition, extra[0].Topic)
+	}
+	for _, o := range r.Offsets {
+		switch there, isThere := find(again.atBroker, o); {
+		case !isThere, there.Offset != o.Offset:
+			return fmt.Errorf("the broker does not show the offset %d for partition %d of %q", o.Offset, o.Partition, o.Topic)
+		case there.Metadata != o.Metadata:
+			return fmt.Errorf("the broker does not store the metadata for partition %d of %q: raise its offset.metadata.max.bytes", o.Partition, o.Topic)
+		}
+	}
+	return r.checkTopics(ctx) // older brokers take offsets by name, also for a topic that was just created again
+}
+
+// checkFlush returns what would stop a flush.
+func (r *round) checkFlush(ctx context.Context, now time.Time) error {
+	if err := cmp.Or(r.describeErr, r.checkTopics(ctx)); err != nil {
+		return err
+	}
+	if !r.Exists && r.form != missing || len(without(r.note.copies, r.Offsets)) > 0 {
+		probe := &kmsg.OffsetDeleteRequest{Group: r.id}
+		resp, err := ask[*kmsg.OffsetDeleteResponse](ctx, r.broker, probe)
+		if err != nil {
+			return failure(probe, err)
+		}
+		if resp.ErrorCode == kerr.GroupAuthorizationFailed.Code {
+			return missingRight{kerr.GroupAuthorizationFailed, "Delete on this group, which has outdated offsets at the broker"}
+		}
+	}
+	return r.lateWrite(now)
+}
+
+// missingRight is the error for a right that kcoord's account lacks.
+type missingRight struct {
+	denial error
+	right  string
+}
+
+func (m missingRight) Unwrap() error { return m.denial }
+
+func (m missingRight) Error() string {
+	return "kcoord's account lacks the right " + m.right + ": run kcoord check, which shows how to grant it"
+}
+
+// checkTopics fails unless the group's coordinator has the topics to which the offsets belong, and the account may commit to them.
+func (r *round) checkTopics(ctx context.Context) error {
+	req, last := &kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true}, map[string]int32{}
+	for i, o := range r.Offsets {
+		if last[o.Topic] = o.Partition; i == 0 || r.Offsets[i-1].Topic != o.Topic {
+			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &o.Topic})
+		}
+	}
+	if req.Topics == nil {
+		return nil
+	}
+	resp, err := ask[*kmsg.MetadataResponse](ctx, r.broker, req)
+	if err != nil {
+		return failure(req, err)
+	}
+	for _, t := range resp.Topics {
+		name := *cmp.Or(t.Topic, new(""))
+		id, hasID := r.TopicIDs[name]
+		// Brokers that do not tell the operations send one of these two numbers.
+		mayRead := t.AuthorizedOperations == math.MinInt32 || t.AuthorizedOperations == 0 || t.AuthorizedOperations&(1<<kmsg.ACLOperationRead) != 0
+		switch {
+		case t.ErrorCode == kerr.TopicAuthorizationFailed.Code, !mayRead:
+			return missingRight{kerr.TopicAuthorizationFailed, fmt.Sprintf("Read on the topic %q", name)}
+		case len(t.Partitions) <= int(last[name]):
+			return unknownTopic{name}
+		case hasID && t.TopicID != [16]byte{} && t.TopicID != id:
+			return fmt.Errorf("the topic %q was created again, and kcoord has not deleted its old offsets yet", name)
+		}
+	}
+	return nil
+}

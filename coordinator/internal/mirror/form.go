@@ -1,0 +1,199 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// form is the kind of group that the broker has. It decides when the offsets expire there, and what members are told
+// after the loss of kcoord. The mirror changes it with a member that joins and leaves.
+type form uint8
+
+const (
+	undescribed form = iota
+	missing
+	// simple is a classic group that never had members. Each offset expires one retention time after its commit.
+	simple
+	// classic is a classic group that had members. All offsets expire one retention time after the last member has left,
+	// even those that were just committed.
+	classic
+	// consumer is a group of KIP-848. Its offsets expire like those of a simple group. It tells an unknown member to join
+	// again. All other forms answer GROUP_ID_NOT_FOUND, which ends the client.
+	consumer
+)
+
+// visitor is the id of the mirror's member in a consumer group.
+const visitor = "kcoord-mirror"
+
+// description is what a round knows about the broker's group, apart from its offsets.
+type description struct {
+	form           form
+	describeErr    error // why the form is undescribed
+	hasMembers     bool  // other than the visitor
+	hasVisitor     bool  // an interrupted round has left it there
+	lacksConsumers bool  // the broker does not serve KIP-848
+}
+
+// describe sets the description of each round. An ordinary round can do without it, because the broker refuses the
+// mirror's commits for a group with members.
+func (b *broker) describe(ctx context.Context, rounds []*round) {
+	req, byID := kmsg.NewPtrDescribeGroupsRequest(), make(map[string]*round, len(rounds))
+	for _, r := range rounds {
+		req.Groups, byID[r.id] = append(req.Groups, r.id), r
+	}
+	resp, err := ask[*kmsg.DescribeGroupsResponse](ctx, b, req)
+	for _, r := range rounds {
+		r.describeErr = failure(req, cmp.Or(err, errNoAnswer))
+	}
+	var unclear []string
+	for _, g := range resp.Groups {
+		r := byID[g.Group]
+		switch {
+		case r == nil:
+			continue
+		case g.ErrorCode != 0 && g.ErrorCode != kerr.GroupIDNotFound.Code:
+			r.describeErr = failure(req, kerr.ErrorForCode(g.ErrorCode))
+			continue
+		case g.ErrorCode != 0, g.State == "Dead":
+			r.description = description{form: missing}
+		case g.ProtocolType == "":
+			r.description = description{form: simple}
+		default:
+			r.description = description{form: classic}
+		}
+		if r.hasMembers = len(g.Members) > 0; r.form != simple || r.IsConsumer {
+			unclear = append(unclear, g.Group)
+		}
+	}
+	if len(unclear) > 0 {
+		b.describeConsumers(ctx, unclear, byID)
+	}
+}
+
+// describeConsumers finds the consumer groups among some groups, and whether the broker serves them at all.
+func (b *broker) describeConsumers(ctx context.Context, ids []string, byID map[string]*round) {
+	req := &kmsg.ConsumerGroupDescribeRequest{Groups: ids}
+	resp, err := ask[*kmsg.ConsumerGroupDescribeResponse](ctx, b, req)
+	described := make(map[string]*kmsg.ConsumerGroupDescribeResponseGroup, len(ids))
+	for i := range resp.Groups {
+		described[resp.Groups[i].Group] = &resp.Groups[i]
+	}
+	isVisitor := func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool { return m.MemberID == visitor }
+	for _, id := range ids {
+		switch r, g := byID[id], described[id]; {
+		case errors.Is(err, ownership.ErrUnsupported), g != nil && g.ErrorCode == kerr.UnsupportedVersion.Code:
+			r.lacksConsumers = true
+		case g == nil:
+			r.form, r.describeErr = undescribed, failure(req, cmp.Or(err, errNoAnswer))
+		case g.ErrorCode == kerr.GroupIDNotFound.Code, g.ErrorCode == 0 && g.State == "Dead":
+		case g.ErrorCode == kerr.TopicAuthorizationFailed.Code: // only members have topics
+			r.form, r.hasMembers = consumer, true
+		case g.ErrorCode != 0:
+			r.form, r.describeErr = undescribed, failure(req, kerr.ErrorForCode(g.ErrorCode))
+		default:
+			r.form, r.hasVisitor = consumer, slices.ContainsFunc(g.Members, isVisitor)
+			r.hasMembers = len(g.Members) > 1 || len(g.Members) == 1 && !r.hasVisitor
+		}
+	}
+}
+
+// visits returns the steps that make the broker's group a consumer group if kcoord's is one, and otherwise a simple
+// group. The offsets stay. A classic group becomes simple only by way of a consumer group.
+func (r *round) visits() (steps []func(context.Context) error) {
+	if r.form == undescribed || r.lacksConsumers {
+		return nil
+	}
+	isClassic := r.Exists && !r.IsConsumer
+	expiresEarly := isClassic && r.form == classic && len(r.Offsets) > 0
+	if r.hasVisitor || r.IsConsumer && r.form != consumer || expiresEarly {
+		steps = append(steps, r.visitAsConsumer)
+	}
+	if isClassic && r.form == consumer || expiresEarly {
+		steps = append(steps, r.visitAsClassic)
+	}
+	return steps
+}
+
+// needsOwnRetention reports whether the broker's group is classic for good. Its commits must then request their retention time.
+func (r *round) needsOwnRetention() bool { return r.form == classic && r.lacksConsumers }
+
+func (r *round) visitAsConsumer(ctx context.Context) error {
+	for _, epoch := range []int32{0, -1} {
+		req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+		req.Group, req.MemberID, req.MemberEpoch = r.id, visitor, epoch
+		req.RebalanceTimeoutMillis, req.SubscribedTopicNames, req.Topics = 1000, []string{}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		resp, err := ask[*kmsg.ConsumerGroupHeartbeatResponse](ctx, r.broker, req)
+		if err == nil && resp.ErrorCode != kerr.UnknownMemberID.Code {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err != nil {
+			return failure(req, err)
+		}
+		r.hasWritten = true
+	}
+	return nil
+}
+
+// visitAsClassic only asks for a member id. That turns an empty consumer group into a simple group, and starts no rebalance.
+func (r *round) visitAsClassic(ctx context.Context) error {
+	req := kmsg.NewPtrJoinGroupRequest()
+	req.Group, req.RebalanceTimeoutMillis, req.ProtocolType, req.Protocols = r.id, 1000, "consumer", []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
+	var code int16
+	for _, session := range []time.Duration{6 * time.Second, 45 * time.Second, 30 * time.Minute} { // the broker has limits for it
+		req.SessionTimeoutMillis = int32(session.Milliseconds())
+		resp, err := ask[*kmsg.JoinGroupResponse](ctx, r.broker, req)
+		if err != nil {
+			return failure(req, err)
+		}
+		if code = resp.ErrorCode; code == kerr.MemberIDRequired.Code || code == 0 {
+			r.hasWritten = true
+			leave := &kmsg.LeaveGroupRequest{Group: r.id, Members: []kmsg.LeaveGroupRequestMember{{MemberID: resp.MemberID}}}
+			_, _ = ask[*kmsg.LeaveGroupResponse](ctx, r.broker, leave) // otherwise the id ends with its session
+			return nil
+		}
+		if code != kerr.InvalidSessionTimeout.Code {
+			break
+		}
+	}
+	return failure(req, kerr.ErrorForCode(code))
+}
+
+// brokerRetention is a broker's offsets.retention.minutes.
+type brokerRetention struct {
+	value time.Duration // 0: the broker does not tell
+	at    time.Time
+}
+
+// retentionAt returns the shorter one of a broker's retention time and kcoord's.
+func (m *Mirror) retentionAt(ctx context.Context, b *broker) time.Duration {
+	const setting, askAgain = "offsets.retention.minutes", 10 * time.Minute
+	cached, _ := m.retentions.Load(b.node)
+	known, _ := cached.(brokerRetention)
+	if time.Since(known.at) > askAgain {
+		resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, b, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+			{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(b.node)), ConfigNames: []string{setting}},
+		}})
+		for _, resource := range resp.Resources {
+			for _, c := range resource.Configs {
+				if minutes, err := strconv.ParseInt(*cmp.Or(c.Value, new("")), 10, 32); c.Name == setting && err == nil {
+					known.value = time.Duration(min(minutes, int64(ownRetention/time.Minute))) * time.Minute
+				}
+			}
+		}
+		if _, isUnanswered := errors.AsType[unanswered](err); !isUnanswered {
+			known.at = time.Now()
+			m.retentions.Store(b.node, known)
+		}
+	}
+	own := m.store.Retention()
+	return min(cmp.Or(known.value, own), own)
+}

@@ -1,0 +1,194 @@
+package mirror
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// mirrored commits offsets to the group g, and waits until the broker has them.
+func (w *world) mirrored(values ...int64) {
+	w.t.Helper()
+	w.commit("g", values...)
+	w.pass(soon)
+	w.expect("g", "", values...)
+}
+
+func TestNeverAhead(t *testing.T) {
+	for name, groups := range map[string][]string{"of the group": {"g"}, "from before a restart": nil} {
+		run(t, "a commit "+name+" lacks a marker", func(w *world) {
+			w.mirrored(1)
+			w.do(func() { w.committing = []Commit{{"payments", time.Now(), groups}} })
+			w.commit("g", 42)
+			w.commit("other", 7)
+			w.pass(later)
+			if w.expect("g", "", 1); groups != nil {
+				w.expect("other", "", 7)
+			}
+			w.expectError(w.Flush(w.t.Context(), "g"), `"payments" still lacks markers`)
+			w.do(func() { w.committing = nil })
+			w.pass(later)
+			w.expect("g", "", 42)
+		})
+	}
+	run(t, "each commit has its markers when the next one lacks them", func(w *world) {
+		for i := range int64(100) {
+			w.do(func() { w.committing = []Commit{{"payments", time.Now(), []string{"g"}}} })
+			w.commit("g", i)
+			w.pass(300 * time.Millisecond)
+		}
+		if s := w.Stats(); s.Age > 3*time.Second || s.Errors > 0 {
+			w.t.Errorf("%+v", s)
+		}
+	})
+	run(t, "a reset by another tool does not wait for the interval", func(w *world) {
+		w.mirrored(1000)
+		w.Configure(Config{Enabled: true, Interval: time.Minute, Rate: 250})
+		w.commit("g", 1001)
+		w.put(w.kcoord, "g", 0)
+		w.Changed("g", true)
+		w.pass(2 * poll)
+		w.expect("g", "", 0)
+	})
+	run(t, "a command waits", func(w *world) {
+		w.mirrored(1000)
+		w.commit("g", 0)
+		w.expectError(w.Await(w.t.Context(), "g"), "")
+		w.expect("g", "", 0)
+		w.do(func() { w.refusals[kmsg.DeleteGroups] = kerr.GroupAuthorizationFailed.Code })
+		w.delete("g")
+		w.expectError(w.Await(w.t.Context(), "g"), "GROUP_AUTHORIZATION_FAILED")
+	})
+	run(t, "a late write could undo a reset", func(w *world) {
+		w.mirrored(500)
+		w.do(func() { w.lose = kmsg.OffsetCommit })
+		w.commit("g", 1000)
+		w.pass(1500 * time.Millisecond)
+		w.commit("g", 100)
+		w.expectError(w.Await(w.t.Context(), "g"), "may arrive within")
+		w.pass(soon)
+		w.do(func() { w.handle(w.late) })
+		w.pass(maxBackoff)
+		w.expect("g", "", 100)
+	})
+	for _, isOn := range []bool{false, true} {
+		run(t, fmt.Sprint("an import is deleted at once, mirror=", isOn), func(w *world) {
+			w.Configure(Config{Enabled: isOn, Interval: time.Minute, Rate: 250})
+			w.do(func() { w.isOld["g"] = true })
+			w.put(w.copy, "g", 1000, 5)
+			w.commit("g", 1000)
+			w.expectError(w.Await(w.t.Context(), "g"), "")
+			w.delete("g")
+			if w.expectError(w.Await(w.t.Context(), "g"), ""); isOn {
+				w.expect("g", "")
+			} else {
+				w.expectNotes(1) // keeps the name with kcoord
+			}
+		})
+	}
+}
+
+func TestForms(t *testing.T) {
+	run(t, "the copy follows the protocol", func(w *world) {
+		w.do(func() { w.isConsumer["g"], w.isConsumer["idle"] = true, true })
+		w.commit("idle")
+		w.mirrored(7)
+		w.expectForm("g", consumer)
+		w.expectForm("idle", consumer)
+		w.do(func() { clear(w.isConsumer) })
+		w.mirrored(7)
+		w.expectForm("g", simple)
+		w.delete("idle")
+		w.pass(soon)
+		w.expectForm("idle", missing)
+	})
+	for _, isOld := range []bool{false, true} {
+		run(t, fmt.Sprint("the copy of a taken group does not expire, old broker=", isOld), func(w *world) {
+			w.do(func() { w.forms["g"], w.oldBroker = classic, isOld })
+			w.mirrored(7)
+			if w.pass(later); w.commits != 1 || isOld != (w.ownRetentions == 1) {
+				w.t.Errorf("%d of %d commits have requested a retention time", w.ownRetentions, w.commits)
+			}
+			w.expectForm("g", map[bool]form{false: simple, true: classic}[isOld])
+		})
+	}
+	run(t, "the broker's retention time is shorter", func(w *world) {
+		w.do(func() { w.brokerRetention = "10" })
+		w.mirrored(7)
+		if w.pass(9 * time.Minute); w.commits < 2 {
+			w.t.Error("the copy has expired")
+		}
+	})
+	for step := range 20 {
+		run(t, fmt.Sprint("a crash leaves no member behind, step ", step), func(w *world) {
+			w.do(func() { w.forms["g"], w.crashIn = classic, step })
+			w.commit("g", 7)
+			w.pass(soon)
+			w.restart()
+			w.pass(swept)
+			w.expect("g", "", 7)
+			w.expectForm("g", simple)
+		})
+	}
+}
+
+func TestFlushIsFinal(t *testing.T) {
+	for key, change := range map[kmsg.Key][]int64{kmsg.OffsetCommit: {1000}, kmsg.OffsetDelete: {500, -1}, kmsg.DeleteGroups: nil} {
+		run(t, "after "+key.Name()+" without a response", func(w *world) {
+			w.mirrored(500, 5)
+			w.do(func() { w.lose = key })
+			if w.commit("g", change...); change == nil {
+				w.delete("g")
+			}
+			w.pass(1500 * time.Millisecond)
+			w.commit("g", 100, 6)
+			w.restart()
+			w.pass(lateWrites / 2)
+			w.expectError(w.Check(w.t.Context(), "g"), "may arrive within")
+			w.expectError(w.Flush(w.t.Context(), "g"), "may arrive within")
+			w.do(func() { w.handle(w.late) })
+			w.pass(lateWrites / 2)
+			w.expectError(w.Flush(w.t.Context(), "g"), "")
+			w.expect("g", "", 100, 6)
+		})
+	}
+	for _, isOld := range []bool{false, true} {
+		run(t, fmt.Sprint("a topic was created again, old broker=", isOld), func(w *world) {
+			w.do(func() { w.topicID, w.oldBroker = [16]byte{2}, isOld })
+			w.put(w.kcoord, "g", 1000)
+			w.expectError(w.Check(w.t.Context(), "g"), "was created again")
+			if w.expectError(w.Flush(w.t.Context(), "g"), `topic "t"`); !isOld {
+				w.expect("g", "")
+			}
+			w.put(w.kcoord, "g", -1)
+			w.expectError(w.Flush(w.t.Context(), "g"), "")
+			w.expect("g", "")
+		})
+	}
+	run(t, "the broker has an offset that kcoord lacks", func(w *world) {
+		w.do(func() { w.isOld["g"] = true })
+		w.put(w.copy, "g", 1, 900)
+		w.commit("g", 100)
+		w.pass(soon)
+		w.do(func() { w.refusals[kmsg.OffsetDelete] = kerr.GroupAuthorizationFailed.Code })
+		w.expectError(w.Check(w.t.Context(), "g"), "lacks the right Delete")
+		w.do(func() { clear(w.refusals) })
+		w.expectError(w.Flush(w.t.Context(), "g"), "")
+		w.expect("g", "", 100)
+	})
+	for want, code := range map[string]*kerr.Error{"does not know the topic": kerr.UnknownTopicOrPartition, "offset.metadata.max.bytes": kerr.OffsetMetadataTooLarge} {
+		run(t, code.Message, func(w *world) {
+			w.do(func() { w.refusals[kmsg.OffsetCommit] = code.Code })
+			w.commit("g", 1000)
+			w.expectError(w.Flush(w.t.Context(), "g"), want)
+		})
+	}
+	run(t, "the plan finds a missing right", func(w *world) {
+		w.do(func() { w.refusals[kmsg.Metadata] = kerr.TopicAuthorizationFailed.Code })
+		w.commit("g", 1000)
+		w.expectError(w.Check(w.t.Context(), "g"), `lacks the right Read on the topic "t"`)
+	})
+}
