@@ -17,18 +17,18 @@ import (
 
 // ApplyOffsets makes the changes of a plan. It checks all of them again, because the plan may be old or edited.
 func (o *offsets) ApplyOffsets(ctx context.Context, plan *adminpb.OffsetsPlan) (*adminpb.ApplyOffsetsResponse, error) {
-	return &adminpb.ApplyOffsetsResponse{}, o.apply(ctx, plan, false)
+	return o.apply(ctx, plan, false)
 }
 
 // apply checks a plan. Unless dryRun is set, it also makes the changes. The group compares all offsets with the plan
 // and changes them in one step.
-func (o *offsets) apply(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun bool) error {
+func (o *offsets) apply(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun bool) (*adminpb.ApplyOffsetsResponse, error) {
 	changes, err := changesOf(plan)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := o.checkPartitions(ctx, plan.GetChanges()); err != nil {
-		return err
+		return nil, err
 	}
 	req := group.SetOffsets{Group: plan.GetGroup(), Changes: changes, DryRun: dryRun, By: actorOf(ctx), Detail: plan.GetReason()}
 	message := "changed offsets"
@@ -40,25 +40,30 @@ func (o *offsets) apply(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun b
 		}
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	switch set.Code {
 	case 0:
 	case kerr.NonEmptyGroup.Code:
-		return inUseError(plan.GetGroup(), set.State, set.Members, set.Read)
+		return nil, inUseError(plan.GetGroup(), set.State, set.Members, set.Read)
 	case kerr.GroupIDNotFound.Code:
-		return status.Errorf(codes.FailedPrecondition, "group %q is a share group or a streams group, so kcoord does not know its members",
+		return nil, status.Errorf(codes.FailedPrecondition, "group %q is a share group or a streams group, so kcoord does not know its members",
 			plan.GetGroup())
 	default:
-		return groupStatus(set.Code, plan.GetGroup())
+		return nil, groupStatus(set.Code, plan.GetGroup())
 	}
 	if len(set.Differing) > 0 {
-		return outdatedPlanError(differences(plan, set.Differing))
+		return nil, outdatedPlanError(differences(plan, set.Differing))
 	}
-	if !dryRun {
-		audit.Offsets(o.log, auditCaller(ctx), plan.GetGroup(), changes, message)
+	resp := &adminpb.ApplyOffsetsResponse{}
+	if dryRun {
+		return resp, nil
 	}
-	return nil
+	audit.Offsets(o.log, auditCaller(ctx), plan.GetGroup(), changes, message)
+	if req.IsImport || slices.ContainsFunc(changes, func(c group.OffsetChange) bool { return c.New < c.Expected }) {
+		resp.MirrorProblem = o.owners.awaitMirror(ctx, req.Group)
+	}
+	return resp, nil
 }
 
 const maxReason = 200

@@ -144,7 +144,10 @@ func (g *groups) DeleteGroup(ctx context.Context, req *adminpb.DeleteGroupReques
 		return nil, inUseError(id, o.State, o.Members, nil)
 	}
 	audit.Deletion(g.log, auditCaller(ctx), deleted)
-	return &adminpb.DeleteGroupResponse{}, groupStatus(deleted.ErrorCode, id)
+	if err := groupStatus(deleted.ErrorCode, id); err != nil {
+		return nil, err
+	}
+	return &adminpb.DeleteGroupResponse{MirrorProblem: g.owners.awaitMirror(ctx, id)}, nil
 }
 
 // assigned decodes an assignment of Kafka's consumers. It returns nil for other formats. The group's leader chooses

@@ -67,6 +67,17 @@ func (o owners) brokers() ownership.Brokers {
 	return o().Cluster()
 }
 
+// awaitMirror copies a changed group to the broker. It returns why that failed, or "".
+func (o owners) awaitMirror(ctx context.Context, group string) (problem string) {
+	if o == nil {
+		return ""
+	}
+	if err := o().AwaitMirror(ctx, group); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
 // moving returns the targets of the running moves, by name.
 func (o owners) moving(kind ownership.Kind) map[string]string {
 	targets := map[string]string{}

@@ -57,7 +57,7 @@ func (o *offsets) PlanOffsets(ctx context.Context, req *adminpb.PlanOffsetsReque
 	}
 	// Ask the group whether it allows the deletion. Its members only protect the offsets of topics that they read.
 	if isDeletion(req) {
-		if err := o.apply(ctx, plan, true); err != nil {
+		if _, err := o.apply(ctx, plan, true); err != nil {
 			return nil, err
 		}
 	}

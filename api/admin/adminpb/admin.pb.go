@@ -1547,7 +1547,9 @@ func (x *DeleteGroupRequest) GetGroup() string {
 }
 
 type DeleteGroupResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why the broker may still have the group. Empty: the mirror has deleted it there, or the mirror is off.
+	MirrorProblem string `protobuf:"bytes,1,opt,name=mirror_problem,json=mirrorProblem,proto3" json:"mirror_problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1580,6 +1582,13 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
 	return file_admin_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *DeleteGroupResponse) GetMirrorProblem() string {
+	if x != nil {
+		return x.MirrorProblem
+	}
+	return ""
 }
 
 type WatchGroupRequest struct {
@@ -2339,7 +2348,10 @@ func (x *OffsetChange) GetTopicId() string {
 }
 
 type ApplyOffsetsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The call waits for the mirror if an offset goes back or is deleted. This field says why the broker may still have the
+	// old offsets. They would return if kcoord were lost.
+	MirrorProblem string `protobuf:"bytes,1,opt,name=mirror_problem,json=mirrorProblem,proto3" json:"mirror_problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2372,6 +2384,13 @@ func (x *ApplyOffsetsResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ApplyOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ApplyOffsetsResponse) Descriptor() ([]byte, []int) {
 	return file_admin_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *ApplyOffsetsResponse) GetMirrorProblem() string {
+	if x != nil {
+		return x.MirrorProblem
+	}
+	return ""
 }
 
 // A detail of FAILED_PRECONDITION: the members of the group.
@@ -2715,8 +2734,9 @@ const file_admin_proto_rawDesc = "" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x18\n" +
 	"\aproblem\x18\x04 \x01(\tR\aproblem\"*\n" +
 	"\x12DeleteGroupRequest\x12\x14\n" +
-	"\x05group\x18\x01 \x01(\tR\x05group\"\x15\n" +
-	"\x13DeleteGroupResponse\")\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\"<\n" +
+	"\x13DeleteGroupResponse\x12%\n" +
+	"\x0emirror_problem\x18\x01 \x01(\tR\rmirrorProblem\")\n" +
 	"\x11WatchGroupRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\"\x91\x01\n" +
 	"\x12ListOffsetsRequest\x12\x14\n" +
@@ -2785,8 +2805,9 @@ const file_admin_proto_rawDesc = "" +
 	"\b_currentB\x06\n" +
 	"\x04_newB\x0f\n" +
 	"\r_leader_epochB\v\n" +
-	"\t_topic_id\"\x16\n" +
-	"\x14ApplyOffsetsResponse\"k\n" +
+	"\t_topic_id\"=\n" +
+	"\x14ApplyOffsetsResponse\x12%\n" +
+	"\x0emirror_problem\x18\x01 \x01(\tR\rmirrorProblem\"k\n" +
 	"\n" +
 	"GroupInUse\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +

@@ -62,8 +62,7 @@ func ApplyIfConfirmed(ctx context.Context, a *AdminFlags, f *ChangeFlags, plans 
 func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan, report func(string) error) error {
 	for i, plan := range plans {
 		err := a.CallAPI(ctx, func(ctx context.Context, api API) error {
-			_, err := api.ApplyOffsets(ctx, plan)
-			return err
+			return api.Apply(ctx, plan)
 		})
 		if err != nil && i > 0 {
 			return fmt.Errorf("applied %d of %d plans, and stopped at group %q: %w", i, len(plans), plan.GetGroup(), err)
@@ -75,6 +74,20 @@ func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan
 		}
 	}
 	return nil
+}
+
+// Apply applies a plan, and warns if the mirror has not followed.
+func (api API) Apply(ctx context.Context, plan *adminpb.OffsetsPlan) error {
+	resp, err := api.ApplyOffsets(ctx, plan)
+	WarnOfMirror(plan.GetGroup(), resp.GetMirrorProblem())
+	return err
+}
+
+// WarnOfMirror prints a warning unless the problem is empty.
+func WarnOfMirror(group, problem string) {
+	if problem != "" {
+		PrintWarnings([]string{fmt.Sprintf("the broker may still have the old offsets of group %q, and they would return if kcoord were lost: %s", group, problem)})
+	}
 }
 
 // PrintPlan prints a plan as a table, or as the data that kcoord offsets apply reads.

@@ -6,6 +6,9 @@ import (
 	"strconv"
 	"strings"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -46,14 +49,20 @@ func (d *deleteCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 
 // delete deletes each group that can be deleted.
 func (d *deleteCommand) delete(ctx context.Context, a *cli.AdminFlags) error {
-	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+	return a.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
 		var errs []error
 		var deleted []string
 		for _, g := range d.Groups {
-			if _, err := api.DeleteGroup(ctx, &adminpb.DeleteGroupRequest{Group: g}); err != nil {
+			limited, cancel := context.WithTimeout(ctx, cli.CallTimeout)
+			resp, err := api.DeleteGroup(limited, &adminpb.DeleteGroupRequest{Group: g})
+			cancel()
+			if cli.WarnOfMirror(g, resp.GetMirrorProblem()); err != nil {
 				errs = append(errs, a.ConvertError(err))
 			} else {
 				deleted = append(deleted, table.Plain(g))
+			}
+			if status.Code(err) == codes.DeadlineExceeded {
+				break
 			}
 		}
 		switch {

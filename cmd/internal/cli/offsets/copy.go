@@ -81,8 +81,7 @@ func (i *importCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		}
 		return copies, nil
 	}, func(ctx context.Context, api cli.API, _ *brokerClient, plan *adminpb.OffsetsPlan) error {
-		_, err := api.ApplyOffsets(ctx, plan)
-		return err
+		return api.Apply(ctx, plan)
 	})
 }
 

@@ -78,8 +78,7 @@ func (i *importCommand) importFolders(ctx context.Context, a *cli.AdminFlags, pa
 			compareWithTopics(ctx, api, copies)
 		}
 		return i.execute(ctx, a, copies, func(plan *adminpb.OffsetsPlan) error {
-			_, err := api.ApplyOffsets(ctx, plan)
-			return err
+			return api.Apply(ctx, plan)
 		})
 	})
 }
