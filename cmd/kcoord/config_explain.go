@@ -59,9 +59,16 @@ func (e *configExplainCommand) Run() error {
 	}
 	t := table.New("KEY", "VALUE", "SOURCE")
 	for _, x := range settings {
-		t.Row(x.Name, x.Value, cmp.Or(x.Source, "default"))
+		t.Row(x.Name, x.Value, sourceOf(x))
 	}
 	return t.Print(os.Stdout, cli.OutputStyle(e.Output))
+}
+
+func sourceOf(x config.Explanation) string {
+	if x.Follows != "" {
+		return "default, or a broker's if " + x.Follows
+	}
+	return cmp.Or(x.Source, "default")
 }
 
 // settingNode returns a setting as data. Numbers and booleans keep their type.
@@ -77,6 +84,7 @@ func settingNode(x config.Explanation) *yaml.Node {
 		yamltext.Node("key"), yamltext.Node(x.Name), yamltext.Node("value"), value(x.Value), yamltext.Node("default"), value(x.Default),
 		yamltext.Node("source"), yamltext.Node(cmp.Or(x.Source, "default")), yamltext.Node("allowed"), yamltext.Node(x.Allowed),
 		yamltext.Node("reloads"), flag(x.Reloads), yamltext.Node("acted_on"), flag(!x.Unsupported), yamltext.Node("kafka"), flag(x.Kafka),
+		yamltext.Node("follows_brokers"), flag(x.Follows != ""),
 	}}
 }
 
@@ -87,11 +95,14 @@ func printSetting(x config.Explanation) error {
 		takesEffect = "after SIGHUP"
 	}
 	lines := []struct{ name, text string }{
-		{"value", orEmpty(x.Value)}, {"source", cmp.Or(x.Source, "default")}, {"default", orEmpty(x.Default)},
+		{"value", orEmpty(x.Value)}, {"source", sourceOf(x)}, {"default", orEmpty(x.Default)},
 		{"allowed", x.Allowed}, {"changes", "take effect " + takesEffect},
 	}
 	if x.Unsupported {
 		lines = append(lines, struct{ name, text string }{"note", "kcoord checks this setting but does not use it yet"})
+	}
+	if x.Follows != "" {
+		lines = append(lines, struct{ name, text string }{"note", "kcoord check and the log show a value that comes from a broker"})
 	}
 	fmt.Println(x.Name)
 	for _, l := range lines {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/cmd/internal/config"
 )
 
 // versions checks that the broker supports the requests that kcoord sends.
@@ -39,18 +41,16 @@ func (c *checker) settings(ctx context.Context) {
 		err = errors.Join(err, of.Err)
 	}
 	if err != nil {
-		c.add(Warn, "The broker's settings cannot be read (%s). Make sure yourself that transaction.partition.verification.enable is false. This check needs DescribeConfigs on the cluster.", ShortError(err))
+		c.add(Warn, "The broker's settings cannot be read (%s), so kcoord cannot tell whether its limits and retention times are stricter than the broker's. "+
+			"Pass the broker's server.properties to kcoord serve with --properties. Make sure yourself that transaction.partition.verification.enable is false. This check needs DescribeConfigs on the cluster.", ShortError(err))
 		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			c.mayAllowEveryone = true
 			c.addGrant("DescribeConfigs", onCluster)
 		}
 		return
 	}
-	values := map[string]string{}
+	values := valuesOf(of)
 	for _, e := range of.Configs {
-		if e.Value != nil {
-			values[e.Key] = *e.Value
-		}
 		if e.Key == "allow.everyone.if.no.acl.found" { // Kafka hides the values of its plugins' settings
 			c.mayAllowEveryone = e.MaybeValue() != "false"
 		}
@@ -64,13 +64,63 @@ func (c *checker) settings(ctx context.Context) {
 	default:
 		c.add(Warn, "transaction.partition.verification.enable is %s: the broker would ask its own coordinator about transactions that kcoord coordinates, and refuse their records. Set it to false before transactions go through kcoord.", v)
 	}
-	if v, has := values["offsets.topic.num.partitions"]; has && v != strconv.Itoa(c.config.Shards) {
+	if v, has := values[shardsKey]; has && v != strconv.Itoa(c.config.Shards) {
 		c.add(Warn, "The broker has offsets.topic.num.partitions=%s, and kcoord must have the same value from its first start on. Pass the broker's server.properties to kcoord serve with --properties.", v)
 	}
-	own := int64(c.config.Group.Retention / time.Minute)
-	if minutes, err := strconv.ParseInt(values["offsets.retention.minutes"], 10, 64); err == nil && minutes > own {
-		c.add(Warn, "The broker has offsets.retention.minutes=%d, but kcoord has %d, so the offsets of moved groups would expire earlier. Pass the broker's server.properties to kcoord serve with --properties.", minutes, own)
+	c.differences(ctx, values)
+}
+
+// differences compares kcoord's settings with those of all brokers. The argument own has those of the broker c.node.
+func (c *checker) differences(ctx context.Context, own map[string]string) {
+	brokers := config.Brokers{Values: map[int32]map[string]string{c.node: own}}
+	var others []int32
+	for _, b := range c.conn.Metadata.Brokers {
+		if b.NodeID != c.node {
+			others = append(others, b.NodeID)
+		}
 	}
+	var configs kadm.ResourceConfigs
+	if len(others) > 0 {
+		configs, _ = c.admin.DescribeBrokerConfigs(ctx, others...) // the brokers that failed are missing
+	}
+	var silent []string
+	for _, node := range others {
+		name := strconv.Itoa(int(node))
+		if of, err := configs.On(name, nil); err == nil && of.Err == nil {
+			brokers.Values[node] = valuesOf(of)
+		} else {
+			silent = append(silent, name)
+		}
+	}
+	if silent != nil {
+		c.add(Warn, "The settings of some brokers cannot be read (%s), so kcoord cannot tell whether it is stricter than they are. Check that this machine can reach them.", firstNames(silent))
+	}
+	differences := c.config.Differences(brokers)
+	for _, d := range differences {
+		switch {
+		case d.Key == shardsKey && own[shardsKey] != strconv.Itoa(c.config.Shards): // it has its own warning
+		case d.IsStricter:
+			c.add(Warn, "%s.", d.Text)
+		default:
+			c.add(OK, "%s.", d.Text)
+		}
+	}
+	if differences == nil && silent == nil {
+		c.add(OK, "kcoord has the same limits and retention times as the brokers.")
+	}
+}
+
+const shardsKey = "offsets.topic.num.partitions"
+
+// valuesOf returns the settings that a broker does not hide.
+func valuesOf(of kadm.ResourceConfig) map[string]string {
+	values := map[string]string{}
+	for _, e := range of.Configs {
+		if e.Value != nil {
+			values[e.Key] = *e.Value
+		}
+	}
+	return values
 }
 
 // firstNames returns the first few names of a list and the number of the others.

@@ -127,7 +127,7 @@ func TestBrokerWithDefaultSettings(t *testing.T) {
 	expect(t, all, Warn, "The broker does not advertise kcoord's address")
 	expect(t, all, OK, "The broker's groups (1) stay there until you move them")
 	expect(t, all, OK, "may move groups and transactional ids")
-	expect(t, all, Warn, "offsets.retention.minutes=99999, but kcoord has 10080")
+	expect(t, all, OK, "kcoord uses offsets.retention.minutes=99999 (from broker 0)")
 	expect(t, all, OK, "The clock shows ")
 	for _, f := range all {
 		if f.Level == Fail {

@@ -33,11 +33,7 @@ func (c *checker) limits(ctx context.Context) {
 	isComplete := len(configs) == len(nodes)
 	for _, of := range configs {
 		isComplete = isComplete && of.Err == nil
-		values := map[string]string{}
-		for _, e := range of.Configs {
-			values[e.Key] = e.MaybeValue()
-		}
-		c.connectionLimits(ctx, of.Name, values, own)
+		c.connectionLimits(ctx, of.Name, valuesOf(of), own)
 	}
 	quotas, err := c.admin.DescribeClientQuotas(ctx, false, nil)
 	if err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed) && isComplete {

@@ -12,5 +12,6 @@
 // Each listener starts with the general settings, and the keys listener.name.NAME.* override them (listeners.go).
 // Errors, changes and explanations must print values with Key.shown, which hides secrets.
 //
-// The precedence is: flags, environment, YAML file, properties file, default.
+// The precedence is: flags, environment, YAML file, properties file, default. A broker's value replaces the default
+// of a limit if it is more generous (brokers.go).
 package config

@@ -43,9 +43,11 @@ func Document(w io.Writer) error {
 	d.line("Marks in the tables:")
 	d.line("")
 	d.line("- ↻ SIGHUP reloads this setting. The log shows what changed, and what needs a restart.")
+	d.line("- ↑ ↓ If you do not set it, kcoord takes a higher (↑) or lower (↓) value [from the brokers](#limits-follow-the-brokers).")
 	d.line("- ° kcoord checks this setting but does not use it yet.")
 	d.line("- † This is a secret. Errors, logs and `kcoord config explain` show `[hidden]`. Do not use `--set` for it: `ps` shows the command line.")
 	d.line("")
+	d.limits()
 	d.line("## kcoord's own settings")
 	d.section(slices.Concat(ownKeys(), legacyCommitKeys(), legacyClientKeys()))
 	d.security()
@@ -70,9 +72,9 @@ func Document(w io.Writer) error {
 	d.line("")
 	d.line("- A change through kcoord applies from the group's next heartbeat on.")
 	d.line("- A change directly at a broker applies within 10 s and two heartbeats, plus 1 s for each 1,000 active consumer groups.")
-	d.line("- Only values that were set for the group count. The defaults are kcoord's, not the brokers'.")
+	d.line("- Only values that were set for the group count. Otherwise kcoord's `group.consumer.*` settings apply.")
 	d.line("- The brokers refuse values beyond their own limits. kcoord replaces values beyond its `group.consumer.min.*` and")
-	d.line("  `group.consumer.max.*` by these limits. So give both the same limits.")
+	d.line("  `group.consumer.max.*` by these limits. That happens only if you set them, or if kcoord cannot read the brokers' limits.")
 	d.line("- If the heartbeat interval is not shorter than the session timeout, kcoord uses a third of the session timeout.")
 	return d.err
 }
@@ -86,6 +88,26 @@ func (d *document) line(s string) {
 	if d.err == nil {
 		_, d.err = fmt.Fprintln(d.w, s)
 	}
+}
+
+func (d *document) limits() {
+	d.line("## Limits follow the brokers")
+	d.line("")
+	d.line("If you do not set a limit or a retention time, `kcoord serve` takes the most generous value among its default and those of all")
+	d.line("brokers. A value that you set always applies, also one from `--properties`. `kcoord dev` uses the defaults.")
+	d.line("")
+	d.line("`kcoord check` and the log name each setting that differs from a broker's, with the value in effect and its source. They warn if")
+	d.line("kcoord is stricter. `kcoord config explain` does not ask the brokers.")
+	d.line("")
+	d.line("| Situation | What kcoord does |")
+	d.line("|---|---|")
+	d.line("| A broker restarts with another value | Follows within 10 s. A shorter retention time also applies to stored offsets and ids |")
+	d.line("| A broker leaves the cluster | Counts its values for another hour, or until kcoord restarts |")
+	d.line("| No broker has answered since the start | Accepts any transaction timeout, session timeout of a classic group, and size of offset metadata |")
+	d.line("| A live broker has not answered since the start | Keeps offsets and transactional ids as long as any broker could |")
+	d.line("| Its account lacks DescribeConfigs on the cluster | Uses the defaults, and warns that it cannot tell. It asks again every 5 minutes, and after SIGHUP |")
+	d.line("| It is a node of a quorum | Asks all brokers itself, so a new leader has the same values |")
+	d.line("")
 }
 
 func (d *document) security() {
@@ -131,6 +153,9 @@ func (d *document) section(keys []Key) {
 		}
 		if k.Reloads {
 			name += " ↻"
+		}
+		if k.canFollow() {
+			name += map[string]string{"higher": " ↑", "lower": " ↓"}[k.limit.direction]
 		}
 		if k.Default != "" {
 			def = "`" + k.Default + "`"

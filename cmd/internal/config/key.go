@@ -28,6 +28,7 @@ type Key struct {
 	Literal        bool // the value is a number, or true or false
 	Secret         bool // the value is never shown
 
+	limit limit // zero if no value is more generous than another
 	parse func(*Config, string) error
 }
 

@@ -73,6 +73,8 @@ type Explanation struct {
 	Unsupported                 bool   // kcoord checks the value but does not use it yet
 	Kafka                       bool   // Kafka has the same key
 	Literal                     bool   // the value is a number, or true or false
+	// Follows is "higher" or "lower" if the key is not set, and kcoord serve takes such a value from a broker.
+	Follows string
 }
 
 // Explain describes a key. For an unknown key it returns an error that suggests a similar one.
@@ -82,7 +84,11 @@ func (c Config) Explain(key string) (Explanation, error) {
 		return Explanation{}, unknownKeyError(Setting{Key: key, Source: "as an argument"})
 	}
 	s := c.setting(key)
-	return Explanation{key, k.Default, k.Allowed, k.Doc, k.shown(k.canonical(s.Value)), s.Source, k.Reloads, k.Unsupported, k.Kafka, k.Literal}, nil
+	x := Explanation{key, k.Default, k.Allowed, k.Doc, k.shown(k.canonical(s.Value)), s.Source, k.Reloads, k.Unsupported, k.Kafka, k.Literal, ""}
+	if s.Source == "" && k.canFollow() {
+		x.Follows = k.limit.direction
+	}
+	return x, nil
 }
 
 // Keys returns the names of all keys in the order of the documentation, and then those set for single listeners.

@@ -12,7 +12,7 @@ import (
 var table = func() []Key {
 	all := slices.Concat(ownKeys(), legacyCommitKeys(), legacyClientKeys(), securityKeys(), sslKeys(), quorumKeys(), kafkaKeys())
 	for i := range all {
-		all[i].Reloads = slices.Contains(reloadable, all[i].Name)
+		all[i].Reloads, all[i].limit = slices.Contains(reloadable, all[i].Name), limits[all[i].Name]
 	}
 	return all
 }()
@@ -32,7 +32,42 @@ var reloadable = []string{
 	"group.consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms",
 	"group.consumer.assignment.interval.ms", "group.consumer.min.assignment.interval.ms", "group.consumer.max.assignment.interval.ms",
 	"group.consumer.max.size", "group.consumer.assignors", "group.consumer.migration.policy", "group.consumer.regex.refresh.interval.ms",
+	"transaction.max.timeout.ms", "transactional.id.expiration.ms",
 }
+
+// limits says which values of Kafka's settings are more generous: see brokers.go. Kafka's other settings, such as
+// intervals, have no such direction. Neither have the limits of connections, because a broker counts all clients as one.
+var limits = map[string]limit{
+	"transaction.max.timeout.ms":     higher(highest),
+	"transactional.id.expiration.ms": retention(),
+	"offsets.retention.minutes":      retention(),
+	"offset.metadata.max.bytes":      higher(highest),
+
+	"group.min.session.timeout.ms": lower("1"),
+	"group.max.session.timeout.ms": higher(highest),
+	"group.max.size":               higher(""),
+
+	"group.consumer.session.timeout.ms":         higher(""),
+	"group.consumer.min.session.timeout.ms":     lower(""),
+	"group.consumer.max.session.timeout.ms":     higher(""),
+	"group.consumer.min.heartbeat.interval.ms":  lower(""),
+	"group.consumer.max.heartbeat.interval.ms":  higher(""),
+	"group.consumer.min.assignment.interval.ms": lower(""),
+	"group.consumer.max.assignment.interval.ms": higher(""),
+	"group.consumer.max.size":                   higher(""),
+
+	"socket.request.max.bytes":     higher(""),
+	"sasl.server.max.receive.size": higherOrNone(),
+	"connections.max.idle.ms":      higherOrNone(),
+
+	assignorsKey:                            allowing(allAssignors),
+	"group.consumer.migration.policy":       allowing(migrations),
+	"group.coordinator.rebalance.protocols": allowing(only("consumer")),
+	"transaction.two.phase.commit.enable":   allowing(only("true")),
+}
+
+// notShared lists Kafka's keys that kcoord does not compare with the brokers' values.
+var notShared = []string{"node.id", "num.partitions", "auto.create.topics.enable"}
 
 // byName contains all keys by their names.
 var byName = func() map[string]*Key {

@@ -31,7 +31,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 		return nil, nil, err
 	}
 	c := s.currentConfig()
-	o.Shards, o.TxnShards, o.Group, o.Txn = s.config.Shards, s.config.TxnShards, c.Group, s.config.Txn
+	o.Shards, o.TxnShards, o.Group, o.Txn = s.config.Shards, s.config.TxnShards, c.Group, c.Txn
 	o.ProducerIDs, o.Brokers, o.Downgrades, o.Log = s.producerIDs, s.markers, s.path(datafolder.DowngradesFolder), s.log
 	o.Topics, o.Catalog = s.upstream.Topics(), s.upstream.Topics().Catalog
 	o.IdleMemory, o.History = s.idleMemory, s.historyConfig(c)
@@ -43,7 +43,8 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	node.Configure(s.current.Group) // SIGHUP may have arrived meanwhile
+	node.Configure(s.current.Group) // the settings may have changed meanwhile
+	node.LimitTxns(s.current.Txn.MaxTimeout, s.current.Txn.Expiration)
 	node.ConfigureMirror(coordinator.MirrorConfig(s.current.Mirror))
 	node.ConfigureHistory(s.historyConfig(s.current))
 	node.LeaveToBroker(s.current.BrokerGroups, s.current.BrokerTxns)

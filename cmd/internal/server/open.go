@@ -49,6 +49,8 @@ func (s *server) open(startBroker BrokerStarter) error {
 	s.metrics.MustRegister(historyMetrics(s.nodes.historyStats))
 	if s.isEmbedded {
 		s.awaitEmbedded()
+	} else {
+		s.awaitBrokerSettings()
 	}
 	if err := s.serveClients(l, advertised); err != nil {
 		return err
@@ -174,7 +176,7 @@ func (s *server) newKafka() *kafka.Server {
 	o := kafka.Options{
 		OffsetsPartitions: int32(s.config.Shards), TransactionVersion: s.config.Txn.TransactionVersion, Embedded: s.isEmbedded,
 		Upstream: s.upstream, Instance: s.instance, OnlyClassicGroups: s.config.OnlyClassicGroups,
-		Limits: s.kafkaLimits(s.config), MaxSockets: s.fileLimits.sockets, Log: s.log, Metrics: s.metrics,
+		Limits: s.kafkaLimits(s.currentConfig()), MaxSockets: s.fileLimits.sockets, Log: s.log, Metrics: s.metrics,
 	}
 	if !s.isEmbedded {
 		o.Features = leadersGuard{s}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"maps"
 	"net"
 	"reflect"
 	"slices"
@@ -82,15 +83,17 @@ func (q *quorumNode) ownInfo() info {
 
 // sharedInfo adds the fields that no request needs to ownInfo.
 func (q *quorumNode) sharedInfo(silent ...int32) info {
-	i, c := q.ownInfo(), q.s.currentConfig()
+	i := q.ownInfo()
 	in := func(d, unit time.Duration) string { return strconv.FormatInt(int64(d/unit), 10) }
 	i.Level, i.Silent = upgrade.OwnLevel, append([]int32{}, silent...)
+	isKnown, c := q.s.knowsBrokerSettings(), q.s.currentConfig()
 	i.Retention = map[string]string{
 		"offsets.retention.minutes":                                  in(c.Group.Retention, time.Minute),
 		"offsets.retention.check.interval.ms":                        in(c.Group.RetentionCheckInterval, time.Millisecond),
 		"transactional.id.expiration.ms":                             in(c.Txn.Expiration, time.Millisecond),
 		"transaction.remove.expired.transaction.cleanup.interval.ms": in(c.Txn.RemoveInterval, time.Millisecond),
 	}
+	maps.DeleteFunc(i.Retention, func(key, _ string) bool { return !isKnown && c.IsDefault(key) }) // not final yet
 	return i
 }
 

@@ -32,13 +32,12 @@ func (s *server) reload() {
 	s.mu.Lock()
 	previous := s.current
 	current, changes := previous.Reload(next)
-	s.current = current
+	s.current = current.Follow(s.brokers)
 	s.mu.Unlock()
-	s.kafka.Limit(s.kafkaLimits(current))
+	s.applyLimits()
+	s.brokerSettings.Wake()
 	s.upstream.Configure(current.TopicsRefresh, current.TopicsMaxAge)
-	s.upstream.ConfigureGroups(current.Group.Consumer.Settings, current.MinConsumerSettings, current.MaxConsumerSettings)
 	if node := s.nodes.open.Load(); node != nil {
-		node.Configure(current.Group)
 		node.LeaveToBroker(current.BrokerGroups, current.BrokerTxns)
 		node.ConfigureHistory(s.historyConfig(current))
 		node.ConfigureMirror(coordinator.MirrorConfig(current.Mirror))
@@ -64,6 +63,74 @@ func (s *server) reload() {
 		s.log.Info().Msg("SIGHUP: the settings are the same as before")
 	}
 	zerolog.SetGlobalLevel(logLevel(current))
+	s.logDifferences()
+}
+
+// applyLimits passes on the current settings that can follow the brokers.
+func (s *server) applyLimits() {
+	c := s.currentConfig()
+	if s.kafka != nil {
+		s.kafka.Limit(s.kafkaLimits(c))
+	}
+	s.upstream.ConfigureGroups(c.Group.Consumer.Settings, c.MinConsumerSettings, c.MaxConsumerSettings)
+	if node := s.nodes.open.Load(); node != nil {
+		node.Configure(c.Group)
+		node.LimitTxns(c.Txn.MaxTimeout, c.Txn.Expiration)
+	}
+}
+
+// watchBrokerSettings keeps reading the settings of the brokers until the shutdown.
+func (s *server) watchBrokerSettings() {
+	ctx, cancel := context.WithCancel(context.Background())
+	sender, disconnect := s.upstream.Sender()
+	go s.brokerSettings.Run(ctx, sender)
+	s.onClose(func(context.Context) error { cancel(); disconnect(); return nil })
+}
+
+// awaitBrokerSettings waits briefly for the first attempt to read the settings. Otherwise the first clients could
+// exceed limits that apply a moment later.
+func (s *server) awaitBrokerSettings() {
+	select {
+	case b := <-s.brokerSettings.Updates():
+		s.followBrokers(b)
+	case <-time.After(time.Second):
+	}
+}
+
+func (s *server) followBrokers(b config.Brokers) {
+	s.mu.Lock()
+	s.brokers, s.current = b, s.current.Follow(b)
+	s.mu.Unlock()
+	s.applyLimits()
+	s.logDifferences()
+}
+
+// logDifferences logs the differences from the brokers' settings that have begun, changed or ended.
+func (s *server) logDifferences() {
+	before := s.differences
+	s.differences = s.current.Differences(s.brokers)
+	for _, d := range s.differences {
+		switch {
+		case slices.Contains(before, d):
+		case d.IsStricter:
+			s.log.Warn().Msg(d.Text)
+		default:
+			s.log.Info().Msg(d.Text)
+		}
+	}
+	for _, old := range before {
+		if !slices.ContainsFunc(s.differences, func(d config.Difference) bool { return d.Key == old.Key }) {
+			x, _ := s.current.Explain(old.Key) // the key is known
+			s.log.Info().Msgf("kcoord uses %s=%s, like the brokers", old.Key, x.Value)
+		}
+	}
+}
+
+// knowsBrokerSettings reports whether all brokers have answered since the start.
+func (s *server) knowsBrokerSettings() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.brokers.IsPending
 }
 
 func (s *server) kafkaLimits(c config.Config) kafka.Limits {

@@ -26,6 +26,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/embedded"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/cmd/internal/brokersettings"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/memory"
 	"github.com/kcoord/kcoord/internal/lag"
@@ -64,8 +65,13 @@ type server struct {
 	stores          map[ssl.Settings]*ssl.Stores
 	watched         []*watchedFiles
 
+	brokerSettings *brokersettings.Watcher
+	differences    []config.Difference // as they were last logged
+
+	// Only the goroutine of Run changes these fields.
 	mu      sync.Mutex
-	current config.Config // settings after the latest reload
+	brokers config.Brokers
+	current config.Config // settings after the latest reload, with the limits that follow the brokers
 }
 
 // Options are what a command passes to Run.
@@ -87,10 +93,12 @@ func Run(ctx context.Context, o Options) (err error) {
 	signal.Notify(hangup, syscall.SIGHUP) // before anything else, because an unhandled SIGHUP ends the process
 	defer signal.Stop(hangup)
 	s := &server{
-		load: o.Load, version: o.Version, systemd: newSystemdNotifier(), config: c, fileLimits: divideFileLimit(openFileLimit()), current: c, log: newLog(c),
+		load: o.Load, version: o.Version, systemd: newSystemdNotifier(), config: c, fileLimits: divideFileLimit(openFileLimit()), log: newLog(c),
 		metrics: prometheus.NewRegistry(), failed: make(chan error, 3), instance: rand.Text(), isEmbedded: o.StartBroker != nil,
 		idleMemory: cmp.Or(int64(c.IdleMemory), memory.Setup().Idle()),
 	}
+	s.brokerSettings, s.brokers.IsPending = brokersettings.New(s.log), !s.isEmbedded
+	s.current = c.Follow(s.brokers)
 	s.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	if len(c.Ignored) > 0 {
 		s.log.Info().Msgf("ignoring settings that only concern the broker: %s", strings.Join(c.Ignored, " "))
@@ -112,7 +120,8 @@ func Run(ctx context.Context, o Options) (err error) {
 	return s.wait(ctx, hangup)
 }
 
-// wait reloads changed files, and the settings on SIGHUP. It returns when ctx is canceled or a listener fails.
+// wait reloads changed files, and the settings on SIGHUP or when those of the brokers change. It returns when ctx is
+// canceled or a listener fails.
 func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 	s.systemd.ready()
 	ended := make(chan struct{})
@@ -127,6 +136,8 @@ func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 			s.reloadFiles()
 		case <-hangup:
 			s.reload()
+		case b := <-s.brokerSettings.Updates():
+			s.followBrokers(b)
 		case <-ctx.Done():
 			s.systemd.stopping()
 			s.log.Info().Msgf("%v: shutting down, completing pending requests for up to %s", context.Cause(ctx), s.currentConfig().ShutdownTimeout)
@@ -192,7 +203,7 @@ func (s *server) logStarted(l listeners, advertised string) {
 	}
 }
 
-// currentConfig returns the settings after the latest reload.
+// currentConfig returns the settings that are in effect.
 func (s *server) currentConfig() config.Config {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -37,6 +37,7 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 		})
 	}
 	o.OnConnect = func() {
+		s.brokerSettings.Wake()                       // the broker may have restarted
 		if node := s.nodes.open.Load(); node != nil { // otherwise the node gets producer ids when it opens
 			node.RenewProducerIDs()
 		}
@@ -58,6 +59,7 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 	if !s.isEmbedded {
 		stop := s.upstream.KeepOpen(s.markers, s.producerIDs)
 		s.onClose(func(context.Context) error { stop(); return nil })
+		s.watchBrokerSettings()
 	}
 	return nil
 }

@@ -1,0 +1,204 @@
+// Package brokersettings keeps reading the settings that the brokers share with kcoord. Package config decides which
+// of their values apply.
+//
+// Each node of a quorum asks all brokers itself, also as a follower. So the nodes agree without storing anything, and a
+// new leader has the values before its first request.
+package brokersettings
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+const (
+	interval   = 10 * time.Second
+	firstRetry = 100 * time.Millisecond
+	// refusalPause replaces the interval after a refusal, because brokers log each denied request.
+	refusalPause = 5 * time.Minute
+	timeout      = 5 * time.Second
+	// keepAbsent is how long the values of a broker count after it has left the cluster. So a restart changes no limit.
+	keepAbsent = time.Hour
+)
+
+// Watcher reads the settings of all brokers.
+type Watcher struct {
+	log     zerolog.Logger
+	wake    chan struct{}
+	updates chan config.Brokers
+
+	// Only Run uses these fields.
+	known      config.Brokers
+	listed     map[int32]time.Time // when Metadata last contained each broker
+	hasWarned  bool                // of brokers that have not answered
+	wasRefused bool
+}
+
+// New returns a Watcher that has not asked yet.
+func New(log zerolog.Logger) *Watcher {
+	return &Watcher{
+		log: log, wake: make(chan struct{}, 1), updates: make(chan config.Brokers, 1),
+		known: config.Brokers{IsPending: true}, listed: map[int32]time.Time{},
+	}
+}
+
+// Updates returns a channel with the latest values. It gets one after the first attempt, and one after each change.
+func (w *Watcher) Updates() <-chan config.Brokers { return w.updates }
+
+// Wake makes the Watcher ask again now. It does not wait.
+func (w *Watcher) Wake() {
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run asks the brokers until ctx ends.
+func (w *Watcher) Run(ctx context.Context, s ownership.Sender) {
+	for isFirst, retry := true, firstRetry; ; isFirst = false {
+		before := w.known
+		refusal, err := w.askAll(ctx, s)
+		if ctx.Err() != nil {
+			return
+		}
+		if isFirst || !reflect.DeepEqual(before, w.known) {
+			select {
+			case <-w.updates: // replace values that nobody has read yet
+			default:
+			}
+			w.updates <- w.known
+		}
+		w.report(refusal, err, retry == interval)
+		pause := interval
+		switch {
+		case refusal != nil && !w.known.IsPending:
+			pause, retry = refusalPause, firstRetry
+		case err != nil:
+			pause, retry = retry, min(2*retry, interval)
+		default:
+			retry = firstRetry
+		}
+		select {
+		case <-time.After(pause):
+		case <-w.wake:
+			retry = firstRetry
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// report logs when kcoord cannot tell the brokers' values, and when it can again.
+func (w *Watcher) report(refusal, err error, isLasting bool) {
+	switch {
+	case refusal != nil && !w.wasRefused:
+		w.wasRefused = true
+		w.log.Warn().Err(refusal).Msg("kcoord cannot tell whether its limits and retention times are stricter than the brokers': " +
+			"grant its account DescribeConfigs on the cluster, or pass the broker's server.properties with --properties")
+	case w.known.IsPending && isLasting && !w.hasWarned:
+		w.hasWarned = true
+		w.log.Warn().Err(err).Msg("not all brokers have reported their settings yet; until then, offsets and transactional ids expire only by the retention times that are set in kcoord")
+	case refusal == nil && err == nil && (w.wasRefused || w.hasWarned):
+		w.wasRefused, w.hasWarned = false, false
+		w.log.Info().Msg("all brokers have reported their settings")
+	}
+}
+
+// askAll asks all live brokers at once. A broker that fails or refuses keeps its earlier values. A refusal counts as an
+// answer, because otherwise nothing would ever expire.
+func (w *Watcher) askAll(ctx context.Context, s ownership.Sender) (refusal, err error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	resp, err := send(ctx, s, ownership.AnyBroker, req)
+	if err != nil {
+		return nil, err
+	}
+	brokers := resp.(*kmsg.MetadataResponse).Brokers
+	if len(brokers) == 0 {
+		return nil, errors.New("the Metadata response contains no brokers")
+	}
+	values, errs := make([]map[string]string, len(brokers)), make([]error, len(brokers))
+	var asking sync.WaitGroup
+	for i := range brokers {
+		asking.Go(func() { values[i], errs[i] = ask(ctx, s, brokers[i].NodeID) })
+	}
+	asking.Wait()
+	all, isComplete := map[int32]map[string]string{}, true
+	maps.Copy(all, w.known.Values) // the receiver of an update still uses the old map
+	for i := range brokers {
+		node := brokers[i].NodeID
+		w.listed[node] = time.Now()
+		switch {
+		case errs[i] == nil:
+			all[node] = values[i]
+		case isRefusal(errs[i]):
+			refusal = cmp.Or(refusal, fmt.Errorf("broker %d: %w", node, errs[i]))
+		default:
+			err, isComplete = cmp.Or(err, fmt.Errorf("broker %d: %w", node, errs[i])), isComplete && all[node] != nil
+		}
+	}
+	for node, at := range w.listed {
+		if time.Since(at) > keepAbsent {
+			delete(all, node)
+			delete(w.listed, node)
+		}
+	}
+	w.known = config.Brokers{Values: all, IsPending: w.known.IsPending && !isComplete}
+	return refusal, err
+}
+
+// isRefusal reports whether the broker would give the same error again.
+func isRefusal(err error) bool {
+	if e, is := errors.AsType[*kerr.Error](err); is {
+		_, isResponse := errors.AsType[responseError](err) // a failed login has a Kafka error, too
+		return isResponse && !e.Retriable && e != kerr.UnknownServerError
+	}
+	return errors.Is(err, ownership.ErrUnsupported)
+}
+
+// responseError is the error code in a response to DescribeConfigs.
+type responseError struct{ error }
+
+func (e responseError) Unwrap() error { return e.error }
+
+func ask(ctx context.Context, s ownership.Sender, node int32) (map[string]string, error) {
+	resp, err := send(ctx, s, node, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)), ConfigNames: config.SharedKeys()},
+	}})
+	if err != nil {
+		return nil, err
+	}
+	resources := resp.(*kmsg.DescribeConfigsResponse).Resources
+	if len(resources) != 1 {
+		return nil, errors.New("the DescribeConfigs response is incomplete")
+	}
+	if err := kerr.ErrorForCode(resources[0].ErrorCode); err != nil {
+		return nil, responseError{err}
+	}
+	values := map[string]string{}
+	for _, c := range resources[0].Configs {
+		if c.Value != nil {
+			values[c.Name] = *c.Value
+		}
+	}
+	return values, nil
+}
+
+func send(ctx context.Context, s ownership.Sender, node int32, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return s.Send(ctx, node, req)
+}

@@ -1,0 +1,209 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// limit describes a setting that restricts clients, or decides when their data is deleted.
+type limit struct {
+	// exceeds reports whether the first value allows something that the second one does not.
+	exceeds func(a, b string) bool
+	// direction is "higher" or "lower" if kcoord takes a broker's more generous value. Otherwise it is empty.
+	direction string
+	// unknown is the value until a broker has answered. It is empty if the default cannot harm a client meanwhile.
+	unknown string
+	// deletes keeps the value unknown in effect until all brokers have answered.
+	deletes bool
+}
+
+func higher(unknown string) limit {
+	return limit{direction: "higher", unknown: unknown, exceeds: func(a, b string) bool { return numberOrZero(a) > numberOrZero(b) }}
+}
+
+func lower(unknown string) limit {
+	return limit{direction: "lower", unknown: unknown, exceeds: func(a, b string) bool { return numberOrZero(a) < numberOrZero(b) }}
+}
+
+// highest is the most that a broker can have in a setting of Kafka's type int.
+const highest = "2147483647"
+
+func retention() limit {
+	l := higher(highest)
+	l.deletes = true
+	return l
+}
+
+// higherOrNone is for settings in which a negative number means no limit.
+func higherOrNone() limit {
+	size := func(value string) int64 {
+		if n := numberOrZero(value); n >= 0 {
+			return n
+		}
+		return math.MaxInt64
+	}
+	return limit{direction: "higher", exceeds: func(a, b string) bool { return size(a) > size(b) }}
+}
+
+// allowing is for settings that allow a list of things. Their defaults allow all that kcoord can do.
+func allowing(things func(value string) []string) limit {
+	return limit{exceeds: func(a, b string) bool {
+		return slices.ContainsFunc(things(a), func(thing string) bool { return !slices.Contains(things(b), thing) })
+	}}
+}
+
+// only returns a function that finds a word in a list.
+func only(word string) func(list string) []string {
+	return func(list string) []string {
+		return slices.DeleteFunc(split(strings.ToLower(list), ","), func(item string) bool { return item != word })
+	}
+}
+
+func migrations(policy string) []string {
+	both := []string{"upgrade", "downgrade"}
+	return map[string][]string{"bidirectional": both, "upgrade": both[:1], "downgrade": both[1:]}[strings.ToLower(policy)]
+}
+
+func allAssignors(list string) []string {
+	names := split(list, ",")
+	for i, name := range names {
+		names[i] = cmp.Or(assignorNames[name], name)
+	}
+	return names
+}
+
+func numberOrZero(value string) int64 {
+	n, _ := number(value)
+	return n
+}
+
+// Brokers contains what kcoord knows about the settings of the brokers. The zero value changes no setting.
+type Brokers struct {
+	Values    map[int32]map[string]string // by node id and key
+	IsPending bool                        // not all brokers have answered since the start
+}
+
+// SharedKeys returns the keys that mean the same to kcoord and to a broker.
+func SharedKeys() (names []string) {
+	for i := range table {
+		k := &table[i]
+		if (k.Kafka || k.limit.exceeds != nil) && !slices.Contains(notShared, k.Name) {
+			names = append(names, k.Name)
+		}
+	}
+	return names
+}
+
+// Follow returns c with the brokers' values for those limits that are not set, if these values are more generous. It
+// replaces the values of an earlier call.
+func (c Config) Follow(b Brokers) Config {
+	for i := range table {
+		if k := &table[i]; k.limit.direction != "" {
+			_ = k.parse(&c, k.canonical(c.following(k, b).Value)) // all values were checked
+		}
+	}
+	return c
+}
+
+// canFollow reports whether a broker can have a more generous value than the default.
+func (k *Key) canFollow() bool {
+	return k.limit.direction != "" && (k.limit.exceeds(highest, k.Default) || k.limit.exceeds("0", k.Default))
+}
+
+// following returns the setting that is in effect for a key.
+func (c Config) following(k *Key, b Brokers) Setting {
+	s := c.setting(k.Name)
+	if _, isSet := c.settings[k.Name]; isSet || k.limit.direction == "" {
+		return s
+	}
+	if b.IsPending && k.limit.unknown != "" && (k.limit.deletes || len(b.Values) == 0) {
+		return Setting{Key: k.Name, Value: k.limit.unknown, Source: "until the brokers have answered"}
+	}
+	for _, node := range slices.Sorted(maps.Keys(b.Values)) {
+		if value, has := b.Values[node][k.Name]; has && k.parse(&Config{}, value) == nil && k.limit.exceeds(value, s.Value) {
+			s.Value, s.Source = value, fmt.Sprintf("from broker %d", node)
+		}
+	}
+	for _, pair := range ascending {
+		if pair[0] != k.Name || s.Source == "" {
+			continue
+		}
+		if most := c.following(byName[pair[1]], b); mustNumber(s) > mustNumber(most) {
+			s.Value, s.Source = most.Value, "because of "+most.Key
+		}
+	}
+	return s
+}
+
+// Difference describes a key whose value is not the same at all brokers and in kcoord's own settings.
+type Difference struct {
+	Key        string
+	Text       string // names the value in effect, its source, and the values of the brokers; it has no final period
+	IsStricter bool   // a broker allows something that kcoord does not
+}
+
+// Differences compares the settings with those of the brokers. A broker that lacks a key does not count for it.
+func (c Config) Differences(b Brokers) (all []Difference) {
+	for _, name := range SharedKeys() {
+		k := byName[name]
+		own, used := c.setting(name), c.following(k, b)
+		if k.Unsupported {
+			own = Setting{Value: k.Default}
+			used = own
+		}
+		d, differs, nodesOf := Difference{Key: name}, false, map[string][]string{}
+		for _, node := range slices.Sorted(maps.Keys(b.Values)) {
+			value, has := b.Values[node][name]
+			if !has {
+				continue
+			}
+			nodesOf[value] = append(nodesOf[value], strconv.Itoa(int(node)))
+			isStricter := k.limit.exceeds != nil && k.limit.exceeds(value, used.Value)
+			d.IsStricter, differs = d.IsStricter || isStricter, differs || isStricter || !k.isSame(value, own.Value)
+		}
+		if differs {
+			d.Text = fmt.Sprintf("kcoord uses %s=%s (%s); %s", name, k.canonical(used.Value), cmp.Or(used.Source, "its default"), describeValues(nodesOf))
+			if d.IsStricter {
+				d.Text += ". So kcoord is stricter: " + k.remedy(own, used)
+			}
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+// isSame reports whether two values have the same effect.
+func (k *Key) isSame(a, b string) bool {
+	a, b = k.canonical(a), k.canonical(b)
+	var x, y Config
+	return a == b || !k.Unsupported && k.parse(&x, a) == nil && k.parse(&y, b) == nil && reflect.DeepEqual(x, y)
+}
+
+// remedy says what to do about a setting that is stricter than a broker's.
+func (k *Key) remedy(own, used Setting) string {
+	switch {
+	case own.Source != "" && k.limit.direction != "":
+		return "remove kcoord's setting to follow the brokers"
+	case own.Source != "" || used.Source != "":
+		return "change that setting, unless you want this"
+	}
+	return "it does not support the broker's value, so leave the clients that need it with the broker"
+}
+
+func describeValues(nodesOf map[string][]string) string {
+	var parts []string
+	for _, value := range slices.Sorted(maps.Keys(nodesOf)) {
+		format := "broker %s has %s"
+		if len(nodesOf[value]) > 1 {
+			format = "brokers %s have %s"
+		}
+		parts = append(parts, fmt.Sprintf(format, strings.Join(nodesOf[value], ", "), cmp.Or(value, "an empty value")))
+	}
+	return strings.Join(parts, "; ")
+}
