@@ -1,4 +1,14 @@
 // Package cluster sends kcoord's own requests to the broker that coordinates a name or leads a partition.
+//
+// # One broker's answer is not the truth
+//
+// A broker that has lost the controller keeps answering. It still claims to lead its partitions, and shows their old
+// contents, while another broker accepts writes. So each call asks up to three brokers, the witnesses, who leads. If they
+// differ, the highest leader epochs count. No route is cached, so a response includes all that was acknowledged before the call.
+//
+// Two witnesses must answer. In a cluster of two brokers, a dead broker looks like a new leader that kcoord cannot reach.
+// Topic and Locate then accept one answer, so that new groups can start. Coordinator and Leader fail, because moves rely
+// on them.
 package cluster
 
 import (
@@ -16,114 +26,203 @@ import (
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
-const (
-	// retryFor limits the retries of a request whose context has no earlier deadline.
-	retryFor = 10 * time.Second
-	// maxRouteBytes limits the memory for the coordinators of names.
-	maxRouteBytes = 8 << 20
-)
+// retryFor limits the retries of a request whose context has no earlier deadline.
+const retryFor = 10 * time.Second
 
-// Client is safe for concurrent use. Its method Send reaches a given broker, or any.
+// internalTopics has the topics whose leaders coordinate the names.
+var internalTopics = [...]string{ownership.Group: "__consumer_offsets", ownership.Txn: "__transaction_state"}
+
+// ErrUnanswered means that a LeaveGroup got no response, and may still arrive.
+var ErrUnanswered = errors.New("the broker has not answered")
+
+// Client is safe for concurrent use. Its method Send reaches a given broker, or any, and checks nothing.
 type Client struct {
 	ownership.Sender
 
-	mu         sync.Mutex
-	routes     map[ownership.Name]int32
-	routeBytes int
+	overdue sync.Map // the node ids of the witnesses that still owe a response to an earlier call
 }
 
 // New returns a client.
-func New(s ownership.Sender) *Client { return &Client{Sender: s, routes: map[ownership.Name]int32{}} }
+func New(s ownership.Sender) *Client { return &Client{Sender: s} }
 
 // Coordinator sends a request to the broker that coordinates a name. It retries after a broken connection, and while
-// the response says that the coordinator has moved or is loading. So the request must be safe to repeat. The caller
-// checks all other error codes. The first call makes the brokers create their internal topic.
+// the response says that the coordinator has moved or is loading. So the request must be safe to repeat. Only a LeaveGroup
+// fails with ErrUnanswered instead, because a late one is not harmless. The caller checks all other error codes. The first
+// call makes the brokers create their internal topic.
 func (c *Client) Coordinator(ctx context.Context, name ownership.Name, req kmsg.Request) (kmsg.Response, error) {
 	return retry(ctx, func() (kmsg.Response, error) {
-		node, err := c.route(ctx, name)
-		if err != nil {
-			return nil, err
+		found, err := c.locate(ctx, name.Kind, []string{name.ID}, strict)
+		if err == nil {
+			err = kerr.ErrorForCode(found[0].ErrorCode)
 		}
-		resp, err := c.send(ctx, node, req, kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress)
 		if err != nil {
-			c.mu.Lock()
-			delete(c.routes, name)
-			c.mu.Unlock()
+			return nil, fmt.Errorf("finding the broker's coordinator: %w", err)
 		}
-		return resp, err
+		return c.send(ctx, found[0].NodeID, req, kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress)
 	})
 }
 
-// Leader is like Coordinator, for the broker that leads a partition.
+// Leader is like Coordinator, for the broker that leads a partition. It sets CurrentLeaderEpoch in a request that reads
+// the partition. So only the leader of that epoch answers, and the caller can see which epoch that was.
 func (c *Client) Leader(ctx context.Context, topic string, partition int32, req kmsg.Request) (kmsg.Response, error) {
 	return retry(ctx, func() (kmsg.Response, error) {
-		t, _, err := c.Topic(ctx, topic)
+		v, err := c.newestView(ctx, topic, partition, strict)
+		if err == nil {
+			err = v.err()
+		}
 		if err != nil {
 			return nil, err
 		}
-		i := slices.IndexFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Partition == partition })
-		if i < 0 || t.Partitions[i].Leader < 0 {
+		p := v.partition(partition)
+		if p.Leader < 0 {
 			return nil, fmt.Errorf("partition %d of %s: %w", partition, topic, kerr.LeaderNotAvailable)
 		}
-		return c.send(ctx, t.Partitions[i].Leader, req, kerr.NotLeaderForPartition, kerr.LeaderNotAvailable)
+		if epoch := CurrentLeaderEpoch(req); epoch != nil {
+			*epoch = p.LeaderEpoch
+		}
+		return c.send(ctx, p.Leader, req, kerr.NotLeaderForPartition, kerr.LeaderNotAvailable, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch)
 	})
+}
+
+// CurrentLeaderEpoch returns that field of a request that reads one partition. It returns nil for other APIs.
+func CurrentLeaderEpoch(req kmsg.Request) *int32 {
+	switch req := req.(type) {
+	case *kmsg.FetchRequest:
+		return &req.Topics[0].Partitions[0].CurrentLeaderEpoch
+	case *kmsg.ListOffsetsRequest:
+		return &req.Topics[0].Partitions[0].CurrentLeaderEpoch
+	case *kmsg.OffsetForLeaderEpochRequest:
+		return &req.Topics[0].Partitions[0].CurrentLeaderEpoch
+	}
+	return nil
 }
 
 // Each sends a request to all live brokers, one after the other. It retries while one of them is loading.
 func (c *Client) Each(ctx context.Context, req kmsg.Request) (all []kmsg.Response, err error) {
+	topic := internalTopics[ownership.Group]
+	if req.Key() == kmsg.ListTransactions.Int16() {
+		topic = internalTopics[ownership.Txn]
+	}
 	_, err = retry(ctx, func() (kmsg.Response, error) {
 		all = nil
-		brokers := kmsg.NewPtrMetadataRequest()
-		brokers.Topics = []kmsg.MetadataRequestTopic{}
-		cluster, err := c.Send(ctx, ownership.AnyBroker, brokers)
+		v, err := c.newestView(ctx, topic, 0, strict)
 		if err != nil {
 			return nil, err
 		}
-		for _, b := range cluster.(*kmsg.MetadataResponse).Brokers {
-			resp, err := c.send(ctx, b.NodeID, req, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress)
+		for _, node := range v.live() {
+			resp, err := c.send(ctx, node, req, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress)
 			if err != nil {
 				return nil, err
 			}
 			all = append(all, resp)
 		}
-		return cluster, nil
+		return nil, nil
 	})
 	return all, err
 }
 
-// Topic asks any broker once for a topic and for the ids of the live brokers. It does not create the topic. The topic's
-// error code is returned as a *kerr.Error, together with the brokers.
+// Topic returns a topic and the ids of the live brokers, as the witness with the highest leader epochs shows them. It does
+// not retry, and does not create the topic. The topic's error code is returned as a *kerr.Error, together with the brokers.
 func (c *Client) Topic(ctx context.Context, name string) (t kmsg.MetadataResponseTopic, live []int32, err error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
-	r, err := c.Send(ctx, ownership.AnyBroker, req)
+	v, err := c.newestView(ctx, name, 0, lenient)
 	if err != nil {
 		return t, nil, err
 	}
-	resp := r.(*kmsg.MetadataResponse)
-	if len(resp.Topics) != 1 || len(resp.Brokers) == 0 {
-		return t, nil, errors.New("the broker's metadata is incomplete")
-	}
-	for _, b := range resp.Brokers {
-		live = append(live, b.NodeID)
-	}
-	return resp.Topics[0], live, kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+	return v.topic, v.live(), v.err()
 }
 
-// Locate asks any broker once for the coordinators of names. The result has their order.
+// Locate returns the coordinators of names, in their order. It does not retry. A name has the error COORDINATOR_NOT_AVAILABLE
+// if the witnesses differ and the leader epochs do not decide, for example because the account may not describe them.
 func (c *Client) Locate(ctx context.Context, kind ownership.Kind, ids []string) ([]kmsg.FindCoordinatorResponseCoordinator, error) {
+	return c.locate(ctx, kind, ids, lenient)
+}
+
+// coordinators is one broker's answer for a list of names.
+type coordinators = []kmsg.FindCoordinatorResponseCoordinator
+
+func (c *Client) locate(ctx context.Context, kind ownership.Kind, ids []string, r rigor) (coordinators, error) {
+	ids = slices.Clone(ids) // an overdue witness uses them after the call
+	find := func(ctx context.Context, node int32) (coordinators, error) { return c.find(ctx, node, kind, ids) }
+	first, err := c.viewAt(ctx, ownership.AnyBroker)
+	switch {
+	case errors.Is(err, ownership.ErrUnsupported):
+		return find(ctx, ownership.AnyBroker)
+	case err != nil:
+		return nil, err
+	case len(first.brokers) == 1:
+		// This request may reach another broker than the one before, and that one may be deposed.
+		isOther := func(f kmsg.FindCoordinatorResponseCoordinator) bool {
+			return f.ErrorCode == 0 && f.NodeID != first.brokers[0].NodeID
+		}
+		if found, err := find(ctx, ownership.AnyBroker); !slices.ContainsFunc(found, isOther) {
+			return found, err
+		}
+	}
+	witnesses := first.witnesses(nil)
+	answers, err := poll(ctx, c, witnesses, r, find)
+	if err != nil {
+		return nil, err
+	}
+	if found, isUnanimous := merge(answers); isUnanimous {
+		return found, nil
+	}
+
+	type dated struct {
+		progress int64
+		found    coordinators
+	}
+	all, err := poll(ctx, c, witnesses, r, func(ctx context.Context, node int32) (dated, error) {
+		v, err := c.viewAt(ctx, node, internalTopics[kind]) // first, so that the coordinators are at least as new
+		if err != nil {
+			return dated{}, err
+		}
+		found, err := find(ctx, node)
+		return dated{v.progress(), found}, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	var newest []coordinators
+	for _, one := range all {
+		if !slices.ContainsFunc(all, func(other dated) bool { return other.progress > one.progress }) {
+			newest = append(newest, one.found)
+		}
+	}
+	found, _ := merge(newest)
+	return found, nil
+}
+
+// merge returns the coordinators on which all answers agree, and an error code for the other names.
+func merge(answers []coordinators) (found coordinators, isUnanimous bool) {
+	found, isUnanimous = slices.Clone(answers[0]), true
+	for _, other := range answers[1:] {
+		for i, f := range other {
+			if f.ErrorCode != found[i].ErrorCode || f.ErrorCode == 0 && f.NodeID != found[i].NodeID {
+				found[i], isUnanimous = unavailable(f.Key), false
+			}
+		}
+	}
+	return found, isUnanimous
+}
+
+func unavailable(id string) kmsg.FindCoordinatorResponseCoordinator {
+	return kmsg.FindCoordinatorResponseCoordinator{Key: id, NodeID: -1, ErrorCode: kerr.CoordinatorNotAvailable.Code}
+}
+
+// find asks one broker for the coordinators of names.
+func (c *Client) find(ctx context.Context, node int32, kind ownership.Kind, ids []string) (coordinators, error) {
 	found := map[string]kmsg.FindCoordinatorResponseCoordinator{}
-	all := make([]kmsg.FindCoordinatorResponseCoordinator, len(ids))
+	all := make(coordinators, len(ids))
 	for i, id := range ids {
 		if _, ok := found[id]; !ok {
 			req := kmsg.NewPtrFindCoordinatorRequest()
 			req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = int8(kind), id, ids[i:]
-			r, err := c.Send(ctx, ownership.AnyBroker, req)
+			r, err := c.Send(ctx, node, req)
 			if err != nil {
 				return nil, err
 			}
 			resp := r.(*kmsg.FindCoordinatorResponse)
-			found[id] = kmsg.FindCoordinatorResponseCoordinator{Key: id, ErrorCode: kerr.CoordinatorNotAvailable.Code}
+			found[id] = unavailable(id)
 			if req.Version < 4 { // one key in each request
 				found[id] = kmsg.FindCoordinatorResponseCoordinator{Key: id, NodeID: resp.NodeID, ErrorCode: resp.ErrorCode}
 			}
@@ -136,34 +235,12 @@ func (c *Client) Locate(ctx context.Context, kind ownership.Kind, ids []string) 
 	return all, nil
 }
 
-// route returns the coordinator of a name, from memory if possible.
-func (c *Client) route(ctx context.Context, name ownership.Name) (int32, error) {
-	c.mu.Lock()
-	node, ok := c.routes[name]
-	c.mu.Unlock()
-	if ok {
-		return node, nil
-	}
-	found, err := c.Locate(ctx, name.Kind, []string{name.ID})
-	if err == nil {
-		err = kerr.ErrorForCode(found[0].ErrorCode)
-	}
-	if err != nil {
-		return 0, fmt.Errorf("finding the broker's coordinator: %w", err)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.routeBytes += 64 + len(name.ID); c.routeBytes > maxRouteBytes {
-		c.routes, c.routeBytes = map[ownership.Name]int32{}, 0
-	}
-	c.routes[name] = found[0].NodeID
-	return found[0].NodeID, nil
-}
-
 // send sends a request once. It fails if the response contains one of the given errors.
 func (c *Client) send(ctx context.Context, node int32, req kmsg.Request, failures ...*kerr.Error) (kmsg.Response, error) {
 	resp, err := c.Send(ctx, node, req)
-	if err != nil {
+	if err != nil && req.Key() == kmsg.LeaveGroup.Int16() {
+		return nil, fmt.Errorf("%w: %w", ErrUnanswered, err)
+	} else if err != nil {
 		return nil, err
 	}
 	if failure := findError(reflect.ValueOf(resp).Elem(), failures); failure != nil {
@@ -199,7 +276,7 @@ func retry(ctx context.Context, try func() (kmsg.Response, error)) (kmsg.Respons
 	defer cancel()
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
 		resp, err := try()
-		if e, is := errors.AsType[*kerr.Error](err); err == nil || is && !e.Retriable || errors.Is(err, ownership.ErrUnsupported) {
+		if e, is := errors.AsType[*kerr.Error](err); err == nil || is && !e.Retriable || errors.Is(err, ownership.ErrUnsupported) || errors.Is(err, ErrUnanswered) {
 			return resp, err
 		}
 		select {

@@ -3,6 +3,8 @@
 // A [Reader] holds one fetch in memory, whatever the size of its partition. It reads up to the high watermark, so it
 // sees every commit that the broker has acknowledged. It also returns the records of open and aborted transactions,
 // with their markers: the caller decides what they mean, as Kafka's coordinator does.
+//
+// A Reader follows elections. It fails if the new leader lacks records that it has already consumed.
 package topiclog
 
 import (
@@ -13,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 const (
@@ -73,11 +77,12 @@ type Reader struct {
 	partition int32
 	next      int64 // -1 before the first fetch
 	end       int64
+	epoch     int32 // of the leader that has sent the latest response; -1: unknown
 }
 
 // Reader returns a reader of a partition. It sends no request yet.
 func (t Topic) Reader(partition int32) *Reader {
-	return &Reader{topic: t, partition: partition, next: -1}
+	return &Reader{topic: t, partition: partition, next: -1, epoch: -1}
 }
 
 // Next returns the offset after the last consumed batch.
@@ -94,6 +99,9 @@ func (r *Reader) CatchUp(ctx context.Context, consume Consume) error {
 		r.end, err = r.offsetAt(ctx, latest)
 		return err
 	})
+	if err == nil && r.end < r.next {
+		err = errTruncated(r.end)
+	}
 	for err == nil && r.next < r.end {
 		err = retry(ctx, func() error { return r.fetch(ctx, consume) })
 	}
@@ -118,6 +126,49 @@ func retry(ctx context.Context, request func() error) error {
 	}
 }
 
+// ask sends a request to the leader. It fails unless that leader's log continues the one that was read.
+func (r *Reader) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := r.topic.brokers.Leader(ctx, r.topic.name, r.partition, req)
+	if err != nil {
+		return nil, err
+	}
+	epoch := *cluster.CurrentLeaderEpoch(req)
+	switch {
+	case epoch < r.epoch:
+		return nil, fmt.Errorf("a deposed leader has answered, with epoch %d after %d: try again", epoch, r.epoch)
+	case epoch > r.epoch && r.epoch >= 0 && r.next > 0:
+		if err := r.checkTruncation(ctx); err != nil {
+			return nil, err
+		}
+	}
+	r.epoch = epoch
+	return resp, nil
+}
+
+// checkTruncation asks a new leader how much it has of the former leader's log (KIP-320).
+func (r *Reader) checkTruncation(ctx context.Context) error {
+	req, p := kmsg.NewPtrOffsetForLeaderEpochRequest(), kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
+	req.ReplicaID, p.Partition, p.LeaderEpoch = -1, r.partition, r.epoch
+	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: r.topic.name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p}}}
+	resp, err := r.topic.brokers.Leader(ctx, r.topic.name, r.partition, req)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.(*kmsg.OffsetForLeaderEpochResponse).Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == 0 && p.EndOffset < r.next {
+				return errTruncated(max(p.EndOffset, 0))
+			}
+			return kerr.ErrorForCode(p.ErrorCode)
+		}
+	}
+	return errMissing
+}
+
+func errTruncated(at int64) error {
+	return fmt.Errorf("the log was truncated to offset %d while it was read: try again", at)
+}
+
 // The special timestamps of ListOffsets.
 const latest, earliest = -1, -2
 
@@ -125,7 +176,7 @@ func (r *Reader) offsetAt(ctx context.Context, timestamp int64) (int64, error) {
 	req, p := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
 	p.Partition, p.Timestamp = r.partition, timestamp
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: r.topic.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
-	resp, err := r.topic.brokers.Leader(ctx, r.topic.name, r.partition, req)
+	resp, err := r.ask(ctx, req)
 	if err != nil {
 		return 0, err
 	}
@@ -149,7 +200,7 @@ func (r *Reader) fetch(ctx context.Context, consume Consume) error {
 		req.Version = LastFetchByName // for kcoord's sender, this is the highest version to use
 	}
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.topic.name, TopicID: r.topic.id, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	resp, err := r.topic.brokers.Leader(ctx, r.topic.name, r.partition, req)
+	resp, err := r.ask(ctx, req)
 	if err != nil {
 		return err
 	}

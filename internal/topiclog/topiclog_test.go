@@ -2,13 +2,16 @@ package topiclog
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
@@ -68,4 +71,47 @@ func TestReaderFollowsCompactionAndElections(t *testing.T) {
 			}
 		}
 	})
+}
+
+// elected is a script whose leader has an epoch.
+type elected struct {
+	script
+	epoch int32
+}
+
+func (e *elected) Leader(ctx context.Context, topic string, partition int32, req kmsg.Request) (kmsg.Response, error) {
+	*cluster.CurrentLeaderEpoch(req) = e.epoch
+	return e.script.Leader(ctx, topic, partition, req)
+}
+
+func epochEnd(offset int64) kmsg.Response {
+	p := kmsg.OffsetForLeaderEpochResponseTopicPartition{EndOffset: offset}
+	return &kmsg.OffsetForLeaderEpochResponse{Topics: []kmsg.OffsetForLeaderEpochResponseTopic{{Partitions: []kmsg.OffsetForLeaderEpochResponseTopicPartition{p}}}}
+}
+
+func TestReaderNoticesTruncation(t *testing.T) {
+	for name, c := range map[string]struct {
+		epoch     int32 // after the reader has consumed ten offsets in epoch 5
+		responses []kmsg.Response
+		wantErr   string
+	}{
+		"clean election":          {6, []kmsg.Response{listed(20, 0), epochEnd(10), fetched(0, batch(10, 19, 19))}, "<nil>"},
+		"shorter log":             {5, []kmsg.Response{listed(7, 0)}, "truncated to offset 7"},
+		"other records":           {6, []kmsg.Response{listed(10, 0), epochEnd(7)}, "truncated to offset 7"},
+		"other records, and more": {6, []kmsg.Response{listed(20, 0), epochEnd(7)}, "truncated to offset 7"},
+		"older leader":            {4, []kmsg.Response{listed(10, 0)}, "deposed"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			leader := &elected{script{append([]kmsg.Response{listed(10, 0), listed(0, 0), fetched(0, batch(0, 9, 9))}, c.responses...)}, 5}
+			topic, _ := Open(t.Context(), leader, "t")
+			reader, consume := topic.Reader(0), new(recordbatch.Scanner).Fetches(func(*recordbatch.Scanned) error { return nil })
+			if err := reader.CatchUp(t.Context(), consume); err != nil {
+				t.Fatal(err)
+			}
+			leader.epoch = c.epoch
+			if err := reader.CatchUp(t.Context(), consume); !strings.Contains(fmt.Sprint(err), c.wantErr) || len(leader.responses) > 0 {
+				t.Errorf("got %v with %d responses left, want %s", err, len(leader.responses), c.wantErr)
+			}
+		})
+	}
 }

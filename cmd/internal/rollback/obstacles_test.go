@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -22,6 +23,7 @@ import (
 type brokers struct {
 	t         *testing.T
 	topics    map[string][]recordbatch.Record
+	mu        sync.Mutex
 	asked     []string // topics
 	fetchCode int16
 	down      int32 // a broker, or 0
@@ -56,6 +58,8 @@ func (b *brokers) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Respo
 }
 
 func (b *brokers) metadata(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	name := *req.Topics[0].Topic
 	if b.asked = append(b.asked, name); req.AllowAutoTopicCreation {
 		b.t.Errorf("the request creates %s", name)

@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+const (
+	// A poll asks witnessesAtOnce brokers, and replaces those that fail, up to maxWitnesses in all.
+	witnessesAtOnce, maxWitnesses = 3, 8
+	// After its first answer, a poll waits secondWait for the next one. After that it waits thirdWait for the last one.
+	secondWait, thirdWait = time.Second, 250 * time.Millisecond
+	// maxOverdue limits the request to a witness. A broker that hangs delays the calls once in this time.
+	maxOverdue = 10 * time.Second
+)
+
+// rigor says whether one answer is enough in a cluster of two brokers.
+type rigor bool
+
+const lenient, strict rigor = false, true
+
+// poll asks some of the brokers at once, and returns their answers. It leaves a slow request running, and later polls skip
+// that broker until the request has ended.
+func poll[T any](ctx context.Context, c *Client, brokers []int32, r rigor, ask func(context.Context, int32) (T, error)) (answers []T, failure error) {
+	type result struct {
+		node   int32
+		answer T
+		err    error
+	}
+	asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxOverdue)
+	results, pending, rest := make(chan result, maxWitnesses), map[int32]bool{}, brokers
+	var timeout <-chan time.Time
+	for asked, isLate := 0, false; !isLate; {
+		for ; len(rest) > 0 && len(pending)+len(answers) < witnessesAtOnce && asked < maxWitnesses; rest = rest[1:] {
+			node := rest[0]
+			if _, isOverdue := c.overdue.Load(node); !isOverdue {
+				pending[node], asked = true, asked+1
+				go func() {
+					answer, err := ask(asking, node)
+					results <- result{node, answer, err}
+				}()
+			}
+		}
+		if len(pending) == 0 {
+			break
+		}
+		select {
+		case <-ctx.Done():
+			cancel()
+			return nil, ctx.Err()
+		case <-timeout:
+			isLate = true
+		case got := <-results:
+			if delete(pending, got.node); got.err != nil {
+				failure = cmp.Or(failure, fmt.Errorf("broker %d: %w", got.node, got.err))
+			} else if answers = append(answers, got.answer); len(answers) == 1 {
+				timeout = time.After(secondWait)
+			} else {
+				timeout = time.After(thirdWait)
+			}
+		}
+	}
+	for node := range pending {
+		c.overdue.Store(node, true)
+	}
+	go func() {
+		defer cancel()
+		for range pending {
+			c.overdue.Delete((<-results).node)
+		}
+	}()
+
+	switch {
+	case len(answers) >= 2, len(answers) == 1 && (len(brokers) == 1 || len(brokers) == 2 && r == lenient):
+		return answers, nil
+	case len(answers) == 0 && failure != nil:
+		return nil, failure
+	}
+	return nil, fmt.Errorf("no second broker confirms who leads, and a single one may be cut off from its cluster: %w", kerr.BrokerNotAvailable)
+}

@@ -1,0 +1,106 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// view is one broker's answer about the live brokers, and about at most one topic.
+type view struct {
+	brokers []kmsg.MetadataResponseBroker
+	topic   kmsg.MetadataResponseTopic
+}
+
+func (c *Client) viewAt(ctx context.Context, node int32, topic ...string) (view, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{} // nil would stand for all topics
+	for _, name := range topic {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	r, err := c.Send(ctx, node, req)
+	if err != nil {
+		return view{}, err
+	}
+	resp := r.(*kmsg.MetadataResponse)
+	if len(resp.Topics) < len(topic) || len(resp.Brokers) == 0 {
+		return view{}, errors.New("the broker's metadata is incomplete")
+	}
+	v := view{brokers: resp.Brokers}
+	if len(topic) > 0 {
+		v.topic = resp.Topics[0]
+	}
+	return v, nil
+}
+
+// newestView returns the view with the highest leader epochs. The witnesses are the replicas of the given partition if
+// possible, because a new leader is one of them.
+func (c *Client) newestView(ctx context.Context, topic string, partition int32, r rigor) (view, error) {
+	newest, err := c.viewAt(ctx, ownership.AnyBroker, topic)
+	if err != nil || len(newest.brokers) == 1 || errors.Is(newest.err(), kerr.TopicAuthorizationFailed) {
+		return newest, err
+	}
+	views, err := poll(ctx, c, newest.witnesses(newest.partition(partition).Replicas), r, func(ctx context.Context, node int32) (view, error) {
+		return c.viewAt(ctx, node, topic)
+	})
+	for _, v := range views {
+		if a, b, none := v.topic.TopicID, newest.topic.TopicID, [16]byte{}; a != b && a != none && b != none {
+			return view{}, fmt.Errorf("the brokers differ about %s: %w", topic, kerr.InconsistentTopicID) // the epochs of two topics say nothing
+		}
+		if v.progress() > newest.progress() {
+			newest = v
+		}
+	}
+	return newest, err
+}
+
+func (v view) err() error { return kerr.ErrorForCode(v.topic.ErrorCode) }
+
+// progress orders the views of a topic. All brokers apply the controller's changes in the same order, and no change
+// lowers a leader epoch. So the sum of the epochs only grows. A broker without the topic has the oldest view.
+func (v view) progress() (sum int64) {
+	if errors.Is(v.err(), kerr.UnknownTopicOrPartition) {
+		return -1
+	}
+	for _, p := range v.topic.Partitions {
+		sum += int64(p.LeaderEpoch) + 2 // an old broker sends -1
+	}
+	return sum
+}
+
+// partition returns a partition of the topic. A missing one has no leader.
+func (v view) partition(n int32) kmsg.MetadataResponseTopicPartition {
+	for _, p := range v.topic.Partitions {
+		if p.Partition == n {
+			return p
+		}
+	}
+	return kmsg.MetadataResponseTopicPartition{Partition: n, Leader: -1}
+}
+
+func (v view) live() (ids []int32) {
+	for _, b := range v.brokers {
+		ids = append(ids, b.NodeID)
+	}
+	return ids
+}
+
+// witnesses returns the live brokers in the order in which they are asked: the preferred ones, and then one of each rack,
+// because a rack may lose the controller as a whole. The order is stable, so that few connections are needed.
+func (v view) witnesses(preferred []int32) []int32 {
+	rank, inRack := map[int32]int{}, map[string]int{}
+	for _, b := range slices.SortedFunc(slices.Values(v.brokers), func(a, b kmsg.MetadataResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) }) {
+		rack := *cmp.Or(b.Rack, new(""))
+		if inRack[rack]++; !slices.Contains(preferred, b.NodeID) {
+			rank[b.NodeID] = inRack[rack]
+		}
+	}
+	return slices.SortedFunc(slices.Values(v.live()), func(a, b int32) int { return cmp.Or(cmp.Compare(rank[a], rank[b]), cmp.Compare(a, b)) })
+}
