@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
@@ -20,6 +21,9 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // brokerClient reads and writes the offsets of a broker's own group coordinator. It bypasses the kcoord in front of the
@@ -32,6 +36,8 @@ type brokerClient struct {
 	address      string                        // set by the user
 	kcoord       *adminpb.DescribeNodeResponse // the kcoord that offsets are copied from or to
 	singleBroker bool                          // the cluster has only this broker
+	cluster      *cluster.Client
+	leaders      []kmsg.MetadataResponseTopicPartition // of __consumer_offsets, as the broker at address first showed them
 }
 
 // connectBroker connects to the broker behind a kcoord.
@@ -55,8 +61,74 @@ func connectBroker(ctx context.Context, address, commandConfig string, kcoord *a
 		b.conn.Close()
 		return nil, usererror.Errorf("%s: %w", address, err)
 	}
-	b.Client = kadm.NewClient(b.raw)
+	b.Client, b.cluster = kadm.NewClient(b.raw), cluster.New(sender{b.raw})
 	return b, nil
+}
+
+// sender implements ownership.Sender.
+type sender struct{ client *kgo.Client }
+
+func (s sender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
+	if node == ownership.AnyBroker {
+		return s.client.SeedBrokers()[0].RetriableRequest(ctx, req)
+	}
+	return s.client.Broker(int(node)).RetriableRequest(ctx, req)
+}
+
+// checked runs a read of some groups, or of all groups if the list is empty. It fails if a deposed coordinator may have
+// answered. The client finds its coordinators by itself and keeps them, beginning at the user's address. So the leader
+// epochs that this broker has shown before the first read must still be the highest ones after the read.
+func (b *brokerClient) checked(ctx context.Context, read func() error, groups ...string) error {
+	if b.singleBroker {
+		return read()
+	}
+	if err := b.noteLeaders(ctx); err != nil {
+		return err
+	}
+	if err := read(); err != nil {
+		return err
+	}
+	newest, _, err := b.cluster.Topic(ctx, txn.OffsetsTopic)
+	switch {
+	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.TopicAuthorizationFailed):
+		return nil // an import needs the right, and a deposed coordinator accepts no export
+	case err != nil:
+		return fmt.Errorf("cannot find the coordinators on %s: %s; try again", b.address, check.ShortError(err))
+	}
+	for range 20 { // the read may have created the topic
+		if err := b.noteLeaders(ctx); err != nil {
+			return err
+		} else if len(b.leaders) > 0 {
+			break
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	for _, p := range newest.Partitions {
+		isRead := len(groups) == 0 || slices.ContainsFunc(groups, func(id string) bool { return int32(coordinator.ShardOf(id, len(newest.Partitions))) == p.Partition })
+		isKnown := slices.ContainsFunc(b.leaders, func(l kmsg.MetadataResponseTopicPartition) bool {
+			return l.Partition == p.Partition && l.LeaderEpoch >= p.LeaderEpoch
+		})
+		if isRead && !isKnown {
+			return cli.Refuse(fmt.Errorf("partition %d of %s has a newer leader than %s has shown: try again, or use the address of broker %d",
+				p.Partition, txn.OffsetsTopic, b.address, p.Leader))
+		}
+	}
+	return nil
+}
+
+// noteLeaders sets the field leaders, unless it is set.
+func (b *brokerClient) noteLeaders(ctx context.Context) error {
+	if len(b.leaders) > 0 {
+		return nil
+	}
+	resp, err := b.cluster.Send(ctx, ownership.AnyBroker, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(txn.OffsetsTopic)}}})
+	if err != nil {
+		return fmt.Errorf("cannot list the partitions of %s on %s: %s", txn.OffsetsTopic, b.address, check.ShortError(err))
+	}
+	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
+		b.leaders = t.Partitions
+	}
+	return nil
 }
 
 // Close closes all connections.
@@ -100,12 +172,18 @@ func (b *brokerClient) behind(ctx context.Context, to string) (string, error) {
 
 // listGroups returns the selected groups that kcoord can own. Share groups and streams groups stay with the broker.
 func (b *brokerClient) listGroups(ctx context.Context, selected func(id string) bool) ([]kadm.ListedGroup, error) {
-	if err := b.awaitCoordinator(ctx); err != nil {
-		return nil, err
-	}
-	listed, err := b.ListGroups(ctx)
+	var listed kadm.ListedGroups
+	err := b.checked(ctx, func() (err error) {
+		if err := b.awaitCoordinator(ctx); err != nil {
+			return err
+		}
+		if listed, err = b.ListGroups(ctx); err != nil {
+			return fmt.Errorf("cannot list the groups on %s: %s", b.address, check.ShortError(err))
+		}
+		return nil
+	})
 	if err != nil {
-		return nil, fmt.Errorf("cannot list the groups on %s: %s", b.address, check.ShortError(err))
+		return nil, err
 	}
 	return slices.DeleteFunc(listed.Sorted(), func(g kadm.ListedGroup) bool {
 		return g.GroupType == "share" || g.GroupType == "streams" || !selected(g.Group)
@@ -139,12 +217,15 @@ func (b *brokerClient) awaitCoordinator(ctx context.Context) error {
 
 // offsets returns the committed offsets of a group. A group that does not exist has none.
 func (b *brokerClient) offsets(ctx context.Context, group string) (map[topicPartition]committedOffset, error) {
-	fetched, err := b.FetchOffsets(ctx, group)
-	if errors.Is(err, kerr.GroupIDNotFound) {
-		return nil, nil
-	}
+	var fetched kadm.OffsetResponses
+	err := b.checked(ctx, func() (err error) {
+		if fetched, err = b.FetchOffsets(ctx, group); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+			return fmt.Errorf("cannot read the offsets of group %q on %s: %s", group, b.address, check.ShortError(err))
+		}
+		return nil
+	}, group)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the offsets of group %q on %s: %s", group, b.address, check.ShortError(err))
+		return nil, err
 	}
 	offsets := map[topicPartition]committedOffset{}
 	for topic, partitions := range fetched {
