@@ -43,7 +43,7 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (mo
 	if _, mayPass := errors.AsType[notYet](obstacle); obstacle != nil && !mayPass {
 		return rep, obstacle
 	}
-	if err := cmp.Or(t.checkRight(ctx, id), t.checkProducers(ctx, t.source.producers(id))); err != nil {
+	if err := cmp.Or(t.checkRight(ctx, id), t.checkTopicRights(ctx, id, topicsOf(records, taken)), t.checkProducers(ctx, t.source.producers(id))); err != nil {
 		return rep, err
 	}
 	for _, txn := range records.Transactions() {

@@ -110,7 +110,7 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 			case obstacle != nil:
 				t.refuse(rep, obstacle)
 			case t.dryRun:
-				t.send(rep, movereport.Planned, "no rebalance")
+				t.send(rep, movereport.Planned, "no rebalance"+t.optionalRights(ctx, rep))
 			default:
 				attempts[id]++
 				if err := t.take(ctx, rep, !isLast && attempts[id] < maxAttempts); errors.Is(err, errRepeat) {

@@ -1,0 +1,87 @@
+package groupmove_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// denyingBroker is the world's broker for an account that may neither read one topic nor delete groups.
+type denyingBroker struct {
+	w     *world
+	topic string
+}
+
+func (b denyingBroker) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
+	switch req := req.(type) {
+	case *kmsg.OffsetDeleteRequest:
+		return &kmsg.OffsetDeleteResponse{ErrorCode: kerr.GroupAuthorizationFailed.Code}, nil
+	case *kmsg.DescribeProducersRequest:
+		resp := &kmsg.DescribeProducersResponse{}
+		for _, t := range req.Topics {
+			p := kmsg.DescribeProducersResponseTopicPartition{ErrorCode: kerr.UnknownTopicOrPartition.Code}
+			if t.Topic == b.topic {
+				p.ErrorCode = kerr.TopicAuthorizationFailed.Code
+			}
+			resp.Topics = append(resp.Topics, kmsg.DescribeProducersResponseTopic{Topic: t.Topic, Partitions: []kmsg.DescribeProducersResponseTopicPartition{p}})
+		}
+		return resp, nil
+	}
+	return b.w.Send(ctx, node, req)
+}
+
+// denyTopic restarts kcoord in front of a denyingBroker.
+func (w *world) denyTopic(topic string) {
+	w.kcoord.Close()
+	w.kcoord = w.open(coordinator.Options{Backend: w.disk, Cluster: func() (ownership.Sender, func()) { return denyingBroker{w, topic}, func() {} }})
+}
+
+func planTake(n *coordinator.Node, ctx context.Context, ids []string, _ bool, report func(coordinator.MoveReport)) error { //nolint:revive // it is a command
+	return n.TakeGroups(ctx, ids, true, report)
+}
+
+func TestTakeChecksTopicRights(t *testing.T) {
+	for name, prepare := range map[string]func(w *world) (member string){
+		"an offset": func(w *world) string {
+			w.must(nobody("g").commit(w.broker, 1))
+			return ""
+		},
+		"a consumer's subscription": func(w *world) string { return join(w.broker, "g", true).id },
+		"a classic subscription": func(w *world) string {
+			req := member{group: "g"}.joinRequest()
+			req.ProtocolType, req.Protocols[0].Metadata = "consumer", (&kmsg.ConsumerMemberMetadata{Version: 3, Topics: []string{"t"}}).AppendTo(nil)
+			joined := do[*kmsg.JoinGroupResponse](w.broker, req)
+			do[any](w.broker, group.Sync{SyncGroupRequest: &kmsg.SyncGroupRequest{Group: "g", MemberID: joined.MemberID, Generation: joined.Generation}})
+			return joined.MemberID
+		},
+		"a regular expression": func(w *world) string {
+			req := &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", SubscribedTopicRegex: new("t.*"), Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
+			epoch := do[*group.ConsumerReply](w.broker, group.ConsumerHeartbeat{ConsumerGroupHeartbeatRequest: req}).MemberEpoch
+			do[any](w.broker, group.ResolveRegex{Group: "g", Topics: map[string][]string{"t.*": {"t"}}, Version: 1})
+			do[any](w.broker, member{"g", "m", epoch, true}.rejoinRequest())
+			return "m"
+		},
+	} {
+		inWorld(t, name, func(w *world) {
+			id := prepare(w)
+			w.denyTopic("t")
+			w.owner("g", id)
+			for _, c := range []command{planTake, take} {
+				w.expect(c, `refused: kcoord's account lacks the right Read on the topic "t"`)
+			}
+			w.denyTopic("other")
+			w.owner("g", id)
+			if plan := run(w.t.Context(), w.kcoord, planTake, "g"); !strings.Contains(plan, "no rebalance; kcoord's account lacks Delete") {
+				w.t.Errorf("the plan is %q", plan)
+			}
+			w.expect(take, "moved")
+		})
+	}
+}
