@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/movereport"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/topiclog"
 	"github.com/kcoord/kcoord/storage"
@@ -225,6 +226,11 @@ func (m *Mover) store(ctx context.Context, id string, s *source) error {
 // release is the phase that removes the members at the broker. That also fences their requests that are still in flight.
 func (m *Mover) release(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
 	err := m.removeMembers(ctx, id)
+	if move.IsResumed || errors.Is(err, cluster.ErrUnanswered) {
+		if err := m.expectLateLeave(ctx, id); err != nil {
+			return move, err
+		}
+	}
 	if err != nil && time.Since(move.Began).Abs() < maxRelease {
 		return move, err
 	}
@@ -232,6 +238,17 @@ func (m *Mover) release(ctx context.Context, id string, move ownership.Move) (ow
 		m.Log.Warn().Err(err).Str("group", id).Msg("the members of a taken group stay at the broker until their sessions end, and delay its mirror")
 	}
 	return ownership.Move{Phase: ownership.Done, Serves: ownership.Kcoord}, nil
+}
+
+// expectLateLeave makes a give-back wait for a LeaveGroup that may still arrive. The broker cannot fence it, and a member of
+// a consumer group joins with the same id again. It would lose its partitions without knowing.
+func (m *Mover) expectLateLeave(ctx context.Context, id string) error {
+	status, err := m.Owners.Inspect(ctx, nameOf(id))
+	if err != nil {
+		return err
+	}
+	note := mirror.Unanswered(status.Records[mirror.Label], time.Now()) // the mirror leaves the note alone during a move
+	return m.Owners.Write(ctx, nameOf(id), ownership.Record{Label: mirror.Label, Value: note})
 }
 
 func errPending(t state.OpenTransaction) error {

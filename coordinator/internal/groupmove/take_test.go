@@ -2,8 +2,10 @@ package groupmove_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -82,6 +84,38 @@ func TestTakeChecksTopicRights(t *testing.T) {
 				w.t.Errorf("the plan is %q", plan)
 			}
 			w.expect(take, "moved")
+		})
+	}
+}
+
+func TestLateLeaveGroup(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		inWorld(t, fmt.Sprint("restarts=", restarts), func(w *world) {
+			m, first := w.runningAtBroker(true), w.kcoord
+			w.failWith(func(req kmsg.Request) error {
+				leave, isLeave := req.(*kmsg.LeaveGroupRequest)
+				if !isLeave {
+					return nil
+				}
+				w.failWith(nil)
+				time.AfterFunc(50*time.Second, func() { do[any](w.broker, group.Leave{LeaveGroupRequest: leave}) })
+				if restarts {
+					go first.Close()
+					time.Sleep(time.Second)
+				}
+				return errDown
+			})
+			if run(w.t.Context(), w.kcoord, take, "g"); restarts {
+				time.Sleep(2 * time.Second)
+				w.start()
+				time.Sleep(2 * time.Second)
+			}
+			do[any](w.kcoord, group.Leave{LeaveGroupRequest: &kmsg.LeaveGroupRequest{Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id}}}})
+			w.expect(giveBack, "moved")
+			join(w.broker, "g", true)
+			if time.Sleep(time.Minute); membersAt(w.broker, "g") != 1 {
+				w.t.Error("the take has removed a member after the give-back")
+			}
 		})
 	}
 }
