@@ -18,13 +18,25 @@ func (n *Node) openOwners() {
 
 // awaitOwner sends a request again that a shard has put off.
 func awaitOwner[Req, Rec, Resp, Eff any](n *Node, s *shard.Shard[Req, Rec, Resp, Eff], name ownership.Name, why error, req Req, reply func(Resp, error)) {
+	var none Resp
 	switch err := n.owners.Await(context.Background(), name, why, func() error { return s.Offer(req, reply) }); {
 	case errors.Is(err, ownership.ErrOff):
 		s.Do(req, reply)
+	case errors.Is(err, ownership.ErrHidden) && isOfProduce(req):
+		reply(none, ownership.ErrAtBroker)
 	case err != nil:
-		var none Resp
 		reply(none, err)
 	}
+}
+
+// isOfProduce reports whether a request checks a Produce. That arrives at the leader of its partition, which cannot say
+// whether the brokers have a hidden id. But kcoord does not have the id, so only a broker can have started the producer.
+func isOfProduce(req any) bool {
+	switch req.(type) {
+	case txn.BeginWrite, txn.AddImplicit:
+		return true
+	}
+	return false
 }
 
 // LeaveToBroker changes Options.BrokerGroups and BrokerTxns. Names that are in use keep their owner.

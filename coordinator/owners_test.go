@@ -166,7 +166,7 @@ func (w *ownersWorld) send(req group.Request) error {
 func TestOwnersOfUnknownNames(t *testing.T) {
 	withOwners(t, func(t *testing.T, w *ownersWorld) {
 		for id, want := range map[string]error{
-			"new": nil, "broker": ErrAtBroker, "broker-consumer": ErrAtBroker, "broker-denied": nil,
+			"new": nil, "broker": ErrAtBroker, "broker-consumer": ErrAtBroker, "broker-denied": ownership.ErrHidden,
 			"loading": ErrNotCoordinator, "hangs": ErrNotCoordinator,
 		} {
 			if err := w.send(commit(id, "t", 1)); !errors.Is(err, want) {
@@ -180,6 +180,30 @@ func TestOwnersOfUnknownNames(t *testing.T) {
 		}
 		if !strings.Contains(w.log.String(), "lacks the right Describe on this group") {
 			t.Errorf("no warning in %s", &w.log)
+		}
+	})
+}
+
+func TestHiddenNamesWaitForTheirClients(t *testing.T) {
+	withOwners(t, func(t *testing.T, w *ownersWorld) {
+		for id, found := range map[string]ownership.Owner{"denied-new": ownership.Kcoord, "denied-old": ownership.Broker} {
+			q := ownership.Question{Name: ownership.Name{ID: id}}
+			if a := w.ask(q); a != (ownership.Answer{IsHidden: true}) {
+				t.Errorf("%s before a client has asked: %+v", id, a)
+			}
+			q.Found = found
+			w.ask(q)
+			time.Sleep(10 * time.Second) // the client looks for the leader
+			w.expect(id, found)
+			time.Sleep(time.Minute)
+			w.expect(id, ownership.Nobody)
+		}
+		for _, produce := range []txn.Request{txn.BeginWrite{TransactionalID: "denied"}, txn.AddImplicit{TransactionalID: "denied"}} {
+			done := make(chan error, 1)
+			w.Txn(produce, func(_ txn.Response, err error) { done <- err })
+			if err := <-done; !errors.Is(err, ErrAtBroker) {
+				t.Errorf("%T: %v", produce, err)
+			}
 		}
 	})
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/clienthost"
+	"github.com/kcoord/kcoord/internal/nodekey"
 	"github.com/kcoord/kcoord/internal/shortio"
 )
 
@@ -54,12 +55,13 @@ type conn struct {
 	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader
 	keepAliveIsDue atomic.Bool       // a timer will call keepAlive
 
-	certificate *x509.Certificate // the client's verified certificate, or nil
-	session     *access.Session   // nil on a listener without SASL
-	rights      access.Cache      // used by the reader
-	principal   string            // empty until an audit line or the history needs it; used by the reader
-	sender      *group.Sender     // nil until Sender is called; used by the reader
-	saslErr     error             // ends the connection after the response that reports it; used by the reader
+	certificate *x509.Certificate   // the client's verified certificate, or nil
+	session     *access.Session     // nil on a listener without SASL
+	rights      access.Cache        // used by the reader
+	principal   string              // empty until an audit line or the history needs it; used by the reader
+	sender      *group.Sender       // nil until Sender is called; used by the reader
+	nodeKey     nodekey.Fingerprint // empty unless another kcoord has opened the connection; used by the reader
+	saslErr     error               // ends the connection after the response that reports it; used by the reader
 
 	role          *Role       // the role for the current request; nil outside a quorum; used by the reader
 	predatesTerm  bool        // the connection was accepted in an earlier role; used by the reader
@@ -132,7 +134,8 @@ func (c *conn) read() error {
 func (c *conn) readError(err error, size int) error {
 	switch {
 	case errors.Is(err, wire.ErrNegativeSize), errors.Is(err, wire.ErrTooLarge), errors.Is(err, wire.ErrMemory), errors.Is(err, wire.ErrMalformed),
-		errors.Is(err, errVersion), errors.Is(err, errUnknownAPI), errors.Is(err, errRefused), errors.Is(err, errDenied), errors.Is(err, legacy.ErrRefused):
+		errors.Is(err, errVersion), errors.Is(err, errUnknownAPI), errors.Is(err, errRefused), errors.Is(err, errDenied), errors.Is(err, legacy.ErrRefused),
+		errors.Is(err, errOtherKcoord):
 		return &badRequest{err, size}
 	case errors.Is(err, access.ErrAuthentication), errors.Is(err, access.ErrExpired), errors.Is(err, access.ErrUndecided):
 		return err
@@ -242,7 +245,10 @@ func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 	if err != nil {
 		return err
 	}
-	if c.setClientID(h.ClientID); c.isForBrokerItself(a) {
+	c.setClientID(h.ClientID)
+	if isDirect, err := c.isForBrokerItself(a, h.Version, b[h.Size:]); err != nil {
+		return err
+	} else if isDirect {
 		return c.forward(a, h, n, false, nil)
 	}
 	elements := 0
@@ -294,7 +300,7 @@ func (c *conn) drain() {
 	c.draining = true
 	c.limitWriteTime()
 	for _, k := range c.calls {
-		if k.API.Parks && !k.ready && k != c.handling {
+		if k.API.Parks && !k.forwarded && !k.ready && k != c.handling {
 			k.abandon()
 		}
 	}

@@ -2,15 +2,19 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/nodekey"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -89,10 +93,87 @@ func (c *conn) Owns(name ownership.Name) bool {
 
 // Owners implements call.Ownership. If there is no leader to ask, the handlers of kcoord's own names send the error.
 func (c *conn) Owners(questions []call.Question) []ownership.Answer {
-	if source, ok := c.latestCoordinator().(ownerSource); ok && len(questions) > 0 {
-		return source.Owners(c.Context(), questions)
+	source, ok := c.latestCoordinator().(ownerSource)
+	if !ok || len(questions) == 0 {
+		return slices.Repeat([]ownership.Answer{{Owner: ownership.Kcoord}}, len(questions))
 	}
-	return slices.Repeat([]ownership.Answer{{Owner: ownership.Kcoord}}, len(questions))
+	answers := source.Owners(c.Context(), questions)
+	if !c.isRelayed { // the follower has the client's connection, and has asked there
+		c.lookUpHidden(source, ownership.Group, questions, answers)
+		c.lookUpHidden(source, ownership.Txn, questions, answers)
+	}
+	return answers
+}
+
+// lookUpHidden asks on the client's connection for the names that kcoord's account may not describe, and changes their
+// answers. It also asks for those that were new a while ago.
+func (c *conn) lookUpHidden(source ownerSource, kind ownership.Kind, questions []call.Question, answers []ownership.Answer) {
+	var hidden []int
+	var ids []string
+	for i, a := range answers {
+		if a.IsHidden && a.Owner != ownership.Broker && questions[i].Kind == kind {
+			hidden, ids = append(hidden, i), append(ids, questions[i].ID)
+		}
+	}
+	if hidden == nil {
+		return
+	}
+	findings, err := ownership.Describe(c.askNewest, kind, ids)
+	if err != nil {
+		return
+	}
+	var found []call.Question
+	var foundAt []int
+	for _, i := range hidden {
+		switch q, f := questions[i], findings[questions[i].ID]; {
+		case f.Err == nil:
+			if q.Recheck, q.Found = false, ownership.Kcoord; f.Has {
+				q.Found = ownership.Broker
+			}
+			found, foundAt = append(found, q), append(foundAt, i)
+		case answers[i].Owner == ownership.Nobody:
+			answers[i].Owner = c.handlerWithoutOwner(kind, f)
+		}
+	}
+	if found == nil {
+		return
+	}
+	for j, a := range source.Owners(c.Context(), found) {
+		answers[foundAt[j]] = a
+	}
+}
+
+// handlerWithoutOwner returns who handles a request if the client's connection cannot find out the owner either. None of
+// these requests can create the name.
+func (c *conn) handlerWithoutOwner(kind ownership.Kind, f ownership.Finding) ownership.Owner {
+	key := kmsg.Produce // has no handler
+	if c.handling != nil {
+		key = c.handling.API.Key
+	}
+	switch {
+	case key == kmsg.FindCoordinator: // sends the client to the broker that can tell
+		return ownership.Broker
+	case kind == ownership.Txn && key != kmsg.InitProducerID: // kcoord would have the id if it had started the producer
+		return ownership.Broker
+	case f.IsDenied(): // the handler refuses the client, and otherwise the shard does
+		return ownership.Kcoord
+	}
+	return ownership.Nobody
+}
+
+// askNewest is an ownership.SendFunc for the client's connection.
+func (c *conn) askNewest(req kmsg.Request) (resp kmsg.Response, err error) {
+	_, last, err := c.BrokerVersions(kmsg.Key(req.Key()))
+	if errors.Is(err, kerr.UnsupportedVersion) {
+		return nil, ownership.ErrUnsupported
+	} else if err != nil {
+		return nil, err
+	}
+	req.SetVersion(min(last, req.MaxVersion()))
+	if resp, err = c.AskBroker().Ask(req); err != nil && c.endError() == nil {
+		c.close(err)
+	}
+	return resp, err
 }
 
 // ListsBroker implements call.Ownership. A follower lists its broker itself. In a quorum of gateways, clients ask the
@@ -121,8 +202,33 @@ func (c *conn) ForwardWithAccount(name ownership.Name, req kmsg.Request) (kmsg.R
 	return resp, nil
 }
 
-// isForBrokerItself reports whether another kcoord has sent the current request to the broker behind this sidecar.
-func (c *conn) isForBrokerItself(a *call.API) bool {
-	return c.clientID == ownership.ClientID && c.port.listener.Gateway == nil && !c.srv.o.Embedded && !c.isRelayed && !c.isStranger() &&
-		!a.Parks && saslAPIs[a.Key] == nil
+// keyHolder is a Quorum that knows the keys of its nodes.
+type keyHolder interface {
+	// HasKey reports whether a node that may lead has a key. Nodes of older releases have the empty one.
+	HasKey(nodekey.Fingerprint) bool
+}
+
+// isForBrokerItself reports whether another node of the quorum has sent the current request to the broker behind this
+// sidecar. A connection without a key is an ordinary client, whatever its client id. One with an unknown key is refused,
+// because its sender would take kcoord's answers for the broker's.
+func (c *conn) isForBrokerItself(a *call.API, version int16, body []byte) (bool, error) {
+	if c.clientID != ownership.ClientID || c.port.listener.Gateway != nil || c.srv.o.Embedded || c.isRelayed {
+		return false, nil
+	}
+	if a.Key == kmsg.ApiVersions && version <= a.Max && c.nodeKey == "" && len(body) <= maxSoftwareBytes {
+		if req := (&kmsg.ApiVersionsRequest{Version: version}); wire.DecodeRequest(req, body) == nil {
+			c.nodeKey = nodekey.Of(req)
+		}
+	}
+	switch q, _ := c.srv.o.Quorum.(keyHolder); {
+	case c.isStranger() || saslAPIs[a.Key] != nil:
+		return false, nil
+	case a.Key == kmsg.ApiVersions && c.nodeKey != "": // a node connects before it leads, and before others know its key
+		return true, nil
+	case q != nil && q.HasKey(c.nodeKey):
+		return true, nil
+	case c.nodeKey != "":
+		return false, errOtherKcoord
+	}
+	return false, nil
 }

@@ -12,8 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // groupRequests returns a request of each API for one group.
@@ -381,17 +379,5 @@ func TestListingsOfTransactionsAreMerged(t *testing.T) {
 	}
 	if got := list(kerr.CoordinatorLoadInProgress.Code); !hasCode(got, kerr.CoordinatorLoadInProgress) {
 		t.Errorf("an incomplete listing has no error: %+v", got)
-	}
-}
-
-func TestAnotherKcoordReachesTheBrokerBehindASidecar(t *testing.T) {
-	s := newPassServer(t, passOptions{})
-	c, req := s.client(), s.simpleCommit("a", 5)
-	req.Version = 8
-	if _, err := c.nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(ownership.ClientID)).AppendRequest(nil, req, 1)); err != nil {
-		t.Fatal(err)
-	}
-	if recv[kmsg.Response](c, 1, req); len(s.takeSeen()) != 1 || s.coordinator.count() != 0 {
-		t.Error("the request has not reached the broker")
 	}
 }

@@ -15,6 +15,12 @@
 //
 // The shard asks in the same step that handles the request, so no request can slip past a move.
 //
+// # Hidden names
+//
+// A name is hidden if kcoord's account may not describe it. That says nothing about the broker, so the owner stays
+// unknown. The node that has the client's connection then asks there, and passes the result on in [Question.Found].
+// Callers without such a connection get [ErrHidden].
+//
 // # Stamps
 //
 // A node asks for the owner before it forwards a request, and again before it relays the response. It relays the

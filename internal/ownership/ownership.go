@@ -58,9 +58,10 @@ type Stamp uint64
 // Question asks for the owner of a name. The response is an Answer.
 type Question struct {
 	Name
-	// Asker is the member or producer whose request is about to be forwarded. It may be empty.
+	// Asker is a member whose request has passed through kcoord. Set it only after the broker has accepted the request.
 	Asker string
-	// Claim leaves the name to the broker unless kcoord has it. Check the client's rights first.
+	// Claim leaves the name to the broker unless kcoord has it. Check the client's rights first, and send a Recheck if
+	// the broker refuses the request.
 	Claim bool
 	// Recheck asks the broker again, for example after it has deleted the group.
 	Recheck bool
@@ -68,12 +69,20 @@ type Question struct {
 	IsListed bool
 	// NoWait answers Nobody at once if a move holds the name.
 	NoWait bool
+	// Found is the result of a look-up on a client's connection, after an answer with IsHidden: Broker if the broker has
+	// the name, and Kcoord if it does not.
+	Found Owner
 }
 
 // Answer names the owner.
 type Answer struct {
 	Owner Owner
 	Stamp Stamp
+	// IsHidden means that kcoord does not have the name, and that its account may not describe it. The owner is Nobody
+	// until a client's connection has found out.
+	IsHidden bool
+	// IsClaimed means that the broker owns the name because of a claim, and may not have it.
+	IsClaimed bool
 }
 
 // Errors of State.Admit.
@@ -83,11 +92,14 @@ var (
 	ErrHeld     = errors.New("this group or transactional id is being moved")
 )
 
+// ErrHidden means that only a client's own connection can find out whether the broker has a name.
+var ErrHidden = errors.New("kcoord's account lacks the right Describe on it: run kcoord check, which shows how to grant the right")
+
 // AnyBroker is the node id for requests that every broker can answer.
 const AnyBroker int32 = -1
 
 // ClientID is in the header of a Sender's requests. They may reach a broker through its sidecar, which must forward
-// them to that broker unchanged.
+// them to that broker unchanged. The id proves nothing by itself; see package nodekey.
 const ClientID = "kcoord-to-broker"
 
 // Sender sends requests to the brokers with kcoord's account. It is safe for concurrent use.

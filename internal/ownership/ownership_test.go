@@ -28,7 +28,7 @@ func TestLateLookupDoesNotUndoClaim(t *testing.T) {
 	now := time.Unix(1, 0)
 	s.Handle(now, false, Ask{Question: Question{Claim: true}, Fresh: 7}, nil)
 	s.Handle(now, false, Learn{Answer: Answer{Owner: Kcoord}}, nil)
-	if got := s.Handle(now, false, Ask{}, nil); got != (Answer{Broker, 7}) {
+	if got := s.Handle(now, false, Ask{}, nil); got != (Answer{Owner: Broker, Stamp: 7, IsClaimed: true}) {
 		t.Fatalf("got %v", got)
 	}
 }

@@ -22,7 +22,7 @@ type Inspect struct{ Name }
 type Status struct {
 	Owner Owner // Nobody: held or unknown
 	Move  *Move // nil: none
-	// Askers says when each member or producer last passed through kcoord to the broker. It is soft state.
+	// Askers says when each member last passed through kcoord to the broker. It is soft state.
 	Askers  map[string]time.Time
 	Records map[string][]byte // the private records, by label
 }

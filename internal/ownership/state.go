@@ -14,6 +14,8 @@ const (
 	// kcoord can create the name there at any time.
 	newFor = time.Second
 	// idleAfter is the time without a request after which the broker is asked again whether it still has a name.
+	// A hidden name also counts as new for this time, because its client may have to get from the broker that has
+	// answered to the leader of the quorum.
 	idleAfter = 15 * time.Second
 
 	// maxAskerBytes limits the memory for the askers of a name. It is enough for groups of 10,000 members.
@@ -135,11 +137,11 @@ func (s *State) answer(now time.Time, has bool) (Answer, error) {
 	case s.move != nil && s.move.Serves == Nobody:
 		return Answer{}, ErrHeld
 	case s.move != nil && s.move.Serves == Broker:
-		return Answer{Broker, s.move.Stamp}, nil
+		return Answer{Owner: Broker, Stamp: s.move.Stamp}, nil
 	case s.move != nil, has, s.hasRecords():
 		return Answer{Owner: Kcoord}, nil
 	case o == nil:
-	case o.Owner == Broker && now.Sub(o.at).Abs() < idleAfter, o.Owner == Kcoord && now.Sub(o.at).Abs() < newFor:
+	case (o.Owner == Broker || o.IsHidden) && now.Sub(o.at).Abs() < idleAfter, o.Owner == Kcoord && now.Sub(o.at).Abs() < newFor:
 		return o.Answer, nil
 	}
 	return Answer{}, ErrUnknown
@@ -186,7 +188,7 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 			return Answer{Owner: Broker}
 		}
 		if r.Claim && isOutside && current.Owner != Broker {
-			current = s.learn(now, Answer{Broker, r.Fresh})
+			current = s.learn(now, Answer{Owner: Broker, Stamp: r.Fresh, IsClaimed: true})
 		}
 		if current.Owner == Broker {
 			s.remember(now, current)
@@ -245,13 +247,13 @@ func (s *State) log(now time.Time, current Answer, r Log, write func(key, value 
 			write(Key(r.ID, label), nil)
 		}
 	}
-	s.remember(now, Answer{Broker, m.Stamp})
+	s.remember(now, Answer{Owner: Broker, Stamp: m.Stamp})
 }
 
 // learn notes who gets a name that kcoord does not have. A name that stays with the broker keeps its stamp.
 func (s *State) learn(now time.Time, a Answer) Answer {
 	if o := s.outside; o != nil && o.Owner == a.Owner {
-		a = o.Answer
+		a.Stamp = o.Stamp
 	}
 	s.remember(now, a)
 	return a
@@ -264,7 +266,7 @@ func (s *State) remember(now time.Time, a Answer) {
 	s.outside.Answer, s.outside.at, s.wasNew = a, now, false
 }
 
-// addAsker notes that a member or producer passes through kcoord. Without room it does not, so a take is refused.
+// addAsker notes that a member passes through kcoord. Without room it does not, so a take is refused.
 func (o *outside) addAsker(now time.Time, asker string) {
 	if asker == "" {
 		return

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
+	"github.com/kcoord/kcoord/internal/nodekey"
 )
 
 // versionsAge is how long a broker's versions and features are used before they are requested again.
@@ -35,7 +36,7 @@ type link struct {
 	check           func(Ask, Greeting) error       // must succeed after the login on a new connection; may be nil
 	denials         *denials                        // may be nil
 	isEssential     bool                            // the link has priority over the connections of clients
-	clientID        *string                         // nil: the default
+	clientID        *string                         // nil: the default; otherwise the link may have to pass a sidecar
 	nc              net.Conn
 	isNew           bool // the connection was used only for ApiVersions and the login so far
 	correlationID   int32
@@ -259,6 +260,9 @@ func (l *link) requestVersions(ctx context.Context) error {
 
 func (l *link) requestVersion(ctx context.Context, version int16) (*kmsg.ApiVersionsResponse, error) {
 	req := ownSoftware.Request(version)
+	if l.clientID != nil {
+		nodekey.Add(req)
+	}
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
 	return resp, l.exchange(ctx, req, resp)
 }

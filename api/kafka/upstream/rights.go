@@ -30,7 +30,8 @@ var (
 // WildcardWarning explains why a right that is missing on some topics must not simply be granted on all.
 const WildcardWarning = "with allow.everyone.if.no.acl.found=true, an ACL on all topics locks other users out"
 
-// topicDenialAge is how long a denied right on a topic is reported. kcoord may never ask about that topic again.
+// topicDenialAge is how long a denied right on a topic, a group or a transactional id is reported. kcoord may never ask
+// about that name again.
 const topicDenialAge = 5 * time.Minute
 
 // denials tracks the rights that brokers have denied to kcoord's account.
@@ -39,6 +40,7 @@ type denials struct {
 
 	mu     sync.Mutex
 	latest map[Right]denial
+	names  map[string]time.Time // the latest denials on groups and transactional ids, by their description
 }
 
 type denial struct {
@@ -56,6 +58,11 @@ func (b *Broker) MissingRights() string {
 	for r, d := range b.denials.latest {
 		if d.isCurrent(r) {
 			missing = append(missing, r.describeDenial())
+		}
+	}
+	for what, at := range b.denials.names {
+		if time.Since(at) < topicDenialAge {
+			missing = append(missing, "kcoord's account lacks the right "+what)
 		}
 	}
 	slices.Sort(missing)
@@ -101,6 +108,51 @@ func (d *denials) observe(resp kmsg.Response) {
 					d.record(WriteMarkers, "", p.ErrorCode)
 				}
 			}
+		}
+	}
+}
+
+// The rights on groups and transactional ids, with the effect if they are missing.
+const (
+	describeGroups = "Describe on some groups, so it cannot move them, and only their clients can look them up"
+	describeTxns   = "Describe on some transactional ids, so it cannot move them, and only their clients can look them up"
+	readGroups     = "Read on some groups, so it can neither move nor mirror them"
+	deleteGroups   = "Delete on some groups, so the mirror cannot delete their offsets"
+)
+
+// observeNames records the denials on groups and transactional ids in a response.
+func (d *denials) observeNames(resp kmsg.Response) {
+	note := func(code int16, onGroup string) {
+		what := onGroup
+		if code == kerr.TransactionalIDAuthorizationFailed.Code {
+			what = describeTxns
+		} else if code != kerr.GroupAuthorizationFailed.Code {
+			return
+		}
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if d.names == nil {
+			d.names = map[string]time.Time{}
+		}
+		d.names[what] = time.Now()
+	}
+	switch resp := resp.(type) {
+	case *kmsg.FindCoordinatorResponse: // precedes all other requests about a name
+		note(resp.ErrorCode, describeGroups)
+		for _, c := range resp.Coordinators {
+			note(c.ErrorCode, describeGroups)
+		}
+	case *kmsg.OffsetCommitResponse:
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				note(p.ErrorCode, readGroups)
+			}
+		}
+	case *kmsg.OffsetDeleteResponse:
+		note(resp.ErrorCode, deleteGroups)
+	case *kmsg.DeleteGroupsResponse:
+		for _, g := range resp.Groups {
+			note(g.ErrorCode, deleteGroups)
 		}
 	}
 }

@@ -79,6 +79,7 @@ func (s *sender) send(ctx context.Context, l *link, req kmsg.Request) (kmsg.Resp
 	if err := l.ask(ctx, req, resp); err != nil {
 		return nil, err
 	}
+	s.b.denials.observeNames(resp)
 	return resp, nil
 }
 
@@ -134,7 +135,7 @@ func (s *sender) newLink(node int32) *link {
 	}
 	l.timeout = markerTimeout // writes wait for replicas; callers set shorter deadlines
 	l.clientID = new(ownership.ClientID)
-	l.denials = nil // callers report missing rights themselves
+	l.denials = nil // callers log missing rights themselves
 	return l
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/nodekey"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
@@ -30,6 +31,8 @@ type info struct {
 	Listeners map[string]proxy.Address `json:"listeners"`           // the addresses of all client listeners, by name
 	Retention map[string]string        `json:"retention,omitempty"` // the settings that decide when a leader deletes data
 	Level     upgrade.Level            `json:"level,omitempty"`     // of the node's release
+	// Key lets the node's own requests pass the other sidecars. It is empty in older releases.
+	Key nodekey.Fingerprint `json:"key,omitempty"`
 	// Silent has the node ids of the voters that do not answer this node, if it leads. It is nil in older releases.
 	Silent []int32 `json:"silent"`
 }
@@ -85,7 +88,7 @@ func (q *quorumNode) ownInfo() info {
 func (q *quorumNode) sharedInfo(silent ...int32) info {
 	i := q.ownInfo()
 	in := func(d, unit time.Duration) string { return strconv.FormatInt(int64(d/unit), 10) }
-	i.Level, i.Silent = upgrade.OwnLevel, append([]int32{}, silent...)
+	i.Level, i.Key, i.Silent = upgrade.OwnLevel, nodekey.Own(), append([]int32{}, silent...)
 	isKnown, c := q.s.knowsBrokerSettings(), q.s.currentConfig()
 	i.Retention = map[string]string{
 		"offsets.retention.minutes":                                  in(c.Group.Retention, time.Minute),
@@ -109,6 +112,20 @@ func (q *quorumNode) Leader() (kafka.Peer, bool) {
 		q.leaderInfo.Store(parsed)
 	}
 	return parsed.peer(m.Node), ok && parsed.Port != 0
+}
+
+// HasKey tells package kafka whether the leader or another voter has a key. So a client id is enough only while one of
+// them runs a release without keys.
+func (q *quorumNode) HasKey(key nodekey.Fingerprint) bool {
+	s := q.replica.Status()
+	return hasKey([]quorum.Member{s.Leader}, key) || hasKey(s.Voters, key)
+}
+
+func hasKey(members []quorum.Member, key nodekey.Fingerprint) bool {
+	return slices.ContainsFunc(members, func(m quorum.Member) bool {
+		i := infoOf(m)
+		return i.Port != 0 && i.Key == key
+	})
 }
 
 // Standbys implements kafka.Quorum. A dead voter in Metadata would make clients fail to list groups, and only the leader

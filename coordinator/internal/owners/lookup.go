@@ -11,6 +11,7 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -61,56 +62,52 @@ type queue struct {
 
 type query struct {
 	id   string
-	done chan<- finding
+	done chan<- ownership.Finding
 }
 
 func (q query) size() int { return 128 + len(q.id) }
-
-type finding struct {
-	has bool
-	err error
-}
 
 func newLookup(ctx context.Context, kind ownership.Kind, c *cluster.Client, log zerolog.Logger) *lookup {
 	return &lookup{ctx: ctx, kind: kind, cluster: c, log: log, queues: map[int32]*queue{}, warnedAt: map[string]time.Time{}}
 }
 
-// has reports whether the brokers had a name at some time after the call. If kcoord may not ask, they do not have it.
+// has reports whether the brokers had a name at some time after the call. If kcoord may not ask, the error is
+// ownership.ErrHidden.
 func (l *lookup) has(ctx context.Context, id string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	done, began := make(chan finding, 1), time.Now()
+	done, began := make(chan ownership.Finding, 1), time.Now()
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
 		l.enqueue(ownership.AnyBroker, query{strings.Clone(id), done})
-		var f finding
+		var f ownership.Finding
 		select {
 		case f = <-done:
 		case <-ctx.Done():
 			return false, l.giveUp(id, ctx.Err())
 		}
 		switch {
-		case f.err == nil:
-			return f.has, nil
-		case errors.Is(f.err, kerr.GroupAuthorizationFailed), errors.Is(f.err, kerr.TransactionalIDAuthorizationFailed):
+		case f.Err == nil:
+			return f.Has, nil
+		case f.IsDenied():
 			l.warn(id, nil, "kcoord's account lacks the right Describe on this "+l.kind.String()+
-				", so kcoord treats it as new even if the broker has it: run kcoord check, which shows how to grant the right")
-			return false, nil
-		case errors.Is(f.err, ownership.ErrUnsupported):
+				", so kcoord must ask for it on the connections of its clients: run kcoord check, which shows how to grant the right")
+			return false, ownership.ErrHidden
+		case errors.Is(f.Err, ownership.ErrUnsupported):
 			l.warn(id, nil, "the broker is too old to say whether it has this "+l.kind.String()+", so kcoord treats it as new")
 			return false, nil
-		case errors.Is(f.err, kerr.InvalidGroupID), errors.Is(f.err, kerr.InvalidRequest):
+		case errors.Is(f.Err, kerr.InvalidGroupID), errors.Is(f.Err, kerr.InvalidRequest):
 			return false, nil
 		case l.hasJustGivenUp():
-			return false, f.err
-		case !isSlow(f.err) && time.Since(began) >= unreachableTimeout:
-			return false, l.giveUp(id, f.err)
+			return false, f.Err
+		case !isSlow(f.Err) && time.Since(began) >= unreachableTimeout:
+			return false, l.giveUp(id, f.Err)
 		}
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return false, l.giveUp(id, f.err)
+			return false, l.giveUp(id, f.Err)
 		case <-l.ctx.Done():
-			return false, f.err
+			return false, f.Err
 		}
 	}
 }
@@ -151,9 +148,9 @@ func (l *lookup) enqueue(node int32, one query) {
 	}
 	switch {
 	case q.timeout != nil && time.Since(q.timeoutAt) < failFast:
-		one.done <- finding{err: q.timeout}
+		one.done <- ownership.Finding{Err: q.timeout}
 	case q.bytes > maxQueueBytes:
-		one.done <- finding{err: errBusy}
+		one.done <- ownership.Finding{Err: errBusy}
 	default:
 		q.waiting, q.bytes = append(q.waiting, one), q.bytes+one.size()
 		if !q.isRunning {
@@ -187,7 +184,7 @@ func (l *lookup) work(node int32, q *queue) {
 		cancel()
 		if err != nil {
 			for _, one := range batch {
-				one.done <- finding{err: err}
+				one.done <- ownership.Finding{Err: err}
 			}
 		}
 	}
@@ -216,7 +213,7 @@ func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error 
 			listed := list(ctx, l.cluster, l.kind, live)
 			l.hasTopic.Store(len(listed) > 0) // these brokers need no topic, and their lists may be long
 			for _, one := range batch {
-				one.done <- finding{has: listed[one.id]}
+				one.done <- ownership.Finding{Has: listed[one.id]}
 			}
 			return nil
 		case live == nil:
@@ -235,29 +232,21 @@ func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error 
 			l.enqueue(found[i].NodeID, one)
 		case err == nil, errors.Is(err, kerr.CoordinatorNotAvailable):
 			l.hasTopic.Store(false) // the cluster may have been set up again
-			one.done <- finding{err: kerr.CoordinatorNotAvailable}
+			one.done <- ownership.Finding{Err: kerr.CoordinatorNotAvailable}
 		default:
-			one.done <- finding{err: err}
+			one.done <- ownership.Finding{Err: err}
 		}
 	}
 	return nil
 }
 
 func (l *lookup) describe(ctx context.Context, node int32, ids []string, batch []query) error {
-	describe := describeGroups
-	if l.kind == ownership.Txn {
-		describe = describeTxns
-	}
-	found, err := describe(ctx, l.cluster, node, ids)
+	found, err := ownership.Describe(func(req kmsg.Request) (kmsg.Response, error) { return l.cluster.Send(ctx, node, req) }, l.kind, ids)
 	if err != nil {
 		return err
 	}
 	for _, one := range batch {
-		f, ok := found[one.id]
-		if !ok {
-			f.err = errors.New("the broker's response lacks the name")
-		}
-		one.done <- f
+		one.done <- found[one.id]
 	}
 	return nil
 }

@@ -181,11 +181,18 @@ func (w *Owners) find(ctx context.Context, name ownership.Name) error {
 			return fmt.Errorf("%w: %w", ownership.ErrUnknown, err)
 		}
 	}
-	learn := ownership.Learn{Name: name, Answer: ownership.Answer{Owner: ownership.Kcoord}}
 	if atBroker {
-		learn.Answer = ownership.Answer{Owner: ownership.Broker, Stamp: w.newStamp()}
+		return w.learn(name, ownership.Answer{Owner: ownership.Broker})
 	}
-	return w.o.Shards.Offer(name, learn, func(any, error) {})
+	return w.learn(name, ownership.Answer{Owner: ownership.Kcoord})
+}
+
+// learn tells a shard who gets a name that kcoord does not have.
+func (w *Owners) learn(name ownership.Name, a ownership.Answer) error {
+	if a.Owner == ownership.Broker {
+		a.Stamp = w.newStamp()
+	}
+	return w.o.Shards.Offer(name, ownership.Learn{Name: name, Answer: a}, func(any, error) {})
 }
 
 // ask sends a request to the shard of a name, and waits for the response.
@@ -229,7 +236,15 @@ func (w *Owners) owner(ctx context.Context, deadline time.Time, q ownership.Ques
 	if !w.Covers(q.Name) {
 		return ownership.Answer{Owner: ownership.Kcoord}, nil
 	}
+	if q.Found != ownership.Nobody {
+		if err := w.learn(q.Name, ownership.Answer{Owner: q.Found, IsHidden: true}); err != nil {
+			return ownership.Answer{}, retriable{err}
+		}
+	}
 	resp, err := w.askUntil(ctx, deadline, q.Name, ownership.Ask{Question: q, Fresh: w.newStamp()})
+	if errors.Is(err, ownership.ErrHidden) {
+		return ownership.Answer{IsHidden: true}, err
+	}
 	a, _ := resp.(ownership.Answer)
 	return a, err
 }

@@ -10,6 +10,9 @@
 // As in Kafka, an empty classic group can become a streams group. kcoord first gives it back with its offsets. For its
 // other groups, kcoord answers GROUP_ID_NOT_FOUND.
 //
+// A refused join must change no owner. So the broker first gets a trial, which it checks like the join and which cannot
+// create the group. If it still refuses the join, the claim ends, and kcoord takes its group back.
+//
 // # Other requests
 //
 // The broker gets them whoever owns the name, because it checks the client's rights and the fields. But it may not be

@@ -2,6 +2,7 @@ package brokergroups
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,6 +24,7 @@ const (
 type request struct {
 	k       *call.Call
 	req     kmsg.Request
+	trial   kmsg.Request // req from an unknown member that does not join; may be nil
 	kind    kind
 	group   string
 	creates bool // the request creates a missing group
@@ -33,6 +35,7 @@ type request struct {
 type giver interface {
 	CheckOwners() error
 	GiveBackEmpty(ctx context.Context, group string) (isAtBroker bool, err error)
+	TakeGroups(ctx context.Context, groups []string, dryRun bool, report func(coordinator.MoveReport)) error
 }
 
 func (r request) handle() {
@@ -42,17 +45,43 @@ func (r request) handle() {
 		r.askAboutOwnName()
 	case !r.k.May(access.GroupRead, r.group):
 		r.failWith(access.GroupRead.Denial())
+	case r.failsTrial():
 	case r.pass(true):
 	default:
 		r.replaceOwnGroup()
 	}
 }
 
+// failsTrial completes the call and returns true if the broker would refuse a join for its rights, its topics or a
+// feature that is off. The broker checks these first, and then refuses the trial's member.
+func (r request) failsTrial() bool {
+	if r.trial == nil {
+		return false
+	}
+	resp, err := r.k.ForwardAsIs(r.trial)
+	if err != nil {
+		r.failWith(err)
+		return true
+	}
+	switch *r.status(resp).code {
+	case kerr.GroupAuthorizationFailed.Code, kerr.TopicAuthorizationFailed.Code, kerr.UnsupportedVersion.Code, kerr.StreamsInvalidTopology.Code:
+		r.k.CompleteWith(resp)
+		return true
+	}
+	return false
+}
+
 // pass completes the call and returns true, unless kcoord owns the name.
-func (r request) pass(claims bool) bool {
+func (r request) pass(claims bool) bool { return r.passOrUndo(claims, func() {}) }
+
+// passOrUndo is like pass, and calls undo before the client gets a refusal of the broker.
+func (r request) passOrUndo(claims bool, undo func()) bool {
 	q := call.OfGroup(r.group, "")
 	q.Claim = claims
 	p, isPassed := r.k.Pass(q, r.forwardWhenReady)
+	if call.VerdictOf(p.Resp) == call.Refused {
+		undo()
+	}
 	if p.Err != nil {
 		r.failWith(p.Err)
 	} else if isPassed {
@@ -128,9 +157,20 @@ func (r request) replaceOwnGroup() {
 		r.fail(failure{kerr.CoordinatorNotAvailable.Code, new("kcoord cannot give the group to the broker yet: " + err.Error())})
 	case !isReplaced:
 		r.fail(r.kind.notFound(r.group))
-	case !r.pass(true):
+	case !r.passOrUndo(true, func() { r.takeBack(node) }):
 		r.failWith(coordinator.ErrNotCoordinator)
 	}
+}
+
+// takeBack undoes a give-back after the broker has refused the join, for a reason that the trial cannot show. The take is
+// refused if another member has made the group a streams group in the meantime.
+func (r request) takeBack(node giver) {
+	ctx, cancel := context.WithTimeout(r.k.Conn.Context(), maxWait)
+	defer cancel()
+	if err := node.TakeGroups(ctx, []string{strings.Clone(r.group)}, false, func(coordinator.MoveReport) {}); err != nil {
+		r.k.Server.Log.Warn().Err(err).Str("group", r.group).Msg("the broker has refused a member of a group that was given back for it: run kcoord groups take")
+	}
+	r.k.Recheck(call.OfGroup(r.group, "").Name) // a deleted group has left nothing to take
 }
 
 // mayReplace reports whether Kafka would create the group. A deleted group is still kcoord's until its mirror is deleted.

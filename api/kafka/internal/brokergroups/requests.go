@@ -6,8 +6,13 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 )
 
+// trialMember is a member that no group has.
+const trialMember = "kcoord-access-test"
+
 func streamsGroupHeartbeat(k *call.Call, req *kmsg.StreamsGroupHeartbeatRequest) error {
-	request{k: k, req: req, kind: streams, group: req.Group, creates: req.MemberEpoch == 0, status: func(resp kmsg.Response) status {
+	trial := *req
+	trial.MemberID, trial.MemberEpoch = trialMember, 1
+	request{k: k, req: req, trial: &trial, kind: streams, group: req.Group, creates: req.MemberEpoch == 0, status: func(resp kmsg.Response) status {
 		r := resp.(*kmsg.StreamsGroupHeartbeatResponse)
 		return status{&r.ErrorCode, &r.ErrorMessage}
 	}}.handle()
@@ -15,7 +20,9 @@ func streamsGroupHeartbeat(k *call.Call, req *kmsg.StreamsGroupHeartbeatRequest)
 }
 
 func shareGroupHeartbeat(k *call.Call, req *kmsg.ShareGroupHeartbeatRequest) error {
-	request{k: k, req: req, kind: share, group: req.GroupID, creates: req.MemberEpoch == 0, status: func(resp kmsg.Response) status {
+	trial := *req
+	trial.MemberID, trial.MemberEpoch = trialMember, 1
+	request{k: k, req: req, trial: &trial, kind: share, group: req.GroupID, creates: req.MemberEpoch == 0, status: func(resp kmsg.Response) status {
 		r := resp.(*kmsg.ShareGroupHeartbeatResponse)
 		return status{&r.ErrorCode, &r.ErrorMessage}
 	}}.handle()

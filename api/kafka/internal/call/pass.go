@@ -40,19 +40,39 @@ func (k *Call) PassThrough(q Question, req kmsg.Request, fail ResponseFunc) bool
 
 // Pass calls forward if the broker owns the name, and returns the result. It returns false if kcoord owns the name. It
 // does not complete the call.
+//
+// A refused request leaves nothing behind: its member is not noted, and a claim of the name ends.
 func (k *Call) Pass(q Question, forward func() (kmsg.Response, error)) (p Part, isPassed bool) {
 	if k.Conn.Owns(q.Name) {
 		return Part{}, false
 	}
 	var resp kmsg.Response
-	err, isPassed := k.PassAll([]Question{q}, func([]string) (err error) {
-		resp, err = forward()
+	var isClaimed bool
+	member := q.Asker
+	q.Asker = ""
+	err, isPassed := k.passAll([]Question{q}, func(_ []string, again []Question, before []ownership.Answer) (err error) {
+		if resp, err = forward(); err == nil && VerdictOf(resp) == Accepted {
+			again[0].Asker = member
+		}
+		isClaimed = before[0].IsClaimed
 		return err
 	})[q.ID]
+	if isClaimed && VerdictOf(resp) == Refused {
+		k.Recheck(q.Name)
+	}
 	if err != nil || !isPassed {
 		return Part{Err: err}, isPassed
 	}
 	return Part{Resp: resp}, true
+}
+
+// Recheck makes names new again if the broker does not have them.
+func (k *Call) Recheck(names ...ownership.Name) {
+	questions := make([]Question, len(names))
+	for i, name := range names {
+		questions[i] = Question{Name: name, Recheck: true, NoWait: true}
+	}
+	k.Conn.Owners(questions)
 }
 
 // PassAll calls forward once with the distinct names that the broker owns, unless there are none. The result has an
@@ -62,6 +82,11 @@ func (k *Call) Pass(q Question, forward func() (kmsg.Response, error)) (p Part, 
 // request, so the client must send it again. After a take, kcoord handles commits and heartbeats itself instead: they are
 // all that a stable classic group sends, and clients back off after NOT_COORDINATOR.
 func (k *Call) PassAll(questions []Question, forward func(names []string) error) map[string]error {
+	return k.passAll(questions, func(names []string, _ []Question, _ []ownership.Answer) error { return forward(names) })
+}
+
+// passAll is PassAll for a function that also gets the first answers, and may change the questions of the second check.
+func (k *Call) passAll(questions []Question, forward func(names []string, again []Question, before []ownership.Answer) error) map[string]error {
 	passed := map[string]error{}
 	var atBroker []Question
 	var before []ownership.Answer
@@ -80,7 +105,7 @@ func (k *Call) PassAll(questions []Question, forward func(names []string) error)
 	if names == nil {
 		return passed
 	}
-	if err := forward(names); err != nil {
+	if err := forward(names, atBroker, before); err != nil {
 		for _, name := range names {
 			passed[name] = err
 		}
@@ -90,7 +115,7 @@ func (k *Call) PassAll(questions []Question, forward func(names []string) error)
 		switch {
 		case v.Owner == ownership.Kcoord && (k.API.Key == kmsg.OffsetCommit || k.API.Key == kmsg.Heartbeat):
 			delete(passed, names[i])
-		case v != before[i]:
+		case v.Owner != before[i].Owner || v.Stamp != before[i].Stamp:
 			passed[names[i]] = coordinator.ErrNotCoordinator
 		}
 	}

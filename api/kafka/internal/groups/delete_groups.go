@@ -60,13 +60,11 @@ func deleteGroups(k *call.Call, req *kmsg.DeleteGroupsRequest) error {
 
 // forgetDeleted makes the groups that the broker has deleted new names again.
 func forgetDeleted(k *call.Call, passed map[string]call.Part) {
-	var questions []call.Question
+	var names []ownership.Name
 	for id, p := range passed {
 		if g, ok := p.Resp.(*kmsg.DeleteGroupsResponseGroup); ok && g.ErrorCode == 0 {
-			q := call.OfGroup(id, "")
-			q.Recheck, q.NoWait = true, true
-			questions = append(questions, q)
+			names = append(names, ownership.Name{Kind: ownership.Group, ID: id})
 		}
 	}
-	k.Conn.Owners(questions)
+	k.Recheck(names...)
 }

@@ -16,7 +16,7 @@ func leaveGroup(k *call.Call, req *kmsg.LeaveGroupRequest) error {
 		m.MemberID = req.MemberID
 		req.Members = []kmsg.LeaveGroupRequestMember{m}
 	}
-	if k.PassThrough(call.OfGroup(req.Group, req.MemberID), req, leaveGroupResponse) || !k.Authorize(access.GroupRead, req.Group, leaveGroupResponse) {
+	if k.PassThrough(call.OfGroup(req.Group, ""), req, leaveGroupResponse) || !k.Authorize(access.GroupRead, req.Group, leaveGroupResponse) {
 		return nil
 	}
 	k.Ask(group.Leave{LeaveGroupRequest: req}, leaveGroupResponse)

@@ -33,7 +33,7 @@ func offsetCommit(c *call.Call, body []byte) error {
 		return nil
 	}
 	k.Respond = offsetCommitResponse
-	if k.Conn.IsForLeader(k.Call) {
+	if k.Conn.IsForLeader(k.Call) && !k.isHiddenAtBroker(k.commit.request.Group) {
 		k.removeDeniedTopics()
 		if k.Conn.RelayToLeader(k.Call, &k.commit.request) {
 			return nil

@@ -44,7 +44,7 @@ func offsetFetch(c *call.Call, body []byte) error {
 			wantsAll = wantsAll || f.groups[i].Topics == nil
 		}
 	}
-	if len(f.answered) == 0 && k.Conn.IsForLeader(k.Call) && k.relayFetch() {
+	if len(f.answered) == 0 && k.Conn.IsForLeader(k.Call) && !k.isHiddenAtBroker(f.groups[0].Group) && k.relayFetch() {
 		return nil
 	}
 	if k.Version == 0 && len(f.answered) == 0 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // The first versions of OffsetCommit and OffsetFetch with topic ids, and of OffsetFetch with several groups.
@@ -19,12 +20,22 @@ const (
 
 // forward sends a request to the group's broker. Clients send version 0 to any broker, and do not recover from
 // NOT_COORDINATOR. So kcoord's account takes it to the coordinator, and the handler must check the client's rights first.
+// If the account may not describe the group, only the client's own connection is left.
 func (k *offsetCall) forward(group string, req kmsg.Request) (kmsg.Response, error) {
 	if k.Version > 0 {
 		return k.Forward(req)
 	}
-	req.SetVersion(k.API.Current)
+	if req.SetVersion(k.API.Current); k.isHiddenAtBroker(group) {
+		return k.ForwardAsIs(req)
+	}
 	return k.Conn.ForwardWithAccount(call.OfGroup(group, "").Name, req)
+}
+
+// isHiddenAtBroker reports whether the broker owns a group that kcoord's account may not describe. A follower must ask
+// before it relays a request, because the leader has no connection of the client on which to look the group up.
+func (k *offsetCall) isHiddenAtBroker(group string) bool {
+	a := k.Conn.Owners([]call.Question{call.OfGroup(group, "")})[0]
+	return a.IsHidden && a.Owner == ownership.Broker
 }
 
 // passCommit passes a commit through if the broker owns its group. It reports whether it has completed the call.

@@ -35,7 +35,7 @@ func txnOffsetCommit(k *call.Call, body []byte) error {
 	}
 	var failures []failure
 	k.Respond = func(k *call.Call, resp group.Response, err error) kmsg.Response {
-		if r, is := resp.(unchanged); is && err == nil {
+		if r, is := resp.(call.Unchanged); is && err == nil {
 			return r.Response
 		}
 		return txnOffsetCommitResponse(k, req, failures, resp, err)
@@ -54,6 +54,9 @@ func txnOffsetCommit(k *call.Call, body []byte) error {
 	}
 	failures = removeRefusedTxnTopics(k, req)
 	if len(req.Topics) == 0 {
+		if ofID == ownership.Broker && ofGroup == ownership.Broker {
+			k.Recheck(call.OfGroup(req.Group, "").Name) // the request may have claimed the group
+		}
 		k.Complete(kmsg.NewPtrTxnOffsetCommitResponse(), nil)
 		return nil
 	}

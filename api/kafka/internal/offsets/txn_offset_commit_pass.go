@@ -28,7 +28,7 @@ const lastWithoutAdding = 4
 
 // txnCommitOwners returns the owners of the id and of the group.
 func txnCommitOwners(k *call.Call, req *kmsg.TxnOffsetCommitRequest) (ofID, ofGroup ownership.Owner) {
-	id, g := call.OfTxn(req.TransactionalID), call.OfGroup(req.Group, req.MemberID)
+	id, g := call.OfTxn(req.TransactionalID), call.OfGroup(req.Group, "")
 	if k.Conn.Owns(id.Name) && k.Conn.Owns(g.Name) {
 		return ownership.Kcoord, ownership.Kcoord
 	}
@@ -83,12 +83,9 @@ func forwardInBrokersTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, pass tx
 	return resp, p.Err
 }
 
-// unchanged is a response of the broker that the client gets as it is.
-type unchanged struct{ kmsg.Response }
-
 func forwardUnchanged(k *call.Call, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := k.Forward(req)
-	return unchanged{resp}, err
+	return call.Unchanged{Response: resp}, err
 }
 
 // forwardInOwnTxn treats the request like a Produce: it counts as in flight until the broker has answered.

@@ -1,0 +1,43 @@
+// Package nodekey proves to a sidecar that a connection comes from a node of its quorum. Any client can choose the client
+// id of kcoord's own requests.
+//
+// Each process has a random key, and shares its fingerprint with the quorum. It sends the key in a tagged field of
+// ApiVersions, which brokers and older releases ignore. So the proof needs neither SASL nor TLS, and no setting.
+package nodekey
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// tag is far above the tags of Kafka, which counts from 0.
+const tag = 0x6b63
+
+var key = []byte(rand.Text())
+
+// Fingerprint identifies a key, and does not reveal it. It is empty for a connection or a node without a key.
+type Fingerprint string
+
+func fingerprintOf(key []byte) Fingerprint {
+	sum := sha256.Sum256(key)
+	return Fingerprint(hex.EncodeToString(sum[:]))
+}
+
+// Own returns the fingerprint of this process.
+func Own() Fingerprint { return fingerprintOf(key) }
+
+// Add adds the key of this process to a request. Versions below 3 do not carry it.
+func Add(req *kmsg.ApiVersionsRequest) { req.UnknownTags.Set(tag, key) }
+
+// Of returns the fingerprint of the key in a request.
+func Of(req *kmsg.ApiVersionsRequest) (f Fingerprint) {
+	req.UnknownTags.Each(func(t uint32, value []byte) {
+		if t == tag {
+			f = fingerprintOf(value)
+		}
+	})
+	return f
+}
