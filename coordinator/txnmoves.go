@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/movereport"
 	"github.com/kcoord/kcoord/coordinator/internal/txnmove"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -43,15 +44,53 @@ func (n *Node) startTxnMover() *txnmove.Mover {
 	return m
 }
 
-// TakeTxns moves transactional ids from the broker to kcoord, each between two transactions. Otherwise it is like
-// TakeGroups.
+// MoveWaiting is the last status of a transactional id whose move waits for its producer.
+const MoveWaiting = movereport.Waiting
+
+// TakeTxns moves transactional ids from the broker to kcoord. Each id moves with the next response that gives its producer
+// a producer id, so the producer gets no error. If that takes more than a few seconds, the status is MoveWaiting, and the
+// move waits until it is made or GiveBackTxns cancels it. Otherwise TakeTxns is like TakeGroups.
 func (n *Node) TakeTxns(ctx context.Context, ids []string, dryRun bool, report func(MoveReport)) error {
-	return n.txnOwners.mover.Move(ctx, ids, ownership.Kcoord, dryRun, report)
+	return n.txnOwners.mover.Move(ctx, ids, txnmove.Command{To: ownership.Kcoord, DryRun: dryRun}, report)
 }
 
 // GiveBackTxns moves transactional ids from kcoord to the broker. Otherwise it is like TakeTxns.
 func (n *Node) GiveBackTxns(ctx context.Context, ids []string, dryRun bool, report func(MoveReport)) error {
-	return n.txnOwners.mover.Move(ctx, ids, ownership.Broker, dryRun, report)
+	return n.txnOwners.mover.Move(ctx, ids, txnmove.Command{To: ownership.Broker, DryRun: dryRun}, report)
+}
+
+// TakeTxnsNow is like TakeTxns, but only waits for open transactions. A running producer gets one abortable error.
+func (n *Node) TakeTxnsNow(ctx context.Context, ids []string, dryRun bool, report func(MoveReport)) error {
+	return n.txnOwners.mover.Move(ctx, ids, txnmove.Command{To: ownership.Kcoord, DryRun: dryRun, Now: true}, report)
+}
+
+// GiveBackTxnsNow is like TakeTxnsNow, for GiveBackTxns.
+func (n *Node) GiveBackTxnsNow(ctx context.Context, ids []string, dryRun bool, report func(MoveReport)) error {
+	return n.txnOwners.mover.Move(ctx, ids, txnmove.Command{To: ownership.Broker, DryRun: dryRun, Now: true}, report)
+}
+
+// TxnMoveNotes returns the notes of all transactional ids that have moved lately, or wait to move.
+func (n *Node) TxnMoveNotes() (map[string]txn.MoveNotes, error) { return n.txnOwners.mover.AllNotes() }
+
+// takeIfDue handles txn.ActMove. It blocks.
+func (n *Node) takeIfDue(r txn.Pass, reply func(txn.Response, error)) {
+	next, err := n.txnOwners.mover.MoveIfDue(r.TransactionalID, ownership.Kcoord, r.Producer, r.Issued)
+	if err != nil {
+		reply(nil, ErrNotCoordinator)
+		return
+	}
+	reply(txn.Passage{IsAnswered: true, Next: next}, nil)
+}
+
+// giveBackIfDue handles a txn.MoveDue. It blocks.
+func (n *Node) giveBackIfDue(req txn.Request, due txn.MoveDue, reply func(txn.Response, error)) {
+	r := txn.PassOf(req)
+	next, err := n.txnOwners.mover.MoveIfDue(r.TransactionalID, ownership.Broker, r.Producer, due.Issued)
+	if err != nil {
+		reply(nil, ErrNotCoordinator)
+		return
+	}
+	reply(txn.Passage{IsAnswered: true, Next: next}.Response(req), nil)
 }
 
 func (n *Node) awaitStoredTxn(req txn.Request) (txn.Response, error) {

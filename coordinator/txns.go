@@ -79,6 +79,11 @@ func (n *Node) Txn(req txn.Request, reply func(txn.Response, error)) {
 		r.Partition = int32(ShardOf(r.Group, len(n.groups)))
 		n.txnWithRetry(r, time.Now().Add(maxRetryTime), reply)
 		return
+	case txn.Pass:
+		if r.Action == txn.ActMove {
+			go n.takeIfDue(r, reply)
+			return
+		}
 	case txn.BeginOffsets:
 		go n.beginOffsets(r, reply)
 		return
@@ -148,6 +153,10 @@ func (w waitingShard) offer(req txn.Request, reply func(txn.Response, error)) {
 // txnWithProducerID sends a request. If the reply is NeedProducerID, it sends the request again with a new producer id.
 func (n *Node) txnWithProducerID(req txn.Request, reply func(txn.Response, error)) {
 	n.txnShard(req).Do(req, func(resp txn.Response, err error) {
+		if due, is := resp.(txn.MoveDue); is && err == nil {
+			go n.giveBackIfDue(req, due, reply)
+			return
+		}
 		if _, needed := resp.(txn.NeedProducerID); err != nil || !needed {
 			reply(resp, err)
 			return

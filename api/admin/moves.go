@@ -50,7 +50,7 @@ func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) e
 		return status.Errorf(codes.FailedPrecondition, "nothing can be moved: %v", err)
 	}
 	names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(req.GetGroups(), req.GetTransactionalIds()))))
-	move, by := mover(m.node(), kind), auditCaller(stream.Context())
+	move, by := mover(m.node(), kind, req.GetNow()), auditCaller(stream.Context())
 	ctx, cancel := context.WithCancel(history.WithActor(stream.Context(), actorOf(stream.Context())))
 	defer cancel()
 
@@ -61,6 +61,8 @@ func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) e
 			delete(running, r.Name)
 			if r.Status == coordinator.MoveDone {
 				kind.Done(m.log, by, r.Name)
+			} else if r.Status == coordinator.MoveWaiting {
+				kind.Waiting(m.log, by, r.Name)
 			} else if r.Status == coordinator.MoveRunning && !dryRun {
 				running[r.Name] = true
 			}
@@ -74,8 +76,12 @@ func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) e
 	return reports.send(stream, m.draining)
 }
 
-func mover(n *coordinator.Node, kind audit.Move) func(context.Context, []string, bool, func(coordinator.MoveReport)) error {
+func mover(n *coordinator.Node, kind audit.Move, now bool) func(context.Context, []string, bool, func(coordinator.MoveReport)) error {
 	switch {
+	case kind.IsTxn && now && kind.ToBroker:
+		return n.GiveBackTxnsNow
+	case kind.IsTxn && now:
+		return n.TakeTxnsNow
 	case kind.IsTxn && kind.ToBroker:
 		return n.GiveBackTxns
 	case kind.IsTxn:

@@ -24,6 +24,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/clienthost"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/table"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -80,7 +81,38 @@ func (t *transactions) ListTransactions(ctx context.Context, req *adminpb.ListTr
 		resp.BrokerTransactions, err = t.owners.brokerTxns(ctx, req, l.Pattern, listed)
 		resp.BrokerUnknown = errorText(err)
 	}
+	if t.owners.brokers() == nil {
+		return resp, nil
+	}
+	notes, err := t.owners().TxnMoveNotes()
+	if err != nil {
+		return nil, coordinatorStatus(err)
+	}
+	addMoveNotes(req, l.Pattern, notes, resp)
 	return resp, nil
+}
+
+// addMoveNotes marks the ids that wait to move, and those whose producer still needs kcoord. A listing of kcoord's ids also
+// gets the latter, because operators stop kcoord when it is empty.
+func addMoveNotes(req *adminpb.ListTransactionsRequest, pattern *regexp.Regexp, notes map[string]txn.MoveNotes, resp *adminpb.ListTransactionsResponse) {
+	for _, x := range slices.Concat(resp.Transactions, resp.BrokerTransactions) {
+		n := notes[x.TransactionalId]
+		delete(notes, x.TransactionalId)
+		if x.NeedsKcoord = n.NeedsKcoord; n.WaitsFor != ownership.Nobody && n.WaitsFor.String() != x.Owner {
+			x.WaitingFor = n.WaitsFor.String()
+		}
+	}
+	if req.GetBroker() || len(req.GetStates()) > 0 || len(req.GetProducerIds()) > 0 || req.LongerThanMs != nil {
+		return
+	}
+	for id, n := range notes {
+		if n.NeedsKcoord && (pattern == nil || pattern.MatchString(id)) {
+			resp.Transactions = append(resp.Transactions, &adminpb.ListedTransaction{
+				TransactionalId: validText(id), State: state.Empty.String(), ProducerId: int64(n.Next.ID), Owner: OwnerBroker, NeedsKcoord: true,
+			})
+		}
+	}
+	slices.SortFunc(resp.Transactions, func(a, b *adminpb.ListedTransaction) int { return cmp.Compare(a.TransactionalId, b.TransactionalId) })
 }
 
 // transactionStates returns the names of states in Kafka's spelling. Unknown names stay as they are.

@@ -29,6 +29,11 @@ func (m Move) Done(log zerolog.Logger, by Caller, name string) {
 	m.line(log, by, name).Msg("moved to " + m.target())
 }
 
+// Waiting logs a move that kcoord makes later.
+func (m Move) Waiting(log zerolog.Logger, by Caller, name string) {
+	m.line(log, by, name).Msg("moves to " + m.target() + " as soon as its producer can follow")
+}
+
 // Unconfirmed logs a move that was still running when its caller left.
 func (m Move) Unconfirmed(log zerolog.Logger, by Caller, name string) {
 	m.line(log, by, name).Msg("the caller left during a move to " + m.target() + ", but it may take effect")

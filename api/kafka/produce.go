@@ -7,6 +7,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // routeProduce finds out whether a Produce belongs to a transaction, and whether it has a response. Its fields begin
@@ -53,6 +54,7 @@ func (c *conn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) err
 		defer release()
 	}
 	from := proxy.Client{Client: c.TxnClient(), Context: c.Context(), Closed: c.done, Retries: &c.retries, Rights: c.authorizer()}
+	from.IsAtBroker = c.isTxnAtBroker
 	p, err := c.srv.produceChecker().Check(from, h.Version, body)
 	if err != nil {
 		return err
@@ -83,6 +85,10 @@ func (c *conn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) err
 	}
 	c.in.Discard(n)
 	return nil
+}
+
+func (c *conn) isTxnAtBroker(id string) bool {
+	return c.Owners([]call.Question{call.OfTxn(id)})[0].Owner == ownership.Broker
 }
 
 // countRefused counts the error codes of partitions that the broker did not get.

@@ -9,6 +9,8 @@ var (
 	unknownServerError        = kerr.UnknownServerError.Code
 	coordinatorLoadInProgress = kerr.CoordinatorLoadInProgress.Code
 	invalidRequest            = kerr.InvalidRequest.Code
+	illegalGeneration         = kerr.IllegalGeneration.Code
+	invalidProducerEpoch      = kerr.InvalidProducerEpoch.Code
 	invalidTxnState           = kerr.InvalidTxnState.Code
 	invalidProducerIDMapping  = kerr.InvalidProducerIDMapping.Code
 	invalidTransactionTimeout = kerr.InvalidTransactionTimeout.Code

@@ -6,12 +6,16 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // A producer cannot keep its producer id when its transactional id moves: partitions would refuse the markers of the
 // owner with the lower coordinator epoch. So the new owner issues another one, and a handover remembers who may get it.
-// That producer gets an abortable error. Then it gets the new id with its abort (transaction version 2), or with an
-// InitProducerId that names the old one (version 1, KIP-360). All other producers of the old id are fenced.
+// All other producers of the old id are fenced.
+//
+// Usually the id moves while the producer waits for a response that contains a producer id anyway, and the handover only
+// answers retries. After any other move the producer gets an abortable error. Then it gets the new id with its abort
+// (transaction version 2), or with an InitProducerId that names the old one (version 1, KIP-360).
 
 // Former is the producer of a transactional id at its old owner.
 type Former struct {
@@ -31,7 +35,15 @@ type handover struct {
 	IsAtBroker bool      `json:"atBroker"` // the broker has issued Next
 	IsUsed     bool      `json:"isUsed"`   // the broker has accepted a request of Next or of a later producer
 	At         time.Time `json:"at"`
+
+	// The following fields are here because any other private record makes a name kcoord's. Release e65fcdbe ignores them.
+	IsTold   bool            `json:"isTold,omitempty"` // a response has carried Next
+	WaitsFor ownership.Owner `json:"waitsFor,omitempty"`
+	Init     SentInit        `json:"init,omitzero"`
 }
+
+// waitsFor reports whether a move to an owner waits for the producer. h may be nil.
+func (h *handover) waitsFor(to ownership.Owner) bool { return h != nil && h.WaitsFor == to }
 
 // maxFormers limits the record of an id that moves back and forth without a transaction.
 const maxFormers = 8
@@ -81,7 +93,13 @@ func (f Former) answerCurrent(r Pass, next Producer) Passage {
 		return answered(none)
 	case r.Action == ActCommit && !isV2:
 		return answered(invalidTxnState)
-	case r.Action == ActCommit, r.Action == ActAddImplicit, r.Action == ActWrite:
+	// The Java producer can abort after the next two errors, and Kafka Streams survives them. It does not survive
+	// TRANSACTION_ABORTABLE.
+	case r.Action == ActAddImplicit && r.IsOffsets:
+		return answered(illegalGeneration)
+	case r.Action == ActAddImplicit:
+		return answered(invalidProducerEpoch)
+	case r.Action == ActCommit, r.Action == ActWrite:
 		return answered(transactionAbortable)
 	case r.Action == ActAddOffsets:
 		return answered(mustInitialise(r.Version))
@@ -102,8 +120,11 @@ func (f Former) answerRetry(r Pass, next Producer) Passage {
 }
 
 func decodeHandover(value []byte) *handover {
+	if value == nil {
+		return nil
+	}
 	var h *handover
-	if value == nil || json.Unmarshal(value, &h) != nil { // without it, the producer is fenced
+	if json.Unmarshal(value, &h) != nil { // without it, the producer is fenced
 		return nil
 	}
 	return h

@@ -146,13 +146,13 @@ func (m *Machine) handle(e *entry, req Request, out *output) Response {
 	case AddOffsets:
 		return m.addOffsets(e, r, out)
 	case End:
-		return m.end(e, r, out)
+		return e.orMoveDue(m.end(e, r, out))
 	case MarkersDone:
 		return m.markersDone(e, r, out)
 	case PartitionsDeleted:
 		return m.partitionsDeleted(e, r, out)
 	case Init:
-		return m.init(e, r, out)
+		return e.orMoveDue(m.init(e, r, out))
 	case Abort:
 		return m.abort(e, r, out)
 	case Retire:
@@ -167,7 +167,7 @@ func (m *Machine) handle(e *entry, req Request, out *output) Response {
 		return m.noteOffsetsRefused(e, r)
 	case Explain:
 		return m.explain(e)
-	case Pass, Drain, LastPassed, Adopt, Release, ExpireHandover:
+	case Pass, Drain, LastPassed, NoteMove, Adopt, Release, ExpireHandover:
 		return m.handleMove(e, req, out)
 	}
 	panic(fmt.Sprintf("transactional id %q: unknown request %T", e.id, req))

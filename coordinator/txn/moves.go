@@ -1,9 +1,12 @@
 package txn
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -16,6 +19,44 @@ type Drain struct{ TransactionalID string }
 // LastPassed asks when a producer's request last passed through to the broker. The response is a time.Time, which is
 // zero if none has since the id was loaded.
 type LastPassed struct{ TransactionalID string }
+
+// NoteMove changes the notes for the next move of an id, whoever owns it. Fields that are not set change nothing. The
+// response is a MoveNotes, after the change.
+type NoteMove struct {
+	TransactionalID string
+	WaitsFor        *ownership.Owner
+	Init            *SentInit
+	// IsTold reports that the former producer gets MoveNotes.Next in a response.
+	IsTold bool
+}
+
+// MoveNotes are the facts about an id that outlast a move, or precede it.
+type MoveNotes struct {
+	// WaitsFor is the target of a move that waits for the producer, or Nobody.
+	WaitsFor ownership.Owner
+	Init     SentInit
+	// Next is the producer that the new owner has issued in the latest move.
+	Next Producer
+	// NeedsKcoord is true if the id was given back, and its producer has not got Next. Only kcoord can tell it.
+	NeedsKcoord bool
+
+	// The following fields are soft state.
+	Passed   Producer  // the newest producer that has passed through to the broker, or NoProducer
+	HiddenAt time.Time // the latest Pass with a hidden topic
+}
+
+// SentInit is an InitProducerId that kcoord has sent to the broker, and that has no answer. The zero value means none.
+type SentInit struct {
+	At time.Time `json:"at"`
+	// Before was the broker's producer, which the request changes.
+	Before Producer `json:"before"`
+	// IsUntraceable is true if a change of the producer does not prove that all such requests have arrived.
+	IsUntraceable bool `json:"untraceable,omitempty"`
+}
+
+// MoveDue replaces the response to an Init or an End that has issued a producer, if a give-back waits for that. The node
+// then tries to give the id back, and responds with the producer of the owner.
+type MoveDue struct{ Issued Producer }
 
 // Adopt creates an id that a move takes from the broker. It may be repeated. The response is a Result.
 type Adopt struct {
@@ -32,8 +73,8 @@ type Release struct {
 	Next            Producer
 }
 
-// ExpireHandover deletes what a move has stored about the former producer, if that is as old as an expired id. The
-// response is a Result.
+// ExpireHandover deletes what a move has stored about the former producer, if that is as old as an expired id and
+// no move waits. The response is a Result.
 type ExpireHandover struct{ TransactionalID string }
 
 // Entity is part of Request.
@@ -41,6 +82,9 @@ func (r Drain) Entity() (string, bool) { return id(r.TransactionalID) }
 
 // Entity is part of Request.
 func (r LastPassed) Entity() (string, bool) { return id(r.TransactionalID) }
+
+// Entity is part of Request.
+func (r NoteMove) Entity() (string, bool) { return id(r.TransactionalID) }
 
 // Entity is part of Request.
 func (r Adopt) Entity() (string, bool) { return id(r.TransactionalID) }
@@ -61,6 +105,8 @@ func (m *Machine) handleMove(e *entry, req Request, out *output) Response {
 		return Result{none}
 	case LastPassed:
 		return e.moving().passed
+	case NoteMove:
+		return m.noteMove(e, r, out)
 	case Adopt:
 		return m.adopt(e, r, out)
 	case Release:
@@ -73,16 +119,64 @@ func (m *Machine) handleMove(e *entry, req Request, out *output) Response {
 
 // moveTimes is the soft state of an id that passes through kcoord, or is about to move.
 type moveTimes struct {
-	passed  time.Time // the latest Pass
+	passed  time.Time // the latest Pass that has named a producer
+	passer  Producer
+	hidden  time.Time
 	drained time.Time // the latest Drain
 	ended   time.Time // the latest EndTxn that passed during a Drain
 }
 
 func (e *entry) moving() *moveTimes {
 	if e.times == nil {
-		e.times = new(moveTimes)
+		e.times = &moveTimes{passer: state.NoProducer}
 	}
 	return e.times
+}
+
+func (t *moveTimes) notePassed(now time.Time, r Pass) {
+	if r.HasHiddenTopic {
+		t.hidden = now
+	}
+	if p := r.Producer; p.ID != state.NoProducerID && (p.ID != t.passer.ID || p.Epoch >= t.passer.Epoch) {
+		t.passed, t.passer = now, p
+	}
+}
+
+func (m *Machine) noteMove(e *entry, r NoteMove, out *output) Response {
+	h := cmp.Or(e.handover(), &handover{Next: state.NoProducer})
+	before := *h
+	if r.WaitsFor != nil {
+		h.WaitsFor = *r.WaitsFor
+	}
+	if r.Init != nil {
+		h.Init = *r.Init
+	}
+	h.IsTold = h.IsTold || r.IsTold
+	if h.WaitsFor != before.WaitsFor || h.Init != before.Init || h.IsTold != before.IsTold {
+		h.At = m.now
+		writeHandover(e, h, out)
+	}
+	notes := MoveNotes{WaitsFor: h.WaitsFor, Init: h.Init, Next: h.Next, Passed: state.NoProducer}
+	notes.NeedsKcoord = h.IsAtBroker && !h.IsUsed && !h.IsTold && !e.Stored
+	if e.times != nil {
+		notes.Passed, notes.HiddenAt = e.times.passer, e.times.hidden
+	}
+	return notes
+}
+
+// orMoveDue returns the response to an Init or an End, or a MoveDue in its place.
+func (e *entry) orMoveDue(resp Response) Response {
+	issued := state.NoProducer
+	switch r := resp.(type) {
+	case *kmsg.InitProducerIDResponse:
+		issued = Producer{ID: ProducerID(r.ProducerID), Epoch: Epoch(r.ProducerEpoch)}
+	case *kmsg.EndTxnResponse:
+		issued = Producer{ID: ProducerID(r.ProducerID), Epoch: Epoch(r.ProducerEpoch)}
+	}
+	if issued == state.NoProducer || !e.handover().waitsFor(ownership.Broker) {
+		return resp
+	}
+	return MoveDue{issued}
 }
 
 func (m *Machine) adopt(e *entry, r Adopt, out *output) Response {
@@ -91,7 +185,8 @@ func (m *Machine) adopt(e *entry, r Adopt, out *output) Response {
 	}
 	t := state.New(r.Fresh, r.Timeout, m.now)
 	m.write(e, t, out)
-	writeHandover(e, &handover{Formers: e.handover().followedBy(r.Former), Next: t.Producer, At: m.now}, out)
+	h := cmp.Or(e.handover(), &handover{})
+	writeHandover(e, &handover{Formers: h.followedBy(r.Former), Next: t.Producer, At: m.now, Init: h.Init}, out)
 	m.resetSoftState(e)
 	e.initialised, e.times = true, nil
 	m.note(e, Event{Rule: RuleTaken, Before: r.Former.Producer, After: t.Producer})
@@ -115,7 +210,7 @@ func (m *Machine) release(e *entry, r Release, out *output) Response {
 }
 
 func (m *Machine) expireHandover(e *entry, out *output) Response {
-	if h := e.handover(); h == nil || m.now.Sub(h.At) >= m.cfg.Expiration {
+	if h := e.handover(); h == nil || h.WaitsFor == ownership.Nobody && m.now.Sub(h.At) >= m.cfg.Expiration {
 		out.Record(state.Exactly(ownership.Key(e.id, ownership.Handover), nil))
 	}
 	return Result{none}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Action is the kind of a producer's request. The nodes of a quorum exchange these numbers.
@@ -21,6 +22,9 @@ const (
 	ActAbort
 	// ActUsed follows an InitProducerId or EndTxn that the broker has accepted, if Passage.AwaitsUse was set.
 	ActUsed
+	// ActMove follows an InitProducerId or EndTxn that the broker has accepted, if Passage.AwaitsMove was set. The node
+	// then tries to take the id. Passage.Next replaces the producer in the broker's response.
+	ActMove
 )
 
 // requestNames has the name of each action's request, for events.
@@ -29,13 +33,25 @@ var requestNames = [...]string{
 	ActWrite: "Produce", ActCommitOffsets: "TxnOffsetCommit", ActCommit: "EndTxn", ActAbort: "EndTxn",
 }
 
-// Pass asks whether a producer's request may be forwarded to the broker, which owns its id. The response is a Passage.
+// Pass asks whether a producer's request may be forwarded to the broker, which owns its id. Check the client's right on
+// the id first. The response is a Passage.
 type Pass struct {
 	TransactionalID string
 	Producer        Producer
 	Action          Action
 	// Version is the transaction version of ActCommit and ActAbort, and the API version of ActAddOffsets.
 	Version int16
+	// IsOffsets tells a TxnOffsetCommit from a Produce, for ActAddImplicit.
+	IsOffsets bool
+	// HasHiddenTopic is true if kcoord cannot look up a topic of a Produce.
+	HasHiddenTopic bool
+	// Issued is the producer in the broker's response, for ActMove.
+	Issued Producer
+}
+
+// issuesProducer reports whether the response to the request contains a producer id.
+func (r Pass) issuesProducer() bool {
+	return r.Action == ActInit || (r.Action == ActCommit || r.Action == ActAbort) && r.Version >= 2
 }
 
 // Entity is part of Request.
@@ -48,6 +64,8 @@ type Passage struct {
 	Next       Producer // for an InitProducerId, and an EndTxn of version 2
 	// AwaitsUse is true while the former producer of an id that was given back may still get its new producer id.
 	AwaitsUse bool
+	// AwaitsMove is true if a take waits for the response to this request.
+	AwaitsMove bool
 }
 
 func answered(code int16) Passage {
@@ -84,14 +102,14 @@ func PassOf(req Request) Pass {
 	case AddOffsets:
 		p.Producer, p.Action, p.Version = of(r.ProducerID, r.ProducerEpoch), ActAddOffsets, r.Version
 	case AddImplicit:
-		p.Producer, p.Action = r.Producer, ActAddImplicit
+		p.Producer, p.Action, p.IsOffsets = r.Producer, ActAddImplicit, r.Group != ""
 	case BeginWrite:
 		p.Producer, p.Action = r.Producer, ActWrite
 	case VerifyOffsets:
 		p.Producer, p.Action = r.Producer, ActCommitOffsets
 	case BeginOffsets:
 		if p.Producer, p.Action = r.Producer, ActCommitOffsets; r.Implicit {
-			p.Action = ActAddImplicit
+			p.Action, p.IsOffsets = ActAddImplicit, true
 		}
 	case End:
 		if p.Producer, p.Action, p.Version = of(r.ProducerID, r.ProducerEpoch), ActAbort, r.TransactionVersion; r.Commit {
@@ -104,18 +122,23 @@ func PassOf(req Request) Pass {
 // pass answers the former producer of an id that was given back. While a take waits, it keeps the producer from
 // beginning its next transaction.
 func (m *Machine) pass(e *entry, r Pass, out *output) Passage {
-	e.moving().passed = m.now
-	var through Passage
-	if h := e.handover(); h != nil && h.IsAtBroker {
+	h := e.handover()
+	through := Passage{AwaitsMove: h.waitsFor(ownership.Kcoord) && r.issuesProducer()}
+	if h != nil && h.IsAtBroker {
 		if r.Action == ActUsed && !h.IsUsed {
 			h.IsUsed = true
 			writeHandover(e, h, out)
 		}
 		if p := h.answer(r, !h.IsUsed); p.IsAnswered {
+			if p.Next == h.Next && !h.IsTold {
+				h.IsTold = true
+				writeHandover(e, h, out)
+			}
 			return p
 		}
 		through.AwaitsUse = !h.IsUsed
 	}
+	e.moving().notePassed(m.now, r)
 	if !m.isDraining(e) {
 		return through
 	}

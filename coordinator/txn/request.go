@@ -27,6 +27,7 @@ type (
 //
 //   - NeedProducerID: nothing has changed; send the request again with Fresh set
 //   - Stale: nothing has changed; close the connection
+//   - MoveDue: the request has succeeded; move the id before the response
 type Request interface {
 	// Entity returns the transactional id. For requests about all ids of a shard, and for an empty id, the second
 	// result is false.

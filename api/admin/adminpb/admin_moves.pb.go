@@ -28,8 +28,10 @@ type MovesRequest struct {
 	// Set only one of these two.
 	Groups           []string `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
 	TransactionalIds []string `protobuf:"bytes,3,rep,name=transactional_ids,json=transactionalIds,proto3" json:"transactional_ids,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Only for transactional ids: do not wait for their producers. A running producer then gets one abortable error.
+	Now           bool `protobuf:"varint,4,opt,name=now,proto3" json:"now,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MovesRequest) Reset() {
@@ -83,6 +85,13 @@ func (x *MovesRequest) GetTransactionalIds() []string {
 	return nil
 }
 
+func (x *MovesRequest) GetNow() bool {
+	if x != nil {
+		return x.Now
+	}
+	return false
+}
+
 type MovesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Moves         []*MoveReport          `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
@@ -132,8 +141,8 @@ type MoveReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The group or the transactional id.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// "planned", "running", "moved", "unchanged" (the name already has this owner) or "refused" (it keeps its owner). All
-	// but "running" are the last report about a name.
+	// "planned", "running", "moved", "waiting" (the transactional id moves later, without another call), "unchanged" (the
+	// name already has this owner) or "refused" (it keeps its owner). All but "running" are the last report about a name.
 	Status string `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
 	// The cost of a planned move, the step of a running one, or the reason of a refusal.
 	Detail string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
@@ -319,11 +328,12 @@ var File_admin_moves_proto protoreflect.FileDescriptor
 
 const file_admin_moves_proto_rawDesc = "" +
 	"\n" +
-	"\x11admin_moves.proto\x12\x0fkcoord.admin.v1\"c\n" +
+	"\x11admin_moves.proto\x12\x0fkcoord.admin.v1\"u\n" +
 	"\fMovesRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12\x16\n" +
 	"\x06groups\x18\x02 \x03(\tR\x06groups\x12+\n" +
-	"\x11transactional_ids\x18\x03 \x03(\tR\x10transactionalIds\"B\n" +
+	"\x11transactional_ids\x18\x03 \x03(\tR\x10transactionalIds\x12\x10\n" +
+	"\x03now\x18\x04 \x01(\bR\x03now\"B\n" +
 	"\rMovesResponse\x121\n" +
 	"\x05moves\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.MoveReportR\x05moves\"\xc7\x01\n" +
 	"\n" +

@@ -238,7 +238,8 @@ func (x *ListTransactionsRequest) GetBroker() bool {
 
 type ListTransactionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The ids that kcoord owns.
+	// The ids that kcoord owns. Without "broker", the list also has the broker's ids with "needs_kcoord", unless the request
+	// has a filter other than the pattern.
 	Transactions []*ListedTransaction `protobuf:"bytes,1,rep,name=transactions,proto3" json:"transactions,omitempty"`
 	// The ids that the broker owns, if requested.
 	BrokerTransactions []*ListedTransaction `protobuf:"bytes,2,rep,name=broker_transactions,json=brokerTransactions,proto3" json:"broker_transactions,omitempty"`
@@ -308,7 +309,11 @@ type ListedTransaction struct {
 	// "kcoord" or "broker". Empty from releases that own all ids.
 	Owner string `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
 	// The target of a running move: "kcoord" or "broker". Empty: no move runs.
-	MovingTo      string `protobuf:"bytes,5,opt,name=moving_to,json=movingTo,proto3" json:"moving_to,omitempty"`
+	MovingTo string `protobuf:"bytes,5,opt,name=moving_to,json=movingTo,proto3" json:"moving_to,omitempty"`
+	// The target of a move that waits for the producer: "kcoord" or "broker". Empty: no move waits.
+	WaitingFor string `protobuf:"bytes,6,opt,name=waiting_for,json=waitingFor,proto3" json:"waiting_for,omitempty"`
+	// The id was given back, but its producer has not got its new producer id yet. Only kcoord can tell it.
+	NeedsKcoord   bool `protobuf:"varint,7,opt,name=needs_kcoord,json=needsKcoord,proto3" json:"needs_kcoord,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -376,6 +381,20 @@ func (x *ListedTransaction) GetMovingTo() string {
 		return x.MovingTo
 	}
 	return ""
+}
+
+func (x *ListedTransaction) GetWaitingFor() string {
+	if x != nil {
+		return x.WaitingFor
+	}
+	return ""
+}
+
+func (x *ListedTransaction) GetNeedsKcoord() bool {
+	if x != nil {
+		return x.NeedsKcoord
+	}
+	return false
 }
 
 type DescribeTransactionsRequest struct {
@@ -1964,14 +1983,17 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x18ListTransactionsResponse\x12F\n" +
 	"\ftransactions\x18\x01 \x03(\v2\".kcoord.admin.v1.ListedTransactionR\ftransactions\x12S\n" +
 	"\x13broker_transactions\x18\x02 \x03(\v2\".kcoord.admin.v1.ListedTransactionR\x12brokerTransactions\x12%\n" +
-	"\x0ebroker_unknown\x18\x03 \x01(\tR\rbrokerUnknown\"\xa8\x01\n" +
+	"\x0ebroker_unknown\x18\x03 \x01(\tR\rbrokerUnknown\"\xec\x01\n" +
 	"\x11ListedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1f\n" +
 	"\vproducer_id\x18\x03 \x01(\x03R\n" +
 	"producerId\x12\x14\n" +
 	"\x05owner\x18\x04 \x01(\tR\x05owner\x12\x1b\n" +
-	"\tmoving_to\x18\x05 \x01(\tR\bmovingTo\"J\n" +
+	"\tmoving_to\x18\x05 \x01(\tR\bmovingTo\x12\x1f\n" +
+	"\vwaiting_for\x18\x06 \x01(\tR\n" +
+	"waitingFor\x12!\n" +
+	"\fneeds_kcoord\x18\a \x01(\bR\vneedsKcoord\"J\n" +
 	"\x1bDescribeTransactionsRequest\x12+\n" +
 	"\x11transactional_ids\x18\x01 \x03(\tR\x10transactionalIds\"i\n" +
 	"\x1cDescribeTransactionsResponse\x12I\n" +

@@ -66,6 +66,8 @@ type Client struct {
 	Closed  <-chan struct{}
 	Retries *Retries          // the retries of this connection
 	Rights  access.Authorizer // nil: authorization is off
+	// IsAtBroker reports whether the broker owns a transactional id. It may be slow. If it is nil, kcoord owns all.
+	IsAtBroker func(id string) bool
 }
 
 // Produce is a Produce request of a transaction. The client gets the response in the version of its request.
@@ -121,7 +123,16 @@ func (c *ProduceChecker) check(client Client, version int16, p *Produce) error {
 	if err := p.refuseDeniedID(client.Rights, version); err != nil {
 		return err
 	}
+	producer, hasProducer := firstProducer(req)
 	topics := c.findTopics(client.Context, version, p)
+	// The broker's transactions do not depend on the topics that kcoord's account can see.
+	if hasProducer && (topics.Err != nil || p.HasRefused()) && client.IsAtBroker != nil && client.IsAtBroker(*req.TransactionID) {
+		codes, err := c.pass(client, version, req, producer, topics.Err != nil)
+		if err == nil {
+			c.refuseWith(client, version, p, producer, codes)
+		}
+		return err
+	}
 	if err := p.refuseDeniedTopics(client.Rights, version); err != nil {
 		return err
 	}
@@ -170,15 +181,31 @@ func (c *ProduceChecker) askTransaction(client Client, version int16, p *Produce
 	}
 	codes, err := ask(client, p, *req.TransactionID, producer, written)
 	if errors.Is(err, ownership.ErrAtBroker) {
-		codes, err = c.pass(client, version, req, producer)
+		codes, err = c.pass(client, version, req, producer, false)
 	}
 	if err != nil {
 		return err
 	}
+	c.refuseWith(client, version, p, producer, codes)
+	return nil
+}
+
+func (c *ProduceChecker) refuseWith(client Client, version int16, p *Produce, producer txn.Producer, codes partitionCodes) {
 	c.refuse(p, version, func(topic string, partition *kmsg.ProduceRequestTopicPartition) int16 {
 		return client.Retries.check(topic, partition, producer, codes(topic, partition.Partition))
 	})
-	return nil
+}
+
+// firstProducer returns the producer of the first transactional records in a request.
+func firstProducer(req *kmsg.ProduceRequest) (txn.Producer, bool) {
+	for i := range req.Topics {
+		for _, partition := range req.Topics[i].Partitions {
+			if producer, isTransactional := producerOf(partition.Records); isTransactional {
+				return producer, true
+			}
+		}
+	}
+	return txn.Producer{}, false
 }
 
 // keepLastOfEach removes repeated partitions from a request, except for the last occurrence of each. It reports whether

@@ -25,6 +25,7 @@ const (
 	Planned   Status = "planned" // the result of a dry run that has found no obstacle
 	Running   Status = "running"
 	Moved     Status = "moved"
+	Waiting   Status = "waiting"   // the transactional id moves as soon as its producer can get a new producer id without an error
 	Unchanged Status = "unchanged" // the name already has this owner
 	Refused   Status = "refused"   // the name stays with its owner
 )

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -17,8 +18,13 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
-// initTimeout limits the wait for the broker to abort an open transaction.
-const initTimeout = 10 * time.Second
+const (
+	// initTimeout limits the wait for the broker to abort an open transaction.
+	initTimeout = 10 * time.Second
+	// lateFor is how long a request without an answer may still arrive. Linux retransmits the data of a closed connection
+	// for about 100 seconds.
+	lateFor = 2 * time.Minute
+)
 
 func (m *Mover) describeAtBroker(ctx context.Context, id string) (facts, error) {
 	resp, err := m.Owners.Cluster.Coordinator(ctx, nameOf(id), &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}})
@@ -56,26 +62,92 @@ func (m *Mover) IsCurrentAtBroker(ctx context.Context, id string, p txn.Producer
 	return f.producer == p, err
 }
 
-// initAtBroker sends an InitProducerId that names the given producer, and waits until an open transaction is aborted.
+// errNoAnswer means that an InitProducerId may have arrived, or may still arrive.
+var errNoAnswer = errors.New("the broker has not answered InitProducerId")
+
+// initAtBroker sends an InitProducerId that names the given producer, and waits until an open transaction is aborted. It
+// repeats only requests that the broker has answered.
 func (m *Mover) initAtBroker(ctx context.Context, id string, as txn.Producer, timeout time.Duration) (txn.Producer, error) {
 	ctx, cancel := context.WithTimeout(ctx, initTimeout)
 	defer cancel()
-	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(timeout.Milliseconds())
-	req.Version, req.ProducerID, req.ProducerEpoch = 4, int64(as.ID), int16(as.Epoch)
 	for {
-		r, err := m.Owners.Cluster.Coordinator(ctx, nameOf(id), req)
+		req := kmsg.NewPtrInitProducerIDRequest()
+		req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(timeout.Milliseconds())
+		req.Version, req.ProducerID, req.ProducerEpoch = 4, int64(as.ID), int16(as.Epoch)
+		resp, err := m.sendInit(ctx, id, req)
 		if err != nil {
-			return state.NoProducer, explain(err, "Write")
+			return state.NoProducer, err
 		}
-		resp := r.(*kmsg.InitProducerIDResponse)
-		if resp.ErrorCode != kerr.ConcurrentTransactions.Code {
-			return txn.Producer{ID: txn.ProducerID(resp.ProducerID), Epoch: txn.Epoch(resp.ProducerEpoch)}, explain(kerr.ErrorForCode(resp.ErrorCode), "Write")
+		err = kerr.ErrorForCode(resp.ErrorCode)
+		if !kerr.IsRetriable(err) && !errors.Is(err, kerr.ConcurrentTransactions) {
+			return txn.Producer{ID: txn.ProducerID(resp.ProducerID), Epoch: txn.Epoch(resp.ProducerEpoch)}, explain(err, "Write")
 		}
 		if sleep(ctx, pollInterval) != nil {
-			return state.NoProducer, errors.New("the broker does not finish a transaction of this id")
+			return state.NoProducer, fmt.Errorf("the broker does not initialise this id: %s", err.Error())
 		}
 	}
+}
+
+// sendInit sends a request once. The log has a note about it until it is answered.
+func (m *Mover) sendInit(ctx context.Context, id string, req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
+	current, earlier, err := m.lateInit(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	found, err := m.Owners.Cluster.Locate(ctx, ownership.Txn, []string{id})
+	if err == nil {
+		err = kerr.ErrorForCode(found[0].ErrorCode)
+	}
+	if err != nil {
+		return nil, explain(err, "Describe")
+	}
+	sent := txn.SentInit{At: time.Now(), Before: current, IsUntraceable: !earlier.At.IsZero() || req.ProducerID >= 0}
+	if _, err := m.note(txn.NoteMove{TransactionalID: id, Init: &sent}); err != nil {
+		return nil, err
+	}
+	resp, err := m.Owners.Cluster.Send(ctx, found[0].NodeID, req)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errNoAnswer, err)
+	}
+	_, err = m.note(txn.NoteMove{TransactionalID: id, Init: &earlier})
+	return resp.(*kmsg.InitProducerIDResponse), err
+}
+
+// lateInit returns the broker's producer, and the InitProducerId of kcoord that may still arrive. That is zero if there is
+// none.
+func (m *Mover) lateInit(ctx context.Context, id string) (current txn.Producer, late txn.SentInit, _ error) {
+	f, err := m.describeAtBroker(ctx, id)
+	if errors.Is(err, errMissing) {
+		f.producer = state.NoProducer
+	} else if err != nil {
+		return current, late, err
+	}
+	notes, err := m.note(txn.NoteMove{TransactionalID: id})
+	sent := notes.Init
+	hasArrived := !sent.IsUntraceable && f.producer != sent.Before && f.producer != state.NoProducer
+	if !hasArrived && time.Since(sent.At).Abs() < lateFor {
+		late = sent
+	}
+	return f.producer, late, err
+}
+
+// checkNoLateInit fails if a request of kcoord could still fence the producer at the broker.
+func (m *Mover) checkNoLateInit(ctx context.Context, id string) error {
+	_, late, err := m.lateInit(ctx, id)
+	if err == nil && !late.At.IsZero() {
+		return fmt.Errorf("an earlier InitProducerId of kcoord has no answer, and could still fence the producer at the broker: try again in %v",
+			time.Until(late.At.Add(lateFor)).Round(time.Second))
+	}
+	return err
+}
+
+// checkWrite fails unless kcoord's account may initialise an id. Its request names no producer, so it changes nothing.
+func (m *Mover) checkWrite(ctx context.Context, id string) error {
+	resp, err := m.Owners.Cluster.Coordinator(ctx, nameOf(id), &kmsg.EndTxnRequest{Version: 2, TransactionalID: id, ProducerID: -1, ProducerEpoch: -1})
+	if err == nil && resp.(*kmsg.EndTxnResponse).ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code {
+		err = kerr.TransactionalIDAuthorizationFailed
+	}
+	return explain(err, "Write")
 }
 
 // explain adds what to do to an error of a request that needs the given right.
@@ -91,6 +163,36 @@ func explain(err error, right string) error {
 	return fmt.Errorf("asking the broker: %w", err)
 }
 
+// checkCluster fails unless kcoord can run transactions on the brokers. A success is valid for a few seconds, because many
+// ids move at the same time.
+func (m *Mover) checkCluster(ctx context.Context) error {
+	if at := m.checkedAt.Load(); at != nil && time.Since(*at) < retryAfter {
+		return nil
+	}
+	if err := m.checkVerification(ctx); err != nil {
+		return err
+	}
+	if _, err := m.Fresh(); err != nil {
+		return fmt.Errorf("kcoord cannot coordinate it: %w", err)
+	}
+	// No topic has this partition, so the request changes nothing.
+	r, err := m.Owners.Cluster.Send(ctx, ownership.AnyBroker, &kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
+		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "kcoord-check", Partitions: []int32{math.MaxInt32}}},
+	}}})
+	if err != nil {
+		return fmt.Errorf("asking whether the broker accepts kcoord's markers: %w", err)
+	}
+	for _, marker := range r.(*kmsg.WriteTxnMarkersResponse).Markers {
+		for _, t := range marker.Topics {
+			if len(t.Partitions) > 0 && t.Partitions[0].ErrorCode == kerr.ClusterAuthorizationFailed.Code {
+				return errors.New("its transactions would never end: grant kcoord's account ClusterAction on the cluster")
+			}
+		}
+	}
+	m.checkedAt.Store(new(time.Now()))
+	return nil
+}
+
 // checkVerification fails unless all brokers accept the records of kcoord's transactions.
 func (m *Mover) checkVerification(ctx context.Context) error {
 	const setting = "transaction.partition.verification.enable"
@@ -99,30 +201,43 @@ func (m *Mover) checkVerification(ctx context.Context) error {
 		return fmt.Errorf("listing the brokers: %w", err)
 	}
 	for _, node := range live {
-		r, err := m.Owners.Cluster.Send(ctx, node, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-			{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)), ConfigNames: []string{setting}},
-		}})
-		if err != nil {
-			return fmt.Errorf("reading %s of broker %d: %w", setting, node, err)
-		}
-		for _, resource := range r.(*kmsg.DescribeConfigsResponse).Resources {
-			if err := kerr.ErrorForCode(resource.ErrorCode); err != nil {
-				return fmt.Errorf("reading %s of broker %d needs DescribeConfigs on the cluster: %w", setting, node, err)
-			}
-			if slices.ContainsFunc(resource.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
-				return c.Name == setting && c.Value != nil && *c.Value != "false"
-			}) {
-				return fmt.Errorf("broker %d would refuse the records of kcoord's transactions: set %s=false on all brokers", node, setting)
-			}
+		if value, err := m.readSetting(ctx, node, setting); err != nil {
+			return err
+		} else if value != "" && value != "false" {
+			return fmt.Errorf("broker %d would refuse the records of kcoord's transactions: set %s=false on all brokers", node, setting)
 		}
 	}
 	return nil
 }
 
+// readSetting returns the value of a broker's setting, or "" if it has none.
+func (m *Mover) readSetting(ctx context.Context, node int32, setting string) (string, error) {
+	r, err := m.Owners.Cluster.Send(ctx, node, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)), ConfigNames: []string{setting}},
+	}})
+	if err != nil {
+		return "", fmt.Errorf("reading %s of broker %d: %w", setting, node, err)
+	}
+	for _, resource := range r.(*kmsg.DescribeConfigsResponse).Resources {
+		if err := kerr.ErrorForCode(resource.ErrorCode); err != nil {
+			return "", fmt.Errorf("reading %s of broker %d needs DescribeConfigs on the cluster: %w", setting, node, err)
+		}
+		for _, c := range resource.Configs {
+			if c.Name == setting && c.Value != nil {
+				return *c.Value, nil
+			}
+		}
+	}
+	return "", nil
+}
+
 // checkGiveBack fails if the broker could not serve the producer.
 func (m *Mover) checkGiveBack(ctx context.Context, id string, f facts) error {
-	if _, err := m.describeAtBroker(ctx, id); err != nil && !errors.Is(err, errMissing) {
-		return err
+	if found, err := m.Owners.Cluster.Locate(ctx, ownership.Txn, []string{id}); err == nil && found[0].ErrorCode == 0 {
+		value, _ := m.readSetting(ctx, found[0].NodeID, "transaction.max.timeout.ms") // otherwise the move finds it out, and is undone
+		if limit, err := strconv.ParseInt(value, 10, 64); err == nil && f.timeout.Milliseconds() > limit {
+			return explain(kerr.InvalidTransactionTimeout, "")
+		}
 	}
 	if f.version < 2 {
 		return nil

@@ -32,6 +32,8 @@ type data struct {
 	Former  txn.Former    `json:"former"`
 	Timeout time.Duration `json:"timeout"`
 	Next    txn.Producer  `json:"next"`
+	// IsDue means that the producer waits for the response that issues Former.Producer.
+	IsDue bool `json:"due,omitempty"`
 }
 
 func next(phase ownership.Phase, d data) ownership.Move {
@@ -57,9 +59,12 @@ func (m *Mover) Step(ctx context.Context, id string, logged ownership.Move) (own
 	}
 	switch logged.Phase {
 	case phaseCheck:
-		d, err := m.prepareTake(ctx, id)
-		if err != nil {
+		d, err := m.prepareTake(ctx, id, d)
+		switch {
+		case err != nil:
 			return done(ownership.Broker, err), ctx.Err()
+		case d.IsDue:
+			return next(phaseAdopt, d), nil
 		}
 		return next(phaseFence, d), nil
 	case phaseFence:
@@ -71,7 +76,7 @@ func (m *Mover) Step(ctx context.Context, id string, logged ownership.Move) (own
 	case phaseAdopt:
 		return done(ownership.Kcoord, nil), m.apply(txn.Adopt{TransactionalID: id, Former: d.Former, Timeout: d.Timeout, Fresh: d.Next.ID})
 	case phaseInit:
-		d, err := m.prepareGiveBack(ctx, id)
+		d, err := m.prepareGiveBack(ctx, id, d)
 		if err != nil {
 			return done(ownership.Kcoord, err), ctx.Err()
 		}
@@ -91,12 +96,14 @@ func (m *Mover) apply(req txn.Request) error {
 }
 
 // prepareTake finds out who may continue after the take.
-func (m *Mover) prepareTake(ctx context.Context, id string) (d data, err error) {
+func (m *Mover) prepareTake(ctx context.Context, id string, d data) (_ data, err error) {
 	if d.Next.ID, err = m.Fresh(); err != nil {
 		return d, fmt.Errorf("kcoord cannot coordinate it: %w", err)
 	}
-	if err := sleep(ctx, produceDelay); err != nil {
-		return d, err
+	if !d.IsDue {
+		if err := sleep(ctx, produceDelay); err != nil {
+			return d, err
+		}
 	}
 	f, err := m.describeAtBroker(ctx, id)
 	switch {
@@ -104,6 +111,9 @@ func (m *Mover) prepareTake(ctx context.Context, id string) (d data, err error) 
 		return d, err
 	case f.status.Open():
 		return d, errOpen
+	case d.IsDue:
+		d.Timeout, d.Former.Status = f.timeout, f.status
+		return d, m.checkStillDue(id, ownership.Kcoord, d, f)
 	}
 	d.Timeout, d.Former = f.timeout, txn.Former{Producer: f.producer, Status: f.status, Predecessor: state.NoProducer}
 	if f.producer.Epoch == 0 {
@@ -112,9 +122,10 @@ func (m *Mover) prepareTake(ctx context.Context, id string) (d data, err error) 
 	previous := txn.Producer{ID: f.producer.ID, Epoch: f.producer.Epoch - 1}
 	if f.status == state.Empty {
 		// The previous epoch belongs to a zombie, or to a producer that has lost the response to its InitProducerId. The
-		// broker refuses the first, and repeats its response for the second.
+		// broker refuses the first, and repeats its response for the second. Without an answer the take must go on, because
+		// the request is only harmless while kcoord owns the id.
 		again, err := m.initAtBroker(ctx, id, previous, f.timeout)
-		if errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch) || err == nil && again != f.producer {
+		if errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch) || errors.Is(err, errNoAnswer) || err == nil && again != f.producer {
 			return d, nil
 		} else if err != nil {
 			return d, err
@@ -125,13 +136,20 @@ func (m *Mover) prepareTake(ctx context.Context, id string) (d data, err error) 
 }
 
 // prepareGiveBack gets the producer id at the broker. That also fences the producers from before the id was taken.
-func (m *Mover) prepareGiveBack(ctx context.Context, id string) (d data, err error) {
+func (m *Mover) prepareGiveBack(ctx context.Context, id string, d data) (data, error) {
 	f, err := m.describeOwn(id)
 	switch {
 	case err != nil:
 		return d, err
 	case f.status.Open():
 		return d, errOpen
+	case d.IsDue:
+		if err := m.checkStillDue(id, ownership.Broker, d, f); err != nil {
+			return d, err
+		}
+	}
+	if err := m.checkNoLateInit(ctx, id); err != nil {
+		return d, err
 	}
 	d.Next, err = m.initAtBroker(ctx, id, state.NoProducer, f.timeout)
 	return d, err

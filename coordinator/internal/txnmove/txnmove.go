@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -21,8 +23,16 @@ const (
 	pollInterval = 25 * time.Millisecond
 	// abortDelay is the time that a coordinator may need to abort a transaction after its timeout.
 	abortDelay = 20 * time.Second
-	// cost is the plan of every move.
-	cost = "a running producer aborts one transaction, and continues with a new producer id"
+	// commandWait is how long a command waits for producers, before it leaves their ids waiting.
+	commandWait = 5 * time.Second
+)
+
+// The details of reports.
+const (
+	untilProducer = "its producer starts again, or ends a transaction of version 2"
+	costOfWaiting = "no error, because the id waits until " + untilProducer
+	costOfNow     = "a running producer aborts one transaction, and an exactly-once source task of Connect fails"
+	costOfCancel  = "none, because this only cancels a move that waits"
 )
 
 // Mover moves transactional ids.
@@ -35,18 +45,39 @@ type Mover struct {
 	MaxTimeout func() time.Duration // the current transaction.max.timeout.ms
 	Started    time.Time            // when the node began to serve
 	Log        zerolog.Logger
+
+	checkedAt atomic.Pointer[time.Time] // when checkCluster last succeeded
+	failed    recentIDs                 // whose waiting move has failed
+}
+
+// Command is what an operator asks for.
+type Command struct {
+	To     ownership.Owner
+	DryRun bool
+	// Now does not wait for the producer, which then gets an abortable error.
+	Now bool
 }
 
 func nameOf(id string) ownership.Name { return ownership.Name{Kind: ownership.Txn, ID: id} }
 
-// Move moves ids to an owner, and reports each of them. If ctx ends, no further move begins.
-func (m *Mover) Move(ctx context.Context, ids []string, to ownership.Owner, dryRun bool, report func(movereport.Report)) error {
+// Move moves ids to an owner, and reports each of them. If ctx ends, no further move begins or starts to wait.
+func (m *Mover) Move(ctx context.Context, ids []string, c Command, report func(movereport.Report)) error {
 	if err := m.Owners.Check(); err != nil {
 		return err
 	}
+	m.checkedAt.Store(nil)
 	var mu sync.Mutex
 	var moving sync.WaitGroup
-	verification := sync.OnceValue(func() error { return m.checkVerification(ctx) })
+	var waiting []movereport.Report
+	add := func(r movereport.Report) {
+		mu.Lock()
+		defer mu.Unlock()
+		if r.Status == movereport.Waiting {
+			waiting = append(waiting, r)
+			r.Status = movereport.Running
+		}
+		report(r)
+	}
 	free := make(chan struct{}, movesAtOnce)
 	for _, id := range ids {
 		if free <- struct{}{}; ctx.Err() != nil {
@@ -54,28 +85,45 @@ func (m *Mover) Move(ctx context.Context, ids []string, to ownership.Owner, dryR
 		}
 		moving.Go(func() {
 			defer func() { <-free }()
-			one := move{Mover: m, id: id, to: to, verification: verification, report: func(r movereport.Report) {
-				mu.Lock()
-				defer mu.Unlock()
-				report(r)
-			}}
-			if r := one.run(ctx, dryRun); ctx.Err() == nil {
-				one.report(r)
+			one := move{Mover: m, Command: c, id: id, report: add}
+			if r := one.run(ctx); ctx.Err() == nil {
+				add(r)
 			}
 		})
 	}
 	moving.Wait()
+	return m.awaitProducers(ctx, waiting, c.To, report)
+}
+
+// awaitProducers reports the ids that move within commandWait, and then those that still wait.
+func (m *Mover) awaitProducers(ctx context.Context, waiting []movereport.Report, to ownership.Owner, report func(movereport.Report)) error {
+	for end := time.Now().Add(commandWait); len(waiting) > 0 && time.Now().Before(end); {
+		if err := sleep(ctx, 4*pollInterval); err != nil {
+			return err
+		}
+		waiting = slices.DeleteFunc(waiting, func(r movereport.Report) bool {
+			status, err := m.Owners.Inspect(ctx, nameOf(r.Name))
+			if err != nil || status.Owner != to {
+				return false
+			}
+			r.Status, r.Detail = movereport.Moved, ""
+			report(r)
+			return true
+		})
+	}
+	for _, r := range waiting {
+		report(r)
+	}
 	return ctx.Err()
 }
 
-// move is an operator's request for one id.
+// move is a command for one id.
 type move struct {
 	*Mover
-	id           string
-	to           ownership.Owner
-	verification func() error
-	report       func(movereport.Report)
-	state        string // the latest state at the old owner
+	Command
+	id     string
+	report func(movereport.Report)
+	state  string // the latest state at the old owner
 }
 
 // facts describe an id at its owner.
@@ -91,40 +139,85 @@ func (v *move) result(status movereport.Status, detail string) movereport.Report
 	return movereport.Report{Name: v.id, Status: status, Detail: detail, State: v.state}
 }
 
-func (v *move) run(ctx context.Context, dryRun bool) movereport.Report {
-	answer, err := v.Owners.Owner(ctx, ownership.Question{Name: nameOf(v.id), NoWait: true})
+func (v *move) refusal(err error) movereport.Report { return v.result(movereport.Refused, err.Error()) }
+
+func (v *move) run(ctx context.Context) movereport.Report {
+	cancels, err := v.cancelOpposite()
+	if err != nil {
+		return v.refusal(err)
+	}
+	answer, err := v.Owners.Owner(ctx, ownership.Question{Name: nameOf(v.id)})
 	switch {
+	case errors.Is(err, ownership.ErrHeld):
+		return v.refusal(ownership.ErrMoving)
 	case err != nil:
-		return v.result(movereport.Refused, err.Error())
-	case answer.Owner == ownership.Nobody:
-		return v.result(movereport.Refused, ownership.ErrMoving.Error())
-	case answer.Owner == v.to:
+		return v.refusal(err)
+	case answer.Owner == v.To && cancels && v.DryRun:
+		return v.result(movereport.Planned, costOfCancel)
+	case answer.Owner == v.To && cancels:
+		return v.result(movereport.Unchanged, "its waiting move is cancelled")
+	case answer.Owner == v.To:
 		return v.result(movereport.Unchanged, "")
 	}
 	f, err := v.describe(ctx)
 	if err == nil {
 		err = v.check(ctx, f)
 	}
+	if err == nil && v.To == ownership.Kcoord {
+		err = v.checkNoBypass(f)
+	}
 	switch {
 	case err != nil:
-		return v.result(movereport.Refused, err.Error())
-	case dryRun:
-		return v.result(movereport.Planned, cost)
+		return v.refusal(err)
+	case v.DryRun && v.Now:
+		return v.result(movereport.Planned, costOfNow)
+	case v.DryRun:
+		return v.result(movereport.Planned, costOfWaiting)
+	case v.Now:
+		return v.runNow(ctx, f)
 	}
+	v.failed.until.Delete(v.id)
+	if _, err := v.note(txn.NoteMove{TransactionalID: v.id, WaitsFor: &v.To}); err != nil {
+		return v.refusal(err)
+	}
+	return v.result(movereport.Waiting, "waiting until "+untilProducer)
+}
+
+// cancelOpposite cancels a waiting move to the other owner, and reports whether there was one.
+func (v *move) cancelOpposite() (bool, error) {
+	notes, err := v.note(txn.NoteMove{TransactionalID: v.id})
+	switch {
+	case errors.Is(err, errUnreadable): // such an id cannot move
+		return false, nil
+	case err != nil, notes.WaitsFor == ownership.Nobody, notes.WaitsFor == v.To:
+		return false, err
+	case !v.DryRun:
+		_, err = v.note(txn.NoteMove{TransactionalID: v.id, WaitsFor: new(ownership.Nobody)})
+	}
+	return true, err
+}
+
+// runNow moves the id after its open transaction.
+func (v *move) runNow(ctx context.Context, f facts) movereport.Report {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout+abortDelay)
 	defer cancel()
 	for {
 		if err := v.drain(ctx); err != nil {
-			return v.result(movereport.Refused, err.Error())
+			return v.refusal(err)
 		}
-		if r := v.moveDrained(ctx); r.Detail != errOpen.Error() {
+		began := time.Now()
+		if err := v.drive(ctx, data{}); err == nil {
+			r := v.result(movereport.Moved, "")
+			r.Held = time.Since(began)
 			return r
+		} else if err.Error() != errOpen.Error() {
+			return v.refusal(err)
 		}
 	}
 }
 
 func (v *move) describe(ctx context.Context) (f facts, err error) {
-	if v.to == ownership.Kcoord {
+	if v.To == ownership.Kcoord {
 		f, err = v.describeAtBroker(ctx, v.id)
 	} else {
 		f, err = v.describeOwn(v.id)
@@ -137,18 +230,38 @@ func (v *move) describe(ctx context.Context) (f facts, err error) {
 
 // check returns the reason why a move is not safe.
 func (v *move) check(ctx context.Context, f facts) error {
-	if v.to == ownership.Broker {
+	if err := v.checkWrite(ctx, v.id); err != nil {
+		return err
+	}
+	if v.To == ownership.Broker {
+		if err := v.checkNoLateInit(ctx, v.id); err != nil {
+			return err
+		}
 		return v.checkGiveBack(ctx, v.id, f)
 	}
 	if f.timeout > v.MaxTimeout() {
 		return fmt.Errorf("its transaction timeout of %v is above kcoord's: raise transaction.max.timeout.ms", f.timeout)
 	}
-	if err := v.verification(); err != nil {
+	notes, err := v.note(txn.NoteMove{TransactionalID: v.id})
+	if err != nil {
 		return err
 	}
-	passed, err := ask[time.Time](v.Mover, txn.LastPassed{TransactionalID: v.id})
+	if time.Since(notes.HiddenAt) < f.timeout+abortDelay {
+		return errors.New("its producer has lately written to a topic that kcoord could not look up: grant kcoord's account Describe on all topics")
+	}
+	return v.checkCluster(ctx)
+}
+
+// checkNoBypass fails if the broker's current producer does not pass through kcoord.
+func (v *move) checkNoBypass(f facts) error {
+	notes, err := v.note(txn.NoteMove{TransactionalID: v.id})
+	oldest := f.producer.Epoch
+	if f.status != state.Ongoing { // in transaction version 2, the end of a transaction raises the epoch
+		oldest--
+	}
+	hasPassed := notes.Passed.ID == f.producer.ID && notes.Passed.Epoch >= oldest
 	// The shard forgets an idle id, so only an open or recent transaction proves a bypass.
-	if err == nil && passed.IsZero() && f.started.After(v.Started) && (f.status.Open() || time.Since(f.started) < 10*time.Second) {
+	if err == nil && !hasPassed && f.started.After(v.Started) && (f.status.Open() || time.Since(f.started) < 10*time.Second) {
 		return errors.New("its producer bypasses kcoord, and would be fenced: point it at kcoord")
 	}
 	return err
@@ -176,42 +289,29 @@ func (v *move) drain(ctx context.Context) error {
 	}
 }
 
-// moveDrained logs the move, and waits for its end.
-func (v *move) moveDrained(ctx context.Context) movereport.Report {
-	first := ownership.Move{To: v.to, Phase: phaseCheck}
-	if v.to == ownership.Broker {
+// errInterrupted means that a move may still be running.
+var errInterrupted = errors.New("the move was interrupted, and kcoord will finish or undo it")
+
+// drive logs the move, and waits for its end. It returns nil if the id has moved.
+func (v *move) drive(ctx context.Context, d data) error {
+	first := next(phaseCheck, d)
+	if first.To = v.To; v.To == ownership.Broker {
 		first.Phase = phaseInit
 	}
-	began := time.Now()
 	last, err := v.Owners.Move(ctx, nameOf(v.id), first, func(m ownership.Move, _ error) {
 		if m.Phase == first.Phase {
-			v.Log.Info().Str("transactionalId", v.id).Stringer("to", v.to).Msg("moving a transactional id")
+			v.Log.Info().Str("transactionalId", v.id).Stringer("to", v.To).Msg("moving a transactional id")
 		}
 	})
 	switch {
 	case errors.Is(err, ownership.ErrMoving), errors.Is(err, ownership.ErrWrongOwner):
-		return v.result(movereport.Refused, err.Error())
+		return err
 	case err != nil:
-		return v.result(movereport.Refused, fmt.Sprintf("the move was interrupted, and kcoord will finish or undo it: %v", err))
-	case last.Serves != v.to:
-		return v.result(movereport.Refused, last.Problem)
+		return fmt.Errorf("%w: %w", errInterrupted, err)
+	case last.Serves != v.To:
+		return errors.New(last.Problem)
 	}
-	r := v.result(movereport.Moved, "")
-	r.Held = time.Since(began)
-	return r
-}
-
-// ExpireHandovers deletes the records about former producers that are as old as an expired id.
-func (m *Mover) ExpireHandovers() {
-	var ids []string
-	_ = m.Owners.EachRecord(ownership.Txn, func(id, label string) { // the next round tries again
-		if label == ownership.Handover {
-			ids = append(ids, id)
-		}
-	})
-	for _, id := range ids {
-		_, _ = m.Txn(txn.ExpireHandover{TransactionalID: id})
-	}
+	return nil
 }
 
 func ask[T any](m *Mover, req txn.Request) (T, error) {

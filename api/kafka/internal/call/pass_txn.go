@@ -20,6 +20,9 @@ func (k *Call) AwaitTxn(req txn.Request) (txn.Response, error) {
 // place of the broker: the result passage then says how.
 func (k *Call) PassProducer(pass txn.Pass, forward func() (kmsg.Response, error)) (p Part, passage txn.Passage, isPassed bool) {
 	p, isPassed = k.Pass(OfTxn(pass.TransactionalID), func() (kmsg.Response, error) {
+		if !k.May(access.TxnWrite, pass.TransactionalID) { // a Pass changes the state of moves
+			return nil, access.TxnWrite.Denial()
+		}
 		resp, err := k.AwaitTxn(pass)
 		var ok bool
 		switch passage, ok = resp.(txn.Passage); {
@@ -27,8 +30,6 @@ func (k *Call) PassProducer(pass txn.Pass, forward func() (kmsg.Response, error)
 			return nil, coordinator.ErrNotCoordinator
 		case !passage.IsAnswered:
 			return forward()
-		case !k.May(access.TxnWrite, pass.TransactionalID):
-			return nil, access.TxnWrite.Denial()
 		}
 		return nil, nil
 	})

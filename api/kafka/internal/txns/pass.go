@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -14,9 +15,19 @@ import (
 func passThrough(k *call.Call, local txn.Request, req kmsg.Request, respond call.ResponseFunc) bool {
 	pass := txn.PassOf(local)
 	p, passage, isPassed := k.PassProducer(pass, func() (kmsg.Response, error) { return k.Forward(req) })
-	if passage.AwaitsUse && isAccepted(p.Resp) {
+	id, epoch, isAccepted := producerIn(p.Resp)
+	if passage.AwaitsUse && isAccepted {
 		pass.Action = txn.ActUsed
 		_, _ = k.AwaitTxn(pass) // after a failure, the next transaction reports it
+	}
+	if passage.AwaitsMove && isAccepted && *id >= 0 {
+		pass.Action, pass.Issued = txn.ActMove, txn.Producer{ID: txn.ProducerID(*id), Epoch: txn.Epoch(*epoch)}
+		resp, _ := k.AwaitTxn(pass)
+		if moved, _ := resp.(txn.Passage); moved.IsAnswered && moved.Code == 0 {
+			*id, *epoch = int64(moved.Next.ID), int16(moved.Next.Epoch)
+		} else {
+			p = call.Part{Err: coordinator.ErrNotCoordinator} // the id may have moved, so the client must ask again
+		}
 	}
 	switch {
 	case !isPassed:
@@ -32,15 +43,16 @@ func passThrough(k *call.Call, local txn.Request, req kmsg.Request, respond call
 	return true
 }
 
-// isAccepted reports whether the broker has accepted an InitProducerId or an EndTxn.
-func isAccepted(resp any) bool {
+// producerIn returns the fields for the producer in the broker's response, if it has accepted an InitProducerId or an
+// EndTxn.
+func producerIn(resp any) (id *int64, epoch *int16, isAccepted bool) {
 	switch r := resp.(type) {
 	case *kmsg.InitProducerIDResponse:
-		return r.ErrorCode == 0
+		return &r.ProducerID, &r.ProducerEpoch, r.ErrorCode == 0
 	case *kmsg.EndTxnResponse:
-		return r.ErrorCode == 0
+		return &r.ProducerID, &r.ProducerEpoch, r.ErrorCode == 0
 	}
-	return false
+	return nil, nil, false
 }
 
 // passPartitions is passThrough for a client's AddPartitionsToTxn. The argument all has its only transaction.

@@ -33,7 +33,7 @@ func (Groups) row(r *adminpb.MoveReport) []string {
 }
 
 // Txns is the Kind of kcoord txns.
-type Txns struct{}
+type Txns struct{ now bool }
 
 func (Txns) noun() string { return "transactional id" }
 
@@ -45,8 +45,8 @@ func (Txns) list(ctx context.Context, api cli.API, pattern string) (names []stri
 	return names, resp.GetBrokerUnknown(), err
 }
 
-func (Txns) request(to string, names []string) *adminpb.MovesRequest {
-	return &adminpb.MovesRequest{To: to, TransactionalIds: names}
+func (t Txns) request(to string, names []string) *adminpb.MovesRequest {
+	return &adminpb.MovesRequest{To: to, TransactionalIds: names, Now: t.now}
 }
 
 func (Txns) columns() []string { return []string{"TRANSACTIONAL-ID", "STATE"} }

@@ -65,6 +65,28 @@ func (g *GiveBack[K]) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return (&move{Flags: g.Flags, admin: a, kind: *new(K), to: admin.OwnerBroker, owner: "the broker"}).run(ctx)
 }
 
+// TxnFlags are the arguments of the commands that move transactional ids.
+type TxnFlags struct {
+	Flags
+	Now bool `help:"Do not wait for the producers. Each running one aborts a transaction, and exactly-once source tasks of Connect fail."`
+}
+
+// TakeTxns is Take for transactional ids.
+type TakeTxns struct{ TxnFlags }
+
+// Run prints the plan and applies it.
+func (t *TakeTxns) Run(ctx context.Context, a *cli.AdminFlags) error {
+	return (&move{Flags: t.Flags, admin: a, kind: Txns{t.Now}, to: admin.OwnerKcoord, owner: "kcoord"}).run(ctx)
+}
+
+// GiveBackTxns is GiveBack for transactional ids.
+type GiveBackTxns struct{ TxnFlags }
+
+// Run prints the plan and applies it.
+func (g *GiveBackTxns) Run(ctx context.Context, a *cli.AdminFlags) error {
+	return (&move{Flags: g.Flags, admin: a, kind: Txns{g.Now}, to: admin.OwnerBroker, owner: "the broker"}).run(ctx)
+}
+
 // move is one run of a command.
 type move struct {
 	Flags
@@ -152,7 +174,11 @@ func (m *move) apply(ctx context.Context, api cli.API, names []string) ([]*admin
 		return nil, err
 	}
 	moved := len(withStatus(results, coordinator.MoveDone))
-	printErr := m.admin.PrintNote(fmt.Sprintf("Moved %s to %s.", m.count(moved), m.owner))
+	summary := fmt.Sprintf("Moved %s to %s.", m.count(moved), m.owner)
+	if waiting := len(withStatus(results, coordinator.MoveWaiting)); waiting > 0 {
+		summary += fmt.Sprintf(" Still waiting: %s, which kcoord txns list shows. If a producer has stopped, or survives an abortable error, add --now.", m.count(waiting))
+	}
+	printErr := m.admin.PrintNote(summary)
 	if m.admin.IsData() {
 		printErr = m.admin.PrintData(&adminpb.MovesResponse{Moves: results})
 	}

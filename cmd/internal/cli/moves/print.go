@@ -57,6 +57,8 @@ func (m *move) formatReport(r *adminpb.MoveReport) string {
 		text = fmt.Sprintf("moved, requests waited %s", time.Duration(r.GetHeldMs())*time.Millisecond)
 	case has(r, coordinator.MoveDone):
 		text = "moved"
+	case has(r, coordinator.MoveUnchanged) && text != "":
+		text = "stays at " + m.owner + ": " + text
 	case has(r, coordinator.MoveUnchanged):
 		text = "already at " + m.owner
 	case has(r, coordinator.MoveRefused):

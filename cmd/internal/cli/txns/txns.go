@@ -18,15 +18,15 @@ import (
 type Command struct {
 	cli.AdminFlags
 
-	List        listCommand                `cmd:"" help:"List transactional ids and their owners."`
-	Describe    describeCommand            `cmd:"" help:"Show the producer, partitions and timeout of transactions, and what they wait for."`
-	Take        moves.Take[moves.Txns]     `cmd:"" help:"Move transactional ids from the broker to kcoord, between two transactions."`
-	GiveBack    moves.GiveBack[moves.Txns] `cmd:"" help:"Move transactional ids from kcoord to the broker, between two transactions."`
-	Abort       abortCommand               `cmd:"" help:"Abort an open or hanging transaction."`
-	Commit      commitCommand              `cmd:"" help:"Commit a hanging transaction that a restore has left in doubt."`
-	FindHanging findHangingCommand         `cmd:"" help:"Find open transactions in partitions that no coordinator will end."`
-	Quarantined quarantinedCommand         `cmd:"" help:"List transactional ids with a record that cannot be read."`
-	Explain     explainCommand             `cmd:"" help:"Show which client fenced a producer, when and why."`
+	List        listCommand        `cmd:"" help:"List transactional ids and their owners."`
+	Describe    describeCommand    `cmd:"" help:"Show the producer, partitions and timeout of transactions, and what they wait for."`
+	Take        moves.TakeTxns     `cmd:"" help:"Move transactional ids from the broker to kcoord, as soon as their producers can follow without an error."`
+	GiveBack    moves.GiveBackTxns `cmd:"" help:"Move transactional ids from kcoord to the broker, as soon as their producers can follow without an error."`
+	Abort       abortCommand       `cmd:"" help:"Abort an open or hanging transaction."`
+	Commit      commitCommand      `cmd:"" help:"Commit a hanging transaction that a restore has left in doubt."`
+	FindHanging findHangingCommand `cmd:"" help:"Find open transactions in partitions that no coordinator will end."`
+	Quarantined quarantinedCommand `cmd:"" help:"List transactional ids with a record that cannot be read."`
+	Explain     explainCommand     `cmd:"" help:"Show which client fenced a producer, when and why."`
 }
 
 type listCommand struct {
@@ -58,8 +58,22 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		})
 		t := table.New("TRANSACTIONAL-ID", "STATE", ">PRODUCER-ID", "OWNER")
 		for _, x := range all {
-			t.Row(x.GetTransactionalId(), x.GetState(), strconv.FormatInt(x.GetProducerId(), 10), cli.FormatOwner(x.GetOwner(), x.GetMovingTo()))
+			t.Row(x.GetTransactionalId(), x.GetState(), strconv.FormatInt(x.GetProducerId(), 10), formatOwner(x))
 		}
 		return cmp.Or(a.Print(resp, t, "no transactions"), l.WarnOfBroker("transactional ids", resp.GetBrokerUnknown()))
 	})
+}
+
+func formatOwner(x *adminpb.ListedTransaction) string {
+	owner := cli.FormatOwner(x.GetOwner(), x.GetMovingTo())
+	if x.GetMovingTo() != "" {
+		return owner
+	}
+	if x.GetWaitingFor() != "" {
+		owner += ", waiting to move to " + x.GetWaitingFor()
+	}
+	if x.GetNeedsKcoord() {
+		owner += ", producer needs kcoord"
+	}
+	return owner
 }

@@ -1,0 +1,131 @@
+package txnmove
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+const (
+	// dueWait limits how long a producer's response waits for the checks of a move, and then for the move.
+	dueWait = 3 * time.Second
+	// markerPoll is short, because a producer waits.
+	markerPoll = 5 * time.Millisecond
+	// retryAfter is the pause after a waiting move has failed, so that it does not slow down each transaction.
+	retryAfter = 10 * time.Second
+)
+
+var errNotDue = errors.New("the move was cancelled, or another producer has started")
+
+// MoveIfDue makes a move that waits. The old owner has accepted a request that named the producer asked, and has issued
+// another one. MoveIfDue returns the producer for the response: that of the new owner, or the issued one if the id stays.
+// After an error the client must repeat its request.
+func (m *Mover) MoveIfDue(id string, to ownership.Owner, asked, issued txn.Producer) (txn.Producer, error) {
+	if !m.failed.has(id) {
+		isMoved, err := m.moveDue(id, to, asked, issued)
+		if isMoved {
+			notes, err := m.note(txn.NoteMove{TransactionalID: id, IsTold: to == ownership.Broker})
+			return notes.Next, err
+		}
+		m.failed.add(id)
+		m.Log.Warn().Err(err).Str("transactionalId", id).Stringer("to", to).Msg("a transactional id has not moved yet, and keeps waiting")
+		if errors.Is(err, errInterrupted) {
+			return issued, err
+		}
+	}
+	// A copy of the request may have moved the id.
+	answer, err := m.Owners.Owner(context.Background(), ownership.Question{Name: nameOf(id)})
+	if err == nil && answer.Owner == to {
+		err = ownership.ErrWrongOwner
+	}
+	return issued, err
+}
+
+func (m *Mover) moveDue(id string, to ownership.Owner, asked, issued txn.Producer) (isMoved bool, _ error) {
+	checking, cancel := context.WithTimeout(context.Background(), dueWait)
+	defer cancel()
+	v := move{Mover: m, Command: Command{To: to}, id: id}
+	f, err := v.describe(checking)
+	for err == nil && f.status.Preparing() {
+		if err = sleep(checking, markerPoll); err == nil {
+			f, err = v.describe(checking)
+		}
+	}
+	if err == nil {
+		err = v.check(checking, f)
+	}
+	if err != nil {
+		return false, err
+	}
+	moving, cancel := context.WithTimeout(context.Background(), dueWait)
+	defer cancel()
+	err = v.drive(moving, data{IsDue: true, Former: txn.Former{Producer: issued, Predecessor: asked}})
+	return err == nil, err
+}
+
+// checkStillDue runs while the move holds the id. So a command that cancels the move either stops it, or sees it.
+func (m *Mover) checkStillDue(id string, to ownership.Owner, d data, f facts) error {
+	notes, err := m.note(txn.NoteMove{TransactionalID: id})
+	if err == nil && (notes.WaitsFor != to || f.producer != d.Former.Producer) {
+		return errNotDue
+	}
+	return err
+}
+
+// recentIDs is a set from which ids disappear after retryAfter.
+type recentIDs struct{ until sync.Map }
+
+func (r *recentIDs) add(id string) { r.until.Store(id, time.Now().Add(retryAfter)) }
+
+func (r *recentIDs) has(id string) bool {
+	until, has := r.until.Load(id)
+	return has && time.Now().Before(until.(time.Time))
+}
+
+// AllNotes returns the notes of all ids that have any.
+func (m *Mover) AllNotes() (map[string]txn.MoveNotes, error) {
+	var ids []string
+	err := m.Owners.EachRecord(ownership.Txn, func(id, label string) {
+		if label == ownership.Handover {
+			ids = append(ids, id)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]txn.MoveNotes{}
+	for _, id := range ids {
+		notes, err := m.note(txn.NoteMove{TransactionalID: id})
+		if err != nil && !errors.Is(err, errUnreadable) {
+			return nil, err
+		}
+		all[id] = notes
+	}
+	return all, nil
+}
+
+// ExpireHandovers cancels the moves of ids that have expired, and deletes the records about former producers that are as
+// old as an expired id. After a failure, the next call tries again.
+func (m *Mover) ExpireHandovers() {
+	m.failed.until.Clear()
+	all, _ := m.AllNotes()
+	for id, notes := range all {
+		if notes.WaitsFor != ownership.Nobody {
+			ctx, cancel := context.WithTimeout(context.Background(), dueWait)
+			_, err := (&move{Mover: m, Command: Command{To: notes.WaitsFor}, id: id}).describe(ctx)
+			cancel()
+			if errors.Is(err, errMissing) {
+				_, _ = m.note(txn.NoteMove{TransactionalID: id, WaitsFor: new(ownership.Nobody)})
+			} else if err != nil && !errors.Is(err, errUnreadable) {
+				return
+			}
+		}
+		_, _ = m.Txn(txn.ExpireHandover{TransactionalID: id})
+	}
+}
+
+func (m *Mover) note(r txn.NoteMove) (txn.MoveNotes, error) { return ask[txn.MoveNotes](m, r) }
