@@ -1,9 +1,11 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -28,6 +30,10 @@ type txnBroker struct {
 	verifies string
 	initCode int16
 	started  int64
+
+	markerCode int16
+	inits      int  // the InitProducerIds that have arrived
+	losesInit  bool // the next InitProducerId is delayed, and its connection breaks
 }
 
 func (b *txnBroker) set(change func()) {
@@ -58,7 +64,18 @@ func (b *txnBroker) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Res
 		return &kmsg.DescribeTransactionsResponse{TransactionStates: []kmsg.DescribeTransactionsResponseTransactionState{{
 			TransactionalID: "x", State: b.state, StartTimestamp: b.started, TimeoutMillis: 30_000, ProducerID: int64(b.producer.ID), ProducerEpoch: int16(b.producer.Epoch),
 		}}}, nil
+	case *kmsg.EndTxnRequest:
+		return &kmsg.EndTxnResponse{ErrorCode: cmp.Or(b.initCode, kerr.InvalidProducerIDMapping.Code)}, nil
+	case *kmsg.WriteTxnMarkersRequest:
+		return &kmsg.WriteTxnMarkersResponse{Markers: []kmsg.WriteTxnMarkersResponseMarker{{Topics: []kmsg.WriteTxnMarkersResponseMarkerTopic{{
+			Partitions: []kmsg.WriteTxnMarkersResponseMarkerTopicPartition{{ErrorCode: b.markerCode}},
+		}}}}}, nil
 	case *kmsg.InitProducerIDRequest:
+		if b.losesInit {
+			b.losesInit = false
+			return nil, io.EOF
+		}
+		b.inits++
 		if r.ProducerID >= 0 {
 			return &kmsg.InitProducerIDResponse{ErrorCode: kerr.ProducerFenced.Code}, nil
 		}
@@ -169,11 +186,11 @@ func TestTxnMovesWithCrashes(t *testing.T) {
 		var owners []ownership.Owner
 		for writes, isInterrupted := 0, true; isInterrupted; writes++ {
 			inTxnSite(t, func(s *txnSite) {
-				p, move := brokersProducer, moveTxns((*Node).TakeTxns)
+				p, move := brokersProducer, moveTxns((*Node).TakeTxnsNow)
 				if !isTake {
 					s.move(move)
 					p, _ = s.goOn(p)
-					move = (*Node).GiveBackTxns
+					move = (*Node).GiveBackTxnsNow
 				} else if err := s.owners.RequireLevel(); err != nil {
 					t.Error(err)
 				}
@@ -196,7 +213,7 @@ func TestTakeWaitsForTheTransaction(t *testing.T) {
 		}
 		s.broker.state = "Ongoing"
 		result := make(chan MoveReport)
-		go func() { result <- s.move((*Node).TakeTxns) }()
+		go func() { result <- s.move((*Node).TakeTxnsNow) }()
 		time.Sleep(10 * time.Second)
 		if got := fmt.Sprint(pass(txn.ActAddImplicit).Code, pass(txn.ActCommit).Code, pass(txn.ActAddImplicit).Code); got != "0 0 51" {
 			t.Errorf("a write, the commit and the next write: %s", got)
@@ -212,12 +229,13 @@ func TestUnsafeTakesAreRefused(t *testing.T) {
 	for reason, change := range map[string]func(*txnBroker){
 		"set transaction.partition.verification.enable=false": func(b *txnBroker) { b.verifies = "true" },
 		"grant kcoord's account Write":                        func(b *txnBroker) { b.initCode = kerr.TransactionalIDAuthorizationFailed.Code },
+		"grant kcoord's account ClusterAction":                func(b *txnBroker) { b.markerCode = kerr.ClusterAuthorizationFailed.Code },
 		"bypasses kcoord":                                     func(b *txnBroker) { b.started = time.Now().UnixMilli() + 1 },
 		"its transaction has not ended":                       func(b *txnBroker) { b.state = "Ongoing" },
 	} {
 		inTxnSite(t, func(s *txnSite) {
 			change(s.broker)
-			if r := s.move((*Node).TakeTxns); r.Status != MoveRefused || !strings.Contains(r.Detail, reason) {
+			if r := s.move((*Node).TakeTxnsNow); r.Status != MoveRefused || !strings.Contains(r.Detail, reason) {
 				t.Errorf("%s: %+v", reason, r)
 			}
 			if p, owner := s.goOn(brokersProducer); owner != ownership.Broker || p != brokersProducer {
@@ -235,7 +253,7 @@ func TestCommitToOwnGroupDuringATake(t *testing.T) {
 		r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}}
 		var moving sync.WaitGroup
 		defer moving.Wait()
-		moving.Go(func() { s.move((*Node).TakeTxns) })
+		moving.Go(func() { s.move((*Node).TakeTxnsNow) })
 		time.Sleep(time.Millisecond / 2) // each request to the broker takes a millisecond
 		for {
 			code := firstCode(s.refuseBrokersCommit(r, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: txn.ActAddImplicit}))
@@ -252,7 +270,7 @@ func TestCommitToOwnGroupDuringATake(t *testing.T) {
 // The broker has three partitions, and kcoord has four shards.
 func TestMarkerReachesTheBrokersGroupAfterACrash(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
-		s.move((*Node).TakeTxns)
+		s.move((*Node).TakeTxnsNow)
 		p, _ := s.goOn(brokersProducer)
 		begin := txn.BeginOffsets{Implicit: true, VerifyOffsets: txn.VerifyOffsets{TransactionalID: "x", Producer: p, Group: "g"}}
 		if verdict, failed := txnAsk[txn.WriteVerdict](s.Node, begin); failed || verdict.Code != 0 {
@@ -273,7 +291,7 @@ func TestMarkerReachesTheBrokersGroupAfterACrash(t *testing.T) {
 func TestCommitAfterImplicitOffsetsAtTheBroker(t *testing.T) {
 	for _, isUnanswered := range []bool{false, true} {
 		inTxnSite(t, func(s *txnSite) {
-			s.move((*Node).TakeTxns)
+			s.move((*Node).TakeTxnsNow)
 			p, _ := s.goOn(brokersProducer)
 			begin := txn.BeginOffsets{Implicit: true, VerifyOffsets: txn.VerifyOffsets{TransactionalID: "x", Producer: p, Group: "g"}}
 			if verdict, _ := txnAsk[txn.WriteVerdict](s.Node, begin); verdict.Counted {

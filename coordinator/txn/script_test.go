@@ -310,7 +310,7 @@ func (s *script) adopt() {
 
 func (s *script) pass() {
 	actions := map[string]Action{"init": ActInit, "add": ActAddPartitions, "implicit": ActAddImplicit, "write": ActWrite, "commit": ActCommit, "abort": ActAbort, "used": ActUsed}
-	s.ask(Pass{TransactionalID: s.id(), Producer: s.producer(), Action: actions[s.Options[0]], Version: int16(s.Int("v", 1))})
+	s.ask(Pass{TransactionalID: s.id(), Producer: s.producer(), Action: actions[s.Options[0]], Version: int16(s.Int("v", 1)), IsOffsets: s.Has("offsets")})
 }
 
 // repeat runs the commands in the argument do several times, with a pause after each round. In their arguments, ":" stands

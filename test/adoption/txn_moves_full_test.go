@@ -43,14 +43,14 @@ func TestTxnRoundTripsOfLibraries(t *testing.T) {
 		name, version string
 		start         startCopier
 	}{
-		{"java-2", "2", startJavaCopier}, {"java-1", "1", startJavaCopier}, {"librdkafka", "2", startLibrdkafkaCopier}, {"franz-1", "1", startFranzCopier},
+		{"java-2", "2", startJavaCopier}, {"java-1", "1", startJavaCopier}, {"librdkafka", "1", startLibrdkafkaCopier}, {"franz-1", "1", startFranzCopier},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			settings := rig.Settings{"transaction.version": c.version}
 			maps.Copy(settings, txnsAtBroker)
 			g := startGateway(t, settings)
-			startCopying(t, g.broker, rig.Alone(g.Node), c.start).roundTrips()
+			startCopying(t, g.broker, rig.Alone(g.Node), c.start).roundTrips(c.version)
 		})
 	}
 }
@@ -85,5 +85,5 @@ func TestTxnRoundTripsBehindASidecar(t *testing.T) {
 	broker.Start()
 	sidecar.Start()
 	sidecar.AwaitReady()
-	startCopying(t, broker, rig.Alone(sidecar), startFranzCopier).roundTrips()
+	startCopying(t, broker, rig.Alone(sidecar), startFranzCopier).roundTrips("2")
 }

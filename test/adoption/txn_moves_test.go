@@ -26,7 +26,7 @@ var txnsAtBroker = rig.Settings{"broker.transactional.ids": ".*"}
 
 func TestTxnRoundTrips(t *testing.T) {
 	g := startGateway(t, txnsAtBroker)
-	startCopying(t, g.broker, rig.Alone(g.Node), startFranzCopier).roundTrips()
+	startCopying(t, g.broker, rig.Alone(g.Node), startFranzCopier).roundTrips("2")
 }
 
 // copier is a running exactly-once application. It never creates new clients.
@@ -62,6 +62,7 @@ type copying struct {
 	copier
 	t        *testing.T
 	name     string
+	flags    []string // of the commands that move the id
 	kcoord   *rig.Cluster
 	front    *kgo.Client // through kcoord
 	direct   *kgo.Client
@@ -95,12 +96,16 @@ func startCopying(t *testing.T, broker *rig.Broker, kcoord *rig.Cluster, start s
 }
 
 // roundTrips begins with the id at the broker. Its first transaction has sent the new group there too.
-func (c *copying) roundTrips() {
+func (c *copying) roundTrips(version string) {
+	if version == "1" { // the id would wait for the producer's next start
+		c.flags = []string{"--now"}
+	}
 	c.moveID("take")
 	c.moveGroup("take")
 	c.moveGroup("give-back")
 	c.moveID("give-back")
 
+	c.flags = []string{"--now"}
 	// In the wrong order, the broker's next transaction sends the group back.
 	_, _ = c.kcoord.Leader().Admin("groups", "take", c.name, "--yes") // it may also be refused
 	c.awaitProgress("groups take before txns take")
@@ -131,8 +136,12 @@ func (c *copying) moveGroup(verb string) {
 func (c *copying) move(noun, verb string) {
 	c.t.Helper()
 	c.kcoord.Do(noun+" "+verb, func(leader *rig.Node) error {
-		out, err := leader.Admin(noun, verb, c.name, "--yes")
-		if err != nil {
+		args := []string{noun, verb, c.name, "--yes"}
+		if noun == "txns" {
+			args = append(args, c.flags...)
+		}
+		out, err := leader.Admin(args...)
+		if err != nil || strings.Contains(out, "Still waiting") {
 			c.t.Log(out)
 			return errors.Join(err, errors.New(out))
 		}
@@ -153,11 +162,16 @@ func (c *copying) describe() (d kadm.DescribedTransaction) {
 // moveID moves the id. Afterwards its former producer is a zombie, for kcoord and for the broker.
 func (c *copying) moveID(verb string) {
 	c.t.Helper()
+	c.awaitProgress("the previous move") // so that the epoch is above 0
 	zombie := c.describe()
 	c.move("txns", verb)
 	c.awaitProgress("txns " + verb)
 	if now := c.describe(); now.ProducerID == zombie.ProducerID {
 		c.t.Fatalf("txns %s has kept producer id %d", verb, now.ProducerID)
+	}
+	if c.flags == nil {
+		// The broker still answers a retry of the request that has moved the id. Only the running producer has sent that.
+		zombie.ProducerEpoch--
 	}
 	for where, client := range map[string]*kgo.Client{"kcoord": c.front, "the broker": c.direct} {
 		rig.Retry(c.t, "fencing at "+where, func() error {

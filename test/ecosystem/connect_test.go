@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -24,8 +25,8 @@ func TestConnect(t *testing.T) {
 	const perStep = 500
 	c := startCluster(t, "")
 	c.broker.CreateTopic("lines", 1, 1)
-	_, rest := startWorker(t, c)
-	second, _ := startWorker(t, c)
+	_, rest := startWorker(t, c, nil)
+	second, _ := startWorker(t, c, nil)
 	c.awaitGroup("workers", "connect", 2)
 
 	input, output := filepath.Join(t.TempDir(), "input"), filepath.Join(t.TempDir(), "output")
@@ -62,10 +63,10 @@ func TestConnect(t *testing.T) {
 }
 
 // startWorker starts a worker, and returns it with the URL of its REST API.
-func startWorker(t *testing.T, c *cluster) (*rig.Process, string) {
+func startWorker(t *testing.T, c *cluster, more rig.Settings) (*rig.Process, string) {
 	t.Helper()
 	rest := "http://" + freeport.Address()
-	properties := rig.WriteProperties(t, rig.Settings{
+	settings := rig.Settings{
 		"bootstrap.servers": c.address, "group.id": "workers", "listeners": rest, "exactly.once.source.support": "enabled",
 		"plugin.discovery": "service_load",
 		"key.converter":    "org.apache.kafka.connect.storage.StringConverter",
@@ -77,7 +78,9 @@ func startWorker(t *testing.T, c *cluster) (*rig.Process, string) {
 
 		// The defaults would take minutes to commit offsets and to move tasks.
 		"offset.flush.interval.ms": "1000", "scheduled.rebalance.max.delay.ms": "0", "consumer.session.timeout.ms": "10000",
-	})
+	}
+	maps.Copy(settings, more)
+	properties := rig.WriteProperties(t, settings)
 	return rig.Background(t, "the worker at "+rest,
 		rig.Java(t.Context(), connectJars(t), "org.apache.kafka.connect.cli.ConnectDistributed", properties)), rest
 }

@@ -109,6 +109,7 @@ func (m *Mover) sendInit(ctx context.Context, id string, req *kmsg.InitProducerI
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
+	earlier.IsUntraceable = !earlier.At.IsZero() // this request may have changed the producer
 	_, err = m.note(txn.NoteMove{TransactionalID: id, Init: &earlier})
 	return resp.(*kmsg.InitProducerIDResponse), err
 }

@@ -1,0 +1,64 @@
+package kafka
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
+)
+
+// waitingTxns has only ids of the broker that wait for a take. The take issues the producer 77/0.
+type waitingTxns struct {
+	Transactions
+	passes, moves atomic.Int64
+}
+
+func (w *waitingTxns) Txn(req txn.Request, reply func(txn.Response, error)) {
+	if req.(txn.Pass).Action == txn.ActMove {
+		w.moves.Add(1)
+		reply(txn.Passage{IsAnswered: true, Next: txn.Producer{ID: 77}}, nil)
+		return
+	}
+	w.passes.Add(1)
+	reply(txn.Passage{AwaitsMove: true}, nil)
+}
+
+func newWaitingServer(t *testing.T) (*passServer, *waitingTxns) {
+	w := &waitingTxns{}
+	return newPassServer(t, passOptions{change: func(o *Options) { o.Transactions = w }}), w
+}
+
+func TestOnlyAnAcceptedRequestMovesAnID(t *testing.T) {
+	s, w := newWaitingServer(t)
+	req := &kmsg.InitProducerIDRequest{TransactionalID: new("broker"), TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1}
+	if resp := do[kmsg.Response](s.clientWith(allowing()), 4, req); !hasCode(resp, kerr.TransactionalIDAuthorizationFailed) || w.passes.Load() != 0 {
+		t.Errorf("without the right, the shard has got %d requests, and the client %+v", w.passes.Load(), resp)
+	}
+	s.answer(kmsg.InitProducerID, func(kmsg.Request) kmsg.Response {
+		return &kmsg.InitProducerIDResponse{ErrorCode: kerr.InvalidTransactionTimeout.Code}
+	})
+	if resp := do[kmsg.Response](s.client(), 4, req); !hasCode(resp, kerr.InvalidTransactionTimeout) || w.moves.Load() != 0 {
+		t.Errorf("the broker has refused the request, but there were %d moves: %+v", w.moves.Load(), resp)
+	}
+	if resp := do[*kmsg.InitProducerIDResponse](s.client(), 4, req); resp.ErrorCode != 0 || resp.ProducerID != 77 {
+		t.Errorf("the response lacks kcoord's producer id: %+v", resp)
+	}
+}
+
+func TestBrokersTransactionWritesToATopicThatKcoordCannotSee(t *testing.T) {
+	s, _ := newWaitingServer(t)
+	s.answer(kmsg.Produce, func(kmsg.Request) kmsg.Response { return &kmsg.ProduceResponse{ThrottleMillis: 42} })
+	s.fake.ControlKey(kmsg.Metadata.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		s.fake.KeepControl()
+		r := req.(*kmsg.MetadataRequest)
+		resp := &kmsg.MetadataResponse{Version: r.Version, Topics: []kmsg.MetadataResponseTopic{{Topic: new("hidden"), ErrorCode: kerr.TopicAuthorizationFailed.Code}}}
+		return resp, nil, len(r.Topics) == 1 && r.Topics[0].Topic != nil && *r.Topics[0].Topic == "hidden"
+	})
+	req := produce(new("broker"), records(&kmsg.InitProducerIDResponse{ProducerID: 5}, true), to("hidden", [16]byte{}, 0))
+	if resp := do[*kmsg.ProduceResponse](s.client(), 11, req); resp.ThrottleMillis != 42 {
+		t.Errorf("the response is not the broker's: %+v", resp)
+	}
+}

@@ -1,0 +1,221 @@
+package coordinator
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
+	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+func (s *txnSite) expectMove(move moveTxns, status MoveStatus, detail string) {
+	s.t.Helper()
+	if r := s.move(move); r.Status != status || !strings.Contains(r.Detail, detail) {
+		s.t.Fatalf("got %+v, want %s: %s", r, status, detail)
+	}
+}
+
+func (s *txnSite) expectOwner(want ownership.Owner) {
+	s.t.Helper()
+	if a, err := s.Owner(s.t.Context(), ownership.Question{Name: ownership.Name{Kind: ownership.Txn, ID: "x"}}); err != nil || a.Owner != want {
+		s.t.Fatalf("the owner is %v, and not %v: %v", a.Owner, want, err)
+	}
+}
+
+func (s *txnSite) notes() txn.MoveNotes {
+	all, err := s.TxnMoveNotes()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return all["x"]
+}
+
+func (s *txnSite) restart() {
+	s.crashDuring(func(*Node, context.Context, []string, bool, func(MoveReport)) error { return nil }, 0)
+}
+
+// sendToBroker does what api/kafka does with an InitProducerId or an EndTxn of version 2 that the broker accepts. It
+// returns the producer in the response.
+func (s *txnSite) sendToBroker(action txn.Action, p txn.Producer) (issued txn.Producer) {
+	s.t.Helper()
+	pass := txn.Pass{TransactionalID: "x", Producer: p, Action: action, Version: 2}
+	passage, _ := txnAsk[txn.Passage](s.Node, pass)
+	s.broker.set(func() {
+		s.broker.producer.Epoch++
+		if issued, s.broker.state = s.broker.producer, "CompleteCommit"; action == txn.ActInit {
+			s.broker.state = "Empty"
+		}
+	})
+	if !passage.AwaitsMove {
+		return issued
+	}
+	pass.Action, pass.Issued = txn.ActMove, issued
+	passage, failed := txnAsk[txn.Passage](s.Node, pass)
+	if failed {
+		s.t.Fatal("the move has failed")
+	}
+	return passage.Next
+}
+
+// commit runs a transaction of version 2 at kcoord, and returns the producer for the next one.
+func (s *txnSite) commit(p txn.Producer) txn.Producer {
+	s.t.Helper()
+	add := txn.AddImplicit{TransactionalID: "x", Producer: p, Topics: []txn.Topic{{Name: "t", Partitions: []int32{0}}}}
+	if r, failed := txnAsk[txn.Result](s.Node, add); failed || r.Code != 0 {
+		s.t.Fatalf("the records of %v: %+v", p, r)
+	}
+	return s.end(p)
+}
+
+func (s *txnSite) end(p txn.Producer) txn.Producer {
+	s.t.Helper()
+	resp, failed := endOf(s.Node, "x", &kmsg.InitProducerIDResponse{ProducerID: int64(p.ID), ProducerEpoch: int16(p.Epoch)}, true)
+	if failed || resp.ErrorCode != 0 {
+		s.t.Fatalf("the commit of %v: %+v", p, resp)
+	}
+	return txn.Producer{ID: txn.ProducerID(resp.ProducerID), Epoch: txn.Epoch(resp.ProducerEpoch)}
+}
+
+// take returns the producer after a take without an error.
+func (s *txnSite) take() txn.Producer {
+	s.t.Helper()
+	s.expectMove((*Node).TakeTxns, MoveWaiting, "")
+	p := s.sendToBroker(txn.ActCommit, brokersProducer)
+	s.expectOwner(ownership.Kcoord)
+	return p
+}
+
+func TestCommitsMoveAnIDWithoutAnError(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		p := s.take()
+		if again := s.end(brokersProducer); again != p || p.ID == brokersProducer.ID || s.broker.inits != 0 {
+			s.t.Errorf("the commit has issued %v, and its retry %v, after %d InitProducerIds", p, again, s.broker.inits)
+		}
+		p = s.commit(p)
+
+		s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")
+		s.restart()
+		time.Sleep(10 * time.Minute)
+		s.expectOwner(ownership.Kcoord)
+		next := s.commit(p)
+		s.expectOwner(ownership.Broker)
+		retry, _ := txnAsk[txn.Passage](s.Node, txn.Pass{TransactionalID: "x", Producer: p, Action: txn.ActCommit, Version: 2})
+		if n := s.notes(); next != s.broker.producer || retry.Next != next || n.NeedsKcoord || n.WaitsFor != ownership.Nobody {
+			s.t.Errorf("the commit has issued %v, and its retry %v; the broker has %v; %+v", next, retry.Next, s.broker.producer, n)
+		}
+	})
+}
+
+func TestAStartMovesAnID(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		s.expectMove((*Node).TakeTxns, MoveWaiting, "")
+		s.restart()
+		time.Sleep(2 * time.Hour) // the broker's id lasts longer than kcoord's would
+		s.expectOwner(ownership.Broker)
+		if passage, _ := txnAsk[txn.Passage](s.Node, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: txn.ActCommit, Version: 1}); passage.AwaitsMove {
+			s.t.Error("an EndTxn of version 1 cannot carry a producer id")
+		}
+		s.commit(s.sendToBroker(txn.ActInit, txnstate.NoProducer))
+
+		s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")
+		refused := initOf("x")
+		refused.TransactionTimeoutMillis = -1
+		txnAsk[*kmsg.InitProducerIDResponse](s.Node, refused)
+		s.expectOwner(ownership.Kcoord)
+		resp, failed := txnAsk[*kmsg.InitProducerIDResponse](s.Node, initOf("x"))
+		if failed || resp.ErrorCode != 0 || resp.ProducerID != int64(s.broker.producer.ID) || resp.ProducerEpoch != int16(s.broker.producer.Epoch) {
+			s.t.Errorf("the broker has %v, and the response is %+v", s.broker.producer, resp)
+		}
+		s.expectOwner(ownership.Broker)
+	})
+}
+
+func TestTheOppositeCommandCancelsAWaitingMove(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		s.expectMove((*Node).TakeTxns, MoveWaiting, "")
+		s.expectMove((*Node).GiveBackTxns, MoveUnchanged, "cancelled")
+		s.sendToBroker(txn.ActCommit, brokersProducer)
+		s.expectOwner(ownership.Broker)
+	})
+}
+
+// The reasons may arise long after the command.
+func TestAnUnsafeMoveKeepsWaiting(t *testing.T) {
+	for name, change := range map[string]func(*txnSite){
+		"verification": func(s *txnSite) { s.broker.verifies = "true" },
+		"hidden topic": func(s *txnSite) {
+			txnAsk[txn.Passage](s.Node, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: txn.ActAddImplicit, HasHiddenTopic: true})
+		},
+	} {
+		inTxnSite(t, func(s *txnSite) {
+			s.expectMove((*Node).TakeTxns, MoveWaiting, "")
+			time.Sleep(time.Minute)
+			change(s)
+			p := s.sendToBroker(txn.ActCommit, brokersProducer)
+			if p != s.broker.producer {
+				s.t.Errorf("%s: the producer has got %v", name, p)
+			}
+			time.Sleep(time.Minute)
+			s.broker.set(func() { s.broker.verifies = "false" })
+			s.sendToBroker(txn.ActCommit, p)
+			s.expectOwner(ownership.Kcoord)
+		})
+	}
+}
+
+func TestAnIdleProducerNeedsKcoordAfterAGiveBack(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		p := s.take()
+		s.expectMove((*Node).GiveBackTxnsNow, MoveDone, "")
+		before := s.notes()
+		if s.goOn(p); !before.NeedsKcoord || s.notes().NeedsKcoord {
+			s.t.Errorf("before its abort: %+v; after it: %+v", before, s.notes())
+		}
+	})
+}
+
+func TestAGiveBackWaitsForALateInit(t *testing.T) {
+	for name, settle := range map[string]func(*txnSite){
+		"it arrives": func(s *txnSite) { s.broker.set(func() { s.broker.producer.Epoch++ }) },
+		"it is lost": func(*txnSite) { time.Sleep(2 * time.Minute) },
+	} {
+		inTxnSite(t, func(s *txnSite) {
+			p := s.take()
+			s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")
+			s.broker.losesInit = true
+			p = s.commit(p)
+			s.restart()
+			p = s.commit(p)
+			s.expectMove((*Node).GiveBackTxnsNow, MoveRefused, "could still fence")
+			time.Sleep(20 * time.Second)
+			settle(s)
+			if p = s.commit(p); p != s.broker.producer {
+				s.t.Errorf("%s: the producer is %v, and the broker has %v", name, p, s.broker.producer)
+			}
+		})
+	}
+}
+
+func TestAGiveBackWaitsForTheLateInitOfATake(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		s.broker.losesInit = true
+		s.expectMove((*Node).TakeTxnsNow, MoveDone, "")
+		s.expectMove((*Node).GiveBackTxnsNow, MoveRefused, "could still fence")
+	})
+}
+
+func TestOnlyTheCurrentProducerDisprovesABypass(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		s.broker.state, s.broker.started = "Ongoing", time.Now().UnixMilli()+1
+		for _, p := range []txn.Producer{txnstate.NoProducer, {ID: brokersProducer.ID, Epoch: brokersProducer.Epoch - 1}, brokersProducer} {
+			s.expectMove((*Node).TakeTxns, MoveRefused, "bypasses kcoord")
+			txnAsk[txn.Passage](s.Node, txn.Pass{TransactionalID: "x", Producer: p, Action: txn.ActInit})
+		}
+		s.expectMove((*Node).TakeTxns, MoveWaiting, "")
+	})
+}
