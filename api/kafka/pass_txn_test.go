@@ -26,17 +26,21 @@ func (w *waitingTxns) Txn(req txn.Request, reply func(txn.Response, error)) {
 	reply(txn.Passage{AwaitsMove: true}, nil)
 }
 
-func newWaitingServer(t *testing.T) (*passServer, *waitingTxns) {
+func newWaitingServer(t *testing.T, authorize bool) (*passServer, *waitingTxns) {
 	w := &waitingTxns{}
-	return newPassServer(t, passOptions{change: func(o *Options) { o.Transactions = w }}), w
+	return newPassServer(t, passOptions{authorize: authorize, change: func(o *Options) { o.Transactions = w }}), w
 }
 
 func TestOnlyAnAcceptedRequestMovesAnID(t *testing.T) {
-	s, w := newWaitingServer(t)
+	s, w := newWaitingServer(t, true)
+	s.answer(kmsg.EndTxn, func(kmsg.Request) kmsg.Response { // the probe for the right
+		return &kmsg.EndTxnResponse{ErrorCode: kerr.TransactionalIDAuthorizationFailed.Code}
+	})
 	req := &kmsg.InitProducerIDRequest{TransactionalID: new("broker"), TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1}
-	if resp := do[kmsg.Response](s.clientWith(allowing()), 4, req); !hasCode(resp, kerr.TransactionalIDAuthorizationFailed) || w.passes.Load() != 0 {
+	if resp := do[kmsg.Response](s.client(), 4, req); !hasCode(resp, kerr.TransactionalIDAuthorizationFailed) || w.passes.Load() != 0 {
 		t.Errorf("without the right, the shard has got %d requests, and the client %+v", w.passes.Load(), resp)
 	}
+	s, w = newWaitingServer(t, false)
 	s.answer(kmsg.InitProducerID, func(kmsg.Request) kmsg.Response {
 		return &kmsg.InitProducerIDResponse{ErrorCode: kerr.InvalidTransactionTimeout.Code}
 	})
@@ -49,7 +53,7 @@ func TestOnlyAnAcceptedRequestMovesAnID(t *testing.T) {
 }
 
 func TestBrokersTransactionWritesToATopicThatKcoordCannotSee(t *testing.T) {
-	s, _ := newWaitingServer(t)
+	s, _ := newWaitingServer(t, false)
 	s.answer(kmsg.Produce, func(kmsg.Request) kmsg.Response { return &kmsg.ProduceResponse{ThrottleMillis: 42} })
 	s.fake.ControlKey(kmsg.Metadata.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		s.fake.KeepControl()
