@@ -91,6 +91,7 @@ func startCoordinatorBehindLink(t *testing.T) (first, second *rig.Broker, link *
 	first, second = brokers[0], brokers[1]
 	controller := first.Settings["controller.quorum.bootstrap.servers"]
 	link = lateproxy.StartAt(t, freeport.Address(), controller)
+	first.Listeners()["CONTROLLER"].Advertised = link.Addr() // the second broker fetches its metadata from there
 	for b, address := range map[*rig.Broker]string{first: controller, second: link.Addr()} {
 		delete(b.Settings, "controller.quorum.bootstrap.servers") // a dynamic quorum would reveal the controller's own address
 		b.Settings["controller.quorum.voters"], b.ClusterID = "1@"+address, "c3RhdGljc3RhdGljc3RhdA"

@@ -3,9 +3,11 @@
 package securitytest
 
 import (
+	"context"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/test/rig"
@@ -17,7 +19,9 @@ func TestTakeNeedsReadOnTheTopics(t *testing.T) {
 	k := sharedCluster()
 	user, topic, group := unique("account"), unique("hidden"), unique("group")
 	k.createTopics(t, 1, topic)
-	rig.Retry(t, "a commit", func() error { return k.Brokers[0].Direct.Commit(group, topic, 100) })
+	await(t, "a commit", func(ctx context.Context) error {
+		return k.admin.CommitAllOffsets(ctx, group, kadm.Offsets{topic: {0: {At: 100, LeaderEpoch: -1}}})
+	})
 	k.Grant(t, user, rig.OnTopic("__consumer_offsets", kmsg.ACLOperationRead), rig.OnGroup(group, kmsg.ACLOperationRead),
 		rig.OnCluster(kmsg.ACLOperationClusterAction), rig.OnCluster(kmsg.ACLOperationIdempotentWrite))
 	n := start(t, k.accountSettings(withOAuth.as(user)))
