@@ -33,8 +33,13 @@ func (o *offsets) apply(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun b
 	req := group.SetOffsets{Group: plan.GetGroup(), Changes: changes, DryRun: dryRun, By: actorOf(ctx), Detail: plan.GetReason()}
 	message := "changed offsets"
 	set, err := askGroup[group.OffsetsSet](context.WithoutCancel(ctx), o.coordinator, req)
-	if isAtBroker(err) && !dryRun && plan.Reason == nil {
-		if err = o.owners.checkImport(ctx, req.Group, changes); err == nil {
+	// An import has read the broker's offsets with its own user, so it also works for a group that is hidden from the account.
+	isUnchecked := isHidden(err)
+	if (isAtBroker(err) || isUnchecked) && !dryRun && plan.Reason == nil {
+		if err = nil; !isUnchecked {
+			err = o.owners.checkImport(ctx, req.Group, changes)
+		}
+		if err == nil {
 			req.IsImport, message = true, "imported a group of the broker"
 			set, err = askGroup[group.OffsetsSet](context.WithoutCancel(ctx), o.coordinator, req)
 		}
@@ -60,7 +65,7 @@ func (o *offsets) apply(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun b
 		return resp, nil
 	}
 	audit.Offsets(o.log, auditCaller(ctx), plan.GetGroup(), changes, message)
-	if req.IsImport || slices.ContainsFunc(changes, func(c group.OffsetChange) bool { return c.New < c.Expected }) {
+	if req.IsImport && !isUnchecked || slices.ContainsFunc(changes, func(c group.OffsetChange) bool { return c.New < c.Expected }) {
 		resp.MirrorProblem = o.owners.awaitMirror(ctx, req.Group)
 	}
 	return resp, nil

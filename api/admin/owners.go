@@ -48,10 +48,23 @@ func (e atBrokerError) GRPCStatus() *status.Status { return status.New(codes.Not
 
 func isAtBroker(err error) bool { return errors.As(err, &atBrokerError{}) }
 
-// nameOwnerError replaces coordinator.ErrAtBroker with an error that has the name.
+// hiddenError means that kcoord does not have a name, and may not ask whether the broker has it.
+type hiddenError struct{ id string }
+
+func (e hiddenError) Error() string {
+	return fmt.Sprintf("kcoord does not have %q, and cannot tell whether the broker has it: %v", e.id, ownership.ErrHidden)
+}
+func (e hiddenError) GRPCStatus() *status.Status { return status.New(codes.NotFound, e.Error()) }
+
+func isHidden(err error) bool { return errors.As(err, &hiddenError{}) }
+
+// nameOwnerError replaces coordinator.ErrAtBroker and ownership.ErrHidden with an error that has the name.
 func nameOwnerError(err error, req interface{ Entity() (string, bool) }, isTxn bool) error {
-	if id, _ := req.Entity(); errors.Is(err, coordinator.ErrAtBroker) {
+	switch id, _ := req.Entity(); {
+	case errors.Is(err, coordinator.ErrAtBroker):
 		return atBrokerError{id, isTxn}
+	case errors.Is(err, ownership.ErrHidden):
+		return hiddenError{id}
 	}
 	return err
 }

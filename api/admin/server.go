@@ -21,7 +21,6 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/lag"
-	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Coordinator serves the requests of the API. It is a *coordinator.Node.
@@ -179,12 +178,10 @@ func askGroup[T any](ctx context.Context, c Coordinator, req group.Request) (T, 
 // coordinatorStatus converts an error of the coordinator to a gRPC status.
 func coordinatorStatus(err error) error {
 	switch {
-	case err == nil, isAtBroker(err):
+	case err == nil, isAtBroker(err), isHidden(err):
 		return err
 	case errors.Is(err, coordinator.ErrAtBroker):
 		return status.Errorf(codes.FailedPrecondition, "%v: send the request through Kafka's protocol, or move the name with kcoord groups take or kcoord txns take", err)
-	case errors.Is(err, ownership.ErrHidden):
-		return status.Error(codes.FailedPrecondition, err.Error())
 	case errors.Is(err, coordinator.ErrLoading), errors.Is(err, coordinator.ErrNotCoordinator):
 		return status.Error(codes.Unavailable, err.Error())
 	default:

@@ -126,7 +126,7 @@ func (c *conn) lookUpHidden(source ownerSource, kind ownership.Kind, questions [
 	var foundAt []int
 	for _, i := range hidden {
 		switch q, f := questions[i], findings[questions[i].ID]; {
-		case f.Err == nil:
+		case f.Err == nil, f.IsDenied() && !c.port.listener.Authorize && !c.port.listener.AuthorizeIfNeeded: // the operator ignores ACLs
 			if q.Recheck, q.Found = false, ownership.Kcoord; f.Has {
 				q.Found = ownership.Broker
 			}

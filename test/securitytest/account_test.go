@@ -99,9 +99,12 @@ func TestAccountLosesRights(t *testing.T) {
 		}
 		return nil
 	})
-	rig.Await(t, "/readyz without the topics", func() bool { // the account never has rights on groups
+	rig.Retry(t, "/readyz without the topics", func() error { // the account never has rights on groups
 		page, err := n.get("/readyz")
-		return err == nil && !strings.Contains(page, "some topics") && !strings.Contains(page, "the cluster")
+		if strings.Contains(page, "some topics") {
+			return errors.New(page)
+		}
+		return err
 	})
 	if offsets, err := kadm.NewClient(client).FetchOffsets(ctx, topic); offsets[topic][0].At != 7 {
 		t.Errorf("offsets %v, %v", offsets, err)

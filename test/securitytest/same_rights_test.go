@@ -29,7 +29,7 @@ func TestSameRightsAsKafka(t *testing.T) {
 	prefix := unique("mixed")
 	names, rights := mixedNames(prefix)
 	topics, n := k.topicsWithIDs(t, names...), k.startGateway(t, plainAccount)
-	for _, at := range []addresses{k.at, n.at} {
+	for _, at := range []addresses{n.at, k.at} { // kcoord would leave the broker's names to the broker
 		createMixedState(t, withPlain.as("admin").connect(t, at), names, topics)
 	}
 	for i, name := range []string{prefix + "-missing", prefix + "-missing-denied", prefix + " invalid", "invalid denied", "__consumer_offsets"} {
@@ -100,7 +100,7 @@ func (p comparison) compare(t *testing.T, reqs ...kmsg.Request) {
 		versions := p.versions[req.Key()]
 		for v := max(versions.MinVersion, firstComparable(req)); v <= min(versions.MaxVersion, req.MaxVersion()); v++ {
 			req.SetVersion(v)
-			want, got := p.fields(t, p.kafka, req), p.fields(t, p.kcoord, req)
+			got, want := p.fields(t, p.kcoord, req), p.fields(t, p.kafka, req) // kcoord must see each name first
 			for _, field := range slices.Sorted(maps.Keys(want)) {
 				if got[field] != want[field] && !ownFields.MatchString(field) {
 					t.Errorf("%s v%d: %s is %q, not %q", kmsg.NameForKey(req.Key()), v, field, got[field], want[field])
