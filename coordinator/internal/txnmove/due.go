@@ -117,10 +117,11 @@ func (m *Mover) ExpireHandovers() {
 		if notes.WaitsFor != ownership.Nobody {
 			ctx, cancel := context.WithTimeout(context.Background(), dueWait)
 			_, err := (&move{Mover: m, Command: Command{To: notes.WaitsFor}, id: id}).describe(ctx)
+			isLate := ctx.Err() != nil
 			cancel()
 			if errors.Is(err, errMissing) {
 				_, _ = m.note(txn.NoteMove{TransactionalID: id, WaitsFor: new(ownership.Nobody)})
-			} else if err != nil && !errors.Is(err, errUnreadable) {
+			} else if isLate { // each further id would wait as long
 				return
 			}
 		}
