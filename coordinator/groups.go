@@ -85,6 +85,9 @@ func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
 		reply(nil, err)
 		return
 	}
+	if n.history.wasRestored {
+		reply = letRejoin(req, reply)
+	}
 	id, _ := req.Entity()
 	s := n.groups[ShardOf(id, len(n.groups))]
 	if why := s.Offer(req, reply); why != nil {

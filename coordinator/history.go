@@ -26,6 +26,8 @@ type comparison struct {
 	froze    chan struct{}   // gets a signal after RetireProducers
 	surveyor marker.Surveyor // nil: the brokers cannot be asked
 
+	wasRestored bool // at this start or an earlier one
+
 	known   atomic.Bool // transactions are served
 	mu      sync.Mutex
 	waiting []func(error)
@@ -84,7 +86,7 @@ func (n *Node) openHistory() error {
 	if r, can := n.o.Backend.(storage.Restorer); can {
 		restored, err := r.Restored()
 		if err == nil && restored {
-			if err = n.RetireProducers("the data folder was restored or recovered"); err == nil {
+			if err = n.beginAfterRestore(); err == nil {
 				err = r.ForgetRestore()
 			}
 		}
@@ -92,6 +94,7 @@ func (n *Node) openHistory() error {
 			return fmt.Errorf("handling a restored log: %w", err)
 		}
 	}
+	n.history.wasRestored = len(n.Versions.Restored()) > 0
 	n.done.Go(n.checkHistory)
 	return nil
 }

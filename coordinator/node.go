@@ -189,7 +189,7 @@ func Open(o Options) (*Node, error) {
 	n.done.Go(func() { n.clock.run(n.stop, n.fire) })
 	n.Versions.Start(n.upgradable())
 	n.groupMover = n.newGroupMover()
-	n.owners.Start(owners.Moves{Groups: n.groupMover, Txns: n.startTxnMover(), NeedsLevel: n.hasBrokerOffsets})
+	n.owners.Start(n.withRestores(owners.Moves{Groups: n.groupMover, Txns: n.startTxnMover(), NeedsLevel: n.hasBrokerOffsets}))
 	n.done.Go(runMirror)
 	n.done.Go(func() { n.keeper.Run(n.stop) })
 	n.RenewProducerIDs()

@@ -19,6 +19,7 @@ func (n *Node) openOwners() {
 // awaitOwner sends a request again that a shard has put off.
 func awaitOwner[Req, Rec, Resp, Eff any](n *Node, s *shard.Shard[Req, Rec, Resp, Eff], name ownership.Name, why error, req Req, reply func(Resp, error)) {
 	var none Resp
+	n.preferIfHeld(name, why)
 	switch err := n.owners.Await(context.Background(), name, why, func() error { return s.Offer(req, reply) }); {
 	case errors.Is(err, ownership.ErrOff):
 		s.Do(req, reply)
@@ -37,6 +38,13 @@ func isOfProduce(req any) bool {
 		return true
 	}
 	return false
+}
+
+// preferIfHeld lets a restored name that is in use overtake the others.
+func (n *Node) preferIfHeld(name ownership.Name, why error) {
+	if errors.Is(why, ownership.ErrHeld) {
+		n.owners.Prefer(name)
+	}
 }
 
 // LeaveToBroker changes Options.BrokerGroups and BrokerTxns. Names that are in use keep their owner.
@@ -87,7 +95,8 @@ func (n *Node) Cluster() ownership.Brokers {
 // that.
 type ownedShards struct{ n *Node }
 
-func (o ownedShards) Offer(name ownership.Name, req ownership.Request, reply func(any, error)) error {
+func (o ownedShards) Offer(name ownership.Name, req ownership.Request, reply func(any, error)) (why error) {
+	defer func() { o.n.preferIfHeld(name, why) }()
 	if name.Kind == ownership.Txn {
 		return o.n.txns[ShardOf(name.ID, len(o.n.txns))].Offer(req, func(resp txn.Response, err error) { reply(resp, err) })
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,8 +27,8 @@ import (
 //	offsets GROUP TOPIC P=OFFSET…     commit offsets
 //	member GROUP TOPIC                join a consumer to the group, until the script ends or calls leave
 //	leave                             stop the latest of these consumers
-//	broker [CLUSTER]                  start a broker with its own coordinator at $BROKER. It advertises $FRONT,
-//	                                  a free port for kcoord
+//	broker [CLUSTER [direct]]         start a broker with its own coordinator at $BROKER. It advertises $FRONT,
+//	                                  a free port for kcoord, or with "direct" its own address
 //	hide-days                         replace each LAG-TIME of several days in stdout with "days"
 
 var lagDays = regexp.MustCompile(`(?m)\d+d\d\dh$`)
@@ -141,7 +142,9 @@ func startBroker(ts *testscript.TestScript, _ bool, args []string) {
 		l, err := net.Listen(network, "127.0.0.1:0")
 		if err == nil {
 			ts.Setenv("BROKER", l.Addr().String())
-			l = advertisedListener{l, front}
+			if !slices.Contains(args, "direct") {
+				l = advertisedListener{l, front}
+			}
 		}
 		return l, err
 	}))

@@ -3,6 +3,9 @@ package group
 import (
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group/classic"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
@@ -43,9 +46,42 @@ func (m *Machine) Admit(now time.Time, req Request) (err error) {
 // handleOwnership handles a request of package ownership. Another request can call it with an ownership.Log, to log a
 // phase of a move in the same step as its own records.
 func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Response {
+	if _, is := r.(ownership.Restore); is {
+		return m.forgetMembers(e, out)
+	}
 	resp := e.own.Handle(m.now, e.exists(), r, func(key, value []byte) { out.Record(private(key, value)) })
 	m.resize(e, m.hard.Group(e.id))
 	return resp
+}
+
+// forgetMembers handles an ownership.Restore. The members of a restored log may be long gone, or have other ids and epochs
+// by now. In an empty group, the living ones join again at once, and no former member can commit.
+func (m *Machine) forgetMembers(e *entry, out *output) (committed time.Time) {
+	hard := m.hard.Group(e.id)
+	if hard == nil || e.members == nil {
+		return committed
+	}
+	if !e.members.Empty() {
+		leave := &kmsg.LeaveGroupRequest{Group: e.id}
+		for _, mb := range e.members.Observe().Members {
+			leave.Members = append(leave.Members, kmsg.LeaveGroupRequestMember{MemberID: mb.MemberID, Reason: new("kcoord was restored")})
+		}
+		e.members.Leave(Leave{leave})
+	} else if e.classic() != nil && hard.Classic() != nil {
+		written := *hard.Classic()
+		written.Since = m.now
+		out.Record(state.Record{Kind: state.KindGroup, Group: e.id, Classic: &written})
+		m.close(e)
+		e.members = &classicMembers{classic.Load(&m.step, e.id, &written), &m.step}
+	}
+	m.end(e, out)
+	m.remember(e, nil, out)
+	hard.EachOffset(func(_ string, _ int32, o state.Offset) {
+		if o.Committed.After(committed) {
+			committed = o.Committed
+		}
+	})
+	return committed
 }
 
 // private returns a private record. A nil value makes it a tombstone.

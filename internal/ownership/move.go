@@ -2,6 +2,7 @@ package ownership
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"time"
 )
@@ -11,6 +12,9 @@ type Phase string
 
 // Done is the phase that ends a move, whether it was finished or undone. It is never stored.
 const Done Phase = "done"
+
+// Restored is the only phase of a name from a restored log. It holds the name until it is compared with the broker.
+const Restored Phase = "restored"
 
 // Move is the record of an unfinished move. It is stored as JSON.
 type Move struct {
@@ -31,6 +35,18 @@ type Move struct {
 	// IsResumed is true if an earlier start or leader logged this phase.
 	IsResumed bool `json:"-"`
 }
+
+// Record returns the key and the value of the record that logs the move for a name.
+func (m Move) Record(id string) (key, value []byte) {
+	value, _ = json.Marshal(m) // cannot fail for these types
+	return keyOf(MovePrefix, id), value
+}
+
+// Restore removes the members of a restored group, and restarts its retention time. Only the machine of groups handles it.
+// The response is the time.Time of the group's latest commit, which is zero if it has no offsets.
+type Restore struct{ Name }
+
+func (Restore) isOwnership() {}
 
 // Moving is a name with its unfinished move.
 type Moving struct {

@@ -166,7 +166,8 @@ func TestConsumerGroupsInBackup(t *testing.T) {
 	expectRefusedData(t, n)
 	n.Executable = ""
 	n.Start()
-	c.Do("a heartbeat after the restore", m.heartbeat)
+	m.epoch = 0 // a restore removes the members
+	c.Do("a member to join after the restore", m.heartbeat)
 	out, err := n.Admin("downgrade", "--to", "3.9")
 	if err == nil || !strings.Contains(out+err.Error(), "1 consumer group would be deleted, but not the committed offsets: g") {
 		t.Fatalf("an unforced downgrade: %v: %s", err, out)

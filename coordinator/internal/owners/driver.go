@@ -5,8 +5,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/internal/ownership"
 )
@@ -14,6 +18,9 @@ import (
 const (
 	firstBackoff = 20 * time.Millisecond
 	maxBackoff   = time.Second
+	// A restore can log a move for a great many names. The driver works on restoredAtOnce of them, and on those in use. A
+	// restored name whose phase fails makes room for another one, unless at most maxFailing moves are running.
+	restoredAtOnce, maxFailing = 64, 32
 )
 
 // Moves are the parts that Start needs.
@@ -28,6 +35,9 @@ type Moves struct {
 type driver struct {
 	moves Moves
 	done  sync.WaitGroup
+
+	hasBacklog  atomic.Bool // moves from before this start may be logged, but not running
+	hasRestored atomic.Bool // one of them had the phase ownership.Restored
 
 	mu      sync.Mutex
 	running map[ownership.Name]*run
@@ -53,10 +63,41 @@ func (d *driver) nextPhase() <-chan struct{} {
 	return d.logged
 }
 
-func (d *driver) isRunning() bool {
+func (d *driver) count() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return len(d.running) > 0
+	return len(d.running)
+}
+
+// Prefer starts the logged move of a name at once if it still waits for its turn. Call it when the move holds a request.
+func (w *Owners) Prefer(name ownership.Name) {
+	if w.driver.hasBacklog.Load() {
+		name.ID = strings.Clone(name.ID)
+		_, _ = w.launch(name, nil, nil) // it fails if the move is running
+	}
+}
+
+// resume drives the logged moves of some names, unless they are running. It returns when the last one has begun.
+func (w *Owners) resume(names []ownership.Name) {
+	slots := make(chan struct{}, restoredAtOnce)
+	for _, name := range names {
+		select {
+		case slots <- struct{}{}:
+		case <-w.ctx.Done():
+			return
+		}
+		free := sync.OnceFunc(func() { <-slots })
+		r, err := w.launch(name, nil, func(m ownership.Move, _ error) {
+			if m.Phase != ownership.Restored {
+				free()
+			}
+		})
+		if err != nil {
+			free()
+			continue
+		}
+		w.driver.done.Go(func() { <-r.ended; free() })
+	}
 }
 
 // Move logs the first phase of a move, and waits for its end. The result has the phase Done. Its field Serves is the new
@@ -85,7 +126,7 @@ func (w *Owners) Move(ctx context.Context, name ownership.Name, first ownership.
 	}
 }
 
-// Moves returns the unfinished moves, sorted by kind and id.
+// Moves returns the running moves, sorted by kind and id.
 func (w *Owners) Moves() (all []ownership.Moving) {
 	w.driver.mu.Lock()
 	defer w.driver.mu.Unlock()
@@ -152,6 +193,10 @@ func (w *Owners) drive(name ownership.Name, first *ownership.Move, progress Prog
 		m.IsResumed = true
 	}
 	log := w.o.Log.With().Stringer("kind", name.Kind).Str("id", name.ID).Stringer("to", m.To).Logger()
+	if m.Phase == ownership.Restored {
+		w.driver.hasRestored.Store(true)
+		log = zerolog.Nop() // most names stay as they are, and their Mover logs the others
+	}
 	if m.IsResumed {
 		log.Info().Str("phase", string(m.Phase)).Msg("resuming an unfinished move")
 	}
@@ -173,6 +218,10 @@ func (w *Owners) drive(name ownership.Name, first *ownership.Move, progress Prog
 			progress(m, err)
 			if pause < maxBackoff && 2*pause >= maxBackoff {
 				log.Warn().Err(err).Str("phase", string(m.Phase)).Msg("a phase of a move keeps failing and is retried")
+			}
+			if m.Phase == ownership.Restored && w.driver.count() > maxFailing {
+				w.sleep(maxBackoff)
+				return m, retriable{err}
 			}
 			if !w.sleep(pause) {
 				return m, retriable{err}

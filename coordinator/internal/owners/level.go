@@ -26,6 +26,7 @@ func (w *Owners) Start(m Moves) {
 	if w.Cluster == nil {
 		return
 	}
+	w.driver.hasBacklog.Store(w.o.Level.IsMoving())
 	w.driver.done.Go(func() {
 		for pause := time.Duration(0); w.sleep(pause); pause = time.Second {
 			if w.Check() == nil {
@@ -43,14 +44,21 @@ func (w *Owners) Start(m Moves) {
 func (w *Owners) resumeOrRemoveLevel() {
 	u := &w.level
 	u.mu.Lock()
-	ever, isNeeded := u.ever, u.active > 0 || time.Now().Before(u.until) || w.driver.isRunning()
+	ever, isNeeded := u.ever, u.active > 0 || time.Now().Before(u.until) || w.driver.count() > 0
 	u.mu.Unlock()
+	var names []ownership.Name
 	var err error
 	for _, kind := range []ownership.Kind{ownership.Txn, ownership.Group} {
 		err = errors.Join(err, w.eachKey(kind, ownership.MovePrefix, func(id, _ string) {
-			isNeeded = true
-			_, _ = w.launch(ownership.Name{Kind: kind, ID: id}, nil, nil)
+			names = append(names, ownership.Name{Kind: kind, ID: id})
 		}))
+	}
+	if len(names) > 0 {
+		w.resume(names)
+		return
+	}
+	if err == nil && w.driver.hasBacklog.Swap(false) && w.driver.hasRestored.Load() {
+		w.o.Log.Info().Str("audit", "restore").Msg("all restored groups and transactional ids have been compared with the broker")
 	}
 	if needs := w.driver.moves.NeedsLevel; isNeeded || err != nil || needs != nil && needs() {
 		return

@@ -55,7 +55,7 @@ func (r *downgradeRestoreCommand) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("Restored the checkpoint.\nStart kcoord again with the data folder %s.\nThen restart transactional producers that are still running.\n", data)
+	fmt.Printf("Restored the checkpoint.\nStart kcoord again with the data folder %s.\n%s", data, cli.AfterStart)
 	if quorum != nil {
 		fmt.Print(cli.RejoinAdvice(quorum.ClusterID))
 	}

@@ -1,0 +1,44 @@
+package mirror
+
+import "slices"
+
+// Unnoted returns the offsets at the broker that differ from those of a restored group, and that are later than its note.
+// The note may be nil.
+func Unnoted(encoded []byte, own, atBroker []Offset) (later []Offset) {
+	n := decodeNote(encoded)
+	isLater := func(o Offset) bool { return !n.covers(o) && !contains(own, o) }
+	if !slices.ContainsFunc(atBroker, isLater) {
+		return nil
+	}
+	for _, o := range atBroker {
+		// The broker's group has changed, so a reset may also have led back to an offset that the note covers.
+		if restored, ok := find(own, o); isLater(o) || ok && o.Offset < restored.Offset {
+			later = append(later, o)
+		}
+	}
+	return later
+}
+
+// Covering returns a note that lets the mirror replace the offsets at the broker. The given note may be nil.
+func Covering(encoded []byte, own, atBroker []Offset) []byte {
+	n := decodeNote(encoded)
+	var copies, left []Offset
+	for _, o := range atBroker {
+		if _, hasOwn := find(own, o); hasOwn || n.covers(o) && !contains(n.left, o) {
+			copies = append(copies, o)
+		} else {
+			left = append(left, o)
+		}
+	}
+	n.copies, n.left = copies, left
+	return n.encode()
+}
+
+// IsVisitor reports whether a member of a consumer group at the broker is the mirror's own.
+func IsVisitor(memberID string) bool { return memberID == visitor }
+
+// IsTurnedOff reports whether the settings turn the mirror off. It is false until the first call of Configure.
+func (m *Mirror) IsTurnedOff() bool {
+	c := m.config.Load()
+	return !c.Enabled && c.Rate > 0
+}

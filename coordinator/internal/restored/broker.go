@@ -1,0 +1,170 @@
+package restored
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/topiclog"
+	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/recordbatch"
+)
+
+// groupAtBroker returns the sorted offsets of a group at the broker, unless the group is in use there.
+func (c *Comparer) groupAtBroker(ctx context.Context, name ownership.Name, own []mirror.Offset) (there []mirror.Offset, isInUse bool, err error) {
+	send, err := c.coordinatorOf(ctx, name)
+	if send == nil {
+		return nil, false, err
+	}
+	// The members come first, because a member that leaves in between has committed before.
+	if isInUse, err = hasMembers(send, name); isInUse || err != nil {
+		return nil, isInUse, err
+	}
+	there, err = fetch(send, name, nil)
+	if err == nil {
+		// The broker silently leaves out the topics that the account may not describe, unless the request names them.
+		if missing := slices.DeleteFunc(slices.Clone(own), func(o mirror.Offset) bool { return offsetIn(there, o) >= 0 }); len(missing) > 0 {
+			_, err = fetch(send, name, missing)
+		}
+	}
+	if errors.Is(err, kerr.UnstableOffsetCommit) {
+		return nil, true, nil
+	}
+	return there, false, err
+}
+
+// hasMembers reports whether a group has members at the broker, or is of a type that only the broker serves.
+func hasMembers(send ownership.SendFunc, name ownership.Name) (bool, error) {
+	classic, err := as[*kmsg.DescribeGroupsResponse](send(&kmsg.DescribeGroupsRequest{Groups: []string{name.ID}}))
+	if err != nil || len(classic.Groups) != 1 {
+		return false, cmp.Or(err, errNoAnswer)
+	}
+	g := classic.Groups[0]
+	if g.ErrorCode != kerr.GroupIDNotFound.Code && (g.ErrorCode != 0 || g.State != "Dead") {
+		return len(g.Members) > 0, kerr.ErrorForCode(g.ErrorCode)
+	}
+	consumer, err := as[*kmsg.ConsumerGroupDescribeResponse](send(&kmsg.ConsumerGroupDescribeRequest{Groups: []string{name.ID}}))
+	if errors.Is(err, ownership.ErrUnsupported) {
+		return false, nil
+	} else if err != nil || len(consumer.Groups) != 1 {
+		return false, cmp.Or(err, errNoAnswer)
+	}
+	switch code := consumer.Groups[0].ErrorCode; code {
+	case kerr.GroupIDNotFound.Code, kerr.UnsupportedVersion.Code: // Kafka 3 announces the API even if it is off
+		return g.ErrorMessage != nil && strings.HasSuffix(*g.ErrorMessage, " is not a classic group."), nil
+	case kerr.TopicAuthorizationFailed.Code: // for a topic in a member's assignment
+		return true, nil
+	default:
+		isClient := func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool { return !mirror.IsVisitor(m.MemberID) }
+		return slices.ContainsFunc(consumer.Groups[0].Members, isClient), kerr.ErrorForCode(code)
+	}
+}
+
+// lastWithNames is the last version of OffsetFetch that has the names of topics.
+const lastWithNames = 9
+
+// fetch returns the broker's offsets for the partitions in a sorted list, or for all if the list is nil.
+func fetch(send ownership.SendFunc, name ownership.Name, only []mirror.Offset) (offsets []mirror.Offset, err error) {
+	req := &kmsg.OffsetFetchRequest{
+		Version: lastWithNames, RequireStable: true, Group: name.ID, Groups: []kmsg.OffsetFetchRequestGroup{{Group: name.ID, MemberEpoch: -1}},
+	}
+	for i, o := range only {
+		if i == 0 || o.Topic != only[i-1].Topic { // one partition shows the right on its topic
+			req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: o.Topic, Partitions: []int32{o.Partition}})
+			req.Groups[0].Topics = append(req.Groups[0].Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: o.Topic, Partitions: []int32{o.Partition}})
+		}
+	}
+	resp, err := as[*kmsg.OffsetFetchResponse](send(req))
+	if err != nil {
+		return nil, err
+	}
+	note := func(code int16) {
+		if code != kerr.GroupIDNotFound.Code && code != kerr.UnknownTopicOrPartition.Code {
+			err = cmp.Or(err, kerr.ErrorForCode(code))
+		}
+	}
+	add := func(topic string, p kmsg.OffsetFetchResponseGroupTopicPartition) {
+		if note(p.ErrorCode); p.ErrorCode == 0 && p.Offset >= 0 {
+			offsets = append(offsets, mirror.Offset{
+				Topic: topic, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: *cmp.Or(p.Metadata, new("")),
+			})
+		}
+	}
+	switch {
+	case req.Version < 8: // one group in each request
+		note(resp.ErrorCode)
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				add(t.Topic, kmsg.OffsetFetchResponseGroupTopicPartition(p))
+			}
+		}
+	case len(resp.Groups) != 1:
+		return nil, errNoAnswer
+	default:
+		note(resp.Groups[0].ErrorCode)
+		for _, t := range resp.Groups[0].Topics {
+			for _, p := range t.Partitions {
+				add(t.Topic, p)
+			}
+		}
+	}
+	slices.SortFunc(offsets, byPartition)
+	return offsets, err
+}
+
+// commitTimes has the time of each group's latest commit in one partition of __consumer_offsets.
+type commitTimes struct {
+	mu      sync.Mutex
+	reader  *topiclog.Reader
+	byGroup map[string]int64 // in Unix milliseconds
+}
+
+var errNoCommit = errors.New("the broker's " + txn.OffsetsTopic + " has no commit of the group")
+
+// latestCommit returns when a group last committed at the broker. All calls together read each record once.
+func (c *Comparer) latestCommit(ctx context.Context, id string) (time.Time, error) {
+	topic, err := topiclog.Open(ctx, c.Owners.Cluster, txn.OffsetsTopic)
+	if err != nil || topic.Partitions == 0 {
+		return time.Time{}, cmp.Or(err, errNoCommit)
+	}
+	partition := c.PartitionOf(id, topic.Partitions)
+	stored, _ := c.commits.LoadOrStore(partition, &commitTimes{reader: topic.Reader(partition), byGroup: map[string]int64{}})
+	t := stored.(*commitTimes)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var scanner recordbatch.Scanner
+	var codec state.Codec
+	err = t.reader.CatchUp(ctx, scanner.Fetches(func(b *recordbatch.Scanned) error {
+		for i := range b.Records {
+			r := &b.Records[i]
+			in, err := b.Txn(r)
+			if err != nil {
+				return err
+			}
+			if rec := codec.Decode(storage.Record{Key: r.Key, Value: r.Value, Txn: in}); rec.Kind == state.KindOffset && !rec.Tombstone {
+				t.byGroup[rec.Group] = max(t.byGroup[rec.Group], rec.Offset.Committed.UnixMilli())
+			}
+		}
+		return nil
+	}))
+	if err != nil {
+		c.commits.CompareAndDelete(partition, t) // the log may have been truncated
+		return time.Time{}, err
+	}
+	at, has := t.byGroup[id]
+	if !has {
+		return time.Time{}, errNoCommit
+	}
+	return time.UnixMilli(at), nil
+}

@@ -1,0 +1,172 @@
+package restored
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/coordinator/internal/owners"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// Options are the parts of the node that a Comparer uses. Its functions wait for their results.
+type Options struct {
+	Owners *owners.Owners
+	Mirror *mirror.Mirror
+	// Group and Txn send a request to the shard of its name, whoever owns the name.
+	Group func(group.Request) (group.Response, error)
+	Txn   func(txn.Request) (txn.Response, error)
+	// AwaitTopics fails while groups have offsets of earlier topics with the names in a request.
+	AwaitTopics func(group.Request) error
+	// PartitionOf returns the partition of a group in a __consumer_offsets with n partitions.
+	PartitionOf func(group string, n int) int32
+	Log         zerolog.Logger
+}
+
+// Comparer carries out the phase ownership.Restored. It is safe for concurrent use.
+type Comparer struct {
+	Options
+
+	hasNames [2]atomic.Pointer[bool] // by kind: see mayHaveNames
+	commits  sync.Map                // by partition of __consumer_offsets: a *commitTimes
+	warnedAt sync.Map                // by message: a time.Time
+}
+
+// Around returns a Mover for the names of a kind. It leaves all other phases to moves.
+func (c *Comparer) Around(kind ownership.Kind, moves ownership.Mover) ownership.Mover {
+	return mover{c, kind, moves}
+}
+
+type mover struct {
+	*Comparer
+	kind  ownership.Kind
+	moves ownership.Mover
+}
+
+// Step implements ownership.Mover.
+func (m mover) Step(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
+	if move.Phase != ownership.Restored {
+		return m.moves.Step(ctx, id, move)
+	}
+	name, compare := ownership.Name{Kind: m.kind, ID: id}, m.compareGroup
+	if m.kind == ownership.Txn {
+		compare = m.compareTxn
+	}
+	owner, err := compare(ctx, name, string(move.Data) == wasMoving)
+	switch {
+	case err == nil || ctx.Err() != nil:
+	case isDenied(err):
+		m.warn(name, err, "a restored group waits, because kcoord's account may no longer read it at the broker: grant the right that kcoord check names; "+
+			"to serve the restored offsets instead, which can skip records, set offsets.mirror.enable=false")
+	default:
+		m.warn(name, err, "a restored "+m.kind.String()+" waits until it can be compared with the broker")
+	}
+	return ownership.Move{Phase: ownership.Done, Serves: owner}, err
+}
+
+func isDenied(err error) bool {
+	return errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) ||
+		errors.Is(err, kerr.TransactionalIDAuthorizationFailed)
+}
+
+// warnEvery is the time between two equal warnings, each of which may stand for many names.
+const warnEvery = time.Minute
+
+func (c *Comparer) warn(name ownership.Name, err error, message string) {
+	if at, ok := c.warnedAt.Load(message); !ok || time.Since(at.(time.Time)) > warnEvery {
+		c.warnedAt.Store(message, time.Now())
+		c.Log.Warn().Err(err).Str("id", name.ID).Msg(message)
+	}
+}
+
+// audit begins the line about a name that is not served as it was restored.
+func (c *Comparer) audit(level zerolog.Level, name ownership.Name) *zerolog.Event {
+	return c.Log.WithLevel(level).Str("audit", "restore").Stringer("kind", name.Kind).Str("id", name.ID)
+}
+
+// uncompared says that the restored log counts for a name, although the broker has not answered.
+func (c *Comparer) uncompared(name ownership.Name, why error) ownership.Owner {
+	c.warn(name, why, "kcoord cannot ask the broker about this restored "+name.Kind.String()+" and maybe others, and serves them as they were restored: run kcoord check")
+	return ownership.Kcoord
+}
+
+var errUnreadable = errors.New("it has records that cannot be read")
+
+var internalTopics = [...]string{ownership.Group: txn.OffsetsTopic, ownership.Txn: "__transaction_state"}
+
+// mayHaveNames returns false if the brokers have never had a name of a kind. A question about a name would make them create
+// their internal topic, which may never succeed. The first answer lasts, because it is later than the restore.
+func (c *Comparer) mayHaveNames(ctx context.Context, kind ownership.Kind) (bool, error) {
+	if known := c.hasNames[kind].Load(); known != nil {
+		return *known, nil
+	}
+	_, live, err := c.Owners.Cluster.Topic(ctx, internalTopics[kind])
+	if live == nil {
+		return false, err
+	}
+	may := !errors.Is(err, kerr.UnknownTopicOrPartition)
+	if !may { // other implementations of Kafka's protocol keep their names elsewhere
+		var list kmsg.Request = kmsg.NewPtrListGroupsRequest()
+		if kind == ownership.Txn {
+			list = kmsg.NewPtrListTransactionsRequest()
+		}
+		all, err := c.Owners.Cluster.Each(ctx, list)
+		if err != nil && !errors.Is(err, ownership.ErrUnsupported) {
+			return false, err
+		}
+		for _, resp := range all {
+			switch resp := resp.(type) {
+			case *kmsg.ListGroupsResponse:
+				may = may || len(resp.Groups) > 0
+			case *kmsg.ListTransactionsResponse:
+				may = may || len(resp.TransactionStates) > 0
+			}
+		}
+	}
+	c.hasNames[kind].Store(&may)
+	return may, nil
+}
+
+// requestTimeout limits each request to a broker. The driver repeats the whole phase.
+const requestTimeout = 10 * time.Second
+
+// coordinatorOf returns the function that reaches a name's coordinator, or nil if the brokers cannot have the name.
+func (c *Comparer) coordinatorOf(ctx context.Context, name ownership.Name) (ownership.SendFunc, error) {
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if may, err := c.mayHaveNames(limited, name.Kind); !may {
+		return nil, err
+	}
+	found, err := c.Owners.Cluster.Locate(limited, name.Kind, []string{name.ID})
+	if err == nil {
+		err = kerr.ErrorForCode(found[0].ErrorCode)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return func(req kmsg.Request) (kmsg.Response, error) {
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		return c.Owners.Cluster.Send(ctx, found[0].NodeID, req)
+	}, nil
+}
+
+// as returns a response with its type. A shard answers with another type if it cannot read the name.
+func as[T any](resp any, err error) (T, error) {
+	typed, ok := resp.(T)
+	if err == nil && !ok {
+		err = errUnreadable
+	}
+	return typed, err
+}
+
+var errNoAnswer = errors.New("the broker's response lacks the name")

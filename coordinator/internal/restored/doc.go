@@ -1,0 +1,25 @@
+// Package restored compares the names of a restored or recovered log with the brokers, before kcoord serves them. Since
+// the log ended, a name may have been given back, and a group's offsets may have been reset.
+//
+// # The mark
+//
+// The first start after a restore logs a move with the phase ownership.Restored for every name, before any shard opens.
+// It replaces unfinished moves, because their phases would act on facts that are out of date. From then on a restored
+// name is a name that is being moved: its requests wait, the mirror leaves it alone, and a crash or a failover resumes
+// the phase. The driver works on a limited number of these names, and on each name that a client asks for.
+//
+// # The comparison
+//
+// The first line that applies decides:
+//
+//	a move had deleted the name, or had not stored it yet          the broker keeps it
+//	the group has members or pending offsets at the broker         the broker keeps it
+//	the broker has offsets that are newer than the log             kcoord continues from them
+//	the broker has the transactional id, and not from a take       the broker keeps it
+//	otherwise                                                      the log counts
+//
+// The mirror's note tells newer offsets from older copies. Without a note, the commit times in the broker's
+// __consumer_offsets do. An offset that the broker lacks stays, because it may have expired there.
+//
+// The phase is safe to repeat: each of its steps leads to the same decision.
+package restored

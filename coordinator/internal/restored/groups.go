@@ -1,0 +1,158 @@
+package restored
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/topiclog"
+)
+
+// The details of the events in the history.
+const (
+	detailInUse = "the broker had the group after a restore"
+	detailNewer = "the broker had newer offsets after a restore"
+)
+
+// compareGroup returns the owner of a restored group. It first brings kcoord's records in line with that.
+func (c *Comparer) compareGroup(ctx context.Context, name ownership.Name, wasMoving bool) (ownership.Owner, error) {
+	own, err := c.readGroup(name)
+	if err != nil || wasMoving && !own.Exists {
+		return ownership.Broker, err
+	}
+	there, isInUse, err := c.groupAtBroker(ctx, name, own.offsets)
+	switch {
+	case errors.Is(err, kerr.InvalidGroupID):
+		return ownership.Kcoord, nil
+	case isDenied(err) && (own.Record == nil && !wasMoving || c.Mirror.IsTurnedOff()):
+		// An account that has never reached the group at the broker cannot have changed it there.
+		return c.uncompared(name, err), nil
+	case err != nil:
+		return ownership.Nobody, err
+	case isInUse:
+		if _, err := c.Group(group.Discard{Group: name.ID, Detail: detailInUse}); err != nil {
+			return ownership.Nobody, err
+		}
+		c.audit(zerolog.InfoLevel, name).Msg("a restored group is in use at the broker, and stays there")
+		return ownership.Broker, nil
+	case len(there) == 0:
+		return ownership.Kcoord, nil
+	}
+	return ownership.Kcoord, c.continueFrom(ctx, name, there)
+}
+
+// ownGroup is a group in kcoord. Its Record is the mirror's note.
+type ownGroup struct {
+	group.Copied
+	offsets []mirror.Offset
+}
+
+func (c *Comparer) readGroup(name ownership.Name) (g ownGroup, err error) {
+	if g.Copied, err = as[group.Copied](c.Group(group.Copy{Group: name.ID, Label: mirror.Label})); g.IsQuarantined {
+		return g, errUnreadable
+	}
+	for _, o := range g.Offsets {
+		g.offsets = append(g.offsets, mirror.Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.New})
+	}
+	return g, err
+}
+
+// continueFrom stores those of the broker's offsets that are newer, and lets the mirror replace all that are not.
+func (c *Comparer) continueFrom(ctx context.Context, name ownership.Name, there []mirror.Offset) error {
+	// The offsets of a deleted topic must be gone first, or they would count, and the new ones might be deleted with them.
+	if err := c.AwaitTopics(group.SetOffsets{Changes: changesTo(there, nil)}); err != nil {
+		return err
+	}
+	own, err := c.readGroup(name)
+	if err != nil {
+		return err
+	}
+	newer, isCertain := mirror.Unnoted(own.Record, own.offsets, there), true
+	if len(newer) > 0 {
+		committed, err := as[time.Time](c.Group(ownership.Restore{Name: name}))
+		if err == nil && own.Record == nil {
+			newer, isCertain, err = c.newerByTime(ctx, name, own.offsets, newer, committed)
+		}
+		if err == nil && len(newer) > 0 {
+			err = c.setOffsets(name, changesTo(newer, own.offsets))
+		}
+		if err == nil {
+			own, err = c.readGroup(name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	note := mirror.Covering(own.Record, own.offsets, there)
+	if !isCertain || slices.Equal(note, own.Record) {
+		return nil
+	}
+	return c.Owners.Write(ctx, name, ownership.Record{Label: mirror.Label, Value: note})
+}
+
+// newerByTime judges the differing offsets of a group without a note. The broker may have the stale source of an import.
+// If its commit times cannot be read, the lower offset of each partition counts, because that skips no record.
+func (c *Comparer) newerByTime(ctx context.Context, name ownership.Name, own, differing []mirror.Offset, committed time.Time) (newer []mirror.Offset, isCertain bool, err error) {
+	there, err := c.latestCommit(ctx, name.ID)
+	switch {
+	case err == nil && there.Before(committed):
+		return nil, true, nil
+	case err == nil:
+		return differing, true, nil
+	case !errors.Is(err, topiclog.ErrDenied) && !errors.Is(err, errNoCommit):
+		return nil, false, err
+	}
+	c.audit(zerolog.WarnLevel, name).Err(err).Msg("kcoord cannot tell whether the broker's offsets of a restored group are newer, and uses the lower ones")
+	return slices.DeleteFunc(differing, func(o mirror.Offset) bool { return offsetIn(own, o) >= 0 && offsetIn(own, o) < o.Offset }), false, nil
+}
+
+func (c *Comparer) setOffsets(name ownership.Name, changes []group.OffsetChange) error {
+	req := group.SetOffsets{Group: name.ID, Changes: changes, Detail: detailNewer}
+	set, err := as[group.OffsetsSet](c.Group(req))
+	if set.Code == kerr.OffsetMetadataTooLarge.Code {
+		for i := range changes {
+			changes[i].Metadata = ""
+		}
+		set, err = as[group.OffsetsSet](c.Group(req))
+	}
+	if err = cmp.Or(err, kerr.ErrorForCode(set.Code)); err != nil {
+		return fmt.Errorf("storing the broker's offsets: %w", err)
+	}
+	if len(set.Differing) > 0 {
+		return errors.New("its offsets have changed during the comparison")
+	}
+	c.audit(zerolog.InfoLevel, name).Int("offsets", len(changes)).Msg("a restored group continues from the broker's newer offsets")
+	return nil
+}
+
+// changesTo returns the changes that replace the offsets in own.
+func changesTo(offsets, own []mirror.Offset) []group.OffsetChange {
+	changes := make([]group.OffsetChange, len(offsets))
+	for i, o := range offsets {
+		changes[i] = group.OffsetChange{
+			Topic: o.Topic, Partition: o.Partition, Expected: offsetIn(own, o), New: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata,
+		}
+	}
+	return changes
+}
+
+func byPartition(a, b mirror.Offset) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
+// offsetIn returns the offset that a sorted list has for the partition of o, or -1.
+func offsetIn(list []mirror.Offset, o mirror.Offset) int64 {
+	if i, ok := slices.BinarySearchFunc(list, o, byPartition); ok {
+		return list[i].Offset
+	}
+	return -1
+}

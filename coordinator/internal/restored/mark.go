@@ -1,0 +1,106 @@
+package restored
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// wasMoving is the Data of a mark that has replaced a phase in which kcoord did not serve the name.
+const wasMoving = "moving"
+
+// maxStep is the size in bytes from which marks are appended in several steps.
+const maxStep = 256 << 10
+
+// Mark logs the phase ownership.Restored for all names of a shard that is not open, and returns their number. The function
+// prepare must succeed before the first mark is written.
+func Mark(b storage.Backend, shard storage.ShardID, prepare func() error) (names int, err error) {
+	d := newDurability()
+	log, err := b.Open(shard, d.report)
+	if err != nil {
+		return 0, err
+	}
+	all, err := namesOf(log)
+	if err == nil && len(all) > 0 {
+		err = prepare()
+	}
+	if err != nil || len(all) == 0 {
+		return 0, err
+	}
+	now := time.Now()
+	var step []storage.Record
+	size, end := 0, log.End()+storage.Offset(len(all))
+	for i, id := range slices.Sorted(maps.Keys(all)) {
+		key, value := ownership.Move{To: ownership.Kcoord, Phase: ownership.Restored, Data: all[id], Began: now}.Record(id)
+		step = append(step, storage.Record{Key: key, Value: value, Time: now})
+		if size += len(key) + len(value); size < maxStep && i < len(all)-1 {
+			continue
+		}
+		if err := log.Append(step); err != nil {
+			return 0, err
+		}
+		step, size = step[:0], 0
+	}
+	return len(all), d.await(end)
+}
+
+// namesOf returns the names that a log keeps from the broker, with the Data of their marks.
+func namesOf(log storage.Log) (map[string][]byte, error) {
+	all := map[string][]byte{}
+	err := log.Entities(func(id []byte, _ []storage.Located, _ bool) error {
+		all[string(id)] = nil
+		return nil
+	})
+	orphans, hasOrphans := log.(storage.OrphanLoader)
+	if err != nil || !hasOrphans {
+		return all, err
+	}
+	prefixes := [][]byte{[]byte(ownership.RecordPrefix), []byte(ownership.MovePrefix)}
+	return all, orphans.LoadOrphans(prefixes, func(_ storage.Offset, r storage.Record) error {
+		var m ownership.Move
+		switch id, label, ok := ownership.ParseKey(r.Key); {
+		case !ok, label == ownership.Handover:
+		case label != "":
+			all[id] = nil
+		case json.Unmarshal(r.Value, &m) == nil && m.Phase == ownership.Restored:
+			all[id] = m.Data
+		case m.Serves == ownership.Kcoord:
+			all[id] = nil
+		default:
+			all[id] = []byte(wasMoving)
+		}
+		return nil
+	})
+}
+
+// durability follows the durable end of a log.
+type durability struct {
+	changed sync.Cond
+	end     storage.Offset
+	err     error
+}
+
+func newDurability() *durability { return &durability{changed: sync.Cond{L: new(sync.Mutex)}} }
+
+func (d *durability) report(end storage.Offset, err error) {
+	d.changed.L.Lock()
+	defer d.changed.L.Unlock()
+	if d.err == nil {
+		d.end, d.err = end, err
+	}
+	d.changed.Broadcast()
+}
+
+func (d *durability) await(end storage.Offset) error {
+	d.changed.L.Lock()
+	defer d.changed.L.Unlock()
+	for d.err == nil && d.end < end {
+		d.changed.Wait()
+	}
+	return d.err
+}

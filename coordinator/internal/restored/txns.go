@@ -1,0 +1,82 @@
+package restored
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// compareTxn returns the owner of a restored transactional id. An id goes to the broker only after kcoord has ended its
+// restored transaction, because a decision is final.
+func (c *Comparer) compareTxn(ctx context.Context, name ownership.Name, wasMoving bool) (ownership.Owner, error) {
+	own, err := as[txn.Explanation](c.Txn(txn.Explain{TransactionalID: name.ID}))
+	switch {
+	case err != nil || own.Quarantined:
+		return ownership.Nobody, cmp.Or(err, errUnreadable)
+	case !own.Exists && wasMoving:
+		return ownership.Broker, nil
+	}
+	there, err := c.txnAtBroker(ctx, name)
+	switch {
+	case isDenied(err), errors.Is(err, ownership.ErrUnsupported):
+		// No record can be skipped. A producer that the broker has is fenced, like all others.
+		return c.uncompared(name, err), nil
+	case err != nil || there == nil:
+		return ownership.Kcoord, err
+	}
+	status, err := c.Owners.Inspect(ctx, name)
+	if err != nil || own.Exists && isLeftOver(there, status.Records[ownership.Handover]) {
+		return ownership.Kcoord, err
+	}
+	next := txn.Producer{ID: txn.ProducerID(there.ProducerID), Epoch: txn.Epoch(there.ProducerEpoch)}
+	result, err := as[txn.Result](c.Txn(txn.Release{TransactionalID: name.ID, Next: next}))
+	if err != nil || result.Code != 0 {
+		return ownership.Nobody, cmp.Or(err, errOpen)
+	}
+	c.audit(zerolog.InfoLevel, name).Msg("a restored transactional id has been used at the broker, and stays there")
+	return ownership.Broker, nil
+}
+
+var errOpen = errors.New("its restored transaction has not ended yet")
+
+type brokersTxn = kmsg.DescribeTransactionsResponseTransactionState
+
+// txnAtBroker returns nil if the broker does not have an id.
+func (c *Comparer) txnAtBroker(ctx context.Context, name ownership.Name) (*brokersTxn, error) {
+	send, err := c.coordinatorOf(ctx, name)
+	if send == nil {
+		return nil, err
+	}
+	resp, err := as[*kmsg.DescribeTransactionsResponse](send(&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{name.ID}}))
+	if err != nil || len(resp.TransactionStates) != 1 {
+		return nil, cmp.Or(err, errNoAnswer)
+	}
+	t := &resp.TransactionStates[0]
+	if t.ErrorCode == kerr.TransactionalIDNotFound.Code {
+		return nil, nil
+	}
+	return t, kerr.ErrorForCode(t.ErrorCode)
+}
+
+// isLeftOver reports whether the broker's id is as kcoord's take has left it: fenced once, and not used since. A give-back
+// raises the epoch again.
+func isLeftOver(there *brokersTxn, handover []byte) bool {
+	var h struct {
+		Formers    []txn.Former `json:"formers"`
+		IsAtBroker bool         `json:"atBroker"`
+	}
+	if json.Unmarshal(handover, &h) != nil || h.IsAtBroker || len(h.Formers) == 0 {
+		return false
+	}
+	taken := h.Formers[len(h.Formers)-1].Producer
+	return there.State == state.Empty.String() && there.ProducerID == int64(taken.ID) && int(there.ProducerEpoch) == int(taken.Epoch)+1
+}
