@@ -38,7 +38,11 @@ func TestNamesAfterRestore(t *testing.T) {
 	}
 	move := func(kind, verb, id string) {
 		t.Helper()
-		rig.Retry(t, verb, func() error { _, err := s.Admin(kind, verb, name(id), "--yes"); return err })
+		args := []string{kind, verb, name(id), "--yes"}
+		if kind == "txns" {
+			args = append(args, "--now")
+		}
+		rig.Retry(t, verb, func() error { _, err := s.Admin(args...); return err })
 	}
 	transact := func(at rig.Address, id string) *kgo.Client {
 		t.Helper()

@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -231,18 +232,23 @@ func TestTransactionalIDs(t *testing.T) {
 	type there = kmsg.DescribeTransactionsResponseTransactionState
 	for name, c := range map[string]struct {
 		wasTaken bool // from the producer 900 in epoch 4
+		waited   bool // the take needed no fence
 		there    *there
 		want     ownership.Owner
 	}{
-		"only in kcoord":        {want: ownership.Kcoord},
-		"given back":            {there: &there{ProducerID: 900, State: "Empty"}, want: ownership.Broker},
-		"taken":                 {wasTaken: true, there: &there{ProducerID: 900, ProducerEpoch: 5, State: "Empty"}, want: ownership.Kcoord},
-		"taken, and given back": {wasTaken: true, there: &there{ProducerID: 900, ProducerEpoch: 6, State: "Empty"}, want: ownership.Broker},
-		"taken, and used":       {wasTaken: true, there: &there{ProducerID: 900, ProducerEpoch: 5, State: "Ongoing"}, want: ownership.Broker},
+		"only in kcoord":                        {want: ownership.Kcoord},
+		"given back":                            {there: &there{ProducerID: 900, State: "Empty"}, want: ownership.Broker},
+		"taken":                                 {wasTaken: true, there: &there{ProducerID: 900, ProducerEpoch: 5, State: "Empty"}, want: ownership.Kcoord},
+		"taken, and given back":                 {wasTaken: true, there: &there{ProducerID: 900, ProducerEpoch: 6, State: "Empty"}, want: ownership.Broker},
+		"taken with a response":                 {wasTaken: true, waited: true, there: &there{ProducerID: 900, ProducerEpoch: 4, State: "CompleteCommit"}, want: ownership.Kcoord},
+		"taken with a response, and given back": {wasTaken: true, waited: true, there: &there{ProducerID: 900, ProducerEpoch: 5, State: "Empty"}, want: ownership.Broker},
+		"taken, and used":                       {wasTaken: true, there: &there{ProducerID: 900, ProducerEpoch: 5, State: "Ongoing"}, want: ownership.Broker},
 	} {
 		inWorld(t, name, func(w *world) {
 			if c.wasTaken {
-				w.storedTxn(txn.Adopt{TransactionalID: "x", Former: txn.Former{Producer: txn.Producer{ID: 900, Epoch: 4}}, Timeout: time.Minute, Fresh: 500})
+				former := txn.Former{Producer: txn.Producer{ID: 900, Epoch: 4}, Status: state.CompleteCommit}
+				w.storedTxn(txn.Adopt{TransactionalID: "x", Former: former, Timeout: time.Minute, Fresh: 500})
+				w.storedTxn(txn.NoteMove{TransactionalID: "x", IsTold: c.waited})
 			}
 			p := w.initProducer()
 			added := w.storedTxn(txn.AddImplicit{TransactionalID: "x", Producer: p, Topics: []txn.Topic{{Name: txn.OffsetsTopic, Partitions: []int32{0}}}})
@@ -261,6 +267,9 @@ func TestTransactionalIDs(t *testing.T) {
 				return
 			}
 			w.expectOwner(x, ownership.Broker)
+			if w.storedTxn(txn.NoteMove{TransactionalID: "x"}).(txn.MoveNotes).NeedsKcoord {
+				w.t.Error("the id still needs kcoord")
+			}
 			living := txn.Producer{ID: 900, Epoch: txn.Epoch(c.there.ProducerEpoch)}
 			for producer, want := range map[txn.Producer]int16{living: 0, p: kerr.ProducerFenced.Code} {
 				if got := w.storedTxn(txn.Pass{TransactionalID: "x", Producer: producer, Action: txn.ActCommit, Version: 2}).(txn.Passage); got.Code != want {

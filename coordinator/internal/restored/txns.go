@@ -42,6 +42,10 @@ func (c *Comparer) compareTxn(ctx context.Context, name ownership.Name, wasMovin
 	if err != nil || result.Code != 0 {
 		return ownership.Nobody, cmp.Or(err, errOpen)
 	}
+	// No producer waits for the broker's producer id, so the id does not need kcoord any longer.
+	if _, err := c.Txn(txn.NoteMove{TransactionalID: name.ID, IsTold: true}); err != nil {
+		return ownership.Nobody, err
+	}
 	c.audit(zerolog.InfoLevel, name).Msg("a restored transactional id has been used at the broker, and stays there")
 	return ownership.Broker, nil
 }
@@ -67,16 +71,19 @@ func (c *Comparer) txnAtBroker(ctx context.Context, name ownership.Name) (*broke
 	return t, kerr.ErrorForCode(t.ErrorCode)
 }
 
-// isLeftOver reports whether the broker's id is as kcoord's take has left it: fenced once, and not used since. A give-back
-// raises the epoch again.
+// isLeftOver reports whether the broker's id is as kcoord's take has left it. A give-back raises its epoch.
 func isLeftOver(there *brokersTxn, handover []byte) bool {
 	var h struct {
 		Formers    []txn.Former `json:"formers"`
 		IsAtBroker bool         `json:"atBroker"`
+		IsTold     bool         `json:"isTold"` // the take has waited for a response, and needed no fence
 	}
 	if json.Unmarshal(handover, &h) != nil || h.IsAtBroker || len(h.Formers) == 0 {
 		return false
 	}
-	taken := h.Formers[len(h.Formers)-1].Producer
-	return there.State == state.Empty.String() && there.ProducerID == int64(taken.ID) && int(there.ProducerEpoch) == int(taken.Epoch)+1
+	taken := h.Formers[len(h.Formers)-1]
+	is := func(epoch txn.Epoch, status state.Status) bool {
+		return there.ProducerID == int64(taken.Producer.ID) && there.ProducerEpoch == int16(epoch) && there.State == status.String()
+	}
+	return is(taken.Producer.Epoch, taken.Status) || !h.IsTold && is(taken.Producer.Epoch+1, state.Empty)
 }
