@@ -108,7 +108,7 @@ func (b lagsBackend) BrokerGroups(ctx context.Context) *adminpb.ListGroupsRespon
 
 func (b lagsBackend) Offsets(ctx context.Context, id string) ([]*adminpb.PartitionOffset, error) {
 	offsets, err := committedOffsets(ctx, b.options.Coordinator, id, nil)
-	if isAtBroker(err) {
+	if isAtBroker(err) || isHidden(err) {
 		return nil, nil
 	}
 	return offsets, err
