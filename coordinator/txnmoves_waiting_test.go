@@ -96,6 +96,10 @@ func TestCommitsMoveAnIDWithoutAnError(t *testing.T) {
 		if again := s.end(brokersProducer); again != p || p.ID == brokersProducer.ID || s.broker.inits != 0 {
 			s.t.Errorf("the commit has issued %v, and its retry %v, after %d InitProducerIds", p, again, s.broker.inits)
 		}
+		status, _ := s.Inspect(s.t.Context(), ownership.Name{Kind: ownership.Txn, ID: "x"})
+		if h := string(status.Records[ownership.Handover]); !strings.Contains(h, `"isTold":true`) {
+			s.t.Errorf("after a restore, a give-back would look like the fence of this take: %s", h)
+		}
 		p = s.commit(p)
 
 		s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")

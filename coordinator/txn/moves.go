@@ -64,6 +64,8 @@ type Adopt struct {
 	Former          Former
 	Timeout         time.Duration
 	Fresh           ProducerID
+	// IsTold means that the producer waits for a response with Fresh, so the take has not fenced it at the broker.
+	IsTold bool
 }
 
 // Release deletes an id that a move gives back. The broker has issued Next. It may be repeated. The response is a
@@ -186,7 +188,7 @@ func (m *Machine) adopt(e *entry, r Adopt, out *output) Response {
 	t := state.New(r.Fresh, r.Timeout, m.now)
 	m.write(e, t, out)
 	h := cmp.Or(e.handover(), &handover{})
-	writeHandover(e, &handover{Formers: h.followedBy(r.Former), Next: t.Producer, At: m.now, Init: h.Init}, out)
+	writeHandover(e, &handover{Formers: h.followedBy(r.Former), Next: t.Producer, At: m.now, Init: h.Init, IsTold: r.IsTold}, out)
 	m.resetSoftState(e)
 	e.initialised, e.times = true, nil
 	m.note(e, Event{Rule: RuleTaken, Before: r.Former.Producer, After: t.Producer})

@@ -74,7 +74,7 @@ func (m *Mover) Step(ctx context.Context, id string, logged ownership.Move) (own
 		}
 		return next(phaseAdopt, d), err
 	case phaseAdopt:
-		return done(ownership.Kcoord, nil), m.apply(txn.Adopt{TransactionalID: id, Former: d.Former, Timeout: d.Timeout, Fresh: d.Next.ID})
+		return done(ownership.Kcoord, nil), m.apply(txn.Adopt{TransactionalID: id, Former: d.Former, Timeout: d.Timeout, Fresh: d.Next.ID, IsTold: d.IsDue})
 	case phaseInit:
 		d, err := m.prepareGiveBack(ctx, id, d)
 		if err != nil {
