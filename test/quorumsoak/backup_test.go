@@ -14,7 +14,8 @@ import (
 var clusterLine = regexp.MustCompile(`(?m)^cluster\.id=(.*)$`)
 
 // restoreBackup saves a backup, destroys the quorum, and grows a new one from the backup. The writers and workers pause
-// before the backup, so it must contain everything that was acknowledged. The members do not pause.
+// before the backup, so it must contain everything that was acknowledged. A restore removes all members, so new
+// ones join afterwards.
 func (s *soak) restoreBackup() {
 	s.workers.awaitTransactions()
 	s.offsets.pause()
@@ -24,6 +25,7 @@ func (s *soak) restoreBackup() {
 		_, err := s.voters.Others(s.awaitHealthy())[0].Admin("backup", "save", file)
 		return err
 	})
+	s.stopMembers()
 	s.kill(old...)
 	for _, n := range old {
 		n.LoseDisk()
@@ -41,6 +43,7 @@ func (s *soak) restoreBackup() {
 		s.voters.Add(n)
 	}
 
+	s.startMembers()
 	s.offsets.readAll() // before new commits can hide a loss
 	s.offsets.resume()
 	s.workers.resume()

@@ -4,8 +4,10 @@ package quorumsoak
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,13 +19,18 @@ import (
 
 const memberCount = 10
 
-// startMembers lets members join, and checks them until the test ends. Each one joins only once, so every leader must
-// know its generation.
+// startMembers lets members join, and checks them until stopMembers is called or the test ends. Each one joins only
+// once, so every leader must know its generation.
 func (s *soak) startMembers() {
+	ctx, cancel := context.WithCancel(s.t.Context())
+	var checking sync.WaitGroup
+	s.stopMembers = func() { cancel(); checking.Wait() }
 	for i := range memberCount {
 		m := s.voters.Join(fmt.Sprint("members", i))
+		checking.Add(1)
 		s.running.Go(func() {
-			for next := 0; sleep(s.t.Context(), 300*time.Millisecond/time.Duration(len(s.pools))); next++ {
+			defer checking.Done()
+			for next := 0; sleep(ctx, 300*time.Millisecond/time.Duration(len(s.pools))); next++ {
 				if err := checkMember(m, s.pools[next%len(s.pools)]); err != nil {
 					s.t.Error(err)
 					return

@@ -48,6 +48,7 @@ type soak struct {
 	workers *workers
 	running sync.WaitGroup // the goroutines of the members and of admin commands
 
+	stopMembers  func()
 	isDowngraded bool
 }
 
