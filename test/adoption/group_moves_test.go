@@ -93,8 +93,11 @@ func testRoundTrips(t *testing.T, kind groupKind, trips int) {
 		g.giveBack()
 	}
 	g.Leave(kind.protocol, livegroup.Libraries...)
+	if g.duplicates > 0 {
+		t.Errorf("the give-backs have repeated %d records", g.duplicates)
+	}
 	t.Logf("%d takes: kcoord held requests for at most %s, and the slowest commit took %s", trips, slices.Max(g.held), slices.Max(g.commits))
-	t.Logf("%d give-backs: at most %s until all partitions were committed again, and %d duplicates", trips, slices.Max(g.giveBacks), g.duplicates)
+	t.Logf("%d give-backs: at most %s until all partitions were committed again", trips, slices.Max(g.giveBacks))
 }
 
 func TestClassicGroupMoves(t *testing.T) {

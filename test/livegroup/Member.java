@@ -11,6 +11,8 @@ public class Member implements ConsumerRebalanceListener {
   static String name;
   static PrintStream journal;
   static volatile boolean isLeaving;
+  static KafkaConsumer<String, String> consumer;
+  static final Map<TopicPartition, OffsetAndMetadata> uncommitted = new HashMap<>();
 
   public static void main(String[] args) throws Exception {
     name = args[0];
@@ -21,20 +23,27 @@ public class Member implements ConsumerRebalanceListener {
       new Scanner(System.in).hasNext();
       isLeaving = true;
     }).start();
-    try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
+    try (var closing = consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
       if (args[2].startsWith("^")) consumer.subscribe(new SubscriptionPattern(args[2]), new Member());
       else consumer.subscribe(List.of(args[2]), new Member());
       while (!isLeaving) {
         var records = consumer.poll(Duration.ofMillis(100));
         for (var r : records) note("read", new TopicPartition(r.topic(), r.partition()), r.offset());
-        if (records.isEmpty()) continue;
-        try {
-          consumer.commitSync(records.nextOffsets());
-          records.nextOffsets().forEach((partition, next) -> note("committed", partition, next.offset()));
-        } catch (RebalanceInProgressException | CommitFailedException e) {
-          System.out.println(e);
-        }
+        uncommitted.putAll(records.nextOffsets());
+        commit();
       }
+    }
+  }
+
+  /** During a cooperative rebalance, poll returns records although commits fail. A later call commits them. */
+  static void commit() {
+    if (uncommitted.isEmpty()) return;
+    try {
+      consumer.commitSync(new HashMap<>(uncommitted));
+      uncommitted.forEach((partition, next) -> note("committed", partition, next.offset()));
+      uncommitted.clear();
+    } catch (RebalanceInProgressException | CommitFailedException e) {
+      System.out.println(e);
     }
   }
 
@@ -43,6 +52,16 @@ public class Member implements ConsumerRebalanceListener {
   }
 
   public void onPartitionsAssigned(Collection<TopicPartition> all) { all.forEach(p -> note("assigned", p, 0)); }
-  public void onPartitionsRevoked(Collection<TopicPartition> all) { all.forEach(p -> note("revoked", p, 0)); }
-  public void onPartitionsLost(Collection<TopicPartition> all) { all.forEach(p -> note("lost", p, 0)); }
+
+  public void onPartitionsRevoked(Collection<TopicPartition> all) {
+    commit();
+    giveUp("revoked", all);
+  }
+
+  public void onPartitionsLost(Collection<TopicPartition> all) { giveUp("lost", all); }
+
+  static void giveUp(String event, Collection<TopicPartition> all) {
+    uncommitted.keySet().removeAll(all);
+    all.forEach(p -> note(event, p, 0));
+  }
 }
