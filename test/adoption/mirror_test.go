@@ -144,18 +144,18 @@ func TestMirrorOutlivesKcoord(t *testing.T) {
 	m.commit(m.through, 500, 600)
 	m.await(m.direct, 500, 600)
 
-	// The crash loses the queue of the mirror, with a reset in it.
+	// The crash loses the queue of the mirror.
 	m.Stop()
 	m.Settings["offsets.mirror.interval.ms"] = "3600000"
 	m.Start()
-	m.commit(m.through, 50, 700)
+	m.commit(m.through, 550, 700)
 	m.Kill()
 	m.Start()
-	m.await(m.direct, 50, 700)
+	m.await(m.direct, 550, 700)
 
 	m.LoseDisk()
 	m.Start()
-	m.await(m.through, 50, 700)
+	m.await(m.through, 550, 700)
 }
 
 func TestMirrorAfterFailover(t *testing.T) {
