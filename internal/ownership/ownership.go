@@ -89,7 +89,7 @@ type Answer struct {
 var (
 	ErrAtBroker = errors.New("the broker coordinates this group or transactional id")
 	ErrUnknown  = errors.New("the broker has not said whether it has this group or transactional id")
-	ErrHeld     = errors.New("this group or transactional id is being moved")
+	ErrHeld     = errors.New("this group or transactional id is being moved, or compared with the broker after a restore")
 )
 
 // ErrHidden means that only a client's own connection can find out whether the broker has a name.

@@ -105,6 +105,6 @@ func refuseOpenTransactions(ctx context.Context, api cli.API) error {
 		return err
 	}
 	id := listed.GetTransactions()[0].GetTransactionalId()
-	return cli.Refuse(fmt.Errorf("transactional id %q has an open transaction, which could block read_committed consumers forever: stop its producer, or run `%s`",
+	return cli.Refuse(fmt.Errorf("transactional id %q has an open transaction, which could block read_committed consumers forever: stop its producer, or run `%s` and wait until the id has moved",
 		id, shell.Command("kcoord txns give-back %s", shell.Pattern(id))))
 }
