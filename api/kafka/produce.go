@@ -53,8 +53,7 @@ func (c *conn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) err
 	if release != nil {
 		defer release()
 	}
-	from := proxy.Client{Client: c.TxnClient(), Context: c.Context(), Closed: c.done, Retries: &c.retries, Rights: c.authorizer()}
-	from.IsAtBroker = c.isTxnAtBroker
+	from := proxy.Client{Client: c.TxnClient(), Context: c.Context(), Closed: c.done, Retries: &c.retries, Rights: c.authorizer(), Owners: c}
 	p, err := c.srv.produceChecker().Check(from, h.Version, body)
 	if err != nil {
 		return err
@@ -87,7 +86,8 @@ func (c *conn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) err
 	return nil
 }
 
-func (c *conn) isTxnAtBroker(id string) bool {
+// IsTxnAtBroker is for proxy.Client.
+func (c *conn) IsTxnAtBroker(id string) bool {
 	return c.Owners([]call.Question{call.OfTxn(id)})[0].Owner == ownership.Broker
 }
 

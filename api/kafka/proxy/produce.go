@@ -66,8 +66,8 @@ type Client struct {
 	Closed  <-chan struct{}
 	Retries *Retries          // the retries of this connection
 	Rights  access.Authorizer // nil: authorization is off
-	// IsAtBroker reports whether the broker owns a transactional id. It may be slow. If it is nil, kcoord owns all.
-	IsAtBroker func(id string) bool
+	// Owners reports whether the broker owns a transactional id. It may be slow. If it is nil, kcoord owns all.
+	Owners interface{ IsTxnAtBroker(id string) bool }
 }
 
 // Produce is a Produce request of a transaction. The client gets the response in the version of its request.
@@ -126,7 +126,7 @@ func (c *ProduceChecker) check(client Client, version int16, p *Produce) error {
 	producer, hasProducer := firstProducer(req)
 	topics := c.findTopics(client.Context, version, p)
 	// The broker's transactions do not depend on the topics that kcoord's account can see.
-	if hasProducer && (topics.Err != nil || p.HasRefused()) && client.IsAtBroker != nil && client.IsAtBroker(*req.TransactionID) {
+	if hasProducer && (topics.Err != nil || p.HasRefused()) && client.Owners != nil && client.Owners.IsTxnAtBroker(*req.TransactionID) {
 		codes, err := c.pass(client, version, req, producer, topics.Err != nil)
 		if err == nil {
 			c.refuseWith(client, version, p, producer, codes)
