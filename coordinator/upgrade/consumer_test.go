@@ -234,13 +234,15 @@ func deleteConsumerGroups(t *testing.T, to metadataversion.Target) {
 	}
 
 	var lowered int
-	for _, fs := range append(crashes, fs) {
+	for i, fs := range append(crashes, fs) {
 		b := openPebble(t, fs)
 		n := openNode(t, b, b.Checkpoint, withConsumers, folder)
 		if n.Versions.Finalized().Levels[metadataversion.GroupVersion] == 0 {
 			lowered++
 			awaitRewrite(t, n)
 			expectOnlyOffsets(t, n, b, epochs)
+		} else if i == len(crashes) { // a restore keeps the group, and its members join again
+			joinConsumer(t, n, "large", "m0")
 		} else if _, err := heartbeat(n, "large", "m0", epochs["large"]); err != nil {
 			t.Errorf("a member, before the downgrade: %v", err)
 		}
