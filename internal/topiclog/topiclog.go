@@ -154,15 +154,15 @@ func (r *Reader) checkTruncation(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, t := range resp.(*kmsg.OffsetForLeaderEpochResponse).Topics {
-		for _, p := range t.Partitions {
-			if p.ErrorCode == 0 && p.EndOffset < r.next {
-				return errTruncated(max(p.EndOffset, 0))
-			}
-			return kerr.ErrorForCode(p.ErrorCode)
-		}
+	topics := resp.(*kmsg.OffsetForLeaderEpochResponse).Topics
+	if len(topics) == 0 || len(topics[0].Partitions) == 0 {
+		return errMissing
 	}
-	return errMissing
+	end := topics[0].Partitions[0]
+	if end.ErrorCode == 0 && end.EndOffset < r.next {
+		return errTruncated(max(end.EndOffset, 0))
+	}
+	return kerr.ErrorForCode(end.ErrorCode)
 }
 
 func errTruncated(at int64) error {

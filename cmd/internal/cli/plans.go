@@ -77,8 +77,8 @@ func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan
 }
 
 // Apply applies a plan, and warns if the mirror has not followed.
-func (api API) Apply(ctx context.Context, plan *adminpb.OffsetsPlan) error {
-	resp, err := api.ApplyOffsets(ctx, plan)
+func (a API) Apply(ctx context.Context, plan *adminpb.OffsetsPlan) error {
+	resp, err := a.ApplyOffsets(ctx, plan)
 	WarnOfMirror(plan.GetGroup(), resp.GetMirrorProblem())
 	return err
 }

@@ -182,7 +182,7 @@ func (c Config) Differences(b Brokers) (all []Difference) {
 func (k *Key) isSame(a, b string) bool {
 	a, b = k.canonical(a), k.canonical(b)
 	var x, y Config
-	return a == b || !k.Unsupported && k.parse(&x, a) == nil && k.parse(&y, b) == nil && reflect.DeepEqual(x, y)
+	return a == b || !k.Unsupported && k.parse(&x, a) == nil && k.parse(&y, b) == nil && reflect.DeepEqual(x, y) //nolint:govet // parse sets no field with an error
 }
 
 // remedy says what to do about a setting that is stricter than a broker's.
