@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -70,7 +71,10 @@ func (n *Node) GiveBackTxnsNow(ctx context.Context, ids []string, dryRun bool, r
 }
 
 // TxnMoveNotes returns the notes of all transactional ids that have moved lately, or wait to move.
-func (n *Node) TxnMoveNotes() (map[string]txn.MoveNotes, error) { return n.txnOwners.mover.AllNotes() }
+// It does not need the brokers.
+func (n *Node) TxnMoveNotes() (map[string]txn.MoveNotes, error) {
+	return n.txnOwners.mover.AllNotes(func(req txn.Request) (txn.Response, error) { return ask[txn.Response](n.txnShard(req).txnShard, req) })
+}
 
 // takeIfDue handles txn.ActMove. It blocks.
 func (n *Node) takeIfDue(r txn.Pass, reply func(txn.Response, error)) {
@@ -190,6 +194,9 @@ func (n *Node) checkBrokersProducer(r TxnCommit, pass txn.Pass) int16 {
 	isCurrent := false
 	if err == nil {
 		isCurrent, err = n.txnOwners.mover.IsCurrentAtBroker(ctx, r.TransactionalID, pass.Producer)
+	}
+	if errors.Is(err, kerr.TransactionalIDAuthorizationFailed) { // the id is hidden, so only the group can check the sender
+		isCurrent, err = true, nil
 	}
 	// A take fences the producer at the broker, and then lets it continue at kcoord. So ask for the owner last.
 	answer, _ := n.Owner(ctx, ownership.Question{Name: ownership.Name{Kind: ownership.Txn, ID: r.TransactionalID}, NoWait: true})

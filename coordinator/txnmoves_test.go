@@ -32,6 +32,7 @@ type txnBroker struct {
 	started  int64
 
 	markerCode int16
+	isHidden   bool // kcoord's account may not describe the id
 	inits      int  // the InitProducerIds that have arrived
 	losesInit  bool // the next InitProducerId is delayed, and its connection breaks
 }
@@ -61,6 +62,9 @@ func (b *txnBroker) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Res
 			Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: r.Resources[0].ConfigNames[0], Value: new(b.verifies)}},
 		}}}, nil
 	case *kmsg.DescribeTransactionsRequest:
+		if b.isHidden {
+			return nil, kerr.TransactionalIDAuthorizationFailed
+		}
 		return &kmsg.DescribeTransactionsResponse{TransactionStates: []kmsg.DescribeTransactionsResponseTransactionState{{
 			TransactionalID: "x", State: b.state, StartTimestamp: b.started, TimeoutMillis: 30_000, ProducerID: int64(b.producer.ID), ProducerEpoch: int16(b.producer.Epoch),
 		}}}, nil

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -221,5 +222,48 @@ func TestOnlyTheCurrentProducerDisprovesABypass(t *testing.T) {
 			txnAsk[txn.Passage](s.Node, txn.Pass{TransactionalID: "x", Producer: p, Action: txn.ActInit})
 		}
 		s.expectMove((*Node).TakeTxns, MoveWaiting, "")
+	})
+}
+
+func TestAStartIsNeverSkipped(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		s.expectMove((*Node).TakeTxns, MoveWaiting, "")
+		<-time.After(time.Minute)
+		s.broker.set(func() { s.broker.verifies = "true" })
+		s.sendToBroker(txn.ActInit, txnstate.NoProducer)
+		s.expectOwner(ownership.Broker)
+		s.broker.set(func() { s.broker.verifies = "false" })
+		s.sendToBroker(txn.ActInit, txnstate.NoProducer)
+		s.expectOwner(ownership.Kcoord)
+	})
+}
+
+// The commit comes at each moment between two polls of the command.
+func TestAWaitingMoveOvertakesAnImmediateOne(t *testing.T) {
+	for delay := time.Second; delay < time.Second+30*time.Millisecond; delay += 3 * time.Millisecond {
+		inTxnSite(t, func(s *txnSite) {
+			p := s.take()
+			txnAsk[txn.Result](s.Node, txn.AddImplicit{TransactionalID: "x", Producer: p, Topics: []txn.Topic{{Name: "t", Partitions: []int32{0}}}})
+			s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")
+			var committing sync.WaitGroup
+			defer committing.Wait()
+			committing.Go(func() {
+				<-time.After(delay)
+				endOf(s.Node, "x", &kmsg.InitProducerIDResponse{ProducerID: int64(p.ID), ProducerEpoch: int16(p.Epoch)}, true)
+			})
+			s.expectMove((*Node).GiveBackTxnsNow, MoveDone, "")
+		})
+	}
+}
+
+func TestAHiddenIDGetsItsGroupBack(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		s.expectOwner(ownership.Broker)
+		s.broker.set(func() { s.broker.isHidden = true })
+		r := TxnCommit{}
+		r.TxnOffsetCommitRequest = &kmsg.TxnOffsetCommitRequest{TransactionalID: "x"}
+		if code := s.checkBrokersProducer(r, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: txn.ActAddImplicit}); code != 0 {
+			t.Errorf("the producer gets the code %d, so the group stays", code)
+		}
 	})
 }

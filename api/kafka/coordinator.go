@@ -153,9 +153,9 @@ func (c *conn) handlerWithoutOwner(kind ownership.Kind, f ownership.Finding) own
 	switch {
 	case key == kmsg.FindCoordinator: // sends the client to the broker that can tell
 		return ownership.Broker
-	case kind == ownership.Txn && key != kmsg.InitProducerID: // kcoord would have the id if it had started the producer
+	case kind == ownership.Txn && key != kmsg.InitProducerID: // kcoord lacks the id, so only a broker can have started the producer
 		return ownership.Broker
-	case f.IsDenied(): // the handler refuses the client, and otherwise the shard does
+	case f.IsDenied(): // kcoord's own checks refuse such a client
 		return ownership.Kcoord
 	}
 	return ownership.Nobody

@@ -118,7 +118,7 @@ func (m *Mover) checkProducers(ctx context.Context, producers []int64) error {
 	for _, id := range ids {
 		answer, err := m.Owners.Owner(ctx, ownership.Question{Name: ownership.Name{Kind: ownership.Txn, ID: id}, NoWait: true})
 		if err != nil || answer.Owner != ownership.Kcoord {
-			return cmp.Or(err, fmt.Errorf("the broker's transactional id %q commits to it: move it first, with %s, and add --now if it keeps waiting", id, shell.Command("kcoord txns take %s", shell.Pattern(id))))
+			return cmp.Or(err, fmt.Errorf("the broker's transactional id %q commits to it: move it first, with %s, and add --now if its producer has stopped", id, shell.Command("kcoord txns take %s", shell.Pattern(id))))
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -25,7 +26,7 @@ var errNotDue = errors.New("the move was cancelled, or another producer has star
 // another one. MoveIfDue returns the producer for the response: that of the new owner, or the issued one if the id stays.
 // After an error the client must repeat its request.
 func (m *Mover) MoveIfDue(id string, to ownership.Owner, asked, issued txn.Producer) (txn.Producer, error) {
-	if !m.failed.has(id) {
+	if asked == state.NoProducer || !m.failed.has(id) { // a start may be the only chance of a producer
 		isMoved, err := m.moveDue(id, to, asked, issued)
 		if isMoved {
 			notes, err := m.note(txn.NoteMove{TransactionalID: id, IsTold: to == ownership.Broker})
@@ -86,8 +87,8 @@ func (r *recentIDs) has(id string) bool {
 	return has && time.Now().Before(until.(time.Time))
 }
 
-// AllNotes returns the notes of all ids that have any.
-func (m *Mover) AllNotes() (map[string]txn.MoveNotes, error) {
+// AllNotes returns the notes of all ids that have any. The function send is like Mover.Txn.
+func (m *Mover) AllNotes(send func(txn.Request) (txn.Response, error)) (map[string]txn.MoveNotes, error) {
 	var ids []string
 	err := m.Owners.EachRecord(ownership.Txn, func(id, label string) {
 		if label == ownership.Handover {
@@ -99,11 +100,11 @@ func (m *Mover) AllNotes() (map[string]txn.MoveNotes, error) {
 	}
 	all := map[string]txn.MoveNotes{}
 	for _, id := range ids {
-		notes, err := m.note(txn.NoteMove{TransactionalID: id})
-		if err != nil && !errors.Is(err, errUnreadable) {
+		resp, err := send(txn.NoteMove{TransactionalID: id})
+		if err != nil {
 			return nil, err
 		}
-		all[id] = notes
+		all[id], _ = resp.(txn.MoveNotes) // an unreadable id has none
 	}
 	return all, nil
 }
@@ -112,7 +113,7 @@ func (m *Mover) AllNotes() (map[string]txn.MoveNotes, error) {
 // old as an expired id. After a failure, the next call tries again.
 func (m *Mover) ExpireHandovers() {
 	m.failed.until.Clear()
-	all, _ := m.AllNotes()
+	all, _ := m.AllNotes(m.Txn)
 	for id, notes := range all {
 		if notes.WaitsFor != ownership.Nobody {
 			ctx, cancel := context.WithTimeout(context.Background(), dueWait)

@@ -74,7 +74,7 @@ func (m *Mover) Move(ctx context.Context, ids []string, c Command, report func(m
 		defer mu.Unlock()
 		if r.Status == movereport.Waiting {
 			waiting = append(waiting, r)
-			r.Status = movereport.Running
+			r.Status, r.Detail = movereport.Running, "waiting for its producer"
 		}
 		report(r)
 	}
@@ -174,7 +174,7 @@ func (v *move) run(ctx context.Context) movereport.Report {
 	case v.DryRun:
 		return v.result(movereport.Planned, costOfWaiting)
 	case v.Now:
-		return v.runNow(ctx, f)
+		return v.unlessMoved(ctx, v.runNow(ctx, f))
 	}
 	v.failed.until.Delete(v.id)
 	if _, err := v.note(txn.NoteMove{TransactionalID: v.id, WaitsFor: &v.To}); err != nil {
@@ -195,6 +195,17 @@ func (v *move) cancelOpposite() (bool, error) {
 		_, err = v.note(txn.NoteMove{TransactionalID: v.id, WaitsFor: new(ownership.Nobody)})
 	}
 	return true, err
+}
+
+// unlessMoved replaces a refusal if a waiting move has been faster.
+func (v *move) unlessMoved(ctx context.Context, r movereport.Report) movereport.Report {
+	if r.Status != movereport.Refused {
+		return r
+	}
+	if answer, err := v.Owners.Owner(ctx, ownership.Question{Name: nameOf(v.id)}); err != nil || answer.Owner != v.To {
+		return r
+	}
+	return v.result(movereport.Moved, "")
 }
 
 // runNow moves the id after its open transaction.

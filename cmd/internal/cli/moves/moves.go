@@ -176,7 +176,7 @@ func (m *move) apply(ctx context.Context, api cli.API, names []string) ([]*admin
 	moved := len(withStatus(results, coordinator.MoveDone))
 	summary := fmt.Sprintf("Moved %s to %s.", m.count(moved), m.owner)
 	if waiting := len(withStatus(results, coordinator.MoveWaiting)); waiting > 0 {
-		summary += fmt.Sprintf(" Still waiting: %s, which kcoord txns list shows. If a producer has stopped, or survives an abortable error, add --now.", m.count(waiting))
+		summary += fmt.Sprintf(" Still waiting: %s. See kcoord txns list. If a producer has stopped, run the command again with --now.", m.count(waiting))
 	}
 	printErr := m.admin.PrintNote(summary)
 	if m.admin.IsData() {
