@@ -135,7 +135,12 @@ func (s mirrorStore) Committing() (all []mirror.Commit, err error) {
 	for _, resp := range shards {
 		commits, _ := resp.([]txn.Committing)
 		for _, c := range commits {
-			all = append(all, mirror.Commit(c))
+			all = append(all, mirror.Commit{TransactionalID: c.TransactionalID, Decided: c.Decided, Concerns: func(id string) bool {
+				if c.Groups == nil {
+					return slices.Contains(c.Shards, int32(ShardOf(id, len(s.n.groups))))
+				}
+				return slices.Contains(c.Groups, id)
+			}})
 		}
 	}
 	return all, err

@@ -19,7 +19,8 @@ func (ListCommitting) Entity() (string, bool) { return "", false }
 type Committing struct {
 	TransactionalID string
 	Decided         time.Time // identifies the transaction
-	Groups          []string  // that may have its offsets; nil: any, because that is lost in a restart
+	Shards          []int32   // of the groups that may have its offsets
+	Groups          []string  // that may have its offsets; nil: any in these shards, because a restart loses the names
 }
 
 // maxGroups limits the names that a transaction remembers.
@@ -53,6 +54,9 @@ func (m *Machine) listCommitting() (all []Committing) {
 		c := Committing{TransactionalID: e.id, Groups: slices.Clone(e.groups)}
 		if t := m.hard.Txn(e.id); t != nil {
 			c.Decided = t.Updated
+			if i := slices.IndexFunc(t.Topics, func(t Topic) bool { return t.Name == OffsetsTopic }); i >= 0 {
+				c.Shards = t.Topics[i].Partitions
+			}
 		}
 		all = append(all, c)
 	}

@@ -55,11 +55,19 @@ func TestMirrorWaitsForMarkers(t *testing.T) {
 	marker := s.toBroker.Stall(kmsg.WriteTxnMarkers.Int16())
 	p.Commit()
 	awaitOffset(t, s.Address, group, topic, 42)
-	rig.Await(t, "the mirror to wait", func() bool {
-		out, _ := s.Admin("groups", "list", "-o", "json")
-		return strings.Contains(out, "still lacks markers")
-	})
-	s.expectAtBroker(group, topic, 0)
+	expectWaiting := func() {
+		rig.Await(t, "the mirror to wait", func() bool {
+			out, _ := s.Admin("groups", "list", "-o", "json")
+			return strings.Contains(out, "still lacks markers")
+		})
+		s.expectAtBroker(group, topic, 0)
+	}
+	expectWaiting()
+
+	s.crashAndRestart() // loses the names of the transaction's groups
+	rig.Retry(t, "a commit", func() error { return s.Commit("unrelated", topic, 7) })
+	awaitOffset(t, s.broker.Direct, "unrelated", topic, 7)
+	expectWaiting()
 	marker.Release()
 	awaitOffset(t, s.broker.Direct, group, topic, 42)
 }

@@ -154,6 +154,6 @@ func (b *bypass) Error() string {
 	if b.kind == BypassMembers {
 		return "the group has members at the broker, which bypass kcoord: connect them to kcoord, or stop them"
 	}
-	return b.found + ": a client has bypassed kcoord, or kcoord was restored from a backup; to overwrite the broker's offsets, run " +
+	return b.found + ": a client has bypassed kcoord, or kcoord was restored from a snapshot; to overwrite the broker's offsets, run " +
 		shell.Command("kcoord groups resume-mirror %s", shell.Pattern(b.group))
 }

@@ -32,7 +32,7 @@
 // # A bypass
 //
 // An offset at the broker is foreign if neither the note nor kcoord has it. Another client has committed it, or kcoord
-// was restored from a backup. Foreign offsets and members at the broker stop all writes for the group. The bypass is
+// was restored from a snapshot. Foreign offsets and members at the broker stop all writes for the group. The bypass is
 // soft state: the next round finds it again, or finds that it has ended.
 //
 // An older group without a note may have been imported. Its offsets at the broker are stale copies, unless they are

@@ -148,7 +148,7 @@ func (r *round) visitAsClassic(ctx context.Context) error {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Group, req.RebalanceTimeoutMillis, req.ProtocolType, req.Protocols = r.id, 1000, "consumer", []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
 	var code int16
-	for _, session := range []time.Duration{6 * time.Second, 45 * time.Second, 30 * time.Minute} { // the broker has limits for it
+	for _, session := range []time.Duration{10 * time.Second, 45 * time.Second, 6 * time.Second, 30 * time.Second, time.Minute, 5 * time.Minute} { // the broker has limits
 		req.SessionTimeoutMillis = int32(session.Milliseconds())
 		resp, err := ask[*kmsg.JoinGroupResponse](ctx, r.broker, req)
 		if err != nil {

@@ -49,4 +49,4 @@ func (m *Mirror) awaitMarkers(ctx context.Context, all []*round, p purpose) {
 	}
 }
 
-func (c Commit) concerns(r *round) bool { return c.Groups == nil || slices.Contains(c.Groups, r.id) }
+func (c Commit) concerns(r *round) bool { return c.Concerns(r.id) }

@@ -39,8 +39,8 @@ type Group struct {
 // Commit is a committed transaction that still lacks markers.
 type Commit struct {
 	TransactionalID string
-	Decided         time.Time // identifies the transaction
-	Groups          []string  // that may have its offsets; nil: any
+	Decided         time.Time               // identifies the transaction
+	Concerns        func(group string) bool // reports whether a group may have its offsets
 }
 
 // Store gives access to kcoord's groups. Its methods wait until their results are durable.

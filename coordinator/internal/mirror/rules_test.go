@@ -18,25 +18,23 @@ func (w *world) mirrored(values ...int64) {
 }
 
 func TestNeverAhead(t *testing.T) {
-	for name, groups := range map[string][]string{"of the group": {"g"}, "from before a restart": nil} {
-		run(t, "a commit "+name+" lacks a marker", func(w *world) {
-			w.mirrored(1)
-			w.do(func() { w.committing = []Commit{{"payments", time.Now(), groups}} })
-			w.commit("g", 42)
-			w.commit("other", 7)
-			w.pass(later)
-			if w.expect("g", "", 1); groups != nil {
-				w.expect("other", "", 7)
-			}
-			w.expectError(w.Flush(w.t.Context(), "g"), `"payments" still lacks markers`)
-			w.do(func() { w.committing = nil })
-			w.pass(later)
-			w.expect("g", "", 42)
-		})
-	}
+	isG := func(group string) bool { return group == "g" }
+	run(t, "a commit lacks a marker", func(w *world) {
+		w.mirrored(1)
+		w.do(func() { w.committing = []Commit{{"payments", time.Now(), isG}} })
+		w.commit("g", 42)
+		w.commit("other", 7)
+		w.pass(later)
+		w.expect("g", "", 1)
+		w.expect("other", "", 7)
+		w.expectError(w.Flush(w.t.Context(), "g"), `"payments" still lacks markers`)
+		w.do(func() { w.committing = nil })
+		w.pass(later)
+		w.expect("g", "", 42)
+	})
 	run(t, "each commit has its markers when the next one lacks them", func(w *world) {
 		for i := range int64(100) {
-			w.do(func() { w.committing = []Commit{{"payments", time.Now(), []string{"g"}}} })
+			w.do(func() { w.committing = []Commit{{"payments", time.Now(), isG}} })
 			w.commit("g", i)
 			w.pass(300 * time.Millisecond)
 		}

@@ -33,7 +33,8 @@ func (j *job) takeUnreported(state targetState) []txn.Topic {
 	var topics []txn.Topic
 	for i := range j.targets {
 		p := &j.targets[i]
-		if p.state != state || p.reported {
+		// A commit keeps its shards of groups until it is complete, because the mirror must not copy their offsets before.
+		if p.state != state || p.reported || state == written && j.Commit && p.topic == txn.OffsetsTopic {
 			continue
 		}
 		p.reported = true

@@ -263,6 +263,17 @@ func TestLeaderChange(t *testing.T) {
 	})
 }
 
+func TestCommitKeepsItsGroupsUntilItIsComplete(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.routes["t"] = Route{Leaders: map[int32]int32{0: 2}}
+		w.down[2] = true
+		w.s.Send(send("x", 10, at(txn.OffsetsTopic, 4), at("t", 0)))
+		w.expect(time.Minute, []string{"10/3 group 4 commit=true"}, nil)
+		w.set(func() { w.down[2] = false })
+		w.expect(2*time.Second, []string{"10/3 t-0 at 2 commit=true"}, []string{"x 10/3 done all"})
+	})
+}
+
 func TestOffsetsAtTheBrokerAreCommittedLast(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.routes["t"], w.routes[txn.OffsetsTopic] = Route{Leaders: map[int32]int32{0: 2}}, Route{Leaders: map[int32]int32{0: 1}}
