@@ -46,8 +46,12 @@ func (m *Machine) Admit(now time.Time, req Request) (err error) {
 // handleOwnership handles a request of package ownership. Another request can call it with an ownership.Log, to log a
 // phase of a move in the same step as its own records.
 func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Response {
-	if _, is := r.(ownership.Restore); is {
-		return m.forgetMembers(e, out)
+	if restore, is := r.(ownership.Restore); is {
+		committed := m.forgetMembers(e, out)
+		if restore.Renews {
+			m.renewOffsets(e, out)
+		}
+		return committed
 	}
 	resp := e.own.Handle(m.now, e.exists(), r, func(key, value []byte) { out.Record(private(key, value)) })
 	m.resize(e, m.hard.Group(e.id))
@@ -82,6 +86,22 @@ func (m *Machine) forgetMembers(e *entry, out *output) (committed time.Time) {
 		}
 	})
 	return committed
+}
+
+// renewOffsets gives old offsets the current time. It leaves out the partitions with pending offsets, because a later
+// record would take the place of these.
+func (m *Machine) renewOffsets(e *entry, out *output) {
+	hard := m.hard.Group(e.id)
+	if hard == nil {
+		return
+	}
+	hard.EachOffset(func(topic string, partition int32, o state.Offset) {
+		if m.now.Sub(o.Committed) > min(m.cfg.Retention/4, time.Hour) && !hard.HasPending(topic, partition) {
+			o.At, o.Committed = 0, m.now
+			out.Record(state.Record{Kind: state.KindOffset, Group: e.id, Topic: topic, Partition: partition, Offset: o})
+		}
+	})
+	m.isUnlimited = true
 }
 
 // private returns a private record. A nil value makes it a tombstone.

@@ -42,9 +42,12 @@ func (m Move) Record(id string) (key, value []byte) {
 	return keyOf(MovePrefix, id), value
 }
 
-// Restore removes the members of a restored group, and restarts its retention time. Only the machine of groups handles it.
-// The response is the time.Time of the group's latest commit, which is zero if it has no offsets.
-type Restore struct{ Name }
+// Restore removes the members of a restored group. Only the machine of groups handles it. The response is the time.Time of
+// the group's latest commit before the request, which is zero if it has no offsets.
+type Restore struct {
+	Name
+	Renews bool // also restart the retention time of old offsets
+}
 
 func (Restore) isOwnership() {}
 

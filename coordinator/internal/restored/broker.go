@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -125,27 +124,40 @@ func fetch(send ownership.SendFunc, name ownership.Name, only []mirror.Offset) (
 
 // commitTimes has the time of each group's latest commit in one partition of __consumer_offsets.
 type commitTimes struct {
-	mu      sync.Mutex
+	busy    chan struct{} // a lock whose waiters can give up
 	reader  *topiclog.Reader
 	byGroup map[string]int64 // in Unix milliseconds
 }
 
 var errNoCommit = errors.New("the broker's " + txn.OffsetsTopic + " has no commit of the group")
 
-// latestCommit returns when a group last committed at the broker. All calls together read each record once.
-func (c *Comparer) latestCommit(ctx context.Context, id string) (time.Time, error) {
-	topic, err := topiclog.Open(ctx, c.Owners.Cluster, txn.OffsetsTopic)
-	if err != nil || topic.Partitions == 0 {
-		return time.Time{}, cmp.Or(err, errNoCommit)
+// latestCommit returns when a group last committed at the broker. It may return an earlier commit if that is not before
+// the time enough. All calls together read each record once.
+func (c *Comparer) latestCommit(ctx context.Context, id string, enough time.Time) (time.Time, error) {
+	topic := c.offsetsTopic.Load()
+	if topic == nil {
+		opened, err := topiclog.Open(ctx, c.Owners.Cluster, txn.OffsetsTopic)
+		if err != nil || opened.Partitions == 0 {
+			return time.Time{}, cmp.Or(err, errNoCommit)
+		}
+		topic = &opened
+		c.offsetsTopic.Store(topic)
 	}
 	partition := c.PartitionOf(id, topic.Partitions)
-	stored, _ := c.commits.LoadOrStore(partition, &commitTimes{reader: topic.Reader(partition), byGroup: map[string]int64{}})
+	stored, _ := c.commits.LoadOrStore(partition, &commitTimes{busy: make(chan struct{}, 1), reader: topic.Reader(partition), byGroup: map[string]int64{}})
 	t := stored.(*commitTimes)
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	select {
+	case t.busy <- struct{}{}:
+		defer func() { <-t.busy }()
+	case <-ctx.Done():
+		return time.Time{}, ctx.Err()
+	}
+	if at, has := t.byGroup[id]; has && !time.UnixMilli(at).Before(enough) {
+		return time.UnixMilli(at), nil
+	}
 	var scanner recordbatch.Scanner
 	var codec state.Codec
-	err = t.reader.CatchUp(ctx, scanner.Fetches(func(b *recordbatch.Scanned) error {
+	err := t.reader.CatchUp(ctx, scanner.Fetches(func(b *recordbatch.Scanned) error {
 		for i := range b.Records {
 			r := &b.Records[i]
 			in, err := b.Txn(r)

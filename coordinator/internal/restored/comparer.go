@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/topiclog"
 )
 
 // Options are the parts of the node that a Comparer uses. Its functions wait for their results.
@@ -36,9 +37,10 @@ type Options struct {
 type Comparer struct {
 	Options
 
-	hasNames [2]atomic.Pointer[bool] // by kind: see mayHaveNames
-	commits  sync.Map                // by partition of __consumer_offsets: a *commitTimes
-	warnedAt sync.Map                // by message: a time.Time
+	hasNames     [2]atomic.Pointer[bool] // by kind: see mayHaveNames
+	offsetsTopic atomic.Pointer[topiclog.Topic]
+	commits      sync.Map // by partition of __consumer_offsets: a *commitTimes
+	warnedAt     sync.Map // by message: a time.Time
 }
 
 // Around returns a Mover for the names of a kind. It leaves all other phases to moves.
@@ -104,7 +106,7 @@ var errUnreadable = errors.New("it has records that cannot be read")
 var internalTopics = [...]string{ownership.Group: txn.OffsetsTopic, ownership.Txn: "__transaction_state"}
 
 // mayHaveNames returns false if the brokers have never had a name of a kind. A question about a name would make them create
-// their internal topic, which may never succeed. The first answer lasts, because it is later than the restore.
+// their internal topic, which may never succeed. The answer is kept, because later names are newer than the restore.
 func (c *Comparer) mayHaveNames(ctx context.Context, kind ownership.Kind) (bool, error) {
 	if known := c.hasNames[kind].Load(); known != nil {
 		return *known, nil

@@ -18,8 +18,9 @@
 //	the broker has the transactional id, and not from a take       the broker keeps it
 //	otherwise                                                      the log counts
 //
-// The mirror's note tells newer offsets from older copies. Without a note, the commit times in the broker's
-// __consumer_offsets do. An offset that the broker lacks stays, because it may have expired there.
+// The commit times in the broker's __consumer_offsets tell whether its group has changed since the restored group's latest
+// commit. The mirror's note then tells newer offsets from copies that were still in flight. An offset that the broker
+// lacks stays, because it may have expired there.
 //
 // The phase is safe to repeat: each of its steps leads to the same decision.
 package restored

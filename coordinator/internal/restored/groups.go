@@ -76,43 +76,49 @@ func (c *Comparer) continueFrom(ctx context.Context, name ownership.Name, there 
 	if err != nil {
 		return err
 	}
-	newer, isCertain := mirror.Unnoted(own.Record, own.offsets, there), true
-	if len(newer) > 0 {
-		committed, err := as[time.Time](c.Group(ownership.Restore{Name: name}))
-		if err == nil && own.Record == nil {
-			newer, isCertain, err = c.newerByTime(ctx, name, own.offsets, newer, committed)
-		}
-		if err == nil && len(newer) > 0 {
-			err = c.setOffsets(name, changesTo(newer, own.offsets))
-		}
-		if err == nil {
+	newer, mayReplace, err := c.findNewer(ctx, name, own, there)
+	if err == nil && len(newer) > 0 {
+		if err = c.setOffsets(name, changesTo(newer, own.offsets)); err == nil {
 			own, err = c.readGroup(name)
 		}
-		if err != nil {
-			return err
-		}
 	}
-	note := mirror.Covering(own.Record, own.offsets, there)
-	if !isCertain || slices.Equal(note, own.Record) {
-		return nil
+	if note := mirror.Covering(own.Record, own.offsets, there); err == nil && mayReplace && !slices.Equal(note, own.Record) {
+		err = c.Owners.Write(ctx, name, ownership.Record{Label: mirror.Label, Value: note})
 	}
-	return c.Owners.Write(ctx, name, ownership.Record{Label: mirror.Label, Value: note})
+	if err == nil { // consumers may have committed the same offsets again and again since the backup
+		_, err = c.Group(ownership.Restore{Name: name, Renews: true})
+	}
+	return err
 }
 
-// newerByTime judges the differing offsets of a group without a note. The broker may have the stale source of an import.
-// If its commit times cannot be read, the lower offset of each partition counts, because that skips no record.
-func (c *Comparer) newerByTime(ctx context.Context, name ownership.Name, own, differing []mirror.Offset, committed time.Time) (newer []mirror.Offset, isCertain bool, err error) {
-	there, err := c.latestCommit(ctx, name.ID)
-	switch {
-	case err == nil && there.Before(committed):
+// findNewer returns those of the broker's offsets that are newer than the restored ones. If mayReplace is false, the others
+// must count as a bypass. Where nothing decides, the lower offset counts, because that skips no record.
+func (c *Comparer) findNewer(ctx context.Context, name ownership.Name, own ownGroup, there []mirror.Offset) (newer []mirror.Offset, mayReplace bool, err error) {
+	differing := slices.DeleteFunc(slices.Clone(there), func(o mirror.Offset) bool { return offsetIn(own.offsets, o) == o.Offset })
+	if len(differing) == 0 {
 		return nil, true, nil
-	case err == nil:
-		return differing, true, nil
-	case !errors.Is(err, topiclog.ErrDenied) && !errors.Is(err, errNoCommit):
+	}
+	committed, err := as[time.Time](c.Group(ownership.Restore{Name: name}))
+	if err != nil {
 		return nil, false, err
 	}
-	c.audit(zerolog.WarnLevel, name).Err(err).Msg("kcoord cannot tell whether the broker's offsets of a restored group are newer, and uses the lower ones")
-	return slices.DeleteFunc(differing, func(o mirror.Offset) bool { return offsetIn(own, o) >= 0 && offsetIn(own, o) < o.Offset }), false, nil
+	unnoted := mirror.Unnoted(own.Record, own.offsets, there)
+	isHigher := func(o mirror.Offset) bool {
+		return offsetIn(own.offsets, o) >= 0 && offsetIn(own.offsets, o) < o.Offset
+	}
+	switch committedThere, err := c.latestCommit(ctx, name.ID, committed); {
+	case err == nil && committedThere.Before(committed): // an older copy, the source of an import, or a bypass
+		return nil, own.Record == nil || len(unnoted) == 0, nil
+	case err == nil: // a reset may have led back to an offset that the note has
+		return slices.DeleteFunc(differing, func(o mirror.Offset) bool { return offsetIn(unnoted, o) < 0 && o.Offset >= offsetIn(own.offsets, o) }), true, nil
+	case !errors.Is(err, topiclog.ErrDenied) && !errors.Is(err, errNoCommit):
+		return nil, false, err
+	case own.Record != nil:
+		return unnoted, true, nil
+	default:
+		c.audit(zerolog.WarnLevel, name).Err(err).Msg("kcoord cannot tell whether the broker's offsets of a restored group are newer, and uses the lower ones")
+		return slices.DeleteFunc(differing, isHigher), false, nil
+	}
 }
 
 func (c *Comparer) setOffsets(name ownership.Name, changes []group.OffsetChange) error {

@@ -22,18 +22,21 @@ func TestNewerOffsetsCount(t *testing.T) {
 	for name, c := range map[string]struct {
 		own, copied, there, want offsets
 		age                      time.Duration // of the broker's commits at the restore
-		deniesLog                bool
+		deniesLog, isBypassed    bool
 	}{
 		"a reset":                    {own: offsets{0: 1000}, copied: offsets{0: 1000}, there: offsets{0: 100}, want: offsets{0: 100}},
 		"progress":                   {own: offsets{0: 100}, copied: offsets{0: 100}, there: offsets{0: 5000, 1: 7}, want: offsets{0: 5000, 1: 7}},
-		"a stale copy":               {own: offsets{0: 1000}, copied: offsets{0: 100}, there: offsets{0: 100}, want: offsets{0: 1000}},
+		"a stale copy":               {own: offsets{0: 1000}, copied: offsets{0: 100}, there: offsets{0: 100}, age: time.Hour, want: offsets{0: 1000}},
+		"a reset to the noted copy":  {own: offsets{0: 1000}, copied: offsets{0: 0}, there: offsets{0: 0}, want: offsets{0: 0}},
+		"a bypass before the backup": {own: offsets{0: 200}, copied: offsets{0: 100}, there: offsets{0: 5000}, age: time.Hour, want: offsets{0: 200}, isBypassed: true},
+		"a note, no times":           {own: offsets{0: 100}, copied: offsets{0: 100}, there: offsets{0: 5000}, deniesLog: true, want: offsets{0: 5000}},
 		"a copy from before a reset": {own: offsets{0: 100}, copied: offsets{0: 1000}, there: offsets{0: 1000}, want: offsets{0: 100}},
 		"a reset to a noted offset":  {own: offsets{0: 9, 1: 9}, copied: offsets{0: 9, 1: 0}, there: offsets{0: 0, 1: 0}, want: offsets{0: 0, 1: 0}},
 		"no group":                   {own: offsets{0: 100}, copied: offsets{0: 100}, want: offsets{0: 100}},
 		"a missing offset":           {own: offsets{0: 1, 1: 1}, copied: offsets{0: 1, 1: 1}, there: offsets{0: 5}, want: offsets{0: 5, 1: 1}},
 		"no note, a later reset":     {own: offsets{0: 1000}, there: offsets{0: 100}, want: offsets{0: 100}},
 		"no note, an import":         {own: offsets{0: 1000, 1: 0}, there: offsets{0: 100, 1: 100}, age: time.Hour, want: offsets{0: 1000, 1: 0}},
-		"no note, no times":          {own: offsets{0: 1000, 1: 0}, there: offsets{0: 100, 1: 100}, deniesLog: true, want: offsets{0: 100, 1: 0}},
+		"no note, no times":          {own: offsets{0: 1000, 1: 0}, there: offsets{0: 100, 1: 100}, deniesLog: true, want: offsets{0: 100, 1: 0}, isBypassed: true},
 	} {
 		inWorld(t, name, func(w *world) {
 			w.backUp("g", c.own, c.copied)
@@ -42,7 +45,7 @@ func TestNewerOffsetsCount(t *testing.T) {
 			})
 			w.expectOffsets("g", c.want)
 			status, err := w.Inspect(w.t.Context(), g)
-			if foreign := mirror.Unnoted(status.Records[mirror.Label], nil, listOf(c.there)); err != nil || len(foreign) > 0 != c.deniesLog {
+			if foreign := mirror.Unnoted(status.Records[mirror.Label], nil, listOf(c.there)); err != nil || len(foreign) > 0 != c.isBypassed {
 				w.t.Errorf("the mirror must not replace %v: %v", foreign, err)
 			}
 			w.expectEnd()
@@ -59,6 +62,16 @@ func TestNewerOffsetsDoNotExpireWithTheRestoredGroup(t *testing.T) {
 		w.restore(func(b *broker) { b.offsets["g"], b.committed = offsets{0: 5}, time.Now() })
 		<-time.After(3 * time.Hour)
 		w.expectOffsets("g", offsets{0: 5})
+	})
+}
+
+func TestEqualOffsetsDoNotExpireWithTheRestoredGroup(t *testing.T) {
+	inWorld(t, "without members", func(w *world) {
+		w.backUp("g", offsets{0: 1, 1: 1}, offsets{0: 1, 1: 1})
+		<-time.After(23 * time.Hour)
+		w.restore(func(b *broker) { b.offsets["g"], b.committed = offsets{0: 1, 1: 5}, time.Now() })
+		<-time.After(3 * time.Hour)
+		w.expectOffsets("g", offsets{0: 1, 1: 5})
 	})
 }
 

@@ -117,6 +117,7 @@ func (w *world) restart() {
 // restore treats the present state as a backup, and restores it after the broker has changed.
 func (w *world) restore(change func(b *broker)) {
 	<-time.After(time.Second)
+	w.change(func(b *broker) { b.committed = time.Now() })
 	w.change(change)
 	*w.disk.isRestored = true
 	w.restart()
