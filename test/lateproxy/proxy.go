@@ -80,6 +80,8 @@ type Request struct {
 	frame  []byte
 	server net.Conn
 	over   chan struct{} // closed when the server has answered the request, or closed the connection
+
+	isTaken atomic.Bool
 }
 
 // Hold delays the next request with this API key, and breaks the sender's connection.
@@ -102,15 +104,8 @@ func (r *Request) Held() {
 	r.await(r.held, "no request of API %d was sent")
 }
 
-// IsHeld reports whether Held would return at once.
-func (r *Request) IsHeld() bool {
-	select {
-	case <-r.held:
-		return true
-	default:
-		return false
-	}
-}
+// IsHeld reports whether the proxy has received the request. It is true before the sender's connection breaks.
+func (r *Request) IsHeld() bool { return r.isTaken.Load() }
 
 // Arrive delivers the request. It returns when the server has answered it, or has closed the connection instead.
 func (r *Request) Arrive() {
@@ -206,6 +201,7 @@ func (p *Proxy) take(frame []byte) *Request {
 		return nil
 	}
 	r := p.next[i]
+	r.isTaken.Store(true)
 	p.next = slices.Delete(p.next, i, i+1)
 	return r
 }
