@@ -36,7 +36,8 @@ func (o *offsets) apply(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun b
 	// An import has read the broker's offsets with its own user, so it also works for a group that is hidden from the account.
 	isUnchecked := isHidden(err)
 	if (isAtBroker(err) || isUnchecked) && !dryRun && plan.Reason == nil {
-		if err = nil; !isUnchecked {
+		err = nil
+		if !isUnchecked {
 			err = o.owners.checkImport(ctx, req.Group, changes)
 		}
 		if err == nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
-// form is the kind of group that the broker has. It decides when the offsets expire there, and what members are told
+// form is the kind of group that the broker has. It decides when the offsets expire there, and which error members get
 // after the loss of kcoord. The mirror changes it with a member that joins and leaves.
 type form uint8
 

@@ -25,7 +25,8 @@ func (k *offsetCall) forward(group string, req kmsg.Request) (kmsg.Response, err
 	if k.Version > 0 {
 		return k.Forward(req)
 	}
-	if req.SetVersion(k.API.Current); k.isHiddenAtBroker(group) {
+	req.SetVersion(k.API.Current)
+	if k.isHiddenAtBroker(group) {
 		return k.ForwardAsIs(req)
 	}
 	return k.Conn.ForwardWithAccount(call.OfGroup(group, "").Name, req)

@@ -56,7 +56,8 @@ func (d *deleteCommand) delete(ctx context.Context, a *cli.AdminFlags) error {
 			limited, cancel := context.WithTimeout(ctx, cli.CallTimeout)
 			resp, err := api.DeleteGroup(limited, &adminpb.DeleteGroupRequest{Group: g})
 			cancel()
-			if cli.WarnOfMirror(g, resp.GetMirrorProblem()); err != nil {
+			cli.WarnOfMirror(g, resp.GetMirrorProblem())
+			if err != nil {
 				errs = append(errs, a.ConvertError(err))
 			} else {
 				deleted = append(deleted, table.Plain(g))
