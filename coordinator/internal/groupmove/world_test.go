@@ -43,7 +43,7 @@ var topicID = [16]byte{1}
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, disk: memlog.New(coordinator.Index), config: group.Config{
 		LegacyTxnCommit:   group.AllowLegacy,
-		MaxSessionTimeout: time.Hour, MaxSize: 10, MetadataMaxChars: 4096, Retention: 24 * time.Hour, RetentionCheckInterval: time.Minute,
+		MaxSessionTimeout: time.Hour, MaxSize: 10, MetadataMaxChars: 4096, Retention: 3 * time.Hour, RetentionCheckInterval: time.Minute,
 		Consumer: group.ConsumerConfig{
 			Settings: group.ConsumerSettings{SessionTimeout: time.Hour, HeartbeatInterval: time.Second}, MaxSize: 10, Assignors: []string{"uniform"},
 		},
