@@ -178,9 +178,16 @@ func TestConsumerGroupsInBackup(t *testing.T) {
 	}
 	awaitRewrite(t, n)
 	for _, executable := range []string{release, ""} {
-		n.Stop()
-		n.Executable = executable
-		n.Start()
+		rig.Retry(t, "a start", func() error {
+			n.Stop()
+			n.Executable = executable
+			err := n.TryStart()
+			if err != nil { // the comparison after a restore counts as a move, so the newer release must run for a while
+				n.Executable = ""
+				n.Start()
+			}
+			return err
+		})
 		if got := c.Offset("g", m.topic); got != 5 {
 			t.Errorf("the offset is %d", got)
 		}
