@@ -217,11 +217,14 @@ func (v *move) runNow(ctx context.Context, f facts) movereport.Report {
 			return v.refusal(err)
 		}
 		began := time.Now()
-		if err := v.drive(ctx, data{}); err == nil {
+		switch err := v.drive(ctx, data{}); {
+		case err == nil:
 			r := v.result(movereport.Moved, "")
 			r.Held = time.Since(began)
 			return r
-		} else if err.Error() != errOpen.Error() {
+		case errors.Is(err, ownership.ErrMoving): // a waiting move has just begun, and may succeed or not
+			_ = sleep(ctx, pollInterval)
+		case err.Error() != errOpen.Error():
 			return v.refusal(err)
 		}
 	}
