@@ -107,6 +107,8 @@ func TestMirrorFollowsTheShards(t *testing.T) {
 
 		do[any](t, n, commit("g", "t", 4))
 		expect(2*time.Second, 4, "a new group")
+		n.ConfigureMirror(MirrorConfig{}) // it would copy a deletion at once
+		synctest.Wait()
 		do[any](t, n, group.Delete{Group: "g"})
 		n.Close()
 		n = openMirrored(t, disk, broker, false)
