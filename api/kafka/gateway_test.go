@@ -42,9 +42,12 @@ type cluster struct {
 }
 
 type fakeNode struct {
-	id    int32
-	l     net.Listener
-	conns sync.Map
+	id        int32
+	l         net.Listener
+	accepting sync.WaitGroup
+
+	mu    sync.Mutex
+	conns []net.Conn
 
 	identity upstream.Cluster // what the broker says about itself; guarded by cluster.mu
 }
@@ -106,27 +109,37 @@ func (c *cluster) start(id int32) {
 	}
 	n := &fakeNode{id: id, l: l, identity: upstream.Cluster{ID: "fake", NodeID: id}}
 	c.nodes[id] = n
-	go func() {
+	n.accepting.Go(func() {
 		for {
 			nc, err := l.Accept()
 			if err != nil {
 				return
 			}
-			n.conns.Store(nc, nil)
+			n.mu.Lock()
+			n.conns = append(n.conns, nc)
+			n.mu.Unlock()
 			go c.serve(n, nc)
 		}
-	}()
+	})
 }
 
 // stop stops a broker and closes its connections.
 func (c *cluster) stop(id int32) {
 	n := c.nodes[id]
 	n.l.Close()
+	n.accepting.Wait() // otherwise a connection that was just accepted would stay open
 	n.hangUp()
 }
 
+// hangUp closes the open connections. The lock protects the new connection with which kcoord checks the broker as soon
+// as the first one breaks. If that check failed, the broker would look dead.
 func (n *fakeNode) hangUp() {
-	n.conns.Range(func(nc, _ any) bool { nc.(net.Conn).Close(); return true })
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, nc := range n.conns {
+		nc.Close()
+	}
+	n.conns = nil
 }
 
 func (c *cluster) with(f func()) {
@@ -289,7 +302,7 @@ func (c *cluster) kill(id int32) {
 	c.recheck(id)
 }
 
-// recheck waits for a check of a broker that begins after the call.
+// recheck waits for a check of a broker that begins after the call. It does not wait if the broker is already down.
 func (c *cluster) recheck(id int32) {
 	n := c.up.Node(id)
 	_ = n.Down(c.t.Context())
