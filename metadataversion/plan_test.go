@@ -123,12 +123,12 @@ func TestPlanNamesConsumerGroups(t *testing.T) {
 	if _, err := plan.WriteTo(&b); err != nil || plan.FatalClients != 0 {
 		t.Errorf("%d clients cannot continue, %v", plan.FatalClients, err)
 	}
-	for _, want := range []string{"offsets: a, b, c, d, e, f, g, h, i, j, k, l\n", "12 records of 12 groups would be deleted at group.version 0"} {
+	for _, want := range []string{"deleted (a, b, c, d, e, f, g, h, i, j, k, l), but all committed offsets stay\n", "12 records of 12 groups would be deleted at group.version 0"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("no %q in %s", want, b.String())
 		}
 	}
-	if got := plan.NameConsumerGroups(2); !strings.HasSuffix(got, ": a, b, and 10 more") {
+	if got := plan.NameConsumerGroups(2); got != "12 consumer groups would be deleted (a, b, and 10 more), but all committed offsets stay" {
 		t.Error(got)
 	}
 }

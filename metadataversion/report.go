@@ -177,7 +177,7 @@ func (p *Plan) NameConsumerGroups(limit int) string {
 	if more := p.DeletedConsumerGroups - int64(len(names)); more > 0 {
 		names = append(names, fmt.Sprintf("and %d more", more))
 	}
-	return fmt.Sprintf("%s would be deleted, but not the committed offsets: %s", table.Count(p.DeletedConsumerGroups, "consumer group"), strings.Join(names, ", "))
+	return fmt.Sprintf("%s would be deleted (%s), but all committed offsets stay", table.Count(p.DeletedConsumerGroups, "consumer group"), strings.Join(names, ", "))
 }
 
 // Steps says what to do before the brokers go back to a release that does not tolerate newer records. It returns nil

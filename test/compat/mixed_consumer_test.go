@@ -169,7 +169,7 @@ func TestConsumerGroupsInBackup(t *testing.T) {
 	m.epoch = 0 // a restore removes the members
 	c.Do("a member to join after the restore", m.heartbeat)
 	out, err := n.Admin("downgrade", "--to", "3.9")
-	if err == nil || !strings.Contains(out+err.Error(), "1 consumer group would be deleted, but not the committed offsets: g") {
+	if err == nil || !strings.Contains(out+err.Error(), "1 consumer group would be deleted (g), but all committed offsets stay") {
 		t.Fatalf("an unforced downgrade: %v: %s", err, out)
 	}
 	c.Admin("downgrade", "--to", "3.9", "--force")
