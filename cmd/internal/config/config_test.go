@@ -87,6 +87,9 @@ func TestInvalidSettings(t *testing.T) {
 			`config: listen = "9092" as --listen: must be HOST:PORT`},
 		"not one of": {Sources{Flags: []Setting{{Key: "log.level", Value: "loud", Source: "as --log-level"}}}, "",
 			`config: log.level = "loud" as --log-level: must be one of info, trace, debug, warn, error`},
+		"spaces in an exception": {yaml, "transaction.offset.commit.legacy.groups: a=warn, b = allow",
+			`config: transaction.offset.commit.legacy.groups = "a=warn, b = allow" in a.yaml line 1: must be a comma-separated list of GROUP=POLICY, ` +
+				`or empty; the policies are deny, warn and allow; remove the spaces around =`},
 		"only for the broker": {Sources{Flags: []Setting{{Key: "log.dirs", Value: "x", Source: "as --set"}}}, "",
 			`config: log.dirs as --set only concerns the broker: remove it`},
 		"in the wrong order": {yaml, "group.min.session.timeout.ms: 1800001",

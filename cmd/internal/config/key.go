@@ -34,12 +34,19 @@ type Key struct {
 
 // apply checks a setting and stores its value in c.
 func (k *Key) apply(c *Config, s Setting) error {
-	if s.err != nil || k.parse(c, strings.TrimSpace(s.Value)) == nil {
+	if s.err != nil {
 		return s.err
+	}
+	cause := k.parse(c, strings.TrimSpace(s.Value))
+	if cause == nil {
+		return nil
 	}
 	err := fmt.Errorf("config: %s = %q %s: must be %s", s.Key, k.shown(cmp.Or(s.written, s.Value)), s.Source, k.Allowed)
 	if s.unresolved != "" {
 		return fmt.Errorf("%w; the placeholder has no value, because %s", err, s.unresolved)
+	}
+	if errors.Is(cause, errSpaces) {
+		return fmt.Errorf("%w; %w", err, cause)
 	}
 	return err
 }

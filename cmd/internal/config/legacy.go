@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/kcoord/kcoord/coordinator/group"
@@ -54,6 +55,9 @@ func legacyClientKeys() []Key {
 	}}
 }
 
+// errSpaces refuses "a = allow". The spaces cannot be trimmed, because an id may end with one.
+var errSpaces = errors.New("remove the spaces around =")
+
 // parseExceptions parses ID=POLICY,… It splits each entry at the last =, because an id may contain this character.
 func parseExceptions[P any](s string, policies map[string]P) (map[string]P, error) {
 	if s == "" {
@@ -65,6 +69,9 @@ func parseExceptions[P any](s string, policies map[string]P) (map[string]P, erro
 		at := strings.LastIndexByte(entry, '=')
 		if at < 0 {
 			return nil, errValue
+		}
+		if strings.TrimSpace(entry[at+1:]) != entry[at+1:] {
+			return nil, errSpaces
 		}
 		p, is := policies[strings.ToLower(entry[at+1:])]
 		if _, twice := of[entry[:at]]; !is || twice {
