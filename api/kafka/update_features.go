@@ -62,7 +62,15 @@ func (c *conn) updateClusterFeatures(k *call.Call, req *kmsg.UpdateFeaturesReque
 		return nil, err
 	}
 	req.Version = min(req.Version, last)
-	return featureupdate.Handler{Guard: c.srv.o.Features, By: by, Forward: k.ForwardAsIs, AwaitShown: c.srv.awaitShown}.Handle(c.Context(), req)
+	h := featureupdate.Handler{Guard: c.srv.o.Features, By: by, Forward: k.ForwardAsIs, AwaitShown: c.srv.awaitShown}
+	if c.greeting.Versions != nil { // its levels may be as old as the connection
+		resp, err := c.AskBroker().Ask(c.greeting.Request())
+		if err != nil {
+			return nil, err
+		}
+		h.Before = resp.(*kmsg.ApiVersionsResponse)
+	}
+	return h.Handle(c.Context(), req)
 }
 
 // awaitShown waits until all ports of this node announce the levels of a request, or until ctx ends.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -17,7 +18,9 @@ func (v *Versions) audit() zerolog.Logger { return v.o.Log.With().Str("audit", "
 // logChange logs that the finalized version has changed, who asked for the change, and how to undo it.
 func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 	var undo string
-	switch {
+	switch cause, followsCluster := c.By.(features.Cause); {
+	case followsCluster:
+		undo = cause.Undo()
 	case r != nil && r.Checkpoint != "":
 		undo = "stop kcoord, then run: " + shell.Command("kcoord downgrade restore %s --yes", r.Checkpoint)
 	case from.Version == to.Version:
@@ -33,7 +36,10 @@ func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 	if c.By != nil {
 		e = e.EmbedObject(c.By)
 	}
-	e.Str("undo", undo).Msg("the finalized version has changed")
+	if undo != "" {
+		e = e.Str("undo", undo)
+	}
+	e.Msg("the finalized version has changed")
 }
 
 // undoFeatures returns the commands that reset features. Only Kafka's tool can change a feature and keep the version.

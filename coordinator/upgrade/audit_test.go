@@ -10,6 +10,26 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
+// cluster is the cause of a change. Its value is the undo text.
+type cluster string
+
+func (cluster) MarshalZerologObject(*zerolog.Event) {}
+func (c cluster) Undo() string                      { return string(c) }
+
+// TestUndoAfterFollowingTheCluster checks that the log names no command that would leave the cluster as it is.
+func TestUndoAfterFollowingTheCluster(t *testing.T) {
+	for cause, want := range map[cluster]string{"kafka-features": `"epoch":0,"undo":"kafka-features","message"`, "": `"epoch":0,"message"`} {
+		for _, r := range []*Rewrite{nil, {Checkpoint: "/data/checkpoint"}} {
+			var out bytes.Buffer
+			v := &Versions{o: Options{Log: zerolog.New(&out)}}
+			v.logChange(Change{By: cause}, Finalized{Version: metadataversion.Latest}, Finalized{Version: metadataversion.V4_3_IV0}, r)
+			if !strings.Contains(out.String(), want) {
+				t.Errorf("%s is not in %s", want, out.String())
+			}
+		}
+	}
+}
+
 // TestChangesAreLogged checks that the log contains the command that undoes a change.
 func TestChangesAreLogged(t *testing.T) {
 	latest := Finalized{Version: metadataversion.Latest, Levels: metadataversion.Defaults(metadataversion.Latest)}

@@ -35,6 +35,9 @@ type Request struct {
 	Updates  []Update `json:"updates"`
 	IsUnsafe bool     `json:"unsafe,omitempty"` // its downgrades may lose data
 
+	// Before has the cluster's earlier levels of the updated features, for the audit log. It is nil if they are unknown.
+	Before map[string]int16 `json:"before,omitempty"`
+
 	// These fields describe the client, for the audit log.
 	Address   string `json:"address,omitempty"`
 	ClientID  string `json:"client_id,omitempty"`
@@ -56,6 +59,12 @@ func Level(versions *kmsg.ApiVersionsResponse, name string) int16 {
 		}
 	}
 	return 0
+}
+
+// Cause is the value of upgrade.Change.By when kcoord's records follow the cluster. No command of kcoord undoes such a change.
+type Cause interface {
+	// Undo says how to set the cluster's levels back, or returns "" if that is unknown.
+	Undo() string
 }
 
 // Step selects what a Guard does with a request.

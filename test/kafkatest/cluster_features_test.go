@@ -62,7 +62,10 @@ func (s *sidecar) followsSafeDowngrade() {
 	s.expectLevels("metadata.version", level39, "4.4-IV2")
 	rig.Check(t, s.update(downgrade, "metadata.version", level38, false))
 	s.expectLevels("metadata.version", level38, "3.8-IV0")
-	rig.Check(t, s.update(upgrade, "metadata.version", level39, false))
+	// The log's undo has the cluster's earlier level, and not kcoord's.
+	undo := regexp.MustCompile(`"undo":"kafka-features --bootstrap-server KCOORD ([^"]+)".*the finalized version has changed`)
+	rig.Await(t, "the undo in the log", func() bool { return undo.MatchString(s.Log()) })
+	features{t, s.Address}.succeeds(undo.FindStringSubmatch(s.Log())[1], "metadata.version was upgraded to 21")
 	s.expectLevels("metadata.version", level39, "3.9-IV0")
 
 	// An upgrade of kcoord alone can be undone with the command that it prints.

@@ -12,7 +12,6 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/features"
@@ -71,8 +70,7 @@ func (g *Guard) Do(ctx context.Context, c features.Call) (refusal string, err er
 		}
 		return refusal, err
 	case features.Follow:
-		audit.Line(g.log, "versions").EmbedObject(callerOf(r)).Str("features", describe(r)).Bool("unsafe", r.IsUnsafe).
-			Msg("the cluster has accepted a change of its features")
+		g.logAccepted(r)
 		if err := g.lock(ctx); err != nil {
 			return "", err
 		}
@@ -159,7 +157,7 @@ func (g *Guard) earlierChange(r features.Request) string {
 func (g *Guard) follow(ctx context.Context, r features.Request) (refusal string, err error) {
 	to, err := g.supportedTarget(ctx, r)
 	if err == nil && to != g.own.Finalized().Target() {
-		_, err = g.own.Change(ctx, upgrade.Change{To: to, Force: r.IsUnsafe, By: callerOf(r)})
+		_, err = g.own.Change(ctx, upgrade.Change{To: to, Force: r.IsUnsafe, By: cause(r)})
 	}
 	if err == nil {
 		return "", g.drop(r)
@@ -220,8 +218,4 @@ func (g *Guard) resolve(ctx context.Context, r *features.Request, isAccepted boo
 	case g.drop(*r) == nil:
 		g.log.Info().Str("features", describe(*r)).Msg("a change of features has not reached the cluster: kcoord's records stay as they are")
 	}
-}
-
-func callerOf(r features.Request) audit.Caller {
-	return audit.Caller{Address: r.Address, ClientID: r.ClientID, Principal: r.Principal}
 }

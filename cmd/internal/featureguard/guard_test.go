@@ -32,6 +32,7 @@ type world struct {
 	isRewriting bool
 	highest     mv.Version // that all nodes know
 	failure     error      // of changes and of writes to the ledger
+	undo        *string    // of the latest change
 
 	levels    map[string]int16 // nil: the brokers are down
 	obstacles []string
@@ -87,6 +88,7 @@ func (w *world) Change(_ context.Context, c upgrade.Change) (*upgrade.Result, er
 		return nil, &upgrade.LossyError{Plan: &mv.Plan{To: c.To, Losses: []mv.Loss{loss}}}
 	case !c.DryRun:
 		w.own, w.pending = upgrade.Finalized{Version: c.To.Version, Levels: c.To.Levels}, nil
+		w.undo = new(c.By.(features.Cause).Undo())
 	}
 	return &upgrade.Result{}, nil
 }

@@ -37,6 +37,8 @@ type Handler struct {
 	By    audit.Caller
 	// Forward sends a request to the broker with the client's identity. The broker must serve version 1.
 	Forward func(kmsg.Request) (kmsg.Response, error)
+	// Before is a broker's ApiVersions response from just before the request. It may be nil.
+	Before *kmsg.ApiVersionsResponse
 	// AwaitShown waits until this node announces the requested levels, or until ctx ends.
 	AwaitShown func(ctx context.Context, r features.Request)
 }
@@ -107,12 +109,18 @@ func validationOf(req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesRequest {
 // requestOf makes a request unsafe only if all its downgrades are.
 func (h Handler) requestOf(req *kmsg.UpdateFeaturesRequest) features.Request {
 	r := features.Request{Address: h.By.Address, ClientID: h.By.ClientID, Principal: h.By.Principal}
+	if h.Before != nil && len(h.Before.FinalizedFeatures) > 0 {
+		r.Before = map[string]int16{}
+	}
 	has := map[int8]bool{}
 	for i := range req.FeatureUpdates {
 		f := &req.FeatureUpdates[i]
 		kind := TypeOf(req.Version, f)
 		has[kind] = true
 		r.Updates = append(r.Updates, features.Update{Name: f.Feature, Level: f.MaxVersionLevel, IsDowngrade: kind != Upgrade})
+		if r.Before != nil {
+			r.Before[f.Feature] = features.Level(h.Before, f.Feature)
+		}
 	}
 	r.IsUnsafe = has[UnsafeDowngrade] && !has[SafeDowngrade]
 	return r

@@ -100,3 +100,13 @@ func TestSteps(t *testing.T) {
 		}
 	}
 }
+
+func TestEarlierLevels(t *testing.T) {
+	req := &kmsg.UpdateFeaturesRequest{FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "a"}, {Feature: "b"}}}
+	shown := []kmsg.ApiVersionsResponseFinalizedFeature{{Name: "a", MaxVersionLevel: 2}, {Name: "c", MaxVersionLevel: 1}}
+	for before, want := range map[*kmsg.ApiVersionsResponse]string{nil: "map[]", {}: "map[]", {FinalizedFeatures: shown}: "map[a:2 b:0]"} {
+		if got := fmt.Sprint(Handler{Before: before}.requestOf(req).Before); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
