@@ -4,6 +4,7 @@ package kafkatest
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -58,16 +60,27 @@ func (o *operator) start() {
 	o.startProducer("payments", committedRecords)
 }
 
-// startProducer starts or restarts a producer, and commits a transaction.
-func (o *operator) startProducer(id string, records int) {
+// initProducer starts or restarts a producer. Without a deadline, franz-go would wait forever for a blocked id.
+func (o *operator) initProducer(id string) *kgo.Client {
 	if old := o.producers[id]; old != nil {
 		old.Close()
 	}
-	client := o.broker.Direct.Franz(o.t, kgo.TransactionalID(id))
+	o.producers[id] = o.broker.Direct.Franz(o.t, kgo.TransactionalID(id))
+	ctx, cancel := context.WithTimeout(o.t.Context(), 2*time.Minute)
+	defer cancel()
+	if _, _, err := o.producers[id].ProducerID(ctx); err != nil {
+		o.t.Fatalf("the producer %s does not start after the steps %q: %v", id, o.done, err)
+	}
+	return o.producers[id]
+}
+
+// startProducer starts or restarts a producer, and commits a transaction.
+func (o *operator) startProducer(id string, records int) {
+	client := o.initProducer(id)
 	rig.Check(o.t, client.BeginTransaction())
 	produce(o.t, client, rollbackTopic, o.written, o.written+records)
 	end(o.t, client, kgo.TryCommit)
-	o.producers[id], o.written = client, o.written+records
+	o.written += records
 }
 
 // startConsumer starts or restarts the consumer of a group. It must continue at the given record, and commits nothing.
@@ -158,11 +171,8 @@ func (o *operator) carryOut(step string) {
 			o.startProducer(id, 1)
 		}
 	case says(`Restart all transactional producers\.$`):
-		for id, old := range o.producers {
-			old.Close()
-			o.producers[id] = o.broker.Direct.Franz(o.t, kgo.TransactionalID(id))
-			_, _, err := o.producers[id].ProducerID(o.t.Context())
-			rig.Check(o.t, err)
+		for id := range o.producers {
+			o.initProducer(id)
 		}
 	case says(`Restart the consumers that use group.protocol=consumer with group.protocol=classic`):
 		o.startProducer("payments", 1) // a consumer has joined when it reads this record
