@@ -3,10 +3,12 @@ package kafka
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
@@ -14,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	brokers "github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/nodekey"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
@@ -122,10 +125,18 @@ func (c *conn) lookUpHidden(source ownerSource, kind ownership.Kind, questions [
 	if err != nil {
 		return
 	}
+	var absent []string
+	for _, i := range hidden {
+		if answers[i].Owner == ownership.Nobody && findings[questions[i].ID] == (ownership.Finding{}) {
+			absent = append(absent, questions[i].ID)
+		}
+	}
+	maps.Copy(findings, c.confirmAbsent(kind, absent))
 	var found []call.Question
 	var foundAt []int
 	for _, i := range hidden {
 		switch q, f := questions[i], findings[questions[i].ID]; {
+		case f == ownership.Finding{} && answers[i].Owner == ownership.Kcoord: // unconfirmed, so it must not prolong the answer
 		case f.Err == nil, f.IsDenied() && !c.port.listener.Authorize && !c.port.listener.AuthorizeIfNeeded: // the operator ignores ACLs
 			if q.Recheck, q.Found = false, ownership.Kcoord; f.Has {
 				q.Found = ownership.Broker
@@ -143,8 +154,68 @@ func (c *conn) lookUpHidden(source ownerSource, kind ownership.Kind, questions [
 	}
 }
 
-// handlerWithoutOwner returns who handles a request if the client's connection cannot find out the owner either. None of
-// these requests can create the name.
+// confirmAbsent returns the findings for names that the client's broker says it lacks. A deposed coordinator lacks
+// the latest names. So other brokers must confirm it, and only its answer after that counts.
+func (c *conn) confirmAbsent(kind ownership.Kind, ids []string) (findings map[string]ownership.Finding) {
+	if len(ids) == 0 {
+		return nil
+	}
+	err := c.confirmCoordinator(ownership.Name{Kind: kind, ID: ids[0]})
+	if err == nil {
+		findings, err = ownership.Describe(c.askNewest, kind, ids)
+	}
+	if err != nil {
+		findings = make(map[string]ownership.Finding, len(ids))
+		for _, id := range ids {
+			findings[id] = ownership.Finding{Err: kerr.CoordinatorNotAvailable}
+		}
+	}
+	return findings
+}
+
+// confirmCoordinator fails if the broker that claims to coordinate a name on the client's connection may be deposed.
+func (c *conn) confirmCoordinator(name ownership.Name) error {
+	resp, err := c.askNewest(&kmsg.FindCoordinatorRequest{CoordinatorType: int8(name.Kind), CoordinatorKey: name.ID, CoordinatorKeys: []string{name.ID}})
+	if err != nil {
+		return err
+	}
+	found := resp.(*kmsg.FindCoordinatorResponse)
+	if len(found.Coordinators) > 0 {
+		found.NodeID, found.ErrorCode = found.Coordinators[0].NodeID, found.Coordinators[0].ErrorCode
+	}
+	if err := kerr.ErrorForCode(found.ErrorCode); err != nil {
+		return err
+	}
+	var witnesses *brokers.Client
+	if node, ok := c.latestCoordinator().(clusterSource); ok {
+		witnesses, _ = node.Cluster().(*brokers.Client)
+	}
+	if witnesses == nil { // a follower keeps no connections to other brokers
+		client, err := kgo.NewClient(c.srv.o.Upstream.ClientOptions()...)
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		witnesses = brokers.New(ordinarySender{client})
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), accountTimeout)
+	defer cancel()
+	return witnesses.Confirm(ctx, name.Kind, found.NodeID)
+}
+
+// ordinarySender is an ownership.Sender that other sidecars treat as an ordinary client. They would refuse the key of an
+// observer.
+type ordinarySender struct{ client *kgo.Client }
+
+func (s ordinarySender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
+	if node == ownership.AnyBroker {
+		return s.client.SeedBrokers()[0].Request(ctx, req)
+	}
+	return s.client.Broker(int(node)).Request(ctx, req)
+}
+
+// handlerWithoutOwner returns the side that handles a request if the client's connection cannot find out the owner either.
+// None of these requests can create the name.
 func (c *conn) handlerWithoutOwner(kind ownership.Kind, f ownership.Finding) ownership.Owner {
 	key := kmsg.Produce // has no handler
 	if c.handling != nil {
@@ -183,7 +254,7 @@ func (c *conn) ListsBroker() bool {
 	return hasOwners && !c.srv.o.Embedded && !c.isRelayed && (c.port.listener.Gateway == nil || c.port.node >= 0 || c.srv.o.Quorum == nil)
 }
 
-// accountTimeout limits ForwardWithAccount with its retries.
+// accountTimeout limits how long a client waits for requests with kcoord's account.
 const accountTimeout = 5 * time.Second
 
 // ForwardWithAccount implements call.Broker.
@@ -209,7 +280,7 @@ type keyHolder interface {
 }
 
 // isForBrokerItself reports whether another node of the quorum has sent the current request to the broker behind this
-// sidecar. A connection without a key is an ordinary client, whatever its client id. One with an unknown key is refused,
+// sidecar. A connection without a key is an ordinary client, with any client id. One with an unknown key is refused,
 // because its sender would take kcoord's answers for the broker's.
 func (c *conn) isForBrokerItself(a *call.API, version int16, body []byte) (bool, error) {
 	if c.clientID != ownership.ClientID || c.port.listener.Gateway != nil || c.srv.o.Embedded || c.isRelayed {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,7 +14,7 @@ import (
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
-// blindOwners has an account that may describe no name. It knows only what clients have found or claimed.
+// blindOwners has an account that may describe no name. It knows only the names that clients have found or claimed.
 type blindOwners struct {
 	*recordingCoordinator
 	mu     sync.Mutex
@@ -58,7 +59,8 @@ type blindLeader struct {
 func newBlindServer(t *testing.T, po passOptions) (*passServer, *blindOwners) {
 	owners := &blindOwners{recordingCoordinator: newRecordingCoordinator(replyOK), known: map[ownership.Name]ownership.Answer{}}
 	po.change = func(o *Options) {
-		if o.Coordinator = owners; po.isFollower {
+		o.Coordinator = owners
+		if po.isFollower {
 			o.Quorum.(*fakeQuorum).role.Store(&Role{Leader: blindLeader{blindOwners: owners}})
 		}
 	}
@@ -90,17 +92,50 @@ func TestClientOfAHiddenGroupIsSentToItsBroker(t *testing.T) {
 	find := func() *kmsg.FindCoordinatorResponse {
 		return do[*kmsg.FindCoordinatorResponse](elsewhere, 3, &kmsg.FindCoordinatorRequest{CoordinatorKey: "new"})
 	}
-	if resp := do[kmsg.Response](elsewhere, 8, s.simpleCommit("new", 1)); !hasCode(resp, kerr.NotCoordinator) || owners.ownerOf("new") != ownership.Nobody {
+	resp := do[kmsg.Response](elsewhere, 8, s.simpleCommit("new", 1))
+	if !hasCode(resp, kerr.NotCoordinator) || owners.ownerOf("new") != ownership.Nobody {
 		t.Errorf("a commit at another broker: %+v", resp)
 	}
-	if found := find(); found.ErrorCode != 0 || found.NodeID != node {
+	found := find()
+	if found.ErrorCode != 0 || found.NodeID != node {
 		t.Fatalf("got %+v, want broker %d", found, node)
 	}
-	if resp := do[kmsg.Response](s.clientAt(s.gateway.Addr(node).String()), 8, s.simpleCommit("new", 1)); !hasCode(resp, kerr.NotCoordinator) {
+	resp = do[kmsg.Response](s.clientAt(s.gateway.Addr(node).String()), 8, s.simpleCommit("new", 1))
+	if !hasCode(resp, kerr.NotCoordinator) {
 		t.Errorf("a commit at the follower: %+v", resp)
 	}
-	if found := find(); found.Host != "leader" {
+	found = find()
+	if found.Host != "leader" {
 		t.Errorf("got %+v, want the leader", found)
+	}
+}
+
+// TestDeposedCoordinatorMakesNoHiddenGroupNew lets the other brokers report that the group's coordinator is fenced.
+func TestDeposedCoordinatorMakesNoHiddenGroupNew(t *testing.T) {
+	s, owners := newBlindServer(t, passOptions{isGateway: true})
+	node := s.fake.CoordinatorFor("young")
+	c := s.clientAt(s.gateway.Addr(node).String())
+	all := do[*kmsg.MetadataResponse](s.coordinatorOf("young"), 4, &kmsg.MetadataRequest{})
+	var isDeposed atomic.Bool
+	s.fake.ControlKey(kmsg.Metadata.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		s.fake.KeepControl()
+		topics := r.(*kmsg.MetadataRequest).Topics
+		if len(topics) != 1 || topics[0].Topic == nil || *topics[0].Topic != "__consumer_offsets" {
+			return nil, nil, false
+		}
+		resp := &kmsg.MetadataResponse{Version: r.GetVersion(), ClusterID: all.ClusterID, Brokers: slices.Clone(all.Brokers)}
+		resp.Topics = []kmsg.MetadataResponseTopic{{Topic: topics[0].Topic, ErrorCode: kerr.TopicAuthorizationFailed.Code}}
+		if isDeposed.Load() && s.fake.CurrentNode() != node {
+			resp.Brokers = slices.DeleteFunc(resp.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == node })
+		}
+		return resp, nil, true
+	})
+	for _, want := range []ownership.Owner{ownership.Nobody, ownership.Kcoord} {
+		isDeposed.Store(want == ownership.Nobody)
+		resp := do[kmsg.Response](c, 7, fetchOf(7, s.topicID, "young"))
+		if got := owners.ownerOf("young"); got != want || hasCode(resp, kerr.NotCoordinator) != isDeposed.Load() {
+			t.Errorf("the group belongs to %s, want %s: %+v", got, want, resp)
+		}
 	}
 }
 
@@ -183,7 +218,8 @@ func TestOnlyNodesOfTheQuorumReachTheBrokerBehindASidecar(t *testing.T) {
 			}})
 			client, hello := s.client(), &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "kcoord", ClientSoftwareVersion: "1"}
 			send := func(req kmsg.Request) {
-				if _, err := client.nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(ownership.ClientID)).AppendRequest(nil, req, 1)); err != nil {
+				_, err := client.nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(ownership.ClientID)).AppendRequest(nil, req, 1))
+				if err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -199,14 +235,16 @@ func TestOnlyNodesOfTheQuorumReachTheBrokerBehindASidecar(t *testing.T) {
 				requests = append(requests, join)
 			}
 			for _, req := range requests {
-				if send(req); c.want == "closed" {
+				send(req)
+				if c.want == "closed" {
 					client.closed()
 					break
 				}
 				recv[kmsg.Response](client, 1, req)
 			}
 			want := map[string][2]int{"broker": {2, 0}, "kcoord": {0, 1}}[c.want]
-			if got := [2]int{len(s.takeSeen()), s.coordinator.count()}; got != want {
+			got := [2]int{len(s.takeSeen()), s.coordinator.count()}
+			if got != want {
 				t.Errorf("the broker and kcoord got %v requests, want %v", got, want)
 			}
 		})

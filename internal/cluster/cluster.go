@@ -3,12 +3,13 @@
 // # One broker's answer is not the truth
 //
 // A broker that has lost the controller keeps answering. It still claims to lead its partitions, and shows their old
-// contents, while another broker accepts writes. So each call asks up to three brokers, the witnesses, who leads. If they
-// differ, the highest leader epochs count. No route is cached, so a response includes all that was acknowledged before the call.
+// contents, while another broker accepts writes. So each call asks up to three brokers, the witnesses, for the leader. If
+// they differ, the highest leader epochs count. No route is cached, so a response includes all that was acknowledged
+// before the call.
 //
 // Two witnesses must answer. In a cluster of two brokers, a dead broker looks like a new leader that kcoord cannot reach.
-// Topic and Locate then accept one answer, so that new groups can start. Coordinator and Leader fail, because moves rely
-// on them.
+// Topic, Locate and Confirm then accept one answer, so that new groups can start. Coordinator and Leader fail, because
+// moves rely on them.
 package cluster
 
 import (
@@ -135,6 +136,30 @@ func (c *Client) Topic(ctx context.Context, name string) (t kmsg.MetadataRespons
 // if the witnesses differ and the leader epochs do not decide, for example because the account may not describe them.
 func (c *Client) Locate(ctx context.Context, kind ownership.Kind, ids []string) ([]kmsg.FindCoordinatorResponseCoordinator, error) {
 	return c.locate(ctx, kind, ids, lenient)
+}
+
+// Confirm fails if a broker may be deposed as the coordinator of any name of a kind. After a success, the broker's answers
+// include all that was acknowledged before the call. Confirm does not retry, and needs no right.
+func (c *Client) Confirm(ctx context.Context, kind ownership.Kind, node int32) error {
+	first, err := c.viewAt(ctx, ownership.AnyBroker)
+	if err != nil {
+		return err
+	}
+	others := slices.DeleteFunc(first.witnesses(nil), func(id int32) bool { return id == node })
+	if len(others) == 0 {
+		return nil
+	}
+	views, err := poll(ctx, c, append([]int32{node}, others...), lenient, func(ctx context.Context, witness int32) (view, error) {
+		return c.viewAt(ctx, witness, internalTopics[kind])
+	})
+	if err != nil {
+		return err
+	}
+	own := slices.IndexFunc(views, func(v view) bool { return v.witness == node })
+	if own < 0 || slices.ContainsFunc(views, func(v view) bool { return v.deposes(views[own]) }) {
+		return fmt.Errorf("broker %d may be cut off from its cluster: %w", node, kerr.CoordinatorNotAvailable)
+	}
+	return nil
 }
 
 // coordinators is one broker's answer for a list of names.

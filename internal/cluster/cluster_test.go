@@ -17,7 +17,7 @@ import (
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
-// knowledge is what a broker knows about its cluster. Each topic has one partition.
+// knowledge is a broker's view of its cluster. Each topic has one partition.
 type knowledge struct {
 	live          []int32
 	leader, epoch int32
@@ -75,7 +75,8 @@ func (w *world) depose(leader int32, cutOff ...int32) {
 
 func (w *world) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
 	w.mu.Lock()
-	if w.requests++; node == ownership.AnyBroker {
+	w.requests++
+	if node == ownership.AnyBroker {
 		node, w.any = w.any[0], w.any[min(1, len(w.any)-1):]
 	}
 	w.mu.Unlock()
@@ -84,7 +85,8 @@ func (w *world) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Re
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	if time.Sleep(b.delay); b.isDown {
+	time.Sleep(b.delay)
+	if b.isDown {
 		return nil, errors.New("connection refused")
 	}
 	switch req := req.(type) {
@@ -99,7 +101,7 @@ func (w *world) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Re
 		}
 		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Partitions: []kmsg.ListOffsetsResponseTopicPartition{p}}}}, nil
 	}
-	return &kmsg.ListGroupsResponse{ThrottleMillis: node}, nil // tells who has answered
+	return &kmsg.ListGroupsResponse{ThrottleMillis: node}, nil // identifies the broker
 }
 
 func (w *world) metadata(b *broker, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
@@ -117,13 +119,13 @@ func (w *world) metadata(b *broker, req *kmsg.MetadataRequest) *kmsg.MetadataRes
 	return resp
 }
 
-// The following methods return the broker that a call has chosen, or nobody if the call has failed.
-const nobody = -1
+// The following methods return the broker that a call has chosen, or the constant failed after an error.
+const failed = -1
 
 func (w *world) located() int32 {
 	found, err := w.Locate(w.t.Context(), ownership.Group, []string{"a", "b"})
 	if err != nil || found[1].ErrorCode != 0 {
-		return nobody
+		return failed
 	}
 	return found[1].NodeID
 }
@@ -131,7 +133,7 @@ func (w *world) located() int32 {
 func (w *world) inTopic() int32 {
 	t, _, err := w.Topic(w.t.Context(), "t")
 	if err != nil {
-		return nobody
+		return failed
 	}
 	return t.Partitions[0].Leader
 }
@@ -139,7 +141,7 @@ func (w *world) inTopic() int32 {
 func (w *world) coordinator() int32 {
 	resp, err := w.Coordinator(w.t.Context(), ownership.Name{ID: "a"}, kmsg.NewPtrListGroupsRequest())
 	if err != nil {
-		return nobody
+		return failed
 	}
 	return resp.(*kmsg.ListGroupsResponse).ThrottleMillis
 }
@@ -148,7 +150,7 @@ func (w *world) leader() int32 {
 	p := kmsg.NewListOffsetsRequestTopicPartition()
 	resp, err := w.Leader(w.t.Context(), "t", 0, &kmsg.ListOffsetsRequest{Topics: []kmsg.ListOffsetsRequestTopic{{Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}})
 	if err != nil {
-		return nobody
+		return failed
 	}
 	return int32(resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset)
 }
@@ -197,35 +199,75 @@ func TestDeposedLeader(t *testing.T) {
 	})
 	inWorld(t, "is cut off with many others, but without a replica", 9, func(w *world) {
 		w.brokers[1].replicas = []int32{1, 2, 9}
-		if w.depose(9, 1, 2, 3, 4); w.leader() != 9 {
+		w.depose(9, 1, 2, 3, 4)
+		if w.leader() != 9 {
 			w.t.Error("the deposed leader is read")
 		}
 	})
 	inWorld(t, "has not learned that it leads again", 3, func(w *world) {
 		w.brokers[2].epoch += 2
-		if w.leader() != nobody {
+		if w.leader() != failed {
 			w.t.Error("the leader of an old epoch is read")
 		}
 	})
 	inWorld(t, "is the only broker that kcoord reaches", 3, func(w *world) {
 		w.depose(2, 1)
 		w.brokers[2].hangs, w.brokers[3].isDown = true, true
-		w.expect(nobody, nobody, nobody, nobody)
+		w.expect(failed, failed, failed, failed)
 	})
 	inWorld(t, "cannot be told from the new one without the right to describe the topic", 3, func(w *world) {
 		for _, b := range w.brokers {
 			b.topicErr = kerr.TopicAuthorizationFailed
 		}
-		w.expect(1, nobody, 1, nobody)
+		w.expect(1, failed, 1, failed)
 		w.depose(2, 1)
-		w.expect(nobody, nobody, nobody, nobody)
+		w.expect(failed, failed, failed, failed)
+	})
+}
+
+func (w *world) expectConfirmed(node int32, want bool) {
+	w.t.Helper()
+	err := w.Confirm(w.t.Context(), ownership.Group, node)
+	if (err == nil) != want {
+		w.t.Errorf("broker %d: got %v, want a confirmation: %t", node, err, want)
+	}
+}
+
+func TestConfirm(t *testing.T) {
+	for _, n := range []int32{2, 3, 300} {
+		for _, topicErr := range []*kerr.Error{nil, kerr.TopicAuthorizationFailed} {
+			inWorld(t, fmt.Sprint("among ", n, ", with epochs: ", topicErr == nil), n, func(w *world) {
+				for _, b := range w.brokers {
+					b.topicErr = topicErr
+				}
+				w.expectConfirmed(1, true)
+				w.depose(n, 1)
+				for _, first := range []int32{1, n} {
+					w.any = []int32{first}
+					w.expectConfirmed(1, false)
+					w.expectConfirmed(n, true)
+				}
+			})
+		}
+	}
+	inWorld(t, "a single broker", 1, func(w *world) { w.expectConfirmed(1, true) })
+	inWorld(t, "a live broker has missed an election", 3, func(w *world) {
+		w.brokers[3].leader, w.brokers[3].epoch = 3, 5
+		w.expectConfirmed(1, false)
+		w.expectConfirmed(3, true)
+	})
+	inWorld(t, "the broker is silent, or all others are", 3, func(w *world) {
+		w.brokers[2].isDown = true
+		w.expectConfirmed(2, false)
+		w.brokers[3].isDown = true
+		w.expectConfirmed(1, false)
 	})
 }
 
 func TestSilentBrokers(t *testing.T) {
 	inWorld(t, "one of two stops moves, but no lookups", 2, func(w *world) {
 		w.brokers[2].hangs = true
-		w.expect(1, 1, nobody, nobody)
+		w.expect(1, 1, failed, failed)
 	})
 	inWorld(t, "are replaced", 9, func(w *world) {
 		w.brokers[2].isDown, w.brokers[3].isDown, w.brokers[4].hangs = true, true, true

@@ -15,6 +15,7 @@ import (
 
 // view is one broker's answer about the live brokers, and about at most one topic.
 type view struct {
+	witness int32 // may be ownership.AnyBroker
 	brokers []kmsg.MetadataResponseBroker
 	topic   kmsg.MetadataResponseTopic
 }
@@ -33,7 +34,7 @@ func (c *Client) viewAt(ctx context.Context, node int32, topic ...string) (view,
 	if len(resp.Topics) < len(topic) || len(resp.Brokers) == 0 {
 		return view{}, errors.New("the broker's metadata is incomplete")
 	}
-	v := view{brokers: resp.Brokers}
+	v := view{witness: node, brokers: resp.Brokers}
 	if len(topic) > 0 {
 		v.topic = resp.Topics[0]
 	}
@@ -73,6 +74,17 @@ func (v view) progress() (sum int64) {
 		sum += int64(p.LeaderEpoch) + 2 // an old broker sends -1
 	}
 	return sum
+}
+
+// deposes reports whether the witness of another view claims to lead a partition that has a later leader epoch. If the
+// account may not see the epochs, the live brokers decide: the controller fences a broker that it cannot reach.
+func (v view) deposes(other view) bool {
+	if len(v.topic.Partitions) == 0 || len(other.topic.Partitions) == 0 {
+		return !slices.Contains(v.live(), other.witness)
+	}
+	return slices.ContainsFunc(other.topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+		return p.Leader == other.witness && v.partition(p.Partition).LeaderEpoch > p.LeaderEpoch
+	})
 }
 
 // partition returns a partition of the topic. A missing one has no leader.
