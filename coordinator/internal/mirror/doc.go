@@ -3,8 +3,8 @@
 // # A round
 //
 // A round for a group reads its durable offsets, fetches the broker's, and sends the difference in a commit without a
-// member. So the mirror keeps no list of changes, and a round also repairs what the broker has lost or expired. Kafka
-// has no conditional commit: another client's commit between the fetch and the write is overwritten.
+// member. So the mirror keeps no list of changes, and a round also repairs offsets that are lost or expired at the
+// broker. Kafka has no conditional commit: another client's commit between the fetch and the write is overwritten.
 //
 // # The note
 //
@@ -16,10 +16,10 @@
 // The note of a deleted group keeps the name with kcoord until the broker's copy is deleted, too. If that is impossible,
 // the note expires after the retention time, like the copy. A group that never reached the broker has no note.
 //
-// # What the copy may contain
+// # The contents of the copy
 //
-// The copy must never be ahead of what would survive the loss of kcoord. So a round waits until the transactions whose
-// offsets it has read have all their markers. Commands that move an offset back wait for a round.
+// The copy must never be ahead of the records that would survive the loss of kcoord. So a round waits for all markers of
+// the transactions whose offsets it has read. Commands that move an offset back wait for a round.
 //
 // The copy must also be usable without kcoord. So a round gives the broker's group a form in which the offsets do not
 // expire early, and in which kcoord's members may join again.
@@ -32,8 +32,8 @@
 // # A bypass
 //
 // An offset at the broker is foreign if neither the note nor kcoord has it. Another client has committed it, or kcoord
-// was restored from a snapshot. Foreign offsets and members at the broker stop all writes for the group. The bypass is
-// soft state: the next round finds it again, or finds that it has ended.
+// was restored from a snapshot. Foreign offsets and members at the broker stop all writes for the group. Each round
+// decides this anew. It also puts the bypass into the note, so that a restore does not choose a side for the operator.
 //
 // An older group without a note may have been imported. Its offsets at the broker are stale copies, unless they are
 // ahead of kcoord's. A similar rule covers late commits just after a take.

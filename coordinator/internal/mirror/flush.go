@@ -3,9 +3,12 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
+	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -46,15 +49,15 @@ func (r *round) flush(ctx context.Context, now time.Time) error {
 		case !isThere, there.Offset != o.Offset:
 			return fmt.Errorf("the broker does not show the offset %d for partition %d of %q", o.Offset, o.Partition, o.Topic)
 		case there.Metadata != o.Metadata:
-			return fmt.Errorf("the broker does not store the metadata for partition %d of %q: raise its offset.metadata.max.bytes", o.Partition, o.Topic)
+			return largeMetadata{o}
 		}
 	}
 	return r.checkTopics(ctx) // older brokers take offsets by name, also for a topic that was just created again
 }
 
-// checkFlush returns what would stop a flush.
+// checkFlush returns the error that a flush would probably have.
 func (r *round) checkFlush(ctx context.Context, now time.Time) error {
-	if err := cmp.Or(r.describeErr, r.checkTopics(ctx)); err != nil {
+	if err := cmp.Or(r.describeErr, r.checkTopics(ctx), r.checkMetadata(ctx)); err != nil {
 		return err
 	}
 	if !r.Exists && r.form != missing || len(without(r.note.copies, r.Offsets)) > 0 {
@@ -68,6 +71,57 @@ func (r *round) checkFlush(ctx context.Context, now time.Time) error {
 		}
 	}
 	return r.lateWrite(now)
+}
+
+const (
+	metadataLimit        = "offset.metadata.max.bytes"
+	defaultMetadataLimit = 4096
+)
+
+// largeMetadata is the error for an offset whose metadata exceeds the broker's limit.
+type largeMetadata struct{ Offset }
+
+func (l largeMetadata) Error() string {
+	return fmt.Sprintf("the broker does not store the metadata for partition %d of %q: raise its %s to %d", l.Partition, l.Topic, metadataLimit, l.metadataLength())
+}
+
+// metadataLength counts UTF-16 units, like the broker.
+func (o Offset) metadataLength() (units int) {
+	for _, r := range o.Metadata {
+		units += utf16.RuneLen(r)
+	}
+	return units
+}
+
+// checkMetadata fails if the broker would refuse the metadata of an offset. It asks for the limit each time, because the
+// operator raises it after a refusal.
+func (r *round) checkMetadata(ctx context.Context) error {
+	longest := longestMetadata(r.Offsets)
+	if longest.Metadata == "" {
+		return nil
+	}
+	limit, err := r.broker.setting(ctx, metadataLimit)
+	switch {
+	case err == nil && longest.metadataLength() > limit:
+		return largeMetadata{longest}
+	case !errors.Is(err, errHiddenSetting):
+		return err
+	}
+	// The broker's copy shows the lengths that it accepts, and the metadata that the mirror had to drop.
+	there, _ := find(r.atBroker, longest)
+	wasDropped := contains(r.atBroker, longest) && there.Metadata == ""
+	if length := longest.metadataLength(); length > longestMetadata(r.atBroker).metadataLength() && (wasDropped || length > defaultMetadataLimit) {
+		return fmt.Errorf("the metadata for partition %d of %q has the length %d, and may exceed the broker's %s: to check this, grant kcoord's account DescribeConfigs on the cluster",
+			longest.Partition, longest.Topic, length, metadataLimit)
+	}
+	return nil
+}
+
+func longestMetadata(offsets []Offset) Offset {
+	if len(offsets) == 0 {
+		return Offset{}
+	}
+	return slices.MaxFunc(offsets, func(a, b Offset) int { return cmp.Compare(a.metadataLength(), b.metadataLength()) })
 }
 
 // missingRight is the error for a right that kcoord's account lacks.

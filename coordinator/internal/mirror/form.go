@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,7 +33,7 @@ const (
 // visitor is the id of the mirror's member in a consumer group.
 const visitor = "kcoord-mirror"
 
-// description is what a round knows about the broker's group, apart from its offsets.
+// description is the state of the broker's group, apart from its offsets.
 type description struct {
 	form           form
 	describeErr    error // why the form is undescribed
@@ -175,19 +174,13 @@ type brokerRetention struct {
 
 // retentionAt returns the shorter one of a broker's retention time and kcoord's.
 func (m *Mirror) retentionAt(ctx context.Context, b *broker) time.Duration {
-	const setting, askAgain = "offsets.retention.minutes", 10 * time.Minute
+	const askAgain = 10 * time.Minute
 	cached, _ := m.retentions.Load(b.node)
 	known, _ := cached.(brokerRetention)
 	if time.Since(known.at) > askAgain {
-		resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, b, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-			{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(b.node)), ConfigNames: []string{setting}},
-		}})
-		for _, resource := range resp.Resources {
-			for _, c := range resource.Configs {
-				if minutes, err := strconv.ParseInt(*cmp.Or(c.Value, new("")), 10, 32); c.Name == setting && err == nil {
-					known.value = time.Duration(min(minutes, int64(ownRetention/time.Minute))) * time.Minute
-				}
-			}
+		minutes, err := b.setting(ctx, "offsets.retention.minutes")
+		if err == nil {
+			known.value = time.Duration(min(minutes, int(ownRetention/time.Minute))) * time.Minute
 		}
 		if _, isUnanswered := errors.AsType[unanswered](err); !isUnanswered {
 			known.at = time.Now()

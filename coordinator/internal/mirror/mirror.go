@@ -168,7 +168,8 @@ func (m *Mirror) Check(ctx context.Context, group string) error { return m.runNo
 // IsLasting reports whether an error of Flush or Check will not end within seconds.
 func IsLasting(err error) bool {
 	_, isLate := errors.AsType[LateWrite](err)
-	return isLate || isDenied(err) || errors.Is(err, ErrBypassed)
+	_, isLarge := errors.AsType[largeMetadata](err)
+	return isLate || isLarge || isDenied(err) || errors.Is(err, ErrBypassed)
 }
 
 // Resume ends a bypass: it replaces or deletes the offsets that the broker has now. It fails while the group has members there. If the

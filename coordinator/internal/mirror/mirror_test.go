@@ -32,7 +32,8 @@ func TestChanges(t *testing.T) {
 		w.expect("g", "", 5)
 		w.delete("g")
 		w.pass(soon)
-		if w.expectNotes(0); len(w.copy) != 0 {
+		w.expectNotes(0)
+		if len(w.copy) != 0 {
 			w.t.Errorf("the broker still has %v", w.copy)
 		}
 	})
@@ -43,7 +44,8 @@ func TestChanges(t *testing.T) {
 		w.pass(later)
 		w.delete("g")
 		w.pass(later)
-		if w.expectNotes(0); len(w.copy) != 0 {
+		w.expectNotes(0)
+		if len(w.copy) != 0 {
 			w.t.Errorf("the broker still has %v, so it owns the name", w.copy)
 		}
 	})
@@ -53,7 +55,8 @@ func TestChanges(t *testing.T) {
 		w.put(w.copy, "g", -1)
 		w.pass(later)
 		w.expect("g", "", 1, 2)
-		if w.pass(retention / 3); w.commits != 3 {
+		w.pass(retention / 3)
+		if w.commits != 3 {
 			w.t.Errorf("%d commits, want the first, a repair and one refresh", w.commits)
 		}
 	})
@@ -67,7 +70,8 @@ func TestChanges(t *testing.T) {
 	run(t, "a deleted topic", func(w *world) {
 		w.do(func() { w.refusals[kmsg.OffsetCommit] = kerr.UnknownTopicOrPartition.Code })
 		w.commit("g", 1)
-		if w.pass(later); w.Stats() != (Stats{Enabled: true}) {
+		w.pass(later)
+		if w.Stats() != (Stats{Enabled: true}) {
 			w.t.Errorf("%+v", w.Stats())
 		}
 	})
@@ -101,7 +105,8 @@ func TestCrashAtEachStep(t *testing.T) {
 				w.delete("g")
 				w.pass(soon)
 				hasCrashed = w.crashIn == 0 && !w.t.Failed()
-				if w.restart(); comesBack {
+				w.restart()
+				if comesBack {
 					w.put(w.kcoord, "g", 1) // a change that the queue has lost
 					w.pass(swept)
 					w.expect("g", "", 1)
@@ -109,7 +114,8 @@ func TestCrashAtEachStep(t *testing.T) {
 				}
 				w.pass(2 * later)
 				w.expect("g", "")
-				if w.expectNotes(0); strings.Contains(w.output.String(), "stopped the mirror") {
+				w.expectNotes(0)
+				if strings.Contains(w.output.String(), "stopped the mirror") {
 					w.t.Errorf("a false alarm: %s", &w.output)
 				}
 			})
@@ -129,7 +135,8 @@ func TestBypass(t *testing.T) {
 			w.commit("g", 200)
 			w.pass(later)
 			w.expect("g", BypassOffsets, foreign)
-			if w.expectWarnings(1); !strings.Contains(w.output.String(), "kcoord groups resume-mirror g") {
+			w.expectWarnings(1)
+			if !strings.Contains(w.output.String(), "kcoord groups resume-mirror g") {
 				w.t.Errorf("the log names no action: %s", &w.output)
 			}
 			if s := w.Stats(); s.Bypassed != 1 || s.Age != 0 || s.Errors != 0 {

@@ -44,6 +44,10 @@ type note struct {
 	sent   []write  // whose result is unknown, the latest last
 	atTake []Offset // the broker's offsets at the take, while late requests are expected
 
+	// A restore needs to know that the operator has not chosen a side yet. The mirror itself finds a bypass anew.
+	isBypassed bool
+	atBypass   []Offset // the broker's offsets in the latest round that found the bypass
+
 	// The times are in Unix milliseconds; 0: never.
 	taken     int64 // the group came from the broker; cleared with atTake
 	refreshed int64 // all offsets were written, which restarts the broker's retention time
@@ -88,9 +92,14 @@ func (n note) mayOvertake(offsets []Offset) bool {
 	return n.unanswered != 0 && slices.ContainsFunc(n.sent, func(w write) bool { return slices.ContainsFunc(w.offsets, isAhead) })
 }
 
+// isBlank reports whether the mirror has neither written nor adopted anything at the broker.
+func (n note) isBlank() bool {
+	return len(n.copies)+len(n.left)+len(n.sent) == 0 && n.taken == 0 && n.refreshed == 0 && n.unanswered == 0
+}
+
 // encode returns nil if the broker cannot have the group. Later releases may append fields.
 func (n note) encode() []byte {
-	if len(n.copies)+len(n.left)+len(n.sent) == 0 && n.taken == 0 && n.refreshed == 0 && n.unanswered == 0 {
+	if n.isBlank() && !n.isBypassed {
 		return nil
 	}
 	b := make([]byte, 0, 128+12*len(n.copies)*(1+len(n.sent)))
@@ -100,7 +109,11 @@ func (n note) encode() []byte {
 	for _, w := range n.sent {
 		b = appendOffsets(binary.AppendVarint(b, w.at), w.offsets)
 	}
-	return binary.AppendVarint(appendOffsets(appendOffsets(appendOffsets(b, n.copies), n.left), n.atTake), n.unanswered)
+	b = binary.AppendVarint(appendOffsets(appendOffsets(appendOffsets(b, n.copies), n.left), n.atTake), n.unanswered)
+	if n.isBypassed {
+		b = appendOffsets(binary.AppendVarint(b, 1), n.atBypass)
+	}
+	return b
 }
 
 // appendOffsets writes a topic's name only for its first partition.
@@ -131,6 +144,10 @@ func decodeNote(b []byte) note {
 		n.unanswered = d.number()
 	} else if len(n.sent) > 0 { // release e65fcdbe has written the note
 		n.unanswered = n.sent[len(n.sent)-1].at
+	}
+	if len(d.rest) > 0 {
+		n.isBypassed = d.number() != 0
+		n.atBypass = d.offsets()
 	}
 	if d.failed {
 		return note{}

@@ -19,6 +19,15 @@ func Unnoted(encoded []byte, own, atBroker []Offset) (later []Offset) {
 	return later
 }
 
+// WasBypassed reports whether the latest round before a backup has found a bypass. The note may be nil.
+func WasBypassed(encoded []byte) bool { return decodeNote(encoded).isBypassed }
+
+// SinceBypass returns the offsets at the broker that have changed since that round.
+func SinceBypass(encoded []byte, atBroker []Offset) []Offset {
+	n := decodeNote(encoded)
+	return slices.DeleteFunc(slices.Clone(atBroker), func(o Offset) bool { return contains(n.atBypass, o) })
+}
+
 // Covering returns a note that lets the mirror replace the offsets at the broker. The given note may be nil.
 func Covering(encoded []byte, own, atBroker []Offset) []byte {
 	n := decodeNote(encoded)

@@ -74,7 +74,7 @@ func (r *round) read() {
 	case r.IsHeld && r.purpose != flush && r.purpose != check:
 	case r.Note == nil && (!r.Exists || len(r.Offsets) == 0 && !r.IsConsumer && r.purpose == update), r.purpose == expire:
 		r.isDone = true
-	case r.purpose == command && !r.m.isOn() && (r.Note != nil || r.IsNew):
+	case r.purpose == command && !r.m.isOn() && !r.note.isBypassed && (r.Note != nil || r.IsNew):
 		r.isDone = true
 	default:
 		r.needsBroker = true
@@ -93,6 +93,10 @@ func (r *round) finish(ctx context.Context) {
 			r.err = errJustTaken
 		}
 		return
+	}
+	if errors.Is(r.err, ErrBypassed) && r.Exists && r.purpose != check {
+		r.note.isBypassed, r.note.atBypass = true, r.atBroker
+		_ = r.save() // the next round tries again
 	}
 	if r.Note == nil || r.Exists || r.IsHeld || r.purpose == check {
 		return
@@ -134,7 +138,7 @@ func (r *round) foreign() (Offset, bool) {
 		first, _ := find(r.note.atTake, o)
 		switch {
 		case hasOwn && o.Offset == own.Offset: // exported or imported
-		case r.Note == nil && !r.IsNew && (!hasOwn || o.Offset < own.Offset): // the stale source of an import
+		case (r.Note == nil || r.note.isBypassed && r.note.isBlank()) && !r.IsNew && (!hasOwn || o.Offset < own.Offset): // the stale source of an import
 		case r.note.taken != 0 && hasOwn && first.Offset <= o.Offset && o.Offset < own.Offset: // a late commit
 		default:
 			return o, true
@@ -203,6 +207,7 @@ func (r *round) adopt(now time.Time) {
 		}
 	}
 	r.note.copies, r.note.left = copies, left
+	r.note.isBypassed, r.note.atBypass = false, nil
 	if r.Exists {
 		r.note.deleted = 0
 	}

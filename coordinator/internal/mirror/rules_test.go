@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -80,7 +81,8 @@ func TestNeverAhead(t *testing.T) {
 			w.commit("g", 1000)
 			w.expectError(w.Await(w.t.Context(), "g"), "")
 			w.delete("g")
-			if w.expectError(w.Await(w.t.Context(), "g"), ""); isOn {
+			w.expectError(w.Await(w.t.Context(), "g"), "")
+			if isOn {
 				w.expect("g", "")
 			} else {
 				w.expectNotes(1) // keeps the name with kcoord
@@ -107,7 +109,8 @@ func TestForms(t *testing.T) {
 		run(t, fmt.Sprint("the copy of a taken group does not expire, old broker=", isOld), func(w *world) {
 			w.do(func() { w.forms["g"], w.oldBroker = classic, isOld })
 			w.mirrored(7)
-			if w.pass(later); w.commits != 1 || isOld != (w.ownRetentions == 1) {
+			w.pass(later)
+			if w.commits != 1 || isOld != (w.ownRetentions == 1) {
 				w.t.Errorf("%d of %d commits have requested a retention time", w.ownRetentions, w.commits)
 			}
 			w.expectForm("g", map[bool]form{false: simple, true: classic}[isOld])
@@ -116,7 +119,8 @@ func TestForms(t *testing.T) {
 	run(t, "the broker's retention time is shorter", func(w *world) {
 		w.do(func() { w.brokerRetention = "10" })
 		w.mirrored(7)
-		if w.pass(9 * time.Minute); w.commits < 2 {
+		w.pass(9 * time.Minute)
+		if w.commits < 2 {
 			w.t.Error("the copy has expired")
 		}
 	})
@@ -138,7 +142,8 @@ func TestFlushIsFinal(t *testing.T) {
 		run(t, "after "+key.Name()+" without a response", func(w *world) {
 			w.mirrored(500, 5)
 			w.do(func() { w.lose = key })
-			if w.commit("g", change...); change == nil {
+			w.commit("g", change...)
+			if change == nil {
 				w.delete("g")
 			}
 			w.pass(1500 * time.Millisecond)
@@ -158,7 +163,8 @@ func TestFlushIsFinal(t *testing.T) {
 			w.do(func() { w.topicID, w.oldBroker = [16]byte{2}, isOld })
 			w.put(w.kcoord, "g", 1000)
 			w.expectError(w.Check(w.t.Context(), "g"), "was created again")
-			if w.expectError(w.Flush(w.t.Context(), "g"), `topic "t"`); !isOld {
+			w.expectError(w.Flush(w.t.Context(), "g"), `topic "t"`)
+			if !isOld {
 				w.expect("g", "")
 			}
 			w.put(w.kcoord, "g", -1)
@@ -188,5 +194,75 @@ func TestFlushIsFinal(t *testing.T) {
 		w.do(func() { w.refusals[kmsg.Metadata] = kerr.TopicAuthorizationFailed.Code })
 		w.commit("g", 1000)
 		w.expectError(w.Check(w.t.Context(), "g"), `lacks the right Read on the topic "t"`)
+	})
+}
+
+func TestPlanChecksMetadata(t *testing.T) {
+	const raise, grant = "raise its offset.metadata.max.bytes to ", "grant kcoord's account DescribeConfigs"
+	long := strings.Repeat("m", defaultMetadataLimit+1)
+	for name, c := range map[string]struct {
+		metadata, limit     string
+		isCopied, isDropped bool
+		want                string
+	}{
+		"fits":                     {metadata: "äöü", limit: "3"},
+		"too long":                 {metadata: "a😀b", limit: "3", want: raise + "4"},
+		"a raised limit":           {metadata: long, limit: "5000"},
+		"hidden limit":             {metadata: long[1:]},
+		"hidden limit, long":       {metadata: long, want: grant},
+		"hidden limit, but copied": {metadata: long, isCopied: true},
+		"hidden limit, dropped":    {metadata: "m", isCopied: true, isDropped: true, want: grant},
+	} {
+		run(t, name, func(w *world) {
+			w.do(func() {
+				w.kcoord["g"], w.metadataLimit = offsets{0: {Topic: "t"}, 1: {Topic: "t", Partition: 1, Metadata: c.metadata}}, c.limit
+				if c.isDropped {
+					w.refusals[kmsg.OffsetCommit] = kerr.OffsetMetadataTooLarge.Code
+				}
+			})
+			w.Configure(Config{Enabled: c.isCopied, Interval: time.Second, Rate: 250})
+			w.Changed("g", false)
+			w.pass(soon)
+			w.expectError(w.Check(w.t.Context(), "g"), c.want)
+			w.do(func() { w.metadataLimit = "5000" })
+			w.expectError(w.Check(w.t.Context(), "g"), "")
+		})
+	}
+}
+
+func TestNoteHasTheBypass(t *testing.T) {
+	expect := func(w *world, want bool) {
+		w.t.Helper()
+		w.do(func() {
+			if got := WasBypassed(w.notes["g"]); got != want || want && len(SinceBypass(w.notes["g"], w.copy["g"].sorted())) > 0 {
+				w.t.Errorf("the note is %+v, want a bypass: %t", decodeNote(w.notes["g"]), want)
+			}
+		})
+	}
+	for _, isOn := range []bool{true, false} {
+		run(t, fmt.Sprint("until the operator has chosen, mirror=", isOn), func(w *world) {
+			w.mirrored(10)
+			for _, foreign := range []int64{500, 600} {
+				w.put(w.copy, "g", foreign)
+				w.commit("g", 20)
+				w.pass(later)
+				expect(w, true)
+			}
+			w.Configure(Config{Enabled: isOn, Interval: time.Second, Rate: 250})
+			w.put(w.kcoord, "g", 600)
+			w.expectError(w.Await(w.t.Context(), "g"), "")
+			expect(w, false)
+		})
+	}
+	run(t, "until an imported group has passed its source", func(w *world) {
+		w.do(func() { w.isOld["g"] = true })
+		w.put(w.copy, "g", 500)
+		w.commit("g", 20)
+		w.pass(later)
+		expect(w, true)
+		w.commit("g", 700)
+		w.pass(later)
+		w.expect("g", "", 700)
+		expect(w, false)
 	})
 }

@@ -60,6 +60,7 @@ type world struct {
 	oldBroker bool // it has neither topic ids in commits, nor consumer groups
 
 	brokerRetention string // in minutes
+	metadataLimit   string // empty: hidden
 	ownRetentions   int    // commits that have requested one
 }
 
@@ -109,7 +110,8 @@ func (w *world) put(side map[string]offsets, group string, values ...int64) {
 		side[group] = offsets{}
 	}
 	for i, v := range values {
-		if side[group][int32(i)] = (Offset{Topic: "t", Partition: int32(i), Offset: v, LeaderEpoch: 3, Metadata: "m"}); v < 0 {
+		side[group][int32(i)] = (Offset{Topic: "t", Partition: int32(i), Offset: v, LeaderEpoch: 3, Metadata: "m"})
+		if v < 0 {
 			delete(side[group], int32(i))
 		}
 	}
@@ -213,7 +215,8 @@ func (s store) Note(id string, note []byte) error {
 	if !s.survives() {
 		return errCrashed
 	}
-	if s.notes[id] = note; note == nil {
+	s.notes[id] = note
+	if note == nil {
 		delete(s.notes, id)
 	}
 	return nil
@@ -286,6 +289,9 @@ func (w *world) handle(req kmsg.Request) kmsg.Response {
 		return &kmsg.MetadataResponse{Topics: []kmsg.MetadataResponseTopic{t}}
 	case *kmsg.DescribeConfigsRequest:
 		setting := kmsg.DescribeConfigsResponseResourceConfig{Name: r.Resources[0].ConfigNames[0], Value: &w.brokerRetention}
+		if setting.Name == metadataLimit {
+			setting.Value = &w.metadataLimit
+		}
 		return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{{Configs: []kmsg.DescribeConfigsResponseResourceConfig{setting}}}}
 	}
 	return w.handleMembers(req)
@@ -339,7 +345,8 @@ func (w *world) handleMembers(req kmsg.Request) kmsg.Response {
 		}
 		return resp
 	case *kmsg.ConsumerGroupHeartbeatRequest:
-		if w.forms[r.Group], w.members[r.Group] = consumer, r.MemberID; r.MemberEpoch < 0 {
+		w.forms[r.Group], w.members[r.Group] = consumer, r.MemberID
+		if r.MemberEpoch < 0 {
 			delete(w.members, r.Group)
 		}
 		return &kmsg.ConsumerGroupHeartbeatResponse{}
@@ -385,7 +392,8 @@ func (w *world) write(r *kmsg.OffsetCommitRequest, refusal int16) *kmsg.OffsetCo
 	}
 	t := kmsg.OffsetCommitResponseTopic{Topic: "t"}
 	if r.Version >= firstWithIDs && !w.oldBroker {
-		if t.Topic, t.TopicID = "", r.Topics[0].TopicID; t.TopicID != w.topicID {
+		t.Topic, t.TopicID = "", r.Topics[0].TopicID
+		if t.TopicID != w.topicID {
 			refusal = kerr.UnknownTopicID.Code
 		}
 	}
@@ -395,7 +403,8 @@ func (w *world) write(r *kmsg.OffsetCommitRequest, refusal int16) *kmsg.OffsetCo
 		case w.members[r.Group] != "":
 			code = kerr.UnknownMemberID.Code
 		case code == kerr.OffsetMetadataTooLarge.Code && *p.Metadata == "", code == 0:
-			if code = 0; w.copy[r.Group] == nil {
+			code = 0
+			if w.copy[r.Group] == nil {
 				w.copy[r.Group] = offsets{}
 			}
 			w.copy[r.Group][p.Partition] = Offset{Topic: "t", Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: *p.Metadata}
