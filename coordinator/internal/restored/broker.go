@@ -20,25 +20,27 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// groupAtBroker returns the sorted offsets of a group at the broker, unless the group is in use there.
-func (c *Comparer) groupAtBroker(ctx context.Context, name ownership.Name, own []mirror.Offset) (there []mirror.Offset, isInUse bool, err error) {
+// groupAtBroker returns the sorted offsets of a group at the broker, unless the group is in use there. The clients of a
+// known bypass do not count as a use.
+func (c *Comparer) groupAtBroker(ctx context.Context, name ownership.Name, own ownGroup) (there []mirror.Offset, isInUse bool, err error) {
 	send, err := c.coordinatorOf(ctx, name)
 	if send == nil {
 		return nil, false, err
 	}
 	// The members come first, because a member that leaves in between has committed before.
-	if isInUse, err = hasMembers(send, name); isInUse || err != nil {
+	wasBypassed := mirror.WasBypassed(own.Record)
+	if isInUse, err = hasMembers(send, name); isInUse && !wasBypassed || err != nil {
 		return nil, isInUse, err
 	}
 	there, err = fetch(send, name, nil)
 	if err == nil {
 		// The broker silently leaves out the topics that the account may not describe, unless the request names them.
-		if missing := slices.DeleteFunc(slices.Clone(own), func(o mirror.Offset) bool { return offsetIn(there, o) >= 0 }); len(missing) > 0 {
+		if missing := slices.DeleteFunc(slices.Clone(own.offsets), func(o mirror.Offset) bool { return offsetIn(there, o) >= 0 }); len(missing) > 0 {
 			_, err = fetch(send, name, missing)
 		}
 	}
 	if errors.Is(err, kerr.UnstableOffsetCommit) {
-		return nil, true, nil
+		return nil, !wasBypassed, nil
 	}
 	return there, false, err
 }
@@ -127,7 +129,11 @@ type commitTimes struct {
 	busy    chan struct{} // a lock whose waiters can give up
 	reader  *topiclog.Reader
 	byGroup map[string]int64 // in Unix milliseconds
+	unused  *time.Timer      // frees the times, because they include all groups of the broker
 }
+
+// keepTimes is how long commitTimes stay in memory after their latest use.
+const keepTimes = time.Minute
 
 var errNoCommit = errors.New("the broker's " + txn.OffsetsTopic + " has no commit of the group")
 
@@ -152,6 +158,10 @@ func (c *Comparer) latestCommit(ctx context.Context, id string, enough time.Time
 	case <-ctx.Done():
 		return time.Time{}, ctx.Err()
 	}
+	if t.unused != nil {
+		t.unused.Stop()
+	}
+	defer func() { t.unused = time.AfterFunc(keepTimes, func() { c.commits.CompareAndDelete(partition, t) }) }()
 	if at, has := t.byGroup[id]; has && !time.UnixMilli(at).Before(enough) {
 		return time.UnixMilli(at), nil
 	}
@@ -171,7 +181,8 @@ func (c *Comparer) latestCommit(ctx context.Context, id string, enough time.Time
 		return nil
 	}))
 	if err != nil {
-		c.commits.CompareAndDelete(partition, t) // the log may have been truncated
+		c.commits.CompareAndDelete(partition, t) // the log may have been truncated, or the topic replaced
+		c.offsetsTopic.CompareAndSwap(topic, nil)
 		return time.Time{}, err
 	}
 	at, has := t.byGroup[id]

@@ -23,7 +23,7 @@ import (
 type Options struct {
 	Owners *owners.Owners
 	Mirror *mirror.Mirror
-	// Group and Txn send a request to the shard of its name, whoever owns the name.
+	// Group and Txn send a request to the shard of its name, even if the broker owns the name.
 	Group func(group.Request) (group.Response, error)
 	Txn   func(txn.Request) (txn.Response, error)
 	// AwaitTopics fails while groups have offsets of earlier topics with the names in a request.
@@ -56,16 +56,20 @@ type mover struct {
 
 // Step implements ownership.Mover.
 func (m mover) Step(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
-	if move.Phase != ownership.Restored {
-		return m.moves.Step(ctx, id, move)
-	}
 	name, compare := ownership.Name{Kind: m.kind, ID: id}, m.compareGroup
-	if m.kind == ownership.Txn {
+	switch {
+	case move.Phase == quarantined:
+		return ownership.Move{Phase: ownership.Restored, Data: move.Data}, m.awaitReadable(ctx, name, move.IsResumed)
+	case move.Phase != ownership.Restored:
+		return m.moves.Step(ctx, id, move)
+	case m.kind == ownership.Txn:
 		compare = m.compareTxn
 	}
 	owner, err := compare(ctx, name, string(move.Data) == wasMoving)
 	switch {
 	case err == nil || ctx.Err() != nil:
+	case errors.Is(err, errUnreadable):
+		return ownership.Move{Phase: quarantined, Data: move.Data}, nil
 	case isDenied(err):
 		m.warn(name, err, "a restored group waits, because kcoord's account may no longer read it at the broker: grant the right that kcoord check names; "+
 			"to serve the restored offsets instead, which can skip records, set offsets.mirror.enable=false")

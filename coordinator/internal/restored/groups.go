@@ -13,15 +13,13 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/topiclog"
 )
 
-// The details of the events in the history.
-const (
-	detailInUse = "the broker had the group after a restore"
-	detailNewer = "the broker had newer offsets after a restore"
-)
+// detailInUse is the detail of an event in the history.
+const detailInUse = "the broker had the group after a restore"
 
 // compareGroup returns the owner of a restored group. It first brings kcoord's records in line with that.
 func (c *Comparer) compareGroup(ctx context.Context, name ownership.Name, wasMoving bool) (ownership.Owner, error) {
@@ -29,7 +27,7 @@ func (c *Comparer) compareGroup(ctx context.Context, name ownership.Name, wasMov
 	if err != nil || wasMoving && !own.Exists {
 		return ownership.Broker, err
 	}
-	there, isInUse, err := c.groupAtBroker(ctx, name, own.offsets)
+	there, isInUse, err := c.groupAtBroker(ctx, name, own)
 	switch {
 	case errors.Is(err, kerr.InvalidGroupID):
 		return ownership.Kcoord, nil
@@ -92,11 +90,17 @@ func (c *Comparer) continueFrom(ctx context.Context, name ownership.Name, there 
 }
 
 // findNewer returns those of the broker's offsets that are newer than the restored ones. If mayReplace is false, the others
-// must count as a bypass. Where nothing decides, the lower offset counts, because that skips no record.
+// must count as a bypass. In doubt, the lower offset counts, because that skips no record.
 func (c *Comparer) findNewer(ctx context.Context, name ownership.Name, own ownGroup, there []mirror.Offset) (newer []mirror.Offset, mayReplace bool, err error) {
 	differing := slices.DeleteFunc(slices.Clone(there), func(o mirror.Offset) bool { return offsetIn(own.offsets, o) == o.Offset })
 	if len(differing) == 0 {
 		return nil, true, nil
+	}
+	if mirror.WasBypassed(own.Record) {
+		// A later change may come from the same client, or from a reset after the operator has ended the bypass.
+		c.audit(zerolog.WarnLevel, name).Msg("a restored group was bypassed before the backup, so the broker's higher offsets do not count")
+		isNotLower := func(o mirror.Offset) bool { return o.Offset >= offsetIn(own.offsets, o) }
+		return slices.DeleteFunc(mirror.SinceBypass(own.Record, differing), isNotLower), false, nil
 	}
 	committed, err := as[time.Time](c.Group(ownership.Restore{Name: name}))
 	if err != nil {
@@ -114,6 +118,7 @@ func (c *Comparer) findNewer(ctx context.Context, name ownership.Name, own ownGr
 	case !errors.Is(err, topiclog.ErrDenied) && !errors.Is(err, errNoCommit):
 		return nil, false, err
 	case own.Record != nil:
+		c.warn(name, err, "kcoord cannot read the commit times of this restored group and maybe others, so offsets that the mirror had not copied count as newer")
 		return unnoted, true, nil
 	default:
 		c.audit(zerolog.WarnLevel, name).Err(err).Msg("kcoord cannot tell whether the broker's offsets of a restored group are newer, and uses the lower ones")
@@ -122,7 +127,7 @@ func (c *Comparer) findNewer(ctx context.Context, name ownership.Name, own ownGr
 }
 
 func (c *Comparer) setOffsets(name ownership.Name, changes []group.OffsetChange) error {
-	req := group.SetOffsets{Group: name.ID, Changes: changes, Detail: detailNewer}
+	req := group.SetOffsets{Group: name.ID, Changes: changes, Detail: history.NewerAtBroker}
 	set, err := as[group.OffsetsSet](c.Group(req))
 	if set.Code == kerr.OffsetMetadataTooLarge.Code {
 		for i := range changes {

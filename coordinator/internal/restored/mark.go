@@ -67,7 +67,7 @@ func namesOf(log storage.Log) (map[string][]byte, error) {
 		case !ok, label == ownership.Handover:
 		case label != "":
 			all[id] = nil
-		case json.Unmarshal(r.Value, &m) == nil && m.Phase == ownership.Restored:
+		case json.Unmarshal(r.Value, &m) == nil && (m.Phase == ownership.Restored || m.Phase == quarantined):
 			all[id] = m.Data
 		case m.Serves == ownership.Kcoord:
 			all[id] = nil

@@ -90,7 +90,8 @@ func TestGroupInUseStaysAtTheBroker(t *testing.T) {
 				}
 				w.restore(func(b *broker) { b.offsets["g"], b.members["g"] = offsets{0: 5000}, hasMembers })
 				w.expectEnd()
-				if w.restart(); !hasMembers {
+				w.restart()
+				if !hasMembers {
 					w.expectOffsets("g", offsets{0: 5000})
 					return
 				}
@@ -204,7 +205,8 @@ func TestManyNames(t *testing.T) {
 		}
 		w.expectEnd()
 		w.change(func(b *broker) {
-			if b.isDown = true; b.mostInFlight > 100 {
+			b.isDown = true
+			if b.mostInFlight > 100 {
 				w.t.Errorf("%d requests were in flight", b.mostInFlight)
 			}
 		})
@@ -275,7 +277,8 @@ func TestTransactionalIDs(t *testing.T) {
 			})
 			w.expectOwner(x, c.want)
 			w.expectEnd()
-			if w.restart(); c.want == ownership.Kcoord {
+			w.restart()
+			if c.want == ownership.Kcoord {
 				w.initProducer()
 				return
 			}
@@ -351,7 +354,9 @@ func TestRestoredMembersLockNobodyOut(t *testing.T) {
 					zombie, generation := fill(w)
 					w.isAlone = isAlone
 					w.restore(func(*broker) {})
-					if w.restart(); w.commit("g", zombie, generation, offsets{0: 1}) == 0 {
+					w.restart()
+					code := w.commit("g", zombie, generation, offsets{0: 1})
+					if code == 0 {
 						w.t.Error("a restored member has committed")
 					}
 					comeBack(w)

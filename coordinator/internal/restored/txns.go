@@ -18,10 +18,10 @@ import (
 // compareTxn returns the owner of a restored transactional id. An id goes to the broker only after kcoord has ended its
 // restored transaction, because a decision is final.
 func (c *Comparer) compareTxn(ctx context.Context, name ownership.Name, wasMoving bool) (ownership.Owner, error) {
-	own, err := as[txn.Explanation](c.Txn(txn.Explain{TransactionalID: name.ID}))
+	own, err := c.readTxn(name)
 	switch {
-	case err != nil || own.Quarantined:
-		return ownership.Nobody, cmp.Or(err, errUnreadable)
+	case err != nil:
+		return ownership.Nobody, err
 	case !own.Exists && wasMoving:
 		return ownership.Broker, nil
 	}
@@ -48,6 +48,14 @@ func (c *Comparer) compareTxn(ctx context.Context, name ownership.Name, wasMovin
 	}
 	c.audit(zerolog.InfoLevel, name).Msg("a restored transactional id has been used at the broker, and stays there")
 	return ownership.Broker, nil
+}
+
+func (c *Comparer) readTxn(name ownership.Name) (txn.Explanation, error) {
+	own, err := as[txn.Explanation](c.Txn(txn.Explain{TransactionalID: name.ID}))
+	if own.Quarantined {
+		err = errUnreadable
+	}
+	return own, err
 }
 
 var errOpen = errors.New("its restored transaction has not ended yet")

@@ -105,12 +105,16 @@ func (w *world) start() {
 }
 
 // restart starts kcoord again with all that was durable.
-func (w *world) restart() {
+func (w *world) restart() { w.restartAfter(func() {}) }
+
+// restartAfter is like restart, and calls a function while kcoord is stopped.
+func (w *world) restartAfter(meanwhile func()) {
 	synctest.Wait()
 	old := w.disk.Backend
 	w.disk.Backend = old.Durable()
 	w.Close()
 	w.must(old.Close())
+	meanwhile()
 	w.start()
 }
 
@@ -165,7 +169,8 @@ func (w *world) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Respons
 	<-time.After(time.Millisecond)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.broker.inFlight--; w.broker.isDown {
+	w.broker.inFlight--
+	if w.broker.isDown {
 		return nil, errors.New("the broker is down")
 	}
 	if resp := w.broker.serve(req); resp != nil {
@@ -269,7 +274,7 @@ func do[T any](w *world, req group.Request) T {
 	return resp.(T)
 }
 
-// store sends a request to the shard of its name, whoever owns it.
+// store sends a request to the shard of its name, even if the broker owns it.
 func (w *world) store(name ownership.Name, req ownership.Request) (resp any) {
 	var err error
 	if name.Kind == ownership.Txn {
