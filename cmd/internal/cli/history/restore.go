@@ -7,6 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -79,6 +80,9 @@ func (f *restoreFlags) restore(ctx context.Context, a *cli.AdminFlags, req *admi
 
 func formatReversed(e *adminpb.GroupEvent) string {
 	text := formatKind(&adminpb.GroupEvent{Kind: e.GetKind(), Detail: e.GetDetail()}) + formatBy(e.GetBy())
+	if e.GetDetail() == history.NewerAtBroker && e.GetBy() == nil {
+		text = "kcoord continued from the broker's newer offsets after a restore"
+	}
 	if e.GetCount() > 1 {
 		text += fmt.Sprintf(", in %d requests", e.GetCount())
 	}
