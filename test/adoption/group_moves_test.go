@@ -24,7 +24,7 @@ type movingGroup struct {
 	t      *testing.T
 	kcoord *rig.Cluster
 
-	// These fields collect what the moves have cost.
+	// These fields collect the cost of the moves.
 	held, commits, giveBacks []time.Duration
 	duplicates               int
 }

@@ -23,7 +23,7 @@ type notYet struct{ error }
 
 var errNotAtBroker = errors.New("the broker does not have this group")
 
-// check returns what prevents a take, before any request waits. Transactions that began before the offset older count as
+// check returns the obstacle to a take, before any request waits. Transactions that began before the offset older count as
 // obstacles. Newer ones probably end in a moment.
 func (t *taking) check(ctx context.Context, id string, older storage.Offset) (movereport.Report, error) {
 	rep, records := movereport.Report{Name: id}, t.source.groups.Group(id)
@@ -54,7 +54,7 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (mo
 	return rep, obstacle
 }
 
-// checkRecords returns the group as kcoord would store it, and what prevents that. described is the broker's response to
+// checkRecords returns the group as kcoord would store it, and the obstacle to that. described is the broker's response to
 // DescribeGroups.
 func (m *Mover) checkRecords(records *state.Group, described kmsg.DescribeGroupsResponseGroup, askers map[string]time.Time) (group.Taken, error) {
 	taken, err := ask[group.Taken](m, group.Take{Group: records.ID(), Records: records, DryRun: true})

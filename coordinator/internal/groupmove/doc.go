@@ -7,7 +7,7 @@
 //
 //	copy     requests wait   read the rest of the log, check again, and store members and offsets in one step
 //	release  kcoord serves   remove the members at the broker, so that it accepts the mirror's commits
-//	undo     requests wait   delete what was stored; the broker goes on
+//	undo     requests wait   delete the stored copy; the broker goes on
 //
 // The broker is unchanged until kcoord serves the group. So any failure in the first phase can undo the take, even if
 // the broker is down. No response of the broker reaches a client once that phase is logged. So the log has all commits

@@ -27,7 +27,7 @@ const (
 	maxSoon, retrySoon = 1024, 10 * time.Second
 )
 
-// The values of Move.Data say what the group was like before a give-back. Release e65fcdbe needs them to resume it.
+// The values of Move.Data describe the group before a give-back. Release e65fcdbe needs them to resume it.
 const (
 	wasStopped  = "stopped"
 	wasClassic  = "classic"
@@ -114,7 +114,7 @@ func (m *Mover) GiveBackEmpty(ctx context.Context, id string) (isAtBroker bool, 
 	return err == nil, err
 }
 
-// planGiveBack returns the first phase of a give-back, or what prevents it.
+// planGiveBack returns the first phase of a give-back, or its obstacle.
 func (m *Mover) planGiveBack(ctx context.Context, id string) (rep movereport.Report, first ownership.Move, err error) {
 	rep.Name = id
 	status, err := m.Owners.Inspect(ctx, nameOf(id))

@@ -30,12 +30,13 @@ func (w *world) must(err error) {
 // expect runs a command for the group g.
 func (w *world) expect(c command, want string) {
 	w.t.Helper()
-	if got := run(w.t.Context(), w.kcoord, c, "g"); !strings.Contains(got, want) {
+	got := run(w.t.Context(), w.kcoord, c, "g")
+	if !strings.Contains(got, want) {
 		w.t.Fatalf("got %q, want %q", got, want)
 	}
 }
 
-// expectOwner checks who serves the group g, and with which offset.
+// expectOwner checks the owner and the offset of the group g.
 func (w *world) expectOwner(want *coordinator.Node, offset int64) {
 	w.t.Helper()
 	if w.owner("g", "") != want || offsetAt(want, "g") != offset {
@@ -115,7 +116,8 @@ func TestTakeSurvivesCrashes(t *testing.T) {
 		if owner == w.broker {
 			w.expect(take, "moved")
 		}
-		if w.expectOwner(w.kcoord, 2); membersAt(w.broker, "g") != 0 {
+		w.expectOwner(w.kcoord, 2)
+		if membersAt(w.broker, "g") != 0 {
 			w.t.Error("the broker still has the member")
 		}
 		return hasEnded, owner
@@ -140,7 +142,7 @@ func TestTakeIsRefused(t *testing.T) {
 	for want, prepare := range map[string]func(w *world){
 		"refused: the broker does not have this group": func(*world) {},
 		"sends no requests through kcoord":             func(w *world) { join(w.broker, "g", false) },
-		"unchanged":                                    func(w *world) { w.must(nobody("g").commit(w.kcoord, 1)) },
+		"unchanged":                                    func(w *world) { w.must(outsider("g").commit(w.kcoord, 1)) },
 		"producer 7 has pending offsets":               func(w *world) { commitInTxn(w.broker, "g", 1) }, // and no others
 		"its state is PreparingRebalance": func(w *world) {
 			w.runningAtBroker(false)
@@ -196,7 +198,7 @@ func TestTake(t *testing.T) {
 	inWorld(t, "reads the log once for many groups, and a dry run changes nothing", func(w *world) {
 		ids := []string{"a", "b", "g", "g"}
 		for _, id := range append(ids, "other") {
-			w.must(nobody(id).commit(w.broker, 1))
+			w.must(outsider(id).commit(w.broker, 1))
 		}
 		for _, want := range []coordinator.MoveStatus{coordinator.MovePlanned, coordinator.MoveDone} {
 			results := 0
@@ -210,13 +212,14 @@ func TestTake(t *testing.T) {
 				w.t.Errorf("%d groups are %s, after %d of %d batches", results, want, w.fetched, len(w.batches))
 			}
 		}
-		if w.expectOwner(w.kcoord, 1); w.owner("other", "") != w.broker {
+		w.expectOwner(w.kcoord, 1)
+		if w.owner("other", "") != w.broker {
 			w.t.Error("another group was taken")
 		}
 	})
 	for _, isCommit := range []bool{false, true} {
 		inWorld(t, fmt.Sprint("waits for a transaction that begins at the last moment, commit=", isCommit), func(w *world) {
-			w.must(nobody("g").commit(w.broker, 1))
+			w.must(outsider("g").commit(w.broker, 1))
 			w.whenHeld(func() {
 				commitInTxn(w.broker, "g", 2)
 				time.AfterFunc(100*time.Millisecond, func() { endTxn(w.broker, isCommit) })
@@ -226,7 +229,7 @@ func TestTake(t *testing.T) {
 		})
 	}
 	inWorld(t, "is repeated after a slow transaction", func(w *world) {
-		w.must(nobody("g").commit(w.broker, 1))
+		w.must(outsider("g").commit(w.broker, 1))
 		w.whenHeld(func() {
 			commitInTxn(w.broker, "g", 2)
 			time.AfterFunc(3*time.Second, func() { endTxn(w.broker, true) })
@@ -256,7 +259,8 @@ func TestTake(t *testing.T) {
 		w.must(m.commit(w.kcoord, 2))
 		w.expect(giveBack, "another move")
 		w.failWith(nil)
-		if <-time.After(15 * time.Second); membersAt(w.broker, "g") != 0 {
+		<-time.After(15 * time.Second)
+		if membersAt(w.broker, "g") != 0 {
 			w.t.Error("the move has ended with its command")
 		}
 	})
@@ -266,7 +270,8 @@ func TestTake(t *testing.T) {
 		for range 2 {
 			go func() { results <- run(w.t.Context(), w.kcoord, take, "g") }()
 		}
-		if both := <-results + <-results; strings.Count(both, "moved") != 1 {
+		both := <-results + <-results
+		if strings.Count(both, "moved") != 1 {
 			w.t.Errorf("the results are %q", both)
 		}
 		w.expectOwner(w.kcoord, 1)
@@ -275,7 +280,7 @@ func TestTake(t *testing.T) {
 
 func TestGiveBack(t *testing.T) {
 	inWorld(t, "waits for a transaction", func(w *world) {
-		w.must(nobody("g").commit(w.kcoord, 1))
+		w.must(outsider("g").commit(w.kcoord, 1))
 		commitInTxn(w.kcoord, "g", 2)
 		w.expect(giveBack, "did not end within")
 		time.AfterFunc(time.Second, func() { endTxn(w.kcoord, true) })
@@ -289,13 +294,13 @@ func TestGiveBack(t *testing.T) {
 		w.must(m.commit(w.kcoord, 3))
 	})
 	inWorld(t, "is undone if the broker goes down", func(w *world) {
-		w.must(nobody("g").commit(w.kcoord, 1))
+		w.must(outsider("g").commit(w.kcoord, 1))
 		w.whenHeld(func() { w.failWith(func(kmsg.Request) error { return errDown }) })
 		w.expect(giveBack, "the broker is down")
 		w.expectOwner(w.kcoord, 1)
 	})
 	inWorld(t, "is refused if a member bypasses kcoord", func(w *world) {
-		w.must(nobody("g").commit(w.kcoord, 1))
+		w.must(outsider("g").commit(w.kcoord, 1))
 		join(w.broker, "g", false)
 		w.expect(giveBack, "members at the broker")
 	})
@@ -309,8 +314,9 @@ func TestGiveBack(t *testing.T) {
 	})
 	inWorld(t, "restarts the broker's retention time if the last member has died", func(w *world) {
 		m := w.runningAtKcoord(false)
-		for end := time.Now().Add(w.config.Retention - time.Hour); time.Now().Before(end); <-time.After(9 * time.Minute) {
+		for end := time.Now().Add(w.config.Retention - time.Hour); time.Now().Before(end); {
 			w.must(m.commit(w.kcoord, 2))
+			<-time.After(9 * time.Minute)
 		}
 		<-time.After(30 * time.Second) // its session ends during the move
 		w.expect(giveBack, "moved")
@@ -319,10 +325,11 @@ func TestGiveBack(t *testing.T) {
 	})
 	inWorld(t, "lets no offset expire", func(w *world) {
 		m := w.runningAtKcoord(true)
-		for end := time.Now().Add(w.config.Retention + time.Hour); time.Now().Before(end); <-time.After(30 * time.Minute) {
+		for end := time.Now().Add(w.config.Retention + time.Hour); time.Now().Before(end); {
 			do[any](w.kcoord, group.ConsumerHeartbeat{ConsumerGroupHeartbeatRequest: &kmsg.ConsumerGroupHeartbeatRequest{
 				Group: "g", MemberID: m.id, MemberEpoch: m.generation, RebalanceTimeoutMillis: -1,
 			}})
+			<-time.After(30 * time.Minute)
 		}
 		w.config.RetentionCheckInterval = time.Second
 		w.kcoord.Configure(w.config)
@@ -336,12 +343,13 @@ func TestGiveBack(t *testing.T) {
 		w.expectOwner(w.broker, 2)
 	})
 	inWorld(t, "waits for a write without a response", func(w *world) {
-		w.must(nobody("g").commit(w.kcoord, 1))
+		w.must(outsider("g").commit(w.kcoord, 1))
 		w.failWith(failing(kmsg.OffsetCommit, errDown))
 		w.expect(giveBack, "may arrive within")
 		w.failWith(nil)
 		began := time.Now()
-		if w.expect(giveBack, "moved"); time.Since(began) < 50*time.Second {
+		w.expect(giveBack, "moved")
+		if time.Since(began) < 50*time.Second {
 			w.t.Errorf("it has waited for %s", time.Since(began))
 		}
 	})
@@ -365,7 +373,8 @@ func TestGiveBack(t *testing.T) {
 	inWorld(t, "for a streams group leaves members alone", func(w *world) {
 		m := w.runningAtKcoord(true)
 		for _, want := range []bool{false, true, true} {
-			if isAtBroker, err := w.kcoord.GiveBackEmpty(w.t.Context(), "g"); isAtBroker != want || err != nil {
+			isAtBroker, err := w.kcoord.GiveBackEmpty(w.t.Context(), "g")
+			if isAtBroker != want || err != nil {
 				w.t.Fatalf("got %t, %v, want %t", isAtBroker, err, want)
 			}
 			_, _ = try(w.kcoord, group.Leave{LeaveGroupRequest: &kmsg.LeaveGroupRequest{Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id}}}})
@@ -373,14 +382,15 @@ func TestGiveBack(t *testing.T) {
 		w.expectOwner(w.broker, 2)
 	})
 	inWorld(t, "in the background, and a late consumer is told to join again", func(w *world) {
-		w.must(nobody("g").commit(w.kcoord, 1))
+		w.must(outsider("g").commit(w.kcoord, 1))
 		m := join(w.kcoord, "g", true)
 		w.kcoord.GiveBackSoon("g")
 		synctest.Wait()
 		do[any](w.kcoord, m.rejoinRequest())
 		<-time.After(time.Second)
 		w.expectOwner(w.broker, 1)
-		if code := do[*group.ConsumerReply](w.broker, m.rejoinRequest()).ErrorCode; code != kerr.UnknownMemberID.Code {
+		code := do[*group.ConsumerReply](w.broker, m.rejoinRequest()).ErrorCode
+		if code != kerr.UnknownMemberID.Code {
 			w.t.Errorf("the broker answers %v", kerr.ErrorForCode(code))
 		}
 	})

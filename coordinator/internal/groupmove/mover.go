@@ -43,7 +43,7 @@ var steps = map[ownership.Phase]string{
 type Options struct {
 	Owners *owners.Owners
 	Mirror *mirror.Mirror
-	// Ask sends a request to the shard of its group, whoever owns the group. It waits for the response.
+	// Ask sends a request to the shard of its group, even if the broker owns the group. It waits for the response.
 	Ask func(group.Request) (group.Response, error)
 	// PartitionOf returns the partition of a group in a __consumer_offsets with n partitions.
 	PartitionOf func(group string, n int) int32
@@ -63,7 +63,7 @@ type Mover struct {
 	mu      sync.Mutex
 	sources map[string]*source       // of the groups that are being taken
 	soon    map[string]bool          // the groups that GiveBackSoon works on
-	actors  map[string]history.Actor // the operators who wait for moves, by group
+	actors  map[string]history.Actor // the operators that wait for moves, by group
 }
 
 // New returns a Mover.

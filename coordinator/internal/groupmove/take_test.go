@@ -52,7 +52,7 @@ func planTake(n *coordinator.Node, ctx context.Context, ids []string, _ bool, re
 func TestTakeChecksTopicRights(t *testing.T) {
 	for name, prepare := range map[string]func(w *world) (member string){
 		"an offset": func(w *world) string {
-			w.must(nobody("g").commit(w.broker, 1))
+			w.must(outsider("g").commit(w.broker, 1))
 			return ""
 		},
 		"a consumer's subscription": func(w *world) string { return join(w.broker, "g", true).id },
@@ -80,7 +80,8 @@ func TestTakeChecksTopicRights(t *testing.T) {
 			}
 			w.denyTopic("other")
 			w.owner("g", id)
-			if plan := run(w.t.Context(), w.kcoord, planTake, "g"); !strings.Contains(plan, "no rebalance; kcoord's account lacks Delete") {
+			plan := run(w.t.Context(), w.kcoord, planTake, "g")
+			if !strings.Contains(plan, "no rebalance; kcoord's account lacks Delete") {
 				w.t.Errorf("the plan is %q", plan)
 			}
 			w.expect(take, "moved")
@@ -105,7 +106,8 @@ func TestLateLeaveGroup(t *testing.T) {
 				}
 				return errDown
 			})
-			if run(w.t.Context(), w.kcoord, take, "g"); restarts {
+			run(w.t.Context(), w.kcoord, take, "g")
+			if restarts {
 				time.Sleep(2 * time.Second)
 				w.start()
 				time.Sleep(2 * time.Second)
@@ -113,7 +115,8 @@ func TestLateLeaveGroup(t *testing.T) {
 			do[any](w.kcoord, group.Leave{LeaveGroupRequest: &kmsg.LeaveGroupRequest{Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id}}}})
 			w.expect(giveBack, "moved")
 			join(w.broker, "g", true)
-			if time.Sleep(time.Minute); membersAt(w.broker, "g") != 1 {
+			time.Sleep(time.Minute)
+			if membersAt(w.broker, "g") != 1 {
 				w.t.Error("the take has removed a member after the give-back")
 			}
 		})

@@ -283,8 +283,8 @@ func (m member) commit(n *coordinator.Node, offset int64) error {
 	return kerr.ErrorForCode(resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
 }
 
-// nobody commits without a member.
-func nobody(id string) member { return member{group: id, generation: -1} }
+// outsider returns a client that commits without a member.
+func outsider(id string) member { return member{group: id, generation: -1} }
 
 func commitInTxn(n *coordinator.Node, id string, offset int64) {
 	do[any](n, group.TxnCommit{TxnOffsetCommitRequest: &kmsg.TxnOffsetCommitRequest{

@@ -102,7 +102,7 @@ func (r *rescue) leaveOutBrokerGroups(listed *adminpb.ListGroupsResponse) {
 	}
 }
 
-// printSource prints where the offsets come from, and what the folders lack. If the output is data, only plans may
+// printSource prints the source of the offsets, and the gaps in its folders. If the output is data, only plans may
 // appear on stdout, because kcoord offsets apply reads them.
 func (r *rescue) printSource(a *cli.AdminFlags, count int) error {
 	if highest := r.chosen[len(r.chosen)-1]; count == 0 {
