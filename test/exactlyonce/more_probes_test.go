@@ -100,6 +100,11 @@ func TestBrokerWithoutController(t *testing.T) {
 		p.begin(client, "second")
 		rig.Check(t, client.EndTransaction(t.Context(), kgo.TryCommit))
 		p.expectCommitted("second")
+		resp, err := rig.Ask[*kmsg.MetadataResponse](brokers[2].Direct, &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{{Topic: new("new")}}})
+		rig.Check(t, err)
+		if resp.Topics[0].ErrorCode == 0 {
+			t.Error("the last broker knows the new topic, so it was not cut off")
+		}
 	})
 }
 
@@ -113,8 +118,14 @@ func proxyControllerOfLastBroker(t *testing.T, brokers rig.Brokers) *lateproxy.P
 		b.Settings["controller.quorum.voters"] = "1@" + controller
 		b.ClusterID = "c3RhdGljc3RhdGljc3RhdA"
 	}
-	link := lateproxy.StartAt(t, freeport.Address(), controller)
-	last.Settings["controller.quorum.voters"] = "1@" + link.Addr()
+
+	// A broker fetches its metadata from the controller's advertised address. So the last one needs a listener of its own.
+	own := first.Listen("PROXIED", "PLAINTEXT")
+	link := lateproxy.StartAt(t, freeport.Address(), own.Address)
+	own.Advertised = link.Addr()
+	first.Settings["controller.listener.names"] = "CONTROLLER,PROXIED"
+	last.Settings["controller.listener.names"], last.Settings["controller.quorum.voters"] = "PROXIED", "1@"+link.Addr()
+	last.Settings["listener.security.protocol.map"] = "PROXIED:PLAINTEXT,PLAINTEXT:PLAINTEXT,INTERNAL:PLAINTEXT"
 
 	// The rig would format the controller with --standalone, which makes the quorum dynamic.
 	_, err := rig.Tool(t, "kafka.tools.StorageTool", "format", "-t", first.ClusterID, "-c", first.PropertiesFile())
