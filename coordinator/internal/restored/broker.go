@@ -32,15 +32,15 @@ func (c *Comparer) groupAtBroker(ctx context.Context, name ownership.Name, own o
 	if isInUse, err = hasMembers(send, name); isInUse && !wasBypassed || err != nil {
 		return nil, isInUse, err
 	}
-	there, err = fetch(send, name, nil)
+	there, err = fetch(send, name, nil, !wasBypassed)
 	if err == nil {
 		// The broker silently leaves out the topics that the account may not describe, unless the request names them.
 		if missing := slices.DeleteFunc(slices.Clone(own.offsets), func(o mirror.Offset) bool { return offsetIn(there, o) >= 0 }); len(missing) > 0 {
-			_, err = fetch(send, name, missing)
+			_, err = fetch(send, name, missing, !wasBypassed)
 		}
 	}
 	if errors.Is(err, kerr.UnstableOffsetCommit) {
-		return nil, !wasBypassed, nil
+		return nil, true, nil
 	}
 	return there, false, err
 }
@@ -76,9 +76,9 @@ func hasMembers(send ownership.SendFunc, name ownership.Name) (bool, error) {
 const lastWithNames = 9
 
 // fetch returns the broker's offsets for the partitions in a sorted list, or for all if the list is nil.
-func fetch(send ownership.SendFunc, name ownership.Name, only []mirror.Offset) (offsets []mirror.Offset, err error) {
+func fetch(send ownership.SendFunc, name ownership.Name, only []mirror.Offset, requireStable bool) (offsets []mirror.Offset, err error) {
 	req := &kmsg.OffsetFetchRequest{
-		Version: lastWithNames, RequireStable: true, Group: name.ID, Groups: []kmsg.OffsetFetchRequestGroup{{Group: name.ID, MemberEpoch: -1}},
+		Version: lastWithNames, RequireStable: requireStable, Group: name.ID, Groups: []kmsg.OffsetFetchRequestGroup{{Group: name.ID, MemberEpoch: -1}},
 	}
 	for i, o := range only {
 		if i == 0 || o.Topic != only[i-1].Topic { // one partition shows the right on its topic
