@@ -65,7 +65,11 @@ func (s *Survey) clientSteps() (steps []string) {
 
 // runFeatures returns a step that begins with a call of kafka-features.
 func (s *Survey) runFeatures(rest string) string {
-	return "Run " + shell.Command("kafka-features.sh --bootstrap-server %s", cmp.Or(s.Bootstrap, "BROKER")) + " " + rest
+	flags := []string{"--bootstrap-server", cmp.Or(s.Bootstrap, "BROKER")}
+	if s.CommandConfig != "" {
+		flags = append(flags, "--command-config", s.CommandConfig)
+	}
+	return "Run " + shell.Command("kafka-features.sh %s", flags) + " " + rest
 }
 
 // featureSteps returns the steps that lower the cluster's levels to those with which the older release starts.

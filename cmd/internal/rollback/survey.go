@@ -28,6 +28,8 @@ type Survey struct {
 	Report
 	// Bootstrap is an address at which kafka-features reaches the cluster. It may be empty.
 	Bootstrap string
+	// CommandConfig is the file with the settings that kafka-features needs to log in. It may be empty.
+	CommandConfig string
 
 	target  mv.Target
 	judge   *judge

@@ -62,3 +62,11 @@ func TestVerdicts(t *testing.T) {
 		})
 	}
 }
+
+func TestStepsLogIn(t *testing.T) {
+	s := &Survey{Bootstrap: "kafka:9093", CommandConfig: "my admin.properties"}
+	const want = "Run kafka-features.sh --bootstrap-server kafka:9093 --command-config 'my admin.properties' describe."
+	if got := s.runFeatures("describe."); got != want {
+		t.Errorf("got %s", got)
+	}
+}

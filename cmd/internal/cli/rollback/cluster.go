@@ -31,6 +31,7 @@ func readCluster(ctx context.Context, s *rollback.Survey, address, commandConfig
 		return err
 	}
 	conn.Close()
+	s.CommandConfig = commandConfig
 	switch instance, err := instanceAt(ctx, account, address); {
 	case err != nil:
 		return fmt.Errorf("%s: %w: try again", address, err)
