@@ -159,6 +159,11 @@ func (r *round) visitAsClassic(ctx context.Context) error {
 			_, _ = ask[*kmsg.LeaveGroupResponse](ctx, r.broker, leave) // otherwise the id ends with its session
 			return nil
 		}
+		if code == kerr.NotCoordinator.Code {
+			// A sidecar of release e65fcdbe answers this request itself. The group can stay a consumer group, because the
+			// first classic member converts it. If the broker has answered, it also refuses the commit that follows.
+			return nil
+		}
 		if code != kerr.InvalidSessionTimeout.Code {
 			break
 		}
