@@ -70,7 +70,7 @@ func writeMoves(t *testing.T, file string) {
 	s.Start()
 	s.commit("returned", noMember, 20)
 	s.Admin("groups", "give-back", "returned", "--yes")
-	s.Admin("txns", "take", "taken", "--yes")
+	s.Admin("txns", "take", "taken", "--now", "--yes")
 	s.commit("deleted", noMember, 30)
 	s.Admin("groups", "delete", "deleted", "--yes")
 	s.newProducer("fenced")
