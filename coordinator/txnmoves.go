@@ -24,7 +24,7 @@ type txnOwners struct {
 	offsetsPartitions atomic.Int64
 }
 
-// startTxnMover returns the mover of transactional ids, and starts to expire what earlier moves have left.
+// startTxnMover returns the mover of transactional ids, and starts to expire the records of earlier moves.
 func (n *Node) startTxnMover() *txnmove.Mover {
 	m := &txnmove.Mover{Owners: n.owners, Txn: n.awaitStoredTxn, Fresh: n.awaitProducerID, Started: time.Now(), Log: n.o.Log}
 	m.MaxTimeout = func() time.Duration { return n.txnConfig.Load().MaxTimeout }
@@ -70,10 +70,11 @@ func (n *Node) GiveBackTxnsNow(ctx context.Context, ids []string, dryRun bool, r
 	return n.txnOwners.mover.Move(ctx, ids, txnmove.Command{To: ownership.Broker, DryRun: dryRun, Now: true}, report)
 }
 
-// TxnMoveNotes returns the notes of all transactional ids that have moved lately, or wait to move.
-// It does not need the brokers.
-func (n *Node) TxnMoveNotes() (map[string]txn.MoveNotes, error) {
-	return n.txnOwners.mover.AllNotes(func(req txn.Request) (txn.Response, error) { return ask[txn.Response](n.txnShard(req).txnShard, req) })
+// TxnMoveNotes returns the notes about the moves of some transactional ids. Without ids, it returns those of all ids that
+// have any. It does not need the brokers.
+func (n *Node) TxnMoveNotes(ids ...string) (map[string]txn.MoveNotes, error) {
+	send := func(req txn.Request) (txn.Response, error) { return ask[txn.Response](n.txnShard(req).txnShard, req) }
+	return n.txnOwners.mover.Notes(send, ids...)
 }
 
 // takeIfDue handles txn.ActMove. It blocks.

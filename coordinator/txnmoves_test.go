@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,8 +34,17 @@ type txnBroker struct {
 
 	markerCode int16
 	isHidden   bool // kcoord's account may not describe the id
+	hidesTopic bool // kcoord's account may not describe the topics in hiddenTopics
 	inits      int  // the InitProducerIds that have arrived
 	losesInit  bool // the next InitProducerId is delayed, and its connection breaks
+
+	nextDelay atomic.Int64 // of the next request, as a time.Duration
+}
+
+var hiddenTopics = []txn.HiddenTopic{{Name: "secret"}, {ID: [16]byte{7}}}
+
+func isHiddenTopic(t kmsg.MetadataRequestTopic) bool {
+	return slices.Contains(hiddenTopics, txn.HiddenTopic{Name: *cmp.Or(t.Topic, new("")), ID: t.TopicID})
 }
 
 func (b *txnBroker) set(change func()) {
@@ -44,11 +54,14 @@ func (b *txnBroker) set(change func()) {
 }
 
 func (b *txnBroker) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
-	time.Sleep(time.Millisecond)
+	time.Sleep(time.Millisecond + time.Duration(b.nextDelay.Swap(0)))
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch r := req.(type) {
 	case *kmsg.MetadataRequest:
+		if b.hidesTopic && slices.ContainsFunc(r.Topics, isHiddenTopic) {
+			return &kmsg.MetadataResponse{Topics: []kmsg.MetadataResponseTopic{{ErrorCode: kerr.TopicAuthorizationFailed.Code}}}, nil
+		}
 		return &kmsg.MetadataResponse{
 			Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1}},
 			Topics:  []kmsg.MetadataResponseTopic{{Partitions: make([]kmsg.MetadataResponseTopicPartition, 3)}},
@@ -126,7 +139,8 @@ func (s *txnSite) open() {
 type moveTxns func(*Node, context.Context, []string, bool, func(MoveReport)) error
 
 func (s *txnSite) move(move moveTxns) (last MoveReport) {
-	if err := move(s.Node, s.t.Context(), []string{"x"}, false, func(r MoveReport) { last = r }); err != nil {
+	err := move(s.Node, s.t.Context(), []string{"x"}, false, func(r MoveReport) { last = r })
+	if err != nil {
 		s.t.Error(err)
 	}
 	return last
@@ -163,7 +177,8 @@ func (s *txnSite) goOn(p txn.Producer) (txn.Producer, ownership.Owner) {
 		s.t.Fatal(err)
 	}
 	if a.Owner == ownership.Broker {
-		if passage, _ := txnAsk[txn.Passage](s.Node, txn.Pass{TransactionalID: "x", Producer: p, Action: txn.ActAbort, Version: 2}); passage.IsAnswered {
+		passage, _ := txnAsk[txn.Passage](s.Node, txn.Pass{TransactionalID: "x", Producer: p, Action: txn.ActAbort, Version: 2})
+		if passage.IsAnswered {
 			p = passage.Next
 		}
 		s.broker.set(func() {
@@ -195,8 +210,11 @@ func TestTxnMovesWithCrashes(t *testing.T) {
 					s.move(move)
 					p, _ = s.goOn(p)
 					move = (*Node).GiveBackTxnsNow
-				} else if err := s.owners.RequireLevel(); err != nil {
-					t.Error(err)
+				} else {
+					err := s.owners.RequireLevel()
+					if err != nil {
+						t.Error(err)
+					}
 				}
 				isInterrupted = s.crashDuring(move, writes)
 				_, owner := s.goOn(p)
@@ -219,11 +237,13 @@ func TestTakeWaitsForTheTransaction(t *testing.T) {
 		result := make(chan MoveReport)
 		go func() { result <- s.move((*Node).TakeTxnsNow) }()
 		time.Sleep(10 * time.Second)
-		if got := fmt.Sprint(pass(txn.ActAddImplicit).Code, pass(txn.ActCommit).Code, pass(txn.ActAddImplicit).Code); got != "0 0 51" {
+		got := fmt.Sprint(pass(txn.ActAddImplicit).Code, pass(txn.ActCommit).Code, pass(txn.ActAddImplicit).Code)
+		if got != "0 0 51" {
 			t.Errorf("a write, the commit and the next write: %s", got)
 		}
 		s.broker.set(func() { s.broker.state = "CompleteCommit" })
-		if r := <-result; r.Status != MoveDone {
+		r := <-result
+		if r.Status != MoveDone {
 			t.Errorf("%+v", r)
 		}
 	})
@@ -239,10 +259,12 @@ func TestUnsafeTakesAreRefused(t *testing.T) {
 	} {
 		inTxnSite(t, func(s *txnSite) {
 			change(s.broker)
-			if r := s.move((*Node).TakeTxnsNow); r.Status != MoveRefused || !strings.Contains(r.Detail, reason) {
+			r := s.move((*Node).TakeTxnsNow)
+			if r.Status != MoveRefused || !strings.Contains(r.Detail, reason) {
 				t.Errorf("%s: %+v", reason, r)
 			}
-			if p, owner := s.goOn(brokersProducer); owner != ownership.Broker || p != brokersProducer {
+			p, owner := s.goOn(brokersProducer)
+			if owner != ownership.Broker || p != brokersProducer {
 				t.Errorf("%s: %v at %v", reason, p, owner)
 			}
 		})
@@ -277,7 +299,8 @@ func TestMarkerReachesTheBrokersGroupAfterACrash(t *testing.T) {
 		s.move((*Node).TakeTxnsNow)
 		p, _ := s.goOn(brokersProducer)
 		begin := txn.BeginOffsets{Implicit: true, VerifyOffsets: txn.VerifyOffsets{TransactionalID: "x", Producer: p, Group: "g"}}
-		if verdict, failed := txnAsk[txn.WriteVerdict](s.Node, begin); failed || verdict.Code != 0 {
+		verdict, failed := txnAsk[txn.WriteVerdict](s.Node, begin)
+		if failed || verdict.Code != 0 {
 			t.Errorf("%+v", verdict)
 		}
 		s.crashDuring(func(*Node, context.Context, []string, bool, func(MoveReport)) error { return errors.ErrUnsupported }, 0)
@@ -298,18 +321,21 @@ func TestCommitAfterImplicitOffsetsAtTheBroker(t *testing.T) {
 			s.move((*Node).TakeTxnsNow)
 			p, _ := s.goOn(brokersProducer)
 			begin := txn.BeginOffsets{Implicit: true, VerifyOffsets: txn.VerifyOffsets{TransactionalID: "x", Producer: p, Group: "g"}}
-			if verdict, _ := txnAsk[txn.WriteVerdict](s.Node, begin); verdict.Counted {
+			verdict, _ := txnAsk[txn.WriteVerdict](s.Node, begin)
+			if verdict.Counted {
 				txnAsk[txn.Result](s.Node, txn.EndWrite{TransactionalID: "x", Producer: p, Unanswered: isUnanswered})
 			}
 			commit := &kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: int64(p.ID), ProducerEpoch: int16(p.Epoch), Commit: true}
-			if resp, failed := txnAsk[*kmsg.EndTxnResponse](s.Node, txn.End{EndTxnRequest: commit}); failed || resp.ErrorCode != 0 {
+			resp, failed := txnAsk[*kmsg.EndTxnResponse](s.Node, txn.End{EndTxnRequest: commit})
+			if failed || resp.ErrorCode != 0 {
 				s.t.Fatalf("the commit: %+v", resp)
 			}
 			var want int16
 			if isUnanswered {
 				want = kerr.UnknownProducerID.Code
 			}
-			if next, failed := txnAsk[txn.WriteVerdict](s.Node, begin); failed || next.Code != want {
+			next, failed := txnAsk[txn.WriteVerdict](s.Node, begin)
+			if failed || next.Code != want {
 				s.t.Errorf("unanswered: %t: the next transaction gets %+v, want the code %d", isUnanswered, next, want)
 			}
 		})

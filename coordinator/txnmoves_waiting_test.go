@@ -16,7 +16,8 @@ import (
 
 func (s *txnSite) expectMove(move moveTxns, status MoveStatus, detail string) {
 	s.t.Helper()
-	if r := s.move(move); r.Status != status || !strings.Contains(r.Detail, detail) {
+	r := s.move(move)
+	if r.Status != status || !strings.Contains(r.Detail, detail) {
 		s.t.Fatalf("got %+v, want %s: %s", r, status, detail)
 	}
 }
@@ -40,7 +41,7 @@ func (s *txnSite) restart() {
 	s.crashDuring(func(*Node, context.Context, []string, bool, func(MoveReport)) error { return nil }, 0)
 }
 
-// sendToBroker does what api/kafka does with an InitProducerId or an EndTxn of version 2 that the broker accepts. It
+// sendToBroker imitates api/kafka for an InitProducerId or an EndTxn of version 2 that the broker accepts. It
 // returns the producer in the response.
 func (s *txnSite) sendToBroker(action txn.Action, p txn.Producer) (issued txn.Producer) {
 	s.t.Helper()
@@ -48,7 +49,8 @@ func (s *txnSite) sendToBroker(action txn.Action, p txn.Producer) (issued txn.Pr
 	passage, _ := txnAsk[txn.Passage](s.Node, pass)
 	s.broker.set(func() {
 		s.broker.producer.Epoch++
-		if issued, s.broker.state = s.broker.producer, "CompleteCommit"; action == txn.ActInit {
+		issued, s.broker.state = s.broker.producer, "CompleteCommit"
+		if action == txn.ActInit {
 			s.broker.state = "Empty"
 		}
 	})
@@ -67,7 +69,8 @@ func (s *txnSite) sendToBroker(action txn.Action, p txn.Producer) (issued txn.Pr
 func (s *txnSite) commit(p txn.Producer) txn.Producer {
 	s.t.Helper()
 	add := txn.AddImplicit{TransactionalID: "x", Producer: p, Topics: []txn.Topic{{Name: "t", Partitions: []int32{0}}}}
-	if r, failed := txnAsk[txn.Result](s.Node, add); failed || r.Code != 0 {
+	r, failed := txnAsk[txn.Result](s.Node, add)
+	if failed || r.Code != 0 {
 		s.t.Fatalf("the records of %v: %+v", p, r)
 	}
 	return s.end(p)
@@ -94,7 +97,8 @@ func (s *txnSite) take() txn.Producer {
 func TestCommitsMoveAnIDWithoutAnError(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
 		p := s.take()
-		if again := s.end(brokersProducer); again != p || p.ID == brokersProducer.ID || s.broker.inits != 0 {
+		again := s.end(brokersProducer)
+		if again != p || p.ID == brokersProducer.ID || s.broker.inits != 0 {
 			s.t.Errorf("the commit has issued %v, and its retry %v, after %d InitProducerIds", p, again, s.broker.inits)
 		}
 		status, _ := s.Inspect(s.t.Context(), ownership.Name{Kind: ownership.Txn, ID: "x"})
@@ -122,7 +126,8 @@ func TestAStartMovesAnID(t *testing.T) {
 		s.restart()
 		time.Sleep(2 * time.Hour) // the broker's id lasts longer than kcoord's would
 		s.expectOwner(ownership.Broker)
-		if passage, _ := txnAsk[txn.Passage](s.Node, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: txn.ActCommit, Version: 1}); passage.AwaitsMove {
+		passage, _ := txnAsk[txn.Passage](s.Node, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: txn.ActCommit, Version: 1})
+		if passage.AwaitsMove {
 			s.t.Error("an EndTxn of version 1 cannot carry a producer id")
 		}
 		s.commit(s.sendToBroker(txn.ActInit, txnstate.NoProducer))
@@ -149,28 +154,69 @@ func TestTheOppositeCommandCancelsAWaitingMove(t *testing.T) {
 	})
 }
 
-// The reasons may arise long after the command.
+// The reason may arise long after the command.
 func TestAnUnsafeMoveKeepsWaiting(t *testing.T) {
-	for name, change := range map[string]func(*txnSite){
-		"verification": func(s *txnSite) { s.broker.verifies = "true" },
-		"hidden topic": func(s *txnSite) {
-			txnAsk[txn.Passage](s.Node, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: txn.ActAddImplicit, HasHiddenTopic: true})
-		},
-	} {
+	inTxnSite(t, func(s *txnSite) {
+		s.expectMove((*Node).TakeTxns, MoveWaiting, "")
+		time.Sleep(time.Minute)
+		s.broker.set(func() { s.broker.verifies = "true" })
+		p := s.sendToBroker(txn.ActCommit, brokersProducer)
+		if p != s.broker.producer {
+			s.t.Errorf("the producer has got %v", p)
+		}
+		time.Sleep(time.Hour)
+		s.expectProblem("set transaction.partition.verification.enable=false")
+		s.broker.set(func() { s.broker.verifies = "false" })
+		s.sendToBroker(txn.ActCommit, p)
+		s.expectOwner(ownership.Kcoord)
+		s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")
+		s.expectProblem("")
+	})
+}
+
+// expectProblem checks a part of the reason why the waiting move has failed. If want is empty, there must be none.
+func (s *txnSite) expectProblem(want string) {
+	s.t.Helper()
+	if got := s.notes().Problem; !strings.Contains(got, want) || want == "" && got != "" {
+		s.t.Errorf("the problem is %q, want %q", got, want)
+	}
+}
+
+func (s *txnSite) writeTo(topic txn.HiddenTopic) {
+	s.broker.set(func() { s.broker.hidesTopic = true })
+	txnAsk[txn.Passage](s.Node, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: txn.ActAddImplicit, Hidden: []txn.HiddenTopic{topic}})
+}
+
+func TestAHiddenTopicBlocksATakeUntilItsRightIsGranted(t *testing.T) {
+	for _, topic := range hiddenTopics {
 		inTxnSite(t, func(s *txnSite) {
 			s.expectMove((*Node).TakeTxns, MoveWaiting, "")
-			time.Sleep(time.Minute)
-			change(s)
-			p := s.sendToBroker(txn.ActCommit, brokersProducer)
-			if p != s.broker.producer {
-				s.t.Errorf("%s: the producer has got %v", name, p)
-			}
-			time.Sleep(time.Minute)
-			s.broker.set(func() { s.broker.verifies = "false" })
-			s.sendToBroker(txn.ActCommit, p)
+			s.writeTo(topic)
+			s.restart()
+			time.Sleep(30 * time.Minute)
+			s.sendToBroker(txn.ActInit, txnstate.NoProducer)
+			s.expectOwner(ownership.Broker)
+			s.expectProblem("grant kcoord's account Describe")
+			s.expectMove((*Node).TakeTxnsNow, MoveRefused, "grant kcoord's account Describe")
+			s.broker.set(func() { s.broker.hidesTopic = false })
+			s.sendToBroker(txn.ActInit, txnstate.NoProducer)
 			s.expectOwner(ownership.Kcoord)
 		})
 	}
+}
+
+func TestADrainedTransactionWritesToAHiddenTopic(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		s.broker.state = "Ongoing"
+		var writing sync.WaitGroup
+		defer writing.Wait()
+		writing.Go(func() {
+			time.Sleep(5 * time.Second)
+			s.writeTo(hiddenTopics[0])
+			s.broker.set(func() { s.broker.state = "CompleteCommit" })
+		})
+		s.expectMove((*Node).TakeTxnsNow, MoveRefused, `the topic "secret"`)
+	})
 }
 
 func TestAnIdleProducerNeedsKcoordAfterAGiveBack(t *testing.T) {
@@ -178,7 +224,8 @@ func TestAnIdleProducerNeedsKcoordAfterAGiveBack(t *testing.T) {
 		p := s.take()
 		s.expectMove((*Node).GiveBackTxnsNow, MoveDone, "")
 		before := s.notes()
-		if s.goOn(p); !before.NeedsKcoord || s.notes().NeedsKcoord {
+		s.goOn(p)
+		if !before.NeedsKcoord || s.notes().NeedsKcoord {
 			s.t.Errorf("before its abort: %+v; after it: %+v", before, s.notes())
 		}
 	})
@@ -199,7 +246,8 @@ func TestAGiveBackWaitsForALateInit(t *testing.T) {
 			s.expectMove((*Node).GiveBackTxnsNow, MoveRefused, "could still fence")
 			time.Sleep(20 * time.Second)
 			settle(s)
-			if p = s.commit(p); p != s.broker.producer {
+			p = s.commit(p)
+			if p != s.broker.producer {
 				s.t.Errorf("%s: the producer is %v, and the broker has %v", name, p, s.broker.producer)
 			}
 		})
@@ -256,13 +304,36 @@ func TestAWaitingMoveOvertakesAnImmediateOne(t *testing.T) {
 	}
 }
 
+// The command's checks end at each moment of the move. They must not take the move's own InitProducerId for a late one.
+func TestAWaitingMoveOvertakesARepeatedCommand(t *testing.T) {
+	for delay := time.Duration(0); delay < 20*time.Millisecond; delay += time.Millisecond / 2 {
+		inTxnSite(t, func(s *txnSite) {
+			p := s.take()
+			txnAsk[txn.Result](s.Node, txn.AddImplicit{TransactionalID: "x", Producer: p, Topics: []txn.Topic{{Name: "t", Partitions: []int32{0}}}})
+			s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")
+			var committing sync.WaitGroup
+			defer committing.Wait()
+			committing.Go(func() {
+				time.Sleep(time.Second - delay)
+				endOf(s.Node, "x", &kmsg.InitProducerIDResponse{ProducerID: int64(p.ID), ProducerEpoch: int16(p.Epoch)}, true)
+			})
+			s.broker.nextDelay.Store(int64(time.Second))
+			r := s.move((*Node).GiveBackTxns)
+			if r.Status != MoveDone && r.Status != MoveUnchanged {
+				s.t.Errorf("after %v: %+v", delay, r)
+			}
+		})
+	}
+}
+
 func TestAHiddenIDGetsItsGroupBack(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
 		s.expectOwner(ownership.Broker)
 		s.broker.set(func() { s.broker.isHidden = true })
 		r := TxnCommit{}
 		r.TxnOffsetCommitRequest = &kmsg.TxnOffsetCommitRequest{TransactionalID: "x"}
-		if code := s.checkBrokersProducer(r, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: txn.ActAddImplicit}); code != 0 {
+		code := s.checkBrokersProducer(r, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: txn.ActAddImplicit})
+		if code != 0 {
 			t.Errorf("the producer gets the code %d, so the group stays", code)
 		}
 	})

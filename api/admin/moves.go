@@ -95,7 +95,7 @@ func mover(n *coordinator.Node, kind audit.Move, now bool) func(context.Context,
 func moveReport(r coordinator.MoveReport) *adminpb.MoveReport {
 	return &adminpb.MoveReport{
 		Name: r.Name, Status: string(r.Status), Detail: validText(r.Detail), State: r.State, HeldMs: r.Held.Milliseconds(),
-		Type: r.Type, Members: int32(r.Members), Offsets: int32(r.Offsets),
+		Type: r.Type, Members: int32(r.Members), Offsets: int32(r.Offsets), Cancels: r.Cancels,
 	}
 }
 

@@ -39,11 +39,18 @@ func AtBroker(id string, isTxn bool) string {
 
 // atBrokerError has the code NOT_FOUND, which releases without owners gave for the broker's names.
 type atBrokerError struct {
-	id    string
-	isTxn bool
+	id        string
+	isTxn     bool
+	isWaiting bool // for its take
 }
 
-func (e atBrokerError) Error() string              { return AtBroker(e.id, e.isTxn) }
+func (e atBrokerError) Error() string {
+	if e.isWaiting {
+		return fmt.Sprintf("the broker still owns transactional id %q, which waits to move to kcoord: until then, use Kafka's tools on it", e.id)
+	}
+	return AtBroker(e.id, e.isTxn)
+}
+
 func (e atBrokerError) GRPCStatus() *status.Status { return status.New(codes.NotFound, e.Error()) }
 
 func isAtBroker(err error) bool { return errors.As(err, &atBrokerError{}) }
@@ -62,7 +69,7 @@ func isHidden(err error) bool { return errors.As(err, &hiddenError{}) }
 func nameOwnerError(err error, req interface{ Entity() (string, bool) }, isTxn bool) error {
 	switch id, _ := req.Entity(); {
 	case errors.Is(err, coordinator.ErrAtBroker):
-		return atBrokerError{id, isTxn}
+		return atBrokerError{id: id, isTxn: isTxn}
 	case errors.Is(err, ownership.ErrHidden):
 		return hiddenError{id}
 	}

@@ -98,9 +98,8 @@ func addMoveNotes(req *adminpb.ListTransactionsRequest, pattern *regexp.Regexp, 
 	for _, x := range slices.Concat(resp.Transactions, resp.BrokerTransactions) {
 		n := notes[x.TransactionalId]
 		delete(notes, x.TransactionalId)
-		if x.NeedsKcoord = n.NeedsKcoord; n.WaitsFor != ownership.Nobody && n.WaitsFor.String() != x.Owner {
-			x.WaitingFor = n.WaitsFor.String()
-		}
+		x.NeedsKcoord = n.NeedsKcoord
+		x.WaitingFor, x.MoveProblem = waitingMove(n, x.Owner)
 	}
 	if req.GetBroker() || len(req.GetStates()) > 0 || len(req.GetProducerIds()) > 0 || req.LongerThanMs != nil {
 		return
@@ -113,6 +112,14 @@ func addMoveNotes(req *adminpb.ListTransactionsRequest, pattern *regexp.Regexp, 
 		}
 	}
 	slices.SortFunc(resp.Transactions, func(a, b *adminpb.ListedTransaction) int { return cmp.Compare(a.TransactionalId, b.TransactionalId) })
+}
+
+// waitingMove returns the target of the move that waits, and why it has failed. Both are empty if no move waits.
+func waitingMove(n txn.MoveNotes, owner string) (target, problem string) {
+	if n.WaitsFor == ownership.Nobody || n.WaitsFor.String() == owner {
+		return "", ""
+	}
+	return n.WaitsFor.String(), validText(n.Problem)
 }
 
 // transactionStates returns the names of states in Kafka's spelling. Unknown names stay as they are.
@@ -179,9 +186,7 @@ func (t *transactions) DescribeTransactions(ctx context.Context, req *adminpb.De
 	resp := &adminpb.DescribeTransactionsResponse{}
 	for _, id := range req.GetTransactionalIds() {
 		d, _, err := t.describe(ctx, id)
-		if isAtBroker(err) {
-			d = &adminpb.DescribedTransaction{TransactionalId: id, AtBroker: true}
-		} else if err != nil {
+		if err != nil && !isAtBroker(err) {
 			return nil, err
 		}
 		resp.Transactions = append(resp.Transactions, d)
@@ -189,14 +194,37 @@ func (t *transactions) DescribeTransactions(ctx context.Context, req *adminpb.De
 	return resp, nil
 }
 
-func (t *transactions) describe(ctx context.Context, id string) (*adminpb.DescribedTransaction, txn.Explanation, error) {
-	x, err := askTxn[txn.Explanation](ctx, t.coordinator, txn.Explain{TransactionalID: id})
+// describe describes an id and its waiting move. For an id of the broker, it returns both a description and an
+// atBrokerError.
+func (t *transactions) describe(ctx context.Context, id string) (d *adminpb.DescribedTransaction, x txn.Explanation, err error) {
+	x, err = askTxn[txn.Explanation](ctx, t.coordinator, txn.Explain{TransactionalID: id})
+	if isAtBroker(err) {
+		d = &adminpb.DescribedTransaction{TransactionalId: id, AtBroker: true}
+		if err := t.addWaitingMove(d, OwnerBroker); err != nil {
+			return nil, x, err
+		}
+		return d, x, atBrokerError{id: id, isTxn: true, isWaiting: d.WaitingFor != ""}
+	}
 	if err != nil {
 		return nil, x, err
 	}
 	x.TransactionalID = id // the shard does not repeat an invalid id
-	d, err := t.described(ctx, x)
-	return d, x, err
+	if d, err = t.described(ctx, x); err != nil || !d.Exists {
+		return d, x, err
+	}
+	return d, x, t.addWaitingMove(d, OwnerKcoord)
+}
+
+func (t *transactions) addWaitingMove(d *adminpb.DescribedTransaction, owner string) error {
+	if t.owners.brokers() == nil {
+		return nil
+	}
+	notes, err := t.owners().TxnMoveNotes(d.TransactionalId)
+	if err != nil {
+		return coordinatorStatus(err)
+	}
+	d.WaitingFor, d.MoveProblem = waitingMove(notes[d.TransactionalId], owner)
+	return nil
 }
 
 // described converts an explanation, and adds the groups of its transaction.
@@ -277,9 +305,7 @@ func millis(at time.Time) *int64 {
 func (t *transactions) ExplainTransaction(ctx context.Context, req *adminpb.ExplainTransactionRequest) (*adminpb.ExplainTransactionResponse, error) {
 	id := req.GetTransactionalId()
 	d, x, describeErr := t.describe(ctx, id)
-	if isAtBroker(describeErr) { // the id may have a history from before its move
-		d = &adminpb.DescribedTransaction{TransactionalId: id, AtBroker: true}
-	} else if describeErr != nil {
+	if describeErr != nil && !isAtBroker(describeErr) { // an id of the broker may have a history from before its move
 		return nil, describeErr
 	}
 	reader := txnevents.Reader{Node: t.node()}

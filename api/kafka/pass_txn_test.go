@@ -14,6 +14,7 @@ import (
 type waitingTxns struct {
 	Transactions
 	passes, moves atomic.Int64
+	latest        atomic.Pointer[txn.Pass]
 }
 
 func (w *waitingTxns) Txn(req txn.Request, reply func(txn.Response, error)) {
@@ -23,6 +24,7 @@ func (w *waitingTxns) Txn(req txn.Request, reply func(txn.Response, error)) {
 		return
 	}
 	w.passes.Add(1)
+	w.latest.Store(new(req.(txn.Pass)))
 	reply(txn.Passage{AwaitsMove: true}, nil)
 }
 
@@ -53,7 +55,7 @@ func TestOnlyAnAcceptedRequestMovesAnID(t *testing.T) {
 }
 
 func TestBrokersTransactionWritesToATopicThatKcoordCannotSee(t *testing.T) {
-	s, _ := newWaitingServer(t, false)
+	s, w := newWaitingServer(t, false)
 	s.answer(kmsg.Produce, func(kmsg.Request) kmsg.Response { return &kmsg.ProduceResponse{ThrottleMillis: 42} })
 	s.fake.ControlKey(kmsg.Metadata.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		s.fake.KeepControl()
@@ -64,5 +66,8 @@ func TestBrokersTransactionWritesToATopicThatKcoordCannotSee(t *testing.T) {
 	req := produce(new("broker"), records(&kmsg.InitProducerIDResponse{ProducerID: 5}, true), to("hidden", [16]byte{}, 0))
 	if resp := do[*kmsg.ProduceResponse](s.client(), 11, req); resp.ThrottleMillis != 42 {
 		t.Errorf("the response is not the broker's: %+v", resp)
+	}
+	if hidden := w.latest.Load().Hidden; len(hidden) != 1 || hidden[0].Name != "hidden" {
+		t.Errorf("the shard has got the hidden topics %v", hidden)
 	}
 }

@@ -10,8 +10,8 @@ import (
 )
 
 // A producer cannot keep its producer id when its transactional id moves: partitions would refuse the markers of the
-// owner with the lower coordinator epoch. So the new owner issues another one, and a handover remembers who may get it.
-// All other producers of the old id are fenced.
+// owner with the lower coordinator epoch. So the new owner issues another one, and a handover remembers the producers
+// that may get it. All other producers of the old id are fenced.
 //
 // Usually the id moves while the producer waits for a response that contains a producer id anyway, and the handover only
 // answers retries. After any other move the producer gets an abortable error. Then it gets the new id with its abort
@@ -21,7 +21,7 @@ import (
 type Former struct {
 	Producer Producer     `json:"producer"`
 	Status   state.Status `json:"status"` // Empty, CompleteCommit or CompleteAbort
-	// Predecessor may repeat the InitProducerId or EndTxn that led to Producer. NoProducer: nobody may.
+	// Predecessor may repeat the InitProducerId or EndTxn that led to Producer. It is NoProducer if there is none.
 	Predecessor Producer `json:"predecessor"`
 	// MayInit is true if the old owner would also accept an InitProducerId of Predecessor, so it is no zombie.
 	MayInit bool `json:"mayInit,omitempty"`
@@ -40,6 +40,7 @@ type handover struct {
 	IsTold   bool            `json:"isTold,omitempty"` // a response has carried Next
 	WaitsFor ownership.Owner `json:"waitsFor,omitempty"`
 	Init     SentInit        `json:"init,omitzero"`
+	Hidden   []HiddenTopic   `json:"hidden,omitempty"`
 }
 
 // waitsFor reports whether a move to an owner waits for the producer. h may be nil.
@@ -48,8 +49,8 @@ func (h *handover) waitsFor(to ownership.Owner) bool { return h != nil && h.Wait
 // maxFormers limits the record of an id that moves back and forth without a transaction.
 const maxFormers = 8
 
-// followedBy returns the producers that may get the new id after the next move. The earlier ones stay while nobody has
-// used h.Next, because an idle producer still has its old id. h may be nil.
+// followedBy returns the producers that may get the new id after the next move. The earlier ones stay while h.Next is
+// unused, because an idle producer still has its old id. h may be nil.
 func (h *handover) followedBy(f Former) []Former {
 	if h == nil || h.IsUsed || f.Status != state.Empty || f.Producer != h.Next {
 		return []Former{f}

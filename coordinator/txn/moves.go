@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
-// Drain lets the open transaction of an id end, and delays the next one, whoever owns the id. It lasts for a second, and
+// Drain lets the open transaction of an id end, and delays the next one, at either owner. It lasts for a second, and
 // is soft state. The response is a Result.
 type Drain struct{ TransactionalID string }
 
@@ -20,7 +21,7 @@ type Drain struct{ TransactionalID string }
 // zero if none has since the id was loaded.
 type LastPassed struct{ TransactionalID string }
 
-// NoteMove changes the notes for the next move of an id, whoever owns it. Fields that are not set change nothing. The
+// NoteMove changes the notes for the next move of an id, at either owner. Fields that are not set change nothing. The
 // response is a MoveNotes, after the change.
 type NoteMove struct {
 	TransactionalID string
@@ -39,10 +40,12 @@ type MoveNotes struct {
 	Next Producer
 	// NeedsKcoord is true if the id was given back, and its producer has not got Next. Only kcoord can tell it.
 	NeedsKcoord bool
+	// Hidden has the hidden topics of all passes since the latest move. kcoord's account may be able to describe them by now.
+	Hidden []HiddenTopic
 
 	// The following fields are soft state.
-	Passed   Producer  // the newest producer that has passed through to the broker, or NoProducer
-	HiddenAt time.Time // the latest Pass with a hidden topic
+	Passed  Producer // the newest producer that has passed through to the broker, or NoProducer
+	Problem string   // why the latest attempt of the waiting move has failed; the node sets it
 }
 
 // SentInit is an InitProducerId that kcoord has sent to the broker, and that has no answer. The zero value means none.
@@ -75,8 +78,8 @@ type Release struct {
 	Next            Producer
 }
 
-// ExpireHandover deletes what a move has stored about the former producer, if that is as old as an expired id and
-// no move waits. The response is a Result.
+// ExpireHandover deletes the notes and the former producers of an id, if they are as old as an expired id and no move
+// waits. The response is a Result.
 type ExpireHandover struct{ TransactionalID string }
 
 // Entity is part of Request.
@@ -123,7 +126,6 @@ func (m *Machine) handleMove(e *entry, req Request, out *output) Response {
 type moveTimes struct {
 	passed  time.Time // the latest Pass that has named a producer
 	passer  Producer
-	hidden  time.Time
 	drained time.Time // the latest Drain
 	ended   time.Time // the latest EndTxn that passed during a Drain
 }
@@ -135,12 +137,31 @@ func (e *entry) moving() *moveTimes {
 	return e.times
 }
 
-func (t *moveTimes) notePassed(now time.Time, r Pass) {
-	if r.HasHiddenTopic {
-		t.hidden = now
-	}
-	if p := r.Producer; p.ID != state.NoProducerID && (p.ID != t.passer.ID || p.Epoch >= t.passer.Epoch) {
+func (t *moveTimes) notePassed(now time.Time, p Producer) {
+	if p.ID != state.NoProducerID && (p.ID != t.passer.ID || p.Epoch >= t.passer.Epoch) {
 		t.passed, t.passer = now, p
+	}
+}
+
+// maxHidden limits the record of a producer that writes to many hidden topics.
+const maxHidden = 100
+
+// noteHidden stores the hidden topics that h lacks, because the producer may be idle from a restart until its take. h may
+// be nil.
+func (m *Machine) noteHidden(e *entry, h *handover, topics []HiddenTopic, out *output) {
+	if len(topics) == 0 {
+		return
+	}
+	h = cmp.Or(h, &handover{Next: state.NoProducer})
+	known := len(h.Hidden)
+	for _, t := range topics {
+		if len(h.Hidden) < maxHidden && !slices.Contains(h.Hidden, t) {
+			h.Hidden = append(h.Hidden, t)
+		}
+	}
+	if len(h.Hidden) > known {
+		h.At = m.now
+		writeHandover(e, h, out)
 	}
 }
 
@@ -158,10 +179,10 @@ func (m *Machine) noteMove(e *entry, r NoteMove, out *output) Response {
 		h.At = m.now
 		writeHandover(e, h, out)
 	}
-	notes := MoveNotes{WaitsFor: h.WaitsFor, Init: h.Init, Next: h.Next, Passed: state.NoProducer}
+	notes := MoveNotes{WaitsFor: h.WaitsFor, Init: h.Init, Next: h.Next, Hidden: h.Hidden, Passed: state.NoProducer}
 	notes.NeedsKcoord = h.IsAtBroker && !h.IsUsed && !h.IsTold && !e.Stored
 	if e.times != nil {
-		notes.Passed, notes.HiddenAt = e.times.passer, e.times.hidden
+		notes.Passed = e.times.passer
 	}
 	return notes
 }

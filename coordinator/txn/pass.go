@@ -43,10 +43,16 @@ type Pass struct {
 	Version int16
 	// IsOffsets tells a TxnOffsetCommit from a Produce, for ActAddImplicit.
 	IsOffsets bool
-	// HasHiddenTopic is true if kcoord cannot look up a topic of a Produce.
-	HasHiddenTopic bool
+	// Hidden has the topics of a Produce that kcoord's account may not describe.
+	Hidden []HiddenTopic
 	// Issued is the producer in the broker's response, for ActMove.
 	Issued Producer
+}
+
+// HiddenTopic has the name or the id of a topic, as the producer has sent it.
+type HiddenTopic struct {
+	Name string   `json:"name,omitempty"`
+	ID   [16]byte `json:"id,omitzero"`
 }
 
 // issuesProducer reports whether the response to the request contains a producer id.
@@ -138,7 +144,8 @@ func (m *Machine) pass(e *entry, r Pass, out *output) Passage {
 		}
 		through.AwaitsUse = !h.IsUsed
 	}
-	e.moving().notePassed(m.now, r)
+	e.moving().notePassed(m.now, r.Producer)
+	m.noteHidden(e, h, r.Hidden, out)
 	if !m.isDraining(e) {
 		return through
 	}

@@ -43,7 +43,8 @@ func startFranzCopier(t *testing.T, bootstrap, name string) copier {
 	w := &txnworker.Worker{
 		ID: name, Group: name, Input: name + "-in", Output: name + "-out", Options: []kgo.Opt{kgo.SeedBrokers(strings.Split(bootstrap, ",")...)},
 		OnError: func(err error) {
-			if t.Log(err); !strings.HasPrefix(err.Error(), "producing: ") && err.Error() != "franz-go aborted a transaction" {
+			t.Log(err)
+			if !strings.HasPrefix(err.Error(), "producing: ") && err.Error() != "franz-go aborted a transaction" {
 				failure.Store(&err)
 			}
 		},

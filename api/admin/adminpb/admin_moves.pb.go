@@ -151,9 +151,12 @@ type MoveReport struct {
 	// How long requests have waited for a finished move.
 	HeldMs int64 `protobuf:"varint,5,opt,name=held_ms,json=heldMs,proto3" json:"held_ms,omitempty"`
 	// Only for groups.
-	Type          string `protobuf:"bytes,6,opt,name=type,proto3" json:"type,omitempty"`
-	Members       int32  `protobuf:"varint,7,opt,name=members,proto3" json:"members,omitempty"`
-	Offsets       int32  `protobuf:"varint,8,opt,name=offsets,proto3" json:"offsets,omitempty"`
+	Type    string `protobuf:"bytes,6,opt,name=type,proto3" json:"type,omitempty"`
+	Members int32  `protobuf:"varint,7,opt,name=members,proto3" json:"members,omitempty"`
+	Offsets int32  `protobuf:"varint,8,opt,name=offsets,proto3" json:"offsets,omitempty"`
+	// The transactional id already has the requested owner, and the call cancels its waiting move to the other one. The
+	// status is "planned" or "unchanged".
+	Cancels       bool `protobuf:"varint,9,opt,name=cancels,proto3" json:"cancels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -242,6 +245,13 @@ func (x *MoveReport) GetOffsets() int32 {
 		return x.Offsets
 	}
 	return 0
+}
+
+func (x *MoveReport) GetCancels() bool {
+	if x != nil {
+		return x.Cancels
+	}
+	return false
 }
 
 type ResumeMirrorRequest struct {
@@ -335,7 +345,7 @@ const file_admin_moves_proto_rawDesc = "" +
 	"\x11transactional_ids\x18\x03 \x03(\tR\x10transactionalIds\x12\x10\n" +
 	"\x03now\x18\x04 \x01(\bR\x03now\"B\n" +
 	"\rMovesResponse\x121\n" +
-	"\x05moves\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.MoveReportR\x05moves\"\xc7\x01\n" +
+	"\x05moves\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.MoveReportR\x05moves\"\xe1\x01\n" +
 	"\n" +
 	"MoveReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -345,7 +355,8 @@ const file_admin_moves_proto_rawDesc = "" +
 	"\aheld_ms\x18\x05 \x01(\x03R\x06heldMs\x12\x12\n" +
 	"\x04type\x18\x06 \x01(\tR\x04type\x12\x18\n" +
 	"\amembers\x18\a \x01(\x05R\amembers\x12\x18\n" +
-	"\aoffsets\x18\b \x01(\x05R\aoffsets\"+\n" +
+	"\aoffsets\x18\b \x01(\x05R\aoffsets\x12\x18\n" +
+	"\acancels\x18\t \x01(\bR\acancels\"+\n" +
 	"\x13ResumeMirrorRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\"\x16\n" +
 	"\x14ResumeMirrorResponse2\x81\x02\n" +

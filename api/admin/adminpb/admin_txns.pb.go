@@ -313,7 +313,9 @@ type ListedTransaction struct {
 	// The target of a move that waits for the producer: "kcoord" or "broker". Empty: no move waits.
 	WaitingFor string `protobuf:"bytes,6,opt,name=waiting_for,json=waitingFor,proto3" json:"waiting_for,omitempty"`
 	// The id was given back, but its producer has not got its new producer id yet. Only kcoord can tell it.
-	NeedsKcoord   bool `protobuf:"varint,7,opt,name=needs_kcoord,json=needsKcoord,proto3" json:"needs_kcoord,omitempty"`
+	NeedsKcoord bool `protobuf:"varint,7,opt,name=needs_kcoord,json=needsKcoord,proto3" json:"needs_kcoord,omitempty"`
+	// Why the latest attempt of the waiting move has failed. Empty: none has failed since kcoord started.
+	MoveProblem   string `protobuf:"bytes,8,opt,name=move_problem,json=moveProblem,proto3" json:"move_problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -395,6 +397,13 @@ func (x *ListedTransaction) GetNeedsKcoord() bool {
 		return x.NeedsKcoord
 	}
 	return false
+}
+
+func (x *ListedTransaction) GetMoveProblem() string {
+	if x != nil {
+		return x.MoveProblem
+	}
+	return ""
 }
 
 type DescribeTransactionsRequest struct {
@@ -519,7 +528,10 @@ type DescribedTransaction struct {
 	// The principal of the client in "owner_client_id". Empty: unknown.
 	OwnerPrincipal string `protobuf:"bytes,19,opt,name=owner_principal,json=ownerPrincipal,proto3" json:"owner_principal,omitempty"`
 	// When kcoord aborts the transaction. Absent: it is not ongoing, or it has no time limit.
-	DeadlineMs    *int64 `protobuf:"varint,20,opt,name=deadline_ms,json=deadlineMs,proto3,oneof" json:"deadline_ms,omitempty"`
+	DeadlineMs *int64 `protobuf:"varint,20,opt,name=deadline_ms,json=deadlineMs,proto3,oneof" json:"deadline_ms,omitempty"`
+	// As in ListedTransaction. They are also set with "at_broker". ListOpenTransactions does not set them.
+	WaitingFor    string `protobuf:"bytes,21,opt,name=waiting_for,json=waitingFor,proto3" json:"waiting_for,omitempty"`
+	MoveProblem   string `protobuf:"bytes,22,opt,name=move_problem,json=moveProblem,proto3" json:"move_problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -692,6 +704,20 @@ func (x *DescribedTransaction) GetDeadlineMs() int64 {
 		return *x.DeadlineMs
 	}
 	return 0
+}
+
+func (x *DescribedTransaction) GetWaitingFor() string {
+	if x != nil {
+		return x.WaitingFor
+	}
+	return ""
+}
+
+func (x *DescribedTransaction) GetMoveProblem() string {
+	if x != nil {
+		return x.MoveProblem
+	}
+	return ""
 }
 
 type PlanAbortRequest struct {
@@ -1983,7 +2009,7 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x18ListTransactionsResponse\x12F\n" +
 	"\ftransactions\x18\x01 \x03(\v2\".kcoord.admin.v1.ListedTransactionR\ftransactions\x12S\n" +
 	"\x13broker_transactions\x18\x02 \x03(\v2\".kcoord.admin.v1.ListedTransactionR\x12brokerTransactions\x12%\n" +
-	"\x0ebroker_unknown\x18\x03 \x01(\tR\rbrokerUnknown\"\xec\x01\n" +
+	"\x0ebroker_unknown\x18\x03 \x01(\tR\rbrokerUnknown\"\x8f\x02\n" +
 	"\x11ListedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1f\n" +
@@ -1993,11 +2019,12 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\tmoving_to\x18\x05 \x01(\tR\bmovingTo\x12\x1f\n" +
 	"\vwaiting_for\x18\x06 \x01(\tR\n" +
 	"waitingFor\x12!\n" +
-	"\fneeds_kcoord\x18\a \x01(\bR\vneedsKcoord\"J\n" +
+	"\fneeds_kcoord\x18\a \x01(\bR\vneedsKcoord\x12!\n" +
+	"\fmove_problem\x18\b \x01(\tR\vmoveProblem\"J\n" +
 	"\x1bDescribeTransactionsRequest\x12+\n" +
 	"\x11transactional_ids\x18\x01 \x03(\tR\x10transactionalIds\"i\n" +
 	"\x1cDescribeTransactionsResponse\x12I\n" +
-	"\ftransactions\x18\x01 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\ftransactions\"\xbb\x06\n" +
+	"\ftransactions\x18\x01 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\ftransactions\"\xff\x06\n" +
 	"\x14DescribedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x16\n" +
 	"\x06exists\x18\x02 \x01(\bR\x06exists\x12 \n" +
@@ -2027,7 +2054,10 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\tat_broker\x18\x12 \x01(\bR\batBroker\x12'\n" +
 	"\x0fowner_principal\x18\x13 \x01(\tR\x0eownerPrincipal\x12$\n" +
 	"\vdeadline_ms\x18\x14 \x01(\x03H\x04R\n" +
-	"deadlineMs\x88\x01\x01B\x12\n" +
+	"deadlineMs\x88\x01\x01\x12\x1f\n" +
+	"\vwaiting_for\x18\x15 \x01(\tR\n" +
+	"waitingFor\x12!\n" +
+	"\fmove_problem\x18\x16 \x01(\tR\vmoveProblemB\x12\n" +
 	"\x10_owner_client_idB\r\n" +
 	"\v_owner_hostB\v\n" +
 	"\t_heard_msB\r\n" +

@@ -127,7 +127,7 @@ func (c *ProduceChecker) check(client Client, version int16, p *Produce) error {
 	topics := c.findTopics(client.Context, version, p)
 	// The broker's transactions do not depend on the topics that kcoord's account can see.
 	if hasProducer && (topics.Err != nil || p.HasRefused()) && client.Owners != nil && client.Owners.IsTxnAtBroker(*req.TransactionID) {
-		codes, err := c.pass(client, version, req, producer, topics.Err != nil)
+		codes, err := c.pass(client, version, req, producer, hiddenTopics(topics))
 		if err == nil {
 			c.refuseWith(client, version, p, producer, codes)
 		}
@@ -145,6 +145,24 @@ func (c *ProduceChecker) check(client Client, version int16, p *Produce) error {
 		return cmp.Or(c.ErrorCode(topics.Err), kerr.UnknownTopicOrPartition.Code)
 	})
 	return c.askTransaction(client, version, p)
+}
+
+// hiddenTopics returns the topics that a denied look-up has not found.
+func hiddenTopics(l *upstream.Lookup) (hidden []txn.HiddenTopic) {
+	if !errors.Is(l.Err, kerr.TopicAuthorizationFailed) {
+		return nil
+	}
+	for name, t := range l.ByName {
+		if t == nil {
+			hidden = append(hidden, txn.HiddenTopic{Name: name})
+		}
+	}
+	for id, t := range l.ByID {
+		if t == nil {
+			hidden = append(hidden, txn.HiddenTopic{ID: id})
+		}
+	}
+	return hidden
 }
 
 // askTransaction adds or verifies the remaining partitions, and takes out those that the transaction refuses.
@@ -181,7 +199,7 @@ func (c *ProduceChecker) askTransaction(client Client, version int16, p *Produce
 	}
 	codes, err := ask(client, p, *req.TransactionID, producer, written)
 	if errors.Is(err, ownership.ErrAtBroker) {
-		codes, err = c.pass(client, version, req, producer, false)
+		codes, err = c.pass(client, version, req, producer, nil)
 	}
 	if err != nil {
 		return err

@@ -11,6 +11,8 @@ type Report struct {
 	Detail string
 	State  string        // at the old owner; "" if it is not known
 	Held   time.Duration // how long requests have waited for a finished move
+	// Cancels means that the name already has the requested owner, and that the command cancels its waiting move.
+	Cancels bool
 
 	// The following fields are only set for groups.
 	Type    string // classic, consumer, share or streams

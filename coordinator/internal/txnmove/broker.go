@@ -2,6 +2,7 @@ package txnmove
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"math"
@@ -151,7 +152,7 @@ func (m *Mover) checkWrite(ctx context.Context, id string) error {
 	return explain(err, "Write")
 }
 
-// explain adds what to do to an error of a request that needs the given right.
+// explain adds advice to an error of a request that needs the given right.
 func explain(err error, right string) error {
 	switch {
 	case err == nil:
@@ -162,6 +163,29 @@ func explain(err error, right string) error {
 		return fmt.Errorf("raise the broker's transaction.max.timeout.ms: %w", err)
 	}
 	return fmt.Errorf("asking the broker: %w", err)
+}
+
+// checkTopics fails if the producer has written to a topic that kcoord's account may not describe. After a take, its
+// records for that topic would be refused.
+func (m *Mover) checkTopics(ctx context.Context, id string) error {
+	notes, err := m.note(txn.NoteMove{TransactionalID: id})
+	if err != nil {
+		return err
+	}
+	for _, hidden := range notes.Hidden { // a request cannot mix names and ids
+		topic, words := kmsg.MetadataRequestTopic{Topic: &hidden.Name}, fmt.Sprintf("the topic %q", hidden.Name)
+		if hidden.ID != [16]byte{} {
+			topic, words = kmsg.MetadataRequestTopic{TopicID: hidden.ID}, "the topic with the id "+base64.RawURLEncoding.EncodeToString(hidden.ID[:])
+		}
+		resp, err := m.Owners.Cluster.Send(ctx, ownership.AnyBroker, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{topic}})
+		if err != nil {
+			return fmt.Errorf("looking up %s: %w", words, err)
+		}
+		if found := resp.(*kmsg.MetadataResponse).Topics; len(found) != 1 || found[0].ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			return fmt.Errorf("its producer has written to %s, which kcoord may not look up: grant kcoord's account Describe on all topics", words)
+		}
+	}
+	return nil
 }
 
 // checkCluster fails unless kcoord can run transactions on the brokers. A success is valid for a few seconds, because many
@@ -235,7 +259,7 @@ func (m *Mover) readSetting(ctx context.Context, node int32, setting string) (st
 // checkGiveBack fails if the broker could not serve the producer.
 func (m *Mover) checkGiveBack(ctx context.Context, id string, f facts) error {
 	if found, err := m.Owners.Cluster.Locate(ctx, ownership.Txn, []string{id}); err == nil && found[0].ErrorCode == 0 {
-		value, _ := m.readSetting(ctx, found[0].NodeID, "transaction.max.timeout.ms") // otherwise the move finds it out, and is undone
+		value, _ := m.readSetting(ctx, found[0].NodeID, "transaction.max.timeout.ms") // without the value, the move fails later and is undone
 		if limit, err := strconv.ParseInt(value, 10, 64); err == nil && f.timeout.Milliseconds() > limit {
 			return explain(kerr.InvalidTransactionTimeout, "")
 		}

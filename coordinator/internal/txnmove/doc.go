@@ -28,6 +28,6 @@
 //
 // An InitProducerId without an answer may still arrive. If it names a producer, the broker compares only the producer id
 // before it aborts an open transaction, and the id keeps that producer id at the broker. So the request cannot be fenced.
-// It is harmless while kcoord owns the id. So kcoord logs each InitProducerId before it sends it, and a give-back is refused until it
-// has been answered, has changed the broker's epoch, or is too old to arrive.
+// It is harmless while kcoord owns the id. kcoord logs each InitProducerId before it sends it. A give-back is refused until
+// the request has been answered, has changed the broker's epoch, or is too old to arrive.
 package txnmove

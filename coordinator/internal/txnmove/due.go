@@ -3,6 +3,7 @@ package txnmove
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,17 +23,17 @@ const (
 
 var errNotDue = errors.New("the move was cancelled, or another producer has started")
 
-// MoveIfDue makes a move that waits. The old owner has accepted a request that named the producer asked, and has issued
-// another one. MoveIfDue returns the producer for the response: that of the new owner, or the issued one if the id stays.
-// After an error the client must repeat its request.
+// MoveIfDue makes a move that waits. The old owner has accepted a request with the producer in the argument asked, and has
+// issued another one. MoveIfDue returns the producer for the response: that of the new owner, or the issued one if the
+// id stays. After an error the client must repeat its request.
 func (m *Mover) MoveIfDue(id string, to ownership.Owner, asked, issued txn.Producer) (txn.Producer, error) {
-	if asked == state.NoProducer || !m.failed.has(id) { // a start may be the only chance of a producer
+	if asked == state.NoProducer || time.Since(m.failed.of(id).at) >= retryAfter { // a start may be the only chance of a producer
 		isMoved, err := m.moveDue(id, to, asked, issued)
 		if isMoved {
 			notes, err := m.note(txn.NoteMove{TransactionalID: id, IsTold: to == ownership.Broker})
 			return notes.Next, err
 		}
-		m.failed.add(id)
+		m.failed.add(strings.Clone(id), err)
 		m.Log.Warn().Err(err).Str("transactionalId", id).Stringer("to", to).Msg("a transactional id has not moved yet, and keeps waiting")
 		if errors.Is(err, errInterrupted) {
 			return issued, err
@@ -77,26 +78,38 @@ func (m *Mover) checkStillDue(id string, to ownership.Owner, d data, f facts) er
 	return err
 }
 
-// recentIDs is a set from which ids disappear after retryAfter.
-type recentIDs struct{ until sync.Map }
-
-func (r *recentIDs) add(id string) { r.until.Store(id, time.Now().Add(retryAfter)) }
-
-func (r *recentIDs) has(id string) bool {
-	until, has := r.until.Load(id)
-	return has && time.Now().Before(until.(time.Time))
+// failure is the latest attempt of a move that still waits.
+type failure struct {
+	at     time.Time
+	reason string
 }
 
-// AllNotes returns the notes of all ids that have any. The function send is like Mover.Txn.
-func (m *Mover) AllNotes(send func(txn.Request) (txn.Response, error)) (map[string]txn.MoveNotes, error) {
-	var ids []string
-	err := m.Owners.EachRecord(ownership.Txn, func(id, label string) {
-		if label == ownership.Handover {
-			ids = append(ids, id)
+// failures is soft state. After a restart, the next attempt finds the reason again.
+type failures struct{ byID sync.Map }
+
+func (f *failures) add(id string, err error) { f.byID.Store(id, failure{time.Now(), err.Error()}) }
+
+func (f *failures) forget(id string) { f.byID.Delete(id) }
+
+// of returns the zero value if no attempt has failed.
+func (f *failures) of(id string) failure {
+	stored, _ := f.byID.Load(id)
+	latest, _ := stored.(failure)
+	return latest
+}
+
+// Notes returns the notes of some ids. Without ids, it returns those of all ids that have any. The function send is like
+// Mover.Txn.
+func (m *Mover) Notes(send func(txn.Request) (txn.Response, error), ids ...string) (map[string]txn.MoveNotes, error) {
+	if len(ids) == 0 {
+		err := m.Owners.EachRecord(ownership.Txn, func(id, label string) {
+			if label == ownership.Handover {
+				ids = append(ids, id)
+			}
+		})
+		if err != nil {
+			return nil, err
 		}
-	})
-	if err != nil {
-		return nil, err
 	}
 	all := map[string]txn.MoveNotes{}
 	for _, id := range ids {
@@ -104,7 +117,11 @@ func (m *Mover) AllNotes(send func(txn.Request) (txn.Response, error)) (map[stri
 		if err != nil {
 			return nil, err
 		}
-		all[id], _ = resp.(txn.MoveNotes) // an unreadable id has none
+		notes, _ := resp.(txn.MoveNotes) // an unreadable id has none
+		if notes.WaitsFor != ownership.Nobody {
+			notes.Problem = m.failed.of(id).reason
+		}
+		all[id] = notes
 	}
 	return all, nil
 }
@@ -112,8 +129,12 @@ func (m *Mover) AllNotes(send func(txn.Request) (txn.Response, error)) (map[stri
 // ExpireHandovers cancels the moves of ids that have expired, and deletes the records about former producers that are as
 // old as an expired id. After a failure, the next call tries again.
 func (m *Mover) ExpireHandovers() {
-	m.failed.until.Clear()
-	all, _ := m.AllNotes(m.Txn)
+	all, _ := m.Notes(m.Txn)
+	for id := range m.failed.byID.Range {
+		if all[id.(string)].WaitsFor == ownership.Nobody {
+			m.failed.byID.Delete(id)
+		}
+	}
 	for id, notes := range all {
 		if notes.WaitsFor != ownership.Nobody {
 			ctx, cancel := context.WithTimeout(context.Background(), dueWait)

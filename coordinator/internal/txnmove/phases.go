@@ -95,13 +95,16 @@ func (m *Mover) apply(req txn.Request) error {
 	return kerr.ErrorForCode(result.Code)
 }
 
-// prepareTake finds out who may continue after the take.
+// prepareTake finds the producers that may continue after the take.
 func (m *Mover) prepareTake(ctx context.Context, id string, d data) (_ data, err error) {
 	if d.Next.ID, err = m.Fresh(); err != nil {
 		return d, fmt.Errorf("kcoord cannot coordinate it: %w", err)
 	}
 	if !d.IsDue {
 		if err := sleep(ctx, produceDelay); err != nil {
+			return d, err
+		}
+		if err := m.checkTopics(ctx, id); err != nil { // the drained transaction may have written to another topic
 			return d, err
 		}
 	}

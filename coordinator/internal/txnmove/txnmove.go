@@ -31,14 +31,14 @@ const (
 const (
 	untilProducer = "its producer starts again, or ends a transaction of version 2"
 	costOfWaiting = "no error, because the id waits until " + untilProducer
-	costOfNow     = "a running producer aborts one transaction, and an exactly-once source task of Connect fails"
+	costOfNow     = "a running producer aborts one transaction. Exactly-once source tasks of Connect fail, and Kafka Streams can fail with transaction version 1"
 	costOfCancel  = "none, because this only cancels a move that waits"
 )
 
 // Mover moves transactional ids.
 type Mover struct {
 	Owners *owners.Owners
-	// Txn sends a request to the shard of its id, whoever owns it.
+	// Txn sends a request to the shard of its id, even if the broker owns the id.
 	Txn func(txn.Request) (txn.Response, error)
 	// Fresh returns an unused producer id, or the reason why kcoord cannot coordinate transactions.
 	Fresh      func() (txn.ProducerID, error)
@@ -47,10 +47,10 @@ type Mover struct {
 	Log        zerolog.Logger
 
 	checkedAt atomic.Pointer[time.Time] // when checkCluster last succeeded
-	failed    recentIDs                 // whose waiting move has failed
+	failed    failures
 }
 
-// Command is what an operator asks for.
+// Command is an operator's request.
 type Command struct {
 	To     ownership.Owner
 	DryRun bool
@@ -112,6 +112,9 @@ func (m *Mover) awaitProducers(ctx context.Context, waiting []movereport.Report,
 		})
 	}
 	for _, r := range waiting {
+		if reason := m.failed.of(r.Name).reason; reason != "" {
+			r.Detail = "waiting after a failed attempt: " + reason
+		}
 		report(r)
 	}
 	return ctx.Err()
@@ -141,6 +144,12 @@ func (v *move) result(status movereport.Status, detail string) movereport.Report
 
 func (v *move) refusal(err error) movereport.Report { return v.result(movereport.Refused, err.Error()) }
 
+func (v *move) cancellation(status movereport.Status, detail string) movereport.Report {
+	r := v.result(status, detail)
+	r.Cancels = true
+	return r
+}
+
 func (v *move) run(ctx context.Context) movereport.Report {
 	cancels, err := v.cancelOpposite()
 	if err != nil {
@@ -153,12 +162,17 @@ func (v *move) run(ctx context.Context) movereport.Report {
 	case err != nil:
 		return v.refusal(err)
 	case answer.Owner == v.To && cancels && v.DryRun:
-		return v.result(movereport.Planned, costOfCancel)
+		return v.cancellation(movereport.Planned, costOfCancel)
 	case answer.Owner == v.To && cancels:
-		return v.result(movereport.Unchanged, "its waiting move is cancelled")
+		return v.cancellation(movereport.Unchanged, "its waiting move is cancelled")
 	case answer.Owner == v.To:
 		return v.result(movereport.Unchanged, "")
 	}
+	return v.unlessMoved(ctx, v.start(ctx))
+}
+
+// start checks an id of the other owner. Then it plans the move, makes it, or lets it wait.
+func (v *move) start(ctx context.Context) movereport.Report {
 	f, err := v.describe(ctx)
 	if err == nil {
 		err = v.check(ctx, f)
@@ -174,9 +188,9 @@ func (v *move) run(ctx context.Context) movereport.Report {
 	case v.DryRun:
 		return v.result(movereport.Planned, costOfWaiting)
 	case v.Now:
-		return v.unlessMoved(ctx, v.runNow(ctx, f))
+		return v.runNow(ctx, f)
 	}
-	v.failed.until.Delete(v.id)
+	v.failed.forget(v.id)
 	if _, err := v.note(txn.NoteMove{TransactionalID: v.id, WaitsFor: &v.To}); err != nil {
 		return v.refusal(err)
 	}
@@ -204,6 +218,9 @@ func (v *move) unlessMoved(ctx context.Context, r movereport.Report) movereport.
 	}
 	if answer, err := v.Owners.Owner(ctx, ownership.Question{Name: nameOf(v.id)}); err != nil || answer.Owner != v.To {
 		return r
+	}
+	if v.DryRun {
+		return v.result(movereport.Unchanged, "")
 	}
 	return v.result(movereport.Moved, "")
 }
@@ -256,12 +273,8 @@ func (v *move) check(ctx context.Context, f facts) error {
 	if f.timeout > v.MaxTimeout() {
 		return fmt.Errorf("its transaction timeout of %v is above kcoord's: raise transaction.max.timeout.ms", f.timeout)
 	}
-	notes, err := v.note(txn.NoteMove{TransactionalID: v.id})
-	if err != nil {
+	if err := v.checkTopics(ctx, v.id); err != nil {
 		return err
-	}
-	if time.Since(notes.HiddenAt) < f.timeout+abortDelay {
-		return errors.New("its producer has lately written to a topic that kcoord could not look up: grant kcoord's account Describe on all topics")
 	}
 	return v.checkCluster(ctx)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -20,7 +21,7 @@ import (
 	"github.com/kcoord/kcoord/internal/table"
 )
 
-// Kind is what a command moves: groups or transactional ids.
+// Kind is the kind of name that a command moves: groups or transactional ids.
 type Kind interface {
 	noun() string
 	// list returns the names of both owners that match a pattern, and why the broker's may be incomplete.
@@ -68,7 +69,7 @@ func (g *GiveBack[K]) Run(ctx context.Context, a *cli.AdminFlags) error {
 // TxnFlags are the arguments of the commands that move transactional ids.
 type TxnFlags struct {
 	Flags
-	Now bool `help:"Do not wait for the producers. Each running one aborts a transaction, and exactly-once source tasks of Connect fail."`
+	Now bool `help:"Do not wait for the producers. Each running one aborts a transaction. Exactly-once source tasks of Connect fail, and Kafka Streams can fail with transaction version 1."`
 }
 
 // TakeTxns is Take for transactional ids.
@@ -107,13 +108,14 @@ func (m *move) run(ctx context.Context) error {
 		}
 		refused := withStatus(plan, coordinator.MoveRefused)
 		var names []string
-		for _, r := range withStatus(plan, coordinator.MovePlanned) {
+		planned := withStatus(plan, coordinator.MovePlanned)
+		for _, r := range planned {
 			names = append(names, r.GetName())
 		}
 		if names == nil {
 			return m.refusal(refused)
 		}
-		if ok, err := m.Confirm(ctx, m.admin, "move "+m.count(len(names))+" to "+m.owner); !ok {
+		if ok, err := m.Confirm(ctx, m.admin, m.action(planned)); !ok {
 			return cli.JoinErrors([]error{err, m.refusal(refused)})
 		}
 		results, err := m.apply(ctx, api, names)
@@ -122,6 +124,44 @@ func (m *move) run(ctx context.Context) error {
 		}
 		return m.refusal(append(refused, withStatus(results, coordinator.MoveRefused)...))
 	})
+}
+
+// action says what the planned reports do, for the question to the operator.
+func (m *move) action(planned []*adminpb.MoveReport) string {
+	var parts []string
+	cancelled := countCancelled(planned)
+	if moved := len(planned) - cancelled; moved > 0 {
+		parts = append(parts, "move "+m.count(moved)+" to "+m.owner)
+	}
+	if cancelled > 0 {
+		parts = append(parts, "cancel "+table.Count(int64(cancelled), "waiting move"))
+	}
+	return strings.Join(parts, " and ")
+}
+
+// summary counts the results.
+func (m *move) summary(results []*adminpb.MoveReport) string {
+	var sentences []string
+	cancelled := countCancelled(results)
+	if cancelled == 0 || cancelled < len(results) {
+		sentences = append(sentences, fmt.Sprintf("Moved %s to %s.", m.count(len(withStatus(results, coordinator.MoveDone))), m.owner))
+	}
+	if cancelled > 0 {
+		sentences = append(sentences, fmt.Sprintf("Cancelled %s.", table.Count(int64(cancelled), "waiting move")))
+	}
+	if waiting := len(withStatus(results, coordinator.MoveWaiting)); waiting > 0 {
+		sentences = append(sentences, fmt.Sprintf("Still waiting: %s. See kcoord txns list. If a producer has stopped, move only its id with --now.", m.count(waiting)))
+	}
+	return strings.Join(sentences, " ")
+}
+
+func countCancelled(reports []*adminpb.MoveReport) (n int) {
+	for _, r := range reports {
+		if r.GetCancels() {
+			n++
+		}
+	}
+	return n
 }
 
 // plan returns a report for each name that matches the pattern.
@@ -173,12 +213,7 @@ func (m *move) apply(ctx context.Context, api cli.API, names []string) ([]*admin
 	if code := status.Code(err); len(results) == 0 && (code == codes.PermissionDenied || code == codes.FailedPrecondition) {
 		return nil, err
 	}
-	moved := len(withStatus(results, coordinator.MoveDone))
-	summary := fmt.Sprintf("Moved %s to %s.", m.count(moved), m.owner)
-	if waiting := len(withStatus(results, coordinator.MoveWaiting)); waiting > 0 {
-		summary += fmt.Sprintf(" Still waiting: %s. See kcoord txns list. If a producer has stopped, run the command again with --now.", m.count(waiting))
-	}
-	printErr := m.admin.PrintNote(summary)
+	printErr := m.admin.PrintNote(m.summary(results))
 	if m.admin.IsData() {
 		printErr = m.admin.PrintData(&adminpb.MovesResponse{Moves: results})
 	}

@@ -28,6 +28,8 @@ func (m *move) printPlan(plan []*adminpb.MoveReport) error {
 		verdict, note := "move", "Cost: "+r.GetDetail()
 		if has(r, coordinator.MoveRefused) {
 			verdict, note = "refused", "Refused: "+r.GetDetail()
+		} else if r.GetCancels() {
+			verdict = "cancel"
 		}
 		if numbers[note] == 0 {
 			numbers[note] = len(numbers) + 1

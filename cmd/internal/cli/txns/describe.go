@@ -29,7 +29,9 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			errs = append(errs, a.PrintData(resp))
 		}
 		for i, x := range resp.GetTransactions() {
-			if x.GetAtBroker() {
+			if x.GetAtBroker() && x.GetWaitingFor() != "" {
+				errs = append(errs, usererror.Errorf("the broker still owns transactional id %q: until it has moved, use Kafka's tools on it", x.GetTransactionalId()))
+			} else if x.GetAtBroker() {
 				errs = append(errs, usererror.Errorf("%s", admin.AtBroker(x.GetTransactionalId(), true)))
 			} else if !x.GetExists() && !x.GetQuarantined() {
 				errs = append(errs, usererror.Errorf("there is no transactional id %q", x.GetTransactionalId()))
@@ -51,8 +53,14 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 // describeTransaction prints a line for each property, and a table of the partitions.
 func describeTransaction(a *cli.AdminFlags, x *adminpb.DescribedTransaction) error {
 	id := table.Plain(x.GetTransactionalId())
+	line := func(name, value string) {
+		if value != "" {
+			fmt.Printf("  %-9s %s\n", name, table.Plain(value))
+		}
+	}
 	if x.GetAtBroker() {
 		fmt.Printf("%s: at the broker\n", id)
+		line("move", formatWaitingMove(x))
 		return nil
 	}
 	if !x.GetExists() && !x.GetQuarantined() {
@@ -60,11 +68,6 @@ func describeTransaction(a *cli.AdminFlags, x *adminpb.DescribedTransaction) err
 		return nil
 	}
 	fmt.Printf("%s: %s\n", id, x.GetState())
-	line := func(name, value string) {
-		if value != "" {
-			fmt.Printf("  %-9s %s\n", name, table.Plain(value))
-		}
-	}
 	if !x.GetQuarantined() {
 		line("producer", formatProducer(x.GetProducerId(), x.GetProducerEpoch()))
 	}
@@ -81,11 +84,23 @@ func describeTransaction(a *cli.AdminFlags, x *adminpb.DescribedTransaction) err
 	}
 	line("groups", strings.Join(x.GetGroups(), ", "))
 	line("waits for", x.GetPending())
+	line("move", formatWaitingMove(x))
 	if len(x.GetPartitions()) == 0 {
 		return nil
 	}
 	fmt.Println()
 	return a.PrintTable(partitionTable(x.GetPartitions()), "")
+}
+
+// formatWaitingMove returns "" if no move waits.
+func formatWaitingMove(x *adminpb.DescribedTransaction) string {
+	switch {
+	case x.GetWaitingFor() == "":
+		return ""
+	case x.GetMoveProblem() != "":
+		return fmt.Sprintf("to %s, waiting after a failed attempt: %s", x.GetWaitingFor(), x.GetMoveProblem())
+	}
+	return fmt.Sprintf("to %s, waiting until its producer starts again, or ends a transaction of version 2", x.GetWaitingFor())
 }
 
 func partitionTable(partitions []*adminpb.TopicPartitions) *table.Table {

@@ -4,6 +4,8 @@ package txns
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"time"
@@ -60,8 +62,23 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		for _, x := range all {
 			t.Row(x.GetTransactionalId(), x.GetState(), strconv.FormatInt(x.GetProducerId(), 10), formatOwner(x))
 		}
-		return cmp.Or(a.Print(resp, t, "no transactions"), l.WarnOfBroker("transactional ids", resp.GetBrokerUnknown()))
+		return cmp.Or(a.Print(resp, t, "no transactions"), warnOfFailedMoves(all), l.WarnOfBroker("transactional ids", resp.GetBrokerUnknown()))
 	})
+}
+
+// warnOfFailedMoves prints each reason once, because many ids may share it.
+func warnOfFailedMoves(all []*adminpb.ListedTransaction) error {
+	isPrinted := map[string]bool{"": true}
+	for _, x := range all {
+		if isPrinted[x.GetMoveProblem()] {
+			continue
+		}
+		isPrinted[x.GetMoveProblem()] = true
+		if _, err := fmt.Fprintf(os.Stderr, "Warning: transactional id %q could not move: %s\n", x.GetTransactionalId(), table.Plain(x.GetMoveProblem())); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func formatOwner(x *adminpb.ListedTransaction) string {
@@ -71,6 +88,9 @@ func formatOwner(x *adminpb.ListedTransaction) string {
 	}
 	if x.GetWaitingFor() != "" {
 		owner += ", waiting to move to " + x.GetWaitingFor()
+	}
+	if x.GetMoveProblem() != "" {
+		owner += " after a failed attempt"
 	}
 	if x.GetNeedsKcoord() {
 		owner += ", producer needs kcoord"
