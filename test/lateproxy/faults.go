@@ -1,15 +1,19 @@
 package lateproxy
 
 import (
+	"cmp"
 	"net"
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
 )
 
 // Delay breaks the connection of one request, and delivers the request after some time. It is for random faults.
 type Delay struct {
-	Keys     []int16 // the request has one of these API keys
+	Keys     []int16                                 // the request has one of these API keys
+	Matches  func(clientID string, body []byte) bool // optional; a further condition
 	Duration time.Duration
 	IsSilent bool // the connection stays open, so the request is only slow
 
@@ -18,6 +22,15 @@ type Delay struct {
 
 // Cancel keeps the Delay from hitting a later request. It reports whether the Delay has already hit one.
 func (d *Delay) Cancel() (hasHit bool) { return d.isSpent.Swap(true) }
+
+func (d *Delay) matches(request []byte) bool {
+	if !slices.Contains(d.Keys, apiKey(request)) {
+		return false
+	}
+	header := kbin.Reader{Src: request[12:]} // after the size, the API key, the version and the correlation id
+	clientID := cmp.Or(header.NullableString(), new(string))
+	return d.Matches == nil || d.Matches(*clientID, header.Src)
+}
 
 // Delay applies d to the next matching request. If several proxies share d, it still hits only one request.
 func (p *Proxy) Delay(d *Delay) {
@@ -32,7 +45,7 @@ func (p *Proxy) delay(c *connection, request []byte) {
 	delays := p.delays
 	p.mu.Unlock()
 	for _, d := range delays {
-		if slices.Contains(d.Keys, apiKey(request)) && !d.isSpent.Swap(true) {
+		if d.matches(request) && !d.isSpent.Swap(true) {
 			if !d.IsSilent {
 				c.client.Close()
 			}

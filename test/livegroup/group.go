@@ -3,10 +3,13 @@
 package livegroup
 
 import (
+	"bytes"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,8 +18,13 @@ import (
 	"github.com/kcoord/kcoord/test/rig"
 )
 
-// partitions is the size of a group's topics. One, two or three members can share them evenly.
-const partitions = 6
+// Partitions is the size of a group's topics. One, two or three members can share them evenly.
+const Partitions = 6
+
+const (
+	defaultReplicas = -1       // the broker's default.replication.factor
+	shownBytes      = 16 << 10 // of the journal, after a fault
+)
 
 // Group is a group whose members use several libraries. Changes to its fields apply to members that join later.
 type Group struct {
@@ -30,15 +38,24 @@ type Group struct {
 	broker  *rig.Broker
 	kcoord  *rig.Cluster
 	file    string // the journal
+	journal Journal
+	applied int // the bytes of the file that are in journal
 	topics  []string
-	members map[string]func() // lets a member leave, by its name
+
+	members  map[string]func()       // lets a member leave, by its name
+	programs map[string]*rig.Process // of the members that are processes
 }
 
 // New returns a group without members. It has the test's name, and subscribes to a new topic of the same name.
 func New(t *testing.T, broker *rig.Broker, kcoord *rig.Cluster) *Group {
-	id := strings.ReplaceAll(t.Name(), "/", "-")
+	return Named(t, strings.ReplaceAll(t.Name(), "/", "-"), broker, kcoord)
+}
+
+// Named is like New, for a test with several groups.
+func Named(t *testing.T, id string, broker *rig.Broker, kcoord *rig.Cluster) *Group {
 	g := &Group{
-		ID: id, Subscription: id, t: t, broker: broker, kcoord: kcoord, file: filepath.Join(t.TempDir(), "journal"), members: map[string]func(){},
+		ID: id, Subscription: id, t: t, broker: broker, kcoord: kcoord, file: filepath.Join(t.TempDir(), "journal"), journal: newJournal(),
+		members: map[string]func(){}, programs: map[string]*rig.Process{},
 	}
 	g.AddTopic(id)
 	rig.Check(t, os.WriteFile(g.file, nil, 0o600))
@@ -47,45 +64,65 @@ func New(t *testing.T, broker *rig.Broker, kcoord *rig.Cluster) *Group {
 
 // AddTopic creates a topic that the members must consume.
 func (g *Group) AddTopic(name string) {
-	g.broker.CreateTopic(name, partitions, 1)
+	g.broker.CreateTopic(name, Partitions, defaultReplicas)
 	g.topics = append(g.topics, name)
 }
 
-// Journal fails the test if the members have seen a fault.
+// Journal fails the test if the members have seen a fault, or if one has exited.
 func (g *Group) Journal() Journal {
 	g.t.Helper()
+	for name, p := range g.programs {
+		if !p.Runs() {
+			g.t.Fatalf("group %s: %s has exited", g.ID, name)
+		}
+	}
 	text, err := os.ReadFile(g.file)
 	rig.Check(g.t, err)
-	j, err := replay(string(text))
-	if err != nil {
-		g.t.Fatalf("%v\nthe journal:\n%s", err, text)
+	complete := text[:bytes.LastIndexByte(text, '\n')+1]
+	for line := range bytes.Lines(complete[g.applied:]) {
+		g.applied += len(line)
+		if err := g.journal.apply(string(line)); err != nil {
+			g.t.Fatalf("group %s: %s: %v\nthe journal up to this line:\n%s", g.ID, bytes.TrimSpace(line), err, text[max(0, g.applied-shownBytes):g.applied])
+		}
 	}
+	j := g.journal
+	j.Owners = maps.Clone(j.Owners)
 	return j
 }
 
 // During keeps writing records while a function runs, so that the members read and commit in the meantime.
 func (g *Group) During(run func()) {
-	producer, stop, stopped := g.broker.Direct.Franz(g.t), make(chan struct{}), make(chan struct{})
-	defer producer.Close()
-	go func() {
-		defer close(stopped)
-		for pace := time.Tick(50 * time.Millisecond); ; {
+	defer g.Feed(50 * time.Millisecond)()
+	run()
+}
+
+// Feed writes a record to each partition at an interval, until the caller or the end of the test stops it.
+func (g *Group) Feed(interval time.Duration) (stop func()) {
+	producer, stopping := g.broker.Direct.Franz(g.t), make(chan struct{})
+	var feeding sync.WaitGroup
+	feeding.Go(func() {
+		for pace := time.Tick(interval); ; {
 			producer.ProduceSync(g.t.Context(), g.records()...)
 			select {
 			case <-pace:
-			case <-stop:
+			case <-stopping:
+				return
+			case <-g.t.Context().Done():
 				return
 			}
 		}
-	}()
-	defer func() { close(stop); <-stopped }()
-	run()
+	})
+	return func() {
+		close(stopping)
+		feeding.Wait()
+		producer.Close()
+	}
 }
 
 // records returns a new record for each partition.
 func (g *Group) records() (records []*kgo.Record) {
 	for _, topic := range g.topics {
-		for partition := range int32(partitions) {
+		for partition := range int32(Partitions) {
 			records = append(records, &kgo.Record{Topic: topic, Partition: partition})
 		}
 	}
@@ -113,8 +150,8 @@ func (g *Group) AwaitProgress() Journal {
 			first = written
 		}
 		for _, w := range first {
-			if partition := fmt.Sprint(w.Record.Topic, "-", w.Record.Partition); j.committed[partition] <= w.Record.Offset {
-				return fmt.Errorf("%s has not committed record %d of %s", j.Owners[partition], w.Record.Offset, partition)
+			if partition := fmt.Sprint(w.Record.Topic, "-", w.Record.Partition); j.acknowledged[partition] <= w.Record.Offset {
+				return fmt.Errorf("%s has not committed record %d of %s, and is at %d", j.Owners[partition], w.Record.Offset, partition, j.next[partition])
 			}
 		}
 		return nil
@@ -128,7 +165,7 @@ func (g *Group) checkBalance(j Journal) error {
 		owned[member]++
 	}
 	for member := range g.members {
-		if share := len(g.topics) * partitions / len(g.members); owned[member] != share {
+		if share := len(g.topics) * Partitions / len(g.members); owned[member] != share {
 			return fmt.Errorf("%s does not own %d partitions: %v", member, share, j.Owners)
 		}
 	}

@@ -96,7 +96,9 @@ func (g *Group) startProgram(name string, p rig.Protocol, cmd *exec.Cmd, setting
 	input, err := cmd.StdinPipe()
 	rig.Check(g.t, err)
 	process := rig.Background(g.t, name, cmd)
+	g.programs[name] = process
 	return func() {
+		delete(g.programs, name)
 		rig.Check(g.t, input.Close())
 		rig.Await(g.t, name+" to exit", func() bool { return !process.Runs() })
 		if !cmd.ProcessState.Success() {
@@ -126,10 +128,16 @@ func (g *Group) startFranz(name string, p rig.Protocol) func() {
 	var polling sync.WaitGroup
 	polling.Go(func() {
 		for ; ctx.Err() == nil; client.AllowRebalance() {
-			for r := range client.PollFetches(ctx).RecordsAll() {
-				if note("read", r.Topic, r.Partition, r.Offset); client.CommitRecords(g.t.Context(), r) == nil {
-					note("committed", r.Topic, r.Partition, r.Offset+1)
-				}
+			records := client.PollFetches(ctx).Records()
+			for _, r := range records {
+				note("read", r.Topic, r.Partition, r.Offset)
+			}
+			if err := client.CommitRecords(g.t.Context(), records...); err != nil {
+				g.t.Logf("group %s: %s: %v", g.ID, name, err)
+				continue
+			}
+			for _, r := range records {
+				note("committed", r.Topic, r.Partition, r.Offset+1)
 			}
 		}
 	})

@@ -20,32 +20,48 @@ func (s *soak) restoreBackup() {
 	s.workers.awaitTransactions()
 	s.offsets.pause()
 	s.workers.pause()
-	old, file := s.voters.Nodes, filepath.Join(s.t.TempDir(), "backup")
-	rig.Retry(s.t, "the backup", func() error {
-		_, err := s.voters.Others(s.awaitHealthy())[0].Admin("backup", "save", file)
-		return err
-	})
+	file := s.saveBackup()
 	s.stopMembers()
-	s.kill(old...)
-	for _, n := range old {
-		n.LoseDisk()
-	}
-
-	first := old[0]
-	s.logf("restore the backup on %s (%d transactions so far)", first, s.workers.transactions())
-	rig.MustRun(s.t, "backup", "restore", file, "--data", first.Data(), "--set", fmt.Sprint("quorum.node.id=", first.ID))
-	meta, err := os.ReadFile(filepath.Join(first.Data(), "meta.properties"))
-	rig.Check(s.t, err)
-	s.voters.Nodes = []*rig.Node{first}
-	first.Start()
-	for _, n := range old[1:] {
-		n.ClusterID = string(clusterLine.FindSubmatch(meta)[1])
-		s.voters.Add(n)
-	}
+	s.destroy()
+	s.logf("restore the backup (%d transactions so far)", s.workers.transactions())
+	s.restore(file)
 
 	s.startMembers()
 	s.offsets.readAll() // before new commits can hide a loss
 	s.offsets.resume()
 	s.workers.resume()
 	s.offsets.awaitCommits()
+}
+
+// saveBackup asks a follower for a backup, and returns its file.
+func (s *soak) saveBackup() string {
+	file := filepath.Join(s.t.TempDir(), "backup")
+	rig.Retry(s.t, "the backup", func() error {
+		_, err := s.voters.Others(s.awaitHealthy())[0].Admin("backup", "save", file)
+		return err
+	})
+	return file
+}
+
+// destroy kills all voters, and deletes their data.
+func (s *soak) destroy() {
+	s.kill(s.voters.Nodes...)
+	for _, n := range s.voters.Nodes {
+		n.LoseDisk()
+	}
+}
+
+// restore grows a new quorum from a backup, at the addresses of the destroyed one.
+func (s *soak) restore(file string) {
+	first, others := s.voters.Nodes[0], s.voters.Nodes[1:]
+	rig.MustRun(s.t, "backup", "restore", file, "--data", first.Data(), "--set", fmt.Sprint("quorum.node.id=", first.ID))
+	meta, err := os.ReadFile(filepath.Join(first.Data(), "meta.properties"))
+	rig.Check(s.t, err)
+	first.ClusterID = string(clusterLine.FindSubmatch(meta)[1])
+	s.voters.Nodes = []*rig.Node{first}
+	first.Start()
+	for _, n := range others {
+		n.ClusterID = first.ClusterID
+		s.voters.Add(n)
+	}
 }

@@ -28,13 +28,13 @@ const rollbackFault = "rollback"
 // fetchTimeout is the rig's quorum.fetch.timeout.ms.
 const fetchTimeout = 2 * time.Second
 
-// hold lets a fault last for a random time. The other nodes must acknowledge commits meanwhile.
+// hold lets a fault last for a random time. The other nodes must serve clients meanwhile.
 func (s *soak) hold() {
 	began := time.Now()
-	s.offsets.awaitCommits()
-	s.logf("  commits continue after %s", time.Since(began).Round(time.Millisecond))
+	s.awaitService()
+	s.logf("  service continues after %s", time.Since(began).Round(time.Millisecond))
 	s.sleepBetween(300*time.Millisecond, 1800*time.Millisecond)
-	s.offsets.awaitCommits()
+	s.awaitService()
 }
 
 // kill sends SIGKILL to all nodes before it waits for any of them.
@@ -71,7 +71,7 @@ func (s *soak) pause(n *rig.Node) {
 	rig.Check(s.t, n.Signal(syscall.SIGSTOP))
 	s.sleepBetween(fetchTimeout-100*time.Millisecond, fetchTimeout+400*time.Millisecond)
 	rig.Check(s.t, n.Signal(syscall.SIGCONT))
-	s.offsets.awaitCommits()
+	s.awaitService()
 	n = s.awaitHealthy()
 	rig.Check(s.t, n.Signal(syscall.SIGSTOP))
 	s.hold()

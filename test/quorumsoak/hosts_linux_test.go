@@ -32,11 +32,12 @@ func TestAllFaults(t *testing.T) {
 		return
 	}
 	enterNamespaces(t)
-	broker := rig.NewBrokers(t, 1, nil)[0]
+	brokers := rig.NewBrokers(t, 1, nil)
+	broker := brokers[0]
 	broker.Client.Address = router + ":9092"
 	broker.Client.Advertised = broker.Client.Address
 	broker.Start()
-	h.soak = newSoak(t, broker, 2*voterCount)
+	h.soak = newSoak(t, *seed, brokers, 2*voterCount, withSharedAddress)
 	h.createNetwork()
 	h.createCertificate()
 	h.createDisks()
@@ -101,8 +102,8 @@ func run(t *testing.T, args ...string) string {
 // replaceNodes replaces each voter with a node at a new address. It runs before the faults, because their delayed
 // client errors would be blamed on the replacement.
 func (h *hosts) replaceNodes() {
-	h.workers.mustSucceed.Store(true)
-	defer h.workers.mustSucceed.Store(false)
+	h.workers.forbid(anyError)
+	defer h.workers.forbid(noError)
 	for i := range voterCount {
 		old, next := h.nodes[i], h.nodes[voterCount+i]
 		h.logf("replace %s with %s; %s leads", old, next, h.awaitHealthy())

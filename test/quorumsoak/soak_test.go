@@ -14,13 +14,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kcoord/kcoord/test/rig"
 )
 
 var (
-	seed      = flag.Uint64("seed", 1, "selects the faults and their order")
+	seed      = flag.Uint64("seed", 1, "selects the faults and operations, and their order")
 	duration  = flag.Duration("duration", 0, "time during which faults start; each fault runs at least once; 0: the test's default")
-	faultList = flag.String("faults", "", "names of faults, with commas; empty: all that the test has")
+	faultList = flag.String("faults", "", "names of faults and operations, with commas; empty: all that the test has")
 )
 
 const voterCount = 3
@@ -29,7 +31,7 @@ func TestMain(m *testing.M) { rig.Main(m) }
 
 func TestProcessFaults(t *testing.T) {
 	names := chooseFaults(t, processFaults)
-	s := newSoak(t, rig.StartBrokers(t, 1, nil)[0], voterCount)
+	s := newSoak(t, *seed, rig.StartBrokers(t, 1, nil), voterCount, withSharedAddress)
 	s.start()
 	s.injectFaults(processFaults, names, cmp.Or(*duration, 40*time.Second))
 	s.finish()
@@ -37,62 +39,71 @@ func TestProcessFaults(t *testing.T) {
 
 // soak is a quorum under load. Only the test's goroutine starts and stops nodes.
 type soak struct {
-	t      *testing.T
-	random *rand.Rand
-	broker *rig.Broker
-	nodes  []*rig.Node  // including those that join later or have left
-	voters *rig.Cluster // at first, the first three nodes
+	t       *testing.T
+	random  *rand.Rand
+	brokers rig.Brokers
+	nodes   []*rig.Node  // including those that join later or have left
+	voters  *rig.Cluster // at first, the first three nodes
 
 	pools   []*pool // one for each of nodes
 	offsets *offsetLoad
 	workers *workers
 	running sync.WaitGroup // the goroutines of the members and of admin commands
 
+	awaitService func() // returns when a leader serves clients
 	stopMembers  func()
 	isDowngraded bool
 }
 
+// withSharedAddress lets the gateways advertise one address for a single broker.
+var withSharedAddress = rig.Settings{"gateway.advertise": "1=" + sharedBroker, "group.initial.rebalance.delay.ms": "0"}
+
 // newSoak returns gateways that are not started, so the caller can change their addresses.
-func newSoak(t *testing.T, broker *rig.Broker, nodeCount int) *soak {
-	s := &soak{t: t, broker: broker, random: rand.New(rand.NewPCG(*seed, 0))}
+func newSoak(t *testing.T, seed uint64, brokers rig.Brokers, nodeCount int, settings rig.Settings) *soak {
+	s := &soak{t: t, brokers: brokers, random: rand.New(rand.NewPCG(seed, 0))}
 	for range nodeCount {
-		s.nodes = append(s.nodes, rig.NewGateway(broker, rig.Settings{
-			"gateway.advertise": "1=" + sharedBroker, "group.initial.rebalance.delay.ms": "0",
-		}))
+		s.nodes = append(s.nodes, rig.NewGateway(brokers[0], settings))
 	}
 	return s
 }
 
-// start forms the quorum, and starts the load.
-func (s *soak) start() {
-	s.t.Logf("replay with -seed %d", *seed)
+// form forms the quorum, and creates the workers with the options that lead their clients to it.
+func (s *soak) form(options func() []kgo.Opt) {
 	s.voters = rig.QuorumOf(s.nodes...)
 	s.voters.Nodes = slices.Clone(s.nodes[:voterCount])
 	s.pools = newPools(s.nodes)
-	s.offsets, s.workers = newOffsetLoad(s), newWorkers(s)
+	s.workers = newWorkers(s, options()...)
 	s.t.Cleanup(func() {
 		for _, n := range s.nodes {
 			n.Kill() // ends the requests that wait for a paused node
 		}
 		s.running.Wait()
-		s.offsets.running.Wait()
 		s.workers.wait()
 	})
 	s.voters.Form()
+}
+
+// start forms the quorum, and starts the load.
+func (s *soak) start() {
+	s.t.Logf("replay with -seed %d", *seed)
+	s.offsets = newOffsetLoad(s)
+	s.awaitService = s.offsets.awaitCommits
+	s.t.Cleanup(s.offsets.running.Wait)
+	s.form(s.sharedAddressOptions)
 	s.startMembers()
 	s.offsets.resume()
-	s.workers.start()
+	s.workers.start(50 * time.Millisecond)
 }
 
 // chooseFaults returns the names in the flag, or the default ones.
-func chooseFaults(t *testing.T, faults map[string]fault) []string {
+func chooseFaults[F any](t *testing.T, faults map[string]F) []string {
 	all := slices.Sorted(maps.Keys(faults))
 	if *faultList == "" {
 		return slices.DeleteFunc(all, func(name string) bool { return name == rollbackFault })
 	}
 	names := strings.Split(*faultList, ",")
 	for _, name := range names {
-		if faults[name] == nil {
+		if !slices.Contains(all, name) {
 			t.Fatalf("unknown fault %q: use %s", name, strings.Join(all, ", "))
 		}
 	}
@@ -126,7 +137,7 @@ func (s *soak) finish() {
 	s.awaitHealthy()
 	s.restoreBackup()
 	s.offsets.finish()
-	s.workers.finish()
+	s.workers.finish(s.voters.AwaitOffsets)
 	s.expectRunning(s.voters.Nodes...)
 }
 

@@ -19,20 +19,33 @@ var olderVersions = []string{"3.9", "3.3"}
 // changeVersion forces a downgrade, or upgrades again, while a fault runs. The fault may interrupt the command, so
 // changeVersion repeats it afterwards.
 func (s *soak) changeVersion(through *rig.Node, fault func()) {
-	args := []string{"upgrade", "--yes", "--to", metadataversion.Latest.String()}
-	if s.isDowngraded = !s.isDowngraded; s.isDowngraded {
-		args = []string{"downgrade", "--force", "--to", olderVersions[s.random.IntN(len(olderVersions))]}
-	}
-	name := "kcoord " + strings.Join(args, " ")
-	s.logf("  meanwhile: %s", name)
-	change := func() error {
+	args := s.nextVersion()
+	s.interrupt(through, args, fault)
+	rig.Retry(s.t, "kcoord "+strings.Join(args, " "), func() error {
 		_, err := through.Admin(args...)
 		return err
+	})
+}
+
+// nextVersion returns the command for the next change: downgrades and upgrades take turns.
+func (s *soak) nextVersion() (args []string) {
+	s.isDowngraded = !s.isDowngraded
+	if s.isDowngraded {
+		return []string{"downgrade", "--force", "--to", olderVersions[s.random.IntN(len(olderVersions))]}
 	}
-	first := make(chan error, 1)
-	s.running.Go(func() { first <- change() })
-	s.sleepBetween(0, 300*time.Millisecond) // lets the fault hit any step of the change
+	return []string{"upgrade", "--yes", "--to", metadataversion.Latest.String()}
+}
+
+// interrupt runs a command once, and lets a fault hit it. It returns the command's output and error.
+func (s *soak) interrupt(through *rig.Node, args []string, fault func()) (out string, err error) {
+	s.logf("  meanwhile: kcoord %s", strings.Join(args, " "))
+	ended := make(chan struct{})
+	s.running.Go(func() {
+		defer close(ended)
+		out, err = through.Admin(args...)
+	})
+	s.sleepBetween(0, 300*time.Millisecond) // lets the fault hit any step of the command
 	fault()
-	<-first
-	rig.Retry(s.t, name, change)
+	<-ended
+	return out, err
 }

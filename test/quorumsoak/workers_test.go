@@ -4,6 +4,7 @@ package quorumsoak
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -22,6 +23,7 @@ import (
 const (
 	workerCount    = 3
 	workerGroup    = "copy"
+	workerPrefix   = workerGroup + "-worker" // of the transactional ids
 	copyPartitions = 6
 
 	// These addresses stand for a DNS name with a record for each node. All gateways advertise it for the broker.
@@ -30,48 +32,50 @@ const (
 	sharedBroker    = "kcoord.test:9201"
 )
 
-// workers copy numbered records between two topics, with franz-go's transactions and its default retries.
+// workers copy numbered records between two topics, with franz-go's transactions.
 type workers struct {
 	s             *soak
 	all           []*txnworker.Worker
 	input, output txnworker.Topic
-	addresses     map[string][]string // by shared address
 
-	mustSucceed atomic.Bool // an error of a client fails the test
+	isForbidden atomic.Pointer[func(error) bool] // selects the errors of clients that fail the test
 
 	stopFeeding, stopCopying context.CancelFunc
-	feeding, copying         sync.WaitGroup
+	feeding                  sync.WaitGroup
+	copying                  sync.WaitGroup
 	fed                      int64 // records in each partition of the input
 }
 
+func anyError(error) bool { return true }
+func noError(error) bool  { return false }
+
+// fatalError selects the errors that can end Kafka Streams or Connect. Both expect aborts during a rebalance.
+func fatalError(err error) bool { return !errors.Is(err, txnworker.ErrAborted) }
+
+func (w *workers) forbid(isForbidden func(error) bool) { w.isForbidden.Store(&isForbidden) }
+
 func (s *soak) createTopic(name string, partitions int32) txnworker.Topic {
-	topic := txnworker.Topic{Broker: string(s.broker.Direct), Name: name, Partitions: partitions}
-	rig.Retry(s.t, "the topic "+name, func() error { return topic.Create(s.t.Context(), 1) })
+	topic := txnworker.Topic{Broker: string(s.brokers[0].Direct), Name: name, Partitions: partitions}
+	rig.Retry(s.t, "the topic "+name, func() error { return topic.Create(s.t.Context(), int32(len(s.brokers))) })
 	return topic
 }
 
-func newWorkers(s *soak) *workers {
-	w := &workers{
-		s: s, input: s.createTopic("input", copyPartitions), output: s.createTopic("output", copyPartitions),
-		addresses: map[string][]string{},
-	}
-	for _, n := range s.nodes {
-		w.addresses[sharedBootstrap] = append(w.addresses[sharedBootstrap], string(n.Address))
-		w.addresses[sharedBroker] = append(w.addresses[sharedBroker], strings.TrimPrefix(n.Settings["gateway.listen"], "1="))
-	}
+// newWorkers returns workers that are not started. The options must lead their clients to the quorum.
+func newWorkers(s *soak, options ...kgo.Opt) *workers {
+	w := &workers{s: s, input: s.createTopic("input", copyPartitions), output: s.createTopic("output", copyPartitions)}
+	w.forbid(noError)
 	for i := range workerCount {
-		id := fmt.Sprint("worker", i)
+		id := fmt.Sprint(workerPrefix, i)
 		random := rand.New(rand.NewPCG(s.random.Uint64(), 0))
 		w.all = append(w.all, &txnworker.Worker{
 			ID: id, Group: workerGroup, Input: w.input.Name, Output: w.output.Name,
-			Options: []kgo.Opt{
-				kgo.SeedBrokers(sharedBootstrap), kgo.Dialer(w.dial),
-				kgo.InstanceID(id), // a new client replaces the old member without a session timeout
-			},
+			// With an instance id, a new client replaces the old member without a session timeout.
+			Options:     append(slices.Clip(options), kgo.InstanceID(id)),
 			WantsCommit: func() bool { return random.IntN(10) > 0 },
 			OnError: func(err error) {
-				if s.logf("  %s: %v", id, err); w.mustSucceed.Load() {
-					s.t.Errorf("%s saw an error while nodes were replaced: %v", id, err)
+				s.logf("  %s: %v", id, err)
+				if isForbidden := *w.isForbidden.Load(); isForbidden(err) && s.t.Context().Err() == nil {
+					s.t.Errorf("%s must not see this error: %v", id, err)
 				}
 			},
 		})
@@ -79,27 +83,35 @@ func newWorkers(s *soak) *workers {
 	return w
 }
 
-// dial resolves a shared address, and tries the nodes one after the other like net.Dial.
-func (w *workers) dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
-	addresses, isShared := w.addresses[address]
-	if !isShared {
-		addresses = []string{address}
+// sharedAddressOptions resolve a shared address, and try the nodes one after the other like net.Dial. They keep
+// franz-go's default retries.
+func (s *soak) sharedAddressOptions() []kgo.Opt {
+	shared := map[string][]string{}
+	for _, n := range s.nodes {
+		shared[sharedBootstrap] = append(shared[sharedBootstrap], string(n.Address))
+		shared[sharedBroker] = append(shared[sharedBroker], strings.TrimPrefix(n.Settings["gateway.listen"], "1="))
 	}
-	for _, i := range rand.Perm(len(addresses)) {
-		if conn, err = new(net.Dialer).DialContext(ctx, network, addresses[i]); err == nil {
-			break
+	return []kgo.Opt{kgo.SeedBrokers(sharedBootstrap), kgo.Dialer(func(ctx context.Context, network, address string) (conn net.Conn, err error) {
+		addresses, isShared := shared[address]
+		if !isShared {
+			addresses = []string{address}
 		}
-	}
-	return conn, err
+		for _, i := range rand.Perm(len(addresses)) {
+			if conn, err = new(net.Dialer).DialContext(ctx, network, addresses[i]); err == nil {
+				break
+			}
+		}
+		return conn, err
+	})}
 }
 
-// start returns when all workers copy records.
-func (w *workers) start() {
+// start feeds the input at an interval. It returns when all workers copy records.
+func (w *workers) start(interval time.Duration) {
 	var ctx context.Context
 	ctx, w.stopFeeding = context.WithCancel(w.s.t.Context())
 	w.feeding.Go(func() {
 		var err error
-		if w.fed, err = w.input.Feed(ctx, 50*time.Millisecond); err != nil {
+		if w.fed, err = w.input.Feed(ctx, interval); err != nil {
 			w.s.t.Error(err)
 		}
 	})
@@ -108,13 +120,18 @@ func (w *workers) start() {
 
 // resume gives each worker a new client, and returns when all of them copy records.
 func (w *workers) resume() {
+	w.launch()
+	w.awaitTransactions()
+	w.awaitTransactions() // a worker's first transaction can precede the last rebalance
+}
+
+// launch is like resume, but does not wait.
+func (w *workers) launch() {
 	var ctx context.Context
 	ctx, w.stopCopying = context.WithCancel(w.s.t.Context())
 	for _, worker := range w.all {
 		w.copying.Go(func() { worker.Run(ctx) })
 	}
-	w.awaitTransactions()
-	w.awaitTransactions() // a worker's first transaction can precede the last rebalance
 }
 
 // pause returns when the workers have ended their transactions. The input still grows.
@@ -148,10 +165,10 @@ func (w *workers) awaitTransactions() {
 }
 
 // finish lets the workers copy the rest of the input, and checks the output.
-func (w *workers) finish() {
+func (w *workers) finish(awaitOffsets func(group, topic string, partitions int, want int64)) {
 	w.stopFeeding()
 	w.feeding.Wait()
-	w.s.voters.AwaitOffsets(workerGroup, w.input.Name, copyPartitions, w.fed)
+	awaitOffsets(workerGroup, w.input.Name, copyPartitions, w.fed)
 	w.pause()
 	rig.Check(w.s.t, w.output.Check(w.s.t.Context(), slices.Repeat([]int64{w.fed}, copyPartitions)))
 	w.s.logf("exactly once: %d records in %d transactions", w.fed*copyPartitions, w.transactions())

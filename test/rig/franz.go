@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -34,12 +35,18 @@ func (c *Cluster) Seeds() (addresses []string) {
 	return addresses
 }
 
-// Franz returns a client that retries for a minute. All addresses in its metadata can belong to a dead gateway,
-// and the default back-off could use up that time before the client returns to a running seed.
+// Franz returns a client with FranzOptions, whose transactions do not time out.
 func (c *Cluster) Franz(t T, options ...kgo.Opt) *kgo.Client {
-	return c.Nodes[0].Franz(t, append(options, kgo.SeedBrokers(c.Seeds()...), kgo.TransactionTimeout(10*time.Minute),
-		kgo.Dialer(dialRetriably), kgo.AlwaysRetryEOF(), kgo.RetryTimeout(time.Minute), kgo.RequestRetries(600),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }))...)
+	return c.Nodes[0].Franz(t, slices.Concat(options, c.FranzOptions(), []kgo.Opt{kgo.TransactionTimeout(10 * time.Minute)})...)
+}
+
+// FranzOptions let a client retry for a minute. All addresses in its metadata can belong to a dead gateway,
+// and the default back-off could use up that time before the client returns to a running seed.
+func (c *Cluster) FranzOptions() []kgo.Opt {
+	return []kgo.Opt{
+		kgo.SeedBrokers(c.Seeds()...), kgo.Dialer(dialRetriably), kgo.AlwaysRetryEOF(), kgo.RetryTimeout(time.Minute), kgo.RequestRetries(600),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }),
+	}
 }
 
 // dialRetriably reports a refused connection as a timeout. Otherwise franz-go gives up if it picks the same dead node
@@ -55,7 +62,21 @@ func dialRetriably(ctx context.Context, network, address string) (net.Conn, erro
 // CreateTopic creates a topic for the rest of the test. It waits until all brokers know it and its leaders answer.
 func (b *Broker) CreateTopic(topic string, partitions int32, replicas int16) {
 	b.t.Helper()
+	b.createTopic(topic, partitions, replicas)
+	b.deleteAfterTest(topic)
+}
+
+// ReplaceTopic deletes a topic of CreateTopic, and creates it again.
+func (b *Broker) ReplaceTopic(topic string, partitions int32, replicas int16) {
+	b.t.Helper()
+	b.delete(topic)
+	b.createTopic(topic, partitions, replicas)
+}
+
+func (b *Broker) createTopic(topic string, partitions int32, replicas int16) {
+	b.t.Helper()
 	admin := kadm.NewClient(b.Direct.Franz(b.t))
+	defer admin.Close()
 	Retry(b.t, "the new topic "+topic, func() error {
 		_, err := admin.CreateTopic(b.t.Context(), partitions, replicas, nil, topic)
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
@@ -69,7 +90,6 @@ func (b *Broker) CreateTopic(topic string, partitions int32, replicas int16) {
 		ends, err := admin.ListEndOffsets(b.t.Context(), topic)
 		return errors.Join(err, ends.Error())
 	})
-	b.deleteAfterTest(topic)
 }
 
 func (a Address) findTopic(topic string) error {

@@ -115,6 +115,19 @@ func (t Topic) ReadCommitted(ctx context.Context) ([][]string, error) {
 	return values, nil
 }
 
+// mayRepeat is the value of the records of AllowRepeat.
+const mayRepeat = "may-repeat"
+
+// AllowRepeat lets the next copy in each partition go back to an earlier record. The workers must have stopped.
+func (t Topic) AllowRepeat() error {
+	client, err := t.connect()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return t.appendToAll(client, mayRepeat)
+}
+
 // Check verifies that the topic has one copy of each input record, in order, and that no transaction hangs. It takes
 // the end offset of each partition of the input. The workers must have stopped.
 func (t Topic) Check(ctx context.Context, ends []int64) error {
@@ -126,13 +139,23 @@ func (t Topic) Check(ctx context.Context, ends []int64) error {
 }
 
 func checkCopies(partition int32, values []string, end int64) error {
+	var lowest, next int64 // the range of offsets that the next copy may have
+	var highest int64      // follows the highest offset that has a copy
 	for i, value := range values {
-		if !strings.HasPrefix(value, origin(partition, int64(i))) {
-			return fmt.Errorf("partition %d of the output: expected the copy of offset %d, but found %q after %q", partition, i, value, values[max(0, i-3):i])
+		if value == mayRepeat {
+			lowest, next = 0, highest
+			continue
 		}
+		var p int32
+		var offset int64
+		if _, err := fmt.Sscanf(value, "%d:%d:", &p, &offset); err != nil || p != partition || offset < lowest || offset > next {
+			return fmt.Errorf("partition %d of the output: expected the copy of offset %d, but found %q after %q", partition, next, value, values[max(0, i-3):i])
+		}
+		next = offset + 1
+		lowest, highest = next, max(highest, next)
 	}
-	if int64(len(values)) != end {
-		return fmt.Errorf("partition %d of the output: %d copies of %d records", partition, len(values), end)
+	if highest != end {
+		return fmt.Errorf("partition %d of the output: copies of %d records instead of %d", partition, highest, end)
 	}
 	return nil
 }

@@ -22,6 +22,9 @@ const requestLimit = 30 * time.Second
 // returns to transaction version 1, so its writes keep failing after a downgrade.
 const failedWritesLimit = 3
 
+// ErrAborted reports that a transaction was aborted although its writes succeeded, for example during a rebalance.
+var ErrAborted = errors.New("franz-go aborted a transaction")
+
 // Worker is a consume-transform-produce loop.
 type Worker struct {
 	ID            string // transactional id and client id
@@ -121,7 +124,7 @@ func (w *Worker) transact(session *kgo.GroupTransactSession, records []*kgo.Reco
 	case committed:
 		w.commits.Add(1)
 	case wantsCommit:
-		w.OnError(errors.New("franz-go aborted a transaction"))
+		w.OnError(ErrAborted)
 	}
 	return nil
 }

@@ -1,0 +1,165 @@
+//go:build kafka
+
+package quorumsoak
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/lateproxy"
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+// event is an operation that can interrupt a command.
+type event struct {
+	// prepare runs before the command, whose target it gets. The strike repairs its damage before it returns.
+	prepare   func(o *operations, target string) (strike func())
+	weight    int // in random schedules
+	losesData bool
+}
+
+var events = map[string]event{
+	"kill-leader":   {atLeader((*soak).crash), 5, false},
+	"stop-leader":   {atLeader((*soak).shutDown), 2, false},
+	"pause-leader":  {atLeader((*soak).pause), 2, false},
+	"kill-follower": {atFollower((*soak).crash), 1, false},
+	"kill-broker":   {atBroker((*operations).crashBroker), 1, false},
+	"pause-broker":  {atBroker((*operations).pauseBroker), 2, false},
+	"late-request":  {(*operations).lateRequest, 3, false},
+	"slow-request":  {(*operations).slowRequest, 3, false},
+	"backup":        {func(o *operations, _ string) func() { return func() { o.backup = o.saveBackup() } }, 3, false},
+	"restore":       {(*operations).restoreLatest, 3, true},
+	"lose-kcoord":   {func(o *operations, _ string) func() { return func() { o.lose(o.voters.Form) } }, 2, true},
+}
+
+func atLeader(f fault) func(*operations, string) func() {
+	return func(o *operations, _ string) func() {
+		leader := o.awaitHealthy()
+		return func() { f(o.soak, leader) }
+	}
+}
+
+func atFollower(f fault) func(*operations, string) func() {
+	return func(o *operations, _ string) func() {
+		follower := o.voters.Others(o.awaitHealthy())[o.random.IntN(voterCount-1)]
+		return func() { f(o.soak, follower) }
+	}
+}
+
+// atBroker spares broker 1, because no partition gets a new leader without that controller.
+func atBroker(f func(*operations, *rig.Broker)) func(*operations, string) func() {
+	return func(o *operations, _ string) func() {
+		return func() {
+			f(o, o.brokers[1+o.random.IntN(len(o.brokers)-1)])
+			o.awaitPreferredLeaders()
+		}
+	}
+}
+
+func (o *operations) crashBroker(b *rig.Broker) {
+	o.logf("  kill %s", b)
+	b.Kill()
+	b.Start()
+}
+
+// pauseBroker often lasts longer than the broker's session, so that the broker wakes up as a deposed leader.
+func (o *operations) pauseBroker(b *rig.Broker) {
+	o.logf("  pause %s", b)
+	rig.Check(o.t, b.Signal(syscall.SIGSTOP))
+	o.sleepBetween(2*time.Second, 7*time.Second)
+	rig.Check(o.t, b.Signal(syscall.SIGCONT))
+}
+
+// awaitPreferredLeaders waits until all replicas are in sync, and all brokers lead their partitions again.
+func (o *operations) awaitPreferredLeaders() {
+	admin := kadm.NewClient(o.direct)
+	rig.Retry(o.t, "the brokers to recover", func() error {
+		resp, err := rig.Ask[*kmsg.MetadataResponse](o.brokers[0].Direct, &kmsg.MetadataRequest{Version: 4})
+		for _, topic := range resp.Topics {
+			for _, p := range topic.Partitions {
+				if len(p.ISR) < len(p.Replicas) || p.Leader != p.Replicas[0] {
+					time.Sleep(200 * time.Millisecond)
+					_, err = admin.ElectLeaders(o.t.Context(), kadm.ElectPreferredReplica, nil)
+					return errors.Join(err, fmt.Errorf("%s-%d has the leader %d, and %v in sync", *topic.Topic, p.Partition, p.Leader, p.ISR))
+				}
+			}
+		}
+		return err
+	})
+}
+
+// changingKeys are the APIs that change a group or a transaction at the broker.
+var changingKeys = []kmsg.Key{
+	kmsg.OffsetCommit, kmsg.OffsetDelete, kmsg.DeleteGroups, kmsg.JoinGroup, kmsg.LeaveGroup, kmsg.ConsumerGroupHeartbeat,
+	kmsg.InitProducerID, kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit, kmsg.EndTxn, kmsg.WriteTxnMarkers,
+}
+
+// lateRequest breaks the connection of one of kcoord's own requests, and delivers the request seconds later.
+func (o *operations) lateRequest(target string) func() { return o.delay(target, true) }
+
+// slowRequest delays a request of a client that kcoord has passed to the broker.
+func (o *operations) slowRequest(target string) func() { return o.delay(target, false) }
+
+// delay hits the next request about the target. Markers count as requests about the workers' group.
+func (o *operations) delay(target string, isOwn bool) (strike func()) {
+	name, isOfWorkers := []byte(strings.Replace(target, workerIDs, workerPrefix, 1)), target == workerGroup
+	d := &lateproxy.Delay{
+		Duration: time.Second + time.Duration(o.random.Int64N(int64(4*time.Second))), IsSilent: !isOwn,
+		Matches: func(clientID string, body []byte) bool {
+			return strings.HasPrefix(clientID, "kcoord") == isOwn &&
+				(bytes.Contains(body, name) || isOfWorkers && bytes.Contains(body, []byte(o.workers.output.Name)))
+		},
+	}
+	for _, key := range changingKeys {
+		d.Keys = append(d.Keys, key.Int16())
+	}
+	for _, p := range o.proxies {
+		p.Delay(d)
+	}
+	return func() {
+		time.Sleep(time.Second)
+		if d.Cancel() {
+			o.logf("  a request is delayed by %s", d.Duration.Round(time.Millisecond))
+			o.lateUntil = time.Now().Add(d.Duration + time.Second)
+		}
+	}
+}
+
+func (o *operations) awaitLateRequests() { time.Sleep(time.Until(o.lateUntil)) }
+
+// restoreLatest loses kcoord, and restores the latest backup.
+func (o *operations) restoreLatest(string) func() {
+	if o.backup == "" {
+		o.backup = o.saveBackup()
+	}
+	return func() { o.lose(func() { o.restore(o.backup) }) }
+}
+
+// lose destroys the quorum, and replaces it. Then it follows the steps of docs/adoption.md and docs/backup.md. The
+// consumers keep running, and may repeat the records since the last copy of the mirror.
+func (o *operations) lose(replace func()) {
+	o.workers.forbid(noError)
+	defer o.workers.forbid(fatalError)
+	for _, g := range o.groups {
+		g.NoteLoss(o.offsetsAt(o.direct, g.ID, g.ID))
+	}
+	o.destroy()
+	o.workers.stopCopying()
+	o.awaitLateRequests() // the next kcoord cannot know of them
+	replace()
+	o.workers.pause()
+	rig.Check(o.t, o.workers.output.AllowRepeat())
+	o.workers.launch()
+	for _, command := range o.hangingCommands() {
+		o.admin(strings.Fields(command)[1:]...)
+	}
+	o.workers.awaitTransactions()
+	o.workers.awaitTransactions()
+}

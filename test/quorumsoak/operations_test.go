@@ -1,0 +1,197 @@
+//go:build kafka
+
+package quorumsoak
+
+import (
+	"context"
+	"flag"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/kcoord/kcoord/test/lateproxy"
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+var scheduleFile = flag.String("schedule", "testdata/short.schedule", "file with the steps of TestOperations")
+
+func TestOperations(t *testing.T) { runOperations(t, *seed, readSchedule(t, *scheduleFile)) }
+
+// operations is a soak in which an operator works on running applications.
+type operations struct {
+	*soak
+	proxies       []*lateproxy.Proxy // between the nodes and each broker
+	front, direct *kgo.Client        // through kcoord, and past it
+	groups        []*plainGroup
+
+	strike    func()    // the event of the current step, until it has happened
+	backup    string    // the file of the latest backup, or "" if it is outdated
+	lateUntil time.Time // when all delayed requests have arrived
+}
+
+func runOperations(t *testing.T, seed uint64, steps schedule) {
+	begun := 0
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("to replay, save these steps, and use -run TestOperations -seed %d -schedule FILE:\n%s", seed, steps[:begun])
+		}
+	})
+	o := startOperations(t, seed)
+	for _, s := range steps {
+		begun++
+		o.logf("step %d: %s", begun, s)
+		o.run(s)
+	}
+	o.moveOut()
+	o.logf("%d operations have passed", steps.operationCount())
+}
+
+func startOperations(t *testing.T, seed uint64) *operations {
+	quickGroups := rig.Settings{"group.initial.rebalance.delay.ms": "0"}.WithHeartbeats(500 * time.Millisecond)
+	brokers := rig.NewBrokers(t, 3, quickGroups)
+	o := &operations{}
+	for _, b := range brokers {
+		o.proxies = append(o.proxies, lateproxy.Start(t, b.Client.Address))
+		b.Client.Advertised = o.proxies[b.ID-1].Addr()
+		b.Settings["offsets.topic.num.partitions"], b.Settings["transaction.state.log.num.partitions"] = "3", "3"
+		b.Settings["default.replication.factor"], b.Settings["min.insync.replicas"] = "3", "2"
+		b.Settings["broker.session.timeout.ms"], b.Settings["broker.heartbeat.interval.ms"] = "4000", "500"
+	}
+	brokers.Start()
+	o.soak = newSoak(t, seed, brokers, voterCount, quickGroups)
+	o.awaitService = o.awaitAnyLeader
+	o.form(func() []kgo.Opt { return o.voters.FranzOptions() })
+
+	byName := kversion.Stable() // a client that has cached the id of a deleted topic would not see the offsets of its successor
+	byName.SetMaxKeyVersion(int16(kmsg.OffsetFetch), 9)
+	o.front, o.direct = o.voters.Franz(t, kgo.MaxVersions(byName)), brokers[0].Direct.Franz(t, kgo.MaxVersions(byName))
+	o.startGroups()
+	o.workers.start(250 * time.Millisecond)
+	o.workers.forbid(fatalError)
+	o.settle(step{})
+	return o
+}
+
+// run carries out a step, and checks the result.
+func (o *operations) run(s step) {
+	if s.event != "" {
+		o.strike = events[s.event].prepare(o, s.target)
+	}
+	if s.command != "" {
+		commands[s.command].run(o, s.target)
+	}
+	o.release()
+	o.settle(s)
+}
+
+// release lets the step's event happen, unless it has already happened.
+func (o *operations) release() {
+	if strike := o.strike; strike != nil {
+		o.strike = nil
+		strike()
+	}
+}
+
+// tryOnce runs a command on a random node. The step's event interrupts the first command that comes here.
+func (o *operations) tryOnce(args ...string) (string, error) {
+	through := o.nodes[o.random.IntN(len(o.nodes))]
+	run := func() (string, error) { return o.interrupt(through, args, o.release) }
+	if o.strike == nil {
+		o.logf("  kcoord %s", strings.Join(args, " "))
+		run = func() (string, error) { return through.Admin(args...) }
+	}
+	out, err := run()
+	if err != nil {
+		o.logf("  %v", err)
+		time.Sleep(250 * time.Millisecond) // callers repeat the command
+	}
+	return out, err
+}
+
+// admin repeats a command until it succeeds, and returns its last output.
+func (o *operations) admin(args ...string) (out string) {
+	rig.Retry(o.t, "kcoord "+strings.Join(args, " "), func() (err error) {
+		out, err = o.tryOnce(args...)
+		return err
+	})
+	return out
+}
+
+// awaitAnyLeader asks all nodes at once, because a paused one does not answer.
+func (o *operations) awaitAnyLeader() {
+	ctx, found := context.WithCancel(o.t.Context())
+	defer found()
+	for _, p := range o.pools {
+		o.running.Go(func() {
+			for sleep(ctx, 50*time.Millisecond) {
+				if _, err := p.fetch("unknown", 1); err == nil {
+					found()
+				}
+			}
+		})
+	}
+	rig.Await(o.t, "a leader", func() bool { return ctx.Err() != nil })
+}
+
+// settle waits until nothing is pending, and checks all names. The applications that the step may have hit must go on.
+func (o *operations) settle(s step) {
+	o.awaitHealthy()
+	isHit := func(name string) bool { return s.event != "" || s.target == "" || strings.HasPrefix(s.target, name) }
+	for _, g := range o.groups {
+		if g.isRunning() && isHit(g.ID) {
+			g.AwaitProgress()
+			g.NoteRecovery()
+		}
+	}
+	if isHit(workerGroup) {
+		o.workers.awaitTransactions()
+	}
+	rig.Retry(o.t, "one owner for each name, and nothing pending", o.checkOwners)
+	for _, g := range o.groups {
+		o.checkOffsets(g)
+	}
+	if o.t.Failed() {
+		o.t.FailNow()
+	}
+}
+
+// moveOut gives back all names as docs/adoption.md describes. The brokers must then have all offsets.
+func (o *operations) moveOut() {
+	o.logf("move out")
+	o.awaitLateRequests()
+	o.settle(step{})
+	for _, g := range o.groups {
+		g.start()
+		o.moveGroup(g.ID, broker)
+	}
+	for deadline := time.Now().Add(3 * time.Minute); !o.moveIDs(broker); time.Sleep(5 * time.Second) {
+		if time.Now().After(deadline) {
+			o.t.Fatal("the give-back of the transactional ids is still refused")
+		}
+	}
+	o.settle(step{})
+	o.workers.finish(func(group, topic string, _ int, want int64) {
+		rig.Await(o.t, "the last offsets of the workers", func() bool {
+			offsets := o.offsetsAt(o.direct, group, topic)
+			return slices.Min(offsets[:]) == want
+		})
+	})
+	for _, g := range o.groups {
+		g.stop()
+	}
+	if names := o.awaitOwners(); names.count(kcoord) > 0 {
+		o.t.Errorf("kcoord still owns names: %v", names)
+	}
+	if commands := o.hangingCommands(); len(commands) > 0 {
+		o.t.Errorf("transactions hang: %q", commands)
+	}
+	o.kill(o.nodes...)
+	for _, g := range o.groups {
+		g.CheckStored(o.offsetsAt(o.direct, g.ID, g.ID))
+	}
+}
