@@ -45,16 +45,17 @@ func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 // undoFeatures returns the commands that reset features. Only Kafka's tool can change a feature and keep the version.
 func undoFeatures(from, to Finalized) string {
 	var commands []string
+	var warning string
 	for _, f := range metadataversion.Features() {
 		verb := "upgrade"
 		if from.Levels[f] < to.Levels[f] {
-			verb = "downgrade"
+			verb, warning = "downgrade", " # with features.scope=cluster, this also changes the cluster"
 		}
 		if from.Levels[f] != to.Levels[f] {
 			commands = append(commands, shell.Command("kafka-features --bootstrap-server KCOORD %s --feature %s=%s", verb, f, from.Levels[f]))
 		}
 	}
-	return strings.Join(commands, " && ")
+	return strings.Join(commands, " && ") + warning
 }
 
 // logBegin logs a downgrade before it starts, with each reason why it had to be forced.

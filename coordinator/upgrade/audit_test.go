@@ -45,7 +45,8 @@ func TestChangesAreLogged(t *testing.T) {
 		{latest, older, &Rewrite{Checkpoint: "/data/checkpoint"}, "stop kcoord, then run: kcoord downgrade restore /data/checkpoint --yes"},
 		{older, latest, nil, "kcoord downgrade --to 4.3-IV0 --yes"},
 		{latest, feature, &Rewrite{}, "kafka-features --bootstrap-server KCOORD upgrade --feature transaction.version=2"},
-		{feature, latest, nil, "kafka-features --bootstrap-server KCOORD downgrade --feature transaction.version=1"},
+		{feature, latest, nil, "kafka-features --bootstrap-server KCOORD downgrade --feature transaction.version=1" +
+			" # with features.scope=cluster, this also changes the cluster"},
 	} {
 		var out bytes.Buffer
 		v := &Versions{o: Options{Log: zerolog.New(&out)}}

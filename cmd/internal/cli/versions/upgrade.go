@@ -61,6 +61,12 @@ func (u *UpgradeCommand) printUpgradePlan(plan *adminpb.UpgradeResponse) error {
 	for _, f := range plan.GetFeatures() {
 		text += fmt.Sprintf("  %s goes from %d to %d\n", f.GetFeature(), f.GetFrom(), f.GetTo())
 	}
-	return u.PrintNote(text + "Stored records do not change. Older releases of Kafka may not read new ones.\n" +
-		"To undo the upgrade, run " + shell.Command("kcoord downgrade --to %s", plan.GetFrom()))
+	return u.PrintNote(text + "Stored records do not change. Older releases of Kafka may not read new ones.\n" + undoOf(plan))
+}
+
+func undoOf(plan *adminpb.UpgradeResponse) string {
+	if plan.GetFrom() == plan.GetTo() {
+		return "Only kafka-features can lower these features again. With features.scope=cluster,\nit also lowers them in the cluster."
+	}
+	return "To undo the upgrade, run " + shell.Command("kcoord downgrade --to %s", plan.GetFrom())
 }
