@@ -26,14 +26,15 @@ var errNotAtBroker = errors.New("the broker does not have this group")
 // check returns the obstacle to a take, before any request waits. Transactions that began before the offset older count as
 // obstacles. Newer ones probably end in a moment.
 func (t *taking) check(ctx context.Context, id string, older storage.Offset) (movereport.Report, error) {
-	rep, records := movereport.Report{Name: id}, t.source.groups.Group(id)
+	rep := movereport.Report{Name: id}
 	askers, err := t.askers(ctx, id)
-	if err != nil || records == nil {
-		return rep, cmp.Or(err, errNotAtBroker)
-	}
-	described, err := t.describe(ctx, id)
 	if err != nil {
 		return rep, err
+	}
+	described, err := t.describe(ctx, id)
+	records := t.source.records(id, described)
+	if err != nil || records == nil {
+		return rep, cmp.Or(err, errNotAtBroker)
 	}
 	taken, obstacle := t.checkRecords(records, described, askers)
 	if taken.DescribeGroupsResponseGroup == nil {

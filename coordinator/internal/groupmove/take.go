@@ -192,7 +192,7 @@ func (m *Mover) store(ctx context.Context, id string, s *source) error {
 		if err := s.catchUp(ctx); err != nil {
 			return err
 		}
-		if records = s.groups.Group(id); records == nil {
+		if records = s.records(id, described); records == nil {
 			return errNotAtBroker
 		}
 		if records.Pending() == 0 {

@@ -89,6 +89,20 @@ func TestTakeChecksTopicRights(t *testing.T) {
 	}
 }
 
+// The broker lists such a group, although its log has no record of it.
+func TestTakeOfAGroupWithoutRecords(t *testing.T) {
+	inWorld(t, "its offsets were deleted", func(w *world) {
+		w.must(outsider("g").commit(w.broker, 1))
+		do[any](w.broker, group.DeleteOffsets{OffsetDeleteRequest: &kmsg.OffsetDeleteRequest{
+			Group: "g", Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: "t", Partitions: make([]kmsg.OffsetDeleteRequestTopicPartition, 1)}},
+		}})
+		w.expect(take, "moved")
+		if w.owner("g", "") != w.kcoord {
+			w.t.Error("the broker still owns the group")
+		}
+	})
+}
+
 func TestLateLeaveGroup(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		inWorld(t, fmt.Sprint("restarts=", restarts), func(w *world) {
