@@ -18,10 +18,14 @@ type Delay struct {
 	IsSilent bool // the connection stays open, so the request is only slow
 
 	isSpent atomic.Bool
+	key     atomic.Int32
 }
 
 // Cancel keeps the Delay from hitting a later request. It reports whether the Delay has already hit one.
 func (d *Delay) Cancel() (hasHit bool) { return d.isSpent.Swap(true) }
+
+// Key returns the API key of the request that the Delay has hit.
+func (d *Delay) Key() int16 { return int16(d.key.Load()) }
 
 func (d *Delay) matches(request []byte) bool {
 	if !slices.Contains(d.Keys, apiKey(request)) {
@@ -46,6 +50,7 @@ func (p *Proxy) delay(c *connection, request []byte) {
 	p.mu.Unlock()
 	for _, d := range delays {
 		if d.matches(request) && !d.isSpent.Swap(true) {
+			d.key.Store(int32(apiKey(request)))
 			if !d.IsSilent {
 				c.client.Close()
 			}

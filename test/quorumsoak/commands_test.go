@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kcoord/kcoord/test/livegroup"
 	"github.com/kcoord/kcoord/test/rig"
@@ -55,6 +56,9 @@ func (o *operations) move(target string) {
 
 // moveGroup returns when a group has a new owner, or no longer exists. A success must be true.
 func (o *operations) moveGroup(group string, to owner) {
+	if group != workerGroup && o.group(group).isRunning() {
+		defer o.group(group).Feed(150 * time.Millisecond)()
+	}
 	rig.Retry(o.t, "groups "+to.verb()+" "+group, func() error {
 		if group == workerGroup && to == kcoord && !o.awaitOwners().hasIDs(kcoord) {
 			o.moveIDs(kcoord)

@@ -1,8 +1,8 @@
 // Package quorumsoak tests a quorum of three real kcoord processes under load and faults, in front of Apache Kafka. It
 // needs Java 17 and Maven.
 //
-//	go test -tags kafka ./test/quorumsoak                      TestProcessFaults
-//	go test -tags kafka,full -timeout 30m ./test/quorumsoak    also TestAllFaults
+//	go test -tags kafka ./test/quorumsoak                      TestProcessFaults, TestOperations
+//	go test -tags kafka,full -timeout 60m ./test/quorumsoak    also TestAllFaults, TestRandomOperations
 //
 // TestProcessFaults kills, stops and pauses nodes on loopback, and deletes their data. TestAllFaults first replaces every
 // node. Then it adds faults of disks and of the network, for ten minutes. It needs root on Linux, loop devices, and the
@@ -24,7 +24,7 @@
 // During every third fault, the soak forces a downgrade or upgrades again. After the faults it saves a backup, deletes
 // all data folders, and grows a new quorum from the backup. The load then continues, and the checks cover the whole run.
 //
-// # What counts as a failure
+// # Failures under faults
 //
 //   - A read misses an acknowledged offset, returns an older offset than an earlier read, or sees a part of a commit.
 //   - Porcupine finds that the commits and reads of a group are not linearizable. A timeout is only logged.
@@ -35,4 +35,24 @@
 //   - A franz-go client reports an error while the nodes are replaced.
 //
 // The fault "rollback" tests the checks: it puts old copies of all data folders back, so the soak must fail.
+//
+// # Operations
+//
+// TestOperations and TestRandomOperations put the quorum in front of three brokers. Java and franz-go consumers of both
+// protocols and the exactly-once workers run, while an operator follows a schedule. Its commands move names, reset, delete
+// and restore offsets, recreate topics, and change the version. Its events interrupt them: killed and paused nodes and
+// brokers, delayed requests, backups, restores, and the loss of kcoord. The run ends with "Move out".
+//
+//	go test -tags kafka,full -timeout 3h ./test/quorumsoak -run RandomOperations -seeds 4 -operations 250
+//
+// After each step, these are failures:
+//
+//   - A consumer skips a record, or the offsets at kcoord or in the mirror would make it skip one.
+//   - A record is repeated, except after a restore or the loss of kcoord. Even then, the mirror's offsets must count.
+//   - A partition has two consumers, a name is listed twice, or the brokers serve a name of kcoord.
+//   - A member is fenced, except after a restore or a loss. A Java member exits.
+//   - A worker gets an error, except from a downgrade, a move with --now, a restore or a loss.
+//   - A move, a bypass, the mirror or a transaction stays pending.
+//
+// A failure prints its seed and its steps. TestOperations replays them with -schedule FILE.
 package quorumsoak

@@ -126,7 +126,7 @@ func (o *operations) delay(target string, isOwn bool) (strike func()) {
 	return func() {
 		time.Sleep(time.Second)
 		if d.Cancel() {
-			o.logf("  a request is delayed by %s", d.Duration.Round(time.Millisecond))
+			o.logf("  %s is delayed by %s", kmsg.NameForKey(d.Key()), d.Duration.Round(time.Millisecond))
 			o.lateUntil = time.Now().Add(d.Duration + time.Second)
 		}
 	}

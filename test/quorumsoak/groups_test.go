@@ -67,7 +67,7 @@ func (g *plainGroup) protocol() rig.Protocol {
 func (g *plainGroup) join() {
 	g.joined = g.protocol()
 	g.Join(g.joined, g.libraries...)
-	g.stopFeed = g.Feed(500 * time.Millisecond)
+	g.stopFeed = g.Feed(2 * time.Second) // moves and checks add more records
 }
 
 // start returns when the members run, and have committed in all partitions.

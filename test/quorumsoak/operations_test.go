@@ -71,7 +71,7 @@ func startOperations(t *testing.T, seed uint64) *operations {
 	byName.SetMaxKeyVersion(int16(kmsg.OffsetFetch), 9)
 	o.front, o.direct = o.voters.Franz(t, kgo.MaxVersions(byName)), brokers[0].Direct.Franz(t, kgo.MaxVersions(byName))
 	o.startGroups()
-	o.workers.start(250 * time.Millisecond)
+	o.workers.start(400 * time.Millisecond)
 	o.workers.forbid(fatalError)
 	o.settle(step{})
 	return o
@@ -98,14 +98,14 @@ func (o *operations) release() {
 }
 
 // tryOnce runs a command on a random node. The step's event interrupts the first command that comes here.
-func (o *operations) tryOnce(args ...string) (string, error) {
+func (o *operations) tryOnce(args ...string) (out string, err error) {
 	through := o.nodes[o.random.IntN(len(o.nodes))]
-	run := func() (string, error) { return o.interrupt(through, args, o.release) }
 	if o.strike == nil {
 		o.logf("  kcoord %s", strings.Join(args, " "))
-		run = func() (string, error) { return through.Admin(args...) }
+		out, err = through.Admin(args...)
+	} else {
+		out, err = o.interrupt(through, args, o.release)
 	}
-	out, err := run()
 	if err != nil {
 		o.logf("  %v", err)
 		time.Sleep(250 * time.Millisecond) // callers repeat the command
