@@ -155,7 +155,8 @@ func (m *Machine) Loaded(now time.Time, id string, out *output) {
 
 // idle reports whether the group may be evicted.
 func (e *entry) idle() bool {
-	return !e.quarantined && !e.hasPending && e.own.Move() == nil && (e.members == nil || e.members.Idle())
+	move := e.own.Move() // a restore logs one for every group, so that phase must not keep them all in memory
+	return !e.quarantined && !e.hasPending && (move == nil || move.Phase == ownership.Restored) && (e.members == nil || e.members.Idle())
 }
 
 // used tells the directory that a group was used, and whether it is idle now.

@@ -142,7 +142,8 @@ func (m *Machine) resize(e *entry) {
 
 // idle reports whether the id may be evicted.
 func (e *entry) idle() bool {
-	return !e.quarantined && e.own.Move() == nil && !(e.Stored && e.status.Open())
+	move := e.own.Move() // a restore logs one for every id, so that phase must not keep them all in memory
+	return !e.quarantined && (move == nil || move.Phase == ownership.Restored) && !(e.Stored && e.status.Open())
 }
 
 // noteUse tells the directory that an entry was used, and whether it is idle now.

@@ -194,13 +194,15 @@ func (w *Owners) drive(name ownership.Name, first *ownership.Move, progress Prog
 	}
 	log := w.o.Log.With().Stringer("kind", name.Kind).Str("id", name.ID).Stringer("to", m.To).Logger()
 	if m.Phase == ownership.Restored {
-		w.driver.hasRestored.Store(true)
 		log = zerolog.Nop() // most names stay as they are, and their Mover logs the others
 	}
 	if m.IsResumed {
 		log.Info().Str("phase", string(m.Phase)).Msg("resuming an unfinished move")
 	}
 	for err == nil {
+		if m.Phase == ownership.Restored { // also after a quarantine
+			w.driver.hasRestored.Store(true)
+		}
 		progress(m, nil)
 		if m.Phase == ownership.Done {
 			if m.Serves == m.To {

@@ -214,6 +214,20 @@ func TestManyNames(t *testing.T) {
 			w.expectOffsets(id(i), offsets{0: 100})
 		}
 	})
+	inWorld(t, "those that wait do not stay in memory", func(w *world) {
+		for i := range groups {
+			w.backUp(id(i), offsets{0: 1000}, offsets{0: 1000})
+		}
+		w.restore(func(b *broker) { b.offsets[id(0)], b.isDown = offsets{0: 100}, true })
+		<-time.After(20 * time.Second)
+		if resident := w.Stats().Resident; resident > groups {
+			w.t.Errorf("%d groups and offsets are in memory", resident)
+		}
+		w.expectHeld(id(0))
+		w.change(func(b *broker) { b.isDown = false })
+		w.expectOffsets(id(0), offsets{0: 100})
+		w.expectEnd()
+	})
 	inWorld(t, "those that wait do not block the others", func(w *world) {
 		for i := range 200 {
 			w.backUp(id(i), offsets{0: 1000}, offsets{0: 1000})

@@ -107,6 +107,7 @@ func TestQuarantine(t *testing.T) {
 		repair()
 		w.expectOffsets("g", offsets{0: 100})
 		w.expectEnd()
+		w.expectLog(end)
 		deleted := do[group.GroupDeleted](w, group.Delete{Group: "g"})
 		if deleted.ErrorCode != 0 {
 			w.t.Errorf("a deletion gets the code %d", deleted.ErrorCode)

@@ -87,7 +87,7 @@ func inWorld(t *testing.T, name string, test func(w *world)) {
 func (w *world) start() {
 	catalog := group.NewCatalog(1, []group.Topic{{Name: "t", ID: [16]byte{1}, Partitions: 2}})
 	o := coordinator.Options{
-		Backend: w.disk, Shards: 2, TxnShards: 2, Log: zerolog.New(w), ProducerIDs: w, Catalog: func() *group.Catalog { return catalog },
+		Backend: w.disk, Shards: 2, TxnShards: 2, IdleMemory: 16 << 10, Log: zerolog.New(w), ProducerIDs: w, Catalog: func() *group.Catalog { return catalog },
 		Txn: txn.Config{MaxTimeout: time.Hour, AbortInterval: time.Second, Expiration: 24 * time.Hour, RemoveInterval: time.Hour, TransactionVersion: 2},
 		Group: group.Config{
 			MaxSessionTimeout: time.Hour, MaxSize: 10, MetadataMaxChars: 100, Retention: 24 * time.Hour, RetentionCheckInterval: time.Hour,
