@@ -50,12 +50,15 @@ func StartAt(t testing.TB, at, to string) *Proxy {
 	}
 	p := &Proxy{t: t, l: l, to: to}
 	p.done.Go(p.accept)
-	t.Cleanup(func() {
-		l.Close()
-		p.Block()
-		p.done.Wait()
-	})
+	t.Cleanup(p.Close)
 	return p
+}
+
+// Close ends the proxy and its connections. Its address then refuses connections.
+func (p *Proxy) Close() {
+	p.l.Close()
+	p.Block()
+	p.done.Wait()
 }
 
 // Addr returns the address that the proxy listens on.

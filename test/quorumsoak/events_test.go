@@ -63,10 +63,13 @@ func atBroker(f func(*operations, *rig.Broker)) func(*operations, string) func()
 	}
 }
 
+// crashBroker also closes the broker's proxy, because clients look for another coordinator only if they cannot connect.
 func (o *operations) crashBroker(b *rig.Broker) {
 	o.logf("  kill %s", b)
 	b.Kill()
+	o.proxies[b].Close()
 	b.Start()
+	o.startProxy(b)
 }
 
 // pauseBroker often lasts longer than the broker's session, so that the broker wakes up as a deposed leader.

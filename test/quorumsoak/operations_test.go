@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/test/lateproxy"
 	"github.com/kcoord/kcoord/test/rig"
 )
@@ -25,8 +26,8 @@ func TestOperations(t *testing.T) { runOperations(t, *seed, readSchedule(t, *sch
 // operations is a soak in which an operator works on running applications.
 type operations struct {
 	*soak
-	proxies       []*lateproxy.Proxy // between the nodes and each broker
-	front, direct *kgo.Client        // through kcoord, and past it
+	proxies       map[*rig.Broker]*lateproxy.Proxy // between the nodes and each broker
+	front, direct *kgo.Client                      // through kcoord, and past it
 	groups        []*plainGroup
 
 	strike    func()    // the event of the current step, until it has happened
@@ -52,18 +53,20 @@ func runOperations(t *testing.T, seed uint64, steps schedule) {
 }
 
 func startOperations(t *testing.T, seed uint64) *operations {
-	quickGroups := rig.Settings{"group.initial.rebalance.delay.ms": "0"}.WithHeartbeats(500 * time.Millisecond)
-	brokers := rig.NewBrokers(t, 3, quickGroups)
-	o := &operations{}
+	const heartbeat = 500 * time.Millisecond
+	brokers := rig.NewBrokers(t, 3, rig.Settings{
+		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3",
+		"default.replication.factor": "3", "min.insync.replicas": "2", "broker.session.timeout.ms": "4000", "broker.heartbeat.interval.ms": "500",
+	}.WithHeartbeats(heartbeat))
 	for _, b := range brokers {
-		o.proxies = append(o.proxies, lateproxy.Start(t, b.Client.Address))
-		b.Client.Advertised = o.proxies[b.ID-1].Addr()
-		b.Settings["offsets.topic.num.partitions"], b.Settings["transaction.state.log.num.partitions"] = "3", "3"
-		b.Settings["default.replication.factor"], b.Settings["min.insync.replicas"] = "3", "2"
-		b.Settings["broker.session.timeout.ms"], b.Settings["broker.heartbeat.interval.ms"] = "4000", "500"
+		b.Client.Advertised = freeport.Address()
+	}
+	settings := rig.Settings{"group.initial.rebalance.delay.ms": "0"}.WithHeartbeats(heartbeat)
+	o := &operations{soak: newSoak(t, seed, brokers, voterCount, settings), proxies: map[*rig.Broker]*lateproxy.Proxy{}}
+	for _, b := range brokers {
+		o.startProxy(b)
 	}
 	brokers.Start()
-	o.soak = newSoak(t, seed, brokers, voterCount, quickGroups)
 	o.awaitService = o.awaitAnyLeader
 	o.form(func() []kgo.Opt { return o.voters.FranzOptions() })
 
@@ -75,6 +78,10 @@ func startOperations(t *testing.T, seed uint64) *operations {
 	o.workers.forbid(fatalError)
 	o.settle(step{})
 	return o
+}
+
+func (o *operations) startProxy(b *rig.Broker) {
+	o.proxies[b] = lateproxy.StartAt(o.t, b.Client.Advertised, b.Client.Address)
 }
 
 // run carries out a step, and checks the result.
