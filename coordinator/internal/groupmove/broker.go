@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -43,6 +44,23 @@ func (m *Mover) describe(ctx context.Context, id string) (kmsg.DescribeGroupsRes
 		return kmsg.DescribeGroupsResponseGroup{State: "Dead"}, err
 	}
 	return resp.Groups[0], check(resp.Groups[0].ErrorCode)
+}
+
+// checkNoOffsets fails if the broker serves offsets of a group that has no records.
+func (m *Mover) checkNoOffsets(ctx context.Context, id string) error {
+	req := &kmsg.OffsetFetchRequest{Group: id, Groups: []kmsg.OffsetFetchRequestGroup{{Group: id, MemberEpoch: -1}}}
+	resp, err := send[*kmsg.OffsetFetchResponse](ctx, m, id, req)
+	if err != nil {
+		return err
+	}
+	code, topics := resp.ErrorCode, len(resp.Topics)
+	if len(resp.Groups) > 0 {
+		code, topics = resp.Groups[0].ErrorCode, len(resp.Groups[0].Topics)
+	}
+	if topics > 0 { // its first commit may just have arrived
+		return notYet{errors.New("its partition of " + txn.OffsetsTopic + " lacks its offsets: try again, or copy them with kcoord offsets import")}
+	}
+	return check(code)
 }
 
 // errNoConsumerGroups means that the broker does not serve the protocol of KIP-848.

@@ -32,9 +32,12 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (mo
 		return rep, err
 	}
 	described, err := t.describe(ctx, id)
-	records := t.source.records(id, described)
-	if err != nil || records == nil {
-		return rep, cmp.Or(err, errNotAtBroker)
+	if err != nil {
+		return rep, err
+	}
+	records, err := t.records(ctx, t.source, id, described)
+	if err != nil {
+		return rep, err
 	}
 	taken, obstacle := t.checkRecords(records, described, askers)
 	if taken.DescribeGroupsResponseGroup == nil {
@@ -53,6 +56,23 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (mo
 		}
 	}
 	return rep, obstacle
+}
+
+// records returns the broker's records of a group. described is the broker's response to DescribeGroups.
+//
+// A new classic group has no records yet. Neither has one that never had members, once its offsets are deleted. Both
+// count as empty, but only if the broker serves no offsets for them.
+func (m *Mover) records(ctx context.Context, s *source, id string, described kmsg.DescribeGroupsResponseGroup) (*state.Group, error) {
+	if logged := s.groups.Group(id); logged != nil {
+		return logged, nil
+	}
+	if described.State == "Dead" {
+		return nil, errNotAtBroker
+	}
+	if err := m.checkNoOffsets(ctx, id); err != nil {
+		return nil, err
+	}
+	return state.NewGroups().Apply(0, &state.Record{Kind: state.KindGroup, Group: id, Classic: &state.Classic{ProtocolType: described.ProtocolType}}), nil
 }
 
 // checkRecords returns the group as kcoord would store it, and the obstacle to that. described is the broker's response to

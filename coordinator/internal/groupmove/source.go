@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/internal/topiclog"
@@ -63,15 +61,6 @@ func (s *source) apply(b *recordbatch.Scanned) error {
 		}
 	}
 	return nil
-}
-
-// records returns the records of a group, or nil if the broker lacks it. described is the broker's response to DescribeGroups.
-// A classic group has no records before its first generation, or if it never had members and has lost its offsets.
-func (s *source) records(id string, described kmsg.DescribeGroupsResponseGroup) *state.Group {
-	if logged := s.groups.Group(id); logged != nil || described.State == "Dead" {
-		return logged
-	}
-	return state.NewGroups().Apply(0, &state.Record{Kind: state.KindGroup, Group: id, Classic: &state.Classic{ProtocolType: described.ProtocolType}})
 }
 
 // producers returns the producers whose transactions have written a group's latest offsets.

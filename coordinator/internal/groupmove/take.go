@@ -192,8 +192,8 @@ func (m *Mover) store(ctx context.Context, id string, s *source) error {
 		if err := s.catchUp(ctx); err != nil {
 			return err
 		}
-		if records = s.records(id, described); records == nil {
-			return errNotAtBroker
+		if records, err = m.records(ctx, s, id, described); err != nil {
+			return err
 		}
 		if records.Pending() == 0 {
 			break

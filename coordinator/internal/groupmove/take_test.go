@@ -101,6 +101,13 @@ func TestTakeOfAGroupWithoutRecords(t *testing.T) {
 			w.t.Error("the broker still owns the group")
 		}
 	})
+	inWorld(t, "its offsets are in another partition", func(w *world) {
+		w.must(outsider("g").commit(w.broker, 1))
+		w.mu.Lock()
+		w.batches = nil
+		w.mu.Unlock()
+		w.expect(take, "refused: its partition of __consumer_offsets lacks its offsets")
+	})
 }
 
 func TestLateLeaveGroup(t *testing.T) {
