@@ -205,6 +205,16 @@ func TestAHiddenTopicBlocksATakeUntilItsRightIsGranted(t *testing.T) {
 	}
 }
 
+func TestAHiddenTopicDoesNotExpireWhileItIsWritten(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		for range 2 {
+			s.writeTo(hiddenTopics[0])
+			time.Sleep(50 * time.Minute) // ids expire after an hour
+		}
+		s.expectMove((*Node).TakeTxns, MoveRefused, "grant kcoord's account Describe")
+	})
+}
+
 func TestADrainedTransactionWritesToAHiddenTopic(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
 		s.broker.state = "Ongoing"

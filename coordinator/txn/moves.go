@@ -146,8 +146,8 @@ func (t *moveTimes) notePassed(now time.Time, p Producer) {
 // maxHidden limits the record of a producer that writes to many hidden topics.
 const maxHidden = 100
 
-// noteHidden stores the hidden topics that h lacks, because the producer may be idle from a restart until its take. h may
-// be nil.
+// noteHidden adds hidden topics to h, which may be nil. They are durable, because the producer may send nothing between a
+// restart of kcoord and the take. Further writes keep them from expiring.
 func (m *Machine) noteHidden(e *entry, h *handover, topics []HiddenTopic, out *output) {
 	if len(topics) == 0 {
 		return
@@ -159,7 +159,7 @@ func (m *Machine) noteHidden(e *entry, h *handover, topics []HiddenTopic, out *o
 			h.Hidden = append(h.Hidden, t)
 		}
 	}
-	if len(h.Hidden) > known {
+	if len(h.Hidden) > known || m.now.Sub(h.At) > m.cfg.Expiration/100 {
 		h.At = m.now
 		writeHandover(e, h, out)
 	}

@@ -127,7 +127,11 @@ func (c *ProduceChecker) check(client Client, version int16, p *Produce) error {
 	topics := c.findTopics(client.Context, version, p)
 	// The broker's transactions do not depend on the topics that kcoord's account can see.
 	if hasProducer && (topics.Err != nil || p.HasRefused()) && client.Owners != nil && client.Owners.IsTxnAtBroker(*req.TransactionID) {
-		codes, err := c.pass(client, version, req, producer, hiddenTopics(topics))
+		hidden, err := hiddenTopics(topics, client.Rights)
+		if err != nil {
+			return err
+		}
+		codes, err := c.pass(client, version, req, producer, hidden)
 		if err == nil {
 			c.refuseWith(client, version, p, producer, codes)
 		}
@@ -147,13 +151,24 @@ func (c *ProduceChecker) check(client Client, version int16, p *Produce) error {
 	return c.askTransaction(client, version, p)
 }
 
-// hiddenTopics returns the topics that a denied look-up has not found.
-func hiddenTopics(l *upstream.Lookup) (hidden []txn.HiddenTopic) {
+// hiddenTopics returns the topics that a denied look-up has not found. It leaves out the names that the client may not
+// write to, because a refused request must not block a take. rights may be nil.
+func hiddenTopics(l *upstream.Lookup, rights access.Authorizer) (hidden []txn.HiddenTopic, err error) {
 	if !errors.Is(l.Err, kerr.TopicAuthorizationFailed) {
-		return nil
+		return nil, nil
 	}
+	var names []string
 	for name, t := range l.ByName {
 		if t == nil {
+			names = append(names, name)
+		}
+	}
+	var denied map[string]bool
+	if rights != nil && len(names) > 0 {
+		denied, err = rights.Denied(access.TopicWrite, names)
+	}
+	for _, name := range names {
+		if !denied[name] {
 			hidden = append(hidden, txn.HiddenTopic{Name: name})
 		}
 	}
@@ -162,7 +177,7 @@ func hiddenTopics(l *upstream.Lookup) (hidden []txn.HiddenTopic) {
 			hidden = append(hidden, txn.HiddenTopic{ID: id})
 		}
 	}
-	return hidden
+	return hidden, err
 }
 
 // askTransaction adds or verifies the remaining partitions, and takes out those that the transaction refuses.
