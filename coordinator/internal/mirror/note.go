@@ -44,7 +44,7 @@ type note struct {
 	sent   []write  // whose result is unknown, the latest last
 	atTake []Offset // the broker's offsets at the take, while late requests are expected
 
-	// A restore needs to know that the operator has not chosen a side yet. The mirror itself finds a bypass anew.
+	// These fields tell a restore that the operator has not chosen a side yet. Each round detects a bypass again.
 	isBypassed bool
 	atBypass   []Offset // the broker's offsets in the latest round that found the bypass
 

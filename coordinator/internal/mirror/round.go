@@ -55,6 +55,7 @@ type round struct {
 
 	isDone     bool // the group needs no further round
 	hasWritten bool
+	keepsCopy  bool // the mirror is off, so the round has only compared
 	err        error
 }
 
@@ -104,7 +105,7 @@ func (r *round) finish(ctx context.Context) {
 	// The group was deleted. After a bypass, the name belongs to the client at the broker.
 	now := time.Now()
 	r.note.deleted = cmp.Or(r.note.deleted, now.UnixMilli())
-	if r.broker != nil && !r.hasFailed() || now.Sub(time.UnixMilli(r.note.deleted))-brokerExpiryCheck > r.m.store.Retention() {
+	if r.broker != nil && !r.hasFailed() && !r.keepsCopy || now.Sub(time.UnixMilli(r.note.deleted))-brokerExpiryCheck > r.m.store.Retention() {
 		r.note = note{sent: r.note.sent, unanswered: r.note.unanswered}
 		r.note.forgetOldWrites(now)
 		isBypassed := errors.Is(r.err, ErrBypassed)
@@ -182,6 +183,7 @@ func (r *round) mirror(ctx context.Context) error {
 	case r.purpose == flush:
 		return r.flush(ctx, now)
 	case !r.m.isOn():
+		r.keepsCopy = true
 		return r.save()
 	}
 	err := r.write(ctx, now)

@@ -254,6 +254,17 @@ func TestNoteHasTheBypass(t *testing.T) {
 			expect(w, false)
 		})
 	}
+	run(t, "a deletion after its end, with the mirror off", func(w *world) {
+		w.mirrored(10)
+		w.put(w.copy, "g", 500)
+		w.commit("g", 20)
+		w.pass(later)
+		w.Configure(Config{Interval: time.Second, Rate: 250})
+		w.put(w.copy, "g", 10)
+		w.delete("g")
+		w.expectError(w.Await(w.t.Context(), "g"), "")
+		w.expectNotes(1) // keeps the name with kcoord
+	})
 	run(t, "until an imported group has passed its source", func(w *world) {
 		w.do(func() { w.isOld["g"] = true })
 		w.put(w.copy, "g", 500)
