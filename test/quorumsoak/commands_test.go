@@ -227,13 +227,13 @@ func (o *operations) recreateAndMove(job string) {
 // operator discards it.
 func (o *operations) version(string) {
 	args := o.nextVersion()
-	o.backup = ""
 	if o.isDowngraded {
 		o.switchProtocols()
+		o.workers.forbid(noError) // the plan names the producers of transaction version 2
+		defer o.workers.forbid(fatalError)
 	}
-	o.workers.forbid(noError) // the plan of a downgrade names the producers of transaction version 2
-	defer o.workers.forbid(fatalError)
 	o.admin(args...)
+	o.backup = ""
 	o.restartWorkers()
 	o.switchProtocols()
 }

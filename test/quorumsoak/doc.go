@@ -41,18 +41,20 @@
 // TestOperations and TestRandomOperations put the quorum in front of three brokers. Java and franz-go consumers of both
 // protocols and the exactly-once workers run, while an operator follows a schedule. Its commands move names, reset, delete
 // and restore offsets, recreate topics, and change the version. Its events interrupt them: killed and paused nodes and
-// brokers, delayed requests, backups, restores, and the loss of kcoord. The run ends with "Move out".
+// brokers, delayed requests, backups, restores, and the loss of kcoord. At last, all names go back.
 //
-//	go test -tags kafka,full -timeout 3h ./test/quorumsoak -run RandomOperations -seeds 4 -operations 250
+//	go test -tags kafka,full -timeout 3h ./test/quorumsoak -run RandomOperations -seeds 4 -operations 270
 //
-// After each step, these are failures:
+// The workers' output is checked at the end, and everything else after each step. These are failures:
 //
 //   - A consumer skips a record, or the offsets at kcoord or in the mirror would make it skip one.
 //   - A record is repeated, except after a restore or the loss of kcoord. Even then, the mirror's offsets must count.
-//   - A partition has two consumers, a name is listed twice, or the brokers serve a name of kcoord.
+//   - A partition has two consumers, or the brokers keep serving a name of kcoord.
 //   - A member is fenced, except after a restore or a loss. A Java member exits.
-//   - A worker gets an error, except from a downgrade, a move with --now, a restore or a loss.
+//   - A worker gets an error, except from a downgrade, a move with --now, a restore or a loss. franz-go hides the abortable
+//     errors of TxnOffsetCommit and EndTxn, so only test/ecosystem notices those.
 //   - A move, a bypass, the mirror or a transaction stays pending.
 //
-// A failure prints its seed and its steps. TestOperations replays them with -schedule FILE.
+// A delay that hits no request does not count as an operation. A failure prints its seed and its steps.
+// TestOperations replays them with -schedule FILE.
 package quorumsoak

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -128,9 +129,13 @@ func (o *operations) delay(target string, isOwn bool) (strike func()) {
 	}
 	return func() {
 		time.Sleep(time.Second)
-		if d.Cancel() {
-			o.logf("  %s is delayed by %s", kmsg.NameForKey(d.Key()), d.Duration.Round(time.Millisecond))
-			o.lateUntil = time.Now().Add(d.Duration + time.Second)
+		if hasHit := d.Cancel(); !hasHit {
+			o.misses++
+			return
+		}
+		o.logf("  %s is delayed by %s", kmsg.NameForKey(d.Key()), d.Duration.Round(time.Millisecond))
+		if until := time.Now().Add(d.Duration + time.Second); until.After(o.lateUntil) {
+			o.lateUntil = until
 		}
 	}
 }
@@ -153,12 +158,13 @@ func (o *operations) lose(replace func()) {
 	for _, g := range o.groups {
 		g.NoteLoss(o.offsetsAt(o.direct, g.ID, g.ID))
 	}
+	copied := o.offsetsAt(o.direct, workerGroup, o.workers.input.Name)
 	o.destroy()
 	o.workers.stopCopying()
 	o.awaitLateRequests() // the next kcoord cannot know of them
 	replace()
 	o.workers.pause()
-	rig.Check(o.t, o.workers.output.AllowRepeat())
+	rig.Check(o.t, o.workers.output.AllowRepeat(slices.Min(copied[:])))
 	o.workers.launch()
 	for _, command := range o.hangingCommands() {
 		o.admin(strings.Fields(command)[1:]...)

@@ -4,6 +4,7 @@ package quorumsoak
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -108,6 +109,20 @@ func (o *operations) checkOffsets(g *plainGroup) {
 	if duplicates := g.Journal().Duplicates; duplicates > 0 {
 		o.t.Fatalf("group %s has read %d records again", g.ID, duplicates)
 	}
+}
+
+// awaitMirror waits until the broker has at least the offsets that kcoord serves now.
+func (o *operations) awaitMirror(group, topic string) {
+	served := o.offsetsAt(o.front, group, topic)
+	rig.Retry(o.t, "the mirror of group "+group, func() error {
+		for partition, copied := range o.offsetsAt(o.direct, group, topic) {
+			if copied < served[partition] {
+				time.Sleep(100 * time.Millisecond)
+				return fmt.Errorf("partition %d is at %d of %d", partition, copied, served[partition])
+			}
+		}
+		return nil
+	})
 }
 
 // offsetsAt returns the committed offsets of a group, as a client sees them.

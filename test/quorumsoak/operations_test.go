@@ -32,6 +32,7 @@ type operations struct {
 
 	strike    func()    // the event of the current step, until it has happened
 	backup    string    // the file of the latest backup, or "" if it is outdated
+	misses    int       // delays that have hit no request
 	lateUntil time.Time // when all delayed requests have arrived
 }
 
@@ -49,7 +50,7 @@ func runOperations(t *testing.T, seed uint64, steps schedule) {
 		o.run(s)
 	}
 	o.moveOut()
-	o.logf("%d operations have passed", steps.operationCount())
+	o.logf("%d operations have passed", steps.operationCount()-o.misses)
 }
 
 func startOperations(t *testing.T, seed uint64) *operations {
@@ -162,12 +163,18 @@ func (o *operations) settle(s step) {
 	for _, g := range o.groups {
 		o.checkOffsets(g)
 	}
+	if s.command == "" { // after each step, this would hide the faults that need a lagging mirror
+		o.awaitMirror(workerGroup, o.workers.input.Name)
+		for _, g := range o.groups {
+			o.awaitMirror(g.ID, g.ID)
+		}
+	}
 	if o.t.Failed() {
 		o.t.FailNow()
 	}
 }
 
-// moveOut gives back all names as docs/adoption.md describes. The brokers must then have all offsets.
+// moveOut gives back all names, and stops kcoord. The brokers must then have all offsets.
 func (o *operations) moveOut() {
 	o.logf("move out")
 	o.awaitLateRequests()

@@ -67,7 +67,7 @@ func (o *operations) withAdmin(call func(*grpc.ClientConn) error) error {
 	return call(conn)
 }
 
-// listOwners returns kcoord's view. It fails if a name is listed twice, or is not at rest.
+// listOwners returns kcoord's view. It fails if a name is not at rest.
 func (o *operations) listOwners() (owners, error) {
 	var groups *adminpb.ListGroupsResponse
 	var txns *adminpb.ListTransactionsResponse
@@ -82,9 +82,7 @@ func (o *operations) listOwners() (owners, error) {
 	}
 	all := owners{}
 	add := func(name, listed string, isPending bool, line fmt.Stringer) {
-		if _, isTwice := all[name]; isTwice {
-			err = errors.Join(err, fmt.Errorf("%s has two owners", name))
-		} else if isPending {
+		if isPending {
 			err = errors.Join(err, fmt.Errorf("%s is not at rest: %s", name, line))
 		}
 		all[name] = owner(listed)

@@ -115,17 +115,17 @@ func (t Topic) ReadCommitted(ctx context.Context) ([][]string, error) {
 	return values, nil
 }
 
-// mayRepeat is the value of the records of AllowRepeat.
-const mayRepeat = "may-repeat"
+// repeatFrom is the format of the records of AllowRepeat.
+const repeatFrom = "repeat-from:%d"
 
-// AllowRepeat lets the next copy in each partition go back to an earlier record. The workers must have stopped.
-func (t Topic) AllowRepeat() error {
+// AllowRepeat lets the next copy in each partition go back as far as an offset of the input. The workers must have stopped.
+func (t Topic) AllowRepeat(from int64) error {
 	client, err := t.connect()
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	return t.appendToAll(client, mayRepeat)
+	return t.appendToAll(client, fmt.Sprintf(repeatFrom, from))
 }
 
 // Check verifies that the topic has one copy of each input record, in order, and that no transaction hangs. It takes
@@ -142,12 +142,12 @@ func checkCopies(partition int32, values []string, end int64) error {
 	var lowest, next int64 // the range of offsets that the next copy may have
 	var highest int64      // follows the highest offset that has a copy
 	for i, value := range values {
-		if value == mayRepeat {
-			lowest, next = 0, highest
-			continue
-		}
 		var p int32
 		var offset int64
+		if _, err := fmt.Sscanf(value, repeatFrom, &offset); err == nil {
+			lowest, next = min(lowest, offset), highest
+			continue
+		}
 		if _, err := fmt.Sscanf(value, "%d:%d:", &p, &offset); err != nil || p != partition || offset < lowest || offset > next {
 			return fmt.Errorf("partition %d of the output: expected the copy of offset %d, but found %q after %q", partition, next, value, values[max(0, i-3):i])
 		}
