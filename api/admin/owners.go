@@ -46,7 +46,7 @@ type atBrokerError struct {
 
 func (e atBrokerError) Error() string {
 	if e.isWaiting {
-		return fmt.Sprintf("the broker still owns transactional id %q, which waits to move to kcoord: until then, use Kafka's tools on it", e.id)
+		return fmt.Sprintf("the broker still owns transactional id %q, which waits to move to kcoord: use Kafka's tools on it until it has moved", e.id)
 	}
 	return AtBroker(e.id, e.isTxn)
 }

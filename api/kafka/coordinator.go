@@ -136,7 +136,7 @@ func (c *conn) lookUpHidden(source ownerSource, kind ownership.Kind, questions [
 	var foundAt []int
 	for _, i := range hidden {
 		switch q, f := questions[i], findings[questions[i].ID]; {
-		case f == ownership.Finding{} && answers[i].Owner == ownership.Kcoord: // unconfirmed, so it must not prolong the answer
+		case f == ownership.Finding{} && answers[i].Owner == ownership.Kcoord: // an unconfirmed absence must not renew the cached owner
 		case f.Err == nil, f.IsDenied() && !c.port.listener.Authorize && !c.port.listener.AuthorizeIfNeeded: // the operator ignores ACLs
 			if q.Recheck, q.Found = false, ownership.Kcoord; f.Has {
 				q.Found = ownership.Broker
@@ -155,7 +155,7 @@ func (c *conn) lookUpHidden(source ownerSource, kind ownership.Kind, questions [
 }
 
 // confirmAbsent returns the findings for names that the client's broker says it lacks. A deposed coordinator lacks
-// the latest names. So other brokers must confirm it, and only its answer after that counts.
+// the latest names. So other brokers first confirm the coordinator, and then it is asked again.
 func (c *conn) confirmAbsent(kind ownership.Kind, ids []string) (findings map[string]ownership.Finding) {
 	if len(ids) == 0 {
 		return nil

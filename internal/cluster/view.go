@@ -76,7 +76,7 @@ func (v view) progress() (sum int64) {
 	return sum
 }
 
-// deposes reports whether the witness of another view claims to lead a partition that has a later leader epoch. If the
+// deposes reports whether v has a later leader epoch for a partition that the other witness claims to lead. If the
 // account may not see the epochs, the live brokers decide: the controller fences a broker that it cannot reach.
 func (v view) deposes(other view) bool {
 	if len(v.topic.Partitions) == 0 || len(other.topic.Partitions) == 0 {

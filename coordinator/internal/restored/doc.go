@@ -14,7 +14,7 @@
 //
 //	the name is in quarantine                                      it stays held until it can be read
 //	a move had deleted the name, or had not stored it yet          the broker keeps it
-//	the mirror had found a bypass                                  the log counts, apart from later, lower offsets
+//	the mirror had found a bypass                                  the log counts, unless the broker's offsets were lowered since
 //	the group has members or pending offsets at the broker         the broker keeps it
 //	the broker has offsets that are newer than the log             kcoord continues from them
 //	the broker has the transactional id, and not from a take       the broker keeps it

@@ -23,9 +23,9 @@ const (
 
 var errNotDue = errors.New("the move was cancelled, or another producer has started")
 
-// MoveIfDue makes a move that waits. The old owner has accepted a request with the producer in the argument asked, and has
-// issued another one. MoveIfDue returns the producer for the response: that of the new owner, or the issued one if the
-// id stays. After an error the client must repeat its request.
+// MoveIfDue makes a move that waits. The old owner has just replaced the producer asked with the producer issued.
+// MoveIfDue returns the producer for the response: that of the new owner, or the issued one if the id stays. After an
+// error the client must repeat its request.
 func (m *Mover) MoveIfDue(id string, to ownership.Owner, asked, issued txn.Producer) (txn.Producer, error) {
 	if asked == state.NoProducer || time.Since(m.failed.of(id).at) >= retryAfter { // a start may be the only chance of a producer
 		isMoved, err := m.moveDue(id, to, asked, issued)

@@ -150,7 +150,7 @@ func (m *move) summary(results []*adminpb.MoveReport) string {
 		sentences = append(sentences, fmt.Sprintf("Cancelled %s.", table.Count(int64(cancelled), "waiting move")))
 	}
 	if waiting := len(withStatus(results, coordinator.MoveWaiting)); waiting > 0 {
-		sentences = append(sentences, fmt.Sprintf("Still waiting: %s. See kcoord txns list. If a producer has stopped, move only its id with --now.", m.count(waiting)))
+		sentences = append(sentences, fmt.Sprintf("Still waiting: %s. See kcoord txns list. If a producer has stopped, run the command for that id with --now.", m.count(waiting)))
 	}
 	return strings.Join(sentences, " ")
 }

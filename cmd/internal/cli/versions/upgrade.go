@@ -66,7 +66,7 @@ func (u *UpgradeCommand) printUpgradePlan(plan *adminpb.UpgradeResponse) error {
 
 func undoOf(plan *adminpb.UpgradeResponse) string {
 	if plan.GetFrom() == plan.GetTo() {
-		return "Only kafka-features can lower these features again. With features.scope=cluster,\nit also lowers them in the cluster."
+		return "To undo the upgrade, run kafka-features downgrade --feature NAME=LEVEL.\nWith features.scope=cluster, that also changes the cluster."
 	}
 	return "To undo the upgrade, run " + shell.Command("kcoord downgrade --to %s", plan.GetFrom())
 }
