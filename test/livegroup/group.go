@@ -21,10 +21,8 @@ import (
 // Partitions is the size of a group's topics. One, two or three members can share them evenly.
 const Partitions = 6
 
-const (
-	defaultReplicas = -1       // the broker's default.replication.factor
-	shownBytes      = 16 << 10 // of the journal, after a fault
-)
+// shownBytes is how much of the journal a fault shows.
+const shownBytes = 16 << 10
 
 // Group is a group whose members use several libraries. Changes to its fields apply to members that join later.
 type Group struct {
@@ -34,13 +32,14 @@ type Group struct {
 	IsStatic      bool
 	User          string // for SASL/PLAIN, and also the password; "": no authentication
 
-	t       *testing.T
-	broker  *rig.Broker
-	kcoord  *rig.Cluster
-	file    string // the journal
-	journal Journal
-	applied int // the bytes of the file that are in journal
-	topics  []string
+	t        *testing.T
+	broker   *rig.Broker
+	kcoord   *rig.Cluster
+	file     string // the journal
+	journal  Journal
+	applied  int // the bytes of the file that are in journal
+	topics   []string
+	replicas int16
 
 	members  map[string]func()       // lets a member leave, by its name
 	programs map[string]*rig.Process // of the members that are processes
@@ -48,14 +47,14 @@ type Group struct {
 
 // New returns a group without members. It has the test's name, and subscribes to a new topic of the same name.
 func New(t *testing.T, broker *rig.Broker, kcoord *rig.Cluster) *Group {
-	return Named(t, strings.ReplaceAll(t.Name(), "/", "-"), broker, kcoord)
+	return Named(t, strings.ReplaceAll(t.Name(), "/", "-"), 1, broker, kcoord)
 }
 
-// Named is like New, for a test with several groups.
-func Named(t *testing.T, id string, broker *rig.Broker, kcoord *rig.Cluster) *Group {
+// Named is like New, with an id and the number of replicas of the group's topics.
+func Named(t *testing.T, id string, replicas int16, broker *rig.Broker, kcoord *rig.Cluster) *Group {
 	g := &Group{
 		ID: id, Subscription: id, t: t, broker: broker, kcoord: kcoord, file: filepath.Join(t.TempDir(), "journal"), journal: newJournal(),
-		members: map[string]func(){}, programs: map[string]*rig.Process{},
+		replicas: replicas, members: map[string]func(){}, programs: map[string]*rig.Process{},
 	}
 	g.AddTopic(id)
 	rig.Check(t, os.WriteFile(g.file, nil, 0o600))
@@ -64,7 +63,7 @@ func Named(t *testing.T, id string, broker *rig.Broker, kcoord *rig.Cluster) *Gr
 
 // AddTopic creates a topic that the members must consume.
 func (g *Group) AddTopic(name string) {
-	g.broker.CreateTopic(name, Partitions, defaultReplicas)
+	g.broker.CreateTopic(name, Partitions, g.replicas)
 	g.topics = append(g.topics, name)
 }
 

@@ -33,7 +33,7 @@ func (g *Group) CheckCopy(copied Offsets) { g.note("copied", copied) }
 
 // RecreateTopic replaces the group's first topic with an empty one. The group must have no members.
 func (g *Group) RecreateTopic() {
-	g.broker.ReplaceTopic(g.topics[0], Partitions, defaultReplicas)
+	g.broker.ReplaceTopic(g.topics[0], Partitions, g.replicas)
 	g.NoteReset(Offsets{})
 }
 

@@ -234,6 +234,13 @@ func (o *operations) version(string) {
 	}
 	o.admin(args...)
 	o.backup = ""
+	o.workers.awaitTransactions() // in the version with which they have started
+	for _, n := range o.nodes {
+		rig.Await(o.t, n.String()+" to show the new levels", func() bool {
+			levels, err := n.Features()
+			return err == nil && o.isDowngraded == (levels["transaction.version"] < 2)
+		})
+	}
 	o.restartWorkers()
 	o.switchProtocols()
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/kcoord/kcoord/test/rig"
 )
 
-// Each group has a topic of the same name. Services have a Java and a franz-go member, which keep running. Jobs have a
-// franz-go member, which stops for changes of their offsets.
+// Each group has a topic of the same name on broker 1, which no event hits. Services have a Java and a franz-go member,
+// which keep running. Jobs have a franz-go member, which stops for changes of their offsets.
 var (
 	services = []string{"service-classic", "service-consumer"}
 	jobs     = []string{"job-classic", "job-consumer"}
@@ -35,7 +35,7 @@ type plainGroup struct {
 
 func (o *operations) startGroups() {
 	add := func(id string, p rig.Protocol, libraries ...string) {
-		g := &plainGroup{Group: livegroup.Named(o.t, id, o.brokers[0], o.voters), o: o, libraries: libraries, prefers: p}
+		g := &plainGroup{Group: livegroup.Named(o.t, id, rig.OnFirstBroker, o.brokers[0], o.voters), o: o, libraries: libraries, prefers: p}
 		g.IsCooperative = len(libraries) > 1
 		o.groups = append(o.groups, g)
 		g.join()

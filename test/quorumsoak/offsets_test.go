@@ -38,7 +38,7 @@ type offsetLoad struct {
 }
 
 func newOffsetLoad(s *soak) *offsetLoad {
-	s.createTopic(offsetsTopic, offsetsPartitions)
+	s.createTopic(offsetsTopic, offsetsPartitions, 1)
 	return &offsetLoad{s: s, histories: map[string][]operation{}}
 }
 

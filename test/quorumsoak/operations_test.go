@@ -57,7 +57,7 @@ func startOperations(t *testing.T, seed uint64) *operations {
 	const heartbeat = 500 * time.Millisecond
 	brokers := rig.NewBrokers(t, 3, rig.Settings{
 		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3",
-		"default.replication.factor": "3", "min.insync.replicas": "2", "broker.session.timeout.ms": "4000", "broker.heartbeat.interval.ms": "500",
+		"min.insync.replicas": "2", "broker.session.timeout.ms": "4000", "broker.heartbeat.interval.ms": "500",
 	}.WithHeartbeats(heartbeat))
 	for _, b := range brokers {
 		b.Client.Advertised = freeport.Address()
@@ -75,7 +75,8 @@ func startOperations(t *testing.T, seed uint64) *operations {
 	byName.SetMaxKeyVersion(int16(kmsg.OffsetFetch), 9)
 	o.front, o.direct = o.voters.Franz(t, kgo.MaxVersions(byName)), brokers[0].Direct.Franz(t, kgo.MaxVersions(byName))
 	o.startGroups()
-	o.workers.start(400 * time.Millisecond)
+	o.workers.maxOpen = 600 * time.Millisecond
+	o.workers.start(600 * time.Millisecond)
 	o.workers.forbid(fatalError)
 	o.settle(step{})
 	return o

@@ -37,6 +37,7 @@ type workers struct {
 	s             *soak
 	all           []*txnworker.Worker
 	input, output txnworker.Topic
+	maxOpen       time.Duration // each transaction stays open for a random part of this time
 
 	isForbidden atomic.Pointer[func(error) bool] // selects the errors of clients that fail the test
 
@@ -54,15 +55,15 @@ func fatalError(err error) bool { return !errors.Is(err, txnworker.ErrAborted) }
 
 func (w *workers) forbid(isForbidden func(error) bool) { w.isForbidden.Store(&isForbidden) }
 
-func (s *soak) createTopic(name string, partitions int32) txnworker.Topic {
+func (s *soak) createTopic(name string, partitions int32, replicas int) txnworker.Topic {
 	topic := txnworker.Topic{Broker: string(s.brokers[0].Direct), Name: name, Partitions: partitions}
-	rig.Retry(s.t, "the topic "+name, func() error { return topic.Create(s.t.Context(), int32(len(s.brokers))) })
+	rig.Retry(s.t, "the topic "+name, func() error { return topic.Create(s.t.Context(), int32(replicas)) })
 	return topic
 }
 
 // newWorkers returns workers that are not started. The options must lead their clients to the quorum.
 func newWorkers(s *soak, options ...kgo.Opt) *workers {
-	w := &workers{s: s, input: s.createTopic("input", copyPartitions), output: s.createTopic("output", copyPartitions)}
+	w := &workers{s: s, input: s.createTopic("input", copyPartitions, 1), output: s.createTopic("output", copyPartitions, len(s.brokers))}
 	w.forbid(noError)
 	for i := range workerCount {
 		id := fmt.Sprint(workerPrefix, i)
@@ -70,8 +71,11 @@ func newWorkers(s *soak, options ...kgo.Opt) *workers {
 		w.all = append(w.all, &txnworker.Worker{
 			ID: id, Group: workerGroup, Input: w.input.Name, Output: w.output.Name,
 			// With an instance id, a new client replaces the old member without a session timeout.
-			Options:     append(slices.Clip(options), kgo.InstanceID(id)),
-			WantsCommit: func() bool { return random.IntN(10) > 0 },
+			Options: append(slices.Clip(options), kgo.InstanceID(id)),
+			WantsCommit: func() bool {
+				time.Sleep(time.Duration(random.Float64() * float64(w.maxOpen)))
+				return random.IntN(10) > 0
+			},
 			OnError: func(err error) {
 				s.logf("  %s: %v", id, err)
 				if isForbidden := *w.isForbidden.Load(); isForbidden(err) && s.t.Context().Err() == nil {

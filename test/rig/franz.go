@@ -59,6 +59,9 @@ func dialRetriably(ctx context.Context, network, address string) (net.Conn, erro
 	return conn, err
 }
 
+// OnFirstBroker is a number of replicas. It puts the only replica of each partition on broker 1.
+const OnFirstBroker = 0
+
 // CreateTopic creates a topic for the rest of the test. It waits until all brokers know it and its leaders answer.
 func (b *Broker) CreateTopic(topic string, partitions int32, replicas int16) {
 	b.t.Helper()
@@ -75,10 +78,23 @@ func (b *Broker) ReplaceTopic(topic string, partitions int32, replicas int16) {
 
 func (b *Broker) createTopic(topic string, partitions int32, replicas int16) {
 	b.t.Helper()
-	admin := kadm.NewClient(b.Direct.Franz(b.t))
-	defer admin.Close()
+	created := kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: partitions, ReplicationFactor: replicas}
+	if replicas == OnFirstBroker {
+		created.NumPartitions, created.ReplicationFactor = -1, -1
+		for p := range partitions {
+			created.ReplicaAssignment = append(created.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{1}})
+		}
+	}
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = append(req.Topics, created)
+	client := b.Direct.Franz(b.t)
+	defer client.Close()
+	admin := kadm.NewClient(client)
 	Retry(b.t, "the new topic "+topic, func() error {
-		_, err := admin.CreateTopic(b.t.Context(), partitions, replicas, nil, topic)
+		resp, err := req.RequestWith(b.t.Context(), client)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+		}
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return err
 		}
