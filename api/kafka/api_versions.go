@@ -151,7 +151,7 @@ func (c *conn) announcement() *announcement {
 	if a := c.port.announced.Load(); a != nil && a.brokerResponse == broker && a.finalizedEpoch == epoch {
 		return a
 	}
-	a := newAnnouncement(c.srv.apis, broker, c.srv.servedTransactionVersion(finalized))
+	a := newAnnouncement(c.srv.apis, broker)
 	a.finalizedEpoch = epoch
 	if c.srv.meansCluster() {
 		a.addClusterFeatures(c.srv.transactionVersion(finalized))
@@ -198,7 +198,10 @@ func (c *conn) apiVersionsWithInstance(k *call.Call, resp group.Response, err er
 
 // newAnnouncement combines the APIs that kcoord serves with those of the broker. brokerResponse is nil until the broker
 // has answered.
-func newAnnouncement(apis []call.API, brokerResponse *kmsg.ApiVersionsResponse, transactionVersion int16) *announcement {
+//
+// As in Kafka, the versions do not depend on the finalized features. A client takes the features from one connection and
+// the versions from each. With transaction version 2 and Produce 11, its records would not be part of its transaction.
+func newAnnouncement(apis []call.API, brokerResponse *kmsg.ApiVersionsResponse) *announcement {
 	a := &announcement{brokerResponse: brokerResponse, resp: kmsg.NewApiVersionsResponse()}
 	brokerAPIs := map[int16]kmsg.ApiVersionsResponseApiKey{}
 	if brokerResponse != nil {
@@ -219,9 +222,6 @@ func newAnnouncement(apis []call.API, brokerResponse *kmsg.ApiVersionsResponse, 
 			}
 		} else if l.Optional {
 			continue
-		}
-		if l.Key == kmsg.Produce && transactionVersion < 2 {
-			maxVersion = min(maxVersion, proxy.MaxProduceOfTV1)
 		}
 		if minVersion <= maxVersion {
 			a.resp.ApiKeys = append(a.resp.ApiKeys, apiRange(l.Key, minVersion, maxVersion))

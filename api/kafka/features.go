@@ -127,15 +127,6 @@ func (s *Server) transactionVersion(f *upgrade.Finalized) int16 {
 	return min(f.Levels[metadataversion.TransactionVersion], s.o.TransactionVersion)
 }
 
-// servedTransactionVersion returns the highest transaction version whose Produce is announced. Like Kafka, kcoord keeps
-// serving version 2 after the cluster has gone back to level 1, because running franz-go producers never switch back.
-func (s *Server) servedTransactionVersion(f *upgrade.Finalized) int16 {
-	if own := s.transactionVersion(f); own != 1 || !s.meansCluster() {
-		return own
-	}
-	return s.o.TransactionVersion
-}
-
 // announcedTransactionVersion returns the transaction.version that clients see. They use it for the broker's
 // transactional ids too. Kafka serves transaction version 2 at level 1, but at level 0 such a transaction blocks its id.
 // So clients see 1 then. Running producers can still use version 2 with kcoord's ids.

@@ -58,7 +58,7 @@ func TestBrokerDecidesFeaturesOfItsGroups(t *testing.T) {
 	a := newAnnouncement(nil, &kmsg.ApiVersionsResponse{
 		SupportedFeatures: []kmsg.ApiVersionsResponseSupportedFeature{{Name: "share.version", MaxVersion: 1}},
 		FinalizedFeatures: []kmsg.ApiVersionsResponseFinalizedFeature{{Name: "share.version", MinVersionLevel: 1, MaxVersionLevel: 1}},
-	}, 2)
+	})
 	a.addFeatures(&newFinalizer().now, 2, false)
 	if m := levels(&a.resp); m["share.version"] != 1 || m["streams.version"] != 0 || m["group.version"] != 1 {
 		t.Errorf("the levels are %v", m)
@@ -117,9 +117,9 @@ func (clusterGuard) MeansCluster() bool                                { return 
 func (clusterGuard) Do(context.Context, features.Call) (string, error) { return "No.", nil }
 
 func TestClusterFeaturesAreAnnounced(t *testing.T) {
-	for _, c := range []struct{ cluster, own, setting, shown, served int16 }{
-		{2, 2, 2, 2, 2}, {3, 2, 2, 2, 2}, {1, 2, 2, 1, 2}, {0, 2, 2, 0, 2},
-		{2, 1, 2, 1, 2}, {2, 0, 2, 1, 0}, {0, 0, 2, 0, 0}, {2, 2, 1, 1, 1}, {1, 1, 1, 1, 1},
+	for _, c := range []struct{ cluster, own, setting, shown int16 }{
+		{2, 2, 2, 2}, {3, 2, 2, 2}, {1, 2, 2, 1}, {0, 2, 2, 0},
+		{2, 1, 2, 1}, {2, 0, 2, 1}, {0, 0, 2, 0}, {2, 2, 1, 1}, {1, 1, 1, 1},
 	} {
 		broker := &kmsg.ApiVersionsResponse{FinalizedFeaturesEpoch: 5, FinalizedFeatures: []kmsg.ApiVersionsResponseFinalizedFeature{
 			{Name: "metadata.version", MaxVersionLevel: 21}, {Name: "transaction.version", MinVersionLevel: c.cluster, MaxVersionLevel: c.cluster},
@@ -132,8 +132,8 @@ func TestClusterFeaturesAreAnnounced(t *testing.T) {
 		if len(m) != 2 || m["metadata.version"] != 21 || m["transaction.version"] != c.shown || a.resp.FinalizedFeaturesEpoch != 12 {
 			t.Errorf("%+v: %v in epoch %d", c, m, a.resp.FinalizedFeaturesEpoch)
 		}
-		if got := s.servedTransactionVersion(&own); got != c.served || levels(broker)["transaction.version"] != c.cluster {
-			t.Errorf("%+v: kcoord serves %d, and the broker's response has %v", c, got, levels(broker))
+		if levels(broker)["transaction.version"] != c.cluster {
+			t.Errorf("%+v: the broker's response has changed to %v", c, levels(broker))
 		}
 	}
 }

@@ -82,6 +82,10 @@ func TestUpdateFeatures(t *testing.T) {
 				if now := v.Finalized(); now.Version != want || now.Levels[metadataversion.TransactionVersion] != tc.tv {
 					t.Errorf("v%d: at %s, transaction.version %d", version, now.Version, now.Levels[metadataversion.TransactionVersion])
 				}
+				announced := announcedVersions(do[*kmsg.ApiVersionsResponse](s.client(), 4, apiVersionsRequest()))
+				if produce := announced[kmsg.Produce.Int16()]; produce[1] < 12 {
+					t.Errorf("v%d: running producers of transaction version 2 would fall back to Produce %d", version, produce[1])
+				}
 			}
 		})
 	}

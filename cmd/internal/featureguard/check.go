@@ -57,8 +57,8 @@ func (g *Guard) ownObstacles(ctx context.Context, to mv.Target) (obstacles []str
 	if err != nil || now.Levels[mv.TransactionVersion] == 0 || to.Levels[mv.TransactionVersion] > 0 || to.Version < mv.V4_0_IV0 {
 		return obstacles, err
 	}
-	// Kafka 4 keeps the records of transaction version 2, so the plan had no loss. But at level 0 kcoord stops announcing
-	// the requests that their producers use. The plan for an older release names these ids.
+	// Kafka 4 keeps the records of transaction version 2, so the plan had no loss. But at level 0 kcoord cannot store
+	// the fields that their running producers need. The plan for an older release names these ids.
 	older, err := g.own.PlanDowngrade(ctx, mv.TargetOf(mv.V3_9_IV0), nil)
 	if err != nil {
 		return nil, err
