@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kcoord/kcoord/test/rig"
@@ -50,8 +51,11 @@ type workers struct {
 func anyError(error) bool { return true }
 func noError(error) bool  { return false }
 
-// fatalError selects the errors that can end Kafka Streams or Connect. Both expect aborts during a rebalance.
-func fatalError(err error) bool { return !errors.Is(err, txnworker.ErrAborted) }
+// fatalError selects the errors that can end Kafka Streams or Connect. Both expect aborts during a rebalance. Java
+// also repeats a FindCoordinator that fails during an election, but franz-go does not for AddPartitionsToTxn.
+func fatalError(err error) bool {
+	return !errors.Is(err, txnworker.ErrAborted) && !errors.Is(err, kerr.CoordinatorNotAvailable)
+}
 
 func (w *workers) forbid(isForbidden func(error) bool) { w.isForbidden.Store(&isForbidden) }
 
