@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"regexp"
@@ -112,7 +113,7 @@ func (o ownedShards) Keys(kind ownership.Kind, prefix string, visit func(key []b
 
 func privateKeys[Req, Rec, Resp, Eff any](shards []*shard.Shard[Req, Rec, Resp, Eff], prefix string, visit func(key []byte)) (err error) {
 	for _, s := range shards {
-		err = errors.Join(err, s.PrivateKeys(prefix, visit))
+		err = cmp.Or(err, s.PrivateKeys(prefix, visit)) // the shards usually fail for the same reason
 	}
 	return err
 }

@@ -348,3 +348,13 @@ func TestAHiddenIDGetsItsGroupBack(t *testing.T) {
 		}
 	})
 }
+
+func TestAFailureOfAllShardsIsOneLine(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		s.Close()
+		defer s.open() // the site closes its node at the end
+		if _, err := s.TxnMoveNotes(); err == nil || strings.Contains(err.Error(), "\n") {
+			s.t.Errorf("got %v", err)
+		}
+	})
+}
