@@ -87,8 +87,12 @@ func (o *operations) moveIDs(to owner, flags ...string) (hasMoved bool) {
 			return errors.New("the group had to move first")
 		}
 		out, err := o.tryOnce(append([]string{"txns", to.verb(), workerPrefix + ".*", "--yes"}, flags...)...)
-		if o.isDowngraded && len(flags) == 0 { // ids of transaction version 1 wait for a restart
-			o.restartWorkers()
+		if o.isDowngraded && len(flags) == 0 {
+			rig.Retry(o.t, "a restart to move the ids of transaction version 1", func() error {
+				o.restartWorkers()
+				_, err := o.listOwners()
+				return err
+			})
 		}
 		if hasMoved = o.awaitOwners().hasIDs(to); hasMoved || strings.Contains(out, lateInit) {
 			return nil
