@@ -33,7 +33,7 @@
 //
 // An offset at the broker is foreign if neither the note nor kcoord has it. Another client has committed it, or kcoord
 // was restored from a snapshot. Foreign offsets and members at the broker stop all writes for the group. Each round
-// decides this anew. It also puts the bypass into the note, so that a restore does not choose a side for the operator.
+// checks this again. It also puts the bypass into the note, so that a restore does not choose a side for the operator.
 //
 // An older group without a note may have been imported. Its offsets at the broker are stale copies, unless they are
 // ahead of kcoord's. A similar rule covers late commits just after a take.
