@@ -65,7 +65,7 @@ func (w *world) rewrite(shard storage.ShardID, records ...storage.Record) {
 
 // damage makes an offset or a transactional id unreadable, and returns the function that repairs it.
 func (w *world) damage(name ownership.Name) (repair func()) {
-	shard := storage.ShardID(coordinator.ShardOf(name.ID, 2))
+	shard := coordinator.ShardOf(name.ID, 2)
 	if name.Kind == ownership.Txn {
 		shard += coordinator.TxnShards
 	}
