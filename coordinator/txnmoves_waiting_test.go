@@ -184,7 +184,7 @@ func (s *txnSite) expectProblem(want string) {
 
 func (s *txnSite) writeTo(topic txn.HiddenTopic) {
 	s.broker.set(func() { s.broker.hidesTopic = true })
-	txnAsk[txn.Passage](s.Node, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: txn.ActAddImplicit, Hidden: []txn.HiddenTopic{topic}})
+	txnAsk[txn.Passage](s.Node, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: txn.ActAddImplicit, Hidden: &[]txn.HiddenTopic{topic}})
 }
 
 func TestAHiddenTopicBlocksATakeUntilItsRightIsGranted(t *testing.T) {

@@ -67,7 +67,7 @@ func TestBrokersTransactionWritesToATopicThatKcoordCannotSee(t *testing.T) {
 	if resp := do[*kmsg.ProduceResponse](s.client(), 11, req); resp.ThrottleMillis != 42 {
 		t.Errorf("the response is not the broker's: %+v", resp)
 	}
-	if hidden := w.latest.Load().Hidden; len(hidden) != 1 || hidden[0].Name != "hidden" {
+	if hidden := *w.latest.Load().Hidden; len(hidden) != 1 || hidden[0].Name != "hidden" {
 		t.Errorf("the shard has got the hidden topics %v", hidden)
 	}
 }

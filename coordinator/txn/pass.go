@@ -43,8 +43,8 @@ type Pass struct {
 	Version int16
 	// IsOffsets tells a TxnOffsetCommit from a Produce, for ActAddImplicit.
 	IsOffsets bool
-	// Hidden has the topics of a Produce that kcoord's account may not describe.
-	Hidden []HiddenTopic
+	// Hidden has the topics of a Produce that kcoord's account may not describe. The pointer keeps Pass comparable.
+	Hidden *[]HiddenTopic
 	// Issued is the producer in the broker's response, for ActMove.
 	Issued Producer
 }
@@ -145,7 +145,9 @@ func (m *Machine) pass(e *entry, r Pass, out *output) Passage {
 		through.AwaitsUse = !h.IsUsed
 	}
 	e.moving().notePassed(m.now, r.Producer)
-	m.noteHidden(e, h, r.Hidden, out)
+	if r.Hidden != nil {
+		m.noteHidden(e, h, *r.Hidden, out)
+	}
 	if !m.isDraining(e) {
 		return through
 	}

@@ -66,7 +66,7 @@ func (c *ProduceChecker) verify(client Client, p *Produce, id string, producer t
 // pass returns ownership.ErrAtBroker if a Produce of the broker's transaction may be forwarded. A move of its id can
 // refuse it.
 func (c *ProduceChecker) pass(client Client, version int16, req *kmsg.ProduceRequest, producer txn.Producer, hidden []txn.HiddenTopic) (partitionCodes, error) {
-	pass := txn.Pass{TransactionalID: *req.TransactionID, Producer: producer, Action: txn.ActAddImplicit, Hidden: hidden}
+	pass := txn.Pass{TransactionalID: *req.TransactionID, Producer: producer, Action: txn.ActAddImplicit, Hidden: &hidden}
 	if version < firstProduceOfTV2 {
 		pass.Action = txn.ActWrite
 	}
