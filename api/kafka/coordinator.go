@@ -190,17 +190,24 @@ func (c *conn) confirmCoordinator(name ownership.Name) error {
 	if node, ok := c.latestCoordinator().(clusterSource); ok {
 		witnesses, _ = node.Cluster().(*brokers.Client)
 	}
-	if witnesses == nil { // a follower keeps no connections to other brokers
-		client, err := kgo.NewClient(c.srv.o.Upstream.ClientOptions()...)
-		if err != nil {
+	if witnesses == nil {
+		if witnesses, err = c.srv.followerWitnesses(); err != nil {
 			return err
 		}
-		defer client.Close()
-		witnesses = brokers.New(ordinarySender{client})
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), accountTimeout)
 	defer cancel()
 	return witnesses.Confirm(ctx, name.Kind, found.NodeID)
+}
+
+// openWitnesses returns a client of all brokers for a follower, which has no other. Shutdown closes it.
+func (s *Server) openWitnesses() (*brokers.Client, error) {
+	client, err := kgo.NewClient(append(s.o.Upstream.ClientOptions(), kgo.DisableClientMetrics())...)
+	if err != nil {
+		return nil, err
+	}
+	s.closeWitnesses = client.Close
+	return brokers.New(ordinarySender{client}), nil
 }
 
 // ordinarySender is an ownership.Sender that other sidecars treat as an ordinary client. They would refuse the key of an
@@ -208,10 +215,15 @@ func (c *conn) confirmCoordinator(name ownership.Name) error {
 type ordinarySender struct{ client *kgo.Client }
 
 func (s ordinarySender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
-	if node == ownership.AnyBroker {
-		return s.client.SeedBrokers()[0].Request(ctx, req)
+	broker := s.client.SeedBrokers()[0]
+	if node != ownership.AnyBroker {
+		broker = s.client.Broker(int(node))
 	}
-	return s.client.Broker(int(node)).Request(ctx, req)
+	resp, err := broker.Request(ctx, req)
+	if err != nil { // the broker may have a new address
+		s.client.ForceMetadataRefresh()
+	}
+	return resp, err
 }
 
 // handlerWithoutOwner returns the side that handles a request if the client's connection cannot find out the owner either.

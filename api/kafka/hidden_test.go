@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -81,6 +82,29 @@ func TestHiddenGroupsAreLookedUpByTheirClients(t *testing.T) {
 		if found.ErrorCode != 0 || (found.Host == "leader") != isFollower || owners.ownerOf("new") != ownership.Kcoord {
 			t.Errorf("follower %t, a new group: %+v", isFollower, found)
 		}
+	}
+}
+
+func TestFollowerReusesItsConnectionsForHiddenGroups(t *testing.T) {
+	s, owners := newBlindServer(t, passOptions{isGateway: true, isFollower: true})
+	var connections atomic.Int32
+	s.fake.ControlKey(kmsg.ApiVersions.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		s.fake.KeepControl()
+		if r.(*kmsg.ApiVersionsRequest).ClientSoftwareName == "kgo" {
+			connections.Add(1)
+		}
+		return nil, nil, false
+	})
+	for i := range 10 {
+		group := fmt.Sprint("new-", i)
+		c := s.clientAt(s.gateway.Addr(s.fake.CoordinatorFor(group)).String())
+		do[kmsg.Response](c, 3, &kmsg.FindCoordinatorRequest{CoordinatorKey: group})
+		if got := owners.ownerOf(group); got != ownership.Kcoord {
+			t.Errorf("%s belongs to %s", group, got)
+		}
+	}
+	if got := connections.Load(); got == 0 || got >= 10 {
+		t.Errorf("%d connections for 10 look-ups", got)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/legacy"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	brokers "github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -70,6 +71,9 @@ type Server struct {
 	limits    atomic.Pointer[Limits]
 	sweeps    *time.Ticker // Limit sets its interval
 
+	followerWitnesses func() (*brokers.Client, error) // calls openWitnesses once
+	closeWitnesses    func()                          // nil until then
+
 	oldClients    clients.Registry
 	oldClientsLog logLimit // limits the log lines about old clients
 	translator    *legacy.Translator
@@ -111,6 +115,7 @@ func New(o Options) *Server {
 		s.table[apis[i].Key] = &apis[i]
 	}
 	s.sockets.max = int64(o.MaxSockets)
+	s.followerWitnesses = sync.OnceValues(s.openWitnesses)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.shared.Regexes, s.shared.HasConsumerGroups = regexes.New(s.ctx, o.Upstream.Topics(), o.Log), s.hasConsumerGroups
 	s.sweeps = time.NewTicker(time.Hour)
@@ -317,5 +322,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 	s.cancel()
 	s.shared.Regexes.Wait()
+	if s.closeWitnesses != nil {
+		s.closeWitnesses()
+	}
 	return err
 }
