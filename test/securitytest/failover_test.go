@@ -79,13 +79,20 @@ func (k *cluster) transactAround(t *testing.T, n *node, identities []identity, f
 	k.awaitCommitted(t, topic, want)
 }
 
-// checkRightsApply checks that a node serves alice and refuses a user without rights.
+// checkRightsApply checks that a leader serves alice and refuses a user without rights.
+//
+// kcoord's account may not describe groups, so only a client that follows FindCoordinator can create one.
 func (k *cluster) checkRightsApply(t *testing.T, n *node, identities []identity) {
 	k.createTopics(t, 1, commitTopic)
 	for _, i := range identities {
-		awaitCommit(t, i.connect(t, n.at), "after-fault", nil)
-		if err := commitOffset(i.as("none").connect(t, n.at), "after-fault"); !errors.Is(err, kerr.GroupAuthorizationFailed) {
-			t.Errorf("%s: a user without rights got %v", i, err)
+		cl, alice, nobody := i.client(t, n.at), i.connect(t, n.at), i.as("none").connect(t, n.at)
+		for partition := range 4 { // of __consumer_offsets, so that each broker looks up a group
+			group := fmt.Sprint("after-fault-", i, partition)
+			commitWith(t, cl, group, 1)
+			awaitCommit(t, alice, group, nil)
+			if err := commitOffset(nobody, group); !errors.Is(err, kerr.GroupAuthorizationFailed) {
+				t.Errorf("%s: a user without rights got %v", i, err)
+			}
 		}
 	}
 }
