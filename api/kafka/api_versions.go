@@ -199,8 +199,8 @@ func (c *conn) apiVersionsWithInstance(k *call.Call, resp group.Response, err er
 // newAnnouncement combines the APIs that kcoord serves with those of the broker. brokerResponse is nil until the broker
 // has answered.
 //
-// As in Kafka, the versions do not depend on the finalized features. A client takes the features from one connection and
-// the versions from each. With transaction version 2 and Produce 11, its records would not be part of its transaction.
+// The versions depend on no feature and no setting. A client takes the features from one connection and the versions
+// from each. With transaction version 2 and Produce 11, its records would not be part of its transaction.
 func newAnnouncement(apis []call.API, brokerResponse *kmsg.ApiVersionsResponse) *announcement {
 	a := &announcement{brokerResponse: brokerResponse, resp: kmsg.NewApiVersionsResponse()}
 	brokerAPIs := map[int16]kmsg.ApiVersionsResponseApiKey{}

@@ -137,11 +137,12 @@ func TestApiVersionsInUnknownVersions(t *testing.T) {
 	}
 }
 
-// TestAnnouncedTransactionVersion1 checks that with transaction.version 1, clients add partitions themselves.
+// TestAnnouncedTransactionVersion1 checks that the setting lowers the feature, and keeps the versions of Produce that
+// running producers need.
 func TestAnnouncedTransactionVersion1(t *testing.T) {
 	s := newNodeServer(t, func(o *Options, no *coordinator.Options) { o.TransactionVersion, no.Txn.TransactionVersion = 1, 1 })
 	got := do[*kmsg.ApiVersionsResponse](s.client(), 4, apiVersionsRequest())
-	if r := announcedVersions(got)[0]; r != [2]int16{0, 11} {
+	if r := announcedVersions(got)[0]; r != [2]int16{0, 13} {
 		t.Errorf("Produce %v", r)
 	}
 	for _, f := range got.FinalizedFeatures {

@@ -47,7 +47,7 @@ func TestCorpus(t *testing.T) {
 		"version-below":           headed(8, 1),
 		"version-of-produce":      headed(0, 14),
 	}
-	for _, a := range served(2) {
+	for _, a := range served() {
 		if !a.IsLocal() {
 			continue
 		}

@@ -70,7 +70,7 @@ func TestForwardUnchanged(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{1})
 	sizes := []int{0, 1, 100, 5000, flushAt/4 - 1, flushAt / 4, flushAt + 1, 200_000, 3 << 20}
 	n := 0
-	for _, a := range served(2) {
+	for _, a := range served() {
 		if a.Handle != nil {
 			continue
 		}

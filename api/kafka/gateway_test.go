@@ -192,7 +192,7 @@ func (c *cluster) answer(n *fakeNode, req kmsg.Request, ours bool) []byte {
 		if req := req.(*kmsg.ApiVersionsRequest); req.ClusterID != nil && n.identity != (upstream.Cluster{ID: *req.ClusterID, NodeID: req.NodeID}) {
 			resp.ErrorCode = kerr.RebootstrapRequired.Code
 		}
-		for _, a := range served(2) {
+		for _, a := range served() {
 			k := kmsg.NewApiVersionsResponseApiKey()
 			k.ApiKey, k.MinVersion, k.MaxVersion = a.Key.Int16(), a.Min, a.Max
 			if m, ok := c.maxes[n.id][a.Key.Int16()]; ok {

@@ -97,7 +97,7 @@ func New(o Options) *Server {
 	if o.TransactionVersion == 0 {
 		o.TransactionVersion = 2
 	}
-	apis := served(o.TransactionVersion)
+	apis := served()
 	if o.Embedded {
 		apis = withoutBrokerGroups(apis)
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/groups"
 	"github.com/kcoord/kcoord/api/kafka/internal/offsets"
 	"github.com/kcoord/kcoord/api/kafka/internal/txns"
-	"github.com/kcoord/kcoord/api/kafka/proxy"
 )
 
 // kafkaNames replaces the spelling of names in package kmsg by Kafka's spelling.
@@ -23,9 +22,7 @@ func apiName(key kmsg.Key) string { return kafkaNames.Replace(key.Name()) }
 
 // served returns the dispatch table, with all APIs that kcoord serves. Other APIs are not announced, and a request for
 // them closes its connection, as in Kafka. Only brokers and controllers use them.
-//
-// Produce has fewer versions with transaction version 1, because its latest versions need transaction version 2.
-func served(transactionVersion int16) []call.API {
+func served() []call.API {
 	apis := []call.API{
 		{Key: kmsg.Produce, Current: 3, Max: 13, Route: routeProduce},
 		{Key: kmsg.Fetch, Current: 4, Max: 18, Polls: true},
@@ -74,9 +71,6 @@ func served(transactionVersion int16) []call.API {
 	}
 	apis = slices.Concat(apis, groups.APIs, offsets.APIs, txns.APIs, brokergroups.APIs)
 	slices.SortFunc(apis, func(a, b call.API) int { return cmp.Compare(a.Key, b.Key) })
-	if transactionVersion < 2 {
-		apis[0].Max = proxy.MaxProduceOfTV1
-	}
 	for i := range apis {
 		apis[i].Flexible = flexibleSince(apis[i].Key, apis[i].Max)
 	}

@@ -10,7 +10,7 @@ import (
 
 // TestServedRequestsHaveLayouts checks that wire can validate all requests that kcoord decodes.
 func TestServedRequestsHaveLayouts(t *testing.T) {
-	for _, a := range served(2) {
+	for _, a := range served() {
 		if a.Handle == nil && a.Route == nil {
 			a.Max = a.Current - 1 // only old versions are decoded
 		}
@@ -73,7 +73,7 @@ func TestAPINames(t *testing.T) {
 // TestOneLinePerAPI fails if an API has got a handler, but the line that forwards it is still there.
 func TestOneLinePerAPI(t *testing.T) {
 	seen := map[kmsg.Key]bool{}
-	for _, a := range served(2) {
+	for _, a := range served() {
 		if seen[a.Key] {
 			t.Errorf("%s has two lines in the dispatch table", apiName(a.Key))
 		}

@@ -27,7 +27,7 @@ func (b *rawBroker) request(t *testing.T) (kmsg.Request, []byte) {
 func TestOldVersionsAreReencoded(t *testing.T) {
 	s := newTestServer(t, replyOK)
 	b, c := s.forwardTo(), s.client()
-	for _, a := range served(2) {
+	for _, a := range served() {
 		if a.IsLocal() || a.Key <= kmsg.ListOffsets {
 			continue
 		}

@@ -73,10 +73,6 @@ var crashing = append([]opKind{
 	{"commit", 20, 2, 10}, {"fetch", 10, 1, 10}, {"describe", 3, 0, 6}, {"deleteOffsets", 6, 0, 0}, {"delete", 4, 0, 3}, {"crash", 8, 0, 0},
 }, txnKinds...)
 
-// produceVersion is the highest version of Produce that kcoord supports. With transaction.version 1 it is 11. Kafka
-// still accepts 13 then, but its clients do not use it.
-var produceVersion int16
-
 type opKind struct {
 	name     string
 	weight   int
@@ -182,8 +178,8 @@ func (k opKind) ops(r *rand.Rand, clients int) (ops []op) {
 
 func (k opKind) version(r *rand.Rand) int16 {
 	v := k.min + int16(r.IntN(int(k.max-k.min)+1))
-	if k.name == "produce" {
-		v = min(v, produceVersion)
+	if k.name == "produce" && *transactionVersion != "2" {
+		v = min(v, 11) // clients use the later versions only with transaction version 2
 	}
 	return v
 }

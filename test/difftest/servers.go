@@ -70,7 +70,6 @@ var (
 		b.Start()
 		n.Start()
 		n.AwaitReady()
-		produceVersion = maxProduceVersion(rig.Shared(), n.Address)
 		return sidecar{prepare(rig.Shared(), n.Address), n, b}
 	})
 )
@@ -137,13 +136,4 @@ func awaitLoaded(t rig.T, addr rig.Address) {
 		resp, err := rig.Ask[*kmsg.InitProducerIDResponse](addr, &kmsg.InitProducerIDRequest{TransactionTimeoutMillis: 1000})
 		return cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
 	})
-}
-
-// maxProduceVersion returns the highest version of Produce that a server supports.
-func maxProduceVersion(t rig.T, addr rig.Address) int16 {
-	t.Helper()
-	resp, err := rig.Ask[*kmsg.ApiVersionsResponse](addr, kmsg.NewPtrApiVersionsRequest())
-	rig.Check(t, err)
-	isProduce := func(k kmsg.ApiVersionsResponseApiKey) bool { return kmsg.Key(k.ApiKey) == kmsg.Produce }
-	return resp.ApiKeys[slices.IndexFunc(resp.ApiKeys, isProduce)].MaxVersion
 }

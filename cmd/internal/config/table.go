@@ -166,7 +166,7 @@ func ownKeys() []Key {
 			scopeAuto, scopeCluster, scopeKcoord),
 		integer("transaction.version", 2, 1, 2, func(c *Config) *int16 { return &c.Txn.TransactionVersion },
 			"The highest `transaction.version` that kcoord uses. With 2, the producer epoch grows with each transaction, and Produce adds partitions "+
-				"to the transaction (KIP-890). With 1, clients use Produce up to version 11."),
+				"to the transaction (KIP-890). With 1, new producers use version 1, and running franz-go producers keep version 2 until they restart."),
 	}
 }
 
