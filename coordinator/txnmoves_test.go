@@ -33,6 +33,7 @@ type txnBroker struct {
 	started  int64
 
 	markerCode int16
+	isAtLevel0 bool // of transaction.version
 	isHidden   bool // kcoord's account may not describe the id
 	hidesTopic bool // kcoord's account may not describe the topics in hiddenTopics
 	inits      int  // the InitProducerIds that have arrived
@@ -69,6 +70,9 @@ func (b *txnBroker) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Res
 	case *kmsg.FindCoordinatorRequest:
 		return &kmsg.FindCoordinatorResponse{NodeID: 1}, nil
 	case *kmsg.ApiVersionsRequest:
+		if b.isAtLevel0 {
+			return &kmsg.ApiVersionsResponse{}, nil
+		}
 		return &kmsg.ApiVersionsResponse{FinalizedFeatures: []kmsg.ApiVersionsResponseFinalizedFeature{{Name: "transaction.version", MaxVersionLevel: 2}}}, nil
 	case *kmsg.DescribeConfigsRequest:
 		return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{{
@@ -128,6 +132,7 @@ func (s *txnSite) open() {
 	var err error
 	s.Node, err = Open(Options{
 		Backend: s.backend, Shards: 4, TxnShards: 4, Log: zerolog.Nop(), ProducerIDs: s.cluster, Brokers: s.cluster,
+		Checkpoint: func(string) (int64, error) { return 0, nil }, Downgrades: s.t.TempDir(),
 		Cluster: func() (ownership.Sender, func()) { return s.broker, func() {} },
 		Txn:     txn.Config{MaxTimeout: time.Hour, AbortInterval: time.Second, Expiration: time.Hour, RemoveInterval: time.Minute, TransactionVersion: 2},
 	})

@@ -11,7 +11,9 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/txn"
 	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/metadataversion"
 )
 
 func (s *txnSite) expectMove(move moveTxns, status MoveStatus, detail string) {
@@ -171,6 +173,47 @@ func TestAnUnsafeMoveKeepsWaiting(t *testing.T) {
 		s.expectOwner(ownership.Kcoord)
 		s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")
 		s.expectProblem("")
+	})
+}
+
+// downgradeToLevel0 lowers the transaction.version of kcoord and the broker.
+func (s *txnSite) downgradeToLevel0() {
+	s.t.Helper()
+	to := metadataversion.TargetOf(s.Versions.Finalized().Version)
+	to.Levels[metadataversion.TransactionVersion] = 0
+	if _, err := s.Versions.Change(s.t.Context(), upgrade.Change{To: to, Force: true}); err != nil {
+		s.t.Fatal(err)
+	}
+	s.broker.set(func() { s.broker.isAtLevel0 = true })
+}
+
+const version2Refusal = "its producer uses transaction version 2"
+
+func TestVersion2IsNotGivenToABrokerAtLevel0(t *testing.T) {
+	for _, move := range []moveTxns{(*Node).GiveBackTxns, (*Node).GiveBackTxnsNow} {
+		inTxnSite(t, func(s *txnSite) {
+			p := s.commit(s.take())
+			s.broker.set(func() { s.broker.isAtLevel0 = true })
+			s.expectMove(move, MoveRefused, version2Refusal)
+			s.downgradeToLevel0()
+			s.commit(p)
+			s.expectMove(move, MoveRefused, version2Refusal)
+		})
+	}
+}
+
+func TestAGiveBackAtLevel0WaitsForANewProducer(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		p := s.take()
+		s.downgradeToLevel0()
+		p = s.commit(p)
+		s.restart() // forgets the producer's version
+		s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")
+		s.commit(p)
+		s.expectOwner(ownership.Kcoord)
+		s.expectProblem(version2Refusal)
+		txnAsk[*kmsg.InitProducerIDResponse](s.Node, initOf("x"))
+		s.expectOwner(ownership.Broker)
 	})
 }
 

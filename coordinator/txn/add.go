@@ -108,13 +108,17 @@ func mustInitialise(version int16) int16 {
 
 func (m *Machine) addImplicit(e *entry, r AddImplicit, out *output) int16 {
 	code := m.add(e, "Produce or TxnOffsetCommit", r.Client, r.Producer, state.TopicsOf(r.Topics...), 2, out)
-	if code == none && slices.ContainsFunc(r.Topics, isAtBroker) {
+	if code != none {
+		return code
+	}
+	e.usesVersion2 = true
+	if slices.ContainsFunc(r.Topics, isAtBroker) {
 		e.writes.uncounted = true
 	}
-	if code == none && r.Group != "" {
+	if r.Group != "" {
 		e.addGroup(r.Group)
 	}
-	return code
+	return none
 }
 
 func (m *Machine) verifyOffsets(e *entry, r VerifyOffsets) Response {

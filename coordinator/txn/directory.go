@@ -31,6 +31,7 @@ type entry struct {
 	abortedItself bool     // the latest abort came from the producer
 	epochOver     bool     // the markers of the latest transaction have the producer's next epoch: see endV1
 	epochRaised   bool     // the producer's own abort has raised the stored epoch: see answerAborter
+	usesVersion2  bool     // the producer's latest transaction had version 2, which records of level 0 cannot store
 	pauses        int32    // see Pause
 	abortNext     Topics   // partitions that Retire aborts after the commit is complete
 	writes        writes
@@ -107,7 +108,7 @@ func (m *Machine) update(e *entry, rec *state.Record) {
 // resetSoftState clears the state of an id's producers after the id was deleted.
 func (m *Machine) resetSoftState(e *entry) {
 	e.initialised, e.predecessor, e.exhausted, e.abortedItself, e.epochOver = false, state.NoProducer, state.NoProducer, false, false
-	e.epochRaised = false
+	e.epochRaised, e.usesVersion2 = false, false
 	e.owner, e.lastSeen, e.committer = Client{}, time.Time{}, committer{}
 }
 

@@ -16,10 +16,15 @@ func (m *Machine) end(e *entry, r End, out *output) Response {
 	if t == nil {
 		return endReply(invalidProducerIDMapping)
 	}
+	endIn := m.endV2
 	if r.TransactionVersion < 2 {
-		return m.endV1(e, r, t, p, out)
+		endIn = m.endV1
 	}
-	return m.endV2(e, r, t, p, out)
+	resp := endIn(e, r, t, p, out)
+	if ended, is := resp.(*kmsg.EndTxnResponse); is && ended.ErrorCode == none {
+		e.usesVersion2 = r.TransactionVersion >= 2
+	}
+	return resp
 }
 
 // endV1 handles EndTxn up to version 4. The epoch does not change, so a repeated EndTxn looks like the EndTxn of the

@@ -123,6 +123,9 @@ func (m *Machine) initFenced(e *entry, r Init, t *state.Txn, expected Producer) 
 func (m *Machine) initialised(e *entry, r Init, p, before Producer) Response {
 	e.initialised, e.predecessor, e.epochOver = true, before, false
 	e.owner, e.lastSeen, e.committer = r.Client.short(), m.now, committer{}
+	if before == state.NoProducer { // a new producer
+		e.usesVersion2 = false
+	}
 	resp := initError(none)
 	resp.ProducerID, resp.ProducerEpoch = int64(p.ID), int16(p.Epoch)
 	return resp

@@ -46,6 +46,8 @@ type MoveNotes struct {
 	// The following fields are soft state.
 	Passed  Producer // the newest producer that has passed through to the broker, or NoProducer
 	Problem string   // why the latest attempt of the waiting move has failed; the node sets it
+	// UsesVersion2 is true if the producer's latest transaction at kcoord had version 2, even at transaction.version 0.
+	UsesVersion2 bool
 }
 
 // SentInit is an InitProducerId that kcoord has sent to the broker, and that has no answer. The zero value means none.
@@ -179,7 +181,7 @@ func (m *Machine) noteMove(e *entry, r NoteMove, out *output) Response {
 		h.At = m.now
 		writeHandover(e, h, out)
 	}
-	notes := MoveNotes{WaitsFor: h.WaitsFor, Init: h.Init, Next: h.Next, Hidden: h.Hidden, Passed: state.NoProducer}
+	notes := MoveNotes{WaitsFor: h.WaitsFor, Init: h.Init, Next: h.Next, Hidden: h.Hidden, Passed: state.NoProducer, UsesVersion2: e.usesVersion2}
 	notes.NeedsKcoord = h.IsAtBroker && !h.IsUsed && !h.IsTold && !e.Stored
 	if e.times != nil {
 		notes.Passed = e.times.passer

@@ -264,8 +264,9 @@ func (m *Mover) checkGiveBack(ctx context.Context, id string, f facts) error {
 			return explain(kerr.InvalidTransactionTimeout, "")
 		}
 	}
-	if f.version < 2 {
-		return nil
+	notes, err := m.note(txn.NoteMove{TransactionalID: id})
+	if err != nil || f.version < 2 && !notes.UsesVersion2 {
+		return err
 	}
 	r, err := m.Owners.Cluster.Send(ctx, ownership.AnyBroker, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "kcoord", ClientSoftwareVersion: "1"})
 	if err != nil {
