@@ -66,7 +66,11 @@ func (u *UpgradeCommand) printUpgradePlan(plan *adminpb.UpgradeResponse) error {
 
 func undoOf(plan *adminpb.UpgradeResponse) string {
 	if plan.GetFrom() == plan.GetTo() {
-		return "To undo the upgrade, run kafka-features downgrade --feature NAME=LEVEL.\nWith features.scope=cluster, that also changes the cluster."
+		command := "kafka-features --bootstrap-server KCOORD downgrade"
+		for _, f := range plan.GetFeatures() {
+			command += shell.Command(" --feature %s", fmt.Sprint(f.GetFeature(), "=", f.GetFrom()))
+		}
+		return "To undo the upgrade, run " + command + "\nWith features.scope=cluster, that also changes the cluster."
 	}
 	return "To undo the upgrade, run " + shell.Command("kcoord downgrade --to %s", plan.GetFrom())
 }
