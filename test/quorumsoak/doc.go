@@ -52,7 +52,8 @@
 //   - A partition has two consumers, or the brokers keep serving a name of kcoord.
 //   - A member is fenced, except after a restore or a loss. A Java member exits.
 //   - A worker gets an error, except from a downgrade, a move with --now, a restore or a loss. franz-go hides the abortable
-//     errors of TxnOffsetCommit and EndTxn, so only test/ecosystem notices those.
+//     errors of TxnOffsetCommit and EndTxn, so only test/ecosystem notices those. COORDINATOR_NOT_AVAILABLE is
+//     allowed, because franz-go passes it on during an election.
 //   - A move, a bypass, the mirror or a transaction stays pending.
 //
 // A delay that hits no request does not count as an operation. A failure prints its seed and its steps.

@@ -152,7 +152,8 @@ func (c *ProduceChecker) check(client Client, version int16, p *Produce) error {
 }
 
 // hiddenTopics returns the topics that a denied look-up has not found. It leaves out the names that the client may not
-// write to, because a refused request must not block a take. rights may be nil.
+// write to, because a refused request must not block a take. The right on a topic id cannot be tested without the topic's
+// name, so all ids count. rights may be nil.
 func hiddenTopics(l *upstream.Lookup, rights access.Authorizer) (hidden []txn.HiddenTopic, err error) {
 	if !errors.Is(l.Err, kerr.TopicAuthorizationFailed) {
 		return nil, nil

@@ -46,7 +46,8 @@ func (m *Mover) describe(ctx context.Context, id string) (kmsg.DescribeGroupsRes
 	return resp.Groups[0], check(resp.Groups[0].ErrorCode)
 }
 
-// checkNoOffsets fails if the broker serves offsets of a group that has no records.
+// checkNoOffsets fails if the broker serves offsets of a group that has no records. The broker leaves out the topics that
+// kcoord's account may not describe.
 func (m *Mover) checkNoOffsets(ctx context.Context, id string) error {
 	req := &kmsg.OffsetFetchRequest{Group: id, Groups: []kmsg.OffsetFetchRequestGroup{{Group: id, MemberEpoch: -1}}}
 	resp, err := send[*kmsg.OffsetFetchResponse](ctx, m, id, req)
