@@ -55,6 +55,23 @@ func TestTxnRoundTripsOfLibraries(t *testing.T) {
 	}
 }
 
+// A running franz-go producer keeps transaction version 2, which needs Produce 12.
+func TestSettingOfVersion1UnderARunningProducer(t *testing.T) {
+	for owner, settings := range map[string]rig.Settings{"broker": txnsAtBroker, "kcoord": {}} {
+		t.Run(owner, func(t *testing.T) {
+			t.Parallel()
+			g := startGateway(t, settings)
+			c := startCopying(t, g.broker, rig.Alone(g.Node), startFranzCopier)
+			g.Stop()
+			g.Settings["transaction.version"] = "1"
+			g.Start()
+			c.awaitProgress("the restart")
+			c.awaitProgress("the first commits") // they may have begun before the restart
+			c.finish()
+		})
+	}
+}
+
 // The leader is killed when a move is logged. The next one finishes or undoes it.
 func TestTxnMovesWithKilledLeader(t *testing.T) {
 	t.Parallel()
