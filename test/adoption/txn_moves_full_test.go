@@ -7,10 +7,14 @@ import (
 	"errors"
 	"maps"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/txnworker"
 )
 
 func processCopier(t *testing.T, cmd *exec.Cmd) copier {
@@ -61,13 +65,24 @@ func TestSettingOfVersion1UnderARunningProducer(t *testing.T) {
 		t.Run(owner, func(t *testing.T) {
 			t.Parallel()
 			g := startGateway(t, settings)
-			c := startCopying(t, g.broker, rig.Alone(g.Node), startFranzCopier)
+			topic := txnworker.Topic{Broker: string(g.broker.Direct), Name: nameOf(t), Partitions: 1}
+			rig.Retry(t, "the topic", func() error { return topic.Create(t.Context(), 1) })
+			producer := g.Address.Franz(t, kgo.TransactionalID(topic.Name), kgo.DefaultProduceTopic(topic.Name), kgo.AlwaysRetryEOF())
+			transact := func(value string, end kgo.TransactionEndTry) {
+				rig.Check(t, errors.Join(producer.BeginTransaction(), producer.ProduceSync(t.Context(), kgo.StringRecord(value)).FirstErr(),
+					producer.EndTransaction(t.Context(), end)))
+			}
+			transact("before", kgo.TryCommit)
 			g.Stop()
 			g.Settings["transaction.version"] = "1"
 			g.Start()
-			c.awaitProgress("the restart")
-			c.awaitProgress("the first commits") // they may have begun before the restart
-			c.finish()
+			g.AwaitReady()
+			transact("aborted", kgo.TryAbort)
+			transact("after", kgo.TryCommit)
+			got, err := topic.ReadCommitted(t.Context())
+			if err != nil || !slices.Equal(got[0], []string{"before", "after"}) {
+				t.Errorf("got %q, %v", got, err)
+			}
 		})
 	}
 }
