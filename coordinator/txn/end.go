@@ -38,9 +38,8 @@ func (m *Machine) end(e *entry, r End, out *output) Response {
 // A commit also ends the epoch, if offsets for a group of the broker may still arrive. Offsets have no sequence numbers,
 // so the broker would take a late copy for the start of another transaction.
 //
-// With transaction.version 0, records cannot store that an epoch is over. So the markers keep the epoch, as in Kafka,
-// and wait for writes in flight. But they cannot wait for Produce 12, which is not counted. If the transaction has used
-// it, an abort raises the stored epoch. answerAborter then makes the producer request that epoch.
+// With transaction.version 0, records cannot store that an epoch is over. So such an abort raises the stored epoch
+// instead, and answerAborter makes the producer request that epoch.
 func (m *Machine) endV1(e *entry, r End, t *state.Txn, p Producer, out *output) Response {
 	switch {
 	case t.Producer.ID != p.ID:
@@ -57,7 +56,7 @@ func (m *Machine) endV1(e *entry, r End, t *state.Txn, p Producer, out *output) 
 		m.note(e, Event{Rule: RuleEpochOver, By: r.Client, Before: t.Producer, After: t.Producer})
 		e.abortedItself = true
 		return endReply(unknownProducerID)
-	case t.Status == state.Ongoing && !r.Commit && e.writes.uncounted && !t.Producer.Epoch.Fences():
+	case t.Status == state.Ongoing && !r.Commit && e.writes.mayOutliveAbort(t): // at transaction.version 0
 		n := m.decide(e, t, false, 0, true, state.NoProducerID, out)
 		m.note(e, Event{Rule: RuleEpochOver, By: r.Client, Before: t.Producer, After: n.Producer})
 		e.predecessor, e.abortedItself, e.epochRaised = t.Producer, true, true

@@ -69,6 +69,8 @@ type v1Producer struct {
 	values    int
 	txn       []string // its open transaction's records
 	committed []string // all committed records
+
+	mayBeFenced bool // kcoord has crashed at transaction.version 0, between two transactions
 }
 
 func (p *v1Producer) initialise(own bool) {
@@ -82,6 +84,7 @@ func (p *v1Producer) initialise(own bool) {
 	if resp.ErrorCode != none {
 		p.t.Fatalf("InitProducerId of %v: %s", p.me, shardtest.CodeName(resp.ErrorCode))
 	}
+	p.mayBeFenced = false
 	p.me, p.sequence, p.unwritten = Producer{ID: ProducerID(resp.ProducerID), Epoch: Epoch(resp.ProducerEpoch)}, 0, ""
 }
 
@@ -95,12 +98,16 @@ func (p *v1Producer) send() {
 		r.TransactionalID, r.ProducerID, r.ProducerEpoch = "x", int64(p.me.ID), int16(p.me.Epoch)
 		r.Topics = []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: "t", Partitions: []int32{0}}}
 		added := p.h.do(AddPartitions{AddPartitionsToTxnRequestTransaction: &r}).(*kmsg.AddPartitionsToTxnResponseTransaction)
-		switch c := added.Topics[0].Partitions[0].ErrorCode; c {
-		case none:
-		case concurrentTransactions:
+		switch c := added.Topics[0].Partitions[0].ErrorCode; {
+		case c == none:
+		case c == concurrentTransactions:
 			return
-		case unknownProducerID: // the producer's epoch is over
+		case c == unknownProducerID: // the producer's epoch is over
 			p.initialise(true)
+			return
+		case c == producerFenced && p.mayBeFenced:
+			p.mark()
+			p.initialise(false)
 			return
 		default:
 			p.t.Fatalf("AddPartitionsToTxn of %v: %s", p.me, shardtest.CodeName(c))
@@ -170,14 +177,16 @@ func (p *v1Producer) crash() {
 	for i := range p.wire {
 		p.wire[i].unanswered = true
 	}
+	p.mayBeFenced = p.h.cfg.TransactionVersion == 0 && len(p.txn) == 0
 	p.h.open()
 }
 
 // TestLateRecords lets records arrive late, with broken connections and crashes. Exactly the records of committed
-// transactions must be committed, and their producer must never be fenced.
+// transactions must be committed, and their producer may only be fenced at transaction.version 0.
 func TestLateRecords(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := &v1Producer{t: t, h: newHarness(t.Fatalf), to: partition{producer: Producer{Epoch: -1}}}
+		p.h.cfg.TransactionVersion = rapid.Int16Range(0, 2).Draw(t, "transaction.version")
 		p.h.open()
 		p.initialise(false)
 		some := func(t *rapid.T, f func(int)) {
