@@ -26,9 +26,13 @@ func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 	case from.Version == to.Version:
 		undo = undoFeatures(from, to)
 	case from.Version > to.Version:
-		undo = shell.Command("kcoord upgrade --to %s --yes", from.Version)
+		raised := metadataversion.Defaults(from.Version)
+		for f, level := range to.Levels {
+			raised[f] = max(raised[f], level)
+		}
+		undo = shell.Command("kcoord upgrade --to %s --yes", from.Version) + noteLevels(from.Levels, raised)
 	default:
-		undo = shell.Command("kcoord downgrade --to %s --yes", from.Version)
+		undo = shell.Command("kcoord downgrade --to %s --yes", from.Version) + noteLevels(from.Levels, to.Levels.Lowered(from.Version))
 	}
 	// Unlike Info, Log writes at every log level.
 	e := v.o.Log.Log().Str(zerolog.LevelFieldName, zerolog.LevelInfoValue).Str("audit", "versions").
@@ -42,11 +46,24 @@ func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 	e.Msg("the finalized version has changed")
 }
 
+// ownFeatures are the features that change what kcoord does. Kafka's tool would change the others in the cluster.
+var ownFeatures = []metadataversion.Feature{metadataversion.TransactionVersion, metadataversion.GroupVersion}
+
+// noteLevels returns a shell comment with the levels that an undo does not restore, or "".
+func noteLevels(before, afterUndo metadataversion.Levels) (note string) {
+	for _, f := range ownFeatures {
+		if before[f] != afterUndo[f] {
+			note += fmt.Sprintf(" # %s is then %d instead of %d", f, afterUndo[f], before[f])
+		}
+	}
+	return note
+}
+
 // undoFeatures returns the commands that reset features. Only Kafka's tool can change a feature and keep the version.
 func undoFeatures(from, to Finalized) string {
 	var commands []string
 	var warning string
-	for _, f := range metadataversion.Features() {
+	for _, f := range ownFeatures {
 		verb := "upgrade"
 		if from.Levels[f] < to.Levels[f] {
 			verb, warning = "downgrade", " # with features.scope=cluster, this also changes the cluster"

@@ -36,6 +36,8 @@ func TestChangesAreLogged(t *testing.T) {
 	older := Finalized{Version: metadataversion.V4_3_IV0, Levels: metadataversion.Defaults(metadataversion.V4_3_IV0)}
 	feature := latest
 	feature.Levels[metadataversion.TransactionVersion] = 1
+	olderFeature, brokerFeature := older, feature
+	olderFeature.Levels[metadataversion.TransactionVersion], brokerFeature.Levels[metadataversion.ShareVersion] = 1, 0
 	for _, tc := range []struct {
 		from, to Finalized
 		rewrite  *Rewrite
@@ -45,7 +47,9 @@ func TestChangesAreLogged(t *testing.T) {
 		{latest, older, &Rewrite{Checkpoint: "/data/checkpoint"}, "stop kcoord, then run: kcoord downgrade restore /data/checkpoint --yes"},
 		{older, latest, nil, "kcoord downgrade --to 4.3-IV0 --yes"},
 		{latest, feature, &Rewrite{}, "kafka-features --bootstrap-server KCOORD upgrade --feature transaction.version=2"},
-		{feature, latest, nil, "kafka-features --bootstrap-server KCOORD downgrade --feature transaction.version=1" +
+		{olderFeature, latest, nil, "kcoord downgrade --to 4.3-IV0 --yes # transaction.version is then 2 instead of 1"},
+		{feature, olderFeature, &Rewrite{}, "kcoord upgrade --to 4.4-IV2 --yes # transaction.version is then 2 instead of 1"},
+		{brokerFeature, latest, nil, "kafka-features --bootstrap-server KCOORD downgrade --feature transaction.version=1" +
 			" # with features.scope=cluster, this also changes the cluster"},
 	} {
 		var out bytes.Buffer

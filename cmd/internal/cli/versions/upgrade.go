@@ -7,6 +7,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/metadataversion"
 )
 
 // UpgradeCommand is kcoord upgrade.
@@ -64,13 +65,18 @@ func (u *UpgradeCommand) printUpgradePlan(plan *adminpb.UpgradeResponse) error {
 	return u.PrintNote(text + "Stored records do not change. Older releases of Kafka may not read new ones.\n" + undoOf(plan))
 }
 
+// undoOf says how far the upgrade can be undone. A downgrade lowers each feature only to the default of its version.
 func undoOf(plan *adminpb.UpgradeResponse) string {
 	if plan.GetFrom() == plan.GetTo() {
-		command := "kafka-features --bootstrap-server KCOORD downgrade"
-		for _, f := range plan.GetFeatures() {
-			command += shell.Command(" --feature %s", fmt.Sprint(f.GetFeature(), "=", f.GetFrom()))
-		}
-		return "To undo the upgrade, run " + command + "\nWith features.scope=cluster, that also changes the cluster."
+		return "kcoord downgrade cannot undo this upgrade, because it only raises features."
 	}
-	return "To undo the upgrade, run " + shell.Command("kcoord downgrade --to %s", plan.GetFrom())
+	undo := "To undo the upgrade, run " + shell.Command("kcoord downgrade --to %s", plan.GetFrom())
+	from, err := metadataversion.ParseTarget(plan.GetFrom())
+	for _, change := range plan.GetFeatures() {
+		f, isKnown := metadataversion.FeatureByName(change.GetFeature())
+		if err == nil && isKnown && int32(from.Levels[f]) > change.GetFrom() {
+			undo += fmt.Sprintf("\n  That leaves %s at %d.", f, from.Levels[f])
+		}
+	}
+	return undo
 }

@@ -1,21 +1,20 @@
 package versions
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
 
-// A downgrade to the same version changes nothing, so it cannot undo an upgrade that only raises features.
 func TestUndoOfAnUpgrade(t *testing.T) {
-	features := []*adminpb.FeatureChange{{Feature: "group.version", To: 1}, {Feature: "transaction.version", From: 1, To: 2}}
+	features := []*adminpb.FeatureChange{{Feature: "transaction.version", To: 2}}
 	for from, want := range map[string]string{
-		"4.3-IV0": "kcoord downgrade --to 4.3-IV0",
-		"4.4-IV2": "kafka-features --bootstrap-server KCOORD downgrade --feature group.version=0 --feature transaction.version=1\n",
+		"3.9-IV0": "To undo the upgrade, run kcoord downgrade --to 3.9-IV0",
+		"4.3-IV0": "To undo the upgrade, run kcoord downgrade --to 4.3-IV0\n  That leaves transaction.version at 2.",
+		"4.4-IV2": "kcoord downgrade cannot undo this upgrade, because it only raises features.",
 	} {
-		if got := undoOf(&adminpb.UpgradeResponse{From: from, To: "4.4-IV2", Features: features}); !strings.Contains(got, want) {
-			t.Errorf("from %s: %q lacks %q", from, got, want)
+		if got := undoOf(&adminpb.UpgradeResponse{From: from, To: "4.4-IV2", Features: features}); got != want {
+			t.Errorf("from %s: got %q, want %q", from, got, want)
 		}
 	}
 }
