@@ -128,7 +128,7 @@ func (s *sidecar) guardsTransactionVersion(tool features) {
 	own := s.Franz(t, kgo.TransactionalID("in-kcoord"))
 	transact(s.broker.Direct.Franz(t, kgo.TransactionalID("payments")), "a")
 	transact(own, "b")
-	tool.fails("downgrade --feature transaction.version=0", `(?s)In kcoord: .*in-kcoord.*At the brokers: .*payments.*--unsafe`)
+	tool.fails("downgrade --feature transaction.version=0", `(?s)In kcoord: .*in-kcoord.*At the brokers: .*payments \(remedy: go to transaction.version=1 .*--unsafe`)
 	s.expectLevels("transaction.version", 2, "2")
 
 	// The producer learns the new level with its next connection, but keeps using transaction version 2.
@@ -140,22 +140,29 @@ func (s *sidecar) guardsTransactionVersion(tool features) {
 
 	// A restarted producer uses the older protocol, and its id no longer prevents level 0.
 	transact(s.Franz(t, kgo.TransactionalID("in-kcoord")), "c2")
-	if refusal := fmt.Sprint(s.update(downgrade, "transaction.version", 0, true)); strings.Contains(refusal, "in-kcoord") || !strings.Contains(refusal, "payments") {
+	refusal := fmt.Sprint(s.update(downgrade, "transaction.version", 0, true))
+	if strings.Contains(refusal, "in-kcoord") || !strings.Contains(refusal, "payments") {
 		t.Errorf("only the broker's id still needs level 1, but got %s", refusal)
 	}
+	rig.Expect(t, s.runPrintedCheck(refusal), `used transaction version 2.*payments`)
 
 	stall := s.toBroker.Stall(kmsg.ListOffsets.Int16())
 	impatient := updateRequest(downgrade, "transaction.version", 0, false)
 	impatient.TimeoutMillis = 1000
-	refusal := fmt.Sprint(s.send(impatient))
+	refusal = fmt.Sprint(s.send(impatient))
 	stall.Release()
 	rig.Expect(t, refusal, `INVALID_UPDATE_VERSION.*cannot check the brokers' records`)
 	rig.Expect(t, s.runPrintedCheck(refusal), `from 4.4-IV2`, `used transaction version 2.*payments`)
 
-	rig.Check(t, s.update(unsafe, "transaction.version", 0, false))
+	rig.Check(t, s.update(unsafe, "transaction.version", 0, true))
+
+	// The refusal's remedy also works for the broker's id.
+	transact(s.Franz(t, kgo.TransactionalID("payments")), "c3")
+	rig.Retry(t, "the downgrade", func() error { return s.update(downgrade, "transaction.version", 0, false) })
 	s.expectLevels("transaction.version", 0, "0")
 	transact(s.Franz(t, kgo.TransactionalID("in-kcoord")), "d")
-	expectCommitted(t, topic, "a", "b", "c", "c2", "d")
+	transact(s.Franz(t, kgo.TransactionalID("payments")), "e")
+	expectCommitted(t, topic, "a", "b", "c", "c2", "c3", "d", "e")
 }
 
 // runPrintedCheck runs the kcoord downgrade --source in a text, and returns the report.

@@ -93,7 +93,7 @@ func (g *Guard) checkBrokers(ctx context.Context, r features.Request) string {
 	if len(obstacles) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("At the brokers: %s. For the safe steps, run kcoord downgrade --source BROKER --to %s -o wide.", strings.Join(obstacles, "; "), releaseFor(r))
+	return fmt.Sprintf("At the brokers: %s. To list all names, run kcoord downgrade --source BROKER --to %s -o wide.", strings.Join(obstacles, "; "), releaseFor(r))
 }
 
 // explain returns an error on one line. For a lossy downgrade, it names the groups and transactional ids.

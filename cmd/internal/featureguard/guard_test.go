@@ -205,7 +205,7 @@ func TestRefusals(t *testing.T) {
 	}{
 		"own loss":        {func(w *world) { w.isLossy = true }, request(mdv + "-21"), `In kcoord: .*topicId.*\(billing\)\. To downgrade anyway, add --unsafe`},
 		"own producers":   {func(w *world) { w.hasVersion2 = true }, request(tv + "-0"), `In kcoord: the producers of 2 transactional ids .*\(payments, and more\): go to transaction.version=1 .*\. To`},
-		"brokers' loss":   {func(w *world) { w.obstacles = []string{"a", "b"} }, request(tv + "-0"), `At the brokers: a; b\. For the safe steps, run kcoord downgrade --source BROKER --to 3.9-IV0`},
+		"brokers' loss":   {func(w *world) { w.obstacles = []string{"a", "b"} }, request(tv + "-0"), `At the brokers: a; b\. To list all names, run kcoord downgrade --source BROKER --to 3.9-IV0`},
 		"brokers' groups": {func(w *world) { w.obstacles, w.levels["share.version"] = []string{"a"}, 1 }, request("share.version-0"), `At the brokers: a\.`},
 		"slow brokers":    {func(w *world) { w.isSlow = true }, request(tv + "-0"), `longer than the client waits.*kcoord downgrade --source BROKER --to 3.9-IV0`},
 		"no brokers":      {func(w *world) { w.levels = nil }, request(mdv + "-30"), `no broker.*kcoord downgrade --source BROKER --to 4.3-IV0`},

@@ -15,8 +15,17 @@ const maxObstacleNames = 20
 // groupFeatures has the features whose level 0 turns off a kind of group. Their other levels do not affect groups.
 var groupFeatures = map[mv.Feature]Effect{mv.GroupVersion: consumerGroupsStop, mv.StreamsVersion: streamsGroupsStop, mv.ShareVersion: shareGroupsStop}
 
+// remedies has the short forms of clientSteps.
+var remedies = map[Effect]string{
+	consumerGroupsStop: "restart their consumers with group.protocol=classic, or start one such consumer in a group without members",
+	streamsGroupsStop:  "stop their applications, and start them with group.protocol=classic when the groups are empty",
+	shareGroupsStop:    "stop their consumers, and delete the groups",
+	idsTooNew:          "go to transaction.version=1 first, restart their producers, and commit one transaction with each id",
+}
+
 // Obstacles reads the records of the brokers' coordinators, and says what a change of the cluster's features would lose
-// or stop. Each result is a clause with names. Without results and without an error, the change is safe.
+// or stop. Each result is a clause with names, and a remedy if there is one. Without results and without an error, the
+// change is safe.
 //
 // The brokers keep running their release. If metadata.version goes back to an older release, the records must also suit
 // that release. Obstacles sends no request if the change cannot affect the records.
@@ -61,9 +70,14 @@ func Obstacles(ctx context.Context, brokers *cluster.Client, from, to mv.Target)
 	}
 	var obstacles []string
 	for _, a := range s.listAffected() {
-		if isOlder || slices.Contains(caused, a.Effect) {
-			obstacles = append(obstacles, a.Describe(maxObstacleNames))
+		if !isOlder && !slices.Contains(caused, a.Effect) {
+			continue
 		}
+		obstacle := a.Describe(maxObstacleNames)
+		if remedy, has := remedies[a.Effect]; has {
+			obstacle += " (remedy: " + remedy + ")"
+		}
+		obstacles = append(obstacles, obstacle)
 	}
 	return obstacles, nil
 }

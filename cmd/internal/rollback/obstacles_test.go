@@ -119,10 +119,12 @@ func at(t mv.Target, f mv.Feature, level int16) mv.Target {
 }
 
 func TestObstacles(t *testing.T) {
-	const (
-		consumers = "1 group could no longer use group.protocol=consumer: new"
-		streams   = "1 group could no longer use group.protocol=streams: app"
-		shares    = "1 share group would stop: queue"
+	remedy := func(e Effect) string { return " (remedy: " + remedies[e] + ")" }
+	var (
+		consumers = "1 group could no longer use group.protocol=consumer: new" + remedy(consumerGroupsStop)
+		streams   = "1 group could no longer use group.protocol=streams: app" + remedy(streamsGroupsStop)
+		shares    = "1 share group would stop: queue (remedy: stop their consumers, and delete the groups)"
+		ids       = "orders, payments" + remedy(idsTooNew)
 	)
 	now := mv.TargetOf(mv.Latest)
 	version := func(v mv.Version) mv.Target { return mv.TargetOf(v).At(now.Levels) }
@@ -142,15 +144,15 @@ func TestObstacles(t *testing.T) {
 		"a release with all":      {noGroups, version(mv.V4_3_IV0).At(noGroups.Levels), 2, nil},
 		"from an unknown version": {mv.Target{Levels: now.Levels}, version(mv.V4_0_IV3), 2, []string{streams, shares}},
 		"transaction.version=0": {now, at(now, mv.TransactionVersion, 0), 1, []string{
-			"2 transactional ids have used transaction version 2, and could not start a producer: orders, payments",
+			"2 transactional ids have used transaction version 2, and could not start a producer: " + ids,
 		}},
 		"3.9": {version(mv.V4_0_IV0), version(mv.V3_9_IV0), 2, []string{
-			consumers, streams, shares, "2 transactional ids have used transaction version 2, which Kafka 3.9 does not know: orders, payments",
+			consumers, streams, shares, "2 transactional ids have used transaction version 2, which Kafka 3.9 does not know: " + ids,
 		}},
 		"3.4": {version(mv.V3_5_IV1), version(mv.V3_4_IV0), 2, []string{
 			"3 groups would be lost, because Kafka 3.4 cannot load 1 partition of __consumer_offsets: app, new, queue",
 			"4 transactional ids would be lost, because Kafka 3.4 cannot load 1 partition of __transaction_state: back, old, orders, payments",
-			consumers, streams, shares, "2 transactional ids have used transaction version 2, which Kafka 3.4 does not know: orders, payments",
+			consumers, streams, shares, "2 transactional ids have used transaction version 2, which Kafka 3.4 does not know: " + ids,
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -173,7 +175,7 @@ func TestObstacleHasFewNames(t *testing.T) {
 	}
 	b, now := &brokers{t: t, topics: map[string][]recordbatch.Record{mv.TransactionsLog.String(): records}}, mv.TargetOf(mv.Latest)
 	got := strings.Join(must(Obstacles(t.Context(), cluster.New(b), now, at(now, mv.TransactionVersion, 0))), "\n")
-	if !strings.HasPrefix(got, "25 transactional ids have used transaction version 1 or 2") || !strings.HasSuffix(got, ", and 5 more") || strings.Contains(got, "\n") {
+	if !strings.HasPrefix(got, "25 transactional ids have used transaction version 1 or 2") || !strings.Contains(got, ", and 5 more (remedy") || strings.Contains(got, "\n") {
 		t.Error(got)
 	}
 }
