@@ -18,6 +18,7 @@ type saramaJob struct {
 func newSarama(j job) (library, error) {
 	c := sarama.NewConfig()
 	c.Version = sarama.MaxVersion
+	c.Metadata.Retry.Max = 100 // a busy broker learns of a new topic late
 	c.Producer.Return.Successes = true
 	c.Producer.Partitioner = sarama.NewManualPartitioner
 	c.Consumer.Offsets.Initial = sarama.OffsetOldest
