@@ -73,6 +73,13 @@ func (c *classicMembers) Subscribes(topic string) (is, known bool) {
 	return is, known
 }
 
+func (c *classicMembers) Needs() (n kind.Needs) {
+	for _, mb := range c.Roster().Members {
+		n.ClassicSessions = append(n.ClassicSessions, mb.SessionTimeout)
+	}
+	return n
+}
+
 func (c *classicMembers) Observe() Observed {
 	description, generation := c.Describe()
 	return Observed{DescribeGroupsResponseGroup: description, Generation: generation, Rebalance: c.LatestRebalance()}

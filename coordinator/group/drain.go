@@ -23,6 +23,8 @@ type Drained struct {
 	Observed
 	Offsets      int
 	Transactions int // that have pending offsets in the group
+
+	Needs *kind.Needs // what the members need at the broker; nil during the give-back, or if there are none
 }
 
 // Entity implements Request.
@@ -166,6 +168,9 @@ func (m *Machine) drain(e *entry, _ Drain, _ *output) Drained {
 	d := Drained{Observed: m.describe(e)}
 	if g := m.hard.Group(e.id); g != nil {
 		d.Offsets, d.Transactions = g.Offsets(), len(g.Transactions())
+	}
+	if len(d.Members) > 0 && !e.isDraining() {
+		d.Needs = new(e.members.Needs())
 	}
 	if !e.isSupported() {
 		d.Type = kindNames[e.kind]

@@ -49,6 +49,7 @@ type members interface {
 	ProtocolType() string
 	Changes() uint64 // grows when the state or the members change
 	Observe() Observed
+	Needs() kind.Needs
 	ReportSize() int  // size of the stored report about the latest rebalance, in bytes
 	MemberBytes() int // memory that counts against Config.MaxMemberBytes
 }

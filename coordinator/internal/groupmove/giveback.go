@@ -61,7 +61,7 @@ func (m *Mover) GiveBack(ctx context.Context, ids []string, dryRun bool, report 
 		case rep.Members == 0:
 			r.send(rep, movereport.Planned, "no rebalance")
 		default:
-			r.send(rep, movereport.Planned, "all members pause for one rebalance")
+			r.send(rep, movereport.Planned, "all members pause for one rebalance"+rep.Detail)
 		}
 		return nil
 	})
@@ -114,7 +114,7 @@ func (m *Mover) GiveBackEmpty(ctx context.Context, id string) (isAtBroker bool, 
 	return err == nil, err
 }
 
-// planGiveBack returns the first phase of a give-back, or its obstacle.
+// planGiveBack returns the first phase of a give-back, or its obstacle. The report's Detail is the end of the plan.
 func (m *Mover) planGiveBack(ctx context.Context, id string) (rep movereport.Report, first ownership.Move, err error) {
 	rep.Name = id
 	status, err := m.Owners.Inspect(ctx, nameOf(id))
@@ -143,6 +143,9 @@ func (m *Mover) planGiveBack(ctx context.Context, id string) (rep movereport.Rep
 	}
 	if err == nil {
 		err = m.checkRight(ctx, id)
+	}
+	if err == nil {
+		rep.Detail, err = m.checkLimits(ctx, id, d)
 	}
 	if err == nil {
 		err = retryMirror(ctx, id, m.Mirror.Check)

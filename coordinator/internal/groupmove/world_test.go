@@ -36,6 +36,7 @@ type world struct {
 	fetched int                      // batches
 	fault   func(kmsg.Request) error // decides whether a request to the broker fails; may be nil
 	txnID   string                   // the broker's transactional id for all producers
+	limits  map[string]string        // the settings that the broker shows
 }
 
 var topicID = [16]byte{1}
@@ -146,6 +147,12 @@ func (w *world) serveCluster(req kmsg.Request) kmsg.Response {
 			resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key})
 		}
 		return resp
+	case *kmsg.DescribeConfigsRequest:
+		var resource kmsg.DescribeConfigsResponseResource
+		for name, value := range w.limits {
+			resource.Configs = append(resource.Configs, kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value})
+		}
+		return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{resource}}
 	case *kmsg.ListOffsetsRequest:
 		var p kmsg.ListOffsetsResponseTopicPartition
 		if r.Topics[0].Partitions[0].Timestamp == -1 {

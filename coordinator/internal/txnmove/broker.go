@@ -15,6 +15,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -226,41 +227,23 @@ func (m *Mover) checkVerification(ctx context.Context) error {
 		return fmt.Errorf("listing the brokers: %w", err)
 	}
 	for _, node := range live {
-		if value, err := m.readSetting(ctx, node, setting); err != nil {
+		values, err := cluster.Settings(ctx, m.Owners.Cluster, node, setting)
+		if err != nil {
 			return err
-		} else if value != "" && value != "false" {
+		}
+		if value := values[setting]; value != "" && value != "false" {
 			return fmt.Errorf("broker %d would refuse the records of kcoord's transactions: set %s=false on all brokers", node, setting)
 		}
 	}
 	return nil
 }
 
-// readSetting returns the value of a broker's setting, or "" if it has none.
-func (m *Mover) readSetting(ctx context.Context, node int32, setting string) (string, error) {
-	r, err := m.Owners.Cluster.Send(ctx, node, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)), ConfigNames: []string{setting}},
-	}})
-	if err != nil {
-		return "", fmt.Errorf("reading %s of broker %d: %w", setting, node, err)
-	}
-	for _, resource := range r.(*kmsg.DescribeConfigsResponse).Resources {
-		if err := kerr.ErrorForCode(resource.ErrorCode); err != nil {
-			return "", fmt.Errorf("reading %s of broker %d needs DescribeConfigs on the cluster: %w", setting, node, err)
-		}
-		for _, c := range resource.Configs {
-			if c.Name == setting && c.Value != nil {
-				return *c.Value, nil
-			}
-		}
-	}
-	return "", nil
-}
-
 // checkGiveBack fails if the broker could not serve the producer.
 func (m *Mover) checkGiveBack(ctx context.Context, id string, f facts) error {
 	if found, err := m.Owners.Cluster.Locate(ctx, ownership.Txn, []string{id}); err == nil && found[0].ErrorCode == 0 {
-		value, _ := m.readSetting(ctx, found[0].NodeID, "transaction.max.timeout.ms") // without the value, the move fails later and is undone
-		if limit, err := strconv.ParseInt(value, 10, 64); err == nil && f.timeout.Milliseconds() > limit {
+		const setting = "transaction.max.timeout.ms"
+		values, _ := cluster.Settings(ctx, m.Owners.Cluster, found[0].NodeID, setting) // without the value, the move fails later and is undone
+		if limit, err := strconv.ParseInt(values[setting], 10, 64); err == nil && f.timeout.Milliseconds() > limit {
 			return explain(kerr.InvalidTransactionTimeout, "")
 		}
 	}

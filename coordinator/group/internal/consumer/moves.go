@@ -40,6 +40,19 @@ func (g *Group) Obstacle(checkSession func(member string, timeout time.Duration)
 	return ""
 }
 
+// Needs returns what the members need at another coordinator.
+func (g *Group) Needs() (n kind.Needs) {
+	for _, mb := range g.sorted() {
+		if name := mb.info.ServerAssignor; name.Valid {
+			n.Assignors = append(n.Assignors, name.String)
+		}
+		if mb.isClassic() {
+			n.ClassicSessions = append(n.ClassicSessions, millis(mb.info.ClassicMemberMetadata.SessionTimeoutMs))
+		}
+	}
+	return n
+}
+
 // Arrive writes a group that was loaded from a broker's records. The broker hashes topics in its own way, and a
 // different hash would start a rebalance. So Arrive replaces the hash if the target assignment fits today's topics.
 func (g *Group) Arrive(records *state.Group) {

@@ -2,6 +2,8 @@
 package kind
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
@@ -52,4 +54,10 @@ func JoinError(code int16, memberID string) *kmsg.JoinGroupResponse {
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.ErrorCode, resp.MemberID, resp.Generation = code, memberID, -1
 	return resp
+}
+
+// Needs is what the members of a group need from the settings of a coordinator.
+type Needs struct {
+	ClassicSessions []time.Duration // the session timeout of each classic member
+	Assignors       []string        // the server's assignor of each member that names one
 }
