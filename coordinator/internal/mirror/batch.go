@@ -76,7 +76,7 @@ func (m *Mirror) locate(ctx context.Context, all []*round) (byNode map[int32][]*
 
 // runAt runs the rounds for one broker. The groups of a slow broker go to the retries, where they delay no others.
 func (m *Mirror) runAt(ctx context.Context, node int32, rounds []*round, p purpose) {
-	if isSlow, _ := m.slow.Load(node); isSlow == true && (p == update || p == verify) {
+	if isSlow, _ := m.slow.Load(node); isSlow == true && (p.isChange() || p == verify) {
 		m.finish(ctx, rounds)
 		return
 	}

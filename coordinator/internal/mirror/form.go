@@ -94,6 +94,7 @@ func (b *broker) describeConsumers(ctx context.Context, ids []string, byID map[s
 		case g == nil:
 			r.form, r.describeErr = undescribed, failure(req, cmp.Or(err, errNoAnswer))
 		case g.ErrorCode == kerr.GroupIDNotFound.Code, g.ErrorCode == 0 && g.State == "Dead":
+		case g.ErrorCode == kerr.InvalidGroupID.Code: // no consumer group has the empty name
 		case g.ErrorCode == kerr.TopicAuthorizationFailed.Code: // only members have topics
 			r.form, r.hasMembers = consumer, true
 		case g.ErrorCode != 0:

@@ -59,7 +59,7 @@ func (m *Mirror) runBatch(ctx context.Context, groups []string, p purpose, quiet
 		}
 	}
 	pause := m.pacer.pay(began, cost, m.config.Load().Rate)
-	if failed > 0 && failed == len(groups) && p != update {
+	if failed > 0 && failed == len(groups) && !p.isChange() {
 		return max(pause, minBackoff) // the brokers may be down
 	}
 	return pause

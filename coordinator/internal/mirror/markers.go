@@ -25,7 +25,7 @@ func (m *Mirror) awaitMarkers(ctx context.Context, all []*round, p purpose) {
 	waiting, err := m.store.Committing()
 	waiting = slices.DeleteFunc(waiting, func(c Commit) bool { return !slices.ContainsFunc(rounds, c.concerns) })
 	isWorthWaiting := func(c Commit) bool {
-		return time.Since(c.Decided).Abs() < longMarkerWait && (p != update || time.Since(began) < shortMarkerWait)
+		return time.Since(c.Decided).Abs() < longMarkerWait && (!p.isChange() || time.Since(began) < shortMarkerWait)
 	}
 	for err == nil && slices.ContainsFunc(waiting, isWorthWaiting) && sleep(ctx, markerPoll) {
 		var current []Commit
@@ -40,7 +40,7 @@ func (m *Mirror) awaitMarkers(ctx context.Context, all []*round, p purpose) {
 		switch i := slices.IndexFunc(waiting, func(c Commit) bool { return c.concerns(r) }); {
 		case err != nil:
 			r.needsBroker, r.err = false, err
-		case i >= 0 && p == update: // no error yet
+		case i >= 0 && p.isChange(): // no error yet
 			r.needsBroker = false
 		case i >= 0:
 			r.needsBroker = false

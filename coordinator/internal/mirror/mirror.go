@@ -125,7 +125,7 @@ func (m *Mirror) isOn() bool { return m.config.Load().Enabled && m.store.IsActiv
 // Run mirrors groups until the context ends.
 func (m *Mirror) Run(ctx context.Context) {
 	var loops sync.WaitGroup
-	loops.Go(func() { m.drain(ctx, &m.queue.urgent, update) })
+	loops.Go(func() { m.drain(ctx, &m.queue.urgent, reset) })
 	loops.Go(func() { m.drain(ctx, &m.queue.changed, update) })
 	loops.Go(func() { m.drain(ctx, &m.queue.retries, retry) })
 	m.runSweeps(ctx)

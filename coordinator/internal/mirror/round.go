@@ -17,6 +17,7 @@ type purpose uint8
 
 const (
 	update purpose = iota // the group has changed
+	reset                 // like update, but an offset has moved back or was deleted
 	verify                // a sweep
 	retry
 	expire  // a sweep while the mirror is off; does not use the brokers
@@ -25,6 +26,9 @@ const (
 	check
 	resume
 )
+
+// isChange reports whether a round is the first attempt after a client's request.
+func (p purpose) isChange() bool { return p <= reset }
 
 const (
 	// A request that was forwarded before a take can reach the broker after it. A late JoinGroup leaves a member there
@@ -73,7 +77,7 @@ func (r *round) read() {
 	case r.IsHeld && (r.purpose == resume || r.purpose == command):
 		r.err = ownership.ErrHeld
 	case r.IsHeld && r.purpose != flush && r.purpose != check:
-	case r.Note == nil && (!r.Exists || len(r.Offsets) == 0 && !r.IsConsumer && r.purpose == update), r.purpose == expire:
+	case r.Note == nil && (!r.Exists || len(r.Offsets) == 0 && !r.IsConsumer && r.purpose.isChange()), r.purpose == expire:
 		r.isDone = true
 	case r.purpose == command && !r.m.isOn() && !r.note.isBypassed && (r.Note != nil || r.IsNew):
 		r.isDone = true
@@ -223,7 +227,9 @@ func (r *round) adopt(now time.Time) {
 func (r *round) write(ctx context.Context, now time.Time) error {
 	steps, before := r.visits(), r.note
 	// The broker expires an offset that is never committed again, even if the group has members in kcoord.
-	mustRefresh := len(steps) > 0 || r.purpose == flush || now.Sub(time.UnixMilli(r.note.refreshed)) > min(r.broker.retention/4, 24*time.Hour)
+	mustRefresh := len(steps) > 0 || now.Sub(time.UnixMilli(r.note.refreshed)) > min(r.broker.retention/4, 24*time.Hour)
+	// A reset may lead back to the copied offset. Only a new commit time tells a restore that the copy is newer than its backup.
+	mustRefresh = mustRefresh || r.purpose == reset || r.purpose == command || r.purpose == flush
 	changed := make([]Offset, 0, len(r.Offsets))
 	for _, o := range r.Offsets {
 		if there, _ := find(r.atBroker, o); there != o || mustRefresh {

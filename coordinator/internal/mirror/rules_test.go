@@ -61,6 +61,23 @@ func TestNeverAhead(t *testing.T) {
 		w.delete("g")
 		w.expectError(w.Await(w.t.Context(), "g"), "GROUP_AUTHORIZATION_FAILED")
 	})
+	for _, isCommand := range []bool{false, true} {
+		run(t, fmt.Sprint("a reset to the copied offset is written, command=", isCommand), func(w *world) {
+			w.mirrored(500)
+			w.Configure(Config{Enabled: true, Interval: time.Minute, Rate: 250})
+			w.commit("g", 1000)
+			w.commit("g", 500)
+			if isCommand {
+				w.expectError(w.Await(w.t.Context(), "g"), "")
+			} else {
+				w.Changed("g", true)
+				w.pass(2 * poll)
+			}
+			if w.commits != 2 {
+				w.t.Errorf("the broker has got %d commits, so a restore would ignore the reset", w.commits)
+			}
+		})
+	}
 	run(t, "a late write could undo a reset", func(w *world) {
 		w.mirrored(500)
 		w.do(func() { w.lose = kmsg.OffsetCommit })
