@@ -146,10 +146,13 @@ func TestTakeRepeatsCommitsAndHeartbeats(t *testing.T) {
 	}
 }
 
-// TestConsumerOfALostKcoordJoinsAgain has a broker with only the mirror of the member's group.
+// TestConsumerOfALostKcoordJoinsAgain has a broker at which the classic members of the group have joined first.
 func TestConsumerOfALostKcoordJoinsAgain(t *testing.T) {
 	s := newPassServer(t, passOptions{})
 	s.create("broker")
+	s.answer(kmsg.DescribeGroups, func(kmsg.Request) kmsg.Response {
+		return &kmsg.DescribeGroupsResponse{Groups: []kmsg.DescribeGroupsResponseGroup{{Group: "broker", State: "Stable"}}}
+	})
 	for epoch, want := range map[int32]*kerr.Error{0: kerr.GroupIDNotFound, 3: kerr.UnknownMemberID} {
 		s.answer(kmsg.ConsumerGroupHeartbeat, func(kmsg.Request) kmsg.Response {
 			return &kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: kerr.GroupIDNotFound.Code, ErrorMessage: new("Group broker is not a consumer group.")}

@@ -66,25 +66,13 @@ func forwardConsumerHeartbeat(k *call.Call) (kmsg.Response, error) {
 	if err != nil || req.MemberEpoch <= 0 || !isOfOtherType(resp.(*kmsg.ConsumerGroupHeartbeatResponse)) {
 		return resp, err
 	}
-	return rejoinAtMirror(k)
+	// The member may come from a lost kcoord, whose classic members have joined the mirror's copy first. The broker's answer
+	// would end the client.
+	return &kmsg.ConsumerGroupHeartbeatResponse{Version: k.Version, ErrorCode: kerr.UnknownMemberID.Code}, nil
 }
 
 func isOfOtherType(r *kmsg.ConsumerGroupHeartbeatResponse) bool {
 	return r.ErrorCode == kerr.GroupIDNotFound.Code && r.ErrorMessage != nil && strings.HasSuffix(*r.ErrorMessage, " is not a consumer group.")
-}
-
-// rejoinAtMirror tells the member of a lost kcoord to join again. The broker has only the mirror of its group, which is
-// an empty classic group. The broker's answer, GROUP_ID_NOT_FOUND, would end the client.
-func rejoinAtMirror(k *call.Call) (kmsg.Response, error) {
-	req := &k.Consumer.Request
-	resp, err := k.ForwardAsIs(&kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{req.Group}})
-	if err != nil {
-		return nil, err
-	}
-	if groups := resp.(*kmsg.DescribeGroupsResponse).Groups; len(groups) != 1 || groups[0].State != "Empty" {
-		return k.Forward(req) // another member may have joined in the meantime
-	}
-	return &kmsg.ConsumerGroupHeartbeatResponse{Version: k.Version, ErrorCode: kerr.UnknownMemberID.Code}, nil
 }
 
 var errNoTopicIDs = errors.New("consumer groups need topic ids, which Kafka 2.8 introduced: upgrade the brokers, or set group.protocol=classic")
