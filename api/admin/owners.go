@@ -111,7 +111,8 @@ func (o owners) moving(kind ownership.Kind) map[string]string {
 
 // keepBrokers returns those of the broker's listed names that match a pattern and are not kcoord's. The broker also has
 // the mirror's copies, and the transactional ids that kcoord has taken. The function isOwn knows some of kcoord's names.
-func keepBrokers[T any](ctx context.Context, o owners, kind ownership.Kind, listed []T, id func(T) string, pattern *regexp.Regexp, isOwn func(string) bool) (kept []T, err error) {
+// otherOwn has the rest of them.
+func keepBrokers[T any](ctx context.Context, o owners, kind ownership.Kind, listed []T, id func(T) string, pattern *regexp.Regexp, isOwn func(string) bool) (kept []T, otherOwn []string, err error) {
 	const perCall = 2000 // each call has a time limit
 	listed = slices.DeleteFunc(listed, func(l T) bool { return isOwn(id(l)) || pattern != nil && !pattern.MatchString(id(l)) })
 	slices.SortFunc(listed, func(a, b T) int { return cmp.Compare(id(a), id(b)) })
@@ -127,10 +128,12 @@ func keepBrokers[T any](ctx context.Context, o owners, kind ownership.Kind, list
 				kept = append(kept, part[i])
 			case a.Owner == ownership.Nobody:
 				err = fmt.Errorf("the owner of %s %q is not known yet", kind, id(part[i]))
+			default:
+				otherOwn = append(otherOwn, validText(id(part[i])))
 			}
 		}
 	}
-	return kept, err
+	return kept, otherOwn, err
 }
 
 // addOwners sets the owner, the move and the mirror's state of kcoord's groups.
@@ -174,7 +177,8 @@ func (o owners) addBrokerGroups(ctx context.Context, req *adminpb.ListGroupsRequ
 	})
 	ctx, cancel = context.WithTimeout(ctx, 3*brokerTimeout)
 	defer cancel()
-	all, err := keepBrokers(ctx, o, ownership.Group, all, func(g *atbroker.Group) string { return g.Group }, pattern, o().HasGroup)
+	all, deleted, err := keepBrokers(ctx, o, ownership.Group, all, func(g *atbroker.Group) string { return g.Group }, pattern, o().HasGroup)
+	resp.DeletedGroups = slices.DeleteFunc(deleted, o().HasGroup) // a take may have ended since
 	if req.GetLag() {
 		err = cmp.Or(err, brokerError(atbroker.AddMembers(ctx, b, all)), brokerError(atbroker.AddOffsets(ctx, b, all)))
 	}
@@ -226,7 +230,7 @@ func (o owners) brokerTxns(ctx context.Context, req *adminpb.ListTransactionsReq
 	for _, t := range own {
 		isOwn[t.TransactionalId] = true
 	}
-	all, err := keepBrokers(ctx, o, ownership.Txn, all, func(t kmsg.ListTransactionsResponseTransactionState) string { return t.TransactionalID }, pattern,
+	all, _, err := keepBrokers(ctx, o, ownership.Txn, all, func(t kmsg.ListTransactionsResponseTransactionState) string { return t.TransactionalID }, pattern,
 		func(id string) bool { return isOwn[id] })
 	moving := o.moving(ownership.Txn)
 	for _, t := range all {

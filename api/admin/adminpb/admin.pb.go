@@ -268,8 +268,11 @@ type ListGroupsResponse struct {
 	LagAgeMs *int64 `protobuf:"varint,7,opt,name=lag_age_ms,json=lagAgeMs,proto3,oneof" json:"lag_age_ms,omitempty"`
 	// Why the offsets of some groups of kcoord could not be read. Their lag is absent. Empty: all were read.
 	OffsetsUnknown string `protobuf:"bytes,8,opt,name=offsets_unknown,json=offsetsUnknown,proto3" json:"offsets_unknown,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The groups that kcoord has deleted, and whose copy the broker still has. They are listed with "broker_groups". A
+	// give-back deletes the copy.
+	DeletedGroups []string `protobuf:"bytes,9,rep,name=deleted_groups,json=deletedGroups,proto3" json:"deleted_groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListGroupsResponse) Reset() {
@@ -356,6 +359,13 @@ func (x *ListGroupsResponse) GetOffsetsUnknown() string {
 		return x.OffsetsUnknown
 	}
 	return ""
+}
+
+func (x *ListGroupsResponse) GetDeletedGroups() []string {
+	if x != nil {
+		return x.DeletedGroups
+	}
+	return nil
 }
 
 type ListedGroup struct {
@@ -2598,7 +2608,7 @@ const file_admin_proto_rawDesc = "" +
 	"\n" +
 	"recent_lag\x18\x06 \x01(\bR\trecentLag\x12\x14\n" +
 	"\x05paged\x18\a \x01(\bR\x05paged\x12\x12\n" +
-	"\x04page\x18\b \x01(\x05R\x04page\"\x81\x03\n" +
+	"\x04page\x18\b \x01(\x05R\x04page\"\xa8\x03\n" +
 	"\x12ListGroupsResponse\x124\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1c.kcoord.admin.v1.ListedGroupR\x06groups\x12!\n" +
 	"\fends_unknown\x18\x02 \x01(\tR\vendsUnknown\x12A\n" +
@@ -2609,7 +2619,8 @@ const file_admin_proto_rawDesc = "" +
 	"\tnext_page\x18\x06 \x01(\x05H\x00R\bnextPage\x88\x01\x01\x12!\n" +
 	"\n" +
 	"lag_age_ms\x18\a \x01(\x03H\x01R\blagAgeMs\x88\x01\x01\x12'\n" +
-	"\x0foffsets_unknown\x18\b \x01(\tR\x0eoffsetsUnknownB\f\n" +
+	"\x0foffsets_unknown\x18\b \x01(\tR\x0eoffsetsUnknown\x12%\n" +
+	"\x0edeleted_groups\x18\t \x03(\tR\rdeletedGroupsB\f\n" +
 	"\n" +
 	"_next_pageB\r\n" +
 	"\v_lag_age_ms\"\xbd\x03\n" +

@@ -19,7 +19,7 @@ func (Groups) list(ctx context.Context, api cli.API, pattern string) (names []st
 	for _, g := range slices.Concat(resp.GetGroups(), resp.GetBrokerGroups()) {
 		names = append(names, g.GetGroup())
 	}
-	return names, resp.GetBrokerUnknown(), err
+	return append(names, resp.GetDeletedGroups()...), resp.GetBrokerUnknown(), err
 }
 
 func (Groups) request(to string, names []string) *adminpb.MovesRequest {
