@@ -153,10 +153,13 @@ func TestConsumerOfALostKcoordJoinsAgain(t *testing.T) {
 	s.answer(kmsg.DescribeGroups, func(kmsg.Request) kmsg.Response {
 		return &kmsg.DescribeGroupsResponse{Groups: []kmsg.DescribeGroupsResponseGroup{{Group: "broker", State: "Stable"}}}
 	})
+	s.fake.ControlKey(kmsg.ConsumerGroupHeartbeat.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		s.fake.KeepControl()
+		return &kmsg.ConsumerGroupHeartbeatResponse{
+			Version: r.GetVersion(), ErrorCode: kerr.GroupIDNotFound.Code, ErrorMessage: new("Group broker is not a consumer group."),
+		}, nil, true
+	})
 	for epoch, want := range map[int32]*kerr.Error{0: kerr.GroupIDNotFound, 3: kerr.UnknownMemberID} {
-		s.answer(kmsg.ConsumerGroupHeartbeat, func(kmsg.Request) kmsg.Response {
-			return &kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: kerr.GroupIDNotFound.Code, ErrorMessage: new("Group broker is not a consumer group.")}
-		})
 		req := &kmsg.ConsumerGroupHeartbeatRequest{Group: "broker", MemberID: "m", MemberEpoch: epoch, RebalanceTimeoutMillis: -1}
 		if resp := do[kmsg.Response](s.client(), 1, req); !hasCode(resp, want) {
 			t.Errorf("epoch %d: %+v", epoch, resp)
