@@ -227,6 +227,9 @@ func (m *Machine) release(e *entry, r Release, out *output) Response {
 		return Result{concurrentTransactions}
 	}
 	former := Former{Producer: t.Producer, Status: t.Status, Predecessor: e.predecessor, MayInit: true}
+	if e.epochRaised && t.Status == state.CompleteAbort { // the producer has not got its new epoch yet: see answerAborter
+		former.Producer = e.predecessor
+	}
 	writeHandover(e, &handover{Formers: e.handover().followedBy(former), Next: r.Next, IsAtBroker: true, At: m.now}, out)
 	out.Record(state.Record{Kind: state.KindTxn, ID: e.id, Tombstone: true})
 	m.noteRemoval(e, RuleGivenBack, t.Producer, r.Next)
