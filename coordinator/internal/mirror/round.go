@@ -103,10 +103,14 @@ func (r *round) finish(ctx context.Context) {
 		r.note.isBypassed, r.note.atBypass = true, r.atBroker
 		_ = r.save() // the next round tries again
 	}
+	// After a bypass, the name of a deleted group belongs to the client at the broker.
+	if errors.Is(r.err, ErrBypassed) && !r.Exists && (r.purpose == check || r.purpose == flush) {
+		r.err = nil
+	}
 	if r.Note == nil || r.Exists || r.IsHeld || r.purpose == check {
 		return
 	}
-	// The group was deleted. After a bypass, the name belongs to the client at the broker.
+	// The group was deleted.
 	now := time.Now()
 	r.note.deleted = cmp.Or(r.note.deleted, now.UnixMilli())
 	if r.broker != nil && !r.hasFailed() && !r.keepsCopy || now.Sub(time.UnixMilli(r.note.deleted))-brokerExpiryCheck > r.m.store.Retention() {
@@ -227,14 +231,17 @@ func (r *round) adopt(now time.Time) {
 func (r *round) write(ctx context.Context, now time.Time) error {
 	steps, before := r.visits(), r.note
 	// The broker expires an offset that is never committed again, even if the group has members in kcoord.
-	mustRefresh := len(steps) > 0 || now.Sub(time.UnixMilli(r.note.refreshed)) > min(r.broker.retention/4, 24*time.Hour)
-	// A reset may lead back to the copied offset. Only a new commit time tells a restore that the copy is newer than its backup.
-	mustRefresh = mustRefresh || r.purpose == reset || r.purpose == command || r.purpose == flush
+	mustRefresh := len(steps) > 0 || r.purpose == flush || now.Sub(time.UnixMilli(r.note.refreshed)) > min(r.broker.retention/4, 24*time.Hour)
 	changed := make([]Offset, 0, len(r.Offsets))
 	for _, o := range r.Offsets {
 		if there, _ := find(r.atBroker, o); there != o || mustRefresh {
 			changed = append(changed, o)
 		}
+	}
+	// A reset may lead back to the copied offset. Only a new commit time tells a restore that the copy is newer than its
+	// backup. A retry may follow a reset.
+	if len(changed) == 0 && (r.purpose == reset || r.purpose == command || r.purpose == retry) {
+		changed = append(changed, r.Offsets...)
 	}
 	if len(changed) > 0 {
 		r.note.sent = append(slices.Clone(before.sent[max(len(before.sent)+1-maxLateWrites, 0):]), write{now.UnixMilli(), changed})

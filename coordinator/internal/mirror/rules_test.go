@@ -78,6 +78,19 @@ func TestNeverAhead(t *testing.T) {
 			}
 		})
 	}
+	run(t, "a reset to the copied offset is written after a failure", func(w *world) {
+		w.mirrored(500)
+		w.do(func() { w.committing = []Commit{{"payments", time.Now(), isG}} })
+		w.commit("g", 1000)
+		w.commit("g", 500)
+		w.Changed("g", true)
+		w.pass(later)
+		w.do(func() { w.committing = nil })
+		w.pass(later)
+		if w.commits != 2 {
+			w.t.Errorf("the broker has got %d commits", w.commits)
+		}
+	})
 	run(t, "a late write could undo a reset", func(w *world) {
 		w.mirrored(500)
 		w.do(func() { w.lose = kmsg.OffsetCommit })
@@ -155,6 +168,15 @@ func TestForms(t *testing.T) {
 }
 
 func TestFlushIsFinal(t *testing.T) {
+	run(t, "a deleted group stays with the client that has bypassed kcoord", func(w *world) {
+		w.mirrored(500)
+		w.Configure(Config{})
+		w.delete("g")
+		w.put(w.copy, "g", 900)
+		w.expectError(w.Check(w.t.Context(), "g"), "")
+		w.expectError(w.Flush(w.t.Context(), "g"), "")
+		w.expect("g", "", 900)
+	})
 	for key, change := range map[kmsg.Key][]int64{kmsg.OffsetCommit: {1000}, kmsg.OffsetDelete: {500, -1}, kmsg.DeleteGroups: nil} {
 		run(t, "after "+key.Name()+" without a response", func(w *world) {
 			w.mirrored(500, 5)
