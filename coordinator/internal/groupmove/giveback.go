@@ -114,7 +114,7 @@ func (m *Mover) GiveBackEmpty(ctx context.Context, id string) (isAtBroker bool, 
 	return err == nil, err
 }
 
-// planGiveBack returns the first phase of a give-back, or its obstacle. The report's Detail is the end of the plan.
+// planGiveBack returns the first phase of a give-back, or its obstacle. The report's Detail is a note for the plan's text.
 func (m *Mover) planGiveBack(ctx context.Context, id string) (rep movereport.Report, first ownership.Move, err error) {
 	rep.Name = id
 	status, err := m.Owners.Inspect(ctx, nameOf(id))
@@ -148,7 +148,7 @@ func (m *Mover) planGiveBack(ctx context.Context, id string) (rep movereport.Rep
 		rep.Detail, err = m.checkLimits(ctx, id, d)
 	}
 	if err == nil {
-		err = retryMirror(ctx, id, m.Mirror.Check)
+		err = retry(ctx, id, m.Mirror.Check)
 	}
 	first = ownership.Move{To: ownership.Broker, Phase: draining, Serves: ownership.Kcoord, Data: []byte(was)}
 	return rep, first, err
@@ -187,7 +187,7 @@ func (m *Mover) flush(ctx context.Context, id string, move ownership.Move) (owne
 	}
 	limited, cancel := context.WithTimeout(ctx, maxFlush)
 	defer cancel()
-	err = retryMirror(limited, id, m.Mirror.Flush)
+	err = retry(limited, id, m.Mirror.Flush)
 	switch {
 	case ctx.Err() != nil:
 		return move, ctx.Err()
@@ -197,8 +197,8 @@ func (m *Mover) flush(ctx context.Context, id string, move ownership.Move) (owne
 	return ownership.Move{Phase: deleting, Serves: ownership.Nobody}, nil
 }
 
-// retryMirror repeats a call of the mirror until ctx ends, unless its error will last.
-func retryMirror(ctx context.Context, id string, try func(context.Context, string) error) error {
+// retry repeats a call until ctx ends, unless its error will last.
+func retry(ctx context.Context, id string, try func(context.Context, string) error) error {
 	var previous error
 	for pause := 20 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		err := try(ctx, id)

@@ -1,6 +1,7 @@
 package groupmove
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,27 +26,40 @@ const (
 	migration       = "group.consumer.migration.policy"
 )
 
-// checkLimits fails if the broker would refuse some members after a give-back, which ends most clients. If the account may
-// not read the broker's settings, it returns a note for the plan instead.
+// checkLimits fails if the broker would refuse some members after a give-back, which ends most clients. If the broker does
+// not show its settings, it returns a note for the plan instead.
 func (m *Mover) checkLimits(ctx context.Context, id string, d group.Drained) (note string, _ error) {
 	if d.Needs == nil {
 		return "", nil
 	}
+	const unknown = "; kcoord cannot tell whether the broker's limits allow these members, because "
+	var limits brokerLimits
+	err := retry(ctx, id, func(ctx context.Context, id string) (err error) {
+		limits, err = m.readLimits(ctx, id)
+		_, isCode := errors.AsType[*kerr.Error](err)
+		switch {
+		case errors.Is(err, kerr.ClusterAuthorizationFailed):
+			note = unknown + "its account lacks DescribeConfigs on the cluster"
+		case errors.Is(err, ownership.ErrUnsupported), isCode && !kerr.IsRetriable(err):
+			note = unknown + "the broker does not show its settings"
+		default:
+			return err
+		}
+		return nil
+	})
+	return note, cmp.Or(err, limits.check(d))
+}
+
+// readLimits asks the broker that coordinates a group.
+func (m *Mover) readLimits(ctx context.Context, id string) (brokerLimits, error) {
 	found, err := m.Owners.Cluster.Locate(ctx, ownership.Group, []string{id})
 	if err == nil {
 		err = kerr.ErrorForCode(found[0].ErrorCode)
 	}
-	var limits brokerLimits
-	if err == nil {
-		limits, err = cluster.Settings(ctx, m.Owners.Cluster, found[0].NodeID, minSession, maxSession, maxClassicSize, maxConsumerSize, assignors, migration)
+	if err != nil {
+		return nil, fmt.Errorf("finding the broker's coordinator: %w", err)
 	}
-	switch {
-	case errors.Is(err, kerr.ClusterAuthorizationFailed):
-		return "; kcoord's account lacks DescribeConfigs on the cluster, so it cannot tell whether the broker's limits allow these members", nil
-	case err != nil:
-		return "", explain(err)
-	}
-	return "", limits.check(d)
+	return cluster.Settings(ctx, m.Owners.Cluster, found[0].NodeID, minSession, maxSession, maxClassicSize, maxConsumerSize, assignors, migration)
 }
 
 // brokerLimits has the values of a broker's settings. A setting that the broker lacks limits nothing.

@@ -1,14 +1,16 @@
 package groupmove_test
 
 import (
-	"strings"
+	"regexp"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // planGiveBack returns the plan for the group g, as "status: detail".
@@ -55,11 +57,24 @@ func TestGiveBackChecksTheBrokersLimits(t *testing.T) {
 			}
 		})
 	}
-	inWorld(t, "the account may not read them", func(w *world) {
+	for failure, want := range map[error]string{
+		kerr.ClusterAuthorizationFailed: "planned: .*lacks DescribeConfigs",
+		ownership.ErrUnsupported:        "planned: .*does not show its settings",
+		errDown:                         "refused: .*the broker is down",
+	} {
+		inWorld(t, failure.Error(), func(w *world) {
+			classic(w)
+			w.failWith(failing(kmsg.DescribeConfigs, failure))
+			if plan := w.planGiveBack(); !regexp.MustCompile(want).MatchString(plan) {
+				w.t.Error(plan)
+			}
+		})
+	}
+	inWorld(t, "the broker is down for a second", func(w *world) {
 		classic(w)
-		w.failWith(failing(kmsg.DescribeConfigs, kerr.ClusterAuthorizationFailed))
-		if plan := w.planGiveBack(); !strings.HasPrefix(plan, "planned") || !strings.Contains(plan, "lacks DescribeConfigs") {
-			w.t.Error(plan)
-		}
+		w.limits = map[string]string{"group.max.size": "0"}
+		w.failWith(failing(kmsg.DescribeConfigs, errDown))
+		time.AfterFunc(time.Second, func() { w.failWith(nil) })
+		w.expect(giveBack, "group.max.size")
 	})
 }
