@@ -174,6 +174,8 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 		return nil, err
 	case brokerUnknown != "" && m.to == admin.OwnerKcoord:
 		return nil, fmt.Errorf("nothing was changed, because the broker's %ss cannot be listed: %s", m.kind.noun(), brokerUnknown)
+	case brokerUnknown != "" && m.kind == Groups{}:
+		cli.PrintWarnings([]string{"the broker may keep the copies of deleted groups, because its groups cannot be listed: " + brokerUnknown})
 	}
 	bar := cli.NewProgressBar(os.Stderr)
 	defer bar.Clear()

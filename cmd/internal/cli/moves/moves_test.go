@@ -67,8 +67,8 @@ func (s *server) ApplyMoves(req *adminpb.MovesRequest, out stream) error {
 	return nil
 }
 
-// take runs kcoord groups take, and returns its exit code and all its output.
-func (s *server) take(ctx context.Context, t *testing.T, output string) (int, []byte) {
+// run runs a command against the server, and returns its exit code and output.
+func (s *server) run(ctx context.Context, t *testing.T, command func(context.Context, *cli.AdminFlags) error, output string) (int, []byte) {
 	l, listenErr := net.Listen("tcp", "127.0.0.1:0")
 	file, err := os.Create(filepath.Join(t.TempDir(), "output"))
 	if err = errors.Join(err, listenErr); err != nil {
@@ -84,14 +84,15 @@ func (s *server) take(ctx context.Context, t *testing.T, output string) (int, []
 	defer g.Stop()
 	defer func(stdout, stderr *os.File) { os.Stdout, os.Stderr = stdout, stderr }(os.Stdout, os.Stderr)
 	os.Stdout, os.Stderr = file, file
-	command := Take[Groups]{Flags{Pattern: ".*", ChangeFlags: cli.ChangeFlags{Yes: true}}}
-	code := cli.PrintError(command.Run(ctx, &cli.AdminFlags{Admin: l.Addr().String(), Output: output}))
+	code := cli.PrintError(command(ctx, &cli.AdminFlags{Admin: l.Addr().String(), Output: output}))
 	text, err := os.ReadFile(file.Name())
 	if err != nil {
 		t.Fatal(err)
 	}
 	return code, text
 }
+
+var allGroups = Flags{Pattern: ".*", ChangeFlags: cli.ChangeFlags{Yes: true}}
 
 func TestTake(t *testing.T) {
 	interrupted, interrupt := context.WithCancelCause(t.Context())
@@ -125,8 +126,16 @@ func TestTake(t *testing.T) {
 		if c.isInterrupted {
 			ctx = interrupted
 		}
-		if code, text := c.take(ctx, t, c.output); code != c.code || !regexp.MustCompile(c.want).Match(text) {
+		if code, text := c.run(ctx, t, (&Take[Groups]{allGroups}).Run, c.output); code != c.code || !regexp.MustCompile(c.want).Match(text) {
 			t.Errorf("%s: exit code %d, and this output:\n%.2000s", name, code, text)
 		}
+	}
+}
+
+func TestGiveBackWarnsIfTheBrokersListIsIncomplete(t *testing.T) {
+	s := server{groups: 1, brokerUnknown: "no answer"}
+	code, text := s.run(t.Context(), t, (&GiveBack[Groups]{allGroups}).Run, "")
+	if code != 0 || !regexp.MustCompile(`^kcoord: warning: .*copies of deleted groups.*: no answer\n`).Match(text) {
+		t.Errorf("exit code %d, and this output:\n%s", code, text)
 	}
 }
