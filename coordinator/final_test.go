@@ -198,8 +198,8 @@ func TestCompleteLogIsNoRestore(t *testing.T) {
 			w.setVersion("3.9")
 			p := w.client("p", 1)
 			p.commit(1)
-			late := p.writeLate(0)
-			w.deliverLate()
+			late := &modelTxn{} // in the producer's epoch, and in no transaction
+			w.locked(func() { late.records = append(late.records, w.produce(0, *p.producer, time.Now())) })
 			w.delayMarkers(1)
 			x := p.commit(1)
 			reopen(w)
@@ -207,6 +207,17 @@ func TestCompleteLogIsNoRestore(t *testing.T) {
 			w.expect("the late record", late, "abort")
 		})
 	}
+	inWorld(t, "election after an abort that has raised the epoch", func(w *world) {
+		w.setVersion("3.9")
+		p, bystander := w.client("p", 1), w.client("bystander", 1)
+		late, x := p.writeLate(0), bystander.write(1)
+		w.settle()
+		w.deliverLate()
+		w.elect()
+		bystander.end(true)
+		w.expect("the bystander", x, "commit")
+		w.expect("the late record", late, "")
+	})
 	inWorld(t, "election after a foreign marker", func(w *world) {
 		p, bystander := w.client("p", 1), w.client("bystander", 1)
 		w.locked(func() {
