@@ -51,6 +51,7 @@ type note struct {
 	// The times are in Unix milliseconds; 0: never.
 	taken     int64 // the group came from the broker; cleared with atTake
 	refreshed int64 // all offsets were written, which restarts the broker's retention time
+	written   int64 // the broker has acknowledged the latest commit
 	deleted   int64 // a round first saw that kcoord has deleted the group
 	// unanswered is the time of the latest request that changes the group and got no response.
 	unanswered int64
@@ -110,10 +111,11 @@ func (n note) encode() []byte {
 		b = appendOffsets(binary.AppendVarint(b, w.at), w.offsets)
 	}
 	b = binary.AppendVarint(appendOffsets(appendOffsets(appendOffsets(b, n.copies), n.left), n.atTake), n.unanswered)
+	var isBypassed int64
 	if n.isBypassed {
-		b = appendOffsets(binary.AppendVarint(b, 1), n.atBypass)
+		isBypassed = 1
 	}
-	return b
+	return binary.AppendVarint(appendOffsets(binary.AppendVarint(b, isBypassed), n.atBypass), n.written)
 }
 
 // appendOffsets writes a topic's name only for its first partition.
@@ -148,6 +150,9 @@ func decodeNote(b []byte) note {
 	if len(d.rest) > 0 {
 		n.isBypassed = d.number() != 0
 		n.atBypass = d.offsets()
+	}
+	if len(d.rest) > 0 {
+		n.written = d.number()
 	}
 	if d.failed {
 		return note{}

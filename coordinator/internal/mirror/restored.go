@@ -1,6 +1,9 @@
 package mirror
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Unnoted returns the offsets at the broker that differ from those of a restored group, and that are later than its note.
 // The note may be nil.
@@ -21,6 +24,9 @@ func Unnoted(encoded []byte, own, atBroker []Offset) (later []Offset) {
 
 // WasBypassed reports whether the latest round before a backup has found a bypass. The note may be nil.
 func WasBypassed(encoded []byte) bool { return decodeNote(encoded).isBypassed }
+
+// WrittenBefore returns a time before which the broker got all acknowledged commits of the mirror. The note may be nil.
+func WrittenBefore(encoded []byte) time.Time { return time.UnixMilli(decodeNote(encoded).written + 1) }
 
 // SinceBypass returns the offsets at the broker that have changed since that round.
 func SinceBypass(encoded []byte, atBroker []Offset) []Offset {

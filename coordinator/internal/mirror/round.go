@@ -283,7 +283,9 @@ func (r *round) writeOffsets(ctx context.Context, offsets []Offset, earlier []wr
 			r.note.refreshed = now.UnixMilli()
 		}
 	}
-	r.hasWritten = r.hasWritten || len(written) > 0
+	if len(written) > 0 {
+		r.hasWritten, r.note.written = true, time.Now().UnixMilli()
+	}
 	r.note.copies = append(written, without(r.note.copies, written)...)
 	slices.SortFunc(r.note.copies, byPartition)
 	return err

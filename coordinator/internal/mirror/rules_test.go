@@ -316,3 +316,16 @@ func TestNoteHasTheBypass(t *testing.T) {
 		expect(w, false)
 	})
 }
+
+func TestNoteHasTheTimeOfTheLatestWrite(t *testing.T) {
+	run(t, "a commit", func(w *world) {
+		w.mirrored(1)
+		before := time.Now()
+		w.mirrored(2)
+		w.do(func() {
+			if got := WrittenBefore(w.notes["g"]); !got.After(before) || got.After(time.Now()) {
+				w.t.Errorf("got %v, want a time after %v", got, before)
+			}
+		})
+	})
+}

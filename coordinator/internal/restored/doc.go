@@ -21,8 +21,9 @@
 //	otherwise                                                      the log counts
 //
 // The commit times in the broker's __consumer_offsets tell whether its group has changed since the restored group's latest
-// commit. The mirror's note then tells newer offsets from copies that were still in flight. An offset that the broker
-// lacks stays, because it may have expired there.
+// commit and the mirror's latest write. The mirror's note then tells newer offsets from copies that were still in flight.
+// If such a copy looks like a reset, the lower offset counts. An offset that the broker lacks stays, because it may have
+// expired there.
 //
 // The phase is safe to repeat: each of its steps leads to the same decision.
 package restored

@@ -106,6 +106,10 @@ func (c *Comparer) findNewer(ctx context.Context, name ownership.Name, own ownGr
 	if err != nil {
 		return nil, false, err
 	}
+	// A copy that was read before the latest commit can reach the broker after it.
+	if written := mirror.WrittenBefore(own.Record); written.After(committed) {
+		committed = written
+	}
 	unnoted := mirror.Unnoted(own.Record, own.offsets, there)
 	isHigher := func(o mirror.Offset) bool {
 		return offsetIn(own.offsets, o) >= 0 && offsetIn(own.offsets, o) < o.Offset

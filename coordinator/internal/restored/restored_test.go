@@ -1,6 +1,7 @@
 package restored_test
 
 import (
+	"encoding/binary"
 	"fmt"
 	"testing"
 	"time"
@@ -49,6 +50,24 @@ func TestNewerOffsetsCount(t *testing.T) {
 				w.t.Errorf("the mirror must not replace %v: %v", foreign, err)
 			}
 			w.expectEnd()
+		})
+	}
+}
+
+// The mirror has read offset 100 before the commit of 101, and has written it after that commit.
+func TestACopyThatFollowsTheLatestCommit(t *testing.T) {
+	for name, c := range map[string]struct {
+		afterWrite time.Duration // of the broker's latest commit
+		want       int64
+	}{"the copy": {0, 101}, "a later reset": {time.Millisecond, 100}} {
+		inWorld(t, name, func(w *world) {
+			w.backUp("g", offsets{0: 101}, nil)
+			written := time.Now().Add(100 * time.Millisecond)
+			note := mirror.Covering(nil, listOf(offsets{0: 100}), listOf(offsets{0: 100}))
+			note = binary.AppendVarint(note[:len(note)-1], written.UnixMilli()) // replaces the last field
+			w.store(g, ownership.Write{Name: g, Records: []ownership.Record{{Label: mirror.Label, Value: note}}})
+			w.restore(func(b *broker) { b.offsets["g"], b.committed = offsets{0: 100}, written.Add(c.afterWrite) })
+			w.expectOffsets("g", offsets{0: c.want})
 		})
 	}
 }
