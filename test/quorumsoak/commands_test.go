@@ -109,7 +109,7 @@ func (o *operations) moveNow(string) {
 		to = broker
 	}
 	o.workers.forbid(noError)
-	defer o.workers.forbid(fatalError)
+	defer o.workers.forbid(o.workers.fatalError)
 	o.moveIDs(to, "--now")
 	o.workers.awaitTransactions()
 	o.workers.awaitTransactions() // the first one may have begun before the move
@@ -234,7 +234,7 @@ func (o *operations) version(string) {
 	if o.isDowngraded {
 		o.switchProtocols()
 		o.workers.forbid(noError) // the plan names the producers of transaction version 2
-		defer o.workers.forbid(fatalError)
+		defer o.workers.forbid(o.workers.fatalError)
 	}
 	o.admin(args...)
 	o.backup = ""

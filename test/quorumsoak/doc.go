@@ -53,7 +53,8 @@
 //   - A member is fenced, except after a restore or a loss. A Java member exits.
 //   - A worker gets an error, except from a downgrade, a move with --now, a restore or a loss. franz-go hides the abortable
 //     errors of TxnOffsetCommit and EndTxn, so only test/ecosystem notices those. COORDINATOR_NOT_AVAILABLE is
-//     allowed, because franz-go passes it on during an election.
+//     allowed, because franz-go passes it on during an election. So is UNKNOWN_PRODUCER_ID after a fault with
+//     transaction version 1.
 //   - A move, a bypass, the mirror or a transaction stays pending.
 //
 // A delay that hits no request does not count as an operation. A failure prints its seed and its steps.

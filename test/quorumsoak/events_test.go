@@ -154,7 +154,7 @@ func (o *operations) restoreLatest(string) func() {
 // consumers keep running, and may repeat the records since the last copy of the mirror.
 func (o *operations) lose(replace func()) {
 	o.workers.forbid(noError)
-	defer o.workers.forbid(fatalError)
+	defer o.workers.forbid(o.workers.fatalError)
 	for _, g := range o.groups {
 		g.NoteLoss(o.offsetsAt(o.direct, g.ID, g.ID))
 	}

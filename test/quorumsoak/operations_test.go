@@ -77,7 +77,7 @@ func startOperations(t *testing.T, seed uint64) *operations {
 	o.startGroups()
 	o.workers.maxOpen = 600 * time.Millisecond
 	o.workers.start(600 * time.Millisecond)
-	o.workers.forbid(fatalError)
+	o.workers.forbid(o.workers.fatalError)
 	o.settle(step{})
 	return o
 }
@@ -88,6 +88,7 @@ func (o *operations) startProxy(b *rig.Broker) {
 
 // run carries out a step, and checks the result.
 func (o *operations) run(s step) {
+	o.workers.mayLoseEpoch.Store(o.isDowngraded && s.event != "")
 	if s.event != "" {
 		o.strike = events[s.event].prepare(o, s.target)
 	}

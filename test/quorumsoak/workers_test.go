@@ -41,6 +41,8 @@ type workers struct {
 	maxOpen       time.Duration // each transaction stays open for a random part of this time
 
 	isForbidden atomic.Pointer[func(error) bool] // selects the errors of clients that fail the test
+	// mayLoseEpoch is true during a fault with transaction version 1. An abort may then end the producer's epoch.
+	mayLoseEpoch atomic.Bool
 
 	stopFeeding, stopCopying context.CancelFunc
 	feeding                  sync.WaitGroup
@@ -53,7 +55,10 @@ func noError(error) bool  { return false }
 
 // fatalError selects the errors that can end Kafka Streams or Connect. Both expect aborts during a rebalance. Java
 // also repeats a FindCoordinator that fails during an election, but franz-go does not for AddPartitionsToTxn.
-func fatalError(err error) bool {
+func (w *workers) fatalError(err error) bool {
+	if errors.Is(err, kerr.UnknownProducerID) && w.mayLoseEpoch.Load() {
+		return false
+	}
 	return !errors.Is(err, txnworker.ErrAborted) && !errors.Is(err, kerr.CoordinatorNotAvailable)
 }
 
