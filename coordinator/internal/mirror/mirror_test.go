@@ -347,7 +347,8 @@ func TestFlush(t *testing.T) {
 func TestDamagedNote(t *testing.T) {
 	whole := Taken([]Offset{{Topic: "a", Offset: 1}, {Topic: "b", Partition: 1, Offset: 2}}, time.Now())
 	for size := range len(whole) + 1 {
-		isComplete := size >= len(whole)-1 // the notes of e65fcdbe lack the last field
+		// The last four fields have one byte each, and are optional. Only the two about a bypass belong together.
+		isComplete := size >= len(whole)-4 && size != len(whole)-2
 		if got := decodeNote(whole[:size]).covers(Offset{Topic: "b", Partition: 1, Offset: 2}); got != isComplete {
 			t.Errorf("%d of %d bytes: covers = %t", size, len(whole), got)
 		}
