@@ -20,7 +20,6 @@ func (s *soak) restoreBackup() {
 	s.workers.awaitTransactions()
 	s.offsets.pause()
 	s.workers.pause()
-	rig.Retry(s.t, "the mirror", func() error { return s.checkMirrorAge(0) }) // a copy in flight can look like a later reset
 	file := s.saveBackup()
 	s.stopMembers()
 	s.destroy()

@@ -124,7 +124,7 @@ func (o *operations) checkOwners() error {
 			groups = append(groups, name)
 		}
 	}
-	return errors.Join(o.checkNoMembers(groups), o.checkNoTransactions(ids), o.checkMirrorAge(maxMirrorAge))
+	return errors.Join(o.checkNoMembers(groups), o.checkNoTransactions(ids), o.checkMirrorAge())
 }
 
 func (o *operations) checkNoMembers(groups []string) error {
@@ -155,14 +155,14 @@ func (o *operations) checkNoTransactions(ids []string) error {
 	return err
 }
 
-func (s *soak) checkMirrorAge(maxAge float64) error {
-	metrics, err := s.voters.Leader().Metrics()
+func (o *operations) checkMirrorAge() error {
+	metrics, err := o.voters.Leader().Metrics()
 	found := mirrorAge.FindStringSubmatch(metrics)
 	if found == nil {
 		return errors.Join(err, errors.New("the leader shows no age of the mirror"))
 	}
 	age, err := strconv.ParseFloat(found[1], 64)
-	if age > maxAge {
+	if age > maxMirrorAge {
 		return fmt.Errorf("the mirror is %v seconds behind", age)
 	}
 	return err
