@@ -67,7 +67,8 @@ func TestFalseRestore(t *testing.T) {
 	expectCommitted(t, b, topic, "not fenced")
 }
 
-// A record that arrives after its abort opens a transaction at the broker. Only this record may be aborted.
+// At transaction.version 0, a record arrives after an election and its abort. The producer's next transaction must commit
+// without that record.
 func TestLateRecord(t *testing.T) {
 	b := rig.Kafka(t)
 	topic, c := b.NewTopic(), rig.StartQuorum(b, offsetsWithoutMember)
@@ -82,9 +83,24 @@ func TestLateRecord(t *testing.T) {
 	payer.Abort()
 	expectCommitted(t, b, topic)
 	late.Arrive()
+	awaitEndOfEpoch(t, payer, c.Leader(), topic)
 
+	payer.BumpEpoch()
+	payer.Write(topic, "committed")
 	payAndFailOver(t, b, c, payer)
-	expectCommitted(t, b, topic)
+	expectCommitted(t, b, topic, "committed")
+}
+
+// awaitEndOfEpoch waits until a write gets the error that makes clients request their next epoch.
+func awaitEndOfEpoch(t *testing.T, p *rig.Producer, through *rig.Node, topic string) {
+	t.Helper()
+	rig.Await(t, "the end of the epoch", func() bool {
+		err := p.WriteOnce(through.Address, topic, "in the old epoch")
+		if err == nil {
+			t.Fatalf("%s lets the producer keep its epoch", through)
+		}
+		return errors.Is(err, kerr.UnknownProducerID)
+	})
 }
 
 // A client writes with Produce 12, and aborts with EndTxn 2 while its record is on its way to the broker. Its next
@@ -102,13 +118,7 @@ func TestLateRecordOfMixedVersions(t *testing.T) {
 		p.Abort()
 		expectCommitted(t, b, topic)
 		late.Arrive()
-		rig.Await(t, "the end of the epoch", func() bool {
-			err := p.WriteOnce(through.Address, topic, "in the old epoch")
-			if err == nil {
-				t.Fatalf("%s: the producer keeps its epoch", name)
-			}
-			return errors.Is(err, kerr.UnknownProducerID)
-		})
+		awaitEndOfEpoch(t, p, through, topic)
 		p.BumpEpoch()
 		p.Write(topic, "committed")
 		p.Commit()
