@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"time"
 
 	"github.com/kcoord/kcoord/test/rig"
 )
@@ -20,6 +21,9 @@ func (s *soak) restoreBackup() {
 	s.workers.awaitTransactions()
 	s.offsets.pause()
 	s.workers.pause()
+	// A copy in flight can look like a later reset. The members keep committing, so the mirror's age need not reach 0.
+	paused := time.Now()
+	rig.Retry(s.t, "the mirror", func() error { return s.checkMirrorAge(time.Since(paused)) })
 	file := s.saveBackup()
 	s.stopMembers()
 	s.destroy()

@@ -68,6 +68,7 @@ func (h *hosts) createNetwork() {
 		n.Wrapper, n.Address = []string{"nsenter", "--net=/run/netns/" + name}, rig.Address(host+":9092")
 		maps.Copy(n.Settings, rig.Settings{
 			"listen": string(n.Address), "quorum.listen": host + ":" + quorumPort, "gateway.listen": "1=" + host + ":9201",
+			"http": host + ":9480",
 		})
 	}
 }

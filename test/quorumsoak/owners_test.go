@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -107,8 +108,8 @@ func (o *operations) awaitOwners() (all owners) {
 
 var mirrorAge = regexp.MustCompile(`(?m)^kcoord_mirror_age_seconds (.*)$`)
 
-// maxMirrorAge is the age in seconds from which a change counts as stuck.
-const maxMirrorAge = 10
+// maxMirrorAge is the age from which a change counts as stuck.
+const maxMirrorAge = 10 * time.Second
 
 // checkOwners fails while something is pending, or while the brokers serve a name of kcoord.
 func (o *operations) checkOwners() error {
@@ -124,7 +125,7 @@ func (o *operations) checkOwners() error {
 			groups = append(groups, name)
 		}
 	}
-	return errors.Join(o.checkNoMembers(groups), o.checkNoTransactions(ids), o.checkMirrorAge())
+	return errors.Join(o.checkNoMembers(groups), o.checkNoTransactions(ids), o.checkMirrorAge(maxMirrorAge))
 }
 
 func (o *operations) checkNoMembers(groups []string) error {
@@ -155,14 +156,14 @@ func (o *operations) checkNoTransactions(ids []string) error {
 	return err
 }
 
-func (o *operations) checkMirrorAge() error {
-	metrics, err := o.voters.Leader().Metrics()
+func (s *soak) checkMirrorAge(maxAge time.Duration) error {
+	metrics, err := s.voters.Leader().Metrics()
 	found := mirrorAge.FindStringSubmatch(metrics)
 	if found == nil {
 		return errors.Join(err, errors.New("the leader shows no age of the mirror"))
 	}
 	age, err := strconv.ParseFloat(found[1], 64)
-	if age > maxMirrorAge {
+	if age > maxAge.Seconds() {
 		return fmt.Errorf("the mirror is %v seconds behind", age)
 	}
 	return err
