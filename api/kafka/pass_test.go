@@ -150,9 +150,6 @@ func TestTakeRepeatsCommitsAndHeartbeats(t *testing.T) {
 func TestConsumerOfALostKcoordJoinsAgain(t *testing.T) {
 	s := newPassServer(t, passOptions{})
 	s.create("broker")
-	s.answer(kmsg.DescribeGroups, func(kmsg.Request) kmsg.Response {
-		return &kmsg.DescribeGroupsResponse{Groups: []kmsg.DescribeGroupsResponseGroup{{Group: "broker", State: "Stable"}}}
-	})
 	s.fake.ControlKey(kmsg.ConsumerGroupHeartbeat.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		s.fake.KeepControl()
 		return &kmsg.ConsumerGroupHeartbeatResponse{

@@ -13,13 +13,7 @@ import (
 	"github.com/kcoord/kcoord/test/rig"
 )
 
-// startUnmirrored is like startMirrored, but the mirror is off.
-func startUnmirrored(t *testing.T) *mirrored {
-	t.Parallel()
-	g := startGateway(t, rig.Settings{"offsets.mirror.enable": "false", "group.max.session.timeout.ms": "3600000"})
-	g.broker.CreateTopic(nameOf(t), 2, 1)
-	return &mirrored{g, t, nameOf(t), kadm.NewClient(g.Franz(t)), kadm.NewClient(g.broker.Direct.Franz(t))}
-}
+var withoutMirror = rig.Settings{"offsets.mirror.enable": "false", "group.max.session.timeout.ms": "3600000"}
 
 func (m *mirrored) move(verb, pattern string) {
 	m.t.Helper()
@@ -30,7 +24,7 @@ func (m *mirrored) move(verb, pattern string) {
 }
 
 func TestGiveBackDeletesTheCopyOfADeletedGroup(t *testing.T) {
-	m := startUnmirrored(t)
+	m := startMirroredWith(t, withoutMirror)
 	m.commit(m.direct, 500)
 	m.move("take", m.name)
 	_, err := m.Admin("groups", "delete", m.name, "--yes")
@@ -42,7 +36,7 @@ func TestGiveBackDeletesTheCopyOfADeletedGroup(t *testing.T) {
 }
 
 func TestGiveBackOfTheGroupWithoutAName(t *testing.T) {
-	m := startUnmirrored(t)
+	m := startMirroredWith(t, withoutMirror)
 	offsets := kadm.Offsets{m.name: {0: {Topic: m.name, At: 9, LeaderEpoch: -1}}}
 	rig.Retry(t, "a commit", func() error { return m.through.CommitAllOffsets(t.Context(), "", offsets) })
 	m.move("give-back", "^$")
@@ -52,7 +46,7 @@ func TestGiveBackOfTheGroupWithoutAName(t *testing.T) {
 }
 
 func TestGiveBackOfAMemberThatTheBrokerWouldRefuse(t *testing.T) {
-	m := startUnmirrored(t)
+	m := startMirroredWith(t, withoutMirror)
 	member := m.Franz(t, kgo.ConsumerGroup(m.name), kgo.ConsumeTopics(m.name), kgo.SessionTimeout(time.Hour))
 	rig.Await(t, "a member", func() bool { _, generation := member.GroupMetadata(); return generation > 0 })
 	out, err := m.Admin("groups", "give-back", m.name, "--yes")

@@ -24,8 +24,12 @@ type mirrored struct {
 }
 
 func startMirrored(t *testing.T) *mirrored {
+	return startMirroredWith(t, rig.Settings{"offsets.mirror.interval.ms": "50", "transaction.offset.commit.legacy": "allow"})
+}
+
+func startMirroredWith(t *testing.T, settings rig.Settings) *mirrored {
 	t.Parallel()
-	g := startGateway(t, rig.Settings{"offsets.mirror.interval.ms": "50", "transaction.offset.commit.legacy": "allow"})
+	g := startGateway(t, settings)
 	g.broker.CreateTopic(nameOf(t), 2, 1)
 	return &mirrored{g, t, nameOf(t), kadm.NewClient(g.Franz(t)), kadm.NewClient(g.broker.Direct.Franz(t))}
 }
