@@ -23,7 +23,7 @@ const (
 func (m *Mirror) run(ctx context.Context, groups []string, p purpose) []*round {
 	all := make([]*round, len(groups))
 	for i, id := range groups {
-		all[i] = &round{m: m, id: id, purpose: p}
+		all[i] = &round{m: m, id: id, purpose: p, hasReset: p == command || m.queue.hasReset(id)}
 	}
 	if p == verify || p == expire {
 		for _, r := range all {

@@ -51,7 +51,7 @@ type note struct {
 	// The times are in Unix milliseconds; 0: never.
 	taken     int64 // the group came from the broker; cleared with atTake
 	refreshed int64 // all offsets were written, which restarts the broker's retention time
-	written   int64 // the broker has acknowledged the latest commit
+	written   int64 // the broker last acknowledged a commit of the mirror
 	deleted   int64 // a round first saw that kcoord has deleted the group
 	// unanswered is the time of the latest request that changes the group and got no response.
 	unanswered int64

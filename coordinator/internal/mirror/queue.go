@@ -22,6 +22,7 @@ type entry struct {
 	since    time.Time // of the oldest change that may be missing at the broker
 	again    time.Time // of the first change since the latest round began; zero: none
 	isUrgent bool      // one of these later changes is urgent
+	hasReset bool      // an earlier change was urgent, and no round has committed since
 	due      time.Time
 	backoff  time.Duration
 	err      error // of the latest round
@@ -76,9 +77,17 @@ func (q *queue) begin(group string) bool {
 	}
 	q.running[group] = make(chan struct{})
 	if e := q.entries[group]; e != nil {
+		e.hasReset = e.hasReset || e.isUrgent
 		e.again, e.isUrgent, e.list = time.Time{}, false, nil
 	}
 	return true
+}
+
+func (q *queue) hasReset(group string) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	e := q.entries[group]
+	return e != nil && e.hasReset
 }
 
 // take starts the rounds of the first groups of a list that are due.
@@ -150,7 +159,7 @@ func (q *queue) end(r *round, interval time.Duration) (previous error) {
 		e = &entry{group: group, since: now}
 		q.entries[group] = e
 	}
-	previous = e.err
+	previous, e.hasReset = e.err, r.hasReset && !isDone
 	if errors.Is(err, ErrBypassed) || !errors.Is(previous, ErrBypassed) || isDone {
 		e.err = err // a failed round does not end a bypass
 	}

@@ -25,7 +25,7 @@ func Unnoted(encoded []byte, own, atBroker []Offset) (later []Offset) {
 // WasBypassed reports whether the latest round before a backup has found a bypass. The note may be nil.
 func WasBypassed(encoded []byte) bool { return decodeNote(encoded).isBypassed }
 
-// WrittenBefore returns a time before which the broker got all acknowledged commits of the mirror. The note may be nil.
+// WrittenBefore returns the time just after the mirror's latest acknowledged commit. The note may be nil.
 func WrittenBefore(encoded []byte) time.Time { return time.UnixMilli(decodeNote(encoded).written + 1) }
 
 // SinceBypass returns the offsets at the broker that have changed since that round.

@@ -49,6 +49,8 @@ type round struct {
 	m       *Mirror
 	id      string
 	purpose purpose
+	// hasReset reports that an offset has moved back or was deleted, and that the mirror has not committed since.
+	hasReset bool
 
 	Group
 	note        note
@@ -105,7 +107,8 @@ func (r *round) finish(ctx context.Context) {
 	}
 	// After a bypass, the name of a deleted group belongs to the client at the broker.
 	if errors.Is(r.err, ErrBypassed) && !r.Exists && (r.purpose == check || r.purpose == flush) {
-		r.err = nil
+		r.note.forgetOldWrites(time.Now())
+		r.err = r.lateWrite(time.Now())
 	}
 	if r.Note == nil || r.Exists || r.IsHeld || r.purpose == check {
 		return
@@ -234,14 +237,10 @@ func (r *round) write(ctx context.Context, now time.Time) error {
 	mustRefresh := len(steps) > 0 || r.purpose == flush || now.Sub(time.UnixMilli(r.note.refreshed)) > min(r.broker.retention/4, 24*time.Hour)
 	changed := make([]Offset, 0, len(r.Offsets))
 	for _, o := range r.Offsets {
-		if there, _ := find(r.atBroker, o); there != o || mustRefresh {
+		// A reset may lead back to the copied offset. A restore can only notice it by the newer commit time.
+		if there, _ := find(r.atBroker, o); there != o || mustRefresh || r.hasReset {
 			changed = append(changed, o)
 		}
-	}
-	// A reset may lead back to the copied offset. Only a new commit time tells a restore that the copy is newer than its
-	// backup. A retry may follow a reset.
-	if len(changed) == 0 && (r.purpose == reset || r.purpose == command || r.purpose == retry) {
-		changed = append(changed, r.Offsets...)
 	}
 	if len(changed) > 0 {
 		r.note.sent = append(slices.Clone(before.sent[max(len(before.sent)+1-maxLateWrites, 0):]), write{now.UnixMilli(), changed})
@@ -284,7 +283,7 @@ func (r *round) writeOffsets(ctx context.Context, offsets []Offset, earlier []wr
 		}
 	}
 	if len(written) > 0 {
-		r.hasWritten, r.note.written = true, time.Now().UnixMilli()
+		r.hasWritten, r.hasReset, r.note.written = true, false, time.Now().UnixMilli()
 	}
 	r.note.copies = append(written, without(r.note.copies, written)...)
 	slices.SortFunc(r.note.copies, byPartition)

@@ -165,6 +165,15 @@ func (w *world) expectWarnings(want int) {
 	}
 }
 
+func (w *world) expectCommits(want int) {
+	w.t.Helper()
+	w.do(func() {
+		if w.commits != want {
+			w.t.Errorf("the broker has got %d commits, want %d", w.commits, want)
+		}
+	})
+}
+
 func (w *world) expectNotes(want int) {
 	w.t.Helper()
 	w.do(func() {
