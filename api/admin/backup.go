@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Backups is the source of backups.
@@ -40,8 +41,10 @@ func (b *backups) SaveBackup(req *adminpb.SaveBackupRequest, stream adminpb.Back
 	}
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	// Every reply of a shard proves that this node still leads, and so has all acknowledged records.
-	if _, err := askGroup[group.Observed](ctx, b.coordinator, group.Observe{Group: "kcoord-backup"}); err != nil {
+	// Every reply of a shard proves that this node still leads, and so has all acknowledged records. Inspect does not
+	// depend on the group's owner, so a backup needs no broker.
+	probe := ownership.Inspect{Name: ownership.Name{Kind: ownership.Group, ID: "kcoord-backup"}}
+	if _, err := askGroup[group.Response](ctx, b.coordinator, probe); err != nil {
 		return err
 	}
 	select {

@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 type historyService struct {
@@ -110,6 +111,13 @@ func (h *historyService) ListDeletedGroups(ctx context.Context, req *adminpb.Lis
 func (h *historyService) PlanRestore(ctx context.Context, req *adminpb.PlanRestoreRequest) (*adminpb.PlanRestoreResponse, error) {
 	id := req.GetGroup()
 	d, err := askGroup[group.Observed](ctx, h.coordinator, group.Observe{Group: id})
+	if n := h.node(); isAtBroker(err) && n != nil { // the operator may just have followed the advice below
+		n.Owners(ctx, []ownership.Question{{Name: ownership.Name{Kind: ownership.Group, ID: id}, Recheck: true, NoWait: true}})
+		d, err = askGroup[group.Observed](ctx, h.coordinator, group.Observe{Group: id})
+	}
+	if isAtBroker(err) { // a deleted group cannot be taken
+		return nil, status.Errorf(codes.NotFound, "%v; if the group was deleted, remove it from the setting broker.groups instead", err)
+	}
 	if err == nil {
 		err = checkUnused(d)
 	}

@@ -111,7 +111,7 @@ func (o owners) moving(kind ownership.Kind) map[string]string {
 
 // keepBrokers returns those of the broker's listed names that match a pattern and are not kcoord's. The broker also has
 // the mirror's copies, and the transactional ids that kcoord has taken. The function isOwn knows some of kcoord's names.
-// The result otherOwn has the listed names that kcoord owns although isOwn reports false.
+// The result otherOwn has kcoord's other names in the list, such as deleted groups whose copy is left.
 func keepBrokers[T any](ctx context.Context, o owners, kind ownership.Kind, listed []T, id func(T) string, pattern *regexp.Regexp, isOwn func(string) bool) (kept []T, otherOwn []string, err error) {
 	const perCall = 2000 // each call has a time limit
 	listed = slices.DeleteFunc(listed, func(l T) bool { return isOwn(id(l)) || pattern != nil && !pattern.MatchString(id(l)) })
