@@ -128,7 +128,13 @@ func (s *sidecar) guardsTransactionVersion(tool features) {
 	own := s.Franz(t, kgo.TransactionalID("in-kcoord"))
 	transact(s.broker.Direct.Franz(t, kgo.TransactionalID("payments")), "a")
 	transact(own, "b")
-	tool.fails("downgrade --feature transaction.version=0", `(?s)In kcoord: .*in-kcoord.*At the brokers: .*payments \(remedy: go to transaction.version=1 .*--unsafe`)
+	transact(s.broker.Direct.Franz(t, kgo.TransactionalID("taken")), "b2")
+	taken := s.Franz(t, kgo.TransactionalID("taken"))
+	transact(taken, "b3")
+	outputOf(t)(s.Admin("txns", "take", "taken", "--yes"))
+	transact(taken, "b4")
+	rig.Expect(t, outputOf(t)(s.Admin("txns", "list", "--owner", "kcoord")), `(?m)^taken `)
+	tool.fails("downgrade --feature transaction.version=0", `(?s)In kcoord: .*in-kcoord.*At the brokers: .*payments, taken \(remedy: go to transaction.version=1 .*kcoord txns give-back .*--unsafe`)
 	s.expectLevels("transaction.version", 2, "2")
 
 	// The producer learns the new level with its next connection, but keeps using transaction version 2.
@@ -142,7 +148,7 @@ func (s *sidecar) guardsTransactionVersion(tool features) {
 	transact(s.Franz(t, kgo.TransactionalID("in-kcoord")), "c2")
 	refusal := fmt.Sprint(s.update(downgrade, "transaction.version", 0, true))
 	if strings.Contains(refusal, "in-kcoord") || !strings.Contains(refusal, "payments") {
-		t.Errorf("only the broker's id still needs level 1, but got %s", refusal)
+		t.Errorf("only the broker's records still need level 1, but got %s", refusal)
 	}
 	rig.Expect(t, s.runPrintedCheck(refusal), `used transaction version 2.*payments`)
 
@@ -156,13 +162,16 @@ func (s *sidecar) guardsTransactionVersion(tool features) {
 
 	rig.Check(t, s.update(unsafe, "transaction.version", 0, true))
 
-	// The refusal's remedy also works for the broker's id.
+	// The refusal's remedy also works for the broker's id, and for the record that a take has left at the broker.
+	outputOf(t)(s.Admin("txns", "give-back", "taken", "--yes"))
 	transact(s.Franz(t, kgo.TransactionalID("payments")), "c3")
+	transact(s.Franz(t, kgo.TransactionalID("taken")), "c4")
 	rig.Retry(t, "the downgrade", func() error { return s.update(downgrade, "transaction.version", 0, false) })
 	s.expectLevels("transaction.version", 0, "0")
 	transact(s.Franz(t, kgo.TransactionalID("in-kcoord")), "d")
 	transact(s.Franz(t, kgo.TransactionalID("payments")), "e")
-	expectCommitted(t, topic, "a", "b", "c", "c2", "c3", "d", "e")
+	transact(s.Franz(t, kgo.TransactionalID("taken")), "f")
+	expectCommitted(t, topic, "a", "b", "b2", "b3", "b4", "c", "c2", "c3", "c4", "d", "e", "f")
 }
 
 // runPrintedCheck runs the kcoord downgrade --source in a text, and returns the report.

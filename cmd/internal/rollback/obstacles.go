@@ -17,10 +17,10 @@ var groupFeatures = map[mv.Feature]Effect{mv.GroupVersion: consumerGroupsStop, m
 
 // remedies has the short forms of clientSteps.
 var remedies = map[Effect]string{
-	consumerGroupsStop: "restart their consumers with group.protocol=classic, or start one such consumer in a group without members",
+	consumerGroupsStop: "restart their consumers with group.protocol=classic, and start one classic consumer in each empty group",
 	streamsGroupsStop:  "stop their applications, and start them with group.protocol=classic when the groups are empty",
 	shareGroupsStop:    "stop their consumers, and delete the groups",
-	idsTooNew:          "go to transaction.version=1 first, restart their producers, and commit one transaction with each id",
+	idsTooNew:          "go to transaction.version=1 first, run kcoord txns give-back for the ids that kcoord has taken, restart the producers, and commit one transaction with each id",
 }
 
 // Obstacles reads the records of the brokers' coordinators, and says what a change of the cluster's features would lose

@@ -56,7 +56,8 @@ func (s *Survey) clientSteps() (steps []string) {
 	switch {
 	case hasIDs:
 		steps = append(steps, "Restart all transactional producers, and commit one transaction with each transactional id above. "+
-			"The flag -o wide lists them all. An id that is no longer used expires after transactional.id.expiration.ms.")
+			"The flag -o wide lists them all. If kcoord has taken an id, run kcoord txns give-back ID before the restart. "+
+			"An id that is no longer used expires after transactional.id.expiration.ms.")
 	case level > 1:
 		steps = append(steps, "Restart all transactional producers.")
 	}

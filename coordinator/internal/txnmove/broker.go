@@ -67,6 +67,9 @@ func (m *Mover) IsCurrentAtBroker(ctx context.Context, id string, p txn.Producer
 // errNoAnswer means that an InitProducerId may have arrived, or may still arrive.
 var errNoAnswer = errors.New("the broker has not answered InitProducerId")
 
+// errBlocked is the error for an id whose record the broker cannot write after a downgrade to transaction.version 0.
+var errBlocked = errors.New("the broker's record of this id needs a higher transaction.version: upgrade that feature to 1, and restart the brokers")
+
 // initAtBroker sends an InitProducerId that names the given producer, and waits until an open transaction is aborted. It
 // repeats only requests that the broker has answered.
 func (m *Mover) initAtBroker(ctx context.Context, id string, as txn.Producer, timeout time.Duration) (txn.Producer, error) {
@@ -81,6 +84,9 @@ func (m *Mover) initAtBroker(ctx context.Context, id string, as txn.Producer, ti
 			return state.NoProducer, err
 		}
 		err = kerr.ErrorForCode(resp.ErrorCode)
+		if errors.Is(err, kerr.UnsupportedVersion) {
+			return state.NoProducer, errBlocked
+		}
 		if !kerr.IsRetriable(err) && !errors.Is(err, kerr.ConcurrentTransactions) {
 			return txn.Producer{ID: txn.ProducerID(resp.ProducerID), Epoch: txn.Epoch(resp.ProducerEpoch)}, explain(err, "Write")
 		}
