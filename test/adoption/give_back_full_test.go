@@ -29,6 +29,8 @@ func TestGiveBackDeletesTheCopyOfADeletedGroup(t *testing.T) {
 	m.move("take", m.name)
 	_, err := m.Admin("groups", "delete", m.name, "--yes")
 	rig.Check(t, err)
+	plan, err := m.Admin("groups", "give-back", m.name, "--dry-run")
+	rig.Expect(t, fmt.Sprint(plan, err), "the group was deleted")
 	m.await(m.direct, 500)
 	m.move("give-back", m.name+".*")
 	m.await(m.direct)

@@ -58,6 +58,8 @@ func (m *Mover) GiveBack(ctx context.Context, ids []string, dryRun bool, report 
 			r.refuse(rep, err)
 		case !dryRun:
 			return m.move(ctx, rep, first, false, r)
+		case rep.Type == "":
+			r.send(rep, movereport.Planned, "the group was deleted, so the move deletes the mirror's copy at the broker")
 		case rep.Members == 0:
 			r.send(rep, movereport.Planned, "no rebalance")
 		default:
