@@ -70,7 +70,8 @@ type v1Producer struct {
 	txn       []string // its open transaction's records
 	committed []string // all committed records
 
-	mayBeFenced bool // kcoord has crashed at transaction.version 0, between two transactions
+	isEpochOver bool // an abort has ended the epoch, and the producer has not got its next one
+	mayBeFenced bool // kcoord has crashed meanwhile, at transaction.version 0
 }
 
 func (p *v1Producer) initialise(own bool) {
@@ -84,7 +85,7 @@ func (p *v1Producer) initialise(own bool) {
 	if resp.ErrorCode != none {
 		p.t.Fatalf("InitProducerId of %v: %s", p.me, shardtest.CodeName(resp.ErrorCode))
 	}
-	p.mayBeFenced = false
+	p.isEpochOver, p.mayBeFenced = false, false
 	p.me, p.sequence, p.unwritten = Producer{ID: ProducerID(resp.ProducerID), Epoch: Epoch(resp.ProducerEpoch)}, 0, ""
 }
 
@@ -160,7 +161,7 @@ func (p *v1Producer) end(commit bool) {
 	if commit {
 		p.committed = append(p.committed, p.txn...)
 	}
-	p.txn, p.unwritten = nil, ""
+	p.txn, p.unwritten, p.isEpochOver = nil, "", resp.ErrorCode == unknownProducerID
 }
 
 func (p *v1Producer) mark() {
@@ -177,7 +178,7 @@ func (p *v1Producer) crash() {
 	for i := range p.wire {
 		p.wire[i].unanswered = true
 	}
-	p.mayBeFenced = p.h.cfg.TransactionVersion == 0 && len(p.txn) == 0
+	p.mayBeFenced = p.h.cfg.TransactionVersion == 0 && p.isEpochOver
 	p.h.open()
 }
 
