@@ -200,7 +200,8 @@ func (c *conn) confirmCoordinator(name ownership.Name) error {
 	return witnesses.Confirm(ctx, name.Kind, found.NodeID)
 }
 
-// openWitnesses returns a client of all brokers for a follower, which has no other. Shutdown closes it.
+// openWitnesses returns a client of all brokers. A follower needs it, because it has no coordinator.Node.
+// Shutdown closes it.
 func (s *Server) openWitnesses() (*brokers.Client, error) {
 	client, err := kgo.NewClient(append(s.o.Upstream.ClientOptions(), kgo.DisableClientMetrics())...)
 	if err != nil {

@@ -106,7 +106,7 @@ func (c *Comparer) findNewer(ctx context.Context, name ownership.Name, own ownGr
 	if err != nil {
 		return nil, false, err
 	}
-	// A copy that was read before the latest commit can reach the broker after it.
+	// The mirror may write an older offset after the group's latest commit.
 	if written := mirror.WrittenBefore(own.Record); written.After(committed) {
 		committed = written
 	}

@@ -68,7 +68,7 @@ func (u *UpgradeCommand) printUpgradePlan(plan *adminpb.UpgradeResponse) error {
 // undoOf says how far the upgrade can be undone. A downgrade lowers each feature only to the default of its version.
 func undoOf(plan *adminpb.UpgradeResponse) string {
 	if plan.GetFrom() == plan.GetTo() {
-		return "kcoord downgrade cannot undo this upgrade, because it only raises features."
+		return "This upgrade only raises features, so kcoord downgrade cannot undo it."
 	}
 	undo := "To undo the upgrade, run " + shell.Command("kcoord downgrade --to %s", plan.GetFrom())
 	from, err := metadataversion.ParseTarget(plan.GetFrom())
