@@ -13,6 +13,12 @@ const received = []
 
 const call = (object, method, ...args) => promisify(object[method]).call(object, ...args)
 
+// A broker names itself as the leader of a new partition before it serves it. kafka-node does not retry by itself.
+function mustRetry (error) {
+  if (error.message !== 'NotLeaderForPartition') throw error
+  return true
+}
+
 async function produce (from, to, codec) {
   const client = new kafka.KafkaClient(common)
   const producer = new kafka.HighLevelProducer(client, { requireAcks: 1, ackTimeoutMs: 60000 })
@@ -20,7 +26,7 @@ async function produce (from, to, codec) {
   while (await call(client, 'refreshMetadata', [name]).then(() => false, () => true)) await sleep(200) // a new topic has no leaders yet
   for (let first = from; first < to; first += 10) {
     const messages = Array.from({ length: 10 }, (_, i) => new kafka.KeyedMessage(`k${first + i}`, `${first + i}`))
-    await call(producer, 'send', [{ topic: name, messages, attributes: codec }])
+    while (await call(producer, 'send', [{ topic: name, messages, attributes: codec }]).then(() => false, mustRetry)) await sleep(200)
   }
   client.close()
 }
