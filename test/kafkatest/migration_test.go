@@ -48,6 +48,7 @@ func TestMigration(t *testing.T) {
 	b.CreateTopic("live", partitions, 1)
 	a.process(10)
 	live := startRunningConsumer(t, a.bootstrap)
+	defer live.client.Close() // while the broker runs, because the client would retry its LeaveGroup
 	live.process(6)
 	move := func(verb, pattern string) (out string) {
 		rig.Retry(t, verb, func() (err error) { // a take is refused until the member's heartbeats pass through kcoord
@@ -127,8 +128,8 @@ type runningConsumer struct {
 }
 
 func startRunningConsumer(t *testing.T, bootstrap rig.Address) *runningConsumer {
-	client := bootstrap.Franz(t, kgo.ConsumerGroup("live"), kgo.ConsumeTopics("live"), kgo.DisableAutoCommit(),
-		kgo.HeartbeatInterval(200*time.Millisecond), kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchMaxWait(200*time.Millisecond))
+	client := bootstrap.Franz(t, append(rig.FranzRetries(), kgo.ConsumerGroup("live"), kgo.ConsumeTopics("live"), kgo.DisableAutoCommit(),
+		kgo.HeartbeatInterval(200*time.Millisecond), kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchMaxWait(200*time.Millisecond))...)
 	return &runningConsumer{t: t, client: client}
 }
 

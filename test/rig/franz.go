@@ -40,11 +40,16 @@ func (c *Cluster) Franz(t T, options ...kgo.Opt) *kgo.Client {
 	return c.Nodes[0].Franz(t, slices.Concat(options, c.FranzOptions(), []kgo.Opt{kgo.TransactionTimeout(10 * time.Minute)})...)
 }
 
-// FranzOptions let a client retry for a minute. All addresses in its metadata can belong to a dead gateway,
-// and the default back-off could use up that time before the client returns to a running seed.
+// FranzOptions returns FranzRetries, and all nodes as seeds.
 func (c *Cluster) FranzOptions() []kgo.Opt {
+	return append(FranzRetries(), kgo.SeedBrokers(c.Seeds()...))
+}
+
+// FranzRetries let a client retry for a minute. All addresses in its metadata can belong to a stopped kcoord,
+// and the default back-off could use up that time before the client returns to a running seed.
+func FranzRetries() []kgo.Opt {
 	return []kgo.Opt{
-		kgo.SeedBrokers(c.Seeds()...), kgo.Dialer(dialRetriably), kgo.AlwaysRetryEOF(), kgo.RetryTimeout(time.Minute), kgo.RequestRetries(600),
+		kgo.Dialer(dialRetriably), kgo.AlwaysRetryEOF(), kgo.RetryTimeout(time.Minute), kgo.RequestRetries(600),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }),
 	}
 }
