@@ -17,7 +17,7 @@ type ownerMetrics struct {
 
 var (
 	descMirrorOn      = desc("kcoord_mirror_enabled", "1 if this node mirrors offsets to the broker, otherwise 0.")
-	descMirrorAge     = desc("kcoord_mirror_age_seconds", "Age of the oldest change of offsets that has not reached the broker, or 0. Bypassed groups do not count.")
+	descMirrorAge     = desc("kcoord_mirror_age_seconds", "Age of the oldest change of offsets that has not reached the broker, or 0. After a start or a failover, it grows until all groups are compared with the broker. Bypassed groups do not count.")
 	descMirrorBacklog = desc("kcoord_mirror_waiting_groups", "Groups with changes that have not reached the broker.")
 	descMirrorBypass  = desc("kcoord_mirror_bypassed_groups", "Groups of kcoord that another client uses directly at the broker. They are not mirrored.")
 	descMirrorWrites  = desc("kcoord_mirror_writes_total", "Times that the mirror has changed a group at the broker.")

@@ -89,10 +89,13 @@ func (m *Mirror) runSweeps(ctx context.Context) {
 		isOn, pause := m.isOn(), sweepPause
 		if !isOn {
 			m.mustSweep.Store(true)
+			m.unswept.Store(new(time.Now()))
 			pause = min(max(m.store.Retention()/8, sweepPause), 24*time.Hour)
 		}
 		if isUrgent := isOn && m.mustSweep.Swap(false); isUrgent || m.store.IsActive() && time.Since(last) >= pause {
-			if !m.sweep(ctx, isOn, isUrgent) && isUrgent {
+			if isComplete := m.sweep(ctx, isOn, isUrgent); isUrgent && isComplete {
+				m.unswept.Store(nil)
+			} else if isUrgent {
 				m.mustSweep.Store(true)
 			}
 			last = time.Now()

@@ -104,6 +104,9 @@ type Mirror struct {
 
 	retentions sync.Map // of brokerRetention, by node id
 
+	// unswept is when the mirror started, until a sweep has found the changes from before that time. Then it is nil.
+	unswept atomic.Pointer[time.Time]
+
 	mustSweep      atomic.Bool // changes may be missing from the queue
 	writes, errors atomic.Int64
 	failedAt       atomic.Int64 // the latest repeated failure, in Unix milliseconds
@@ -114,6 +117,7 @@ func New(store Store, brokers Brokers, log zerolog.Logger) *Mirror {
 	m := &Mirror{store: store, brokers: brokers, log: log}
 	m.queue.entries, m.queue.running = map[string]*entry{}, map[string]chan struct{}{}
 	m.config.Store(&Config{})
+	m.unswept.Store(new(time.Now()))
 	return m
 }
 
@@ -202,6 +206,9 @@ func (m *Mirror) Stats() Stats {
 	if m.isOn() {
 		s = m.queue.stats()
 		s.Enabled = true
+		if since := m.unswept.Load(); since != nil {
+			s.Age = max(s.Age, time.Since(*since))
+		}
 	}
 	s.Writes, s.Errors = m.writes.Load(), m.errors.Load()
 	return s

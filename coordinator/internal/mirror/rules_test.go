@@ -358,3 +358,32 @@ func TestNoteHasTheTimeOfTheLatestWrite(t *testing.T) {
 		})
 	})
 }
+
+func TestAgeIncludesChangesThatTheQueueLacks(t *testing.T) {
+	expectAge := func(w *world) {
+		w.t.Helper()
+		if age := w.Stats().Age; age == 0 || age > firstSweep {
+			w.t.Errorf("the age is %v, although the broker lacks a recent commit", age)
+		}
+		w.pass(swept)
+		w.expect("g", "", 7)
+		if age := w.Stats().Age; age != 0 {
+			w.t.Errorf("the age is %v after the sweep", age)
+		}
+	}
+	run(t, "after a failover", func(w *world) {
+		w.mirrored(3)
+		w.commit("g", 7)
+		w.restart()
+		w.pass(firstSweep / 2)
+		expectAge(w)
+	})
+	run(t, "after the mirror was off", func(w *world) {
+		w.mirrored(3)
+		w.Configure(Config{})
+		w.pass(later)
+		w.commit("g", 7)
+		w.Configure(defaults)
+		expectAge(w)
+	})
+}
