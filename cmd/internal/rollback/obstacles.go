@@ -15,12 +15,18 @@ const maxObstacleNames = 20
 // groupFeatures has the features whose level 0 turns off a kind of group. Their other levels do not affect groups.
 var groupFeatures = map[mv.Feature]Effect{mv.GroupVersion: consumerGroupsStop, mv.StreamsVersion: streamsGroupsStop, mv.ShareVersion: shareGroupsStop}
 
+// A take leaves records at the broker, and the clients of kcoord do not rewrite them.
+const (
+	giveBackGroups = "If kcoord owns such a group and its mirror is off, run kcoord groups give-back for it afterwards"
+	giveBackIDs    = "If kcoord has taken such an id, move it before the restart: run kcoord groups give-back for its groups, and then kcoord txns give-back for the id"
+)
+
 // remedies has the short forms of clientSteps.
 var remedies = map[Effect]string{
-	consumerGroupsStop: "restart their consumers with group.protocol=classic, and start one classic consumer in each empty group",
+	consumerGroupsStop: "restart their consumers with group.protocol=classic, and start one classic consumer in each empty group. " + giveBackGroups,
 	streamsGroupsStop:  "stop their applications, and start them with group.protocol=classic when the groups are empty",
 	shareGroupsStop:    "stop their consumers, and delete the groups",
-	idsTooNew:          "go to transaction.version=1 first, run kcoord txns give-back for the ids that kcoord has taken, restart the producers, and commit one transaction with each id",
+	idsTooNew:          "go to transaction.version=1 first, restart their producers, and commit one transaction with each id. " + giveBackIDs,
 }
 
 // Obstacles reads the records of the brokers' coordinators, and says what a change of the cluster's features would lose

@@ -34,7 +34,7 @@ func (s *Survey) steps() []Text {
 func (s *Survey) clientSteps() (steps []string) {
 	if s.affected[consumerGroupsStop] != nil {
 		steps = append(steps, "Restart the consumers that use group.protocol=consumer with group.protocol=classic. "+
-			"If a group has no members, start one classic consumer in it for a moment. The offsets stay.")
+			"If a group has no members, start one classic consumer in it for a moment. The offsets stay. "+giveBackGroups+".")
 	}
 	if s.affected[streamsGroupsStop] != nil {
 		steps = append(steps, "Stop the applications that use group.protocol=streams. When their groups are empty, start them with group.protocol=classic. The offsets stay.")
@@ -56,8 +56,7 @@ func (s *Survey) clientSteps() (steps []string) {
 	switch {
 	case hasIDs:
 		steps = append(steps, "Restart all transactional producers, and commit one transaction with each transactional id above. "+
-			"The flag -o wide lists them all. If kcoord has taken an id, run kcoord txns give-back ID before the restart. "+
-			"An id that is no longer used expires after transactional.id.expiration.ms.")
+			"The flag -o wide lists them all. An id that is no longer used expires after transactional.id.expiration.ms. "+giveBackIDs+".")
 	case level > 1:
 		steps = append(steps, "Restart all transactional producers.")
 	}

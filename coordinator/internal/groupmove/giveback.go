@@ -59,7 +59,7 @@ func (m *Mover) GiveBack(ctx context.Context, ids []string, dryRun bool, report 
 		case !dryRun:
 			return m.move(ctx, rep, first, false, r)
 		case rep.Type == "":
-			r.send(rep, movereport.Planned, "the group was deleted, so the move deletes the mirror's copy at the broker")
+			r.send(rep, movereport.Planned, "the group was deleted, so the move deletes the broker's copy, unless a client has used it there")
 		case rep.Members == 0:
 			r.send(rep, movereport.Planned, "no rebalance")
 		default:

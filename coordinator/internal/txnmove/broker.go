@@ -67,14 +67,17 @@ func (m *Mover) IsCurrentAtBroker(ctx context.Context, id string, p txn.Producer
 // errNoAnswer means that an InitProducerId may have arrived, or may still arrive.
 var errNoAnswer = errors.New("the broker has not answered InitProducerId")
 
-// errBlocked is the error for an id whose record the broker cannot write after a downgrade to transaction.version 0.
-var errBlocked = errors.New("the broker's record of this id needs a higher transaction.version: upgrade that feature to 1, and restart the brokers")
+// unblock is the advice for an id whose record the broker cannot write after a downgrade to transaction.version 0. The broker
+// answers UNSUPPORTED_VERSION once, and then CONCURRENT_TRANSACTIONS until it restarts.
+const unblock = "if the cluster was downgraded to transaction.version 0, upgrade that feature to 1, and restart the brokers"
 
 // initAtBroker sends an InitProducerId that names the given producer, and waits until an open transaction is aborted. It
 // repeats only requests that the broker has answered.
 func (m *Mover) initAtBroker(ctx context.Context, id string, as txn.Producer, timeout time.Duration) (txn.Producer, error) {
 	ctx, cancel := context.WithTimeout(ctx, initTimeout)
 	defer cancel()
+	// The last request needs time for its response. Otherwise it would count as one that may still arrive.
+	lastAttempt := time.Now().Add(initTimeout - 2*time.Second)
 	for {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(timeout.Milliseconds())
@@ -84,13 +87,15 @@ func (m *Mover) initAtBroker(ctx context.Context, id string, as txn.Producer, ti
 			return state.NoProducer, err
 		}
 		err = kerr.ErrorForCode(resp.ErrorCode)
-		if errors.Is(err, kerr.UnsupportedVersion) {
-			return state.NoProducer, errBlocked
-		}
-		if !kerr.IsRetriable(err) && !errors.Is(err, kerr.ConcurrentTransactions) {
+		switch isBusy := errors.Is(err, kerr.ConcurrentTransactions); {
+		case errors.Is(err, kerr.UnsupportedVersion):
+			return state.NoProducer, errors.New("the broker cannot store this id (UNSUPPORTED_VERSION): " + unblock)
+		case !kerr.IsRetriable(err) && !isBusy:
 			return txn.Producer{ID: txn.ProducerID(resp.ProducerID), Epoch: txn.Epoch(resp.ProducerEpoch)}, explain(err, "Write")
-		}
-		if sleep(ctx, pollInterval) != nil {
+		case time.Now().Before(lastAttempt) && sleep(ctx, pollInterval) == nil:
+		case isBusy:
+			return state.NoProducer, errors.New("the broker does not initialise this id (CONCURRENT_TRANSACTIONS): " + unblock)
+		default:
 			return state.NoProducer, fmt.Errorf("the broker does not initialise this id: %s", err.Error())
 		}
 	}

@@ -32,6 +32,7 @@ const (
 	untilProducer = "its producer starts again, or ends a transaction of version 2"
 	costOfWaiting = "no error, because the id waits until " + untilProducer
 	costOfNow     = "a running producer aborts one transaction. Exactly-once source tasks of Connect fail, and Kafka Streams can fail with transaction version 1"
+	costForGroups = ". If it commits offsets to groups of kcoord, give these back first: otherwise its commits fail until kcoord has moved them"
 	costOfCancel  = "none, because this only cancels a move that waits"
 )
 
@@ -185,6 +186,8 @@ func (v *move) start(ctx context.Context) movereport.Report {
 		return v.refusal(err)
 	case v.DryRun && v.Now:
 		return v.result(movereport.Planned, costOfNow)
+	case v.DryRun && v.To == ownership.Broker:
+		return v.result(movereport.Planned, costOfWaiting+costForGroups)
 	case v.DryRun:
 		return v.result(movereport.Planned, costOfWaiting)
 	case v.Now:

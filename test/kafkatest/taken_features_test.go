@@ -1,0 +1,62 @@
+//go:build kafka && full
+
+package kafkatest
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/internal/freeport"
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+// TestDowngradesAfterTakes follows the advice about the records that takes leave at the broker.
+func TestDowngradesAfterTakes(t *testing.T) {
+	b := rig.NewBrokers(t, 1, quickSettings)[0]
+	b.Client.Advertised = freeport.Address()
+	b.Start()
+	s := &sidecar{Node: rig.NewSidecar(b, rig.Settings{"offsets.mirror.enable": "false", "broker.groups": ".*", "broker.transactional.ids": ".*"}), t: t, broker: b}
+	s.Start()
+	s.AwaitReady()
+	must, topic := outputOf(t), s.newTopic("records")
+	join := func(p rig.Protocol) {
+		member := s.Franz(t, p.Franz(kgo.ConsumerGroup("modern"), kgo.ConsumeTopics(topic.Name))...)
+		defer member.Close()
+		p.AwaitGroup(t, member, "modern")
+	}
+	transact := func(value string) {
+		producer := s.Franz(t, kgo.TransactionalID("taken"))
+		defer producer.Close()
+		begin(t, producer, topic.Name, 0, value)
+		end(t, producer, kgo.TryCommit)
+	}
+
+	// Without the mirror, the broker keeps its consumer group until the give-back.
+	join(rig.Consumer)
+	rig.Retry(t, "a commit", func() error { return s.Commit("modern", topic.Name, 0) })
+	must(s.Admin("groups", "take", "modern", "--yes"))
+	join(rig.Classic)
+	rig.Expect(t, fmt.Sprint(s.update(downgrade, "group.version", 0, false)), `At the brokers: .*modern .*kcoord groups give-back`)
+	must(s.Admin("groups", "give-back", "modern", "--yes"))
+	rig.Check(t, s.update(downgrade, "group.version", 0, false))
+	join(rig.Classic)
+
+	// After a forced downgrade, the first give-back blocks the id at the broker. So the second one gets another error.
+	transact("a")
+	must(s.Admin("txns", "take", "taken", "--now", "--yes"))
+	rig.Check(t, s.update(unsafe, "transaction.version", 0, false))
+	s.expectLevels("transaction.version", 0, "0")
+	transact("b")
+	giveBack := func() (string, error) { return s.Admin("txns", "give-back", "taken", "--now", "--yes") }
+	for range 2 {
+		rig.Expect(t, fmt.Sprint(giveBack()), `upgrade\s+that\s+feature\s+to\s+1,\s+and\s+restart\s+the\s+brokers`)
+	}
+	rig.Check(t, s.update(upgrade, "transaction.version", 1, false))
+	b.Stop()
+	b.Start()
+	rig.Retry(t, "the give-back", func() error { _, err := giveBack(); return err })
+	transact("c")
+	expectCommitted(t, topic, "a", "b", "c")
+}
