@@ -104,7 +104,7 @@ type Mirror struct {
 
 	retentions sync.Map // of brokerRetention, by node id
 
-	// unswept is when the mirror started, until a sweep has found the changes from before that time. Then it is nil.
+	// unswept is when the mirror started or was last off. It is nil after the next complete sweep.
 	unswept atomic.Pointer[time.Time]
 
 	mustSweep      atomic.Bool // changes may be missing from the queue

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -156,7 +157,7 @@ func (q *queue) end(r *round, interval time.Duration) (previous error) {
 		if isDone || len(q.entries) >= maxEntries {
 			return err
 		}
-		e = &entry{group: group, since: now}
+		e = &entry{group: group, since: *cmp.Or(r.m.unswept.Load(), &now)}
 		q.entries[group] = e
 	}
 	previous, e.hasReset = e.err, r.hasReset && !isDone

@@ -378,6 +378,15 @@ func TestAgeIncludesChangesThatTheQueueLacks(t *testing.T) {
 		w.pass(firstSweep / 2)
 		expectAge(w)
 	})
+	run(t, "after a sweep that has failed", func(w *world) {
+		w.do(func() { w.refusals[kmsg.FindCoordinator] = kerr.CoordinatorNotAvailable.Code })
+		w.commit("g", 7)
+		w.restart()
+		w.pass(later)
+		if age := w.Stats().Age; age < later {
+			w.t.Errorf("the age is only %v", age)
+		}
+	})
 	run(t, "after the mirror was off", func(w *world) {
 		w.mirrored(3)
 		w.Configure(Config{})
