@@ -43,20 +43,23 @@ func TestDowngradesAfterTakes(t *testing.T) {
 	rig.Check(t, s.update(downgrade, "group.version", 0, false))
 	join(rig.Classic)
 
-	// After a forced downgrade, the first give-back blocks the id at the broker. So the second one gets another error.
+	// After a forced downgrade, the first give-back blocks the id at the broker. The second one waits for the producer,
+	// and takes longer than kcoord delays a response. The producer must start all the same.
 	transact("a")
 	must(s.Admin("txns", "take", "taken", "--now", "--yes"))
 	rig.Check(t, s.update(unsafe, "transaction.version", 0, false))
 	s.expectLevels("transaction.version", 0, "0")
 	transact("b")
 	giveBack := func() (string, error) { return s.Admin("txns", "give-back", "taken", "--now", "--yes") }
-	for range 2 {
-		rig.Expect(t, fmt.Sprint(giveBack()), `upgrade\s+that\s+feature\s+to\s+1,\s+and\s+restart\s+the\s+brokers`)
-	}
+	const advice = `upgrade\s+that\s+feature\s+to\s+1,\s+and\s+restart\s+the\s+brokers`
+	rig.Expect(t, fmt.Sprint(giveBack()), advice)
+	must(s.Admin("txns", "give-back", "taken", "--yes"))
+	transact("c")
+	rig.Expect(t, must(s.Admin("txns", "describe", "taken")), advice)
 	rig.Check(t, s.update(upgrade, "transaction.version", 1, false))
 	b.Stop()
 	b.Start()
 	rig.Retry(t, "the give-back", func() error { _, err := giveBack(); return err })
-	transact("c")
-	expectCommitted(t, topic, "a", "b", "c")
+	transact("d")
+	expectCommitted(t, topic, "a", "b", "c", "d")
 }

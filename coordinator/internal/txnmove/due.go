@@ -27,7 +27,10 @@ var errNotDue = errors.New("the move was cancelled, or another producer has star
 // MoveIfDue returns the producer for the response: that of the new owner, or the issued one if the id stays. After an
 // error the client must repeat its request.
 func (m *Mover) MoveIfDue(id string, to ownership.Owner, asked, issued txn.Producer) (txn.Producer, error) {
-	if asked == state.NoProducer || time.Since(m.failed.of(id).at) >= retryAfter { // a start may be the only chance of a producer
+	switch latest := m.failed.of(id); {
+	case latest.wasInterrupted: // if each retry began another slow move, the producer would never get its response
+		m.failed.byID.Store(strings.Clone(id), failure{at: time.Now(), reason: latest.reason})
+	case asked == state.NoProducer, time.Since(latest.at) >= retryAfter: // a start may be the only chance of a producer
 		isMoved, err := m.moveDue(id, to, asked, issued)
 		if isMoved {
 			notes, err := m.note(txn.NoteMove{TransactionalID: id, IsTold: to == ownership.Broker})
@@ -82,12 +85,16 @@ func (m *Mover) checkStillDue(id string, to ownership.Owner, d data, f facts) er
 type failure struct {
 	at     time.Time
 	reason string
+	// wasInterrupted reports that the producer got an error, and has not repeated its request yet.
+	wasInterrupted bool
 }
 
 // failures is soft state. After a restart, the next attempt finds the reason again.
 type failures struct{ byID sync.Map }
 
-func (f *failures) add(id string, err error) { f.byID.Store(id, failure{time.Now(), err.Error()}) }
+func (f *failures) add(id string, err error) {
+	f.byID.Store(id, failure{time.Now(), err.Error(), errors.Is(err, errInterrupted) || f.of(id).wasInterrupted})
+}
 
 func (f *failures) forget(id string) { f.byID.Delete(id) }
 

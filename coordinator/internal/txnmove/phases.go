@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -49,6 +50,14 @@ func done(owner ownership.Owner, problem error) ownership.Move {
 	return m
 }
 
+// undo ends a move with the old owner. It notes the problem of a waiting move, because MoveIfDue may have returned already.
+func (m *Mover) undo(id string, d data, owner ownership.Owner, problem error) ownership.Move {
+	if d.IsDue {
+		m.failed.add(strings.Clone(id), problem)
+	}
+	return done(owner, problem)
+}
+
 // Step implements ownership.Mover.
 func (m *Mover) Step(ctx context.Context, id string, logged ownership.Move) (ownership.Move, error) {
 	var d data
@@ -62,7 +71,7 @@ func (m *Mover) Step(ctx context.Context, id string, logged ownership.Move) (own
 		d, err := m.prepareTake(ctx, id, d)
 		switch {
 		case err != nil:
-			return done(ownership.Broker, err), ctx.Err()
+			return m.undo(id, d, ownership.Broker, err), ctx.Err()
 		case d.IsDue:
 			return next(phaseAdopt, d), nil
 		}
@@ -78,7 +87,7 @@ func (m *Mover) Step(ctx context.Context, id string, logged ownership.Move) (own
 	case phaseInit:
 		d, err := m.prepareGiveBack(ctx, id, d)
 		if err != nil {
-			return done(ownership.Kcoord, err), ctx.Err()
+			return m.undo(id, d, ownership.Kcoord, err), ctx.Err()
 		}
 		return next(phaseRelease, d), nil
 	case phaseRelease:

@@ -32,7 +32,7 @@ const (
 	untilProducer = "its producer starts again, or ends a transaction of version 2"
 	costOfWaiting = "no error, because the id waits until " + untilProducer
 	costOfNow     = "a running producer aborts one transaction. Exactly-once source tasks of Connect fail, and Kafka Streams can fail with transaction version 1"
-	costForGroups = ". If it commits offsets to groups of kcoord, give these back first: otherwise its commits fail until kcoord has moved them"
+	costForGroups = ". If the producer commits offsets to groups of kcoord, give those groups back first. Otherwise its commits fail until kcoord has moved the groups"
 	costOfCancel  = "none, because this only cancels a move that waits"
 )
 
@@ -184,12 +184,8 @@ func (v *move) start(ctx context.Context) movereport.Report {
 	switch {
 	case err != nil:
 		return v.refusal(err)
-	case v.DryRun && v.Now:
-		return v.result(movereport.Planned, costOfNow)
-	case v.DryRun && v.To == ownership.Broker:
-		return v.result(movereport.Planned, costOfWaiting+costForGroups)
 	case v.DryRun:
-		return v.result(movereport.Planned, costOfWaiting)
+		return v.result(movereport.Planned, v.cost())
 	case v.Now:
 		return v.runNow(ctx, f)
 	}
@@ -198,6 +194,18 @@ func (v *move) start(ctx context.Context) movereport.Report {
 		return v.refusal(err)
 	}
 	return v.result(movereport.Waiting, "waiting until "+untilProducer)
+}
+
+// cost says what the producer notices of the move.
+func (v *move) cost() string {
+	cost := costOfWaiting
+	if v.Now {
+		cost = costOfNow
+	}
+	if v.To == ownership.Broker {
+		cost += costForGroups
+	}
+	return cost
 }
 
 // cancelOpposite cancels a waiting move to the other owner, and reports whether there was one.
