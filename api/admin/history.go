@@ -116,7 +116,7 @@ func (h *historyService) PlanRestore(ctx context.Context, req *adminpb.PlanResto
 		d, err = askGroup[group.Observed](ctx, h.coordinator, group.Observe{Group: id})
 	}
 	if isAtBroker(err) { // a deleted group cannot be taken
-		return nil, status.Errorf(codes.NotFound, "%v; if the group was deleted, change broker.groups so that it does not match, and send SIGHUP to each kcoord", err)
+		return nil, status.Errorf(codes.NotFound, "%v; if the group was deleted, exclude it from broker.groups instead, and send SIGHUP to each kcoord", err)
 	}
 	if err == nil {
 		err = checkUnused(d)

@@ -17,8 +17,8 @@ var groupFeatures = map[mv.Feature]Effect{mv.GroupVersion: consumerGroupsStop, m
 
 // A take leaves records at the broker, and the clients of kcoord do not rewrite them.
 const (
-	giveBackGroups = "If kcoord owns such a group and its mirror is off, run kcoord groups give-back for it afterwards"
-	giveBackIDs    = "If kcoord has taken such an id, move it before the restart: run kcoord groups give-back for its groups, and then kcoord txns give-back for the id"
+	giveBackGroups = "If kcoord's mirror is off, also run kcoord groups give-back for each listed group that kcoord owns"
+	giveBackIDs    = "Before you restart the producer of an id that kcoord has taken, run kcoord groups give-back for its groups, and then kcoord txns give-back for the id"
 )
 
 // remedies has the short forms of clientSteps.
