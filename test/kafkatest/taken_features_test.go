@@ -26,8 +26,8 @@ func TestDowngradesAfterTakes(t *testing.T) {
 		defer member.Close()
 		p.AwaitGroup(t, member, "modern")
 	}
-	transact := func(value string) {
-		producer := s.Franz(t, kgo.TransactionalID("taken"))
+	transact := func(id, value string) {
+		producer := s.Franz(t, kgo.TransactionalID(id))
 		defer producer.Close()
 		begin(t, producer, topic.Name, 0, value)
 		end(t, producer, kgo.TryCommit)
@@ -45,21 +45,23 @@ func TestDowngradesAfterTakes(t *testing.T) {
 
 	// After a forced downgrade, the first give-back blocks the id at the broker. The second one waits for the producer,
 	// and takes longer than kcoord delays a response. The producer must start all the same.
-	transact("a")
+	transact("taken", "a")
+	transact("left", "a2")
 	must(s.Admin("txns", "take", "taken", "--now", "--yes"))
 	rig.Check(t, s.update(unsafe, "transaction.version", 0, false))
 	s.expectLevels("transaction.version", 0, "0")
-	transact("b")
+	transact("taken", "b")
 	giveBack := func() (string, error) { return s.Admin("txns", "give-back", "taken", "--now", "--yes") }
 	const advice = `upgrade\s+that\s+feature\s+to\s+1,\s+and\s+restart\s+the\s+brokers`
 	rig.Expect(t, fmt.Sprint(giveBack()), advice)
 	must(s.Admin("txns", "give-back", "taken", "--yes"))
-	transact("c")
+	transact("taken", "c")
 	rig.Expect(t, must(s.Admin("txns", "describe", "taken")), advice)
+	rig.Expect(t, fmt.Sprint(s.Admin("txns", "take", "left", "--now", "--yes")), advice) // the broker refuses the fence
 	rig.Check(t, s.update(upgrade, "transaction.version", 1, false))
 	b.Stop()
 	b.Start()
 	rig.Retry(t, "the give-back", func() error { _, err := giveBack(); return err })
-	transact("d")
-	expectCommitted(t, topic, "a", "b", "c", "d")
+	transact("taken", "d")
+	expectCommitted(t, topic, "a", "a2", "b", "c", "d")
 }

@@ -89,7 +89,7 @@ func (m *Mover) initAtBroker(ctx context.Context, id string, as txn.Producer, ti
 		err = kerr.ErrorForCode(resp.ErrorCode)
 		switch isBusy := errors.Is(err, kerr.ConcurrentTransactions); {
 		case errors.Is(err, kerr.UnsupportedVersion):
-			return state.NoProducer, errors.New("the broker cannot store this id (UNSUPPORTED_VERSION): " + unblock)
+			return state.NoProducer, fmt.Errorf("the broker cannot store this id; %s: %w", unblock, err)
 		case !kerr.IsRetriable(err) && !isBusy:
 			return txn.Producer{ID: txn.ProducerID(resp.ProducerID), Epoch: txn.Epoch(resp.ProducerEpoch)}, explain(err, "Write")
 		case time.Now().Before(lastAttempt) && sleep(ctx, pollInterval) == nil:
