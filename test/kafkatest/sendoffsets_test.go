@@ -25,7 +25,7 @@ func TestSendOffsets(t *testing.T) {
 }
 
 func testSendOffsets(t *testing.T, p rig.Protocol) {
-	const group = "transforming"
+	group := "transforming-" + string(p) // the shared broker keeps the mirror's copy, and would own the name in the next test
 	s := startSidecar(t)
 	input, output := s.newTopic("input"), s.newTopic("output")
 	conn, err := grpc.NewClient(s.Settings["admin"], grpc.WithTransportCredentials(insecure.NewCredentials()))
