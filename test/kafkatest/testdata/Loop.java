@@ -15,7 +15,7 @@ import org.apache.kafka.common.TopicPartition;
 /**
  * A consume-transform-produce loop like the one in Kafka's documentation. "Loop BOOTSTRAP INPUT OUTPUT PROTOCOL" copies
  * records in the format of test/txnworker until it is killed. It prints a line for each transaction, and creates new
- * clients after a failed one.
+ * clients after a failed one. Its group has the name of the input topic.
  */
 public class Loop {
     static String bootstrap, protocol;
@@ -24,7 +24,7 @@ public class Loop {
         bootstrap = args[0];
         protocol = args[3];
         while (true) {
-            try (KafkaProducer<String, String> producer = producer(); KafkaConsumer<String, String> consumer = consumer()) {
+            try (KafkaProducer<String, String> producer = producer(); KafkaConsumer<String, String> consumer = consumer(args[1])) {
                 producer.initTransactions();
                 consumer.subscribe(List.of(args[1]));
                 while (true) {
@@ -69,9 +69,9 @@ public class Loop {
         return new KafkaProducer<>(p);
     }
 
-    static KafkaConsumer<String, String> consumer() {
+    static KafkaConsumer<String, String> consumer(String group) {
         Properties p = common();
-        p.put("group.id", "loop");
+        p.put("group.id", group);
         p.put("auto.offset.reset", "earliest");
         p.put("enable.auto.commit", "false");
         p.put("group.protocol", protocol);
