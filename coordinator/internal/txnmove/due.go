@@ -19,6 +19,8 @@ const (
 	markerPoll = 5 * time.Millisecond
 	// retryAfter is the pause after a waiting move has failed, so that it does not slow down each transaction.
 	retryAfter = 10 * time.Second
+	// clientRetry is the time in which a producer repeats a failed request. A later request counts as a new one.
+	clientRetry = time.Minute
 )
 
 var errNotDue = errors.New("the move was cancelled, or another producer has started")
@@ -28,7 +30,8 @@ var errNotDue = errors.New("the move was cancelled, or another producer has star
 // error the client must repeat its request.
 func (m *Mover) MoveIfDue(id string, to ownership.Owner, asked, issued txn.Producer) (txn.Producer, error) {
 	switch latest := m.failed.of(id); {
-	case latest.wasInterrupted: // if each retry began another slow move, the producer would never get its response
+	case latest.wasInterrupted && time.Since(latest.at) < clientRetry:
+		// If each retry began another slow move, the producer would never get its response.
 		m.failed.byID.Store(strings.Clone(id), failure{at: time.Now(), reason: latest.reason})
 	case asked == state.NoProducer, time.Since(latest.at) >= retryAfter: // a start may be the only chance of a producer
 		isMoved, err := m.moveDue(id, to, asked, issued)
