@@ -45,14 +45,19 @@ async function consume(members, first, until) {
 }
 
 // A broker does not know a new topic at once. kafkajs gives up then, while other clients try again.
-async function topicKnown(admin) {
+async function topicKnown({ host, port }) {
   for (;;) {
+    // The first request of a new client goes to its bootstrap address.
+    const admin = new Kafka({ brokers: [`${host}:${port}`], clientId: 'job', logLevel: logLevel.NOTHING }).admin()
+    await admin.connect()
     try {
       await admin.fetchTopicMetadata({ topics: [name] })
       return
     } catch (err) {
       if (err.type !== 'UNKNOWN_TOPIC_OR_PARTITION') throw err
       await new Promise(resolve => setTimeout(resolve, 100))
+    } finally {
+      await admin.disconnect()
     }
   }
 }
@@ -72,8 +77,9 @@ async function transact() {
 async function job() {
   const admin = kafka.admin()
   await admin.connect()
+  const { brokers } = await admin.describeCluster()
   await admin.createTopics({ waitForLeaders: false, topics: [{ topic: name, numPartitions: 4, replicationFactor: 1 }] })
-  await topicKnown(admin)
+  await Promise.all(brokers.map(topicKnown))
   await consume(2, 0, 1000)
   const seen = await consume(1, 1000, 100)
   check(seen.length === 100 && seen[0] === 1000, `read again: ${seen.slice(0, 3)}`)
