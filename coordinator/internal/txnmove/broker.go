@@ -87,12 +87,16 @@ func (m *Mover) initAtBroker(ctx context.Context, id string, as txn.Producer, ti
 			return state.NoProducer, err
 		}
 		err = kerr.ErrorForCode(resp.ErrorCode)
-		switch isBusy := errors.Is(err, kerr.ConcurrentTransactions); {
+		isBusy := errors.Is(err, kerr.ConcurrentTransactions)
+		mayRetry := isBusy || kerr.IsRetriable(err)
+		if mayRetry && time.Now().Before(lastAttempt) && sleep(ctx, pollInterval) == nil {
+			continue
+		}
+		switch {
 		case errors.Is(err, kerr.UnsupportedVersion):
 			return state.NoProducer, fmt.Errorf("the broker cannot store this id; %s: %w", unblock, err)
-		case !kerr.IsRetriable(err) && !isBusy:
+		case !mayRetry:
 			return txn.Producer{ID: txn.ProducerID(resp.ProducerID), Epoch: txn.Epoch(resp.ProducerEpoch)}, explain(err, "Write")
-		case time.Now().Before(lastAttempt) && sleep(ctx, pollInterval) == nil:
 		case isBusy:
 			return state.NoProducer, errors.New("the broker does not initialise this id (CONCURRENT_TRANSACTIONS): " + unblock)
 		default:

@@ -3,8 +3,6 @@ package txnmove
 import (
 	"context"
 	"errors"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -17,10 +15,6 @@ const (
 	dueWait = 3 * time.Second
 	// markerPoll is short, because a producer waits.
 	markerPoll = 5 * time.Millisecond
-	// retryAfter is the pause after a waiting move has failed, so that it does not slow down each transaction.
-	retryAfter = 10 * time.Second
-	// clientRetry is the time in which a producer repeats a failed request. A later request counts as a new one.
-	clientRetry = time.Minute
 )
 
 var errNotDue = errors.New("the move was cancelled, or another producer has started")
@@ -29,17 +23,13 @@ var errNotDue = errors.New("the move was cancelled, or another producer has star
 // MoveIfDue returns the producer for the response: that of the new owner, or the issued one if the id stays. After an
 // error the client must repeat its request.
 func (m *Mover) MoveIfDue(id string, to ownership.Owner, asked, issued txn.Producer) (txn.Producer, error) {
-	switch latest := m.failed.of(id); {
-	case latest.wasInterrupted && time.Since(latest.at) < clientRetry:
-		// If each retry began another slow move, the producer would never get its response.
-		m.failed.byID.Store(strings.Clone(id), failure{at: time.Now(), reason: latest.reason})
-	case asked == state.NoProducer, time.Since(latest.at) >= retryAfter: // a start may be the only chance of a producer
+	if m.failed.allowsAttempt(id, asked == state.NoProducer) {
 		isMoved, err := m.moveDue(id, to, asked, issued)
 		if isMoved {
 			notes, err := m.note(txn.NoteMove{TransactionalID: id, IsTold: to == ownership.Broker})
 			return notes.Next, err
 		}
-		m.failed.add(strings.Clone(id), err)
+		m.failed.add(id, err)
 		m.Log.Warn().Err(err).Str("transactionalId", id).Stringer("to", to).Msg("a transactional id has not moved yet, and keeps waiting")
 		if errors.Is(err, errInterrupted) {
 			return issued, err
@@ -84,30 +74,6 @@ func (m *Mover) checkStillDue(id string, to ownership.Owner, d data, f facts) er
 	return err
 }
 
-// failure is the latest attempt of a move that still waits.
-type failure struct {
-	at     time.Time
-	reason string
-	// wasInterrupted reports that the producer got an error, and has not repeated its request yet.
-	wasInterrupted bool
-}
-
-// failures is soft state. After a restart, the next attempt finds the reason again.
-type failures struct{ byID sync.Map }
-
-func (f *failures) add(id string, err error) {
-	f.byID.Store(id, failure{time.Now(), err.Error(), errors.Is(err, errInterrupted) || f.of(id).wasInterrupted})
-}
-
-func (f *failures) forget(id string) { f.byID.Delete(id) }
-
-// of returns the zero value if no attempt has failed.
-func (f *failures) of(id string) failure {
-	stored, _ := f.byID.Load(id)
-	latest, _ := stored.(failure)
-	return latest
-}
-
 // Notes returns the notes of some ids. Without ids, it returns those of all ids that have any. The function send is like
 // Mover.Txn.
 func (m *Mover) Notes(send func(txn.Request) (txn.Response, error), ids ...string) (map[string]txn.MoveNotes, error) {
@@ -129,7 +95,7 @@ func (m *Mover) Notes(send func(txn.Request) (txn.Response, error), ids ...strin
 		}
 		notes, _ := resp.(txn.MoveNotes) // an unreadable id has none
 		if notes.WaitsFor != ownership.Nobody {
-			notes.Problem = m.failed.of(id).reason
+			notes.Problem = m.failed.reason(id)
 		}
 		all[id] = notes
 	}
@@ -140,11 +106,7 @@ func (m *Mover) Notes(send func(txn.Request) (txn.Response, error), ids ...strin
 // old as an expired id. After a failure, the next call tries again.
 func (m *Mover) ExpireHandovers() {
 	all, _ := m.Notes(m.Txn)
-	for id := range m.failed.byID.Range {
-		if all[id.(string)].WaitsFor == ownership.Nobody {
-			m.failed.byID.Delete(id)
-		}
-	}
+	m.failed.keep(func(id string) bool { return all[id].WaitsFor != ownership.Nobody })
 	for id, notes := range all {
 		if notes.WaitsFor != ownership.Nobody {
 			ctx, cancel := context.WithTimeout(context.Background(), dueWait)

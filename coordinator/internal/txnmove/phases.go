@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -53,7 +52,7 @@ func done(owner ownership.Owner, problem error) ownership.Move {
 // undo ends a move with the old owner. It notes the problem of a waiting move, because MoveIfDue may have returned already.
 func (m *Mover) undo(id string, d data, owner ownership.Owner, problem error) ownership.Move {
 	if d.IsDue {
-		m.failed.add(strings.Clone(id), problem)
+		m.failed.add(id, problem)
 	}
 	return done(owner, problem)
 }

@@ -113,7 +113,7 @@ func (m *Mover) awaitProducers(ctx context.Context, waiting []movereport.Report,
 		})
 	}
 	for _, r := range waiting {
-		if reason := m.failed.of(r.Name).reason; reason != "" {
+		if reason := m.failed.reason(r.Name); reason != "" {
 			r.Detail = "waiting after a failed attempt: " + reason
 		}
 		report(r)
