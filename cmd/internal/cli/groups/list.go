@@ -33,6 +33,15 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if !l.WantsKcoord() {
 			resp.Groups = nil
 		}
+		// An empty list tells an operator who moves out that kcoord can go.
+		if !l.WantsBroker() && len(resp.Groups)+len(l.State)+len(l.Type) == 0 {
+			all, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Pattern: l.Pattern, Broker: true})
+			if err != nil {
+				return err
+			}
+			resp.DeletedGroups = all.GetDeletedGroups()
+			defer warnOfCopies(all)
+		}
 		empty := "no groups"
 		if l.Pattern != "" {
 			empty = fmt.Sprintf("no groups (--pattern %q must match the whole id)", l.Pattern)
@@ -55,6 +64,16 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		}
 		return a.PrintEndsUnknown(resp.GetEndsUnknown())
 	})
+}
+
+// warnOfCopies names the deleted groups that would come back without kcoord.
+func warnOfCopies(resp *adminpb.ListGroupsResponse) {
+	if deleted := resp.GetDeletedGroups(); len(deleted) > 0 {
+		fmt.Fprintf(os.Stderr, "Warning: the broker still has a copy of %s, such as %q. Before you remove kcoord, run: kcoord groups give-back '.*'\n",
+			table.Count(int64(len(deleted)), "deleted group"), deleted[0])
+	} else if reason := resp.GetBrokerUnknown(); reason != "" {
+		fmt.Fprintf(os.Stderr, "Warning: the broker may still have copies of deleted groups: %s\n", table.Plain(reason))
+	}
 }
 
 // noticeableAge is the age of the lag from which a table says how old it is.
