@@ -56,6 +56,8 @@ type Options struct {
 	// PreviousEpoch is the latest coordinator epoch that was stored before this start; 0: unknown. A marker with a later
 	// epoch proves a restore.
 	PreviousEpoch int32
+	// RestoredUntil is the time up to which a restored log is complete; zero: unknown.
+	RestoredUntil time.Time
 	// Failover is true if the node takes over in a running quorum. Then its log is complete.
 	Failover bool
 

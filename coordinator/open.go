@@ -37,7 +37,7 @@ func (n *Node) beginAfterRestore() error {
 // markRestored holds all names of some shards until they are compared with the broker, and returns their number.
 func (n *Node) markRestored(first storage.ShardID, shards int) (names int, err error) {
 	for i := range storage.ShardID(shards) {
-		marked, err := restored.Mark(n.o.Backend, first+i, func() error { return n.Versions.SetMoving(true) })
+		marked, err := restored.Mark(n.o.Backend, first+i, n.o.RestoredUntil, func() error { return n.Versions.SetMoving(true) })
 		if err != nil {
 			return 0, err
 		}

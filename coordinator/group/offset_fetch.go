@@ -2,6 +2,7 @@ package group
 
 import (
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -141,8 +142,9 @@ func (r Copy) Entity() (string, bool) { return r.Group, true }
 
 // Copied is the response to Copy.
 type Copied struct {
-	Offsets []OffsetChange // sorted; New is the offset
-	Record  []byte         // nil: none
+	Offsets   []OffsetChange // sorted; New is the offset
+	Record    []byte         // nil: none
+	Committed time.Time      // of the latest offset
 
 	Exists        bool // the group has members, offsets or other records of Kafka's
 	IsNew         bool // the broker did not have the name when the group was created; soft state
@@ -190,6 +192,9 @@ func (m *Machine) copy(e *entry, r Copy) Copied {
 		c.Offsets = make([]OffsetChange, 0, g.Offsets())
 		g.EachOffset(func(topic string, partition int32, o state.Offset) {
 			c.Offsets = append(c.Offsets, OffsetChange{Topic: topic, Partition: partition, New: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata})
+			if o.Committed.After(c.Committed) {
+				c.Committed = o.Committed
+			}
 		})
 	}
 	return c

@@ -47,11 +47,11 @@ func (m *Machine) Admit(now time.Time, req Request) (err error) {
 // phase of a move in the same step as its own records.
 func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Response {
 	if restore, is := r.(ownership.Restore); is {
-		committed := m.forgetMembers(e, out)
+		m.forgetMembers(e, out)
 		if restore.Renews {
 			m.renewOffsets(e, out)
 		}
-		return committed
+		return nil
 	}
 	resp := e.own.Handle(m.now, e.exists(), r, func(key, value []byte) { out.Record(private(key, value)) })
 	m.resize(e, m.hard.Group(e.id))
@@ -60,10 +60,10 @@ func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Re
 
 // forgetMembers handles an ownership.Restore. The members of a restored log may be long gone, or have other ids and epochs
 // by now. In an empty group, the living ones join again at once, and no former member can commit.
-func (m *Machine) forgetMembers(e *entry, out *output) (committed time.Time) {
+func (m *Machine) forgetMembers(e *entry, out *output) {
 	hard := m.hard.Group(e.id)
 	if hard == nil || e.members == nil {
-		return committed
+		return
 	}
 	if !e.members.Empty() {
 		leave := &kmsg.LeaveGroupRequest{Group: e.id}
@@ -80,12 +80,6 @@ func (m *Machine) forgetMembers(e *entry, out *output) (committed time.Time) {
 	}
 	m.end(e, out)
 	m.remember(e, nil, out)
-	hard.EachOffset(func(_ string, _ int32, o state.Offset) {
-		if o.Committed.After(committed) {
-			committed = o.Committed
-		}
-	})
-	return committed
 }
 
 // renewOffsets gives old offsets the current time. It leaves out the partitions with pending offsets, because a later

@@ -42,8 +42,7 @@ func (m Move) Record(id string) (key, value []byte) {
 	return keyOf(MovePrefix, id), value
 }
 
-// Restore removes the members of a restored group. Only the machine of groups handles it. The response is the time.Time of
-// the group's latest commit before the request, which is zero if it has no offsets.
+// Restore removes the members of a restored group. Only the machine of groups handles it. The response is nil.
 type Restore struct {
 	Name
 	Renews bool // also restart the retention time of old offsets

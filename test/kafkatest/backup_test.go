@@ -71,6 +71,8 @@ func TestNamesAfterRestore(t *testing.T) {
 	transact(s.broker.Direct, "taken")
 	move("txns", "take", "taken")
 	transact(s.Address, "taken")
+	commit(s.Address, "bypassed", 200)
+	commit(s.broker.Direct, "bypassed", 5000)
 	file := filepath.Join(t.TempDir(), "backup")
 	must(s.Admin("backup", "save", file))
 
@@ -87,7 +89,7 @@ func TestNamesAfterRestore(t *testing.T) {
 	s.LoseDisk()
 	rig.Expect(t, must(rig.Run(t, "backup", "restore", file, "--data", s.Data())), `restart transactional producers`, `Consumers may keep running`)
 	s.Start()
-	for group, want := range map[string]int64{"reset": 100, "stopped": 5000, "unknown": 2} {
+	for group, want := range map[string]int64{"reset": 100, "stopped": 5000, "unknown": 2, "bypassed": 200} {
 		var got int64
 		rig.Retry(t, "an offset", func() (err error) { got, err = s.Offset(name(group), topic); return err })
 		if got != want {
@@ -108,8 +110,11 @@ func TestNamesAfterRestore(t *testing.T) {
 	// The mirror goes on, and the restored offsets can be had back.
 	rig.Expect(t, must(s.Admin("offsets", "undo", name("stopped"), "--yes")), `newer offsets after a restore`)
 	expectOffset(s.broker.Direct, "stopped", 100)
-	if strings.Contains(s.Log(), "stopped the mirror") {
-		t.Error("a group counts as bypassed")
+	rig.Await(t, "the warning of the bypass", func() bool { return strings.Contains(s.Log(), "stopped the mirror") })
+	for line := range strings.Lines(s.Log()) {
+		if strings.Contains(line, "stopped the mirror") && !strings.Contains(line, name("bypassed")) {
+			t.Errorf("another group counts as bypassed: %s", line)
+		}
 	}
 }
 

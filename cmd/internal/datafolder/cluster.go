@@ -62,11 +62,5 @@ func HadNoAuthorizer(folder string) bool {
 
 // RememberAuthorizer stores whether the brokers may have an authorizer.
 func RememberAuthorizer(folder string, mayHave bool) error {
-	meta, err := readMeta(folder)
-	value := strconv.FormatBool(mayHave)
-	if err != nil || meta[authorizerKey] == value {
-		return err
-	}
-	meta[authorizerKey] = value
-	return meta.write(folder)
+	return remember(folder, authorizerKey, strconv.FormatBool(mayHave))
 }

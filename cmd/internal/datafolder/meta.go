@@ -25,6 +25,7 @@ const (
 	joinsKey      = "quorum.joins"          // "true" for Membership.Joins
 	authorizerKey = "upstream.authorizer"   // "true" if the brokers may have an authorizer
 	restoreKey    = "quorum.restore"        // exists only during Restore
+	untilKey      = "restored.until"        // see RestoredUntil; in Unix milliseconds
 
 	standaloneVoters = "standalone"
 	staticVoters     = "static"
@@ -59,6 +60,16 @@ func (m meta) write(folder string) error {
 		}
 	}
 	return writeDurably(filepath.Join(folder, metaFile), text.String())
+}
+
+// remember sets one key of metaFile.
+func remember(folder, key, value string) error {
+	meta, err := readMeta(folder)
+	if err != nil || meta[key] == value {
+		return err
+	}
+	meta[key] = value
+	return meta.write(folder)
 }
 
 func (m meta) isFormatted() bool { return m[votersKey] != "" }

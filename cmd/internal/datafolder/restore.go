@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -111,6 +112,9 @@ func (s *Staged) Commit() (*Membership, error) {
 	if err := RememberPrefersCluster(s.folder, s.Contents.PrefersCluster); err != nil {
 		return nil, err
 	}
+	if err := remember(s.folder, untilKey, strconv.FormatInt(s.Contents.LatestRecord, 10)); err != nil {
+		return nil, err
+	}
 	next, err := leaveQuorum(s.folder)
 	if err != nil {
 		return nil, err
@@ -125,6 +129,15 @@ func (s *Staged) Commit() (*Membership, error) {
 		return nil, usererror.Errorf("%w; the node does not start until you repeat this command", err)
 	}
 	return next, nil
+}
+
+// RestoredUntil returns the time up to which the log of the folder's latest restore was complete; zero: unknown.
+func RestoredUntil(folder string) time.Time {
+	meta, _ := readMeta(folder)
+	if ms, err := strconv.ParseInt(meta[untilKey], 10, 64); err == nil {
+		return time.UnixMilli(ms)
+	}
+	return time.Time{}
 }
 
 // Close deletes the staged log unless it was committed, and unlocks the data folder.

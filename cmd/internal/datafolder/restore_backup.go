@@ -77,7 +77,7 @@ func RestoreBackup(folder string, file io.Reader, node int32) (d backup.Descript
 
 // describe writes the describingFiles of a restored backup. m is nil for a single kcoord.
 func describe(folder string, from backup.Source, m *Membership) error {
-	err := meta{"version": "1", clusterKey: from.KafkaCluster, authorizerKey: "true"}.write(folder)
+	err := meta{"version": "1", clusterKey: from.KafkaCluster, authorizerKey: "true", untilKey: strconv.FormatInt(from.Saved, 10)}.write(folder)
 	if err == nil && m != nil {
 		err = writeMembership(folder, *m)
 	}

@@ -37,6 +37,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	o.IdleMemory, o.History = s.idleMemory, s.historyConfig(c)
 	if !s.isEmbedded {
 		o.Cluster, o.BrokerGroups, o.BrokerTxns = s.upstream.Sender, c.BrokerGroups, c.BrokerTxns
+		o.RestoredUntil = datafolder.RestoredUntil(s.config.Data)
 	}
 	if node, err = coordinator.Open(o); err != nil {
 		return nil, nil, err

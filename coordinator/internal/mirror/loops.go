@@ -71,6 +71,7 @@ func (m *Mirror) drain(ctx context.Context, l *list, p purpose) {
 		c, size := m.config.Load(), m.batchSize()
 		if !m.isOn() {
 			m.queue.clear()
+			m.missed.Store(time.Now().UnixMilli())
 			pause = time.Second
 			continue
 		}

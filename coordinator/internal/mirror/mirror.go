@@ -32,6 +32,7 @@ type Group struct {
 	IsNew   bool     // the broker did not have the name when kcoord created the group
 	IsHeld  bool     // a move is unfinished
 
+	Committed  time.Time           // of the latest offset
 	IsConsumer bool                // it is a consumer group of KIP-848
 	TopicIDs   map[string][16]byte // of the topics to which the offsets belong, as far as they are known
 }
@@ -106,6 +107,8 @@ type Mirror struct {
 
 	// unswept is when the mirror started or was last off. It is nil after the next complete sweep.
 	unswept atomic.Pointer[time.Time]
+	// missed is the latest time, in Unix milliseconds, at which the queue may have missed a reset.
+	missed atomic.Int64
 
 	mustSweep      atomic.Bool // changes may be missing from the queue
 	writes, errors atomic.Int64
@@ -118,6 +121,7 @@ func New(store Store, brokers Brokers, log zerolog.Logger) *Mirror {
 	m.queue.entries, m.queue.running = map[string]*entry{}, map[string]chan struct{}{}
 	m.config.Store(&Config{})
 	m.unswept.Store(new(time.Now()))
+	m.missed.Store(time.Now().UnixMilli())
 	return m
 }
 
@@ -140,6 +144,9 @@ func (m *Mirror) Run(ctx context.Context) {
 // Changed does not block.
 func (m *Mirror) Changed(group string, isUrgent bool) {
 	if c := m.config.Load(); !c.Enabled || !m.queue.add(group, isUrgent, c.Interval) {
+		if isUrgent {
+			m.missed.Store(time.Now().UnixMilli())
+		}
 		m.mustSweep.Store(true)
 	}
 }

@@ -235,10 +235,11 @@ func (r *round) write(ctx context.Context, now time.Time) error {
 	steps, before := r.visits(), r.note
 	// The broker expires an offset that is never committed again, even if the group has members in kcoord.
 	mustRefresh := len(steps) > 0 || r.purpose == flush || now.Sub(time.UnixMilli(r.note.refreshed)) > min(r.broker.retention/4, 24*time.Hour)
+	// A reset may lead back to the copied offset. A restore can only notice it by the newer commit time.
+	mayHaveReset := r.hasReset || max(r.note.written, r.note.refreshed) < min(r.Committed.UnixMilli(), r.m.missed.Load())
 	changed := make([]Offset, 0, len(r.Offsets))
 	for _, o := range r.Offsets {
-		// A reset may lead back to the copied offset. A restore can only notice it by the newer commit time.
-		if there, _ := find(r.atBroker, o); there != o || mustRefresh || r.hasReset {
+		if there, _ := find(r.atBroker, o); there != o || mustRefresh || mayHaveReset {
 			changed = append(changed, o)
 		}
 	}

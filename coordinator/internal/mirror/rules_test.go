@@ -96,6 +96,25 @@ func TestNeverAhead(t *testing.T) {
 		w.pass(later)
 		w.expectCommits(2)
 	})
+	run(t, "a reset to the copied offset is written after a restart, and only once", func(w *world) {
+		w.mirrored(500)
+		w.commit("g", 1000)
+		w.commit("g", 500)
+		for range 2 {
+			w.restart()
+			w.pass(later)
+			w.expectCommits(2)
+		}
+	})
+	run(t, "a reset to the copied offset is written when the mirror is on again", func(w *world) {
+		w.mirrored(500)
+		w.Configure(Config{Rate: 250})
+		w.commit("g", 500)
+		w.Changed("g", true)
+		w.Configure(defaults)
+		w.pass(later)
+		w.expectCommits(2)
+	})
 	run(t, "other retries repeat no commit", func(w *world) {
 		w.mirrored(500, 5)
 		w.expectError(w.Check(w.t.Context(), "g"), "")

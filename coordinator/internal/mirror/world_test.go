@@ -51,6 +51,7 @@ type world struct {
 	topicID      [16]byte // at the broker; kcoord knows firstID
 	output       bytes.Buffer
 	commits      int
+	committed    time.Time // of all offsets in kcoord
 
 	crashIn   int                // the durable steps until a crash; negative: none
 	refusals  map[kmsg.Key]int16 // error codes of the brokers
@@ -119,6 +120,7 @@ func (w *world) put(side map[string]offsets, group string, values ...int64) {
 
 func (w *world) commit(group string, values ...int64) {
 	w.put(w.kcoord, group, values...)
+	w.do(func() { w.committed = time.Now() })
 	w.Changed(group, false)
 }
 
@@ -208,7 +210,7 @@ func (s store) Groups() (all []string, _ error) {
 func (s store) Read(id string) (g Group, _ error) {
 	s.do(func() {
 		g = Group{Offsets: s.kcoord[id].sorted(), Note: s.notes[id], Exists: s.kcoord[id] != nil, IsNew: !s.isOld[id], IsHeld: s.held[id]}
-		g.IsConsumer, g.TopicIDs = s.isConsumer[id], map[string][16]byte{"t": firstID}
+		g.Committed, g.IsConsumer, g.TopicIDs = s.committed, s.isConsumer[id], map[string][16]byte{"t": firstID}
 	})
 	return g, nil
 }

@@ -54,6 +54,12 @@ type mover struct {
 	moves ownership.Mover
 }
 
+// past is what a mark says about its name.
+type past struct {
+	wasMoving   bool
+	servedUntil time.Time
+}
+
 // Step implements ownership.Mover.
 func (m mover) Step(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
 	name, compare := ownership.Name{Kind: m.kind, ID: id}, m.compareGroup
@@ -65,7 +71,7 @@ func (m mover) Step(ctx context.Context, id string, move ownership.Move) (owners
 	case m.kind == ownership.Txn:
 		compare = m.compareTxn
 	}
-	owner, err := compare(ctx, name, string(move.Data) == wasMoving)
+	owner, err := compare(ctx, name, past{string(move.Data) == wasMoving, servedUntil(move.Data)})
 	switch {
 	case err == nil || ctx.Err() != nil:
 	case errors.Is(err, errUnreadable):

@@ -16,6 +16,7 @@
 //	a move had deleted the name, or had not stored it yet          the broker keeps it
 //	the mirror had found a bypass                                  the log counts, unless the broker's offsets were lowered since
 //	the group has members or pending offsets at the broker         the broker keeps it
+//	a client had committed at the broker before the log ended      the lower offsets count
 //	the broker has offsets that are newer than the log             kcoord continues from them
 //	the broker has the transactional id, and not from a take       the broker keeps it
 //	otherwise                                                      the log counts

@@ -22,16 +22,16 @@ import (
 const detailInUse = "the broker had the group after a restore"
 
 // compareGroup returns the owner of a restored group. It first brings kcoord's records in line with that.
-func (c *Comparer) compareGroup(ctx context.Context, name ownership.Name, wasMoving bool) (ownership.Owner, error) {
+func (c *Comparer) compareGroup(ctx context.Context, name ownership.Name, p past) (ownership.Owner, error) {
 	own, err := c.readGroup(name)
-	if err != nil || wasMoving && !own.Exists {
+	if err != nil || p.wasMoving && !own.Exists {
 		return ownership.Broker, err
 	}
 	there, isInUse, err := c.groupAtBroker(ctx, name, own)
 	switch {
 	case errors.Is(err, kerr.InvalidGroupID):
 		return ownership.Kcoord, nil
-	case isDenied(err) && (own.Record == nil && !wasMoving || c.Mirror.IsTurnedOff()):
+	case isDenied(err) && (own.Record == nil && !p.wasMoving || c.Mirror.IsTurnedOff()):
 		// An account that has never reached the group at the broker cannot have changed it there.
 		return c.uncompared(name, err), nil
 	case err != nil:
@@ -45,7 +45,7 @@ func (c *Comparer) compareGroup(ctx context.Context, name ownership.Name, wasMov
 	case len(there) == 0:
 		return ownership.Kcoord, nil
 	}
-	return ownership.Kcoord, c.continueFrom(ctx, name, there)
+	return ownership.Kcoord, c.continueFrom(ctx, name, there, p)
 }
 
 // ownGroup is a group in kcoord. Its Record is the mirror's note.
@@ -65,7 +65,7 @@ func (c *Comparer) readGroup(name ownership.Name) (g ownGroup, err error) {
 }
 
 // continueFrom stores those of the broker's offsets that are newer, and lets the mirror replace all that are not.
-func (c *Comparer) continueFrom(ctx context.Context, name ownership.Name, there []mirror.Offset) error {
+func (c *Comparer) continueFrom(ctx context.Context, name ownership.Name, there []mirror.Offset, p past) error {
 	// The offsets of a deleted topic must be gone first, or they would count, and the new ones might be deleted with them.
 	if err := c.AwaitTopics(group.SetOffsets{Changes: changesTo(there, nil)}); err != nil {
 		return err
@@ -74,7 +74,7 @@ func (c *Comparer) continueFrom(ctx context.Context, name ownership.Name, there 
 	if err != nil {
 		return err
 	}
-	newer, mayReplace, err := c.findNewer(ctx, name, own, there)
+	newer, mayReplace, err := c.findNewer(ctx, name, own, there, p)
 	if err == nil && len(newer) > 0 {
 		if err = c.setOffsets(name, changesTo(newer, own.offsets)); err == nil {
 			own, err = c.readGroup(name)
@@ -91,34 +91,32 @@ func (c *Comparer) continueFrom(ctx context.Context, name ownership.Name, there 
 
 // findNewer returns those of the broker's offsets that are newer than the restored ones. If mayReplace is false, the others
 // must count as a bypass. In doubt, the lower offset counts, because that skips no record.
-func (c *Comparer) findNewer(ctx context.Context, name ownership.Name, own ownGroup, there []mirror.Offset) (newer []mirror.Offset, mayReplace bool, err error) {
+func (c *Comparer) findNewer(ctx context.Context, name ownership.Name, own ownGroup, there []mirror.Offset, p past) (newer []mirror.Offset, mayReplace bool, err error) {
 	differing := slices.DeleteFunc(slices.Clone(there), func(o mirror.Offset) bool { return offsetIn(own.offsets, o) == o.Offset })
 	if len(differing) == 0 {
 		return nil, true, nil
 	}
+	const wasBypassed = "a restored group was bypassed before the backup, so the broker's higher offsets do not count"
+	isNotLower := func(o mirror.Offset) bool { return o.Offset >= offsetIn(own.offsets, o) }
 	if mirror.WasBypassed(own.Record) {
 		// A later change may come from the same client, or from a reset after the operator has ended the bypass.
-		c.audit(zerolog.WarnLevel, name).Msg("a restored group was bypassed before the backup, so the broker's higher offsets do not count")
-		isNotLower := func(o mirror.Offset) bool { return o.Offset >= offsetIn(own.offsets, o) }
+		c.audit(zerolog.WarnLevel, name).Msg(wasBypassed)
 		return slices.DeleteFunc(mirror.SinceBypass(own.Record, differing), isNotLower), false, nil
 	}
-	committed, err := as[time.Time](c.Group(ownership.Restore{Name: name}))
-	if err != nil {
-		return nil, false, err
-	}
 	// The mirror may write an older offset after the group's latest commit.
-	if written := mirror.WrittenBefore(own.Record); written.After(committed) {
-		committed = written
-	}
+	committed := later(own.Committed, mirror.WrittenBefore(own.Record))
 	unnoted := mirror.Unnoted(own.Record, own.offsets, there)
 	isHigher := func(o mirror.Offset) bool {
 		return offsetIn(own.offsets, o) >= 0 && offsetIn(own.offsets, o) < o.Offset
 	}
-	switch committedThere, err := c.latestCommit(ctx, name.ID, committed); {
+	switch committedThere, err := c.latestCommit(ctx, name.ID, later(committed, p.servedUntil)); {
 	case err == nil && committedThere.Before(committed): // an older copy, the source of an import, or a bypass
 		return nil, own.Record == nil || len(unnoted) == 0, nil
+	case err == nil && committedThere.Before(p.servedUntil) && own.Exists && slices.ContainsFunc(unnoted, isNotLower):
+		c.audit(zerolog.WarnLevel, name).Msg(wasBypassed)
+		return slices.DeleteFunc(differing, isNotLower), false, nil
 	case err == nil: // a reset may have led back to an offset that the note has
-		return slices.DeleteFunc(differing, func(o mirror.Offset) bool { return offsetIn(unnoted, o) < 0 && o.Offset >= offsetIn(own.offsets, o) }), true, nil
+		return slices.DeleteFunc(differing, func(o mirror.Offset) bool { return offsetIn(unnoted, o) < 0 && isNotLower(o) }), true, nil
 	case !errors.Is(err, topiclog.ErrDenied) && !errors.Is(err, errNoCommit):
 		return nil, false, err
 	case own.Record != nil:
@@ -128,6 +126,13 @@ func (c *Comparer) findNewer(ctx context.Context, name ownership.Name, own ownGr
 		c.audit(zerolog.WarnLevel, name).Err(err).Msg("kcoord cannot tell whether the broker's offsets of a restored group are newer, and uses the lower ones")
 		return slices.DeleteFunc(differing, isHigher), false, nil
 	}
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }
 
 func (c *Comparer) setOffsets(name ownership.Name, changes []group.OffsetChange) error {

@@ -14,18 +14,25 @@ import (
 // wasMoving is the Data of a mark that has replaced a phase in which kcoord did not serve the name.
 const wasMoving = "moving"
 
+// servedUntil reads the Data of a mark for a name without a move: a time at which kcoord still served it. The zero value
+// means unknown.
+func servedUntil(data []byte) (until time.Time) {
+	_ = until.UnmarshalText(data)
+	return until
+}
+
 // maxStep is the size in bytes from which marks are appended in several steps.
 const maxStep = 256 << 10
 
-// Mark logs the phase ownership.Restored for all names of a shard that is not open, and returns their number. The function
-// prepare must succeed before the first mark is written.
-func Mark(b storage.Backend, shard storage.ShardID, prepare func() error) (names int, err error) {
+// Mark logs the phase ownership.Restored for all names of a shard that is not open, and returns their number. The log is
+// complete up to the time until, which may be zero. The function prepare must succeed before the first mark is written.
+func Mark(b storage.Backend, shard storage.ShardID, until time.Time, prepare func() error) (names int, err error) {
 	d := newDurability()
 	log, err := b.Open(shard, d.report)
 	if err != nil {
 		return 0, err
 	}
-	all, err := namesOf(log)
+	all, err := namesOf(log, until.UTC().AppendFormat(nil, time.RFC3339Nano))
 	if err == nil && len(all) > 0 {
 		err = prepare()
 	}
@@ -50,10 +57,10 @@ func Mark(b storage.Backend, shard storage.ShardID, prepare func() error) (names
 }
 
 // namesOf returns the names that a log keeps from the broker, with the Data of their marks.
-func namesOf(log storage.Log) (map[string][]byte, error) {
+func namesOf(log storage.Log, served []byte) (map[string][]byte, error) {
 	all := map[string][]byte{}
 	err := log.Entities(func(id []byte, _ []storage.Located, _ bool) error {
-		all[string(id)] = nil
+		all[string(id)] = served
 		return nil
 	})
 	orphans, hasOrphans := log.(storage.OrphanLoader)
@@ -66,7 +73,7 @@ func namesOf(log storage.Log) (map[string][]byte, error) {
 		switch id, label, ok := ownership.ParseKey(r.Key); {
 		case !ok, label == ownership.Handover:
 		case label != "":
-			all[id] = nil
+			all[id] = served
 		case json.Unmarshal(r.Value, &m) == nil && (m.Phase == ownership.Restored || m.Phase == quarantined):
 			all[id] = m.Data
 		case m.Serves == ownership.Kcoord:

@@ -17,12 +17,12 @@ import (
 
 // compareTxn returns the owner of a restored transactional id. An id goes to the broker only after kcoord has ended its
 // restored transaction, because a decision is final.
-func (c *Comparer) compareTxn(ctx context.Context, name ownership.Name, wasMoving bool) (ownership.Owner, error) {
+func (c *Comparer) compareTxn(ctx context.Context, name ownership.Name, p past) (ownership.Owner, error) {
 	own, err := c.readTxn(name)
 	switch {
 	case err != nil:
 		return ownership.Nobody, err
-	case !own.Exists && wasMoving:
+	case !own.Exists && p.wasMoving:
 		return ownership.Broker, nil
 	}
 	there, err := c.txnAtBroker(ctx, name)

@@ -50,6 +50,37 @@ func TestBypassOutlastsARestore(t *testing.T) {
 	}
 }
 
+func TestUnnoticedBypassBeforeTheBackup(t *testing.T) {
+	for name, c := range map[string]struct{ copied, there, want offsets }{
+		"ahead":            {copied: offsets{0: 200, 1: 200}, there: offsets{0: 5000, 1: 200}, want: offsets{0: 200, 1: 200}},
+		"ahead and behind": {copied: offsets{0: 200, 1: 200}, there: offsets{0: 5000, 1: 7}, want: offsets{0: 200, 1: 7}},
+		"never mirrored":   {there: offsets{0: 5000}, want: offsets{0: 200, 1: 200}},
+	} {
+		inWorld(t, name, func(w *world) {
+			w.backUp("g", offsets{0: 200, 1: 200}, c.copied)
+			<-time.After(time.Minute)
+			w.restore(func(b *broker) { b.offsets["g"], b.committed = c.there, w.backedUp.Add(-time.Millisecond) })
+			w.expectOffsets("g", c.want)
+			w.expectEnd()
+			status, err := w.Inspect(w.t.Context(), g)
+			if err != nil || len(mirror.Unnoted(status.Records[mirror.Label], nil, listOf(c.there))) == 0 {
+				w.t.Errorf("the mirror may replace the broker's offsets: %v", err)
+			}
+		})
+	}
+}
+
+func TestBackupOfAnUncomparedGroupKeepsItsTime(t *testing.T) {
+	inWorld(t, "progress", func(w *world) {
+		w.backUp("g", offsets{0: 200}, offsets{0: 200})
+		w.restore(func(b *broker) { b.offsets["g"], b.isDown = offsets{0: 5000}, true })
+		committed := time.Now()
+		<-time.After(time.Minute)
+		w.restore(func(b *broker) { b.committed, b.isDown = committed, false })
+		w.expectOffsets("g", offsets{0: 5000})
+	})
+}
+
 // rewrite appends records to a shard while kcoord is stopped.
 func (w *world) rewrite(shard storage.ShardID, records ...storage.Record) {
 	w.restartAfter(func() {

@@ -63,6 +63,7 @@ type world struct {
 	t           *testing.T
 	disk        disk
 	isAlone     bool // the next start has no broker
+	backedUp    time.Time
 	producerIDs atomic.Int64
 
 	mu     sync.Mutex
@@ -96,6 +97,7 @@ func (w *world) start() {
 			},
 		},
 	}
+	o.RestoredUntil = w.backedUp
 	if !w.isAlone {
 		o.Cluster = func() (ownership.Sender, func()) { return w, func() {} }
 	}
@@ -120,6 +122,7 @@ func (w *world) restartAfter(meanwhile func()) {
 
 // restore treats the present state as a backup, and restores it after the broker has changed.
 func (w *world) restore(change func(b *broker)) {
+	w.backedUp = time.Now()
 	<-time.After(time.Second)
 	w.change(func(b *broker) { b.committed = time.Now() })
 	w.change(change)
