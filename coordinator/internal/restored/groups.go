@@ -96,7 +96,7 @@ func (c *Comparer) findNewer(ctx context.Context, name ownership.Name, own ownGr
 	if len(differing) == 0 {
 		return nil, true, nil
 	}
-	const wasBypassed = "a restored group was bypassed before the backup, so the broker's higher offsets do not count"
+	const wasBypassed = "a restored group was bypassed before the restored log ended, so the broker's higher offsets do not count"
 	isNotLower := func(o mirror.Offset) bool { return o.Offset >= offsetIn(own.offsets, o) }
 	if mirror.WasBypassed(own.Record) {
 		// A later change may come from the same client, or from a reset after the operator has ended the bypass.

@@ -39,8 +39,7 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			if err != nil {
 				return err
 			}
-			resp.DeletedGroups = all.GetDeletedGroups()
-			defer warnOfCopies(all)
+			resp.DeletedGroups, resp.BrokerUnknown = all.GetDeletedGroups(), all.GetBrokerUnknown()
 		}
 		empty := "no groups"
 		if l.Pattern != "" {
@@ -53,7 +52,9 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if err := printGroups(a, resp, empty); err != nil {
 			return err
 		}
-		if err := l.WarnOfBroker("groups", resp.GetBrokerUnknown()); err != nil {
+		if !l.WantsBroker() {
+			warnOfCopies(resp)
+		} else if err := l.WarnOfBroker("groups", resp.GetBrokerUnknown()); err != nil {
 			return err
 		}
 		switch {
@@ -72,7 +73,7 @@ func warnOfCopies(resp *adminpb.ListGroupsResponse) {
 		fmt.Fprintf(os.Stderr, "Warning: the broker still has a copy of %s, such as %q. Before you remove kcoord, run: kcoord groups give-back '.*'\n",
 			table.Count(int64(len(deleted)), "deleted group"), deleted[0])
 	} else if reason := resp.GetBrokerUnknown(); reason != "" {
-		fmt.Fprintf(os.Stderr, "Warning: the broker may still have copies of deleted groups: %s\n", table.Plain(reason))
+		fmt.Fprintf(os.Stderr, "Warning: the broker may still have copies of deleted groups. Repeat this command when it answers: %s\n", table.Plain(reason))
 	}
 }
 
