@@ -35,7 +35,7 @@ var steps = map[ownership.Phase]string{
 	releasing: "removing the members at the broker",
 	undoing:   "undoing the take",
 	draining:  "waiting for members to give up their partitions",
-	flushing:  "writing the offsets to the broker",
+	flushing:  "updating the broker's copy",
 	deleting:  "deleting the group in kcoord",
 }
 
