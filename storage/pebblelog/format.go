@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kcoord/kcoord/storage"
@@ -58,6 +59,40 @@ func claimFolder(fs vfs.FS, dir string) (lock io.Closer, isNew bool, err error) 
 		_ = fs.RemoveAll(dir + restoringSuffix) // an abandoned restore only takes up space
 	}
 	return lock, isNew, nil
+}
+
+// openDB opens pebble's database. The database may only be missing in a new data folder. Otherwise a folder that has
+// lost its database would look as if nothing had ever been stored.
+func (b *Backend) openDB(isNew bool) (err error) {
+	format := formatAlone
+	if !isNew {
+		if format, err = readFormat(b.opts.FS, b.dir); err != nil {
+			return err
+		}
+	}
+	if format == formatReplica && !b.opts.Replicated {
+		return fmt.Errorf("%w: %s belongs to a node of a quorum, and may lack acknowledged records: start kcoord with this node's meta.properties and quorum settings", storage.ErrFormat, b.dir)
+	}
+	if err := finishReplace(b.opts.FS, b.dir); err != nil {
+		return fmt.Errorf("storage: install a snapshot in %s: %w: %s", b.dir, err, advice(err))
+	}
+	o := b.pebbleOptions()
+	o.ErrorIfNotExists = !isNew
+	path := b.opts.FS.PathJoin(b.dir, dbFolder)
+	if b.db, err = pebble.Open(path, o); errors.Is(err, pebble.ErrDBDoesNotExist) {
+		return fmt.Errorf("%w: %s is gone: restore it from a backup, or start with an empty folder", storage.ErrCorrupt, path)
+	} else if err != nil {
+		return fmt.Errorf("storage: open the database in %s: %w: %s", b.dir, err, advice(err))
+	}
+	if b.opts.Replicated && format != formatReplica {
+		err = b.becomeReplica()
+	} else if isNew {
+		err = finishFormat(b.opts.FS, b.dir)
+	}
+	if err != nil {
+		return errors.Join(err, b.db.Close())
+	}
+	return nil
 }
 
 // lockError explains why a folder could not be locked: another process holds the lock, or the attempt itself failed.
