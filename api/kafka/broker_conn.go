@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/liveness"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 )
@@ -44,6 +45,9 @@ func (c *conn) ConnectToBroker() error {
 		return c.closeErr
 	}
 	c.broker, c.greeting = b, greeting
+	if clientID := c.clientID; greeting.Versions != nil {
+		liveness.Of(nc).SetPing(func() { c.pingBroker(clientID) })
+	}
 	go b.ReadResponses(c)
 	return nil
 }
@@ -229,9 +233,18 @@ func (c *conn) keepAliveLater(clientID string) {
 }
 
 // keepAlive shows the broker that the connection is in use. It repeats this while a request is parked.
+func (c *conn) keepAlive(clientID string) {
+	c.pingBroker(clientID)
+	c.keepAliveIsDue.Store(false)
+	if c.endError() == nil && c.isWaiting() {
+		c.keepAliveLater(clientID)
+	}
+}
+
+// pingBroker sends a request whose response the client does not see.
 //
 // It sends nothing behind a forwarded request: the broker might read it only after the SASL session has expired.
-func (c *conn) keepAlive(clientID string) {
+func (c *conn) pingBroker(clientID string) {
 	c.mu.Lock()
 	req, isQuiet := c.greeting.Request(), c.forwarded == 0 && !c.isTranslating() && !c.passing
 	c.mu.Unlock()
@@ -240,9 +253,5 @@ func (c *conn) keepAlive(clientID string) {
 		c.session.IfValid(send)
 	} else if isQuiet {
 		send()
-	}
-	c.keepAliveIsDue.Store(false)
-	if c.endError() == nil && c.isWaiting() {
-		c.keepAliveLater(clientID)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
+	"github.com/kcoord/kcoord/api/kafka/internal/liveness"
+	"github.com/kcoord/kcoord/api/ssl"
 )
 
 // handshakeTimeout limits a TLS handshake. On a busy broker, it takes much longer than the TCP connect.
@@ -27,6 +29,9 @@ func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn,
 	defer cancel()
 	secured, err := h(ctx, nc, addr)
 	if err == nil {
+		if c, ok := secured.(*ssl.Conn); ok {
+			return securedConn{c, nc}, nil
+		}
 		return secured, nil
 	}
 	nc.Close()
@@ -38,6 +43,14 @@ func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn,
 	}
 	return nil, &LoginError{err}
 }
+
+// securedConn is a TLS connection that keeps the witness of its socket.
+type securedConn struct {
+	*ssl.Conn
+	socket net.Conn
+}
+
+func (c securedConn) Witness() *liveness.Witness { return liveness.Of(c.socket) }
 
 // Account is the identity of kcoord's own connections. The zero value means PLAINTEXT.
 type Account struct {
