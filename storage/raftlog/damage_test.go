@@ -1,0 +1,62 @@
+package raftlog
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/logtest"
+)
+
+func TestDamagedSenderEnds(t *testing.T) {
+	for _, kind := range []string{".sst", "MANIFEST"} {
+		disk := vfs.NewMem()
+		o := options(disk)
+		o.Log.Fatal = func(error) {}
+		s := get(Open("data", logtest.Index, o))
+		must(s.Append(Vote{Term: 1}, nil, true))
+		stream(s) // writes a table
+		for _, name := range get(disk.List("data/db")) {
+			if strings.Contains(name, kind) {
+				f := get(disk.OpenReadWrite("data/db/"+name, vfs.WriteCategoryUnspecified))
+				get(f.WriteAt([]byte("damage"), 10))
+				must(f.Close())
+			}
+		}
+		snap, err := s.Snapshot()
+		if err == nil {
+			err = errors.Join(snap.Send(io.Discard), snap.Close())
+		}
+		if failure := s.Close(); !errors.Is(err, storage.ErrCorrupt) || !errors.Is(failure, storage.ErrCorrupt) {
+			t.Errorf("%s: the snapshot has failed with %v, and the store with %v", kind, err, failure)
+		}
+	}
+}
+
+// TestSnapshotOfDamagedSenderIsRefused receives damaged files with a correct checksum, as older releases send them.
+func TestSnapshotOfDamagedSenderIsRefused(t *testing.T) {
+	c := newCluster(t, 2)
+	write(t, c.serve(0), "a", "1")
+	intact := stream(c.stores[0])
+	r := bytes.NewReader(intact)
+	files := get(readManifest(r)).Files
+	at := len(intact) - r.Len()
+	for _, f := range files {
+		if strings.HasSuffix(f.Name, ".sst") || strings.HasPrefix(f.Name, "db/MANIFEST") {
+			damaged := slices.Clone(intact[:len(intact)-sha256.Size])
+			damaged[at+10] ^= 1
+			sum := sha256.Sum256(damaged)
+			if _, err := c.stores[1].Receive(bytes.NewReader(append(damaged, sum[:]...))); !errors.Is(err, storage.ErrCorrupt) {
+				t.Errorf("%s: %v", f.Name, err)
+			}
+		}
+		at += int(f.Size)
+	}
+}
