@@ -30,9 +30,13 @@ func (c *conn) ConnectToBroker() error {
 	if !c.srv.sockets.take() {
 		return errSockets
 	}
+	defer func() {
+		if c.broker == nil {
+			c.srv.sockets.give()
+		}
+	}()
 	nc, greeting, err := c.openBroker()
 	if err != nil {
-		c.srv.sockets.give()
 		c.suspectBroker()
 		return fmt.Errorf("%w: %w", proxy.ErrBroker, err)
 	}
@@ -41,14 +45,13 @@ func (c *conn) ConnectToBroker() error {
 	defer c.mu.Unlock()
 	if c.closeErr != nil {
 		b.Close()
-		c.srv.sockets.give()
 		return c.closeErr
 	}
 	c.broker, c.greeting = b, greeting
+	go c.guard(func() { b.ReadResponses(c) })
 	if clientID := c.clientID; greeting.Versions != nil {
-		liveness.Of(nc).SetPing(func() { c.pingBroker(clientID) })
+		liveness.Of(nc).SetPing(func() { c.guard(func() { c.pingBroker(clientID) }) })
 	}
-	go b.ReadResponses(c)
 	return nil
 }
 
@@ -59,14 +62,18 @@ func (c *conn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
 	if nc, err = c.dialBroker(); err != nil || !up.HasAddress() {
 		return nc, g, err
 	}
+	isUsable := false
+	defer func() {
+		if !isUsable {
+			nc.Close()
+		}
+	}()
 	ask := upstream.AskOn(c.Context(), nc, c.clientID)
 	g, err = upstream.Greet(ask, c.software)
 	if c.needsCheck = c.session != nil; err == nil && !c.needsCheck {
 		err = up.CheckIdentity(ask, g, c.port.node)
 	}
-	if err != nil {
-		nc.Close()
-	}
+	isUsable = err == nil
 	return nc, g, err
 }
 
@@ -228,7 +235,7 @@ func (c *conn) scheduleKeepAlive() {
 
 func (c *conn) keepAliveLater(clientID string) {
 	if c.keepAliveIsDue.CompareAndSwap(false, true) {
-		time.AfterFunc(keepAliveDelay, func() { c.keepAlive(clientID) })
+		time.AfterFunc(keepAliveDelay, func() { c.guard(func() { c.keepAlive(clientID) }) })
 	}
 }
 
@@ -246,9 +253,9 @@ func (c *conn) keepAlive(clientID string) {
 // It sends nothing behind a forwarded request: the broker might read it only after the SASL session has expired.
 func (c *conn) pingBroker(clientID string) {
 	c.mu.Lock()
-	req, isQuiet := c.greeting.Request(), c.forwarded == 0 && !c.isTranslating() && !c.passing
+	greeting, isQuiet := c.greeting, c.forwarded == 0 && !c.isTranslating() && !c.passing
 	c.mu.Unlock()
-	send := func() { c.broker.KeepAlive(req, clientID) }
+	send := func() { c.broker.KeepAlive(greeting.Request(), clientID) }
 	if isQuiet && c.session != nil {
 		c.session.IfValid(send)
 	} else if isQuiet {

@@ -22,6 +22,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/clienthost"
 	"github.com/kcoord/kcoord/internal/nodekey"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/shortio"
 )
 
@@ -103,16 +104,29 @@ func newConn(s *Server, nc net.Conn, p *port) *conn {
 
 // serve reads requests until the connection ends.
 func (c *conn) serve() {
-	err := c.secure()
-	if err == nil {
-		c.in.Src, c.in.Activity, c.in.Memory = c.nc, &c.activity, c.srv.memory.buffers
-		err = c.read()
+	err := panics.Try(c.read)
+	if errors.Is(err, panics.ErrRecovered) {
+		c.close(err) // the current call may never get a response
 	}
 	c.finish(err)
 	c.srv.removeConn(c, err)
 }
 
+// guard runs work, and closes the connection if it panics.
+func (c *conn) guard(work func()) {
+	if err := panics.Catch(work); err != nil {
+		c.close(err)
+	}
+}
+
+// Abort implements call.Conn.
+func (c *conn) Abort(err error) { c.close(err) }
+
 func (c *conn) read() error {
+	if err := c.secure(); err != nil {
+		return err
+	}
+	c.in.Src, c.in.Activity, c.in.Memory = c.nc, &c.activity, c.srv.memory.buffers
 	for {
 		if err := cmp.Or(c.saslErr, c.endError()); err != nil {
 			return err
@@ -266,16 +280,22 @@ func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 	if err != nil {
 		return err
 	}
+	return c.handle(k, b[h.Size:], n, elements)
+}
+
+// handle runs the handler of a call. Its request has n bytes.
+func (c *conn) handle(k *slot, body []byte, n, elements int) error {
+	a := k.API
 	release, err := c.srv.memory.reserve(c.Context(), elements)
+	if release != nil {
+		defer release()
+	}
 	if err == nil {
 		c.srv.m.request(a.Key, k.Version, n)
-		err = a.Handle(&k.Call, b[h.Size:])
+		err = a.Handle(&k.Call, body)
 	}
 	if err != nil {
 		c.withdraw(k)
-		if release != nil {
-			release()
-		}
 		return err
 	}
 	c.in.Discard(n)
@@ -284,7 +304,6 @@ func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 	switch {
 	case release != nil: // keep the memory reserved until the response was written
 		c.flushed()
-		release()
 	case !a.Pipelined:
 		return c.await(k)
 	}

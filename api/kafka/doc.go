@@ -45,4 +45,9 @@
 // error codes.
 //
 // If a request does not parse, its connection is closed, and the log says why.
+//
+// # Panics
+//
+// A panic closes its connection. Each goroutine of a connection runs in conn.guard, and each reply callback with logic
+// of its own in Call.Guard. So code for requests must release locks, memory and writes in flight with defer.
 package kafka

@@ -15,7 +15,21 @@ func (c *conn) startWriter() {
 // itself, because starting the writer would cost as much as the whole request. If more requests have arrived, the
 // writer sends their responses together.
 func (c *conn) handled(k *slot) {
+	if !c.endHandling(k) {
+		return
+	}
+	c.guard(func() {
+		buf := outBuffer(k.isLarge())
+		c.writeTo(buf, k)
+		c.flush(buf)
+	})
+	c.stopWriting()
+}
+
+// endHandling reports whether the reader must write the response to k.
+func (c *conn) endHandling(k *slot) bool {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.handling = nil
 	if c.draining && c.isLatest(k) && k.API.Parks && !k.ready {
 		k.abandon()
@@ -27,14 +41,7 @@ func (c *conn) handled(k *slot) {
 	} else {
 		c.startWriter()
 	}
-	c.mu.Unlock()
-	if !writeNow {
-		return
-	}
-	buf := outBuffer(k.isLarge())
-	c.writeTo(buf, k)
-	c.flush(buf)
-	c.stopWriting()
+	return writeNow
 }
 
 // stopWriting lets the next goroutine write.
@@ -78,9 +85,14 @@ func (c *conn) writeTo(buf *[]byte, k *slot) {
 	c.remove(k)
 }
 
-// write sends responses in the order of the requests while they are ready. It gathers them into one write if possible.
+// write is the goroutine of the writer.
 func (c *conn) write() {
-	defer c.stopWriting()
+	c.guard(c.writeReady)
+	c.stopWriting()
+}
+
+// writeReady sends responses in the order of the requests while they are ready. It gathers them into one write if possible.
+func (c *conn) writeReady() {
 	var buf *[]byte
 	for {
 		k := c.nextReady()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // ResponseFunc builds a response from the coordinator's reply. The connection's writer calls it.
@@ -25,11 +26,22 @@ func (k *Call) AskTxn(req txn.Request, respond ResponseFunc) {
 // CompleteTxn completes a call with the reply of a transactional id's shard. A stale request gets no response: its
 // sender has given up this connection.
 func (k *Call) CompleteTxn(resp txn.Response, err error) {
-	if s, is := resp.(txn.Stale); is && err == nil {
-		k.Conn.RefuseStale(k, s)
-		return
+	k.Guard(func() {
+		if s, is := resp.(txn.Stale); is && err == nil {
+			k.Conn.RefuseStale(k, s)
+			return
+		}
+		k.Complete(resp, err)
+	})
+}
+
+// Guard runs the work of a reply callback, and closes the connection if it panics. Otherwise the panic would reach the
+// shard that delivers the reply, and end the process.
+func (k *Call) Guard(work func()) {
+	conn := k.Conn // after work, another request may use the call
+	if err := panics.Catch(work); err != nil {
+		conn.Abort(err)
 	}
-	k.Complete(resp, err)
 }
 
 // Part is one of several replies that make up a response.
@@ -51,10 +63,12 @@ func (k *Call) ExpectParts(n int, respond ResponseFunc) {
 
 // CompletePart sets one part, and completes the call with the last one.
 func (k *Call) CompletePart(i int, resp group.Response, err error) {
-	k.parts[i] = Part{Resp: resp, Err: err}
-	if k.missing.Add(-1) == 0 {
-		k.Complete(nil, nil)
-	}
+	k.Guard(func() {
+		k.parts[i] = Part{Resp: resp, Err: err}
+		if k.missing.Add(-1) == 0 {
+			k.Complete(nil, nil)
+		}
+	})
 }
 
 // PartOr returns part i. If the whole call has failed, the returned part contains the error of the call. This happens
