@@ -39,7 +39,7 @@ func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn,
 	case ctx.Err() != nil:
 		return nil, err
 	case exchange.WasClosed(err):
-		return nil, loginErrorf("the broker closed the connection during the TLS handshake: check that its listener uses TLS, or correct security.protocol")
+		return nil, loginErrorf("the broker closed the connection during the TLS handshake (%w): check that it runs and that its listener uses TLS, or correct security.protocol", err)
 	}
 	return nil, &LoginError{err}
 }
