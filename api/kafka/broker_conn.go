@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/kafka/internal/liveness"
+	"github.com/kcoord/kcoord/api/internal/liveness"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 )

@@ -13,7 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/kafka/internal/liveness"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
@@ -34,6 +33,17 @@ type Responses interface {
 	BrokerLost(err error)
 }
 
+// witness is implemented by the connections of package upstream, which learns from them that the broker is alive.
+type witness interface {
+	Sending(head []byte)
+	Received(correlationID int32)
+}
+
+type noWitness struct{}
+
+func (noWitness) Sending([]byte) {}
+func (noWitness) Received(int32) {}
+
 // BrokerConn is a connection to a broker. The requests of one client are forwarded over it. No other client uses it, so
 // requests keep their correlation ids, and a client that does not read its responses delays only itself.
 type BrokerConn struct {
@@ -49,7 +59,7 @@ type BrokerConn struct {
 
 	sending sync.Mutex   // held while a request is written
 	pingID  atomic.Int32 // correlation id of the request from KeepAlive that is in flight, or 0
-	witness *liveness.Witness
+	witness witness
 }
 
 // NewBrokerConn returns a BrokerConn that uses the connection nc. It increases the counter activity with each read. The
@@ -57,7 +67,10 @@ type BrokerConn struct {
 func NewBrokerConn(nc net.Conn, gateway *Gateway, activity *atomic.Uint64, stop chan struct{}) *BrokerConn {
 	b := &BrokerConn{nc: nc, gateway: gateway, relayed: make(chan struct{}), stop: stop, stopped: make(chan struct{})}
 	b.answers = make(chan responseHead, 1)
-	b.witness = liveness.Of(nc)
+	b.witness = noWitness{}
+	if w, ok := nc.(witness); ok {
+		b.witness = w
+	}
 	b.in.Src, b.in.Activity = nc, activity
 	return b
 }
@@ -108,7 +121,7 @@ func (b *BrokerConn) readNext() {
 func (b *BrokerConn) Forward(client *wire.Reader, n int) error {
 	b.sending.Lock()
 	defer b.sending.Unlock()
-	if head, err := client.Peek(min(n, liveness.HeadSize)); err == nil { // StreamTo reports a failure
+	if head, err := client.Peek(min(n, 8)); err == nil { // StreamTo reports a failure
 		b.witness.Sending(head)
 	}
 	var size [4]byte

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
-	"github.com/kcoord/kcoord/api/kafka/internal/liveness"
+	"github.com/kcoord/kcoord/api/internal/liveness"
 	"github.com/kcoord/kcoord/api/ssl"
 )
 
@@ -30,7 +30,7 @@ func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn,
 	secured, err := h(ctx, nc, addr)
 	if err == nil {
 		if c, ok := secured.(*ssl.Conn); ok {
-			return securedConn{c, nc}, nil
+			return securedConn{c, liveness.Of(nc)}, nil
 		}
 		return secured, nil
 	}
@@ -47,10 +47,8 @@ func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn,
 // securedConn is a TLS connection that keeps the witness of its socket.
 type securedConn struct {
 	*ssl.Conn
-	socket net.Conn
+	*liveness.Witness
 }
-
-func (c securedConn) Witness() *liveness.Witness { return liveness.Of(c.socket) }
 
 // Account is the identity of kcoord's own connections. The zero value means PLAINTEXT.
 type Account struct {

@@ -55,7 +55,7 @@
 //     newest connection of a client is closed (gate). Kafka makes room for its inter-broker listener in a similar way.
 //
 // A failed connection counts as refused only if the broker has answered a new request between an earlier failure and
-// this dial (evidence.go). If clients hold all places, their connections show that (package liveness).
+// this dial. If clients hold all places, their connections show that (package liveness).
 //
 // A request quota delays the next request of a connection. Links add this delay to their timeouts. Markers are exempt
 // from quotas.

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
-	"github.com/kcoord/kcoord/api/kafka/internal/liveness"
+	"github.com/kcoord/kcoord/api/internal/liveness"
 	"github.com/kcoord/kcoord/internal/nodekey"
 )
 

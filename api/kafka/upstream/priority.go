@@ -12,7 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
-	"github.com/kcoord/kcoord/api/kafka/internal/liveness"
+	"github.com/kcoord/kcoord/api/internal/liveness"
 	"github.com/kcoord/kcoord/internal/clienthost"
 )
 
@@ -73,14 +73,14 @@ type gate struct {
 
 	mu        sync.Mutex
 	clients   map[*gatedConn]struct{} // the open connections that are not essential
-	evidence  evidence
+	evidence  liveness.Evidence
 	refusals  int // since an essential connection was accepted
 	refusedAt time.Time
 }
 
 func (g *gate) dial(ctx context.Context, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
 	c := &gatedConn{gate: g, isEssential: ctx.Value(ownKey{}) != nil || ctx.Value(sidecarKey{}) != nil}
-	c.witness.OnAnswer = g.answered
+	c.OnAnswer = g.answered
 	if c.isEssential {
 		c.wasSuspected = g.suspectsLimit()
 	} else if err := g.awaitPause(ctx); err != nil {
@@ -99,7 +99,7 @@ func (g *gate) dial(ctx context.Context, dial func(context.Context) (net.Conn, e
 		g.mu.Unlock()
 	}
 	if socket, ok := nc.(*net.TCPConn); ok {
-		return &gatedSocket{socket, c}, nil
+		return &gatedSocket{socket, &c.Witness, c}, nil
 	}
 	return c, nil
 }
@@ -108,7 +108,7 @@ func (g *gate) dial(ctx context.Context, dial func(context.Context) (net.Conn, e
 func (g *gate) suspectsLimit() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.evidence.suspectsLimit() || time.Since(g.refusedAt) < clientPause
+	return g.evidence.SuspectsLimit() || time.Since(g.refusedAt) < clientPause
 }
 
 // answered is called when the broker has answered a request. A late answer does not count, because new connections to a
@@ -117,7 +117,7 @@ func (g *gate) answered(sent time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if time.Since(sent) < g.timeout/2 {
-		g.evidence.answered(sent)
+		g.evidence.Answered(sent)
 	}
 }
 
@@ -125,7 +125,7 @@ func (g *gate) answered(sent time.Time) {
 func (g *gate) accepted() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.evidence.accepted()
+	g.evidence.Accepted()
 	g.refusals = 0
 }
 
@@ -152,7 +152,7 @@ var errPaused = errors.New("the broker has reached a limit of connections, and k
 func (g *gate) failed(c *gatedConn, wasClosed bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.evidence.failed(c.dialed, c.wasSuspected) {
+	if g.evidence.Failed(c.dialed, c.wasSuspected) {
 		g.refused(wasClosed)
 	}
 	left := maxWitnesses
@@ -160,7 +160,7 @@ func (g *gate) failed(c *gatedConn, wasClosed bool) {
 		if !client.isAnswered.Load() {
 			continue
 		}
-		client.witness.Ask()
+		client.Ask()
 		if left--; left == 0 {
 			return
 		}
@@ -211,15 +211,13 @@ func (g *gate) evict(c *gatedConn) {
 // gatedConn is a connection that reports to its gate.
 type gatedConn struct {
 	net.Conn
+	liveness.Witness
 	gate         *gate
 	dialed       time.Time
 	isEssential  bool
 	wasSuspected bool // the gate suspected a limit at the dial
 	isAnswered   atomic.Bool
-	witness      liveness.Witness
 }
-
-func (c *gatedConn) Witness() *liveness.Witness { return &c.witness }
 
 func (c *gatedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
@@ -257,9 +255,9 @@ func (c *gatedConn) Close() error {
 // gatedSocket is a gatedConn that keeps the methods of its socket, so that several buffers need one system call.
 type gatedSocket struct {
 	*net.TCPConn
+	*liveness.Witness
 	gated *gatedConn
 }
 
 func (s *gatedSocket) Read(b []byte) (int, error) { return s.gated.Read(b) }
-func (s *gatedSocket) Witness() *liveness.Witness { return s.gated.Witness() }
 func (s *gatedSocket) Close() error               { return s.gated.Close() }

@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/kcoord/kcoord/api/kafka/internal/liveness"
+	"github.com/kcoord/kcoord/api/internal/liveness"
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
 )
 
@@ -23,7 +23,7 @@ func TestWitnessBelowTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if liveness.Of(secured) != &gated.witness {
+	if liveness.Of(secured) != &gated.Witness {
 		t.Error("the gate does not learn of answers over TLS")
 	}
 }

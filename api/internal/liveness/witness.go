@@ -10,9 +10,6 @@ import (
 	"time"
 )
 
-// HeadSize is the length of a request up to the end of its correlation id, without the size of the frame.
-const HeadSize = 8
-
 // Witness watches single requests of one connection. It is safe for concurrent use.
 type Witness struct {
 	// OnAnswer is called with the time at which an answered request was sent. Set it before the first use.
@@ -28,13 +25,12 @@ type request struct {
 	sent          time.Time
 }
 
-// Of returns the witness of a connection, also below TLS. If it has none, the result reports to nobody.
+func (w *Witness) self() *Witness { return w }
+
+// Of returns the witness that a connection embeds. If it has none, the result reports to nobody.
 func Of(nc net.Conn) *Witness {
-	switch c := nc.(type) {
-	case interface{ Witness() *Witness }:
-		return c.Witness()
-	case interface{ NetConn() net.Conn }:
-		return Of(c.NetConn())
+	if c, ok := nc.(interface{ self() *Witness }); ok {
+		return c.self()
 	}
 	return &Witness{OnAnswer: func(time.Time) {}}
 }
@@ -50,9 +46,9 @@ func (w *Witness) Ask() {
 	}
 }
 
-// Sending must be called with the start of a request before it is sent.
+// Sending must be called with the first eight bytes of a request's header before it is sent.
 func (w *Witness) Sending(head []byte) {
-	if len(head) >= HeadSize && w.isAsked.CompareAndSwap(true, false) {
+	if len(head) >= 8 && w.isAsked.CompareAndSwap(true, false) {
 		w.watched.Store(&request{int32(binary.BigEndian.Uint32(head[4:])), time.Now()})
 	}
 }
