@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/api/internal/liveness"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // keepAliveDelay is how long the broker may hear nothing of a client that uses the coordinator. It is short, because
@@ -48,11 +49,21 @@ func (c *conn) ConnectToBroker() error {
 		return c.closeErr
 	}
 	c.broker, c.greeting = b, greeting
-	go c.guard(func() { b.ReadResponses(c) })
+	c.responsesEnded = make(chan error, 1)
+	go c.readResponses(b)
 	if clientID := c.clientID; greeting.Versions != nil {
 		liveness.Of(nc).SetPing(func() { c.guard(func() { c.pingBroker(clientID) }) })
 	}
 	return nil
+}
+
+// readResponses is the goroutine that reads the broker's responses.
+func (c *conn) readResponses(b *proxy.BrokerConn) {
+	err := panics.Catch(func() { b.ReadResponses(c) })
+	if err != nil {
+		c.close(err)
+	}
+	c.responsesEnded <- err
 }
 
 // openBroker connects to the broker, tells it the client's software, and checks its identity. With SASL, the broker

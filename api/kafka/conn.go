@@ -54,6 +54,7 @@ type conn struct {
 
 	software       upstream.Software // from the client's ApiVersions request; used by the reader
 	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader
+	responsesEnded chan error        // gets the result of readResponses
 	keepAliveIsDue atomic.Bool       // a timer will call keepAlive
 
 	certificate *x509.Certificate   // the client's verified certificate, or nil
@@ -102,9 +103,9 @@ func newConn(s *Server, nc net.Conn, p *port) *conn {
 	return c
 }
 
-// serve reads requests until the connection ends.
-func (c *conn) serve() {
-	err := panics.Try(c.read)
+// runReader is the goroutine of the reader.
+func (c *conn) runReader() {
+	err := panics.Try(c.serve)
 	if errors.Is(err, panics.ErrRecovered) {
 		c.close(err) // the current call may never get a response
 	}
@@ -122,7 +123,8 @@ func (c *conn) guard(work func()) {
 // Abort implements call.Conn.
 func (c *conn) Abort(err error) { c.close(err) }
 
-func (c *conn) read() error {
+// serve reads requests until the connection ends.
+func (c *conn) serve() error {
 	if err := c.secure(); err != nil {
 		return err
 	}
@@ -361,7 +363,7 @@ func (c *conn) finish(err error) {
 	if c.session != nil {
 		c.session.Close()
 	}
-	if c.broker != nil {
+	if c.broker != nil && <-c.responsesEnded == nil { // after a panic, the read buffer is not used again
 		c.broker.Wait()
 	}
 	c.loseWrites()

@@ -48,6 +48,6 @@
 //
 // # Panics
 //
-// A panic closes its connection. Each goroutine of a connection runs in conn.guard, and each reply callback with logic
-// of its own in Call.Guard. So code for requests must release locks, memory and writes in flight with defer.
+// A panic closes its connection. Each goroutine of a connection catches panics, and reply callbacks use Call.Guard.
+// So code for requests must release locks, memory and writes in flight with defer.
 package kafka

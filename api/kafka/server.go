@@ -190,7 +190,7 @@ func (s *Server) start(c *conn) {
 		return
 	}
 	s.m.connected()
-	go c.serve()
+	go c.runReader()
 }
 
 // admit counts a connection, or returns an error if there are too many connections.

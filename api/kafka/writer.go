@@ -1,13 +1,17 @@
 package kafka
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kcoord/kcoord/internal/panics"
+)
 
 // startWriter starts the writer if a response is ready and the writer is not running. The writer ends when no more
 // responses are ready, so an idle connection needs only one goroutine. REQUIRES mu.
 func (c *conn) startWriter() {
 	if c.closeErr == nil && !c.writing && len(c.calls) > 0 && c.calls[0].ready && c.calls[0] != c.handling {
 		c.writing = true
-		go c.write()
+		go c.runWriter()
 	}
 }
 
@@ -18,6 +22,7 @@ func (c *conn) handled(k *slot) {
 	if !c.endHandling(k) {
 		return
 	}
+	defer panics.Exit() // the connection cannot end unless stopWriting returns
 	c.guard(func() {
 		buf := outBuffer(k.isLarge())
 		c.writeTo(buf, k)
@@ -36,8 +41,8 @@ func (c *conn) endHandling(k *slot) bool {
 	}
 	writeNow := c.closeErr == nil && !c.writing && len(c.calls) > 0 && c.calls[0] == k && k.ready && !c.in.HasBuffered()
 	if writeNow {
-		c.writing = true
 		c.limitWriteTime()
+		c.writing = true
 	} else {
 		c.startWriter()
 	}
@@ -85,14 +90,14 @@ func (c *conn) writeTo(buf *[]byte, k *slot) {
 	c.remove(k)
 }
 
-// write is the goroutine of the writer.
-func (c *conn) write() {
-	c.guard(c.writeReady)
+// runWriter is the goroutine of the writer.
+func (c *conn) runWriter() {
+	c.guard(c.write)
 	c.stopWriting()
 }
 
-// writeReady sends responses in the order of the requests while they are ready. It gathers them into one write if possible.
-func (c *conn) writeReady() {
+// write sends responses in the order of the requests while they are ready. It gathers them into one write if possible.
+func (c *conn) write() {
 	var buf *[]byte
 	for {
 		k := c.nextReady()

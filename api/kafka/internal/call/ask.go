@@ -20,19 +20,17 @@ func (k *Call) Ask(req group.Request, respond ResponseFunc) {
 // AskTxn sends a request to the shard of its transactional id.
 func (k *Call) AskTxn(req txn.Request, respond ResponseFunc) {
 	k.Respond = respond
-	k.Conn.Transactions().Txn(req, k.CompleteTxn)
+	k.Conn.Transactions().Txn(req, func(resp txn.Response, err error) { k.Guard(func() { k.CompleteTxn(resp, err) }) })
 }
 
 // CompleteTxn completes a call with the reply of a transactional id's shard. A stale request gets no response: its
 // sender has given up this connection.
 func (k *Call) CompleteTxn(resp txn.Response, err error) {
-	k.Guard(func() {
-		if s, is := resp.(txn.Stale); is && err == nil {
-			k.Conn.RefuseStale(k, s)
-			return
-		}
-		k.Complete(resp, err)
-	})
+	if s, is := resp.(txn.Stale); is && err == nil {
+		k.Conn.RefuseStale(k, s)
+		return
+	}
+	k.Complete(resp, err)
 }
 
 // Guard runs the work of a reply callback, and closes the connection if it panics. Otherwise the panic would reach the
@@ -63,12 +61,10 @@ func (k *Call) ExpectParts(n int, respond ResponseFunc) {
 
 // CompletePart sets one part, and completes the call with the last one.
 func (k *Call) CompletePart(i int, resp group.Response, err error) {
-	k.Guard(func() {
-		k.parts[i] = Part{Resp: resp, Err: err}
-		if k.missing.Add(-1) == 0 {
-			k.Complete(nil, nil)
-		}
-	})
+	k.parts[i] = Part{Resp: resp, Err: err}
+	if k.missing.Add(-1) == 0 {
+		k.Complete(nil, nil)
+	}
 }
 
 // PartOr returns part i. If the whole call has failed, the returned part contains the error of the call. This happens
