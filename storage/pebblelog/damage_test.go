@@ -93,7 +93,7 @@ func served(b *Backend) (string, error) {
 	err = errors.Join(
 		log.Load([]byte("e"), visit), log.Read(3, visit), b.Latest(0, visit),
 		log.Entities(func(entity []byte, _ []storage.Located, pending bool) error {
-			fmt.Fprintln(&text, entity, pending)
+			fmt.Fprintln(&text, string(entity), pending)
 			return nil
 		}),
 	)
@@ -245,6 +245,13 @@ func TestLostSectorAfterFirstStart(t *testing.T) {
 	k := newKilledFolder(t, "ssssss")
 	clear(k.image[k.last(walSuffix)][512:1024])
 	k.expectExactOrRefused(t, k.image)
+}
+
+// TestDamageBeforeLastWrite needs exact sync offsets: pebble's own fall behind after a large commit.
+func TestDamageBeforeLastWrite(t *testing.T) {
+	k := newKilledFolder(t, "Ls")
+	wal := k.last(walSuffix)
+	k.expectExactOrRefused(t, k.flipped(wal, 8*(len(k.image[wal])-300)))
 }
 
 func TestEachOpenChecks(t *testing.T) {

@@ -4,12 +4,16 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/logtest"
@@ -58,5 +62,44 @@ func TestSnapshotOfDamagedSenderIsRefused(t *testing.T) {
 			}
 		}
 		at += int(f.Size)
+	}
+}
+
+// TestEachFailedRead lets one read of a table fail at a time. A result must be complete, or an error.
+func TestEachFailedRead(t *testing.T) {
+	c := newCluster(t, 1)
+	term := c.serve(0)
+	for _, entity := range []string{"a", "b", "c"} {
+		write(t, term, entity, strings.Repeat(entity, 5000))
+	}
+	c.depose()
+	must(c.stores[0].Close())
+	readAll := func(failing int64) (result string, count int64, err error) {
+		var reads atomic.Int64
+		o := options(errorfs.Wrap(crashed(c.disks[0], 100), errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpFileReadAt && reads.Add(1) == failing {
+				return syscall.EIO
+			}
+			return nil
+		})))
+		o.Log.Fatal = func(error) {}
+		s, err := Open("data", logtest.Index, o)
+		if err != nil {
+			return "", 0, err
+		}
+		defer s.Close()
+		exported := 0
+		st, stateErr := s.State()
+		entries, entriesErr := s.Entries(1, c.last.Index+1, 1<<20)
+		hasRecords, recordsErr := s.HasRecords()
+		exportErr := s.Export(func(_, _ []byte) error { exported++; return nil }, func(int) {})
+		return fmt.Sprint(st, len(entries), hasRecords, exported), reads.Load(), errors.Join(stateErr, entriesErr, recordsErr, exportErr)
+	}
+	want, count, err := readAll(0)
+	must(err)
+	for n := range count {
+		if got, _, err := readAll(n + 1); got != want && !errors.Is(err, syscall.EIO) {
+			t.Errorf("after failed read %d: got %s (%v), want %s", n+1, got, err, want)
+		}
 	}
 }

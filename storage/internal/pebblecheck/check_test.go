@@ -189,6 +189,17 @@ func TestDamagedManifest(t *testing.T) {
 	}
 }
 
+// TestManifestLosesFlushOfStart leaves no other evidence: the start has deleted the old WAL, and the new one is empty.
+func TestManifestLosesFlushOfStart(t *testing.T) {
+	disk := vfs.NewMem()
+	db := open(disk)
+	set(db, 1, pebble.Sync)
+	must(db.Close())
+	must(open(disk).Close())
+	number, data := newest(disk, manifestFiles)
+	expectFlipsFound(t, disk, manifestFiles.name(number), data, len(data)-1, len(data))
+}
+
 // TestCrashAtEveryWrite crashes during starts, flushes, compactions and the recycling of WALs.
 func TestCrashAtEveryWrite(t *testing.T) {
 	disk, rng := vfs.NewCrashableMem(), rand.New(rand.NewPCG(testseed.Of(t), 0))
