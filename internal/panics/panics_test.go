@@ -55,7 +55,7 @@ func TestWhichPanicsAreFatal(t *testing.T) {
 
 func TestTryReturnsAnError(t *testing.T) {
 	panicstest.Expect(t, 1, 0)
-	if err := panics.Try(func() error { panic(nil) }); !errors.Is(err, panics.ErrRecovered) {
+	if err := panics.Try(func() error { panic("bug") }); !errors.Is(err, panics.ErrRecovered) {
 		t.Error(err)
 	}
 }
