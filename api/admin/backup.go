@@ -2,7 +2,6 @@ package admin
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"io"
 
@@ -14,7 +13,6 @@ import (
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/ownership"
-	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // Backups is the source of backups.
@@ -60,11 +58,8 @@ func (b *backups) SaveBackup(req *adminpb.SaveBackupRequest, stream adminpb.Back
 	go func() {
 		defer close(w.chunks)
 		var checksum string
-		failure = panics.Try(func() (err error) {
-			checksum, err = b.source.WriteBackup(w, func(percent int) { w.percent = int32(percent) })
-			return err
-		})
-		failure = cmp.Or(failure, panics.Catch(func() { audit.Backup(b.log, auditCaller(ctx), w.size, checksum, failure) }))
+		checksum, failure = b.source.WriteBackup(w, func(percent int) { w.percent = int32(percent) })
+		audit.Backup(b.log, auditCaller(ctx), w.size, checksum, failure)
 		<-b.saving
 	}()
 	for chunk := range w.chunks {

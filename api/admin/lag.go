@@ -16,7 +16,6 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
-	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // LagSource returns the source from which the lag of a node's groups is computed.
@@ -35,14 +34,10 @@ const (
 
 func (s lagSource) Shards() int { return int(s.node.Partitions()) }
 
-func (s lagSource) Ranges(topics []string) (ranges lag.Ranges, err error) {
+func (s lagSource) Ranges(topics []string) (lag.Ranges, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), rangesTimeout)
 	defer cancel()
-	err = panics.Try(func() (err error) {
-		ranges, err = s.broker.logRanges(ctx, topics)
-		return err
-	})
-	return ranges, err
+	return s.broker.logRanges(ctx, topics)
 }
 
 func (s lagSource) Lines(queries []timeline.Query) []*timeline.Line {
@@ -52,8 +47,8 @@ func (s lagSource) Lines(queries []timeline.Query) []*timeline.Line {
 }
 
 func (s lagSource) Scan(shard int, visit func(lag.Scanned)) error {
-	var unreadable, panicked error
-	add := func(g group.Scanned) {
+	var unreadable error
+	err := s.node.ScanGroups(shard, func(g group.Scanned) {
 		if g.IsUnreadable {
 			unreadable = fmt.Errorf("group %q has an unreadable record", g.ID)
 			return
@@ -71,13 +66,8 @@ func (s lagSource) Scan(shard int, visit func(lag.Scanned)) error {
 			scanned.RebalancingSince = r.Began
 		}
 		visit(scanned)
-	}
-	err := s.node.ScanGroups(shard, func(g group.Scanned) {
-		if panicked == nil {
-			panicked = panics.Catch(func() { add(g) })
-		}
 	})
-	return cmp.Or(err, panicked, unreadable)
+	return cmp.Or(err, unreadable)
 }
 
 // newLags returns the service Lags.

@@ -16,7 +16,6 @@ import (
 
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/api/ssl"
-	"github.com/kcoord/kcoord/internal/panics"
 )
 
 const (
@@ -99,11 +98,10 @@ func (p *Port) Serve(clusterID string, replica Replica, brokers Brokers) error {
 		p.unidentified.add(conn)
 		handlers.Go(func() {
 			client := conn.RemoteAddr().String()
-			s := &session{
+			err := p.route(conn, &session{
 				clusterID: clusterID, replica: replica, log: p.options.Log, caller: audit.Caller{Address: client},
 				brokers: brokers, loginTimeout: p.options.AuthenticationTimeout,
-			}
-			err := panics.Try(func() error { return p.route(conn, s) })
+			})
 			if err == nil {
 				return
 			}

@@ -99,9 +99,9 @@ func (c *conn) DeniedBetweenRequests(r access.Right, names []string) (denied map
 	switch {
 	case c.broker == nil || c.endError() != nil:
 	case c.session != nil:
-		c.guard(func() { c.session.IfValid(ask) })
+		c.session.IfValid(ask)
 	default:
-		c.guard(ask)
+		ask()
 	}
 	return denied, err
 }

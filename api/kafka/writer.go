@@ -1,17 +1,13 @@
 package kafka
 
-import (
-	"slices"
-
-	"github.com/kcoord/kcoord/internal/panics"
-)
+import "slices"
 
 // startWriter starts the writer if a response is ready and the writer is not running. The writer ends when no more
 // responses are ready, so an idle connection needs only one goroutine. REQUIRES mu.
 func (c *conn) startWriter() {
 	if c.closeErr == nil && !c.writing && len(c.calls) > 0 && c.calls[0].ready && c.calls[0] != c.handling {
 		c.writing = true
-		go c.runWriter()
+		go c.write()
 	}
 }
 
@@ -19,34 +15,26 @@ func (c *conn) startWriter() {
 // itself, because starting the writer would cost as much as the whole request. If more requests have arrived, the
 // writer sends their responses together.
 func (c *conn) handled(k *slot) {
-	if !c.endHandling(k) {
-		return
-	}
-	defer panics.Exit() // the connection cannot end unless stopWriting returns
-	c.guard(func() {
-		buf := outBuffer(k.isLarge())
-		c.writeTo(buf, k)
-		c.flush(buf)
-	})
-	c.stopWriting()
-}
-
-// endHandling reports whether the reader must write the response to k.
-func (c *conn) endHandling(k *slot) bool {
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.handling = nil
 	if c.draining && c.isLatest(k) && k.API.Parks && !k.ready {
 		k.abandon()
 	}
 	writeNow := c.closeErr == nil && !c.writing && len(c.calls) > 0 && c.calls[0] == k && k.ready && !c.in.HasBuffered()
 	if writeNow {
-		c.limitWriteTime()
 		c.writing = true
+		c.limitWriteTime()
 	} else {
 		c.startWriter()
 	}
-	return writeNow
+	c.mu.Unlock()
+	if !writeNow {
+		return
+	}
+	buf := outBuffer(k.isLarge())
+	c.writeTo(buf, k)
+	c.flush(buf)
+	c.stopWriting()
 }
 
 // stopWriting lets the next goroutine write.
@@ -90,14 +78,9 @@ func (c *conn) writeTo(buf *[]byte, k *slot) {
 	c.remove(k)
 }
 
-// runWriter is the goroutine of the writer.
-func (c *conn) runWriter() {
-	c.guard(c.write)
-	c.stopWriting()
-}
-
 // write sends responses in the order of the requests while they are ready. It gathers them into one write if possible.
 func (c *conn) write() {
+	defer c.stopWriting()
 	var buf *[]byte
 	for {
 		k := c.nextReady()

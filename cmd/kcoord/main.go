@@ -22,7 +22,6 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli/quorum"
 	"github.com/kcoord/kcoord/cmd/internal/cli/txns"
 	"github.com/kcoord/kcoord/cmd/internal/cli/versions"
-	"github.com/kcoord/kcoord/cmd/internal/logqueue"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
@@ -79,20 +78,7 @@ func run(args []string) int {
 	ctx, stop := signalContext(call.Command() != "demo")
 	defer stop()
 	call.BindTo(ctx, (*context.Context)(nil))
-	err = call.Run()
-	if command := call.Command(); err != nil && (command == "serve" || command == "dev") {
-		return printServerError(err)
-	}
-	return cli.PrintError(err)
-}
-
-// printServerError is like cli.PrintError, but a stalled reader of the log cannot keep the server from exiting.
-func printServerError(err error) int {
-	logqueue.PrintLast(func() { cli.PrintError(err) })
-	if usererror.Is(err) {
-		return 2
-	}
-	return cli.ExitFailure
+	return cli.PrintError(call.Run())
 }
 
 // signalContext returns a context that is canceled by the first interrupt or SIGTERM. If secondExits is set, a second
@@ -108,7 +94,7 @@ func signalContext(secondExits bool) (context.Context, context.CancelFunc) {
 			return
 		}
 		s = secondSignal(signals)
-		logqueue.PrintLast(func() { fmt.Fprintf(os.Stderr, "kcoord: received a second signal (%v): exiting immediately\n", s) })
+		fmt.Fprintf(os.Stderr, "kcoord: received a second signal (%v): exiting immediately\n", s)
 		os.Exit(cli.ExitFailure)
 	}()
 	return ctx, func() { signal.Stop(signals); cancel(nil) }

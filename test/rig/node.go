@@ -77,8 +77,7 @@ func newNode(t T, verb string, layers ...Settings) *Node {
 	}
 	n.Address = Address(n.Settings["listen"])
 	t.Cleanup(func() {
-		n.Kill()
-		if checkNoPanic(t, n.String(), n.log.String()); t.Failed() {
+		if n.Kill(); t.Failed() {
 			t.Logf("the log of %s:\n%s", n, &n.log)
 		}
 	})

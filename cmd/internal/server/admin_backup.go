@@ -6,7 +6,6 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/backup"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
-	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // A backup pauses after each backupBurst bytes of the log. Otherwise it and its client would each take a whole core from
@@ -33,7 +32,7 @@ func (s *server) WriteBackup(out io.Writer, progress func(percent int)) (checksu
 			burst = 0
 			time.Sleep(backupPause)
 		}
-		return panics.Try(func() error { return w.Add(key, value) }) // a panic must not reach storage
+		return w.Add(key, value)
 	}, progress)
 	if err != nil {
 		return "", err

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/panics"
 )
 
 const (
@@ -85,11 +84,7 @@ func (p *plans) start(ctx context.Context, client adminpb.VersionsClient, key pl
 		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
 		defer context.AfterFunc(p.closed, cancel)()
-		var plan *adminpb.DowngradePlan
-		err := panics.Try(func() (err error) {
-			plan, err = p.compute(ctx, client, key.to, state)
-			return err
-		})
+		plan, err := p.compute(ctx, client, key.to, state)
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		state.Result, state.Error = plan, status.Convert(err).Message()

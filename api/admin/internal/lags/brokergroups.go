@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/panics"
 )
 
 const (
@@ -52,11 +51,7 @@ func (b *brokerGroups) get(ctx context.Context, backend Backend) *adminpb.ListGr
 
 func (b *brokerGroups) list(backend Backend) {
 	began := time.Now()
-	var resp *adminpb.ListGroupsResponse
-	list := func() { resp = backend.BrokerGroups(context.Background()) } // each of its steps has a time limit
-	if err := panics.Catch(list); err != nil {
-		resp = &adminpb.ListGroupsResponse{BrokerUnknown: err.Error()}
-	}
+	resp := backend.BrokerGroups(context.Background()) // each of its steps has a time limit
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	close(b.running)

@@ -79,13 +79,11 @@ func addPartitions(k *call.Call, all []kmsg.AddPartitionsToTxnRequestTransaction
 			r.Client = k.Conn.ControlClient(t.TransactionalID)
 		}
 		k.Conn.Transactions().Txn(r, func(resp txn.Response, err error) {
-			k.Guard(func() {
-				if _, stale := resp.(txn.Stale); stale && err == nil {
-					k.CompleteTxn(resp, nil)
-					return
-				}
-				k.CompletePart(i, resp, err)
-			})
+			if _, stale := resp.(txn.Stale); stale && err == nil {
+				k.CompleteTxn(resp, nil)
+				return
+			}
+			k.CompletePart(i, resp, err)
 		})
 	}
 }
