@@ -26,8 +26,6 @@ type note struct {
 	term, applied, appliedTerm uint64
 	// clock is the wall clock in the response to a heartbeat, in microseconds since 1970.
 	clock uint64
-	// space is the sender's diskspace.Level.
-	space uint64
 }
 
 const (
@@ -40,8 +38,8 @@ const (
 	flagsUnfit = flagRetired | flagRecovering | flagStalled
 )
 
-func (n *note) fields() [13]*uint64 {
-	return [...]*uint64{&n.flags, &n.stamp, &n.promise, &n.match, &n.matchTerm, &n.committed, &n.last, &n.cut, &n.term, &n.applied, &n.appliedTerm, &n.clock, &n.space}
+func (n *note) fields() [12]*uint64 {
+	return [...]*uint64{&n.flags, &n.stamp, &n.promise, &n.match, &n.matchTerm, &n.committed, &n.last, &n.cut, &n.term, &n.applied, &n.appliedTerm, &n.clock}
 }
 
 func encodeMessage(to []byte, m *pb.Message, n *note) ([]byte, error) {
@@ -74,7 +72,7 @@ func decodeMessage(b []byte) (m *pb.Message, n note, err error) {
 }
 
 func (r *Replica) noteFor(m *pb.Message) note {
-	n := note{space: uint64(r.o.Space.Level())}
+	var n note
 	if r.isRetired {
 		n.flags |= flagRetired
 	}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/diskspace"
 )
 
 // Files and folders in the data folder.
@@ -117,12 +116,8 @@ func LowestEpoch(folder string, now time.Time) (int32, error) {
 	return int32(next), nil
 }
 
-// writeDurably replaces a file atomically and syncs it. On a full disk it uses the reserve.
+// writeDurably replaces a file atomically and syncs it.
 func writeDurably(file, text string) error {
-	return diskspace.Folder(filepath.Dir(file)).Write(func() error { return replaceFile(file, text) })
-}
-
-func replaceFile(file, text string) error {
 	f, err := os.CreateTemp(filepath.Dir(file), filepath.Base(file)+".")
 	if err != nil {
 		return dataFolderError(err)
