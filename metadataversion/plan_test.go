@@ -287,7 +287,8 @@ func TestPlanTimeAndMemory(t *testing.T) {
 	runtime.KeepAlive(p)
 	held := int64(after.HeapAlloc) - int64(before.HeapAlloc)
 	t.Logf("%s, %d MB held, %d MB from the system", took, held>>20, int64(after.Sys-before.Sys)>>20)
-	if took > 3*time.Second || held > 50<<20 || after.Sys-before.Sys > 200<<20 {
+	isTimed := os.Getenv("SLOW_TESTS") != "" // the speed of CI's machines varies, so only .ci/full checks the time
+	if isTimed && took > 3*time.Second || held > 50<<20 || after.Sys-before.Sys > 200<<20 {
 		t.Errorf("%s, %d MB held, %d MB from the system", took, held>>20, int64(after.Sys-before.Sys)>>20)
 	}
 	for _, l := range plan.Losses {
