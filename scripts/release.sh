@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds a release into a new folder: binaries, their SBOMs, packages, the image and checksums. See docs/releases.md.
+# Builds a release into a new folder: binaries, their SBOMs, packages, image, chart and checksums. See docs/releases.md.
 #
 #   scripts/release.sh VERSION FOLDER
 #
@@ -96,6 +96,7 @@ if [ -n "$archs" ]; then
   stage_packages
   for arch in ${archs//,/ }; do package "$arch"; done
   go run -trimpath ./packaging/image -binaries "$out" -arch "${archs#,}" -tag "kcoord:$version" -o "$out/kcoord-image.tar"
+  scripts/package-chart.sh "$version" "$out/kcoord-chart.tgz"
 fi
 cp LICENSE "$out"
 (cd "$out" && sha256sum -- * >"$tmp/SHA256SUMS")

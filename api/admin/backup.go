@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // Backups is the source of backups.
@@ -58,8 +60,11 @@ func (b *backups) SaveBackup(req *adminpb.SaveBackupRequest, stream adminpb.Back
 	go func() {
 		defer close(w.chunks)
 		var checksum string
-		checksum, failure = b.source.WriteBackup(w, func(percent int) { w.percent = int32(percent) })
-		audit.Backup(b.log, auditCaller(ctx), w.size, checksum, failure)
+		failure = panics.Try(func() (err error) {
+			checksum, err = b.source.WriteBackup(w, func(percent int) { w.percent = int32(percent) })
+			return err
+		})
+		failure = cmp.Or(failure, panics.Catch(func() { audit.Backup(b.log, auditCaller(ctx), w.size, checksum, failure) }))
 		<-b.saving
 	}()
 	for chunk := range w.chunks {

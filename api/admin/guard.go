@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"net"
 	"path"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/admin/internal/inprocess"
 	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // guard registers services so that each call is authenticated and authorized before its request is read.
@@ -58,7 +60,10 @@ func (g guard) RegisterService(desc *grpc.ServiceDesc, service any) {
 func (g guard) handler(method string, serve func(grpc.ServerStream) error) grpc.StreamHandler {
 	return func(_ any, stream grpc.ServerStream) error {
 		call := &guardedCall{ServerStream: stream, ctx: stream.Context(), isChange: !readMethods[method], onReceive: g.onReceive}
-		err := g.run(call, serve)
+		err := panics.Try(func() error { return g.run(call, serve) })
+		if errors.Is(err, panics.ErrRecovered) {
+			err = status.Error(codes.Internal, err.Error())
+		}
 		switch s := status.Convert(err); s.Code() {
 		case codes.Unauthenticated, codes.PermissionDenied:
 			g.refusals.Warn().Str("call", path.Base(method)).EmbedObject(auditCaller(call.ctx)).Msgf("refused a call of the admin API: %s", s.Message())

@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 type historyService struct {
@@ -95,11 +96,16 @@ func (h *historyService) ListDeletedGroups(ctx context.Context, req *adminpb.Lis
 	}
 	latest := past.Latest{Limit: limit}
 	if n := h.node(); n != nil {
-		err = n.DeletedGroups(ctx, func(id string, e history.Event) {
+		add := func(id string, e history.Event) {
 			if pattern == nil || pattern.MatchString(id) {
 				latest.Add(id, e)
 			}
+		}
+		var panicked error
+		err = n.DeletedGroups(ctx, func(id string, e history.Event) {
+			panicked = cmp.Or(panicked, panics.Catch(func() { add(id, e) }))
 		})
+		err = cmp.Or(err, panicked)
 	}
 	resp := latest.Response()
 	resp.HistoryOff = h.isOff()

@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // LagSource returns the source from which the lag of a node's groups is computed.
@@ -34,10 +35,14 @@ const (
 
 func (s lagSource) Shards() int { return int(s.node.Partitions()) }
 
-func (s lagSource) Ranges(topics []string) (lag.Ranges, error) {
+func (s lagSource) Ranges(topics []string) (ranges lag.Ranges, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), rangesTimeout)
 	defer cancel()
-	return s.broker.logRanges(ctx, topics)
+	err = panics.Try(func() (err error) {
+		ranges, err = s.broker.logRanges(ctx, topics)
+		return err
+	})
+	return ranges, err
 }
 
 func (s lagSource) Lines(queries []timeline.Query) []*timeline.Line {
@@ -47,8 +52,8 @@ func (s lagSource) Lines(queries []timeline.Query) []*timeline.Line {
 }
 
 func (s lagSource) Scan(shard int, visit func(lag.Scanned)) error {
-	var unreadable error
-	err := s.node.ScanGroups(shard, func(g group.Scanned) {
+	var unreadable, panicked error
+	add := func(g group.Scanned) {
 		if g.IsUnreadable {
 			unreadable = fmt.Errorf("group %q has an unreadable record", g.ID)
 			return
@@ -66,8 +71,13 @@ func (s lagSource) Scan(shard int, visit func(lag.Scanned)) error {
 			scanned.RebalancingSince = r.Began
 		}
 		visit(scanned)
+	}
+	err := s.node.ScanGroups(shard, func(g group.Scanned) {
+		if panicked == nil {
+			panicked = panics.Catch(func() { add(g) })
+		}
 	})
-	return cmp.Or(err, unreadable)
+	return cmp.Or(err, panicked, unreadable)
 }
 
 // newLags returns the service Lags.

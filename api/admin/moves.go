@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 type moves struct {
@@ -57,7 +59,7 @@ func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) e
 	reports := reportQueue{changed: make(chan struct{}, 1)}
 	go func() {
 		running := map[string]bool{}
-		err := move(ctx, names, dryRun, func(r coordinator.MoveReport) {
+		report := func(r coordinator.MoveReport) {
 			delete(running, r.Name)
 			if r.Status == coordinator.MoveDone {
 				kind.Done(m.log, by, r.Name)
@@ -67,11 +69,15 @@ func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) e
 				running[r.Name] = true
 			}
 			reports.update(func() { reports.unsent = append(reports.unsent, moveReport(r)) })
+		}
+		var reportErr error
+		err := move(ctx, names, dryRun, func(r coordinator.MoveReport) {
+			reportErr = cmp.Or(reportErr, panics.Catch(func() { report(r) }))
 		})
 		for name := range running {
-			kind.Unconfirmed(m.log, by, name)
+			reportErr = cmp.Or(reportErr, panics.Catch(func() { kind.Unconfirmed(m.log, by, name) }))
 		}
-		reports.update(func() { reports.isOver, reports.err = true, err })
+		reports.update(func() { reports.isOver, reports.err = true, cmp.Or(err, reportErr) })
 	}()
 	return reports.send(stream, m.draining)
 }

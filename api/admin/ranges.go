@@ -18,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // logRanges returns the ranges of all partitions of some topics. It leaves out topics that do not exist. If it fails
@@ -36,7 +37,12 @@ func (b *Broker) logRanges(ctx context.Context, topics []string) (lag.Ranges, er
 		startErr error
 		wg       sync.WaitGroup
 	)
-	wg.Go(func() { starts, startErr = b.client.ListStartOffsets(ctx, topics...) })
+	wg.Go(func() {
+		startErr = panics.Try(func() (err error) {
+			starts, err = b.client.ListStartOffsets(ctx, topics...)
+			return err
+		})
+	})
 	ends, endErr := b.client.ListEndOffsets(ctx, topics...)
 	wg.Wait()
 	failed = cmp.Or(brokerError(endErr), brokerError(startErr), failed)
@@ -132,7 +138,11 @@ func (b *Broker) metadata(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg
 	first := make(chan result, 1)
 	for {
 		go func(req kmsg.MetadataRequest) { // a copy, because the client sets the version
-			resp, err := b.raw.RequestCachedMetadata(ctx, &req, 0)
+			var resp *kmsg.MetadataResponse
+			err := panics.Try(func() (err error) {
+				resp, err = b.raw.RequestCachedMetadata(ctx, &req, 0)
+				return err
+			})
 			select {
 			case first <- result{resp, err}:
 			default:

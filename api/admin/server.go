@@ -21,6 +21,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // Coordinator serves the requests of the API. It is a *coordinator.Node.
@@ -166,7 +167,9 @@ func await[T any](ctx context.Context, send func(reply func(T, error))) (T, erro
 // askGroup sends a request to the shard of its group.
 func askGroup[T any](ctx context.Context, c Coordinator, req group.Request) (T, error) {
 	r, err := await(ctx, func(reply func(group.Response, error)) {
-		c.Group(req, func(r group.Response, err error) { reply(r, nameOwnerError(err, req, false)) })
+		c.Group(req, func(r group.Response, err error) {
+			reply(r, panics.Try(func() error { return nameOwnerError(err, req, false) }))
+		})
 	})
 	if err != nil {
 		var none T

@@ -25,6 +25,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/clienthost"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/table"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -42,7 +43,9 @@ type transactions struct {
 // askTxn sends a request to the shard of its transactional id.
 func askTxn[T any](ctx context.Context, c Coordinator, req txn.Request) (T, error) {
 	r, err := await(ctx, func(reply func(txn.Response, error)) {
-		c.Txn(req, func(r txn.Response, err error) { reply(r, nameOwnerError(err, req, true)) })
+		c.Txn(req, func(r txn.Response, err error) {
+			reply(r, panics.Try(func() error { return nameOwnerError(err, req, true) }))
+		})
 	})
 	if err != nil {
 		var none T
@@ -369,9 +372,11 @@ func (t *transactions) ListOpenTransactions(ctx context.Context, req *adminpb.Li
 	resp.Transactions = make([]*adminpb.DescribedTransaction, min(len(open), limit))
 	var all errgroup.Group // the search for a transaction's groups waits for the syncs of their shards
 	for i := range resp.Transactions {
-		all.Go(func() (err error) {
-			resp.Transactions[i], err = t.described(ctx, open[i])
-			return err
+		all.Go(func() error {
+			return panics.Try(func() (err error) {
+				resp.Transactions[i], err = t.described(ctx, open[i])
+				return err
+			})
 		})
 	}
 	if err := all.Wait(); err != nil {

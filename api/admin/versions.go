@@ -11,6 +11,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/versionarg"
 	"github.com/kcoord/kcoord/metadataversion"
@@ -107,7 +108,9 @@ func throttle(send func(*adminpb.PlanProgress)) func(upgrade.Progress) {
 	return func(p upgrade.Progress) {
 		if now := time.Now(); now.Sub(last) >= progressInterval || p.Shards == p.Of {
 			last = now
-			send(&adminpb.PlanProgress{ShardsDone: int32(p.Shards), Shards: int32(p.Of), Records: p.Records})
+			_ = panics.Catch(func() { // the change goes on without this message
+				send(&adminpb.PlanProgress{ShardsDone: int32(p.Shards), Shards: int32(p.Of), Records: p.Records})
+			})
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 const (
@@ -98,10 +99,11 @@ func (p *Port) Serve(clusterID string, replica Replica, brokers Brokers) error {
 		p.unidentified.add(conn)
 		handlers.Go(func() {
 			client := conn.RemoteAddr().String()
-			err := p.route(conn, &session{
+			s := &session{
 				clusterID: clusterID, replica: replica, log: p.options.Log, caller: audit.Caller{Address: client},
 				brokers: brokers, loginTimeout: p.options.AuthenticationTimeout,
-			})
+			}
+			err := panics.Try(func() error { return p.route(conn, s) })
 			if err == nil {
 				return
 			}

@@ -99,9 +99,9 @@ func (c *conn) DeniedBetweenRequests(r access.Right, names []string) (denied map
 	switch {
 	case c.broker == nil || c.endError() != nil:
 	case c.session != nil:
-		c.session.IfValid(ask)
+		c.guard(func() { c.session.IfValid(ask) })
 	default:
-		ask()
+		c.guard(ask)
 	}
 	return denied, err
 }

@@ -10,8 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/internal/liveness"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // keepAliveDelay is how long the broker may hear nothing of a client that uses the coordinator. It is short, because
@@ -29,9 +31,13 @@ func (c *conn) ConnectToBroker() error {
 	if !c.srv.sockets.take() {
 		return errSockets
 	}
+	defer func() {
+		if c.broker == nil {
+			c.srv.sockets.give()
+		}
+	}()
 	nc, greeting, err := c.openBroker()
 	if err != nil {
-		c.srv.sockets.give()
 		c.suspectBroker()
 		return fmt.Errorf("%w: %w", proxy.ErrBroker, err)
 	}
@@ -40,12 +46,24 @@ func (c *conn) ConnectToBroker() error {
 	defer c.mu.Unlock()
 	if c.closeErr != nil {
 		b.Close()
-		c.srv.sockets.give()
 		return c.closeErr
 	}
 	c.broker, c.greeting = b, greeting
-	go b.ReadResponses(c)
+	c.responsesEnded = make(chan error, 1)
+	go c.readResponses(b)
+	if clientID := c.clientID; greeting.Versions != nil {
+		liveness.Of(nc).SetPing(func() { c.guard(func() { c.pingBroker(clientID) }) })
+	}
 	return nil
+}
+
+// readResponses is the goroutine that reads the broker's responses.
+func (c *conn) readResponses(b *proxy.BrokerConn) {
+	err := panics.Catch(func() { b.ReadResponses(c) })
+	if err != nil {
+		c.close(err)
+	}
+	c.responsesEnded <- err
 }
 
 // openBroker connects to the broker, tells it the client's software, and checks its identity. With SASL, the broker
@@ -55,14 +73,18 @@ func (c *conn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
 	if nc, err = c.dialBroker(); err != nil || !up.HasAddress() {
 		return nc, g, err
 	}
+	isUsable := false
+	defer func() {
+		if !isUsable {
+			nc.Close()
+		}
+	}()
 	ask := upstream.AskOn(c.Context(), nc, c.clientID)
 	g, err = upstream.Greet(ask, c.software)
 	if c.needsCheck = c.session != nil; err == nil && !c.needsCheck {
 		err = up.CheckIdentity(ask, g, c.port.node)
 	}
-	if err != nil {
-		nc.Close()
-	}
+	isUsable = err == nil
 	return nc, g, err
 }
 
@@ -224,25 +246,30 @@ func (c *conn) scheduleKeepAlive() {
 
 func (c *conn) keepAliveLater(clientID string) {
 	if c.keepAliveIsDue.CompareAndSwap(false, true) {
-		time.AfterFunc(keepAliveDelay, func() { c.keepAlive(clientID) })
+		time.AfterFunc(keepAliveDelay, func() { c.guard(func() { c.keepAlive(clientID) }) })
 	}
 }
 
 // keepAlive shows the broker that the connection is in use. It repeats this while a request is parked.
+func (c *conn) keepAlive(clientID string) {
+	c.pingBroker(clientID)
+	c.keepAliveIsDue.Store(false)
+	if c.endError() == nil && c.isWaiting() {
+		c.keepAliveLater(clientID)
+	}
+}
+
+// pingBroker sends a request whose response the client does not see.
 //
 // It sends nothing behind a forwarded request: the broker might read it only after the SASL session has expired.
-func (c *conn) keepAlive(clientID string) {
+func (c *conn) pingBroker(clientID string) {
 	c.mu.Lock()
-	req, isQuiet := c.greeting.Request(), c.forwarded == 0 && !c.isTranslating() && !c.passing
+	greeting, isQuiet := c.greeting, c.forwarded == 0 && !c.isTranslating() && !c.passing
 	c.mu.Unlock()
-	send := func() { c.broker.KeepAlive(req, clientID) }
+	send := func() { c.broker.KeepAlive(greeting.Request(), clientID) }
 	if isQuiet && c.session != nil {
 		c.session.IfValid(send)
 	} else if isQuiet {
 		send()
-	}
-	c.keepAliveIsDue.Store(false)
-	if c.endError() == nil && c.isWaiting() {
-		c.keepAliveLater(clientID)
 	}
 }

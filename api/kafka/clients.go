@@ -40,10 +40,10 @@ func (c *conn) identify(a *call.API, h *wire.Header) error {
 		return err
 	}
 	c.setClientID(b[wire.MinHeaderSize:])
-	isOld := a.IsOld(h.Version)
+	isOld, id := a.IsOld(h.Version), clients.Shorten(c.clientID)
 	c.mu.Lock()
 	if !c.isIdentified() {
-		c.client = clients.Connected{Client: clients.Client{ID: clients.Shorten(c.clientID), Host: c.host}, Connections: 1, Since: time.Now()}
+		c.client = clients.Connected{Client: clients.Client{ID: id, Host: c.host}, Connections: 1, Since: time.Now()}
 	}
 	c.client.IsOld = isOld
 	c.mu.Unlock()

@@ -22,6 +22,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/clienthost"
 	"github.com/kcoord/kcoord/internal/nodekey"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/shortio"
 )
 
@@ -53,6 +54,7 @@ type conn struct {
 
 	software       upstream.Software // from the client's ApiVersions request; used by the reader
 	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader
+	responsesEnded chan error        // gets the result of readResponses
 	keepAliveIsDue atomic.Bool       // a timer will call keepAlive
 
 	certificate *x509.Certificate   // the client's verified certificate, or nil
@@ -101,18 +103,32 @@ func newConn(s *Server, nc net.Conn, p *port) *conn {
 	return c
 }
 
-// serve reads requests until the connection ends.
-func (c *conn) serve() {
-	err := c.secure()
-	if err == nil {
-		c.in.Src, c.in.Activity, c.in.Memory = c.nc, &c.activity, c.srv.memory.buffers
-		err = c.read()
+// runReader is the goroutine of the reader.
+func (c *conn) runReader() {
+	err := panics.Try(c.serve)
+	if errors.Is(err, panics.ErrRecovered) {
+		c.close(err) // the current call may never get a response
 	}
 	c.finish(err)
 	c.srv.removeConn(c, err)
 }
 
-func (c *conn) read() error {
+// guard runs work, and closes the connection if it panics.
+func (c *conn) guard(work func()) {
+	if err := panics.Catch(work); err != nil {
+		c.close(err)
+	}
+}
+
+// Abort implements call.Conn.
+func (c *conn) Abort(err error) { c.close(err) }
+
+// serve reads requests until the connection ends.
+func (c *conn) serve() error {
+	if err := c.secure(); err != nil {
+		return err
+	}
+	c.in.Src, c.in.Activity, c.in.Memory = c.nc, &c.activity, c.srv.memory.buffers
 	for {
 		if err := cmp.Or(c.saslErr, c.endError()); err != nil {
 			return err
@@ -266,16 +282,22 @@ func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 	if err != nil {
 		return err
 	}
+	return c.handle(k, b[h.Size:], n, elements)
+}
+
+// handle runs the handler of a call. Its request has n bytes.
+func (c *conn) handle(k *slot, body []byte, n, elements int) error {
+	a := k.API
 	release, err := c.srv.memory.reserve(c.Context(), elements)
+	if release != nil {
+		defer release()
+	}
 	if err == nil {
 		c.srv.m.request(a.Key, k.Version, n)
-		err = a.Handle(&k.Call, b[h.Size:])
+		err = a.Handle(&k.Call, body)
 	}
 	if err != nil {
 		c.withdraw(k)
-		if release != nil {
-			release()
-		}
 		return err
 	}
 	c.in.Discard(n)
@@ -284,7 +306,6 @@ func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 	switch {
 	case release != nil: // keep the memory reserved until the response was written
 		c.flushed()
-		release()
 	case !a.Pipelined:
 		return c.await(k)
 	}
@@ -342,7 +363,7 @@ func (c *conn) finish(err error) {
 	if c.session != nil {
 		c.session.Close()
 	}
-	if c.broker != nil {
+	if c.broker != nil && <-c.responsesEnded == nil { // after a panic, the read buffer is not used again
 		c.broker.Wait()
 	}
 	c.loseWrites()

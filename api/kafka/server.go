@@ -18,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/legacy"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/internal/accept"
 	brokers "github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/metadataversion"
@@ -157,7 +158,7 @@ func (s *Server) Serve(l net.Listener, listener *Listener) error {
 }
 
 func (s *Server) serve(p *port) error {
-	l := p.l
+	l := accept.Retrying(p.l, s.o.Log)
 	s.mu.Lock()
 	if s.draining {
 		s.mu.Unlock()
@@ -166,37 +167,17 @@ func (s *Server) serve(p *port) error {
 	}
 	s.listeners[l] = struct{}{}
 	s.mu.Unlock()
-	for wait := time.Duration(0); ; {
+	for {
 		nc, err := l.Accept()
 		if err == nil {
-			wait = 0
 			s.start(newConn(s, nc, p))
 			continue
 		}
 		if s.isDraining() {
 			return ErrClosed
 		}
-		if !temporary(err) {
-			return err
-		}
-		// This happens, for example, if the process has no file descriptor left. Open connections are not affected.
-		wait = min(max(2*wait, 5*time.Millisecond), time.Second)
-		s.o.Log.Warn().Err(err).Msg("cannot accept a connection, trying again: raise the limit of open files")
-		select {
-		case <-s.stop:
-			return ErrClosed
-		case <-time.After(wait):
-		}
+		return err
 	}
-}
-
-// temporary reports whether Accept may succeed later.
-func temporary(err error) bool {
-	te, ok := errors.AsType[interface {
-		error
-		Temporary() bool
-	}](err)
-	return ok && te.Temporary()
 }
 
 // start begins to serve a connection, or closes it if there are too many connections.
@@ -209,7 +190,7 @@ func (s *Server) start(c *conn) {
 		return
 	}
 	s.m.connected()
-	go c.serve()
+	go c.runReader()
 }
 
 // admit counts a connection, or returns an error if there are too many connections.

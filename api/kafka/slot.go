@@ -46,7 +46,7 @@ func newSlot() *slot {
 		return k
 	}
 	k := &slot{}
-	k.Complete = k.setReply
+	k.Complete = func(resp group.Response, err error) { k.c.guard(func() { k.setReply(resp, err) }) }
 	return k
 }
 

@@ -135,12 +135,12 @@ func (c *conn) updateOwnFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) 
 	}
 	change.By = by
 	ctx := c.Context()
-	go func() { // Change reads all stored records, which can take long
+	go c.guard(func() { // Change reads all stored records, which can take long
 		ctx, cancel := context.WithTimeout(ctx, max(time.Duration(req.TimeoutMillis)*time.Millisecond, time.Second))
 		defer cancel()
 		_, err := v.Change(ctx, change)
 		k.Complete(u.withResult(err), nil)
-	}()
+	})
 	return nil
 }
 

@@ -53,9 +53,15 @@ func (c *conn) begin(a *call.API, h *wire.Header, weight int, forwarded bool) (*
 // withdraw removes the latest call, because its request does not parse or is incomplete. If the broker has answered it
 // nevertheless, the writer sends the response.
 func (c *conn) withdraw(k *slot) {
+	if writeEnded := c.removeLatest(k); writeEnded != nil {
+		writeEnded(false) // the broker ignores an incomplete request
+	}
+}
+
+func (c *conn) removeLatest(k *slot) (writeEnded func(bool)) {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.handling = nil
-	var writeEnded func(bool)
 	if c.isLatest(k) && !k.ready && !k.answered {
 		c.calls = c.calls[:len(c.calls)-1]
 		c.weight -= k.weight
@@ -64,10 +70,7 @@ func (c *conn) withdraw(k *slot) {
 		}
 		writeEnded, k.writeEnded = k.writeEnded, nil
 	}
-	c.mu.Unlock()
-	if writeEnded != nil {
-		writeEnded(false) // the broker ignores an incomplete request
-	}
+	return writeEnded
 }
 
 // isLatest reports whether k is still the call of the latest request. If not, the request was answered, and another

@@ -1,13 +1,17 @@
 package kafka
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kcoord/kcoord/internal/panics"
+)
 
 // startWriter starts the writer if a response is ready and the writer is not running. The writer ends when no more
 // responses are ready, so an idle connection needs only one goroutine. REQUIRES mu.
 func (c *conn) startWriter() {
 	if c.closeErr == nil && !c.writing && len(c.calls) > 0 && c.calls[0].ready && c.calls[0] != c.handling {
 		c.writing = true
-		go c.write()
+		go c.runWriter()
 	}
 }
 
@@ -15,26 +19,34 @@ func (c *conn) startWriter() {
 // itself, because starting the writer would cost as much as the whole request. If more requests have arrived, the
 // writer sends their responses together.
 func (c *conn) handled(k *slot) {
+	if !c.endHandling(k) {
+		return
+	}
+	defer panics.Exit() // the connection cannot end unless stopWriting returns
+	c.guard(func() {
+		buf := outBuffer(k.isLarge())
+		c.writeTo(buf, k)
+		c.flush(buf)
+	})
+	c.stopWriting()
+}
+
+// endHandling reports whether the reader must write the response to k.
+func (c *conn) endHandling(k *slot) bool {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.handling = nil
 	if c.draining && c.isLatest(k) && k.API.Parks && !k.ready {
 		k.abandon()
 	}
 	writeNow := c.closeErr == nil && !c.writing && len(c.calls) > 0 && c.calls[0] == k && k.ready && !c.in.HasBuffered()
 	if writeNow {
-		c.writing = true
 		c.limitWriteTime()
+		c.writing = true
 	} else {
 		c.startWriter()
 	}
-	c.mu.Unlock()
-	if !writeNow {
-		return
-	}
-	buf := outBuffer(k.isLarge())
-	c.writeTo(buf, k)
-	c.flush(buf)
-	c.stopWriting()
+	return writeNow
 }
 
 // stopWriting lets the next goroutine write.
@@ -78,9 +90,14 @@ func (c *conn) writeTo(buf *[]byte, k *slot) {
 	c.remove(k)
 }
 
+// runWriter is the goroutine of the writer.
+func (c *conn) runWriter() {
+	c.guard(c.write)
+	c.stopWriting()
+}
+
 // write sends responses in the order of the requests while they are ready. It gathers them into one write if possible.
 func (c *conn) write() {
-	defer c.stopWriting()
 	var buf *[]byte
 	for {
 		k := c.nextReady()

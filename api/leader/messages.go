@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 const (
@@ -111,7 +112,7 @@ func (l *link) write() {
 		l.queue = nil
 		l.mu.Unlock()
 		for _, message := range queue {
-			if out.Encode(message) != nil {
+			if panics.Try(func() error { return out.Encode(message) }) != nil {
 				return
 			}
 		}
@@ -125,5 +126,5 @@ func (l *link) receive(message any) error {
 	if err := l.nc.SetReadDeadline(time.Now().Add(maxSilence)); err != nil {
 		return err
 	}
-	return l.in.Decode(message)
+	return panics.Try(func() error { return l.in.Decode(message) })
 }

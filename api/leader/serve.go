@@ -10,6 +10,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // Coordinator is the *coordinator.Node of one term.
@@ -38,7 +39,12 @@ func (t Term) Serve(ctx context.Context, nc net.Conn) {
 			break
 		}
 		f.handling.Go(func() { // a shard may have to load a transactional id first
-			resp := f.handle(req)
+			var resp response
+			if panics.Catch(func() { resp = f.handle(req) }) != nil {
+				// Followers take some failures for the answer of an older release. The end of the session is unambiguous.
+				f.link.close()
+				return
+			}
 			resp.ID = req.ID
 			f.link.send(resp)
 		})

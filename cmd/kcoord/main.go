@@ -22,6 +22,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli/quorum"
 	"github.com/kcoord/kcoord/cmd/internal/cli/txns"
 	"github.com/kcoord/kcoord/cmd/internal/cli/versions"
+	"github.com/kcoord/kcoord/cmd/internal/logqueue"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
@@ -78,7 +79,20 @@ func run(args []string) int {
 	ctx, stop := signalContext(call.Command() != "demo")
 	defer stop()
 	call.BindTo(ctx, (*context.Context)(nil))
-	return cli.PrintError(call.Run())
+	err = call.Run()
+	if command := call.Command(); err != nil && (command == "serve" || command == "dev") {
+		return printServerError(err)
+	}
+	return cli.PrintError(err)
+}
+
+// printServerError is like cli.PrintError, but a stalled reader of the log cannot keep the server from exiting.
+func printServerError(err error) int {
+	logqueue.PrintLast(func() { cli.PrintError(err) })
+	if usererror.Is(err) {
+		return 2
+	}
+	return cli.ExitFailure
 }
 
 // signalContext returns a context that is canceled by the first interrupt or SIGTERM. If secondExits is set, a second
@@ -94,7 +108,7 @@ func signalContext(secondExits bool) (context.Context, context.CancelFunc) {
 			return
 		}
 		s = secondSignal(signals)
-		fmt.Fprintf(os.Stderr, "kcoord: received a second signal (%v): exiting immediately\n", s)
+		logqueue.PrintLast(func() { fmt.Fprintf(os.Stderr, "kcoord: received a second signal (%v): exiting immediately\n", s) })
 		os.Exit(cli.ExitFailure)
 	}()
 	return ctx, func() { signal.Stop(signals); cancel(nil) }

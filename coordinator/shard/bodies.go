@@ -1,11 +1,15 @@
 package shard
 
-import "github.com/kcoord/kcoord/storage"
+import (
+	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/storage"
+)
 
 // ScanBodies reads stored records like a storage.BodyScanner, but it may visit headers too. It loads nothing into the
 // machine, and does not hold the shard's lock while it reads.
 func (s *Shard[Req, Rec, Resp, Eff]) ScanBodies(entities []string, visit func(entity int, at storage.Offset, r storage.Record)) error {
 	s.mu.Lock()
+	defer panics.Exit()
 	err := s.ensureOpen()
 	log := s.log
 	s.unlock()

@@ -42,4 +42,7 @@
 // After a failed append it is unknown whether the records were written, so the shard does not roll back. It drops the
 // machine and ends all pending requests with ErrFailed. The next request opens the shard again from the log, as after a
 // crash. After storage.ErrDeposed the shard stays closed.
+//
+// A panic may leave a step half applied, and the caller may recover from panics. So each method that takes the lock
+// defers panics.Exit, which ends the process before the lock is released.
 package shard

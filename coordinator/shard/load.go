@@ -9,6 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -36,6 +37,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) prepare(req Req) error {
 func (s *Shard[Req, Rec, Resp, Eff]) Open() error {
 	s.mu.Lock()
 	defer s.unlock()
+	defer panics.Exit()
 	return s.loadRequired()
 }
 

@@ -3,6 +3,8 @@ package shard
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // maxTransient limits the memory of transient entities, in bytes. Package directory defines them.
@@ -89,6 +91,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) transients() Evicter { return transients[Re
 func (t transients[Req, Rec, Resp, Eff]) Evict(before time.Time) (oldest, latest time.Time, some bool) {
 	t.s.mu.Lock()
 	defer t.s.unlock()
+	defer panics.Exit()
 	if t.s.cache == nil {
 		return oldest, latest, false
 	}

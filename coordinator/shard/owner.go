@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -25,6 +26,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) turnAway(why error, reply func(Resp, error)
 func (s *Shard[Req, Rec, Resp, Eff]) Owns(entity string) bool {
 	s.mu.Lock()
 	defer s.unlock()
+	defer panics.Exit()
 	return s.admitter != nil && s.admitter.Owns(entity)
 }
 
@@ -32,6 +34,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) Owns(entity string) bool {
 func (s *Shard[Req, Rec, Resp, Eff]) Orphans() (storage.OrphanScanner, error) {
 	s.mu.Lock()
 	defer s.unlock()
+	defer panics.Exit()
 	if err := s.ensureOpen(); err != nil {
 		return nil, err
 	}
@@ -44,6 +47,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) Orphans() (storage.OrphanScanner, error) {
 // PrivateKeys visits the keys of the durable private records that begin with a prefix. It reads without the lock.
 func (s *Shard[Req, Rec, Resp, Eff]) PrivateKeys(prefix string, visit func(key []byte)) error {
 	s.mu.Lock()
+	defer panics.Exit()
 	err := s.ensureOpen()
 	log, ok := s.log.(storage.OrphanLoader)
 	s.unlock()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -123,6 +124,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) Offer(req Req, reply func(Resp, error)) err
 
 func (s *Shard[Req, Rec, Resp, Eff]) do(req Req, reply func(Resp, error), mustAdmit bool) error {
 	s.mu.Lock()
+	defer panics.Exit()
 	if err := s.prepare(req); err != nil {
 		s.unlock()
 		var none Resp
@@ -132,8 +134,9 @@ func (s *Shard[Req, Rec, Resp, Eff]) do(req Req, reply func(Resp, error), mustAd
 	s.tick()
 	if mustAdmit && s.admitter != nil {
 		if err := s.admitter.Admit(s.now, req); err != nil {
-			defer s.unlock()
-			return s.turnAway(err, reply)
+			err = s.turnAway(err, reply)
+			s.unlock()
+			return err
 		}
 	}
 	s.token++
@@ -158,6 +161,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) Fire() {
 func (s *Shard[Req, Rec, Resp, Eff]) fire(most int) (more bool) {
 	s.mu.Lock()
 	defer s.unlock()
+	defer panics.Exit()
 	if s.ensureOpen() != nil {
 		return false
 	}
@@ -178,6 +182,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) fire(most int) (more bool) {
 func (s *Shard[Req, Rec, Resp, Eff]) Evict(before time.Time) (oldest, latest time.Time, some bool) {
 	s.mu.Lock()
 	defer s.unlock()
+	defer panics.Exit()
 	if s.m == nil {
 		return oldest, latest, false
 	}
@@ -203,6 +208,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) tick() {
 func (s *Shard[Req, Rec, Resp, Eff]) Close() {
 	s.mu.Lock()
 	defer s.unlock()
+	defer panics.Exit()
 	s.closed = true
 	s.drop()
 }
@@ -212,6 +218,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) Close() {
 func (s *Shard[Req, Rec, Resp, Eff]) Reopen(before func(end storage.Offset)) error {
 	s.mu.Lock()
 	defer s.unlock()
+	defer panics.Exit()
 	if err := s.ensureOpen(); err != nil {
 		return err
 	}
@@ -225,6 +232,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) Reopen(before func(end storage.Offset)) err
 func (s *Shard[Req, Rec, Resp, Eff]) Look(see func(machine.Machine[Req, Rec, Resp, Eff])) {
 	s.mu.Lock()
 	defer s.unlock()
+	defer panics.Exit()
 	see(s.m)
 }
 
@@ -232,6 +240,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) Look(see func(machine.Machine[Req, Rec, Res
 func (s *Shard[Req, Rec, Resp, Eff]) Adjust(change func(machine.Machine[Req, Rec, Resp, Eff])) {
 	s.mu.Lock()
 	defer s.unlock()
+	defer panics.Exit()
 	change(s.m)
 	if s.m != nil {
 		s.updateTimer()
@@ -242,6 +251,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) Adjust(change func(machine.Machine[Req, Rec
 func (s *Shard[Req, Rec, Resp, Eff]) Waiting() (gated, parked int) {
 	s.mu.Lock()
 	defer s.unlock()
+	defer panics.Exit()
 	return s.gated.len(), len(s.parked)
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -39,6 +40,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) confirm() {
 
 // notify handles a change of the progress, or leaves it to the holder of the lock.
 func (s *Shard[Req, Rec, Resp, Eff]) notify() {
+	defer panics.Exit()
 	s.reported.Store(true)
 	if s.mu.TryLock() {
 		s.unlock()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -24,7 +25,7 @@ const exitStatus = 70 // EX_SOFTWARE of sysexits.h
 // later ones.
 func (b *Backend) fail(cause error) {
 	b.failOnce.Do(func() {
-		err := fmt.Errorf("storage: %s: %w: %s", b.dir, cause, advice(cause))
+		err := fmt.Errorf("storage: %s: %w", b.dir, b.withAdvice(cause))
 		if !isCorruption(cause) {
 			err = fmt.Errorf("%w; nothing that was acknowledged is lost", err)
 		}
@@ -58,7 +59,22 @@ func (b *Backend) err() error {
 	return nil
 }
 
-// advice tells the operator how to fix the cause of an error.
+// withAdvice adds the operator's next step to an error.
+func (b *Backend) withAdvice(cause error) error {
+	const damaged = "%w: stored data is damaged: check the disk, move the data folder away, and %s (docs/backup.md#a-damaged-disk)"
+	switch {
+	case !isCorruption(cause):
+		return fmt.Errorf("%w: %s", cause, advice(cause))
+	case strings.HasSuffix(b.dir, restoringSuffix): // only the caller knows the source of a staged folder
+		return cause
+	case b.opts.Replicated:
+		return fmt.Errorf(damaged, cause, "follow the steps to replace this node's disk, so that it gets the data from the other voters")
+	default:
+		return fmt.Errorf(damaged, cause, "restore it from a backup with `kcoord backup restore`, or start with an empty one")
+	}
+}
+
+// advice tells the operator how to fix a failed system call.
 func advice(cause error) string {
 	switch {
 	case errors.Is(cause, syscall.ENOSPC), errors.Is(cause, syscall.EDQUOT):
@@ -67,8 +83,6 @@ func advice(cause error) string {
 		return "kcoord may not write there: check the mount and the owner, then start kcoord again"
 	case errors.Is(cause, syscall.EMFILE), errors.Is(cause, syscall.ENFILE):
 		return "raise the limit of open files (LimitNOFILE, ulimit -n), then start kcoord again"
-	case isCorruption(cause):
-		return "stored data is damaged: check the disk, then restore the folder from a backup or start with an empty one"
 	default:
 		return "check the disk, then start kcoord again"
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/internal/pebblecheck"
 )
 
 // Files in a data folder. FORMAT gets its final name after db has been created. So if FORMAT exists and db does not,
@@ -55,9 +56,6 @@ func claimFolder(fs vfs.FS, dir string) (lock io.Closer, isNew bool, err error) 
 	if err != nil {
 		return nil, false, errors.Join(err, lock.Close())
 	}
-	if !isNew && exists(fs, dir+restoringSuffix) {
-		_ = fs.RemoveAll(dir + restoringSuffix) // an abandoned restore only takes up space
-	}
 	return lock, isNew, nil
 }
 
@@ -73,16 +71,14 @@ func (b *Backend) openDB(isNew bool) (err error) {
 	if format == formatReplica && !b.opts.Replicated {
 		return fmt.Errorf("%w: %s belongs to a node of a quorum, and may lack acknowledged records: start kcoord with this node's meta.properties and quorum settings", storage.ErrFormat, b.dir)
 	}
-	if err := finishReplace(b.opts.FS, b.dir); err != nil {
-		return fmt.Errorf("storage: install a snapshot in %s: %w: %s", b.dir, err, advice(err))
+	if !isNew {
+		err = prepareDB(b.opts.FS, b.dir)
 	}
-	o := b.pebbleOptions()
-	o.ErrorIfNotExists = !isNew
-	path := b.opts.FS.PathJoin(b.dir, dbFolder)
-	if b.db, err = pebble.Open(path, o); errors.Is(err, pebble.ErrDBDoesNotExist) {
-		return fmt.Errorf("%w: %s is gone: restore it from a backup, or start with an empty folder", storage.ErrCorrupt, path)
-	} else if err != nil {
-		return fmt.Errorf("storage: open the database in %s: %w: %s", b.dir, err, advice(err))
+	if err == nil {
+		err = b.openPebble(isNew)
+	}
+	if err != nil {
+		return fmt.Errorf("storage: open the database in %s: %w", b.dir, b.withAdvice(err))
 	}
 	if b.opts.Replicated && format != formatReplica {
 		err = b.becomeReplica()
@@ -90,6 +86,61 @@ func (b *Backend) openDB(isNew bool) (err error) {
 		err = finishFormat(b.opts.FS, b.dir)
 	}
 	if err != nil {
+		return errors.Join(err, b.db.Close())
+	}
+	return nil
+}
+
+// checkDB checks the database that the next start uses. It changes nothing.
+func checkDB(fs vfs.FS, dir string) (*pebblecheck.Database, error) {
+	path := fs.PathJoin(dir, nextDBFolder)
+	if _, err := fs.Stat(path); errors.Is(err, os.ErrNotExist) {
+		path = fs.PathJoin(dir, dbFolder)
+	} else if err != nil {
+		return nil, err
+	}
+	return pebblecheck.Check(fs, path)
+}
+
+// prepareDB refuses a damaged database before anything is changed. It then cleans up after the previous process.
+func prepareDB(fs vfs.FS, dir string) error {
+	db, err := checkDB(fs, dir)
+	if err != nil {
+		return err
+	}
+	if exists(fs, dir+restoringSuffix) {
+		_ = fs.RemoveAll(dir + restoringSuffix) // an abandoned restore only takes up space
+	}
+	if err := db.DeleteObsoleteWALs(); err != nil {
+		return err
+	}
+	if err := finishReplace(fs, dir); err != nil {
+		return fmt.Errorf("install a snapshot: %w", err)
+	}
+	return nil
+}
+
+// openPebble opens the database for writing, and makes it leave the evidence that the next check needs.
+func (b *Backend) openPebble(isNew bool) (err error) {
+	path := b.opts.FS.PathJoin(b.dir, dbFolder)
+	o := b.pebbleOptions()
+	o.ErrorIfNotExists = !isNew
+	o.EventListener.WALCreated = func(wal pebble.WALCreateInfo) {
+		if wal.Err != nil {
+			return
+		}
+		defer b.opts.Writes.end(b.opts.Writes.begin())
+		if err := pebblecheck.NoteWAL(b.opts.FS, path, uint64(wal.FileNum)); err != nil {
+			b.opts.Logf("note the newest WAL: %v", err)
+		}
+	}
+	if b.db, err = pebble.Open(path, o); err != nil || !isNew {
+		return err
+	}
+	// The first WAL has no sync offsets, because pebble creates it before it raises the format. A flush ends it. Pebble
+	// panics if that fails, so watchFS must report the failure first.
+	b.opening.Store(false)
+	if err := b.db.Flush(); err != nil {
 		return errors.Join(err, b.db.Close())
 	}
 	return nil
@@ -177,8 +228,8 @@ func readFormat(fs vfs.FS, dir string) (int, error) {
 
 // beginFormat writes FORMAT under its temporary name, before anything else is stored.
 func beginFormat(fs vfs.FS, dir string) (isNew bool, err error) {
-	if _, err := fs.Stat(fs.PathJoin(dir, formatFile)); err == nil {
-		return false, nil
+	if _, err := fs.Stat(fs.PathJoin(dir, formatFile)); !errors.Is(err, os.ErrNotExist) {
+		return false, err
 	}
 	return true, writeFormat(fs, dir, formatAlone)
 }

@@ -59,6 +59,9 @@ func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) err
 		}
 		hasPending = iter.First()
 	}
+	if err := iter.Error(); err != nil { // the next seek would clear it
+		return fmt.Errorf("read shard %d: %w", s.id, err)
+	}
 	// Everything is read with the same iterator, which is a snapshot.
 	var pending []storage.Located
 	if hasPending {

@@ -26,7 +26,7 @@ func (l *Log) Read(from storage.Offset, visit func(storage.Offset, storage.Recor
 	}
 	defer iter.Close()
 	ok := iter.SeekLT(logKey(nil, s.id, from+1)) // the batch that contains the first offset to read
-	if !ok {
+	if !ok && iter.Error() == nil {              // First would clear the error
 		ok = iter.First()
 	}
 	var scratch []byte

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/internal/pebblecheck"
 )
 
 // ReplicaSpace is the first byte of the keys that belong to package raftlog. They share pebble's WAL with the records.
@@ -40,6 +41,9 @@ func (b *Backend) View(view func(pebble.Reader) error) error {
 
 // ViewFolder is like View for a closed data folder. It does not change the folder, and damaged data is not fatal.
 func ViewFolder(fs vfs.FS, dir string, view func(pebble.Reader) error) error {
+	if _, err := pebblecheck.Check(fs, fs.PathJoin(dir, dbFolder)); err != nil {
+		return err
+	}
 	b := &Backend{dir: dir, opts: Options{FS: fs, Fatal: func(error) {}}}
 	b.opts.setDefaults()
 	o := b.pebbleOptions()

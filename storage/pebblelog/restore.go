@@ -90,6 +90,9 @@ func (r *Restoration) Copy(from string) (isReplica bool, err error) {
 	if err := copyFolder(r.fs, from, r.Staged()); err != nil {
 		return false, err
 	}
+	if _, err := checkDB(r.fs, r.Staged()); err != nil {
+		return false, err
+	}
 	format, err := readFormat(r.fs, r.Staged())
 	return format == formatReplica, err
 }

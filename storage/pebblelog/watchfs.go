@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kcoord/kcoord/storage/internal/directio"
+	"github.com/kcoord/kcoord/storage/internal/pebblecheck"
 )
 
 // watchFS times the writes and syncs in a folder. If one of them fails, it reports the error to a callback before
@@ -51,7 +52,7 @@ func (w watchFS) file(f vfs.File, path string, err error) (vfs.File, error) {
 		return nil, err
 	}
 	if strings.HasSuffix(path, walSuffix) && strings.HasPrefix(path, w.dir) {
-		f = directio.Wrap(f)
+		f = pebblecheck.CorrectSyncOffsets(directio.Wrap(f))
 	}
 	return watchFile{f, w, path}, nil
 }

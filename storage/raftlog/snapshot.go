@@ -5,8 +5,12 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/record"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/internal/pebblecheck"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
@@ -19,9 +23,10 @@ type Snapshot struct {
 	Membership []byte
 	Size       int64 // of all files, in bytes
 
-	epoch int32
-	fs    vfs.FS
-	dir   string
+	epoch  int32
+	fs     vfs.FS
+	dir    string
+	source *pebblelog.Backend // nil for a received snapshot
 }
 
 func (s *Store) newSnapshot() *Snapshot {
@@ -33,13 +38,35 @@ func (s *Store) Snapshot() (*Snapshot, error) {
 	s.replacing.RLock()
 	defer s.replacing.RUnlock()
 	snap := s.newSnapshot()
+	snap.source = s.backend
 	var st State
 	size, err := s.backend.CheckpointAndView(snap.dir, st.read)
+	if errors.Is(err, record.ErrUnexpectedEOF) {
+		err = fmt.Errorf("%w: the MANIFEST has a bad record: %w", storage.ErrCorrupt, err)
+	}
+	if err == nil {
+		err = snap.check()
+	}
 	if err != nil {
-		return nil, err
+		return nil, snap.failIfDamaged(errors.Join(err, snap.Close()))
 	}
 	snap.At, snap.Membership, snap.epoch, snap.Size = st.Applied, st.Membership, st.Epoch, size
 	return snap, nil
+}
+
+// check looks for damage outside the tables. Those are checked one by one during the transfer, so that it never stalls.
+func (s *Snapshot) check() error {
+	_, err := pebblecheck.Check(s.fs, s.fs.PathJoin(s.dir, "db"))
+	return err
+}
+
+// failIfDamaged returns err, and ends the snapshot's source if err reports damage. Otherwise a leader would try to send
+// the same files forever.
+func (s *Snapshot) failIfDamaged(err error) error {
+	if s.source != nil && errors.Is(err, storage.ErrCorrupt) {
+		_ = s.source.Update(false, func(*pebble.Batch) error { return err })
+	}
+	return err
 }
 
 // Close deletes the snapshot's files.

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/internal/pebblecheck"
 )
 
 // manifest describes a snapshot in a stream. The stream consists of the manifest's length in 4 bytes, the manifest as
@@ -81,7 +82,11 @@ func (s *Snapshot) listFiles(folder string, files []file) ([]file, error) {
 }
 
 func (s *Snapshot) sendFile(w io.Writer, f file) error {
-	in, err := s.fs.Open(s.fs.PathJoin(s.dir, f.Name))
+	name := s.fs.PathJoin(s.dir, f.Name)
+	if err := pebblecheck.CheckTable(s.fs, name); err != nil {
+		return s.failIfDamaged(err)
+	}
+	in, err := s.fs.Open(name)
 	if err != nil {
 		return err
 	}
@@ -119,7 +124,7 @@ func (s *Snapshot) receive(r io.Reader) error {
 	if !bytes.Equal(sent[:], sum.Sum(nil)) {
 		return fmt.Errorf("%w: wrong checksum", storage.ErrCorrupt)
 	}
-	return nil
+	return s.check()
 }
 
 func readManifest(r io.Reader) (m manifest, err error) {
@@ -138,7 +143,7 @@ func readManifest(r io.Reader) (m manifest, err error) {
 	return m, err
 }
 
-// receiveFile stores and syncs a file. Pebble syncs the folder when Install opens the database.
+// receiveFile stores, syncs and checks a file. Pebble syncs the folder when Install opens the database.
 func (s *Snapshot) receiveFile(r io.Reader, f file) error {
 	if !filepath.IsLocal(f.Name) {
 		return fmt.Errorf("%w: the file %q is outside the snapshot", storage.ErrCorrupt, f.Name)
@@ -152,5 +157,8 @@ func (s *Snapshot) receiveFile(r io.Reader, f file) error {
 		return err
 	}
 	_, err = io.CopyN(out, r, f.Size)
-	return errors.Join(err, out.Sync(), out.Close())
+	if err := errors.Join(err, out.Sync(), out.Close()); err != nil {
+		return err
+	}
+	return pebblecheck.CheckTable(s.fs, name) // older releases send their tables unchecked
 }

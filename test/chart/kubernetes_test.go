@@ -28,6 +28,7 @@ func TestKubernetes(t *testing.T) {
 		}
 	})
 	t.Run("upgrades", func(t *testing.T) { testUpgrades(t, s) })
+	t.Run("upgrade with a pod down", func(t *testing.T) { testUpgradeWithPodDown(t, s) })
 }
 
 func expectValid(t *testing.T, s *apiServer, objects []rig.Manifest) {

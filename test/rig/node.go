@@ -77,7 +77,8 @@ func newNode(t T, verb string, layers ...Settings) *Node {
 	}
 	n.Address = Address(n.Settings["listen"])
 	t.Cleanup(func() {
-		if n.Kill(); t.Failed() {
+		n.Kill()
+		if checkNoPanic(t, n.String(), n.log.String()); t.Failed() {
 			t.Logf("the log of %s:\n%s", n, &n.log)
 		}
 	})

@@ -3,6 +3,9 @@ package rig
 import (
 	"os"
 	"os/exec"
+	"strings"
+
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // Process is a program other than kcoord that runs in the background.
@@ -24,7 +27,8 @@ func Background(t T, name string, cmd *exec.Cmd) *Process {
 		close(p.exited)
 	}()
 	t.Cleanup(func() {
-		if p.Kill(); t.Failed() {
+		p.Kill()
+		if checkNoPanic(t, name, p.Log()); t.Failed() {
 			log := p.Log()
 			t.Logf("the log of %s ends with:\n%s", name, log[max(0, len(log)-8000):])
 		}
@@ -49,6 +53,15 @@ func (p *Process) Kill() {
 	if p.Runs() {
 		_ = p.Signal(os.Kill) // it may just have exited
 		<-p.exited
+	}
+}
+
+// checkNoPanic fails the test if kcoord has recovered from a panic. Clients retry, so the test may not have noticed it.
+func checkNoPanic(t T, name, log string) {
+	for line := range strings.Lines(log) {
+		if strings.Contains(line, panics.LogMessage) {
+			t.Fatalf("%s has panicked: %s", name, line)
+		}
 	}
 }
 

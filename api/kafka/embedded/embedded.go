@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/accept"
 )
 
 // noTransactionTimeouts keeps kfake from ending transactions, because kcoord coordinates them. kfake does not learn how
@@ -67,7 +68,7 @@ func Start(o Options) (*Broker, error) {
 				return nil, err
 			}
 			b.l = l
-			return &listener{Listener: l, addr: address{host, port}}, nil
+			return &listener{Listener: accept.Retrying(l, o.Log), addr: address{host, port}}, nil
 		}),
 	}
 	if o.AutoCreateTopics {

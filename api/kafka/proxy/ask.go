@@ -45,6 +45,8 @@ func (e Exchange) Ask(req kmsg.Request, admit func(size int) error) (kmsg.Respon
 	var head responseHead
 	select {
 	case head = <-e.b.answers:
+	case <-e.b.stop:
+		return nil, brokerError(net.ErrClosed)
 	case <-e.b.stopped:
 		return nil, brokerError(net.ErrClosed)
 	}

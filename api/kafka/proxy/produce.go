@@ -82,7 +82,7 @@ type Produce struct {
 
 // Check decodes a request, and adds its partitions to its transaction or verifies that they are part of it. It takes
 // out the partitions that may not be written. The result uses the memory of body until Frame has been called.
-func (c *ProduceChecker) Check(client Client, version int16, body []byte) (*Produce, error) {
+func (c *ProduceChecker) Check(client Client, version int16, body []byte) (checked *Produce, _ error) {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version = version
 	if err := req.ReadFrom(body); err != nil || req.TransactionID == nil {
@@ -93,6 +93,11 @@ func (c *ProduceChecker) Check(client Client, version int16, body []byte) (*Prod
 	}
 	p := &Produce{version: c.brokerVersion(version), request: req, ids: map[string][16]byte{}}
 	p.changed = p.version != version
+	defer func() {
+		if checked == nil { // after a panic, the shard may already count the request as in flight
+			p.End(false)
+		}
+	}()
 	switch err := c.check(client, version, p); {
 	case errors.Is(err, ownership.ErrAtBroker): // the broker checks its own transactions
 		return &Produce{version: version, request: req}, nil

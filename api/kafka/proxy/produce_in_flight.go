@@ -85,6 +85,9 @@ func (c *ProduceChecker) pass(client Client, version int16, req *kmsg.ProduceReq
 	return nil, ownership.ErrAtBroker
 }
 
+// refusal is the error of a shard that could not be asked.
+type refusal struct{ err error }
+
 // ask passes a request to the transaction's shard and waits for the response, because the client's next request may be
 // about the same transaction. If the shard cannot be asked, the response is a txn.Result. If the broker owns the id,
 // the error is ownership.ErrAtBroker. If the connection is closed before the response arrives, ask returns an error. It
@@ -92,15 +95,18 @@ func (c *ProduceChecker) pass(client Client, version int16, req *kmsg.ProduceReq
 func (c *ProduceChecker) ask(client Client, req txn.Request, late func(txn.Response)) (txn.Response, error) {
 	ch := make(chan txn.Response, 1)
 	c.Transactions.Txn(req, func(resp txn.Response, err error) {
-		if errors.Is(err, ownership.ErrAtBroker) {
-			resp = err
-		} else if err != nil {
-			resp = txn.Result{Code: c.ErrorCode(err)}
+		if err != nil {
+			resp = refusal{err}
 		}
 		ch <- resp
 	})
 	select {
 	case resp := <-ch:
+		if r, ok := resp.(refusal); ok && errors.Is(r.err, ownership.ErrAtBroker) {
+			return nil, r.err
+		} else if ok {
+			return txn.Result{Code: c.ErrorCode(r.err)}, nil
+		}
 		err, _ := resp.(error)
 		return resp, err
 	case <-client.Closed:

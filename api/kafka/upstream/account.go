@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
+	"github.com/kcoord/kcoord/api/internal/liveness"
+	"github.com/kcoord/kcoord/api/ssl"
 )
 
 // handshakeTimeout limits a TLS handshake. On a busy broker, it takes much longer than the TCP connect.
@@ -27,6 +29,9 @@ func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn,
 	defer cancel()
 	secured, err := h(ctx, nc, addr)
 	if err == nil {
+		if c, ok := secured.(*ssl.Conn); ok {
+			return securedConn{c, liveness.Of(nc)}, nil
+		}
 		return secured, nil
 	}
 	nc.Close()
@@ -34,9 +39,15 @@ func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn,
 	case ctx.Err() != nil:
 		return nil, err
 	case exchange.WasClosed(err):
-		return nil, loginErrorf("the broker closed the connection during the TLS handshake: check that its listener uses TLS, or correct security.protocol")
+		return nil, loginErrorf("the broker closed the connection during the TLS handshake (%w): check that it runs and that its listener uses TLS, or correct security.protocol", err)
 	}
 	return nil, &LoginError{err}
+}
+
+// securedConn is a TLS connection that keeps the witness of its socket.
+type securedConn struct {
+	*ssl.Conn
+	*liveness.Witness
 }
 
 // Account is the identity of kcoord's own connections. The zero value means PLAINTEXT.

@@ -54,6 +54,9 @@
 //   - If a broker refuses one, for example after a restart, new connections of clients wait. If it refuses again, the
 //     newest connection of a client is closed (gate). Kafka makes room for its inter-broker listener in a similar way.
 //
+// A failed connection counts as refused only if the broker has answered a new request between an earlier failure and
+// this dial. If clients hold all places, their connections show that (package liveness).
+//
 // A request quota delays the next request of a connection. Links add this delay to their timeouts. Markers are exempt
 // from quotas.
 //

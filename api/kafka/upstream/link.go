@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
+	"github.com/kcoord/kcoord/api/internal/liveness"
 	"github.com/kcoord/kcoord/internal/nodekey"
 )
 
@@ -301,9 +302,11 @@ func (l *link) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Respons
 	if l.isNew {
 		o.ExplainHead = explainAlert
 	}
+	sent := time.Now()
 	if err := exchange.Do(nc, req, resp, o); err != nil {
 		return err
 	}
+	liveness.Of(nc).OnAnswer(sent)
 	l.usedAt, l.throttle = time.Now(), 0
 	if r, ok := resp.(kmsg.ThrottleResponse); ok {
 		ms, _ := r.Throttle()

@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
+	"github.com/kcoord/kcoord/api/internal/liveness"
 	"github.com/kcoord/kcoord/internal/clienthost"
 )
 
@@ -24,6 +25,8 @@ const (
 	maxRefusals = 20
 	// refusalAge is the time after which earlier refusals no longer count.
 	refusalAge = 30 * time.Second
+	// maxWitnesses is the number of clients' connections on which kcoord checks that the broker is alive.
+	maxWitnesses = 16
 )
 
 // The context of a dial has one of these keys if the connection is essential: it has priority over those of clients.
@@ -67,20 +70,19 @@ type gate struct {
 	addr    string
 	timeout time.Duration
 	log     zerolog.Logger
-	// isAlive is true if the broker has sent something since an essential connection began to fail.
-	isAlive atomic.Bool
 
 	mu        sync.Mutex
 	clients   map[*gatedConn]struct{} // the open connections that are not essential
-	isWaiting bool                    // an essential connection was dialed, and none was accepted since
-	refusals  int                     // since an essential connection was accepted
+	evidence  liveness.Evidence
+	refusals  int // since an essential connection was accepted
 	refusedAt time.Time
 }
 
 func (g *gate) dial(ctx context.Context, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
 	c := &gatedConn{gate: g, isEssential: ctx.Value(ownKey{}) != nil || ctx.Value(sidecarKey{}) != nil}
+	c.OnAnswer = g.answered
 	if c.isEssential {
-		g.expect()
+		c.wasSuspected = g.suspectsLimit()
 	} else if err := g.awaitPause(ctx); err != nil {
 		return nil, err
 	}
@@ -97,18 +99,25 @@ func (g *gate) dial(ctx context.Context, dial func(context.Context) (net.Conn, e
 		g.mu.Unlock()
 	}
 	if socket, ok := nc.(*net.TCPConn); ok {
-		return &gatedSocket{socket, c}, nil
+		return &gatedSocket{socket, &c.Witness, c}, nil
 	}
 	return c, nil
 }
 
-// expect is called before an essential connection is dialed.
-func (g *gate) expect() {
+// suspectsLimit is also true right after a refusal, because each essential link needs its own place.
+func (g *gate) suspectsLimit() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !g.isWaiting {
-		g.isWaiting = true
-		g.isAlive.Store(false)
+	return g.evidence.SuspectsLimit() || time.Since(g.refusedAt) < clientPause
+}
+
+// answered is called when the broker has answered a request. A late answer does not count, because new connections to a
+// slow broker time out without any limit.
+func (g *gate) answered(sent time.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if time.Since(sent) < g.timeout/2 {
+		g.evidence.Answered(sent)
 	}
 }
 
@@ -116,7 +125,8 @@ func (g *gate) expect() {
 func (g *gate) accepted() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.isWaiting, g.refusals = false, 0
+	g.evidence.Accepted()
+	g.refusals = 0
 }
 
 // awaitPause waits until clients may connect.
@@ -138,14 +148,28 @@ func (g *gate) awaitPause(ctx context.Context) error {
 
 var errPaused = errors.New("the broker has reached a limit of connections, and kcoord's own come first: run kcoord check")
 
-// refused makes room for the next attempt after an essential connection has ended without an answer. A broker closes a
-// connection beyond a limit for one IP address, and leaves it in the backlog beyond its other limits.
-func (g *gate) refused(wasClosed bool) {
+// failed is called when an essential connection has ended without an answer.
+func (g *gate) failed(c *gatedConn, wasClosed bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !g.isAlive.Load() && (!wasClosed || len(g.clients) == 0) {
-		return // the broker hangs or is down
+	if g.evidence.Failed(c.dialed, c.wasSuspected) {
+		g.refused(wasClosed)
 	}
+	left := maxWitnesses
+	for client := range g.clients { // each call begins at a random one
+		if !client.isAnswered.Load() {
+			continue
+		}
+		client.Ask()
+		if left--; left == 0 {
+			return
+		}
+	}
+}
+
+// refused makes room for the next essential connection. A broker closes a connection beyond a limit for one IP address,
+// and leaves it in the backlog beyond its other limits. The caller holds mu.
+func (g *gate) refused(wasClosed bool) {
 	isRepeated := time.Since(g.refusedAt) < refusalAge
 	if !isRepeated {
 		g.refusals = 0
@@ -187,10 +211,12 @@ func (g *gate) evict(c *gatedConn) {
 // gatedConn is a connection that reports to its gate.
 type gatedConn struct {
 	net.Conn
-	gate        *gate
-	dialed      time.Time
-	isEssential bool
-	isAnswered  atomic.Bool
+	liveness.Witness
+	gate         *gate
+	dialed       time.Time
+	isEssential  bool
+	wasSuspected bool // the gate suspected a limit at the dial
+	isAnswered   atomic.Bool
 }
 
 func (c *gatedConn) Read(b []byte) (int, error) {
@@ -198,9 +224,6 @@ func (c *gatedConn) Read(b []byte) (int, error) {
 	if n == 0 {
 		c.failed(err)
 		return n, err
-	}
-	if !c.gate.isAlive.Load() {
-		c.gate.isAlive.Store(true)
 	}
 	if !c.isAnswered.Load() {
 		if c.isAnswered.Store(true); c.isEssential {
@@ -218,7 +241,7 @@ func (c *gatedConn) failed(err error) {
 	// A context that ends closes the connection, and its time may have begun before the dial.
 	gaveUp := errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, net.ErrClosed)
 	if wasClosed := exchange.WasClosed(err); wasClosed || gaveUp && time.Since(c.dialed) >= c.gate.timeout*9/10 {
-		c.gate.refused(wasClosed)
+		c.gate.failed(c, wasClosed)
 	}
 }
 
@@ -232,6 +255,7 @@ func (c *gatedConn) Close() error {
 // gatedSocket is a gatedConn that keeps the methods of its socket, so that several buffers need one system call.
 type gatedSocket struct {
 	*net.TCPConn
+	*liveness.Witness
 	gated *gatedConn
 }
 

@@ -159,7 +159,7 @@ func TestOwnConnectionsBesideManyClients(t *testing.T) {
 				b.hangUp()
 				time.Sleep(6100 * time.Millisecond)
 				b.with(func() { b.down = false })
-				time.Sleep(15 * time.Second)
+				time.Sleep(22 * time.Second)
 				expectService("after a restart")
 			})
 		})
@@ -188,7 +188,7 @@ func TestMarkersOfAnotherSidecarBesideManyClients(t *testing.T) {
 				return up.DialClient(up.ClientContext(ctx, from, ownSoftware), -1, nil)
 			}
 			defer l.close()
-			for range 3 {
+			for range 4 {
 				if time.Sleep(time.Second); l.open(t.Context()) == nil {
 					return true
 				}

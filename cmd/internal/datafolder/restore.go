@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/backup"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 	"github.com/kcoord/kcoord/storage/raftlog"
 )
@@ -53,7 +54,7 @@ func stage(folder string, fill func(*Staged) error) (*Staged, error) {
 }
 
 func stageError(err error) error {
-	if pebble.IsCorruptionError(err) {
+	if pebble.IsCorruptionError(err) || errors.Is(err, storage.ErrCorrupt) && !usererror.Is(err) {
 		return usererror.Errorf("the log is damaged (%w): use another node's, or run kcoord backup restore", err)
 	}
 	if _, ok := errors.AsType[*os.PathError](err); ok && !usererror.Is(err) {

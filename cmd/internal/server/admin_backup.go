@@ -6,6 +6,7 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/backup"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // A backup pauses after each backupBurst bytes of the log. Otherwise it and its client would each take a whole core from
@@ -32,7 +33,7 @@ func (s *server) WriteBackup(out io.Writer, progress func(percent int)) (checksu
 			burst = 0
 			time.Sleep(backupPause)
 		}
-		return w.Add(key, value)
+		return panics.Try(func() error { return w.Add(key, value) }) // a panic must not reach storage
 	}, progress)
 	if err != nil {
 		return "", err

@@ -3,6 +3,8 @@ package server
 import (
 	"errors"
 	"fmt"
+	"io"
+	"syscall"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 )
@@ -10,17 +12,29 @@ import (
 // checkReady returns why clients cannot be served yet, or nil. It fails as soon as the shutdown begins, so that load
 // balancers stop sending clients.
 func (s *server) checkReady() error {
+	err := s.checkParts(checkBroker)
+	if err != nil && s.checkParts(checkBrokerUnlessAway) == nil && (s.quorum == nil || s.quorum.roles.hasLeader()) {
+		return outageError{err}
+	}
+	return err
+}
+
+// outageError means that the brokers have stopped responding, and that nothing else is wrong with this node.
+type outageError struct{ error }
+
+// checkParts returns the first problem of the node. It calls check for the brokers.
+func (s *server) checkParts(check func(*upstream.Broker) error) error {
 	if !s.listening.Load() {
 		return errors.New("kcoord does not accept clients")
 	}
 	if err := s.checkDisk(); err != nil {
 		return err
 	}
-	if err := checkBroker(s.upstream); err != nil {
+	if err := check(s.upstream); err != nil {
 		return err
 	}
 	for _, l := range s.clientListeners {
-		if err := checkBroker(l.brokers); err != nil {
+		if err := check(l.brokers); err != nil {
 			return fmt.Errorf("listener %s: %w", l.Name, err)
 		}
 	}
@@ -32,6 +46,23 @@ func (s *server) checkReady() error {
 	}
 	return nil
 }
+
+// checkBrokerUnlessAway is like checkBroker, but accepts a broker that has stopped responding. If it has never responded,
+// the settings may be wrong, and a rolling restart must stop.
+func checkBrokerUnlessAway(b *upstream.Broker) error {
+	err := checkBroker(b)
+	select {
+	case <-b.Ready():
+		// A proxy in front of a dead broker closes the connection, which fails a TLS handshake.
+		if errors.Is(err, errBrokerAway) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
+			return nil
+		}
+	default:
+	}
+	return err
+}
+
+var errBrokerAway = errors.New("the broker does not respond")
 
 func checkBroker(b *upstream.Broker) error {
 	if login, ok := errors.AsType[*upstream.LoginError](b.Down()); ok {
@@ -46,7 +77,7 @@ func checkBroker(b *upstream.Broker) error {
 	if err == nil || errors.Is(err, upstream.ErrOtherCluster) {
 		return err
 	}
-	return errors.New("the broker does not respond")
+	return errBrokerAway
 }
 
 // checkReady fails until the node has caught up with its quorum and has its vote, so that a rolling restart waits.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -23,6 +24,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/cmd/internal/web"
 	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // serveHTTP serves the HTTP port, or else the port for the page of kcoord dev.
@@ -108,8 +110,13 @@ func monitoringRoutes(metrics http.Handler, checkReady func() error, warning fun
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", metrics)
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if err := checkReady(); err != nil {
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
+		err := checkReady()
+		if errors.As(err, new(outageError)) && r.URL.Query().Get("tolerate") == "broker-outage" {
+			fmt.Fprintln(w, "ok, but", err)
+			return
+		}
+		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
@@ -129,13 +136,22 @@ func monitoringRoutes(metrics http.Handler, checkReady func() error, warning fun
 // newHTTP returns a server that limits the size and the duration of requests.
 func newHTTP(mux *http.ServeMux) *http.Server {
 	return &http.Server{
-		Handler:        http.MaxBytesHandler(mux, 64<<10),
+		Handler:        http.MaxBytesHandler(catchPanics(mux), 64<<10),
 		MaxHeaderBytes: 32 << 10,
 		ReadTimeout:    10 * time.Second, // for the whole request including its headers
 		// net/http/pprof extends this by the requested duration of a profile.
 		WriteTimeout: 30 * time.Second,
 		IdleTimeout:  time.Minute,
 	}
+}
+
+// catchPanics sees panics before net/http, which would also recover from those of the coordinator.
+func catchPanics(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if panics.Catch(func() { h.ServeHTTP(w, r) }) != nil {
+			panic(http.ErrAbortHandler) // closes the connection, so that a part of a response does not look complete
+		}
+	})
 }
 
 // metricsHandler serves all metrics in Prometheus's text format, which every scraper reads. It streams the lag past the
@@ -159,7 +175,7 @@ func (h metricsHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if h.lag != nil {
 		ctx, cancel := context.WithTimeout(r.Context(), lagTimeout)
 		defer cancel()
-		wg.Go(func() { snapshot, hasLag = h.lag(ctx) })
+		wg.Go(func() { _ = panics.Catch(func() { snapshot, hasLag = h.lag(ctx) }) }) // after a panic, only the lag is missing
 	}
 	families, err := h.gatherer.Gather()
 	wg.Wait()

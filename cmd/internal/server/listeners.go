@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/accept"
 )
 
 // listeners are the open ports. kafka belongs to the first client listener; the others may be nil. kcoord dev opens page
@@ -44,6 +45,7 @@ func (s *server) openListeners() (l listeners, err error) {
 		if err != nil {
 			return l, err
 		}
+		opened = accept.Retrying(opened, s.log)
 		*one.listener = opened
 		s.onClose(func(context.Context) error { opened.Close(); return nil }) // needed if the start fails before the listener is served
 	}

@@ -4,17 +4,19 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"testing"
 	"time"
 
 	"github.com/mattn/go-isatty"
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/processlog"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
-// newLog returns a logger that writes to stderr. The default format is readable text on a terminal, and JSON otherwise.
-func newLog(c config.Config) zerolog.Logger {
+// newLog returns a log that writes to stderr. The default format is readable text on a terminal, and JSON otherwise.
+func newLog(c config.Config) *processlog.Log {
 	zerolog.SetGlobalLevel(logLevel(c))
 	zerolog.TimeFieldFormat = time.RFC3339Nano
 	console := c.LogFormat == "console" || c.LogFormat == "auto" && isatty.IsTerminal(os.Stderr.Fd())
@@ -22,7 +24,11 @@ func newLog(c config.Config) zerolog.Logger {
 	if console {
 		w = consoleWriter(os.Stderr, table.StyleFor(os.Stderr))
 	}
-	return zerolog.New(w).With().Timestamp().Logger()
+	log := processlog.Open(w)
+	if !testing.Testing() { // a server in a test binary must crash, because clients would hide the panic with a retry
+		log.HandlePanics()
+	}
+	return log
 }
 
 // consoleWriter writes a log as readable text. It escapes messages and lists, which may contain names from clients.

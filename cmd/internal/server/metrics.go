@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
@@ -118,4 +119,20 @@ func histogram(d *prometheus.Desc, h pebblelog.Histogram) prometheus.Metric {
 		}
 	}
 	return prometheus.MustNewConstHistogram(d, n, h.Sum, cumulative)
+}
+
+// registry sees the panics of collectors before Prometheus's library, which would also recover from those of the
+// coordinator.
+type registry struct{ *prometheus.Registry }
+
+func (r registry) MustRegister(all ...prometheus.Collector) {
+	for _, c := range all {
+		r.Registry.MustRegister(guardedCollector{c})
+	}
+}
+
+type guardedCollector struct{ prometheus.Collector }
+
+func (g guardedCollector) Collect(ch chan<- prometheus.Metric) {
+	_ = panics.Catch(func() { g.Collector.Collect(ch) }) // the scrape must still show the count of panics
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/processlog"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -36,7 +37,7 @@ func describeMetrics(t *testing.T) []string {
 	t.Cleanup(func() { _ = k.Shutdown(t.Context()) })
 	all.MustRegister(&coordinatorMetrics{
 		func() coordinator.Stats { return coordinator.Stats{} }, func() pebblelog.Stats { return pebblelog.Stats{} },
-	}, &txnMetrics{}, &ownerMetrics{}, historyMetrics(nil), &quorumMetrics{}, diskMetric(nil))
+	}, &txnMetrics{}, &ownerMetrics{}, historyMetrics(nil), &quorumMetrics{}, &processlog.Log{}, diskMetric(nil))
 	var lines []string
 	for _, g := range []lagGauge{gaugeLagSum, gaugeLag, gaugeGroupSeconds, gaugePartitionSeconds, gaugeLagAge, gaugeLagComplete} {
 		lines = append(lines, g.name+"|"+g.labels+"|"+g.help)

@@ -110,6 +110,7 @@ func (s *server) logOptions() pebblelog.Options {
 		IsDisposable:  coordinator.IsDisposable,
 		MaxOpenFiles:  s.fileLimits.tables,
 		DeferredBytes: min(s.idleMemory, maxDeferredBytes),
+		Fatal:         s.fatal,
 		Logf:          func(format string, args ...any) { s.log.Debug().Str("part", "pebble").Msgf(format, args...) },
 	}
 }

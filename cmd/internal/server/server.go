@@ -44,7 +44,8 @@ type server struct {
 	kafka       *kafka.Server
 	adminAccess admin.Access
 	log         zerolog.Logger
-	metrics     *prometheus.Registry
+	fatal       func(error) // ends the process at once after storage has failed
+	metrics     registry
 	nodes       nodes
 	lags        lag.Cache
 	backend     *pebblelog.Backend // nil in a quorum
@@ -92,14 +93,16 @@ func Run(ctx context.Context, o Options) (err error) {
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP) // before anything else, because an unhandled SIGHUP ends the process
 	defer signal.Stop(hangup)
+	log := newLog(c)
+	defer log.Flush()
 	s := &server{
-		load: o.Load, version: o.Version, systemd: newSystemdNotifier(), config: c, fileLimits: divideFileLimit(openFileLimit()), log: newLog(c),
-		metrics: prometheus.NewRegistry(), failed: make(chan error, 3), instance: rand.Text(), isEmbedded: o.StartBroker != nil,
-		idleMemory: cmp.Or(int64(c.IdleMemory), memory.Setup().Idle()),
+		load: o.Load, version: o.Version, systemd: newSystemdNotifier(), config: c, fileLimits: divideFileLimit(openFileLimit()), log: log.Logger,
+		metrics: registry{prometheus.NewRegistry()}, failed: make(chan error, 3), instance: rand.Text(), isEmbedded: o.StartBroker != nil,
+		fatal: log.StorageFailed, idleMemory: cmp.Or(int64(c.IdleMemory), memory.Setup().Idle()),
 	}
 	s.brokerSettings, s.brokers.IsPending = brokersettings.New(s.log), !s.isEmbedded
 	s.current = c.Follow(s.brokers)
-	s.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	s.metrics.MustRegister(log, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	if len(c.Ignored) > 0 {
 		s.log.Info().Msgf("ignoring settings that only concern the broker: %s", strings.Join(c.Ignored, " "))
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // WithHTTPS returns a listener that accepts TLS with the given stores, and still accepts plain HTTP. So scrapers and
@@ -25,7 +26,13 @@ func (l httpsListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &eitherConn{Conn: nc, stream: sync.OnceValue(func() net.Conn { return detect(nc, l.stores) })}, nil
+	return &eitherConn{Conn: nc, stream: sync.OnceValue(func() (stream net.Conn) {
+		if panics.Catch(func() { stream = detect(nc, l.stores) }) != nil {
+			nc.Close()
+			return nc
+		}
+		return stream
+	})}, nil
 }
 
 const (

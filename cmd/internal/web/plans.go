@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 const (
@@ -84,7 +85,11 @@ func (p *plans) start(ctx context.Context, client adminpb.VersionsClient, key pl
 		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
 		defer context.AfterFunc(p.closed, cancel)()
-		plan, err := p.compute(ctx, client, key.to, state)
+		var plan *adminpb.DowngradePlan
+		err := panics.Try(func() (err error) {
+			plan, err = p.compute(ctx, client, key.to, state)
+			return err
+		})
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		state.Result, state.Error = plan, status.Convert(err).Message()

@@ -19,6 +19,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/shell"
 )
 
@@ -65,10 +66,19 @@ func (v *view) timeout() time.Duration {
 	return 2 * time.Second
 }
 
+// load loads a part of the view in the background. After a panic, the part is missing.
+func (v *view) load(part string, work func()) {
+	v.calls.Go(func() {
+		if err := panics.Catch(work); err != nil && part != "" {
+			v.fail(part, err)
+		}
+	})
+}
+
 // fetch calls the admin API in the background. After v.calls.Wait, *resp is the response. If the call has failed, it is
 // nil, and the view names the missing part. An empty part is optional.
 func fetch[Req, Resp any](ctx context.Context, v *view, part string, resp **Resp, call func(context.Context, *Req, ...grpc.CallOption) (*Resp, error), req *Req) {
-	v.calls.Go(func() {
+	v.load(part, func() {
 		var err error
 		if *resp, err = call(ctx, req); err != nil && part != "" {
 			v.fail(part, err)
@@ -82,7 +92,7 @@ func fetchOrDefer[Req, Resp any](ctx context.Context, v *view, part string, resp
 		fetch(ctx, v, part, resp, call, req)
 		return
 	}
-	v.calls.Go(func() {
+	v.load(part, func() {
 		ctx, cancel := context.WithDeadline(ctx, v.Now.Add(patience))
 		defer cancel()
 		switch answer, err := call(ctx, req); {

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 //go:embed templates static/page.css static/page.js static/icon.svg
@@ -112,7 +113,12 @@ func (p *Page) render(r *http.Request, name string, node *adminpb.DescribeNodeRe
 	ctx, cancel := context.WithTimeout(r.Context(), v.timeout())
 	defer cancel()
 	var out bytes.Buffer
-	if err := templates().ExecuteTemplate(&out, name+".html", load(ctx, v)); err != nil {
+	err = panics.Catch(func() {
+		if err := templates().ExecuteTemplate(&out, name+".html", load(ctx, v)); err != nil {
+			panic(err) // a template turns the panics of its functions into errors
+		}
+	})
+	if err != nil {
 		return nil, http.StatusInternalServerError, err
 	}
 	return out.Bytes(), v.status, nil

@@ -20,6 +20,15 @@ groups:
           summary: "{{ $value }} groups or transactional ids on {{ $labels.instance }} have records that cannot be read."
           description: Their clients get errors. See `kcoord groups quarantined` and `kcoord txns quarantined`.
 
+      - alert: KcoordPanics
+        expr: increase(kcoord_recovered_panics_total[15m]) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A bug in kcoord has ended connections or calls on {{ $labels.instance }}."
+          description: Search its log for "recovered from a panic", and report that line. A client that repeats its request may be stuck.
+
       - alert: KcoordMarkersNotWritten
         expr: kcoord_transactions_marker_wait_seconds > 60
         for: 1m

@@ -7,6 +7,10 @@ upstream: ""
 # Before you lower it, read "Shrink" in docs/kubernetes.md.
 replicas: 3
 
+# The chart refuses to restart the pods while one is not ready. To upgrade anyway, set this to the revision that the
+# refusal names. It applies only to that revision, so later upgrades are checked again.
+allowUnreadyInRevision: 0
+
 image:
   # No image is published. Build one with `go run ./packaging/image`, and push it to your registry.
   repository: kcoord

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 const (
@@ -51,7 +52,11 @@ func (b *brokerGroups) get(ctx context.Context, backend Backend) *adminpb.ListGr
 
 func (b *brokerGroups) list(backend Backend) {
 	began := time.Now()
-	resp := backend.BrokerGroups(context.Background()) // each of its steps has a time limit
+	var resp *adminpb.ListGroupsResponse
+	list := func() { resp = backend.BrokerGroups(context.Background()) } // each of its steps has a time limit
+	if err := panics.Catch(list); err != nil {
+		resp = &adminpb.ListGroupsResponse{BrokerUnknown: err.Error()}
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	close(b.running)

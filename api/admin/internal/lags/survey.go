@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/recordbin"
 )
 
@@ -111,7 +112,11 @@ func (s *Server) SurveyGroups(ctx context.Context, req *adminpb.SurveyGroupsRequ
 	waiting, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	listed := make(chan *adminpb.ListGroupsResponse, 1)
-	go func() { listed <- s.brokerGroups.get(waiting, s.Backend) }()
+	go func() {
+		if err := panics.Catch(func() { listed <- s.brokerGroups.get(waiting, s.Backend) }); err != nil {
+			listed <- &adminpb.ListGroupsResponse{BrokerUnknown: err.Error()}
+		}
+	}()
 	v := &survey{
 		node: node, snapshot: s.Backend.Lag(waiting, node), search: strings.ToLower(req.GetSearch()), page: top{size: skip + limit, order: order},
 		stalled: top{size: maxWorst, order: byAge}, growing: top{size: maxWorst, order: byAge},

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/lag/timeline"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // Brokers implements timeline.Brokers.
@@ -22,7 +23,12 @@ type Brokers struct {
 type offsets = map[timeline.Partition]int64
 
 // Search sends ListOffsets, which needs the right Describe on the topics.
-func (b Brokers) Search(ctx context.Context, times map[timeline.Partition]int64) map[timeline.Partition]timeline.Record {
+func (b Brokers) Search(ctx context.Context, times map[timeline.Partition]int64) (found map[timeline.Partition]timeline.Record) {
+	_ = panics.Catch(func() { found = b.search(ctx, times) }) // missing partitions count as failed
+	return found
+}
+
+func (b Brokers) search(ctx context.Context, times map[timeline.Partition]int64) map[timeline.Partition]timeline.Record {
 	req := kmsg.NewPtrListOffsetsRequest()
 	for topic, numbers := range byTopic(times) {
 		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
@@ -61,7 +67,12 @@ func byTopic(partitions offsets) map[string][]int32 {
 const markerSize = 78
 
 // SkipMarkers sends Fetch, and looks only at the headers of batches. Without the right Read on a topic, it skips nothing.
-func (b Brokers) SkipMarkers(ctx context.Context, from map[timeline.Partition]int64) map[timeline.Partition]int64 {
+func (b Brokers) SkipMarkers(ctx context.Context, from map[timeline.Partition]int64) (skipped map[timeline.Partition]int64) {
+	_ = panics.Catch(func() { skipped = b.skipMarkers(ctx, from) }) // missing partitions count as failed
+	return skipped
+}
+
+func (b Brokers) skipMarkers(ctx context.Context, from map[timeline.Partition]int64) map[timeline.Partition]int64 {
 	req := kmsg.NewPtrMetadataRequest()
 	for topic := range byTopic(from) {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
@@ -77,7 +88,7 @@ func (b Brokers) SkipMarkers(ctx context.Context, from map[timeline.Partition]in
 		wg      sync.WaitGroup
 	)
 	for leader, req := range requests {
-		wg.Go(func() {
+		fetch := func() {
 			resp, err := req.RequestWith(ctx, b.Client.Broker(int(leader)))
 			if err != nil {
 				return
@@ -95,7 +106,8 @@ func (b Brokers) SkipMarkers(ctx context.Context, from map[timeline.Partition]in
 					}
 				}
 			}
-		})
+		}
+		wg.Go(func() { _ = panics.Catch(fetch) }) // missing partitions count as failed
 	}
 	wg.Wait()
 	return skipped

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // ResponseFunc builds a response from the coordinator's reply. The connection's writer calls it.
@@ -19,7 +20,7 @@ func (k *Call) Ask(req group.Request, respond ResponseFunc) {
 // AskTxn sends a request to the shard of its transactional id.
 func (k *Call) AskTxn(req txn.Request, respond ResponseFunc) {
 	k.Respond = respond
-	k.Conn.Transactions().Txn(req, k.CompleteTxn)
+	k.Conn.Transactions().Txn(req, func(resp txn.Response, err error) { k.Guard(func() { k.CompleteTxn(resp, err) }) })
 }
 
 // CompleteTxn completes a call with the reply of a transactional id's shard. A stale request gets no response: its
@@ -30,6 +31,15 @@ func (k *Call) CompleteTxn(resp txn.Response, err error) {
 		return
 	}
 	k.Complete(resp, err)
+}
+
+// Guard runs the work of a reply callback, and closes the connection if it panics. Otherwise the panic would reach the
+// shard that delivers the reply, and end the process.
+func (k *Call) Guard(work func()) {
+	conn := k.Conn // after work, another request may use the call
+	if err := panics.Catch(work); err != nil {
+		conn.Abort(err)
+	}
 }
 
 // Part is one of several replies that make up a response.

@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
-// Conn is a client's connection, as handlers see it. Any goroutine may use Context, Reports, Authorizes and
+// Conn is a client's connection, as handlers see it. Any goroutine may use Context, Abort, Reports, Authorizes and
 // DeniedBetweenRequests. Only the running handler may use the other methods.
 type Conn interface {
 	Client
@@ -26,6 +26,8 @@ type Conn interface {
 	Reports
 
 	Context() context.Context
+	// Abort closes the connection at once.
+	Abort(err error)
 	Groups() Groups
 	Transactions() Transactions
 	Recent() *Recent

@@ -22,7 +22,7 @@ func askGroups(k *call.Call, ids []string, passed map[string]call.Part, r access
 		case denied[id]:
 			k.CompletePart(i, nil, r.Denial())
 		default:
-			k.Conn.Groups().Group(ask(id), func(resp group.Response, err error) { k.CompletePart(i, resp, err) })
+			k.Conn.Groups().Group(ask(id), func(resp group.Response, err error) { k.Guard(func() { k.CompletePart(i, resp, err) }) })
 		}
 	}
 }

@@ -96,7 +96,7 @@ func (k *offsetCall) askForOffsets() {
 		m := groupMemories.Get().(*group.FetchMemory)
 		f.groupMemories = append(f.groupMemories, m)
 		req := group.Fetch{OffsetFetchRequestGroup: &f.groups[i], RequireStable: f.requireStable, Memory: m}
-		k.Conn.Groups().Group(req, func(resp group.Response, err error) { k.CompletePart(i, resp, err) })
+		k.Conn.Groups().Group(req, func(resp group.Response, err error) { k.Guard(func() { k.CompletePart(i, resp, err) }) })
 	}
 }
 

@@ -71,12 +71,14 @@ func txnOffsetCommit(k *call.Call, body []byte) error {
 			Control: k.Conn.Controls(req.TransactionalID),
 		},
 		func(done group.TxnCommitted, err error) {
-			if s, late := errors.AsType[txn.Stale](err); late {
-				k.Conn.RefuseStale(k, s)
-				return
-			}
-			k.Conn.ReportLegacyCommit(req, done.Legacy)
-			k.Complete(done.TxnOffsetCommitResponse, err)
+			k.Guard(func() {
+				if s, late := errors.AsType[txn.Stale](err); late {
+					k.Conn.RefuseStale(k, s)
+					return
+				}
+				k.Conn.ReportLegacyCommit(req, done.Legacy)
+				k.Complete(done.TxnOffsetCommitResponse, err)
+			})
 		},
 	)
 	return nil

@@ -101,11 +101,15 @@ func forwardInOwnTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, begin txn.B
 	case verdict.Code != 0:
 		return group.TxnCommitReply(req, verdict.Code), nil
 	}
+	isAnswered := false
+	if verdict.Counted {
+		defer func() {
+			end := txn.EndWrite{TransactionalID: begin.TransactionalID, Producer: begin.Producer, Unanswered: !isAnswered}
+			k.Conn.Transactions().Txn(end, func(txn.Response, error) {}) // after a failure, the next term assumes that it is unanswered
+		}()
+	}
 	req.Version = min(k.BrokerVersion(), lastWithoutAdding)
 	resp, err := k.ForwardAsIs(req)
-	if verdict.Counted {
-		end := txn.EndWrite{TransactionalID: begin.TransactionalID, Producer: begin.Producer, Unanswered: err != nil}
-		k.Conn.Transactions().Txn(end, func(txn.Response, error) {}) // after a failure, the next term assumes that it is unanswered
-	}
+	isAnswered = err == nil
 	return resp, err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/topicregex"
 )
 
@@ -87,7 +88,11 @@ func (r *Resolver) Start(j Job) {
 	}
 	r.groups[j.Group] = struct{}{}
 	r.done.Go(func() {
-		result, err := r.resolve(j)
+		var result group.ResolveRegex
+		err := panics.Try(func() (err error) {
+			result, err = r.resolve(j)
+			return err
+		})
 		r.mu.Lock()
 		delete(r.groups, j.Group) // before the group learns of the result, because it may then ask for the next job
 		r.mu.Unlock()
@@ -110,8 +115,9 @@ func (r *Resolver) resolve(j Job) (result group.ResolveRegex, err error) {
 	if catalog == nil {
 		return result, errors.New("the topics are not known yet")
 	}
-	matches, held, err := r.match(j.Patterns, catalog)
-	defer r.names.Add(-held)
+	var held int64
+	defer func() { r.names.Add(-held) }()
+	matches, err := r.match(j.Patterns, catalog, &held)
 	if err == nil && j.Denied != nil {
 		err = removeDenied(matches, j.Denied)
 	}
@@ -119,8 +125,8 @@ func (r *Resolver) resolve(j Job) (result group.ResolveRegex, err error) {
 }
 
 // match returns the sorted names that match each pattern. As in Kafka, an invalid pattern matches nothing. It adds
-// held to Resolver.names, even if it fails.
-func (r *Resolver) match(patterns []string, catalog *group.Catalog) (_ map[string][]string, held int64, _ error) {
+// their number to held and to Resolver.names, even if it fails.
+func (r *Resolver) match(patterns []string, catalog *group.Catalog, held *int64) (map[string][]string, error) {
 	r.running <- struct{}{}
 	defer func() { <-r.running }()
 	r.processors <- struct{}{}
@@ -144,19 +150,19 @@ func (r *Resolver) match(patterns []string, catalog *group.Catalog) (_ map[strin
 		regex, invalid := topicregex.Compile(pattern)
 		for topic := range catalog.All() {
 			if err := takeTurns(); err != nil {
-				return nil, held, err
+				return nil, err
 			}
 			if invalid == nil && regex.Match(topic.Name) {
 				names = append(names, topic.Name)
 			}
 		}
-		if held += int64(len(names)); r.names.Add(int64(len(names))) > maxNames {
-			return nil, held, errTooMany
+		if *held += int64(len(names)); r.names.Add(int64(len(names))) > maxNames {
+			return nil, errTooMany
 		}
 		slices.Sort(names)
 		matches[pattern] = names
 	}
-	return matches, held, nil
+	return matches, nil
 }
 
 // removeDenied removes the names that the member may not describe.

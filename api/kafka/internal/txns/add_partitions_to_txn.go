@@ -79,11 +79,13 @@ func addPartitions(k *call.Call, all []kmsg.AddPartitionsToTxnRequestTransaction
 			r.Client = k.Conn.ControlClient(t.TransactionalID)
 		}
 		k.Conn.Transactions().Txn(r, func(resp txn.Response, err error) {
-			if _, stale := resp.(txn.Stale); stale && err == nil {
-				k.CompleteTxn(resp, nil)
-				return
-			}
-			k.CompletePart(i, resp, err)
+			k.Guard(func() {
+				if _, stale := resp.(txn.Stale); stale && err == nil {
+					k.CompleteTxn(resp, nil)
+					return
+				}
+				k.CompletePart(i, resp, err)
+			})
 		})
 	}
 }

@@ -36,7 +36,7 @@ func describeTransactions(k *call.Call, req *kmsg.DescribeTransactionsRequest) e
 			k.CompletePart(i, nil, access.TxnDescribe.Denial())
 			continue
 		}
-		k.Conn.Transactions().Txn(txn.Describe{TransactionalID: id}, func(resp txn.Response, err error) { k.CompletePart(i, resp, err) })
+		k.Conn.Transactions().Txn(txn.Describe{TransactionalID: id}, func(resp txn.Response, err error) { k.Guard(func() { k.CompletePart(i, resp, err) }) })
 	}
 	call.FilterResponse(k, func(resp *kmsg.DescribeTransactionsResponse) { hideTxnTopics(k, resp) })
 	return nil

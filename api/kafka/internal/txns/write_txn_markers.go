@@ -98,7 +98,7 @@ func writeGroupMarkers(k *call.Call, req *kmsg.WriteTxnMarkersRequest, codes map
 		}
 		audit.Line(k.Server.Log, "transactions").Int64("producerId", m.Producer).Bool("commit", m.Commit).Int32("shard", marker.Topics[0].Partitions[0]).
 			EmbedObject(by).Str("undo", "not possible").Msg("passed a client's transaction marker to the groups")
-		k.Conn.Transactions().Marker(marker.Topics[0].Partitions[0], m, func(resp group.Response, err error) { k.CompletePart(i, resp, err) })
+		k.Conn.Transactions().Marker(marker.Topics[0].Partitions[0], m, func(resp group.Response, err error) { k.Guard(func() { k.CompletePart(i, resp, err) }) })
 	}
 }
 

@@ -27,3 +27,35 @@
 {{- end }}
 {{- end }}
 {{- end }}
+
+{{/*
+Refuses a new pod template while a pod is not ready, from (list ROOT CHECKSUM). Kubernetes would stop the last pod at
+once: it waits only for pods with higher numbers, and ignores the disruption budget.
+*/}}
+{{- define "kcoord.checkRestart" -}}
+{{- $root := first . }}
+{{- $release := $root.Release }}
+{{- $name := include "kcoord.name" $root }}
+{{- $set := lookup "apps/v1" "StatefulSet" $release.Namespace $name }}
+{{- $kept := min (dig "spec" "replicas" 0 $set) $root.Values.replicas | int }}
+{{- $isChanged := ne (last .) (dig "metadata" "annotations" "checksum/pod" "" $set) }}
+{{- if and $isChanged (gt $kept 1) (ne (int $root.Values.allowUnreadyInRevision) $release.Revision) }}
+{{- $unready := list }}
+{{- $hasPods := false }}
+{{- range until $kept }}
+{{- $podName := printf "%s-%d" $name . }}
+{{- $pod := lookup "v1" "Pod" $release.Namespace $podName }}
+{{- if $pod }}{{ $hasPods = true }}{{ end }}
+{{- $isReady := false }}
+{{- range dig "status" "conditions" list $pod }}
+{{- if and (eq .type "Ready") (eq .status "True") }}{{ $isReady = true }}{{ end }}
+{{- end }}
+{{- if or (not $isReady) (dig "metadata" "deletionTimestamp" "" $pod) }}
+{{- $unready = append $unready $podName }}
+{{- end }}
+{{- end }}
+{{- if and $hasPods $unready }}
+{{- fail (printf "this upgrade restarts the pods, and the quorum could lose its majority, because these pods are not ready: %s. Wait for them, or repair them first. If this upgrade is the repair, add --set allowUnreadyInRevision=%d (see \"Repair an upgrade\" in docs/kubernetes.md)" (join ", " $unready) $release.Revision) }}
+{{- end }}
+{{- end }}
+{{- end }}

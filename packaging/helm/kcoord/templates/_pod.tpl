@@ -1,3 +1,71 @@
+{{/* The pod template of the StatefulSet. */}}
+{{- define "kcoord.pod" -}}
+{{- $name := include "kcoord.name" . }}
+{{- $config := include "kcoord.config" . }}
+{{- $secrets := include "kcoord.secrets" . | fromYaml -}}
+metadata:
+  labels: {{- merge (include "kcoord.selector" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 4 }}
+  annotations:
+    checksum/config: {{ sha256sum $config | quote }} # a change restarts the pods, one at a time
+    kubectl.kubernetes.io/default-container: kcoord
+    {{- with .Values.podAnnotations }}{{ toYaml . | nindent 4 }}{{ end }}
+spec:
+  automountServiceAccountToken: false
+  enableServiceLinks: false # variables such as KCOORD_PORT would look like settings
+  terminationGracePeriodSeconds: {{ add 20 (div (get (fromYaml $config) "shutdown.timeout.ms") 1000) }}
+  securityContext: {{- toYaml .Values.podSecurityContext | nindent 4 }}
+  {{- with .Values.image.pullSecrets }}
+  imagePullSecrets:
+    {{- range . }}
+    - name: {{ quote . }}
+    {{- end }}
+  {{- end }}
+  affinity: {{- include "kcoord.affinity" . | nindent 4 }}
+  topologySpreadConstraints:
+    - topologyKey: topology.kubernetes.io/zone
+      maxSkew: 1
+      whenUnsatisfiable: {{ eq .Values.spread.zones "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
+      labelSelector:
+        matchLabels: {{- include "kcoord.selector" . | nindent 10 }}
+  {{- range $field := list "nodeSelector" "tolerations" "priorityClassName" }}
+  {{- with get $.Values $field }}
+  {{ $field }}: {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- end }}
+  initContainers:
+    - name: format
+      args: [storage, format, --auto, --cluster-id, {{ .Values.quorum.clusterId | default (print .Release.Namespace "_" $name) | quote }}]
+      {{- include "kcoord.container" . | nindent 6 }}
+  containers:
+    - name: kcoord
+      args: [serve{{ if .Values.admin.tokensSecretName }}, --admin, "0.0.0.0:9094"{{ end }}]
+      {{- include "kcoord.container" . | nindent 6 }}
+      ports:
+        - {name: kafka, containerPort: 9092}
+        - {name: http, containerPort: 9095}
+        - {name: quorum, containerPort: 9096}
+        {{- if .Values.admin.tokensSecretName }}
+        - {name: admin, containerPort: 9094}
+        {{- end }}
+      startupProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 300}
+      livenessProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 10, timeoutSeconds: 5}
+      {{- /* A Service without ready pods has no name in DNS. Older images ignore the query, and need the high threshold. */}}
+      readinessProbe: {httpGet: {path: "/readyz?tolerate=broker-outage", port: http}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 30}
+  volumes:
+    - {name: config, configMap: {name: {{ $name }}}}
+    {{- range $folder, $secret := $secrets }}
+    - name: {{ $folder }}
+      secret:
+        secretName: {{ quote $secret.name }}
+        defaultMode: 288 # 0440
+        items:
+          {{- range $secret.keys }}
+          - {key: {{ . }}, path: {{ . }}}
+          {{- end }}
+    {{- end }}
+    {{- with .Values.extraVolumes }}{{ toYaml . | nindent 4 }}{{ end }}
+{{- end }}
+
 {{/* The fields that both containers share. */}}
 {{- define "kcoord.container" -}}
 image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}

@@ -1,0 +1,167 @@
+package kafka
+
+import (
+	"context"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+)
+
+// troubledBroker is a broker with five clients behind kcoord. It runs with fake time.
+type troubledBroker struct {
+	clients []*client
+	own     net.Conn // the broker's end of kcoord's first connection
+
+	closesNew, ignoresNew atomic.Bool
+	resumesAt             atomic.Pointer[time.Time]
+	latency               atomic.Int64 // nanoseconds
+}
+
+func withTroubledBroker(t *testing.T, name string, wantsLimit bool, trouble func(*troubledBroker)) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			defer time.Sleep(time.Minute) // lets the broker's goroutines end
+			s := &testServer{t: t, coordinator: newRecordingCoordinator(replyOK), log: &logLines{}}
+			b := &troubledBroker{}
+			b.pause(0)
+			s.up = upstream.Open(upstream.Options{Addr: "broker:9092", Dial: b.dial, Log: zerolog.New(s.log)})
+			defer s.up.Close()
+			<-s.up.Ready()
+			s.srv = New(Options{Coordinator: s.coordinator, Transactions: noTransactions{}, Upstream: s.up})
+			defer s.srv.Shutdown(t.Context())
+			for range 5 {
+				c := saslServer{s, &port{node: -1, listener: &Listener{}}}.connect()
+				defer c.nc.Close()
+				do[*kmsg.MetadataResponse](c, 4, kmsg.NewPtrMetadataRequest())
+				b.clients = append(b.clients, c)
+			}
+			trouble(b)
+			synctest.Wait()
+			open, hasWarned := len(s.srv.connections()), strings.Contains(s.log.await(t, ""), "accepts no more connections")
+			if hasWarned != wantsLimit || (open < len(b.clients)) != wantsLimit {
+				t.Errorf("%d of %d clients are connected; warning about a limit: %t", open, len(b.clients), hasWarned)
+			}
+		})
+	})
+}
+
+func (b *troubledBroker) pause(d time.Duration) { b.resumesAt.Store(new(time.Now().Add(d))) }
+
+func (b *troubledBroker) dial(context.Context) (net.Conn, error) {
+	near, far := net.Pipe()
+	if b.own == nil {
+		b.own = far
+	}
+	switch {
+	case b.closesNew.Load():
+		go func() { readFrame(far); far.Close() }()
+	case b.ignoresNew.Load():
+		go io.Copy(io.Discard, far)
+	default:
+		strict := &strictBroker{}
+		strict.cluster.Store("ours")
+		go strict.serve(troubledConn{far, b}, &saslBroker{isComplete: true})
+	}
+	return near, nil
+}
+
+// keepFetching lets a client send Fetch requests for a while, so that one is always in flight.
+func keepFetching(c *client, d time.Duration) {
+	go io.Copy(io.Discard, c.nc)
+	c.nc.SetDeadline(time.Time{})
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		c.corr++
+		if _, err := c.nc.Write(frame(c.corr, &kmsg.FetchRequest{Version: 11, MaxWaitMillis: 470})); err != nil {
+			return
+		}
+	}
+}
+
+// troubledConn delays the broker's responses, and never becomes idle.
+type troubledConn struct {
+	net.Conn
+	broker *troubledBroker
+}
+
+func (troubledConn) SetReadDeadline(time.Time) error { return nil }
+
+func (c troubledConn) Write(response []byte) (int, error) {
+	time.Sleep(max(time.Until(*c.broker.resumesAt.Load()), time.Duration(c.broker.latency.Load())))
+	for piece := range slices.Chunk(response, 8) { // the rest waits while the client does not read
+		if _, err := c.Conn.Write(piece); err != nil {
+			return 0, err
+		}
+	}
+	return len(response), nil
+}
+
+func TestBrokerTroubleIsNoConnectionLimit(t *testing.T) {
+	withTroubledBroker(t, "pause", false, func(b *troubledBroker) {
+		b.pause(30 * time.Second)
+		time.Sleep(time.Minute)
+	})
+	withTroubledBroker(t, "pause beside slow consumers", false, func(b *troubledBroker) {
+		for _, c := range b.clients {
+			c.send(11, &kmsg.FetchRequest{})
+		}
+		synctest.Wait()
+		b.pause(30 * time.Second)
+		for _, c := range b.clients {
+			time.Sleep(5 * time.Second)
+			c.raw()
+		}
+	})
+	withTroubledBroker(t, "old connections resume first", false, func(b *troubledBroker) {
+		for i := range 12 {
+			length := 15*time.Second + time.Duration(i)*260*time.Millisecond
+			b.pause(length)
+			b.ignoresNew.Store(true)
+			time.Sleep(length)
+			b.ignoresNew.Store(false)
+			time.Sleep(5 * time.Second)
+		}
+	})
+	withTroubledBroker(t, "slow broker", false, func(b *troubledBroker) {
+		b.latency.Store(int64(4 * time.Second))
+		time.Sleep(time.Minute)
+	})
+	withTroubledBroker(t, "dead broker behind a proxy", false, func(b *troubledBroker) {
+		b.pause(time.Minute)
+		b.closesNew.Store(true)
+		time.Sleep(50 * time.Second)
+	})
+}
+
+// TestClientsHoldAllPlaces checks that kcoord recognizes a limit without any connection of its own.
+func TestClientsHoldAllPlaces(t *testing.T) {
+	for name, isClosed := range map[string]bool{"limit for one address": true, "limit for all": false} {
+		reachLimit := func(b *troubledBroker) {
+			b.closesNew.Store(isClosed)
+			b.ignoresNew.Store(!isClosed)
+			b.own.Close()
+		}
+		withTroubledBroker(t, name+", idle clients", true, func(b *troubledBroker) {
+			reachLimit(b)
+			time.Sleep(15 * time.Second)
+		})
+		withTroubledBroker(t, name+", busy clients", true, func(b *troubledBroker) {
+			reachLimit(b)
+			var fetching sync.WaitGroup
+			for _, c := range b.clients {
+				fetching.Go(func() { keepFetching(c, 15*time.Second) })
+			}
+			fetching.Wait()
+		})
+	}
+}

@@ -1,0 +1,60 @@
+package panics
+
+import (
+	"fmt"
+	"reflect"
+	"runtime"
+	"slices"
+	"strings"
+)
+
+var (
+	self   = reflect.TypeFor[Panic]().PkgPath()
+	module = strings.TrimSuffix(self, "internal/panics")
+)
+
+// interrupted returns the frames between the current panic and the nearest Catch or Try, the innermost one first.
+func interrupted() (frames []runtime.Frame) {
+	var callers []uintptr
+	for size := 64; len(callers) == cap(callers); size *= 2 {
+		callers = make([]uintptr, size)
+		callers = callers[:runtime.Callers(0, callers)]
+	}
+	for all := runtime.CallersFrames(callers); ; {
+		f, hasMore := all.Next()
+		if !hasMore || f.Function == self+".Catch" || f.Function == self+".Try" {
+			return frames
+		}
+		if frames != nil || f.Function == "runtime.gopanic" {
+			frames = append(frames, f)
+		}
+	}
+}
+
+// site returns the innermost position in kcoord's own code.
+func site(frames []runtime.Frame) string {
+	for _, f := range frames {
+		if strings.HasPrefix(f.Function, module) {
+			return fmt.Sprint(f.File, ":", f.Line)
+		}
+	}
+	return ""
+}
+
+var (
+	// stateful lists the code that a panic may leave locked or half changed for all clients.
+	stateful = []string{"coordinator", "storage", "internal/cluster", "internal/lag/timeline.(*Finder)"}
+	// helpers lists the exceptions. Handlers call them too, and they change state only when a shard or a log calls them.
+	helpers = []string{"coordinator/group", "coordinator/txn", "storage/recordbatch"}
+)
+
+func interruptsState(frames []runtime.Frame) bool {
+	return slices.ContainsFunc(frames, func(f runtime.Frame) bool { return isIn(f, stateful) && !isIn(f, helpers) })
+}
+
+// isIn reports whether a frame belongs to one of some folders or types.
+func isIn(f runtime.Frame, names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		return strings.HasPrefix(f.Function, module+name+".") || strings.HasPrefix(f.Function, module+name+"/")
+	})
+}

@@ -1,0 +1,67 @@
+package pebblecheck
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// NoteWAL stores the number of the newest WAL in the name of an empty file, which pebble ignores. Otherwise the loss of
+// that WAL would look like a crash just before its creation. The note needs no sync, because a stale or missing one is
+// harmless.
+//
+// REQUIRES: the folder was synced after the WAL was created.
+func NoteWAL(fs vfs.FS, dir string, number uint64) error {
+	names, err := fs.List(dir)
+	if err != nil {
+		return err
+	}
+	f, err := fs.Create(fs.PathJoin(dir, noteFiles.name(number)), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	err = f.Close()
+	for _, old := range noteFiles.numbers(names) {
+		if old != number {
+			err = errors.Join(err, fs.Remove(fs.PathJoin(dir, noteFiles.name(old))))
+		}
+	}
+	return err
+}
+
+// CorrectSyncOffsets wraps a WAL that pebble is about to write, and gives each chunk the exact sync offset. Pebble's own
+// count leaves out each write that fills a block, so it falls far behind after large batches.
+func CorrectSyncOffsets(wal vfs.File) vfs.File { return &correctedWAL{File: wal} }
+
+type correctedWAL struct {
+	vfs.File
+	written, synced uint64
+}
+
+// Write changes p, which vfs.File allows. Pebble writes whole chunks of one block, followed by padding or the trailer.
+func (f *correctedWAL) Write(p []byte) (int, error) {
+	for rest := p; ; {
+		c, ok := parseChunk(rest)
+		if !ok || c.header != syncWALHeader {
+			break
+		}
+		binary.LittleEndian.PutUint64(rest[syncOffsetAt:], f.synced)
+		binary.LittleEndian.PutUint32(rest, checksum(rest[:c.size()]))
+		rest = rest[c.size():]
+	}
+	n, err := f.File.Write(p)
+	f.written += uint64(n)
+	return n, err
+}
+
+func (f *correctedWAL) Sync() error { return f.afterSync(f.File.Sync()) }
+
+func (f *correctedWAL) SyncData() error { return f.afterSync(f.File.SyncData()) }
+
+func (f *correctedWAL) afterSync(err error) error {
+	if err == nil {
+		f.synced = f.written
+	}
+	return err
+}

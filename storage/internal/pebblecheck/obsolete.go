@@ -1,0 +1,34 @@
+package pebblecheck
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// DeleteObsoleteWALs deletes the WALs that are flushed. When pebble opens a database, it deletes them only after another
+// flush, for which a full disk has no room.
+func (d *Database) DeleteObsoleteWALs() error {
+	obsolete := slices.DeleteFunc(walFiles.numbers(d.names), func(n uint64) bool { return n >= d.manifest.oldestWAL })
+	if len(obsolete) == 0 {
+		return nil
+	}
+	// A killed process may have left the MANIFEST or its marker unsynced. After a power failure, pebble would then need
+	// these WALs again.
+	err := errors.Join(
+		syncAndClose(d.fs.OpenReadWrite(d.fs.PathJoin(d.dir, manifestFiles.name(d.manifest.number)), vfs.WriteCategoryUnspecified)),
+		syncAndClose(d.fs.OpenDir(d.dir)),
+	)
+	for i := 0; i < len(obsolete) && err == nil; i++ {
+		err = d.fs.Remove(d.fs.PathJoin(d.dir, walFiles.name(obsolete[i])))
+	}
+	return err
+}
+
+func syncAndClose(f vfs.File, err error) error {
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}

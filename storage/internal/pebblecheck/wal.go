@@ -1,0 +1,103 @@
+package pebblecheck
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2/batchrepr"
+)
+
+// sectorSize is the smallest unit that a disk writes completely or not at all.
+const sectorSize = 512
+
+// checkWALs checks the WALs that pebble replays.
+func (d *Database) checkWALs() error {
+	live := slices.DeleteFunc(walFiles.numbers(d.names), func(n uint64) bool { return n < d.manifest.oldestWAL })
+	if err := d.checkWALsExist(live); err != nil {
+		return err
+	}
+	next := d.manifest.nextSequence
+	for i, number := range live {
+		name := walFiles.name(number)
+		data, err := d.read(name)
+		if err != nil {
+			return err
+		}
+		f := recordFile{data: data, walNumber: uint32(number)}
+		for record := range f.records() {
+			batch, ok := batchrepr.ReadHeader(record)
+			if !ok || uint64(batch.SeqNum) > next {
+				return damaged("writes are missing before byte %d of %s", f.end, name)
+			}
+			next = uint64(batch.SeqNum) + uint64(batch.Count)
+		}
+		if !f.hasTrailer() && (i < len(live)-1 || !f.mayBeTorn()) {
+			return damagedAt(name, f.end)
+		}
+	}
+	return nil
+}
+
+// checkWALsExist looks for the oldest and the newest WAL. A missing one between them leaves a gap in the sequence numbers.
+//
+// All files take their numbers from one counter. While pebble opens a database, it sets oldestWAL to a number without a
+// file. It then creates a MANIFEST, a WAL and an OPTIONS file, in this order. Each later oldestWAL has a file.
+func (d *Database) checkWALsExist(live []uint64) error {
+	m, created := d.manifest, noteFiles.numbers(d.names)
+	if m.oldestWAL > m.number {
+		created = append(created, m.oldestWAL)
+	}
+	for _, number := range created {
+		if number >= m.oldestWAL && !slices.Contains(live, number) {
+			return damaged("%s is missing, or the end of %s is lost", walFiles.name(number), manifestFiles.name(m.number))
+		}
+	}
+	for _, options := range optionsFiles.numbers(d.names) {
+		if options > m.oldestWAL && (len(live) == 0 || live[0] > options) {
+			return damaged("a .log file is missing, or the end of %s is lost", manifestFiles.name(m.number))
+		}
+	}
+	return nil
+}
+
+// hasTrailer reports whether the records end where pebble has closed the WAL.
+func (f *recordFile) hasTrailer() bool {
+	trailer := binary.LittleEndian.AppendUint32([]byte{typeAt: 5}, f.walNumber+1)
+	return bytes.HasPrefix(f.data[f.end:], trailer)
+}
+
+// mayBeTorn reports whether a crash can explain the bad chunk at which the records of a WAL end.
+func (f *recordFile) mayBeTorn() bool {
+	previous, distinct := f.syncOffset, 0
+	for c := range f.laterChunks() {
+		if c.header == plainWALHeader { // the first WAL has no sync offsets, but it is never a recycled file
+			return c.at == f.end || f.hasUnwrittenSector(c.at)
+		}
+		if c.syncOffset < previous || c.syncOffset > uint64(c.at) {
+			continue // a stored value that looks like a chunk
+		}
+		if distinct == 0 || c.syncOffset > previous {
+			previous = c.syncOffset
+			distinct++
+		}
+		// Uncorrected sync offsets are too low, but each change proves a sync. The first of these syncs may have begun
+		// before the bad chunk was written. The second one began afterwards.
+		if c.syncOffset > uint64(f.end) || distinct > 2 {
+			return false
+		}
+	}
+	return true
+}
+
+// hasUnwrittenSector reports whether a sector has only zeros from the bad chunk on. It looks up to the given offset.
+func (f *recordFile) hasUnwrittenSector(to int) bool {
+	for at := f.end; at < to; {
+		end := min(at-at%sectorSize+sectorSize, len(f.data))
+		if isZero(f.data[at:end]) {
+			return true
+		}
+		at = end
+	}
+	return false
+}
