@@ -12,7 +12,7 @@ var (
 	// ErrNotCoordinator means that the shard failed, or was closed, before the request was durable. The request may
 	// have taken effect. Kafka: NOT_COORDINATOR.
 	ErrNotCoordinator = shard.ErrFailed
-	// ErrLoading means that the shard cannot be read now. Kafka: COORDINATOR_LOAD_IN_PROGRESS.
+	// ErrLoading means that the shard cannot be read now, or that the disk is full. Kafka: COORDINATOR_LOAD_IN_PROGRESS.
 	ErrLoading = shard.ErrLoading
 	// ErrAtBroker means that the broker owns the group or transactional id. Nothing has changed.
 	ErrAtBroker = ownership.ErrAtBroker

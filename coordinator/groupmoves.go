@@ -6,6 +6,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/groupmove"
 	"github.com/kcoord/kcoord/coordinator/internal/movereport"
+	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -41,6 +42,9 @@ func (n *Node) newGroupMover() *groupmove.Mover {
 // TakeGroups moves groups from the broker to kcoord. A dry run only checks them. Calls of report do not overlap, and
 // each group gets a last one unless TakeGroups fails. If ctx ends, no further move begins, and the logged ones go on.
 func (n *Node) TakeGroups(ctx context.Context, groups []string, dryRun bool, report func(MoveReport)) error {
+	if err := room.Check(n.o.Space); err != nil {
+		return err
+	}
 	return n.groupMover.Take(ctx, groups, dryRun, report)
 }
 

@@ -7,8 +7,10 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/internal/groupscan"
+	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
@@ -33,12 +35,14 @@ func (n *Node) newGroupShard(i int) *groupShard {
 			m.ShareMemberLimit(n.members.total)
 			m.ShareCatalog(n.o.Catalog)
 			m.ShareTopicIDs(func(name string) [16]byte { t, _ := n.topics.get(name); return t.id })
+			m.ShareShortage(func() bool { return n.o.Space.Level() >= diskspace.Short })
 			m.ReportChanges(n.mirror.Changed)
 			n.groupTallies[i].begin(m)
 			return m
 		},
 		Now:       time.Now,
 		Monotonic: n.clock.monotonic,
+		Check:     room.For[group.Request](n.o.Space),
 		Effect:    n.groupEffect,
 		Timer:     func(at time.Time) { n.clock.set(i, at) },
 		Memory:    n.memory,
@@ -85,6 +89,7 @@ func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
 		reply(nil, err)
 		return
 	}
+	room.Pace(n.o.Space, req)
 	if n.history.wasRestored {
 		reply = letRejoin(req, reply)
 	}

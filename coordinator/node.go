@@ -20,6 +20,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
 	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
@@ -66,6 +67,9 @@ type Options struct {
 	Cluster func() (s ownership.Sender, disconnect func())
 	// BrokerGroups and BrokerTxns match the new names that are left to the broker. They may be nil.
 	BrokerGroups, BrokerTxns *regexp.Regexp
+
+	// Space is the disk of the Backend. While it is full, commits get ErrLoading. It may be nil.
+	Space *diskspace.Disk
 
 	// History contains the settings of the history. Its field Enabled replaces the field History of Group and Txn.
 	History HistoryConfig
@@ -171,7 +175,7 @@ func Open(o Options) (*Node, error) {
 	for i := range n.txns {
 		n.txns[i] = n.newTxnShard(i)
 	}
-	n.keeper = keeper.New(o.History, n.groups, n.txns, o.Log)
+	n.keeper = keeper.New(o.History, n.groups, n.txns, o.Space, o.Log)
 	if err := n.openHistory(); err != nil {
 		n.Close()
 		return nil, fmt.Errorf("coordinator: %w", err)

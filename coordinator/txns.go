@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -57,6 +58,7 @@ func (n *Node) newTxnShard(i int) *txnShard {
 		},
 		Now:       time.Now,
 		Monotonic: n.clock.monotonic,
+		Check:     room.For[txn.Request](n.o.Space),
 		Effect:    n.runEffect,
 		Timer:     func(at time.Time) { n.clock.set(len(n.groups)+i, at) },
 		Memory:    n.memory,

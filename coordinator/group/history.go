@@ -36,6 +36,10 @@ func (m *Machine) Opened(end storage.Offset) { m.journal.Begin(int64(end)) }
 // the machine. The function returns zero for an unknown topic.
 func (m *Machine) ShareTopicIDs(id func(topic string) [16]byte) { m.topicID = id }
 
+// ShareShortage sets the function that reports a lack of disk space. Events then leave out the metadata of offsets, so that
+// a deletion frees more than it takes.
+func (m *Machine) ShareShortage(isShort func() bool) { m.isShort = isShort }
+
 // remember adds the events of a step to its records. It runs after the handler, and before the records are applied. req
 // is nil for the timers of members.
 func (m *Machine) remember(e *entry, req Request, out *output) {
@@ -179,6 +183,11 @@ func (m *Machine) writeEvent(id string, ev history.Event, add func(ownership.Nam
 	}
 	ev.At = m.now
 	m.addTopicIDs(ev.Changes)
+	if m.isShort() {
+		for i := range ev.Changes {
+			ev.Changes[i].Before.Metadata, ev.Changes[i].After.Metadata = "", ""
+		}
+	}
 	rec, written := add(ownership.Name{Kind: ownership.Group, ID: id}, ev)
 	out.Record(private(rec.Key, rec.Value))
 	out.Effect(written)

@@ -38,6 +38,7 @@ type Machine struct {
 	journal    history.Journal
 	txnSenders map[int64]txnSender // by producer id, until the marker
 	topicID    func(topic string) [16]byte
+	isShort    func() bool         // see ShareShortage
 	unsampled  map[*entry]struct{} // see Unsampled
 
 	counts Counters
@@ -83,6 +84,7 @@ func New(cfg Config, rand io.Reader) *Machine {
 	m.ReportChanges(func(string, bool) {})
 	m.ShareCatalog(func() *Catalog { return nil })
 	m.ShareTopicIDs(func(string) (unknown [16]byte) { return unknown })
+	m.ShareShortage(func() bool { return false })
 	m.setConfig(cfg)
 	return m
 }

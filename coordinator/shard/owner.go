@@ -15,11 +15,16 @@ func (s *Shard[Req, Rec, Resp, Eff]) turnAway(why error, reply func(Resp, error)
 	if !errors.Is(why, ownership.ErrAtBroker) {
 		return why
 	}
+	s.refuse(why, reply)
+	return nil
+}
+
+// refuse sends an error through the gate.
+func (s *Shard[Req, Rec, Resp, Eff]) refuse(why error, reply func(Resp, error)) {
 	if !s.log.Current() {
 		s.confirm()
 	}
 	s.send(delivery[Resp, Eff]{kind: response, reply: func(none Resp, err error) { reply(none, cmp.Or(err, why)) }})
-	return nil
 }
 
 // Owns is machine.Admitter.Owns. It reads nothing, and is not gated. So the result is only a hint.

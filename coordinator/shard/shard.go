@@ -33,6 +33,8 @@ type Options[Req, Rec, Resp, Eff any] struct {
 	// Monotonic is a clock that never jumps. The shard compares Now with it to detect jumps of Now. If the machine is a
 	// machine.Shifter, it learns of these jumps. Nil means that Now never jumps.
 	Monotonic func() time.Duration
+	// Check can refuse a request that belongs to the shard, before the machine sees it. It may be nil.
+	Check func(Req) error
 	// Effect carries out an effect. It is nil if the machine has no effects.
 	Effect func(Eff)
 	// Timer is called, under the shard's lock, when the time of the next Fire has changed.
@@ -137,6 +139,13 @@ func (s *Shard[Req, Rec, Resp, Eff]) do(req Req, reply func(Resp, error), mustAd
 			err = s.turnAway(err, reply)
 			s.unlock()
 			return err
+		}
+	}
+	if s.o.Check != nil {
+		if err := s.o.Check(req); err != nil {
+			defer s.unlock()
+			s.refuse(err, reply)
+			return nil
 		}
 	}
 	s.token++

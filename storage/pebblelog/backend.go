@@ -63,7 +63,7 @@ type Backend struct {
 
 	// A checkpoint locks walCopy while it copies pebble's WAL. Writes lock it for reading.
 	walCopy sync.RWMutex
-	// flushing keeps shard.compact from ending the WAL while a checkpoint copies it. It is locked before walCopy.
+	// flushing keeps compactRange from ending the WAL while a checkpoint copies it. It is locked before walCopy.
 	flushing sync.Mutex
 
 	mu     sync.Mutex
@@ -113,6 +113,9 @@ func openLocked(dir string, index storage.Index, opts Options, lock io.Closer, i
 	b.reports.Go(b.reportLoop)
 	b.folds.Go(b.foldLoop)
 	b.cleanings.Go(b.cleanLoop)
+	if opts.Space != nil {
+		b.cleanings.Go(b.reclaimLoop)
+	}
 	return b, nil
 }
 

@@ -2,11 +2,14 @@ package pebblelog
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/kcoord/kcoord/storage/internal/spacefs"
 )
 
 // maxCompactionDelay is how long compactions wait after the database is opened. Otherwise they would take half of a
@@ -30,26 +33,31 @@ func (b *Backend) compactionDelay() time.Duration {
 // compact returns the disk space of a shard's deleted orphans. Pebble itself compacts only after many writes.
 func (s *shard) compact() error {
 	b := s.b
-	b.flushing.Lock()
-	defer b.flushing.Unlock()
 	for _, prefix := range [][]byte{regionKey(nil, s.id, regionOrphans), shardKey(nil, spaceLog, s.id)} {
-		if err := b.db.Compact(b.untilClose, prefix, prefixEnd(bytes.Clone(prefix)), false); err != nil && !b.stopping.Load() {
+		if err := b.compactRange(prefix, prefixEnd(bytes.Clone(prefix))); err != nil && !b.stopping.Load() && !errors.Is(err, spacefs.ErrPostponed) {
 			return fmt.Errorf("compact shard %d: %w", s.id, err)
 		}
 	}
 	return nil
 }
 
+func (b *Backend) compactRange(from, to []byte) error {
+	b.flushing.Lock()
+	defer b.flushing.Unlock()
+	return b.db.Compact(b.untilClose, from, to, false)
+}
+
 // compactionScheduler lets pebble run one compaction at a time, and none before the first call of the method start.
 type compactionScheduler struct {
 	db pebble.DBForCompaction // set by Register, before any other call
 
-	mu       sync.Mutex
-	started  bool
-	closed   bool
-	running  bool
-	refused  bool           // TrySchedule has refused a compaction since the last call of acquire
-	granting sync.WaitGroup // calls of db in the method grant; Unregister waits for them
+	mu          sync.Mutex
+	started     bool
+	isPostponed bool
+	closed      bool
+	running     bool
+	refused     bool           // TrySchedule has refused a compaction since the last call of acquire
+	granting    sync.WaitGroup // calls of db in the method grant; Unregister waits for them
 }
 
 var (
@@ -63,6 +71,19 @@ func (c *compactionScheduler) start() {
 	c.started = true
 	c.mu.Unlock()
 	c.grant()
+}
+
+// postponement is the pause after a compaction has found no room.
+const postponement = 5 * time.Second
+
+func (c *compactionScheduler) postpone() {
+	set := func(isPostponed bool) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.isPostponed = isPostponed
+	}
+	set(true)
+	time.AfterFunc(postponement, func() { set(false); c.grant() })
 }
 
 // grant runs a waiting compaction if possible.
@@ -81,7 +102,9 @@ func (c *compactionScheduler) grant() {
 // canRun reports whether a compaction may run now.
 //
 // REQUIRES: mu held.
-func (c *compactionScheduler) canRun() bool { return c.started && !c.closed && !c.running }
+func (c *compactionScheduler) canRun() bool {
+	return c.started && !c.isPostponed && !c.closed && !c.running
+}
 
 // acquire reserves the only compaction slot, and registers a call of db.
 func (c *compactionScheduler) acquire() bool {

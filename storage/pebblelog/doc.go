@@ -77,5 +77,5 @@
 // After a failed write or sync it is unknown what is on disk. A retry that succeeds proves nothing, because the kernel
 // may have dropped the data. So there is no retry. watchFS sees the first failure, before pebble does, and
 // Options.Fatal ends the process. Fatal returns only in tests. After that, no durable callback reports success any
-// more.
+// more. A write that only lacks space is no failure: see package spacefs.
 package pebblelog

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/kcoord/kcoord/internal/diskspace"
 )
 
 // Options configure a Backend. The defaults are for production.
@@ -49,7 +51,7 @@ type Options struct {
 	// MaxOpenFiles is roughly how many tables pebble keeps open. The default is 1,000.
 	MaxOpenFiles int
 
-	// Fatal is called once, when records can no longer be made durable: after a failed write or sync, on a full disk,
+	// Fatal is called once, when records can no longer be made durable: after a failed write or sync,
 	// or because of damaged data. The error contains the cause and what to do. By default, Fatal prints it to stderr
 	// and exits with status 70. If Fatal returns, every open log's durable callback gets the error, and the backend can
 	// only be closed.
@@ -60,11 +62,19 @@ type Options struct {
 	// Writes times the writes and syncs of the database. The default is a new timer.
 	Writes *WriteTimer
 
+	// Space lets the backend outlast a full disk, and lowers its sizes on a small one. Without it, a full disk is fatal.
+	Space *diskspace.Disk
+
 	// FS is the file system. The default is that of the operating system.
 	FS vfs.FS
 }
 
 func (o *Options) setDefaults() {
+	if o.Space != nil {
+		setDefault(&o.MemTableBytes, uint64(o.Space.Unit()))
+		setDefault(&o.FoldTotalBytes, o.Space.Unit()/2)
+		o.DeferredBytes = min(o.DeferredBytes, 8*o.Space.Unit())
+	}
 	setDefault(&o.FoldBytes, 1<<20)
 	setDefault(&o.FoldTotalBytes, 8<<20)
 	setDefault(&o.CleanBytes, 4<<20)

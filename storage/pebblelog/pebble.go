@@ -11,12 +11,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/internal/spacefs"
 )
 
 func (b *Backend) pebbleOptions() *pebble.Options {
 	events := b.events()
-	watch := watchFS{b.opts.FS, b.opts.FS.PathJoin(b.dir, dbFolder), b.opts.Writes, func(err error) {
-		if !b.opening.Load() && !b.closing.Load() {
+	dir := b.opts.FS.PathJoin(b.dir, dbFolder)
+	watch := watchFS{spacefs.Wrap(b.opts.FS, dir, b.opts.Space), dir, b.opts.Writes, func(err error) {
+		if !b.opening.Load() && !b.closing.Load() && !errors.Is(err, spacefs.ErrPostponed) {
 			b.fail(err)
 		}
 	}}
@@ -34,6 +36,10 @@ func (b *Backend) pebbleOptions() *pebble.Options {
 		L0StopWritesThreshold: stopWrites,
 		Logger:                logger{b},
 		EventListener:         events,
+	}
+	if b.opts.Space != nil {
+		unit := b.opts.Space.Unit()
+		o.LBaseMaxBytes, o.TargetFileSizes[0], o.MaxManifestFileSize = 4*unit, unit/8, unit/4
 	}
 	o.Experimental.CompactionScheduler = &b.compactions
 	// Tables are not compressed, because most records are superseded before they are read. For a commit of ten
@@ -87,7 +93,9 @@ func (b *Backend) events() *pebble.EventListener {
 		// This runs in a goroutine, because pebble holds a lock that the method start needs.
 		WriteStallBegin: func(pebble.WriteStallBeginInfo) { go b.compactions.start() },
 		BackgroundError: func(err error) {
-			if !errors.Is(err, pebble.ErrCancelledCompaction) && !b.closing.Load() {
+			if errors.Is(err, spacefs.ErrPostponed) {
+				b.compactions.postpone()
+			} else if !errors.Is(err, pebble.ErrCancelledCompaction) && !b.closing.Load() {
 				b.fail(fmt.Errorf("in the background: %w", err))
 			}
 		},

@@ -3,6 +3,8 @@ package quorum
 import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kcoord/kcoord/internal/diskspace"
 )
 
 // step gives a message to raft. Raft's only errors are about senders that it does not know, which is normal around a
@@ -97,6 +99,7 @@ func (r *Replica) receive(m *pb.Message, n *note) error {
 // following is what this node has heard from leaders.
 type following struct {
 	heardAt instant
+	space   diskspace.Level // of the leader and its majority
 	// committed and cut are from the latest heartbeat.
 	committed, cut uint64
 	// stamp is from the heartbeat that is being answered.
@@ -108,7 +111,7 @@ type following struct {
 func (r *Replica) receiveFromLeader(m *pb.Message, n *note) error {
 	if m.GetTerm() >= r.term {
 		f := &r.following
-		f.heardAt = r.now()
+		f.heardAt, f.space = r.now(), diskspace.Level(n.space)
 		r.promise()
 		if m.GetType() == pb.MsgHeartbeat {
 			f.stamp, f.committed, f.cut = n.stamp, n.committed, n.cut
@@ -121,7 +124,7 @@ func (r *Replica) receiveFromLeader(m *pb.Message, n *note) error {
 		}
 	}
 	// Entries stay in memory until they are applied. The leader sends dropped ones again after a heartbeat.
-	if m.GetType() != pb.MsgApp || r.applies.backlog < r.o.maxBacklog {
+	if m.GetType() != pb.MsgApp || r.applies.backlog < r.o.maxBacklog && r.hasRoomForEntries() {
 		r.step(m)
 	}
 	return nil

@@ -73,7 +73,7 @@ func (r *Replica) transfer(ctx context.Context, l *leadership, node int32) error
 	case r.leading != l:
 		return ErrNotLeader
 	case err != nil || to == 0:
-		return fmt.Errorf("%w: the next leader must be a voter that is running and has caught up", ErrTimedOut)
+		return fmt.Errorf("%w: the next leader must be a voter that is running and has caught up, and whose disk is not full", ErrTimedOut)
 	}
 	r.handOver(to, "a handover was requested")
 	if err := r.awaitNextLeader(ctx); err != nil {
@@ -103,7 +103,7 @@ func (r *Replica) releaseProposals(l *leadership) {
 func (r *Replica) successor(l *leadership, node int32) (to uint64, isPossible bool) {
 	for _, id := range r.members.Voters {
 		f := l.followers[id]
-		if f == nil || f.flags&flagsUnfit != 0 || !r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout) ||
+		if f == nil || f.flags&flagsUnfit != 0 || r.shouldNotLead(l, f.space) || !r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout) ||
 			node != anyNode && r.members.Members[id].Node != node || r.checkNeededLevel(r.latest(id)) != nil {
 			continue
 		}

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/diskspace"
 )
 
 const (
@@ -26,6 +28,8 @@ type Health struct {
 	// Missing names the first level that the leader has and the member lacks. CannotLead means that the data needs it.
 	Missing    string
 	CannotLead bool
+
+	space diskspace.Level
 }
 
 // Difference is a setting from Options.SettingsOf in which a member differs from the leader.
@@ -35,6 +39,11 @@ type Difference struct{ Setting, Value, LeaderValue string }
 func (h Health) Warnings() (all []string) {
 	if h.Stalled {
 		all = append(all, "its disk is stalled: check the disk, or replace it")
+	}
+	if h.space >= diskspace.Full {
+		all = append(all, "its disk is full: free some space there")
+	} else if h.space >= diskspace.Low {
+		all = append(all, "its disk is nearly full: free some space there")
 	}
 	if h.ClockOffset.Abs() > maxClockOffset {
 		direction := "ahead of"
@@ -76,13 +85,13 @@ func (r *Replica) differences(m, leader Member) (all []Difference) {
 // healthOf returns the leader's view of a member.
 func (r *Replica) healthOf(id uint64, m Member) Health {
 	if id == r.id {
-		return Health{Stalled: r.isStalled(), HasClock: true}
+		return Health{Stalled: r.isStalled(), HasClock: true, space: r.o.Space.Usage().Level}
 	}
 	var h Health
 	f := r.leading.followers[id]
 	isRunning := f != nil && r.isRecent(f.heardAt, r.o.RequestTimeout)
 	if isRunning {
-		h = Health{Stalled: f.flags&flagStalled != 0, ClockOffset: f.clockOffset, HasClock: f.hasClock}
+		h = Health{Stalled: f.flags&flagStalled != 0, ClockOffset: f.clockOffset, HasClock: f.hasClock, space: f.space}
 	}
 	if isRunning || r.members.hasVote(id) {
 		h.Differences = r.differences(m, r.self)

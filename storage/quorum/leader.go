@@ -9,6 +9,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/raftlog"
 )
@@ -45,6 +46,7 @@ type follower struct {
 	target   uint64
 	targetAt instant
 	flags    uint64 // from its latest note
+	space    diskspace.Level
 	// isGettingSnapshot is true during the transfer. The follower needs the entries after snapshotIndex until it has
 	// caught up.
 	isGettingSnapshot bool
@@ -73,6 +75,7 @@ func (r *Replica) endLeadership() {
 		return
 	}
 	r.leading = nil
+	r.o.Space.SetQuorum(diskspace.Ample)
 	l.leaseUntil.Store(0)
 	if l.backend != nil {
 		l.backend.Depose()
@@ -125,7 +128,7 @@ func (r *Replica) receiveFromFollower(m *pb.Message, n *note) {
 	if f == nil || m.GetIndex() > r.log.last {
 		return
 	}
-	f.heardAt, f.flags = r.now(), n.flags
+	f.heardAt, f.flags, f.space = r.now(), n.flags, diskspace.Level(n.space)
 	if m.GetType() == pb.MsgHeartbeatResp {
 		// The lease leaves out a tenth of the promise, because clocks run at different speeds.
 		f.leaseUntil = max(f.leaseUntil, instant(n.stamp+n.promise*9/10))
@@ -168,11 +171,18 @@ func (l *leadership) cut() uint64 {
 }
 
 func (r *Replica) tickLeader(l *leadership) {
+	r.o.Space.SetQuorum(r.majoritySpace(l))
 	r.raft.Tick()
 	r.advance()
+	var problem string
 	if r.isStalled() {
+		problem = "its disk is stalled"
+	} else if r.shouldNotLead(l, r.o.Space.Usage().Level) {
+		problem = "its disk is full"
+	}
+	if problem != "" {
 		if to, _ := r.successor(l, anyNode); to != 0 {
-			r.handOver(to, "its disk is stalled")
+			r.handOver(to, problem)
 			return
 		}
 	}

@@ -26,6 +26,8 @@ type note struct {
 	term, applied, appliedTerm uint64
 	// clock is the wall clock in the response to a heartbeat, in microseconds since 1970.
 	clock uint64
+	// space is the sender's diskspace.Level.
+	space uint64
 }
 
 const (
@@ -38,8 +40,8 @@ const (
 	flagsUnfit = flagRetired | flagRecovering | flagStalled
 )
 
-func (n *note) fields() [12]*uint64 {
-	return [...]*uint64{&n.flags, &n.stamp, &n.promise, &n.match, &n.matchTerm, &n.committed, &n.last, &n.cut, &n.term, &n.applied, &n.appliedTerm, &n.clock}
+func (n *note) fields() [13]*uint64 {
+	return [...]*uint64{&n.flags, &n.stamp, &n.promise, &n.match, &n.matchTerm, &n.committed, &n.last, &n.cut, &n.term, &n.applied, &n.appliedTerm, &n.clock, &n.space}
 }
 
 func encodeMessage(to []byte, m *pb.Message, n *note) ([]byte, error) {
@@ -72,7 +74,7 @@ func decodeMessage(b []byte) (m *pb.Message, n note, err error) {
 }
 
 func (r *Replica) noteFor(m *pb.Message) note {
-	var n note
+	n := note{space: uint64(r.o.Space.Level())}
 	if r.isRetired {
 		n.flags |= flagRetired
 	}

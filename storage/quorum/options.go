@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/raftlog"
 )
@@ -35,6 +36,8 @@ type Options struct {
 
 	// Log is this node's log. The caller closes it after the Replica.
 	Log *raftlog.Store
+	// Space is the disk of the log. It is optional.
+	Space *diskspace.Disk
 	// Dial connects to another node, which passes the connection to its ServeConn.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// ServeService takes over a connection from another node's DialService, unless it returns an error. It is optional.
@@ -68,7 +71,7 @@ type Options struct {
 	StallTimeout time.Duration
 	// ObserverTimeout is how long the leader keeps a silent observer. The default is 5 min.
 	ObserverTimeout time.Duration
-	// RetainBytes is how much of the applied log is kept for nodes that lag. The default is 64 MiB.
+	// RetainBytes is how much of the applied log is kept for nodes that lag. The default is 64 MiB, or less on a small disk.
 	RetainBytes int64
 	// SnapshotBytesPerSecond limits the speed at which the leader sends snapshots. The default is 64 MiB.
 	SnapshotBytesPerSecond int64
@@ -88,6 +91,9 @@ func (o *Options) setDefaults() {
 	o.RequestTimeout = cmp.Or(o.RequestTimeout, 2*time.Second)
 	o.StallTimeout = cmp.Or(o.StallTimeout, 10*o.FetchTimeout)
 	o.ObserverTimeout = cmp.Or(o.ObserverTimeout, 5*time.Minute)
+	if o.Space != nil {
+		o.RetainBytes = cmp.Or(o.RetainBytes, 4*o.Space.Unit())
+	}
 	o.RetainBytes = cmp.Or(o.RetainBytes, 64<<20)
 	o.SnapshotBytesPerSecond = cmp.Or(o.SnapshotBytesPerSecond, 64<<20)
 	o.maxBacklog = cmp.Or(o.maxBacklog, 32<<20)

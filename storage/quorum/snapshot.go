@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"net"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/storage/quorum/link"
 	"github.com/kcoord/kcoord/storage/raftlog"
 )
@@ -66,7 +68,7 @@ func (r *Replica) startSnapshot(to uint64) {
 	}
 	f, member := l.followers[to], r.members.Members[to]
 	isWanted := func() bool { return r.leading == l && r.isRecent(f.heardAt, r.o.RequestTimeout) }
-	if !isWanted() {
+	if !isWanted() || f.space >= diskspace.Full {
 		r.raft.ReportSnapshot(to, raft.SnapshotFailure)
 		return
 	}
@@ -187,6 +189,9 @@ func (r *Replica) receiveSnapshot(c net.Conn, from *hello) error {
 	_ = c.SetDeadline(time.Now().Add(snapshotTimeout))
 	if err := link.ReadJSON(c, &header); err != nil {
 		return err
+	}
+	if u := r.o.Space.Usage(); u.Total > 0 && u.Free < header.Size {
+		return fmt.Errorf("this node needs a snapshot, but its disk lacks %d MiB for it: free some space", (header.Size-u.Free)>>20+1)
 	}
 	d := &download{conn: c, size: header.Size}
 	d.report = func() {

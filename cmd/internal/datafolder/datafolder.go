@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/diskspace"
 )
 
 // Files and folders in the data folder.
@@ -116,8 +117,12 @@ func LowestEpoch(folder string, now time.Time) (int32, error) {
 	return int32(next), nil
 }
 
-// writeDurably replaces a file atomically and syncs it.
+// writeDurably replaces a file atomically and syncs it. On a full disk it uses the reserve.
 func writeDurably(file, text string) error {
+	return diskspace.Folder(filepath.Dir(file)).Write(func() error { return replaceFile(file, text) })
+}
+
+func replaceFile(file, text string) error {
 	f, err := os.CreateTemp(filepath.Dir(file), filepath.Base(file)+".")
 	if err != nil {
 		return dataFolderError(err)

@@ -95,9 +95,17 @@ func (q *quorumNode) checkReady() error {
 	return nil
 }
 
-// warning reports a missing leader, brokers that clients of a gateway cannot see, or missing rights. kcoord is ready
+// warning reports a lack of space, a missing leader, brokers that clients of a gateway cannot see, or missing rights. kcoord is ready
 // nevertheless: it still forwards requests, which would end if a load balancer took kcoord out of service.
 func (s *server) warning() string {
+	space, other := s.spaceWarning(), s.reachWarning()
+	if space != "" && other != "" {
+		return other + ", and " + space
+	}
+	return space + other
+}
+
+func (s *server) reachWarning() string {
 	if s.quorum != nil && !s.quorum.roles.hasLeader() {
 		return "this node cannot reach a leader of its quorum"
 	}

@@ -37,7 +37,7 @@ func describeMetrics(t *testing.T) []string {
 	t.Cleanup(func() { _ = k.Shutdown(t.Context()) })
 	all.MustRegister(&coordinatorMetrics{
 		func() coordinator.Stats { return coordinator.Stats{} }, func() pebblelog.Stats { return pebblelog.Stats{} },
-	}, &txnMetrics{}, &ownerMetrics{}, historyMetrics(nil), &quorumMetrics{}, &processlog.Log{}, diskMetric(nil))
+	}, &txnMetrics{}, &ownerMetrics{}, historyMetrics(nil), &quorumMetrics{}, &processlog.Log{}, diskMetric(nil), spaceMetrics{})
 	var lines []string
 	for _, g := range []lagGauge{gaugeLagSum, gaugeLag, gaugeGroupSeconds, gaugePartitionSeconds, gaugeLagAge, gaugeLagComplete} {
 		lines = append(lines, g.name+"|"+g.labels+"|"+g.help)

@@ -34,7 +34,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	o.Shards, o.TxnShards, o.Group, o.Txn = s.config.Shards, s.config.TxnShards, c.Group, c.Txn
 	o.ProducerIDs, o.Brokers, o.Downgrades, o.Log = s.producerIDs, s.markers, s.path(datafolder.DowngradesFolder), s.log
 	o.Topics, o.Catalog = s.upstream.Topics(), s.upstream.Topics().Catalog
-	o.IdleMemory, o.History = s.idleMemory, s.historyConfig(c)
+	o.IdleMemory, o.History, o.Space = s.idleMemory, s.historyConfig(c), s.space
 	if !s.isEmbedded {
 		o.Cluster, o.BrokerGroups, o.BrokerTxns = s.upstream.Sender, c.BrokerGroups, c.BrokerTxns
 		o.RestoredUntil = datafolder.RestoredUntil(s.config.Data)

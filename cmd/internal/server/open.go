@@ -18,7 +18,7 @@ import (
 
 // open opens the listeners, storage, the broker and the coordinator, and starts to serve clients. The listeners are
 // opened first, because a port in use is the most frequent reason for a failed start.
-func (s *server) open(startBroker BrokerStarter) error {
+func (s *server) open(ctx context.Context, startBroker BrokerStarter) error {
 	l, err := s.openListeners()
 	if err != nil {
 		return err
@@ -29,7 +29,7 @@ func (s *server) open(startBroker BrokerStarter) error {
 		}
 	}
 	advertised := s.clientListeners[0].address()
-	if err := s.openStorage(); err != nil {
+	if err := s.openStorage(ctx); err != nil {
 		return err
 	}
 	opened := make(chan struct{})
@@ -63,7 +63,7 @@ func (s *server) open(startBroker BrokerStarter) error {
 func (s *server) path(name string) string { return filepath.Join(s.config.Data, name) }
 
 // openStorage opens the coordinator's log. The log is replicated if the data folder was formatted for a quorum.
-func (s *server) openStorage() error {
+func (s *server) openStorage(ctx context.Context) error {
 	m, err := datafolder.ReadMembership(s.config.Data)
 	if err != nil {
 		return err
@@ -86,6 +86,7 @@ func (s *server) openStorage() error {
 			return err
 		}
 	}
+	s.watchSpace(ctx)
 	if m != nil {
 		err = s.openQuorumStorage(m)
 	} else {
@@ -111,6 +112,7 @@ func (s *server) logOptions() pebblelog.Options {
 		MaxOpenFiles:  s.fileLimits.tables,
 		DeferredBytes: min(s.idleMemory, maxDeferredBytes),
 		Fatal:         s.fatal,
+		Space:         s.space,
 		Logf:          func(format string, args ...any) { s.log.Debug().Str("part", "pebble").Msgf(format, args...) },
 	}
 }

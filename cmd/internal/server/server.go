@@ -29,6 +29,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/brokersettings"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/memory"
+	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
@@ -48,6 +49,7 @@ type server struct {
 	metrics     registry
 	nodes       nodes
 	lags        lag.Cache
+	space       *diskspace.Disk
 	backend     *pebblelog.Backend // nil in a quorum
 	quorum      *quorumNode        // nil if kcoord runs alone
 	logStats    func() pebblelog.Stats
@@ -113,10 +115,10 @@ func Run(ctx context.Context, o Options) (err error) {
 		s.log.Warn().Msg(warning)
 	}
 	defer func() { err = errors.Join(err, s.shutdown()) }()
-	if err := s.open(o.StartBroker); err != nil {
+	if err := s.open(ctx, o.StartBroker); err != nil {
 		return err
 	}
-	s.metrics.MustRegister(diskMetric(s.diskWait))
+	s.metrics.MustRegister(diskMetric(s.diskWait), spaceMetrics{s.space})
 	if c.Upstream != "" {
 		go s.logUpstream(ctx)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/history"
 )
 
@@ -43,7 +44,8 @@ type Stats struct {
 // Keeper maintains the history of all shards of a node.
 type Keeper struct {
 	groups []*groupShard
-	stores []*store // of the groups, followed by those of transactional ids
+	stores []*store        // of the groups, followed by those of transactional ids
+	disk   *diskspace.Disk // may be nil
 	log    zerolog.Logger
 	config atomic.Pointer[Config]
 
@@ -58,8 +60,8 @@ type Keeper struct {
 }
 
 // New returns the keeper of some shards. It reads nothing.
-func New(c Config, groups []*groupShard, txns []*txnShard, log zerolog.Logger) *Keeper {
-	k := &Keeper{groups: groups, log: log}
+func New(c Config, groups []*groupShard, txns []*txnShard, disk *diskspace.Disk, log zerolog.Logger) *Keeper {
+	k := &Keeper{groups: groups, disk: disk, log: log}
 	for _, s := range groups {
 		k.stores = append(k.stores, newStore(s))
 	}

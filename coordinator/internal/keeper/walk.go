@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
@@ -24,10 +25,10 @@ const (
 // keepWalking walks whenever that is due. The first walk waits, so that it does not slow the start.
 func (k *Keeper) keepWalking(ctx context.Context) {
 	var latest time.Time
-	for sleep(ctx, min(k.config.Load().SampleInterval, time.Minute)) == nil {
+	for k.awaitWalk(ctx) == nil {
 		c := k.config.Load()
 		isDue := k.mustWalk.Swap(false) || time.Since(latest) >= min(c.Retention/walksPerRetention, maxWalkInterval)
-		if !isDue && k.grown.Load() < maxGrowth && k.Stats().Bytes <= int64(c.MaxBytes) {
+		if size := k.Stats().Bytes; !isDue && k.grown.Load() < maxGrowth && size <= k.disk.Limit(size, int64(c.MaxBytes)) {
 			continue
 		}
 		latest = time.Now()
@@ -36,6 +37,18 @@ func (k *Keeper) keepWalking(ctx context.Context) {
 			k.report(ctx, err, "the history could not be trimmed; kcoord will try again")
 		}
 	}
+}
+
+// awaitWalk waits until the next walk may begin. A lack of space ends the wait early.
+func (k *Keeper) awaitWalk(ctx context.Context) error {
+	const poll = 3 * time.Second
+	left := min(k.config.Load().SampleInterval, time.Minute)
+	for ; k.disk != nil && left > poll; left -= poll {
+		if err := sleep(ctx, poll); err != nil || k.disk.Level() >= diskspace.Short {
+			return err
+		}
+	}
+	return sleep(ctx, left)
 }
 
 // pauseWalk does not pause if the history grows faster than the walk proceeds. The clients that write the events then
@@ -49,7 +62,7 @@ func (k *Keeper) pauseWalk(ctx context.Context, d time.Duration) error {
 
 // walk measures the history and does the rewrites that are due. If the history is close to the limit, walk trims it to
 // seven eighths of the limit, so that the next walk is not due at once.
-func (k *Keeper) walk(ctx context.Context, limit int64) error {
+func (k *Keeper) walk(ctx context.Context, setting int64) error {
 	k.grownBeforeWalk = k.grown.Load()
 	names := new(census)
 	for _, s := range k.stores {
@@ -60,6 +73,7 @@ func (k *Keeper) walk(ctx context.Context, limit int64) error {
 	k.measured.Store(names.bytes)
 	k.grown.Add(-k.grownBeforeWalk)
 	k.grownBeforeWalk = 0
+	limit := k.disk.Limit(names.bytes, setting)
 	if names.bytes <= limit-limit/16 {
 		return nil
 	}
@@ -71,8 +85,12 @@ func (k *Keeper) walk(ctx context.Context, limit int64) error {
 	}
 	if dropped = k.dropped.Load() - dropped; dropped > 0 && time.Since(k.warned) >= time.Hour {
 		k.warned = time.Now()
-		k.log.Warn().Int64("events", dropped).Int64("history.max.bytes", limit).
-			Msg("the history is full, so the largest histories have lost their oldest events: raise history.max.bytes to keep more")
+		cause, remedy := "the history is full", "raise history.max.bytes"
+		if limit < setting {
+			cause, remedy = "the disk is short of space", "free some space"
+		}
+		k.log.Warn().Int64("events", dropped).Int64("history.max.bytes", setting).
+			Msgf("%s, so the largest histories have lost their oldest events: %s to keep more", cause, remedy)
 	}
 	return nil
 }

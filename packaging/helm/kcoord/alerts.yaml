@@ -124,6 +124,23 @@ groups:
           summary: "Commits on {{ $labels.instance }} wait up to {{ $value | humanizeDuration }} for the disk."
           description: Check the load and the latency of the disk with the data folder.
 
+      - alert: KcoordDiskFillsUp
+        expr: kcoord_disk_free_bytes and kcoord_disk_low == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B left for commits."
+          description: Free some space on the disk with the data folder, or enlarge it. See docs/full-disk.md.
+
+      - alert: KcoordDiskFull
+        expr: kcoord_disk_full == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is full."
+          description: A single kcoord refuses commits, and a quorum has one voter fewer. Free some space, or delete groups. See docs/full-disk.md.
+
       - alert: KcoordDiskStalled
         expr: kcoord_disk_wait_seconds > 10
         labels:

@@ -1,0 +1,73 @@
+// Package room decides which requests a full disk refuses. The other requests write little, end something that has begun,
+// or free space. They use the reserve.
+package room
+
+import (
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// refusedFrom returns the level from which a request is refused.
+func refusedFrom(req any) diskspace.Level {
+	switch r := req.(type) {
+	case group.Commit, *group.CommitBy, group.TxnCommit, txn.Init, txn.AddPartitions, txn.AddOffsets, txn.AddImplicit, txn.BeginOffsets:
+		return diskspace.Full
+	case group.SetOffsets:
+		if r.Detail != history.NewerAtBroker { // a restored group could not even be read or deleted without it
+			return diskspace.Full
+		}
+	case machine.Rewrite:
+		if len(r.Records) > 0 {
+			return diskspace.Full
+		}
+	case group.Join:
+		if r.MemberID == "" {
+			return diskspace.Scarce
+		}
+	case group.ConsumerHeartbeat:
+		if r.MemberEpoch == 0 {
+			return diskspace.Scarce
+		}
+	}
+	return diskspace.Never
+}
+
+// For returns shard.Options.Check. The disk may be nil.
+func For[Req any](disk *diskspace.Disk) func(Req) error {
+	return func(req Req) error {
+		if level := disk.Level(); level >= diskspace.Full && level >= refusedFrom(req) {
+			return fullError{}
+		}
+		return nil
+	}
+}
+
+// Check fails if the disk is full. The disk may be nil.
+func Check(disk *diskspace.Disk) error {
+	if disk.Level() >= diskspace.Full {
+		return fullError{}
+	}
+	return nil
+}
+
+// Pace delays a deletion while the disk needs that.
+func Pace(disk *diskspace.Disk, req group.Request) {
+	switch req.(type) {
+	case group.Delete, group.DeleteOffsets:
+		disk.PaceDeletion()
+	}
+}
+
+// fullError becomes COORDINATOR_LOAD_IN_PROGRESS. After the other errors that clients retry, they leave their coordinator,
+// and so miss heartbeats.
+type fullError struct{}
+
+func (fullError) Error() string {
+	return "kcoord's disk is full: free some space there, or delete groups that you no longer need"
+}
+
+func (fullError) Unwrap() error { return shard.ErrLoading }

@@ -1,0 +1,24 @@
+package diskspace
+
+import (
+	"errors"
+	"os"
+	"syscall"
+)
+
+// allocate extends a file without writing to it.
+func allocate(f *os.File, from, to int64) error {
+	var err error = syscall.EINTR
+	for errors.Is(err, syscall.EINTR) {
+		err = syscall.Fallocate(int(f.Fd()), 0, from, to-from)
+	}
+	if info, statErr := f.Stat(); err == nil && statErr == nil && hasHoles(info) { // ZFS only pretends
+		return errors.Join(errors.ErrUnsupported, f.Truncate(from))
+	}
+	return err
+}
+
+func hasHoles(info os.FileInfo) bool {
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	return ok && stat.Blocks*512 < info.Size()-step
+}

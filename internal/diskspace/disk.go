@@ -1,0 +1,238 @@
+package diskspace
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+const (
+	pollInterval = 250 * time.Millisecond
+	// step is the least by which the reserve's file changes.
+	step = 64 << 10
+)
+
+// Volume is a file system with the file that holds the reserve.
+type Volume interface {
+	// Measure returns the size of the file system, its free space, and the size of the file. The size of the file system
+	// is 0 if it is unknown.
+	Measure() (total, free, held int64)
+	// Hold changes the size of the file.
+	Hold(bytes int64) error
+}
+
+// Usage is a measurement.
+type Usage struct {
+	Level Level
+	Total int64 // 0: the disk cannot be measured
+	Free  int64 // without the reserve
+
+	available int64 // with the reserve
+}
+
+// Disk is the disk of a data folder. Its methods are safe for concurrent use. Only Update, Run, Write and WriteIfRoom wait
+// for the disk.
+type Disk struct {
+	volume Volume
+	unit   int64
+	stop   <-chan struct{}
+	wake   chan struct{}
+
+	usage        atomic.Pointer[Usage]
+	quorum       atomic.Uint32 // a Level
+	backlog      atomic.Int64
+	written      atomic.Int64
+	waiting      atomic.Int32 // writes that have found no space at all
+	isReclaiming atomic.Bool
+
+	mu       sync.Mutex // held while the file changes
+	mostHeld int64
+}
+
+// New measures a volume, and takes the reserve. When the context ends, writes no longer wait for space.
+func New(ctx context.Context, v Volume) *Disk {
+	total, _, _ := v.Measure()
+	d := &Disk{volume: v, unit: unitOf(total), stop: ctx.Done(), wake: make(chan struct{}, 1)}
+	d.usage.Store(&Usage{})
+	d.Update()
+	return d
+}
+
+// Unit returns a sixteenth of the reserve.
+func (d *Disk) Unit() int64 { return d.unit }
+
+// Usage returns the latest measurement. A nil Disk always has ample space.
+func (d *Disk) Usage() Usage {
+	if d == nil {
+		return Usage{}
+	}
+	return *d.usage.Load()
+}
+
+// Level returns the level that decides about requests. A leader also depends on the disks of a majority. The Disk may be
+// nil.
+func (d *Disk) Level() Level {
+	if d == nil {
+		return Ample
+	}
+	return max(d.usage.Load().Level, Level(d.quorum.Load()))
+}
+
+// SetQuorum sets the level that a majority of the voters does not exceed. The Disk may be nil.
+func (d *Disk) SetQuorum(l Level) {
+	if d != nil {
+		d.quorum.Store(uint32(l))
+	}
+}
+
+// SetBacklog sets how much the next compaction may have to write. Commits stop earlier if the reserve is too small for that.
+func (d *Disk) SetBacklog(bytes int64) { d.backlog.Store(bytes) }
+
+// Run keeps the measurement and the reserve up to date until stop is closed.
+func (d *Disk) Run(stop <-chan struct{}) {
+	for ticks := time.Tick(pollInterval); ; d.Update() {
+		select {
+		case <-ticks:
+		case <-d.wake:
+		case <-stop:
+			return
+		}
+	}
+}
+
+// UpdateSoon wakes Run.
+func (d *Disk) UpdateSoon() {
+	select {
+	case d.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Update measures the disk, and fills the reserve's file if there is space.
+func (d *Disk) Update() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.update()
+}
+
+// REQUIRES: mu held.
+func (d *Disk) update() {
+	reserve := reserveUnits * d.unit
+	total, free, held := d.volume.Measure()
+	if total == 0 {
+		free = 32 * reserve // only failed writes can show that such a disk is full
+	}
+	// A new file leaves room for other programs. On a disk with much space, it only needs to be enough for a start.
+	want := min(reserve, (free+held)/2)
+	if free > 16*reserve {
+		want = reserve / 4
+	}
+	d.mostHeld = max(d.mostHeld, held)
+	if want = min(max(want, d.mostHeld), free+held); want >= held+step {
+		if err := d.volume.Hold(want); err == nil {
+			d.mostHeld = max(d.mostHeld, want)
+		} else if IsNoSpace(err) { // a quota does not show in the free space
+			free = 0
+		}
+	}
+	if d.waiting.Load() > 0 {
+		free, held = 0, 0
+	}
+	u := Usage{Total: total, Free: min(max(free+held-reserve, 0), free), available: free + held}
+	u.Level = levelOf(u, d.unit, d.backlog.Load(), d.Usage().Level)
+	d.usage.Store(&u)
+}
+
+// IsNoSpace reports whether an error comes from a full disk or a quota.
+func IsNoSpace(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// Write calls a function that writes about size bytes. It repeats the call with space from the reserve. If that is used
+// up, it waits for space.
+func (d *Disk) Write(size int, write func() error) error {
+	err := d.try(size, 0, write)
+	if !IsNoSpace(err) {
+		return err
+	}
+	d.waiting.Add(1)
+	defer d.waiting.Add(-1)
+	for IsNoSpace(err) {
+		select {
+		case <-time.After(pollInterval):
+			err = d.try(size, 0, write)
+		case <-d.stop:
+			return err
+		}
+	}
+	return err
+}
+
+// WriteIfRoom is like Write, for work that can be repeated later. It fails instead of taking the last unit.
+func (d *Disk) WriteIfRoom(size int, write func() error) error {
+	if d.Usage().available < d.unit {
+		return syscall.ENOSPC
+	}
+	return d.try(size, d.unit, write)
+}
+
+func (d *Disk) try(size int, keep int64, write func() error) error {
+	if n, every := d.written.Add(int64(size)), d.unit/4; n/every != (n-int64(size))/every {
+		d.UpdateSoon()
+	}
+	if err := write(); !IsNoSpace(err) {
+		return err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	defer d.update()
+	return borrow(d.volume, size, keep, write)
+}
+
+// borrow shrinks the reserve's file until a write succeeds, or until only keep bytes are left.
+func borrow(v Volume, size int, keep int64, write func() error) error {
+	for by := int64(size) + step; ; by *= 2 {
+		err := write()
+		if !IsNoSpace(err) {
+			return err
+		}
+		if _, _, held := v.Measure(); held <= keep || v.Hold(max(held-by, keep)) != nil {
+			return err
+		}
+	}
+}
+
+// Written returns the sum of the sizes of all writes.
+func (d *Disk) Written() int64 { return d.written.Load() }
+
+// Reclaim runs a function that returns the space of deleted records.
+func (d *Disk) Reclaim(reclaim func() error) error {
+	d.isReclaiming.Store(true)
+	defer d.isReclaiming.Store(false)
+	return reclaim()
+}
+
+// PaceDeletion slows deletions down to the speed of Reclaim, because they take space before they free any. It waits for
+// up to a second. The Disk may be nil.
+func (d *Disk) PaceDeletion() {
+	for range 50 {
+		if d.Usage().Level < Scarce || !d.isReclaiming.Load() {
+			return
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+// Limit returns how much of some dispensable data may stay, given its size and its usual limit. The Disk may be nil.
+func (d *Disk) Limit(size, usual int64) int64 {
+	switch u := d.Usage(); {
+	case d.Level() >= Full:
+		return min(usual, d.unit)
+	case u.Level == Short:
+		return min(usual, max(size-(reserveUnits*d.unit-u.Free), d.unit))
+	}
+	return usual
+}

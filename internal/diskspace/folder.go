@@ -1,0 +1,56 @@
+package diskspace
+
+import (
+	"crypto/rand"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// Folder is the Volume of a data folder. It keeps no state, so an operator may delete the file.
+type Folder string
+
+func (f Folder) file() string { return filepath.Join(string(f), "reserve") }
+
+// Measure implements Volume.
+func (f Folder) Measure() (total, free, held int64) {
+	if u, err := vfs.Default.GetDiskUsage(string(f)); err == nil {
+		const most = 1 << 60 // some network file systems report no limit
+		total, free = int64(min(u.TotalBytes, most)), int64(min(u.AvailBytes, most))
+	}
+	if info, err := os.Stat(f.file()); err == nil {
+		held = info.Size()
+	}
+	return total, free, held
+}
+
+// Hold implements Volume.
+func (f Folder) Hold(bytes int64) error {
+	file, err := os.OpenFile(f.file(), os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	size, err := file.Seek(0, io.SeekEnd)
+	if err == nil && bytes <= size {
+		err = file.Truncate(bytes)
+	} else if err == nil {
+		if err = allocate(file, size, bytes); errors.Is(err, errors.ErrUnsupported) {
+			_, err = io.CopyN(file, rand.Reader, bytes-size) // a file system may compress other bytes
+		}
+	}
+	return errors.Join(err, file.Close())
+}
+
+// DropHoles empties a file that holds less space than its size says. A copy of a data folder may have such a file.
+func (f Folder) DropHoles() error {
+	if info, err := os.Stat(f.file()); err == nil && hasHoles(info) {
+		return f.Hold(0)
+	}
+	return nil
+}
+
+// Write calls a function that writes a small file, and repeats the call with space from the reserve.
+func (f Folder) Write(write func() error) error { return borrow(f, 0, 0, write) }

@@ -1,0 +1,55 @@
+package diskspace
+
+// Level says how little space is left. Each level includes the consequences of the lower ones. The nodes of a quorum
+// exchange these numbers.
+type Level uint8
+
+// The levels.
+const (
+	Ample     Level = iota
+	Low             // kcoord warns
+	Short           // the history shrinks, and the log returns the space of deleted records at once
+	Full            // only the reserve is left, so commits are refused
+	Scarce          // a quarter of the reserve is gone, so joins are refused too
+	Exhausted       // a follower stores no more entries
+
+	// Never is above all levels that a disk can have.
+	Never
+)
+
+const (
+	minUnit, maxUnit = 256 << 10, 16 << 20
+	reserveUnits     = 16
+	// maxLow keeps a large disk from warning long before there is a reason.
+	maxLow = 5 << 30
+)
+
+// unitOf returns the unit for a disk of a size, which is 0 if it is unknown.
+func unitOf(total int64) int64 {
+	if total == 0 {
+		return maxUnit
+	}
+	return min(max(total/4/reserveUnits, minUnit), maxUnit)
+}
+
+// levelOf returns the level for a measurement. Commits resume a little later than they stop, so that the level does not
+// change with each write.
+func levelOf(u Usage, unit, backlog int64, previous Level) Level {
+	reserve, margin := reserveUnits*unit, unit/8
+	if previous >= Full {
+		margin = unit
+	}
+	switch {
+	case u.available < reserve/8:
+		return Exhausted
+	case u.available < reserve/4*3:
+		return Scarce
+	case u.Free < margin+min(max(backlog-reserve/2, 0), reserve):
+		return Full
+	case u.Free < reserve:
+		return Short
+	case u.Free < min(u.Total/10, maxLow):
+		return Low
+	}
+	return Ample
+}

@@ -1,0 +1,115 @@
+package pebblelog
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/internal/spacefs"
+)
+
+const reclaimPoll = 100 * time.Millisecond
+
+// reclaimer returns the space of deleted and superseded records while the disk is short of it. Folds, cleanings and
+// compactions otherwise wait for further writes, and tombstones stay for a day.
+type reclaimer struct {
+	*Backend
+	disk    *diskspace.Disk
+	cleaned map[storage.ShardID]int64 // the end of each log at its latest cleaning
+	written int64                     // Disk.Written after the latest compaction
+	isDue   bool                      // a compaction must follow a cleaning
+}
+
+func (b *Backend) reclaimLoop() {
+	r := reclaimer{Backend: b, disk: b.opts.Space, cleaned: map[storage.ShardID]int64{}}
+	var next time.Time
+	for pause := reclaimPoll; b.err() == nil; {
+		select {
+		case <-time.After(pause):
+		case <-b.untilClose.Done():
+			return
+		}
+		level := r.disk.Usage().Level
+		if pause = reclaimPoll; level < diskspace.Short {
+			r.disk.SetBacklog(0)
+			continue
+		}
+		r.measureBacklog()
+		if isUrgent := level >= diskspace.Full && r.hasWrittenMuch(); !isUrgent && time.Now().Before(next) {
+			continue
+		}
+		began := time.Now()
+		switch err := r.disk.Reclaim(r.reclaim); {
+		case errors.Is(err, spacefs.ErrPostponed):
+			pause = postponement
+		case err != nil && !b.stopping.Load():
+			b.fail(fmt.Errorf("return the space of deleted records: %w", err))
+		}
+		next = time.Now().Add(max(time.Since(began), time.Second))
+	}
+}
+
+func (r *reclaimer) hasWrittenMuch() bool { return r.disk.Written()-r.written > 2*r.disk.Unit() }
+
+// measureBacklog reports the size of L0 and of the level into which it is compacted.
+func (r *reclaimer) measureBacklog() {
+	levels := r.db.Metrics().Levels
+	var base int64
+	for i := 1; i < len(levels)-1 && base == 0; i++ {
+		base = levels[i].TablesSize
+	}
+	r.disk.SetBacklog(levels[0].TablesSize + base)
+}
+
+// reclaim cleans the shards that have changed. It compacts in between, because a cleaning itself takes space.
+func (r *reclaimer) reclaim() error {
+	r.compactions.start()
+	r.written = r.disk.Written()
+	for _, s := range r.allShards() {
+		end := s.durable.Load()
+		if !s.loaded.Load() || r.cleaned[s.id] == end {
+			continue
+		}
+		if err := r.Purge(s.id, func([]byte) bool { return true }); err != nil {
+			return err
+		}
+		if r.cleaned[s.id], r.isDue = end, true; r.hasWrittenMuch() && r.disk.Usage().Level >= diskspace.Full {
+			if err := r.compactAll(); err != nil {
+				return err
+			}
+		}
+	}
+	if r.isDue {
+		return r.compactAll()
+	}
+	return nil
+}
+
+// compactAll compacts all levels into the last one, in ranges that fit into the reserve.
+func (r *reclaimer) compactAll() error {
+	levels, err := r.db.SSTables()
+	if err != nil {
+		return err
+	}
+	// Each attempt adds a sublevel, and pebble stops all writes if there are too many.
+	if r.db.Metrics().Levels[0].Sublevels >= stopWrites/2 {
+		return nil
+	}
+	bounds, size := [][]byte{{0}}, int64(0)
+	for _, table := range levels[len(levels)-1] {
+		if size >= 2*r.disk.Unit() {
+			bounds, size = append(bounds, table.Smallest.UserKey), 0
+		}
+		size += int64(table.Size)
+	}
+	for i, end := range append(bounds[1:], []byte{0xff}) {
+		if err := r.compactRange(bounds[i], end); err != nil {
+			return err
+		}
+		r.measureBacklog()
+	}
+	r.written, r.isDue = r.disk.Written(), false
+	return nil
+}
