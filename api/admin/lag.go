@@ -35,14 +35,10 @@ const (
 
 func (s lagSource) Shards() int { return int(s.node.Partitions()) }
 
-func (s lagSource) Ranges(topics []string) (ranges lag.Ranges, err error) {
+func (s lagSource) Ranges(topics []string) (lag.Ranges, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), rangesTimeout)
 	defer cancel()
-	err = panics.Try(func() (err error) {
-		ranges, err = s.broker.logRanges(ctx, topics)
-		return err
-	})
-	return ranges, err
+	return s.broker.logRanges(ctx, topics)
 }
 
 func (s lagSource) Lines(queries []timeline.Query) []*timeline.Line {
@@ -77,7 +73,7 @@ func (s lagSource) Scan(shard int, visit func(lag.Scanned)) error {
 			panicked = panics.Catch(func() { add(g) })
 		}
 	})
-	return cmp.Or(err, panicked, unreadable)
+	return cmp.Or(panicked, err, unreadable)
 }
 
 // newLags returns the service Lags.

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/lag/timeline"
+	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/internal/panics/panicstest"
 )
 
 // fakeSource has groups in its first shard, all at offset 0 of one partition. The end of that partition is the number of
@@ -109,4 +111,44 @@ func TestFailedShardLeavesTheOthers(t *testing.T) {
 		expectRun(t, c.Quick(t.Context(), s), 1) // scrapes do not wait for a lasting failure again and again
 		expectRun(t, c.Recent(t.Context(), s), 3)
 	})
+}
+
+// buggySource panics in one step of a computation.
+type buggySource struct {
+	fakeSource
+	step string
+}
+
+func (s *buggySource) enter(step string) {
+	if step == s.step {
+		panic("bug")
+	}
+}
+
+func (s *buggySource) Scan(shard int, visit func(Scanned)) error {
+	if err := s.fakeSource.Scan(shard, visit); shard > 0 {
+		return err
+	}
+	s.enter("scan")
+	return panics.Catch(func() { s.enter("callback of the scan") })
+}
+
+func (s *buggySource) Lines([]timeline.Query) []*timeline.Line {
+	s.enter("search")
+	return nil
+}
+
+func TestPanicFailsOneComputation(t *testing.T) {
+	for _, step := range []string{"scan", "callback of the scan", "search"} {
+		t.Run(step, func(t *testing.T) {
+			panicstest.Expect(t, 1, 0)
+			c, s := &Cache{}, &buggySource{fakeSource{groups: 1}, step}
+			result := c.Fresh(t.Context(), s)
+			if _, found := result.Find(0, "0"); found || !errors.Is(result.GroupsUnknown, panics.ErrRecovered) {
+				t.Errorf("the group has a lag: %t; error: %v", found, result.GroupsUnknown)
+			}
+			s.step = ""
+			expectRun(t, c.Fresh(t.Context(), s), 2)
+		})
+	}
 }

@@ -3,6 +3,7 @@ package lag
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/lag/timeline"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // Source provides the offsets of one coordinator. Sources are compared, so a new leader never sees the lag of an earlier
@@ -77,11 +79,22 @@ func (c *computation) log(topic, partition int64) *log {
 	return nil
 }
 
-// compute scans as many shards at a time as there are workers. The previous snapshot may be nil.
+// compute scans as many shards at a time as there are workers. The previous snapshot may be nil. After a panic, the
+// result has no groups, and says why.
 func compute(source Source, previous *Snapshot, workers int, keepPartitions bool) *Snapshot {
 	c := computation{Snapshot: &Snapshot{Began: time.Now(), shards: make([]shard, source.Shards()), HasPartitions: keepPartitions}, indexes: map[string]int64{}}
+	if err := panics.Try(func() error { return c.run(source, previous, workers) }); err != nil {
+		clear(c.shards) // they may contain offsets instead of lags
+		c.GroupsUnknown, c.EndsUnknown = err, err
+	}
+	return c.Snapshot
+}
+
+func (c *computation) run(source Source, previous *Snapshot, workers int) error {
 	spare := make([]shard, workers)
-	divide(len(c.shards), workers, func(worker, i int) { spare[worker] = c.scan(source, i, spare[worker]) })
+	if err := divide(len(c.shards), workers, func(worker, i int) { spare[worker] = c.scan(source, i, spare[worker]) }); err != nil {
+		return err
+	}
 	var byName Ranges
 	byName, c.EndsUnknown = source.Ranges(c.topics)
 	c.now, c.logs = time.Now().UnixMilli(), make([][]*log, len(c.topics))
@@ -94,32 +107,35 @@ func compute(source Source, previous *Snapshot, workers int, keepPartitions bool
 		}
 		c.work += len(byName[name])
 	}
-	c.findLines(source, workers)
-	divide(len(c.shards), workers, func(_, i int) {
+	if err := c.findLines(source, workers); err != nil {
+		return err
+	}
+	return divide(len(c.shards), workers, func(_, i int) {
 		var old shard
 		if previous != nil {
 			old = previous.shards[i]
 		}
 		c.subtract(&c.shards[i], old)
 	})
-	return c.Snapshot
 }
 
-// divide calls do for the numbers below n. Each worker is a goroutine.
-func divide(n, workers int, do func(worker, i int)) {
+// divide calls do for the numbers below n. Each worker is a goroutine. It fails if do panics.
+func divide(n, workers int, do func(worker, i int)) error {
 	var wg sync.WaitGroup
+	errs := make([]error, workers)
 	for worker := range workers {
 		wg.Go(func() {
-			for i := worker; i < n; i += workers {
-				do(worker, i)
+			for i := worker; i < n && errs[worker] == nil; i += workers {
+				errs[worker] = panics.Catch(func() { do(worker, i) })
 			}
 		})
 	}
 	wg.Wait()
+	return cmp.Or(errs...)
 }
 
 // findLines asks for the timestamps at the offsets of all groups that lag.
-func (c *computation) findLines(source Source, workers int) {
+func (c *computation) findLines(source Source, workers int) error {
 	for _, s := range c.shards {
 		for r := varints(s.data); len(r) > 0; {
 			_, _ = r.next(), r.next()
@@ -148,10 +164,13 @@ func (c *computation) findLines(source Source, workers int) {
 			l.behind = nil
 		}
 	}
-	divide(len(queries), workers, func(_, i int) { slices.Sort(queries[i].Ages[0].Offsets) })
+	if err := divide(len(queries), workers, func(_, i int) { slices.Sort(queries[i].Ages[0].Offsets) }); err != nil {
+		return err
+	}
 	for i, line := range source.Lines(queries) {
 		asked[i].line = line
 	}
+	return nil
 }
 
 // scan reads the offsets of a shard. It works in the memory of spare, and returns that memory for the next call.
@@ -173,6 +192,9 @@ func (c *computation) scan(source Source, i int, spare shard) shard {
 		}
 		data.add(end)
 	})
+	if errors.Is(err, panics.ErrRecovered) { // the last group may lack its end, and readers would never stop
+		groups, data = nil, nil
+	}
 	slices.SortFunc(groups, func(a, b position) int { return strings.Compare(a.id, b.id) })
 	c.shards[i] = shard{groups: slices.Clone(groups), data: bytes.Clone(data)} // without spare capacity
 

@@ -86,13 +86,11 @@ type search struct {
 func (f *Finder) Find(ctx context.Context, queries []Query) []*Line {
 	now := time.Now().UnixMilli()
 	lines, searches := make([]*Line, len(queries)), make([]*search, len(queries))
-	f.mu.Lock()
 	for i, q := range queries {
 		lines[i] = &Line{log: q.Log, now: now, precision: f.Precision}
-		lines[i].inherit(f.lines[q.Partition])
+		lines[i].inherit(f.known(q.Partition))
 		searches[i] = &search{Line: lines[i], Query: q}
 	}
-	f.mu.Unlock()
 
 	// If the time is too short for all partitions, it is not always the same ones that miss out.
 	rand.Shuffle(len(searches), func(i, j int) { searches[i], searches[j] = searches[j], searches[i] })
@@ -118,6 +116,13 @@ func (f *Finder) Find(ctx context.Context, queries []Query) []*Line {
 		f.lines[s.Partition] = s.Line
 	}
 	return lines
+}
+
+// known returns the latest Line of a partition, or nil. A stored Line never changes.
+func (f *Finder) known(p Partition) *Line {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.lines[p]
 }
 
 // ask sends one round of requests, and returns the searches that took part. A request can name a partition only once.
