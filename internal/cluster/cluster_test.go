@@ -15,6 +15,8 @@ import (
 
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/internal/panics/panicstest"
 )
 
 // knowledge is a broker's view of its cluster. Each topic has one partition.
@@ -30,6 +32,7 @@ type broker struct {
 	knowledge
 	rack          string
 	isDown, hangs bool
+	hasBug        bool
 	delay         time.Duration
 }
 
@@ -81,6 +84,9 @@ func (w *world) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Re
 	}
 	w.mu.Unlock()
 	b := w.brokers[node]
+	if b.hasBug {
+		panic("bug")
+	}
 	if b.hangs {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -298,4 +304,19 @@ func TestSilentBrokers(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPanicIsNoAnswer(t *testing.T) {
+	inWorld(t, "witnesses", 3, func(w *world) {
+		panicstest.Expect(w.t, 2, 0)
+		w.brokers[2].hasBug, w.brokers[3].hasBug = true, true
+		if w.located() != failed {
+			w.t.Error("one answer was enough")
+		}
+	})
+	inWorld(t, "the caller's goroutine", 1, func(w *world) {
+		panicstest.Expect(w.t, 1, 0)
+		w.brokers[1].hasBug = true
+		panics.Catch(func() { w.located() })
+	})
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 const (
@@ -40,7 +42,11 @@ func poll[T any](ctx context.Context, c *Client, brokers []int32, r rigor, ask f
 			if _, isOverdue := c.overdue.Load(node); !isOverdue {
 				pending[node], asked = true, asked+1
 				go func() {
-					answer, err := ask(asking, node)
+					var answer T
+					err := panics.Try(func() (err error) {
+						answer, err = ask(asking, node)
+						return err
+					})
 					results <- result{node, answer, err}
 				}()
 			}

@@ -43,7 +43,7 @@ func site(frames []runtime.Frame) string {
 
 var (
 	// stateful lists the code that a panic may leave locked or half changed for all clients.
-	stateful = []string{"coordinator", "storage", "internal/cluster", "internal/lag/timeline.(*Finder)"}
+	stateful = []string{"coordinator", "storage"}
 	// helpers lists the exceptions. Handlers call them too, and they change state only when a shard or a log calls them.
 	helpers = []string{"coordinator/group", "coordinator/txn", "storage/recordbatch"}
 )
@@ -52,7 +52,7 @@ func interruptsState(frames []runtime.Frame) bool {
 	return slices.ContainsFunc(frames, func(f runtime.Frame) bool { return isIn(f, stateful) && !isIn(f, helpers) })
 }
 
-// isIn reports whether a frame belongs to one of some folders or types.
+// isIn reports whether a frame belongs to one of some folders.
 func isIn(f runtime.Frame, names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
 		return strings.HasPrefix(f.Function, module+name+".") || strings.HasPrefix(f.Function, module+name+"/")

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // maxLinks limits the connections of a sender to one broker. A connection has one request in flight.
@@ -39,12 +40,20 @@ func (b *Broker) Sender() (_ ownership.Sender, closeAll func()) {
 	return s, s.close
 }
 
-func (s *sender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
+func (s *sender) Send(ctx context.Context, node int32, req kmsg.Request) (resp kmsg.Response, err error) {
 	l, p, err := s.take(ctx, node)
 	if err != nil {
 		return nil, err
 	}
 	defer s.put(l, p)
+	if bug := panics.Catch(func() { resp, err = s.sendOrRetry(ctx, l, req) }); bug != nil {
+		l.close() // a response may be unread, or the broker's identity unchecked
+		return nil, bug
+	}
+	return resp, err
+}
+
+func (s *sender) sendOrRetry(ctx context.Context, l *link, req kmsg.Request) (kmsg.Response, error) {
 	wasOpen := l.nc != nil
 	resp, err := s.send(ctx, l, req)
 	if err != nil && wasOpen && l.nc == nil && ctx.Err() == nil && !errors.Is(err, os.ErrDeadlineExceeded) && isRead(req) {
@@ -144,14 +153,18 @@ func (s *sender) dial(ctx context.Context, node int32) (net.Conn, error) {
 	if n := s.b.Node(node); n != nil {
 		return s.b.dialAdvertised(ctx, n.Addr())
 	}
-	s.addrs.routing.Lock()
-	_, err := s.addrs.metadata(ctx, []string{})
-	s.addrs.routes.close()
-	s.addrs.routing.Unlock()
-	if err != nil {
+	if err := s.refreshAddresses(ctx); err != nil {
 		return nil, err
 	}
 	return s.addrs.dial(ctx, node)
+}
+
+func (s *sender) refreshAddresses(ctx context.Context) error {
+	s.addrs.routing.Lock()
+	defer s.addrs.routing.Unlock()
+	defer s.addrs.routes.close()
+	_, err := s.addrs.metadata(ctx, []string{})
+	return err
 }
 
 // close closes the idle connections. Those in use are closed after their request.
