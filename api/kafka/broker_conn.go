@@ -48,11 +48,11 @@ func (c *conn) ConnectToBroker() error {
 		b.Close()
 		return c.closeErr
 	}
-	c.broker, c.greeting = b, greeting
+	c.broker, c.greeting, c.witness = b, greeting, liveness.Of(nc)
 	c.responsesEnded = make(chan error, 1)
 	go c.readResponses(b)
 	if clientID := c.clientID; greeting.Versions != nil {
-		liveness.Of(nc).SetPing(func() { c.guard(func() { c.pingBroker(clientID) }) })
+		c.witness.SetPing(func() { c.guard(func() { c.pingBroker(clientID) }) })
 	}
 	return nil
 }

@@ -88,6 +88,18 @@ func keepFetching(c *client, d time.Duration) {
 	}
 }
 
+// pollLong lets a client wait for records that never come, with the default wait of kafka-go.
+func pollLong(c *client, times int) {
+	c.nc.SetDeadline(time.Time{})
+	for range times {
+		c.corr++
+		c.nc.Write(frame(c.corr, &kmsg.FetchRequest{Version: 11, MaxWaitMillis: 10_007})) // never ends together with a timer of kcoord
+		if corr, _, err := c.raw(); err == nil && corr != c.corr {
+			c.t.Errorf("the client got the response to request %d, want %d", corr, c.corr)
+		}
+	}
+}
+
 // troubledConn delays the broker's responses, and never becomes idle.
 type troubledConn struct {
 	net.Conn
@@ -136,6 +148,10 @@ func TestBrokerTroubleIsNoConnectionLimit(t *testing.T) {
 		b.latency.Store(int64(4 * time.Second))
 		time.Sleep(time.Minute)
 	})
+	withTroubledBroker(t, "slow broker with long polls", false, func(b *troubledBroker) {
+		b.latency.Store(int64(4 * time.Second))
+		pollLong(b.clients[0], 4)
+	})
 	withTroubledBroker(t, "dead broker behind a proxy", false, func(b *troubledBroker) {
 		b.pause(time.Minute)
 		b.closesNew.Store(true)
@@ -154,6 +170,15 @@ func TestClientsHoldAllPlaces(t *testing.T) {
 		withTroubledBroker(t, name+", idle clients", true, func(b *troubledBroker) {
 			reachLimit(b)
 			time.Sleep(15 * time.Second)
+		})
+		withTroubledBroker(t, name+", long polls", true, func(b *troubledBroker) {
+			var polling sync.WaitGroup
+			for _, c := range b.clients {
+				polling.Go(func() { pollLong(c, 4) })
+			}
+			synctest.Wait()
+			reachLimit(b)
+			polling.Wait()
 		})
 		withTroubledBroker(t, name+", busy clients", true, func(b *troubledBroker) {
 			reachLimit(b)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/clients"
+	"github.com/kcoord/kcoord/api/internal/liveness"
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/legacy"
@@ -54,6 +55,7 @@ type conn struct {
 
 	software       upstream.Software // from the client's ApiVersions request; used by the reader
 	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader
+	witness        *liveness.Witness // of the connection to the broker; used by the reader
 	responsesEnded chan error        // gets the result of readResponses
 	keepAliveIsDue atomic.Bool       // a timer will call keepAlive
 
@@ -106,11 +108,8 @@ func newConn(s *Server, nc net.Conn, p *port) *conn {
 // runReader is the goroutine of the reader.
 func (c *conn) runReader() {
 	err := panics.Try(c.serve)
-	if errors.Is(err, panics.ErrRecovered) {
-		c.close(err) // the current call may never get a response
-	}
-	c.finish(err)
-	c.srv.removeConn(c, err)
+	c.guard(func() { c.finish(err) })
+	c.guard(func() { c.srv.removeConn(c, err) })
 }
 
 // guard runs work, and closes the connection if it panics.
@@ -125,6 +124,7 @@ func (c *conn) Abort(err error) { c.close(err) }
 
 // serve reads requests until the connection ends.
 func (c *conn) serve() error {
+	c.srv.m.connected()
 	if err := c.secure(); err != nil {
 		return err
 	}
@@ -355,6 +355,10 @@ func (c *conn) endError() error {
 // finish closes the connection after the requests in flight were answered. Kafka does the same, because it handles one
 // request after the other. A client that has closed only its sending half still reads the responses.
 func (c *conn) finish(err error) {
+	defer c.loseWrites()
+	if errors.Is(err, panics.ErrRecovered) {
+		c.close(err) // the current call may never get a response
+	}
 	c.reading.Lock()
 	defer c.reading.Unlock()
 	c.flushed()
@@ -366,7 +370,6 @@ func (c *conn) finish(err error) {
 	if c.broker != nil && <-c.responsesEnded == nil { // after a panic, the read buffer is not used again
 		c.broker.Wait()
 	}
-	c.loseWrites()
 	c.in.Release()
 	c.oldBatches.Clear()
 }
@@ -380,11 +383,11 @@ func (c *conn) close(err error) {
 	}
 	c.closeErr = err
 	close(c.done)
-	c.nc.Close()
-	if c.broker != nil {
-		c.broker.Close()
-	}
 	c.changed.Broadcast()
+	if c.broker != nil {
+		defer c.broker.Close()
+	}
+	c.nc.Close()
 }
 
 // isWaiting reports whether the client waits for a response of kcoord. Waiting for the broker does not count, because

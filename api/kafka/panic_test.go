@@ -126,3 +126,38 @@ func TestAcceptIsRetried(t *testing.T) {
 	s.addr = l.Addr().String()
 	do[*kmsg.HeartbeatResponse](s.client(), 4, heartbeatOf("g"))
 }
+
+func (c buggyConn) RemoteAddr() net.Addr { c.check(); return c.Conn.RemoteAddr() }
+func (c buggyConn) Close() error         { defer c.check(); return c.Conn.Close() }
+
+// buggyListener makes its first connection a buggyConn.
+type buggyListener struct {
+	net.Listener
+	function string
+}
+
+func (l *buggyListener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if err == nil && l.function != "" {
+		nc, l.function = buggyConn{nc, l.function}, ""
+	}
+	return nc, err
+}
+
+func TestPanicWhileConnectionBeginsOrEnds(t *testing.T) {
+	for _, function := range []string{"newConn", "finish"} {
+		t.Run(function, func(t *testing.T) {
+			panicstest.Expect(t, 1, 0)
+			s := newTestServer(t, replyOK)
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			go s.srv.Serve(&buggyListener{l, function}, &Listener{})
+			s.addr = l.Addr().String()
+			c := s.client()
+			c.nc.(*net.TCPConn).CloseWrite()
+			checkSurvival(t, s, c)
+		})
+	}
+}

@@ -21,6 +21,7 @@ import (
 	"github.com/kcoord/kcoord/internal/accept"
 	brokers "github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -170,7 +171,9 @@ func (s *Server) serve(p *port) error {
 	for {
 		nc, err := l.Accept()
 		if err == nil {
-			s.start(newConn(s, nc, p))
+			if panics.Catch(func() { s.start(newConn(s, nc, p)) }) != nil {
+				nc.Close()
+			}
 			continue
 		}
 		if s.isDraining() {
@@ -189,7 +192,6 @@ func (s *Server) start(c *conn) {
 		s.warn(c, err)
 		return
 	}
-	s.m.connected()
 	go c.runReader()
 }
 
@@ -216,6 +218,7 @@ func (s *Server) admit(c *conn) error {
 
 // removeConn is called after a connection was closed.
 func (s *Server) removeConn(c *conn, err error) {
+	defer s.running.Done()
 	s.mu.Lock()
 	delete(s.conns, c)
 	s.perListener[c.port.listener]--
@@ -231,7 +234,6 @@ func (s *Server) removeConn(c *conn, err error) {
 	if !errors.Is(err, errClientGone) && !errors.Is(err, errDrained) {
 		s.warn(c, err)
 	}
-	s.running.Done()
 }
 
 // sweep closes idle connections.

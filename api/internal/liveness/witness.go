@@ -46,6 +46,14 @@ func (w *Witness) Ask() {
 	}
 }
 
+// PingIfAsked sends the ping that Ask could not send on a busy connection. Call it before a long poll, whose response
+// would look like that of a slow broker.
+func (w *Witness) PingIfAsked() {
+	if ping := w.ping.Load(); ping != nil && w.isAsked.Load() {
+		(*ping)()
+	}
+}
+
 // Sending must be called with the first eight bytes of a request's header before it is sent.
 func (w *Witness) Sending(head []byte) {
 	if len(head) >= 8 && w.isAsked.CompareAndSwap(true, false) {
