@@ -21,7 +21,7 @@ const (
 	// The reader counts as paused if one write takes pausedAfter, and as stalled if it takes stalledAfter.
 	pausedAfter  = 50 * time.Millisecond
 	stalledAfter = time.Second
-	// maxWait limits how long a slow reader delays the exit, or a line for a full queue.
+	// maxWait limits how long a slow reader delays a line for a full queue.
 	maxWait = 5 * time.Second
 )
 
@@ -74,11 +74,11 @@ func (q *Queue) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// Flush waits until all lines are written. It gives up if the reader has stalled, or after maxWait.
-func (q *Queue) Flush() {
+// Flush waits until all lines are written, or until the timeout.
+func (q *Queue) Flush(timeout time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.awaitProgress(func() bool { return q.writingSince.IsZero() })
+	q.await(time.Now().Add(timeout), func() bool { return q.writingSince.IsZero() })
 }
 
 // Dropped returns how many lines were dropped so far.

@@ -53,7 +53,7 @@ func TestBurstWaitsForReaderThatPauses(t *testing.T) {
 		}}
 		q := New(r)
 		lines := write(q, "n", 3*maxBytes/lineBytes)
-		if q.Flush(); !slices.Equal(r.lines, lines) {
+		if q.Flush(time.Minute); !slices.Equal(r.lines, lines) {
 			t.Errorf("%d of %d lines, or a wrong order", len(r.lines), len(lines))
 		}
 	})
@@ -66,7 +66,7 @@ func TestStalledReader(t *testing.T) {
 		q, began := New(r), time.Now()
 		const others, audits = maxBytes / lineBytes, (maxAuditBytes - maxBytes) / lineBytes
 		kept := slices.Concat(write(q, "n", others+5)[:others], write(q, "audit", audits+2)[:audits])
-		if q.Flush(); time.Since(began) != stalledAfter || q.Dropped() != (Dropped{Audit: 2, Other: 5}) {
+		if q.Flush(time.Minute); time.Since(began) != stalledAfter+time.Minute || q.Dropped() != (Dropped{Audit: 2, Other: 5}) {
 			t.Errorf("waited %v, and dropped %+v", time.Since(began), q.Dropped())
 		}
 		close(resume)
@@ -87,6 +87,17 @@ func TestFailedWritesAreReportedOnce(t *testing.T) {
 		err = nil
 		if write(q, "n", 2); len(r.lines) != 3 || !strings.Contains(r.lines[1], `"lines":3,`) {
 			t.Errorf("%.100q", r.lines)
+		}
+	})
+}
+
+func TestFlushWaitsForStalledReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &reader{take: func(int) error { time.Sleep(2 * stalledAfter); return nil }}
+		q := New(r)
+		lines := write(q, "audit", 2)
+		if q.Flush(time.Minute); !slices.Equal(r.lines, lines) {
+			t.Error("the exit would lose lines")
 		}
 	})
 }

@@ -22,6 +22,8 @@ const (
 	exitStorage = 70 // as the default of pebblelog.Options.Fatal
 	// panicInterval is the shortest time between two log lines about panics at the same place.
 	panicInterval = time.Minute
+	// An exit waits this long for the reader of the log. A process whose state is broken must end soon.
+	shutdownWait, crashWait = 5 * time.Second, time.Second
 )
 
 // Log is the log of a server. It is a prometheus.Collector.
@@ -41,8 +43,8 @@ func Open(out io.Writer) *Log {
 	return &Log{Logger: zerolog.New(queue).With().Timestamp().Logger(), queue: queue, loggedAt: map[string]time.Time{}}
 }
 
-// Flush waits for the queued lines, unless the reader has stalled.
-func (l *Log) Flush() { l.queue.Flush() }
+// Flush waits for the queued lines at the end of a shutdown.
+func (l *Log) Flush() { l.queue.Flush(shutdownWait) }
 
 // HandlePanics turns on the recovery of panics for the whole process.
 func (l *Log) HandlePanics() {
@@ -69,7 +71,7 @@ func (l *Log) logPanic(p panics.Panic) {
 func (l *Log) StorageFailed(err error) { l.exit(exitStorage, "kcoord: "+err.Error()) }
 
 func (l *Log) exit(status int, message string) {
-	l.Flush()
+	l.queue.Flush(crashWait)
 	logqueue.PrintLast(func() { fmt.Fprintln(os.Stderr, message) })
 	os.Exit(status)
 }
