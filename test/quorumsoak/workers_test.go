@@ -50,13 +50,17 @@ type workers struct {
 	fed                      int64 // records in each partition of the input
 }
 
+// errFencedItself marks a PRODUCER_FENCED that directly follows a failed FindCoordinator. franz-go then aborts with an
+// InitProducerId. Below transaction.version 2, that fences the producer of an open transaction, also in Kafka 4.4.0.
+var errFencedItself = errors.New("after its own InitProducerId")
+
 func anyError(error) bool { return true }
 func noError(error) bool  { return false }
 
 // fatalError selects the errors that can end Kafka Streams or Connect. Both expect aborts during a rebalance. Java
 // also repeats a FindCoordinator that fails during an election, but franz-go does not for AddPartitionsToTxn.
 func (w *workers) fatalError(err error) bool {
-	if errors.Is(err, kerr.UnknownProducerID) && w.mayLoseEpoch.Load() {
+	if w.mayLoseEpoch.Load() && (errors.Is(err, kerr.UnknownProducerID) || errors.Is(err, errFencedItself)) {
 		return false
 	}
 	return !errors.Is(err, txnworker.ErrAborted) && !errors.Is(err, kerr.CoordinatorNotAvailable)
@@ -77,15 +81,21 @@ func newWorkers(s *soak, options ...kgo.Opt) *workers {
 	for i := range workerCount {
 		id := fmt.Sprint(workerPrefix, i)
 		random := rand.New(rand.NewPCG(s.random.Uint64(), 0))
+		var previous error // since the latest successful write
 		w.all = append(w.all, &txnworker.Worker{
 			ID: id, Group: workerGroup, Input: w.input.Name, Output: w.output.Name,
 			// With an instance id, a new client replaces the old member without a session timeout.
 			Options: append(slices.Clip(options), kgo.InstanceID(id)),
 			WantsCommit: func() bool {
+				previous = nil
 				time.Sleep(time.Duration(random.Float64() * float64(w.maxOpen)))
 				return random.IntN(10) > 0
 			},
 			OnError: func(err error) {
+				if errors.Is(err, kerr.ProducerFenced) && errors.Is(previous, kerr.CoordinatorNotAvailable) {
+					err = fmt.Errorf("%w: %w", errFencedItself, err)
+				}
+				previous = err
 				s.logf("  %s: %v", id, err)
 				if isForbidden := *w.isForbidden.Load(); isForbidden(err) && s.t.Context().Err() == nil {
 					s.t.Errorf("%s must not see this error: %v", id, err)
