@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/internal/compactions"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
@@ -39,7 +40,7 @@ type Backend struct {
 	leader  atomic.Pointer[Leader] // the latest leader, until its uncommitted records are dropped
 	decoded decodedEntry           // memory that Apply reuses
 
-	compactions     compactionScheduler
+	compactions     compactions.Scheduler
 	compactionTimer *time.Timer     // starts the compactions
 	untilClose      context.Context // for waiting for a compaction
 	endWaiting      context.CancelFunc
@@ -101,7 +102,7 @@ func openLocked(dir string, index storage.Index, opts Options, lock io.Closer, i
 		return nil, errors.Join(err, lock.Close())
 	}
 	b.opening.Store(false)
-	b.compactionTimer = time.AfterFunc(b.compactionDelay(), b.compactions.start)
+	b.compactionTimer = time.AfterFunc(b.compactionDelay(), b.compactions.Start)
 	b.untilClose, b.endWaiting = context.WithCancel(context.Background())
 	b.counts.init()
 	b.commitQueue.init(b.err)

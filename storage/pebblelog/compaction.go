@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
-
+	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/internal/compactions"
 	"github.com/kcoord/kcoord/storage/internal/spacefs"
 )
 
@@ -47,123 +47,106 @@ func (b *Backend) compactRange(from, to []byte) error {
 	return b.db.Compact(b.untilClose, from, to, false)
 }
 
-// compactionScheduler lets pebble run one compaction at a time, and none before the first call of the method start.
-type compactionScheduler struct {
-	db pebble.DBForCompaction // set by Register, before any other call
+const reclaimPoll = 100 * time.Millisecond
 
-	mu          sync.Mutex
-	started     bool
-	isPostponed bool
-	closed      bool
-	running     bool
-	refused     bool           // TrySchedule has refused a compaction since the last call of acquire
-	granting    sync.WaitGroup // calls of db in the method grant; Unregister waits for them
+// reclaimer returns the space of deleted and superseded records while the disk is short of it. Folds, cleanings and
+// compactions otherwise wait for further writes, and tombstones stay for a day.
+type reclaimer struct {
+	*Backend
+	disk    *diskspace.Disk
+	cleaned map[storage.ShardID]int64 // the end of each log at its latest cleaning
+	written int64                     // Disk.Written after the latest compaction
+	isDue   bool                      // a compaction must follow a cleaning
 }
 
-var (
-	_ pebble.CompactionScheduler   = (*compactionScheduler)(nil)
-	_ pebble.CompactionGrantHandle = (*compactionScheduler)(nil)
-)
-
-// start allows compactions from now on.
-func (c *compactionScheduler) start() {
-	c.mu.Lock()
-	c.started = true
-	c.mu.Unlock()
-	c.grant()
-}
-
-// postponement is the pause after a compaction has found no room.
-const postponement = 5 * time.Second
-
-func (c *compactionScheduler) postpone() {
-	set := func(isPostponed bool) {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.isPostponed = isPostponed
-	}
-	set(true)
-	time.AfterFunc(postponement, func() { set(false); c.grant() })
-}
-
-// grant runs a waiting compaction if possible.
-func (c *compactionScheduler) grant() {
-	for again := true; again; {
-		if !c.acquire() {
+func (b *Backend) reclaimLoop() {
+	r := reclaimer{Backend: b, disk: b.opts.Space, cleaned: map[storage.ShardID]int64{}}
+	var next time.Time
+	for pause := reclaimPoll; b.err() == nil; {
+		select {
+		case <-time.After(pause):
+		case <-b.untilClose.Done():
 			return
 		}
-		// mu must not be held here, because pebble locks its own mutex before mu.
-		waiting, _ := c.db.GetWaitingCompaction()
-		again = !(waiting && c.db.Schedule(c)) && c.release()
-		c.granting.Done()
+		level := r.disk.Usage().Level
+		if pause = reclaimPoll; level < diskspace.Short {
+			r.disk.SetBacklog(0)
+			continue
+		}
+		r.measureBacklog()
+		if isUrgent := level >= diskspace.Full && r.hasWrittenMuch(); !isUrgent && time.Now().Before(next) {
+			continue
+		}
+		began := time.Now()
+		switch err := r.disk.Reclaim(r.reclaim); {
+		case errors.Is(err, spacefs.ErrPostponed):
+			pause = compactions.Pause
+		case err != nil && !b.stopping.Load():
+			b.fail(fmt.Errorf("return the space of deleted records: %w", err))
+		}
+		next = time.Now().Add(max(time.Since(began), time.Second))
 	}
 }
 
-// canRun reports whether a compaction may run now.
-//
-// REQUIRES: mu held.
-func (c *compactionScheduler) canRun() bool {
-	return c.started && !c.isPostponed && !c.closed && !c.running
-}
+func (r *reclaimer) hasWrittenMuch() bool { return r.disk.Written()-r.written > 2*r.disk.Unit() }
 
-// acquire reserves the only compaction slot, and registers a call of db.
-func (c *compactionScheduler) acquire() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.canRun() {
-		return false
+// measureBacklog reports the size of L0 and of the level into which it is compacted.
+func (r *reclaimer) measureBacklog() {
+	levels := r.db.Metrics().Levels
+	var base int64
+	for i := 1; i < len(levels)-1 && base == 0; i++ {
+		base = levels[i].TablesSize
 	}
-	c.running, c.refused = true, false
-	c.granting.Add(1)
-	return true
+	r.disk.SetBacklog(levels[0].TablesSize + base)
 }
 
-// release frees the compaction slot. It reports whether TrySchedule has refused a compaction meanwhile. Pebble does not
-// ask again for that one.
-func (c *compactionScheduler) release() (refused bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.running = false
-	return c.refused
-}
-
-// Register implements pebble.CompactionScheduler.
-func (c *compactionScheduler) Register(_ int, db pebble.DBForCompaction) { c.db = db }
-
-// Unregister implements pebble.CompactionScheduler.
-func (c *compactionScheduler) Unregister() {
-	c.mu.Lock()
-	c.closed = true
-	c.mu.Unlock()
-	c.granting.Wait()
-}
-
-// TrySchedule implements pebble.CompactionScheduler.
-func (c *compactionScheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.canRun() {
-		c.refused = true
-		return false, nil
+// reclaim cleans the shards that have changed. It compacts in between, because a cleaning itself takes space.
+func (r *reclaimer) reclaim() error {
+	r.compactions.Start()
+	r.written = r.disk.Written()
+	for _, s := range r.allShards() {
+		end := s.durable.Load()
+		if !s.loaded.Load() || r.cleaned[s.id] == end {
+			continue
+		}
+		if err := r.Purge(s.id, func([]byte) bool { return true }); err != nil {
+			return err
+		}
+		if r.cleaned[s.id], r.isDue = end, true; r.hasWrittenMuch() && r.disk.Usage().Level >= diskspace.Full {
+			if err := r.compactAll(); err != nil {
+				return err
+			}
+		}
 	}
-	c.running = true
-	return true, c
+	if r.isDue {
+		return r.compactAll()
+	}
+	return nil
 }
 
-// UpdateGetAllowedWithoutPermission implements pebble.CompactionScheduler. The limit never changes.
-func (c *compactionScheduler) UpdateGetAllowedWithoutPermission() {}
-
-// Started implements pebble.CompactionGrantHandle.
-func (c *compactionScheduler) Started() {}
-
-// MeasureCPU implements pebble.CompactionGrantHandle.
-func (c *compactionScheduler) MeasureCPU(pebble.CompactionGoroutineKind) {}
-
-// CumulativeStats implements pebble.CompactionGrantHandle.
-func (c *compactionScheduler) CumulativeStats(pebble.CompactionGrantHandleStats) {}
-
-// Done implements pebble.CompactionGrantHandle.
-func (c *compactionScheduler) Done() {
-	c.release()
-	c.grant()
+// compactAll compacts all levels into the last one, in ranges that fit into the reserve.
+func (r *reclaimer) compactAll() error {
+	levels, err := r.db.SSTables()
+	if err != nil {
+		return err
+	}
+	// Each attempt adds a sublevel, and pebble stops all writes if there are too many.
+	if r.db.Metrics().Levels[0].Sublevels >= stopWrites/2 {
+		return nil
+	}
+	bounds, size := [][]byte{{0}}, int64(0)
+	for _, table := range levels[len(levels)-1] {
+		if size >= 2*r.disk.Unit() {
+			bounds, size = append(bounds, table.Smallest.UserKey), 0
+		}
+		size += int64(table.Size)
+	}
+	for i, end := range append(bounds[1:], []byte{0xff}) {
+		if err := r.compactRange(bounds[i], end); err != nil {
+			return err
+		}
+		r.measureBacklog()
+	}
+	r.written, r.isDue = r.disk.Written(), false
+	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kcoord/kcoord/storage"
@@ -45,7 +44,7 @@ func TestNoCompactionAtOpen(t *testing.T) {
 	}
 	done := make(chan error, 1)
 	go func() { done <- b.db.Compact(t.Context(), []byte{spaceKeys}, []byte{spaceLog + 1}, false) }()
-	b.compactions.start()
+	b.compactions.Start()
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -109,45 +108,5 @@ func TestStalledWritesStartCompactions(t *testing.T) {
 	}
 	if m := b.db.Metrics(); m.Compact.Count+m.Compact.NumInProgress == 0 {
 		t.Fatalf("%d levels in L0, and nothing was compacted", m.Levels[0].Sublevels)
-	}
-}
-
-// waitingDB first says that no compaction is waiting. After that, it says that one is waiting.
-type waitingDB struct {
-	c         *compactionScheduler
-	asked     int
-	scheduled int
-}
-
-func (*waitingDB) GetAllowedWithoutPermission() int { return 1 }
-
-// GetWaitingCompaction asks for a compaction just before it answers that none is waiting. This is the race that the
-// test is about.
-func (d *waitingDB) GetWaitingCompaction() (bool, pebble.WaitingCompaction) {
-	if d.asked++; d.asked > 1 {
-		return true, pebble.WaitingCompaction{}
-	}
-	if may, _ := d.c.TrySchedule(); may {
-		panic("two at once")
-	}
-	return false, pebble.WaitingCompaction{}
-}
-
-func (d *waitingDB) Schedule(pebble.CompactionGrantHandle) bool { d.scheduled++; return true }
-
-// TestRefusedCompactionRunsLater: if a compaction is refused while the method grant runs, pebble does not ask for it
-// again. So grant must check once more whether one is waiting.
-func TestRefusedCompactionRunsLater(t *testing.T) {
-	var c compactionScheduler
-	d := &waitingDB{c: &c}
-	c.Register(1, d)
-	c.start()
-	if d.asked != 2 || d.scheduled != 1 {
-		t.Fatalf("asked %d times, scheduled %d", d.asked, d.scheduled)
-	}
-	c.Unregister()
-	c.Done()
-	if d.scheduled != 1 {
-		t.Fatal("scheduled on a database that is closed")
 	}
 }

@@ -121,7 +121,7 @@ func TestCrashUnderLoad(t *testing.T) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	fs := vfs.NewCrashableMem()
 	b := mustOpen(t, "data", busyOptions(fs, rng))
-	b.compactions.start()
+	b.compactions.Start()
 	var stop atomic.Bool
 	var appending sync.WaitGroup
 	var shards []*history

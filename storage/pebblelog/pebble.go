@@ -90,11 +90,11 @@ func (l logger) Fatalf(format string, args ...any) {
 // writes hang. The same can happen while pebble opens, when it flushes the records that a crash has left.
 func (b *Backend) events() *pebble.EventListener {
 	return &pebble.EventListener{
-		// This runs in a goroutine, because pebble holds a lock that the method start needs.
-		WriteStallBegin: func(pebble.WriteStallBeginInfo) { go b.compactions.start() },
+		// This runs in a goroutine, because pebble holds a lock that Start needs.
+		WriteStallBegin: func(pebble.WriteStallBeginInfo) { go b.compactions.Start() },
 		BackgroundError: func(err error) {
 			if errors.Is(err, spacefs.ErrPostponed) {
-				b.compactions.postpone()
+				b.compactions.Postpone()
 			} else if !errors.Is(err, pebble.ErrCancelledCompaction) && !b.closing.Load() {
 				b.fail(fmt.Errorf("in the background: %w", err))
 			}

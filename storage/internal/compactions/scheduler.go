@@ -1,0 +1,131 @@
+// Package compactions decides when pebble may compact.
+package compactions
+
+import (
+	"sync"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// Scheduler lets pebble run one compaction at a time, and none before the first call of Start.
+type Scheduler struct {
+	db pebble.DBForCompaction // set by Register, before any other call
+
+	mu          sync.Mutex
+	started     bool
+	isPostponed bool
+	closed      bool
+	running     bool
+	refused     bool           // TrySchedule has refused a compaction since the last call of acquire
+	granting    sync.WaitGroup // calls of db in the method grant; Unregister waits for them
+}
+
+var (
+	_ pebble.CompactionScheduler   = (*Scheduler)(nil)
+	_ pebble.CompactionGrantHandle = (*Scheduler)(nil)
+)
+
+// Start allows compactions from now on.
+func (c *Scheduler) Start() {
+	c.mu.Lock()
+	c.started = true
+	c.mu.Unlock()
+	c.grant()
+}
+
+// Pause is how long compactions wait after one has found no room.
+const Pause = 5 * time.Second
+
+// Postpone allows no further compaction for the time of Pause.
+func (c *Scheduler) Postpone() {
+	set := func(isPostponed bool) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.isPostponed = isPostponed
+	}
+	set(true)
+	time.AfterFunc(Pause, func() { set(false); c.grant() })
+}
+
+// grant runs a waiting compaction if possible.
+func (c *Scheduler) grant() {
+	for again := true; again; {
+		if !c.acquire() {
+			return
+		}
+		// mu must not be held here, because pebble locks its own mutex before mu.
+		waiting, _ := c.db.GetWaitingCompaction()
+		again = !(waiting && c.db.Schedule(c)) && c.release()
+		c.granting.Done()
+	}
+}
+
+// canRun reports whether a compaction may run now.
+//
+// REQUIRES: mu held.
+func (c *Scheduler) canRun() bool {
+	return c.started && !c.isPostponed && !c.closed && !c.running
+}
+
+// acquire reserves the only compaction slot, and registers a call of db.
+func (c *Scheduler) acquire() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.canRun() {
+		return false
+	}
+	c.running, c.refused = true, false
+	c.granting.Add(1)
+	return true
+}
+
+// release frees the compaction slot. It reports whether TrySchedule has refused a compaction meanwhile. Pebble does not
+// ask again for that one.
+func (c *Scheduler) release() (refused bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.running = false
+	return c.refused
+}
+
+// Register implements pebble.CompactionScheduler.
+func (c *Scheduler) Register(_ int, db pebble.DBForCompaction) { c.db = db }
+
+// Unregister implements pebble.CompactionScheduler.
+func (c *Scheduler) Unregister() {
+	c.mu.Lock()
+	c.closed = true
+	c.mu.Unlock()
+	c.granting.Wait()
+}
+
+// TrySchedule implements pebble.CompactionScheduler.
+func (c *Scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.canRun() {
+		c.refused = true
+		return false, nil
+	}
+	c.running = true
+	return true, c
+}
+
+// UpdateGetAllowedWithoutPermission implements pebble.CompactionScheduler. The limit never changes.
+func (c *Scheduler) UpdateGetAllowedWithoutPermission() {}
+
+// Started implements pebble.CompactionGrantHandle.
+func (c *Scheduler) Started() {}
+
+// MeasureCPU implements pebble.CompactionGrantHandle.
+func (c *Scheduler) MeasureCPU(pebble.CompactionGoroutineKind) {}
+
+// CumulativeStats implements pebble.CompactionGrantHandle.
+func (c *Scheduler) CumulativeStats(pebble.CompactionGrantHandleStats) {}
+
+// Done implements pebble.CompactionGrantHandle.
+func (c *Scheduler) Done() {
+	c.release()
+	c.grant()
+}
