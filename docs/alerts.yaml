@@ -173,7 +173,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Voter {{ $labels.node }} has a stalled disk, or does not answer the leader, {{ $labels.instance }}."
+          summary: "Voter {{ $labels.node }} has a stalled or full disk, or does not answer the leader, {{ $labels.instance }}."
           description: Start or replace the voter before another one fails. `kcoord quorum describe` shows all voters.
 
       - alert: KcoordQuorumVoterLags

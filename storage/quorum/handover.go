@@ -103,7 +103,7 @@ func (r *Replica) releaseProposals(l *leadership) {
 func (r *Replica) successor(l *leadership, node int32) (to uint64, isPossible bool) {
 	for _, id := range r.members.Voters {
 		f := l.followers[id]
-		if f == nil || f.flags&flagsUnfit != 0 || r.shouldNotLead(l, f.space) || !r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout) ||
+		if f == nil || f.flags&flagsUnfit != 0 || r.lacksSpace(l, f.space) || !r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout) ||
 			node != anyNode && r.members.Members[id].Node != node || r.checkNeededLevel(r.latest(id)) != nil {
 			continue
 		}

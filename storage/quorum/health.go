@@ -35,12 +35,15 @@ type Health struct {
 // Difference is a setting from Options.SettingsOf in which a member differs from the leader.
 type Difference struct{ Setting, Value, LeaderValue string }
 
+// IsFull reports whether the member's disk has no space for commits.
+func (h Health) IsFull() bool { return h.space >= diskspace.Full }
+
 // Warnings returns one sentence for each problem.
 func (h Health) Warnings() (all []string) {
 	if h.Stalled {
 		all = append(all, "its disk is stalled: check the disk, or replace it")
 	}
-	if h.space >= diskspace.Full {
+	if h.IsFull() {
 		all = append(all, "its disk is full: free some space there")
 	} else if h.space >= diskspace.Low {
 		all = append(all, "its disk is nearly full: free some space there")

@@ -177,7 +177,7 @@ func (r *Replica) tickLeader(l *leadership) {
 	var problem string
 	if r.isStalled() {
 		problem = "its disk is stalled"
-	} else if r.shouldNotLead(l, r.o.Space.Usage().Level) {
+	} else if r.lacksSpace(l, r.o.Space.Usage().Level) {
 		problem = "its disk is full"
 	}
 	if problem != "" {

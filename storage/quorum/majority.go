@@ -21,7 +21,7 @@ func (r *Replica) rollCall(ctx context.Context, l *leadership, ids []uint64) (mi
 			return r.log.durable() >= entry
 		}
 		f := l.followers[id]
-		return f != nil && f.match >= entry && f.flags&flagsUnfit == 0
+		return f != nil && f.match >= entry && f.flags&flagsUnfit == 0 && !r.lacksSpace(l, f.space)
 	}
 	err = r.await(ctx, func() bool {
 		missing = slices.DeleteFunc(slices.Clone(ids), isPresent)
@@ -47,7 +47,7 @@ func (r *Replica) checkRemoval(ctx context.Context, l *leadership, id uint64) er
 		names = append(names, fmt.Sprint("node ", r.members.Members[v].Node))
 	}
 	slices.Sort(names)
-	return fmt.Errorf("%w without node %d: first start or remove the voters that do not respond (%s)",
+	return fmt.Errorf("%w without node %d: first repair or remove the voters that do not respond or have a full disk (%s)",
 		ErrNoMajority, r.members.Members[id].Node, strings.Join(names, ", "))
 }
 

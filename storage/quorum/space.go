@@ -2,21 +2,26 @@ package quorum
 
 import "github.com/kcoord/kcoord/internal/diskspace"
 
-// majoritySpace returns the level that the disks of a majority do not exceed. A silent voter does not count.
+// majoritySpace returns the level that the disks of a majority do not exceed. A silent voter counts as the fullest one. So
+// it makes no room, but silence alone never looks like a full disk.
 func (r *Replica) majoritySpace(l *leadership) diskspace.Level {
-	return diskspace.Level(-r.members.majority(func(id uint64) instant {
-		switch f := l.followers[id]; {
-		case id == r.id:
-			return -instant(r.o.Space.Usage().Level)
-		case r.isRecent(max(f.trackedAt, f.heardAt), 2*r.o.FetchTimeout):
-			return -instant(f.space)
+	var fullest diskspace.Level
+	needed := -r.members.majority(func(id uint64) instant {
+		level := r.o.Space.Usage().Level
+		if f := l.followers[id]; id != r.id {
+			if f == nil || !r.isRecent(max(f.trackedAt, f.heardAt), 2*r.o.FetchTimeout) {
+				return -instant(diskspace.Never)
+			}
+			level = f.space
 		}
-		return -instant(diskspace.Exhausted)
-	}))
+		fullest = max(fullest, level)
+		return -instant(level)
+	})
+	return min(diskspace.Level(needed), fullest)
 }
 
-// shouldNotLead reports whether a disk would refuse commits that the quorum could store.
-func (r *Replica) shouldNotLead(l *leadership, space diskspace.Level) bool {
+// lacksSpace reports whether a disk is full although a majority has space. The quorum must not come to depend on it.
+func (r *Replica) lacksSpace(l *leadership, space diskspace.Level) bool {
 	return space >= diskspace.Full && r.majoritySpace(l) < diskspace.Full
 }
 

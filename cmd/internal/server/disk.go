@@ -81,7 +81,7 @@ func (s *server) spaceWarning() string {
 	case s.space.Level() >= diskspace.Full:
 		return "too many voters have full disks, so the quorum accepts no commits" + remedy
 	case u.Level >= diskspace.Low:
-		return fmt.Sprintf("the disk of the data folder has only %d MiB of space left for commits%s", u.Free>>20, remedy)
+		return fmt.Sprintf("the disk of the data folder has less than %d MiB of space left for commits%s", u.Free>>20+1, remedy)
 	}
 	return ""
 }

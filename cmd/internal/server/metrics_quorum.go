@@ -28,7 +28,7 @@ var (
 	descSnapshots     = desc("kcoord_quorum_snapshots_total", "Snapshots that this node has sent or installed.", "what")
 	descSnapshotBytes = desc("kcoord_quorum_snapshot_bytes", "Received and total size of the snapshot that is arriving, or 0.", "part")
 	descVoterLag      = desc("kcoord_quorum_voter_lag_entries", "Committed entries that a voter does not have on disk. Only on the leader.", "node")
-	descVoterUp       = desc("kcoord_quorum_voter_up", "1 if a voter has answered in the last two seconds, and its disk is not stalled. Only on the leader.", "node")
+	descVoterUp       = desc("kcoord_quorum_voter_up", "1 if a voter has answered in the last two seconds, and its disk is neither stalled nor full. Only on the leader.", "node")
 	descClockOffset   = desc("kcoord_quorum_clock_offset_seconds", "How far a node's clock is ahead of the leader's. Only on the leader.", "node")
 	descDifferences   = desc("kcoord_quorum_differing_settings", "Retention settings in which a node differs from the leader. Only on the leader.", "node")
 )
@@ -70,7 +70,7 @@ func (m *quorumMetrics) Collect(ch chan<- prometheus.Metric) {
 	for _, v := range d.Voters {
 		node := strconv.Itoa(int(v.Node))
 		gauge(descVoterLag, float64(max(d.HighWatermark-max(v.End, 0), 0)), node)
-		gauge(descVoterUp, oneIf(!v.Health.Stalled && (v.Node == d.Leader || time.Since(v.LastFetch) < maxVoterSilence)), node)
+		gauge(descVoterUp, oneIf(!v.Health.Stalled && !v.Health.IsFull() && (v.Node == d.Leader || time.Since(v.LastFetch) < maxVoterSilence)), node)
 	}
 	latest := map[int32]quorum.Progress{} // a node can have an old disk and a new one
 	for _, p := range slices.Concat(d.Voters, d.Observers) {
