@@ -11,6 +11,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/movereport"
+	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/coordinator/internal/txnmove"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -28,6 +29,7 @@ type txnOwners struct {
 func (n *Node) startTxnMover() *txnmove.Mover {
 	m := &txnmove.Mover{Owners: n.owners, Txn: n.awaitStoredTxn, Fresh: n.awaitProducerID, Started: time.Now(), Log: n.o.Log}
 	m.MaxTimeout = func() time.Duration { return n.txnConfig.Load().MaxTimeout }
+	m.CheckRoom = func() error { return room.Check(n.o.Space) }
 	n.txnOwners.mover = m
 	if n.owners.Cluster == nil {
 		return m

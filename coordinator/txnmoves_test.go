@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/diskspace/diskspacetest"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage/memlog"
 )
@@ -115,6 +116,7 @@ type txnSite struct {
 	backend *memlog.Backend
 	broker  *txnBroker
 	cluster *cluster
+	disk    *diskspacetest.Disk
 }
 
 var brokersProducer = txn.Producer{ID: 900, Epoch: 4}
@@ -122,6 +124,7 @@ var brokersProducer = txn.Producer{ID: 900, Epoch: 4}
 func inTxnSite(t *testing.T, test func(s *txnSite)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &txnSite{t: t, backend: memlog.New(Index), cluster: &cluster{}, broker: &txnBroker{producer: brokersProducer, state: "CompleteCommit", verifies: "false"}}
+		s.disk = diskspacetest.New(t.Context(), 1<<30)
 		s.open()
 		defer func() { s.Close(); s.backend.Close() }()
 		test(s)
@@ -132,7 +135,7 @@ func (s *txnSite) open() {
 	var err error
 	s.Node, err = Open(Options{
 		Backend: s.backend, Shards: 4, TxnShards: 4, Log: zerolog.Nop(), ProducerIDs: s.cluster, Brokers: s.cluster,
-		Checkpoint: func(string) (int64, error) { return 0, nil }, Downgrades: s.t.TempDir(),
+		Checkpoint: func(string) (int64, error) { return 0, nil }, Downgrades: s.t.TempDir(), Space: s.disk.Disk,
 		Cluster: func() (ownership.Sender, func()) { return s.broker, func() {} },
 		Txn:     txn.Config{MaxTimeout: time.Hour, AbortInterval: time.Second, Expiration: time.Hour, RemoveInterval: time.Minute, TransactionVersion: 2},
 	})

@@ -57,7 +57,7 @@ func run(t *testing.T, o coordinator.Options, test func(w *world)) {
 }
 
 func (w *world) open() {
-	o := pebblelog.Options{IndexVersion: coordinator.IndexVersion, IsDisposable: coordinator.IsDisposable, DeferredBytes: 128 << 20}
+	o := pebblelog.Options{IndexVersion: coordinator.IndexVersion, IsDisposable: coordinator.IsDisposable, DeferredBytes: 128 << 20, Space: w.options.Space}
 	if w.fs != nil {
 		o.FS, o.MemTableBytes, o.CacheBytes = w.fs, 1<<20, 4<<20
 	}

@@ -44,6 +44,7 @@ type Mover struct {
 	// Fresh returns an unused producer id, or the reason why kcoord cannot coordinate transactions.
 	Fresh      func() (txn.ProducerID, error)
 	MaxTimeout func() time.Duration // the current transaction.max.timeout.ms
+	CheckRoom  func() error         // fails while the disk is full
 	Started    time.Time            // when the node began to serve
 	Log        zerolog.Logger
 
@@ -280,6 +281,9 @@ func (v *move) check(ctx context.Context, f facts) error {
 			return err
 		}
 		return v.checkGiveBack(ctx, v.id, f)
+	}
+	if err := v.CheckRoom(); err != nil {
+		return err
 	}
 	if f.timeout > v.MaxTimeout() {
 		return fmt.Errorf("its transaction timeout of %v is above kcoord's: raise transaction.max.timeout.ms", f.timeout)

@@ -1,0 +1,92 @@
+package coordinator
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/diskspace/diskspacetest"
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/storage/memlog"
+)
+
+func onDisk(t *testing.T, test func(*testing.T, *Node, *diskspacetest.Disk, *remembering)) {
+	synctest.Test(t, func(t *testing.T) {
+		b, disk := memlog.New(Index), diskspacetest.New(t.Context(), 1<<30)
+		defer b.Close()
+		c := &remembering{cluster: cluster{given: map[txn.ProducerID]bool{}}}
+		n, err := Open(Options{
+			Backend: b, Space: disk.Disk, Shards: 2, TxnShards: 2, ProducerIDs: c, Brokers: c,
+			Group: group.Config{Retention: time.Hour, RetentionCheckInterval: time.Minute, LegacyTxnCommit: group.AllowLegacy},
+			Txn:   txn.Config{MaxTimeout: time.Hour, AbortInterval: time.Second, Expiration: time.Hour, RemoveInterval: time.Minute, TransactionVersion: 2},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Close()
+		test(t, n, disk, c)
+	})
+}
+
+func TestFullDiskRefusals(t *testing.T) {
+	onDisk(t, func(t *testing.T, n *Node, disk *diskspacetest.Disk, _ *remembering) {
+		for _, c := range []struct {
+			req  group.Request
+			from diskspace.Level
+		}{
+			{commit("g", "t", 1), diskspace.Full},
+			{group.SetOffsets{Group: "g"}, diskspace.Full},
+			{group.Join{JoinGroupRequest: &kmsg.JoinGroupRequest{Group: "g"}}, diskspace.Scarce},
+			{group.Join{JoinGroupRequest: &kmsg.JoinGroupRequest{Group: "g", MemberID: "m"}}, diskspace.Never},
+			{group.Heartbeat{HeartbeatRequest: &kmsg.HeartbeatRequest{Group: "g", MemberID: "m"}}, diskspace.Never},
+			{group.Fetch{OffsetFetchRequestGroup: &kmsg.OffsetFetchRequestGroup{Group: "g"}}, diskspace.Never},
+			{group.Delete{Group: "g"}, diskspace.Never},
+		} {
+			for _, level := range []diskspace.Level{diskspace.Short, diskspace.Full, diskspace.Scarce, diskspace.Ample} {
+				disk.Fill(level)
+				_, err := await(func(reply func(group.Response, error)) { n.Group(c.req, reply) })
+				if errors.Is(err, ErrLoading) != (level >= c.from) {
+					t.Errorf("%T at level %d: %v", c.req, level, err)
+				}
+			}
+		}
+	})
+}
+
+func TestFullDiskEndsTransactions(t *testing.T) {
+	onDisk(t, func(t *testing.T, n *Node, disk *diskspacetest.Disk, c *remembering) {
+		p := begun(t, n, "x")
+		if code, failed := commitIn(n, "x", p, "g", 5); code != 0 || failed || write(t, n, "x", p, "a") != 0 {
+			t.Fatal(code, failed)
+		}
+		disk.Fill(diskspace.Scarce)
+		if code, failed := commitIn(n, "x", p, "g", 6); code == 0 && !failed {
+			t.Error("the transaction has got another offset")
+		}
+		if _, failed := initialise(n, "y"); !failed {
+			t.Error("a producer has started")
+		}
+		if resp, failed := endOf(n, "x", p, true); failed || resp.ErrorCode != 0 {
+			t.Fatal(resp)
+		}
+		if got, markers := stableOffset(t, n, "g"), c.sent(); got != 5 || len(markers) != 1 {
+			t.Errorf("the offset is %d, and the markers are %q", got, markers)
+		}
+	})
+}
+
+func TestFullDiskTakesNoTransactionalID(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		s.expectMove((*Node).TakeTxns, MoveWaiting, "")
+		s.disk.Fill(diskspace.Full)
+		s.sendToBroker(txn.ActCommit, brokersProducer)
+		s.expectOwner(ownership.Broker)
+		s.expectMove((*Node).TakeTxnsNow, MoveRefused, "disk is full")
+	})
+}
