@@ -3,16 +3,14 @@
 package quorumsoak
 
 import (
-	"encoding/base64"
 	"errors"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sys/unix"
 
-	"github.com/kcoord/kcoord/internal/rawclient"
 	"github.com/kcoord/kcoord/test/rig"
 )
 
@@ -76,38 +74,22 @@ func (h *hosts) failPower(late *rig.Node) {
 	late.Start()
 }
 
-// runOutOfSpace sends large commits until the node exits, because pebble has allocated space in advance.
-func (h *hosts) runOutOfSpace(n *rig.Node) {
-	noise := make([]byte, 3000)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // never fails
-	metadata := base64.StdEncoding.EncodeToString(noise)
-	large := rawclient.CommitRequest("large", "", -1, offsetsTopic, 0, offsetsPartitions, 1, &metadata)
-	filler := filepath.Join(mountPoint(n), "filler")
-	rig.Await(h.t, n.String()+" to exit because its disk is full", func() bool {
-		rig.Check(h.t, fill(filler))
-		for range 4 {
-			for _, voter := range h.voters.Nodes {
-				_ = h.pools[voter.ID-1].commit(large) // only the leader accepts it
-			}
-		}
-		return !n.Runs()
-	})
+// runOutOfSpace fills the disk of one node, and then those of all. Nobody restarts a node.
+func (h *hosts) runOutOfSpace(first *rig.Node) {
+	frees := []func(){first.FillDisk(0)}
+	rig.Await(h.t, "a leader with space", func() bool { return h.voters.Leader() != first })
 	h.hold()
-	rig.Check(h.t, os.Remove(filler))
-	n.Start()
-}
-
-// fill gives a file all free blocks of its disk. A further call takes the blocks that were freed since.
-func fill(file string) error {
-	f, err := os.OpenFile(file, os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
+	for _, n := range h.voters.Others(first) {
+		frees = append(frees, n.FillDisk(0))
 	}
-	defer f.Close()
-	if err := unix.Fallocate(int(f.Fd()), 0, 0, 4<<30); !errors.Is(err, unix.ENOSPC) && !errors.Is(err, unix.EINTR) {
-		return os.NewSyscallError("fallocate", err)
+	rig.Await(h.t, "a refused commit", func() bool {
+		return errors.Is(h.voters.Leader().Commit("full", offsetsTopic, 1), kerr.CoordinatorLoadInProgress)
+	})
+	h.sleepBetween(3*time.Second, 10*time.Second)
+	h.voters.Offset("full", offsetsTopic)
+	for _, free := range frees {
+		free()
 	}
-	return nil
 }
 
 func (h *hosts) slowDownDisk(n *rig.Node) {

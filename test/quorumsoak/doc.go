@@ -31,7 +31,7 @@
 //   - A group loses its generation, or kcoord accepts a commit from an earlier generation.
 //   - The exactly-once workers lose, repeat or reorder a record, or do not finish.
 //   - No commit succeeds although a majority is healthy, or a node does not catch up after a fault.
-//   - A node exits by itself, unless its disk is full.
+//   - A node exits by itself.
 //   - A franz-go client reports an error while the nodes are replaced.
 //
 // The fault "rollback" tests the checks: it puts old copies of all data folders back, so the soak must fail.
@@ -53,8 +53,8 @@
 //   - A member is fenced, except after a restore or a loss. A Java member exits.
 //   - A worker gets an error, except from a downgrade, a move with --now, a restore or a loss. franz-go hides the abortable
 //     errors of TxnOffsetCommit and EndTxn, so only test/ecosystem notices those. COORDINATOR_NOT_AVAILABLE is
-//     allowed, because franz-go passes it on during an election. So is UNKNOWN_PRODUCER_ID after a fault with
-//     transaction version 1.
+//     allowed, because franz-go passes it on during an election. After a fault with transaction version 1,
+//     UNKNOWN_PRODUCER_ID is allowed, and so is PRODUCER_FENCED directly after COORDINATOR_NOT_AVAILABLE.
 //   - A move, a bypass, the mirror or a transaction stays pending.
 //
 // A delay that hits no request does not count as an operation. A failure prints its seed and its steps.

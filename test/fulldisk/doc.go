@@ -1,0 +1,7 @@
+// Package fulldisk runs kcoord on small file systems that fill up, in front of Apache Kafka. It carries out the steps of
+// docs/full-disk.md. It needs root on Linux, Java 17 and Maven.
+//
+//	go test -tags kafka,full ./test/fulldisk
+//
+// The fault "full-disk" of test/quorumsoak adds a load, and uses ext4.
+package fulldisk

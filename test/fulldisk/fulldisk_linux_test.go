@@ -1,0 +1,145 @@
+//go:build kafka && full
+
+package fulldisk
+
+import (
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+func TestWarning(t *testing.T) {
+	s := start(t, false)
+	n := s.Leader()
+	s.awaitMetric(n, "kcoord_disk_low 0")
+	free := n.FillDisk(20 << 20)
+	s.awaitMetric(n, "kcoord_disk_low 1")
+	s.awaitLog(n, "of space left for commits")
+	s.Commit(s.name("first"), s.topic, 2)
+	free()
+	s.awaitMetric(n, "kcoord_disk_low 0")
+}
+
+func TestAnotherProgramFillsTheDisk(t *testing.T) {
+	aloneAndInQuorum(t, func(s *site) {
+		rig.Retry(s.t, "a group of the broker", func() error { return s.broker.Direct.Commit(s.name("broker"), s.topic, 1) })
+		member, output, producer := s.Join(s.topic), s.broker.NewTopic(), s.NewProducer(s.name("id"), 2)
+		producer.Write(output, "before")
+		producer.SendMemberOffset(member, s.topic, 5)
+		free := s.fill(s.Nodes...)
+
+		producer.Commit()
+		for range 3 {
+			s.expectRefusal()
+			s.heartbeat(member)
+			s.expectOffset(member.Group, 5)
+			s.Commit(s.name("broker"), s.topic, 2)
+			for _, n := range s.Nodes {
+				s.expectForwarding(n)
+			}
+			s.Kill()
+			s.Start()
+		}
+		s.expectRecords(output, "before")
+		out, _ := s.Leader().Admin("groups", "take", "--yes", s.name("broker"))
+		rig.Expect(s.t, out, "disk is full")
+
+		free()
+		s.Commit(s.name("first"), s.topic, 2)
+		producer.Write(output, "after")
+		producer.Commit()
+		s.expectRecords(output, "before", "after")
+	})
+}
+
+func (s *site) expectRecords(topic string, want ...string) {
+	s.t.Helper()
+	if got := s.broker.Committed(topic); !slices.Equal(got, want) {
+		s.t.Fatalf("the committed records are %q, want %q", got, want)
+	}
+}
+
+func TestOwnDataFillsTheDisk(t *testing.T) {
+	aloneAndInQuorum(t, func(s *site) {
+		for s.addGroup() {
+		}
+		s.t.Logf("%d groups have filled the disk", len(s.groups))
+		s.Kill()
+		s.Start()
+		s.expectGroups()
+		half := len(s.groups) / 2
+		s.Admin(append([]string{"groups", "delete", "--yes"}, s.groups[half:]...)...)
+		s.expectOffset(s.groups[half], -1)
+		for s.groups = s.groups[:half]; len(s.groups) < half+half/2; {
+			rig.Await(s.t, "the space of the deleted groups", s.addGroup)
+		}
+		s.expectGroups()
+	})
+}
+
+func TestDeleteToMakeRoom(t *testing.T) {
+	aloneAndInQuorum(t, func(s *site) {
+		for range 300 {
+			rig.Await(s.t, "a large group", s.addGroup)
+		}
+		for _, n := range s.Nodes {
+			n.FillDisk(1)
+		}
+		s.Admin(append([]string{"groups", "delete", "--yes"}, s.groups...)...)
+		s.expectOffset(s.groups[0], -1)
+		s.Commit(s.name("first"), s.topic, 2)
+		s.Admin("groups", "restore", "--yes", s.groups[0])
+		s.expectOffset(s.groups[0], 7)
+	})
+}
+
+func TestGiveBackAndBackup(t *testing.T) {
+	aloneAndInQuorum(t, func(s *site) {
+		s.fill(s.Nodes...)
+		s.Admin("backup", "save", filepath.Join(s.t.TempDir(), "backup"))
+		s.Admin("groups", "give-back", "--yes", s.name("first"))
+		s.expectOffset(s.name("first"), 1)
+		s.Commit(s.name("first"), s.topic, 2)
+	})
+}
+
+// A running client retries by itself.
+func TestTransactionWaits(t *testing.T) {
+	aloneAndInQuorum(t, func(s *site) {
+		ctx, output, client := s.t.Context(), s.broker.NewTopic(), s.Franz(s.t, kgo.TransactionalID(s.name("id")))
+		rig.Check(s.t, client.BeginTransaction())
+		free := s.fill(s.Nodes...)
+		written := make(chan error, 1)
+		client.Produce(ctx, &kgo.Record{Topic: output, Value: []byte("waits")}, func(_ *kgo.Record, err error) { written <- err })
+		s.expectForwarding(s.Leader())
+		s.expectRecords(output)
+		free()
+		rig.Check(s.t, <-written)
+		rig.Check(s.t, client.EndTransaction(ctx, kgo.TryCommit))
+		s.expectRecords(output, "waits")
+	})
+}
+
+// The others write more than the full node's reserve and their own retained log, so it needs a snapshot.
+func TestFullLeaderHandsOverAndCatchesUp(t *testing.T) {
+	s := start(t, true)
+	full := s.Leader()
+	free := s.fill(full)
+	for range 400 {
+		rig.Await(t, "a large group", s.addGroup)
+	}
+	out, _ := s.Leader().Admin("quorum", "describe")
+	rig.Expect(t, out, "its disk is full")
+	full.Kill()
+	full.Start()
+	s.expectForwarding(full)
+	free()
+	s.AwaitReplication()
+	s.Leader().Kill()
+	s.Commit(s.name("first"), s.topic, 2)
+	s.expectGroups()
+}
