@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -47,8 +48,8 @@ func imageOf(t logtest.TB, fs vfs.FS) image {
 	return im
 }
 
-func (im image) disk(t logtest.TB) vfs.FS {
-	fs := vfs.NewMem()
+func (im image) disk(t logtest.TB) *vfs.MemFS {
+	fs := vfs.NewCrashableMem()
 	succeed(t, fs.MkdirAll("data/db", 0o755))
 	for path, data := range im {
 		f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
@@ -252,6 +253,51 @@ func TestDamageBeforeLastWrite(t *testing.T) {
 	k := newKilledFolder(t, "Ls")
 	wal := k.last(walSuffix)
 	k.expectExactOrRefused(t, k.flipped(wal, 8*(len(k.image[wal])-300)))
+}
+
+// TestKillDuringStart copies the folder before each change of a start. None of these folders is damaged.
+func TestKillDuringStart(t *testing.T) {
+	k := newKilledFolder(t, "sfsrsfs")
+	disk := k.disk(t)
+	var mu sync.Mutex
+	var kills []vfs.FS
+	var hasStarted bool // MemFS can deadlock if it is cloned while it recycles a WAL
+	keepAll := vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))}
+	fs := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if !hasStarted && op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+			kills = append(kills, disk.CrashClone(keepAll))
+			hasStarted = op.Kind == errorfs.OpRename // of the OPTIONS file
+		}
+		return nil
+	}))
+	succeed(t, mustOpen(t, "data", damageOptions(fs)).Close())
+	for i, killed := range kills {
+		b := mustOpen(t, "data", damageOptions(killed))
+		got, err := served(b)
+		if succeed(t, err, b.Close()); got != k.acknowledged {
+			t.Fatalf("after kill %d, served:\n%sacknowledged:\n%s", i, got, k.acknowledged)
+		}
+	}
+}
+
+func TestNoSpaceForNote(t *testing.T) {
+	var failures atomic.Int64
+	fs := errorfs.Wrap(newKilledFolder(t, "sfs").disk(t), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpCreate && strings.Contains(op.Path, "NEWEST-WAL") {
+			failures.Add(1)
+			return syscall.ENOSPC
+		}
+		return nil
+	}))
+	for range 2 {
+		b := mustOpen(t, "data", damageOptions(fs))
+		succeed(t, b.db.Flush(), b.Close())
+	}
+	if failures.Load() == 0 {
+		t.Error("the backend has not tried to write a note")
+	}
 }
 
 func TestEachOpenChecks(t *testing.T) {

@@ -126,10 +126,11 @@ func (b *Backend) openPebble(isNew bool) (err error) {
 	o := b.pebbleOptions()
 	o.ErrorIfNotExists = !isNew
 	o.EventListener.WALCreated = func(wal pebble.WALCreateInfo) {
-		if wal.Err != nil {
+		if wal.Err != nil || b.opening.Load() {
 			return
 		}
 		defer b.opts.Writes.end(b.opts.Writes.begin())
+		// The note is optional, so it bypasses o.FS: it must neither wait for space nor end the backend.
 		if err := pebblecheck.NoteWAL(b.opts.FS, path, uint64(wal.FileNum)); err != nil {
 			b.opts.Logf("note the newest WAL: %v", err)
 		}

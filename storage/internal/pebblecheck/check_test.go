@@ -200,6 +200,26 @@ func TestManifestLosesFlushOfStart(t *testing.T) {
 	expectFlipsFound(t, disk, manifestFiles.name(number), data, len(data)-1, len(data))
 }
 
+// TestRotatedManifestLosesFlush damages a MANIFEST that pebble has begun because the previous one was too large.
+func TestRotatedManifestLosesFlush(t *testing.T) {
+	for flushes := 1; flushes <= 8; flushes++ {
+		disk := vfs.NewMem()
+		db := get(pebble.Open("db", &pebble.Options{
+			FS: disk, FormatMajorVersion: format, Logger: silentLogger{}, DisableAutomaticCompactions: true, MaxManifestFileSize: 1,
+		}))
+		for range flushes {
+			set(db, 1, pebble.Sync)
+			must(db.Flush())
+		}
+		must(db.Close())
+		wal, _ := newest(disk, walFiles)
+		must(NoteWAL(disk, "db", wal))
+		must(get(Check(disk, "db")).DeleteObsoleteWALs())
+		number, data := newest(disk, manifestFiles)
+		expectFlipsFound(t, disk, manifestFiles.name(number), data, len(data)-1, len(data))
+	}
+}
+
 // TestCrashAtEveryWrite crashes during starts, flushes, compactions and the recycling of WALs.
 func TestCrashAtEveryWrite(t *testing.T) {
 	disk, rng := vfs.NewCrashableMem(), rand.New(rand.NewPCG(testseed.Of(t), 0))
@@ -229,5 +249,27 @@ func TestCrashAtEveryWrite(t *testing.T) {
 		must(db.Compact(t.Context(), []byte("a"), []byte("z"), false))
 		set(db, 1, pebble.Sync)
 		must(db.Close())
+	}
+}
+
+type discardingFile struct{ vfs.File }
+
+func (discardingFile) Write(p []byte) (int, error) { return len(p), nil }
+
+// BenchmarkCorrectSyncOffsets measures the CPU time that the correction adds to one batch.
+func BenchmarkCorrectSyncOffsets(b *testing.B) {
+	for _, size := range []int{200, 1000, 30_000} {
+		b.Run(fmt.Sprint(size), func(b *testing.B) {
+			disk := vfs.NewMem()
+			db := open(disk)
+			must(db.Flush())
+			set(db, size, pebble.Sync)
+			_, data := newest(disk, walFiles)
+			must(db.Close())
+			wal := CorrectSyncOffsets(discardingFile{})
+			for b.Loop() {
+				get(wal.Write(data))
+			}
+		})
 	}
 }

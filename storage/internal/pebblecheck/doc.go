@@ -23,7 +23,7 @@
 //
 // Nothing proves the last sync of the newest WAL. So Check misses damage in the last synced write, and damage that
 // reaches to the end of that file, such as a truncation. Without CorrectSyncOffsets, it can miss damage in the last few
-// writes.
+// writes. In the first WAL of a database, a zeroed sector also looks like a torn tail, so end that WAL before any write.
 //
 // Check reads no tables, because a start must be fast. Pebble verifies each block of a table when it reads the block.
 package pebblecheck

@@ -11,7 +11,8 @@ import (
 // that WAL would look like a crash just before its creation. The note needs no sync, because a stale or missing one is
 // harmless.
 //
-// REQUIRES: the folder was synced after the WAL was created.
+// REQUIRES: the folder was synced after the WAL was created, and pebble.Open has returned. The WAL that pebble.Open creates
+// needs no note, because the OPTIONS file follows it.
 func NoteWAL(fs vfs.FS, dir string, number uint64) error {
 	names, err := fs.List(dir)
 	if err != nil {

@@ -37,3 +37,6 @@ func (k fileKind) numbers(names []string) (numbers []uint64) {
 	slices.Sort(numbers)
 	return numbers
 }
+
+// newest returns the highest number of the files of this kind, or 0.
+func (k fileKind) newest(names []string) uint64 { return slices.Max(append(k.numbers(names), 0)) }

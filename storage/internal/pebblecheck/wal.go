@@ -43,9 +43,12 @@ func (d *Database) checkWALs() error {
 //
 // All files take their numbers from one counter. While pebble opens a database, it sets oldestWAL to a number without a
 // file. It then creates a MANIFEST, a WAL and an OPTIONS file, in this order. Each later oldestWAL has a file.
+//
+// So oldestWAL has a file if it is newer than the MANIFEST. Pebble also replaces a MANIFEST that is too large. Then a
+// note proves that the start was complete, and oldestWAL has a file if it is newer than the OPTIONS file.
 func (d *Database) checkWALsExist(live []uint64) error {
 	m, created := d.manifest, noteFiles.numbers(d.names)
-	if m.oldestWAL > m.number {
+	if m.oldestWAL > m.number || optionsFiles.newest(d.names) < m.oldestWAL && m.oldestWAL <= noteFiles.newest(d.names) {
 		created = append(created, m.oldestWAL)
 	}
 	for _, number := range created {
