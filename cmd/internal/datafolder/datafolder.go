@@ -59,7 +59,11 @@ func ClaimShards(folder, name string, shards int) error {
 			folder, name, existing, shards)
 	}
 	if _, err := os.Stat(filepath.Join(folder, LogFolder)); errors.Is(err, os.ErrNotExist) {
-		return usererror.Errorf("the data folder %s is not new, but its subfolder %q is missing: restore it from a backup, or use another data folder", folder, LogFolder)
+		advice := "restore it from a backup, or use another data folder"
+		if IsFormatted(folder) {
+			advice = "move the whole data folder away, and replace this node's disk (docs/backup.md#a-damaged-disk)"
+		}
+		return usererror.Errorf("the data folder %s is not new, but its subfolder %q is missing: %s", folder, LogFolder, advice)
 	}
 	return nil
 }
