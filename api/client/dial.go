@@ -20,7 +20,11 @@ type Credentials struct {
 // ErrMalformedToken means that a token cannot be sent in a header.
 var ErrMalformedToken = errors.New("client: a token must be one line of printable ASCII characters")
 
+// maxResponse is the size of kcoord's largest response. The default of gRPC is too small for a long list of groups.
+const maxResponse = 128 << 20
+
 // Dial returns a connection to the admin API at HOST:PORT. Like grpc.NewClient, it connects with the first call.
+// It accepts responses of up to 128 MiB, unless an option sets another limit.
 func Dial(address string, c Credentials, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	if strings.ContainsFunc(c.Token, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return nil, ErrMalformedToken
@@ -29,7 +33,7 @@ func Dial(address string, c Credentials, options ...grpc.DialOption) (*grpc.Clie
 	if c.TLS != nil {
 		transport = credentials.NewTLS(c.TLS)
 	}
-	own := []grpc.DialOption{grpc.WithTransportCredentials(transport)}
+	own := []grpc.DialOption{grpc.WithTransportCredentials(transport), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse))}
 	if c.Token != "" {
 		own = append(own, grpc.WithPerRPCCredentials(bearer(c.Token)))
 	}
