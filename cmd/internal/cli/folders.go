@@ -18,13 +18,16 @@ type Folders struct {
 
 // OpenFolders finds the replicas in some folders.
 func OpenFolders(paths []string, topics ...string) (*Folders, error) {
-	logs, err := logdir.Find(paths, topics...)
+	logs, unfinished, err := logdir.FindWithUnfinished(paths, topics...)
 	if err != nil {
 		return nil, err
 	}
 	f := &Folders{Progress: NewProgress(), logs: logs}
 	f.OnRead = f.Add
 	f.OnTorn = func(d logdir.Damage) { f.Warn("%v", d) }
+	for _, l := range unfinished {
+		f.Warn("%s is the only folder of its partition, but it is an unfinished copy: name it to read it anyway", l.Path)
+	}
 	return f, nil
 }
 

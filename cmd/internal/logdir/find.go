@@ -63,6 +63,13 @@ func newLog(path, folder string) Log {
 // Find leaves out folders that the broker is about to delete, and unfinished copies to another disk, unless a path names
 // them.
 func Find(paths []string, topics ...string) ([]Log, error) {
+	logs, _, err := FindWithUnfinished(paths, topics...)
+	return logs, err
+}
+
+// FindWithUnfinished is like Find. It also returns the unfinished copies of partitions that have no other folder, without
+// their segments.
+func FindWithUnfinished(paths []string, topics ...string) (logs, unfinished []Log, err error) {
 	f := finder{topics: topics, seen: map[string]bool{}}
 	for _, path := range paths {
 		info, err := os.Stat(path)
@@ -75,13 +82,15 @@ func Find(paths []string, topics ...string) ([]Log, error) {
 			err = f.addFile(path, info)
 		}
 		if err != nil {
-			return nil, explain(err)
+			return nil, nil, explain(err)
 		}
 		slices.SortStableFunc(f.logs[before:], func(a, b Log) int {
 			return cmp.Or(cmp.Compare(filepath.Dir(a.Path), filepath.Dir(b.Path)), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 		})
 	}
-	return f.logs, nil
+	return f.logs, slices.DeleteFunc(f.unfinished, func(u Log) bool {
+		return slices.ContainsFunc(f.logs, func(l Log) bool { return l.Topic == u.Topic && l.Partition == u.Partition })
+	}), nil
 }
 
 // explain rewords the error of a file or folder that cannot be opened.
@@ -100,6 +109,8 @@ type finder struct {
 	topics []string
 	seen   map[string]bool // folders without symbolic links
 	logs   []Log
+
+	unfinished []Log // copies to another disk that were left out
 }
 
 func (f *finder) wants(topic string) bool {
@@ -130,6 +141,9 @@ func (f *finder) walk(folder string, depth int) error {
 		resolved, err = filepath.Abs(resolved)
 	}
 	l := newLog(folder, folder)
+	if depth > 0 && l.suffix == "future" && f.wants(l.Topic) {
+		f.unfinished = append(f.unfinished, l)
+	}
 	if err != nil || f.seen[resolved] || depth > 0 && (l.suffix == "delete" || l.suffix == "future") {
 		return err
 	}

@@ -93,6 +93,20 @@ func TestMostRecentReplicaIsFirst(t *testing.T) {
 	}
 }
 
+func TestUnfinishedCopyWithoutOriginal(t *testing.T) {
+	root, alone := t.TempDir(), "t-1"+someID+"-future"
+	for _, folder := range []string{"t-0", "t-0" + someID + "-future", alone, "other-0" + someID + "-future"} {
+		write(t, filepath.Join(root, folder, nameOf(0, "")), nil)
+	}
+	alone = filepath.Join(root, alone)
+	if _, got, err := FindWithUnfinished([]string{root}, "t"); err != nil || len(got) != 1 || got[0].Path != alone {
+		t.Errorf("got %v: %v", got, err)
+	}
+	if _, got, err := FindWithUnfinished([]string{root, alone}, "t"); err != nil || len(got) != 0 {
+		t.Errorf("with the copy's path, got %v: %v", got, err)
+	}
+}
+
 func TestCensusFindsMissingPartitions(t *testing.T) {
 	for _, tc := range []struct {
 		partitions, groups int
