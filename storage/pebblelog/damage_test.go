@@ -315,11 +315,14 @@ func TestEachOpenChecks(t *testing.T) {
 }
 
 func TestAdviceForDamage(t *testing.T) {
-	k := newKilledFolder(t, "ssfss")
+	k := newKilledFolder(t, "ssfsfsfss")
 	for _, kind := range []string{"/MANIFEST", walSuffix, ".sst"} {
-		path := k.last(kind)
+		path, bit := k.last(kind), 80
+		if kind == "/MANIFEST" { // pebble itself notices only a bad first record
+			bit = 8 * (len(k.image[path]) / 2)
+		}
 		for _, isVoter := range []bool{false, true} {
-			o := damageOptions(k.flipped(path, 80).disk(t))
+			o := damageOptions(k.flipped(path, bit).disk(t))
 			o.Replicated = isVoter
 			b, err := Open("data", logtest.Index, o)
 			if err == nil {
