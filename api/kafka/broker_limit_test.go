@@ -125,9 +125,11 @@ func TestBrokerTroubleIsNoConnectionLimit(t *testing.T) {
 	})
 	withTroubledBroker(t, "pause beside slow consumers", false, func(b *troubledBroker) {
 		for _, c := range b.clients {
-			c.send(11, &kmsg.FetchRequest{})
+			for range 2 { // kcoord buffers the first response, and leaves the second one in the broker's socket
+				c.send(11, &kmsg.FetchRequest{})
+				synctest.Wait()
+			}
 		}
-		synctest.Wait()
 		b.pause(30 * time.Second)
 		for _, c := range b.clients {
 			time.Sleep(5 * time.Second)
