@@ -143,8 +143,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) do(req Req, reply func(Resp, error), mustAd
 	}
 	if s.o.Check != nil {
 		if err := s.o.Check(req); err != nil {
-			defer s.unlock()
 			s.refuse(err, reply)
+			s.unlock()
 			return nil
 		}
 	}
