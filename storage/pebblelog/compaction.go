@@ -47,7 +47,10 @@ func (b *Backend) compactRange(from, to []byte) error {
 	return b.db.Compact(b.untilClose, from, to, false)
 }
 
-const reclaimPoll = 100 * time.Millisecond
+const (
+	reclaimPoll = 100 * time.Millisecond
+	maxFutile   = 3
+)
 
 // reclaimer returns the space of deleted and superseded records while the disk is short of it. Folds, cleanings and
 // compactions otherwise wait for further writes, and tombstones stay for a day.
@@ -57,11 +60,14 @@ type reclaimer struct {
 	cleaned map[storage.ShardID]int64 // the end of each log at its latest cleaning
 	written int64                     // Disk.Written after the latest compaction
 	isDue   bool                      // a compaction must follow a cleaning
+
+	ended  time.Time // of the latest pass
+	rest   time.Duration
+	futile int // passes in a row that have freed little
 }
 
 func (b *Backend) reclaimLoop() {
 	r := reclaimer{Backend: b, disk: b.opts.Space, cleaned: map[storage.ShardID]int64{}}
-	var next time.Time
 	for pause := reclaimPoll; b.err() == nil; {
 		select {
 		case <-time.After(pause):
@@ -74,18 +80,31 @@ func (b *Backend) reclaimLoop() {
 			continue
 		}
 		r.measureBacklog()
-		if isUrgent := level >= diskspace.Full && r.hasWrittenMuch(); !isUrgent && time.Now().Before(next) {
+		if !r.hasRested(level) {
 			continue
 		}
-		began := time.Now()
+		began, before := time.Now(), r.db.Metrics().Total().TablesSize
 		switch err := r.disk.Reclaim(r.reclaim); {
 		case errors.Is(err, spacefs.ErrPostponed):
 			pause = compactions.Pause
 		case err != nil && !b.stopping.Load():
 			b.fail(fmt.Errorf("return the space of deleted records: %w", err))
 		}
-		next = time.Now().Add(max(time.Since(began), time.Second))
+		r.ended, r.rest, r.futile = time.Now(), max(time.Since(began), time.Second), min(r.futile+1, maxFutile)
+		if before-r.db.Metrics().Total().TablesSize >= r.disk.Unit() {
+			r.futile = 0
+		}
 	}
+}
+
+// hasRested reports whether the next pass may begin. A pass can rewrite all data, and a shared disk may stay short of
+// space for weeks. So each futile pass makes the rest four times as long, unless the disk is full.
+func (r *reclaimer) hasRested(level diskspace.Level) bool {
+	if level >= diskspace.Full {
+		r.futile = 0
+		return r.hasWrittenMuch() || time.Since(r.ended) >= r.rest
+	}
+	return time.Since(r.ended) >= r.rest<<(2*r.futile)
 }
 
 func (r *reclaimer) hasWrittenMuch() bool { return r.disk.Written()-r.written > 2*r.disk.Unit() }

@@ -70,3 +70,18 @@ func TestDeletionOnAFullDiskMakesRoom(t *testing.T) {
 		}
 	})
 }
+
+func TestLastingShortageRewritesLittle(t *testing.T) {
+	withLargeGroups(t, func(w *world, disk *diskspacetest.Disk) {
+		disk.Fill(diskspace.Short)
+		age()
+		before := disk.Written()
+		for i := range int64(50) {
+			w.commit("g", i)
+			time.Sleep(time.Second)
+		}
+		if written, size := disk.Written()-before, int64(folderSize(w.folder, ".sst")); written > 5*size {
+			w.Errorf("%d bytes were written, and the tables have %d", written, size)
+		}
+	})
+}
