@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/internal/groupmove"
@@ -154,7 +155,7 @@ func Open(o Options) (*Node, error) {
 	n.unreadableGroups.log, n.unreadableGroups.entity = o.Log, "group"
 	n.unreadableTxns.log, n.unreadableTxns.entity = o.Log, "transactional id"
 	versions, err := upgrade.Open(upgrade.Options{
-		Backend: o.Backend, Log: o.Log, Checkpoint: o.Checkpoint, Folder: o.Downgrades, CheckVersion: o.CheckVersion, CheckLevel: o.CheckLevel,
+		Backend: o.Backend, Log: o.Log, Checkpoint: room.Checkpoints(o.Space, o.Checkpoint), Folder: o.Downgrades, CheckVersion: o.CheckVersion, CheckLevel: o.CheckLevel,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("coordinator: %w", err)

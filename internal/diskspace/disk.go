@@ -142,7 +142,7 @@ func (d *Disk) update() {
 		free, held = 0, 0
 	}
 	u := Usage{Total: total, Free: min(max(free+held-reserve, 0), free), available: free + held}
-	u.Level = levelOf(u, d.unit, d.backlog.Load(), d.Usage().Level)
+	u.Level = d.levelOf(u)
 	d.usage.Store(&u)
 }
 
@@ -228,11 +228,11 @@ func (d *Disk) PaceDeletion() {
 
 // Limit returns how much of some dispensable data may stay, given its size and its usual limit. The Disk may be nil.
 func (d *Disk) Limit(size, usual int64) int64 {
-	switch u := d.Usage(); {
-	case d.Level() >= Full:
-		return min(usual, d.unit)
-	case u.Level == Short:
-		return min(usual, max(size-(reserveUnits*d.unit-u.Free), d.unit))
+	u := d.Usage()
+	if d.Level() >= Full {
+		u.Free = 0 // the full disks may be those of other voters
+	} else if u.Level < Short {
+		return usual
 	}
-	return usual
+	return min(usual, max(size-(reserveUnits*d.unit-u.Free), d.unit))
 }

@@ -27,10 +27,10 @@ func TestLevels(t *testing.T) {
 		{1255, 999, 256, 1000, diskspace.Low},
 		{412, 156, 256, 400, diskspace.Short},
 		{258, 2, 256, 246, diskspace.Short},
-		{257, 1, 256, 16, diskspace.Full},
-		{191, 0, 191, 16, diskspace.Scarce},
-		{31, 0, 31, 16, diskspace.Exhausted},
-		{271, 15, 256, 16, diskspace.Full}, // commits resume later than they stop
+		{257, 1, 256, 244, diskspace.Full},
+		{191, 0, 191, 244, diskspace.Scarce},
+		{31, 0, 31, 244, diskspace.Exhausted},
+		{271, 15, 256, 244, diskspace.Full}, // commits resume later than they stop
 		{272, 16, 256, 260, diskspace.Short},
 	} {
 		d.Leave(step.available * mib)
@@ -40,6 +40,14 @@ func TestLevels(t *testing.T) {
 		if got != step {
 			t.Errorf("got %+v, want %+v", got, step)
 		}
+	}
+}
+
+func TestSuddenlyFullDiskStillAllowsJoins(t *testing.T) {
+	d := diskspacetest.New(t.Context(), 10_000*mib)
+	_, _ = d.Use(10_000 * mib)
+	if d.Update(); d.Level() != diskspace.Full {
+		t.Fatal(d.Level())
 	}
 }
 

@@ -21,6 +21,9 @@ func (f Folder) Measure() (total, free, held int64) {
 		const most = 1 << 60 // some network file systems report no limit
 		total, free = int64(min(u.TotalBytes, most)), int64(min(u.AvailBytes, most))
 	}
+	if f.LacksInodes() {
+		free = 0
+	}
 	if info, err := os.Stat(f.file()); err == nil {
 		held = info.Size()
 	}

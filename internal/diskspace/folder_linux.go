@@ -22,3 +22,10 @@ func hasHoles(info os.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	return ok && stat.Blocks*512 < info.Size()-step
 }
+
+// LacksInodes reports whether the file system can only create the few files that a start and a deletion need.
+func (f Folder) LacksInodes() bool {
+	const needed = 64
+	var fs syscall.Statfs_t
+	return syscall.Statfs(string(f), &fs) == nil && fs.Files > needed && fs.Ffree < needed // btrfs counts none
+}

@@ -34,15 +34,18 @@ func unitOf(total int64) int64 {
 
 // levelOf returns the level for a measurement. Commits resume a little later than they stop, so that the level does not
 // change with each write.
-func levelOf(u Usage, unit, backlog int64, previous Level) Level {
+//
+// REQUIRES: mu held.
+func (d *Disk) levelOf(u Usage) Level {
+	unit, backlog := d.unit, d.backlog.Load()
 	reserve, margin := reserveUnits*unit, unit/8
-	if previous >= Full {
+	if d.Usage().Level >= Full {
 		margin = unit
 	}
 	switch {
 	case u.available < reserve/8:
 		return Exhausted
-	case u.available < reserve/4*3:
+	case u.available < min(max(d.mostHeld, reserve/4), reserve)/4*3: // the file may never have held the whole reserve
 		return Scarce
 	case u.Free < margin+min(max(backlog-reserve/2, 0), reserve):
 		return Full

@@ -5,6 +5,7 @@ package fulldisk
 import (
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -22,6 +23,16 @@ func TestWarning(t *testing.T) {
 	s.Commit(s.name("first"), s.topic, 2)
 	free()
 	s.awaitMetric(n, "kcoord_disk_low 0")
+}
+
+func TestOutOfInodes(t *testing.T) {
+	s := start(t, false)
+	n := s.Leader()
+	rig.Check(t, syscall.Mount("", filepath.Dir(n.Data()), "", syscall.MS_REMOUNT, "nr_inodes=70"))
+	s.awaitLog(n, "out of inodes")
+	s.expectRefusal()
+	rig.Check(t, syscall.Mount("", filepath.Dir(n.Data()), "", syscall.MS_REMOUNT, "nr_inodes=1000"))
+	s.Commit(s.name("first"), s.topic, 2)
 }
 
 func TestAnotherProgramFillsTheDisk(t *testing.T) {
@@ -46,6 +57,8 @@ func TestAnotherProgramFillsTheDisk(t *testing.T) {
 		}
 		s.expectRecords(output, "before")
 		out, _ := s.Leader().Admin("groups", "take", "--yes", s.name("broker"))
+		rig.Expect(s.t, out, "disk is full")
+		out, _ = s.Leader().Admin("downgrade", "--force", "--to", "3.9")
 		rig.Expect(s.t, out, "disk is full")
 
 		free()

@@ -37,10 +37,11 @@ type site struct {
 func start(t *testing.T, isQuorum bool) *site {
 	s := &site{t: t, broker: rig.Kafka(t), topic: rand.Text()}
 	s.broker.CreateTopic(s.topic, partitions, 1)
+	settings := rig.Settings{"offsets.mirror.enable": fmt.Sprint(*diskMiB <= 256)} // more would not fit into the broker's heap
 	if isQuorum {
-		s.Cluster = rig.NewQuorum(s.broker, nil)
+		s.Cluster = rig.NewQuorum(s.broker, settings)
 	} else {
-		s.Cluster = rig.Alone(rig.NewGateway(s.broker, nil))
+		s.Cluster = rig.Alone(rig.NewGateway(s.broker, settings))
 	}
 	for _, n := range s.Nodes {
 		n.MountDisk(*diskMiB << 20)

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/diskspace"
 )
 
 // folder checks that the data folder is writable. It also measures how long a sync of the disk takes, because each
@@ -20,6 +22,10 @@ func (c *checker) folder() {
 	}
 	at, made := existingParent(c.config.Data)
 	syncs, err := syncTimes(at)
+	if diskspace.IsNoSpace(err) {
+		c.add(Fail, "The disk of %s is full, so kcoord accepts no commits. Free some space there (docs/full-disk.md).", at)
+		return
+	}
 	if err != nil {
 		c.add(Fail, "%s cannot be written: %v.", at, err)
 		return

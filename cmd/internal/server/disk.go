@@ -74,8 +74,10 @@ func (s *server) watchSpace(ctx context.Context) {
 func (s *server) spaceWarning() string {
 	const remedy = ": free some space there, or delete groups that you no longer need"
 	switch u := s.space.Usage(); {
+	case u.Level >= diskspace.Full && diskspace.Folder(s.config.Data).LacksInodes():
+		return "the disk of the data folder is out of inodes, so this node accepts no commits: delete other programs' files there"
 	case u.Level >= diskspace.Exhausted:
-		return "the disk of the data folder is full, and the reserve is used up: free some space there"
+		return "the disk of the data folder is full, and the reserve is used up, so all writes and a start must wait: free some space there"
 	case u.Level >= diskspace.Full:
 		return "the disk of the data folder is full, so this node accepts no commits" + remedy
 	case s.space.Level() >= diskspace.Full:
@@ -89,18 +91,20 @@ func (s *server) spaceWarning() string {
 // logSpace logs when commits stop and resume, and repeats a warning every ten minutes.
 func (s *server) logSpace(stop <-chan struct{}) {
 	var loggedAt time.Time
-	wasFull := false
+	var wasFull, wasAmple bool // wasAmple: since the latest warning
 	for ticks := time.Tick(time.Second); ; {
 		isFull, warning := s.space.Level() >= diskspace.Full, s.spaceWarning()
-		switch isDue := time.Since(loggedAt) >= 10*time.Minute; {
+		wasAmple = wasAmple || warning == ""
+		age := time.Since(loggedAt)
+		switch isDue := age >= 10*time.Minute || wasAmple && age >= 10*time.Second; {
 		case isFull && (isDue || !wasFull):
 			s.log.Error().Str("data", s.config.Data).Msg(warning)
-			loggedAt = time.Now()
+			loggedAt, wasAmple = time.Now(), false
 		case wasFull && !isFull:
 			s.log.Info().Msg("this node has space for commits again")
 		case warning != "" && isDue:
 			s.log.Warn().Str("data", s.config.Data).Msg(warning)
-			loggedAt = time.Now()
+			loggedAt, wasAmple = time.Now(), false
 		}
 		wasFull = isFull
 		select {

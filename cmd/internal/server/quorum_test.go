@@ -242,7 +242,7 @@ func TestMostVotersDecideTheCluster(t *testing.T) {
 func TestDevRefusesQuorum(t *testing.T) {
 	s := &server{isEmbedded: true}
 	s.config.Data, s.config.Quorum.Listen = t.TempDir(), "127.0.0.1:0"
-	if err := s.openStorage(); !usererror.Is(err) || !strings.Contains(err.Error(), "run kcoord serve") {
+	if err := s.openStorage(t.Context()); !usererror.Is(err) || !strings.Contains(err.Error(), "run kcoord serve") {
 		t.Error(err)
 	}
 }

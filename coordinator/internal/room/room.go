@@ -54,6 +54,20 @@ func Check(disk *diskspace.Disk) error {
 	return nil
 }
 
+// Checkpoints refuses a downgrade's checkpoint on a full disk. Its hard links would keep deletions from freeing space.
+// Both arguments may be nil.
+func Checkpoints(disk *diskspace.Disk, save func(dir string) (int64, error)) func(string) (int64, error) {
+	if save == nil {
+		return nil
+	}
+	return func(dir string) (int64, error) {
+		if err := Check(disk); err != nil {
+			return 0, err
+		}
+		return save(dir)
+	}
+}
+
 // Pace delays a deletion while the disk needs that.
 func Pace(disk *diskspace.Disk, req group.Request) {
 	switch req.(type) {
