@@ -80,7 +80,7 @@ func TestLastingShortageRewritesLittle(t *testing.T) {
 			w.commit("g", i)
 			time.Sleep(time.Second)
 		}
-		if written, size := disk.Written()-before, int64(folderSize(w.folder, ".sst")); written > 5*size {
+		if written, size := disk.Written()-before, folderSize(w.folder, ".sst"); written > 5*size {
 			w.Errorf("%d bytes were written, and the tables have %d", written, size)
 		}
 	})
