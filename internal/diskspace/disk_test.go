@@ -46,7 +46,8 @@ func TestLevels(t *testing.T) {
 func TestSuddenlyFullDiskStillAllowsJoins(t *testing.T) {
 	d := diskspacetest.New(t.Context(), 10_000*mib)
 	_, _ = d.Use(10_000 * mib)
-	if d.Update(); d.Level() != diskspace.Full {
+	d.Update()
+	if d.Level() != diskspace.Full {
 		t.Fatal(d.Level())
 	}
 }
@@ -54,7 +55,8 @@ func TestSuddenlyFullDiskStillAllowsJoins(t *testing.T) {
 func TestCommitsLeaveRoomForALargeCompaction(t *testing.T) {
 	d := diskspacetest.New(t.Context(), 10_000*mib)
 	d.SetBacklog(300 * mib)
-	if d.Leave(400 * mib); d.Level() != diskspace.Full {
+	d.Leave(400 * mib)
+	if d.Level() != diskspace.Full {
 		t.Fatal(d.Level())
 	}
 }
@@ -68,7 +70,8 @@ func TestWriteWaitsWithoutReserve(t *testing.T) {
 			d.Leave(0)
 			done := make(chan error, 1)
 			go func() { done <- d.Write(mib, func() error { _, err := d.Use(mib); return err }) }()
-			if time.Sleep(time.Hour); len(done) > 0 {
+			time.Sleep(time.Hour)
+			if len(done) > 0 {
 				t.Fatal("the write has ended:", <-done)
 			}
 			if isStopped {
@@ -107,7 +110,8 @@ func TestQuota(t *testing.T) {
 		t.Fatal(err, d.Level())
 	}
 	v.Leave(1000 * mib)
-	if d.Update(); d.Level() != diskspace.Ample {
+	d.Update()
+	if d.Level() != diskspace.Ample {
 		t.Fatal(d.Level())
 	}
 }

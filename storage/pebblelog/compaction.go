@@ -75,7 +75,8 @@ func (b *Backend) reclaimLoop() {
 			return
 		}
 		level := r.disk.Usage().Level
-		if pause = reclaimPoll; level < diskspace.Short {
+		pause = reclaimPoll
+		if level < diskspace.Short {
 			r.disk.SetBacklog(0)
 			continue
 		}
@@ -131,7 +132,8 @@ func (r *reclaimer) reclaim() error {
 		if err := r.Purge(s.id, func([]byte) bool { return true }); err != nil {
 			return err
 		}
-		if r.cleaned[s.id], r.isDue = end, true; r.hasWrittenMuch() && r.disk.Usage().Level >= diskspace.Full {
+		r.cleaned[s.id], r.isDue = end, true
+		if r.hasWrittenMuch() && r.disk.Usage().Level >= diskspace.Full {
 			if err := r.compactAll(); err != nil {
 				return err
 			}

@@ -47,7 +47,8 @@ func TestFullQuorumKeepsItsLeader(t *testing.T) {
 		fill(diskspace.Scarce, a, b)
 		c.awaitSpace(diskspace.Scarce)
 		fill(diskspace.Scarce, l)
-		if time.Sleep(10 * time.Second); c.hasLogged(`"its disk is full"`) || c.leader() != l {
+		time.Sleep(10 * time.Second)
+		if c.hasLogged(`"its disk is full"`) || c.leader() != l {
 			c.t.Fatal("the leader has handed over")
 		}
 		c.write("a deletion")
@@ -65,7 +66,8 @@ func TestFullFollowerKeepsItsReserve(t *testing.T) {
 		for range 50 {
 			c.write(value)
 		}
-		if time.Sleep(10 * time.Second); full.hasApplied(50) || l.options.Space.Level() != diskspace.Ample {
+		time.Sleep(10 * time.Second)
+		if full.hasApplied(50) || l.options.Space.Level() != diskspace.Ample {
 			c.t.Fatal("the follower has stored entries, or the leader refuses commits")
 		}
 		fill(diskspace.Ample, full)

@@ -74,7 +74,7 @@ func (h *hosts) failPower(late *rig.Node) {
 	late.Start()
 }
 
-// runOutOfSpace fills the disk of one node, and then those of all. Nobody restarts a node.
+// runOutOfSpace fills the disk of one node, and then all disks. The quorum must recover without a restart.
 func (h *hosts) runOutOfSpace(first *rig.Node) {
 	frees := []func(){first.FillDisk(0)}
 	rig.Await(h.t, "a leader with space", func() bool { return h.voters.Leader() != first })

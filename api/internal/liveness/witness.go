@@ -27,7 +27,7 @@ type request struct {
 
 func (w *Witness) self() *Witness { return w }
 
-// Of returns the witness that a connection embeds. If it has none, the result reports to nobody.
+// Of returns the witness that a connection embeds. If it has none, the result ignores all answers.
 func Of(nc net.Conn) *Witness {
 	if c, ok := nc.(interface{ self() *Witness }); ok {
 		return c.self()

@@ -53,7 +53,8 @@ func TestBurstWaitsForReaderThatPauses(t *testing.T) {
 		}}
 		q := New(r)
 		lines := write(q, "n", 3*maxBytes/lineBytes)
-		if q.Flush(time.Minute); !slices.Equal(r.lines, lines) {
+		q.Flush(time.Minute)
+		if !slices.Equal(r.lines, lines) {
 			t.Errorf("%d of %d lines, or a wrong order", len(r.lines), len(lines))
 		}
 	})
@@ -66,7 +67,8 @@ func TestStalledReader(t *testing.T) {
 		q, began := New(r), time.Now()
 		const others, audits = maxBytes / lineBytes, (maxAuditBytes - maxBytes) / lineBytes
 		kept := slices.Concat(write(q, "n", others+5)[:others], write(q, "audit", audits+2)[:audits])
-		if q.Flush(time.Minute); time.Since(began) != stalledAfter+time.Minute || q.Dropped() != (Dropped{Audit: 2, Other: 5}) {
+		q.Flush(time.Minute)
+		if time.Since(began) != stalledAfter+time.Minute || q.Dropped() != (Dropped{Audit: 2, Other: 5}) {
 			t.Errorf("waited %v, and dropped %+v", time.Since(began), q.Dropped())
 		}
 		close(resume)
@@ -85,7 +87,8 @@ func TestFailedWritesAreReportedOnce(t *testing.T) {
 		q := New(r)
 		write(q, "n", 3)
 		err = nil
-		if write(q, "n", 2); len(r.lines) != 3 || !strings.Contains(r.lines[1], `"lines":3,`) {
+		write(q, "n", 2)
+		if len(r.lines) != 3 || !strings.Contains(r.lines[1], `"lines":3,`) {
 			t.Errorf("%.100q", r.lines)
 		}
 	})
@@ -96,7 +99,8 @@ func TestFlushWaitsForStalledReader(t *testing.T) {
 		r := &reader{take: func(int) error { time.Sleep(2 * stalledAfter); return nil }}
 		q := New(r)
 		lines := write(q, "audit", 2)
-		if q.Flush(time.Minute); !slices.Equal(r.lines, lines) {
+		q.Flush(time.Minute)
+		if !slices.Equal(r.lines, lines) {
 			t.Error("the exit would lose lines")
 		}
 	})
