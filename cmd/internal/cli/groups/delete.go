@@ -3,11 +3,13 @@ package groups
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -23,11 +25,7 @@ type deleteCommand struct {
 // Run shows the groups and deletes them. With --yes it deletes the groups that can be deleted. Without --yes it deletes
 // nothing if one of the groups cannot be deleted.
 func (d *deleteCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
-	var resp *adminpb.DescribeGroupsResponse
-	err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
-		resp, err = api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: d.Groups, Offsets: true})
-		return err
-	})
+	resp, err := d.describe(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -45,6 +43,25 @@ func (d *deleteCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		return err
 	}
 	return d.delete(ctx, a)
+}
+
+// groupsPerCall keeps a response below the admin API's limit, even if the groups fill a disk.
+const groupsPerCall = 100
+
+func (d *deleteCommand) describe(ctx context.Context, a *cli.AdminFlags) (*adminpb.DescribeGroupsResponse, error) {
+	all := new(adminpb.DescribeGroupsResponse)
+	for groups := range slices.Chunk(d.Groups, groupsPerCall) {
+		var resp *adminpb.DescribeGroupsResponse
+		err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+			resp, err = api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: groups, Offsets: true})
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		proto.Merge(all, resp)
+	}
+	return all, nil
 }
 
 // delete deletes each group that can be deleted.
