@@ -13,10 +13,20 @@ import (
 // balancers stop sending clients.
 func (s *server) checkReady() error {
 	err := s.checkParts(checkBroker)
-	if err != nil && s.checkParts(checkBrokerUnlessAway) == nil && (s.quorum == nil || s.quorum.roles.hasLeader()) {
-		return outageError{err}
+	switch q := s.quorum; {
+	case err == nil, s.checkParts(checkBrokerUnlessAway) != nil, q != nil && !q.roles.hasLeader():
+		return err
+	case q != nil && q.isCutOff():
+		return fmt.Errorf("%w, although the leader of the quorum reaches a broker", err)
 	}
-	return err
+	return outageError{err}
+}
+
+// isCutOff reports whether this node lacks a broker while others have one. It only needs to ask the leader, because a leader
+// without a broker hands over.
+func (q *quorumNode) isCutOff() bool {
+	leader, _, _ := q.replica.Leader()
+	return leader.Node != q.membership.NodeID && infoOf(leader).HasBroker && !q.ownInfo().HasBroker
 }
 
 // outageError means that the brokers have stopped responding, and that nothing else is wrong with this node.
