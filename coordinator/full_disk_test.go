@@ -43,12 +43,13 @@ func TestFullDiskRefusals(t *testing.T) {
 			{commit("g", "t", 1), diskspace.Full},
 			{group.SetOffsets{Group: "g"}, diskspace.Full},
 			{group.Join{JoinGroupRequest: &kmsg.JoinGroupRequest{Group: "g"}}, diskspace.Scarce},
-			{group.Join{JoinGroupRequest: &kmsg.JoinGroupRequest{Group: "g", MemberID: "m"}}, diskspace.Never},
+			{group.Join{JoinGroupRequest: &kmsg.JoinGroupRequest{Group: "g", MemberID: "m"}}, diskspace.Blocked},
 			{group.Heartbeat{HeartbeatRequest: &kmsg.HeartbeatRequest{Group: "g", MemberID: "m"}}, diskspace.Never},
 			{group.Fetch{OffsetFetchRequestGroup: &kmsg.OffsetFetchRequestGroup{Group: "g"}}, diskspace.Never},
-			{group.Delete{Group: "g"}, diskspace.Never},
+			{group.Delete{Group: "g"}, diskspace.Blocked},
+			{group.Leave{LeaveGroupRequest: &kmsg.LeaveGroupRequest{Group: "g"}}, diskspace.Blocked},
 		} {
-			for _, level := range []diskspace.Level{diskspace.Short, diskspace.Full, diskspace.Scarce, diskspace.Ample} {
+			for _, level := range []diskspace.Level{diskspace.Short, diskspace.Full, diskspace.Scarce, diskspace.Exhausted, diskspace.Blocked, diskspace.Ample} {
 				disk.Fill(level)
 				_, err := await(func(reply func(group.Response, error)) { n.Group(c.req, reply) })
 				if errors.Is(err, ErrLoading) != (level >= c.from) {
@@ -77,6 +78,24 @@ func TestFullDiskEndsTransactions(t *testing.T) {
 		}
 		if got, markers := stableOffset(t, n, "g"), c.sent(); got != 5 || len(markers) != 1 {
 			t.Errorf("the offset is %d, and the markers are %q", got, markers)
+		}
+	})
+}
+
+func TestBlockedDiskPausesTimers(t *testing.T) {
+	onDisk(t, func(t *testing.T, n *Node, disk *diskspacetest.Disk, c *remembering) {
+		p := begun(t, n, "x")
+		write(t, n, "x", p, "a")
+		disk.Fill(diskspace.Blocked)
+		_, failed := endOf(n, "x", p, true)
+		time.Sleep(time.Hour + time.Minute)
+		if !failed || len(c.sent()) > 0 {
+			t.Fatalf("the transaction has ended, with the markers %q", c.sent())
+		}
+		disk.Fill(diskspace.Ample)
+		time.Sleep(2 * time.Second)
+		if len(c.sent()) != 1 {
+			t.Errorf("after the timeout, the markers are %q", c.sent())
 		}
 	})
 }

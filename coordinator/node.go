@@ -217,7 +217,13 @@ func (n *Node) LimitTxns(maxTimeout, expiration time.Duration) {
 	}
 }
 
+// fire waits while the disk is blocked, because most timers write: see package room.
 func (n *Node) fire(i int) {
+	for n.o.Space.Level() >= diskspace.Blocked {
+		if !n.sleep(100 * time.Millisecond) {
+			return
+		}
+	}
 	if i < len(n.groups) {
 		n.groups[i].Fire()
 	} else {

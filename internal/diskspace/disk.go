@@ -33,8 +33,8 @@ type Usage struct {
 	available int64 // with the reserve
 }
 
-// Disk is the disk of a data folder. Its methods are safe for concurrent use. Only Update, Run, Write and WriteIfRoom wait
-// for the disk.
+// Disk is the disk of a data folder. Its methods are safe for concurrent use. Those that only return a measurement
+// never wait for the disk.
 type Disk struct {
 	volume Volume
 	unit   int64
@@ -79,6 +79,26 @@ func (d *Disk) Level() Level {
 		return Ample
 	}
 	return max(d.usage.Load().Level, Level(d.quorum.Load()))
+}
+
+// IsBlocked reports whether this node's own disk accepts no writes. The Disk may be nil.
+func (d *Disk) IsBlocked() bool { return d.Usage().Level >= Blocked }
+
+// RunUnlessBlocked waits for a function that writes, and returns its error. If a write waits for space, it leaves the
+// function running, and returns false. The Disk may be nil.
+func (d *Disk) RunUnlessBlocked(run func() error) (isDone bool, err error) {
+	done := make(chan error, 1)
+	go func() { done <- run() }()
+	for ticks := time.Tick(10 * time.Millisecond); ; {
+		select {
+		case err := <-done:
+			return true, err
+		case <-ticks:
+			if d != nil && d.waiting.Load() > 0 && d.IsBlocked() {
+				return false, nil
+			}
+		}
+	}
 }
 
 // SetQuorum sets the level that a majority of the voters does not exceed. The Disk may be nil.
@@ -159,7 +179,8 @@ func (d *Disk) Write(size int, write func() error) error {
 		return err
 	}
 	d.waiting.Add(1)
-	defer d.waiting.Add(-1)
+	d.Update()
+	defer func() { d.waiting.Add(-1); d.Update() }()
 	for IsNoSpace(err) {
 		select {
 		case <-time.After(pollInterval):

@@ -30,6 +30,7 @@ func TestLevels(t *testing.T) {
 		{257, 1, 256, 244, diskspace.Full},
 		{191, 0, 191, 244, diskspace.Scarce},
 		{31, 0, 31, 244, diskspace.Exhausted},
+		{0, 0, 0, 244, diskspace.Blocked},
 		{271, 15, 256, 244, diskspace.Full}, // commits resume later than they stop
 		{272, 16, 256, 260, diskspace.Short},
 	} {

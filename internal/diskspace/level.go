@@ -12,6 +12,7 @@ const (
 	Full            // only the reserve is left, so commits are refused
 	Scarce          // a quarter of the reserve is gone, so joins are refused too
 	Exhausted       // a follower stores no more entries
+	Blocked         // nothing can be written, so timers pause, and all requests that write are refused
 
 	// Never is above all levels that a disk can have.
 	Never
@@ -43,6 +44,8 @@ func (d *Disk) levelOf(u Usage) Level {
 		margin = unit
 	}
 	switch {
+	case u.available < step:
+		return Blocked
 	case u.available < reserve/8:
 		return Exhausted
 	case u.available < min(max(d.mostHeld, reserve/4), reserve)/4*3: // the file may never have held the whole reserve

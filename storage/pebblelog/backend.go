@@ -15,6 +15,7 @@ import (
 
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/internal/compactions"
+	"github.com/kcoord/kcoord/storage/internal/writebehind"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
@@ -28,6 +29,8 @@ type Backend struct {
 	opts  Options
 	db    *pebble.DB
 	lock  io.Closer
+	// behind is nil unless the disk was full at the start. A write is durable only after its Wait.
+	behind *writebehind.FS
 
 	commitQueue  queue[*shard]        // shards with a write set
 	reportQueue  queue[durableReport] // calls of the durable callbacks that are due
@@ -238,7 +241,7 @@ func (b *Backend) close(unlock func() error) error {
 	if !b.pebblePanicked.Load() {
 		err = errors.Join(err, b.db.Close())
 	}
-	if err = errors.Join(err, unlock()); err != nil {
+	if err = errors.Join(err, b.behind.End(), unlock()); err != nil {
 		return fmt.Errorf("close %s: %w", b.dir, err)
 	}
 	return nil

@@ -66,6 +66,9 @@ func (b *Backend) CheckpointAndView(dir string, view func(pebble.Reader) error) 
 // the WAL grew meanwhile, the copy could miss the end of one block and contain the next block. To pebble this looks
 // like a damaged disk, so it refuses to open the checkpoint.
 func (b *Backend) copyDatabase(dir string, view func(pebble.Reader) error) error {
+	if err := b.behind.End(); err != nil {
+		return err
+	}
 	b.flushing.Lock()
 	defer b.flushing.Unlock()
 	if err := b.db.Flush(); err != nil { // this makes the WAL short, so that writes wait only for a moment

@@ -81,7 +81,7 @@ func (b *Backend) reclaimLoop() {
 			continue
 		}
 		r.measureBacklog()
-		if !r.hasRested(level) {
+		if level >= diskspace.Blocked || !r.hasRested(level) {
 			continue
 		}
 		began, before := time.Now(), r.db.Metrics().Total().TablesSize

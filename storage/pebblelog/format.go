@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/internal/pebblecheck"
 )
@@ -71,16 +72,18 @@ func (b *Backend) openDB(isNew bool) (err error) {
 	if format == formatReplica && !b.opts.Replicated {
 		return fmt.Errorf("%w: %s belongs to a node of a quorum, and may lack acknowledged records: start kcoord with this node's meta.properties and quorum settings", storage.ErrFormat, b.dir)
 	}
+	becomesReplica := b.opts.Replicated && format != formatReplica
+	writesBehind := !isNew && !becomesReplica && b.opts.Space.Usage().Level >= diskspace.Full
 	if !isNew {
-		err = prepareDB(b.opts.FS, b.dir)
+		err = prepareDB(b.opts.FS, b.dir, writesBehind)
 	}
 	if err == nil {
-		err = b.openPebble(isNew)
+		err = b.openPebble(isNew, writesBehind)
 	}
 	if err != nil {
 		return fmt.Errorf("storage: open the database in %s: %w", b.dir, b.withAdvice(err))
 	}
-	if b.opts.Replicated && format != formatReplica {
+	if becomesReplica {
 		err = b.becomeReplica()
 	} else if isNew {
 		err = finishFormat(b.opts.FS, b.dir)
@@ -103,8 +106,11 @@ func checkDB(fs vfs.FS, dir string) (*pebblecheck.Database, error) {
 }
 
 // prepareDB refuses a damaged database before anything is changed. It then cleans up after the previous process.
-func prepareDB(fs vfs.FS, dir string) error {
+func prepareDB(fs vfs.FS, dir string, mustSync bool) error {
 	db, err := checkDB(fs, dir)
+	if err == nil && mustSync {
+		err = db.Sync()
+	}
 	if err != nil {
 		return err
 	}
@@ -121,12 +127,18 @@ func prepareDB(fs vfs.FS, dir string) error {
 }
 
 // openPebble opens the database for writing, and makes it leave the evidence that the next check needs.
-func (b *Backend) openPebble(isNew bool) (err error) {
+func (b *Backend) openPebble(isNew, writesBehind bool) (err error) {
 	path := b.opts.FS.PathJoin(b.dir, dbFolder)
 	o := b.pebbleOptions()
 	o.ErrorIfNotExists = !isNew
+	if writesBehind {
+		b.behind = b.writeBehind(o.FS)
+		o.FS = b.behind
+		// The caller must know whether the disk is blocked before it accepts requests.
+		defer func() { _, _ = b.opts.Space.RunUnlessBlocked(b.behind.Wait) }() // a failure ends the backend
+	}
 	o.EventListener.WALCreated = func(wal pebble.WALCreateInfo) {
-		if wal.Err != nil || b.opening.Load() {
+		if wal.Err != nil || b.opening.Load() || !b.behind.HasEnded() { // a note must not reach the disk before its WAL
 			return
 		}
 		defer b.opts.Writes.end(b.opts.Writes.begin())

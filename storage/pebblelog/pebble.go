@@ -10,8 +10,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/internal/spacefs"
+	"github.com/kcoord/kcoord/storage/internal/writebehind"
 )
 
 func (b *Backend) pebbleOptions() *pebble.Options {
@@ -50,6 +52,14 @@ func (b *Backend) pebbleOptions() *pebble.Options {
 	return o
 }
 
+// writeBehind lets pebble open, and the shards fold their tails, even if the reserve is gone or cannot be used.
+func (b *Backend) writeBehind(fs vfs.FS) *writebehind.FS {
+	return writebehind.Wrap(fs, writebehind.Options{
+		MaxBytes: 16 * b.opts.Space.Unit(), Failed: b.fail, Direct: spacefs.Compaction,
+		IsNeeded: func() bool { return b.opening.Load() || b.opts.Space.Usage().Level >= diskspace.Exhausted },
+	})
+}
+
 // write applies a batch. If the WAL has failed before, pebble panics while it holds its mutex. In this case, write
 // returns the backend's failure. Any other panic is a bug.
 func (b *Backend) write(batch *pebble.Batch, sync bool) (err error) {
@@ -70,7 +80,7 @@ func (b *Backend) write(batch *pebble.Batch, sync bool) (err error) {
 		if err := b.db.ApplyNoSyncWait(batch, pebble.Sync); err != nil {
 			return err
 		}
-		err = batch.SyncWait()
+		err = errors.Join(batch.SyncWait(), b.behind.Wait())
 	} else {
 		err = b.db.Apply(batch, pebble.NoSync)
 	}

@@ -97,7 +97,26 @@ func NextEpoch(folder string, now time.Time) (int32, error) {
 	if err != nil {
 		return 0, err
 	}
-	return next, writeDurably(filepath.Join(folder, epochFile), strconv.Itoa(int(next))+"\n")
+	file, text := filepath.Join(folder, epochFile), strconv.Itoa(int(next))+"\n"
+	err = writeDurably(file, text)
+	if diskspace.IsNoSpace(err) && overwrite(file, text) == nil {
+		return next, nil
+	}
+	return next, err
+}
+
+// overwrite changes a file in place, which takes no space. That is atomic if the text fits into one sector, and has the
+// file's length.
+func overwrite(file, text string) error {
+	if info, err := os.Stat(file); err != nil || info.Size() != int64(len(text)) {
+		return errors.ErrUnsupported
+	}
+	f, err := os.OpenFile(file, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	return errors.Join(err, f.Sync(), f.Close())
 }
 
 // LowestEpoch returns the result of NextEpoch without storing it. A quorum stores its epoch in its log.

@@ -76,8 +76,8 @@ func (s *server) spaceWarning() string {
 	switch u := s.space.Usage(); {
 	case u.Level >= diskspace.Full && diskspace.Folder(s.config.Data).LacksInodes():
 		return "the disk of the data folder is out of inodes, so this node accepts no commits: delete other programs' files there"
-	case u.Level >= diskspace.Exhausted:
-		return "the disk of the data folder is full, and the reserve is used up, so all writes and a start must wait: free some space there"
+	case u.Level >= diskspace.Blocked:
+		return "the disk of the data folder is full, and the reserve is used up, so this node can write nothing: free some space there"
 	case u.Level >= diskspace.Full:
 		return "the disk of the data folder is full, so this node accepts no commits" + remedy
 	case s.space.Level() >= diskspace.Full:

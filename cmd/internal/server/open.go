@@ -29,7 +29,10 @@ func (s *server) open(ctx context.Context, startBroker BrokerStarter) error {
 		}
 	}
 	advertised := s.clientListeners[0].address()
-	if err := s.openStorage(ctx); err != nil {
+	// Only a signal during the start fails the writes that wait for space. Later, clients must be drained first.
+	waiting, endWaiting := context.WithCancel(context.Background())
+	defer context.AfterFunc(ctx, endWaiting)()
+	if err := s.openStorage(waiting); err != nil {
 		return err
 	}
 	opened := make(chan struct{})
@@ -45,6 +48,7 @@ func (s *server) open(ctx context.Context, startBroker BrokerStarter) error {
 	if err != nil {
 		return err
 	}
+	s.coreClosers = len(s.closers)
 	s.metrics.MustRegister(&coordinatorMetrics{s.nodes.stats, s.logStats}, &txnMetrics{s.nodes.txnStats, time.Now}, &ownerMetrics{s.nodes.ownerStats, time.Now})
 	s.metrics.MustRegister(historyMetrics(s.nodes.historyStats))
 	if s.isEmbedded {

@@ -61,6 +61,7 @@ type server struct {
 	instance    string      // random id by which kcoord's commands recognize this process
 	listening   atomic.Bool // true while kcoord accepts Kafka clients
 	closers     []func(context.Context) error
+	coreClosers int // how many of the first closers belong to storage, the broker and the coordinator
 
 	isScopeNoted atomic.Bool // see noteFeaturesScope
 
@@ -220,8 +221,18 @@ func (s *server) shutdown() error {
 	s.listening.Store(false)
 	ctx, cancel := context.WithTimeout(context.Background(), s.currentConfig().ShutdownTimeout)
 	defer cancel()
+	core := cmp.Or(s.coreClosers, len(s.closers))
+	err := closeAll(ctx, s.closers[core:])
+	isClosed, coreErr := s.space.RunUnlessBlocked(func() error { return closeAll(ctx, s.closers[:core]) })
+	if !isClosed {
+		s.log.Warn().Msg("stopping without the writes that wait for space; nothing that was acknowledged is lost")
+	}
+	return errors.Join(err, coreErr)
+}
+
+func closeAll(ctx context.Context, closers []func(context.Context) error) error {
 	var errs []error
-	for _, f := range slices.Backward(s.closers) {
+	for _, f := range slices.Backward(closers) {
 		if err := f(ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			errs = append(errs, err)
 		}

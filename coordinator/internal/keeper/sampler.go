@@ -10,6 +10,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
@@ -54,6 +55,9 @@ func look(s *groupShard, see func(*group.Machine)) (open *group.Machine) {
 }
 
 func (k *Keeper) sampleShard(ctx context.Context, i int) error {
+	if k.disk.Level() >= diskspace.Blocked {
+		return nil // the groups stay due
+	}
 	s := sampler{k: k, shard: k.groups[i], store: k.stores[i]}
 	s.machine = look(s.shard, func(m *group.Machine) { s.ids = m.Unsampled() })
 	for len(s.ids) > 0 {

@@ -1,5 +1,8 @@
 // Package room decides which requests a full disk refuses. The other requests write little, end something that has begun,
 // or free space. They use the reserve.
+//
+// On a blocked disk, one write would hold up all replies of its shard, including those about the broker's names. So every
+// request that writes is then refused, if its sender can repeat it.
 package room
 
 import (
@@ -9,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // refusedFrom returns the level from which a request is refused.
@@ -20,6 +24,7 @@ func refusedFrom(req any) diskspace.Level {
 		if r.Detail != history.NewerAtBroker { // a restored group could not even be read or deleted without it
 			return diskspace.Full
 		}
+		return diskspace.Blocked
 	case machine.Rewrite:
 		if len(r.Records) > 0 {
 			return diskspace.Full
@@ -28,9 +33,22 @@ func refusedFrom(req any) diskspace.Level {
 		if r.MemberID == "" {
 			return diskspace.Scarce
 		}
+		return diskspace.Blocked
 	case group.ConsumerHeartbeat:
 		if r.MemberEpoch == 0 {
 			return diskspace.Scarce
+		} else if r.MemberEpoch < 0 {
+			return diskspace.Blocked
+		}
+	case group.Leave, group.Delete, group.DeleteOffsets, group.DeleteTopicOffsets, group.Marker, txn.End, txn.Abort, ownership.Write:
+		return diskspace.Blocked
+	case ownership.Log:
+		if r.IsFirst {
+			return diskspace.Blocked
+		}
+	case history.Put:
+		if len(r.Records) > 0 {
+			return diskspace.Blocked
 		}
 	}
 	return diskspace.Never
@@ -40,7 +58,7 @@ func refusedFrom(req any) diskspace.Level {
 func For[Req any](disk *diskspace.Disk) func(Req) error {
 	return func(req Req) error {
 		if level := disk.Level(); level >= diskspace.Full && level >= refusedFrom(req) {
-			return fullError{}
+			return fullError{level}
 		}
 		return nil
 	}
@@ -48,8 +66,8 @@ func For[Req any](disk *diskspace.Disk) func(Req) error {
 
 // Check fails if the disk is full. The disk may be nil.
 func Check(disk *diskspace.Disk) error {
-	if disk.Level() >= diskspace.Full {
-		return fullError{}
+	if level := disk.Level(); level >= diskspace.Full {
+		return fullError{level}
 	}
 	return nil
 }
@@ -78,9 +96,12 @@ func Pace(disk *diskspace.Disk, req group.Request) {
 
 // fullError becomes COORDINATOR_LOAD_IN_PROGRESS. After the other errors that clients retry, they leave their coordinator,
 // and so miss heartbeats.
-type fullError struct{}
+type fullError struct{ level diskspace.Level }
 
-func (fullError) Error() string {
+func (e fullError) Error() string {
+	if e.level >= diskspace.Blocked {
+		return "kcoord's disk is full, and its reserve is used up: free some space there"
+	}
 	return "kcoord's disk is full: free some space there, or delete groups that you no longer need"
 }
 

@@ -64,6 +64,6 @@ func (d *Disk) Leave(bytes int64) {
 
 // Fill brings the disk to a level other than Low, which depends on its size.
 func (d *Disk) Fill(level diskspace.Level) {
-	units := map[diskspace.Level]int64{diskspace.Ample: d.total / d.Unit(), diskspace.Short: 24, diskspace.Full: 16, diskspace.Scarce: 8}
+	units := map[diskspace.Level]int64{diskspace.Ample: d.total / d.Unit(), diskspace.Short: 24, diskspace.Full: 16, diskspace.Scarce: 8, diskspace.Exhausted: 1}
 	d.Leave(units[level] * d.Unit())
 }

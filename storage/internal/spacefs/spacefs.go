@@ -15,7 +15,8 @@ import (
 // flushes need.
 var ErrPostponed = errors.New("the disk has no room for a compaction")
 
-const compaction vfs.DiskWriteCategory = "pebble-compaction"
+// Compaction is the category of the files that can get ErrPostponed.
+const Compaction vfs.DiskWriteCategory = "pebble-compaction"
 
 // Wrap lets the files in a folder use the reserve. Without a disk, it returns the file system itself.
 func Wrap(base vfs.FS, dir string, disk *diskspace.Disk) vfs.FS {
@@ -37,7 +38,7 @@ func (fs spaceFS) open(name string, c vfs.DiskWriteCategory, open func() (vfs.Fi
 	if !strings.HasPrefix(name, fs.dir) {
 		return open()
 	}
-	f := &file{disk: fs.disk, isCompaction: c == compaction}
+	f := &file{disk: fs.disk, isCompaction: c == Compaction}
 	if err := f.write(0, func() (err error) { f.File, err = open(); return err }); err != nil {
 		return nil, err
 	}

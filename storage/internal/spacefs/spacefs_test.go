@@ -55,7 +55,7 @@ func TestPartialWriteGoesOnInTheReserve(t *testing.T) {
 }
 
 func TestCompactionLeavesTheLastUnit(t *testing.T) {
-	f, disk := create(t, compaction)
+	f, disk := create(t, Compaction)
 	disk.Fill(diskspace.Full)
 	_, err := f.Write(make([]byte, 16*disk.Unit()))
 	if _, _, held := disk.Measure(); !errors.Is(err, ErrPostponed) || held != disk.Unit() {

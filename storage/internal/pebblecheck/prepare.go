@@ -16,14 +16,30 @@ func (d *Database) DeleteObsoleteWALs() error {
 	}
 	// A killed process may have left the MANIFEST or its marker unsynced. After a power failure, pebble would then need
 	// these WALs again.
-	err := errors.Join(
-		syncAndClose(d.fs.OpenReadWrite(d.fs.PathJoin(d.dir, manifestFiles.name(d.manifest.number)), vfs.WriteCategoryUnspecified)),
-		syncAndClose(d.fs.OpenDir(d.dir)),
-	)
+	err := d.syncManifest()
 	for i := 0; i < len(obsolete) && err == nil; i++ {
 		err = d.fs.Remove(d.fs.PathJoin(d.dir, walFiles.name(obsolete[i])))
 	}
 	return err
+}
+
+// Sync makes everything durable that pebble will read. A killed process may have left its last writes unsynced.
+func (d *Database) Sync() error {
+	err := d.syncManifest()
+	for _, n := range walFiles.numbers(d.names) {
+		if n >= d.manifest.oldestWAL {
+			err = errors.Join(err, d.syncFile(walFiles.name(n)))
+		}
+	}
+	return err
+}
+
+func (d *Database) syncManifest() error {
+	return errors.Join(d.syncFile(manifestFiles.name(d.manifest.number)), syncAndClose(d.fs.OpenDir(d.dir)))
+}
+
+func (d *Database) syncFile(name string) error {
+	return syncAndClose(d.fs.OpenReadWrite(d.fs.PathJoin(d.dir, name), vfs.WriteCategoryUnspecified))
 }
 
 func syncAndClose(f vfs.File, err error) error {

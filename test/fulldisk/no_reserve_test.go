@@ -1,0 +1,73 @@
+//go:build kafka && full
+
+package fulldisk
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+// restartWithoutSpace kills nodes, and gives their reserves to another program.
+func (s *site) restartWithoutSpace(nodes ...*rig.Node) (free func()) {
+	var frees []func()
+	for _, n := range nodes {
+		n.Kill()
+		rig.Check(s.t, os.Remove(filepath.Join(n.Data(), "reserve")))
+		frees = append(frees, n.FillDisk(0))
+	}
+	for _, n := range nodes {
+		n.Start()
+		s.awaitLog(n, "the reserve is used up")
+		s.expectForwarding(n)
+	}
+	return func() {
+		for _, free := range frees {
+			free()
+		}
+	}
+}
+
+func TestStartWithoutReserve(t *testing.T) {
+	s := start(t, false)
+	rig.Retry(t, "a group of the broker", func() error { return s.broker.Direct.Commit(s.name("broker"), s.topic, 1) })
+	member, output, producer := s.Join(s.topic), s.broker.NewTopic(), s.NewProducer(s.name("id"), 2)
+	producer.Write(output, "before")
+	n := s.Leader()
+	free := s.restartWithoutSpace(n)
+	for range 2 {
+		out, _ := n.Admin("groups", "delete", "--yes", s.name("first"))
+		rig.Expect(t, out, "reserve is used up")
+		s.expectRefusal()
+		s.heartbeat(member)
+		s.Commit(s.name("broker"), s.topic, 2)
+		s.Admin("backup", "save", filepath.Join(t.TempDir(), "backup"))
+		n.Stop()
+		n.Start()
+	}
+	free()
+	s.Commit(s.name("first"), s.topic, 2)
+	producer.Commit()
+	s.expectRecords(output, "before")
+	s.Kill()
+	s.Start()
+	s.expectOffset(s.name("first"), 2)
+}
+
+func TestQuorumStartsWithoutReserve(t *testing.T) {
+	s := start(t, true)
+	free := s.restartWithoutSpace(s.Leader())
+	s.Commit(s.name("first"), s.topic, 2)
+	free()
+	s.AwaitReplication()
+
+	free = s.restartWithoutSpace(s.Nodes...)
+	s.Nodes[0].Stop()
+	s.Nodes[0].Start()
+	free()
+	s.expectOffset(s.name("first"), 2)
+	s.Commit(s.name("first"), s.topic, 3)
+	s.AwaitReplication()
+}
