@@ -43,7 +43,8 @@ func TestStartWithoutReserve(t *testing.T) {
 		s.expectRefusal()
 		s.heartbeat(member)
 		s.Commit(s.name("broker"), s.topic, 2)
-		s.Admin("backup", "save", filepath.Join(t.TempDir(), "backup"))
+		out, _ = n.Admin("backup", "save", filepath.Join(t.TempDir(), "backup"))
+		rig.Expect(t, out, "reserve is used up")
 		n.Stop()
 		n.Start()
 	}
