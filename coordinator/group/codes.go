@@ -18,6 +18,7 @@ var (
 	coordinatorNotAvailable     = kerr.CoordinatorNotAvailable.Code
 	nonEmptyGroup               = kerr.NonEmptyGroup.Code
 	groupIDNotFound             = kerr.GroupIDNotFound.Code
+	fencedInstanceID            = kerr.FencedInstanceID.Code
 	groupSubscribedToTopic      = kerr.GroupSubscribedToTopic.Code
 	unstableOffsetCommit        = kerr.UnstableOffsetCommit.Code
 )

@@ -127,7 +127,7 @@ func (m *Machine) measure(e *entry, g *state.Group, kind state.Kind) {
 // resize updates the memory size of an entry and its group.
 func (m *Machine) resize(e *entry, g *state.Group) {
 	// Eviction does not free the entry of a stored group. It frees the empty classic or consumer group.
-	const inMemory, unstored, emptyGroup = 144, 160, 370
+	const inMemory, unstored, emptyGroup = 160, 160, 370
 	size := inMemory + len(e.id) + e.own.Size()
 	if g != nil {
 		size += g.Size()

@@ -100,6 +100,9 @@ func (m *Machine) drainJoin(e *entry, r Join, out *output) *kmsg.JoinGroupRespon
 		return resp
 	default:
 		code = unknownMemberID
+		if r.InstanceID != nil {
+			e.own.NoteDrained(ownership.StaticMember{Instance: *r.InstanceID, ID: r.MemberID})
+		}
 	}
 	m.writeWithout(e, r, out)
 	leaving := kmsg.LeaveGroupRequestMember{MemberID: r.MemberID, InstanceID: r.InstanceID, Reason: new(kind.GivenBack)}

@@ -6,6 +6,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -112,6 +113,9 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 // Any other commit gets Kafka's error if Kafka would refuse it. Otherwise the legacy policy decides.
 func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
 	if code := m.checkTxnCommit(e, r); code != none {
+		if code == fencedInstanceID && e.own.WasDrained(ownership.StaticMember{Instance: *r.InstanceID, ID: r.MemberID}) {
+			code = unknownMemberID // the give-back was undone, or a take has followed it; clients survive this code
+		}
 		return code, LegacyNot
 	}
 	// Passing Kafka's checks does not prove membership. They accept some negative generations with any member id, and

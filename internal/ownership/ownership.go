@@ -72,6 +72,8 @@ type Question struct {
 	// Found is the result of a look-up on a client's connection, after an answer with IsHidden: Broker if the broker has
 	// the name, and Kcoord if it does not.
 	Found Owner
+	// Fenced is a member that the broker has refused with FENCED_INSTANCE_ID, or nil.
+	Fenced *StaticMember
 }
 
 // Answer names the owner.
@@ -83,6 +85,8 @@ type Answer struct {
 	IsHidden bool
 	// IsClaimed means that the broker owns the name because of a claim, and may not have it.
 	IsClaimed bool
+	// WasDrained is the result of State.WasDrained for Question.Fenced.
+	WasDrained bool
 }
 
 // Errors of State.Admit.

@@ -32,7 +32,8 @@ type State struct {
 	move    *Move
 	records *record
 	outside *outside // soft state; nil until the name was found to be new or the broker's
-	wasNew  bool     // replaces outside after Created
+	drained *drainedMembers
+	wasNew  bool // replaces outside after Created
 }
 
 // record is a private record in a list, which is much smaller than a map for the one or two records of a name.
@@ -106,6 +107,9 @@ func (s *State) Size() (size int) {
 	}
 	if s.outside != nil {
 		size += 2*mapEntry + s.outside.askerBytes
+	}
+	if s.drained != nil {
+		size += s.drained.bytes
 	}
 	return size
 }
@@ -194,6 +198,7 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 			s.remember(now, current)
 			s.outside.addAsker(now, r.Asker)
 		}
+		current.WasDrained = r.Fenced != nil && s.WasDrained(*r.Fenced)
 		return current
 	case Learn:
 		if isOutside && current.Owner != Broker { // a claim or a give-back may be newer than the broker's response
@@ -219,6 +224,8 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 			return ErrMoving
 		case r.IsFirst && isOutside != (r.Move.To == Kcoord):
 			return ErrWrongOwner
+		case r.IsFirst && r.Move.To == Broker:
+			s.drained = nil
 		}
 		s.log(now, current, r, write)
 		return nil

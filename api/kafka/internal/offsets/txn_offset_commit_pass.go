@@ -60,7 +60,46 @@ func passTxnCommit(k *call.Call, req *kmsg.TxnOffsetCommitRequest, ofID ownershi
 		k.Conn.RefuseStale(k, s)
 		return
 	}
+	if p.Err == nil && req.InstanceID != nil {
+		p.Err = makeAbortableIfDrained(k, req, p.Resp)
+	}
 	k.Complete(p.Resp, p.Err)
+}
+
+// makeAbortableIfDrained replaces the broker's fatal FENCED_INSTANCE_ID by UNKNOWN_MEMBER_ID if a give-back has removed
+// the member. A client can build its commit before it joins the broker's group, and send it afterwards.
+func makeAbortableIfDrained(k *call.Call, req *kmsg.TxnOffsetCommitRequest, resp any) error {
+	fenced := fencedPartitions(resp)
+	if fenced == nil {
+		return nil
+	}
+	q := call.OfGroup(req.Group, "")
+	q.Fenced = &ownership.StaticMember{Instance: *req.InstanceID, ID: req.MemberID}
+	switch a := k.Conn.Owners([]call.Question{q})[0]; {
+	case a.WasDrained:
+		for _, p := range fenced {
+			p.ErrorCode = kerr.UnknownMemberID.Code
+		}
+	case a.Owner == ownership.Nobody:
+		return coordinator.ErrNotCoordinator
+	}
+	return nil
+}
+
+func fencedPartitions(resp any) (fenced []*kmsg.TxnOffsetCommitResponseTopicPartition) {
+	switch r := resp.(type) {
+	case call.Unchanged:
+		return fencedPartitions(r.Response)
+	case *kmsg.TxnOffsetCommitResponse:
+		for _, t := range r.Topics {
+			for i := range t.Partitions {
+				if p := &t.Partitions[i]; p.ErrorCode == kerr.FencedInstanceID.Code {
+					fenced = append(fenced, p)
+				}
+			}
+		}
+	}
+	return fenced
 }
 
 func forwardInBrokersTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, pass txn.Pass) (kmsg.Response, error) {
