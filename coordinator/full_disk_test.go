@@ -82,6 +82,25 @@ func TestFullDiskEndsTransactions(t *testing.T) {
 	})
 }
 
+func TestOpenTransactionGoesOnInTheReserve(t *testing.T) {
+	onDisk(t, func(t *testing.T, n *Node, disk *diskspacetest.Disk, _ *remembering) {
+		open, idle := begun(t, n, "open"), begun(t, n, "idle")
+		write(t, n, "open", open, "a")
+		disk.Fill(diskspace.Full)
+		if code, failed := commitIn(n, "idle", idle, "other", 5); code == 0 && !failed {
+			t.Error("a transaction has begun")
+		}
+		if write(t, n, "open", open, "a") != 0 || write(t, n, "open", open, "b") != 0 {
+			t.Error("a write of the open transaction was refused")
+		}
+		commitIn(n, "open", open, "g", 5)
+		endOf(n, "open", open, true)
+		if got := stableOffset(t, n, "g"); got != 5 {
+			t.Errorf("the offset is %d", got)
+		}
+	})
+}
+
 func TestBlockedDiskPausesTimers(t *testing.T) {
 	onDisk(t, func(t *testing.T, n *Node, disk *diskspacetest.Disk, c *remembering) {
 		p := begun(t, n, "x")

@@ -42,7 +42,7 @@ func (n *Node) newGroupShard(i int) *groupShard {
 		},
 		Now:       time.Now,
 		Monotonic: n.clock.monotonic,
-		Check:     room.For[group.Request](n.o.Space),
+		Check:     room.For[group.Request](n.o.Space, nil),
 		Effect:    n.groupEffect,
 		Timer:     func(at time.Time) { n.clock.set(i, at) },
 		Memory:    n.memory,

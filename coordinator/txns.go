@@ -58,7 +58,7 @@ func (n *Node) newTxnShard(i int) *txnShard {
 		},
 		Now:       time.Now,
 		Monotonic: n.clock.monotonic,
-		Check:     room.For[txn.Request](n.o.Space),
+		Check:     room.For[txn.Request](n.o.Space, func(id string) bool { return n.txnTallies[i].machine.IsOngoing(id) }),
 		Effect:    n.runEffect,
 		Timer:     func(at time.Time) { n.clock.set(len(n.groups)+i, at) },
 		Memory:    n.memory,

@@ -33,7 +33,8 @@ type Options[Req, Rec, Resp, Eff any] struct {
 	// Monotonic is a clock that never jumps. The shard compares Now with it to detect jumps of Now. If the machine is a
 	// machine.Shifter, it learns of these jumps. Nil means that Now never jumps.
 	Monotonic func() time.Duration
-	// Check can refuse a request that belongs to the shard, before the machine sees it. It may be nil.
+	// Check can refuse a request that belongs to the shard, before the machine sees it. It runs under the shard's lock,
+	// after the entity was loaded. It may be nil.
 	Check func(Req) error
 	// Effect carries out an effect. It is nil if the machine has no effects.
 	Effect func(Eff)

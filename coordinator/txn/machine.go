@@ -88,6 +88,12 @@ func (m *Machine) SetLimits(maxTimeout, expiration time.Duration) {
 // Counters returns the counters. Call it between two steps.
 func (m *Machine) Counters() Counters { return m.counts }
 
+// IsOngoing reports whether a loaded id has a transaction that has begun and is not decided.
+func (m *Machine) IsOngoing(id string) bool {
+	t := m.hard.Txn(id)
+	return t != nil && t.Status == state.Ongoing
+}
+
 // Touches is part of machine.Machine.
 func (m *Machine) Touches(req Request) (string, bool) { return req.Entity() }
 

@@ -10,7 +10,7 @@ const (
 	Low             // kcoord warns
 	Short           // the history shrinks, and the log returns the space of deleted records at once
 	Full            // only the reserve is left, so commits are refused
-	Scarce          // a quarter of the reserve is gone, so joins are refused too
+	Scarce          // a quarter of the reserve is gone, so joins are refused too, and open transactions can only end
 	Exhausted       // a follower stores no more entries
 	Blocked         // nothing can be written, so timers pause, and all requests that write are refused
 

@@ -40,9 +40,10 @@ func TestAnotherProgramFillsTheDisk(t *testing.T) {
 		rig.Retry(s.t, "a group of the broker", func() error { return s.broker.Direct.Commit(s.name("broker"), s.topic, 1) })
 		member, output, producer := s.Join(s.topic), s.broker.NewTopic(), s.NewProducer(s.name("id"), 2)
 		producer.Write(output, "before")
-		producer.SendMemberOffset(member, s.topic, 5)
 		free := s.fill(s.Nodes...)
 
+		producer.Write(output, "during")
+		producer.SendMemberOffset(member, s.topic, 5)
 		producer.Commit()
 		for range 3 {
 			s.expectRefusal()
@@ -55,7 +56,7 @@ func TestAnotherProgramFillsTheDisk(t *testing.T) {
 			s.Kill()
 			s.Start()
 		}
-		s.expectRecords(output, "before")
+		s.expectRecords(output, "before", "during")
 		out, _ := s.Leader().Admin("groups", "take", "--yes", s.name("broker"))
 		rig.Expect(s.t, out, "disk is full")
 		out, _ = s.Leader().Admin("downgrade", "--force", "--to", "3.9")
@@ -65,7 +66,7 @@ func TestAnotherProgramFillsTheDisk(t *testing.T) {
 		s.Commit(s.name("first"), s.topic, 2)
 		producer.Write(output, "after")
 		producer.Commit()
-		s.expectRecords(output, "before", "after")
+		s.expectRecords(output, "before", "during", "after")
 	})
 }
 

@@ -16,10 +16,18 @@ import (
 )
 
 // refusedFrom returns the level from which a request is refused.
-func refusedFrom(req any) diskspace.Level {
+func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 	switch r := req.(type) {
-	case group.Commit, *group.CommitBy, group.TxnCommit, txn.Init, txn.AddPartitions, txn.AddOffsets, txn.AddImplicit, txn.BeginOffsets:
+	case group.Commit, *group.CommitBy, txn.Init:
 		return diskspace.Full
+	case txn.AddPartitions, txn.AddOffsets, txn.AddImplicit, txn.BeginOffsets:
+		// Java cannot even abort while it repeats one of these, so the transaction would time out and fence its producer.
+		if id, _ := r.(txn.Request).Entity(); isOngoing(id) {
+			return diskspace.Scarce
+		}
+		return diskspace.Full
+	case group.TxnCommit: // its transaction is ongoing
+		return diskspace.Scarce
 	case group.SetOffsets:
 		if r.Detail != history.NewerAtBroker { // a restored group could not even be read or deleted without it
 			return diskspace.Full
@@ -54,10 +62,10 @@ func refusedFrom(req any) diskspace.Level {
 	return diskspace.Never
 }
 
-// For returns shard.Options.Check. The disk may be nil.
-func For[Req any](disk *diskspace.Disk) func(Req) error {
+// For returns shard.Options.Check. The disk may be nil. Only shards of transactional ids need isOngoing.
+func For[Req any](disk *diskspace.Disk, isOngoing func(id string) bool) func(Req) error {
 	return func(req Req) error {
-		if level := disk.Level(); level >= diskspace.Full && level >= refusedFrom(req) {
+		if level := disk.Level(); level >= diskspace.Full && level >= refusedFrom(req, isOngoing) {
 			return fullError{level}
 		}
 		return nil
