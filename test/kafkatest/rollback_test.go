@@ -182,6 +182,13 @@ func TestRollbackReportOfRunningBroker(t *testing.T) {
 	for offset := range int64(2) {
 		rig.Check(t, kadm.NewClient(client).CommitAllOffsets(t.Context(), name, kadm.Offsets{topic: {0: {Topic: topic, At: offset, LeaderEpoch: -1}}}))
 	}
+	// The report of a folder infers the numbers of partitions from the names. These make it exact, whatever other tests add.
+	for i := range 12 {
+		id := fmt.Sprint("census-", i)
+		rig.Retry(t, "a commit", func() error { return direct.Commit(id, topic, 1) })
+		_, _, err := direct.Franz(t, kgo.TransactionalID(id)).ProducerID(t.Context())
+		rig.Check(t, err)
+	}
 	for _, epoch := range []int32{0, -1} { // join and leave
 		req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		req.Group, req.MemberID, req.MemberEpoch, req.RebalanceTimeoutMillis = name, "m", epoch, 300_000
