@@ -46,6 +46,7 @@ type topics struct {
 	deleting sync.Mutex         // held from the decision to delete offsets until the new ids are stored
 	checked  chan struct{}      // closed after the first check, or after topicWait
 	requests chan chan struct{} // starts a check, which closes the received channel at its end
+	loggedAt time.Time          // of the latest failed check
 }
 
 // openTopics reads the stored topic ids, and starts to compare them with the cluster's.
@@ -103,7 +104,9 @@ func (n *Node) checkTopics(ctx context.Context) error {
 	if len(replaced) == 0 {
 		return nil
 	}
-	if err = n.replaceTopics(ctx, replaced); err != nil && ctx.Err() == nil {
+	err = n.replaceTopics(ctx, replaced)
+	if err != nil && ctx.Err() == nil && time.Since(n.topics.loggedAt) >= time.Minute {
+		n.topics.loggedAt = time.Now()
 		n.o.Log.Warn().Err(err).Strs("topics", slices.Sorted(maps.Keys(replaced))).
 			Msg("topics have new ids, but their old offsets cannot be deleted yet; their consumers wait while kcoord tries again")
 	}

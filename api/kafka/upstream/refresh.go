@@ -103,13 +103,17 @@ func (b *Broker) reportDeleted(ctx context.Context, topics map[string][16]byte, 
 	b.o.Log.Info().Strs("topics", names).Msg(message)
 	retry := b.o.Refresh
 	go func() {
+		var loggedAt time.Time
 		for {
 			err := b.o.OnDeleted(topics)
 			if err == nil {
 				b.topics.deletionReported(names)
 				return
 			}
-			b.o.Log.Warn().Err(err).Strs("topics", names).Msg("the offsets of deleted topics could not be deleted; trying again")
+			if time.Since(loggedAt) >= time.Minute {
+				b.o.Log.Warn().Err(err).Strs("topics", names).Msg("the offsets of deleted topics could not be deleted; trying again")
+				loggedAt = time.Now()
+			}
 			select {
 			case <-ctx.Done():
 				return

@@ -20,7 +20,7 @@ const (
 // WriteBackup implements admin.Backups.
 func (s *server) WriteBackup(out io.Writer, progress func(percent int)) (checksum string, err error) {
 	if s.space.IsBlocked() { // an export begins with a synced write
-		return "", errors.New("kcoord's disk is full, and its reserve is used up: free some space there")
+		return "", errors.New("kcoord's disk is full, and its reserve is used up: free some space or inodes there")
 	}
 	began := time.Now()
 	w, err := backup.NewWriter(out)

@@ -39,5 +39,5 @@ func TestReadinessOfCutOffNode(t *testing.T) {
 	own, shared := startBroker(t, "cut"), gatewayOf(startBroker(t, "cut"))
 	all := startQuorum(t, gatewayOf(own), shared, shared)
 	own.Close()
-	expectFailure(t, all[0], tolerant, "the broker does not respond, although the leader of the quorum reaches a broker")
+	expectFailure(t, all[0], tolerant, "the broker does not respond, although another node of the quorum reaches a broker")
 }

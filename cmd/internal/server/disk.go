@@ -91,15 +91,16 @@ func (s *server) spaceWarning() string {
 // logSpace logs when commits stop and resume, and repeats a warning every ten minutes.
 func (s *server) logSpace(stop <-chan struct{}) {
 	var loggedAt time.Time
+	var logged string          // the latest error
 	var wasFull, wasAmple bool // wasAmple: since the latest warning
 	for ticks := time.Tick(time.Second); ; {
 		isFull, warning := s.space.Level() >= diskspace.Full, s.spaceWarning()
 		wasAmple = wasAmple || warning == ""
 		age := time.Since(loggedAt)
 		switch isDue := age >= 10*time.Minute || wasAmple && age >= 10*time.Second; {
-		case isFull && (isDue || !wasFull):
+		case isFull && (isDue || !wasFull || warning != logged && age >= 10*time.Second):
 			s.log.Error().Str("data", s.config.Data).Msg(warning)
-			loggedAt, wasAmple = time.Now(), false
+			logged, loggedAt, wasAmple = warning, time.Now(), false
 		case wasFull && !isFull:
 			s.log.Info().Msg("this node has space for commits again")
 		case warning != "" && isDue:

@@ -4,9 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"syscall"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/storage/quorum"
 )
 
 // checkReady returns why clients cannot be served yet, or nil. It fails as soon as the shutdown begins, so that load
@@ -17,16 +20,19 @@ func (s *server) checkReady() error {
 	case err == nil, s.checkParts(checkBrokerUnlessAway) != nil, q != nil && !q.roles.hasLeader():
 		return err
 	case q != nil && q.isCutOff():
-		return fmt.Errorf("%w, although the leader of the quorum reaches a broker", err)
+		return fmt.Errorf("%w, although another node of the quorum reaches a broker", err)
 	}
 	return outageError{err}
 }
 
-// isCutOff reports whether this node lacks a broker while others have one. It only needs to ask the leader, because a leader
-// without a broker hands over.
+// isCutOff reports whether this node lacks a broker while another running voter has one.
 func (q *quorumNode) isCutOff() bool {
-	leader, _, _ := q.replica.Leader()
-	return leader.Node != q.membership.NodeID && infoOf(leader).HasBroker && !q.ownInfo().HasBroker
+	s := q.replica.Status()
+	silent := infoOf(s.Leader).Silent
+	return !q.ownInfo().HasBroker && slices.ContainsFunc(s.Voters, func(v quorum.Member) bool {
+		isRunning := v.Node == s.Leader.Node || silent != nil && !slices.Contains(silent, v.Node)
+		return v.Node != q.membership.NodeID && isRunning && infoOf(v).HasBroker
+	})
 }
 
 // outageError means that the brokers have stopped responding, and that nothing else is wrong with this node.
@@ -95,6 +101,8 @@ func (q *quorumNode) checkReady() error {
 	switch s := q.replica.Status(); {
 	case s.SnapshotSize > 0:
 		return fmt.Errorf("this node has received %d of the %d bytes of a snapshot", s.SnapshotReceived, s.SnapshotSize)
+	case (!s.CaughtUp || !q.roles.hasBegun.Load()) && q.s.space.Usage().Level >= diskspace.Scarce:
+		return errors.New("this node cannot catch up with its quorum, because its disk is full: free some space there")
 	case !s.CaughtUp || !q.roles.hasBegun.Load():
 		return errors.New("this node has not caught up with a leader of its quorum yet")
 	case s.AwaitsVote && q.s.config.Quorum.AutoJoin:

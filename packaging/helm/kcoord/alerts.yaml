@@ -142,7 +142,7 @@ groups:
           description: A single kcoord refuses commits, and a quorum has one voter fewer. Free some space, or delete groups. See docs/full-disk.md.
 
       - alert: KcoordDiskStalled
-        expr: kcoord_disk_wait_seconds > 10
+        expr: kcoord_disk_wait_seconds > 10 unless kcoord_disk_full == 1
         labels:
           severity: critical
         annotations:

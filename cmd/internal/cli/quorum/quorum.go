@@ -41,7 +41,7 @@ func (describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			return err
 		}
 		if resp.GetLeaderId() < 0 {
-			return errors.New("this node cannot reach a leader: check that a majority of the voters is running, and that they can reach each other's quorum ports")
+			return errors.New("this node cannot reach a leader: check that a majority of the voters is running, and that they can reach each other's quorum ports and have disk space")
 		}
 		notes := []string{fmt.Sprintf("\nNode %d leads in term %d. %s", resp.GetLeaderId(), resp.GetLeaderEpoch(), majorityNote(len(resp.GetVoters())))}
 		for _, m := range slices.Concat(resp.GetVoters(), resp.GetObservers()) {
