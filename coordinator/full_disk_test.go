@@ -2,10 +2,12 @@ package coordinator
 
 import (
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
@@ -115,6 +117,66 @@ func TestBlockedDiskPausesTimers(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		if len(c.sent()) != 1 {
 			t.Errorf("after the timeout, the markers are %q", c.sent())
+		}
+	})
+}
+
+func TestBlockedDiskKeepsConsumersAssignments(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, disk := memlog.New(Index), diskspacetest.New(t.Context(), 1<<30)
+		defer b.Close()
+		var catalog atomic.Pointer[group.Catalog]
+		catalog.Store(group.NewCatalog(1, []group.Topic{{Name: "t", ID: [16]byte{1}, Partitions: 1}}))
+		n, err := Open(Options{Backend: b, Space: disk.Disk, Shards: 1, Catalog: catalog.Load, Group: group.Config{
+			Retention: time.Hour, RetentionCheckInterval: time.Minute,
+			Consumer: group.ConsumerConfig{Enabled: true, MaxSize: 9, Assignors: []string{"uniform"}, Settings: group.ConsumerSettings{SessionTimeout: time.Minute}},
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Close()
+		heartbeat := func(epoch int32, topic string) *group.ConsumerReply {
+			resp, err := await(func(reply func(group.Response, error)) {
+				n.Group(group.ConsumerHeartbeat{ConsumerGroupHeartbeatRequest: &kmsg.ConsumerGroupHeartbeatRequest{
+					Group: "g", MemberID: "m", MemberEpoch: epoch, SubscribedTopicNames: []string{topic}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+				}}, reply)
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return resp.(*group.ConsumerReply)
+		}
+		epoch := heartbeat(0, "t").MemberEpoch
+		disk.Fill(diskspace.Blocked)
+		catalog.Store(group.NewCatalog(2, []group.Topic{{Name: "t", ID: [16]byte{1}, Partitions: 2}}))
+		if r := heartbeat(epoch, "other"); r.ErrorCode != kerr.CoordinatorLoadInProgress.Code {
+			t.Errorf("a new subscription: %+v", r)
+		}
+		time.Sleep(2 * time.Minute)
+		if r := heartbeat(epoch, "t"); r.ErrorCode != 0 || r.MemberEpoch != epoch {
+			t.Errorf("without space: %+v", r)
+		}
+		disk.Fill(diskspace.Ample)
+		time.Sleep(time.Second)
+		if r := heartbeat(epoch, "t"); r.ErrorCode != 0 || r.MemberEpoch != epoch+1 {
+			t.Errorf("with space: %+v", r)
+		}
+	})
+}
+
+func TestBlockedDiskRefusesInsteadOfWaiting(t *testing.T) {
+	onDisk(t, func(t *testing.T, n *Node, disk *diskspacetest.Disk, _ *remembering) {
+		disk.Fill(diskspace.Blocked)
+		_, reportErr := askTxn[txn.Response](n, txn.MarkersDone{TransactionalID: "x"})
+		for name, err := range map[string]error{
+			"a report of markers":   reportErr,
+			"the ledger":            n.Versions.SetMoving(true),
+			"a give-back of groups": n.GiveBackGroups(t.Context(), []string{"g"}, false, nil),
+			"a give-back of ids":    n.GiveBackTxns(t.Context(), []string{"x"}, false, nil),
+		} {
+			if !errors.Is(err, ErrLoading) {
+				t.Errorf("%s: %v", name, err)
+			}
 		}
 	})
 }

@@ -50,6 +50,9 @@ func (n *Node) TakeGroups(ctx context.Context, groups []string, dryRun bool, rep
 
 // GiveBackGroups moves groups from kcoord to the broker. Otherwise it is like TakeGroups.
 func (n *Node) GiveBackGroups(ctx context.Context, groups []string, dryRun bool, report func(MoveReport)) error {
+	if err := room.CheckReserve(n.o.Space); err != nil {
+		return err
+	}
 	return n.groupMover.GiveBack(ctx, groups, dryRun, report)
 }
 

@@ -35,7 +35,7 @@ func (n *Node) newGroupShard(i int) *groupShard {
 			m.ShareMemberLimit(n.members.total)
 			m.ShareCatalog(n.o.Catalog)
 			m.ShareTopicIDs(func(name string) [16]byte { t, _ := n.topics.get(name); return t.id })
-			m.ShareShortage(func() bool { return n.o.Space.Level() >= diskspace.Short })
+			m.ShareShortage(func() bool { return n.o.Space.Level() >= diskspace.Short }, func() bool { return n.o.Space.Level() >= diskspace.Blocked })
 			m.ReportChanges(n.mirror.Changed)
 			n.groupTallies[i].begin(m)
 			return m

@@ -156,6 +156,7 @@ func Open(o Options) (*Node, error) {
 	n.unreadableTxns.log, n.unreadableTxns.entity = o.Log, "transactional id"
 	versions, err := upgrade.Open(upgrade.Options{
 		Backend: o.Backend, Log: o.Log, Checkpoint: room.Checkpoints(o.Space, o.Checkpoint), Folder: o.Downgrades, CheckVersion: o.CheckVersion, CheckLevel: o.CheckLevel,
+		CheckRoom: func() error { return room.CheckReserve(o.Space) },
 	})
 	if err != nil {
 		return nil, fmt.Errorf("coordinator: %w", err)

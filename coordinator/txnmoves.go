@@ -59,6 +59,9 @@ func (n *Node) TakeTxns(ctx context.Context, ids []string, dryRun bool, report f
 
 // GiveBackTxns moves transactional ids from kcoord to the broker. Otherwise it is like TakeTxns.
 func (n *Node) GiveBackTxns(ctx context.Context, ids []string, dryRun bool, report func(MoveReport)) error {
+	if err := room.CheckReserve(n.o.Space); err != nil {
+		return err
+	}
 	return n.txnOwners.mover.Move(ctx, ids, txnmove.Command{To: ownership.Broker, DryRun: dryRun}, report)
 }
 
@@ -69,6 +72,9 @@ func (n *Node) TakeTxnsNow(ctx context.Context, ids []string, dryRun bool, repor
 
 // GiveBackTxnsNow is like TakeTxnsNow, for GiveBackTxns.
 func (n *Node) GiveBackTxnsNow(ctx context.Context, ids []string, dryRun bool, report func(MoveReport)) error {
+	if err := room.CheckReserve(n.o.Space); err != nil {
+		return err
+	}
 	return n.txnOwners.mover.Move(ctx, ids, txnmove.Command{To: ownership.Broker, DryRun: dryRun, Now: true}, report)
 }
 

@@ -75,6 +75,7 @@ func (c *consumerMembers) Observe() Observed {
 func (m *Machine) consumerHeartbeat(e *entry, req ConsumerHeartbeat, out *output) *ConsumerReply {
 	r := consumer.Heartbeat{
 		ConsumerGroupHeartbeatRequest: req.ConsumerGroupHeartbeatRequest, Client: kind.Client(req.Client), Settings: req.Settings, Reply: req.Reply,
+		IsReadOnly: m.isBlocked(),
 	}
 	var reply *ConsumerReply
 	failure := r.Check(&m.cfg.Consumer)

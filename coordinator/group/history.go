@@ -36,9 +36,11 @@ func (m *Machine) Opened(end storage.Offset) { m.journal.Begin(int64(end)) }
 // the machine. The function returns zero for an unknown topic.
 func (m *Machine) ShareTopicIDs(id func(topic string) [16]byte) { m.topicID = id }
 
-// ShareShortage sets the function that reports a lack of disk space. Events then leave out the metadata of offsets, so that
-// a deletion frees more than it takes.
-func (m *Machine) ShareShortage(isShort func() bool) { m.isShort = isShort }
+// ShareShortage sets the functions that report a lack of disk space. While it is short, events leave out the metadata of
+// offsets, so that a deletion frees more than it takes. While the disk is blocked, heartbeats only renew sessions.
+func (m *Machine) ShareShortage(isShort, isBlocked func() bool) {
+	m.isShort, m.isBlocked = isShort, isBlocked
+}
 
 // remember adds the events of a step to its records. It runs after the handler, and before the records are applied. req
 // is nil for the timers of members.

@@ -38,7 +38,8 @@ type Machine struct {
 	journal    history.Journal
 	txnSenders map[int64]txnSender // by producer id, until the marker
 	topicID    func(topic string) [16]byte
-	isShort    func() bool         // see ShareShortage
+	isShort    func() bool // see ShareShortage
+	isBlocked  func() bool
 	unsampled  map[*entry]struct{} // see Unsampled
 
 	counts Counters
@@ -84,7 +85,7 @@ func New(cfg Config, rand io.Reader) *Machine {
 	m.ReportChanges(func(string, bool) {})
 	m.ShareCatalog(func() *Catalog { return nil })
 	m.ShareTopicIDs(func(string) (unknown [16]byte) { return unknown })
-	m.ShareShortage(func() bool { return false })
+	m.ShareShortage(func() bool { return false }, func() bool { return false })
 	m.setConfig(cfg)
 	return m
 }

@@ -264,6 +264,9 @@ func (v *Versions) SetPending(r *features.Request) error {
 // REQUIRES: v.mu held.
 func (v *Versions) store(l *ledger) error {
 	f, err := l.finalized()
+	if err == nil && v.o.CheckRoom != nil && v.ledger.Rewrite == nil { // a rewrite waits, because it stores its end only once
+		err = v.o.CheckRoom()
+	}
 	if err == nil {
 		err = l.write(v.closing, v.o.Backend)
 	}

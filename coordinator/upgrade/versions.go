@@ -26,6 +26,8 @@ type Options struct {
 	CheckVersion func(metadataversion.Target) error
 	// CheckLevel returns an error if a node of the quorum has a lower level. It may be nil.
 	CheckLevel func(Level) error
+	// CheckRoom returns an error if a write would wait for disk space. It may be nil.
+	CheckRoom func() error
 }
 
 // Versions keeps the finalized version and changes it.

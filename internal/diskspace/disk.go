@@ -84,8 +84,8 @@ func (d *Disk) Level() Level {
 // IsBlocked reports whether this node's own disk accepts no writes. The Disk may be nil.
 func (d *Disk) IsBlocked() bool { return d.Usage().Level >= Blocked }
 
-// RunUnlessBlocked waits for a function that writes, and returns its error. If a write waits for space, it leaves the
-// function running, and returns false. The Disk may be nil.
+// RunUnlessBlocked waits for a function that writes, and returns its error. It returns false as soon as a write
+// waits for space, and the function keeps running. The Disk may be nil.
 func (d *Disk) RunUnlessBlocked(run func() error) (isDone bool, err error) {
 	done := make(chan error, 1)
 	go func() { done <- run() }()

@@ -12,7 +12,7 @@ const (
 	Full            // only the reserve is left, so commits are refused
 	Scarce          // a quarter of the reserve is gone, so joins are refused too, and open transactions can only end
 	Exhausted       // a follower stores no more entries
-	Blocked         // nothing can be written, so timers pause, and all requests that write are refused
+	Blocked         // nothing can be written, so timers wait, and deletions are refused too
 
 	// Never is above all levels that a disk can have.
 	Never

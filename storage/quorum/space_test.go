@@ -86,3 +86,19 @@ func TestSilentVoterMakesNoRoom(t *testing.T) {
 		c.awaitSpace(diskspace.Ample)
 	})
 }
+
+func TestExhaustedFollowersBlockWrites(t *testing.T) {
+	withDisks(t, func(c *cluster, fill func(diskspace.Level, ...*node)) {
+		_, a, b := c.roles()
+		fill(diskspace.Exhausted, a, b)
+		c.awaitSpace(diskspace.Blocked)
+		fill(diskspace.Ample, a)
+		c.awaitSpace(diskspace.Ample)
+	})
+}
+
+func TestWaitForSpaceIsNoStall(t *testing.T) {
+	if got := (Health{Stalled: true, space: diskspace.Blocked}).Warnings(); len(got) != 1 || !strings.Contains(got[0], "is full") {
+		t.Error(got)
+	}
+}

@@ -48,7 +48,8 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 		} else if r.MemberEpoch < 0 {
 			return diskspace.Blocked
 		}
-	case group.Leave, group.Delete, group.DeleteOffsets, group.DeleteTopicOffsets, group.Marker, txn.End, txn.Abort, ownership.Write:
+	case group.Sync, group.Leave, group.ResolveRegex, group.Assigned, group.Delete, group.DeleteOffsets, group.DeleteTopicOffsets,
+		group.Marker, txn.End, txn.Abort, txn.MarkersDone, txn.PartitionsDeleted, ownership.Write:
 		return diskspace.Blocked
 	case ownership.Log:
 		if r.IsFirst {
@@ -73,8 +74,13 @@ func For[Req any](disk *diskspace.Disk, isOngoing func(id string) bool) func(Req
 }
 
 // Check fails if the disk is full. The disk may be nil.
-func Check(disk *diskspace.Disk) error {
-	if level := disk.Level(); level >= diskspace.Full {
+func Check(disk *diskspace.Disk) error { return checkBelow(disk, diskspace.Full) }
+
+// CheckReserve is like Check, for work that may use the reserve.
+func CheckReserve(disk *diskspace.Disk) error { return checkBelow(disk, diskspace.Blocked) }
+
+func checkBelow(disk *diskspace.Disk, limit diskspace.Level) error {
+	if level := disk.Level(); level >= limit {
 		return fullError{level}
 	}
 	return nil
@@ -108,7 +114,7 @@ type fullError struct{ level diskspace.Level }
 
 func (e fullError) Error() string {
 	if e.level >= diskspace.Blocked {
-		return "kcoord's disk is full, and its reserve is used up: free some space there"
+		return "kcoord's disk is full, and its reserve is used up: free some space or inodes there"
 	}
 	return "kcoord's disk is full: free some space there, or delete groups that you no longer need"
 }

@@ -19,6 +19,8 @@ type Heartbeat struct {
 	kind.Client
 	Settings *Settings // all settings of this group; nil: the node's
 	Reply    *Reply    // zeroed memory for the response; nil: allocate it
+	// IsReadOnly means that no record can be written. The member then keeps its epoch and its assignment.
+	IsReadOnly bool
 }
 
 // Joins reports whether the member joins the group, or joins it again.
@@ -105,6 +107,9 @@ func (g *Group) Heartbeat(r Heartbeat) (*Reply, *Failure) {
 	if !mb.state.isKnown() && (r.Topics == nil || len(r.Topics) > 0) {
 		return nil, fail(fencedMemberEpoch, "The consumer group member is in a unknown state. The member must abandon all its partitions and rejoin.")
 	}
+	if r.IsReadOnly && (isChanged || r.Joins() || mb.state == unrevoked && r.Topics != nil) {
+		return nil, &Failure{Code: coordinatorLoadInProgress} // a client repeats its changes only after an error
+	}
 
 	cat, resubscribed := g.catalog(), false
 	g.useSettings(r.Settings)
@@ -114,10 +119,13 @@ func (g *Group) Heartbeat(r Heartbeat) (*Reply, *Failure) {
 	if isChanged {
 		resubscribed = g.update(cat, mb, next)
 	}
-	g.updateTarget(cat)
-	reassigned := g.reconcile(cat, mb, r.Topics, resubscribed)
+	reassigned := false
+	if !r.IsReadOnly {
+		g.updateTarget(cat)
+		reassigned = g.reconcile(cat, mb, r.Topics, resubscribed)
+		g.finish()
+	}
 	g.renewSession(mb)
-	g.finish()
 
 	reply := r.reply(id, mb.epoch)
 	interval := g.effective().HeartbeatInterval
