@@ -45,6 +45,10 @@ func TestAnotherProgramFillsTheDisk(t *testing.T) {
 		producer.Write(output, "during")
 		producer.SendMemberOffset(member, s.topic, 5)
 		producer.Commit()
+		out, _ := s.Leader().Admin("groups", "take", "--yes", s.name("broker"))
+		rig.Expect(s.t, out, "disk is full")
+		out, _ = s.Leader().Admin("downgrade", "--force", "--to", "3.9")
+		rig.Expect(s.t, out, "disk is full")
 		for range 3 {
 			s.expectRefusal()
 			s.heartbeat(member)
@@ -57,10 +61,6 @@ func TestAnotherProgramFillsTheDisk(t *testing.T) {
 			s.Start()
 		}
 		s.expectRecords(output, "before", "during")
-		out, _ := s.Leader().Admin("groups", "take", "--yes", s.name("broker"))
-		rig.Expect(s.t, out, "disk is full")
-		out, _ = s.Leader().Admin("downgrade", "--force", "--to", "3.9")
-		rig.Expect(s.t, out, "disk is full")
 
 		free()
 		s.Commit(s.name("first"), s.topic, 2)

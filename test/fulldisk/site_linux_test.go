@@ -123,16 +123,18 @@ func (s *site) fill(nodes ...*rig.Node) (free func()) {
 	}
 }
 
+// expectRefusal commits until it is refused. A restart deletes old WALs, so there can be space until FillDisk has taken it.
 func (s *site) expectRefusal() {
+	var group string
 	s.Do("a refusal", func(leader *rig.Node) error {
-		err := leader.Commit(s.name("first"), s.topic, 99)
-		if err == nil {
-			s.t.Fatal("a full disk has accepted a commit")
-		} else if errors.Is(err, kerr.CoordinatorLoadInProgress) {
+		group = s.name(rand.Text())
+		err := leader.Commit(group, s.topic, 99)
+		if errors.Is(err, kerr.CoordinatorLoadInProgress) {
 			return nil
 		}
-		return err
+		return cmp.Or(err, errors.New("a full disk has accepted a commit"))
 	})
+	s.expectOffset(group, -1)
 	s.expectOffset(s.name("first"), 1)
 }
 
