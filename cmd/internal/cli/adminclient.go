@@ -128,7 +128,7 @@ func (a *AdminFlags) ConvertError(err error) error {
 		}
 		return usererror.Errorf("%s is not the admin API of a kcoord, or kcoord has another version than this command: %w", a.Admin, message)
 	case codes.DeadlineExceeded:
-		return fmt.Errorf("kcoord on %s did not respond within %s: check later whether the change was made", a.Admin, CallTimeout)
+		return fmt.Errorf("kcoord on %s did not respond within %s: if the command changes something, check later whether the change was made", a.Admin, CallTimeout)
 	case codes.InvalidArgument, codes.NotFound, codes.Unauthenticated, codes.PermissionDenied:
 		return usererror.Mark(message)
 	case codes.FailedPrecondition:
