@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -32,6 +33,9 @@ func (f Folder) Measure() (total, free, held int64) {
 
 // Hold implements Volume.
 func (f Folder) Hold(bytes int64) error {
+	if f.lacksOnlyInodes() { // a smaller file would not help
+		return syscall.ENOSPC
+	}
 	file, err := os.OpenFile(f.file(), os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
@@ -45,6 +49,11 @@ func (f Folder) Hold(bytes int64) error {
 		}
 	}
 	return errors.Join(err, file.Close())
+}
+
+func (f Folder) lacksOnlyInodes() bool {
+	u, err := vfs.Default.GetDiskUsage(string(f))
+	return err == nil && u.AvailBytes >= maxUnit && f.LacksInodes()
 }
 
 // DropHoles empties a file that holds less space than its size says. A copy of a data folder may have such a file.

@@ -3,6 +3,8 @@
 package fulldisk
 
 import (
+	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -31,6 +33,15 @@ func TestOutOfInodes(t *testing.T) {
 	rig.Check(t, syscall.Mount("", filepath.Dir(n.Data()), "", syscall.MS_REMOUNT, "nr_inodes=70"))
 	s.awaitLog(n, "out of inodes")
 	s.expectRefusal()
+	n.Stop()
+	for i := 0; os.WriteFile(fmt.Sprint(n.Data(), "-", i), nil, 0o600) == nil; {
+		i++
+	}
+	n.Start()
+	s.expectRefusal()
+	if info, err := os.Stat(filepath.Join(n.Data(), "reserve")); err != nil || info.Size() == 0 {
+		t.Errorf("kcoord has given up its reserve, which frees no inode: %v", err)
+	}
 	rig.Check(t, syscall.Mount("", filepath.Dir(n.Data()), "", syscall.MS_REMOUNT, "nr_inodes=1000"))
 	s.Commit(s.name("first"), s.topic, 2)
 }

@@ -4,7 +4,7 @@
 // them. One goroutine carries them out in their order, including the syncs. So the disk always has a state that a crash
 // could have left, and the process may end at any time. New tables are read from memory until they are on the disk.
 //
-// # What is durable
+// # Durability
 //
 // A sync through FS proves nothing. The caller must call Wait before it acknowledges a write. It must also sync the
 // previous process's files, because pebble shows their content without having made it durable.
