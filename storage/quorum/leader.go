@@ -171,7 +171,7 @@ func (l *leadership) cut() uint64 {
 }
 
 func (r *Replica) tickLeader(l *leadership) {
-	r.o.Space.SetQuorum(r.writableSpace(l))
+	r.o.Space.SetQuorum(r.majoritySpace(l))
 	r.raft.Tick()
 	r.advance()
 	var problem string

@@ -13,20 +13,14 @@ func (r *Replica) majoritySpace(l *leadership) diskspace.Level {
 				return -instant(diskspace.Never)
 			}
 			level = f.space
+			if level == diskspace.Exhausted { // unlike a leader, such a follower stores no entries
+				level = diskspace.Blocked
+			}
 		}
 		fullest = max(fullest, level)
 		return -instant(level)
 	})
 	return min(diskspace.Level(needed), fullest)
-}
-
-// writableSpace is majoritySpace for the leader's requests. Exhausted followers store no entries, so they block all writes.
-func (r *Replica) writableSpace(l *leadership) diskspace.Level {
-	level := r.majoritySpace(l)
-	if level == diskspace.Exhausted && len(r.members.Voters) > 1 {
-		return diskspace.Blocked
-	}
-	return level
 }
 
 // lacksSpace reports whether a disk is full although a majority has space. The quorum must not come to depend on it.

@@ -89,11 +89,13 @@ func TestSilentVoterMakesNoRoom(t *testing.T) {
 
 func TestExhaustedFollowersBlockWrites(t *testing.T) {
 	withDisks(t, func(c *cluster, fill func(diskspace.Level, ...*node)) {
-		_, a, b := c.roles()
+		l, a, b := c.roles()
 		fill(diskspace.Exhausted, a, b)
 		c.awaitSpace(diskspace.Blocked)
+		fill(diskspace.Exhausted, l)
 		fill(diskspace.Ample, a)
-		c.awaitSpace(diskspace.Ample)
+		c.awaitSpace(diskspace.Exhausted)
+		c.write("a deletion")
 	})
 }
 

@@ -78,6 +78,8 @@ func (s *server) spaceWarning() string {
 		return "the disk of the data folder is out of inodes, so this node accepts no commits: delete other programs' files there"
 	case u.Level >= diskspace.Blocked:
 		return "the disk of the data folder is full, and the reserve is used up, so this node can write nothing: free some space there"
+	case s.space.Level() >= diskspace.Blocked:
+		return "too many voters have used up their reserves, so the quorum can write nothing: free some space on their disks"
 	case u.Level >= diskspace.Full:
 		return "the disk of the data folder is full, so this node accepts no commits" + remedy
 	case s.space.Level() >= diskspace.Full:
