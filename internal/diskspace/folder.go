@@ -59,7 +59,7 @@ func (f Folder) lacksOnlyInodes() bool {
 // DropHoles empties a file that holds less space than its size says. A copy of a data folder may have such a file.
 func (f Folder) DropHoles() error {
 	if info, err := os.Stat(f.file()); err == nil && hasHoles(info) {
-		return f.Hold(0)
+		return os.Truncate(f.file(), 0)
 	}
 	return nil
 }
