@@ -149,12 +149,12 @@ func TestBlockedDiskKeepsConsumersAssignments(t *testing.T) {
 		epoch := heartbeat(0, "t").MemberEpoch
 		disk.Fill(diskspace.Blocked)
 		catalog.Store(group.NewCatalog(2, []group.Topic{{Name: "t", ID: [16]byte{1}, Partitions: 2}}))
-		if r := heartbeat(epoch, "other"); r.ErrorCode != kerr.CoordinatorLoadInProgress.Code {
-			t.Errorf("a new subscription: %+v", r)
-		}
-		time.Sleep(2 * time.Minute)
 		if r := heartbeat(epoch, "t"); r.ErrorCode != 0 || r.MemberEpoch != epoch {
 			t.Errorf("without space: %+v", r)
+		}
+		time.Sleep(2 * time.Minute)
+		if r := heartbeat(epoch, "other"); r.ErrorCode != kerr.CoordinatorLoadInProgress.Code {
+			t.Errorf("a new subscription: %+v", r)
 		}
 		disk.Fill(diskspace.Ample)
 		time.Sleep(time.Second)

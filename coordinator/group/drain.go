@@ -152,6 +152,9 @@ func (m *Machine) drainConsumer(e *entry, req ConsumerHeartbeat, out *output) *C
 	if e.consumer() == nil || r.Check(&m.cfg.Consumer) != nil {
 		return m.consumerHeartbeat(e, req, out) // which fails
 	}
+	if m.isBlocked() {
+		return refuseConsumerHeartbeat(req, coordinatorLoadInProgress)
+	}
 	reply, failure := e.consumer().Drain(r)
 	if failure != nil {
 		return failure.Reply()

@@ -83,7 +83,7 @@ func (r Heartbeat) Check(cfg *Config) *Failure {
 // soon is the heartbeat interval while an assignment waits for a Job or for the catalog.
 const soon = 250 * time.Millisecond
 
-// Heartbeat handles a request that has passed Check. If it fails, nothing has changed.
+// Heartbeat handles a request that has passed Check. If it fails, it has at most renewed a session.
 func (g *Group) Heartbeat(r Heartbeat) (*Reply, *Failure) {
 	if r.MemberEpoch < 0 {
 		return g.leave(r)
@@ -108,6 +108,9 @@ func (g *Group) Heartbeat(r Heartbeat) (*Reply, *Failure) {
 		return nil, fail(fencedMemberEpoch, "The consumer group member is in a unknown state. The member must abandon all its partitions and rejoin.")
 	}
 	if r.IsReadOnly && (isChanged || r.Joins() || mb.state == unrevoked && r.Topics != nil) {
+		if !r.Joins() {
+			g.renewSession(mb)
+		}
 		return nil, &Failure{Code: coordinatorLoadInProgress} // a client repeats its changes only after an error
 	}
 
