@@ -3,14 +3,10 @@ package quorum
 import (
 	"errors"
 	"fmt"
-	"math"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/anishathalye/porcupine"
 
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/logtest"
@@ -97,36 +93,24 @@ func (r *registers) await(shard sync.Locker, done <-chan error) error {
 	}
 }
 
-var registerModel = porcupine.Model{
-	Init: func() any { return "" },
-	Step: func(state, input, output any) (bool, any) {
-		if input == "" {
-			return output == state, state
-		}
-		return output == nil || output == state, input
-	},
-}
-
-// history has the requests of the clients. The output of a write with an unknown result is nil.
+// history has the requests of the clients.
 type history struct {
 	clock      atomic.Int64
 	mu         sync.Mutex
-	operations [registerCount][]porcupine.Operation
-	seen       map[any]bool
+	operations [registerCount][]operation
 }
 
 func (h *history) send(r *registers, shard int, isWrite bool) {
-	op, value := porcupine.Operation{Call: h.clock.Add(1), Return: math.MaxInt64}, ""
+	op := operation{call: h.clock.Add(1), response: never}
 	if isWrite {
-		value = fmt.Sprint(op.Call)
+		op.written = fmt.Sprint(op.call)
 	}
-	old, err := r.swap(shard, value)
-	if op.Input = value; err == nil {
-		op.Output, op.Return = old, h.clock.Add(1)
+	old, err := r.swap(shard, op.written)
+	if err == nil {
+		op.read, op.response = old, h.clock.Add(1)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.seen[op.Output] = true
 	if isWrite || err == nil {
 		h.operations[shard] = append(h.operations[shard], op)
 	}
@@ -135,7 +119,7 @@ func (h *history) send(r *registers, shard int, isWrite bool) {
 // startClients sends requests to every node that believes that it leads. The returned function stops the clients and
 // checks that the answers are linearizable.
 func (c *cluster) startClients(interval time.Duration) (check func()) {
-	h := &history{seen: map[any]bool{}}
+	h := &history{}
 	var running sync.WaitGroup
 	var isStopped atomic.Bool
 	c.t.Cleanup(func() { isStopped.Store(true); time.Sleep(2 * interval) })
@@ -156,10 +140,8 @@ func (c *cluster) startClients(interval time.Duration) (check func()) {
 		c.expectEqualRecords()
 		for shard := range registerCount {
 			h.send(c.leader().registers.Load(), shard, false)
-			// Skip a write with an unknown result if no read has seen it. It would only slow down the check.
-			ops := slices.DeleteFunc(h.operations[shard], func(op porcupine.Operation) bool { return op.Output == nil && !h.seen[op.Input] })
-			if !porcupine.CheckOperations(registerModel, ops) {
-				c.t.Errorf("shard %d is not linearizable: %v", shard, ops)
+			if err := checkLinearizable(h.operations[shard]); err != nil {
+				c.t.Errorf("shard %d is not linearizable: %v\n%v", shard, err, h.operations[shard])
 			}
 		}
 	}
