@@ -22,7 +22,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/coordinator/txn"
-	"github.com/kcoord/kcoord/internal/freeport"
+	"github.com/kcoord/kcoord/test/freeport"
 )
 
 // cluster is a gateway in front of several test brokers.

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kcoord/kcoord/internal/freeport"
+	"github.com/kcoord/kcoord/test/freeport"
 )
 
 // Commands of scripts for offsets:

@@ -24,10 +24,10 @@ import (
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/internal/launch"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
+	"github.com/kcoord/kcoord/test/freeport"
 )
 
 var update = flag.Bool("update", false, "update the expected output in the scripts, docs/cli.md and docs/metrics.md")

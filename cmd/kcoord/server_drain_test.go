@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/internal/launch"
+	"github.com/kcoord/kcoord/test/freeport"
 )
 
 // TestDrainUnderLoad shuts kcoord down while clients commit. It must exit without waiting for its timeout, and must

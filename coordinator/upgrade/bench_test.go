@@ -15,10 +15,10 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/groupmeta"
-	"github.com/kcoord/kcoord/internal/quantile"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
+	"github.com/kcoord/kcoord/test/quantile"
 )
 
 // The benchmarks store benchOffsets offsets. Each group has benchGroup of them.

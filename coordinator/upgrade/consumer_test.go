@@ -18,10 +18,10 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/groupmeta"
-	"github.com/kcoord/kcoord/internal/rawclient"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
+	"github.com/kcoord/kcoord/test/rawclient"
 )
 
 func withConsumers(o *coordinator.Options) {

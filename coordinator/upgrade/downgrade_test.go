@@ -11,9 +11,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kcoord/kcoord/coordinator/upgrade"
-	"github.com/kcoord/kcoord/internal/testseed"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage/pebblelog"
+	"github.com/kcoord/kcoord/test/testseed"
 )
 
 // TestDowngradeMatrix forces downgrades with pebble: from the latest version to each target, and from each target's

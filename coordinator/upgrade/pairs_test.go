@@ -13,9 +13,9 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
-	"github.com/kcoord/kcoord/internal/testseed"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage/memlog"
+	"github.com/kcoord/kcoord/test/testseed"
 )
 
 // If slow is true, the tests also cover versions that read and write the same records as the previous one, and a crash

@@ -9,8 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/kcoord/kcoord/internal/testseed"
 	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/test/testseed"
 )
 
 // TestCrashAnywhere crashes the file system while three shards append, fold and clean. It keeps a random part of the

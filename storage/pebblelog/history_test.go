@@ -10,9 +10,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/kcoord/kcoord/internal/testseed"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/logtest"
+	"github.com/kcoord/kcoord/test/testseed"
 )
 
 // history is a shard's log, and all records that were ever appended to it.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/rawclient"
 	"github.com/kcoord/kcoord/storage/recordbatch"
+	"github.com/kcoord/kcoord/test/rawclient"
 	"github.com/kcoord/kcoord/test/rig"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/kcoord/kcoord/internal/quantile"
+	"github.com/kcoord/kcoord/test/quantile"
 )
 
 // operation is what one client repeats, such as a commit or a whole transaction.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rawclient"
 )
 
 // scale compares the servers while the number of active groups grows. Memory and listing refer to the largest number.

@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
-	"github.com/kcoord/kcoord/internal/freeport"
+	"github.com/kcoord/kcoord/test/freeport"
 	"github.com/kcoord/kcoord/test/rig"
 )
 

@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kcoord/kcoord/internal/freeport"
+	"github.com/kcoord/kcoord/test/freeport"
 	"github.com/kcoord/kcoord/test/rig"
 )
 

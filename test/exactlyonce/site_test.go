@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/freeport"
+	"github.com/kcoord/kcoord/test/freeport"
 	"github.com/kcoord/kcoord/test/lateproxy"
 	"github.com/kcoord/kcoord/test/rig"
 	"github.com/kcoord/kcoord/test/txnworker"

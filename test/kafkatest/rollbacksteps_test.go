@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/freeport"
+	"github.com/kcoord/kcoord/test/freeport"
 	"github.com/kcoord/kcoord/test/rig"
 )
 

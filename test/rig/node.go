@@ -15,8 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/kcoord/kcoord/internal/freeport"
 	"github.com/kcoord/kcoord/internal/launch"
+	"github.com/kcoord/kcoord/test/freeport"
 )
 
 // Settings are the settings of kcoord or Kafka, by name.

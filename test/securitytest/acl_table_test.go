@@ -18,7 +18,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
 	"github.com/kcoord/kcoord/api/kafka/wire"
-	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rawclient"
 	"github.com/kcoord/kcoord/test/rig"
 )
 

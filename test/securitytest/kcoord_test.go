@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/freeport"
+	"github.com/kcoord/kcoord/test/freeport"
 	"github.com/kcoord/kcoord/test/rig"
 )
 

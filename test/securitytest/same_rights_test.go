@@ -17,7 +17,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
-	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rawclient"
 	"github.com/kcoord/kcoord/test/rig"
 )
 

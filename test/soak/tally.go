@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/quantile"
+	"github.com/kcoord/kcoord/test/quantile"
 )
 
 // kind is a kind of request of the good clients.

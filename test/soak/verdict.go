@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/kcoord/kcoord/internal/quantile"
+	"github.com/kcoord/kcoord/test/quantile"
 )
 
 // verdict compares the p99 latencies with and without bad clients, and the memory of early and late phases.

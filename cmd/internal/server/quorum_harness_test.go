@@ -21,7 +21,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/internal/launch"
-	"github.com/kcoord/kcoord/internal/rawclient"
+	"github.com/kcoord/kcoord/test/rawclient"
 )
 
 // TestMain turns the test binary into a node if it gets settings, so that tests can kill nodes.

@@ -24,8 +24,8 @@ import (
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/rawclient"
 	"github.com/kcoord/kcoord/storage/quorum"
+	"github.com/kcoord/kcoord/test/rawclient"
 )
 
 func startBroker(t *testing.T, cluster string) *kfake.Cluster {

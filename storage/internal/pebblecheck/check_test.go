@@ -14,8 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/kcoord/kcoord/internal/testseed"
 	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/test/testseed"
 )
 
 func must(err error) {
