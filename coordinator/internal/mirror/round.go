@@ -269,7 +269,8 @@ func (r *round) write(ctx context.Context, now time.Time) error {
 		first = err
 		break
 	}
-	if len(r.Offsets) == 0 && (r.form > missing || r.hasWritten || len(r.atBroker) > 0) {
+	hasNoCopies := len(r.Offsets) == 0 || r.note.isBlank() // the broker may have refused all offsets
+	if hasNoCopies && (r.form > missing || r.hasWritten || len(r.atBroker) > 0) {
 		r.note.refreshed = cmp.Or(r.note.refreshed, now.UnixMilli()) // keeps the note, because the broker keeps its empty group
 	}
 	return cmp.Or(first, r.save())

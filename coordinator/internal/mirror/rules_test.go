@@ -415,3 +415,17 @@ func TestAgeIncludesChangesThatTheQueueLacks(t *testing.T) {
 		expectAge(w)
 	})
 }
+
+func TestDeletesGroupWhoseCommitsWereAllRefused(t *testing.T) {
+	run(t, "the topic was recreated", func(w *world) {
+		w.do(func() { w.isConsumer["g"], w.topicID = true, [16]byte{2} })
+		w.commit("g", 7)
+		w.pass(defaults.Interval)
+		w.expectForm("g", consumer)
+		w.expectNotes(1)
+		w.delete("g")
+		w.pass(later)
+		w.expectForm("g", missing)
+		w.expectNotes(0)
+	})
+}
