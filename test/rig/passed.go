@@ -1,6 +1,8 @@
 package rig
 
 import (
+	"errors"
+	"fmt"
 	"regexp"
 	"testing"
 )
@@ -15,11 +17,18 @@ var (
 // start. Tests of kcoord's own coordinators would otherwise pass with the broker's responses.
 func (n *Node) ExpectNothingPassed(t testing.TB) {
 	t.Helper()
+	if err := n.CheckNothingPassed(); err != nil {
+		t.Error(err)
+	}
+}
+
+// CheckNothingPassed is like ExpectNothingPassed, but returns an error.
+func (n *Node) CheckNothingPassed() error {
 	metrics, err := n.get("/metrics")
-	Check(t, err)
 	for _, count := range passedCounts.FindAllStringSubmatch(metrics, -1) {
 		if !alwaysPassed.MatchString(count[1]) {
-			t.Errorf("%s has passed requests to the broker, so they did not test its own coordinator: %s", n, count[0])
+			err = errors.Join(err, fmt.Errorf("%s has passed requests to the broker, so they did not test its own coordinator: %s", n, count[0]))
 		}
 	}
+	return err
 }

@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -36,10 +37,14 @@ type command struct {
 
 // report tells how often each fault has occurred so far. The process sends one after each command.
 type report struct {
-	Broker string // address of the broker, in the first report
-	Counts map[string]int64
-	Failed string // first error while connecting to kcoord, if there was one
+	Brokers brokers // only in the first report
+	Counts  map[string]int64
+	Failed  string // first error while connecting to kcoord, if there was one
 }
+
+// brokers holds the address of each kcoord's broker. They cannot share one: the decoy would mirror its groups there, and
+// the other kcoord would then leave the groups of the same names to the broker.
+type brokers struct{ Server, Decoy string }
 
 // fault is one way to misbehave. Each call of the function act misbehaves once, as the client with the given
 // number.
@@ -67,14 +72,19 @@ type counters struct {
 
 // misbehave is the main function of the bad clients' process. It executes commands until its input ends.
 func misbehave(ctx context.Context, in io.Reader, out io.Writer) error {
-	cluster, err := broker()
+	ofServer, err := broker()
 	if err != nil {
 		return err
 	}
-	defer cluster.Close()
+	defer ofServer.Close()
+	ofDecoy, err := broker()
+	if err != nil {
+		return err
+	}
+	defer ofDecoy.Close()
 	done := &counters{of: map[string]*atomic.Int64{}}
 	commands, reports := json.NewDecoder(bufio.NewReader(in)), json.NewEncoder(out)
-	if err := reports.Encode(report{Broker: cluster.ListenAddrs()[0]}); err != nil {
+	if err := reports.Encode(report{Brokers: brokers{ofServer.ListenAddrs()[0], ofDecoy.ListenAddrs()[0]}}); err != nil {
 		return err
 	}
 	stop := func() {}
@@ -194,23 +204,21 @@ func (a *counters) report() report {
 
 // badClients controls the process of the bad clients.
 type badClients struct {
-	broker   string
+	brokers  brokers
 	cmd      *exec.Cmd
 	in       io.WriteCloser
 	commands *json.Encoder
 	out      *json.Decoder
 }
 
-func startBadClients(isTimed bool) (*badClients, error) {
+func startBadClients() (*badClients, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
 	g := &badClients{cmd: exec.Command(self, "-role", "bad")}
-	if isTimed { // real clients run on other machines, and do not take CPU time from kcoord
-		g.cmd = exec.Command("nice", append([]string{"-n", "39"}, g.cmd.Args...)...)
-	}
-	g.cmd.Env = append(os.Environ(), "SOAK_ROLE=bad") // for TestMain, because the test's binary has no flag -role
+	g.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // for lowerPriority
+	g.cmd.Env = append(os.Environ(), "SOAK_ROLE=bad")       // for TestMain, because the test's binary has no flag -role
 	g.cmd.Stderr = os.Stderr
 	if g.in, err = g.cmd.StdinPipe(); err != nil {
 		return nil, err
@@ -227,8 +235,17 @@ func startBadClients(isTimed bool) (*badClients, error) {
 	if err := g.out.Decode(&r); err != nil {
 		return nil, fmt.Errorf("soak: the bad clients did not start: %w", err)
 	}
-	g.broker = r.Broker
+	g.brokers = r.Brokers
 	return g, nil
+}
+
+// lowerPriority keeps the bad clients from taking CPU time from kcoord, because real clients run on other machines.
+// Call it after the good groups exist. The process also runs the brokers, and kcoord refuses a new group with
+// NOT_COORDINATOR if its broker does not answer in time.
+func (g *badClients) lowerPriority() error {
+	const lowest = 19
+	// On Linux, PRIO_PROCESS would change only one thread.
+	return os.NewSyscallError("setpriority", syscall.Setpriority(syscall.PRIO_PGRP, g.cmd.Process.Pid, lowest))
 }
 
 // send sends a command and returns the report.

@@ -7,8 +7,8 @@
 //
 // # Processes
 //
-// soak uses four processes: kcoord, a second kcoord as a decoy, the bad clients together with the broker, and the good
-// clients, which measure latencies.
+// soak uses four processes: kcoord, a second kcoord as a decoy, the bad clients together with a broker for each
+// kcoord, and the good clients, which measure latencies.
 //
 // Each phase with bad clients follows one in which they misbehave at the decoy. Only the machine's cores are shared
 // then, so an increase of the p99 latency in that phase is caused by the machine. Only a further increase is caused by
@@ -19,7 +19,7 @@
 // The good clients send each request when it is due, even if earlier ones have no response yet. The latency of a
 // request is the time from its write to its response. Each member has its own connection, sends heartbeats, and commits
 // its own partitions. Half of the groups use the consumer protocol. An error code, a closed connection or a rebalance of
-// a good group is a failure.
+// a good group is a failure. So is a good group that kcoord leaves to the broker.
 //
 // After each phase with bad clients, kcoord must return to its earlier numbers of connections, goroutines and open
 // files. At the end, the memory that kcoord used in the last rounds is compared with that in the first rounds.

@@ -59,13 +59,13 @@ func soak(t rig.T, p plan) (err error) {
 	}
 	debug.SetGCPercent(2000) // garbage collections of this process would affect the latencies
 	fmt.Println("seed", p.seed)
-	bad, err := startBadClients(p.isTimed)
+	bad, err := startBadClients()
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, bad.stop()) }()
-	s := start(t, bad.broker)
-	other, err := p.decoy(ctx, start(t, bad.broker))
+	s := start(t, bad.brokers.Server)
+	other, err := p.decoy(ctx, start(t, bad.brokers.Decoy))
 	if err != nil {
 		return err
 	}
@@ -86,6 +86,14 @@ func (r *run) all(ctx context.Context) (err error) {
 	defer f.send(ctx)()
 	if err := f.waitCommitted(ctx); err != nil {
 		return err
+	}
+	if err := r.server.CheckNothingPassed(); err != nil {
+		return err
+	}
+	if r.isTimed {
+		if err := r.bad.lowerPriority(); err != nil {
+			return err
+		}
 	}
 	if r.base, err = r.server.readState(ctx, true); err != nil {
 		return err
