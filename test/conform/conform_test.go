@@ -19,13 +19,14 @@ import (
 
 func TestMain(m *testing.M) { rig.Main(m) }
 
-// settings apply to kcoord and to Kafka. They shorten the timers that scenarios wait for.
+// settings apply to kcoord and to Kafka. They shorten the timers that scenarios wait for. Sessions are long, so
+// that a slow machine ends none. A scenario that waits for the end of a session shortens it for its own group.
 var settings = rig.Settings{
 	"group.min.session.timeout.ms":                                "500",
 	"group.initial.rebalance.delay.ms":                            "0",
 	"group.max.size":                                              "20",
 	"group.consumer.min.session.timeout.ms":                       "500",
-	"group.consumer.session.timeout.ms":                           "3000",
+	"group.consumer.session.timeout.ms":                           "60000",
 	"group.consumer.min.heartbeat.interval.ms":                    "100",
 	"group.consumer.heartbeat.interval.ms":                        "200",
 	"group.consumer.max.size":                                     "20",
@@ -186,17 +187,17 @@ func (s suite) runOne(t *testing.T, sc scenario.Scenario) {
 	}
 	want, err := os.ReadFile(transcriptFile(sc))
 	rig.Check(t, err)
-	for left := attempts(sc) - 1; ; left-- {
+	play := func() error {
 		got, _ := sc.Play(s.target(t, sc), string(want)) // the transcript shows the error
-		err := judge(string(want), got, s.differences[sc.Name])
-		if err == nil {
-			return
-		}
-		if left == 0 {
-			t.Fatal(err)
-		}
-		t.Logf("trying again, because the scenario races with a timer: %v", err)
+		return judge(string(want), got, s.differences[sc.Name])
 	}
+	err = play()
+	reason := secondAttempts[sc.Name]
+	if err != nil && reason != "" {
+		t.Logf("RETRY: %s gets a second attempt, because %s: %v", t.Name(), reason, err)
+		err = play()
+	}
+	rig.Check(t, err)
 }
 
 // judge returns an error unless two transcripts are equal. If a difference is expected, the first differing line must

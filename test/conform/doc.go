@@ -8,7 +8,8 @@
 //	go test -tags kafka ./test/conform -run TestOlder -versions 2.1,3.0
 //
 // A failure shows the first line that differs. The tables in exceptions_test.go and older_test.go list all scenarios
-// that are left out or may differ. An entry that no longer applies is a failure.
+// that are left out or may differ. An entry that no longer applies is a failure. Only the scenarios in secondAttempts
+// run again after a failure, and each such run prints a line with "RETRY:".
 //
 // kcoord leaves the groups of streams/ and share/ to the broker, so these scenarios need a real one. In all other
 // scenarios, the sidecar must pass no group or transactional id through. Otherwise Kafka would be compared with itself.

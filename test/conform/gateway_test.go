@@ -10,5 +10,5 @@ import (
 
 func TestGateway(t *testing.T) {
 	gateway := rig.NewGateway(rig.StartBrokers(t, 1, brokerSettings())[0], nil)
-	suite{scenarios: pick(t, "^legacy/|"+brokerScenarios), shared: start(t, gateway)}.run(t)
+	suite{scenarios: pick(t, "^legacy/|"+brokerScenarios), shared: start(t, gateway), atOnce: 8}.run(t)
 }

@@ -23,7 +23,7 @@ func brokerSettings() rig.Settings {
 	}
 	for _, prefix := range []string{"group.streams.", "group.share."} {
 		for name, value := range map[string]string{
-			"min.session.timeout.ms": "500", "session.timeout.ms": "5000", "min.heartbeat.interval.ms": "100", "heartbeat.interval.ms": "200",
+			"min.session.timeout.ms": "500", "session.timeout.ms": "60000", "min.heartbeat.interval.ms": "100", "heartbeat.interval.ms": "200",
 			"max.size": "20", "assignment.interval.ms": "1000",
 		} {
 			all[prefix+name] = value

@@ -120,6 +120,7 @@ func init() {
 		g := r.ID("g")
 		t := r.newTopic("t", 4).name
 		r.awaitTopicsKnown(g, 4, t)
+		r.presetConsumerGroup(g, "consumer.session.timeout.ms=3000")
 		m1, m2 := r.newConsumer(g, "m1"), r.newConsumer(g, "m2")
 		m1.assignor, m2.assignor = "range", "range"
 		m1.join(t)

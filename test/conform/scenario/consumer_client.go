@@ -247,6 +247,21 @@ func (m *consumer) as(epoch int32) committer {
 	return committer{group: m.group, member: m.id, instance: m.instance, generation: epoch}
 }
 
+// presetConsumerGroup changes settings of a group that does not exist yet, and waits until they apply. The transcript
+// shows nothing. Only the heartbeat interval is visible to members, so a temporary one marks the change.
+func (r *Run) presetConsumerGroup(group string, settings ...string) {
+	r.Quiet(func() {
+		probe := r.newConsumer(group, "probe")
+		isMarked := func() bool { return probe.join([]string{}...).HeartbeatIntervalMillis == 500 }
+		r.configureGroup(group, append(settings, "consumer.heartbeat.interval.ms=500")...)
+		r.Until("the settings apply", isMarked)
+		r.configureGroup(group, "consumer.heartbeat.interval.ms")
+		r.Until("the default interval applies", func() bool { return !isMarked() })
+		probe.leave(-1)
+		probe.c.deleteGroups(2, group)
+	})
+}
+
 // calmGroup is a group whose responses do not depend on timers: its sessions are long, and it computes each assignment
 // at once.
 type calmGroup struct {
@@ -262,7 +277,7 @@ func (r *Run) newCalmGroup(settings ...string) calmGroup {
 	r.Quiet(func() {
 		g.t = r.newTopic("t", 4)
 		r.awaitTopicsKnown(g.id, 4, g.t.name)
-		r.configureGroup(g.id, "consumer.session.timeout.ms=60000", "consumer.assignment.interval.ms=0")
+		r.configureGroup(g.id, "consumer.assignment.interval.ms=0")
 		r.configureGroup(g.id, append(settings, "consumer.heartbeat.interval.ms=500")...)
 		probe := r.newConsumer(g.id, "probe")
 		r.Until("the settings apply", func() bool { return probe.join(g.t.name).HeartbeatIntervalMillis == 500 })

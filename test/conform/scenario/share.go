@@ -120,6 +120,7 @@ func init() {
 
 	addShare("share/session-timeout", func(r *Run) {
 		g := r.ID("g")
+		r.Quiet(func() { r.setGroupSetting(g, "share.session.timeout.ms", "5000") })
 		t := r.newTopic("t", 4)
 		r.awaitGroupCoordinator(g)
 		m1, m2 := r.newShareMember(g, "m1", t.name), r.newShareMember(g, "m2", t.name)

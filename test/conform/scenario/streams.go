@@ -169,9 +169,11 @@ func init() {
 		t := r.newTopic("t", 4).name
 		r.awaitStreamsTopics(g, t)
 		m1, m2 := r.newStreamsMember(g, "m1", subtopology("0", t)), r.newStreamsMember(g, "m2", subtopology("0", t))
+		r.Quiet(func() { r.setGroupSetting(g, "streams.assignment.interval.ms", "15000") })
 		m1.join()
 		r.Note("too soon for another assignment")
 		m2.join()
+		r.Quiet(func() { r.setGroupSetting(g, "streams.assignment.interval.ms", "1000") })
 		r.awaitAssignmentInterval()
 		m2.ping()
 		r.Note("m1 is told to revoke")
@@ -249,6 +251,7 @@ func init() {
 
 	add("streams/timeouts", func(r *Run) {
 		g := r.ID("g")
+		r.Quiet(func() { r.setGroupSetting(g, "streams.session.timeout.ms", "5000") })
 		t := r.newTopic("t", 4).name
 		r.awaitStreamsTopics(g, t)
 		m1, m2 := r.newStreamsMember(g, "m1", subtopology("0", t)), r.newStreamsMember(g, "m2", subtopology("0", t))
