@@ -59,7 +59,7 @@ func (k *cluster) testShortSessions(t *testing.T) {
 		if !n.hasEndedSessions(t) || attempt == maxAttempts {
 			t.Fatal(err)
 		}
-		t.Logf("attempt %d failed after a session had expired: %v", attempt, err)
+		t.Logf("RETRY: attempt %d of %s failed after a session had expired: %v", attempt, t.Name(), err)
 		n.Kill()
 	}
 }
