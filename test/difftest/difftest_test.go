@@ -32,7 +32,24 @@ var firstSeed = sync.OnceValue(func() uint64 {
 })
 
 func TestDifferences(t *testing.T) {
-	first, servers := firstSeed(), [2]server{sharedKafka(), sharedKcoord().server}
+	seeds := make([]uint64, *count)
+	for i := range seeds {
+		seeds[i] = firstSeed() + uint64(i)
+	}
+	noVerdicts := compareSequences(t, seeds)
+	if noVerdicts >= *count {
+		t.Error("no sequence reached a verdict")
+	}
+}
+
+// TestRareSequences runs sequences with intended differences that few seeds reach.
+func TestRareSequences(t *testing.T) {
+	compareSequences(t, []uint64{45629706402, 45629706505, 45629706677, 45629706909})
+}
+
+// compareSequences runs a sequence for each seed, and returns how many of them ended without a verdict.
+func compareSequences(t *testing.T, all []uint64) int {
+	servers := startServers()
 	seeds := make(chan uint64)
 	found := findings{kinds: map[string]int{}}
 	var workers sync.WaitGroup
@@ -47,19 +64,17 @@ func TestDifferences(t *testing.T) {
 			}
 		})
 	}
-	for i := range *count {
-		seeds <- first + uint64(i)
+	for _, seed := range all {
+		seeds <- seed
 	}
 	close(seeds)
 	workers.Wait()
 	sharedKcoord().node.ExpectNothingPassed(t)
-	t.Logf("%d sequences, %d of them without a verdict and with %d ops not run", *count, found.noVerdicts, found.left)
+	t.Logf("%d sequences, %d of them without a verdict and with %d ops not run", len(all), found.noVerdicts, found.left)
 	for k, n := range found.kinds {
 		t.Logf("%d times: %s", n, k)
 	}
-	if found.noVerdicts >= *count {
-		t.Error("no sequence reached a verdict")
-	}
+	return found.noVerdicts
 }
 
 // findings counts differences by kind, so that each kind is printed only a few times.
@@ -106,14 +121,14 @@ func (f *findings) check(t *testing.T, seed uint64, servers [2]server) {
 		again, _, _ = run(ops)
 	}
 	if again == "" {
-		t.Logf("seed %d: not reproduced: %s\n%s", seed, diff, strings.Join(first.log, "\n"))
+		t.Logf("RETRY: seed %d showed a difference that did not occur again\n%s\n%s", seed, diff, strings.Join(first.log, "\n"))
 		f.noVerdict(left)
 		return
 	}
 	ops = shrink(ops, func(less []op) bool { d, _, _ := run(less); return d != "" && kind(d) == kind(again) })
 	last, s, _ := run(ops)
 	if last == "" {
-		t.Logf("seed %d: not reproduced every time: %s\n%s", seed, again, strings.Join(s.log, "\n"))
+		t.Logf("RETRY: seed %d showed a difference that did not occur every time\n%s\n%s", seed, again, strings.Join(s.log, "\n"))
 		f.noVerdict(left)
 		return
 	}

@@ -16,6 +16,9 @@ type history struct {
 	consumer []kmsg.ConsumerGroupDescribeResponseGroup
 
 	hasDiverged bool // the groups may differ in ways that show only later
+	// hasEarlyRegex reports that kcoord has resolved matchesNothing before Kafka. That raises no epoch, so it shows only
+	// at the next change of a regular expression.
+	hasEarlyRegex bool
 }
 
 // mayDiffer must be called after each op or burst. It reports whether a difference is intended.
@@ -34,7 +37,11 @@ func (s *sequence) mayDiffer(ops []op) (bool, error) {
 		differs = differs || (has("consumerJoin") || has("consumerHeartbeat")) && isUnsettled(g)
 	}
 	for i, g := range m.consumer {
-		differs = differs || keptOldTargets(g, both[0].Groups[i])
+		kafka, kcoord := both[0].Groups[i], both[1].Groups[i]
+		differs = differs || assignedAlike(g, kafka) || keptOldTargets(kafka)
+		if has("consumerJoin") || has("consumerHeartbeat") {
+			differs = m.resolvedEarlier(g, kafka, kcoord) || differs
+		}
 		isClassicNow := slices.ContainsFunc(classic.Groups, func(c kmsg.DescribeGroupsResponseGroup) bool { return c.Group == g.Group && len(c.Members) > 0 })
 		hasOnlyClassics := len(g.Members) > 0
 		for _, member := range g.Members {
@@ -51,18 +58,48 @@ func (s *sequence) mayDiffer(ops []op) (bool, error) {
 	return differs || m.hasDiverged, nil
 }
 
-// keptOldTargets reports whether Kafka has ignored a change of subscriptions, because it did not raise the group epoch.
-func keptOldTargets(before, after kmsg.ConsumerGroupDescribeResponseGroup) bool {
+// resolvedEarlier reports whether the group epochs differ because a heartbeat has dropped a regular expression. If no
+// resolved expression is left, kcoord resolves the others at once. Kafka still counts the dropped one for its pause of
+// 10 s, and resolves the others at the next heartbeat. See maybeUpdateRegularExpressions in its GroupMetadataManager.
+func (m *history) resolvedEarlier(before, kafka, kcoord kmsg.ConsumerGroupDescribeResponseGroup) bool {
+	old, current := regexesOf(before), regexesOf(kafka)
+	if len(current) == 0 || slices.Equal(old, current) {
+		return false
+	}
+	hasDropped := slices.ContainsFunc(old, func(regex string) bool { return !slices.Contains(current, regex) })
+	lead := kcoord.Epoch - kafka.Epoch
+	differs := hasDropped && lead == 1 || m.hasEarlyRegex && (lead == 1 || lead == -1)
+	m.hasEarlyRegex = hasDropped && slices.Contains(current, matchesNothing)
+	return differs
+}
+
+// regexesOf returns the regular expression of each member that has one, sorted.
+func regexesOf(g kmsg.ConsumerGroupDescribeResponseGroup) (all []string) {
+	for _, m := range g.Members {
+		if hasRegex(m) {
+			all = append(all, *m.SubscribedTopicRegex)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// assignedAlike reports whether Kafka may have assigned as if all members had the same subscription. That happens if a
+// heartbeat changes the subscriptions without raising the group epoch, and computes an assignment that was already due.
+// Only the assignment's epoch shows this, because a resolved expression may have raised the group epoch since.
+func assignedAlike(before, after kmsg.ConsumerGroupDescribeResponseGroup) bool {
 	subscriptions := func(g kmsg.ConsumerGroupDescribeResponseGroup) (all []string) {
 		for _, m := range g.Members {
 			all = append(all, m.MemberID+" "+*cmp.Or(m.SubscribedTopicRegex, new("")))
 		}
 		return slices.Sorted(slices.Values(all))
 	}
-	if before.State == "Assigning" && before.Epoch == after.Epoch && !slices.Equal(subscriptions(before), subscriptions(after)) {
-		return true
-	}
-	return slices.ContainsFunc(after.Members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
+	return before.State == "Assigning" && before.Epoch == after.AssignmentEpoch && !slices.Equal(subscriptions(before), subscriptions(after))
+}
+
+// keptOldTargets reports whether Kafka has kept a member's old topics after a change to an expression without topics.
+func keptOldTargets(g kmsg.ConsumerGroupDescribeResponseGroup) bool {
+	return slices.ContainsFunc(g.Members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
 		isOld := func(t kmsg.AssignmentTopicPartition) bool { return !slices.Contains(m.SubscribedTopics, t.Topic) }
 		return hasRegex(m) && *m.SubscribedTopicRegex == matchesNothing && slices.ContainsFunc(m.TargetAssignment.TopicPartitions, isOld)
 	})

@@ -74,6 +74,15 @@ var (
 	})
 )
 
+// startServers returns Kafka and kcoord. The first call starts both at the same time.
+func startServers() [2]server {
+	rig.Jars(rig.Shared(), rig.KafkaVersion) // download them only once
+	kafka := make(chan server)
+	go func() { kafka <- sharedKafka() }()
+	kcoord := sharedKcoord().server
+	return [2]server{<-kafka, kcoord}
+}
+
 func newBroker() *rig.Broker {
 	b := rig.NewBrokers(rig.Shared(), 1, coordinatorSettings)[0]
 	maps.Copy(b.Settings, rig.Settings{
