@@ -11,7 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-var allConsumers = flag.Bool("consumers", false, "use consumer groups (KIP-848) in every sequence, not only in a third")
+var (
+	allConsumers = flag.Bool("consumers", false, "use consumer groups (KIP-848) in every sequence, not only in a third")
+	allMigrate   = flag.Bool("migrations", false, "mix classic members and those of a consumer group in every sequence, not only in a sixth")
+)
 
 // consumerUse says how a sequence uses consumer groups. The zero value means not at all.
 type consumerUse struct {
@@ -24,11 +27,11 @@ type consumerUse struct {
 
 func consumerUseOf(seed uint64) consumerUse {
 	r := rand.New(rand.NewPCG(seed, 15))
-	if *transactions || !*allConsumers && r.IntN(3) > 0 {
+	if *transactions || !*allConsumers && !*allMigrate && r.IntN(3) > 0 {
 		return consumerUse{}
 	}
 	return consumerUse{
-		enabled: true, migrates: r.IntN(2) == 0 && !*restarts, assignor: []string{"range", "range", "range", "uniform"}[r.IntN(4)],
+		enabled: true, migrates: (r.IntN(2) == 0 || *allMigrate) && !*restarts, assignor: []string{"range", "range", "range", "uniform"}[r.IntN(4)],
 		regexes: r.IntN(3) == 0 && !timed(seed) && !bursting(seed) && !*restarts,
 	}
 }

@@ -20,7 +20,8 @@
 // Values that differ between runs, such as member ids, are replaced by the number of the op that received them. Fields
 // that no client may rely on, such as error messages and throttle times, are ignored, and lists are sorted. A sequence
 // ends without a verdict if Kafka's next response depends on chance, for example on the order of a hash map. It also
-// ends without a verdict if the machine was so slow that a timer may have fired in only one coordinator.
+// ends without a verdict if the machine was so slow that a timer may have fired in only one coordinator. A difference
+// that cannot be reproduced is no failure, but the test prints it after a line with "RETRY:".
 //
 // While a request is parked, the next op waits until both coordinators describe the groups in the same way. Otherwise
 // it could overtake the parked request.
@@ -34,7 +35,8 @@
 //     -behind, directly at its broker. Additional groups show when the offsets of a deleted topic have gone. With
 //     -topics all sequences do this.
 //   - A third of them use consumer groups (KIP-848), and compare their descriptions after each op. Half of these also
-//     have classic members, so that the group migrates (-migration-policy). With -consumers all sequences do this.
+//     have classic members, so that the group migrates (-migration-policy). With -consumers all sequences use consumer
+//     groups, and with -migrations all have both kinds of members.
 //   - With -transactions, sequences have no group members.
 //   - With -restarts, kcoord is killed in the middle of sequences and Kafka is not. Afterwards both must still
 //     have the same stored state.
