@@ -236,7 +236,10 @@ func (r *round) commitRequest(offsets []Offset) *kmsg.OffsetCommitRequest {
 	return req
 }
 
-func (b *broker) deleteOffsets(ctx context.Context, group string, offsets []Offset) error {
+// deleteOffsets reports whether all offsets are gone. Those of a deleted topic stay until the broker's coordinator
+// learns of the deletion.
+func (b *broker) deleteOffsets(ctx context.Context, group string, offsets []Offset) (areGone bool, _ error) {
+	areGone = true
 	for _, chunk := range chunks(group, offsets) {
 		req := &kmsg.OffsetDeleteRequest{Group: group}
 		for i, o := range chunk {
@@ -247,17 +250,21 @@ func (b *broker) deleteOffsets(ctx context.Context, group string, offsets []Offs
 			t.Partitions = append(t.Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: o.Partition})
 		}
 		resp, err := ask[*kmsg.OffsetDeleteResponse](ctx, b, req)
-		err = cmp.Or(err, deletionError(group, resp.ErrorCode))
+		codes := []int16{resp.ErrorCode}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				err = cmp.Or(err, deletionError(group, p.ErrorCode))
+				codes = append(codes, p.ErrorCode)
 			}
 		}
+		for _, code := range codes {
+			err = cmp.Or(err, deletionError(group, code))
+			areGone = areGone && code != kerr.UnknownTopicOrPartition.Code
+		}
 		if err != nil {
-			return failure(req, err)
+			return false, failure(req, err)
 		}
 	}
-	return nil
+	return areGone, nil
 }
 
 func (b *broker) deleteGroup(ctx context.Context, group string) error {

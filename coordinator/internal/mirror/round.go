@@ -294,15 +294,20 @@ func (r *round) writeOffsets(ctx context.Context, offsets []Offset, earlier []wr
 
 // delete deletes the copies of offsets that kcoord no longer has, or the copy of a deleted group.
 func (r *round) delete(ctx context.Context, stale []Offset) (err error) {
+	areGone := true
 	if r.Exists {
-		err = r.broker.deleteOffsets(ctx, r.id, stale)
+		areGone, err = r.broker.deleteOffsets(ctx, r.id, stale)
 	} else {
 		err = r.broker.deleteGroup(ctx, r.id)
 	}
-	if err == nil {
-		r.hasWritten, r.note.copies = true, without(r.note.copies, stale)
+	if err != nil {
+		return err
 	}
-	return err
+	r.hasWritten = true
+	if areGone { // an offset that leaves the note too early looks like a bypass
+		r.note.copies = without(r.note.copies, stale)
+	}
+	return nil
 }
 
 // without returns the offsets whose partitions are not in another list.

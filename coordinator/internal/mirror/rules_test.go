@@ -420,9 +420,22 @@ func TestDeletesGroupWhoseCommitsWereAllRefused(t *testing.T) {
 	run(t, "the topic was recreated", func(w *world) {
 		w.do(func() { w.isConsumer["g"], w.topicID = true, [16]byte{2} })
 		w.commit("g", 7)
-		w.pass(defaults.Interval)
+		w.pass(soon)
 		w.expectForm("g", consumer)
 		w.expectNotes(1)
+		w.delete("g")
+		w.pass(later)
+		w.expectForm("g", missing)
+		w.expectNotes(0)
+	})
+}
+
+func TestOffsetOfDeletedTopicIsNoBypass(t *testing.T) {
+	run(t, "the broker's coordinator still shows it", func(w *world) {
+		w.mirrored(1)
+		w.do(func() { w.refusals[kmsg.OffsetDelete] = kerr.UnknownTopicOrPartition.Code })
+		w.commit("g", -1)
+		w.pass(soon)
 		w.delete("g")
 		w.pass(later)
 		w.expectForm("g", missing)
