@@ -158,14 +158,31 @@ func TestParkedJoin(t *testing.T) {
 }
 
 // TestCloseWhileJoining closes the connection of a parked JoinGroup. As in Kafka, the coordinator keeps the request.
+// So the server must not remove the member, and must accept the late reply.
 func TestCloseWhileJoining(t *testing.T) {
-	s := newTestServer(t, replyOK)
-	c := s.client()
-	c.send(9, joinOf("g"))
-	p := <-s.coordinator.parked
-	c.nc.Close()
-	do[*kmsg.HeartbeatResponse](s.client(), 4, heartbeatOf("h"))
-	p.reply(kmsg.NewPtrJoinGroupResponse(), nil)
+	for _, closer := range []string{"client", "server"} {
+		t.Run(closer, func(t *testing.T) {
+			s := newTestServer(t, replyOK)
+			c := s.client()
+			c.send(9, joinOf("g"))
+			p := <-s.coordinator.parked
+			joining := s.srv.connections()[0]
+			if closer == "client" {
+				c.nc.Close()
+			} else {
+				joining.close(errIdle)
+			}
+			p.reply(kmsg.NewPtrJoinGroupResponse(), nil)
+			<-joining.done
+			err := s.srv.Shutdown(t.Context()) // waits for the connection's reader
+			if err != nil {
+				t.Fatal(err)
+			}
+			if s.coordinator.count() != 1 {
+				t.Errorf("the coordinator got a %T after the JoinGroup", s.coordinator.last())
+			}
+		})
+	}
 }
 
 // TestForwardedRequestsStayInOrder mixes forwarded requests with others. A commit right after CreateTopics must see the
