@@ -192,9 +192,35 @@ func (r *Reader) StreamTo(dst io.Writer, prefix []byte, n int) error {
 	return nil
 }
 
-// copyTo copies up to n bytes from the source to dst. Between two sockets, the kernel does this.
+// maxSplices limits the concurrent uses of splice(2) in the process. Each holds a pipe while it waits for a slow peer,
+// and a pipe takes two file descriptors and up to 1 MiB of the kernel's memory.
+const maxSplices = 32
+
+var splices = semaphore.NewWeighted(maxSplices)
+
+// bareSocket returns the socket of a plaintext connection, or nil. Package net cannot splice from a wrapper.
+func bareSocket(src io.Reader) *net.TCPConn {
+	switch src := src.(type) {
+	case *net.TCPConn:
+		return src
+	case interface{ Socket() *net.TCPConn }:
+		return src.Socket()
+	}
+	return nil
+}
+
+// copyTo copies up to n bytes from the source to dst. Between two sockets, Linux does this with splice(2).
 func (r *Reader) copyTo(dst io.Writer, n int) (int, error) {
-	got, err := io.CopyN(dst, r.Src, int64(min(n, maxCopy)))
+	var src io.Reader
+	socket := bareSocket(r.Src)
+	maySplice := socket != nil && splices.TryAcquire(1)
+	if maySplice {
+		defer splices.Release(1)
+		src = socket
+	} else {
+		src = struct{ io.Reader }{r.Src} // hides a socket from package net
+	}
+	got, err := io.CopyN(dst, src, int64(min(n, maxCopy)))
 	r.Activity.Add(1)
 	if err != nil && !errors.Is(err, io.EOF) {
 		err = &WriteError{Err: err}
