@@ -129,7 +129,7 @@ func (k *kubernetes) awaitAvailable(ordinals ...int) {
 				k.t.Fatalf("pod %d cannot become ready, because it has not started", i)
 			}
 			if since := k.pods[i].readySince.Load(); since == nil || time.Since(*since) < seconds(k.set.Spec.MinReadySeconds, 0) {
-				return fmt.Errorf("it is ready since %v", since)
+				return fmt.Errorf("initialized: %t, ready since: %v, error of the probe: %v", k.pods[i].isInitialized.Load(), since, k.pods[i].lastReadiness.Load())
 			}
 			return nil
 		})

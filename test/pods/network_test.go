@@ -5,6 +5,7 @@ package pods
 import (
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -30,6 +31,11 @@ func isolate(t *testing.T, body func()) {
 	if *isIsolated {
 		// The rig's processes die with the thread that started them, and starting a container uses up a thread.
 		runtime.LockOSThread()
+		defer func() {
+			if t.Failed() {
+				fmt.Fprintln(t.Output(), logsHeading)
+			}
+		}()
 		enterNamespaces(t)
 		body()
 		return
@@ -43,9 +49,29 @@ func isolate(t *testing.T, body func()) {
 	child := exec.Command("unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
 		self, "-isolated", "-test.v", "-test.run=^"+t.Name()+"$")
 	child.Env = append(os.Environ(), "KCOORD_BIN="+rig.Executable(t), "TMPDIR=/run")
-	child.Stdout, child.Stderr = t.Output(), t.Output()
+	var output strings.Builder
+	child.Stdout = io.MultiWriter(t.Output(), &output)
+	child.Stderr = child.Stdout
 	child.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	rig.Check(t, child.Run())
+	err = child.Run()
+	if err != nil {
+		t.Fatalf("%v, after these steps:\n%s", err, lastSteps(output.String()))
+	}
+}
+
+// logsHeading separates the steps of a failed test from the logs that its cleanup prints.
+const logsHeading = "the test has failed, and the logs follow"
+
+// lastSteps returns the last messages before the logs, including the reason for the failure. Each takes one line, because
+// CI keeps only about the last ten lines of a test.
+func lastSteps(output string) string {
+	const continuation = "\n        " // package testing indents the later lines of a message
+	steps, _, _ := strings.Cut(output, logsHeading)
+	var lines []string
+	for line := range strings.Lines(strings.ReplaceAll(strings.TrimSpace(steps), continuation, " | ")) {
+		lines = append(lines, fmt.Sprintf("%.1000s", strings.Join(strings.Fields(line), " ")))
+	}
+	return strings.Join(lines[max(0, len(lines)-7):], "\n")
 }
 
 // enterNamespaces makes this process the router of the pods, and a client in another Kubernetes namespace. It refuses

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -33,6 +34,7 @@ type pod struct {
 	isInitialized atomic.Bool
 	isTerminating atomic.Bool
 	readySince    atomic.Pointer[time.Time] // nil unless the pod is ready
+	lastReadiness atomic.Value              // the error of the latest readiness probe, as a string
 }
 
 func seconds(n, fallback int) time.Duration { return time.Duration(cmp.Or(n, fallback)) * time.Second }
@@ -147,7 +149,9 @@ func (p *pod) probe(ctx context.Context, changed func()) error {
 		if !hasStarted && c.Startup != nil {
 			continue
 		}
-		if p.get(ctx, c.Readiness) == nil {
+		err := p.get(ctx, c.Readiness)
+		p.lastReadiness.Store(fmt.Sprint(err))
+		if err == nil {
 			if lastReady = time.Now(); p.readySince.CompareAndSwap(nil, new(lastReady)) {
 				changed()
 			}
@@ -182,8 +186,10 @@ func (p *pod) get(ctx context.Context, r *probe) error {
 	if err != nil {
 		return err
 	}
-	if resp.Body.Close(); resp.StatusCode >= http.StatusBadRequest {
-		return fmt.Errorf("%s: %s", r.HTTPGet.Path, resp.Status)
+	defer resp.Body.Close()
+	if resp.StatusCode >= http.StatusBadRequest {
+		reason, _ := io.ReadAll(resp.Body)
+		return fmt.Errorf("%s: %s: %s", r.HTTPGet.Path, resp.Status, reason)
 	}
 	return nil
 }
