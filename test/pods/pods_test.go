@@ -150,11 +150,11 @@ func (q quorum) awaitWaitingFor(ordinal int) {
 func (q quorum) check() (leader int) {
 	q.t.Helper()
 	q.awaitAvailable(q.ordinals()...)
-	var want []string
+	want := make([]string, len(q.pods))
 	for _, i := range q.ordinals() {
 		q.retry("the folder's identity", func() error {
 			out, err := q.pods[i].exec("/kcoord storage info")
-			want = append(want, out)
+			want[i] = out
 			return err
 		})
 	}
