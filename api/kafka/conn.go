@@ -72,6 +72,8 @@ type conn struct {
 	isRelayed     bool        // the connection carries one request from a follower
 	needsStandbys atomic.Bool // see the function needsStandbys
 	hasVersions   bool        // the client has sent ApiVersions; used by the reader
+	hasRedirect   atomic.Bool // a response has NOT_COORDINATOR, and countRedirect has not counted it yet
+	redirects     int         // see maxRedirects; used by the reader
 
 	// reading is held by the reader while it handles a request or ends the connection. Another goroutine that holds it may
 	// ask the broker in the reader's place.
@@ -142,6 +144,10 @@ func (c *conn) serve() error {
 		}
 		if err := c.request(n); err != nil {
 			return c.readError(err, n)
+		}
+		c.countRedirect()
+		if c.redirects >= maxRedirects {
+			return errMisdirected
 		}
 	}
 }

@@ -44,7 +44,8 @@ func (r *logLimit) allow(now time.Time) (dropped int, ok bool) {
 // warn logs why a connection was closed. It is normal that idle connections are closed, so they do not cause a warning.
 // Denied clients have their own warning; see conn.warnOld.
 func (s *Server) warn(c *conn, err error) {
-	if errors.Is(err, errIdle) || errors.Is(err, errBrokerIdle) || errors.Is(err, errDenied) || errors.Is(err, errPredatesTerm) {
+	if errors.Is(err, errIdle) || errors.Is(err, errBrokerIdle) || errors.Is(err, errDenied) || errors.Is(err, errPredatesTerm) ||
+		errors.Is(err, errMisdirected) {
 		s.o.Log.Debug().Err(err).Str("client", c.remote).Msg("connection closed")
 		return
 	}

@@ -145,4 +145,9 @@ func (m *metrics) disconnected(err error) {
 }
 
 // CountError implements call.Reports.
-func (c *conn) CountError(key kmsg.Key, code int16) { c.srv.m.failed(key, code) }
+func (c *conn) CountError(key kmsg.Key, code int16) {
+	c.srv.m.failed(key, code)
+	if code == kerr.NotCoordinator.Code {
+		c.hasRedirect.Store(true)
+	}
+}

@@ -77,9 +77,28 @@ func (c *conn) nextFrame() (int, error) {
 	keepsRole := q == nil || c.isRelayed || c.role != q.Role() && c.in.HasArrived()
 	n, err := c.in.FrameSize(c.srv.limits.Load().MaxRequestBytes)
 	if !keepsRole && c.role != q.Role() {
-		c.role, c.predatesTerm = q.Role(), true
+		c.role, c.predatesTerm, c.redirects = q.Role(), true, 0
+		c.hasRedirect.Store(false)
 	}
 	return n, err
+}
+
+// maxRedirects is how many responses with NOT_COORDINATOR a connection gets in one role before a follower closes it.
+//
+// A stale DNS answer for the leader's name can lead a client to a follower. FindCoordinator then repeats that name, so
+// franz-go keeps the connection. It resolves the name again only after the connection has ended.
+const maxRedirects = 10
+
+// countRedirect counts a response with NOT_COORDINATOR while another node leads. It counts only on a gateway's own port,
+// because connections to the other ports also carry records.
+func (c *conn) countRedirect() {
+	if c.role == nil || c.role.Leader == nil || c.port.listener.Gateway == nil || c.port.node >= 0 {
+		return
+	}
+	hasRedirect := c.hasRedirect.Swap(false)
+	if hasRedirect {
+		c.redirects++
+	}
 }
 
 // IsFollower reports whether the current request has reached a node of a quorum that does not lead.

@@ -164,3 +164,32 @@ func TestLateRequestFromEarlierTerm(t *testing.T) {
 		t.Errorf("in transaction version 2: error %d", code)
 	}
 }
+
+// TestFollowerClosesMisdirectedConnection has a client that takes a follower for the leader, as after a stale DNS answer.
+func TestFollowerClosesMisdirectedConnection(t *testing.T) {
+	redirect := func(c *client, times int) {
+		t.Helper()
+		for range times {
+			r := do[*kmsg.HeartbeatResponse](c, 3, heartbeatOf("g"))
+			if r.ErrorCode != kerr.NotCoordinator.Code {
+				t.Fatalf("Heartbeat: %+v", r)
+			}
+		}
+	}
+	sidecar, q := newQuorumServer(t)
+	gateway := newClusterWith(t, q, nil, 1)
+	c := gateway.client(-1)
+	redirect(c, 2*maxRedirects) // without a leader, another connection would not help
+
+	q.follow()
+	redirect(sidecar.client(), 2*maxRedirects)
+	redirect(gateway.client(1), 2*maxRedirects)
+
+	c = gateway.client(-1)
+	redirect(c, maxRedirects-1)
+	for range maxRedirects {
+		do[*kmsg.FindCoordinatorResponse](c, 3, kmsg.NewPtrFindCoordinatorRequest())
+	}
+	redirect(c, 1)
+	c.closed()
+}

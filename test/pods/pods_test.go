@@ -3,12 +3,21 @@
 package pods
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kcoord/kcoord/test/rig"
 )
@@ -41,6 +50,7 @@ func TestRestarts(t *testing.T) {
 
 		q.restartAll()
 		q.loseFirstVolumeInRestart()
+		q.misdirectClient()
 	})
 }
 
@@ -105,6 +115,34 @@ func (q quorum) loseFirstVolumeInRestart() {
 
 	q.start(1, 2)
 	q.check()
+}
+
+// misdirectClient leads a new client to the wrong pods, as stale DNS answers do after pods have swapped addresses. The
+// client must find the leader once the answers are correct.
+func (q quorum) misdirectClient() {
+	q.logf("lead a client to the wrong pods")
+	stale := map[string]string{}
+	for i, p := range q.pods {
+		stale[p.name+"."+fullName(q.set.Spec.ServiceName)+":9092"] = q.pods[(i+1)%len(q.pods)].address + ":9092"
+	}
+	var isCorrected atomic.Bool
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		if !isCorrected.Load() {
+			address = cmp.Or(stale[address], address)
+		}
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	c := &client{Client: rig.Address(fullName(release)+":9092").Franz(q.t, kgo.MaxVersions(kversion.V3_8_0()), kgo.Dialer(dial), kgo.RequestRetries(1))}
+	commit := func() error { return c.commit(q.t.Context(), "misdirected") }
+	q.retry("a follower's refusal", func() error {
+		err := commit()
+		if !errors.Is(err, kerr.NotCoordinator) {
+			return cmp.Or(err, errors.New("the commit has succeeded"))
+		}
+		return nil
+	})
+	isCorrected.Store(true)
+	q.retry("a commit of the misdirected client", commit)
 }
 
 // shrink goes from five pods to three, with the steps of docs/kubernetes.md.
