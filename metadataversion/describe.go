@@ -17,7 +17,7 @@ func Describe(log Log, key, value []byte) (typ string, k, v []byte) {
 	if log == TransactionsLog {
 		if read, err := txnlog.DecodeKey(key); err == nil {
 			k = read.AppendJSON(nil)
-			if read, version, err := txnlog.DecodeValue(read.Type(), value); err == nil {
+			if read, version, err := txnlog.DecodeValue(read.Type(), value); err == nil && value != nil {
 				v = read.AppendJSON(nil, version)
 			}
 		}
@@ -25,7 +25,7 @@ func Describe(log Log, key, value []byte) (typ string, k, v []byte) {
 	}
 	if read, err := groupmeta.DecodeKey(key); err == nil {
 		k = read.AppendJSON(nil)
-		if read, version, err := groupmeta.DecodeValue(read.Type(), value); err == nil {
+		if read, version, err := groupmeta.DecodeValue(read.Type(), value); err == nil && value != nil {
 			v = read.AppendJSON(nil, version)
 		}
 	}
