@@ -14,7 +14,7 @@ import (
 // modelBrokers has the partitions of the topic "t". They check epochs like Kafka before 4.2, which accepts the most
 // markers.
 type modelBrokers struct {
-	cluster
+	fakeCluster
 	partitions [3]modelPartition
 	late       []func() // requests that are still in flight
 }

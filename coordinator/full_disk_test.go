@@ -22,7 +22,7 @@ func onDisk(t *testing.T, test func(*testing.T, *Node, *diskspacetest.Disk, *rem
 	synctest.Test(t, func(t *testing.T) {
 		b, disk := memlog.New(Index), diskspacetest.New(t.Context(), 1<<30)
 		defer b.Close()
-		c := &remembering{cluster: cluster{given: map[txn.ProducerID]bool{}}}
+		c := &remembering{fakeCluster: fakeCluster{given: map[txn.ProducerID]bool{}}}
 		n, err := Open(Options{
 			Backend: b, Space: disk.Disk, Shards: 2, TxnShards: 2, ProducerIDs: c, Brokers: c,
 			Group: group.Config{Retention: time.Hour, RetentionCheckInterval: time.Minute, LegacyTxnCommit: group.AllowLegacy},

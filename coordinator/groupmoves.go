@@ -33,7 +33,6 @@ func (n *Node) newGroupMover() *groupmove.Mover {
 			id, _ := req.Entity()
 			return ask[group.Response](n.groups[ShardOf(id, len(n.groups))], req)
 		},
-		PartitionOf:           func(id string, partitions int) int32 { return int32(ShardOf(id, partitions)) },
 		Writes:                func() metadataversion.RecordVersions { return n.Versions.Finalized().Writes() },
 		RequireConsumerGroups: func() error { return n.Versions.Require(upgrade.ConsumerGroups) },
 	})

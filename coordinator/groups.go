@@ -11,8 +11,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -96,7 +96,7 @@ func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
 	id, _ := req.Entity()
 	s := n.groups[ShardOf(id, len(n.groups))]
 	if why := s.Offer(req, reply); why != nil {
-		awaitOwner(n, s, ownership.Name{Kind: ownership.Group, ID: id}, why, req, reply)
+		awaitOwner(n, s, entity.Name{Kind: entity.Group, ID: id}, why, req, reply)
 	}
 }
 

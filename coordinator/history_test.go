@@ -22,7 +22,7 @@ import (
 
 // remembering is a cluster whose brokers report what producers have written.
 type remembering struct {
-	cluster
+	fakeCluster
 	written []marker.ProducerState
 	err     error
 }
@@ -81,7 +81,7 @@ func write(t *testing.T, n *Node, id string, p *kmsg.InitProducerIDResponse, top
 // written nothing, so brokers do not know it.
 func TestRestoredSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &remembering{cluster: cluster{given: map[txn.ProducerID]bool{}}}
+		c := &remembering{fakeCluster: fakeCluster{given: map[txn.ProducerID]bool{}}}
 		b := memlog.New(Index)
 		n := openTxns(t, b, c)
 		busy, quiet, open := begun(t, n, "busy"), begun(t, n, "quiet"), begun(t, n, "open")
@@ -138,7 +138,7 @@ func TestRestoredSnapshot(t *testing.T) {
 // records.
 func TestOpenOnlyAtTheBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &remembering{cluster: cluster{given: map[txn.ProducerID]bool{}}}
+		c := &remembering{fakeCluster: fakeCluster{given: map[txn.ProducerID]bool{}}}
 		b := memlog.New(Index)
 		n := openTxns(t, b, c)
 		x, y := begun(t, n, "x"), begun(t, n, "y")
@@ -165,7 +165,7 @@ func TestOpenOnlyAtTheBroker(t *testing.T) {
 // the producer's own epoch. This difference must not look like a restore.
 func TestMarkersOfTheNextEpochAreNoRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &remembering{cluster: cluster{given: map[txn.ProducerID]bool{}}}
+		c := &remembering{fakeCluster: fakeCluster{given: map[txn.ProducerID]bool{}}}
 		b := memlog.New(Index)
 		n := openTxns(t, b, c)
 		x := begun(t, n, "x")
@@ -198,7 +198,7 @@ func TestMarkersOfTheNextEpochAreNoRestore(t *testing.T) {
 // Transactions and markers wait until a broker can be asked. Groups do not wait.
 func TestTransactionsWaitForTheBrokers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &remembering{cluster: cluster{given: map[txn.ProducerID]bool{}}}
+		c := &remembering{fakeCluster: fakeCluster{given: map[txn.ProducerID]bool{}}}
 		b := memlog.New(Index)
 		n := openTxns(t, b, c)
 		x := begun(t, n, "x")
@@ -244,7 +244,7 @@ func TestTransactionsWaitForTheBrokers(t *testing.T) {
 // `kcoord downgrade restore` leaves a note. So the restore is detected without a broker, even after several starts.
 func TestRestoredCheckpoint(t *testing.T) {
 	fs := vfs.NewMem()
-	c := &cluster{given: map[txn.ProducerID]bool{}}
+	c := &fakeCluster{given: map[txn.ProducerID]bool{}}
 	open := func() (*Node, *pebblelog.Backend) {
 		b, err := pebblelog.Open("data", Index, pebblelog.Options{FS: fs})
 		if err != nil {
@@ -300,7 +300,7 @@ func TestRebuiltCluster(t *testing.T) {
 	for _, restarted := range []bool{false, true} {
 		t.Run(fmt.Sprintf("restarted=%v", restarted), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := &remembering{cluster: cluster{given: map[txn.ProducerID]bool{}}}
+				c := &remembering{fakeCluster: fakeCluster{given: map[txn.ProducerID]bool{}}}
 				b := memlog.New(Index)
 				n := openTxns(t, b, c)
 				x, y := begun(t, n, "x"), begun(t, n, "y")

@@ -9,7 +9,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/txn"
-	brokers "github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -56,7 +57,7 @@ func (n *Node) openMirror() (run func()) {
 		return func() {}
 	}
 	sender, closeSender := n.o.Cluster() // its own connections, so that moves and lookups do not queue behind it
-	n.mirror = mirror.New(mirrorStore{n}, brokers.New(sender), n.o.Log)
+	n.mirror = mirror.New(mirrorStore{n}, cluster.New(sender), n.o.Log)
 	return func() {
 		defer closeSender()
 		ctx, cancel := context.WithCancel(context.Background())
@@ -81,7 +82,7 @@ func (s mirrorStore) Groups() (all []string, err error) {
 		}
 		all = append(all, ids...)
 	}
-	err = s.n.owners.EachRecord(ownership.Group, func(id, label string) {
+	err = s.n.owners.EachRecord(entity.Group, func(id, label string) {
 		if label == mirror.Label {
 			all = append(all, id)
 		}
@@ -147,5 +148,5 @@ func (s mirrorStore) Committing() (all []mirror.Commit, err error) {
 }
 
 func (s mirrorStore) Note(id string, note []byte) error {
-	return s.n.owners.Write(context.Background(), ownership.Name{Kind: ownership.Group, ID: id}, ownership.Record{Label: mirror.Label, Value: note})
+	return s.n.owners.Write(context.Background(), entity.Name{Kind: entity.Group, ID: id}, ownership.Record{Label: mirror.Label, Value: note})
 }

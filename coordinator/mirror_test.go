@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/memlog"
 )
@@ -51,7 +51,7 @@ func (b mirrorTarget) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.R
 		deleted := do[group.GroupDeleted](b.t, b.n, group.Delete{Group: r.Groups[0]})
 		return &kmsg.DeleteGroupsResponse{Groups: []kmsg.DeleteGroupsResponseGroup{*deleted.DeleteGroupsResponseGroup}}, nil
 	}
-	return nil, ownership.ErrUnsupported
+	return nil, cluster.ErrUnsupported
 }
 
 func newDisk(t *testing.T) storage.Backend {
@@ -65,7 +65,7 @@ func openMirrored(t *testing.T, b storage.Backend, broker *Node, isEnabled bool)
 	n, err := Open(Options{
 		Backend: b, Shards: 4, TxnShards: 1, Log: zerolog.Nop(), IdleMemory: 20 << 10,
 		Group:   group.Config{MetadataMaxChars: 4096, Retention: 10 * time.Minute, RetentionCheckInterval: time.Minute, LegacyTxnCommit: group.AllowLegacy},
-		Cluster: func() (ownership.Sender, func()) { return mirrorTarget{t, broker}, func() {} },
+		Cluster: func() (cluster.Sender, func()) { return mirrorTarget{t, broker}, func() {} },
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -21,8 +21,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
 	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/diskspace"
-	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -65,7 +65,7 @@ type Options struct {
 
 	// Cluster opens connections to the brokers' own coordinators. With it, groups and transactional ids that only the
 	// brokers have stay there. If it is nil, the node owns all names. The node calls disconnect when it closes.
-	Cluster func() (s ownership.Sender, disconnect func())
+	Cluster func() (s cluster.Sender, disconnect func())
 	// BrokerGroups and BrokerTxns match the new names that are left to the broker. They may be nil.
 	BrokerGroups, BrokerTxns *regexp.Regexp
 

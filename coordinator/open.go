@@ -9,6 +9,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/internal/restored"
 	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -56,7 +57,7 @@ func (n *Node) removeRestoredMembers() error {
 		for some := range slices.Chunk(slices.DeleteFunc(all, func(g group.Listed) bool { return g.Members == 0 }), deletionsInFlight) {
 			if _, err := await(func(reply func([]group.Response, error)) {
 				gather(len(some), reply, func(i int, reply func(group.Response, error)) {
-					s.Do(ownership.Restore{Name: ownership.Name{Kind: ownership.Group, ID: some[i].ID}}, reply)
+					s.Do(ownership.Restore{Name: entity.Name{Kind: entity.Group, ID: some[i].ID}}, reply)
 				})
 			}); err != nil {
 				return err
@@ -93,9 +94,8 @@ func (n *Node) withRestores(m owners.Moves) owners.Moves {
 			}
 			return nil
 		},
-		PartitionOf: func(id string, partitions int) int32 { return int32(ShardOf(id, partitions)) },
 	}}
-	m.Groups, m.Txns = c.Around(ownership.Group, m.Groups), c.Around(ownership.Txn, m.Txns)
+	m.Groups, m.Txns = c.Around(entity.Group, m.Groups), c.Around(entity.Txn, m.Txns)
 	return m
 }
 

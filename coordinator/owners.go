@@ -9,6 +9,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -18,7 +20,7 @@ func (n *Node) openOwners() {
 }
 
 // awaitOwner sends a request again that a shard has put off.
-func awaitOwner[Req, Rec, Resp, Eff any](n *Node, s *shard.Shard[Req, Rec, Resp, Eff], name ownership.Name, why error, req Req, reply func(Resp, error)) {
+func awaitOwner[Req, Rec, Resp, Eff any](n *Node, s *shard.Shard[Req, Rec, Resp, Eff], name entity.Name, why error, req Req, reply func(Resp, error)) {
 	var none Resp
 	n.preferIfHeld(name, why)
 	switch err := n.owners.Await(context.Background(), name, why, func() error { return s.Offer(req, reply) }); {
@@ -42,7 +44,7 @@ func isOfProduce(req any) bool {
 }
 
 // preferIfHeld lets a restored name that is in use overtake the others.
-func (n *Node) preferIfHeld(name ownership.Name, why error) {
+func (n *Node) preferIfHeld(name entity.Name, why error) {
 	if errors.Is(why, ownership.ErrHeld) {
 		n.owners.Prefer(name)
 	}
@@ -55,11 +57,11 @@ func (n *Node) LeaveToBroker(groups, txns *regexp.Regexp) { n.owners.Leave(group
 func (n *Node) CheckOwners() error { return n.owners.Check() }
 
 // Has is a quick hint that kcoord owns a name. It reads nothing and does not allocate. If it is false, ask Owner.
-func (n *Node) Has(name ownership.Name) bool {
+func (n *Node) Has(name entity.Name) bool {
 	switch {
 	case !n.owners.Covers(name):
 		return true
-	case name.Kind == ownership.Txn:
+	case name.Kind == entity.Txn:
 		return n.txns[ShardOf(name.ID, len(n.txns))].Owns(name.ID)
 	}
 	return n.groups[ShardOf(name.ID, len(n.groups))].Owns(name.ID)
@@ -77,7 +79,7 @@ func (n *Node) Owners(ctx context.Context, questions []ownership.Question) []own
 }
 
 // Inspect returns what the node knows about the owner of a name. It asks no broker, and waits for no move.
-func (n *Node) Inspect(ctx context.Context, name ownership.Name) (ownership.Status, error) {
+func (n *Node) Inspect(ctx context.Context, name entity.Name) (ownership.Status, error) {
 	return n.owners.Inspect(ctx, name)
 }
 
@@ -85,7 +87,7 @@ func (n *Node) Inspect(ctx context.Context, name ownership.Name) (ownership.Stat
 func (n *Node) Moves() []ownership.Moving { return n.owners.Moves() }
 
 // Cluster returns the client for the brokers' own coordinators, or nil without Options.Cluster.
-func (n *Node) Cluster() ownership.Brokers {
+func (n *Node) Cluster() cluster.Brokers {
 	if n.owners.Cluster == nil {
 		return nil
 	}
@@ -96,16 +98,16 @@ func (n *Node) Cluster() ownership.Brokers {
 // that.
 type ownedShards struct{ n *Node }
 
-func (o ownedShards) Offer(name ownership.Name, req ownership.Request, reply func(any, error)) (why error) {
+func (o ownedShards) Offer(name entity.Name, req ownership.Request, reply func(any, error)) (why error) {
 	defer func() { o.n.preferIfHeld(name, why) }()
-	if name.Kind == ownership.Txn {
+	if name.Kind == entity.Txn {
 		return o.n.txns[ShardOf(name.ID, len(o.n.txns))].Offer(req, func(resp txn.Response, err error) { reply(resp, err) })
 	}
 	return o.n.groups[ShardOf(name.ID, len(o.n.groups))].Offer(req, reply)
 }
 
-func (o ownedShards) Keys(kind ownership.Kind, prefix string, visit func(key []byte)) error {
-	if kind == ownership.Txn {
+func (o ownedShards) Keys(kind entity.Kind, prefix string, visit func(key []byte)) error {
+	if kind == entity.Txn {
 		return privateKeys(o.n.txns, prefix, visit)
 	}
 	return privateKeys(o.n.groups, prefix, visit)

@@ -21,6 +21,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage/memlog"
@@ -101,7 +103,7 @@ func (b *namesAtBrokers) Send(ctx context.Context, node int32, req kmsg.Request)
 		}
 		return resp, nil
 	}
-	return nil, ownership.ErrUnsupported
+	return nil, cluster.ErrUnsupported
 }
 
 // ownersWorld is a node in front of namesAtBrokers.
@@ -128,7 +130,7 @@ func (w *ownersWorld) open() {
 	w.Node, err = Open(Options{
 		Backend: w.backend, Shards: 2, TxnShards: 2, IdleMemory: 1 << 20, Log: zerolog.New(zerolog.SyncWriter(&w.log)),
 		Group:      group.Config{MetadataMaxChars: 100, Retention: time.Hour, RetentionCheckInterval: time.Minute},
-		Cluster:    func() (ownership.Sender, func()) { return w.brokers, func() {} },
+		Cluster:    func() (cluster.Sender, func()) { return w.brokers, func() {} },
 		CheckLevel: func(upgrade.Level) error { return w.older },
 	})
 	if err != nil {
@@ -150,7 +152,7 @@ func (w *ownersWorld) ask(q ownership.Question) ownership.Answer {
 
 func (w *ownersWorld) expect(id string, want ownership.Owner) ownership.Stamp {
 	w.t.Helper()
-	got := w.ask(ownership.Question{Name: ownership.Name{ID: id}})
+	got := w.ask(ownership.Question{Name: entity.Name{ID: id}})
 	if got.Owner != want {
 		w.t.Errorf("group %s belongs to %s, want %s", id, got.Owner, want)
 	}
@@ -187,7 +189,7 @@ func TestOwnersOfUnknownNames(t *testing.T) {
 func TestHiddenNamesWaitForTheirClients(t *testing.T) {
 	withOwners(t, func(t *testing.T, w *ownersWorld) {
 		for id, found := range map[string]ownership.Owner{"denied-new": ownership.Kcoord, "denied-old": ownership.Broker} {
-			q := ownership.Question{Name: ownership.Name{ID: id}}
+			q := ownership.Question{Name: entity.Name{ID: id}}
 			if a := w.ask(q); a != (ownership.Answer{IsHidden: true}) {
 				t.Errorf("%s before a client has asked: %+v", id, a)
 			}
@@ -243,7 +245,7 @@ func TestOwnersAreRememberedWhileInUse(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		w.expect("broker", ownership.Broker)
 		w.brokers.deleted = true
-		if a := w.ask(ownership.Question{Name: ownership.Name{ID: "broker"}, Recheck: true}); a.Owner != ownership.Kcoord {
+		if a := w.ask(ownership.Question{Name: entity.Name{ID: "broker"}, Recheck: true}); a.Owner != ownership.Kcoord {
 			t.Errorf("a deleted group belongs to %s", a.Owner)
 		}
 	})
@@ -254,7 +256,7 @@ func TestPatternsAndClaimsLeaveOnlyNewNames(t *testing.T) {
 		do[*kmsg.OffsetCommitResponse](t, w.Node, commit("stored", "t", 1))
 		asked := w.brokers.count(kmsg.DescribeGroups)
 		for id, want := range map[string]ownership.Owner{"stored": ownership.Kcoord, "streams": ownership.Broker} {
-			w.ask(ownership.Question{Name: ownership.Name{ID: id}, Claim: true})
+			w.ask(ownership.Question{Name: entity.Name{ID: id}, Claim: true})
 			w.expect(id, want)
 		}
 		w.LeaveToBroker(regexp.MustCompile(".*"), nil)
@@ -270,9 +272,9 @@ func TestPatternsAndClaimsLeaveOnlyNewNames(t *testing.T) {
 
 func TestManyNewNamesShareRequestsAndMemory(t *testing.T) {
 	withOwners(t, func(t *testing.T, w *ownersWorld) {
-		questions := []ownership.Question{{Name: ownership.Name{ID: "hangs"}}}
+		questions := []ownership.Question{{Name: entity.Name{ID: "hangs"}}}
 		for i := range 5000 {
-			questions = append(questions, ownership.Question{Name: ownership.Name{ID: fmt.Sprint("new-", i)}})
+			questions = append(questions, ownership.Question{Name: entity.Name{ID: fmt.Sprint("new-", i)}})
 		}
 		for i, a := range w.Owners(t.Context(), questions) {
 			if (a.Owner == ownership.Kcoord) != (i > 0) {
@@ -288,7 +290,7 @@ func TestManyNewNamesShareRequestsAndMemory(t *testing.T) {
 
 func TestPrivateRecordsKeepTheName(t *testing.T) {
 	withOwners(t, func(t *testing.T, w *ownersWorld) {
-		name, record := ownership.Name{ID: "broker"}, ownership.Record{Label: "test", Value: []byte("x")}
+		name, record := entity.Name{ID: "broker"}, ownership.Record{Label: "test", Value: []byte("x")}
 		if err := w.owners.Write(t.Context(), name, record); !errors.Is(err, ownership.ErrWrongOwner) {
 			t.Fatalf("a write for a name of the broker: %v", err)
 		}
@@ -371,7 +373,7 @@ func TestMoveHoldsRequestsAndIsResumed(t *testing.T) {
 			w.owners.Start(owners.Moves{Groups: mover})
 			return w.owners
 		}
-		name, first := ownership.Name{ID: "broker"}, ownership.Move{To: ownership.Kcoord, Phase: "watch", Serves: ownership.Broker}
+		name, first := entity.Name{ID: "broker"}, ownership.Move{To: ownership.Kcoord, Phase: "watch", Serves: ownership.Broker}
 		stamp := w.expect(name.ID, ownership.Broker)
 		o := drive()
 		if _, err := o.Move(t.Context(), name, ownership.Move{To: ownership.Broker, Phase: "watch"}, nil); !errors.Is(err, ownership.ErrWrongOwner) {

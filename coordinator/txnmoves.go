@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/coordinator/internal/txnmove"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -208,7 +209,7 @@ func (n *Node) checkBrokersProducer(r TxnCommit, pass txn.Pass) int16 {
 		isCurrent, err = true, nil
 	}
 	// A take fences the producer at the broker, and then lets it continue at kcoord. So ask for the owner last.
-	answer, _ := n.Owner(ctx, ownership.Question{Name: ownership.Name{Kind: ownership.Txn, ID: r.TransactionalID}, NoWait: true})
+	answer, _ := n.Owner(ctx, ownership.Question{Name: entity.Name{Kind: entity.Txn, ID: r.TransactionalID}, NoWait: true})
 	switch {
 	case err != nil || answer.Owner != ownership.Broker:
 		return kerr.NotCoordinator.Code

@@ -19,7 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/diskspace/diskspacetest"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage/memlog"
 )
@@ -106,7 +108,7 @@ func (b *txnBroker) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Res
 		}
 		return &kmsg.InitProducerIDResponse{ErrorCode: b.initCode, ProducerID: int64(b.producer.ID), ProducerEpoch: int16(b.producer.Epoch)}, nil
 	}
-	return nil, ownership.ErrUnsupported
+	return nil, cluster.ErrUnsupported
 }
 
 // txnSite is a node in front of a txnBroker.
@@ -115,7 +117,7 @@ type txnSite struct {
 	t       *testing.T
 	backend *memlog.Backend
 	broker  *txnBroker
-	cluster *cluster
+	cluster *fakeCluster
 	disk    *diskspacetest.Disk
 }
 
@@ -123,7 +125,7 @@ var brokersProducer = txn.Producer{ID: 900, Epoch: 4}
 
 func inTxnSite(t *testing.T, test func(s *txnSite)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &txnSite{t: t, backend: memlog.New(Index), cluster: &cluster{}, broker: &txnBroker{producer: brokersProducer, state: "CompleteCommit", verifies: "false"}}
+		s := &txnSite{t: t, backend: memlog.New(Index), cluster: &fakeCluster{}, broker: &txnBroker{producer: brokersProducer, state: "CompleteCommit", verifies: "false"}}
 		s.disk = diskspacetest.New(t.Context(), 1<<30)
 		s.open()
 		defer func() { s.Close(); s.backend.Close() }()
@@ -136,7 +138,7 @@ func (s *txnSite) open() {
 	s.Node, err = Open(Options{
 		Backend: s.backend, Shards: 4, TxnShards: 4, Log: zerolog.Nop(), ProducerIDs: s.cluster, Brokers: s.cluster,
 		Checkpoint: func(string) (int64, error) { return 0, nil }, Downgrades: s.t.TempDir(), Space: s.disk.Disk,
-		Cluster: func() (ownership.Sender, func()) { return s.broker, func() {} },
+		Cluster: func() (cluster.Sender, func()) { return s.broker, func() {} },
 		Txn:     txn.Config{MaxTimeout: time.Hour, AbortInterval: time.Second, Expiration: time.Hour, RemoveInterval: time.Minute, TransactionVersion: 2},
 	})
 	if err != nil {
@@ -180,7 +182,7 @@ func (s *txnSite) crashDuring(move moveTxns, writes int) (isInterrupted bool) {
 
 // goOn lets a producer of version 2 begin a transaction, or abort if it must. It returns its producer afterwards.
 func (s *txnSite) goOn(p txn.Producer) (txn.Producer, ownership.Owner) {
-	a, err := s.Owner(s.t.Context(), ownership.Question{Name: ownership.Name{Kind: ownership.Txn, ID: "x"}})
+	a, err := s.Owner(s.t.Context(), ownership.Question{Name: entity.Name{Kind: entity.Txn, ID: "x"}})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -294,7 +296,7 @@ func TestCommitToOwnGroupDuringATake(t *testing.T) {
 			if code == kerr.ProducerFenced.Code {
 				t.Error("the producer is fenced")
 			}
-			if code != kerr.NotCoordinator.Code || s.Has(ownership.Name{Kind: ownership.Txn, ID: "x"}) {
+			if code != kerr.NotCoordinator.Code || s.Has(entity.Name{Kind: entity.Txn, ID: "x"}) {
 				return
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -26,7 +27,7 @@ func (s *txnSite) expectMove(move moveTxns, status MoveStatus, detail string) {
 
 func (s *txnSite) expectOwner(want ownership.Owner) {
 	s.t.Helper()
-	if a, err := s.Owner(s.t.Context(), ownership.Question{Name: ownership.Name{Kind: ownership.Txn, ID: "x"}}); err != nil || a.Owner != want {
+	if a, err := s.Owner(s.t.Context(), ownership.Question{Name: entity.Name{Kind: entity.Txn, ID: "x"}}); err != nil || a.Owner != want {
 		s.t.Fatalf("the owner is %v, and not %v: %v", a.Owner, want, err)
 	}
 }
@@ -103,7 +104,7 @@ func TestCommitsMoveAnIDWithoutAnError(t *testing.T) {
 		if again != p || p.ID == brokersProducer.ID || s.broker.inits != 0 {
 			s.t.Errorf("the commit has issued %v, and its retry %v, after %d InitProducerIds", p, again, s.broker.inits)
 		}
-		status, _ := s.Inspect(s.t.Context(), ownership.Name{Kind: ownership.Txn, ID: "x"})
+		status, _ := s.Inspect(s.t.Context(), entity.Name{Kind: entity.Txn, ID: "x"})
 		if h := string(status.Records[ownership.Handover]); !strings.Contains(h, `"isTold":true`) {
 			s.t.Errorf("after a restore, a give-back would look like the fence of this take: %s", h)
 		}

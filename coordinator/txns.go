@@ -10,8 +10,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
 	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -144,7 +144,7 @@ func (w waitingShard) offer(req txn.Request, reply func(txn.Response, error)) {
 		return
 	}
 	id, _ := req.Entity()
-	name := ownership.Name{Kind: ownership.Txn, ID: id}
+	name := entity.Name{Kind: entity.Txn, ID: id}
 	if !w.n.owners.Covers(name) {
 		w.txnShard.Do(req, reply)
 		return

@@ -20,8 +20,8 @@ import (
 	"github.com/kcoord/kcoord/storage/memlog"
 )
 
-// cluster is a fake cluster that gives out producer ids and accepts markers.
-type cluster struct {
+// fakeCluster is a fake cluster that gives out producer ids and accepts markers.
+type fakeCluster struct {
 	mu   sync.Mutex
 	next txn.ProducerID
 	away bool
@@ -32,7 +32,7 @@ type cluster struct {
 	markers  []string
 }
 
-func (c *cluster) Fresh(_ context.Context, n int) ([]txn.ProducerID, error) {
+func (c *fakeCluster) Fresh(_ context.Context, n int) ([]txn.ProducerID, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.away || c.starting {
@@ -47,7 +47,7 @@ func (c *cluster) Fresh(_ context.Context, n int) ([]txn.ProducerID, error) {
 	return ids, nil
 }
 
-func (c *cluster) Route(_ context.Context, topics []string) (map[string]marker.Route, error) {
+func (c *fakeCluster) Route(_ context.Context, topics []string) (map[string]marker.Route, error) {
 	out := map[string]marker.Route{}
 	for _, t := range topics {
 		out[t] = marker.Route{Leaders: map[int32]int32{0: 1, 1: 1, 2: 1, 3: 1}}
@@ -55,7 +55,7 @@ func (c *cluster) Route(_ context.Context, topics []string) (map[string]marker.R
 	return out, nil
 }
 
-func (c *cluster) Write(_ context.Context, _ int32, req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse, error) {
+func (c *fakeCluster) Write(_ context.Context, _ int32, req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.away {
@@ -183,7 +183,7 @@ func TestTransactionsWithCrashes(t *testing.T) {
 }
 
 func playTransactions(t *testing.T, r *rand.Rand) {
-	c := &cluster{given: map[txn.ProducerID]bool{}}
+	c := &fakeCluster{given: map[txn.ProducerID]bool{}}
 	b := memlog.New(Index)
 	n := openTxns(t, b, c)
 	apps := []*app{{id: "x", group: "g", possible: []int64{-1}}, {id: "y", group: "h", possible: []int64{-1}}, {id: "z", group: "i", possible: []int64{-1}}}
@@ -249,7 +249,7 @@ func playTransactions(t *testing.T, r *rand.Rand) {
 // reset makes the app initialise again. That aborts its open transaction.
 func (a *app) reset() { a.p, a.open = nil, 0 }
 
-func (a *app) step(t *testing.T, n *Node, c *cluster, r *rand.Rand) {
+func (a *app) step(t *testing.T, n *Node, c *fakeCluster, r *rand.Rand) {
 	switch {
 	case a.p == nil:
 		a.begin(t, n, c)
@@ -298,7 +298,7 @@ func (a *app) end(t *testing.T, n *Node, commit bool) {
 	}
 }
 
-func (a *app) begin(t *testing.T, n *Node, c *cluster) {
+func (a *app) begin(t *testing.T, n *Node, c *fakeCluster) {
 	for range 200 {
 		resp, failed := initialise(n, a.id)
 		switch {
@@ -361,7 +361,7 @@ func TestMarkersWaitForCommitsInFlight(t *testing.T) {
 func TestCommitsAndMarkersDoNotWaitForEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := memlog.New(Index)
-		n := openTxns(t, b, &cluster{})
+		n := openTxns(t, b, &fakeCluster{})
 		defer func() { n.Close(); b.Close() }()
 		p, _ := initialise(n, "x")
 		if code, _ := commitIn(n, "x", p, "g", 1); code != 0 {
@@ -399,7 +399,7 @@ func TestCommitsAndMarkersDoNotWaitForEachOther(t *testing.T) {
 // Without a broker, new producers must try again. When the broker is back, each producer gets its own id.
 func TestProducerIDsWhileTheBrokerIsAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{away: true}
+		c := &fakeCluster{away: true}
 		b := memlog.New(Index)
 		n := openTxns(t, b, c)
 		defer func() { n.Close(); b.Close() }()
@@ -432,7 +432,7 @@ func initOf(id string) txn.Init {
 // Close ends all pending requests.
 func TestCloseDuringTransactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{}
+		c := &fakeCluster{}
 		b := memlog.New(Index)
 		n := openTxns(t, b, c)
 		p, _ := initialise(n, "x")
@@ -456,7 +456,7 @@ func TestCloseDuringTransactions(t *testing.T) {
 // long, the response is CONCURRENT_TRANSACTIONS, and the client retries.
 func TestNextTransactionWaitsForThePreviousOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{}
+		c := &fakeCluster{}
 		b := memlog.New(Index)
 		n := openTxns(t, b, c)
 		defer func() { n.Close(); b.Close() }()

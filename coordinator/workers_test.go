@@ -15,7 +15,7 @@ import (
 func TestSlowLoadDelaysOnlyItsGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := memlog.New(Index)
-		c := &cluster{given: map[txn.ProducerID]bool{}}
+		c := &fakeCluster{given: map[txn.ProducerID]bool{}}
 		n := openTxns(t, b, c)
 		defer func() { n.Close(); b.Close() }()
 		other := ""

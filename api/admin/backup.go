@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/panics"
 )
@@ -45,7 +46,7 @@ func (b *backups) SaveBackup(req *adminpb.SaveBackupRequest, stream adminpb.Back
 	defer cancel()
 	// Every reply of a shard proves that this node still leads, and so has all acknowledged records. Inspect does not
 	// depend on the group's owner, so a backup needs no broker.
-	probe := ownership.Inspect{Name: ownership.Name{Kind: ownership.Group, ID: "kcoord-backup"}}
+	probe := ownership.Inspect{Name: entity.Name{Kind: entity.Group, ID: "kcoord-backup"}}
 	if _, err := askGroup[group.Response](ctx, b.coordinator, probe); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/internal/past"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -118,7 +119,7 @@ func (h *historyService) PlanRestore(ctx context.Context, req *adminpb.PlanResto
 	id := req.GetGroup()
 	d, err := askGroup[group.Observed](ctx, h.coordinator, group.Observe{Group: id})
 	if n := h.node(); isAtBroker(err) && n != nil { // the operator may just have followed the advice below
-		n.Owners(ctx, []ownership.Question{{Name: ownership.Name{Kind: ownership.Group, ID: id}, Recheck: true, NoWait: true}})
+		n.Owners(ctx, []ownership.Question{{Name: entity.Name{Kind: entity.Group, ID: id}, Recheck: true, NoWait: true}})
 		d, err = askGroup[group.Observed](ctx, h.coordinator, group.Observe{Group: id})
 	}
 	if isAtBroker(err) { // a deleted group cannot be taken

@@ -14,10 +14,11 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/admin/internal/atbroker"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/recordbin"
 )
@@ -80,7 +81,7 @@ func nameOwnerError(err error, req interface{ Entity() (string, bool) }, isTxn b
 type owners func() *coordinator.Node
 
 // brokers returns the client for the brokers' own coordinators, or nil if they cannot own names.
-func (o owners) brokers() ownership.Brokers {
+func (o owners) brokers() cluster.Brokers {
 	if o == nil || o().CheckOwners() != nil {
 		return nil
 	}
@@ -99,7 +100,7 @@ func (o owners) awaitMirror(ctx context.Context, group string) (problem string) 
 }
 
 // moving returns the targets of the running moves, by name.
-func (o owners) moving(kind ownership.Kind) map[string]string {
+func (o owners) moving(kind entity.Kind) map[string]string {
 	targets := map[string]string{}
 	for _, m := range o().Moves() {
 		if m.Kind == kind {
@@ -112,7 +113,7 @@ func (o owners) moving(kind ownership.Kind) map[string]string {
 // keepBrokers returns those of the broker's listed names that match a pattern and are not kcoord's. The broker also has
 // the mirror's copies, and the transactional ids that kcoord has taken. The function isOwn knows some of kcoord's names.
 // The result otherOwn has kcoord's other names in the list, such as deleted groups whose copy is left.
-func keepBrokers[T any](ctx context.Context, o owners, kind ownership.Kind, listed []T, id func(T) string, pattern *regexp.Regexp, isOwn func(string) bool) (kept []T, otherOwn []string, err error) {
+func keepBrokers[T any](ctx context.Context, o owners, kind entity.Kind, listed []T, id func(T) string, pattern *regexp.Regexp, isOwn func(string) bool) (kept []T, otherOwn []string, err error) {
 	const perCall = 2000 // each call has a time limit
 	listed = slices.DeleteFunc(listed, func(l T) bool { return isOwn(id(l)) || pattern != nil && !pattern.MatchString(id(l)) })
 	slices.SortFunc(listed, func(a, b T) int { return cmp.Compare(id(a), id(b)) })
@@ -120,7 +121,7 @@ func keepBrokers[T any](ctx context.Context, o owners, kind ownership.Kind, list
 	for part := range slices.Chunk(listed, perCall) {
 		questions := make([]ownership.Question, len(part))
 		for i, l := range part {
-			questions[i] = ownership.Question{Name: ownership.Name{Kind: kind, ID: id(l)}, IsListed: true, NoWait: true}
+			questions[i] = ownership.Question{Name: entity.Name{Kind: kind, ID: id(l)}, IsListed: true, NoWait: true}
 		}
 		for i, a := range o().Owners(ctx, questions) {
 			switch {
@@ -142,7 +143,7 @@ func (o owners) addOwners(resp *adminpb.ListGroupsResponse) {
 		return
 	}
 	resp.MirrorOff = o.brokers() == nil || !o().MirrorStats().Enabled
-	moving := o.moving(ownership.Group)
+	moving := o.moving(entity.Group)
 	for _, g := range resp.Groups {
 		g.Owner, g.MovingTo = OwnerKcoord, moving[g.Group]
 		if !resp.MirrorOff {
@@ -157,7 +158,7 @@ func (o owners) addTxnOwners(listed []*adminpb.ListedTransaction) {
 	if o == nil {
 		return
 	}
-	moving := o.moving(ownership.Txn)
+	moving := o.moving(entity.Txn)
 	for _, x := range listed {
 		x.Owner, x.MovingTo = OwnerKcoord, moving[x.TransactionalId]
 	}
@@ -171,19 +172,19 @@ func (o owners) addBrokerGroups(ctx context.Context, req *adminpb.ListGroupsRequ
 	}
 	listCtx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
-	all, listErr := atbroker.Groups(listCtx, b)
-	all = slices.DeleteFunc(all, func(g *atbroker.Group) bool {
+	all, listErr := cluster.ListGroups(listCtx, b)
+	all = slices.DeleteFunc(all, func(g *cluster.Group) bool {
 		return !isSelected(req.GetStates(), g.GroupState) || !isSelected(req.GetTypes(), g.GroupType)
 	})
 	ctx, cancel = context.WithTimeout(ctx, 3*brokerTimeout)
 	defer cancel()
-	all, deleted, err := keepBrokers(ctx, o, ownership.Group, all, func(g *atbroker.Group) string { return g.Group }, pattern, o().HasGroup)
+	all, deleted, err := keepBrokers(ctx, o, entity.Group, all, func(g *cluster.Group) string { return g.Group }, pattern, o().HasGroup)
 	resp.DeletedGroups = slices.DeleteFunc(deleted, o().HasGroup) // a take may have ended since
 	if req.GetLag() {
-		err = cmp.Or(err, brokerError(atbroker.AddMembers(ctx, b, all)), brokerError(atbroker.AddOffsets(ctx, b, all)))
+		err = cmp.Or(err, brokerError(cluster.AddMembers(ctx, b, all)), brokerError(cluster.AddOffsets(ctx, b, all)))
 	}
 	resp.BrokerUnknown = errorText(cmp.Or(brokerError(listErr), err))
-	moving, offsets := o.moving(ownership.Group), map[string][]*adminpb.PartitionOffset{}
+	moving, offsets := o.moving(entity.Group), map[string][]*adminpb.PartitionOffset{}
 	for _, g := range all {
 		l := &adminpb.ListedGroup{
 			Group: validText(g.Group), State: g.GroupState, Type: g.GroupType, ProtocolType: validText(g.ProtocolType), Members: int32(len(g.Members)),
@@ -198,7 +199,7 @@ func isSelected(filter []string, value string) bool {
 	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(strings.TrimSpace(f), value) })
 }
 
-func brokerOffsets(g *atbroker.Group) (offsets []*adminpb.PartitionOffset) {
+func brokerOffsets(g *cluster.Group) (offsets []*adminpb.PartitionOffset) {
 	for _, t := range g.Offsets {
 		for _, p := range t.Partitions {
 			if p.Offset >= 0 {
@@ -222,7 +223,7 @@ func (o owners) brokerTxns(ctx context.Context, req *adminpb.ListTransactionsReq
 	}
 	listCtx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
-	all, listErr := atbroker.Transactions(listCtx, b, list)
+	all, listErr := cluster.ListTransactions(listCtx, b, list)
 	if req.LongerThanMs != nil { // the broker also lists ended transactions that began long ago
 		all = slices.DeleteFunc(all, func(t kmsg.ListTransactionsResponseTransactionState) bool { return !isOpen(t.TransactionState) })
 	}
@@ -230,9 +231,9 @@ func (o owners) brokerTxns(ctx context.Context, req *adminpb.ListTransactionsReq
 	for _, t := range own {
 		isOwn[t.TransactionalId] = true
 	}
-	all, _, err := keepBrokers(ctx, o, ownership.Txn, all, func(t kmsg.ListTransactionsResponseTransactionState) string { return t.TransactionalID }, pattern,
+	all, _, err := keepBrokers(ctx, o, entity.Txn, all, func(t kmsg.ListTransactionsResponseTransactionState) string { return t.TransactionalID }, pattern,
 		func(id string) bool { return isOwn[id] })
-	moving := o.moving(ownership.Txn)
+	moving := o.moving(entity.Txn)
 	for _, t := range all {
 		found = append(found, &adminpb.ListedTransaction{
 			TransactionalId: validText(t.TransactionalID), State: t.TransactionState, ProducerId: t.ProducerID, Owner: OwnerBroker, MovingTo: moving[t.TransactionalID],
@@ -250,11 +251,11 @@ func (o owners) checkImport(ctx context.Context, id string, changes []group.Offs
 	}
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
-	g, err := atbroker.Find(ctx, b, id)
+	g, err := cluster.FindGroup(ctx, b, id)
 	if err != nil {
 		return status.Error(codes.Unavailable, brokerError(err).Error())
 	}
-	s, err := o().Inspect(ctx, ownership.Name{Kind: ownership.Group, ID: id})
+	s, err := o().Inspect(ctx, entity.Name{Kind: entity.Group, ID: id})
 	if err != nil {
 		return coordinatorStatus(err)
 	}

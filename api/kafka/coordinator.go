@@ -16,7 +16,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
-	brokers "github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/nodekey"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
@@ -65,10 +66,10 @@ type ownerSource interface {
 }
 
 // localOwner is a Coordinator or a Node that can tell without waiting that it owns a name.
-type localOwner interface{ Has(ownership.Name) bool }
+type localOwner interface{ Has(entity.Name) bool }
 
 // clusterSource is a Coordinator or a Node that sends requests with kcoord's account.
-type clusterSource interface{ Cluster() ownership.Brokers }
+type clusterSource interface{ Cluster() cluster.Brokers }
 
 // latestCoordinator returns the coordinator or the leader of the latest term, because a request that the broker has
 // parked may outlast its own. It returns nil if there is none.
@@ -84,7 +85,7 @@ func (c *conn) latestCoordinator() any {
 }
 
 // Owns implements call.Ownership.
-func (c *conn) Owns(name ownership.Name) bool {
+func (c *conn) Owns(name entity.Name) bool {
 	switch source := c.latestCoordinator().(type) {
 	case localOwner:
 		return source.Has(name)
@@ -102,15 +103,15 @@ func (c *conn) Owners(questions []call.Question) []ownership.Answer {
 	}
 	answers := source.Owners(c.Context(), questions)
 	if !c.isRelayed { // the follower has the client's connection, and has asked there
-		c.lookUpHidden(source, ownership.Group, questions, answers)
-		c.lookUpHidden(source, ownership.Txn, questions, answers)
+		c.lookUpHidden(source, entity.Group, questions, answers)
+		c.lookUpHidden(source, entity.Txn, questions, answers)
 	}
 	return answers
 }
 
 // lookUpHidden asks on the client's connection for the names that kcoord's account may not describe, and changes their
 // answers. It also asks for those that were new a while ago.
-func (c *conn) lookUpHidden(source ownerSource, kind ownership.Kind, questions []call.Question, answers []ownership.Answer) {
+func (c *conn) lookUpHidden(source ownerSource, kind entity.Kind, questions []call.Question, answers []ownership.Answer) {
 	var hidden []int
 	var ids []string
 	for i, a := range answers {
@@ -121,13 +122,13 @@ func (c *conn) lookUpHidden(source ownerSource, kind ownership.Kind, questions [
 	if hidden == nil {
 		return
 	}
-	findings, err := ownership.Describe(c.askNewest, kind, ids)
+	findings, err := cluster.Describe(c.askNewest, kind, ids)
 	if err != nil {
 		return
 	}
 	var absent []string
 	for _, i := range hidden {
-		if answers[i].Owner == ownership.Nobody && findings[questions[i].ID] == (ownership.Finding{}) {
+		if answers[i].Owner == ownership.Nobody && findings[questions[i].ID] == (cluster.Finding{}) {
 			absent = append(absent, questions[i].ID)
 		}
 	}
@@ -136,7 +137,7 @@ func (c *conn) lookUpHidden(source ownerSource, kind ownership.Kind, questions [
 	var foundAt []int
 	for _, i := range hidden {
 		switch q, f := questions[i], findings[questions[i].ID]; {
-		case f == ownership.Finding{} && answers[i].Owner == ownership.Kcoord: // an unconfirmed absence must not renew the cached owner
+		case f == cluster.Finding{} && answers[i].Owner == ownership.Kcoord: // an unconfirmed absence must not renew the cached owner
 		case f.Err == nil, f.IsDenied() && !c.port.listener.Authorize && !c.port.listener.AuthorizeIfNeeded: // the operator ignores ACLs
 			if q.Recheck, q.Found = false, ownership.Kcoord; f.Has {
 				q.Found = ownership.Broker
@@ -156,25 +157,25 @@ func (c *conn) lookUpHidden(source ownerSource, kind ownership.Kind, questions [
 
 // confirmAbsent returns the findings for names that the client's broker says it lacks. A deposed coordinator lacks
 // the latest names. So other brokers first confirm the coordinator, and then it is asked again.
-func (c *conn) confirmAbsent(kind ownership.Kind, ids []string) (findings map[string]ownership.Finding) {
+func (c *conn) confirmAbsent(kind entity.Kind, ids []string) (findings map[string]cluster.Finding) {
 	if len(ids) == 0 {
 		return nil
 	}
-	err := c.confirmCoordinator(ownership.Name{Kind: kind, ID: ids[0]})
+	err := c.confirmCoordinator(entity.Name{Kind: kind, ID: ids[0]})
 	if err == nil {
-		findings, err = ownership.Describe(c.askNewest, kind, ids)
+		findings, err = cluster.Describe(c.askNewest, kind, ids)
 	}
 	if err != nil {
-		findings = make(map[string]ownership.Finding, len(ids))
+		findings = make(map[string]cluster.Finding, len(ids))
 		for _, id := range ids {
-			findings[id] = ownership.Finding{Err: kerr.CoordinatorNotAvailable}
+			findings[id] = cluster.Finding{Err: kerr.CoordinatorNotAvailable}
 		}
 	}
 	return findings
 }
 
 // confirmCoordinator fails if the broker that claims to coordinate a name on the client's connection may be deposed.
-func (c *conn) confirmCoordinator(name ownership.Name) error {
+func (c *conn) confirmCoordinator(name entity.Name) error {
 	resp, err := c.askNewest(&kmsg.FindCoordinatorRequest{CoordinatorType: int8(name.Kind), CoordinatorKey: name.ID, CoordinatorKeys: []string{name.ID}})
 	if err != nil {
 		return err
@@ -186,9 +187,9 @@ func (c *conn) confirmCoordinator(name ownership.Name) error {
 	if err := kerr.ErrorForCode(found.ErrorCode); err != nil {
 		return err
 	}
-	var witnesses *brokers.Client
+	var witnesses *cluster.Client
 	if node, ok := c.latestCoordinator().(clusterSource); ok {
-		witnesses, _ = node.Cluster().(*brokers.Client)
+		witnesses, _ = node.Cluster().(*cluster.Client)
 	}
 	if witnesses == nil {
 		if witnesses, err = c.srv.followerWitnesses(); err != nil {
@@ -202,22 +203,22 @@ func (c *conn) confirmCoordinator(name ownership.Name) error {
 
 // openWitnesses returns a client of all brokers. A follower needs it, because it has no coordinator.Node.
 // Shutdown closes it.
-func (s *Server) openWitnesses() (*brokers.Client, error) {
+func (s *Server) openWitnesses() (*cluster.Client, error) {
 	client, err := kgo.NewClient(append(s.o.Upstream.ClientOptions(), kgo.DisableClientMetrics())...)
 	if err != nil {
 		return nil, err
 	}
 	s.closeWitnesses = client.Close
-	return brokers.New(ordinarySender{client}), nil
+	return cluster.New(ordinarySender{client}), nil
 }
 
-// ordinarySender is an ownership.Sender that other sidecars treat as an ordinary client. They would refuse the key of an
+// ordinarySender is a cluster.Sender that other sidecars treat as an ordinary client. They would refuse the key of an
 // observer.
 type ordinarySender struct{ client *kgo.Client }
 
 func (s ordinarySender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
 	broker := s.client.SeedBrokers()[0]
-	if node != ownership.AnyBroker {
+	if node != cluster.AnyBroker {
 		broker = s.client.Broker(int(node))
 	}
 	resp, err := broker.Request(ctx, req)
@@ -229,7 +230,7 @@ func (s ordinarySender) Send(ctx context.Context, node int32, req kmsg.Request) 
 
 // handlerWithoutOwner returns the side that handles a request if the client's connection cannot find out the owner either.
 // None of these requests can create the name.
-func (c *conn) handlerWithoutOwner(kind ownership.Kind, f ownership.Finding) ownership.Owner {
+func (c *conn) handlerWithoutOwner(kind entity.Kind, f cluster.Finding) ownership.Owner {
 	key := kmsg.Produce // has no handler
 	if c.handling != nil {
 		key = c.handling.API.Key
@@ -237,7 +238,7 @@ func (c *conn) handlerWithoutOwner(kind ownership.Kind, f ownership.Finding) own
 	switch {
 	case key == kmsg.FindCoordinator: // sends the client to the broker that can tell
 		return ownership.Broker
-	case kind == ownership.Txn && key != kmsg.InitProducerID: // kcoord lacks the id, so only a broker can have started the producer
+	case kind == entity.Txn && key != kmsg.InitProducerID: // kcoord lacks the id, so only a broker can have started the producer
 		return ownership.Broker
 	case f.IsDenied(): // kcoord's own checks refuse such a client
 		return ownership.Kcoord
@@ -245,11 +246,11 @@ func (c *conn) handlerWithoutOwner(kind ownership.Kind, f ownership.Finding) own
 	return ownership.Nobody
 }
 
-// askNewest is an ownership.SendFunc for the client's connection.
+// askNewest is a cluster.SendFunc for the client's connection.
 func (c *conn) askNewest(req kmsg.Request) (resp kmsg.Response, err error) {
 	_, last, err := c.BrokerVersions(kmsg.Key(req.Key()))
 	if errors.Is(err, kerr.UnsupportedVersion) {
-		return nil, ownership.ErrUnsupported
+		return nil, cluster.ErrUnsupported
 	} else if err != nil {
 		return nil, err
 	}
@@ -271,7 +272,7 @@ func (c *conn) ListsBroker() bool {
 const accountTimeout = 5 * time.Second
 
 // ForwardWithAccount implements call.Broker.
-func (c *conn) ForwardWithAccount(name ownership.Name, req kmsg.Request) (kmsg.Response, error) {
+func (c *conn) ForwardWithAccount(name entity.Name, req kmsg.Request) (kmsg.Response, error) {
 	node, ok := c.latestCoordinator().(clusterSource)
 	if !ok {
 		return nil, coordinator.ErrNotCoordinator
@@ -296,7 +297,7 @@ type keyHolder interface {
 // sidecar. A connection without a key is an ordinary client, with any client id. One with an unknown key is refused,
 // because its sender would take kcoord's answers for the broker's.
 func (c *conn) isForBrokerItself(a *call.API, version int16, body []byte) (bool, error) {
-	if c.clientID != ownership.ClientID || c.port.listener.Gateway != nil || c.srv.o.Embedded || c.isRelayed {
+	if c.clientID != cluster.ClientID || c.port.listener.Gateway != nil || c.srv.o.Embedded || c.isRelayed {
 		return false, nil
 	}
 	if a.Key == kmsg.ApiVersions && version <= a.Max && c.nodeKey == "" && len(body) <= maxSoftwareBytes {

@@ -14,7 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/wire"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // Types of coordinators.
@@ -93,10 +93,10 @@ func unavailable(k *call.Call, key string) foundCoordinator {
 
 // passKeys returns the broker's answers for the keys that it owns.
 func (c *conn) passKeys(k *call.Call, req *kmsg.FindCoordinatorRequest) map[string]call.Part {
-	kind := ownership.Group
+	kind := entity.Group
 	switch typ := req.CoordinatorType; {
 	case typ == transactionCoordinator:
-		kind = ownership.Txn
+		kind = entity.Txn
 	case typ == shareCoordinator && k.Version >= 6 && !c.srv.o.Embedded:
 		return c.passShareKeys(k, req.CoordinatorKeys)
 	case typ != groupCoordinator:

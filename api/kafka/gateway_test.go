@@ -25,8 +25,8 @@ import (
 	"github.com/kcoord/kcoord/test/freeport"
 )
 
-// cluster is a gateway in front of several test brokers.
-type cluster struct {
+// fakeCluster is a gateway in front of several test brokers.
+type fakeCluster struct {
 	t     *testing.T
 	log   *logLines
 	gw    *proxy.Gateway
@@ -57,14 +57,14 @@ func gatewayAddress(id int32) proxy.Address {
 	return proxy.Address{Host: fmt.Sprintf("gateway-%d.example", id), Port: 9000 + int(id)}
 }
 
-func newCluster(t *testing.T, rest *proxy.Address, mapped ...int32) *cluster {
+func newCluster(t *testing.T, rest *proxy.Address, mapped ...int32) *fakeCluster {
 	t.Helper()
 	return newClusterWith(t, nil, rest, mapped...)
 }
 
-func newClusterWith(t *testing.T, q Quorum, rest *proxy.Address, mapped ...int32) *cluster {
+func newClusterWith(t *testing.T, q Quorum, rest *proxy.Address, mapped ...int32) *fakeCluster {
 	t.Helper()
-	c := &cluster{t: t, log: &logLines{came: make(chan struct{}, 1)}, nodes: map[int32]*fakeNode{}, shown: []int32{1, 2, 3}}
+	c := &fakeCluster{t: t, log: &logLines{came: make(chan struct{}, 1)}, nodes: map[int32]*fakeNode{}, shown: []int32{1, 2, 3}}
 	log := zerolog.New(c.log)
 	for _, id := range []int32{1, 2, 3, 4} {
 		c.start(id)
@@ -102,7 +102,7 @@ func newClusterWith(t *testing.T, q Quorum, rest *proxy.Address, mapped ...int32
 	return c
 }
 
-func (c *cluster) start(id int32) {
+func (c *fakeCluster) start(id int32) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		c.t.Fatal(err)
@@ -124,7 +124,7 @@ func (c *cluster) start(id int32) {
 }
 
 // stop stops a broker and closes its connections.
-func (c *cluster) stop(id int32) {
+func (c *fakeCluster) stop(id int32) {
 	n := c.nodes[id]
 	n.l.Close()
 	n.accepting.Wait() // otherwise a connection that was just accepted would stay open
@@ -142,13 +142,13 @@ func (n *fakeNode) hangUp() {
 	n.conns = nil
 }
 
-func (c *cluster) with(f func()) {
+func (c *fakeCluster) with(f func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f()
 }
 
-func (c *cluster) serve(n *fakeNode, nc net.Conn) {
+func (c *fakeCluster) serve(n *fakeNode, nc net.Conn) {
 	defer nc.Close()
 	for {
 		f, err := readFrame(nc)
@@ -176,7 +176,7 @@ func (c *cluster) serve(n *fakeNode, nc net.Conn) {
 	}
 }
 
-func (c *cluster) answer(n *fakeNode, req kmsg.Request, ours bool) []byte {
+func (c *fakeCluster) answer(n *fakeNode, req kmsg.Request, ours bool) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.body != nil && !ours && req.Key() != kmsg.ApiVersions.Int16() {
@@ -222,7 +222,7 @@ func encoded(resp kmsg.Response) []byte {
 }
 
 // client connects to the port of a broker, or for -1 to kcoord's own port.
-func (c *cluster) client(node int32) *client {
+func (c *fakeCluster) client(node int32) *client {
 	c.t.Helper()
 	addr := c.own
 	if node >= 0 {
@@ -237,7 +237,7 @@ func (c *cluster) client(node int32) *client {
 }
 
 // await waits until a condition is true.
-func (c *cluster) await(what string, so func() bool) {
+func (c *fakeCluster) await(what string, so func() bool) {
 	c.t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
@@ -297,13 +297,13 @@ func TestGatewayCoordinator(t *testing.T) {
 }
 
 // kill stops a broker, and lets kcoord notice it at once.
-func (c *cluster) kill(id int32) {
+func (c *fakeCluster) kill(id int32) {
 	c.stop(id)
 	c.recheck(id)
 }
 
 // recheck waits for a check of a broker that begins after the call. It does not wait if the broker is already down.
-func (c *cluster) recheck(id int32) {
+func (c *fakeCluster) recheck(id int32) {
 	n := c.up.Node(id)
 	_ = n.Down(c.t.Context())
 	n.Lost()
@@ -453,7 +453,7 @@ func TestGatewayPorts(t *testing.T) {
 
 // TestGatewayNewBroker adds brokers. If a broker has no port, clients do not see the broker, and the log names it.
 func TestGatewayNewBroker(t *testing.T) {
-	brokers := func(c *cluster) (ids []int32) {
+	brokers := func(c *fakeCluster) (ids []int32) {
 		resp := do[*kmsg.MetadataResponse](c.client(-1), 12, kmsg.NewPtrMetadataRequest())
 		for _, b := range resp.Brokers {
 			ids = append(ids, b.NodeID)

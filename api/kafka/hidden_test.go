@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/nodekey"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
@@ -19,7 +21,7 @@ import (
 type blindOwners struct {
 	*recordingCoordinator
 	mu     sync.Mutex
-	known  map[ownership.Name]ownership.Answer
+	known  map[entity.Name]ownership.Answer
 	askers []string
 }
 
@@ -49,7 +51,7 @@ func (o *blindOwners) Owners(_ context.Context, questions []ownership.Question) 
 func (o *blindOwners) ownerOf(group string) ownership.Owner {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.known[ownership.Name{ID: group}].Owner
+	return o.known[entity.Name{ID: group}].Owner
 }
 
 type blindLeader struct {
@@ -58,7 +60,7 @@ type blindLeader struct {
 }
 
 func newBlindServer(t *testing.T, po passOptions) (*passServer, *blindOwners) {
-	owners := &blindOwners{recordingCoordinator: newRecordingCoordinator(replyOK), known: map[ownership.Name]ownership.Answer{}}
+	owners := &blindOwners{recordingCoordinator: newRecordingCoordinator(replyOK), known: map[entity.Name]ownership.Answer{}}
 	po.change = func(o *Options) {
 		o.Coordinator = owners
 		if po.isFollower {
@@ -242,7 +244,7 @@ func TestOnlyNodesOfTheQuorumReachTheBrokerBehindASidecar(t *testing.T) {
 			}})
 			client, hello := s.client(), &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "kcoord", ClientSoftwareVersion: "1"}
 			send := func(req kmsg.Request) {
-				_, err := client.nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(ownership.ClientID)).AppendRequest(nil, req, 1))
+				_, err := client.nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(cluster.ClientID)).AppendRequest(nil, req, 1))
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -16,6 +16,8 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -24,18 +26,18 @@ type namedOwners struct {
 	*recordingCoordinator
 	stamp   atomic.Uint64
 	isTaken atomic.Bool // kcoord has taken the broker's names
-	account ownership.Brokers
+	account cluster.Brokers
 }
 
-func (o *namedOwners) Cluster() ownership.Brokers { return o.account }
+func (o *namedOwners) Cluster() cluster.Brokers { return o.account }
 
 // fakeAccount sends requests to the coordinators of kfake.
 type fakeAccount struct {
-	ownership.Brokers
+	cluster.Brokers
 	s *passServer
 }
 
-func (a fakeAccount) Coordinator(_ context.Context, name ownership.Name, req kmsg.Request) (kmsg.Response, error) {
+func (a fakeAccount) Coordinator(_ context.Context, name entity.Name, req kmsg.Request) (kmsg.Response, error) {
 	return do[kmsg.Response](a.s.coordinatorOf(name.ID), req.GetVersion(), req), nil
 }
 

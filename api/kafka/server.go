@@ -19,7 +19,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/internal/accept"
-	brokers "github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/metadataversion"
@@ -73,7 +73,7 @@ type Server struct {
 	limits    atomic.Pointer[Limits]
 	sweeps    *time.Ticker // Limit sets its interval
 
-	followerWitnesses func() (*brokers.Client, error) // calls openWitnesses once
+	followerWitnesses func() (*cluster.Client, error) // calls openWitnesses once
 	closeWitnesses    func()                          // nil until then
 
 	oldClients    clients.Registry

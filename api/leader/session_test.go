@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
@@ -140,7 +141,7 @@ func TestWriteAllowedAfterSessionEnded(t *testing.T) {
 
 func TestOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		questions := []ownership.Question{{Name: ownership.Name{ID: "g"}}}
+		questions := []ownership.Question{{Name: entity.Name{ID: "g"}}}
 		old, _, nc := connect(t) // its term refuses the call, like an older release
 		if a := old.Owners(t.Context(), questions); a[0].Owner != ownership.Kcoord {
 			t.Errorf("an older leader answers %v", a)

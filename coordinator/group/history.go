@@ -10,8 +10,8 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/internal/changes"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -179,7 +179,7 @@ func rebalanced(r Rebalance) history.Event {
 }
 
 // writeEvent completes an event, and adds its record to the step. The argument add is a method of the journal.
-func (m *Machine) writeEvent(id string, ev history.Event, add func(ownership.Name, history.Event) (history.Record, history.Written), out *output) {
+func (m *Machine) writeEvent(id string, ev history.Event, add func(entity.Name, history.Event) (history.Record, history.Written), out *output) {
 	if state.TooLong(id) {
 		return
 	}
@@ -190,7 +190,7 @@ func (m *Machine) writeEvent(id string, ev history.Event, add func(ownership.Nam
 			ev.Changes[i].Before.Metadata, ev.Changes[i].After.Metadata = "", ""
 		}
 	}
-	rec, written := add(ownership.Name{Kind: ownership.Group, ID: id}, ev)
+	rec, written := add(entity.Name{Kind: entity.Group, ID: id}, ev)
 	out.Record(private(rec.Key, rec.Value))
 	out.Effect(written)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -40,7 +41,7 @@ func (s *script) toBroker() {
 // logMove logs a phase of a give-back in which kcoord serves the group. It prints nothing.
 func (s *script) logMove(phase ownership.Phase) {
 	before := s.h.Take()
-	s.h.do("log", ownership.Log{Name: ownership.Name{ID: s.group()}, Move: ownership.Move{To: ownership.Broker, Phase: phase, Serves: ownership.Kcoord}})
+	s.h.do("log", ownership.Log{Name: entity.Name{ID: s.group()}, Move: ownership.Move{To: ownership.Broker, Phase: phase, Serves: ownership.Kcoord}})
 	s.h.Take()
 	s.h.Printf("%s", before)
 }

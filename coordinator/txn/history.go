@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -83,7 +83,7 @@ func (m *Machine) noteRemoval(e *entry, why Rule, before, after Producer) {
 }
 
 func (m *Machine) writeEvent(id string, ev *Event) {
-	rec, written := m.journal.Add(ownership.Name{Kind: ownership.Txn, ID: id}, ev.stored(m.now, id == ""))
+	rec, written := m.journal.Add(entity.Name{Kind: entity.Txn, ID: id}, ev.stored(m.now, id == ""))
 	m.out.Record(state.Exactly(rec.Key, rec.Value))
 	m.out.Effect(written)
 }

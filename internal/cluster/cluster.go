@@ -24,33 +24,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // retryFor limits the retries of a request whose context has no earlier deadline.
 const retryFor = 10 * time.Second
 
 // internalTopics has the topics whose leaders coordinate the names.
-var internalTopics = [...]string{ownership.Group: "__consumer_offsets", ownership.Txn: "__transaction_state"}
+var internalTopics = [...]string{entity.Group: "__consumer_offsets", entity.Txn: "__transaction_state"}
 
 // ErrUnanswered means that a LeaveGroup got no response, and may still arrive.
 var ErrUnanswered = errors.New("the broker has not answered")
 
 // Client is safe for concurrent use. Its method Send reaches a given broker, or any, and checks nothing.
 type Client struct {
-	ownership.Sender
+	Sender
 
 	overdue sync.Map // the node ids of the witnesses that still owe a response to an earlier call
 }
 
 // New returns a client.
-func New(s ownership.Sender) *Client { return &Client{Sender: s} }
+func New(s Sender) *Client { return &Client{Sender: s} }
 
 // Coordinator sends a request to the broker that coordinates a name. It retries after a broken connection, and while
 // the response says that the coordinator has moved or is loading. So the request must be safe to repeat. Only a LeaveGroup
 // fails with ErrUnanswered instead, because a late one is not harmless. The caller checks all other error codes. The first
 // call makes the brokers create their internal topic.
-func (c *Client) Coordinator(ctx context.Context, name ownership.Name, req kmsg.Request) (kmsg.Response, error) {
+func (c *Client) Coordinator(ctx context.Context, name entity.Name, req kmsg.Request) (kmsg.Response, error) {
 	return retry(ctx, func() (kmsg.Response, error) {
 		found, err := c.locate(ctx, name.Kind, []string{name.ID}, strict)
 		if err == nil {
@@ -100,9 +100,9 @@ func CurrentLeaderEpoch(req kmsg.Request) *int32 {
 
 // Each sends a request to all live brokers, one after the other. It retries while one of them is loading.
 func (c *Client) Each(ctx context.Context, req kmsg.Request) (all []kmsg.Response, err error) {
-	topic := internalTopics[ownership.Group]
+	topic := internalTopics[entity.Group]
 	if req.Key() == kmsg.ListTransactions.Int16() {
-		topic = internalTopics[ownership.Txn]
+		topic = internalTopics[entity.Txn]
 	}
 	_, err = retry(ctx, func() (kmsg.Response, error) {
 		all = nil
@@ -134,14 +134,14 @@ func (c *Client) Topic(ctx context.Context, name string) (t kmsg.MetadataRespons
 
 // Locate returns the coordinators of names, in their order. It does not retry. A name has the error COORDINATOR_NOT_AVAILABLE
 // if the witnesses differ and the leader epochs do not decide, for example because the account may not describe them.
-func (c *Client) Locate(ctx context.Context, kind ownership.Kind, ids []string) ([]kmsg.FindCoordinatorResponseCoordinator, error) {
+func (c *Client) Locate(ctx context.Context, kind entity.Kind, ids []string) ([]kmsg.FindCoordinatorResponseCoordinator, error) {
 	return c.locate(ctx, kind, ids, lenient)
 }
 
 // Confirm fails if a broker may be deposed as the coordinator of any name of a kind. After a success, the broker's answers
 // include all that was acknowledged before the call. Confirm does not retry, and needs no right.
-func (c *Client) Confirm(ctx context.Context, kind ownership.Kind, node int32) error {
-	first, err := c.viewAt(ctx, ownership.AnyBroker)
+func (c *Client) Confirm(ctx context.Context, kind entity.Kind, node int32) error {
+	first, err := c.viewAt(ctx, AnyBroker)
 	if err != nil {
 		return err
 	}
@@ -165,13 +165,13 @@ func (c *Client) Confirm(ctx context.Context, kind ownership.Kind, node int32) e
 // coordinators is one broker's answer for a list of names.
 type coordinators = []kmsg.FindCoordinatorResponseCoordinator
 
-func (c *Client) locate(ctx context.Context, kind ownership.Kind, ids []string, r rigor) (coordinators, error) {
+func (c *Client) locate(ctx context.Context, kind entity.Kind, ids []string, r rigor) (coordinators, error) {
 	ids = slices.Clone(ids) // an overdue witness uses them after the call
 	find := func(ctx context.Context, node int32) (coordinators, error) { return c.find(ctx, node, kind, ids) }
-	first, err := c.viewAt(ctx, ownership.AnyBroker)
+	first, err := c.viewAt(ctx, AnyBroker)
 	switch {
-	case errors.Is(err, ownership.ErrUnsupported):
-		return find(ctx, ownership.AnyBroker)
+	case errors.Is(err, ErrUnsupported):
+		return find(ctx, AnyBroker)
 	case err != nil:
 		return nil, err
 	case len(first.brokers) == 1:
@@ -179,7 +179,7 @@ func (c *Client) locate(ctx context.Context, kind ownership.Kind, ids []string, 
 		isOther := func(f kmsg.FindCoordinatorResponseCoordinator) bool {
 			return f.ErrorCode == 0 && f.NodeID != first.brokers[0].NodeID
 		}
-		if found, err := find(ctx, ownership.AnyBroker); !slices.ContainsFunc(found, isOther) {
+		if found, err := find(ctx, AnyBroker); !slices.ContainsFunc(found, isOther) {
 			return found, err
 		}
 	}
@@ -235,7 +235,7 @@ func unavailable(id string) kmsg.FindCoordinatorResponseCoordinator {
 }
 
 // find asks one broker for the coordinators of names.
-func (c *Client) find(ctx context.Context, node int32, kind ownership.Kind, ids []string) (coordinators, error) {
+func (c *Client) find(ctx context.Context, node int32, kind entity.Kind, ids []string) (coordinators, error) {
 	found := map[string]kmsg.FindCoordinatorResponseCoordinator{}
 	all := make(coordinators, len(ids))
 	for i, id := range ids {
@@ -301,7 +301,7 @@ func retry(ctx context.Context, try func() (kmsg.Response, error)) (kmsg.Respons
 	defer cancel()
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
 		resp, err := try()
-		if e, is := errors.AsType[*kerr.Error](err); err == nil || is && !e.Retriable || errors.Is(err, ownership.ErrUnsupported) || errors.Is(err, ErrUnanswered) {
+		if e, is := errors.AsType[*kerr.Error](err); err == nil || is && !e.Retriable || errors.Is(err, ErrUnsupported) || errors.Is(err, ErrUnanswered) {
 			return resp, err
 		}
 		select {

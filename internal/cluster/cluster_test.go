@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/panics/panicstest"
 )
@@ -79,7 +79,7 @@ func (w *world) depose(leader int32, cutOff ...int32) {
 func (w *world) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
 	w.mu.Lock()
 	w.requests++
-	if node == ownership.AnyBroker {
+	if node == cluster.AnyBroker {
 		node, w.any = w.any[0], w.any[min(1, len(w.any)-1):]
 	}
 	w.mu.Unlock()
@@ -129,7 +129,7 @@ func (w *world) metadata(b *broker, req *kmsg.MetadataRequest) *kmsg.MetadataRes
 const failed = -1
 
 func (w *world) located() int32 {
-	found, err := w.Locate(w.t.Context(), ownership.Group, []string{"a", "b"})
+	found, err := w.Locate(w.t.Context(), entity.Group, []string{"a", "b"})
 	if err != nil || found[1].ErrorCode != 0 {
 		return failed
 	}
@@ -145,7 +145,7 @@ func (w *world) inTopic() int32 {
 }
 
 func (w *world) coordinator() int32 {
-	resp, err := w.Coordinator(w.t.Context(), ownership.Name{ID: "a"}, kmsg.NewPtrListGroupsRequest())
+	resp, err := w.Coordinator(w.t.Context(), entity.Name{ID: "a"}, kmsg.NewPtrListGroupsRequest())
 	if err != nil {
 		return failed
 	}
@@ -233,7 +233,7 @@ func TestDeposedLeader(t *testing.T) {
 
 func (w *world) expectConfirmed(node int32, want bool) {
 	w.t.Helper()
-	err := w.Confirm(w.t.Context(), ownership.Group, node)
+	err := w.Confirm(w.t.Context(), entity.Group, node)
 	if (err == nil) != want {
 		w.t.Errorf("broker %d: got %v, want a confirmation: %t", node, err, want)
 	}

@@ -8,12 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Settings returns some settings of a broker. Those that the broker lacks are missing.
-func Settings(ctx context.Context, s ownership.Sender, node int32, names ...string) (map[string]string, error) {
+func Settings(ctx context.Context, s Sender, node int32, names ...string) (map[string]string, error) {
 	resp, err := s.Send(ctx, node, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)), ConfigNames: names},
 	}})

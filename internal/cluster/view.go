@@ -9,13 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // view is one broker's answer about the live brokers, and about at most one topic.
 type view struct {
-	witness int32 // may be ownership.AnyBroker
+	witness int32 // may be AnyBroker
 	brokers []kmsg.MetadataResponseBroker
 	topic   kmsg.MetadataResponseTopic
 }
@@ -44,7 +42,7 @@ func (c *Client) viewAt(ctx context.Context, node int32, topic ...string) (view,
 // newestView returns the view with the highest leader epochs. The witnesses are the replicas of the given partition if
 // possible, because a new leader is one of them.
 func (c *Client) newestView(ctx context.Context, topic string, partition int32, r rigor) (view, error) {
-	newest, err := c.viewAt(ctx, ownership.AnyBroker, topic)
+	newest, err := c.viewAt(ctx, AnyBroker, topic)
 	if err != nil || len(newest.brokers) == 1 || errors.Is(newest.err(), kerr.TopicAuthorizationFailed) {
 		return newest, err
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -62,12 +63,12 @@ func TestLargeEventKeepsItsOffsets(t *testing.T) {
 }
 
 func TestKeysArePrivateButNotLoaded(t *testing.T) {
-	name := ownership.Name{Kind: ownership.Txn, ID: "a"}
+	name := entity.Name{Kind: entity.Txn, ID: "a"}
 	key := Key{Events, name, codecTime, 7}.Bytes()
 	if _, _, isLoaded := ownership.ParseKey(key); isLoaded || !ownership.IsPrivate(key) || !bytes.HasPrefix(key, Events.PrefixOf(name)) {
 		t.Errorf("key %q", key)
 	}
-	if other := (Key{Events, ownership.Name{Kind: ownership.Txn, ID: "ab"}, codecTime, 7}).Bytes(); bytes.HasPrefix(other, Events.PrefixOf(name)) {
+	if other := (Key{Events, entity.Name{Kind: entity.Txn, ID: "ab"}, codecTime, 7}).Bytes(); bytes.HasPrefix(other, Events.PrefixOf(name)) {
 		t.Errorf("%q has the prefix of another name", other)
 	}
 }
@@ -92,7 +93,7 @@ func FuzzDecodeEvent(f *testing.F) {
 }
 
 func FuzzParseKey(f *testing.F) {
-	f.Add(Key{Deletions, ownership.Name{ID: "g"}, codecTime, 7}.Bytes())
+	f.Add(Key{Deletions, entity.Name{ID: "g"}, codecTime, 7}.Bytes())
 	f.Fuzz(func(t *testing.T, key []byte) {
 		if k, ok := ParseKey(key); ok && !bytes.Equal(k.Bytes(), key) {
 			t.Errorf("%q is read as %+v", key, k)
@@ -105,7 +106,7 @@ func TestRepeatedRewindKeepsLowestOffset(t *testing.T) {
 	var j Journal
 	var rec Record
 	for i := range int64(separateRepeats + 2) {
-		rec, _ = j.Repeat(ownership.Name{ID: "g"}, Event{At: time.UnixMilli(1 + i), Kind: Rewind, Changes: []Change{
+		rec, _ = j.Repeat(entity.Name{ID: "g"}, Event{At: time.UnixMilli(1 + i), Kind: Rewind, Changes: []Change{
 			{Topic: "t", Before: Position{Offset: 100 + i}, After: Position{Offset: 1 + i}},
 		}})
 	}

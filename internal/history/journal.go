@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // RepeatWindow is how long after Key.At a machine may overwrite the record of an event, to count its repetitions. Nobody
@@ -40,7 +40,7 @@ type run struct {
 func (j *Journal) Begin(end int64) { j.sequence = uint64(end) }
 
 // Add returns the record of an event, and the effect that reports it. The id must not exceed MaxID.
-func (j *Journal) Add(name ownership.Name, e Event) (Record, Written) {
+func (j *Journal) Add(name entity.Name, e Event) (Record, Written) {
 	if len(e.Changes) > 0 { // a later event must not be counted in a record that begins before this one
 		j.runs = slices.DeleteFunc(j.runs, func(r run) bool { return r.key.Name == name })
 	}
@@ -50,7 +50,7 @@ func (j *Journal) Add(name ownership.Name, e Event) (Record, Written) {
 // Repeat is like Add, for events that a client can cause in a tight loop. After a few events that differ only in their
 // times and positions, it overwrites the latest record until RepeatWindow ends. That record has the positions before its
 // first event, and the lowest ones after any of them. Repeat may change e.Changes.
-func (j *Journal) Repeat(name ownership.Name, e Event) (Record, Written) {
+func (j *Journal) Repeat(name entity.Name, e Event) (Record, Written) {
 	j.runs = slices.DeleteFunc(j.runs, func(r run) bool { return e.At.Sub(r.began) >= RepeatWindow || e.At.Before(r.key.At) })
 	r := run{signature: signature(e), began: e.At}
 	if i := slices.IndexFunc(j.runs, func(other run) bool { return other.key.Name == name && other.signature == r.signature }); i >= 0 {
@@ -89,7 +89,7 @@ func signature(e Event) [sha256.Size]byte {
 
 func (r Record) size() int { return len(r.Key) + len(r.Value) }
 
-func (j *Journal) nextKey(name ownership.Name, e Event) Key {
+func (j *Journal) nextKey(name entity.Name, e Event) Key {
 	k := Key{Stream: Events, Name: name, At: e.At, Sequence: j.sequence}
 	if e.Kind == GroupDeleted || e.Kind == GroupExpired || e.Kind == GivenBack {
 		k.Stream = Deletions

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // KeyPrefix begins the keys of all history records. They are private records, but they are not loaded with their entity.
@@ -26,7 +26,7 @@ const (
 // Key is the key of a history record. The records of a name in a stream sort by At, and then by Sequence.
 type Key struct {
 	Stream Stream
-	ownership.Name
+	entity.Name
 	At time.Time // in whole milliseconds; earlier times than 1970 are stored as 1970
 	// Sequence grows with each event of a shard, even if the clock goes back.
 	Sequence uint64
@@ -39,7 +39,7 @@ const MaxID = 1<<15 - 1
 func (s Stream) Prefix() []byte { return append([]byte(KeyPrefix), byte(s)) }
 
 // PrefixOf returns the prefix of a name's keys in the stream. The id must not exceed MaxID.
-func (s Stream) PrefixOf(name ownership.Name) []byte {
+func (s Stream) PrefixOf(name entity.Name) []byte {
 	b := append(make([]byte, 0, idAt+len(name.ID)+keySuffix), KeyPrefix...)
 	b = binary.BigEndian.AppendUint16(append(b, byte(s), byte(name.Kind)), uint16(len(name.ID)))
 	return append(b, name.ID...)
@@ -70,7 +70,7 @@ func ParseKey(key []byte) (Key, bool) {
 	}
 	return Key{
 		Stream:   Stream(key[idAt-4]),
-		Name:     ownership.Name{Kind: ownership.Kind(key[idAt-3]), ID: string(key[idAt:end])},
+		Name:     entity.Name{Kind: entity.Kind(key[idAt-3]), ID: string(key[idAt:end])},
 		At:       time.UnixMilli(int64(binary.BigEndian.Uint64(key[end:]))).UTC(),
 		Sequence: binary.BigEndian.Uint64(key[end+8:]),
 	}, true

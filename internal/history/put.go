@@ -1,6 +1,6 @@
 package history
 
-import "github.com/kcoord/kcoord/internal/ownership"
+import "github.com/kcoord/kcoord/internal/entity"
 
 // Record is a history record. A nil Value deletes it.
 type Record struct{ Key, Value []byte }
@@ -9,7 +9,7 @@ type Record struct{ Key, Value []byte }
 // name, and even if the history is turned off. The name only selects the shard. The records must not change until the
 // reply, which is nil. A Put without records waits until all earlier steps are durable.
 type Put struct {
-	ownership.Name
+	entity.Name
 	Records []Record
 }
 

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // Phase is a stage of a move. Each Mover names its own. The names are stored, so they must not change.
@@ -44,7 +46,7 @@ func (m Move) Record(id string) (key, value []byte) {
 
 // Restore removes the members of a restored group. Only the machine of groups handles it. The response is nil.
 type Restore struct {
-	Name
+	entity.Name
 	Renews bool // also restart the retention time of old offsets
 }
 
@@ -52,7 +54,7 @@ func (Restore) isOwnership() {}
 
 // Moving is a name with its unfinished move.
 type Moving struct {
-	Name
+	entity.Name
 	Move
 }
 

@@ -1,6 +1,10 @@
 package ownership
 
-import "time"
+import (
+	"time"
+
+	"github.com/kcoord/kcoord/internal/entity"
+)
 
 // Request is a request that State.Handle handles, also for names that are in quarantine. Only a Question waits for a
 // move or for the broker.
@@ -11,12 +15,12 @@ type Request interface {
 
 // Learn tells the machine who gets a name that kcoord does not have. The response is nil.
 type Learn struct {
-	Name
+	entity.Name
 	Answer
 }
 
 // Inspect asks for all that the machine knows about a name's owner. The response is a Status.
-type Inspect struct{ Name }
+type Inspect struct{ entity.Name }
 
 // Status is the response to Inspect.
 type Status struct {
@@ -30,14 +34,14 @@ type Status struct {
 // Write writes private records in one step. The response is a bool. It is false, and nothing is written, unless kcoord
 // has the name or a move of it is logged. So a late write cannot take a name back from the broker.
 type Write struct {
-	Name
+	entity.Name
 	Records []Record
 }
 
 // Log logs a phase of a move. The driver sends it. A machine can also handle one inside a request of a Mover, whose Step
 // must then return the same move. The response is nil or an error.
 type Log struct {
-	Name
+	entity.Name
 	Move    Move
 	IsFirst bool
 }

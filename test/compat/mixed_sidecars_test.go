@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/test/rig"
 )
 
@@ -66,7 +66,7 @@ func TestMixedSidecars(t *testing.T) {
 		if i < len(c.Nodes)-1 {
 			checkEachLeader("client")
 		} else {
-			checkEachLeader(ownership.ClientID)
+			checkEachLeader(cluster.ClientID)
 		}
 	}
 }

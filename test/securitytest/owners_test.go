@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/ownership"
+	brokers "github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/test/rawclient"
 	"github.com/kcoord/kcoord/test/rig"
 )
@@ -85,7 +85,7 @@ func TestOwnersInAQuorumOfSidecars(t *testing.T) {
 
 	k.Grant(t, "kcoord", moveRights...)
 	t.Run("client id", func(t *testing.T) {
-		impostor := alice.client(t, follower.at, kgo.ClientID(ownership.ClientID))
+		impostor := alice.client(t, follower.at, kgo.ClientID(brokers.ClientID))
 		for i := range groups {
 			group := fmt.Sprint("mirrored-", i)
 			if commitWith(t, impostor, group, 8); !leader.ownsGroup(t, group) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
 	"github.com/kcoord/kcoord/internal/clienthost"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // markerTimeout limits a WriteTxnMarkers request. The broker responds after its followers have written the markers.
@@ -159,7 +159,7 @@ func (m *Markers) node(id int32) *markerLink {
 	if n == nil {
 		n = &markerLink{max: 1}
 		n.l = m.b.expecting(id, m.b.newLink(func(ctx context.Context) (net.Conn, error) { return m.dial(ctx, id) }))
-		n.l.clientID = new(ownership.ClientID) // a sidecar must not pass the markers to its groups
+		n.l.clientID = new(cluster.ClientID) // a sidecar must not pass the markers to its groups
 		n.l.isEssential, n.l.await = true, m.b.awaitCluster
 		n.l.onVersions = func(resp *kmsg.ApiVersionsResponse) {
 			for _, k := range resp.ApiKeys {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/panics/panicstest"
 )
@@ -32,7 +32,7 @@ func TestSenderWorksAfterPanic(t *testing.T) {
 	defer up.Close()
 	s, closeAll := up.Sender()
 	defer closeAll()
-	for _, node := range []int32{ownership.AnyBroker, 4} {
+	for _, node := range []int32{cluster.AnyBroker, 4} {
 		if _, err := s.Send(context.WithValue(t.Context(), bugKey{}, true), node, kmsg.NewPtrMetadataRequest()); !errors.Is(err, panics.ErrRecovered) {
 			t.Errorf("broker %d, with a panic: %v", node, err)
 		}

@@ -11,14 +11,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // maxLinks limits the connections of a sender to one broker. A connection has one request in flight.
 const maxLinks = 8
 
-// sender implements ownership.Sender. It opens a connection only if all others to the broker are busy.
+// sender implements cluster.Sender. It opens a connection only if all others to the broker are busy.
 type sender struct {
 	b     *Broker
 	addrs *Markers // knows how to reach each broker
@@ -34,7 +34,7 @@ type pool struct {
 }
 
 // Sender returns a sender of requests with kcoord's account, and the function that closes its connections.
-func (b *Broker) Sender() (_ ownership.Sender, closeAll func()) {
+func (b *Broker) Sender() (_ cluster.Sender, closeAll func()) {
 	s := &sender{b: b, addrs: b.Markers(), pools: map[int32]*pool{}}
 	s.addrs.routes.isEssential = false
 	return s, s.close
@@ -79,7 +79,7 @@ func (s *sender) send(ctx context.Context, l *link, req kmsg.Request) (kmsg.Resp
 		version = min(version, highestVersion(own, req.Key())) // a sidecar announces its own versions, and not its broker's
 	}
 	if version < 0 {
-		return nil, fmt.Errorf("upstream: %s: %w", kmsg.NameForKey(req.Key()), ownership.ErrUnsupported)
+		return nil, fmt.Errorf("upstream: %s: %w", kmsg.NameForKey(req.Key()), cluster.ErrUnsupported)
 	}
 	if limit := req.GetVersion(); limit == 0 || limit > version {
 		req.SetVersion(version)
@@ -138,12 +138,12 @@ func (s *sender) put(l *link, p *pool) {
 
 func (s *sender) newLink(node int32) *link {
 	l := s.b.link()
-	if node != ownership.AnyBroker {
+	if node != cluster.AnyBroker {
 		l = s.b.expecting(node, s.b.newLink(func(ctx context.Context) (net.Conn, error) { return s.dial(ctx, node) }))
 		l.isEssential, l.await = true, s.b.awaitCluster
 	}
 	l.timeout = markerTimeout // writes wait for replicas; callers set shorter deadlines
-	l.clientID = new(ownership.ClientID)
+	l.clientID = new(cluster.ClientID)
 	l.denials = nil // callers log missing rights themselves
 	return l
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 const (
@@ -67,7 +67,7 @@ func (w *Watcher) Wake() {
 }
 
 // Run asks the brokers until ctx ends.
-func (w *Watcher) Run(ctx context.Context, s ownership.Sender) {
+func (w *Watcher) Run(ctx context.Context, s cluster.Sender) {
 	for isFirst, retry := true, firstRetry; ; isFirst = false {
 		before := w.known
 		refusal, err := w.askAll(ctx, s)
@@ -119,10 +119,10 @@ func (w *Watcher) report(refusal, err error, isLasting bool) {
 
 // askAll asks all live brokers at once. A broker that fails or refuses keeps its earlier values. A refusal counts as an
 // answer, because otherwise nothing would ever expire.
-func (w *Watcher) askAll(ctx context.Context, s ownership.Sender) (refusal, err error) {
+func (w *Watcher) askAll(ctx context.Context, s cluster.Sender) (refusal, err error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
-	resp, err := send(ctx, s, ownership.AnyBroker, req)
+	resp, err := send(ctx, s, cluster.AnyBroker, req)
 	if err != nil {
 		return nil, err
 	}
@@ -166,7 +166,7 @@ func isRefusal(err error) bool {
 		_, isResponse := errors.AsType[responseError](err) // a failed login has a Kafka error, too
 		return isResponse && !e.Retriable && e != kerr.UnknownServerError
 	}
-	return errors.Is(err, ownership.ErrUnsupported)
+	return errors.Is(err, cluster.ErrUnsupported)
 }
 
 // responseError is the error code in a response to DescribeConfigs.
@@ -174,7 +174,7 @@ type responseError struct{ error }
 
 func (e responseError) Unwrap() error { return e.error }
 
-func ask(ctx context.Context, s ownership.Sender, node int32) (map[string]string, error) {
+func ask(ctx context.Context, s cluster.Sender, node int32) (map[string]string, error) {
 	resp, err := send(ctx, s, node, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)), ConfigNames: config.SharedKeys()},
 	}})
@@ -197,7 +197,7 @@ func ask(ctx context.Context, s ownership.Sender, node int32) (map[string]string
 	return values, nil
 }
 
-func send(ctx context.Context, s ownership.Sender, node int32, req kmsg.Request) (kmsg.Response, error) {
+func send(ctx context.Context, s cluster.Sender, node int32, req kmsg.Request) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return s.Send(ctx, node, req)

@@ -17,21 +17,21 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/config"
 )
 
-// cluster has brokers 0, 1, … Each has a value for the key k, or is "absent" from Metadata, "hangs" or "denies".
-type cluster struct {
+// fakeCluster has brokers 0, 1, … Each has a value for the key k, or is "absent" from Metadata, "hangs" or "denies".
+type fakeCluster struct {
 	mu      sync.Mutex
 	brokers []string
 	denials int
 	log     strings.Builder
 }
 
-func (c *cluster) Write(line []byte) (int, error) {
+func (c *fakeCluster) Write(line []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.log.Write(line)
 }
 
-func (c *cluster) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
+func (c *fakeCluster) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
 	c.mu.Lock()
 	brokers := c.brokers
 	c.mu.Unlock()
@@ -68,8 +68,8 @@ type step struct {
 	want    string
 }
 
-func runSteps(t *testing.T, steps ...step) *cluster {
-	c := &cluster{}
+func runSteps(t *testing.T, steps ...step) *fakeCluster {
+	c := &fakeCluster{}
 	synctest.Test(t, func(t *testing.T) {
 		w := New(zerolog.New(c))
 		var latest config.Brokers

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/topiclog"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	mv "github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )

@@ -17,7 +17,6 @@ import (
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/features"
-	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -42,7 +41,7 @@ func (s *server) startGuard(node *coordinator.Node) (stop func()) {
 type guardedBrokers struct{ *cluster.Client }
 
 func (b guardedBrokers) Versions(ctx context.Context) (*kmsg.ApiVersionsResponse, error) {
-	resp, err := b.Send(ctx, ownership.AnyBroker, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: upstream.SoftwareName, ClientSoftwareVersion: "1"})
+	resp, err := b.Send(ctx, cluster.AnyBroker, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: upstream.SoftwareName, ClientSoftwareVersion: "1"})
 	if err != nil {
 		return nil, err
 	}

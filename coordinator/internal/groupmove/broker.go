@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // send sends a request to the broker that coordinates a group.
@@ -71,7 +71,7 @@ var errNoConsumerGroups = errors.New("the broker does not serve the consumer pro
 func (m *Mover) consumerMembers(ctx context.Context, id string) ([]kmsg.ConsumerGroupDescribeResponseGroupMember, error) {
 	resp, err := send[*kmsg.ConsumerGroupDescribeResponse](ctx, m, id, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{id}})
 	switch {
-	case errors.Is(err, ownership.ErrUnsupported):
+	case errors.Is(err, cluster.ErrUnsupported):
 		return nil, errNoConsumerGroups
 	case err != nil || len(resp.Groups) == 0:
 		return nil, err
@@ -130,7 +130,7 @@ func (m *Mover) transactionalIDs(ctx context.Context, producers []int64) (ids []
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.ProducerIDFilters = producers
 	all, err := m.Owners.Cluster.Each(ctx, req)
-	if err != nil && !errors.Is(err, ownership.ErrUnsupported) { // kcoord takes an old broker's ids at their first use
+	if err != nil && !errors.Is(err, cluster.ErrUnsupported) { // kcoord takes an old broker's ids at their first use
 		return nil, explain(err)
 	}
 	for _, resp := range all {

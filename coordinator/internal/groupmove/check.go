@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/internal/movereport"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/storage"
@@ -137,7 +138,7 @@ func (m *Mover) checkProducers(ctx context.Context, producers []int64) error {
 		return err
 	}
 	for _, id := range ids {
-		answer, err := m.Owners.Owner(ctx, ownership.Question{Name: ownership.Name{Kind: ownership.Txn, ID: id}, NoWait: true})
+		answer, err := m.Owners.Owner(ctx, ownership.Question{Name: entity.Name{Kind: entity.Txn, ID: id}, NoWait: true})
 		if err != nil || answer.Owner != ownership.Kcoord {
 			return cmp.Or(err, fmt.Errorf("the broker's transactional id %q commits to it: move it first, with %s, and add --now if its producer has stopped", id, shell.Command("kcoord txns take %s", shell.Pattern(id))))
 		}

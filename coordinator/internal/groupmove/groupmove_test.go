@@ -13,6 +13,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -130,7 +131,7 @@ func TestGiveBackSurvivesCrashes(t *testing.T) {
 		hasEnded := w.crashAfter(steps, giveBack, func(n *coordinator.Node) { _, _ = try(n, m.rejoinRequest()) })
 		owner := w.owner("g", "")
 		w.expectOwner(owner, 2)
-		status, _ := w.kcoord.Inspect(w.t.Context(), ownership.Name{ID: "g"})
+		status, _ := w.kcoord.Inspect(w.t.Context(), entity.Name{ID: "g"})
 		if owner == w.broker && len(status.Records) > 0 {
 			w.t.Errorf("private records are left: %v", status.Records)
 		}

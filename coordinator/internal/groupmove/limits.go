@@ -13,7 +13,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // The settings with which a broker refuses members.
@@ -40,7 +40,7 @@ func (m *Mover) checkLimits(ctx context.Context, id string, d group.Drained) (no
 		switch {
 		case errors.Is(err, kerr.ClusterAuthorizationFailed):
 			note = unknown + "its account lacks DescribeConfigs on the cluster"
-		case errors.Is(err, ownership.ErrUnsupported), isCode && !kerr.IsRetriable(err):
+		case errors.Is(err, cluster.ErrUnsupported), isCode && !kerr.IsRetriable(err):
 			note = unknown + "the broker does not show its settings"
 		default:
 			return err
@@ -52,7 +52,7 @@ func (m *Mover) checkLimits(ctx context.Context, id string, d group.Drained) (no
 
 // readLimits asks the broker that coordinates a group.
 func (m *Mover) readLimits(ctx context.Context, id string) (brokerLimits, error) {
-	found, err := m.Owners.Cluster.Locate(ctx, ownership.Group, []string{id})
+	found, err := m.Owners.Cluster.Locate(ctx, entity.Group, []string{id})
 	if err == nil {
 		err = kerr.ErrorForCode(found[0].ErrorCode)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // planGiveBack returns the plan for the group g, as "status: detail".
@@ -59,7 +59,7 @@ func TestGiveBackChecksTheBrokersLimits(t *testing.T) {
 	}
 	for failure, want := range map[error]string{
 		kerr.ClusterAuthorizationFailed: "planned: .*lacks DescribeConfigs",
-		ownership.ErrUnsupported:        "planned: .*does not show its settings",
+		cluster.ErrUnsupported:          "planned: .*does not show its settings",
 		errDown:                         "refused: .*the broker is down",
 	} {
 		inWorld(t, failure.Error(), func(w *world) {

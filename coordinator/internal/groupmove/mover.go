@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/movereport"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
@@ -45,8 +46,6 @@ type Options struct {
 	Mirror *mirror.Mirror
 	// Ask sends a request to the shard of its group, even if the broker owns the group. It waits for the response.
 	Ask func(group.Request) (group.Response, error)
-	// PartitionOf returns the partition of a group in a __consumer_offsets with n partitions.
-	PartitionOf func(group string, n int) int32
 	// Writes returns the versions in which kcoord writes records.
 	Writes func() metadataversion.RecordVersions
 	// RequireConsumerGroups must succeed before a consumer group is stored.
@@ -115,7 +114,7 @@ func (m *Mover) Step(ctx context.Context, id string, move ownership.Move) (owner
 	return move, fmt.Errorf("this release does not know the phase %q: upgrade kcoord", move.Phase)
 }
 
-func nameOf(id string) ownership.Name { return ownership.Name{Kind: ownership.Group, ID: id} }
+func nameOf(id string) entity.Name { return entity.Name{Kind: entity.Group, ID: id} }
 
 func ask[T any](m *Mover, req group.Request) (T, error) {
 	resp, err := m.Ask(req)

@@ -14,7 +14,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/internal/movereport"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // topicsPerProbe limits the size of a test request.
@@ -49,7 +49,7 @@ func (m *Mover) checkTopicRights(ctx context.Context, id string, topics []string
 			req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: []int32{math.MaxInt32}})
 		}
 		resp, err := send[*kmsg.DescribeProducersResponse](ctx, m, id, req)
-		if errors.Is(err, ownership.ErrUnsupported) { // before Kafka 2.8
+		if errors.Is(err, cluster.ErrUnsupported) { // before Kafka 2.8
 			return nil
 		} else if err != nil {
 			return err

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/groupmeta"
-	"github.com/kcoord/kcoord/internal/topiclog"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )

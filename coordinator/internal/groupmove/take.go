@@ -15,8 +15,9 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/movereport"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
-	"github.com/kcoord/kcoord/internal/topiclog"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -51,7 +52,7 @@ func (m *Mover) Take(ctx context.Context, ids []string, dryRun bool, report func
 		case topic.Partitions == 0:
 			r.refuse(movereport.Report{Name: id}, errNotAtBroker)
 		default:
-			p := m.PartitionOf(id, topic.Partitions)
+			p := entity.Partition(id, topic.Partitions)
 			byPartition[p] = append(byPartition[p], id)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // denyingBroker is the world's broker for an account that may neither read one topic nor delete groups.
@@ -42,7 +42,7 @@ func (b denyingBroker) Send(ctx context.Context, node int32, req kmsg.Request) (
 // denyTopic restarts kcoord in front of a denyingBroker.
 func (w *world) denyTopic(topic string) {
 	w.kcoord.Close()
-	w.kcoord = w.open(coordinator.Options{Backend: w.disk, Cluster: func() (ownership.Sender, func()) { return denyingBroker{w, topic}, func() {} }})
+	w.kcoord = w.open(coordinator.Options{Backend: w.disk, Cluster: func() (cluster.Sender, func()) { return denyingBroker{w, topic}, func() {} }})
 }
 
 func planTake(n *coordinator.Node, ctx context.Context, ids []string, _ bool, report func(coordinator.MoveReport)) error { //nolint:revive // it is a command

@@ -15,6 +15,8 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/memlog"
@@ -72,7 +74,7 @@ func (w *world) open(o coordinator.Options) *coordinator.Node {
 
 // start starts kcoord. Its mirror is off.
 func (w *world) start() {
-	w.kcoord = w.open(coordinator.Options{Backend: w.disk, Cluster: func() (ownership.Sender, func()) { return w, func() {} }})
+	w.kcoord = w.open(coordinator.Options{Backend: w.disk, Cluster: func() (cluster.Sender, func()) { return w, func() {} }})
 }
 
 func (w *world) failWith(fault func(kmsg.Request) error) {
@@ -112,7 +114,7 @@ func (l brokerLog) Append(recs []storage.Record) error {
 	return l.Log.Append(recs)
 }
 
-// Send implements ownership.Sender.
+// Send implements cluster.Sender.
 func (w *world) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
 	if req.GetVersion() == 0 {
 		req.SetVersion(req.MaxVersion())
@@ -211,7 +213,7 @@ func (w *world) serveGroups(req kmsg.Request) (kmsg.Response, error) {
 	case *kmsg.LeaveGroupRequest:
 		return do[kmsg.Response](w.broker, group.Leave{LeaveGroupRequest: r}), nil
 	}
-	return nil, ownership.ErrUnsupported
+	return nil, cluster.ErrUnsupported
 }
 
 func try(n *coordinator.Node, req group.Request) (resp group.Response, err error) {
@@ -232,7 +234,7 @@ func do[T any](n *coordinator.Node, req group.Request) T {
 // owner returns the node that serves a group, as for a member's request that passes through kcoord.
 func (w *world) owner(id, member string) *coordinator.Node {
 	for range 100 {
-		answer, _ := w.kcoord.Owner(w.t.Context(), ownership.Question{Name: ownership.Name{ID: id}, Asker: member})
+		answer, _ := w.kcoord.Owner(w.t.Context(), ownership.Question{Name: entity.Name{ID: id}, Asker: member})
 		switch answer.Owner {
 		case ownership.Kcoord:
 			return w.kcoord

@@ -17,8 +17,8 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
@@ -286,7 +286,7 @@ func TestDeletedGroups(t *testing.T) {
 		}
 		w.commit("back", 1)
 		time.Sleep(time.Second)
-		w.put(ownership.Name{ID: "moved"}, history.Event{Kind: history.GivenBack})
+		w.put(entity.Name{ID: "moved"}, history.Event{Kind: history.GivenBack})
 		w.crash()
 		var got []string
 		err := w.DeletedGroups(w.Context(), func(id string, e history.Event) { got = append(got, id+" by "+e.By.User) })
@@ -299,7 +299,7 @@ func TestDeletedGroups(t *testing.T) {
 var journal history.Journal
 
 // put writes events like a machine.
-func (w *world) put(name ownership.Name, events ...history.Event) {
+func (w *world) put(name entity.Name, events ...history.Event) {
 	p := history.Put{Name: name}
 	for _, e := range events {
 		e.At = time.Now()

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 const (
@@ -20,15 +20,15 @@ const (
 
 // Group returns the events of a group in a shard, oldest first. At equal times, a sample comes before exact events.
 func (k *Keeper) Group(ctx context.Context, shard int, id string, q history.Query) ([]history.Event, error) {
-	return k.readAll(ctx, k.stores[shard:shard+1], ownership.Name{Kind: ownership.Group, ID: id}, q)
+	return k.readAll(ctx, k.stores[shard:shard+1], entity.Name{Kind: entity.Group, ID: id}, q)
 }
 
 // Txn is like Group, for a transactional id in the shards from <= number < to. The query applies to each shard.
 func (k *Keeper) Txn(ctx context.Context, from, to int, id string, q history.Query) ([]history.Event, error) {
-	return k.readAll(ctx, k.stores[len(k.groups):][from:to], ownership.Name{Kind: ownership.Txn, ID: id}, q)
+	return k.readAll(ctx, k.stores[len(k.groups):][from:to], entity.Name{Kind: entity.Txn, ID: id}, q)
 }
 
-func (k *Keeper) readAll(ctx context.Context, stores []*store, name ownership.Name, q history.Query) (all []history.Event, err error) {
+func (k *Keeper) readAll(ctx context.Context, stores []*store, name entity.Name, q history.Query) (all []history.Event, err error) {
 	if err := awaitDurable(ctx, stores...); err != nil || len(name.ID) > history.MaxID {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func (r *reading) streams() []history.Stream {
 // endOf returns the latest time that an entry of a record can have.
 func endOf(r *record) time.Time {
 	c, _ := r.header()
-	if hasSamples(r.Stream) || r.Kind == ownership.Txn { // only the events of groups are overwritten
+	if hasSamples(r.Stream) || r.Kind == entity.Txn { // only the events of groups are overwritten
 		return time.UnixMilli(c.last)
 	}
 	return time.UnixMilli(c.last).Add(history.RepeatWindow)

@@ -3,8 +3,8 @@ package keeper
 import (
 	"time"
 
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // record is a stored record of the history.
@@ -14,7 +14,7 @@ type record struct {
 }
 
 // recentKey returns the key of a group's recent samples.
-func recentKey(name ownership.Name) history.Key {
+func recentKey(name entity.Name) history.Key {
 	return history.Key{Stream: recentSamples, Name: name, At: time.UnixMilli(0).UTC()}
 }
 

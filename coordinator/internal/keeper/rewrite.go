@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 const (
@@ -28,14 +28,14 @@ type limits struct {
 
 // contents is the decoded history of one name. All lists are sorted by time.
 type contents struct {
-	name         ownership.Name
+	name         entity.Name
 	samples      []sample
 	minor, major []event
 	unknown      []record // chunks that this release cannot read
 }
 
 // rewrite returns the records that replace those of a name, and how many events it has dropped to fit them into the share.
-func rewrite(name ownership.Name, old []record, l limits) (records []record, dropped int) {
+func rewrite(name entity.Name, old []record, l limits) (records []record, dropped int) {
 	c := decode(name, old)
 	c.expire(l)
 	events := len(c.minor) + len(c.major)
@@ -80,7 +80,7 @@ func excessEvents(events []event) int {
 	return 0
 }
 
-func decode(name ownership.Name, records []record) *contents {
+func decode(name entity.Name, records []record) *contents {
 	c := &contents{name: name}
 	for i := range records {
 		r := &records[i]

@@ -10,11 +10,11 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/ownership"
 )
 
-var testName = ownership.Name{ID: "g"}
+var testName = entity.Name{ID: "g"}
 
 func drawChanges(t *rapid.T) (changes []history.Change) {
 	for _, topic := range []string{"a", "b"}[:rapid.IntRange(1, 2).Draw(t, "topics")] {
@@ -256,7 +256,7 @@ func TestLatestEventsOfABurstDecodeFewRecords(t *testing.T) {
 	var journal history.Journal
 	r := reading{Query: history.Query{Last: 5}}
 	for i := range int64(1000) {
-		rec, w := journal.Add(ownership.Name{Kind: ownership.Txn}, history.Event{At: time.UnixMilli(1 + i), Kind: history.ProducerEvent, Txn: &history.Txn{Rule: 1}})
+		rec, w := journal.Add(entity.Name{Kind: entity.Txn}, history.Event{At: time.UnixMilli(1 + i), Kind: history.ProducerEvent, Txn: &history.Txn{Rule: 1}})
 		r.add(record{w.Key, rec.Value})
 	}
 	allocations := testing.AllocsPerRun(1, func() {

@@ -11,8 +11,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 const (
@@ -124,7 +124,7 @@ func (s *sampler) write(ctx context.Context, samples map[string]sample) error {
 	}
 	prefixes := make([][]byte, 0, len(samples))
 	for id := range samples {
-		prefixes = append(prefixes, recentSamples.PrefixOf(ownership.Name{Kind: ownership.Group, ID: id}))
+		prefixes = append(prefixes, recentSamples.PrefixOf(entity.Name{Kind: entity.Group, ID: id}))
 	}
 	slices.SortFunc(prefixes, bytes.Compare)
 	writes := make([]history.Record, 0, len(samples))
@@ -149,7 +149,7 @@ func (s *sampler) write(ctx context.Context, samples map[string]sample) error {
 		return err
 	}
 	for id, next := range samples {
-		add(record{Key: recentKey(ownership.Name{Kind: ownership.Group, ID: id})}, next)
+		add(record{Key: recentKey(entity.Name{Kind: entity.Group, ID: id})}, next)
 	}
 	if err := s.store.put(ctx, writes); err != nil {
 		return err

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -65,7 +65,7 @@ func putAll(ctx context.Context, stores []*store, records []history.Record) erro
 }
 
 // load visits the durable records of a name in some streams. The value is valid only during visit.
-func (s *store) load(name ownership.Name, streams []history.Stream, visit func(record)) error {
+func (s *store) load(name entity.Name, streams []history.Stream, visit func(record)) error {
 	prefixes := make([][]byte, len(streams))
 	for i, stream := range streams {
 		prefixes[i] = stream.PrefixOf(name)

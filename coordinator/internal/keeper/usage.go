@@ -8,13 +8,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // usage describes the records of a name. It follows from their keys and headers. Times are in milliseconds.
 type usage struct {
-	name           ownership.Name
+	name           entity.Name
 	size           int64
 	entries        int
 	oldest, newest int64
@@ -100,7 +100,7 @@ func (k *Keeper) peek(ctx context.Context, s *store, c *cursor) (*record, error)
 }
 
 // compareNames sorts names like their keys.
-func compareNames(a, b ownership.Name) int {
+func compareNames(a, b entity.Name) int {
 	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(len(a.ID), len(b.ID)), cmp.Compare(a.ID, b.ID))
 }
 
@@ -110,7 +110,7 @@ func (k *Keeper) eachUsage(ctx context.Context, s *store, visit func(*usage) err
 	for i, stream := range allStreams {
 		cursors[i] = cursor{stream: stream, next: stream.Prefix()}
 	}
-	for names := make([]ownership.Name, 0, len(cursors)); ; names = names[:0] {
+	for names := make([]entity.Name, 0, len(cursors)); ; names = names[:0] {
 		for i := range cursors {
 			if r, err := k.peek(ctx, s, &cursors[i]); err != nil {
 				return err

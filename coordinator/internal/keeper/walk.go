@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 const (
@@ -225,7 +225,7 @@ func (b *batch) step(ctx context.Context) error {
 }
 
 // loadOldest reads the records of a name. Of each stream it keeps the oldest ones, up to twice maxShare.
-func (s *store) loadOldest(name ownership.Name) (records []record, isAll bool, err error) {
+func (s *store) loadOldest(name entity.Name) (records []record, isAll bool, err error) {
 	var sizes [256]int64
 	isAll = true
 	err = s.load(name, allStreams, func(r record) {

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/shell"
 )
 
@@ -59,7 +59,7 @@ func (m *Mirror) locate(ctx context.Context, all []*round) (byNode map[int32][]*
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	found, err := m.brokers.Locate(ctx, ownership.Group, ids)
+	found, err := m.brokers.Locate(ctx, entity.Group, ids)
 	byNode = map[int32][]*round{}
 	for i, r := range asking {
 		if r.err = err; err == nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 const (
@@ -45,7 +45,7 @@ func (u unknownTopic) Error() string {
 
 // broker is the coordinator of a batch's groups. It sends each request once.
 type broker struct {
-	sender    ownership.Sender
+	sender    cluster.Sender
 	node      int32
 	retention time.Duration // the shorter one of the broker's and kcoord's
 }
@@ -56,7 +56,7 @@ func ask[T kmsg.Response](ctx context.Context, b *broker, req kmsg.Request) (T, 
 	defer cancel()
 	resp, err := b.sender.Send(ctx, b.node, req)
 	if err != nil {
-		if resp = req.ResponseKind(); !errors.Is(err, ownership.ErrUnsupported) {
+		if resp = req.ResponseKind(); !errors.Is(err, cluster.ErrUnsupported) {
 			err = unanswered{err}
 		}
 	}
@@ -89,7 +89,7 @@ func (b *broker) setting(ctx context.Context, name string) (int, error) {
 		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(b.node)), ConfigNames: []string{name}},
 	}}
 	resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, b, req)
-	if err != nil && !errors.Is(err, ownership.ErrUnsupported) {
+	if err != nil && !errors.Is(err, cluster.ErrUnsupported) {
 		return 0, failure(req, err)
 	}
 	for _, resource := range resp.Resources {

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // form is the kind of group that the broker has. It decides when the offsets expire there, and which error members get
@@ -89,7 +89,7 @@ func (b *broker) describeConsumers(ctx context.Context, ids []string, byID map[s
 	isVisitor := func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool { return m.MemberID == visitor }
 	for _, id := range ids {
 		switch r, g := byID[id], described[id]; {
-		case errors.Is(err, ownership.ErrUnsupported), g != nil && g.ErrorCode == kerr.UnsupportedVersion.Code:
+		case errors.Is(err, cluster.ErrUnsupported), g != nil && g.ErrorCode == kerr.UnsupportedVersion.Code:
 			r.lacksConsumers = true
 		case g == nil:
 			r.form, r.describeErr = undescribed, failure(req, cmp.Or(err, errNoAnswer))

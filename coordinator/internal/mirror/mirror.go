@@ -11,7 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // maxAwait limits how long a command waits for the mirror.
@@ -62,8 +63,8 @@ type Store interface {
 
 // Brokers reaches the brokers with kcoord's account. It is a *cluster.Client.
 type Brokers interface {
-	ownership.Sender
-	Locate(ctx context.Context, kind ownership.Kind, ids []string) ([]kmsg.FindCoordinatorResponseCoordinator, error)
+	cluster.Sender
+	Locate(ctx context.Context, kind entity.Kind, ids []string) ([]kmsg.FindCoordinatorResponseCoordinator, error)
 }
 
 // ErrBypassed is wrapped by the error for a group that another client uses at the broker.

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 const retention = 4 * time.Hour
@@ -235,7 +235,7 @@ func (s store) Note(id string, note []byte) error {
 
 type brokers struct{ *world }
 
-func (b brokers) Locate(_ context.Context, _ ownership.Kind, ids []string) (all []kmsg.FindCoordinatorResponseCoordinator, _ error) {
+func (b brokers) Locate(_ context.Context, _ entity.Kind, ids []string) (all []kmsg.FindCoordinatorResponseCoordinator, _ error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, id := range ids {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -40,7 +41,7 @@ type driver struct {
 	hasRestored atomic.Bool // one of them had the phase ownership.Restored
 
 	mu      sync.Mutex
-	running map[ownership.Name]*run
+	running map[entity.Name]*run
 	logged  chan struct{} // closed and replaced after each logged phase
 }
 
@@ -70,7 +71,7 @@ func (d *driver) count() int {
 }
 
 // Prefer starts the logged move of a name at once if it still waits for its turn. Call it when the move holds a request.
-func (w *Owners) Prefer(name ownership.Name) {
+func (w *Owners) Prefer(name entity.Name) {
 	if w.driver.hasBacklog.Load() {
 		name.ID = strings.Clone(name.ID)
 		_, _ = w.launch(name, nil, nil) // it fails if the move is running
@@ -78,7 +79,7 @@ func (w *Owners) Prefer(name ownership.Name) {
 }
 
 // resume drives the logged moves of some names, unless they are running. It returns when the last one has begun.
-func (w *Owners) resume(names []ownership.Name) {
+func (w *Owners) resume(names []entity.Name) {
 	slots := make(chan struct{}, restoredAtOnce)
 	for _, name := range names {
 		select {
@@ -104,7 +105,7 @@ func (w *Owners) resume(names []ownership.Name) {
 // owner, which differs from To if the move was undone. The move goes on if ctx ends first. progress may be nil.
 //
 // A move to kcoord fails with ownership.ErrWrongOwner if kcoord has the name, and a move to the broker if it does not.
-func (w *Owners) Move(ctx context.Context, name ownership.Name, first ownership.Move, progress Progress) (ownership.Move, error) {
+func (w *Owners) Move(ctx context.Context, name entity.Name, first ownership.Move, progress Progress) (ownership.Move, error) {
 	release, err := w.useLevel()
 	if err != nil {
 		return first, err
@@ -140,7 +141,7 @@ func (w *Owners) Moves() (all []ownership.Moving) {
 }
 
 // launch starts to drive a new move, or the logged one if first is nil.
-func (w *Owners) launch(name ownership.Name, first *ownership.Move, progress Progress) (*run, error) {
+func (w *Owners) launch(name entity.Name, first *ownership.Move, progress Progress) (*run, error) {
 	d := &w.driver
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -171,8 +172,8 @@ func (w *Owners) launch(name ownership.Name, first *ownership.Move, progress Pro
 	return r, nil
 }
 
-func (d *driver) mover(kind ownership.Kind) ownership.Mover {
-	if kind == ownership.Txn {
+func (d *driver) mover(kind entity.Kind) ownership.Mover {
+	if kind == entity.Txn {
 		return d.moves.Txns
 	}
 	return d.moves.Groups
@@ -180,7 +181,7 @@ func (d *driver) mover(kind ownership.Kind) ownership.Mover {
 
 // drive runs the phases of a move. If a phase cannot be logged, it is unknown whether it was. Then drive ends, and is
 // launched again with the phase that the log has.
-func (w *Owners) drive(name ownership.Name, first *ownership.Move, progress Progress) (m ownership.Move, err error) {
+func (w *Owners) drive(name entity.Name, first *ownership.Move, progress Progress) (m ownership.Move, err error) {
 	if first != nil {
 		m = *first
 		err = w.log(name, &m, true)
@@ -237,7 +238,7 @@ func (w *Owners) drive(name ownership.Name, first *ownership.Move, progress Prog
 }
 
 // log makes a phase durable, and wakes the requests that wait.
-func (w *Owners) log(name ownership.Name, m *ownership.Move, isFirst bool) error {
+func (w *Owners) log(name entity.Name, m *ownership.Move, isFirst bool) error {
 	m.Stamp = w.newStamp()
 	resp, err := w.ask(w.ctx, name, ownership.Log{Name: name, Move: *m, IsFirst: isFirst})
 	if refusal, is := resp.(error); is {

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -46,11 +47,11 @@ func (w *Owners) resumeOrRemoveLevel() {
 	u.mu.Lock()
 	ever, isNeeded := u.ever, u.active > 0 || time.Now().Before(u.until) || w.driver.count() > 0
 	u.mu.Unlock()
-	var names []ownership.Name
+	var names []entity.Name
 	var err error
-	for _, kind := range []ownership.Kind{ownership.Txn, ownership.Group} {
+	for _, kind := range []entity.Kind{entity.Txn, entity.Group} {
 		err = errors.Join(err, w.eachKey(kind, ownership.MovePrefix, func(id, _ string) {
-			names = append(names, ownership.Name{Kind: kind, ID: id})
+			names = append(names, entity.Name{Kind: kind, ID: id})
 		}))
 	}
 	if len(names) > 0 {

@@ -7,14 +7,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
-var internalTopics = [...]string{ownership.Group: "__consumer_offsets", ownership.Txn: "__transaction_state"}
+var internalTopics = [...]string{entity.Group: "__consumer_offsets", entity.Txn: "__transaction_state"}
 
 // list returns the names that brokers without the internal topic list. Kafka has none then, so errors do not count. Other
 // implementations of its protocol keep their names elsewhere.
-func list(ctx context.Context, s ownership.Sender, kind ownership.Kind, live []int32) map[string]bool {
+func list(ctx context.Context, s cluster.Sender, kind entity.Kind, live []int32) map[string]bool {
 	ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 	defer cancel()
 	var mu sync.Mutex
@@ -23,7 +24,7 @@ func list(ctx context.Context, s ownership.Sender, kind ownership.Kind, live []i
 	for _, node := range live {
 		asking.Go(func() {
 			var req kmsg.Request = kmsg.NewPtrListGroupsRequest()
-			if kind == ownership.Txn {
+			if kind == entity.Txn {
 				req = kmsg.NewPtrListTransactionsRequest()
 			}
 			resp, _ := s.Send(ctx, node, req)

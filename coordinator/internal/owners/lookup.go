@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -40,7 +41,7 @@ var errBusy = errors.New("too many new names wait for the broker")
 // bounded, and a broker that hangs delays only its own names.
 type lookup struct {
 	ctx     context.Context
-	kind    ownership.Kind
+	kind    entity.Kind
 	cluster *cluster.Client
 	log     zerolog.Logger
 
@@ -62,12 +63,12 @@ type queue struct {
 
 type query struct {
 	id   string
-	done chan<- ownership.Finding
+	done chan<- cluster.Finding
 }
 
 func (q query) size() int { return 128 + len(q.id) }
 
-func newLookup(ctx context.Context, kind ownership.Kind, c *cluster.Client, log zerolog.Logger) *lookup {
+func newLookup(ctx context.Context, kind entity.Kind, c *cluster.Client, log zerolog.Logger) *lookup {
 	return &lookup{ctx: ctx, kind: kind, cluster: c, log: log, queues: map[int32]*queue{}, warnedAt: map[string]time.Time{}}
 }
 
@@ -76,10 +77,10 @@ func newLookup(ctx context.Context, kind ownership.Kind, c *cluster.Client, log 
 func (l *lookup) has(ctx context.Context, id string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	done, began := make(chan ownership.Finding, 1), time.Now()
+	done, began := make(chan cluster.Finding, 1), time.Now()
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
-		l.enqueue(ownership.AnyBroker, query{strings.Clone(id), done})
-		var f ownership.Finding
+		l.enqueue(cluster.AnyBroker, query{strings.Clone(id), done})
+		var f cluster.Finding
 		select {
 		case f = <-done:
 		case <-ctx.Done():
@@ -92,7 +93,7 @@ func (l *lookup) has(ctx context.Context, id string) (bool, error) {
 			l.warn(id, nil, "kcoord's account lacks the right Describe on this "+l.kind.String()+
 				", so kcoord must ask for it on the connections of its clients: run kcoord check, which shows how to grant the right")
 			return false, ownership.ErrHidden
-		case errors.Is(f.Err, ownership.ErrUnsupported):
+		case errors.Is(f.Err, cluster.ErrUnsupported):
 			l.warn(id, nil, "the broker is too old to say whether it has this "+l.kind.String()+", so kcoord treats it as new")
 			return false, nil
 		case errors.Is(f.Err, kerr.InvalidGroupID), errors.Is(f.Err, kerr.InvalidRequest):
@@ -148,9 +149,9 @@ func (l *lookup) enqueue(node int32, one query) {
 	}
 	switch {
 	case q.timeout != nil && time.Since(q.timeoutAt) < failFast:
-		one.done <- ownership.Finding{Err: q.timeout}
+		one.done <- cluster.Finding{Err: q.timeout}
 	case q.bytes > maxQueueBytes:
-		one.done <- ownership.Finding{Err: errBusy}
+		one.done <- cluster.Finding{Err: errBusy}
 	default:
 		q.waiting, q.bytes = append(q.waiting, one), q.bytes+one.size()
 		if !q.isRunning {
@@ -171,7 +172,7 @@ func (l *lookup) work(node int32, q *queue) {
 		ids = slices.Compact(ids)
 		ctx, cancel := context.WithTimeout(l.ctx, lookupTimeout*3/4)
 		var err error
-		if node == ownership.AnyBroker {
+		if node == cluster.AnyBroker {
 			err = l.locate(ctx, ids, batch)
 		} else {
 			err = l.describe(ctx, node, ids, batch)
@@ -184,7 +185,7 @@ func (l *lookup) work(node int32, q *queue) {
 		cancel()
 		if err != nil {
 			for _, one := range batch {
-				one.done <- ownership.Finding{Err: err}
+				one.done <- cluster.Finding{Err: err}
 			}
 		}
 	}
@@ -213,7 +214,7 @@ func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error 
 			listed := list(ctx, l.cluster, l.kind, live)
 			l.hasTopic.Store(len(listed) > 0) // these brokers need no topic, and their lists may be long
 			for _, one := range batch {
-				one.done <- ownership.Finding{Has: listed[one.id]}
+				one.done <- cluster.Finding{Has: listed[one.id]}
 			}
 			return nil
 		case live == nil:
@@ -232,16 +233,16 @@ func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error 
 			l.enqueue(found[i].NodeID, one)
 		case err == nil, errors.Is(err, kerr.CoordinatorNotAvailable):
 			l.hasTopic.Store(false) // the cluster may have been set up again
-			one.done <- ownership.Finding{Err: kerr.CoordinatorNotAvailable}
+			one.done <- cluster.Finding{Err: kerr.CoordinatorNotAvailable}
 		default:
-			one.done <- ownership.Finding{Err: err}
+			one.done <- cluster.Finding{Err: err}
 		}
 	}
 	return nil
 }
 
 func (l *lookup) describe(ctx context.Context, node int32, ids []string, batch []query) error {
-	found, err := ownership.Describe(func(req kmsg.Request) (kmsg.Response, error) { return l.cluster.Send(ctx, node, req) }, l.kind, ids)
+	found, err := cluster.Describe(func(req kmsg.Request) (kmsg.Response, error) { return l.cluster.Send(ctx, node, req) }, l.kind, ids)
 	if err != nil {
 		return err
 	}

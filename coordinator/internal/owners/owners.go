@@ -16,6 +16,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -31,9 +32,9 @@ const (
 // Shards are the shards of both kinds.
 type Shards interface {
 	// Offer is shard.Shard.Offer at the shard of a name.
-	Offer(name ownership.Name, req ownership.Request, reply func(any, error)) error
+	Offer(name entity.Name, req ownership.Request, reply func(any, error)) error
 	// Keys visits the keys of durable private records with a prefix, in all shards of a kind.
-	Keys(kind ownership.Kind, prefix string, visit func(key []byte)) error
+	Keys(kind entity.Kind, prefix string, visit func(key []byte)) error
 }
 
 // Level is the level of package upgrade that owners need.
@@ -52,7 +53,7 @@ type Options struct {
 	Shards Shards
 	Level  Level
 	// Connect opens connections to the brokers. If it is nil, kcoord owns all names.
-	Connect func() (s ownership.Sender, disconnect func())
+	Connect func() (s cluster.Sender, disconnect func())
 	Log     zerolog.Logger
 }
 
@@ -77,7 +78,7 @@ func New(o Options) *Owners {
 	w := &Owners{o: o}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.stamps.Store(rand.Uint64() >> 1) // so that the stamps of two terms differ
-	w.driver.running, w.driver.logged = map[ownership.Name]*run{}, make(chan struct{})
+	w.driver.running, w.driver.logged = map[entity.Name]*run{}, make(chan struct{})
 	w.Leave(nil, nil)
 	if o.Connect != nil {
 		connect := func() *cluster.Client {
@@ -88,7 +89,7 @@ func New(o Options) *Owners {
 		w.Cluster = connect()
 		own := connect() // clients wait for lookups, so they must not queue behind other requests
 		for kind := range w.lookups {
-			w.lookups[kind] = newLookup(w.ctx, ownership.Kind(kind), own, o.Log)
+			w.lookups[kind] = newLookup(w.ctx, entity.Kind(kind), own, o.Log)
 		}
 	}
 	return w
@@ -106,7 +107,7 @@ func (w *Owners) Wait() { w.driver.done.Wait() }
 
 // Leave sets the patterns of new names that are left to the broker. They may be nil.
 func (w *Owners) Leave(groups, txns *regexp.Regexp) {
-	w.left.Store(&[2]*regexp.Regexp{ownership.Group: groups, ownership.Txn: txns})
+	w.left.Store(&[2]*regexp.Regexp{entity.Group: groups, entity.Txn: txns})
 }
 
 // Check returns nil if the broker can own names. Otherwise kcoord owns all. Once the broker can, that lasts.
@@ -129,7 +130,7 @@ func (w *Owners) newStamp() ownership.Stamp { return ownership.Stamp(w.stamps.Ad
 // Await is called after a shard has put off a request with the error why. It finds the owner of the name or waits for its
 // move, and calls offer until the shard accepts the request. It returns ownership.ErrOff if kcoord owns the name without
 // asking. All other errors wrap shard.ErrFailed, because all clients retry after NOT_COORDINATOR.
-func (w *Owners) Await(ctx context.Context, name ownership.Name, why error, offer func() error) error {
+func (w *Owners) Await(ctx context.Context, name entity.Name, why error, offer func() error) error {
 	if !w.Covers(name) {
 		return ownership.ErrOff
 	}
@@ -166,13 +167,13 @@ type retriable struct{ error }
 func (r retriable) Unwrap() []error { return []error{r.error, shard.ErrFailed} }
 
 // Covers reports whether the broker can own a name. kcoord refuses invalid names itself.
-func (w *Owners) Covers(name ownership.Name) bool {
-	isValid := name.Kind == ownership.Group || name.Kind == ownership.Txn && name.ID != ""
+func (w *Owners) Covers(name entity.Name) bool {
+	isValid := name.Kind == entity.Group || name.Kind == entity.Txn && name.ID != ""
 	return isValid && len(name.ID) <= maxID && w.Check() == nil
 }
 
 // find finds out who gets a name that kcoord does not have, and tells its shard.
-func (w *Owners) find(ctx context.Context, name ownership.Name) error {
+func (w *Owners) find(ctx context.Context, name entity.Name) error {
 	left := w.left.Load()[name.Kind]
 	atBroker := left != nil && left.MatchString(name.ID)
 	if !atBroker {
@@ -188,7 +189,7 @@ func (w *Owners) find(ctx context.Context, name ownership.Name) error {
 }
 
 // learn tells a shard who gets a name that kcoord does not have.
-func (w *Owners) learn(name ownership.Name, a ownership.Answer) error {
+func (w *Owners) learn(name entity.Name, a ownership.Answer) error {
 	if a.Owner == ownership.Broker {
 		a.Stamp = w.newStamp()
 	}
@@ -196,12 +197,12 @@ func (w *Owners) learn(name ownership.Name, a ownership.Answer) error {
 }
 
 // ask sends a request to the shard of a name, and waits for the response.
-func (w *Owners) ask(ctx context.Context, name ownership.Name, req ownership.Request) (any, error) {
+func (w *Owners) ask(ctx context.Context, name entity.Name, req ownership.Request) (any, error) {
 	return w.askUntil(ctx, time.Now().Add(maxHold), name, req)
 }
 
 // askUntil is ask with a deadline for the broker and for a move. The deadline does not apply to the disk.
-func (w *Owners) askUntil(ctx context.Context, deadline time.Time, name ownership.Name, req ownership.Request) (any, error) {
+func (w *Owners) askUntil(ctx context.Context, deadline time.Time, name entity.Name, req ownership.Request) (any, error) {
 	type result struct {
 		resp any
 		err  error
@@ -270,7 +271,7 @@ func (w *Owners) Owners(ctx context.Context, questions []ownership.Question) []o
 }
 
 // Inspect returns the state of a name. It does not ask the broker, and does not wait for a move.
-func (w *Owners) Inspect(ctx context.Context, name ownership.Name) (ownership.Status, error) {
+func (w *Owners) Inspect(ctx context.Context, name entity.Name) (ownership.Status, error) {
 	resp, err := w.ask(ctx, name, ownership.Inspect{Name: name})
 	status, _ := resp.(ownership.Status)
 	return status, err
@@ -278,7 +279,7 @@ func (w *Owners) Inspect(ctx context.Context, name ownership.Name) (ownership.St
 
 // Write writes private records, and waits until they are durable. It fails with ownership.ErrWrongOwner if kcoord does not
 // have the name.
-func (w *Owners) Write(ctx context.Context, name ownership.Name, records ...ownership.Record) error {
+func (w *Owners) Write(ctx context.Context, name entity.Name, records ...ownership.Record) error {
 	resp, err := w.ask(ctx, name, ownership.Write{Name: name, Records: records})
 	if isWritten, _ := resp.(bool); err == nil && !isWritten {
 		return ownership.ErrWrongOwner
@@ -287,11 +288,11 @@ func (w *Owners) Write(ctx context.Context, name ownership.Name, records ...owne
 }
 
 // EachRecord visits the id and the label of all private records of a kind, except moves. It reads them from the disk.
-func (w *Owners) EachRecord(kind ownership.Kind, visit func(id, label string)) error {
+func (w *Owners) EachRecord(kind entity.Kind, visit func(id, label string)) error {
 	return w.eachKey(kind, ownership.RecordPrefix, visit)
 }
 
-func (w *Owners) eachKey(kind ownership.Kind, prefix string, visit func(id, label string)) error {
+func (w *Owners) eachKey(kind entity.Kind, prefix string, visit func(id, label string)) error {
 	return w.o.Shards.Keys(kind, prefix, func(key []byte) {
 		if id, label, ok := ownership.ParseKey(key); ok {
 			visit(id, label)

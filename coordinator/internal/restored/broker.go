@@ -14,15 +14,16 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/txn"
-	"github.com/kcoord/kcoord/internal/ownership"
-	"github.com/kcoord/kcoord/internal/topiclog"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
 // groupAtBroker returns the sorted offsets of a group at the broker, unless the group is in use there. The clients of a
 // known bypass do not count as a use.
-func (c *Comparer) groupAtBroker(ctx context.Context, name ownership.Name, own ownGroup) (there []mirror.Offset, isInUse bool, err error) {
+func (c *Comparer) groupAtBroker(ctx context.Context, name entity.Name, own ownGroup) (there []mirror.Offset, isInUse bool, err error) {
 	send, err := c.coordinatorOf(ctx, name)
 	if send == nil {
 		return nil, false, err
@@ -46,7 +47,7 @@ func (c *Comparer) groupAtBroker(ctx context.Context, name ownership.Name, own o
 }
 
 // hasMembers reports whether a group has members at the broker, or is of a type that only the broker serves.
-func hasMembers(send ownership.SendFunc, name ownership.Name) (bool, error) {
+func hasMembers(send cluster.SendFunc, name entity.Name) (bool, error) {
 	classic, err := as[*kmsg.DescribeGroupsResponse](send(&kmsg.DescribeGroupsRequest{Groups: []string{name.ID}}))
 	if err != nil || len(classic.Groups) != 1 {
 		return false, cmp.Or(err, errNoAnswer)
@@ -56,7 +57,7 @@ func hasMembers(send ownership.SendFunc, name ownership.Name) (bool, error) {
 		return len(g.Members) > 0, kerr.ErrorForCode(g.ErrorCode)
 	}
 	consumer, err := as[*kmsg.ConsumerGroupDescribeResponse](send(&kmsg.ConsumerGroupDescribeRequest{Groups: []string{name.ID}}))
-	if errors.Is(err, ownership.ErrUnsupported) {
+	if errors.Is(err, cluster.ErrUnsupported) {
 		return false, nil
 	} else if err != nil || len(consumer.Groups) != 1 {
 		return false, cmp.Or(err, errNoAnswer)
@@ -76,7 +77,7 @@ func hasMembers(send ownership.SendFunc, name ownership.Name) (bool, error) {
 const lastWithNames = 9
 
 // fetch returns the broker's offsets for the partitions in a sorted list, or for all if the list is nil.
-func fetch(send ownership.SendFunc, name ownership.Name, only []mirror.Offset, requireStable bool) (offsets []mirror.Offset, err error) {
+func fetch(send cluster.SendFunc, name entity.Name, only []mirror.Offset, requireStable bool) (offsets []mirror.Offset, err error) {
 	req := &kmsg.OffsetFetchRequest{
 		Version: lastWithNames, RequireStable: requireStable, Group: name.ID, Groups: []kmsg.OffsetFetchRequestGroup{{Group: name.ID, MemberEpoch: -1}},
 	}
@@ -149,7 +150,7 @@ func (c *Comparer) latestCommit(ctx context.Context, id string, enough time.Time
 		topic = &opened
 		c.offsetsTopic.Store(topic)
 	}
-	partition := c.PartitionOf(id, topic.Partitions)
+	partition := entity.Partition(id, topic.Partitions)
 	stored, _ := c.commits.LoadOrStore(partition, &commitTimes{busy: make(chan struct{}, 1), reader: topic.Reader(partition), byGroup: map[string]int64{}})
 	t := stored.(*commitTimes)
 	select {

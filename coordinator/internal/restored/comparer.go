@@ -15,8 +15,10 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
-	"github.com/kcoord/kcoord/internal/topiclog"
 )
 
 // Options are the parts of the node that a Comparer uses. Its functions wait for their results.
@@ -28,8 +30,6 @@ type Options struct {
 	Txn   func(txn.Request) (txn.Response, error)
 	// AwaitTopics fails while groups have offsets of earlier topics with the names in a request.
 	AwaitTopics func(group.Request) error
-	// PartitionOf returns the partition of a group in a __consumer_offsets with n partitions.
-	PartitionOf func(group string, n int) int32
 	Log         zerolog.Logger
 }
 
@@ -44,13 +44,13 @@ type Comparer struct {
 }
 
 // Around returns a Mover for the names of a kind. It leaves all other phases to moves.
-func (c *Comparer) Around(kind ownership.Kind, moves ownership.Mover) ownership.Mover {
+func (c *Comparer) Around(kind entity.Kind, moves ownership.Mover) ownership.Mover {
 	return mover{c, kind, moves}
 }
 
 type mover struct {
 	*Comparer
-	kind  ownership.Kind
+	kind  entity.Kind
 	moves ownership.Mover
 }
 
@@ -62,13 +62,13 @@ type past struct {
 
 // Step implements ownership.Mover.
 func (m mover) Step(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
-	name, compare := ownership.Name{Kind: m.kind, ID: id}, m.compareGroup
+	name, compare := entity.Name{Kind: m.kind, ID: id}, m.compareGroup
 	switch {
 	case move.Phase == quarantined:
 		return ownership.Move{Phase: ownership.Restored, Data: move.Data}, m.awaitReadable(ctx, name, move.IsResumed)
 	case move.Phase != ownership.Restored:
 		return m.moves.Step(ctx, id, move)
-	case m.kind == ownership.Txn:
+	case m.kind == entity.Txn:
 		compare = m.compareTxn
 	}
 	owner, err := compare(ctx, name, past{string(move.Data) == wasMoving, servedUntil(move.Data)})
@@ -93,7 +93,7 @@ func isDenied(err error) bool {
 // warnEvery is the time between two equal warnings, each of which may stand for many names.
 const warnEvery = time.Minute
 
-func (c *Comparer) warn(name ownership.Name, err error, message string) {
+func (c *Comparer) warn(name entity.Name, err error, message string) {
 	if at, ok := c.warnedAt.Load(message); !ok || time.Since(at.(time.Time)) > warnEvery {
 		c.warnedAt.Store(message, time.Now())
 		c.Log.Warn().Err(err).Str("id", name.ID).Msg(message)
@@ -101,23 +101,23 @@ func (c *Comparer) warn(name ownership.Name, err error, message string) {
 }
 
 // audit begins the line about a name that is not served as it was restored.
-func (c *Comparer) audit(level zerolog.Level, name ownership.Name) *zerolog.Event {
+func (c *Comparer) audit(level zerolog.Level, name entity.Name) *zerolog.Event {
 	return c.Log.WithLevel(level).Str("audit", "restore").Stringer("kind", name.Kind).Str("id", name.ID)
 }
 
 // uncompared says that the restored log counts for a name, although the broker has not answered.
-func (c *Comparer) uncompared(name ownership.Name, why error) ownership.Owner {
+func (c *Comparer) uncompared(name entity.Name, why error) ownership.Owner {
 	c.warn(name, why, "kcoord cannot ask the broker about this restored "+name.Kind.String()+" and maybe others, and serves them as they were restored: run kcoord check")
 	return ownership.Kcoord
 }
 
 var errUnreadable = errors.New("it has records that cannot be read")
 
-var internalTopics = [...]string{ownership.Group: txn.OffsetsTopic, ownership.Txn: "__transaction_state"}
+var internalTopics = [...]string{entity.Group: txn.OffsetsTopic, entity.Txn: "__transaction_state"}
 
 // mayHaveNames returns false if the brokers have never had a name of a kind. A question about a name would make them create
 // their internal topic, which may never succeed. The answer is kept, because later names are newer than the restore.
-func (c *Comparer) mayHaveNames(ctx context.Context, kind ownership.Kind) (bool, error) {
+func (c *Comparer) mayHaveNames(ctx context.Context, kind entity.Kind) (bool, error) {
 	if known := c.hasNames[kind].Load(); known != nil {
 		return *known, nil
 	}
@@ -128,11 +128,11 @@ func (c *Comparer) mayHaveNames(ctx context.Context, kind ownership.Kind) (bool,
 	may := !errors.Is(err, kerr.UnknownTopicOrPartition)
 	if !may { // other implementations of Kafka's protocol keep their names elsewhere
 		var list kmsg.Request = kmsg.NewPtrListGroupsRequest()
-		if kind == ownership.Txn {
+		if kind == entity.Txn {
 			list = kmsg.NewPtrListTransactionsRequest()
 		}
 		all, err := c.Owners.Cluster.Each(ctx, list)
-		if err != nil && !errors.Is(err, ownership.ErrUnsupported) {
+		if err != nil && !errors.Is(err, cluster.ErrUnsupported) {
 			return false, err
 		}
 		for _, resp := range all {
@@ -152,7 +152,7 @@ func (c *Comparer) mayHaveNames(ctx context.Context, kind ownership.Kind) (bool,
 const requestTimeout = 10 * time.Second
 
 // coordinatorOf returns the function that reaches a name's coordinator, or nil if the brokers cannot have the name.
-func (c *Comparer) coordinatorOf(ctx context.Context, name ownership.Name) (ownership.SendFunc, error) {
+func (c *Comparer) coordinatorOf(ctx context.Context, name entity.Name) (cluster.SendFunc, error) {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if may, err := c.mayHaveNames(limited, name.Kind); !may {

@@ -13,16 +13,17 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
-	"github.com/kcoord/kcoord/internal/topiclog"
 )
 
 // detailInUse is the detail of an event in the history.
 const detailInUse = "the broker had the group after a restore"
 
 // compareGroup returns the owner of a restored group. It first brings kcoord's records in line with that.
-func (c *Comparer) compareGroup(ctx context.Context, name ownership.Name, p past) (ownership.Owner, error) {
+func (c *Comparer) compareGroup(ctx context.Context, name entity.Name, p past) (ownership.Owner, error) {
 	own, err := c.readGroup(name)
 	if err != nil || p.wasMoving && !own.Exists {
 		return ownership.Broker, err
@@ -54,7 +55,7 @@ type ownGroup struct {
 	offsets []mirror.Offset
 }
 
-func (c *Comparer) readGroup(name ownership.Name) (g ownGroup, err error) {
+func (c *Comparer) readGroup(name entity.Name) (g ownGroup, err error) {
 	if g.Copied, err = as[group.Copied](c.Group(group.Copy{Group: name.ID, Label: mirror.Label})); g.IsQuarantined {
 		return g, errUnreadable
 	}
@@ -65,7 +66,7 @@ func (c *Comparer) readGroup(name ownership.Name) (g ownGroup, err error) {
 }
 
 // continueFrom stores those of the broker's offsets that are newer, and lets the mirror replace all that are not.
-func (c *Comparer) continueFrom(ctx context.Context, name ownership.Name, there []mirror.Offset, p past) error {
+func (c *Comparer) continueFrom(ctx context.Context, name entity.Name, there []mirror.Offset, p past) error {
 	// The offsets of a deleted topic must be gone first, or they would count, and the new ones might be deleted with them.
 	if err := c.AwaitTopics(group.SetOffsets{Changes: changesTo(there, nil)}); err != nil {
 		return err
@@ -91,7 +92,7 @@ func (c *Comparer) continueFrom(ctx context.Context, name ownership.Name, there 
 
 // findNewer returns those of the broker's offsets that are newer than the restored ones. If mayReplace is false, the others
 // must count as a bypass. In doubt, the lower offset counts, because that skips no record.
-func (c *Comparer) findNewer(ctx context.Context, name ownership.Name, own ownGroup, there []mirror.Offset, p past) (newer []mirror.Offset, mayReplace bool, err error) {
+func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup, there []mirror.Offset, p past) (newer []mirror.Offset, mayReplace bool, err error) {
 	differing := slices.DeleteFunc(slices.Clone(there), func(o mirror.Offset) bool { return offsetIn(own.offsets, o) == o.Offset })
 	if len(differing) == 0 {
 		return nil, true, nil
@@ -135,7 +136,7 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-func (c *Comparer) setOffsets(name ownership.Name, changes []group.OffsetChange) error {
+func (c *Comparer) setOffsets(name entity.Name, changes []group.OffsetChange) error {
 	req := group.SetOffsets{Group: name.ID, Changes: changes, Detail: history.NewerAtBroker}
 	set, err := as[group.OffsetsSet](c.Group(req))
 	if set.Code == kerr.OffsetMetadataTooLarge.Code {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -19,7 +20,7 @@ const quarantined ownership.Phase = "restored-quarantined"
 const firstPause, maxPause = time.Second, time.Minute
 
 // awaitReadable returns when a name has left the quarantine.
-func (c *Comparer) awaitReadable(ctx context.Context, name ownership.Name, isResumed bool) error {
+func (c *Comparer) awaitReadable(ctx context.Context, name entity.Name, isResumed bool) error {
 	err := errUnreadable
 	if isResumed {
 		err = c.read(name)
@@ -35,7 +36,7 @@ func (c *Comparer) awaitReadable(ctx context.Context, name ownership.Name, isRes
 			err = ctx.Err()
 		}
 	}
-	if err == nil && name.Kind == ownership.Group { // the start after the restore could not see its members
+	if err == nil && name.Kind == entity.Group { // the start after the restore could not see its members
 		_, err = c.Group(ownership.Restore{Name: name})
 	}
 	if err == nil {
@@ -45,8 +46,8 @@ func (c *Comparer) awaitReadable(ctx context.Context, name ownership.Name, isRes
 }
 
 // read returns errUnreadable for a name in quarantine.
-func (c *Comparer) read(name ownership.Name) (err error) {
-	if name.Kind == ownership.Txn {
+func (c *Comparer) read(name entity.Name) (err error) {
+	if name.Kind == entity.Txn {
 		_, err = c.readTxn(name)
 	} else {
 		_, err = c.readGroup(name)

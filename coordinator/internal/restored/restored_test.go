@@ -14,10 +14,11 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
-var g, x = ownership.Name{Kind: ownership.Group, ID: "g"}, ownership.Name{Kind: ownership.Txn, ID: "x"}
+var g, x = entity.Name{Kind: entity.Group, ID: "g"}, entity.Name{Kind: entity.Txn, ID: "x"}
 
 func TestNewerOffsetsCount(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -254,7 +255,7 @@ func TestManyNames(t *testing.T) {
 		w.backUp("last", offsets{0: 1000}, nil)
 		w.restore(func(b *broker) { b.deniesNames = true })
 		<-time.After(time.Minute)
-		if status, err := w.Inspect(w.t.Context(), ownership.Name{ID: "last"}); status.Owner != ownership.Kcoord || len(w.Moves()) == 0 {
+		if status, err := w.Inspect(w.t.Context(), entity.Name{ID: "last"}); status.Owner != ownership.Kcoord || len(w.Moves()) == 0 {
 			w.t.Errorf("the last group belongs to %s, and %d groups are shown as waiting: %v", status.Owner, len(w.Moves()), err)
 		}
 	})

@@ -12,12 +12,14 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // compareTxn returns the owner of a restored transactional id. An id goes to the broker only after kcoord has ended its
 // restored transaction, because a decision is final.
-func (c *Comparer) compareTxn(ctx context.Context, name ownership.Name, p past) (ownership.Owner, error) {
+func (c *Comparer) compareTxn(ctx context.Context, name entity.Name, p past) (ownership.Owner, error) {
 	own, err := c.readTxn(name)
 	switch {
 	case err != nil:
@@ -27,7 +29,7 @@ func (c *Comparer) compareTxn(ctx context.Context, name ownership.Name, p past) 
 	}
 	there, err := c.txnAtBroker(ctx, name)
 	switch {
-	case isDenied(err), errors.Is(err, ownership.ErrUnsupported):
+	case isDenied(err), errors.Is(err, cluster.ErrUnsupported):
 		// No record can be skipped. A producer that the broker has is fenced, like all others.
 		return c.uncompared(name, err), nil
 	case err != nil || there == nil:
@@ -50,7 +52,7 @@ func (c *Comparer) compareTxn(ctx context.Context, name ownership.Name, p past) 
 	return ownership.Broker, nil
 }
 
-func (c *Comparer) readTxn(name ownership.Name) (txn.Explanation, error) {
+func (c *Comparer) readTxn(name entity.Name) (txn.Explanation, error) {
 	own, err := as[txn.Explanation](c.Txn(txn.Explain{TransactionalID: name.ID}))
 	if own.Quarantined {
 		err = errUnreadable
@@ -63,7 +65,7 @@ var errOpen = errors.New("its restored transaction has not ended yet")
 type brokersTxn = kmsg.DescribeTransactionsResponseTransactionState
 
 // txnAtBroker returns nil if the broker does not have an id.
-func (c *Comparer) txnAtBroker(ctx context.Context, name ownership.Name) (*brokersTxn, error) {
+func (c *Comparer) txnAtBroker(ctx context.Context, name entity.Name) (*brokersTxn, error) {
 	send, err := c.coordinatorOf(ctx, name)
 	if send == nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -95,9 +96,9 @@ func (w *world) rewrite(shard storage.ShardID, records ...storage.Record) {
 }
 
 // damage makes an offset or a transactional id unreadable, and returns the function that repairs it.
-func (w *world) damage(name ownership.Name) (repair func()) {
+func (w *world) damage(name entity.Name) (repair func()) {
 	shard := coordinator.ShardOf(name.ID, 2)
-	if name.Kind == ownership.Txn {
+	if name.Kind == entity.Txn {
 		shard += coordinator.TxnShards
 	}
 	var good storage.Record
@@ -106,7 +107,7 @@ func (w *world) damage(name ownership.Name) (repair func()) {
 	w.must(err)
 	w.must(log.Load([]byte(name.ID), func(_ storage.Offset, r storage.Record) error {
 		var codec state.Codec
-		if name.Kind == ownership.Txn || codec.Decode(r).Kind == state.KindOffset {
+		if name.Kind == entity.Txn || codec.Decode(r).Kind == state.KindOffset {
 			good = storage.Record{Key: append([]byte(nil), r.Key...), Value: append([]byte(nil), r.Value...), Time: r.Time}
 		}
 		return nil

@@ -23,6 +23,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
@@ -99,7 +101,7 @@ func (w *world) start() {
 	}
 	o.RestoredUntil = w.backedUp
 	if !w.isAlone {
-		o.Cluster = func() (ownership.Sender, func()) { return w, func() {} }
+		o.Cluster = func() (cluster.Sender, func()) { return w, func() {} }
 	}
 	var err error
 	w.Node, err = coordinator.Open(o)
@@ -163,7 +165,7 @@ func (w *world) Fresh(context.Context, int) ([]txn.ProducerID, error) {
 	return []txn.ProducerID{txn.ProducerID(w.producerIDs.Add(1))}, nil
 }
 
-// Send implements ownership.Sender.
+// Send implements cluster.Sender.
 func (w *world) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
 	if req.GetVersion() == 0 {
 		req.SetVersion(req.MaxVersion())
@@ -179,7 +181,7 @@ func (w *world) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Respons
 	if resp := w.broker.serve(req); resp != nil {
 		return resp, nil
 	}
-	return nil, ownership.ErrUnsupported
+	return nil, cluster.ErrUnsupported
 }
 
 func codeIf(applies bool, err *kerr.Error) int16 {
@@ -278,9 +280,9 @@ func do[T any](w *world, req group.Request) T {
 }
 
 // store sends a request to the shard of its name, even if the broker owns it.
-func (w *world) store(name ownership.Name, req ownership.Request) (resp any) {
+func (w *world) store(name entity.Name, req ownership.Request) (resp any) {
 	var err error
-	if name.Kind == ownership.Txn {
+	if name.Kind == entity.Txn {
 		resp, err = wait(func(reply func(txn.Response, error)) { w.StoredTxn(req, reply) })
 	} else {
 		resp, err = wait(func(reply func(group.Response, error)) { w.StoredGroup(req, reply) })
@@ -310,7 +312,7 @@ func listOf(all offsets) (list []mirror.Offset) {
 // backUp gives a group its offsets, and the note of a mirror that has copied other ones. Without those, it has no note.
 func (w *world) backUp(id string, own, copied offsets) {
 	w.commit(id, "", -1, own)
-	if name := (ownership.Name{ID: id}); copied != nil {
+	if name := (entity.Name{ID: id}); copied != nil {
 		note := mirror.Covering(nil, listOf(copied), listOf(copied))
 		w.store(name, ownership.Write{Name: name, Records: []ownership.Record{{Label: mirror.Label, Value: note}}})
 	}
@@ -345,7 +347,7 @@ func (w *world) expectHeld(id string) {
 	}
 }
 
-func (w *world) expectOwner(name ownership.Name, want ownership.Owner) {
+func (w *world) expectOwner(name entity.Name, want ownership.Owner) {
 	w.t.Helper()
 	if got, err := w.Owner(w.t.Context(), ownership.Question{Name: name}); got.Owner != want {
 		w.t.Errorf("%s %s belongs to %s, want %s: %v", name.Kind, name.ID, got.Owner, want, err)

@@ -16,7 +16,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -111,7 +111,7 @@ func (m *Mover) sendInit(ctx context.Context, id string, req *kmsg.InitProducerI
 	if err != nil {
 		return nil, err
 	}
-	found, err := m.Owners.Cluster.Locate(ctx, ownership.Txn, []string{id})
+	found, err := m.Owners.Cluster.Locate(ctx, entity.Txn, []string{id})
 	if err == nil {
 		err = kerr.ErrorForCode(found[0].ErrorCode)
 	}
@@ -193,7 +193,7 @@ func (m *Mover) checkTopics(ctx context.Context, id string) error {
 		if hidden.ID != [16]byte{} {
 			topic, words = kmsg.MetadataRequestTopic{TopicID: hidden.ID}, "the topic with the id "+base64.RawURLEncoding.EncodeToString(hidden.ID[:])
 		}
-		resp, err := m.Owners.Cluster.Send(ctx, ownership.AnyBroker, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{topic}})
+		resp, err := m.Owners.Cluster.Send(ctx, cluster.AnyBroker, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{topic}})
 		if err != nil {
 			return fmt.Errorf("looking up %s: %w", words, err)
 		}
@@ -217,7 +217,7 @@ func (m *Mover) checkCluster(ctx context.Context) error {
 		return fmt.Errorf("kcoord cannot coordinate it: %w", err)
 	}
 	// No topic has this partition, so the request changes nothing.
-	r, err := m.Owners.Cluster.Send(ctx, ownership.AnyBroker, &kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
+	r, err := m.Owners.Cluster.Send(ctx, cluster.AnyBroker, &kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
 		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "kcoord-check", Partitions: []int32{math.MaxInt32}}},
 	}}})
 	if err != nil {
@@ -255,7 +255,7 @@ func (m *Mover) checkVerification(ctx context.Context) error {
 
 // checkGiveBack fails if the broker could not serve the producer.
 func (m *Mover) checkGiveBack(ctx context.Context, id string, f facts) error {
-	if found, err := m.Owners.Cluster.Locate(ctx, ownership.Txn, []string{id}); err == nil && found[0].ErrorCode == 0 {
+	if found, err := m.Owners.Cluster.Locate(ctx, entity.Txn, []string{id}); err == nil && found[0].ErrorCode == 0 {
 		const setting = "transaction.max.timeout.ms"
 		values, _ := cluster.Settings(ctx, m.Owners.Cluster, found[0].NodeID, setting) // without the value, the move fails later and is undone
 		if limit, err := strconv.ParseInt(values[setting], 10, 64); err == nil && f.timeout.Milliseconds() > limit {
@@ -266,7 +266,7 @@ func (m *Mover) checkGiveBack(ctx context.Context, id string, f facts) error {
 	if err != nil || f.version < 2 && !notes.UsesVersion2 {
 		return err
 	}
-	r, err := m.Owners.Cluster.Send(ctx, ownership.AnyBroker, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "kcoord", ClientSoftwareVersion: "1"})
+	r, err := m.Owners.Cluster.Send(ctx, cluster.AnyBroker, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "kcoord", ClientSoftwareVersion: "1"})
 	if err != nil {
 		return fmt.Errorf("reading the broker's transaction.version: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -78,7 +79,7 @@ func (m *Mover) checkStillDue(id string, to ownership.Owner, d data, f facts) er
 // Mover.Txn.
 func (m *Mover) Notes(send func(txn.Request) (txn.Response, error), ids ...string) (map[string]txn.MoveNotes, error) {
 	if len(ids) == 0 {
-		err := m.Owners.EachRecord(ownership.Txn, func(id, label string) {
+		err := m.Owners.EachRecord(entity.Txn, func(id, label string) {
 			if label == ownership.Handover {
 				ids = append(ids, id)
 			}

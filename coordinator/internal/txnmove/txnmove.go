@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -60,7 +61,7 @@ type Command struct {
 	Now bool
 }
 
-func nameOf(id string) ownership.Name { return ownership.Name{Kind: ownership.Txn, ID: id} }
+func nameOf(id string) entity.Name { return entity.Name{Kind: entity.Txn, ID: id} }
 
 // Move moves ids to an owner, and reports each of them. If ctx ends, no further move begins or starts to wait.
 func (m *Mover) Move(ctx context.Context, ids []string, c Command, report func(movereport.Report)) error {

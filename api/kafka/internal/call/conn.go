@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -82,14 +83,14 @@ type Broker interface {
 	Forward(req kmsg.Request) (kmsg.Response, error)
 	// ForwardWithAccount sends a request with kcoord's account to the broker that coordinates a name. It fails on a
 	// follower.
-	ForwardWithAccount(name ownership.Name, req kmsg.Request) (kmsg.Response, error)
+	ForwardWithAccount(name entity.Name, req kmsg.Request) (kmsg.Response, error)
 }
 
 // Ownership asks the coordinator who owns groups and transactional ids. Handlers use it through the functions in
 // pass.go.
 type Ownership interface {
 	// Owns reports whether kcoord is known to own a name. It neither waits nor allocates.
-	Owns(name ownership.Name) bool
+	Owns(name entity.Name) bool
 	// Owners answers each question. It may wait for the broker, a move or the leader.
 	Owners(questions []Question) []ownership.Answer
 	// ListsBroker reports whether this port lists the groups and transactional ids that its broker coordinates.

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -18,11 +19,11 @@ type Question = ownership.Question
 
 // OfGroup returns the question for a group. The member may be empty.
 func OfGroup(id, member string) Question {
-	return Question{Name: ownership.Name{Kind: ownership.Group, ID: id}, Asker: member}
+	return Question{Name: entity.Name{Kind: entity.Group, ID: id}, Asker: member}
 }
 
 // OfTxn returns the question for a transactional id.
-func OfTxn(id string) Question { return Question{Name: ownership.Name{Kind: ownership.Txn, ID: id}} }
+func OfTxn(id string) Question { return Question{Name: entity.Name{Kind: entity.Txn, ID: id}} }
 
 // PassThrough sends a request to the broker if the broker owns the name. It reports whether it has completed the call.
 // The broker's response goes to the client unchanged. If there is none, fail builds the response from the error.
@@ -67,7 +68,7 @@ func (k *Call) Pass(q Question, forward func() (kmsg.Response, error)) (p Part, 
 }
 
 // Recheck makes names new again if the broker does not have them.
-func (k *Call) Recheck(names ...ownership.Name) {
+func (k *Call) Recheck(names ...entity.Name) {
 	questions := make([]Question, len(names))
 	for i, name := range names {
 		questions[i] = Question{Name: name, Recheck: true, NoWait: true}
@@ -124,10 +125,10 @@ func (k *Call) passAll(questions []Question, forward func(names []string, again 
 
 // PassBatch passes the broker's part of a batched request through. The function forward returns the broker's results
 // for some names. PassBatch returns a part for each name that kcoord must not handle. Its Resp is a *T.
-func PassBatch[T any](k *Call, kind ownership.Kind, names []string, forward func(names []string) ([]T, error), name func(*T) string) map[string]Part {
+func PassBatch[T any](k *Call, kind entity.Kind, names []string, forward func(names []string) ([]T, error), name func(*T) string) map[string]Part {
 	var questions []Question
 	for _, name := range names {
-		if q := (Question{Name: ownership.Name{Kind: kind, ID: name}}); !k.Conn.Owns(q.Name) {
+		if q := (Question{Name: entity.Name{Kind: kind, ID: name}}); !k.Conn.Owns(q.Name) {
 			questions = append(questions, q)
 		}
 	}

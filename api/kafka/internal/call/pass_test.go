@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -19,7 +20,7 @@ type changingOwner struct {
 	asked       []Question
 }
 
-func (*changingOwner) Owns(ownership.Name) bool { return false }
+func (*changingOwner) Owns(entity.Name) bool { return false }
 
 func (c *changingOwner) Owners(questions []Question) []ownership.Answer {
 	answers := slices.Repeat([]ownership.Answer{c.next}, len(questions))
@@ -60,7 +61,7 @@ func TestOnlyARefusedClaimIsRechecked(t *testing.T) {
 func TestBatchWithRepeatedAndUnansweredNames(t *testing.T) {
 	answer := ownership.Answer{Owner: ownership.Broker}
 	c := changingOwner{next: answer, later: answer}
-	parts := PassBatch(c.call(), ownership.Group, []string{"a", "b", "a"}, func(names []string) ([]string, error) {
+	parts := PassBatch(c.call(), entity.Group, []string{"a", "b", "a"}, func(names []string) ([]string, error) {
 		if !slices.Equal(names, []string{"a", "b"}) {
 			t.Errorf("the broker got %q", names)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // consumerGroupDescribe handles ConsumerGroupDescribe requests. Differences between versions:
@@ -18,7 +18,7 @@ import (
 //	1   the type of each member (KIP-1099)
 func consumerGroupDescribe(k *call.Call, req *kmsg.ConsumerGroupDescribeRequest) error {
 	id := func(g *kmsg.ConsumerGroupDescribeResponseGroup) string { return g.Group }
-	passed := call.PassBatch(k, ownership.Group, req.Groups, func(ids []string) ([]kmsg.ConsumerGroupDescribeResponseGroup, error) {
+	passed := call.PassBatch(k, entity.Group, req.Groups, func(ids []string) ([]kmsg.ConsumerGroupDescribeResponseGroup, error) {
 		resp, err := k.Forward(&kmsg.ConsumerGroupDescribeRequest{Groups: ids, IncludeAuthorizedOperations: req.IncludeAuthorizedOperations})
 		if err != nil {
 			return nil, err

@@ -9,7 +9,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // deleteGroups handles DeleteGroups requests. A group that is named twice is deleted once.
@@ -20,7 +20,7 @@ func deleteGroups(k *call.Call, req *kmsg.DeleteGroupsRequest) error {
 		seen[id] = true
 		return again
 	})
-	passed := call.PassBatch(k, ownership.Group, groups, func(ids []string) ([]kmsg.DeleteGroupsResponseGroup, error) {
+	passed := call.PassBatch(k, entity.Group, groups, func(ids []string) ([]kmsg.DeleteGroupsResponseGroup, error) {
 		resp, err := k.Forward(&kmsg.DeleteGroupsRequest{Groups: ids})
 		if err != nil {
 			return nil, err
@@ -60,10 +60,10 @@ func deleteGroups(k *call.Call, req *kmsg.DeleteGroupsRequest) error {
 
 // forgetDeleted makes the groups that the broker has deleted new names again.
 func forgetDeleted(k *call.Call, passed map[string]call.Part) {
-	var names []ownership.Name
+	var names []entity.Name
 	for id, p := range passed {
 		if g, ok := p.Resp.(*kmsg.DeleteGroupsResponseGroup); ok && g.ErrorCode == 0 {
-			names = append(names, ownership.Name{Kind: ownership.Group, ID: id})
+			names = append(names, entity.Name{Kind: entity.Group, ID: id})
 		}
 	}
 	k.Recheck(names...)

@@ -11,7 +11,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // Values of the field AuthorizedOperations in a response. groupOperations stands for READ, DELETE, DESCRIBE,
@@ -27,7 +27,7 @@ const (
 //	6   GROUP_ID_NOT_FOUND for an unknown group (KIP-1043); before: state Dead without an error
 func describeGroups(k *call.Call, req *kmsg.DescribeGroupsRequest) error {
 	include := k.Version >= 3 && req.IncludeAuthorizedOperations
-	passed := call.PassBatch(k, ownership.Group, req.Groups,
+	passed := call.PassBatch(k, entity.Group, req.Groups,
 		func(ids []string) ([]kmsg.DescribeGroupsResponseGroup, error) {
 			return describeAtBroker(k, ids, include)
 		},

@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // listGroups handles ListGroups requests. They can filter by state since version 4 (KIP-518), and by type since version
@@ -30,7 +30,7 @@ func listGroups(k *call.Call, req *kmsg.ListGroupsRequest) error {
 		return nil
 	}
 	if resp, ok := k.Conn.AwaitResponse().(*kmsg.ListGroupsResponse); ok && resp.ErrorCode == 0 {
-		resp.ErrorCode = call.AddBrokersNames(k, ownership.Group, &resp.Groups,
+		resp.ErrorCode = call.AddBrokersNames(k, entity.Group, &resp.Groups,
 			func() ([]kmsg.ListGroupsResponseGroup, int16, error) { return listAtBroker(k, req) },
 			func(g *kmsg.ListGroupsResponseGroup) string { return g.Group })
 	}

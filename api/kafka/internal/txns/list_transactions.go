@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // listTransactions handles ListTransactions requests. They can filter by duration since version 1, and by a pattern of
@@ -44,7 +44,7 @@ func listTransactions(k *call.Call, req *kmsg.ListTransactionsRequest) error {
 		return nil
 	}
 	if resp, ok := k.Conn.AwaitResponse().(*kmsg.ListTransactionsResponse); ok && resp.ErrorCode == 0 {
-		resp.ErrorCode = call.AddBrokersNames(k, ownership.Txn, &resp.TransactionStates,
+		resp.ErrorCode = call.AddBrokersNames(k, entity.Txn, &resp.TransactionStates,
 			func() ([]listedTxn, int16, error) { return listAtBroker(k, req, list) }, id)
 	}
 	return nil

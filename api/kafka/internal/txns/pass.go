@@ -7,7 +7,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // passThrough is like Call.PassThrough for a producer's request. The argument local is the request as kcoord's shard
@@ -69,7 +69,7 @@ func passBatch(k *call.Call, req *kmsg.AddPartitionsToTxnRequest) map[string]cal
 	for _, t := range req.Transactions {
 		ids = append(ids, t.TransactionalID)
 	}
-	return call.PassBatch(k, ownership.Txn, ids, func(ids []string) ([]kmsg.AddPartitionsToTxnResponseTransaction, error) {
+	return call.PassBatch(k, entity.Txn, ids, func(ids []string) ([]kmsg.AddPartitionsToTxnResponseTransaction, error) {
 		isPassed := map[string]bool{}
 		for _, id := range ids {
 			isPassed[id] = true
@@ -91,7 +91,7 @@ func passBatch(k *call.Call, req *kmsg.AddPartitionsToTxnRequest) map[string]cal
 
 // passDescribe passes the broker's part of a DescribeTransactions through.
 func passDescribe(k *call.Call, ids []string) map[string]call.Part {
-	return call.PassBatch(k, ownership.Txn, ids, func(ids []string) ([]kmsg.DescribeTransactionsResponseTransactionState, error) {
+	return call.PassBatch(k, entity.Txn, ids, func(ids []string) ([]kmsg.DescribeTransactionsResponseTransactionState, error) {
 		resp, err := k.Forward(&kmsg.DescribeTransactionsRequest{TransactionalIDs: ids})
 		if err != nil {
 			return nil, err

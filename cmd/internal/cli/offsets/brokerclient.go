@@ -23,7 +23,6 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // brokerClient reads and writes the offsets of a broker's own group coordinator. It bypasses the kcoord in front of the
@@ -65,11 +64,11 @@ func connectBroker(ctx context.Context, address, commandConfig string, kcoord *a
 	return b, nil
 }
 
-// sender implements ownership.Sender.
+// sender implements cluster.Sender.
 type sender struct{ client *kgo.Client }
 
 func (s sender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
-	if node == ownership.AnyBroker {
+	if node == cluster.AnyBroker {
 		return s.client.SeedBrokers()[0].RetriableRequest(ctx, req)
 	}
 	return s.client.Broker(int(node)).RetriableRequest(ctx, req)
@@ -121,7 +120,7 @@ func (b *brokerClient) noteLeaders(ctx context.Context) error {
 	if len(b.leaders) > 0 {
 		return nil
 	}
-	resp, err := b.cluster.Send(ctx, ownership.AnyBroker, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(txn.OffsetsTopic)}}})
+	resp, err := b.cluster.Send(ctx, cluster.AnyBroker, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(txn.OffsetsTopic)}}})
 	if err != nil {
 		return fmt.Errorf("cannot list the partitions of %s on %s: %s", txn.OffsetsTopic, b.address, check.ShortError(err))
 	}

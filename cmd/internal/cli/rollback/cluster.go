@@ -15,9 +15,8 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/rollback"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/features"
-	"github.com/kcoord/kcoord/internal/ownership"
-	"github.com/kcoord/kcoord/internal/topiclog"
 )
 
 // readCluster replays one replica of each partition of a running cluster.
@@ -92,11 +91,11 @@ func instanceAt(ctx context.Context, account upstream.Account, address string) (
 	return upstream.Instance(ctx, nc)
 }
 
-// sender implements ownership.Sender.
+// sender implements cluster.Sender.
 type sender struct{ client *kgo.Client }
 
 func (s sender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
-	if node == ownership.AnyBroker {
+	if node == cluster.AnyBroker {
 		return s.client.Request(ctx, req)
 	}
 	return s.client.Broker(int(node)).Request(ctx, req)

@@ -1,4 +1,4 @@
-package ownership
+package cluster
 
 import (
 	"errors"
@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // SendFunc is like Sender.Send for one broker. It can use kcoord's account or a client's connection.
@@ -23,9 +25,9 @@ func (f Finding) IsDenied() bool {
 }
 
 // Describe asks a broker whether it has names. Only their coordinator can tell. The result has a finding for each id.
-func Describe(send SendFunc, kind Kind, ids []string) (map[string]Finding, error) {
+func Describe(send SendFunc, kind entity.Kind, ids []string) (map[string]Finding, error) {
 	describe := describeGroups
-	if kind == Txn {
+	if kind == entity.Txn {
 		describe = describeTxns
 	}
 	found, err := describe(send, ids)

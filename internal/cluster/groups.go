@@ -1,5 +1,4 @@
-// Package atbroker reads groups and transactional ids from the brokers' own coordinators. It does not know who owns them.
-package atbroker
+package cluster
 
 import (
 	"cmp"
@@ -8,8 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Group is a group at the broker.
@@ -21,8 +18,8 @@ type Group struct {
 	coordinator int // the same number for the groups of one broker
 }
 
-// Groups lists all groups.
-func Groups(ctx context.Context, b ownership.Brokers) (all []*Group, err error) {
+// ListGroups lists all groups.
+func ListGroups(ctx context.Context, b Brokers) (all []*Group, err error) {
 	responses, err := b.Each(ctx, kmsg.NewPtrListGroupsRequest())
 	for i, r := range responses {
 		resp := r.(*kmsg.ListGroupsResponse)
@@ -35,8 +32,8 @@ func Groups(ctx context.Context, b ownership.Brokers) (all []*Group, err error) 
 	return all, err
 }
 
-// Transactions lists the transactional ids that match a request.
-func Transactions(ctx context.Context, b ownership.Brokers, req *kmsg.ListTransactionsRequest) (all []kmsg.ListTransactionsResponseTransactionState, err error) {
+// ListTransactions lists the transactional ids that match a request.
+func ListTransactions(ctx context.Context, b Brokers, req *kmsg.ListTransactionsRequest) (all []kmsg.ListTransactionsResponseTransactionState, err error) {
 	responses, err := b.Each(ctx, req)
 	for _, r := range responses {
 		resp := r.(*kmsg.ListTransactionsResponse)
@@ -46,8 +43,8 @@ func Transactions(ctx context.Context, b ownership.Brokers, req *kmsg.ListTransa
 	return all, err
 }
 
-// Find returns one group with its type, members and offsets. The type is empty if the broker cannot describe the group.
-func Find(ctx context.Context, b ownership.Brokers, id string) (*Group, error) {
+// FindGroup returns one group with its type, members and offsets. The type is empty if the broker cannot describe the group.
+func FindGroup(ctx context.Context, b Brokers, id string) (*Group, error) {
 	g := &Group{ListGroupsResponseGroup: kmsg.ListGroupsResponseGroup{Group: id}}
 	for _, groupType := range []string{"classic", "consumer", "streams", "share"} {
 		found, err := members(ctx, b, groupType, []string{id})
@@ -63,7 +60,7 @@ func Find(ctx context.Context, b ownership.Brokers, id string) (*Group, error) {
 }
 
 // AddMembers sets the members of groups.
-func AddMembers(ctx context.Context, b ownership.Brokers, groups []*Group) error {
+func AddMembers(ctx context.Context, b Brokers, groups []*Group) error {
 	for _, batch := range batches(slices.DeleteFunc(slices.Clone(groups), func(g *Group) bool { return g.GroupState == "Empty" })) {
 		found, err := members(ctx, b, batch[0].GroupType, idsOf(batch))
 		if err != nil {
@@ -77,7 +74,7 @@ func AddMembers(ctx context.Context, b ownership.Brokers, groups []*Group) error
 }
 
 // AddOffsets sets the committed offsets of groups. After an error, the other groups may have theirs.
-func AddOffsets(ctx context.Context, b ownership.Brokers, groups []*Group) (failed error) {
+func AddOffsets(ctx context.Context, b Brokers, groups []*Group) (failed error) {
 	for _, batch := range batches(groups) {
 		for len(batch) > 0 && batch[0].GroupType != "share" {
 			found, err := offsets(ctx, b, idsOf(batch))

@@ -1,4 +1,4 @@
-package atbroker
+package cluster
 
 import (
 	"context"
@@ -6,11 +6,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // members returns the member ids of groups with the same coordinator. It leaves out groups of other types.
-func members(ctx context.Context, b ownership.Brokers, groupType string, ids []string) (map[string][]string, error) {
+func members(ctx context.Context, b Brokers, groupType string, ids []string) (map[string][]string, error) {
 	var req kmsg.Request
 	switch groupType {
 	case "consumer":
@@ -22,8 +22,8 @@ func members(ctx context.Context, b ownership.Brokers, groupType string, ids []s
 	default:
 		req = &kmsg.DescribeGroupsRequest{Groups: ids}
 	}
-	resp, err := b.Coordinator(ctx, ownership.Name{Kind: ownership.Group, ID: ids[0]}, req)
-	if err != nil && !errors.Is(err, ownership.ErrUnsupported) {
+	resp, err := b.Coordinator(ctx, entity.Name{Kind: entity.Group, ID: ids[0]}, req)
+	if err != nil && !errors.Is(err, ErrUnsupported) {
 		return nil, err
 	}
 	found := map[string][]string{}
@@ -60,12 +60,12 @@ func add[M any](found map[string][]string, group string, code int16, state strin
 }
 
 // offsets returns all offsets of groups with the same coordinator. Brokers before Kafka 3.0 only answer for the first.
-func offsets(ctx context.Context, b ownership.Brokers, ids []string) (map[string]kmsg.OffsetFetchResponseGroup, error) {
+func offsets(ctx context.Context, b Brokers, ids []string) (map[string]kmsg.OffsetFetchResponseGroup, error) {
 	req := &kmsg.OffsetFetchRequest{Version: 9, Group: ids[0]} // the last version with the names of topics
 	for _, id := range ids {
 		req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: id, MemberEpoch: -1})
 	}
-	r, err := b.Coordinator(ctx, ownership.Name{Kind: ownership.Group, ID: ids[0]}, req)
+	r, err := b.Coordinator(ctx, entity.Name{Kind: entity.Group, ID: ids[0]}, req)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,35 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/entity"
+)
+
+// AnyBroker is the node id for requests that every broker can answer.
+const AnyBroker int32 = -1
+
+// ClientID is in the header of a Sender's requests. They may reach a broker through its sidecar, which must forward
+// them to that broker unchanged. The id proves nothing by itself; see package nodekey.
+const ClientID = "kcoord-to-broker"
+
+// Sender sends requests to the brokers with kcoord's account. It is safe for concurrent use.
+type Sender interface {
+	// Send sends a request once. It sets the highest version that the broker supports. A version above 0 in the request
+	// is an upper limit. If the broker lacks the API, the error wraps ErrUnsupported.
+	Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error)
+}
+
+// Brokers is a Sender that also finds the right broker. See Client for its methods.
+type Brokers interface {
+	Sender
+	Coordinator(ctx context.Context, name entity.Name, req kmsg.Request) (kmsg.Response, error)
+	Leader(ctx context.Context, topic string, partition int32, req kmsg.Request) (kmsg.Response, error)
+	Each(ctx context.Context, req kmsg.Request) ([]kmsg.Response, error)
+}
+
+// ErrUnsupported means that a broker does not have an API.
+var ErrUnsupported = errors.New("the broker does not support the request")

@@ -1,0 +1,27 @@
+// Package entity names groups and transactional ids, and finds their partitions.
+package entity
+
+// Kind tells groups from transactional ids. Its values are the key types of FindCoordinator.
+type Kind int8
+
+// The kinds.
+const (
+	Group Kind = iota
+	Txn
+)
+
+func (k Kind) String() string {
+	if k == Txn {
+		return "transactional id"
+	}
+	return "group"
+}
+
+// Name is a group or a transactional id.
+type Name struct {
+	Kind Kind
+	ID   string
+}
+
+// Entity makes the types that embed a Name requests of both machines.
+func (n Name) Entity() (id string, one bool) { return n.ID, true }
