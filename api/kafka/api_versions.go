@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/features"
 )
 
@@ -203,22 +204,17 @@ func (c *conn) apiVersionsWithInstance(k *call.Call, resp group.Response, err er
 // from each. With transaction version 2 and Produce 11, its records would not be part of its transaction.
 func newAnnouncement(apis []call.API, brokerResponse *kmsg.ApiVersionsResponse) *announcement {
 	a := &announcement{brokerResponse: brokerResponse, resp: kmsg.NewApiVersionsResponse()}
-	brokerAPIs := map[int16]kmsg.ApiVersionsResponseApiKey{}
-	if brokerResponse != nil {
-		for _, v := range brokerResponse.ApiKeys {
-			brokerAPIs[v.ApiKey] = v
-		}
-	}
 	for i := range apis {
 		l := &apis[i]
 		minVersion, maxVersion := l.Min, l.Max
-		if v, ok := brokerAPIs[l.Key.Int16()]; (!l.IsLocal() || l.Optional) && brokerResponse != nil {
-			if !ok {
+		if (!l.IsLocal() || l.Optional) && brokerResponse != nil {
+			first, last := cluster.Versions(brokerResponse, l.Key)
+			if last < 0 {
 				continue
 			}
-			maxVersion = min(maxVersion, v.MaxVersion)
-			if v.MinVersion > l.Current { // otherwise kcoord can translate the earlier versions
-				minVersion = max(minVersion, v.MinVersion)
+			maxVersion = min(maxVersion, last)
+			if first > l.Current { // otherwise kcoord can translate the earlier versions
+				minVersion = max(minVersion, first)
 			}
 		} else if l.Optional {
 			continue

@@ -3,7 +3,6 @@ package kafka
 import (
 	"cmp"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,6 +10,7 @@ import (
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/history"
 )
 
@@ -66,8 +66,7 @@ func (c *conn) Sender() *group.Sender {
 }
 
 func (c *conn) brokerServes(key kmsg.Key) bool {
-	versions := c.brokerVersions()
-	return versions != nil && slices.ContainsFunc(versions.ApiKeys, func(v kmsg.ApiVersionsResponseApiKey) bool { return v.ApiKey == key.Int16() })
+	return cluster.MaxVersion(c.brokerVersions(), key) >= 0
 }
 
 // IsCached implements call.Rights.

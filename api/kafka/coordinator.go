@@ -122,7 +122,7 @@ func (c *conn) lookUpHidden(source ownerSource, kind entity.Kind, questions []ca
 	if hidden == nil {
 		return
 	}
-	findings, err := cluster.Describe(c.askNewest, kind, ids)
+	findings, err := cluster.Describe(c.Context(), cluster.RequestorFunc(c.askNewest), kind, ids)
 	if err != nil {
 		return
 	}
@@ -163,7 +163,7 @@ func (c *conn) confirmAbsent(kind entity.Kind, ids []string) (findings map[strin
 	}
 	err := c.confirmCoordinator(entity.Name{Kind: kind, ID: ids[0]})
 	if err == nil {
-		findings, err = cluster.Describe(c.askNewest, kind, ids)
+		findings, err = cluster.Describe(c.Context(), cluster.RequestorFunc(c.askNewest), kind, ids)
 	}
 	if err != nil {
 		findings = make(map[string]cluster.Finding, len(ids))
@@ -176,11 +176,11 @@ func (c *conn) confirmAbsent(kind entity.Kind, ids []string) (findings map[strin
 
 // confirmCoordinator fails if the broker that claims to coordinate a name on the client's connection may be deposed.
 func (c *conn) confirmCoordinator(name entity.Name) error {
-	resp, err := c.askNewest(&kmsg.FindCoordinatorRequest{CoordinatorType: int8(name.Kind), CoordinatorKey: name.ID, CoordinatorKeys: []string{name.ID}})
+	req := &kmsg.FindCoordinatorRequest{CoordinatorType: int8(name.Kind), CoordinatorKey: name.ID, CoordinatorKeys: []string{name.ID}}
+	found, err := req.RequestWith(c.Context(), cluster.RequestorFunc(c.askNewest))
 	if err != nil {
 		return err
 	}
-	found := resp.(*kmsg.FindCoordinatorResponse)
 	if len(found.Coordinators) > 0 {
 		found.NodeID, found.ErrorCode = found.Coordinators[0].NodeID, found.Coordinators[0].ErrorCode
 	}
@@ -246,8 +246,8 @@ func (c *conn) handlerWithoutOwner(kind entity.Kind, f cluster.Finding) ownershi
 	return ownership.Nobody
 }
 
-// askNewest is a cluster.SendFunc for the client's connection.
-func (c *conn) askNewest(req kmsg.Request) (resp kmsg.Response, err error) {
+// askNewest sends a request on the client's connection, in the newest version that the broker supports.
+func (c *conn) askNewest(_ context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
 	_, last, err := c.BrokerVersions(kmsg.Key(req.Key()))
 	if errors.Is(err, kerr.UnsupportedVersion) {
 		return nil, cluster.ErrUnsupported

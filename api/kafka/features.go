@@ -10,6 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -138,9 +139,8 @@ func (s *Server) announcedTransactionVersion(f *upgrade.Finalized, broker *kmsg.
 	hasLevel := slices.ContainsFunc(broker.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 		return f.Name == metadataversion.TransactionVersion.String() && f.MaxVersionLevel > 0
 	})
-	isBeforeKafka4 := slices.ContainsFunc(broker.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
-		return k.ApiKey == kmsg.Produce.Int16() && k.MaxVersion <= proxy.MaxProduceOfTV1
-	})
+	produce := cluster.MaxVersion(broker, kmsg.Produce)
+	isBeforeKafka4 := 0 <= produce && produce <= proxy.MaxProduceOfTV1
 	if isBeforeKafka4 || len(broker.FinalizedFeatures) > 0 && !hasLevel {
 		return min(own, 1)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // maxRouteBytes limits how much of a request API.Route can read. The longest possible transactional id fits.
@@ -125,10 +126,8 @@ func (c *conn) BrokerVersions(key kmsg.Key) (first, last int16, err error) {
 	if versions == nil {
 		return 0, 0, proxy.ErrBroker
 	}
-	for _, v := range versions.ApiKeys {
-		if v.ApiKey == key.Int16() {
-			return v.MinVersion, v.MaxVersion, nil
-		}
+	if first, last := cluster.Versions(versions, key); last >= 0 {
+		return first, last, nil
 	}
 	return 0, 0, kerr.UnsupportedVersion
 }

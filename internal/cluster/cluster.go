@@ -30,9 +30,6 @@ import (
 // retryFor limits the retries of a request whose context has no earlier deadline.
 const retryFor = 10 * time.Second
 
-// internalTopics has the topics whose leaders coordinate the names.
-var internalTopics = [...]string{entity.Group: "__consumer_offsets", entity.Txn: "__transaction_state"}
-
 // ErrUnanswered means that a LeaveGroup got no response, and may still arrive.
 var ErrUnanswered = errors.New("the broker has not answered")
 
@@ -100,9 +97,9 @@ func CurrentLeaderEpoch(req kmsg.Request) *int32 {
 
 // Each sends a request to all live brokers, one after the other. It retries while one of them is loading.
 func (c *Client) Each(ctx context.Context, req kmsg.Request) (all []kmsg.Response, err error) {
-	topic := internalTopics[entity.Group]
+	topic := entity.Topic(entity.Group)
 	if req.Key() == kmsg.ListTransactions.Int16() {
-		topic = internalTopics[entity.Txn]
+		topic = entity.Topic(entity.Txn)
 	}
 	_, err = retry(ctx, func() (kmsg.Response, error) {
 		all = nil
@@ -150,7 +147,7 @@ func (c *Client) Confirm(ctx context.Context, kind entity.Kind, node int32) erro
 		return nil
 	}
 	views, err := poll(ctx, c, append([]int32{node}, others...), lenient, func(ctx context.Context, witness int32) (view, error) {
-		return c.viewAt(ctx, witness, internalTopics[kind])
+		return c.viewAt(ctx, witness, entity.Topic(kind))
 	})
 	if err != nil {
 		return err
@@ -197,7 +194,7 @@ func (c *Client) locate(ctx context.Context, kind entity.Kind, ids []string, r r
 		found    coordinators
 	}
 	all, err := poll(ctx, c, witnesses, r, func(ctx context.Context, node int32) (dated, error) {
-		v, err := c.viewAt(ctx, node, internalTopics[kind]) // first, so that the coordinators are at least as new
+		v, err := c.viewAt(ctx, node, entity.Topic(kind)) // first, so that the coordinators are at least as new
 		if err != nil {
 			return dated{}, err
 		}
@@ -242,11 +239,10 @@ func (c *Client) find(ctx context.Context, node int32, kind entity.Kind, ids []s
 		if _, ok := found[id]; !ok {
 			req := kmsg.NewPtrFindCoordinatorRequest()
 			req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = int8(kind), id, ids[i:]
-			r, err := c.Send(ctx, node, req)
+			resp, err := req.RequestWith(ctx, Broker(c, node))
 			if err != nil {
 				return nil, err
 			}
-			resp := r.(*kmsg.FindCoordinatorResponse)
 			found[id] = unavailable(id)
 			if req.Version < 4 { // one key in each request
 				found[id] = kmsg.FindCoordinatorResponseCoordinator{Key: id, NodeID: resp.NodeID, ErrorCode: resp.ErrorCode}

@@ -65,26 +65,16 @@ func offsets(ctx context.Context, b Brokers, ids []string) (map[string]kmsg.Offs
 	for _, id := range ids {
 		req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: id, MemberEpoch: -1})
 	}
-	r, err := b.Coordinator(ctx, entity.Name{Kind: entity.Group, ID: ids[0]}, req)
+	resp, err := req.RequestWith(ctx, CoordinatorOf(b, entity.Name{Kind: entity.Group, ID: ids[0]}))
 	if err != nil {
 		return nil, err
 	}
-	resp := r.(*kmsg.OffsetFetchResponse)
 	found := map[string]kmsg.OffsetFetchResponseGroup{}
 	for _, g := range resp.Groups {
 		found[g.Group] = g
 	}
-	if len(found) > 0 {
-		return found, nil
+	if len(found) == 0 {
+		found[ids[0]] = OnlyGroup(ids[0], resp)
 	}
-	only := kmsg.OffsetFetchResponseGroup{ErrorCode: resp.ErrorCode}
-	for _, t := range resp.Topics {
-		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
-		for _, p := range t.Partitions {
-			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition(p))
-		}
-		only.Topics = append(only.Topics, topic)
-	}
-	found[ids[0]] = only
 	return found, nil
 }

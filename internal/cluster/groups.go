@@ -18,31 +18,6 @@ type Group struct {
 	coordinator int // the same number for the groups of one broker
 }
 
-// ListGroups lists all groups.
-func ListGroups(ctx context.Context, b Brokers) (all []*Group, err error) {
-	responses, err := b.Each(ctx, kmsg.NewPtrListGroupsRequest())
-	for i, r := range responses {
-		resp := r.(*kmsg.ListGroupsResponse)
-		err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
-		for _, g := range resp.Groups {
-			g.GroupType = cmp.Or(g.GroupType, "classic")
-			all = append(all, &Group{ListGroupsResponseGroup: g, coordinator: i})
-		}
-	}
-	return all, err
-}
-
-// ListTransactions lists the transactional ids that match a request.
-func ListTransactions(ctx context.Context, b Brokers, req *kmsg.ListTransactionsRequest) (all []kmsg.ListTransactionsResponseTransactionState, err error) {
-	responses, err := b.Each(ctx, req)
-	for _, r := range responses {
-		resp := r.(*kmsg.ListTransactionsResponse)
-		err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
-		all = append(all, resp.TransactionStates...)
-	}
-	return all, err
-}
-
 // FindGroup returns one group with its type, members and offsets. The type is empty if the broker cannot describe the group.
 func FindGroup(ctx context.Context, b Brokers, id string) (*Group, error) {
 	g := &Group{ListGroupsResponseGroup: kmsg.ListGroupsResponseGroup{Group: id}}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"strings"
 
@@ -9,9 +10,6 @@ import (
 
 	"github.com/kcoord/kcoord/internal/entity"
 )
-
-// SendFunc is like Sender.Send for one broker. It can use kcoord's account or a client's connection.
-type SendFunc func(kmsg.Request) (kmsg.Response, error)
 
 // Finding says whether a broker has a name. Has means nothing if Err is set.
 type Finding struct {
@@ -25,12 +23,12 @@ func (f Finding) IsDenied() bool {
 }
 
 // Describe asks a broker whether it has names. Only their coordinator can tell. The result has a finding for each id.
-func Describe(send SendFunc, kind entity.Kind, ids []string) (map[string]Finding, error) {
+func Describe(ctx context.Context, broker kmsg.Requestor, kind entity.Kind, ids []string) (map[string]Finding, error) {
 	describe := describeGroups
 	if kind == entity.Txn {
 		describe = describeTxns
 	}
-	found, err := describe(send, ids)
+	found, err := describe(ctx, broker, ids)
 	if err != nil {
 		return nil, err
 	}
@@ -48,16 +46,16 @@ func Describe(send SendFunc, kind entity.Kind, ids []string) (map[string]Finding
 // describeGroups asks a coordinator whether it has groups of any type. A group that only has offsets is an empty classic
 // group. For other types, DescribeGroups answers as if the group did not exist. Only its message tells the difference,
 // from version 6 on.
-func describeGroups(send SendFunc, ids []string) (map[string]Finding, error) {
+func describeGroups(ctx context.Context, broker kmsg.Requestor, ids []string) (map[string]Finding, error) {
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Groups = ids
-	resp, err := send(req)
+	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return nil, err
 	}
 	found := map[string]Finding{}
 	unclear := kmsg.NewPtrConsumerGroupDescribeRequest()
-	for _, g := range resp.(*kmsg.DescribeGroupsResponse).Groups {
+	for _, g := range resp.Groups {
 		message := ""
 		if g.ErrorMessage != nil {
 			message = *g.ErrorMessage
@@ -77,12 +75,13 @@ func describeGroups(send SendFunc, ids []string) (map[string]Finding, error) {
 	if len(unclear.Groups) == 0 {
 		return found, nil
 	}
-	if resp, err = send(unclear); errors.Is(err, ErrUnsupported) {
+	consumers, err := unclear.RequestWith(ctx, broker)
+	if errors.Is(err, ErrUnsupported) {
 		return found, nil
 	} else if err != nil {
 		return nil, err
 	}
-	for _, g := range resp.(*kmsg.ConsumerGroupDescribeResponse).Groups {
+	for _, g := range consumers.Groups {
 		switch g.ErrorCode {
 		case 0, kerr.TopicAuthorizationFailed.Code:
 			found[g.Group] = Finding{Has: g.State != "Dead"}
@@ -95,15 +94,15 @@ func describeGroups(send SendFunc, ids []string) (map[string]Finding, error) {
 }
 
 // describeTxns asks a coordinator whether it has transactional ids.
-func describeTxns(send SendFunc, ids []string) (map[string]Finding, error) {
+func describeTxns(ctx context.Context, broker kmsg.Requestor, ids []string) (map[string]Finding, error) {
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = ids
-	resp, err := send(req)
+	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return nil, err
 	}
 	found := map[string]Finding{}
-	for _, t := range resp.(*kmsg.DescribeTransactionsResponse).TransactionStates {
+	for _, t := range resp.TransactionStates {
 		f := Finding{Has: t.ErrorCode == 0}
 		if t.ErrorCode != kerr.TransactionalIDNotFound.Code {
 			f.Err = kerr.ErrorForCode(t.ErrorCode)

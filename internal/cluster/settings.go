@@ -12,14 +12,15 @@ import (
 
 // Settings returns some settings of a broker. Those that the broker lacks are missing.
 func Settings(ctx context.Context, s Sender, node int32, names ...string) (map[string]string, error) {
-	resp, err := s.Send(ctx, node, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)), ConfigNames: names},
-	}})
+	}}
+	resp, err := req.RequestWith(ctx, Broker(s, node))
 	if err != nil {
 		return nil, fmt.Errorf("reading %s of broker %d: %w", strings.Join(names, ", "), node, err)
 	}
 	values := map[string]string{}
-	for _, resource := range resp.(*kmsg.DescribeConfigsResponse).Resources {
+	for _, resource := range resp.Resources {
 		if err := kerr.ErrorForCode(resource.ErrorCode); err != nil {
 			return nil, fmt.Errorf("reading %s of broker %d needs DescribeConfigs on the cluster: %w", strings.Join(names, ", "), node, err)
 		}

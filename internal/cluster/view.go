@@ -24,11 +24,10 @@ func (c *Client) viewAt(ctx context.Context, node int32, topic ...string) (view,
 	for _, name := range topic {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	r, err := c.Send(ctx, node, req)
+	resp, err := req.RequestWith(ctx, Broker(c, node))
 	if err != nil {
 		return view{}, err
 	}
-	resp := r.(*kmsg.MetadataResponse)
 	if len(resp.Topics) < len(topic) || len(resp.Brokers) == 0 {
 		return view{}, errors.New("the broker's metadata is incomplete")
 	}

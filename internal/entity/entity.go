@@ -25,3 +25,11 @@ type Name struct {
 
 // Entity makes the types that embed a Name requests of both machines.
 func (n Name) Entity() (id string, one bool) { return n.ID, true }
+
+// Topic returns Kafka's internal topic for the names of a kind. Its leaders coordinate them.
+func Topic(k Kind) string {
+	if k == Txn {
+		return "__transaction_state"
+	}
+	return "__consumer_offsets"
+}

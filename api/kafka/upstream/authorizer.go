@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // authorizerRetry is the pause before a gateway asks again if a broker did not respond.
@@ -106,12 +108,12 @@ func (b *Broker) hasAuthorizerAt(ctx context.Context, addr string) (bool, error)
 
 // hasAuthorizer needs no rights: only a broker without an authorizer answers SECURITY_DISABLED. Call open first.
 func (l *link) hasAuthorizer(ctx context.Context, versions *kmsg.ApiVersionsResponse) (bool, error) {
-	i := slices.IndexFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.DescribeACLs.Int16() })
-	if i < 0 {
+	last := cluster.MaxVersion(versions, kmsg.DescribeACLs)
+	if last < 0 {
 		return false, nil
 	}
 	req := &kmsg.DescribeACLsRequest{
-		Version: min(versions.ApiKeys[i].MaxVersion, 2), ResourceType: kmsg.ACLResourceTypeCluster, ResourceName: new(SoftwareName), // matches no ACL
+		Version: min(last, 2), ResourceType: kmsg.ACLResourceTypeCluster, ResourceName: new(SoftwareName), // matches no ACL
 		ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
 	}
 	resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)

@@ -2,12 +2,12 @@ package upstream
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // Catalog returns the topics that consumer groups assign, or nil before the first refresh. It does not wait.
@@ -21,10 +21,7 @@ func (t *Topics) HasIDs() bool {
 
 // supports reports whether the broker is known to have a version of an API, or a later one.
 func (b *Broker) supports(key kmsg.Key, version int16) bool {
-	versions := b.Versions()
-	return versions != nil && slices.ContainsFunc(versions.ApiKeys, func(v kmsg.ApiVersionsResponseApiKey) bool {
-		return v.ApiKey == key.Int16() && v.MaxVersion >= version
-	})
+	return cluster.MaxVersion(b.Versions(), key) >= version
 }
 
 const (

@@ -4,9 +4,10 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // Conn is a command's connection to one broker. It is not safe for concurrent use.
@@ -50,7 +51,7 @@ func (c *Conn) Ask(req kmsg.Request) (kmsg.Response, error) {
 
 // Serves reports whether the broker has an API.
 func (c *Conn) Serves(key kmsg.Key) bool {
-	return slices.ContainsFunc(c.Versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() })
+	return cluster.MaxVersion(c.Versions, key) >= 0
 }
 
 // Close closes the connection.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // ErrOtherBroker means that an address does not lead to the expected broker. Addresses get reused: by a broker of
@@ -50,12 +51,7 @@ func (g Greeting) Request() *kmsg.ApiVersionsRequest {
 
 // MaxVersion returns the highest version of an API, or -1 if the broker does not have it.
 func (g Greeting) MaxVersion(key kmsg.Key) int16 {
-	for _, k := range g.Versions.ApiKeys {
-		if k.ApiKey == key.Int16() {
-			return k.MaxVersion
-		}
-	}
-	return -1
+	return cluster.MaxVersion(g.Versions, key)
 }
 
 // Ask sends a request on a connection to a broker, and returns the response.

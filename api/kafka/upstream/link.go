@@ -15,6 +15,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
 	"github.com/kcoord/kcoord/api/internal/liveness"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/nodekey"
 )
 
@@ -245,15 +246,10 @@ func (l *link) requestVersions(ctx context.Context) error {
 		return fmt.Errorf("upstream: ApiVersions: %w", err)
 	}
 	l.metadataVersion = 4 // the first version that can request topics without creating them
-	l.saslVersion = -1
-	for _, k := range resp.ApiKeys {
-		switch k.ApiKey {
-		case kmsg.Metadata.Int16():
-			l.metadataVersion = min(k.MaxVersion, 12)
-		case kmsg.SASLAuthenticate.Int16():
-			l.saslVersion = min(k.MaxVersion, 1)
-		}
+	if last := cluster.MaxVersion(resp, kmsg.Metadata); last >= 0 {
+		l.metadataVersion = min(last, 12)
 	}
+	l.saslVersion = min(cluster.MaxVersion(resp, kmsg.SASLAuthenticate), 1)
 	l.onVersions(resp)
 	l.versions, l.versionsAt = resp, time.Now()
 	return nil

@@ -162,13 +162,11 @@ func (m *Markers) node(id int32) *markerLink {
 		n.l.clientID = new(cluster.ClientID) // a sidecar must not pass the markers to its groups
 		n.l.isEssential, n.l.await = true, m.b.awaitCluster
 		n.l.onVersions = func(resp *kmsg.ApiVersionsResponse) {
-			for _, k := range resp.ApiKeys {
-				switch kmsg.Key(k.ApiKey) {
-				case kmsg.WriteTxnMarkers:
-					n.max = k.MaxVersion
-				case kmsg.DescribeProducers:
-					n.describes = true
-				}
+			if last := cluster.MaxVersion(resp, kmsg.WriteTxnMarkers); last >= 0 {
+				n.max = last
+			}
+			if cluster.MaxVersion(resp, kmsg.DescribeProducers) >= 0 {
+				n.describes = true
 			}
 		}
 		m.nodes[id] = n

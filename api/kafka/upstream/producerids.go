@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // ProducerIDs gets producer ids from the cluster, so that no broker gives the same ids to other producers. Each
@@ -53,10 +54,8 @@ func (b *Broker) ProducerIDs(embedded bool) *ProducerIDs {
 func (p *ProducerIDs) link() *link {
 	l := p.b.link()
 	l.onVersions = func(resp *kmsg.ApiVersionsResponse) {
-		for _, k := range resp.ApiKeys {
-			if kmsg.Key(k.ApiKey) == kmsg.InitProducerID {
-				p.version.Store(int32(min(k.MaxVersion, 4)))
-			}
+		if last := cluster.MaxVersion(resp, kmsg.InitProducerID); last >= 0 {
+			p.version.Store(int32(min(last, 4)))
 		}
 	}
 	return l

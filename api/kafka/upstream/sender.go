@@ -74,9 +74,9 @@ func (s *sender) send(ctx context.Context, l *link, req kmsg.Request) (kmsg.Resp
 	if err := l.open(ctx); err != nil {
 		return nil, err
 	}
-	version := min(req.MaxVersion(), highestVersion(l.versions, req.Key()))
+	version := min(req.MaxVersion(), cluster.MaxVersion(l.versions, kmsg.Key(req.Key())))
 	if own := s.b.Versions(); s.b.o.HasSidecars && own != nil {
-		version = min(version, highestVersion(own, req.Key())) // a sidecar announces its own versions, and not its broker's
+		version = min(version, cluster.MaxVersion(own, kmsg.Key(req.Key()))) // a sidecar announces its own versions, and not its broker's
 	}
 	if version < 0 {
 		return nil, fmt.Errorf("upstream: %s: %w", kmsg.NameForKey(req.Key()), cluster.ErrUnsupported)
@@ -90,16 +90,6 @@ func (s *sender) send(ctx context.Context, l *link, req kmsg.Request) (kmsg.Resp
 	}
 	s.b.denials.observeNames(resp)
 	return resp, nil
-}
-
-// highestVersion returns -1 if the broker lacks the API.
-func highestVersion(versions *kmsg.ApiVersionsResponse, key int16) int16 {
-	for _, k := range versions.ApiKeys {
-		if k.ApiKey == key {
-			return k.MaxVersion
-		}
-	}
-	return -1
 }
 
 // take returns a link for the caller's sole use.

@@ -122,11 +122,11 @@ func (w *Watcher) report(refusal, err error, isLasting bool) {
 func (w *Watcher) askAll(ctx context.Context, s cluster.Sender) (refusal, err error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
-	resp, err := send(ctx, s, cluster.AnyBroker, req)
+	resp, err := req.RequestWith(ctx, cluster.Broker(s, cluster.AnyBroker).WithTimeout(timeout))
 	if err != nil {
 		return nil, err
 	}
-	brokers := resp.(*kmsg.MetadataResponse).Brokers
+	brokers := resp.Brokers
 	if len(brokers) == 0 {
 		return nil, errors.New("the Metadata response contains no brokers")
 	}
@@ -175,13 +175,14 @@ type responseError struct{ error }
 func (e responseError) Unwrap() error { return e.error }
 
 func ask(ctx context.Context, s cluster.Sender, node int32) (map[string]string, error) {
-	resp, err := send(ctx, s, node, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)), ConfigNames: config.SharedKeys()},
-	}})
+	}}
+	resp, err := req.RequestWith(ctx, cluster.Broker(s, node).WithTimeout(timeout))
 	if err != nil {
 		return nil, err
 	}
-	resources := resp.(*kmsg.DescribeConfigsResponse).Resources
+	resources := resp.Resources
 	if len(resources) != 1 {
 		return nil, errors.New("the DescribeConfigs response is incomplete")
 	}
@@ -195,10 +196,4 @@ func ask(ctx context.Context, s cluster.Sender, node int32) (map[string]string, 
 		}
 	}
 	return values, nil
-}
-
-func send(ctx context.Context, s cluster.Sender, node int32, req kmsg.Request) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	return s.Send(ctx, node, req)
 }

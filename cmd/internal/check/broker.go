@@ -11,19 +11,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // versions checks that the broker supports the requests that kcoord sends.
 func (c *checker) versions() {
-	highest := map[int16]int16{}
-	for _, k := range c.conn.Versions.ApiKeys {
-		highest[k.ApiKey] = k.MaxVersion
-	}
-	metadata, has := highest[3]
+	metadata := max(0, cluster.MaxVersion(c.conn.Versions, kmsg.Metadata))
 	switch {
-	case !has || metadata < 4:
+	case metadata < 4:
 		c.add(Fail, "The broker is too old: it supports Metadata up to version %d, but kcoord needs version 4 (Kafka 0.11).", metadata)
 	case metadata < 10:
 		c.add(Warn, "The broker has no topic ids, which Kafka 2.8 introduced (it supports Metadata up to version %d). If a topic is deleted and created again within %s, kcoord does not notice and keeps the old offsets. Clients cannot use group.protocol=consumer.", metadata, time.Second)

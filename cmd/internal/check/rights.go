@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/shell"
 )
 
@@ -118,9 +119,7 @@ func (c *checker) deniedTopics(ctx context.Context, hidesACLs bool) {
 
 // groupSettings checks that the account may read the settings of single groups. Brokers have them since Kafka 4.0.
 func (c *checker) groupSettings(context.Context) {
-	hasSettings := slices.ContainsFunc(c.conn.Versions.ApiKeys, func(v kmsg.ApiVersionsResponseApiKey) bool {
-		return v.ApiKey == kmsg.ConsumerGroupHeartbeat.Int16() && v.MaxVersion >= 1
-	})
+	hasSettings := cluster.MaxVersion(c.conn.Versions, kmsg.ConsumerGroupHeartbeat) >= 1
 	if !hasSettings || c.config.OnlyClassicGroups {
 		return
 	}

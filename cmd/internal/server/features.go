@@ -41,11 +41,11 @@ func (s *server) startGuard(node *coordinator.Node) (stop func()) {
 type guardedBrokers struct{ *cluster.Client }
 
 func (b guardedBrokers) Versions(ctx context.Context) (*kmsg.ApiVersionsResponse, error) {
-	resp, err := b.Send(ctx, cluster.AnyBroker, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: upstream.SoftwareName, ClientSoftwareVersion: "1"})
+	req := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: upstream.SoftwareName, ClientSoftwareVersion: "1"}
+	versions, err := req.RequestWith(ctx, cluster.Broker(b, cluster.AnyBroker))
 	if err != nil {
 		return nil, err
 	}
-	versions := resp.(*kmsg.ApiVersionsResponse)
 	return versions, kerr.ErrorForCode(versions.ErrorCode)
 }
 

@@ -13,13 +13,15 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// send sends a request to the broker that coordinates a group.
-func send[Resp kmsg.Response](ctx context.Context, m *Mover, id string, req kmsg.Request) (typed Resp, err error) {
-	resp, err := m.Owners.Cluster.Coordinator(ctx, nameOf(id), req)
-	if err != nil {
-		return typed, explain(err)
+// brokerOf returns the broker that coordinates a group.
+func (m *Mover) brokerOf(id string) cluster.RequestorFunc {
+	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+		resp, err := m.Owners.Cluster.Coordinator(ctx, nameOf(id), req)
+		if err != nil {
+			return nil, explain(err)
+		}
+		return resp, nil
 	}
-	return resp.(Resp), nil
 }
 
 // check returns the error for a code of the broker, unless it is one of the expected ones.
@@ -39,7 +41,7 @@ func explain(err error) error {
 
 // describe returns a classic group at the broker. The state of all other groups is Dead.
 func (m *Mover) describe(ctx context.Context, id string) (kmsg.DescribeGroupsResponseGroup, error) {
-	resp, err := send[*kmsg.DescribeGroupsResponse](ctx, m, id, &kmsg.DescribeGroupsRequest{Groups: []string{id}})
+	resp, err := (&kmsg.DescribeGroupsRequest{Groups: []string{id}}).RequestWith(ctx, m.brokerOf(id))
 	if err != nil || len(resp.Groups) == 0 || resp.Groups[0].ErrorCode == kerr.GroupIDNotFound.Code {
 		return kmsg.DescribeGroupsResponseGroup{State: "Dead"}, err
 	}
@@ -50,7 +52,7 @@ func (m *Mover) describe(ctx context.Context, id string) (kmsg.DescribeGroupsRes
 // kcoord's account may not describe.
 func (m *Mover) checkNoOffsets(ctx context.Context, id string) error {
 	req := &kmsg.OffsetFetchRequest{Group: id, Groups: []kmsg.OffsetFetchRequestGroup{{Group: id, MemberEpoch: -1}}}
-	resp, err := send[*kmsg.OffsetFetchResponse](ctx, m, id, req)
+	resp, err := req.RequestWith(ctx, m.brokerOf(id))
 	if err != nil {
 		return err
 	}
@@ -69,7 +71,7 @@ var errNoConsumerGroups = errors.New("the broker does not serve the consumer pro
 
 // consumerMembers returns the members of a consumer group at the broker.
 func (m *Mover) consumerMembers(ctx context.Context, id string) ([]kmsg.ConsumerGroupDescribeResponseGroupMember, error) {
-	resp, err := send[*kmsg.ConsumerGroupDescribeResponse](ctx, m, id, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{id}})
+	resp, err := (&kmsg.ConsumerGroupDescribeRequest{Groups: []string{id}}).RequestWith(ctx, m.brokerOf(id))
 	switch {
 	case errors.Is(err, cluster.ErrUnsupported):
 		return nil, errNoConsumerGroups
@@ -83,7 +85,7 @@ func (m *Mover) consumerMembers(ctx context.Context, id string) ([]kmsg.Consumer
 
 // checkRight fails unless the account may remove members and commit offsets. A heartbeat without a member changes nothing.
 func (m *Mover) checkRight(ctx context.Context, id string) error {
-	resp, err := send[*kmsg.HeartbeatResponse](ctx, m, id, &kmsg.HeartbeatRequest{Group: id, Generation: -1})
+	resp, err := (&kmsg.HeartbeatRequest{Group: id, Generation: -1}).RequestWith(ctx, m.brokerOf(id))
 	if err != nil || resp.ErrorCode != kerr.GroupAuthorizationFailed.Code {
 		return err
 	}
@@ -115,7 +117,7 @@ func (m *Mover) removeMembers(ctx context.Context, id string) error {
 	if len(leave.Members) == 0 {
 		return nil
 	}
-	resp, err := send[*kmsg.LeaveGroupResponse](ctx, m, id, leave)
+	resp, err := leave.RequestWith(ctx, m.brokerOf(id))
 	if err != nil {
 		return err
 	}
@@ -133,11 +135,7 @@ func (m *Mover) transactionalIDs(ctx context.Context, producers []int64) (ids []
 	if err != nil && !errors.Is(err, cluster.ErrUnsupported) { // kcoord takes an old broker's ids at their first use
 		return nil, explain(err)
 	}
-	for _, resp := range all {
-		for _, t := range resp.(*kmsg.ListTransactionsResponse).TransactionStates {
-			ids = append(ids, t.TransactionalID)
-		}
-	}
+	ids = cluster.ListedIDs(all...)
 	slices.Sort(ids)
 	return ids, nil
 }

@@ -48,7 +48,7 @@ func (m *Mover) checkTopicRights(ctx context.Context, id string, topics []string
 		for _, topic := range some { // the broker checks the right, and then does not find the partition
 			req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: []int32{math.MaxInt32}})
 		}
-		resp, err := send[*kmsg.DescribeProducersResponse](ctx, m, id, req)
+		resp, err := req.RequestWith(ctx, m.brokerOf(id))
 		if errors.Is(err, cluster.ErrUnsupported) { // before Kafka 2.8
 			return nil
 		} else if err != nil {
@@ -71,15 +71,17 @@ func (m *Mover) checkTopicRights(ctx context.Context, id string, topics []string
 // optionalRights returns the end of a group's plan. It names the missing rights without which the group still runs.
 func (m *Mover) optionalRights(ctx context.Context, rep movereport.Report) (notes string) {
 	denied := kerr.GroupAuthorizationFailed.Code
-	if resp, err := send[*kmsg.OffsetDeleteResponse](ctx, m, rep.Name, &kmsg.OffsetDeleteRequest{Group: rep.Name}); err == nil && resp.ErrorCode == denied {
+	probe := &kmsg.OffsetDeleteRequest{Group: rep.Name}
+	if resp, err := probe.RequestWith(ctx, m.brokerOf(rep.Name)); err == nil && resp.ErrorCode == denied {
 		notes += "; kcoord's account lacks Delete on the group, so the mirror cannot delete its offsets"
 	}
 	if rep.Type != "consumer" {
 		return notes
 	}
-	resp, err := send[*kmsg.DescribeConfigsResponse](ctx, m, rep.Name, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: rep.Name},
-	}})
+	}}
+	resp, err := req.RequestWith(ctx, m.brokerOf(rep.Name))
 	if err == nil && len(resp.Resources) > 0 && resp.Resources[0].ErrorCode == denied {
 		notes += "; kcoord's account lacks DescribeConfigs on the group, so kcoord ignores the settings of the group"
 	}

@@ -50,17 +50,16 @@ type broker struct {
 	retention time.Duration // the shorter one of the broker's and kcoord's
 }
 
-// ask returns an empty response after an error.
-func ask[T kmsg.Response](ctx context.Context, b *broker, req kmsg.Request) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	resp, err := b.sender.Send(ctx, b.node, req)
-	if err != nil {
-		if resp = req.ResponseKind(); !errors.Is(err, cluster.ErrUnsupported) {
-			err = unanswered{err}
-		}
+// Request implements kmsg.Requestor. It returns an empty response after an error.
+func (b *broker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := cluster.Broker(b.sender, b.node).WithTimeout(requestTimeout).Request(ctx, req)
+	switch {
+	case err == nil:
+		return resp, nil
+	case errors.Is(err, cluster.ErrUnsupported):
+		return req.ResponseKind(), err
 	}
-	return resp.(T), err
+	return req.ResponseKind(), unanswered{err}
 }
 
 // failure names the request of an error.
@@ -88,7 +87,7 @@ func (b *broker) setting(ctx context.Context, name string) (int, error) {
 	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(b.node)), ConfigNames: []string{name}},
 	}}
-	resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, b, req)
+	resp, err := req.RequestWith(ctx, b)
 	if err != nil && !errors.Is(err, cluster.ErrUnsupported) {
 		return 0, failure(req, err)
 	}
@@ -108,9 +107,9 @@ func (b *broker) fetch(ctx context.Context, rounds []*round) {
 	for _, r := range rounds {
 		req.Groups, pending[r.id] = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: r.id, MemberEpoch: -1}), r
 	}
-	resp, err := ask[*kmsg.OffsetFetchResponse](ctx, b, req)
+	resp, err := req.RequestWith(ctx, b)
 	if err == nil && req.Version < 8 { // one group in each request
-		resp.Groups, pending = []kmsg.OffsetFetchResponseGroup{onlyGroup(req.Group, resp)}, map[string]*round{req.Group: rounds[0]}
+		resp.Groups, pending = []kmsg.OffsetFetchResponseGroup{cluster.OnlyGroup(req.Group, resp)}, map[string]*round{req.Group: rounds[0]}
 		for i := range rounds[1:] {
 			b.fetch(ctx, rounds[i+1:i+2])
 		}
@@ -142,19 +141,6 @@ func (b *broker) fetch(ctx context.Context, rounds []*round) {
 	}
 }
 
-// onlyGroup converts a response of a version before 8.
-func onlyGroup(group string, resp *kmsg.OffsetFetchResponse) kmsg.OffsetFetchResponseGroup {
-	g := kmsg.OffsetFetchResponseGroup{Group: group, ErrorCode: resp.ErrorCode}
-	for _, t := range resp.Topics {
-		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
-		for _, p := range t.Partitions {
-			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition(p))
-		}
-		g.Topics = append(g.Topics, topic)
-	}
-	return g
-}
-
 // chunks splits offsets into lists that fit into one request each.
 func chunks(group string, offsets []Offset) (all [][]Offset) {
 	const recordOverhead = 80
@@ -175,7 +161,7 @@ func (r *round) commit(ctx context.Context, offsets []Offset) (written []Offset,
 	var unknown error
 	for todo := chunks(r.id, offsets); len(todo) > 0; todo = todo[1:] {
 		req := r.commitRequest(todo[0])
-		resp, err := ask[*kmsg.OffsetCommitResponse](ctx, r.broker, req)
+		resp, err := req.RequestWith(ctx, r.broker)
 		var shortened []Offset
 		for _, t := range resp.Topics {
 			if i := slices.IndexFunc(req.Topics, func(asked kmsg.OffsetCommitRequestTopic) bool { return asked.TopicID == t.TopicID }); t.Topic == "" && i >= 0 {
@@ -249,7 +235,7 @@ func (b *broker) deleteOffsets(ctx context.Context, group string, offsets []Offs
 			t := &req.Topics[len(req.Topics)-1]
 			t.Partitions = append(t.Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: o.Partition})
 		}
-		resp, err := ask[*kmsg.OffsetDeleteResponse](ctx, b, req)
+		resp, err := req.RequestWith(ctx, b)
 		codes := []int16{resp.ErrorCode}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
@@ -269,7 +255,7 @@ func (b *broker) deleteOffsets(ctx context.Context, group string, offsets []Offs
 
 func (b *broker) deleteGroup(ctx context.Context, group string) error {
 	req := &kmsg.DeleteGroupsRequest{Groups: []string{group}}
-	resp, err := ask[*kmsg.DeleteGroupsResponse](ctx, b, req)
+	resp, err := req.RequestWith(ctx, b)
 	for _, g := range resp.Groups {
 		err = cmp.Or(err, deletionError(group, g.ErrorCode))
 	}

@@ -62,7 +62,7 @@ func (r *round) checkFlush(ctx context.Context, now time.Time) error {
 	}
 	if !r.Exists && r.form != missing || len(without(r.note.copies, r.Offsets)) > 0 {
 		probe := &kmsg.OffsetDeleteRequest{Group: r.id}
-		resp, err := ask[*kmsg.OffsetDeleteResponse](ctx, r.broker, probe)
+		resp, err := probe.RequestWith(ctx, r.broker)
 		if err != nil {
 			return failure(probe, err)
 		}
@@ -147,7 +147,7 @@ func (r *round) checkTopics(ctx context.Context) error {
 	if req.Topics == nil {
 		return nil
 	}
-	resp, err := ask[*kmsg.MetadataResponse](ctx, r.broker, req)
+	resp, err := req.RequestWith(ctx, r.broker)
 	if err != nil {
 		return failure(req, err)
 	}

@@ -49,7 +49,7 @@ func (b *broker) describe(ctx context.Context, rounds []*round) {
 	for _, r := range rounds {
 		req.Groups, byID[r.id] = append(req.Groups, r.id), r
 	}
-	resp, err := ask[*kmsg.DescribeGroupsResponse](ctx, b, req)
+	resp, err := req.RequestWith(ctx, b)
 	for _, r := range rounds {
 		r.describeErr = failure(req, cmp.Or(err, errNoAnswer))
 	}
@@ -81,7 +81,7 @@ func (b *broker) describe(ctx context.Context, rounds []*round) {
 // describeConsumers finds the consumer groups among some groups, and whether the broker serves them at all.
 func (b *broker) describeConsumers(ctx context.Context, ids []string, byID map[string]*round) {
 	req := &kmsg.ConsumerGroupDescribeRequest{Groups: ids}
-	resp, err := ask[*kmsg.ConsumerGroupDescribeResponse](ctx, b, req)
+	resp, err := req.RequestWith(ctx, b)
 	described := make(map[string]*kmsg.ConsumerGroupDescribeResponseGroup, len(ids))
 	for i := range resp.Groups {
 		described[resp.Groups[i].Group] = &resp.Groups[i]
@@ -131,7 +131,7 @@ func (r *round) visitAsConsumer(ctx context.Context) error {
 		req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		req.Group, req.MemberID, req.MemberEpoch = r.id, visitor, epoch
 		req.RebalanceTimeoutMillis, req.SubscribedTopicNames, req.Topics = 1000, []string{}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		resp, err := ask[*kmsg.ConsumerGroupHeartbeatResponse](ctx, r.broker, req)
+		resp, err := req.RequestWith(ctx, r.broker)
 		if err == nil && resp.ErrorCode != kerr.UnknownMemberID.Code {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
@@ -150,14 +150,14 @@ func (r *round) visitAsClassic(ctx context.Context) error {
 	var code int16
 	for _, session := range []time.Duration{10 * time.Second, 45 * time.Second, 6 * time.Second, 30 * time.Second, time.Minute, 5 * time.Minute} { // the broker has limits
 		req.SessionTimeoutMillis = int32(session.Milliseconds())
-		resp, err := ask[*kmsg.JoinGroupResponse](ctx, r.broker, req)
+		resp, err := req.RequestWith(ctx, r.broker)
 		if err != nil {
 			return failure(req, err)
 		}
 		if code = resp.ErrorCode; code == kerr.MemberIDRequired.Code || code == 0 {
 			r.hasWritten = true
 			leave := &kmsg.LeaveGroupRequest{Group: r.id, Members: []kmsg.LeaveGroupRequestMember{{MemberID: resp.MemberID}}}
-			_, _ = ask[*kmsg.LeaveGroupResponse](ctx, r.broker, leave) // otherwise the id ends with its session
+			_, _ = leave.RequestWith(ctx, r.broker) // otherwise the id ends with its session
 			return nil
 		}
 		if code == kerr.NotCoordinator.Code {

@@ -5,13 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
 )
-
-var internalTopics = [...]string{entity.Group: "__consumer_offsets", entity.Txn: "__transaction_state"}
 
 // list returns the names that brokers without the internal topic list. Kafka has none then, so errors do not count. Other
 // implementations of its protocol keep their names elsewhere.
@@ -23,22 +19,11 @@ func list(ctx context.Context, s cluster.Sender, kind entity.Kind, live []int32)
 	listed := map[string]bool{}
 	for _, node := range live {
 		asking.Go(func() {
-			var req kmsg.Request = kmsg.NewPtrListGroupsRequest()
-			if kind == entity.Txn {
-				req = kmsg.NewPtrListTransactionsRequest()
-			}
-			resp, _ := s.Send(ctx, node, req)
+			resp, _ := s.Send(ctx, node, cluster.ListRequest(kind))
 			mu.Lock()
 			defer mu.Unlock()
-			switch resp := resp.(type) {
-			case *kmsg.ListGroupsResponse:
-				for _, g := range resp.Groups {
-					listed[g.Group] = true
-				}
-			case *kmsg.ListTransactionsResponse:
-				for _, t := range resp.TransactionStates {
-					listed[t.TransactionalID] = true
-				}
+			for _, id := range cluster.ListedIDs(resp) {
+				listed[id] = true
 			}
 		})
 	}

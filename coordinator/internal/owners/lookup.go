@@ -11,7 +11,6 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
@@ -208,7 +207,7 @@ func (l *lookup) take(q *queue) (batch []query) {
 // internal topic: they would try to create it, which takes time and may never succeed.
 func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error {
 	if !l.hasTopic.Load() {
-		_, live, err := l.cluster.Topic(ctx, internalTopics[l.kind])
+		_, live, err := l.cluster.Topic(ctx, entity.Topic(l.kind))
 		switch {
 		case errors.Is(err, kerr.UnknownTopicOrPartition):
 			listed := list(ctx, l.cluster, l.kind, live)
@@ -242,7 +241,7 @@ func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error 
 }
 
 func (l *lookup) describe(ctx context.Context, node int32, ids []string, batch []query) error {
-	found, err := cluster.Describe(func(req kmsg.Request) (kmsg.Response, error) { return l.cluster.Send(ctx, node, req) }, l.kind, ids)
+	found, err := cluster.Describe(ctx, cluster.Broker(l.cluster, node), l.kind, ids)
 	if err != nil {
 		return err
 	}

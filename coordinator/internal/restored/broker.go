@@ -24,20 +24,20 @@ import (
 // groupAtBroker returns the sorted offsets of a group at the broker, unless the group is in use there. The clients of a
 // known bypass do not count as a use.
 func (c *Comparer) groupAtBroker(ctx context.Context, name entity.Name, own ownGroup) (there []mirror.Offset, isInUse bool, err error) {
-	send, err := c.coordinatorOf(ctx, name)
-	if send == nil {
+	broker, err := c.coordinatorOf(ctx, name)
+	if broker == nil {
 		return nil, false, err
 	}
 	// The members come first, because a member that leaves in between has committed before.
 	wasBypassed := mirror.WasBypassed(own.Record)
-	if isInUse, err = hasMembers(send, name); isInUse && !wasBypassed || err != nil {
+	if isInUse, err = hasMembers(ctx, broker, name); isInUse && !wasBypassed || err != nil {
 		return nil, isInUse, err
 	}
-	there, err = fetch(send, name, nil, !wasBypassed)
+	there, err = fetch(ctx, broker, name, nil, !wasBypassed)
 	if err == nil {
 		// The broker silently leaves out the topics that the account may not describe, unless the request names them.
 		if missing := slices.DeleteFunc(slices.Clone(own.offsets), func(o mirror.Offset) bool { return offsetIn(there, o) >= 0 }); len(missing) > 0 {
-			_, err = fetch(send, name, missing, !wasBypassed)
+			_, err = fetch(ctx, broker, name, missing, !wasBypassed)
 		}
 	}
 	if errors.Is(err, kerr.UnstableOffsetCommit) {
@@ -47,8 +47,8 @@ func (c *Comparer) groupAtBroker(ctx context.Context, name entity.Name, own ownG
 }
 
 // hasMembers reports whether a group has members at the broker, or is of a type that only the broker serves.
-func hasMembers(send cluster.SendFunc, name entity.Name) (bool, error) {
-	classic, err := as[*kmsg.DescribeGroupsResponse](send(&kmsg.DescribeGroupsRequest{Groups: []string{name.ID}}))
+func hasMembers(ctx context.Context, broker kmsg.Requestor, name entity.Name) (bool, error) {
+	classic, err := (&kmsg.DescribeGroupsRequest{Groups: []string{name.ID}}).RequestWith(ctx, broker)
 	if err != nil || len(classic.Groups) != 1 {
 		return false, cmp.Or(err, errNoAnswer)
 	}
@@ -56,7 +56,7 @@ func hasMembers(send cluster.SendFunc, name entity.Name) (bool, error) {
 	if g.ErrorCode != kerr.GroupIDNotFound.Code && (g.ErrorCode != 0 || g.State != "Dead") {
 		return len(g.Members) > 0, kerr.ErrorForCode(g.ErrorCode)
 	}
-	consumer, err := as[*kmsg.ConsumerGroupDescribeResponse](send(&kmsg.ConsumerGroupDescribeRequest{Groups: []string{name.ID}}))
+	consumer, err := (&kmsg.ConsumerGroupDescribeRequest{Groups: []string{name.ID}}).RequestWith(ctx, broker)
 	if errors.Is(err, cluster.ErrUnsupported) {
 		return false, nil
 	} else if err != nil || len(consumer.Groups) != 1 {
@@ -77,7 +77,7 @@ func hasMembers(send cluster.SendFunc, name entity.Name) (bool, error) {
 const lastWithNames = 9
 
 // fetch returns the broker's offsets for the partitions in a sorted list, or for all if the list is nil.
-func fetch(send cluster.SendFunc, name entity.Name, only []mirror.Offset, requireStable bool) (offsets []mirror.Offset, err error) {
+func fetch(ctx context.Context, broker kmsg.Requestor, name entity.Name, only []mirror.Offset, requireStable bool) (offsets []mirror.Offset, err error) {
 	req := &kmsg.OffsetFetchRequest{
 		Version: lastWithNames, RequireStable: requireStable, Group: name.ID, Groups: []kmsg.OffsetFetchRequestGroup{{Group: name.ID, MemberEpoch: -1}},
 	}
@@ -87,7 +87,7 @@ func fetch(send cluster.SendFunc, name entity.Name, only []mirror.Offset, requir
 			req.Groups[0].Topics = append(req.Groups[0].Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: o.Topic, Partitions: []int32{o.Partition}})
 		}
 	}
-	resp, err := as[*kmsg.OffsetFetchResponse](send(req))
+	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return nil, err
 	}
@@ -96,28 +96,20 @@ func fetch(send cluster.SendFunc, name entity.Name, only []mirror.Offset, requir
 			err = cmp.Or(err, kerr.ErrorForCode(code))
 		}
 	}
-	add := func(topic string, p kmsg.OffsetFetchResponseGroupTopicPartition) {
-		if note(p.ErrorCode); p.ErrorCode == 0 && p.Offset >= 0 {
-			offsets = append(offsets, mirror.Offset{
-				Topic: topic, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: *cmp.Or(p.Metadata, new("")),
-			})
-		}
+	if req.Version < 8 {
+		resp.Groups = []kmsg.OffsetFetchResponseGroup{cluster.OnlyGroup(name.ID, resp)}
 	}
-	switch {
-	case req.Version < 8: // one group in each request
-		note(resp.ErrorCode)
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				add(t.Topic, kmsg.OffsetFetchResponseGroupTopicPartition(p))
-			}
-		}
-	case len(resp.Groups) != 1:
+	if len(resp.Groups) != 1 {
 		return nil, errNoAnswer
-	default:
-		note(resp.Groups[0].ErrorCode)
-		for _, t := range resp.Groups[0].Topics {
-			for _, p := range t.Partitions {
-				add(t.Topic, p)
+	}
+	note(resp.Groups[0].ErrorCode)
+	for _, t := range resp.Groups[0].Topics {
+		for _, p := range t.Partitions {
+			note(p.ErrorCode)
+			if p.ErrorCode == 0 && p.Offset >= 0 {
+				offsets = append(offsets, mirror.Offset{
+					Topic: t.Topic, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: *cmp.Or(p.Metadata, new("")),
+				})
 			}
 		}
 	}

@@ -113,36 +113,23 @@ func (c *Comparer) uncompared(name entity.Name, why error) ownership.Owner {
 
 var errUnreadable = errors.New("it has records that cannot be read")
 
-var internalTopics = [...]string{entity.Group: txn.OffsetsTopic, entity.Txn: "__transaction_state"}
-
 // mayHaveNames returns false if the brokers have never had a name of a kind. A question about a name would make them create
 // their internal topic, which may never succeed. The answer is kept, because later names are newer than the restore.
 func (c *Comparer) mayHaveNames(ctx context.Context, kind entity.Kind) (bool, error) {
 	if known := c.hasNames[kind].Load(); known != nil {
 		return *known, nil
 	}
-	_, live, err := c.Owners.Cluster.Topic(ctx, internalTopics[kind])
+	_, live, err := c.Owners.Cluster.Topic(ctx, entity.Topic(kind))
 	if live == nil {
 		return false, err
 	}
 	may := !errors.Is(err, kerr.UnknownTopicOrPartition)
 	if !may { // other implementations of Kafka's protocol keep their names elsewhere
-		var list kmsg.Request = kmsg.NewPtrListGroupsRequest()
-		if kind == entity.Txn {
-			list = kmsg.NewPtrListTransactionsRequest()
-		}
-		all, err := c.Owners.Cluster.Each(ctx, list)
+		all, err := c.Owners.Cluster.Each(ctx, cluster.ListRequest(kind))
 		if err != nil && !errors.Is(err, cluster.ErrUnsupported) {
 			return false, err
 		}
-		for _, resp := range all {
-			switch resp := resp.(type) {
-			case *kmsg.ListGroupsResponse:
-				may = may || len(resp.Groups) > 0
-			case *kmsg.ListTransactionsResponse:
-				may = may || len(resp.TransactionStates) > 0
-			}
-		}
+		may = len(cluster.ListedIDs(all...)) > 0
 	}
 	c.hasNames[kind].Store(&may)
 	return may, nil
@@ -151,8 +138,8 @@ func (c *Comparer) mayHaveNames(ctx context.Context, kind entity.Kind) (bool, er
 // requestTimeout limits each request to a broker. The driver repeats the whole phase.
 const requestTimeout = 10 * time.Second
 
-// coordinatorOf returns the function that reaches a name's coordinator, or nil if the brokers cannot have the name.
-func (c *Comparer) coordinatorOf(ctx context.Context, name entity.Name) (cluster.SendFunc, error) {
+// coordinatorOf returns a name's coordinator, or nil if the brokers cannot have the name.
+func (c *Comparer) coordinatorOf(ctx context.Context, name entity.Name) (kmsg.Requestor, error) {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if may, err := c.mayHaveNames(limited, name.Kind); !may {
@@ -165,11 +152,7 @@ func (c *Comparer) coordinatorOf(ctx context.Context, name entity.Name) (cluster
 	if err != nil {
 		return nil, err
 	}
-	return func(req kmsg.Request) (kmsg.Response, error) {
-		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-		defer cancel()
-		return c.Owners.Cluster.Send(ctx, found[0].NodeID, req)
-	}, nil
+	return cluster.Broker(c.Owners.Cluster, found[0].NodeID).WithTimeout(requestTimeout), nil
 }
 
 // as returns a response with its type. A shard answers with another type if it cannot read the name.

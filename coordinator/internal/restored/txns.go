@@ -66,11 +66,11 @@ type brokersTxn = kmsg.DescribeTransactionsResponseTransactionState
 
 // txnAtBroker returns nil if the broker does not have an id.
 func (c *Comparer) txnAtBroker(ctx context.Context, name entity.Name) (*brokersTxn, error) {
-	send, err := c.coordinatorOf(ctx, name)
-	if send == nil {
+	broker, err := c.coordinatorOf(ctx, name)
+	if broker == nil {
 		return nil, err
 	}
-	resp, err := as[*kmsg.DescribeTransactionsResponse](send(&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{name.ID}}))
+	resp, err := (&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{name.ID}}).RequestWith(ctx, broker)
 	if err != nil || len(resp.TransactionStates) != 1 {
 		return nil, cmp.Or(err, errNoAnswer)
 	}

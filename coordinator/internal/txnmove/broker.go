@@ -29,11 +29,12 @@ const (
 )
 
 func (m *Mover) describeAtBroker(ctx context.Context, id string) (facts, error) {
-	resp, err := m.Owners.Cluster.Coordinator(ctx, nameOf(id), &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}})
+	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}}
+	resp, err := req.RequestWith(ctx, cluster.CoordinatorOf(m.Owners.Cluster, nameOf(id)))
 	if err != nil {
 		return facts{}, explain(err, "Describe")
 	}
-	all := resp.(*kmsg.DescribeTransactionsResponse).TransactionStates
+	all := resp.TransactionStates
 	if len(all) != 1 || all[0].ErrorCode == kerr.TransactionalIDNotFound.Code {
 		return facts{}, errMissing
 	}
@@ -122,13 +123,13 @@ func (m *Mover) sendInit(ctx context.Context, id string, req *kmsg.InitProducerI
 	if _, err := m.note(txn.NoteMove{TransactionalID: id, Init: &sent}); err != nil {
 		return nil, err
 	}
-	resp, err := m.Owners.Cluster.Send(ctx, found[0].NodeID, req)
+	resp, err := req.RequestWith(ctx, cluster.Broker(m.Owners.Cluster, found[0].NodeID))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
 	earlier.IsUntraceable = !earlier.At.IsZero() // this request may have changed the producer
 	_, err = m.note(txn.NoteMove{TransactionalID: id, Init: &earlier})
-	return resp.(*kmsg.InitProducerIDResponse), err
+	return resp, err
 }
 
 // lateInit returns the broker's producer, and the InitProducerId of kcoord that may still arrive. That is zero if there is
@@ -161,8 +162,9 @@ func (m *Mover) checkNoLateInit(ctx context.Context, id string) error {
 
 // checkWrite fails unless kcoord's account may initialise an id. Its request names no producer, so it changes nothing.
 func (m *Mover) checkWrite(ctx context.Context, id string) error {
-	resp, err := m.Owners.Cluster.Coordinator(ctx, nameOf(id), &kmsg.EndTxnRequest{Version: 2, TransactionalID: id, ProducerID: -1, ProducerEpoch: -1})
-	if err == nil && resp.(*kmsg.EndTxnResponse).ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code {
+	req := &kmsg.EndTxnRequest{Version: 2, TransactionalID: id, ProducerID: -1, ProducerEpoch: -1}
+	resp, err := req.RequestWith(ctx, cluster.CoordinatorOf(m.Owners.Cluster, nameOf(id)))
+	if err == nil && resp.ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code {
 		err = kerr.TransactionalIDAuthorizationFailed
 	}
 	return explain(err, "Write")
@@ -193,11 +195,12 @@ func (m *Mover) checkTopics(ctx context.Context, id string) error {
 		if hidden.ID != [16]byte{} {
 			topic, words = kmsg.MetadataRequestTopic{TopicID: hidden.ID}, "the topic with the id "+base64.RawURLEncoding.EncodeToString(hidden.ID[:])
 		}
-		resp, err := m.Owners.Cluster.Send(ctx, cluster.AnyBroker, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{topic}})
+		req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{topic}}
+		resp, err := req.RequestWith(ctx, cluster.Broker(m.Owners.Cluster, cluster.AnyBroker))
 		if err != nil {
 			return fmt.Errorf("looking up %s: %w", words, err)
 		}
-		if found := resp.(*kmsg.MetadataResponse).Topics; len(found) != 1 || found[0].ErrorCode == kerr.TopicAuthorizationFailed.Code {
+		if found := resp.Topics; len(found) != 1 || found[0].ErrorCode == kerr.TopicAuthorizationFailed.Code {
 			return fmt.Errorf("its producer has written to %s, which kcoord may not look up: grant kcoord's account Describe on all topics", words)
 		}
 	}
@@ -217,13 +220,14 @@ func (m *Mover) checkCluster(ctx context.Context) error {
 		return fmt.Errorf("kcoord cannot coordinate it: %w", err)
 	}
 	// No topic has this partition, so the request changes nothing.
-	r, err := m.Owners.Cluster.Send(ctx, cluster.AnyBroker, &kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
+	req := &kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
 		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "kcoord-check", Partitions: []int32{math.MaxInt32}}},
-	}}})
+	}}}
+	resp, err := req.RequestWith(ctx, cluster.Broker(m.Owners.Cluster, cluster.AnyBroker))
 	if err != nil {
 		return fmt.Errorf("asking whether the broker accepts kcoord's markers: %w", err)
 	}
-	for _, marker := range r.(*kmsg.WriteTxnMarkersResponse).Markers {
+	for _, marker := range resp.Markers {
 		for _, t := range marker.Topics {
 			if len(t.Partitions) > 0 && t.Partitions[0].ErrorCode == kerr.ClusterAuthorizationFailed.Code {
 				return errors.New("its transactions would never end: grant kcoord's account ClusterAction on the cluster")
@@ -266,11 +270,12 @@ func (m *Mover) checkGiveBack(ctx context.Context, id string, f facts) error {
 	if err != nil || f.version < 2 && !notes.UsesVersion2 {
 		return err
 	}
-	r, err := m.Owners.Cluster.Send(ctx, cluster.AnyBroker, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "kcoord", ClientSoftwareVersion: "1"})
+	req := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "kcoord", ClientSoftwareVersion: "1"}
+	resp, err := req.RequestWith(ctx, cluster.Broker(m.Owners.Cluster, cluster.AnyBroker))
 	if err != nil {
 		return fmt.Errorf("reading the broker's transaction.version: %w", err)
 	}
-	if !slices.ContainsFunc(r.(*kmsg.ApiVersionsResponse).FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
+	if !slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 		return f.Name == metadataversion.TransactionVersion.String() && f.MaxVersionLevel > 0
 	}) {
 		return errors.New("its producer uses transaction version 2, which the broker cannot store: upgrade the broker's transaction.version, or restart the producer")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -141,7 +142,7 @@ func (k *offsetCall) forwardFetch(groups []kmsg.OffsetFetchRequestGroup) (result
 		if err != nil {
 			return nil, err
 		}
-		results = append(results, singleGroupResult(groups[i].Group, resp.(*kmsg.OffsetFetchResponse)))
+		results = append(results, cluster.OnlyGroup(groups[i].Group, resp.(*kmsg.OffsetFetchResponse)))
 	}
 	return results, nil
 }
@@ -156,18 +157,6 @@ func singleGroupRequest(g *kmsg.OffsetFetchRequestGroup, requireStable bool) *km
 		req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}
 	return req
-}
-
-func singleGroupResult(group string, resp *kmsg.OffsetFetchResponse) kmsg.OffsetFetchResponseGroup {
-	g := kmsg.OffsetFetchResponseGroup{Group: group, ErrorCode: resp.ErrorCode}
-	for _, t := range resp.Topics {
-		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
-		for _, p := range t.Partitions {
-			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition(p))
-		}
-		g.Topics = append(g.Topics, topic)
-	}
-	return g
 }
 
 // fetchByNames translates between the topic ids of the client and the names of an older broker.

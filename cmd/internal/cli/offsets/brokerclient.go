@@ -120,11 +120,12 @@ func (b *brokerClient) noteLeaders(ctx context.Context) error {
 	if len(b.leaders) > 0 {
 		return nil
 	}
-	resp, err := b.cluster.Send(ctx, cluster.AnyBroker, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(txn.OffsetsTopic)}}})
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(txn.OffsetsTopic)}}}
+	resp, err := req.RequestWith(ctx, cluster.Broker(b.cluster, cluster.AnyBroker))
 	if err != nil {
 		return fmt.Errorf("cannot list the partitions of %s on %s: %s", txn.OffsetsTopic, b.address, check.ShortError(err))
 	}
-	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
+	for _, t := range resp.Topics {
 		b.leaders = t.Partitions
 	}
 	return nil

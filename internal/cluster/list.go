@@ -1,0 +1,61 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/entity"
+)
+
+// ListGroups lists all groups.
+func ListGroups(ctx context.Context, b Brokers) (all []*Group, err error) {
+	responses, err := b.Each(ctx, kmsg.NewPtrListGroupsRequest())
+	for i, r := range responses {
+		resp := r.(*kmsg.ListGroupsResponse)
+		err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
+		for _, g := range resp.Groups {
+			g.GroupType = cmp.Or(g.GroupType, "classic")
+			all = append(all, &Group{ListGroupsResponseGroup: g, coordinator: i})
+		}
+	}
+	return all, err
+}
+
+// ListTransactions lists the transactional ids that match a request.
+func ListTransactions(ctx context.Context, b Brokers, req *kmsg.ListTransactionsRequest) (all []kmsg.ListTransactionsResponseTransactionState, err error) {
+	responses, err := b.Each(ctx, req)
+	for _, r := range responses {
+		resp := r.(*kmsg.ListTransactionsResponse)
+		err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
+		all = append(all, resp.TransactionStates...)
+	}
+	return all, err
+}
+
+// ListRequest returns a request for all names of a kind.
+func ListRequest(kind entity.Kind) kmsg.Request {
+	if kind == entity.Txn {
+		return kmsg.NewPtrListTransactionsRequest()
+	}
+	return kmsg.NewPtrListGroupsRequest()
+}
+
+// ListedIDs returns the names in responses to ListGroups or ListTransactions. It ignores their error codes.
+func ListedIDs(responses ...kmsg.Response) (ids []string) {
+	for _, resp := range responses {
+		switch resp := resp.(type) {
+		case *kmsg.ListGroupsResponse:
+			for _, g := range resp.Groups {
+				ids = append(ids, g.Group)
+			}
+		case *kmsg.ListTransactionsResponse:
+			for _, t := range resp.TransactionStates {
+				ids = append(ids, t.TransactionalID)
+			}
+		}
+	}
+	return ids
+}

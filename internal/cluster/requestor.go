@@ -1,0 +1,40 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/entity"
+)
+
+// RequestorFunc is a function that implements kmsg.Requestor. The method RequestWith of each request accepts it, and
+// returns the response with its type.
+type RequestorFunc func(context.Context, kmsg.Request) (kmsg.Response, error)
+
+// Request implements kmsg.Requestor.
+func (f RequestorFunc) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return f(ctx, req)
+}
+
+// Broker sends each request once to a broker, or to AnyBroker.
+func Broker(s Sender, node int32) RequestorFunc {
+	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) { return s.Send(ctx, node, req) }
+}
+
+// CoordinatorOf sends requests to the broker that coordinates a name. See Client.Coordinator for its retries.
+func CoordinatorOf(b Brokers, name entity.Name) RequestorFunc {
+	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+		return b.Coordinator(ctx, name, req)
+	}
+}
+
+// WithTimeout limits the time of each request.
+func (f RequestorFunc) WithTimeout(d time.Duration) RequestorFunc {
+	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+		ctx, cancel := context.WithTimeout(ctx, d)
+		defer cancel()
+		return f(ctx, req)
+	}
+}

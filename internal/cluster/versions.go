@@ -1,0 +1,35 @@
+package cluster
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// Versions returns the versions of an API that a broker supports. Both are -1 if it lacks the API, or if resp is nil.
+func Versions(resp *kmsg.ApiVersionsResponse, key kmsg.Key) (first, last int16) {
+	if resp == nil {
+		return -1, -1
+	}
+	for _, k := range resp.ApiKeys {
+		if k.ApiKey == key.Int16() {
+			return k.MinVersion, k.MaxVersion
+		}
+	}
+	return -1, -1
+}
+
+// MaxVersion returns the last of Versions.
+func MaxVersion(resp *kmsg.ApiVersionsResponse, key kmsg.Key) int16 {
+	_, last := Versions(resp, key)
+	return last
+}
+
+// OnlyGroup converts an OffsetFetch response before version 8, which has one group, to the later form.
+func OnlyGroup(group string, resp *kmsg.OffsetFetchResponse) kmsg.OffsetFetchResponseGroup {
+	g := kmsg.OffsetFetchResponseGroup{Group: group, ErrorCode: resp.ErrorCode}
+	for _, t := range resp.Topics {
+		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition(p))
+		}
+		g.Topics = append(g.Topics, topic)
+	}
+	return g
+}
