@@ -1,20 +1,16 @@
 package coordinator
 
 import (
+	"context"
 	"sync"
 
 	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// await waits for the reply of an asynchronous call.
-func await[T any](call func(reply func(T, error))) (result T, err error) {
-	done := make(chan struct{})
-	call(func(r T, e error) {
-		result, err = r, e
-		close(done)
-	})
-	<-done
-	return result, err
+// await waits for a reply even while the node closes, because each request gets one.
+func await[T any](call func(reply func(T, error))) (T, error) {
+	return wait.Reply(context.Background(), call)
 }
 
 // ask sends a request to a shard and waits for the response.

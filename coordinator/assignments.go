@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // assignments is the queue of large assignments, which are computed outside the locks of the shards. A group has at most
@@ -31,7 +32,7 @@ func (q *assignments) add(a group.Assign) {
 		q.groups = append(q.groups, a.Group)
 	}
 	q.byGroup[a.Group] = a
-	q.signal()
+	wait.Signal(q.added)
 }
 
 func (q *assignments) take() (a group.Assign, ok bool) {
@@ -43,16 +44,9 @@ func (q *assignments) take() (a group.Assign, ok bool) {
 	a = q.byGroup[q.groups[0]]
 	delete(q.byGroup, a.Group)
 	if q.groups = slices.Delete(q.groups, 0, 1); len(q.groups) > 0 {
-		q.signal()
+		wait.Signal(q.added)
 	}
 	return a, true
-}
-
-func (q *assignments) signal() {
-	select {
-	case q.added <- struct{}{}:
-	default:
-	}
 }
 
 func (q *assignments) count(took time.Duration) {
@@ -72,7 +66,7 @@ func (n *Node) runAssignments() {
 	for {
 		select {
 		case <-n.assignments.added:
-		case <-n.stop:
+		case <-n.ctx.Done():
 			return
 		}
 		if a, ok := n.assignments.take(); ok {

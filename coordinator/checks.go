@@ -7,6 +7,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // checks is a queue of requests that timers have created for groups and transactional ids that are not in memory. It
@@ -21,10 +22,7 @@ func (c *checks) add(check any) {
 	c.mu.Lock()
 	c.queue = append(c.queue, check)
 	c.mu.Unlock()
-	select {
-	case c.added <- struct{}{}:
-	default:
-	}
+	wait.Signal(c.added)
 }
 
 func (c *checks) take() []any {
@@ -56,27 +54,15 @@ func (n *Node) runChecks() {
 			if worked += time.Since(began); worked < maxWork {
 				continue
 			}
-			if !n.sleep(worked) {
+			if wait.Sleep(n.ctx, worked) != nil {
 				return
 			}
 			worked = 0
 		}
 		select {
 		case <-n.checks.added:
-		case <-n.stop:
+		case <-n.ctx.Done():
 			return
 		}
-	}
-}
-
-// sleep waits for the given time. It returns false if the node stops first.
-func (n *Node) sleep(d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-n.stop:
-		return false
 	}
 }

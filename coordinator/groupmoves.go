@@ -28,7 +28,7 @@ const (
 
 func (n *Node) newGroupMover() *groupmove.Mover {
 	return groupmove.New(groupmove.Options{
-		Owners: n.owners, Mirror: n.mirror, Log: n.o.Log, Stop: n.stop,
+		Owners: n.owners, Mirror: n.mirror, Log: n.o.Log, Context: n.ctx,
 		Ask: func(req group.Request) (group.Response, error) {
 			id, _ := req.Entity()
 			return ask[group.Response](n.groups[ShardOf(id, len(n.groups))], req)

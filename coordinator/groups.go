@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -53,7 +54,7 @@ func (n *Node) newGroupShard(i int) *groupShard {
 		},
 		Opened: func(took time.Duration) {
 			n.groupTallies[i].opened(took)
-			n.loadSoon()
+			wait.Signal(n.opened)
 		},
 		Failed: func(err error) {
 			n.o.Log.Error().Err(err).Msg("a shard failed; clients of its groups must try again")

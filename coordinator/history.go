@@ -10,6 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -104,12 +105,7 @@ func (n *Node) openHistory() error {
 func (n *Node) RetireProducers(reason string) error {
 	n.history.retiring.Lock()
 	defer n.history.retiring.Unlock()
-	defer func() {
-		select {
-		case n.history.froze <- struct{}{}:
-		default:
-		}
-	}()
+	defer wait.Signal(n.history.froze)
 	ends := map[storage.ShardID]storage.Offset{}
 	for i, s := range n.txns {
 		err := s.Reopen(func(end storage.Offset) {
@@ -132,12 +128,7 @@ func (n *Node) RetireProducers(reason string) error {
 // checkHistory releases the waiting transactions when the brokers have answered. Then it resolves frozen transactions
 // until the node is closed.
 func (n *Node) checkHistory() {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	go func() {
-		<-n.stop
-		cancel()
-	}()
+	ctx := n.ctx
 	if !n.history.known.Load() && !n.awaitBrokers(ctx) {
 		return
 	}
@@ -149,7 +140,7 @@ func (n *Node) checkHistory() {
 		select {
 		case <-retry:
 		case <-n.history.froze:
-		case <-n.stop:
+		case <-n.ctx.Done():
 			return
 		}
 	}
@@ -169,7 +160,7 @@ func (n *Node) awaitBrokers(ctx context.Context) bool {
 			n.o.Log.Warn().Err(err).Msg("transactions wait until the brokers can be asked for their producers")
 		}
 		n.history.release(fmt.Errorf("%w: %w", ErrLoading, err))
-		if !n.sleep(surveyRetry) {
+		if wait.Sleep(n.ctx, surveyRetry) != nil {
 			n.history.release(ErrNotCoordinator)
 			return false
 		}

@@ -48,7 +48,7 @@ func (n *Node) logRefusals() {
 		case r := <-n.members.refusals:
 			log.Warn().Str("group", r.Group).Str("client_id", r.Client.ID).Str("host", r.Client.Host).Int("bytes", r.Bytes).Int("used", r.Used).
 				Msg("refused a group member, because the metadata and assignments of all members take too much memory: stop the clients with large metadata, or raise group.members.max.bytes")
-		case <-n.stop:
+		case <-n.ctx.Done():
 			return
 		}
 	}

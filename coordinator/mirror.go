@@ -60,9 +60,7 @@ func (n *Node) openMirror() (run func()) {
 	n.mirror = mirror.New(mirrorStore{n}, cluster.New(sender), n.o.Log)
 	return func() {
 		defer closeSender()
-		ctx, cancel := context.WithCancel(context.Background())
-		go func() { <-n.stop; cancel() }()
-		n.mirror.Run(ctx)
+		n.mirror.Run(n.ctx)
 	}
 }
 

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"sync"
@@ -23,6 +24,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -124,8 +126,9 @@ type Node struct {
 	mirror      *mirror.Mirror
 	keeper      *keeper.Keeper
 	groupMover  *groupmove.Mover
-	opened      chan struct{} // gets a signal after a shard was opened
-	stop        chan struct{}
+	opened      chan struct{}   // gets a signal after a shard was opened
+	ctx         context.Context // ends in Close
+	stop        context.CancelFunc
 	done        sync.WaitGroup
 }
 
@@ -145,10 +148,11 @@ func Open(o Options) (*Node, error) {
 	}
 	n := &Node{
 		o: o, clock: newClock(o.Shards + o.TxnShards), groups: make([]*groupShard, o.Shards), memory: shard.NewMemory(o.IdleMemory),
-		opened: make(chan struct{}, 1), stop: make(chan struct{}), checks: checks{added: make(chan struct{}, 1)},
+		opened: make(chan struct{}, 1), checks: checks{added: make(chan struct{}, 1)},
 		rebalances: rebalances{queue: make(chan group.Rebalance, 1000)}, members: memberMemory{refusals: make(chan group.Refusal, 1)},
 		assignments: assignments{byGroup: map[string]group.Assign{}, added: make(chan struct{}, 1)},
 	}
+	n.ctx, n.stop = context.WithCancel(context.Background())
 	n.watched, n.groupTallies, n.groupCodecs = make([]watchers, o.Shards), make([]groupTally, o.Shards), make([]*state.Codec, o.Shards)
 	n.groupConfig.Store(&o.Group)
 	n.txnConfig.Store(&o.Txn)
@@ -194,12 +198,12 @@ func Open(o Options) (*Node, error) {
 	for range assignmentWorkers() {
 		n.done.Go(n.runAssignments)
 	}
-	n.done.Go(func() { n.clock.run(n.stop, n.fire) })
+	n.done.Go(func() { n.clock.run(n.ctx.Done(), n.fire) })
 	n.Versions.Start(n.upgradable())
 	n.groupMover = n.newGroupMover()
 	n.owners.Start(n.withRestores(owners.Moves{Groups: n.groupMover, Txns: n.startTxnMover(), NeedsLevel: n.hasBrokerOffsets}))
 	n.done.Go(runMirror)
-	n.done.Go(func() { n.keeper.Run(n.stop) })
+	n.done.Go(func() { n.keeper.Run(n.ctx) })
 	n.RenewProducerIDs()
 	return n, nil
 }
@@ -221,7 +225,7 @@ func (n *Node) LimitTxns(maxTimeout, expiration time.Duration) {
 // fire waits while the disk is blocked, because most timers write: see package room.
 func (n *Node) fire(i int) {
 	for n.o.Space.Level() >= diskspace.Blocked {
-		if !n.sleep(100 * time.Millisecond) {
+		if wait.Sleep(n.ctx, 100*time.Millisecond) != nil {
 			return
 		}
 	}
@@ -237,7 +241,7 @@ func (n *Node) fire(i int) {
 func (n *Node) Close() {
 	n.Versions.Close()
 	n.owners.Close()
-	close(n.stop)
+	n.stop()
 	n.markers.Close()
 	n.retries.close()
 	for _, s := range n.txns {

@@ -106,39 +106,22 @@ func (n *Node) withRestores(m owners.Moves) owners.Moves {
 func (n *Node) keepOpen() {
 	for {
 		for _, s := range n.txns {
-			if n.stopped() {
+			if n.ctx.Err() != nil {
 				return
 			}
 			_ = s.Open() // the shard logs the error; the next request or timer tries again
 		}
 		for _, s := range n.groups {
-			if n.stopped() {
+			if n.ctx.Err() != nil {
 				return
 			}
 			_ = s.Open()
 		}
 		select {
 		case <-n.opened:
-		case <-n.stop:
+		case <-n.ctx.Done():
 			return
 		}
-	}
-}
-
-// loadSoon wakes keepOpen. Shards call it after they were opened.
-func (n *Node) loadSoon() {
-	select {
-	case n.opened <- struct{}{}:
-	default:
-	}
-}
-
-func (n *Node) stopped() bool {
-	select {
-	case <-n.stop:
-		return true
-	default:
-		return false
 	}
 }
 
@@ -155,7 +138,7 @@ func (n *Node) evictIdle() {
 		select {
 		case <-n.memory.Full():
 			n.memory.Evict(all)
-		case <-n.stop:
+		case <-n.ctx.Done():
 			return
 		}
 	}

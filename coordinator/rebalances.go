@@ -29,7 +29,7 @@ func (n *Node) logRebalances() {
 		select {
 		case r := <-n.rebalances.queue:
 			logRebalance(n.o.Log, r)
-		case <-n.stop:
+		case <-n.ctx.Done():
 			return
 		}
 		if dropped := n.rebalances.dropped.Swap(0); dropped > 0 {

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 
@@ -14,7 +15,8 @@ import (
 func TestSlowLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := make(blockedWriter)
-		n := &Node{o: Options{Log: zerolog.New(w)}, stop: make(chan struct{}), rebalances: rebalances{queue: make(chan group.Rebalance, 2)}}
+		n := &Node{o: Options{Log: zerolog.New(w)}, rebalances: rebalances{queue: make(chan group.Rebalance, 2)}}
+		n.ctx, n.stop = context.WithCancel(t.Context())
 		n.done.Go(n.logRebalances)
 		for range 5 {
 			n.groupEffect(group.Rebalance{Group: "g"})
@@ -26,7 +28,7 @@ func TestSlowLog(t *testing.T) {
 		}
 		<-w
 		<-w
-		close(n.stop)
+		n.stop()
 		n.done.Wait()
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // clock fires the timers of all shards from one goroutine. Each shard reports when its next timer is due.
@@ -37,10 +38,7 @@ func (c *clock) set(shard int, at time.Time) {
 		ns = at.UnixNano()
 	}
 	if was := c.due[shard].Swap(ns); ns < was {
-		select {
-		case c.wake <- struct{}{}:
-		default:
-		}
+		wait.Signal(c.wake)
 	}
 }
 
@@ -61,12 +59,12 @@ func (c *clock) run(stop <-chan struct{}, fire func(shard int)) {
 			}
 			earliest = min(earliest, at)
 		}
-		wait := time.Hour
+		pause := time.Hour
 		if earliest != never {
 			// A millisecond is the resolution of Kafka's timers.
-			wait = max(time.Duration(earliest-time.Now().UnixNano()), time.Millisecond)
+			pause = max(time.Duration(earliest-time.Now().UnixNano()), time.Millisecond)
 		}
-		t.Reset(wait)
+		t.Reset(pause)
 		select {
 		case <-t.C:
 		case <-c.wake:

@@ -58,9 +58,7 @@ func (n *Node) openTopics() error {
 		return fmt.Errorf("reading the stored topic ids: %w", err)
 	}
 	n.topics.checked, n.topics.requests = make(chan struct{}), make(chan chan struct{})
-	ctx, cancel := context.WithCancel(context.Background())
-	n.done.Go(func() { <-n.stop; cancel() })
-	n.done.Go(func() { n.runTopicChecks(ctx) })
+	n.done.Go(func() { n.runTopicChecks(n.ctx) })
 	return nil
 }
 
@@ -194,7 +192,7 @@ func (n *Node) awaitTopics(req group.Request) bool {
 		case <-timeout:
 		}
 	case <-timeout:
-	case <-n.stop:
+	case <-n.ctx.Done():
 	}
 	return n.hasStoredTopics(req)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -36,13 +37,8 @@ func (n *Node) startTxnMover() *txnmove.Mover {
 		return m
 	}
 	n.done.Go(func() {
-		for {
-			select {
-			case <-time.After(max(n.o.Txn.RemoveInterval, time.Minute)):
-				m.ExpireHandovers()
-			case <-n.stop:
-				return
-			}
+		for wait.Sleep(n.ctx, max(n.o.Txn.RemoveInterval, time.Minute)) == nil {
+			m.ExpireHandovers()
 		}
 	})
 	return m

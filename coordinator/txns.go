@@ -12,6 +12,7 @@ import (
 	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -62,7 +63,7 @@ func (n *Node) newTxnShard(i int) *txnShard {
 		Effect:    n.runEffect,
 		Timer:     func(at time.Time) { n.clock.set(len(n.groups)+i, at) },
 		Memory:    n.memory,
-		Opened:    func(time.Duration) { n.loadSoon() },
+		Opened:    func(time.Duration) { wait.Signal(n.opened) },
 		Failed: func(err error) {
 			n.o.Log.Error().Err(err).Msg("a shard failed; its transactional producers must try again")
 		},

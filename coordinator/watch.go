@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // watchers are signaled when a group's state or members change. Without watchers, each step of a shard costs only one
@@ -67,10 +68,7 @@ func (ws *watchers) stepped(m *group.Machine) {
 				continue
 			}
 			w.last = now
-			select {
-			case w.changed <- struct{}{}:
-			default:
-			}
+			wait.Signal(w.changed)
 		}
 	}
 }

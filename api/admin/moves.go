@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 type moves struct {
@@ -119,10 +120,7 @@ func (q *reportQueue) update(change func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	change()
-	select {
-	case q.changed <- struct{}{}:
-	default:
-	}
+	wait.Signal(q.changed)
 }
 
 // send sends all reports, and returns the result of the moves.

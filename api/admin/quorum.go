@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/api/controller"
 	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
@@ -171,9 +172,7 @@ func (q *quorumService) changeVoters(ctx context.Context, attempt func(quorum.De
 		if !isRetriable && !errors.Is(err, quorum.ErrTimedOut) && !errors.Is(err, quorum.ErrNoMajority) || time.Now().After(deadline) {
 			return quorumStatus(err)
 		}
-		select {
-		case <-time.After(voterChangeBackoff):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, voterChangeBackoff) != nil {
 			return status.FromContextError(ctx.Err()).Err()
 		}
 	}

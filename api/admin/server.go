@@ -22,6 +22,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // Coordinator serves the requests of the API. It is a *coordinator.Node.
@@ -149,19 +150,11 @@ func (s *Server) Drain(ctx context.Context) {
 
 // await sends a request to the coordinator and waits for the response.
 func await[T any](ctx context.Context, send func(reply func(T, error))) (T, error) {
-	type result struct {
-		response T
-		err      error
+	response, err := wait.Reply(ctx, send)
+	if err != nil && errors.Is(err, ctx.Err()) {
+		return response, status.FromContextError(err).Err()
 	}
-	results := make(chan result, 1)
-	send(func(response T, err error) { results <- result{response, err} })
-	select {
-	case r := <-results:
-		return r.response, coordinatorStatus(r.err)
-	case <-ctx.Done():
-		var none T
-		return none, status.FromContextError(ctx.Err()).Err()
-	}
+	return response, coordinatorStatus(err)
 }
 
 // askGroup sends a request to the shard of its group.

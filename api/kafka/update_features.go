@@ -19,6 +19,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -87,9 +88,7 @@ func (s *Server) awaitShown(ctx context.Context, r features.Request) {
 			return
 		}
 		up.Topics().Changed(false) // starts a refresh
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, 50*time.Millisecond) != nil {
 			return
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -91,10 +92,7 @@ func (l *link) send(message any) {
 	l.mu.Lock()
 	l.queue = append(l.queue, message)
 	l.mu.Unlock()
-	select {
-	case l.added <- struct{}{}:
-	default:
-	}
+	wait.Signal(l.added)
 }
 
 func (l *link) write() {

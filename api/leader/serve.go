@@ -11,6 +11,7 @@ import (
 	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // Coordinator is the *coordinator.Node of one term.
@@ -165,13 +166,9 @@ func (f *follower) askTxn(req txn.Request) any {
 
 // await sends a request to the coordinator, and returns its response or its error.
 func await[T any](send func(reply func(T, error))) any {
-	result := make(chan any, 1)
-	send(func(resp T, err error) {
-		if err != nil {
-			result <- err
-		} else {
-			result <- resp
-		}
-	})
-	return <-result
+	resp, err := wait.Reply(context.Background(), send)
+	if err != nil {
+		return err
+	}
+	return resp
 }

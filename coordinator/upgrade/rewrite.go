@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -88,7 +89,7 @@ func (v *Versions) retryLater(waiting int, err error) bool {
 		v.problem = err.Error()
 	}
 	v.mu.Unlock()
-	return v.sleep(retryInterval)
+	return wait.Sleep(v.closing, retryInterval) == nil
 }
 
 // storeRewrite stores the progress of the rewrite, or its end.

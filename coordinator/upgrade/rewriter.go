@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -44,7 +45,7 @@ func (w *rewriter) rest() error {
 	if worked < workTime {
 		return nil
 	}
-	if !w.v.sleep(min(time.Duration(restFactor)*worked, maxRest)) {
+	if wait.Sleep(w.v.closing, min(time.Duration(restFactor)*worked, maxRest)) != nil {
 		return errClosing
 	}
 	w.rested = time.Now()

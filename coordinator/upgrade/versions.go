@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/rs/zerolog"
 
@@ -114,18 +113,6 @@ type term interface{ Err() error }
 func (v *Versions) isClosing() bool {
 	t, replicated := v.o.Backend.(term)
 	return v.closing.Err() != nil || replicated && t.Err() != nil
-}
-
-// sleep waits for the given time. It returns false if Close is called first.
-func (v *Versions) sleep(d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-v.closing.Done():
-		return false
-	case <-t.C:
-		return true
-	}
 }
 
 // Finalized returns the version in which records are written now.

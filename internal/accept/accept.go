@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // Retrying returns a listener whose Accept backs off and retries after temporary errors.
@@ -25,17 +27,16 @@ type listener struct {
 }
 
 func (l *listener) Accept() (net.Conn, error) {
-	for wait := 5 * time.Millisecond; ; wait = min(2*wait, time.Second) {
+	backoff := wait.Backoff{Pause: 5 * time.Millisecond, Max: time.Second}
+	for {
 		nc, err := l.Listener.Accept()
 		advice, isTemporary := classify(err)
 		if !isTemporary {
 			return nc, err
 		}
 		l.log.Warn().Err(err).Msg("cannot accept a connection, trying again" + advice)
-		select {
-		case <-l.closed.Done():
+		if backoff.Sleep(l.closed) != nil {
 			return nil, net.ErrClosed
-		case <-time.After(wait):
 		}
 	}
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // retryFor limits the retries of a request whose context has no earlier deadline.
@@ -295,14 +296,13 @@ func findError(v reflect.Value, among []*kerr.Error) *kerr.Error {
 func retry(ctx context.Context, try func() (kmsg.Response, error)) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, retryFor)
 	defer cancel()
-	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
+	backoff := wait.Backoff{Pause: 10 * time.Millisecond, Max: 500 * time.Millisecond}
+	for {
 		resp, err := try()
 		if e, is := errors.AsType[*kerr.Error](err); err == nil || is && !e.Retriable || errors.Is(err, ErrUnsupported) || errors.Is(err, ErrUnanswered) {
 			return resp, err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx) != nil {
 			return nil, err
 		}
 	}

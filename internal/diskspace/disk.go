@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -124,12 +126,7 @@ func (d *Disk) Run(stop <-chan struct{}) {
 }
 
 // UpdateSoon wakes Run.
-func (d *Disk) UpdateSoon() {
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
-}
+func (d *Disk) UpdateSoon() { wait.Signal(d.wake) }
 
 // Update measures the disk, and fills the reserve's file if there is space.
 func (d *Disk) Update() {

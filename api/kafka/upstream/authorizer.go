@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // authorizerRetry is the pause before a gateway asks again if a broker did not respond.
@@ -44,10 +45,7 @@ func (b *Broker) refreshAuthorizer(ctx context.Context, l *link) {
 	defer b.reportAuthorizer()
 	if live := b.Live(); !slices.Equal(live, a.live) || l.nc != a.askedOn {
 		a.live = live
-		select {
-		case a.recheck <- struct{}{}:
-		default:
-		}
+		wait.Signal(a.recheck)
 	}
 	if l.nc == a.askedOn {
 		return

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -74,10 +76,8 @@ func (b *Broker) KeepOpen(m *Markers, p *ProducerIDs) (stop func()) {
 func everyInterval(ctx context.Context, f func()) {
 	for {
 		f()
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, keepInterval) != nil {
 			return
-		case <-time.After(keepInterval):
 		}
 	}
 }

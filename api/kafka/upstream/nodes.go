@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // checkInterval is the time between two checks of a broker.
@@ -101,10 +103,7 @@ func (n *Node) requestCheck() {
 	if n.checked == nil {
 		n.checked = make(chan struct{})
 	}
-	select {
-	case n.wake <- struct{}{}:
-	default:
-	}
+	wait.Signal(n.wake)
 }
 
 // Down returns why the broker cannot be used, or nil. It waits for a running check, unless the broker was already down.

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/internal/exchange"
 	"github.com/kcoord/kcoord/api/internal/liveness"
 	"github.com/kcoord/kcoord/internal/clienthost"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -138,9 +139,7 @@ func (g *gate) awaitPause(ctx context.Context) error {
 		if left <= 0 {
 			return nil
 		}
-		select {
-		case <-time.After(left):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, left) != nil {
 			return errPaused
 		}
 	}

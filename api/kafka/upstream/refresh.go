@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // refresh gets all topics and updates the view.
@@ -114,10 +116,8 @@ func (b *Broker) reportDeleted(ctx context.Context, topics map[string][16]byte, 
 				b.o.Log.Warn().Err(err).Strs("topics", names).Msg("the offsets of deleted topics could not be deleted; trying again")
 				loggedAt = time.Now()
 			}
-			select {
-			case <-ctx.Done():
+			if wait.Sleep(ctx, retry) != nil {
 				return
-			case <-time.After(retry):
 			}
 		}
 	}()

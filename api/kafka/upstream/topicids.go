@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // ClusterID implements coordinator.Topics.
@@ -33,9 +34,7 @@ func (t *Topics) AskID(ctx context.Context, name string) ([16]byte, error) {
 		if !errors.Is(err, errDeleting) && t.deletingAmong(names).names == nil {
 			break
 		}
-		select {
-		case <-time.After(fastRefresh):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, fastRefresh) != nil {
 			return [16]byte{}, errDeleting
 		}
 	}

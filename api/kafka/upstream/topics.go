@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // If this many complete responses in a row do not contain a topic, the broker is asked for the topic by name.
@@ -130,10 +131,7 @@ func (t *Topics) Changed(deleted bool) {
 	defer t.mu.Unlock()
 	t.changes++
 	t.namesUncertain = t.namesUncertain || deleted
-	select {
-	case t.b.changed <- struct{}{}:
-	default:
-	}
+	wait.Signal(t.b.changed)
 }
 
 // trustNames makes Find work again after a deletion, unless there was another change meanwhile.

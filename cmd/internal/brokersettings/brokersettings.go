@@ -22,6 +22,7 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -59,12 +60,7 @@ func New(log zerolog.Logger) *Watcher {
 func (w *Watcher) Updates() <-chan config.Brokers { return w.updates }
 
 // Wake makes the Watcher ask again now. It does not wait.
-func (w *Watcher) Wake() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
-}
+func (w *Watcher) Wake() { wait.Signal(w.wake) }
 
 // Run asks the brokers until ctx ends.
 func (w *Watcher) Run(ctx context.Context, s cluster.Sender) {

@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/internal/wait"
 	mv "github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -102,16 +103,6 @@ func (g *Guard) lock(ctx context.Context) error {
 
 func (g *Guard) unlock() { <-g.busy }
 
-// pause returns false if ctx ends first.
-func pause(ctx context.Context) bool {
-	select {
-	case <-time.After(pollInterval):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // begin waits for earlier changes, checks a request, and stores it if kcoord's records would have to follow.
 func (g *Guard) begin(ctx context.Context, r features.Request, isDryRun bool) (refusal string, err error) {
 	if earlier := g.lockAfterEarlier(ctx, r); earlier != "" {
@@ -133,7 +124,7 @@ func (g *Guard) lockAfterEarlier(ctx context.Context, r features.Request) (earli
 			break
 		}
 		g.unlock()
-		if !pause(ctx) {
+		if wait.Sleep(ctx, pollInterval) != nil {
 			break
 		}
 	}
@@ -187,7 +178,7 @@ func (g *Guard) drop(r features.Request) error {
 func (g *Guard) Run(ctx context.Context) {
 	var watched *features.Request
 	var unseen time.Duration // counts only the time in which the cluster answers
-	for pause(ctx) {
+	for wait.Sleep(ctx, pollInterval) == nil {
 		r := g.own.Pending()
 		if r != watched {
 			watched, unseen = r, 0

@@ -19,6 +19,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 	"github.com/kcoord/kcoord/storage/quorum"
@@ -155,10 +156,7 @@ func (q *quorumNode) handOver(ctx context.Context) {
 		return
 	}
 	if led && q.replica.Status().Role != quorum.Leader && q.s.isGateway() && len(q.s.kafka.Clients()) > 0 {
-		select {
-		case <-time.After(min(gatewayLinger, q.s.currentConfig().ShutdownTimeout/2)):
-		case <-ctx.Done():
-		}
+		_ = wait.Sleep(ctx, min(gatewayLinger, q.s.currentConfig().ShutdownTimeout/2))
 	}
 }
 

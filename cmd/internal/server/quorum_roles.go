@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/api/leader"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/quorum"
 	"github.com/kcoord/kcoord/storage/raftlog"
@@ -196,9 +197,7 @@ func (q *quorumNode) follow(ctx context.Context, address string) {
 		if err := q.runSession(ctx, address); err != nil {
 			q.s.log.Debug().Err(err).Str("leader", address).Msg("cannot start a session with the leader; trying again")
 		}
-		select {
-		case <-time.After(sessionBackoff):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, sessionBackoff) != nil {
 			return
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/movereport"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -46,7 +47,7 @@ func (m *Mover) GiveBack(ctx context.Context, ids []string, dryRun bool, report 
 		late, isLate := errors.AsType[mirror.LateWrite](err)
 		if isLate && !dryRun {
 			r.send(rep, movereport.Running, "waiting, because "+late.Error())
-			_ = sleep(ctx, late.Left)
+			_ = wait.Sleep(ctx, late.Left)
 			rep, first, err = m.planGiveBack(ctx, id)
 		}
 		switch {
@@ -83,10 +84,7 @@ func (m *Mover) GiveBackSoon(id string) {
 		if err := m.GiveBack(context.Background(), []string{id}, false, func(r movereport.Report) { last = r }); err != nil || last.Status == movereport.Refused {
 			m.Log.Warn().Err(err).Str("group", id).Str("reason", last.Detail).
 				Msg("a transaction of the broker commits to a group that cannot be given back: move its transactional id with kcoord txns take")
-			select {
-			case <-time.After(retrySoon):
-			case <-m.Stop:
-			}
+			_ = wait.Sleep(m.Context, retrySoon)
 		}
 		m.mu.Lock()
 		defer m.mu.Unlock()
@@ -159,7 +157,8 @@ func (m *Mover) planGiveBack(ctx context.Context, id string) (rep movereport.Rep
 // drain is the phase that waits until the group has neither members nor pending offsets. The group's machine makes the
 // members leave, because it sees the logged move.
 func (m *Mover) drain(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
+	backoff := wait.Backoff{Pause: 5 * time.Millisecond, Max: 50 * time.Millisecond}
+	for {
 		d, err := ask[group.Drained](m, group.Drain{Group: id})
 		switch isLate := time.Since(move.Began).Abs() > maxDrain; {
 		case err != nil:
@@ -172,7 +171,7 @@ func (m *Mover) drain(ctx context.Context, id string, move ownership.Move) (owne
 		case isLate:
 			return keep(fmt.Errorf("a transaction with offsets of the group did not end within %s: see kcoord txns list", maxDrain)), nil
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := backoff.Sleep(ctx); err != nil {
 			return move, err
 		}
 	}
@@ -202,12 +201,14 @@ func (m *Mover) flush(ctx context.Context, id string, move ownership.Move) (owne
 // retry repeats a call until ctx ends, unless its error will last.
 func retry(ctx context.Context, id string, try func(context.Context, string) error) error {
 	var previous error
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	backoff := wait.Backoff{Pause: 20 * time.Millisecond, Max: time.Second}
+	for {
 		err := try(ctx, id)
 		if err != nil && ctx.Err() != nil {
 			return cmp.Or(previous, err) // it says more than the timeout
 		}
-		if previous = err; err == nil || mirror.IsLasting(err) || sleep(ctx, pause) != nil {
+		previous = err
+		if err == nil || mirror.IsLasting(err) || backoff.Sleep(ctx) != nil {
 			return err
 		}
 	}

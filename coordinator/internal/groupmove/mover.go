@@ -50,9 +50,9 @@ type Options struct {
 	Writes func() metadataversion.RecordVersions
 	// RequireConsumerGroups must succeed before a consumer group is stored.
 	RequireConsumerGroups func() error
-	// Stop is closed when the node closes.
-	Stop <-chan struct{}
-	Log  zerolog.Logger
+	// Context ends when the node closes.
+	Context context.Context
+	Log     zerolog.Logger
 }
 
 // Mover moves groups. It is safe for concurrent use.
@@ -219,13 +219,4 @@ func each[Job any](ctx context.Context, jobs []Job, atOnce int, work func(contex
 	}
 	workers.Wait()
 	return context.Cause(ctx)
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -98,7 +99,8 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 	err := t.source.catchUp(ctx)
 	attempts := map[string]int{}
 	deadline, older := time.Now().Add(patience), t.source.reader.Next()
-	for pause := 50 * time.Millisecond; err == nil; pause = min(2*pause, time.Second) {
+	backoff := wait.Backoff{Pause: 50 * time.Millisecond, Max: time.Second}
+	for err == nil {
 		isLast, position := time.Now().After(deadline), t.source.reader.Next()
 		var waiting []string
 		for _, id := range ids {
@@ -127,7 +129,7 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 		if ids, older = waiting, position; len(ids) == 0 {
 			return nil
 		}
-		if err = sleep(ctx, pause); err == nil {
+		if err = backoff.Sleep(ctx); err == nil {
 			err = t.source.catchUp(ctx)
 		}
 	}
@@ -199,7 +201,7 @@ func (m *Mover) store(ctx context.Context, id string, s *source) error {
 		if records.Pending() == 0 {
 			break
 		}
-		if time.Since(began) > maxPending || sleep(ctx, 5*time.Millisecond) != nil {
+		if time.Since(began) > maxPending || wait.Sleep(ctx, 5*time.Millisecond) != nil {
 			return errPending(records.Transactions()[0])
 		}
 	}

@@ -80,14 +80,11 @@ func (k *Keeper) Configure(c Config) {
 	}
 }
 
-// Run samples and walks until stop is closed.
-func (k *Keeper) Run(stop <-chan struct{}) {
-	ctx, cancel := context.WithCancel(context.Background())
+// Run samples and walks until the context ends.
+func (k *Keeper) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	running.Go(func() { k.keepSampling(ctx) })
 	running.Go(func() { k.keepWalking(ctx) })
-	<-stop
-	cancel()
 	running.Wait()
 }
 
@@ -109,17 +106,4 @@ func (k *Keeper) report(ctx context.Context, err error, message string) {
 	if ctx.Err() == nil && !errors.Is(err, shard.ErrFailed) && !errors.Is(err, shard.ErrLoading) {
 		k.log.Warn().Err(err).Msg(message)
 	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	if d <= 0 {
-		return ctx.Err()
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -33,7 +34,7 @@ const (
 
 // keepSampling starts a round after each interval. If a round takes longer, the next one follows at once.
 func (k *Keeper) keepSampling(ctx context.Context) {
-	for began := time.Now(); sleep(ctx, k.config.Load().SampleInterval-time.Since(began)) == nil; {
+	for began := time.Now(); wait.Sleep(ctx, k.config.Load().SampleInterval-time.Since(began)) == nil; {
 		began = time.Now()
 		for i := range k.groups {
 			if err := k.sampleShard(ctx, i); err != nil {
@@ -70,7 +71,7 @@ func (k *Keeper) sampleShard(ctx context.Context, i int) error {
 		if err != nil {
 			return err
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := wait.Sleep(ctx, pause); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -44,11 +45,11 @@ func (k *Keeper) awaitWalk(ctx context.Context) error {
 	const poll = 3 * time.Second
 	left := min(k.config.Load().SampleInterval, time.Minute)
 	for ; k.disk != nil && left > poll; left -= poll {
-		if err := sleep(ctx, poll); err != nil || k.disk.Level() >= diskspace.Short {
+		if err := wait.Sleep(ctx, poll); err != nil || k.disk.Level() >= diskspace.Short {
 			return err
 		}
 	}
-	return sleep(ctx, left)
+	return wait.Sleep(ctx, left)
 }
 
 // pauseWalk does not pause if the history grows faster than the walk proceeds. The clients that write the events then
@@ -57,7 +58,7 @@ func (k *Keeper) pauseWalk(ctx context.Context, d time.Duration) error {
 	if k.grown.Load()-k.grownBeforeWalk > int64(k.config.Load().MaxBytes/8) {
 		d = 0
 	}
-	return sleep(ctx, d)
+	return wait.Sleep(ctx, d)
 }
 
 // walk measures the history and does the rewrites that are due. If the history is close to the limit, walk trims it to

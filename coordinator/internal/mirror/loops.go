@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -33,15 +35,6 @@ func (p *pacer) pay(began time.Time, cost float64, rate int) time.Duration {
 	return time.Until(p.next)
 }
 
-// sleep returns false if the context has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
 // batchSize keeps a batch below a second of the rate.
 func (m *Mirror) batchSize() int { return min(max(m.config.Load().Rate, 1), maxBatch) }
 
@@ -67,7 +60,7 @@ func (m *Mirror) runBatch(ctx context.Context, groups []string, p purpose, quiet
 
 // drain runs the rounds of a list until the context ends.
 func (m *Mirror) drain(ctx context.Context, l *list, p purpose) {
-	for pause := poll; sleep(ctx, pause); {
+	for pause := poll; wait.Sleep(ctx, pause) == nil; {
 		c, size := m.config.Load(), m.batchSize()
 		if !m.isOn() {
 			m.queue.clear()
@@ -86,7 +79,7 @@ func (m *Mirror) drain(ctx context.Context, l *list, p purpose) {
 // off, rare sweeps only expire the notes of deleted groups.
 func (m *Mirror) runSweeps(ctx context.Context) {
 	m.mustSweep.Store(true)
-	for last, wait := time.Now(), firstSweep; sleep(ctx, wait); wait = time.Second {
+	for last, delay := time.Now(), firstSweep; wait.Sleep(ctx, delay) == nil; delay = time.Second {
 		isOn, pause := m.isOn(), sweepPause
 		if !isOn {
 			m.mustSweep.Store(true)
@@ -122,7 +115,7 @@ func (m *Mirror) sweep(ctx context.Context, isOn, isUrgent bool) bool {
 		if !isUrgent {
 			pause = max(pause, time.Duration(len(groups))*time.Second/sweepRate)
 		}
-		if !sleep(ctx, pause) {
+		if wait.Sleep(ctx, pause) != nil {
 			return false
 		}
 	}

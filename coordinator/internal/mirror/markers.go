@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -27,7 +29,7 @@ func (m *Mirror) awaitMarkers(ctx context.Context, all []*round, p purpose) {
 	isWorthWaiting := func(c Commit) bool {
 		return time.Since(c.Decided).Abs() < longMarkerWait && (!p.isChange() || time.Since(began) < shortMarkerWait)
 	}
-	for err == nil && slices.ContainsFunc(waiting, isWorthWaiting) && sleep(ctx, markerPoll) {
+	for err == nil && slices.ContainsFunc(waiting, isWorthWaiting) && wait.Sleep(ctx, markerPoll) == nil {
 		var current []Commit
 		current, err = m.store.Committing()
 		decided := make(map[string]time.Time, len(current))

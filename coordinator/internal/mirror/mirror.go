@@ -13,6 +13,7 @@ import (
 
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // maxAwait limits how long a command waits for the mirror.
@@ -164,7 +165,7 @@ func (m *Mirror) Await(ctx context.Context, group string) error {
 		switch err := m.runNow(ctx, group, command); {
 		case !m.isOn():
 			return nil
-		case !kerr.IsRetriable(err) || !sleep(ctx, poll):
+		case !kerr.IsRetriable(err) || wait.Sleep(ctx, poll) != nil:
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -214,19 +215,20 @@ func (w *Owners) drive(name entity.Name, first *ownership.Move, progress Progres
 			return m, nil
 		}
 		var next ownership.Move
-		for pause := firstBackoff; ; pause = min(2*pause, maxBackoff) {
+		backoff := wait.Backoff{Pause: firstBackoff, Max: maxBackoff}
+		for {
 			if next, err = w.driver.mover(name.Kind).Step(w.ctx, name.ID, m); err == nil {
 				break
 			}
 			progress(m, err)
-			if pause < maxBackoff && 2*pause >= maxBackoff {
+			if backoff.Pause < maxBackoff && 2*backoff.Pause >= maxBackoff {
 				log.Warn().Err(err).Str("phase", string(m.Phase)).Msg("a phase of a move keeps failing and is retried")
 			}
 			if m.Phase == ownership.Restored && w.driver.count() > maxFailing {
-				w.sleep(maxBackoff)
+				_ = wait.Sleep(w.ctx, maxBackoff)
 				return m, retriable{err}
 			}
-			if !w.sleep(pause) {
+			if backoff.Sleep(w.ctx) != nil {
 				return m, retriable{err}
 			}
 		}
@@ -250,14 +252,4 @@ func (w *Owners) log(name entity.Name, m *ownership.Move, isFirst bool) error {
 	close(d.logged)
 	d.logged = make(chan struct{})
 	return err
-}
-
-// sleep waits for the given time. It returns false if Close is called first.
-func (w *Owners) sleep(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return w.ctx.Err() == nil
-	case <-w.ctx.Done():
-		return false
-	}
 }

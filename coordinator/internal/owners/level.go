@@ -7,6 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // keepLevel is how long the level stays stored after RequireLevel. It must be far longer than the time until the step
@@ -29,7 +30,7 @@ func (w *Owners) Start(m Moves) {
 	}
 	w.driver.hasBacklog.Store(w.o.Level.IsMoving())
 	w.driver.done.Go(func() {
-		for pause := time.Duration(0); w.sleep(pause); pause = time.Second {
+		for pause := time.Duration(0); wait.Sleep(w.ctx, pause) == nil; pause = time.Second {
 			if w.Check() == nil {
 				_ = w.o.Level.KeepOwners() // the next round tries again
 			}

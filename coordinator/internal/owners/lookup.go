@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -77,7 +78,8 @@ func (l *lookup) has(ctx context.Context, id string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	done, began := make(chan cluster.Finding, 1), time.Now()
-	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
+	backoff := wait.Backoff{Pause: 10 * time.Millisecond, Max: 200 * time.Millisecond}
+	for {
 		l.enqueue(cluster.AnyBroker, query{strings.Clone(id), done})
 		var f cluster.Finding
 		select {
@@ -103,7 +105,7 @@ func (l *lookup) has(ctx context.Context, id string) (bool, error) {
 			return false, l.giveUp(id, f.Err)
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(backoff.Next()):
 		case <-ctx.Done():
 			return false, l.giveUp(id, f.Err)
 		case <-l.ctx.Done():

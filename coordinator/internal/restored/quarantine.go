@@ -9,6 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // quarantined is the phase of a restored name whose records cannot be read. It holds the name like ownership.Restored, but
@@ -28,12 +29,10 @@ func (c *Comparer) awaitReadable(ctx context.Context, name entity.Name, isResume
 	if errors.Is(err, errUnreadable) {
 		c.audit(zerolog.WarnLevel, name).Msg("a restored " + name.Kind.String() + " is in quarantine, and is compared with the broker when its records can be read")
 	}
-	for pause := firstPause; errors.Is(err, errUnreadable); pause = min(2*pause, maxPause) {
-		select {
-		case <-time.After(pause):
+	backoff := wait.Backoff{Pause: firstPause, Max: maxPause}
+	for errors.Is(err, errUnreadable) {
+		if err = backoff.Sleep(ctx); err == nil {
 			err = c.read(name)
-		case <-ctx.Done():
-			err = ctx.Err()
 		}
 	}
 	if err == nil && name.Kind == entity.Group { // the start after the restore could not see its members

@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -90,7 +91,7 @@ func (m *Mover) initAtBroker(ctx context.Context, id string, as txn.Producer, ti
 		err = kerr.ErrorForCode(resp.ErrorCode)
 		isBusy := errors.Is(err, kerr.ConcurrentTransactions)
 		mayRetry := isBusy || kerr.IsRetriable(err)
-		if mayRetry && time.Now().Before(lastAttempt) && sleep(ctx, pollInterval) == nil {
+		if mayRetry && time.Now().Before(lastAttempt) && wait.Sleep(ctx, pollInterval) == nil {
 			continue
 		}
 		switch {

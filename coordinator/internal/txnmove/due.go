@@ -9,6 +9,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -50,7 +51,7 @@ func (m *Mover) moveDue(id string, to ownership.Owner, asked, issued txn.Produce
 	v := move{Mover: m, Command: Command{To: to}, id: id}
 	f, err := v.describe(checking)
 	for err == nil && f.status.Preparing() {
-		if err = sleep(checking, markerPoll); err == nil {
+		if err = wait.Sleep(checking, markerPoll); err == nil {
 			f, err = v.describe(checking)
 		}
 	}

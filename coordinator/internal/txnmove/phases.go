@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // All phases hold the id's requests.
@@ -109,7 +110,7 @@ func (m *Mover) prepareTake(ctx context.Context, id string, d data) (_ data, err
 		return d, fmt.Errorf("kcoord cannot coordinate it: %w", err)
 	}
 	if !d.IsDue {
-		if err := sleep(ctx, produceDelay); err != nil {
+		if err := wait.Sleep(ctx, produceDelay); err != nil {
 			return d, err
 		}
 		if err := m.checkTopics(ctx, id); err != nil { // the drained transaction may have written to another topic

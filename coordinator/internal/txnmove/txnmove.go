@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -101,7 +102,7 @@ func (m *Mover) Move(ctx context.Context, ids []string, c Command, report func(m
 // awaitProducers reports the ids that move within commandWait, and then those that still wait.
 func (m *Mover) awaitProducers(ctx context.Context, waiting []movereport.Report, to ownership.Owner, report func(movereport.Report)) error {
 	for end := time.Now().Add(commandWait); len(waiting) > 0 && time.Now().Before(end); {
-		if err := sleep(ctx, 4*pollInterval); err != nil {
+		if err := wait.Sleep(ctx, 4*pollInterval); err != nil {
 			return err
 		}
 		waiting = slices.DeleteFunc(waiting, func(r movereport.Report) bool {
@@ -253,7 +254,7 @@ func (v *move) runNow(ctx context.Context, f facts) movereport.Report {
 			r.Held = time.Since(began)
 			return r
 		case errors.Is(err, ownership.ErrMoving): // a waiting move has just begun, and may succeed or not
-			_ = sleep(ctx, pollInterval)
+			_ = wait.Sleep(ctx, pollInterval)
 		case err.Error() != errOpen.Error():
 			return v.refusal(err)
 		}
@@ -328,7 +329,7 @@ func (v *move) drain(ctx context.Context) error {
 		case isFirst:
 			v.report(v.result(movereport.Running, "waiting for the end of its transaction"))
 		}
-		_ = sleep(ctx, pollInterval)
+		_ = wait.Sleep(ctx, pollInterval)
 	}
 }
 
@@ -364,13 +365,4 @@ func ask[T any](m *Mover, req txn.Request) (T, error) {
 		err = errUnreadable
 	}
 	return t, err
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -2,8 +2,8 @@ package marker
 
 import (
 	"errors"
-	"time"
 
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -34,9 +34,7 @@ func (s *Sender) raiseEpoch() {
 		if !logged && !errors.Is(err, storage.ErrDeposed) { // the next leader sends the markers
 			s.o.Log.Error().Err(err).Msg("the coordinator epoch cannot be raised; transaction markers wait for it")
 		}
-		select {
-		case <-time.After(maxBackoff):
-		case <-s.ctx.Done():
+		if wait.Sleep(s.ctx, maxBackoff) != nil {
 			return
 		}
 	}

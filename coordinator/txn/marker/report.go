@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // takeReports returns the requests that report a job's progress, if any are due. REQUIRES mu.
@@ -74,10 +75,10 @@ func (s *Sender) reported(j *job, last txn.Request, err error) {
 			j.targets[i].reported = false
 		}
 		j.reportAt = time.Now().Add(maxBackoff)
-		s.wakeUp()
+		wait.Signal(s.wake)
 	case is && done.Topics == nil:
 		delete(s.jobs, j.TransactionalID)
 	default:
-		s.wakeUp() // more markers may have been written meanwhile
+		wait.Signal(s.wake) // more markers may have been written meanwhile
 	}
 }

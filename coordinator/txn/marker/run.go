@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // cachedRoute is a route, and the time when it was requested.
@@ -266,7 +267,7 @@ func (s *Sender) write(b *batch) {
 	for i, one := range b.jobs {
 		s.report(one.j, reports[i])
 	}
-	s.wakeUp()
+	wait.Signal(s.wake)
 }
 
 // reportAll reports the written markers of transactions that take long.

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // Brokers gives access to the brokers of the cluster.
@@ -142,7 +143,7 @@ func (s *Sender) Send(e txn.SendMarkers) {
 	s.mu.Unlock()
 	s.writeGroups(j, groups)
 	if others {
-		s.wakeUp()
+		wait.Signal(s.wake)
 	}
 }
 
@@ -187,7 +188,7 @@ func (s *Sender) writeGroups(j *job, groups []int) {
 				j.targets[i].retryLater(time.Now())
 				s.counts.Retried++
 				s.mu.Unlock()
-				s.wakeUp()
+				wait.Signal(s.wake)
 				return
 			}
 			j.markWritten(&j.targets[i])
@@ -253,11 +254,4 @@ func (s *Sender) Waiting() (n int, since time.Time) {
 		}
 	}
 	return len(s.jobs), since
-}
-
-func (s *Sender) wakeUp() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -118,10 +119,8 @@ func retry(ctx context.Context, request func() error) error {
 		if attempt == attempts || !errors.Is(err, kerr.OffsetNotAvailable) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, backoff) != nil {
 			return err
-		case <-time.After(backoff):
 		}
 	}
 }

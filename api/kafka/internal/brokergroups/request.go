@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -102,10 +103,8 @@ func (r request) forwardWhenReady() (kmsg.Response, error) {
 		if err != nil || !r.status(resp).lacksCoordinator() || !r.mayBecomeCoordinator() {
 			return resp, err
 		}
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, retryPause) != nil {
 			return resp, nil
-		case <-time.After(retryPause):
 		}
 	}
 }
@@ -188,15 +187,9 @@ func (r request) mayReplace(ctx context.Context) (bool, error) {
 
 // ask waits for the coordinator's reply.
 func ask[T any](ctx context.Context, k *call.Call, req group.Request) (resp T, err error) {
-	replied := make(chan call.Part, 1)
-	k.Conn.Groups().Group(req, func(resp group.Response, err error) { replied <- call.Part{Resp: resp, Err: err} })
-	select {
-	case p := <-replied:
-		resp, _ = p.Resp.(T)
-		return resp, p.Err
-	case <-ctx.Done():
-		return resp, ctx.Err()
-	}
+	untyped, err := wait.Reply(ctx, func(reply func(group.Response, error)) { k.Conn.Groups().Group(req, reply) })
+	resp, _ = untyped.(T)
+	return resp, err
 }
 
 func (r request) failWith(err error) { r.fail(failure{code: call.Code(err)}) }

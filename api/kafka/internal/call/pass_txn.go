@@ -1,19 +1,19 @@
 package call
 
 import (
+	"context"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // AwaitTxn sends a request to the shard of its transactional id, and waits for the response.
 func (k *Call) AwaitTxn(req txn.Request) (txn.Response, error) {
-	done := make(chan Part, 1)
-	k.Conn.Transactions().Txn(req, func(resp txn.Response, err error) { done <- Part{resp, err} })
-	p := <-done
-	return p.Resp, p.Err
+	return wait.Reply(context.Background(), func(reply func(txn.Response, error)) { k.Conn.Transactions().Txn(req, reply) })
 }
 
 // PassProducer is like Pass, for the request of a producer. While its id moves, and afterwards, kcoord may answer in

@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -107,12 +108,12 @@ func (c *Cache) refresh(ctx context.Context, id string, isJoining bool) override
 	case c.isFailing || !isJoining && !e.expires.IsZero():
 		if !e.isQueued {
 			e.isQueued, c.stale = true, append(c.stale, e)
-			c.signal()
+			wait.Signal(c.wake)
 		}
 		return e.own
 	}
 	c.awaited[e] = struct{}{}
-	c.signal()
+	wait.Signal(c.wake)
 	fetched := c.fetched
 	c.mu.Unlock()
 	select {
@@ -168,11 +169,4 @@ func (c *Cache) makeRoom(bytes int) bool {
 		}
 	}
 	return c.bytes+bytes <= maxBytes
-}
-
-func (c *Cache) signal() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // pendingWait limits how long an import waits for transactions. It is longer than the default transaction.timeout.ms
@@ -72,9 +73,7 @@ func (p *pendingOffsets) await(ctx context.Context, group string) error {
 		case !hasWarned:
 			cli.PrintWarnings([]string{fmt.Sprintf("group %q has offsets in an open transaction; waiting for its end", group)})
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, 100*time.Millisecond) != nil {
 			return ctx.Err()
 		}
 	}
