@@ -4,8 +4,7 @@ import (
 	"context"
 
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/coordinator/internal/groupmove"
-	"github.com/kcoord/kcoord/coordinator/internal/movereport"
+	"github.com/kcoord/kcoord/coordinator/internal/moves"
 	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/metadataversion"
@@ -13,21 +12,21 @@ import (
 
 // MoveReport is the plan, the progress or the result of one move between kcoord and the broker.
 type (
-	MoveReport = movereport.Report
-	MoveStatus = movereport.Status
+	MoveReport = moves.Report
+	MoveStatus = moves.Status
 )
 
 // The values of MoveStatus.
 const (
-	MovePlanned   = movereport.Planned
-	MoveRunning   = movereport.Running
-	MoveDone      = movereport.Moved
-	MoveUnchanged = movereport.Unchanged
-	MoveRefused   = movereport.Refused
+	MovePlanned   = moves.Planned
+	MoveRunning   = moves.Running
+	MoveDone      = moves.Moved
+	MoveUnchanged = moves.Unchanged
+	MoveRefused   = moves.Refused
 )
 
-func (n *Node) newGroupMover() *groupmove.Mover {
-	return groupmove.New(groupmove.Options{
+func (n *Node) newGroupMover() *moves.Groups {
+	return moves.NewGroups(moves.GroupOptions{
 		Owners: n.owners, Mirror: n.mirror, Log: n.o.Log, Context: n.ctx,
 		Ask: func(req group.Request) (group.Response, error) {
 			id, _ := req.Entity()

@@ -4,15 +4,15 @@ import (
 	"context"
 	"time"
 
-	"github.com/kcoord/kcoord/coordinator/internal/keeper"
+	"github.com/kcoord/kcoord/coordinator/internal/historystore"
 	"github.com/kcoord/kcoord/internal/history"
 )
 
 type (
 	// HistoryConfig contains the settings of the history.
-	HistoryConfig = keeper.Config
+	HistoryConfig = historystore.Config
 	// HistoryStats describes the size of the history.
-	HistoryStats = keeper.Stats
+	HistoryStats = historystore.Stats
 )
 
 // IsDisposable reports whether a log may drop the tombstone of a key at once, because no reader of the log needs it.

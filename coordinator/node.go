@@ -12,9 +12,9 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
-	"github.com/kcoord/kcoord/coordinator/internal/groupmove"
-	"github.com/kcoord/kcoord/coordinator/internal/keeper"
+	"github.com/kcoord/kcoord/coordinator/internal/historystore"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/coordinator/internal/moves"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/coordinator/shard"
@@ -124,8 +124,8 @@ type Node struct {
 	rebalances  rebalances
 	assignments assignments
 	mirror      *mirror.Mirror
-	keeper      *keeper.Keeper
-	groupMover  *groupmove.Mover
+	keeper      *historystore.Keeper
+	groupMover  *moves.Groups
 	opened      chan struct{}   // gets a signal after a shard was opened
 	ctx         context.Context // ends in Close
 	stop        context.CancelFunc
@@ -181,7 +181,7 @@ func Open(o Options) (*Node, error) {
 	for i := range n.txns {
 		n.txns[i] = n.newTxnShard(i)
 	}
-	n.keeper = keeper.New(o.History, n.groups, n.txns, o.Space, o.Log)
+	n.keeper = historystore.New(o.History, n.groups, n.txns, o.Space, o.Log)
 	if err := n.openHistory(); err != nil {
 		n.Close()
 		return nil, fmt.Errorf("coordinator: %w", err)

@@ -10,9 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/coordinator/internal/movereport"
+	"github.com/kcoord/kcoord/coordinator/internal/moves"
 	"github.com/kcoord/kcoord/coordinator/internal/room"
-	"github.com/kcoord/kcoord/coordinator/internal/txnmove"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -22,14 +21,14 @@ import (
 
 // txnOwners is the node's state for transactions that involve the broker's coordinators.
 type txnOwners struct {
-	mover *txnmove.Mover
+	mover *moves.Txns
 	// offsetsPartitions is the number of partitions of the broker's __consumer_offsets; 0: not known yet.
 	offsetsPartitions atomic.Int64
 }
 
 // startTxnMover returns the mover of transactional ids, and starts to expire the records of earlier moves.
-func (n *Node) startTxnMover() *txnmove.Mover {
-	m := &txnmove.Mover{Owners: n.owners, Txn: n.awaitStoredTxn, Fresh: n.awaitProducerID, Started: time.Now(), Log: n.o.Log}
+func (n *Node) startTxnMover() *moves.Txns {
+	m := &moves.Txns{Owners: n.owners, Txn: n.awaitStoredTxn, Fresh: n.awaitProducerID, Started: time.Now(), Log: n.o.Log}
 	m.MaxTimeout = func() time.Duration { return n.txnConfig.Load().MaxTimeout }
 	m.CheckRoom = func() error { return room.Check(n.o.Space) }
 	n.txnOwners.mover = m
@@ -45,13 +44,13 @@ func (n *Node) startTxnMover() *txnmove.Mover {
 }
 
 // MoveWaiting is the last status of a transactional id whose move waits for its producer.
-const MoveWaiting = movereport.Waiting
+const MoveWaiting = moves.Waiting
 
 // TakeTxns moves transactional ids from the broker to kcoord. Each id moves with the next response that gives its producer
 // a producer id, so the producer gets no error. If that takes more than a few seconds, the status is MoveWaiting, and the
 // move waits until it is made or GiveBackTxns cancels it. Otherwise TakeTxns is like TakeGroups.
 func (n *Node) TakeTxns(ctx context.Context, ids []string, dryRun bool, report func(MoveReport)) error {
-	return n.txnOwners.mover.Move(ctx, ids, txnmove.Command{To: ownership.Kcoord, DryRun: dryRun}, report)
+	return n.txnOwners.mover.Move(ctx, ids, moves.Command{To: ownership.Kcoord, DryRun: dryRun}, report)
 }
 
 // GiveBackTxns moves transactional ids from kcoord to the broker. Otherwise it is like TakeTxns.
@@ -59,12 +58,12 @@ func (n *Node) GiveBackTxns(ctx context.Context, ids []string, dryRun bool, repo
 	if err := room.CheckReserve(n.o.Space); err != nil {
 		return err
 	}
-	return n.txnOwners.mover.Move(ctx, ids, txnmove.Command{To: ownership.Broker, DryRun: dryRun}, report)
+	return n.txnOwners.mover.Move(ctx, ids, moves.Command{To: ownership.Broker, DryRun: dryRun}, report)
 }
 
 // TakeTxnsNow is like TakeTxns, but only waits for open transactions. A running producer gets one abortable error.
 func (n *Node) TakeTxnsNow(ctx context.Context, ids []string, dryRun bool, report func(MoveReport)) error {
-	return n.txnOwners.mover.Move(ctx, ids, txnmove.Command{To: ownership.Kcoord, DryRun: dryRun, Now: true}, report)
+	return n.txnOwners.mover.Move(ctx, ids, moves.Command{To: ownership.Kcoord, DryRun: dryRun, Now: true}, report)
 }
 
 // GiveBackTxnsNow is like TakeTxnsNow, for GiveBackTxns.
@@ -72,7 +71,7 @@ func (n *Node) GiveBackTxnsNow(ctx context.Context, ids []string, dryRun bool, r
 	if err := room.CheckReserve(n.o.Space); err != nil {
 		return err
 	}
-	return n.txnOwners.mover.Move(ctx, ids, txnmove.Command{To: ownership.Broker, DryRun: dryRun, Now: true}, report)
+	return n.txnOwners.mover.Move(ctx, ids, moves.Command{To: ownership.Broker, DryRun: dryRun, Now: true}, report)
 }
 
 // TxnMoveNotes returns the notes about the moves of some transactional ids. Without ids, it returns those of all ids that

@@ -1,0 +1,140 @@
+package historystore
+
+import (
+	"encoding/binary"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// The streams that the keeper writes. Each record is a chunk. The values are stored, so they never change.
+const (
+	recentSamples history.Stream = 'r' // one record for each group, with its latest samples
+	olderSamples  history.Stream = 's'
+	minorEvents   history.Stream = 'm' // events that change no offsets
+	majorEvents   history.Stream = 'x'
+)
+
+var allStreams = []history.Stream{history.Deletions, history.Events, minorEvents, majorEvents, olderSamples, recentSamples}
+
+func hasSamples(s history.Stream) bool { return s == recentSamples || s == olderSamples }
+
+// hasChunks is false for the streams whose records are single events.
+func hasChunks(s history.Stream) bool { return s != history.Events && s != history.Deletions }
+
+// The formats of a chunk.
+const (
+	formatPlain = 1
+	formatZstd  = 2
+)
+
+const (
+	// fullChunk is the size of a body at which the next chunk begins.
+	fullChunk = 32 << 10
+	// maxBody limits what a damaged chunk can allocate. Larger bodies are not compressed.
+	maxBody = 16 << 20
+)
+
+// chunk is a series of samples or events. It is stored as its format, three varints and its body.
+type chunk struct {
+	count        int
+	first, last  int64 // the times of the entries, in milliseconds
+	body         []byte
+	isCompressed bool
+}
+
+// add counts an entry that the caller has appended to the body.
+func (c *chunk) add(at int64) {
+	if c.count == 0 {
+		c.first = at
+	}
+	c.count, c.last = c.count+1, at
+}
+
+// compress compresses the body if that makes it smaller.
+func (c *chunk) compress() {
+	if len(c.body) > maxBody {
+		return
+	}
+	// Only invalid options fail. A shared encoder would save little, and its channel cannot cross tests with fake time.
+	w, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(2*fullChunk),
+		zstd.WithLowerEncoderMem(true), zstd.WithAllLitEntropyCompression(true))
+	if small := w.EncodeAll(c.body, nil); len(small) < len(c.body) {
+		c.body, c.isCompressed = small, true
+	}
+}
+
+func (c *chunk) bytes() []byte {
+	b := append(make([]byte, 0, 16+len(c.body)), formatPlain)
+	if c.isCompressed {
+		b[0] = formatZstd
+	}
+	b = binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(b, int64(c.count)), c.first), c.last-c.first)
+	return append(b, c.body...)
+}
+
+// parseChunk reads a chunk's header. The body shares the memory of b. The result is false for a damaged header or an
+// unknown format.
+func parseChunk(b []byte) (chunk, bool) {
+	if len(b) == 0 || b[0] != formatPlain && b[0] != formatZstd {
+		return chunk{}, false
+	}
+	r := reader{rest: b[1:]}
+	c := chunk{count: int(r.int()), first: r.int(), isCompressed: b[0] == formatZstd}
+	c.last = c.first + r.int()
+	c.body = r.rest
+	return c, !r.isDamaged && c.count > 0 && 0 <= c.first && c.first <= c.last
+}
+
+// open returns a reader of the uncompressed body.
+func (c *chunk) open() reader {
+	if !c.isCompressed {
+		return reader{rest: c.body}
+	}
+	r, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxBody))
+	defer r.Close()
+	body, err := r.DecodeAll(c.body, nil)
+	if err != nil {
+		return reader{isDamaged: true}
+	}
+	return reader{rest: body}
+}
+
+// reader reads varints and sized bytes. After an error it returns zero values.
+type reader struct {
+	rest      []byte
+	isDamaged bool
+}
+
+func (r *reader) fail() { r.rest, r.isDamaged = nil, true }
+
+func (r *reader) int() int64 {
+	n, size := binary.Varint(r.rest)
+	if size <= 0 {
+		r.fail()
+		return 0
+	}
+	r.rest = r.rest[size:]
+	return n
+}
+
+// count reads the number of the items that follow. Each of them takes at least one byte.
+func (r *reader) count() int {
+	n := r.int()
+	if n < 0 || n > int64(len(r.rest)) {
+		r.fail()
+		return 0
+	}
+	return int(n)
+}
+
+func (r *reader) sized() (b []byte) {
+	n := r.count()
+	b, r.rest = r.rest[:n:n], r.rest[n:]
+	return b
+}
+
+func appendSized[S string | []byte](b []byte, s S) []byte {
+	return append(binary.AppendVarint(b, int64(len(s))), s...)
+}

@@ -1,0 +1,25 @@
+// Package historystore samples the progress of groups, reads the history, and keeps it within its limits.
+//
+// The state machines write each exact event as one record, and never read it. Everything else happens here, in two
+// goroutines that pause in proportion to their work. They write through history.Put, so each change of a name's history
+// is one step of its shard: after a crash it has happened completely, or not at all.
+//
+// # Samples
+//
+// A round takes the groups whose offsets have changed, and appends a sample of each to its record of recent samples. A
+// full record moves to the older samples. A sample has all partitions of its group. Its time is read together with the
+// offsets, under the shard's lock, so it is never earlier than their commits.
+//
+// # Walks
+//
+// A walk reads the headers of all records, and rewrites the names that need it: it packs events into chunks, thins
+// samples, and deletes expired entries. The keeper stores no totals. The first walk after a start measures the history,
+// and the keeper adds what is written afterwards. A walk runs every few hours, and when the history has grown much. If
+// the history is too large, a second pass trims each name to its share: see shares.
+//
+// # What is never lost alone
+//
+// A restore takes the last known position before a time. If a reset were missing but an older position were not, the
+// restore could skip records. So whenever an event that changes offsets is dropped or left out of a read, so are all
+// older positions of its name.
+package historystore

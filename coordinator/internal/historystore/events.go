@@ -1,0 +1,47 @@
+package historystore
+
+import (
+	"cmp"
+	"encoding/binary"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// event is an exact event as its machine has written it. The keeper never changes the value, so it keeps the fields of
+// later releases.
+type event struct {
+	at         int64 // of the key, in milliseconds
+	sequence   uint64
+	value      []byte
+	isDeletion bool // it is in the stream history.Deletions, and stays there
+}
+
+func compareEvents(a, b event) int {
+	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.sequence, b.sequence))
+}
+
+// isMinor reports whether an event can be dropped without a gap in the positions.
+func isMinor(value []byte) bool {
+	e, ok := history.DecodeEvent(value)
+	return ok && (len(e.Changes) == 0 || e.Kind == history.CommitRefused)
+}
+
+// addEvent appends an event after the chunk's previous one, which is zero for an empty chunk.
+func (c *chunk) addEvent(previous, e *event) {
+	c.body = binary.AppendVarint(binary.AppendVarint(c.body, e.at-previous.at), int64(e.sequence-previous.sequence))
+	c.body = appendSized(c.body, e.value)
+	c.add(e.at)
+}
+
+// appendEvents appends the events of a chunk, up to the first damaged one.
+func (c *chunk) appendEvents(all []event) []event {
+	var e event
+	for r := c.open(); len(r.rest) > 0; {
+		e.at += r.int()
+		e.sequence += uint64(r.int())
+		if e.value = r.sized(); !r.isDamaged {
+			all = append(all, e)
+		}
+	}
+	return all
+}

@@ -1,0 +1,109 @@
+package historystore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+type (
+	groupShard = shard.Shard[group.Request, state.Record, group.Response, group.Effect]
+	txnShard   = shard.Shard[txn.Request, txnstate.Record, txn.Response, txn.Effect]
+)
+
+// Config contains the settings history.*. Zero numbers stand for the defaults.
+type Config struct {
+	// Enabled lets the machines write events and report changed groups. An existing history expires in either case.
+	Enabled        bool
+	Retention      time.Duration
+	MaxBytes       int
+	SampleInterval time.Duration
+}
+
+// Stats describes the history of a node.
+type Stats struct {
+	// Bytes estimates the size on disk. Until the first walk has ended, it counts only what this node has written.
+	Bytes         int64
+	Samples       int64 // written by this node
+	DroppedEvents int64 // deleted by this node before they had expired
+}
+
+// Keeper maintains the history of all shards of a node.
+type Keeper struct {
+	groups []*groupShard
+	stores []*store        // of the groups, followed by those of transactional ids
+	disk   *diskspace.Disk // may be nil
+	log    zerolog.Logger
+	config atomic.Pointer[Config]
+
+	measured, grown  atomic.Int64 // the size on disk at the latest walk, and its growth since
+	samples, dropped atomic.Int64
+	latestRound      atomic.Int64 // how long it took, in nanoseconds
+	mustWalk         atomic.Bool
+
+	// Only the walking goroutine uses these fields.
+	grownBeforeWalk int64
+	warned          time.Time
+}
+
+// New returns the keeper of some shards. It reads nothing.
+func New(c Config, groups []*groupShard, txns []*txnShard, disk *diskspace.Disk, log zerolog.Logger) *Keeper {
+	k := &Keeper{groups: groups, disk: disk, log: log}
+	for _, s := range groups {
+		k.stores = append(k.stores, newStore(s))
+	}
+	for _, s := range txns {
+		k.stores = append(k.stores, newStore(s))
+	}
+	k.Configure(c)
+	return k
+}
+
+// Configure changes the limits and the interval, from the next round on.
+func (k *Keeper) Configure(c Config) {
+	c.Retention, c.MaxBytes, c.SampleInterval = cmp.Or(c.Retention, 30*24*time.Hour), cmp.Or(c.MaxBytes, 1<<30), cmp.Or(c.SampleInterval, time.Minute)
+	if previous := k.config.Swap(&c); previous == nil || *previous != c {
+		k.mustWalk.Store(true)
+	}
+}
+
+// Run samples and walks until the context ends.
+func (k *Keeper) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	running.Go(func() { k.keepSampling(ctx) })
+	running.Go(func() { k.keepWalking(ctx) })
+	running.Wait()
+}
+
+// Spacing returns the usual time between two samples of an age, for a group that keeps committing.
+func (k *Keeper) Spacing(age time.Duration) time.Duration {
+	return max(time.Duration(spacingAt(age.Milliseconds()))*time.Millisecond, k.config.Load().SampleInterval, time.Duration(k.latestRound.Load()))
+}
+
+// Written counts an event that a machine has written. It does not block.
+func (k *Keeper) Written(w history.Written) { k.grown.Add(diskSize(w.Bytes)) }
+
+// Stats returns the state of the history. It does not wait.
+func (k *Keeper) Stats() Stats {
+	return Stats{Bytes: max(k.measured.Load()+k.grown.Load(), 0), Samples: k.samples.Load(), DroppedEvents: k.dropped.Load()}
+}
+
+// report logs an error, unless the node is closing or a shard has logged the cause.
+func (k *Keeper) report(ctx context.Context, err error, message string) {
+	if ctx.Err() == nil && !errors.Is(err, shard.ErrFailed) && !errors.Is(err, shard.ErrLoading) {
+		k.log.Warn().Err(err).Msg(message)
+	}
+}

@@ -1,0 +1,215 @@
+package historystore
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+const (
+	// maxChanges limits the memory of a read. It applies to the samples, and separately to the exact events.
+	maxChanges = 200_000
+	// An event takes the memory of changesPerEvent changes.
+	changesPerEvent = 4
+)
+
+// Group returns the events of a group in a shard, oldest first. At equal times, a sample comes before exact events.
+func (k *Keeper) Group(ctx context.Context, shard int, id string, q history.Query) ([]history.Event, error) {
+	return k.readAll(ctx, k.stores[shard:shard+1], entity.Name{Kind: entity.Group, ID: id}, q)
+}
+
+// Txn is like Group, for a transactional id in the shards from <= number < to. The query applies to each shard.
+func (k *Keeper) Txn(ctx context.Context, from, to int, id string, q history.Query) ([]history.Event, error) {
+	return k.readAll(ctx, k.stores[len(k.groups):][from:to], entity.Name{Kind: entity.Txn, ID: id}, q)
+}
+
+func (k *Keeper) readAll(ctx context.Context, stores []*store, name entity.Name, q history.Query) (all []history.Event, err error) {
+	if err := awaitDurable(ctx, stores...); err != nil || len(name.ID) > history.MaxID {
+		return nil, err
+	}
+	if expiry := time.UnixMilli(k.limits(0).expiry); q.Since.Before(expiry) {
+		q.Since = expiry
+	}
+	for _, s := range stores {
+		r := reading{Query: q}
+		if err := s.locked(ctx, func() error { return s.load(name, r.streams(), r.add) }); err != nil {
+			return nil, err
+		}
+		all = append(all, r.result()...)
+	}
+	return all, nil
+}
+
+// reading is one read of a name's history. If the result would be too large, Since moves forward.
+type reading struct {
+	history.Query
+	samples    []record
+	events     []record // all records with events, except those of single
+	single     []record // of the stream history.Events, which can be long until the next walk
+	singleSize int64
+}
+
+func (r *reading) streams() []history.Stream {
+	var streams []history.Stream
+	if len(r.Kinds) == 0 || slices.ContainsFunc(r.Kinds, func(k history.Kind) bool { return k != history.Progress }) {
+		streams = append(streams, history.Deletions, history.Events, minorEvents, majorEvents)
+	}
+	if r.HasKind(history.Progress) {
+		streams = append(streams, olderSamples, recentSamples)
+	}
+	return streams
+}
+
+// endOf returns the latest time that an entry of a record can have.
+func endOf(r *record) time.Time {
+	c, _ := r.header()
+	if hasSamples(r.Stream) || r.Kind == entity.Txn { // only the events of groups are overwritten
+		return time.UnixMilli(c.last)
+	}
+	return time.UnixMilli(c.last).Add(history.RepeatWindow)
+}
+
+func (r *reading) add(rec record) {
+	if c, _ := rec.header(); !r.Overlaps(time.UnixMilli(c.first), endOf(&rec)) {
+		return
+	}
+	if len(r.Kinds) > 0 && !hasChunks(rec.Stream) { // so that many events of other kinds do not hide these
+		if e, ok := history.DecodeEvent(rec.value); !ok || !r.HasKind(e.Kind) {
+			return
+		}
+	}
+	rec.value = slices.Clone(rec.value)
+	switch {
+	case hasSamples(rec.Stream):
+		r.samples = append(r.samples, rec)
+	case rec.Stream != history.Events:
+		r.events = append(r.events, rec)
+	default:
+		r.single, r.singleSize = append(r.single, rec), r.singleSize+rec.size()
+		for ; r.singleSize > 2*maxShare && len(r.single) > 1; r.single = r.single[1:] {
+			r.singleSize -= r.single[0].size()
+			r.skipUntil(r.single[0].At)
+			r.single[0] = record{}
+		}
+	}
+}
+
+// skipUntil leaves out the entries up to a time.
+func (r *reading) skipUntil(t time.Time) {
+	if !t.Before(r.Since) {
+		r.Since = t.Add(time.Millisecond)
+	}
+}
+
+func (r *reading) result() []history.Event {
+	events := r.exactEvents()
+	events = append(r.progress(), events...)
+	slices.SortStableFunc(events, func(a, b history.Event) int { return a.At.Compare(b.At) })
+	if r.Last > 0 {
+		events = events[max(len(events)-r.Last, 0):]
+	}
+	return events
+}
+
+// exactEvents decodes the newest records first, until the older ones cannot be part of the result.
+func (r *reading) exactEvents() []history.Event {
+	type numbered struct {
+		history.Event
+		sequence uint64
+	}
+	var found []numbered
+	changes := 0
+	// cut sorts the events, newest first, and drops those that exceed a limit.
+	cut := func() {
+		slices.SortFunc(found, func(a, b numbered) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(b.sequence, a.sequence)) })
+		for last := len(found) - 1; last > 0 && (changes > maxChanges || r.Last > 0 && last >= r.Last); last-- {
+			changes -= changesPerEvent + len(found[last].Changes)
+			r.skipUntil(found[last].At)
+			found = found[:last]
+		}
+	}
+	records := append(r.events, r.single...)
+	slices.SortFunc(records, func(a, b record) int {
+		return cmp.Or(endOf(&b).Compare(endOf(&a)), cmp.Compare(b.Sequence, a.Sequence))
+	})
+	asked := r.Query
+	// Events at the time of a skipped one may still be newer than it.
+	isWanted := func(at time.Time) bool { return !at.Before(r.Since.Add(-time.Millisecond)) }
+	var stored []event
+	for i := 0; i < len(records) && isWanted(endOf(&records[i])); i++ {
+		stored = records[i].appendEvents(stored[:0])
+		for _, s := range stored {
+			if e, ok := history.DecodeEvent(s.value); ok && asked.HasKind(e.Kind) && asked.Overlaps(e.At, e.At) && isWanted(e.At) {
+				found, changes = append(found, numbered{e, s.sequence}), changes+changesPerEvent+len(e.Changes)
+			}
+		}
+		if changes > maxChanges+maxChanges/4 || r.Last > 0 && len(found) > 2*r.Last {
+			cut()
+		}
+	}
+	cut()
+	events := make([]history.Event, len(found))
+	for i := range found {
+		events[len(found)-1-i] = found[i].Event
+	}
+	return events
+}
+
+// progress returns the samples. If they are too many, it thins them evenly and keeps the latest one.
+func (r *reading) progress() (events []history.Event) {
+	var samples []sample
+	changes := 0
+	for i := len(r.samples) - 1; i >= 0 && (r.Last == 0 || len(samples) < r.Last); i-- {
+		c, _ := r.samples[i].header()
+		for _, s := range c.appendSamples(nil) {
+			if at := time.UnixMilli(s.at); r.Overlaps(at, at) {
+				samples, changes = append(samples, s), changes+changesPerEvent+len(s.offsets)
+			}
+		}
+	}
+	slices.SortStableFunc(samples, func(a, b sample) int { return cmp.Compare(a.at, b.at) })
+	for _, s := range everyNth(samples, 1+changes/maxChanges) {
+		if e, ok := s.event(); ok {
+			events = append(events, e)
+		}
+	}
+	return events
+}
+
+// Deleted visits the groups that do not exist now, and whose last end was a deletion or an expiry.
+func (k *Keeper) Deleted(ctx context.Context, visit func(id string, e history.Event)) error {
+	if err := awaitDurable(ctx, k.stores[:len(k.groups)]...); err != nil {
+		return err
+	}
+	expiry := time.UnixMilli(k.limits(0).expiry)
+	for i, s := range k.groups {
+		var last record
+		finish := func() {
+			e, ok := history.DecodeEvent(last.value)
+			if !ok || e.Kind == history.GivenBack || e.At.Before(expiry) {
+				return
+			}
+			exists := true
+			if look(s, func(m *group.Machine) { exists = m.Exists(last.ID) }); !exists {
+				e.Changes = nil
+				visit(last.ID, e)
+			}
+		}
+		err := k.stores[i].loadPrefixes([][]byte{history.Deletions.Prefix()}, func(r record) {
+			if r.Name != last.Name {
+				finish()
+			}
+			last = record{r.Key, append(last.value[:0], r.value...)}
+		})
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		finish()
+	}
+	return nil
+}

@@ -1,0 +1,58 @@
+package historystore
+
+import (
+	"time"
+
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// record is a stored record of the history.
+type record struct {
+	history.Key
+	value []byte
+}
+
+// recentKey returns the key of a group's recent samples.
+func recentKey(name entity.Name) history.Key {
+	return history.Key{Stream: recentSamples, Name: name, At: time.UnixMilli(0).UTC()}
+}
+
+// diskSize estimates what a record with so many bytes of key and value takes on disk. The log and the key table both
+// have a copy.
+func diskSize(bytes int) int64 {
+	const overhead = 100
+	return int64(2*bytes + overhead)
+}
+
+func (r *record) size() int64 {
+	const keyWithoutID = len(history.KeyPrefix) + 20
+	return diskSize(keyWithoutID + len(r.ID) + len(r.value))
+}
+
+func sizeOf(records []record) (size int64) {
+	for i := range records {
+		size += records[i].size()
+	}
+	return size
+}
+
+// header returns the record's chunk. A single event, or a chunk that this release cannot read, counts as one entry at the
+// time of its key. Then the second result is false.
+func (r *record) header() (c chunk, isChunk bool) {
+	if hasChunks(r.Stream) {
+		if c, ok := parseChunk(r.value); ok {
+			return c, true
+		}
+	}
+	return chunk{count: 1, first: r.At.UnixMilli(), last: r.At.UnixMilli()}, false
+}
+
+// appendEvents appends the events of a record that has no samples.
+func (r *record) appendEvents(all []event) []event {
+	if !hasChunks(r.Stream) {
+		return append(all, event{r.At.UnixMilli(), r.Sequence, r.value, r.Stream == history.Deletions})
+	}
+	c, _ := r.header()
+	return c.appendEvents(all)
+}

@@ -1,0 +1,193 @@
+package historystore
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+const (
+	// minPacked is the number of events below which a chunk saves nothing.
+	minPacked = 8
+	// settleTime is the age at which the machine no longer overwrites an event, in milliseconds.
+	settleTime = int64(2 * history.RepeatWindow / time.Millisecond)
+	// maxEventBytes limits the uncompressed minor and major events of a name, and so the memory for a rewrite.
+	maxEventBytes = 32 << 20
+)
+
+// limits are the inputs of a rewrite. Times are in milliseconds.
+type limits struct {
+	now    int64
+	expiry int64 // older entries have expired
+	share  int64 // the most that the name may take on disk
+}
+
+// contents is the decoded history of one name. All lists are sorted by time.
+type contents struct {
+	name         entity.Name
+	samples      []sample
+	minor, major []event
+	unknown      []record // chunks that this release cannot read
+}
+
+// rewrite returns the records that replace those of a name, and how many events it has dropped to fit them into the share.
+func rewrite(name entity.Name, old []record, l limits) (records []record, dropped int) {
+	c := decode(name, old)
+	c.expire(l)
+	events := len(c.minor) + len(c.major)
+	c.dropMinor(excessEvents(c.minor))
+	c.dropMajor(excessEvents(c.major))
+	for {
+		samples, minor, major := c.packSamples(), c.packEvents(c.minor, minorEvents, l.now), c.packEvents(c.major, majorEvents, l.now)
+		records = slices.Concat(samples, minor, major, c.unknown)
+		excess := sizeOf(records) - l.share
+		// The latest sample is worth more than the oldest reset, unless it is huge.
+		canThin := len(c.samples) > 1 || len(c.samples) == 1 && sizeOf(samples) > l.share/2
+		switch {
+		case excess <= 0:
+			return records, events - len(c.minor) - len(c.major)
+		case len(c.unknown) > 0:
+			c.unknown = nil
+		case len(c.samples) > 1 && sizeOf(samples) >= sizeOf(minor):
+			c.samples = everyNth(c.samples, 2)
+		case len(c.minor) > 0:
+			c.dropMinor(portion(len(c.minor), excess, sizeOf(minor)))
+		case canThin || len(c.major) == 0:
+			c.samples = nil
+		default:
+			c.dropMajor(portion(len(c.major), excess, sizeOf(major)))
+		}
+	}
+}
+
+// portion returns how many of n events to drop. It is between an eighth and a half, because their sizes differ.
+func portion(n int, excess, size int64) int {
+	return max(int(int64(n)*min(max(excess, size/8), size/2)/size), 1)
+}
+
+// excessEvents returns how many of the oldest events exceed maxEventBytes.
+func excessEvents(events []event) int {
+	size := 0
+	for i, e := range slices.Backward(events) {
+		if size += len(e.value); size > maxEventBytes {
+			return i + 1
+		}
+	}
+	return 0
+}
+
+func decode(name entity.Name, records []record) *contents {
+	c := &contents{name: name}
+	for i := range records {
+		r := &records[i]
+		switch chunk, isChunk := r.header(); {
+		case hasChunks(r.Stream) && !isChunk:
+			c.unknown = append(c.unknown, *r)
+		case hasSamples(r.Stream):
+			c.samples = chunk.appendSamples(c.samples)
+		case r.Stream == minorEvents || r.Stream == history.Events && isMinor(r.value):
+			c.minor = r.appendEvents(c.minor)
+		default:
+			c.major = r.appendEvents(c.major)
+		}
+	}
+	slices.SortStableFunc(c.samples, func(a, b sample) int { return cmp.Compare(a.at, b.at) })
+	slices.SortFunc(c.minor, compareEvents)
+	slices.SortFunc(c.major, compareEvents)
+	return c
+}
+
+// expire deletes old entries and thins the samples. It also deletes samples of the future: after the clock has gone back,
+// they would hide later resets.
+func (c *contents) expire(l limits) {
+	isExpired := func(e event) bool { return e.at < l.expiry }
+	c.minor, c.major = slices.DeleteFunc(c.minor, isExpired), slices.DeleteFunc(c.major, isExpired)
+	c.unknown = slices.DeleteFunc(c.unknown, func(r record) bool { return r.At.UnixMilli() < l.expiry })
+	c.samples = thin(slices.DeleteFunc(c.samples, func(s sample) bool { return s.at < l.expiry || s.at > l.now }), l.now)
+}
+
+func (c *contents) dropMinor(n int) { c.minor = c.minor[n:] }
+
+// dropMajor drops the oldest major events, and the samples that they may have outdated.
+func (c *contents) dropMajor(n int) {
+	if n == 0 {
+		return
+	}
+	last := c.major[n-1]
+	if e, ok := history.DecodeEvent(last.value); ok {
+		last.at = max(last.at, e.At.UnixMilli()) // a repeated event ends after the time of its key
+	}
+	c.major, c.samples = c.major[n:], slices.DeleteFunc(c.samples, func(s sample) bool { return s.at <= last.at })
+}
+
+func (c *contents) key(stream history.Stream, at int64, sequence uint64) history.Key {
+	return history.Key{Stream: stream, Name: c.name, At: time.UnixMilli(at).UTC(), Sequence: sequence}
+}
+
+// packSamples leaves the latest sample among the recent ones, where a round notices if the clock has gone back.
+func (c *contents) packSamples() (records []record) {
+	if len(c.samples) == 0 {
+		return nil
+	}
+	older, latest := c.samples[:len(c.samples)-1], &c.samples[len(c.samples)-1]
+	for len(older) > 0 {
+		var ch chunk
+		for previous := new(sample); len(older) > 0 && (len(ch.body) < fullChunk || ch.count < minPacked); previous, older = &older[0], older[1:] {
+			ch.addSample(previous, &older[0])
+		}
+		ch.compress()
+		records = append(records, record{c.key(olderSamples, ch.first, 0), ch.bytes()})
+	}
+	var recent chunk
+	recent.addSample(new(sample), latest)
+	return append(records, record{recentKey(c.name), recent.bytes()})
+}
+
+// packEvents packs the events that no longer need their own records.
+func (c *contents) packEvents(events []event, stream history.Stream, now int64) (records []record) {
+	var settled []event
+	for _, e := range events {
+		switch {
+		case e.isDeletion:
+			records = append(records, record{c.key(history.Deletions, e.at, e.sequence), e.value})
+		case len(events) < minPacked || max(now-e.at, e.at-now) < settleTime:
+			records = append(records, record{c.key(history.Events, e.at, e.sequence), e.value})
+		default:
+			settled = append(settled, e)
+		}
+	}
+	for len(settled) > 0 {
+		var ch chunk
+		key := c.key(stream, settled[0].at, settled[0].sequence)
+		for previous := new(event); len(settled) > 0 && len(ch.body) < fullChunk; previous, settled = &settled[0], settled[1:] {
+			ch.addEvent(previous, &settled[0])
+		}
+		ch.compress()
+		records = append(records, record{key, ch.bytes()})
+	}
+	return records
+}
+
+// appendChanges appends the writes that replace old records by new ones. It leaves equal records alone.
+func appendChanges(writes []history.Record, old, records []record) []history.Record {
+	obsolete := make(map[history.Key][]byte, len(old))
+	for _, r := range old {
+		obsolete[r.Key] = r.value
+	}
+	for _, r := range records {
+		if value, exists := obsolete[r.Key]; !exists || !bytes.Equal(value, r.value) {
+			writes = append(writes, history.Record{Key: r.Bytes(), Value: r.value})
+		}
+		delete(obsolete, r.Key)
+	}
+	for _, r := range old {
+		if _, is := obsolete[r.Key]; is {
+			writes = append(writes, history.Record{Key: r.Bytes()})
+		}
+	}
+	return writes
+}

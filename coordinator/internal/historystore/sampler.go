@@ -1,0 +1,186 @@
+package historystore
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+const (
+	// The record of recent samples is written with each sample, so it must stay small.
+	maxRecentSamples = 16
+	maxRecentBytes   = 2 << 10
+
+	// These pauses limit the CPU time of the rounds, and of the folds and compactions that they cause.
+	// 250 groups of ten partitions take a second.
+	pausePerGroup  = 3200 * time.Microsecond
+	pausePerOffset = 80 * time.Microsecond
+	pausePerLoad   = 5 * time.Millisecond
+	// maxLoads limits the attempts to read an evicted group, because its shard may have failed.
+	maxLoads = 20
+	// stepPause ends a step: it has the samples of as many groups as cause this pause.
+	stepPause = 800 * time.Millisecond
+)
+
+// keepSampling starts a round after each interval. If a round takes longer, the next one follows at once.
+func (k *Keeper) keepSampling(ctx context.Context) {
+	for began := time.Now(); wait.Sleep(ctx, k.config.Load().SampleInterval-time.Since(began)) == nil; {
+		began = time.Now()
+		for i := range k.groups {
+			if err := k.sampleShard(ctx, i); err != nil {
+				k.report(ctx, err, "the progress of some groups could not be added to the history")
+			}
+		}
+		k.latestRound.Store(int64(time.Since(began)))
+	}
+}
+
+// look calls see between two steps of a shard, if the shard is open. It returns the machine, or nil.
+func look(s *groupShard, see func(*group.Machine)) (open *group.Machine) {
+	s.Look(func(m machine.Machine[group.Request, state.Record, group.Response, group.Effect]) {
+		if open, _ = m.(*group.Machine); open != nil {
+			see(open)
+		}
+	})
+	return open
+}
+
+func (k *Keeper) sampleShard(ctx context.Context, i int) error {
+	if k.disk.Level() >= diskspace.Blocked {
+		return nil // the groups stay due
+	}
+	s := sampler{k: k, shard: k.groups[i], store: k.stores[i]}
+	s.machine = look(s.shard, func(m *group.Machine) { s.ids = m.Unsampled() })
+	for len(s.ids) > 0 {
+		var pause time.Duration
+		err := s.store.locked(ctx, func() error {
+			var samples map[string]sample
+			samples, pause = s.take()
+			return s.write(ctx, samples)
+		})
+		if err != nil {
+			return err
+		}
+		if err := wait.Sleep(ctx, pause); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sampler does the part of a round that concerns one shard.
+type sampler struct {
+	k       *Keeper
+	shard   *groupShard
+	store   *store
+	machine *group.Machine
+	ids     []string // the groups that remain
+	changes []history.Change
+}
+
+// take takes the samples of the next few groups.
+func (s *sampler) take() (samples map[string]sample, pause time.Duration) {
+	samples = make(map[string]sample, min(len(s.ids), int(stepPause/pausePerGroup)))
+	for ; len(s.ids) > 0 && pause < stepPause; s.ids = s.ids[1:] {
+		id, isInMemory := s.ids[0], false
+		var at time.Time
+		read := func(m *group.Machine) {
+			s.changes, isInMemory = m.Sample(id, s.changes[:0])
+			at = time.Now()
+		}
+		look(s.shard, read)
+		for loads := 0; !isInMemory && loads < maxLoads; loads++ {
+			// An empty Rewrite loads the group without using it. So it is the first to be evicted again, which can happen
+			// before it is read.
+			s.shard.Do(machine.Rewrite{ID: id}, func(group.Response, error) {})
+			look(s.shard, read)
+			pause += pausePerLoad
+		}
+		if pause += pausePerGroup; isInMemory && len(s.changes) > 0 && len(id) <= history.MaxID {
+			samples[id] = newSample(at, s.changes)
+			pause += time.Duration(len(s.changes)) * pausePerOffset
+		}
+	}
+	return samples, pause
+}
+
+// write adds samples to the histories of their groups.
+func (s *sampler) write(ctx context.Context, samples map[string]sample) error {
+	// The samples may contain commits that a failure of the shard undoes.
+	if err := awaitDurable(ctx, s.store); err != nil {
+		return err
+	}
+	if look(s.shard, func(*group.Machine) {}) != s.machine {
+		return shard.ErrFailed
+	}
+	prefixes := make([][]byte, 0, len(samples))
+	for id := range samples {
+		prefixes = append(prefixes, recentSamples.PrefixOf(entity.Name{Kind: entity.Group, ID: id}))
+	}
+	slices.SortFunc(prefixes, bytes.Compare)
+	writes := make([]history.Record, 0, len(samples))
+	var count, growth int64
+	add := func(recent record, next sample) {
+		records := s.k.extend(recent, &next)
+		for i := range records {
+			writes = append(writes, history.Record{Key: records[i].Bytes(), Value: records[i].value})
+		}
+		if growth += sizeOf(records); len(records) > 0 && recent.value != nil {
+			growth -= recent.size()
+		}
+		count += int64(min(len(records), 1))
+	}
+	err := s.store.loadPrefixes(prefixes, func(recent record) {
+		if next, ok := samples[recent.ID]; ok {
+			add(recent, next)
+			delete(samples, recent.ID)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for id, next := range samples {
+		add(record{Key: recentKey(entity.Name{Kind: entity.Group, ID: id})}, next)
+	}
+	if err := s.store.put(ctx, writes); err != nil {
+		return err
+	}
+	s.k.samples.Add(count)
+	s.k.grown.Add(growth)
+	return nil
+}
+
+// extend returns the records that add a sample to the recent ones.
+func (k *Keeper) extend(recent record, next *sample) (records []record) {
+	c, _ := parseChunk(recent.value)
+	var latest sample
+	r := c.open()
+	for r.nextSample(&latest) {
+	}
+	switch {
+	case r.isDamaged || c.isCompressed || latest.offsets == nil:
+		c, latest = chunk{}, sample{}
+	case next.at == latest.at:
+		return nil
+	case next.at < latest.at: // the clock has gone back: see contents.expire
+		k.mustWalk.Store(true)
+		c, latest = chunk{}, sample{}
+	case c.count >= maxRecentSamples || len(c.body) >= maxRecentBytes:
+		key := history.Key{Stream: olderSamples, Name: recent.Name, At: time.UnixMilli(c.first)}
+		records = append(records, record{key, bytes.Clone(recent.value)})
+		c, latest = chunk{}, sample{}
+	}
+	c.body = append(make([]byte, 0, len(c.body)+32+4*len(next.offsets)), c.body...)
+	c.addSample(&latest, next)
+	return append(records, record{recent.Key, c.bytes()})
+}

@@ -1,0 +1,149 @@
+package historystore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// sample contains all offsets of a group at one time. The parts that rarely change stay encoded, and samples share them.
+type sample struct {
+	at int64 // in milliseconds
+	// partitions has the name and the id of each topic, the number of its partitions, and their distances.
+	partitions []byte
+	epochs     []byte // a varint for each partition
+	offsets    []int64
+}
+
+// newSample returns the sample of the positions After.
+func newSample(at time.Time, changes []history.Change) sample {
+	s := sample{at: at.UnixMilli(), partitions: make([]byte, 0, 64+len(changes)), epochs: make([]byte, 0, len(changes)), offsets: make([]int64, 0, len(changes))}
+	for len(changes) > 0 {
+		first, n := &changes[0], 1
+		for n < len(changes) && changes[n].Topic == first.Topic && changes[n].After.TopicID == first.After.TopicID {
+			n++
+		}
+		s.partitions = binary.AppendVarint(appendSized(appendSized(s.partitions, first.Topic), first.After.TopicID[:]), int64(n))
+		var previous int32
+		for i := range n {
+			c := &changes[i]
+			s.partitions, previous = binary.AppendVarint(s.partitions, int64(c.Partition-previous)), c.Partition
+			s.epochs, s.offsets = binary.AppendVarint(s.epochs, int64(c.After.LeaderEpoch)), append(s.offsets, c.After.Offset)
+		}
+		changes = changes[n:]
+	}
+	return s
+}
+
+// event is the reverse of newSample. The result is false for a damaged sample.
+func (s *sample) event() (history.Event, bool) {
+	changes := make([]history.Change, 0, len(s.offsets))
+	r, epochs := reader{rest: s.partitions}, reader{rest: s.epochs}
+	for len(r.rest) > 0 {
+		c := history.Change{Topic: string(r.sized()), Before: history.Position{Offset: history.None, LeaderEpoch: -1}}
+		copy(c.After.TopicID[:], r.sized())
+		for range r.count() {
+			if len(changes) == len(s.offsets) {
+				return history.Event{}, false
+			}
+			c.Partition += int32(r.int())
+			c.After.Offset, c.After.LeaderEpoch = s.offsets[len(changes)], int32(epochs.int())
+			changes = append(changes, c)
+		}
+	}
+	e := history.Event{At: time.UnixMilli(s.at).UTC(), Kind: history.Progress, Changes: changes}
+	return e, !r.isDamaged && !epochs.isDamaged && len(changes) == len(s.offsets)
+}
+
+// addSample appends how a sample differs from the chunk's previous one, which is zero for an empty chunk. Empty
+// partitions or epochs mean that they have not changed.
+func (c *chunk) addSample(previous, s *sample) {
+	b := binary.AppendVarint(c.body, s.at-previous.at)
+	base := previous.offsets
+	if bytes.Equal(s.partitions, previous.partitions) && len(s.offsets) == len(base) {
+		b = appendSized(b, "")
+	} else {
+		b, base = binary.AppendVarint(appendSized(b, s.partitions), int64(len(s.offsets))), make([]int64, len(s.offsets))
+	}
+	if bytes.Equal(s.epochs, previous.epochs) {
+		b = appendSized(b, "")
+	} else {
+		b = appendSized(b, s.epochs)
+	}
+	for i, offset := range s.offsets {
+		b = binary.AppendVarint(b, offset-base[i])
+	}
+	c.body = b
+	c.add(s.at)
+}
+
+// nextSample changes a sample to the one that follows it. It returns false at the end, and for a damaged sample.
+func (r *reader) nextSample(s *sample) bool {
+	if len(r.rest) == 0 {
+		return false
+	}
+	s.at += r.int()
+	if partitions := r.sized(); len(partitions) > 0 {
+		s.partitions, s.offsets = partitions, make([]int64, r.count())
+	}
+	if epochs := r.sized(); len(epochs) > 0 {
+		s.epochs = epochs
+	}
+	for i := range s.offsets {
+		s.offsets[i] += r.int()
+	}
+	if len(s.offsets) == 0 {
+		r.fail()
+	}
+	return !r.isDamaged
+}
+
+// appendSamples appends the samples of a chunk, up to the first damaged one.
+func (c *chunk) appendSamples(all []sample) []sample {
+	var s sample
+	for r := c.open(); r.nextSample(&s); s.offsets = slices.Clone(s.offsets) {
+		all = append(all, s)
+	}
+	return all
+}
+
+// spacingAt returns how far apart the samples of an age are kept, in milliseconds.
+func spacingAt(age int64) int64 {
+	const minute, hour = 60_000, 3_600_000
+	switch {
+	case age < 6*hour:
+		return 1
+	case age < 72*hour:
+		return 10 * minute
+	}
+	return hour
+}
+
+// thin keeps the last sample of each period of spacingAt.
+func thin(samples []sample, now int64) []sample {
+	kept := samples[:0]
+	for i, s := range samples {
+		if i+1 < len(samples) {
+			next := samples[i+1].at
+			if spacing := spacingAt(now - next); s.at/spacing == next/spacing {
+				continue
+			}
+		}
+		kept = append(kept, s)
+	}
+	return kept
+}
+
+// everyNth keeps the last sample, and every nth one before it.
+func everyNth(samples []sample, n int) []sample {
+	kept := samples[:0]
+	for i, s := range samples {
+		if (len(samples)-1-i)%n == 0 {
+			kept = append(kept, s)
+		}
+	}
+	return kept
+}

@@ -1,0 +1,88 @@
+package historystore
+
+import (
+	"hash/fnv"
+	"math/bits"
+	"slices"
+)
+
+// maxShare is the most that one name takes, whatever the limit is. It limits the memory for reads and rewrites.
+const maxShare = 16 << 20
+
+// shares divides the limit among the names. A name that needs less than its share leaves the rest to the others.
+//
+// Half of the limit is divided equally, so that a noisy name cannot push out the others. That alone would leave nothing
+// to anybody after a flood of names. So the rest goes by class. Established names have class 0, and so do the first
+// four new names of each shard and day. Each further class has twice as many new names as the previous one, and each of
+// them gets a quarter as much. So all new names of a shard and day together weigh no more than eight established ones.
+type shares struct {
+	equal    int64
+	weighted int64 // for class 0
+}
+
+const classes = 16
+
+func (s shares) of(class int) int64 { return min(max(s.equal, s.weighted>>(2*class)), maxShare) }
+
+// census counts names by class and size, so that its memory does not depend on their number.
+type census struct {
+	cells [classes][4 * 64]struct{ names, bytes int64 }
+	bytes int64
+}
+
+func (c *census) add(class int, size int64) {
+	if size == 0 {
+		return
+	}
+	length := bits.Len64(uint64(size))
+	cell := &c.cells[class][4*length+int(size>>max(length-3, 0)&3)] // four cells for each power of two
+	cell.names++
+	cell.bytes += size
+	c.bytes += size
+}
+
+// sizeWith returns the most that remains if all names are trimmed to their shares.
+func (c *census) sizeWith(s shares) (size int64) {
+	for class := range c.cells {
+		for _, cell := range &c.cells[class] {
+			size += min(cell.bytes, cell.names*s.of(class))
+		}
+	}
+	return size
+}
+
+// divide returns the largest shares that fit into a limit.
+func (c *census) divide(limit int64) (s shares) {
+	s.equal = largest(maxShare, func(n int64) bool { return c.sizeWith(shares{equal: n}) <= limit/2 })
+	s.weighted = largest(maxShare<<(2*classes), func(n int64) bool { return c.sizeWith(shares{s.equal, n}) <= limit })
+	return s
+}
+
+// largest returns the largest number up to most that fits. 0 always fits.
+func largest(most int64, fits func(int64) bool) (n int64) {
+	for bit := int64(1) << bits.Len64(uint64(most)); bit > 0; bit >>= 1 {
+		if n+bit <= most && fits(n+bit) {
+			n += bit
+		}
+	}
+	return n
+}
+
+// arrival orders the new names of a shard: it is the time of a name's oldest entry, followed by a hash of its id.
+type arrival int64
+
+const arrivalHashBits = 16
+
+func arrivalOf(u *usage) arrival {
+	hash := fnv.New32a()
+	hash.Write([]byte(u.name.ID))
+	return arrival(u.oldest<<arrivalHashBits | int64(uint16(hash.Sum32())))
+}
+
+// classAmong returns the class of a new name. The arrivals of its shard must be sorted.
+func (a arrival) classAmong(all []arrival) int {
+	const day = 86_400_000 << arrivalHashBits
+	firstOfDay, _ := slices.BinarySearch(all, a-a%day)
+	earlier, _ := slices.BinarySearch(all[firstOfDay:], a)
+	return min(bits.Len(uint(earlier/4)), classes-1)
+}

@@ -1,0 +1,96 @@
+package historystore
+
+import (
+	"context"
+
+	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// store is the history in one shard.
+type store struct {
+	send    func(history.Put, func(error))
+	orphans func() (storage.OrphanScanner, error)
+	// lock is held from a read until the writes that depend on it are durable. It is a channel, so that waiting can end
+	// with a context.
+	lock chan struct{}
+}
+
+func newStore[Req, Rec, Resp, Eff any](s *shard.Shard[Req, Rec, Resp, Eff]) *store {
+	return &store{
+		send: func(p history.Put, reply func(error)) {
+			s.Do(any(p).(Req), func(_ Resp, err error) { reply(err) })
+		},
+		orphans: s.Orphans,
+		lock:    make(chan struct{}, 1),
+	}
+}
+
+func (s *store) locked(ctx context.Context, f func() error) error {
+	select {
+	case s.lock <- struct{}{}:
+		defer func() { <-s.lock }()
+		return f()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// put writes records in one step, and waits until they are durable.
+func (s *store) put(ctx context.Context, records []history.Record) error {
+	return putAll(ctx, []*store{s}, records)
+}
+
+// awaitDurable waits until all earlier steps of some shards are durable. It fails if this node no longer leads.
+func awaitDurable(ctx context.Context, stores ...*store) error { return putAll(ctx, stores, nil) }
+
+func putAll(ctx context.Context, stores []*store, records []history.Record) error {
+	replies := make(chan error, len(stores))
+	for _, s := range stores {
+		s.send(history.Put{Records: records}, func(err error) { replies <- err })
+	}
+	for range stores {
+		select {
+		case err := <-replies:
+			if err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// load visits the durable records of a name in some streams. The value is valid only during visit.
+func (s *store) load(name entity.Name, streams []history.Stream, visit func(record)) error {
+	prefixes := make([][]byte, len(streams))
+	for i, stream := range streams {
+		prefixes[i] = stream.PrefixOf(name)
+	}
+	return s.loadPrefixes(prefixes, visit)
+}
+
+func (s *store) loadPrefixes(prefixes [][]byte, visit func(record)) error {
+	log, err := s.orphans()
+	if err != nil {
+		return err
+	}
+	return log.LoadOrphans(prefixes, func(_ storage.Offset, r storage.Record) error {
+		if key, ok := history.ParseKey(r.Key); ok {
+			visit(record{key, r.Value})
+		}
+		return nil
+	})
+}
+
+// scan visits the durable records with a prefix, from a key on. The bytes are valid only during visit.
+func (s *store) scan(prefix, from []byte, visit func(key, value []byte) error) error {
+	log, err := s.orphans()
+	if err != nil {
+		return err
+	}
+	return log.ScanOrphans(prefix, from, func(_ storage.Offset, r storage.Record) error { return visit(r.Key, r.Value) })
+}

@@ -1,0 +1,140 @@
+package historystore
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// usage describes the records of a name. It follows from their keys and headers. Times are in milliseconds.
+type usage struct {
+	name           entity.Name
+	size           int64
+	entries        int
+	oldest, newest int64
+
+	single       int   // events that have their own records, but could be packed
+	singleSize   int64 // of these events
+	samples      int
+	surplus      int   // samples that thinning would certainly delete
+	latestSample int64 // of the records that were added so far
+}
+
+// add adds a record. Records with samples must come in the order of their times.
+func (u *usage) add(r *record, now int64) {
+	c, _ := r.header()
+	if u.entries == 0 {
+		u.oldest = c.first
+	}
+	u.size, u.entries, u.oldest, u.newest = u.size+r.size(), u.entries+c.count, min(u.oldest, c.first), max(u.newest, c.last)
+	switch {
+	case r.Stream == history.Events && now-c.last >= settleTime:
+		u.single, u.singleSize = u.single+1, u.singleSize+r.size()
+	case hasSamples(r.Stream):
+		spacing := spacingAt(now - c.last)
+		periods := c.last/spacing - c.first/spacing
+		if u.latestSample/spacing != c.first/spacing {
+			periods++
+		}
+		u.samples, u.surplus, u.latestSample = u.samples+c.count, u.surplus+int(max(int64(c.count)-periods, 0)), max(u.latestSample, c.last)
+	}
+}
+
+// isEstablished reports whether the name has been in use for some time.
+func (u *usage) isEstablished() bool {
+	return u.entries >= 8 && u.newest-u.oldest >= time.Hour.Milliseconds()
+}
+
+// needsRewrite reports whether a rewrite is necessary, or saves enough. Reads skip expired entries, so these may stay a
+// little longer.
+func (u *usage) needsRewrite(l limits) bool {
+	return u.size > l.share || u.newest < l.expiry || u.oldest < l.expiry-(l.now-l.expiry)/walksPerRetention || u.latestSample > l.now ||
+		u.single >= 2*minPacked && u.singleSize > u.size/8 || u.surplus > u.samples/8
+}
+
+// pageSize is how much a scan reads before it pauses, as a size on disk.
+const pageSize = 1 << 20
+
+var errPageFull = errors.New("the page is full")
+
+// cursor reads one stream of a shard, a page at a time. It holds no iterator between two pages.
+type cursor struct {
+	stream history.Stream
+	next   []byte // the key at which the next page begins; nil after the last page
+	page   []record
+}
+
+// peek returns the next record, or nil at the end.
+func (k *Keeper) peek(ctx context.Context, s *store, c *cursor) (*record, error) {
+	for len(c.page) == 0 && c.next != nil {
+		from, size := c.next, int64(0)
+		c.next = nil
+		err := s.scan(c.stream.Prefix(), from, func(key, value []byte) error {
+			if size >= pageSize {
+				c.next = bytes.Clone(key)
+				return errPageFull
+			}
+			if parsed, ok := history.ParseKey(key); ok {
+				c.page = append(c.page, record{parsed, bytes.Clone(value)})
+			}
+			size += diskSize(len(key) + len(value))
+			return nil
+		})
+		if err != nil && !errors.Is(err, errPageFull) {
+			return nil, err
+		}
+		if err := k.pauseWalk(ctx, time.Duration(size)*scanPausePerByte); err != nil {
+			return nil, err
+		}
+	}
+	if len(c.page) == 0 {
+		return nil, nil
+	}
+	return &c.page[0], nil
+}
+
+// compareNames sorts names like their keys.
+func compareNames(a, b entity.Name) int {
+	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(len(a.ID), len(b.ID)), cmp.Compare(a.ID, b.ID))
+}
+
+// eachUsage visits all names that have records in a shard. The function visit may rewrite the names that it has seen.
+func (k *Keeper) eachUsage(ctx context.Context, s *store, visit func(*usage) error) error {
+	cursors := make([]cursor, len(allStreams))
+	for i, stream := range allStreams {
+		cursors[i] = cursor{stream: stream, next: stream.Prefix()}
+	}
+	for names := make([]entity.Name, 0, len(cursors)); ; names = names[:0] {
+		for i := range cursors {
+			if r, err := k.peek(ctx, s, &cursors[i]); err != nil {
+				return err
+			} else if r != nil {
+				names = append(names, r.Name)
+			}
+		}
+		if len(names) == 0 {
+			return nil
+		}
+		u, now := usage{name: slices.MinFunc(names, compareNames)}, time.Now().UnixMilli()
+		for i := range cursors {
+			c := &cursors[i]
+			r, err := k.peek(ctx, s, c)
+			for ; r != nil && r.Name == u.name; r, err = k.peek(ctx, s, c) {
+				u.add(r, now)
+				c.page = c.page[1:]
+			}
+			if err != nil {
+				return err
+			}
+		}
+		if err := visit(&u); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,242 @@
+package historystore
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+const (
+	// A walk runs walksPerRetention times in the retention time, at least every maxWalkInterval, and after maxGrowth bytes.
+	walksPerRetention = 32
+	maxWalkInterval   = 6 * time.Hour
+	maxGrowth         = 128 << 20
+
+	// These pauses keep a walk at a few percent of a core. Bytes are sizes on disk.
+	scanPausePerByte    = 20 * time.Nanosecond
+	rewritePausePerByte = 100 * time.Nanosecond
+	rewritePausePerName = time.Millisecond
+)
+
+// keepWalking walks whenever that is due. The first walk waits, so that it does not slow the start.
+func (k *Keeper) keepWalking(ctx context.Context) {
+	var latest time.Time
+	for k.awaitWalk(ctx) == nil {
+		c := k.config.Load()
+		isDue := k.mustWalk.Swap(false) || time.Since(latest) >= min(c.Retention/walksPerRetention, maxWalkInterval)
+		if size := k.Stats().Bytes; !isDue && k.grown.Load() < maxGrowth && size <= k.disk.Limit(size, int64(c.MaxBytes)) {
+			continue
+		}
+		latest = time.Now()
+		if err := k.walk(ctx, int64(c.MaxBytes)); err != nil {
+			k.mustWalk.Store(true)
+			k.report(ctx, err, "the history could not be trimmed; kcoord will try again")
+		}
+	}
+}
+
+// awaitWalk waits until the next walk may begin. A lack of space ends the wait early.
+func (k *Keeper) awaitWalk(ctx context.Context) error {
+	const poll = 3 * time.Second
+	left := min(k.config.Load().SampleInterval, time.Minute)
+	for ; k.disk != nil && left > poll; left -= poll {
+		if err := wait.Sleep(ctx, poll); err != nil || k.disk.Level() >= diskspace.Short {
+			return err
+		}
+	}
+	return wait.Sleep(ctx, left)
+}
+
+// pauseWalk does not pause if the history grows faster than the walk proceeds. The clients that write the events then
+// cause much more work than the walk.
+func (k *Keeper) pauseWalk(ctx context.Context, d time.Duration) error {
+	if k.grown.Load()-k.grownBeforeWalk > int64(k.config.Load().MaxBytes/8) {
+		d = 0
+	}
+	return wait.Sleep(ctx, d)
+}
+
+// walk measures the history and does the rewrites that are due. If the history is close to the limit, walk trims it to
+// seven eighths of the limit, so that the next walk is not due at once.
+func (k *Keeper) walk(ctx context.Context, setting int64) error {
+	k.grownBeforeWalk = k.grown.Load()
+	names := new(census)
+	for _, s := range k.stores {
+		if err := k.measure(ctx, s, names); err != nil {
+			return err
+		}
+	}
+	k.measured.Store(names.bytes)
+	k.grown.Add(-k.grownBeforeWalk)
+	k.grownBeforeWalk = 0
+	limit := k.disk.Limit(names.bytes, setting)
+	if names.bytes <= limit-limit/16 {
+		return nil
+	}
+	shares, dropped := names.divide(limit-limit/8), k.dropped.Load()
+	for _, s := range k.stores {
+		if err := k.trim(ctx, s, shares); err != nil {
+			return err
+		}
+	}
+	if dropped = k.dropped.Load() - dropped; dropped > 0 && time.Since(k.warned) >= time.Hour {
+		k.warned = time.Now()
+		cause, remedy := "the history is full", "raise history.max.bytes"
+		if limit < setting {
+			cause, remedy = "the disk is short of space", "free some space"
+		}
+		k.log.Warn().Int64("events", dropped).Int64("history.max.bytes", setting).
+			Msgf("%s, so the largest histories have lost their oldest events: %s to keep more", cause, remedy)
+	}
+	return nil
+}
+
+// measure adds the names of a shard to a census, after the rewrites that are due.
+func (k *Keeper) measure(ctx context.Context, s *store, names *census) error {
+	var arrivals []arrival
+	var sizes []int64 // of the arrivals
+	count := func(u *usage) {
+		if u.isEstablished() {
+			names.add(0, u.size)
+		} else if u.size > 0 {
+			arrivals, sizes = append(arrivals, arrivalOf(u)), append(sizes, u.size)
+		}
+	}
+	b := batch{k: k, s: s, done: func(_, after *usage) { count(after) }}
+	err := k.eachUsage(ctx, s, func(u *usage) error {
+		if u.needsRewrite(k.limits(maxShare)) {
+			return b.add(ctx, u, maxShare)
+		}
+		count(u)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if err := b.flush(ctx); err != nil {
+		return err
+	}
+	sorted := slices.Sorted(slices.Values(arrivals))
+	for i, a := range arrivals {
+		names.add(a.classAmong(sorted), sizes[i])
+	}
+	return nil
+}
+
+// trim rewrites the names of a shard that exceed their shares.
+func (k *Keeper) trim(ctx context.Context, s *store, shares shares) error {
+	var arrivals []arrival
+	err := k.eachUsage(ctx, s, func(u *usage) error {
+		if !u.isEstablished() {
+			arrivals = append(arrivals, arrivalOf(u))
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	slices.Sort(arrivals)
+	b := batch{k: k, s: s, done: func(before, after *usage) { k.measured.Add(after.size - before.size) }}
+	err = k.eachUsage(ctx, s, func(u *usage) error {
+		share := shares.of(0)
+		if !u.isEstablished() {
+			share = shares.of(arrivalOf(u).classAmong(arrivals))
+		}
+		if u.size <= share {
+			return nil
+		}
+		return b.add(ctx, u, share)
+	})
+	if err != nil {
+		return err
+	}
+	return b.flush(ctx)
+}
+
+func (k *Keeper) limits(share int64) limits {
+	now := time.Now()
+	return limits{now: now.UnixMilli(), expiry: now.Add(-k.config.Load().Retention).UnixMilli(), share: share}
+}
+
+// batch collects names of a shard, and rewrites them in one step.
+type batch struct {
+	k    *Keeper
+	s    *store
+	done func(before, after *usage)
+
+	names  []usage
+	shares []int64
+	size   int64
+}
+
+func (b *batch) add(ctx context.Context, u *usage, share int64) error {
+	b.names, b.shares, b.size = append(b.names, *u), append(b.shares, share), b.size+u.size
+	if len(b.names) < 256 && b.size < pageSize {
+		return nil
+	}
+	return b.flush(ctx)
+}
+
+func (b *batch) flush(ctx context.Context) error {
+	pause := time.Duration(len(b.names))*rewritePausePerName + time.Duration(b.size)*rewritePausePerByte
+	for len(b.names) > 0 {
+		if err := b.s.locked(ctx, func() error { return b.step(ctx) }); err != nil {
+			return err
+		}
+	}
+	b.size = 0
+	return b.k.pauseWalk(ctx, pause)
+}
+
+// step rewrites the names. If a name has too many records for one step, it stays in the batch.
+func (b *batch) step(ctx context.Context) error {
+	var writes []history.Record
+	unfinished, dropped := 0, 0
+	for i := range b.names {
+		before, l := &b.names[i], b.k.limits(b.shares[i])
+		old, isAll, err := b.s.loadOldest(before.name)
+		if err != nil {
+			return err
+		}
+		records, n := rewrite(before.name, old, l)
+		written := len(writes)
+		writes, dropped = appendChanges(writes, old, records), dropped+n
+		if !isAll && len(writes) > written {
+			b.names[unfinished], b.shares[unfinished] = *before, l.share
+			unfinished++
+			continue
+		}
+		after := usage{name: before.name}
+		for i := range records {
+			after.add(&records[i], l.now)
+		}
+		b.done(before, &after)
+	}
+	b.names, b.shares = b.names[:unfinished], b.shares[:unfinished]
+	if err := b.s.put(ctx, writes); err != nil {
+		return err
+	}
+	b.k.dropped.Add(int64(dropped))
+	return nil
+}
+
+// loadOldest reads the records of a name. Of each stream it keeps the oldest ones, up to twice maxShare.
+func (s *store) loadOldest(name entity.Name) (records []record, isAll bool, err error) {
+	var sizes [256]int64
+	isAll = true
+	err = s.load(name, allStreams, func(r record) {
+		if sizes[r.Stream] > 2*maxShare {
+			isAll = false
+			return
+		}
+		sizes[r.Stream] += r.size()
+		r.value = slices.Clone(r.value)
+		records = append(records, r)
+	})
+	return records, isAll, err
+}

@@ -1,0 +1,54 @@
+// Package moves moves groups and transactional ids between the broker and kcoord, while their clients run. Package owners
+// logs each phase before it runs, and repeats it after a crash or a failover.
+//
+// # The take of a group
+//
+// The group's records are read from the broker's __consumer_offsets and checked, while the broker still serves it. Then:
+//
+//	copy     requests wait   read the rest of the log, check again, and store members and offsets in one step
+//	release  kcoord serves   remove the members at the broker, so that it accepts the mirror's commits
+//	undo     requests wait   delete the stored copy; the broker goes on
+//
+// The broker is unchanged until kcoord serves the group. So any failure in the first phase can undo the take, even if
+// the broker is down. No response of the broker reaches a client once that phase is logged. So the log has all commits
+// that a client knows of, and the members cannot know a later generation than the one that was read.
+//
+// # The give-back of a group
+//
+//	drain    kcoord serves   the members give up their partitions, and transactions end
+//	flush    requests wait   make the broker's offsets equal to kcoord's, and read them back
+//	delete   requests wait   delete the group's records; the broker serves it afterwards
+//
+// The first two phases have time limits, after which kcoord keeps the group. The last one does not need the broker.
+//
+// # When a transactional id moves
+//
+// A move gives the producer a new producer id, and no error is safe for that: an exactly-once source task of Connect fails
+// after any. But two responses contain a producer id anyway: that to InitProducerId, and that to the EndTxn of transaction
+// version 2. So a command only notes in the log that the id waits for its new owner. When the old owner has accepted
+// such a request, the node delays the response, moves the id, and responds with the producer of the new owner.
+//
+// With Command.Now, an id moves between any two transactions. First it is drained: its open transaction may end, and the
+// next one waits. That changes nothing, so it is not logged. Package txn then leads the former producer to its new
+// producer id, with one abortable error.
+//
+// # The phases of a transactional id
+//
+// A move holds the id's requests, and checks again. If the id has changed in between, the move is undone.
+//
+//	take        check     Describe the id at the broker, and log its producer and a new producer id
+//	            fence     Initialise the id at the broker, which fences all producers there
+//	            adopt     Create the id in kcoord's shard
+//	give-back   init      Initialise the id at the broker, and log the producer id that it issues
+//	            release   Delete the id in kcoord's shard
+//
+// A take that has waited needs no fence, because no client has got the broker's latest epoch. A take can be undone until
+// its check has passed, and a give-back until the release.
+//
+// # Late requests
+//
+// An InitProducerId without an answer may still arrive. If it names a producer, the broker compares only the producer id
+// before it aborts an open transaction, and the id keeps that producer id at the broker. So the request cannot be fenced.
+// It is harmless while kcoord owns the id. kcoord logs each InitProducerId before it sends it. A give-back is refused until
+// the request has been answered, has changed the broker's epoch, or is too old to arrive.
+package moves

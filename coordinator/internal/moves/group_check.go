@@ -1,0 +1,146 @@
+package moves
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// notYet is an obstacle that may end by itself.
+type notYet struct{ error }
+
+var errNotAtBroker = errors.New("the broker does not have this group")
+
+// check returns the obstacle to a take, before any request waits. Transactions that began before the offset older count as
+// obstacles. Newer ones probably end in a moment.
+func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Report, error) {
+	rep := Report{Name: id}
+	askers, err := t.askers(ctx, id)
+	if err != nil {
+		return rep, err
+	}
+	described, err := t.describe(ctx, id)
+	if err != nil {
+		return rep, err
+	}
+	records, err := t.records(ctx, t.source, id, described)
+	if err != nil {
+		return rep, err
+	}
+	taken, obstacle := t.checkRecords(records, described, askers)
+	if taken.DescribeGroupsResponseGroup == nil {
+		return rep, obstacle
+	}
+	rep.Type, rep.State, rep.Members, rep.Offsets = taken.Type, taken.State, len(taken.Members), records.Offsets()
+	if _, mayPass := errors.AsType[notYet](obstacle); obstacle != nil && !mayPass {
+		return rep, obstacle
+	}
+	if err := cmp.Or(t.checkRight(ctx, id), t.checkTopicRights(ctx, id, topicsOf(records, taken)), t.checkProducers(ctx, t.source.producers(id))); err != nil {
+		return rep, err
+	}
+	for _, txn := range records.Transactions() {
+		if txn.First < older {
+			return rep, errPending(txn)
+		}
+	}
+	return rep, obstacle
+}
+
+// records returns the broker's records of a group. described is the broker's response to DescribeGroups.
+//
+// A new classic group has no records yet. Neither has one that never had members, once its offsets are deleted. Both
+// count as empty, but only if the broker serves no offsets for them.
+func (m *Groups) records(ctx context.Context, s *source, id string, described kmsg.DescribeGroupsResponseGroup) (*state.Group, error) {
+	if logged := s.groups.Group(id); logged != nil {
+		return logged, nil
+	}
+	if described.State == "Dead" {
+		return nil, errNotAtBroker
+	}
+	if err := m.checkNoOffsets(ctx, id); err != nil {
+		return nil, err
+	}
+	return state.NewGroups().Apply(0, &state.Record{Kind: state.KindGroup, Group: id, Classic: &state.Classic{ProtocolType: described.ProtocolType}}), nil
+}
+
+// checkRecords returns the group as kcoord would store it, and the obstacle to that. described is the broker's response to
+// DescribeGroups.
+func (m *Groups) checkRecords(records *state.Group, described kmsg.DescribeGroupsResponseGroup, askers map[string]time.Time) (group.Taken, error) {
+	taken, err := askGroup[group.Taken](m, group.Take{Group: records.ID(), Records: records, DryRun: true})
+	if err != nil || taken.Obstacle != "" {
+		return taken, cmp.Or(err, errors.New(taken.Obstacle))
+	}
+	if taken.Consumer == nil { // only the broker's memory knows of a classic rebalance
+		taken.State = described.State
+	}
+	if taken.State != "Stable" && taken.State != "Empty" {
+		return taken, notYet{fmt.Errorf("its state is %s: wait until it is Stable or Empty", taken.State)}
+	}
+	if taken.Consumer == nil && !sameMembers(described.Members, taken.Members) {
+		return taken, notYet{errors.New("its members are changing: try again")}
+	}
+	if err := m.checkVersion(records.Classic()); err != nil {
+		return taken, err
+	}
+	for i, mb := range taken.Members {
+		isAbsent := taken.Consumer != nil && taken.Consumer.Members[i].MemberEpoch < 0 // a static member that may return
+		if !isAbsent && time.Since(askers[mb.MemberID]) > patience {
+			return taken, notYet{fmt.Errorf("member %q at %q sends no requests through kcoord: point it at kcoord, or stop it", mb.MemberID, mb.ClientHost)}
+		}
+	}
+	return taken, nil
+}
+
+func sameMembers(a, b []kmsg.DescribeGroupsResponseGroupMember) bool {
+	ids := func(members []kmsg.DescribeGroupsResponseGroupMember) (all []string) {
+		for _, mb := range members {
+			all = append(all, mb.MemberID)
+		}
+		slices.Sort(all)
+		return all
+	}
+	return slices.Equal(ids(a), ids(b))
+}
+
+// checkVersion fails if the finalized metadata.version would lose the instance ids of a classic group. written may be nil.
+func (m *Groups) checkVersion(written *state.Classic) error {
+	if written == nil {
+		return nil
+	}
+	codec, stored := state.Codec{Versions: m.Writes()}, state.Record{Kind: state.KindGroup, Classic: written}
+	codec.RemoveUnsupported(&stored)
+	for i, mb := range written.Members {
+		if mb.InstanceID != nil && stored.Classic.Members[i].InstanceID == nil {
+			return errors.New("kcoord's finalized metadata.version cannot store its static members: run kcoord upgrade")
+		}
+	}
+	return nil
+}
+
+// checkProducers fails if one of the producers has a transactional id of the broker. Its transactions could not commit to
+// a group of kcoord.
+func (m *Groups) checkProducers(ctx context.Context, producers []int64) error {
+	ids, err := m.transactionalIDs(ctx, producers)
+	if err != nil {
+		return err
+	}
+	for _, id := range ids {
+		answer, err := m.Owners.Owner(ctx, ownership.Question{Name: entity.Name{Kind: entity.Txn, ID: id}, NoWait: true})
+		if err != nil || answer.Owner != ownership.Kcoord {
+			return cmp.Or(err, fmt.Errorf("the broker's transactional id %q commits to it: move it first, with %s, and add --now if its producer has stopped", id, shell.Command("kcoord txns take %s", shell.Pattern(id))))
+		}
+	}
+	return nil
+}

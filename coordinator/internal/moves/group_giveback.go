@@ -1,0 +1,219 @@
+package moves
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+const (
+	giveBacksAtOnce = 64
+	// maxDrain is longer than the default session timeout, so a dead member does not prevent a give-back.
+	maxDrain = time.Minute
+	// maxFlush limits the wait for the broker, before the move and while requests wait.
+	maxFlush = 10 * time.Second
+	// maxSoon limits the groups that GiveBackSoon works on. After a refusal, it ignores a group for retrySoon.
+	maxSoon, retrySoon = 1024, 10 * time.Second
+)
+
+// The values of Move.Data describe the group before a give-back. Release e65fcdbe needs them to resume it.
+const (
+	wasStopped  = "stopped"
+	wasClassic  = "classic"
+	wasConsumer = "consumer"
+)
+
+// GiveBack moves groups from kcoord to the broker.
+func (m *Groups) GiveBack(ctx context.Context, ids []string, dryRun bool, report func(Report)) error {
+	if err := m.Owners.Check(); err != nil {
+		return err
+	}
+	r := &reporter{report: report}
+	defer r.close()
+	return each(ctx, slices.Compact(slices.Sorted(slices.Values(ids))), giveBacksAtOnce, func(ctx context.Context, id string) error {
+		rep, first, err := m.planGiveBack(ctx, id)
+		late, isLate := errors.AsType[mirror.LateWrite](err)
+		if isLate && !dryRun {
+			r.send(rep, Running, "waiting, because "+late.Error())
+			_ = wait.Sleep(ctx, late.Left)
+			rep, first, err = m.planGiveBack(ctx, id)
+		}
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case isLate && dryRun:
+			r.send(rep, Planned, "it waits first, because "+late.Error())
+		case err != nil:
+			r.refuse(rep, err)
+		case !dryRun:
+			return m.move(ctx, rep, first, false, r)
+		case rep.Type == "":
+			r.send(rep, Planned, "the group was deleted, so the move deletes the broker's copy, unless a client has used it there")
+		case rep.Members == 0:
+			r.send(rep, Planned, "no rebalance")
+		default:
+			r.send(rep, Planned, "all members pause for one rebalance"+rep.Detail)
+		}
+		return nil
+	})
+}
+
+// GiveBackSoon gives a group back in the background, unless it already does.
+func (m *Groups) GiveBackSoon(id string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.soon[id] || len(m.soon) >= maxSoon {
+		return
+	}
+	id = strings.Clone(id)
+	m.soon[id] = true
+	go func() {
+		var last Report
+		if err := m.GiveBack(context.Background(), []string{id}, false, func(r Report) { last = r }); err != nil || last.Status == Refused {
+			m.Log.Warn().Err(err).Str("group", id).Str("reason", last.Detail).
+				Msg("a transaction of the broker commits to a group that cannot be given back: move its transactional id with kcoord txns take")
+			_ = wait.Sleep(m.Context, retrySoon)
+		}
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		delete(m.soon, id)
+	}()
+}
+
+// GiveBackEmpty gives a group back unless it has members, and reports whether the broker may have it afterwards.
+func (m *Groups) GiveBackEmpty(ctx context.Context, id string) (isAtBroker bool, err error) {
+	if err := m.Owners.Check(); err != nil {
+		return false, err
+	}
+	if d, err := askGroup[group.Drained](m, group.Drain{Group: id}); err != nil || len(d.Members) > 0 {
+		return false, err
+	}
+	_, first, err := m.planGiveBack(ctx, id)
+	if err != nil || string(first.Data) != wasStopped {
+		if errors.Is(err, errUnchanged) {
+			return true, nil
+		}
+		return false, err
+	}
+	last, err := m.Owners.Move(ctx, groupName(strings.Clone(id)), first, nil)
+	if err == nil && last.Serves != ownership.Broker {
+		err = errors.New(last.Problem)
+	}
+	return err == nil, err
+}
+
+// planGiveBack returns the first phase of a give-back, or its obstacle. The report's Detail is a note for the plan's text.
+func (m *Groups) planGiveBack(ctx context.Context, id string) (rep Report, first ownership.Move, err error) {
+	rep.Name = id
+	status, err := m.Owners.Inspect(ctx, groupName(id))
+	if err != nil || status.Move != nil {
+		return rep, first, cmp.Or(err, ownership.ErrMoving)
+	}
+	d, err := askGroup[group.Drained](m, group.Drain{Group: id})
+	if err != nil {
+		return rep, first, err
+	}
+	rep.Type, rep.State, rep.Members, rep.Offsets = d.Type, d.State, len(d.Members), d.Offsets
+	switch {
+	case d.ErrorCode == kerr.CoordinatorLoadInProgress.Code:
+		return rep, first, errors.New("it has records that cannot be read")
+	case d.Type == "" && len(status.Records) == 0:
+		return Report{Name: id}, first, errUnchanged
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxFlush)
+	defer cancel()
+	was := wasClassic
+	if len(d.Members) == 0 {
+		was = wasStopped
+	} else if d.Consumer != nil {
+		was = wasConsumer
+		_, err = m.consumerMembers(ctx, id)
+	}
+	if err == nil {
+		err = m.checkRight(ctx, id)
+	}
+	if err == nil {
+		rep.Detail, err = m.checkLimits(ctx, id, d)
+	}
+	if err == nil {
+		err = retry(ctx, id, m.Mirror.Check)
+	}
+	first = ownership.Move{To: ownership.Broker, Phase: draining, Serves: ownership.Kcoord, Data: []byte(was)}
+	return rep, first, err
+}
+
+// drain is the phase that waits until the group has neither members nor pending offsets. The group's machine makes the
+// members leave, because it sees the logged move.
+func (m *Groups) drain(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
+	backoff := wait.Backoff{Pause: 5 * time.Millisecond, Max: 50 * time.Millisecond}
+	for {
+		d, err := askGroup[group.Drained](m, group.Drain{Group: id})
+		switch isLate := time.Since(move.Began).Abs() > maxDrain; {
+		case err != nil:
+			return move, err
+		case len(d.Members)+d.Transactions == 0:
+			return ownership.Move{Phase: flushing, Serves: ownership.Nobody, Data: move.Data}, nil
+		case isLate && len(d.Members) > 0:
+			mb := d.Members[0]
+			return keep(fmt.Errorf("member %q at %q did not give up its partitions within %s", mb.MemberID, mb.ClientHost, maxDrain)), nil
+		case isLate:
+			return keep(fmt.Errorf("a transaction with offsets of the group did not end within %s: see kcoord txns list", maxDrain)), nil
+		}
+		if err := backoff.Sleep(ctx); err != nil {
+			return move, err
+		}
+	}
+}
+
+// flush is the phase that writes the last offsets to the broker. They cannot change, because requests wait.
+func (m *Groups) flush(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
+	d, err := askGroup[group.Drained](m, group.Drain{Group: id})
+	if err != nil {
+		return move, err
+	}
+	if len(d.Members)+d.Transactions > 0 { // a transaction without a member has committed just before this phase
+		return ownership.Move{Phase: draining, Serves: ownership.Kcoord, Data: move.Data}, nil
+	}
+	limited, cancel := context.WithTimeout(ctx, maxFlush)
+	defer cancel()
+	err = retry(limited, id, m.Mirror.Flush)
+	switch {
+	case ctx.Err() != nil:
+		return move, ctx.Err()
+	case err != nil:
+		return keep(err), nil
+	}
+	return ownership.Move{Phase: deleting, Serves: ownership.Nobody}, nil
+}
+
+// retry repeats a call until ctx ends, unless its error will last.
+func retry(ctx context.Context, id string, try func(context.Context, string) error) error {
+	var previous error
+	backoff := wait.Backoff{Pause: 20 * time.Millisecond, Max: time.Second}
+	for {
+		err := try(ctx, id)
+		if err != nil && ctx.Err() != nil {
+			return cmp.Or(previous, err) // it says more than the timeout
+		}
+		previous = err
+		if err == nil || mirror.IsLasting(err) || backoff.Sleep(ctx) != nil {
+			return err
+		}
+	}
+}
+
+// keep returns the phase that ends a give-back without moving the group.
+func keep(reason error) ownership.Move {
+	return ownership.Move{Phase: ownership.Done, Serves: ownership.Kcoord, Problem: reason.Error()}
+}

@@ -1,0 +1,88 @@
+package moves
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/cluster"
+)
+
+// topicsPerProbe limits the size of a test request.
+const topicsPerProbe = 500
+
+// topicsOf returns the sorted topics for which a group has offsets, or may commit some. The subscriptions of a consumer
+// group include the broker's matches of its regular expressions, so also the topics that kcoord cannot see.
+func topicsOf(records *state.Group, taken group.Taken) []string {
+	topics := map[string]bool{}
+	records.EachPartition(func(topic string, _ int32) { topics[topic] = true })
+	for _, mb := range taken.Members {
+		var subscription kmsg.ConsumerMemberMetadata
+		if taken.ProtocolType != "consumer" || len(mb.ProtocolMetadata) < 2 {
+			continue
+		}
+		// All versions begin with the fields of version 0, and clients disagree about the later ones.
+		if subscription.ReadFrom(slices.Concat([]byte{0, 0}, mb.ProtocolMetadata[2:])) == nil {
+			for _, topic := range subscription.Topics {
+				topics[topic] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(topics))
+}
+
+// checkTopicRights fails unless the account may read some topics. kcoord must see a topic to assign it and to accept its
+// commits, and the mirror and a give-back commit its offsets at the broker.
+func (m *Groups) checkTopicRights(ctx context.Context, id string, topics []string) error {
+	for some := range slices.Chunk(topics, topicsPerProbe) {
+		req := kmsg.NewPtrDescribeProducersRequest()
+		for _, topic := range some { // the broker checks the right, and then does not find the partition
+			req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: []int32{math.MaxInt32}})
+		}
+		resp, err := req.RequestWith(ctx, m.brokerOf(id))
+		if errors.Is(err, cluster.ErrUnsupported) { // before Kafka 2.8
+			return nil
+		} else if err != nil {
+			return err
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+					return fmt.Errorf("kcoord's account lacks the right Read on the topic %q: run kcoord check, which shows how to grant it", t.Topic)
+				}
+				if err := check(p.ErrorCode, kerr.UnknownTopicOrPartition, kerr.InvalidTopicException); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// optionalRights returns the end of a group's plan. It names the missing rights without which the group still runs.
+func (m *Groups) optionalRights(ctx context.Context, rep Report) (notes string) {
+	denied := kerr.GroupAuthorizationFailed.Code
+	probe := &kmsg.OffsetDeleteRequest{Group: rep.Name}
+	if resp, err := probe.RequestWith(ctx, m.brokerOf(rep.Name)); err == nil && resp.ErrorCode == denied {
+		notes += "; kcoord's account lacks Delete on the group, so the mirror cannot delete its offsets"
+	}
+	if rep.Type != "consumer" {
+		return notes
+	}
+	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: rep.Name},
+	}}
+	resp, err := req.RequestWith(ctx, m.brokerOf(rep.Name))
+	if err == nil && len(resp.Resources) > 0 && resp.Resources[0].ErrorCode == denied {
+		notes += "; kcoord's account lacks DescribeConfigs on the group, so kcoord ignores the settings of the group"
+	}
+	return notes
+}

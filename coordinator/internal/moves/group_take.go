@@ -1,0 +1,259 @@
+package moves
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/coordinator/internal/movereport"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
+	"github.com/kcoord/kcoord/storage"
+)
+
+const (
+	partitionsAtOnce = 8
+	// patience is how long a take waits for a rebalance, a transaction or a member's heartbeat. It is longer than the
+	// longest heartbeat interval that Kafka's defaults allow.
+	patience = 20 * time.Second
+	// While requests wait, a take waits maxPending for transactions, and maxCopy for the broker.
+	maxPending, maxCopy = 750 * time.Millisecond, 2 * time.Second
+	// maxAttempts limits how often one command makes the requests of a group wait.
+	maxAttempts = 3
+	// maxRelease limits the attempts to remove the members at the broker. By then most sessions have ended anyway.
+	maxRelease = time.Minute
+)
+
+// Take moves groups from the broker to kcoord. It reads each partition of __consumer_offsets once.
+func (m *Groups) Take(ctx context.Context, ids []string, dryRun bool, report func(Report)) error {
+	if err := m.Owners.Check(); err != nil || len(ids) == 0 {
+		return err
+	}
+	r := &reporter{report: report}
+	defer r.close()
+	topic, topicErr := topiclog.Open(ctx, m.Owners.Cluster, txn.OffsetsTopic)
+	byPartition := map[int32][]string{}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		switch _, err := m.askers(ctx, id); {
+		case err != nil:
+			r.refuse(Report{Name: id}, err)
+		case topicErr != nil:
+			r.refuse(Report{Name: id}, topicErr)
+		case topic.Partitions == 0:
+			r.refuse(Report{Name: id}, errNotAtBroker)
+		default:
+			p := entity.Partition(id, topic.Partitions)
+			byPartition[p] = append(byPartition[p], id)
+		}
+	}
+	return each(ctx, slices.Sorted(maps.Keys(byPartition)), partitionsAtOnce, func(ctx context.Context, p int32) error {
+		t := taking{Groups: m, source: newSource(topic.Reader(p), byPartition[p]), dryRun: dryRun, reporter: r}
+		return t.run(ctx, byPartition[p])
+	})
+}
+
+// askers returns the members of a broker's group that have passed through kcoord. It fails if the group cannot be taken.
+func (m *Groups) askers(ctx context.Context, id string) (map[string]time.Time, error) {
+	if !m.Owners.Covers(groupName(id)) {
+		return nil, errNotAtBroker
+	}
+	status, err := m.Owners.Inspect(ctx, groupName(id))
+	switch {
+	case err != nil:
+		return nil, err
+	case status.Move != nil:
+		return nil, ownership.ErrMoving
+	case status.Owner != ownership.Kcoord:
+		return status.Askers, nil
+	}
+	if d, err := askGroup[group.Drained](m, group.Drain{Group: id}); err != nil || d.Type != "" || len(status.Records) > 0 {
+		return nil, cmp.Or(err, errUnchanged)
+	}
+	return nil, nil // the name counts as new for a moment
+}
+
+// taking is the work of one call of Take in one partition.
+type taking struct {
+	*Groups
+	*reporter
+	source *source
+	dryRun bool
+}
+
+// run takes groups, one after the other. Those that are not ready yet get another round.
+func (t *taking) run(ctx context.Context, ids []string) error {
+	for _, id := range ids {
+		t.send(Report{Name: id}, Running, "reading "+txn.OffsetsTopic)
+	}
+	err := t.source.catchUp(ctx)
+	attempts := map[string]int{}
+	deadline, older := time.Now().Add(patience), t.source.reader.Next()
+	backoff := wait.Backoff{Pause: 50 * time.Millisecond, Max: time.Second}
+	for err == nil {
+		isLast, position := time.Now().After(deadline), t.source.reader.Next()
+		var waiting []string
+		for _, id := range ids {
+			rep, obstacle := t.check(ctx, id, storage.Offset(older))
+			switch _, mayPass := errors.AsType[notYet](obstacle); {
+			case ctx.Err() != nil:
+				return ctx.Err()
+			case mayPass && !isLast:
+				waiting = append(waiting, id)
+				continue
+			case obstacle != nil:
+				t.refuse(rep, obstacle)
+			case t.dryRun:
+				t.send(rep, Planned, "no rebalance"+t.optionalRights(ctx, rep))
+			default:
+				attempts[id]++
+				if err := t.take(ctx, rep, !isLast && attempts[id] < maxAttempts); errors.Is(err, errRepeat) {
+					waiting = append(waiting, id)
+					continue
+				} else if err != nil {
+					return err
+				}
+			}
+			t.source.forget(id)
+		}
+		if ids, older = waiting, position; len(ids) == 0 {
+			return nil
+		}
+		if err = backoff.Sleep(ctx); err == nil {
+			err = t.source.catchUp(ctx)
+		}
+	}
+	if ctx.Err() == nil {
+		for _, id := range ids {
+			t.refuse(Report{Name: id}, err)
+		}
+	}
+	return ctx.Err()
+}
+
+// take lends the source to the phase copy. After an error, that phase may still use it.
+func (t *taking) take(ctx context.Context, rep Report, mayRepeat bool) error {
+	m := t.Groups
+	m.mu.Lock()
+	isBusy := m.sources[rep.Name] != nil
+	if !isBusy {
+		m.sources[rep.Name] = t.source
+	}
+	m.mu.Unlock()
+	if isBusy {
+		t.refuse(rep, ownership.ErrMoving)
+		return nil
+	}
+	defer func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		delete(m.sources, rep.Name)
+	}()
+	return m.move(ctx, rep, ownership.Move{To: ownership.Kcoord, Phase: copying, Serves: ownership.Nobody}, mayRepeat, t.reporter)
+}
+
+// copy is the phase that stores the group. It is undone instead of repeated, because requests wait.
+func (m *Groups) copy(ctx context.Context, id string, move ownership.Move) ownership.Move {
+	m.mu.Lock()
+	s := m.sources[id]
+	m.mu.Unlock()
+	err := errors.New("the take was interrupted: run it again")
+	if s != nil && !move.IsResumed {
+		ctx, cancel := context.WithTimeout(ctx, maxCopy)
+		defer cancel()
+		err = m.store(ctx, id, s)
+	}
+	if err != nil {
+		undo := ownership.Move{Phase: undoing, Serves: ownership.Nobody, Problem: err.Error()}
+		if _, mayPass := errors.AsType[notYet](err); mayPass {
+			undo.Data = []byte(wasEarly)
+		}
+		return undo
+	}
+	return ownership.Move{Phase: releasing, Serves: ownership.Kcoord}
+}
+
+func (m *Groups) store(ctx context.Context, id string, s *source) error {
+	// A classic group is Stable only when its generation is in the log. So the state is asked for before the log is read.
+	began := time.Now()
+	described, err := m.describe(ctx, id)
+	if err != nil {
+		return err
+	}
+	var records *state.Group
+	for {
+		if err := s.catchUp(ctx); err != nil {
+			return err
+		}
+		if records, err = m.records(ctx, s, id, described); err != nil {
+			return err
+		}
+		if records.Pending() == 0 {
+			break
+		}
+		if time.Since(began) > maxPending || wait.Sleep(ctx, 5*time.Millisecond) != nil {
+			return errPending(records.Transactions()[0])
+		}
+	}
+	status, err := m.Owners.Inspect(ctx, groupName(id))
+	if err != nil {
+		return err
+	}
+	taken, err := m.checkRecords(records, described, status.Askers)
+	if err == nil && taken.Consumer != nil {
+		err = m.RequireConsumerGroups()
+	}
+	if err != nil {
+		return err
+	}
+	if taken, err = askGroup[group.Taken](m, group.Take{Group: id, Records: records, By: m.actor(id)}); err != nil || taken.Obstacle != "" {
+		return cmp.Or(err, errors.New(taken.Obstacle))
+	}
+	var offsets []mirror.Offset
+	records.EachOffset(func(topic string, partition int32, o state.Offset) {
+		offsets = append(offsets, mirror.Offset{Topic: topic, Partition: partition, Offset: o.Offset})
+	})
+	return m.Owners.Write(ctx, groupName(id), ownership.Record{Label: mirror.Label, Value: mirror.Taken(offsets, time.Now())})
+}
+
+// release is the phase that removes the members at the broker. That also fences their requests that are still in flight.
+func (m *Groups) release(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
+	err := m.removeMembers(ctx, id)
+	if move.IsResumed || errors.Is(err, cluster.ErrUnanswered) {
+		if err := m.expectLateLeave(ctx, id); err != nil {
+			return move, err
+		}
+	}
+	if err != nil && time.Since(move.Began).Abs() < maxRelease {
+		return move, err
+	}
+	if err != nil {
+		m.Log.Warn().Err(err).Str("group", id).Msg("the members of a taken group stay at the broker until their sessions end, and delay its mirror")
+	}
+	return ownership.Move{Phase: ownership.Done, Serves: ownership.Kcoord}, nil
+}
+
+// expectLateLeave makes a give-back wait for a LeaveGroup that may still arrive. The broker cannot fence it, and a member of
+// a consumer group joins with the same id again. It would lose its partitions without knowing.
+func (m *Groups) expectLateLeave(ctx context.Context, id string) error {
+	status, err := m.Owners.Inspect(ctx, groupName(id))
+	if err != nil {
+		return err
+	}
+	note := mirror.Unanswered(status.Records[mirror.Label], time.Now()) // the mirror leaves the note alone during a move
+	return m.Owners.Write(ctx, groupName(id), ownership.Record{Label: mirror.Label, Value: note})
+}
+
+func errPending(t state.OpenTransaction) error {
+	return notYet{fmt.Errorf("producer %d has pending offsets in it: wait until its transaction ends", t.Producer)}
+}

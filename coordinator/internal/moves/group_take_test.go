@@ -1,0 +1,145 @@
+package moves_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
+)
+
+// denyingBroker is the world's broker for an account that may neither read one topic nor delete groups.
+type denyingBroker struct {
+	w     *world
+	topic string
+}
+
+func (b denyingBroker) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
+	switch req := req.(type) {
+	case *kmsg.OffsetDeleteRequest:
+		return &kmsg.OffsetDeleteResponse{ErrorCode: kerr.GroupAuthorizationFailed.Code}, nil
+	case *kmsg.DescribeProducersRequest:
+		resp := &kmsg.DescribeProducersResponse{}
+		for _, t := range req.Topics {
+			p := kmsg.DescribeProducersResponseTopicPartition{ErrorCode: kerr.UnknownTopicOrPartition.Code}
+			if t.Topic == b.topic {
+				p.ErrorCode = kerr.TopicAuthorizationFailed.Code
+			}
+			resp.Topics = append(resp.Topics, kmsg.DescribeProducersResponseTopic{Topic: t.Topic, Partitions: []kmsg.DescribeProducersResponseTopicPartition{p}})
+		}
+		return resp, nil
+	}
+	return b.w.Send(ctx, node, req)
+}
+
+// denyTopic restarts kcoord in front of a denyingBroker.
+func (w *world) denyTopic(topic string) {
+	w.kcoord.Close()
+	w.kcoord = w.open(coordinator.Options{Backend: w.disk, Cluster: func() (cluster.Sender, func()) { return denyingBroker{w, topic}, func() {} }})
+}
+
+func planTake(n *coordinator.Node, ctx context.Context, ids []string, _ bool, report func(coordinator.MoveReport)) error { //nolint:revive // it is a command
+	return n.TakeGroups(ctx, ids, true, report)
+}
+
+func TestTakeChecksTopicRights(t *testing.T) {
+	for name, prepare := range map[string]func(w *world) (member string){
+		"an offset": func(w *world) string {
+			w.must(outsider("g").commit(w.broker, 1))
+			return ""
+		},
+		"a consumer's subscription": func(w *world) string { return join(w.broker, "g", true).id },
+		"a classic subscription": func(w *world) string {
+			req := member{group: "g"}.joinRequest()
+			req.ProtocolType, req.Protocols[0].Metadata = "consumer", (&kmsg.ConsumerMemberMetadata{Version: 3, Topics: []string{"t"}}).AppendTo(nil)
+			joined := do[*kmsg.JoinGroupResponse](w.broker, req)
+			do[any](w.broker, group.Sync{SyncGroupRequest: &kmsg.SyncGroupRequest{Group: "g", MemberID: joined.MemberID, Generation: joined.Generation}})
+			return joined.MemberID
+		},
+		"a regular expression": func(w *world) string {
+			req := &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", SubscribedTopicRegex: new("t.*"), Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
+			epoch := do[*group.ConsumerReply](w.broker, group.ConsumerHeartbeat{ConsumerGroupHeartbeatRequest: req}).MemberEpoch
+			do[any](w.broker, group.ResolveRegex{Group: "g", Topics: map[string][]string{"t.*": {"t"}}, Version: 1})
+			do[any](w.broker, member{"g", "m", epoch, true}.rejoinRequest())
+			return "m"
+		},
+	} {
+		inWorld(t, name, func(w *world) {
+			id := prepare(w)
+			w.denyTopic("t")
+			w.owner("g", id)
+			for _, c := range []command{planTake, take} {
+				w.expect(c, `refused: kcoord's account lacks the right Read on the topic "t"`)
+			}
+			w.denyTopic("other")
+			w.owner("g", id)
+			plan := run(w.t.Context(), w.kcoord, planTake, "g")
+			if !strings.Contains(plan, "no rebalance; kcoord's account lacks Delete") {
+				w.t.Errorf("the plan is %q", plan)
+			}
+			w.expect(take, "moved")
+		})
+	}
+}
+
+// The broker lists such a group, although its log has no record of it.
+func TestTakeOfAGroupWithoutRecords(t *testing.T) {
+	inWorld(t, "its offsets were deleted", func(w *world) {
+		w.must(outsider("g").commit(w.broker, 1))
+		do[any](w.broker, group.DeleteOffsets{OffsetDeleteRequest: &kmsg.OffsetDeleteRequest{
+			Group: "g", Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: "t", Partitions: make([]kmsg.OffsetDeleteRequestTopicPartition, 1)}},
+		}})
+		w.expect(take, "moved")
+		if w.owner("g", "") != w.kcoord {
+			w.t.Error("the broker still owns the group")
+		}
+	})
+	inWorld(t, "its offsets are in another partition", func(w *world) {
+		w.must(outsider("g").commit(w.broker, 1))
+		w.mu.Lock()
+		w.batches = nil
+		w.mu.Unlock()
+		w.expect(take, "refused: its partition of __consumer_offsets lacks its offsets")
+	})
+}
+
+func TestLateLeaveGroup(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		inWorld(t, fmt.Sprint("restarts=", restarts), func(w *world) {
+			m, first := w.runningAtBroker(true), w.kcoord
+			w.failWith(func(req kmsg.Request) error {
+				leave, isLeave := req.(*kmsg.LeaveGroupRequest)
+				if !isLeave {
+					return nil
+				}
+				w.failWith(nil)
+				time.AfterFunc(50*time.Second, func() { do[any](w.broker, group.Leave{LeaveGroupRequest: leave}) })
+				if restarts {
+					go first.Close()
+					time.Sleep(time.Second)
+				}
+				return errDown
+			})
+			run(w.t.Context(), w.kcoord, take, "g")
+			if restarts {
+				time.Sleep(2 * time.Second)
+				w.start()
+				time.Sleep(2 * time.Second)
+			}
+			do[any](w.kcoord, group.Leave{LeaveGroupRequest: &kmsg.LeaveGroupRequest{Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id}}}})
+			w.expect(giveBack, "moved")
+			join(w.broker, "g", true)
+			time.Sleep(time.Minute)
+			if membersAt(w.broker, "g") != 1 {
+				w.t.Error("the take has removed a member after the give-back")
+			}
+		})
+	}
+}

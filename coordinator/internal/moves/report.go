@@ -1,0 +1,32 @@
+package moves
+
+import "time"
+
+// Report is the plan, the progress or the result of one move. Its texts may contain names that clients have chosen.
+type Report struct {
+	Name   string
+	Status Status
+	// Detail is the cost of a planned move for its clients, the step of a running one, or the reason of a refusal.
+	Detail string
+	State  string        // at the old owner; "" if it is not known
+	Held   time.Duration // how long requests have waited for a finished move
+	// Cancels means that the name already has the requested owner, and that the command cancels its waiting move.
+	Cancels bool
+
+	// The following fields are only set for groups.
+	Type    string // classic, consumer, share or streams
+	Members int
+	Offsets int
+}
+
+// Status says how far a move is. All but Running end the reports about a name.
+type Status string
+
+const (
+	Planned   Status = "planned" // the result of a dry run that has found no obstacle
+	Running   Status = "running"
+	Moved     Status = "moved"
+	Waiting   Status = "waiting"   // the transactional id moves as soon as its producer can get a new producer id without an error
+	Unchanged Status = "unchanged" // the name already has this owner
+	Refused   Status = "refused"   // the name stays with its owner
+)

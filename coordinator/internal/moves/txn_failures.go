@@ -1,0 +1,75 @@
+package moves
+
+import (
+	"errors"
+	"maps"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// retryAfter is the pause after a waiting move has failed, so that it does not slow down each transaction.
+	retryAfter = 10 * time.Second
+	// clientRetry is the time in which a producer repeats a failed request. A later request counts as a new one.
+	clientRetry = time.Minute
+)
+
+// failure is the latest attempt of a move that still waits.
+type failure struct {
+	at     time.Time
+	reason string
+	// interrupted is when the producer got an error. It is zero once the producer has repeated its request.
+	interrupted time.Time
+}
+
+// failures is soft state. After a restart, the next attempt finds the reason again.
+type failures struct {
+	mu   sync.Mutex
+	byID map[string]failure
+}
+
+func (f *failures) add(id string, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	latest := failure{time.Now(), err.Error(), f.byID[id].interrupted}
+	if errors.Is(err, errInterrupted) {
+		latest.interrupted = latest.at
+	}
+	if f.byID == nil {
+		f.byID = map[string]failure{}
+	}
+	f.byID[strings.Clone(id)] = latest
+}
+
+// allowsAttempt notes a producer's request, and reports whether it may begin the move.
+func (f *failures) allowsAttempt(id string, isStart bool) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	latest := f.byID[id]
+	if time.Since(latest.interrupted) < clientRetry {
+		// If each retry began another slow move, the producer would never get its response.
+		f.byID[strings.Clone(id)] = failure{at: time.Now(), reason: latest.reason}
+		return false
+	}
+	return isStart || time.Since(latest.at) >= retryAfter // a start may be the only chance of a producer
+}
+
+// reason returns "" if no attempt has failed.
+func (f *failures) reason(id string) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.byID[id].reason
+}
+
+func (f *failures) forget(id string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.byID, id)
+}
+
+func (f *failures) keep(isWaiting func(id string) bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	maps.DeleteFunc(f.byID, func(id string, _ failure) bool { return !isWaiting(id) })
+}
