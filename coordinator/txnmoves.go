@@ -11,7 +11,6 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/moves"
-	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -28,9 +27,8 @@ type txnOwners struct {
 
 // startTxnMover returns the mover of transactional ids, and starts to expire the records of earlier moves.
 func (n *Node) startTxnMover() *moves.Txns {
-	m := &moves.Txns{Owners: n.owners, Txn: n.awaitStoredTxn, Fresh: n.awaitProducerID, Started: time.Now(), Log: n.o.Log}
+	m := &moves.Txns{Owners: n.owners, Txn: n.awaitStoredTxn, Fresh: n.awaitProducerID, Space: n.o.Space, Started: time.Now(), Log: n.o.Log}
 	m.MaxTimeout = func() time.Duration { return n.txnConfig.Load().MaxTimeout }
-	m.CheckRoom = func() error { return room.Check(n.o.Space) }
 	n.txnOwners.mover = m
 	if n.owners.Cluster == nil {
 		return m
@@ -55,9 +53,6 @@ func (n *Node) TakeTxns(ctx context.Context, ids []string, dryRun bool, report f
 
 // GiveBackTxns moves transactional ids from kcoord to the broker. Otherwise it is like TakeTxns.
 func (n *Node) GiveBackTxns(ctx context.Context, ids []string, dryRun bool, report func(MoveReport)) error {
-	if err := room.CheckReserve(n.o.Space); err != nil {
-		return err
-	}
 	return n.txnOwners.mover.Move(ctx, ids, moves.Command{To: ownership.Broker, DryRun: dryRun}, report)
 }
 
@@ -68,9 +63,6 @@ func (n *Node) TakeTxnsNow(ctx context.Context, ids []string, dryRun bool, repor
 
 // GiveBackTxnsNow is like TakeTxnsNow, for GiveBackTxns.
 func (n *Node) GiveBackTxnsNow(ctx context.Context, ids []string, dryRun bool, report func(MoveReport)) error {
-	if err := room.CheckReserve(n.o.Space); err != nil {
-		return err
-	}
 	return n.txnOwners.mover.Move(ctx, ids, moves.Command{To: ownership.Broker, DryRun: dryRun, Now: true}, report)
 }
 

@@ -121,37 +121,6 @@ func askGroup[T any](m *Groups, req group.Request) (T, error) {
 	return typed, err
 }
 
-// errUnchanged means that a group already has the owner that it shall get.
-var errUnchanged = errors.New("the group already has this owner")
-
-// reporter passes on the reports of one call. Its methods are safe for concurrent use.
-type reporter struct {
-	mu     sync.Mutex
-	report func(Report) // nil once the call has returned
-}
-
-func (r *reporter) send(rep Report, status Status, detail string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if rep.Status, rep.Detail = status, detail; r.report != nil {
-		r.report(rep)
-	}
-}
-
-func (r *reporter) refuse(rep Report, reason error) {
-	if errors.Is(reason, errUnchanged) {
-		r.send(rep, Unchanged, "")
-	} else {
-		r.send(rep, Refused, reason.Error())
-	}
-}
-
-func (r *reporter) close() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.report = nil
-}
-
 // wasEarly is the Data of a take that was undone because of an obstacle that may end by itself.
 const wasEarly = "early"
 
@@ -197,25 +166,4 @@ func (m *Groups) move(ctx context.Context, rep Report, first ownership.Move, may
 		r.send(result, Moved, "")
 	}
 	return nil
-}
-
-// each calls work for all jobs, with some of them at the same time. The first error ends the others.
-func each[Job any](ctx context.Context, jobs []Job, atOnce int, work func(context.Context, Job) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var workers sync.WaitGroup
-	slots := make(chan struct{}, atOnce)
-	for _, job := range jobs {
-		if slots <- struct{}{}; ctx.Err() != nil {
-			break
-		}
-		workers.Go(func() {
-			if err := work(ctx, job); err != nil {
-				cancel(err)
-			}
-			<-slots
-		})
-	}
-	workers.Wait()
-	return context.Cause(ctx)
 }

@@ -1,6 +1,10 @@
 package moves
 
-import "time"
+import (
+	"errors"
+	"sync"
+	"time"
+)
 
 // Report is the plan, the progress or the result of one move. Its texts may contain names that clients have chosen.
 type Report struct {
@@ -30,3 +34,39 @@ const (
 	Unchanged Status = "unchanged" // the name already has this owner
 	Refused   Status = "refused"   // the name stays with its owner
 )
+
+// errUnchanged means that a group already has the owner that it shall get.
+var errUnchanged = errors.New("the group already has this owner")
+
+// reporter passes on the reports of one call. Its methods are safe for concurrent use.
+type reporter struct {
+	mu     sync.Mutex
+	report func(Report) // nil once the call has returned
+}
+
+func (r *reporter) add(rep Report) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.report != nil {
+		r.report(rep)
+	}
+}
+
+func (r *reporter) send(rep Report, status Status, detail string) {
+	rep.Status, rep.Detail = status, detail
+	r.add(rep)
+}
+
+func (r *reporter) refuse(rep Report, reason error) {
+	if errors.Is(reason, errUnchanged) {
+		r.send(rep, Unchanged, "")
+	} else {
+		r.send(rep, Refused, reason.Error())
+	}
+}
+
+func (r *reporter) close() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.report = nil
+}

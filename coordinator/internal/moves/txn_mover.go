@@ -5,16 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
 
-	"github.com/kcoord/kcoord/coordinator/internal/movereport"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
+	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/wait"
@@ -46,7 +46,7 @@ type Txns struct {
 	// Fresh returns an unused producer id, or the reason why kcoord cannot coordinate transactions.
 	Fresh      func() (txn.ProducerID, error)
 	MaxTimeout func() time.Duration // the current transaction.max.timeout.ms
-	CheckRoom  func() error         // fails while the disk is full
+	Space      *diskspace.Disk      // may be nil
 	Started    time.Time            // when the node began to serve
 	Log        zerolog.Logger
 
@@ -66,36 +66,32 @@ func txnName(id string) entity.Name { return entity.Name{Kind: entity.Txn, ID: i
 
 // Move moves ids to an owner, and reports each of them. If ctx ends, no further move begins or starts to wait.
 func (m *Txns) Move(ctx context.Context, ids []string, c Command, report func(Report)) error {
+	if err := room.CheckReserve(m.Space); err != nil && c.To == ownership.Broker {
+		return err
+	}
 	if err := m.Owners.Check(); err != nil {
 		return err
 	}
 	m.checkedAt.Store(nil)
-	var mu sync.Mutex
-	var moving sync.WaitGroup
 	var waiting []Report
-	add := func(r Report) {
-		mu.Lock()
-		defer mu.Unlock()
-		if r.Status == Waiting {
-			waiting = append(waiting, r)
-			r.Status, r.Detail = Running, "waiting for its producer"
+	r := &reporter{report: func(rep Report) {
+		if rep.Status == Waiting {
+			waiting = append(waiting, rep)
+			rep.Status, rep.Detail = Running, "waiting for its producer"
 		}
-		report(r)
-	}
-	free := make(chan struct{}, movesAtOnce)
-	for _, id := range ids {
-		if free <- struct{}{}; ctx.Err() != nil {
-			break
+		report(rep)
+	}}
+	err := each(ctx, ids, movesAtOnce, func(ctx context.Context, id string) error {
+		one := txnMove{Txns: m, Command: c, id: id, report: r.add}
+		result := one.run(ctx) // an interrupted move is one refusal, whereas that of a group ends the call
+		if ctx.Err() == nil {
+			r.add(result)
 		}
-		moving.Go(func() {
-			defer func() { <-free }()
-			one := txnMove{Txns: m, Command: c, id: id, report: add}
-			if r := one.run(ctx); ctx.Err() == nil {
-				add(r)
-			}
-		})
+		return nil
+	})
+	if err != nil {
+		return err
 	}
-	moving.Wait()
 	return m.awaitProducers(ctx, waiting, c.To, report)
 }
 
@@ -255,7 +251,7 @@ func (v *txnMove) runNow(ctx context.Context, f txnFacts) Report {
 			return r
 		case errors.Is(err, ownership.ErrMoving): // a waiting move has just begun, and may succeed or not
 			_ = wait.Sleep(ctx, pollInterval)
-		case err.Error() != errOpen.Error():
+		case !errors.Is(err, errOpen):
 			return v.refusal(err)
 		}
 	}
@@ -284,7 +280,7 @@ func (v *txnMove) check(ctx context.Context, f txnFacts) error {
 		}
 		return v.checkGiveBack(ctx, v.id, f)
 	}
-	if err := v.CheckRoom(); err != nil {
+	if err := room.Check(v.Space); err != nil {
 		return err
 	}
 	if f.timeout > v.MaxTimeout() {
@@ -311,8 +307,13 @@ func (v *txnMove) checkNoBypass(f txnFacts) error {
 	return err
 }
 
+// moveProblem is the error for ownership.Move.Problem. A move stores only the text, so equal texts are the same error.
+type moveProblem string
+
+func (p moveProblem) Error() string { return string(p) }
+
 // errOpen is the reason why a move is undone and tried again.
-var errOpen = errors.New("a transaction has begun")
+var errOpen = moveProblem("a transaction has begun")
 
 // drain waits until no transaction is open.
 func (v *txnMove) drain(ctx context.Context) error {
@@ -353,7 +354,7 @@ func (v *txnMove) drive(ctx context.Context, d txnData) error {
 	case err != nil:
 		return fmt.Errorf("%w: %w", errInterrupted, err)
 	case last.Serves != v.To:
-		return errors.New(last.Problem)
+		return moveProblem(last.Problem)
 	}
 	return nil
 }
