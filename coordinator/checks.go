@@ -43,13 +43,13 @@ func (n *Node) runChecks() {
 			began := time.Now()
 			switch c := check.(type) {
 			case group.Check:
-				s := n.groups[ShardOf(c.Group, len(n.groups))]
+				s := n.groups.Of(c.Group)
 				s.Do(c, func(group.Response, error) {})
 				s.Evict(shard.NeverUsed)
 			case txn.Check:
 				s := n.txnShard(c)
 				s.Do(c, func(txn.Response, error) {})
-				s.Evict(shard.NeverUsed)
+				s.shard.Evict(shard.NeverUsed)
 			}
 			if worked += time.Since(began); worked < maxWork {
 				continue

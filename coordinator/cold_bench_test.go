@@ -95,7 +95,7 @@ func fetched(b *testing.B, n *Node, req group.Request) group.Response {
 func commitsBeside(b *testing.B, n *Node, id string, span func()) time.Duration {
 	var here, elsewhere []string
 	for i := 0; len(here) < 4 || len(elsewhere) < 40; i++ {
-		if c := fmt.Sprint("client-", i); ShardOf(c, len(n.groups)) == ShardOf(id, len(n.groups)) {
+		if c := fmt.Sprint("client-", i); n.groups.Partition(c) == n.groups.Partition(id) {
 			here = append(here, c)
 		} else {
 			elsewhere = append(elsewhere, c)

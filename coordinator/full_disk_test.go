@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/diskspace/diskspacetest"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage/memlog"
 )
 
@@ -53,7 +55,7 @@ func TestFullDiskRefusals(t *testing.T) {
 		} {
 			for _, level := range []diskspace.Level{diskspace.Short, diskspace.Full, diskspace.Scarce, diskspace.Exhausted, diskspace.Blocked, diskspace.Ample} {
 				disk.Fill(level)
-				_, err := await(func(reply func(group.Response, error)) { n.Group(c.req, reply) })
+				_, err := wait.Reply(context.Background(), func(reply func(group.Response, error)) { n.Group(c.req, reply) })
 				if errors.Is(err, ErrLoading) != (level >= c.from) {
 					t.Errorf("%T at level %d: %v", c.req, level, err)
 				}
@@ -136,7 +138,7 @@ func TestBlockedDiskKeepsConsumersAssignments(t *testing.T) {
 		}
 		defer n.Close()
 		heartbeat := func(epoch int32, topic string) *group.ConsumerReply {
-			resp, err := await(func(reply func(group.Response, error)) {
+			resp, err := wait.Reply(context.Background(), func(reply func(group.Response, error)) {
 				n.Group(group.ConsumerHeartbeat{ConsumerGroupHeartbeatRequest: &kmsg.ConsumerGroupHeartbeatRequest{
 					Group: "g", MemberID: "m", MemberEpoch: epoch, SubscribedTopicNames: []string{topic}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 				}}, reply)
@@ -167,7 +169,7 @@ func TestBlockedDiskKeepsConsumersAssignments(t *testing.T) {
 func TestBlockedDiskRefusesInsteadOfWaiting(t *testing.T) {
 	onDisk(t, func(t *testing.T, n *Node, disk *diskspacetest.Disk, _ *remembering) {
 		disk.Fill(diskspace.Blocked)
-		_, reportErr := askTxn[txn.Response](n, txn.MarkersDone{TransactionalID: "x"})
+		_, reportErr := n.txns.Ask(txn.MarkersDone{TransactionalID: "x"})
 		for name, err := range map[string]error{
 			"a report of markers":   reportErr,
 			"the ledger":            n.Versions.SetMoving(true),

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"context"
 
-	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/moves"
 	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
@@ -27,11 +26,7 @@ const (
 
 func (n *Node) newGroupMover() *moves.Groups {
 	return moves.NewGroups(moves.GroupOptions{
-		Owners: n.owners, Mirror: n.mirror, Log: n.o.Log, Context: n.ctx,
-		Ask: func(req group.Request) (group.Response, error) {
-			id, _ := req.Entity()
-			return ask[group.Response](n.groups[ShardOf(id, len(n.groups))], req)
-		},
+		Owners: n.owners, Mirror: n.mirror, Log: n.o.Log, Context: n.ctx, Ask: n.groups.Ask,
 		Writes:                func() metadataversion.RecordVersions { return n.Versions.Finalized().Writes() },
 		RequireConsumerGroups: func() error { return n.Versions.Require(upgrade.ConsumerGroups) },
 	})

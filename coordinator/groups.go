@@ -6,9 +6,8 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
-	"github.com/kcoord/kcoord/coordinator/internal/groupscan"
 	"github.com/kcoord/kcoord/coordinator/internal/room"
-	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/entity"
@@ -17,25 +16,20 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-type (
-	groupMachine = machine.Machine[group.Request, state.Record, group.Response, group.Effect]
-	groupShard   = shard.Shard[group.Request, state.Record, group.Response, group.Effect]
-)
-
 // newGroupShard returns the i-th shard of groups.
-func (n *Node) newGroupShard(i int) *groupShard {
+func (n *Node) newGroupShard(i int) *shards.Group {
 	codec := &state.Codec{Unreadable: n.unreadableGroups.add, Versions: n.Versions.Finalized().Writes()}
 	n.groupCodecs[i] = codec
 	countMembers := n.members.counter()
 	return shard.New(shard.Options[group.Request, state.Record, group.Response, group.Effect]{
 		ID:      storage.ShardID(i),
 		Backend: n.o.Backend,
-		Codec:   topicCodec{codec, &n.topics.topicLog},
-		New: func() groupMachine {
+		Codec:   n.topics.Codec(codec),
+		New: func() shards.GroupMachine {
 			m := group.New(n.groupConfigOf(i), rand.Reader)
 			m.ShareMemberLimit(n.members.total)
 			m.ShareCatalog(n.o.Catalog)
-			m.ShareTopicIDs(func(name string) [16]byte { t, _ := n.topics.get(name); return t.id })
+			m.ShareTopicIDs(n.topics.StoredID)
 			m.ShareShortage(func() bool { return n.o.Space.Level() >= diskspace.Short }, func() bool { return n.o.Space.Level() >= diskspace.Blocked })
 			m.ReportChanges(n.mirror.Changed)
 			n.groupTallies[i].begin(m)
@@ -47,7 +41,7 @@ func (n *Node) newGroupShard(i int) *groupShard {
 		Effect:    n.groupEffect,
 		Timer:     func(at time.Time) { n.clock.set(i, at) },
 		Memory:    n.memory,
-		Stepped: func(m groupMachine) {
+		Stepped: func(m shards.GroupMachine) {
 			open, _ := m.(*group.Machine)
 			n.watched[i].stepped(open)
 			countMembers(open)
@@ -70,7 +64,7 @@ func (n *Node) groupEffect(e group.Effect) {
 	case group.Assign:
 		n.assignments.add(e)
 	case history.Written:
-		n.keeper.Written(e)
+		n.history.Written(e)
 	case group.Refusal:
 		n.members.refused(e)
 	default:
@@ -82,8 +76,8 @@ func (n *Node) groupEffect(e group.Effect) {
 // not block. Group waits while the group is loaded, while the broker is asked for it, and while a move holds it. If the
 // broker owns the group, reply gets ErrAtBroker.
 func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
-	if !n.awaitTopics(req) {
-		reply(nil, errTopicReplaced)
+	if err := n.topics.Await(req); err != nil {
+		reply(nil, err)
 		return
 	}
 	if err := n.requireLevel(req); err != nil {
@@ -91,11 +85,11 @@ func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
 		return
 	}
 	room.Pace(n.o.Space, req)
-	if n.history.wasRestored {
+	if n.wasRestored {
 		reply = letRejoin(req, reply)
 	}
 	id, _ := req.Entity()
-	s := n.groups[ShardOf(id, len(n.groups))]
+	s := n.groups.Of(id)
 	if why := s.Offer(req, reply); why != nil {
 		awaitOwner(n, s, entity.Name{Kind: entity.Group, ID: id}, why, req, reply)
 	}
@@ -104,32 +98,24 @@ func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
 // StoredGroup is like Group, but ignores the group's owner and its move. A request that stores a group of the broker
 // makes it kcoord's.
 func (n *Node) StoredGroup(req group.Request, reply func(group.Response, error)) {
-	id, _ := req.Entity()
-	n.groups[ShardOf(id, len(n.groups))].Do(req, reply)
+	n.groups.For(req).Do(req, reply)
 }
 
 // EachGroup sends a request to all shards of groups. The function reply gets the responses in the order of the shards,
 // or the first error.
 func (n *Node) EachGroup(req group.Request, reply func([]group.Response, error)) {
-	askAll(n.groups, req, reply)
+	n.groups.DoAll(req, reply)
 }
 
 // SomeGroups is like EachGroup, for the shards with from <= number < to.
 func (n *Node) SomeGroups(from, to int, req group.Request, reply func([]group.Response, error)) {
-	askAll(n.groups[from:to], req, reply)
+	n.groups[from:to].DoAll(req, reply)
 }
 
 // HasGroup reports whether an open shard has a group. It does not load the group.
 func (n *Node) HasGroup(id string) (has bool) {
-	n.groups[ShardOf(id, len(n.groups))].Look(func(m groupMachine) { has = m != nil && m.(*group.Machine).Exists(id) })
+	n.groups.Of(id).Look(func(m shards.GroupMachine) { has = m != nil && m.(*group.Machine).Exists(id) })
 	return has
-}
-
-// ScanGroups visits each group of a shard once, in any order. It neither loads nor uses a group, so it evicts none. It
-// sees all commits that were acknowledged before the call, and may see some that are not durable yet. The offsets are
-// valid only during visit, which runs without the shard's lock.
-func (n *Node) ScanGroups(shard int, visit func(group.Scanned)) error {
-	return groupscan.Scan(n.groups[shard], visit)
 }
 
 // Partitions returns the number of partitions of __consumer_offsets, which are the shards of groups.
@@ -139,6 +125,6 @@ func (n *Node) Partitions() int32 { return int32(len(n.groups)) }
 func (n *Node) Configure(c group.Config) {
 	n.groupConfig.Store(&c)
 	for i, s := range n.groups {
-		s.Adjust(func(m groupMachine) { n.configureGroups(i, m) })
+		s.Adjust(func(m shards.GroupMachine) { n.configureGroups(i, m) })
 	}
 }

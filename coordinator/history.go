@@ -2,177 +2,58 @@ package coordinator
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/kcoord/kcoord/coordinator/txn"
-	"github.com/kcoord/kcoord/coordinator/txn/marker"
-	"github.com/kcoord/kcoord/internal/wait"
-	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/coordinator/internal/historystore"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
-// A log that was restored from a backup lacks all later transactions, and its epochs are outdated: see txn.Retire.
-// kcoord's own commands leave a note of the restore, but a volume snapshot does not. So kcoord asks the brokers
-// at each start whether they have seen later epochs. Transactions wait for the answer.
+type (
+	// HistoryConfig contains the settings of the history.
+	HistoryConfig = historystore.Config
+	// HistoryStats describes the size of the history.
+	HistoryStats = historystore.Stats
+)
 
-// comparison stores whether the logs of transactional ids were found to be complete.
-type comparison struct {
-	restored []atomic.Int64  // by shard: the log's end at the latest restore
-	retiring sync.Mutex      // held by RetireProducers
-	noted    atomic.Bool     // a restore was found since the start
-	proof    string          // kept for the next attempt, because retiring an id removes the proof
-	froze    chan struct{}   // gets a signal after RetireProducers
-	surveyor marker.Surveyor // nil: the brokers cannot be asked
+// IsDisposable reports whether a log may drop the tombstone of a key at once, because no reader of the log needs it.
+func IsDisposable(key []byte) bool { return history.IsKey(key) }
 
-	wasRestored bool // at this start or an earlier one
+// ConfigureHistory changes the limits and the sample interval of the history. It ignores the field Enabled.
+func (n *Node) ConfigureHistory(c HistoryConfig) { n.history.Configure(c) }
 
-	known   atomic.Bool // transactions are served
-	mu      sync.Mutex
-	waiting []func(error)
-	closed  bool
+// HistoryStats returns the size of the history. It does not wait.
+func (n *Node) HistoryStats() HistoryStats { return n.history.Stats() }
+
+// HasHistory reports whether the node records a history. If not, it can still read an older one until that expires.
+func (n *Node) HasHistory() bool { return n.o.History.Enabled }
+
+// SampleSpacing returns the usual time between two samples of an age, for a group that keeps committing. It is longer in
+// a history that was trimmed to its share.
+func (n *Node) SampleSpacing(age time.Duration) time.Duration { return n.history.Spacing(age) }
+
+// GroupHistory returns the durable events of a group, oldest first. It includes all events that were acknowledged before
+// the call, and does not load the group.
+//
+// A sample has the kind Progress and all partitions of the group. At equal times, it comes before exact events. The
+// memory of a result is limited: too many samples are thinned evenly, without losing the latest one, and too many exact
+// events move the start of the result forward.
+func (n *Node) GroupHistory(ctx context.Context, id string, q history.Query) ([]history.Event, error) {
+	return n.history.Group(ctx, int(n.groups.Partition(id)), id, q)
 }
 
-// hasRestore reports whether any shard has records from before a restore.
-func (h *comparison) hasRestore() bool {
-	for i := range h.restored {
-		if h.restored[i].Load() > 0 {
-			return true
-		}
-	}
-	return false
+// DeletedGroups visits the groups that were deleted or have expired, and do not exist now. The events have no Changes.
+func (n *Node) DeletedGroups(ctx context.Context, visit func(id string, e history.Event)) error {
+	return n.history.Deleted(ctx, visit)
 }
 
-// This method calls f(nil) as soon as transactions are served. If the brokers do not answer, f gets an error that wraps
-// ErrLoading.
-func (h *comparison) after(f func(error)) {
-	h.mu.Lock()
-	known, closed := h.known.Load(), h.closed
-	if !known && !closed {
-		h.waiting = append(h.waiting, f)
-	}
-	h.mu.Unlock()
-	switch {
-	case known:
-		f(nil)
-	case closed:
-		f(ErrNotCoordinator)
-	}
+// TxnHistory is like GroupHistory, for a transactional id.
+func (n *Node) TxnHistory(ctx context.Context, id string, q history.Query) ([]history.Event, error) {
+	shard := int(n.txns.Partition(id))
+	return n.history.Txn(ctx, shard, shard+1, id, q)
 }
 
-// release calls all waiting functions with err. If err is nil, transactions are served from now on.
-func (h *comparison) release(err error) {
-	h.mu.Lock()
-	h.known.Store(err == nil)
-	h.closed = errors.Is(err, ErrNotCoordinator)
-	waiting := h.waiting
-	h.waiting = nil
-	h.mu.Unlock()
-	for _, f := range waiting {
-		f(err)
-	}
-}
-
-// openHistory reads the notes about earlier restores, and starts to ask the brokers.
-func (n *Node) openHistory() error {
-	n.history.surveyor, n.history.froze = marker.SurveyorOf(n.o.Brokers), make(chan struct{}, 1)
-	n.history.known.Store(n.history.surveyor == nil)
-	for id, end := range n.Versions.Restored() {
-		if i := int(id - TxnShards); i >= 0 && i < len(n.txns) {
-			n.history.restored[i].Store(int64(end))
-		}
-	}
-	if r, can := n.o.Backend.(storage.Restorer); can {
-		restored, err := r.Restored()
-		if err == nil && restored {
-			if err = n.beginAfterRestore(); err == nil {
-				err = r.ForgetRestore()
-			}
-		}
-		if err != nil {
-			return fmt.Errorf("handling a restored log: %w", err)
-		}
-	}
-	n.history.wasRestored = len(n.Versions.Restored()) > 0
-	n.done.Go(n.checkHistory)
-	return nil
-}
-
-// RetireProducers retires all producer ids that are in the logs now. This is necessary if the logs do not match the
-// brokers' partitions, for example after a restore from a backup. reason is logged.
-func (n *Node) RetireProducers(reason string) error {
-	n.history.retiring.Lock()
-	defer n.history.retiring.Unlock()
-	defer wait.Signal(n.history.froze)
-	ends := map[storage.ShardID]storage.Offset{}
-	for i, s := range n.txns {
-		err := s.Reopen(func(end storage.Offset) {
-			n.history.restored[i].Store(int64(end))
-			ends[TxnShards+storage.ShardID(i)] = end
-		})
-		if err != nil {
-			return err
-		}
-	}
-	if err := n.Versions.NoteRestore(ends); err != nil {
-		return err
-	}
-	n.history.noted.Store(true)
-	n.o.Log.Warn().Str("audit", "restore").Str("found", reason).
-		Msg("the log does not match the brokers' partitions: all existing transactional producers are fenced")
-	return nil
-}
-
-// checkHistory releases the waiting transactions when the brokers have answered. Then it resolves frozen transactions
-// until the node is closed.
-func (n *Node) checkHistory() {
-	ctx := n.ctx
-	if !n.history.known.Load() && !n.awaitBrokers(ctx) {
-		return
-	}
-	for {
-		var retry <-chan time.Time
-		if !n.resolveFrozen(ctx) {
-			retry = time.After(surveyRetry)
-		}
-		select {
-		case <-retry:
-		case <-n.history.froze:
-		case <-n.ctx.Done():
-			return
-		}
-	}
-}
-
-// surveyRetry is the pause before the brokers are asked again.
-const surveyRetry = time.Second
-
-// awaitBrokers repeats the comparison until it succeeds. It returns false if the node is closed first.
-func (n *Node) awaitBrokers(ctx context.Context) bool {
-	for logged := false; ; logged = true {
-		err := n.compareHistory(ctx)
-		if err == nil {
-			break
-		}
-		if !logged && ctx.Err() == nil {
-			n.o.Log.Warn().Err(err).Msg("transactions wait until the brokers can be asked for their producers")
-		}
-		n.history.release(fmt.Errorf("%w: %w", ErrLoading, err))
-		if wait.Sleep(n.ctx, surveyRetry) != nil {
-			n.history.release(ErrNotCoordinator)
-			return false
-		}
-	}
-	n.history.release(nil)
-	// The shards have also delayed their markers. If a shard fails now, it sends its markers when it opens again.
-	n.EachTxn(txn.Resume{}, func([]txn.Response, error) {})
-	return true
-}
-
-// askTxn sends a request to the shard of its transactional id, even before transactions are served.
-func askTxn[T txn.Response](n *Node, req txn.Request) (T, error) {
-	id, _ := req.Entity()
-	return ask[T](n.txns[ShardOf(id, len(n.txns))], req)
+// TxnShardHistories returns the events that the shards of transactional ids keep under the empty id, one shard after the
+// other. The query applies to each shard.
+func (n *Node) TxnShardHistories(ctx context.Context, q history.Query) ([]history.Event, error) {
+	return n.history.Txn(ctx, 0, len(n.txns), "", q)
 }

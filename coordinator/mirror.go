@@ -8,6 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
@@ -74,7 +75,7 @@ func (s mirrorStore) Retention() time.Duration { return s.n.groupConfig.Load().R
 
 func (s mirrorStore) Groups() (all []string, err error) {
 	for _, shard := range s.n.groups {
-		ids, err := ask[[]string](shard, group.Request(group.IDs{}))
+		ids, err := shards.Ask[[]string](shard, group.Request(group.IDs{}))
 		if err != nil {
 			return nil, err
 		}
@@ -90,7 +91,7 @@ func (s mirrorStore) Groups() (all []string, err error) {
 }
 
 func (s mirrorStore) Read(id string) (mirror.Group, error) {
-	c, err := ask[group.Copied](s.n.groups[ShardOf(id, len(s.n.groups))], group.Request(group.Copy{Group: id, Label: mirror.Label}))
+	c, err := shards.Ask[group.Copied](s.n.groups.Of(id), group.Request(group.Copy{Group: id, Label: mirror.Label}))
 	if err == nil && c.IsQuarantined {
 		err = errQuarantined
 	}
@@ -105,7 +106,7 @@ func (s mirrorStore) Read(id string) (mirror.Group, error) {
 	for i, o := range c.Offsets {
 		if i == 0 || o.Topic != c.Offsets[i-1].Topic {
 			var id [16]byte
-			if id, isReplaced = s.topicID(o.Topic); id != [16]byte{} {
+			if id, isReplaced = s.n.topics.IDOfOffsets(o.Topic); id != [16]byte{} {
 				g.TopicIDs[o.Topic] = id
 			}
 		}
@@ -116,27 +117,14 @@ func (s mirrorStore) Read(id string) (mirror.Group, error) {
 	return g, nil
 }
 
-// topicID returns the id of the topic to which the stored offsets of a name belong, or zero if that is unknown. The result
-// isReplaced is true if that topic was deleted, so that its offsets are about to be deleted.
-func (s mirrorStore) topicID(name string) (id [16]byte, isReplaced bool) {
-	if s.n.o.Topics == nil {
-		return id, false
-	}
-	id = s.n.o.Topics.ID(name)
-	if stored, isStored := s.n.topics.get(name); isStored && stored.cluster == s.n.o.Topics.ClusterID() {
-		return stored.id, id != [16]byte{} && id != stored.id
-	}
-	return id, false
-}
-
 func (s mirrorStore) Committing() (all []mirror.Commit, err error) {
-	shards, err := await(func(reply func([]txn.Response, error)) { s.n.EachTxn(txn.ListCommitting{}, reply) })
-	for _, resp := range shards {
+	responses, err := s.n.txns.AskAll(txn.ListCommitting{})
+	for _, resp := range responses {
 		commits, _ := resp.([]txn.Committing)
 		for _, c := range commits {
 			all = append(all, mirror.Commit{TransactionalID: c.TransactionalID, Decided: c.Decided, Concerns: func(id string) bool {
 				if c.Groups == nil {
-					return slices.Contains(c.Shards, int32(ShardOf(id, len(s.n.groups))))
+					return slices.Contains(c.Shards, s.n.groups.Partition(id))
 				}
 				return slices.Contains(c.Groups, id)
 			}})

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/memlog"
@@ -95,7 +96,7 @@ func TestMirrorFollowsTheShards(t *testing.T) {
 			Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 2}}}},
 		}})
 		expect(2*time.Second, 1, "a pending offset")
-		if _, err := ask[group.Marked](n.groups[ShardOf("g", 4)], group.Request(group.Marker{Producer: 1, Commit: true})); err != nil {
+		if _, err := shards.Ask[group.Marked](n.groups[ShardOf("g", 4)], group.Request(group.Marker{Producer: 1, Commit: true})); err != nil {
 			t.Fatal(err)
 		}
 		expect(2*time.Second, 2, "a marker")
@@ -136,7 +137,7 @@ func TestMirrorEvictsNoGroupInUse(t *testing.T) {
 		defer n.Close()
 		offset(t, n, "g0", "t")
 		<-time.After(10 * time.Second)
-		n.groups[ShardOf("g0", 4)].Look(func(m groupMachine) {
+		n.groups[ShardOf("g0", 4)].Look(func(m shards.GroupMachine) {
 			if !m.Has("g0") {
 				t.Error("the sweep has evicted the only group in use")
 			}

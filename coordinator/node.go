@@ -12,11 +12,14 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/compare"
 	"github.com/kcoord/kcoord/coordinator/internal/historystore"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/moves"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/internal/room"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
+	"github.com/kcoord/kcoord/coordinator/internal/topicids"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
@@ -93,16 +96,16 @@ type Node struct {
 	clock            *clock
 
 	// These slices have one element for each shard of groups. The shard's lock guards its tally and its codec.
-	groups       []*groupShard
+	groups       shards.Groups
 	groupTallies []groupTally
 	groupCodecs  []*state.Codec
 	watched      []watchers
 	groupConfig  atomic.Pointer[group.Config]
 
-	topics topics
+	topics *topicids.Checker
 
 	// These slices have one element for each shard of transactional ids.
-	txns       []*txnShard
+	txns       shards.Txns
 	txnTallies []txnTally
 	txnCodecs  []*txnstate.Codec
 	txnConfig  atomic.Pointer[txn.Config] // Options.Txn with the limits of LimitTxns
@@ -114,9 +117,10 @@ type Node struct {
 	retries     retryQueue
 	txnOwners   txnOwners
 
-	owners   *owners.Owners
-	history  comparison
-	Versions *upgrade.Versions // the finalized metadata.version
+	owners      *owners.Owners
+	comparison  *compare.Comparison
+	wasRestored bool              // at this start or an earlier one
+	Versions    *upgrade.Versions // the finalized metadata.version
 
 	memory      *shard.Memory
 	members     memberMemory
@@ -124,7 +128,7 @@ type Node struct {
 	rebalances  rebalances
 	assignments assignments
 	mirror      *mirror.Mirror
-	keeper      *historystore.Keeper
+	history     *historystore.Keeper
 	groupMover  *moves.Groups
 	opened      chan struct{}   // gets a signal after a shard was opened
 	ctx         context.Context // ends in Close
@@ -147,7 +151,7 @@ func Open(o Options) (*Node, error) {
 		o.TxnShards = defaultTxnShards
 	}
 	n := &Node{
-		o: o, clock: newClock(o.Shards + o.TxnShards), groups: make([]*groupShard, o.Shards), memory: shard.NewMemory(o.IdleMemory),
+		o: o, clock: newClock(o.Shards + o.TxnShards), groups: make(shards.Groups, o.Shards), memory: shard.NewMemory(o.IdleMemory),
 		opened: make(chan struct{}, 1), checks: checks{added: make(chan struct{}, 1)},
 		rebalances: rebalances{queue: make(chan group.Rebalance, 1000)}, members: memberMemory{refusals: make(chan group.Refusal, 1)},
 		assignments: assignments{byGroup: map[string]group.Assign{}, added: make(chan struct{}, 1)},
@@ -166,6 +170,7 @@ func Open(o Options) (*Node, error) {
 		return nil, fmt.Errorf("coordinator: %w", err)
 	}
 	n.Versions = versions
+	n.topics = topicids.New(topicids.Options{Topics: o.Topics, Backend: o.Backend, Shards: n.groups, Versions: versions, Log: o.Log})
 	n.openOwners()
 	runMirror := n.openMirror()
 	for i := range n.groups {
@@ -176,20 +181,26 @@ func Open(o Options) (*Node, error) {
 		Brokers: o.Brokers, Group: n.writeGroupMarker, Groups: o.Shards, Report: n.reportMarkers, Log: o.Log,
 		CoordinatorEpoch: o.CoordinatorEpoch, RaiseEpoch: o.RaiseEpoch,
 	})
-	n.history.restored = make([]atomic.Int64, o.TxnShards)
-	n.txns, n.txnTallies, n.txnCodecs = make([]*txnShard, o.TxnShards), make([]txnTally, o.TxnShards), make([]*txnstate.Codec, o.TxnShards)
+	n.txns, n.txnTallies, n.txnCodecs = make(shards.Txns, o.TxnShards), make([]txnTally, o.TxnShards), make([]*txnstate.Codec, o.TxnShards)
 	for i := range n.txns {
 		n.txns[i] = n.newTxnShard(i)
 	}
-	n.keeper = historystore.New(o.History, n.groups, n.txns, o.Space, o.Log)
-	if err := n.openHistory(); err != nil {
+	n.history = historystore.New(o.History, n.groups, n.txns, o.Space, o.Log)
+	n.comparison = compare.New(compare.Options{
+		Shards: n.txns, Versions: versions, Brokers: o.Brokers, Log: o.Log,
+		CoordinatorEpoch: o.CoordinatorEpoch, PreviousEpoch: o.PreviousEpoch, Failover: o.Failover, KeepUndecided: o.Txn.KeepUndecided,
+	})
+	if err := n.handleRestore(); err != nil {
 		n.Close()
-		return nil, fmt.Errorf("coordinator: %w", err)
+		return nil, fmt.Errorf("coordinator: handling a restored log: %w", err)
 	}
-	if err := n.openTopics(); err != nil {
+	n.wasRestored = len(versions.Restored()) > 0
+	n.done.Go(func() { n.comparison.Run(n.ctx) })
+	if err := n.topics.Open(); err != nil {
 		n.Close()
-		return nil, fmt.Errorf("coordinator: %w", err)
+		return nil, fmt.Errorf("coordinator: reading the stored topic ids: %w", err)
 	}
+	n.done.Go(func() { n.topics.Run(n.ctx) })
 	n.done.Go(n.keepOpen)
 	n.done.Go(n.runChecks)
 	n.done.Go(n.logRebalances)
@@ -203,7 +214,7 @@ func Open(o Options) (*Node, error) {
 	n.groupMover = n.newGroupMover()
 	n.owners.Start(n.withRestores(owners.Moves{Groups: n.groupMover, Txns: n.startTxnMover(), NeedsLevel: n.hasBrokerOffsets}))
 	n.done.Go(runMirror)
-	n.done.Go(func() { n.keeper.Run(n.ctx) })
+	n.done.Go(func() { n.history.Run(n.ctx) })
 	n.RenewProducerIDs()
 	return n, nil
 }
@@ -214,7 +225,7 @@ func (n *Node) LimitTxns(maxTimeout, expiration time.Duration) {
 	c.MaxTimeout, c.Expiration = maxTimeout, expiration
 	n.txnConfig.Store(&c)
 	for _, s := range n.txns {
-		s.Adjust(func(m txnMachine) {
+		s.Adjust(func(m shards.TxnMachine) {
 			if open, is := m.(*txn.Machine); is {
 				open.SetLimits(maxTimeout, expiration)
 			}
@@ -261,9 +272,9 @@ func (n *Node) Close() {
 // long after its term.
 func (n *Node) releaseMachines() {
 	for i, s := range n.groups {
-		s.Look(func(groupMachine) { n.groupTallies[i].begin(nil) })
+		s.Look(func(shards.GroupMachine) { n.groupTallies[i].begin(nil) })
 	}
 	for i, s := range n.txns {
-		s.Look(func(txnMachine) { n.txnTallies[i].begin(nil) })
+		s.Look(func(shards.TxnMachine) { n.txnTallies[i].begin(nil) })
 	}
 }

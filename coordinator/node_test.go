@@ -15,6 +15,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/memlog"
@@ -135,7 +136,7 @@ func TestDeleteTopicOffsets(t *testing.T) {
 		n := openTest(t, b)
 		defer func() { n.Close(); b.Close() }()
 		groups := []string{"b"}
-		for i := range 2 * deletionsInFlight * len(n.groups) {
+		for i := range 2 * shards.InFlight * len(n.groups) {
 			groups = append(groups, fmt.Sprint("g", i))
 		}
 		for _, g := range groups {

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"regexp"
@@ -62,9 +61,9 @@ func (n *Node) Has(name entity.Name) bool {
 	case !n.owners.Covers(name):
 		return true
 	case name.Kind == entity.Txn:
-		return n.txns[ShardOf(name.ID, len(n.txns))].Owns(name.ID)
+		return n.txns.Of(name.ID).Owns(name.ID)
 	}
-	return n.groups[ShardOf(name.ID, len(n.groups))].Owns(name.ID)
+	return n.groups.Of(name.ID).Owns(name.ID)
 }
 
 // Owner returns the owner of a name. It waits for the broker and for a move, at most five seconds. If it cannot tell, the
@@ -101,21 +100,14 @@ type ownedShards struct{ n *Node }
 func (o ownedShards) Offer(name entity.Name, req ownership.Request, reply func(any, error)) (why error) {
 	defer func() { o.n.preferIfHeld(name, why) }()
 	if name.Kind == entity.Txn {
-		return o.n.txns[ShardOf(name.ID, len(o.n.txns))].Offer(req, func(resp txn.Response, err error) { reply(resp, err) })
+		return o.n.txns.Of(name.ID).Offer(req, func(resp txn.Response, err error) { reply(resp, err) })
 	}
-	return o.n.groups[ShardOf(name.ID, len(o.n.groups))].Offer(req, reply)
+	return o.n.groups.Of(name.ID).Offer(req, reply)
 }
 
 func (o ownedShards) Keys(kind entity.Kind, prefix string, visit func(key []byte)) error {
 	if kind == entity.Txn {
-		return privateKeys(o.n.txns, prefix, visit)
+		return o.n.txns.PrivateKeys(prefix, visit)
 	}
-	return privateKeys(o.n.groups, prefix, visit)
-}
-
-func privateKeys[Req, Rec, Resp, Eff any](shards []*shard.Shard[Req, Rec, Resp, Eff], prefix string, visit func(key []byte)) (err error) {
-	for _, s := range shards {
-		err = cmp.Or(err, s.PrivateKeys(prefix, visit)) // the shards usually fail for the same reason
-	}
-	return err
+	return o.n.groups.PrivateKeys(prefix, visit)
 }

@@ -5,12 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
@@ -214,55 +212,4 @@ func (p *idPool) close() {
 	for _, reply := range waiting {
 		reply(0, ErrNotCoordinator)
 	}
-}
-
-// A cluster that was rebuilt may keep its cluster id, because many installations set the id in a file. The new cluster
-// then gives the producer ids in the log to other producers. One cluster never gives out an id twice, so a repeated id
-// shows that the cluster was rebuilt.
-
-// RenewProducerIDs replaces the producer ids that are kept ready, and checks whether the cluster was rebuilt. Call it
-// after each new connection to the cluster. It does not wait.
-func (n *Node) RenewProducerIDs() { n.producerIDs.renew() }
-
-// unusedIDs returns the new producer ids that no transactional id has. If a transactional id already has one of them,
-// the cluster was rebuilt. Then unusedIDs also retires all producer ids in the log.
-func (n *Node) unusedIDs(fresh []txn.ProducerID) ([]txn.ProducerID, error) {
-	used := n.idsOf(fresh)
-	for producer, id := range used {
-		x, err := askTxn[txn.Explanation](n, txn.Explain{TransactionalID: id})
-		if err != nil {
-			return nil, err
-		}
-		if x.Producer.ID != producer || x.Producer.Epoch.Fences() {
-			continue // already retired
-		}
-		reason := fmt.Sprintf("the cluster was rebuilt: it gave out producer id %d, which transactional id %q has already", producer, id)
-		if err := n.RetireProducers(reason); err != nil {
-			return nil, err
-		}
-		break
-	}
-	return slices.DeleteFunc(fresh, func(id txn.ProducerID) bool { return used[id] != "" }), nil
-}
-
-// idsOf returns the transactional ids of producers, by producer id.
-func (n *Node) idsOf(producers []txn.ProducerID) map[txn.ProducerID]string {
-	list := txn.List{LongerThan: -1}
-	for _, id := range producers {
-		list.ProducerIDs = append(list.ProducerIDs, int64(id))
-	}
-	ids := map[txn.ProducerID]string{}
-	if len(producers) == 0 {
-		return ids
-	}
-	for _, s := range n.txns {
-		r, err := ask[*kmsg.ListTransactionsResponse](s, txn.Request(list))
-		if err != nil {
-			continue
-		}
-		for _, t := range r.TransactionStates {
-			ids[txn.ProducerID(t.ProducerID)] = t.TransactionalID
-		}
-	}
-	return ids
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
 )
 
 // Stats are the numbers behind a node's metrics.
@@ -76,7 +77,7 @@ func (n *Node) Stats() Stats {
 	s.Idle, s.IdleLimit, s.Misses, s.Evictions = n.memory.Used(), n.o.IdleMemory, n.memory.Misses(), n.memory.Evictions()
 	for i, sh := range n.groups {
 		t := &n.groupTallies[i]
-		sh.Look(func(m groupMachine) {
+		sh.Look(func(m shards.GroupMachine) {
 			s.Counters = addGroups(s.Counters, t.total())
 			s.Loads.Count += t.loads.Count
 			s.Loads.Sum += t.loads.Sum
@@ -100,7 +101,7 @@ func (n *Node) Stats() Stats {
 // Opened returns how many shards of groups were opened at least once.
 func (n *Node) Opened() (opened, all int) {
 	for i, sh := range n.groups {
-		sh.Look(func(groupMachine) {
+		sh.Look(func(shards.GroupMachine) {
 			if n.groupTallies[i].loads.Count > 0 {
 				opened++
 			}

@@ -69,8 +69,7 @@ func (n *Node) GiveBackTxnsNow(ctx context.Context, ids []string, dryRun bool, r
 // TxnMoveNotes returns the notes about the moves of some transactional ids. Without ids, it returns those of all ids that
 // have any. It does not need the brokers.
 func (n *Node) TxnMoveNotes(ids ...string) (map[string]txn.MoveNotes, error) {
-	send := func(req txn.Request) (txn.Response, error) { return ask[txn.Response](n.txnShard(req).txnShard, req) }
-	return n.txnOwners.mover.Notes(send, ids...)
+	return n.txnOwners.mover.Notes(n.txns.Ask, ids...)
 }
 
 // takeIfDue handles txn.ActMove. It blocks.
@@ -95,14 +94,14 @@ func (n *Node) giveBackIfDue(req txn.Request, due txn.MoveDue, reply func(txn.Re
 }
 
 func (n *Node) awaitStoredTxn(req txn.Request) (txn.Response, error) {
-	return await(func(reply func(txn.Response, error)) { n.StoredTxn(req, reply) })
+	return wait.Reply(context.Background(), func(reply func(txn.Response, error)) { n.StoredTxn(req, reply) })
 }
 
 func (n *Node) awaitProducerID() (txn.ProducerID, error) {
 	if n.Versions.Finalized().Writes().Transaction == metadataversion.None {
 		return 0, ErrNoTransactions
 	}
-	return await(func(reply func(txn.ProducerID, error)) { n.producerIDs.take(reply) })
+	return wait.Reply(context.Background(), n.producerIDs.take)
 }
 
 // beginOffsets finds the partitions of a group of the broker, and adds the broker's one to the transaction. It may block.
@@ -117,7 +116,7 @@ func (n *Node) beginOffsets(r txn.BeginOffsets, reply func(txn.Response, error))
 		reply(txn.WriteVerdict{Code: kerr.CoordinatorNotAvailable.Code}, nil)
 		return
 	}
-	r.Partition, r.BrokerPartition = int32(ShardOf(r.Group, len(n.groups))), int32(ShardOf(r.Group, count))
+	r.Partition, r.BrokerPartition = n.groups.Partition(r.Group), entity.Partition(r.Group, count)
 	if !r.Implicit {
 		n.txnShard(r).Do(r, reply)
 		return
@@ -150,7 +149,7 @@ const brokerWait = 2 * time.Second
 
 // hasBrokerOffsets reports whether an open transaction may include a group of the broker.
 func (n *Node) hasBrokerOffsets() bool {
-	all, err := await(func(reply func([]txn.Response, error)) { n.EachTxn(txn.HasBrokerOffsets{}, reply) })
+	all, err := n.txns.AskAll(txn.HasBrokerOffsets{})
 	return err != nil || slices.Contains(all, txn.Response(true))
 }
 
@@ -165,7 +164,7 @@ func (n *Node) refuseBrokersCommit(r TxnCommit, pass txn.Pass) group.TxnCommitte
 	withoutProducer.ProducerID = -1
 	check := r
 	check.TxnOffsetCommitRequest = &withoutProducer
-	done, err := await(func(reply func(group.TxnCommitted, error)) { n.commitPending(check, reply) })
+	done, err := wait.Reply(context.Background(), func(reply func(group.TxnCommitted, error)) { n.commitPending(check, reply) })
 	if firstCode(done) != 0 {
 		return done
 	}

@@ -36,7 +36,7 @@ func (n *Node) CommitInTxn(r TxnCommit, reply func(group.TxnCommitted, error)) {
 		return
 	}
 	producer := txn.Producer{ID: txn.ProducerID(r.ProducerID), Epoch: txn.Epoch(r.ProducerEpoch)}
-	partition := int32(ShardOf(r.Group, len(n.groups)))
+	partition := n.groups.Partition(r.Group)
 	var check txn.Request = txn.VerifyOffsets{
 		Client: r.Client, TransactionalID: r.TransactionalID, Producer: producer, Group: r.Group, Partition: partition, Control: r.Control,
 	}
@@ -106,7 +106,7 @@ func (n *Node) commitPending(r TxnCommit, reply func(group.TxnCommitted, error))
 			reply(done, err)
 			return
 		}
-		n.workers.run(workerKey{int32(ShardOf(r.Group, len(n.groups))), r.Group}, func() {
+		n.workers.run(workerKey{n.groups.Partition(r.Group), r.Group}, func() {
 			n.Txn(refused, func(txn.Response, error) { reply(done, err) })
 		})
 	})

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/internal/room"
-	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
@@ -18,7 +18,7 @@ import (
 )
 
 // TxnShards is the id of the first shard of transactional ids. The shards of groups begin at 0.
-const TxnShards storage.ShardID = 0x4000
+const TxnShards storage.ShardID = shards.FirstTxn
 
 // IndexVersion is the pebblelog.Options.IndexVersion of Index. Since version 1, the records of a consumer group's
 // members are bodies.
@@ -32,27 +32,22 @@ func Index(id storage.ShardID, key []byte) (entity []byte, class storage.Class) 
 	return state.Index(id, key)
 }
 
-type (
-	txnMachine = machine.Machine[txn.Request, txnstate.Record, txn.Response, txn.Effect]
-	txnShard   = shard.Shard[txn.Request, txnstate.Record, txn.Response, txn.Effect]
-)
-
 // newTxnShard returns the i-th shard of transactional ids.
-func (n *Node) newTxnShard(i int) *txnShard {
+func (n *Node) newTxnShard(i int) *shards.Txn {
 	codec := &txnstate.Codec{Unreadable: n.unreadableTxns.add, Versions: n.Versions.Finalized().Writes()}
 	n.txnCodecs[i] = codec
 	return shard.New(shard.Options[txn.Request, txnstate.Record, txn.Response, txn.Effect]{
 		ID:      TxnShards + storage.ShardID(i),
 		Backend: n.o.Backend,
 		Codec:   codec,
-		New: func() txnMachine {
+		New: func() shards.TxnMachine {
 			c := *n.txnConfig.Load()
 			c.TransactionVersion = n.transactionVersion(n.Versions.Finalized())
-			c.RestoredBefore = storage.Offset(n.history.restored[i].Load())
+			c.RestoredBefore = n.comparison.RestoredBefore(i)
 			c.HasBrokers, c.History = n.o.Brokers != nil, n.HasHistory()
 			m := txn.New(c)
-			if !n.history.known.Load() {
-				m.HoldMarkers() // checkHistory sends txn.Resume later
+			if !n.comparison.IsDone() {
+				m.HoldMarkers() // the comparison sends txn.Resume later
 			}
 			n.txnTallies[i].begin(m)
 			return m
@@ -79,7 +74,7 @@ func (n *Node) Txn(req txn.Request, reply func(txn.Response, error)) {
 	}
 	switch r := req.(type) {
 	case txn.AddOffsets:
-		r.Partition = int32(ShardOf(r.Group, len(n.groups)))
+		r.Partition = n.groups.Partition(r.Group)
 		n.txnWithRetry(r, time.Now().Add(maxRetryTime), reply)
 		return
 	case txn.Pass:
@@ -102,8 +97,8 @@ func (n *Node) Txn(req txn.Request, reply func(txn.Response, error)) {
 
 // StoredTxn sends a request straight to the shard of its transactional id, and ignores the id's owner and its move.
 func (n *Node) StoredTxn(req txn.Request, reply func(txn.Response, error)) {
-	s := n.txnShard(req).txnShard
-	n.history.after(func(err error) {
+	s := n.txns.For(req)
+	n.comparison.After(func(err error) {
 		if err != nil {
 			reply(nil, err)
 			return
@@ -114,22 +109,21 @@ func (n *Node) StoredTxn(req txn.Request, reply func(txn.Response, error)) {
 
 // txnShard returns the shard of a request's transactional id.
 func (n *Node) txnShard(req txn.Request) waitingShard {
-	id, _ := req.Entity()
-	return waitingShard{n, n.txns[ShardOf(id, len(n.txns))]}
+	return waitingShard{n, n.txns.For(req)}
 }
 
-// waitingShard delays requests until transactions are served (see history), and until kcoord owns their id.
+// waitingShard delays requests until transactions are served (see package compare), and until kcoord owns their id.
 type waitingShard struct {
-	n *Node
-	*txnShard
+	n     *Node
+	shard *shards.Txn
 }
 
 func (w waitingShard) Do(req txn.Request, reply func(txn.Response, error)) {
-	if w.n.history.known.Load() {
+	if w.n.comparison.IsDone() {
 		w.offer(req, reply)
 		return
 	}
-	w.n.history.after(func(err error) {
+	w.n.comparison.After(func(err error) {
 		if err != nil {
 			reply(nil, err)
 			return
@@ -140,17 +134,17 @@ func (w waitingShard) Do(req txn.Request, reply func(txn.Response, error)) {
 
 // offer waits for the owner on another goroutine, because it also runs in the replies of shards.
 func (w waitingShard) offer(req txn.Request, reply func(txn.Response, error)) {
-	why := w.Offer(req, reply)
+	why := w.shard.Offer(req, reply)
 	if why == nil {
 		return
 	}
 	id, _ := req.Entity()
 	name := entity.Name{Kind: entity.Txn, ID: id}
 	if !w.n.owners.Covers(name) {
-		w.txnShard.Do(req, reply)
+		w.shard.Do(req, reply)
 		return
 	}
-	go awaitOwner(w.n, w.txnShard, name, why, req, reply)
+	go awaitOwner(w.n, w.shard, name, why, req, reply)
 }
 
 // txnWithProducerID sends a request. If the reply is NeedProducerID, it sends the request again with a new producer id.
@@ -196,7 +190,7 @@ func (n *Node) runEffect(e txn.Effect) {
 	case txn.Check:
 		n.checks.add(e)
 	case history.Written:
-		n.keeper.Written(e)
+		n.history.Written(e)
 	case txn.SendMarkers:
 		n.markers.Send(e)
 	case txn.WantsProducerID:
@@ -211,7 +205,7 @@ func (n *Node) runEffect(e txn.Effect) {
 // EachTxn sends a request to all shards of transactional ids. The function reply gets the responses in the order of the
 // shards, or the first error.
 func (n *Node) EachTxn(req txn.Request, reply func([]txn.Response, error)) {
-	askAll(n.txns, req, reply)
+	n.txns.DoAll(req, reply)
 }
 
 // txnTally adds up the counters of all machines that a shard has had. The shard's lock guards it.
@@ -259,7 +253,7 @@ func (n *Node) TxnStats() TxnStats {
 	s := TxnStats{Census: txn.Census{}}
 	for i, sh := range n.txns {
 		t := &n.txnTallies[i]
-		sh.Look(func(m txnMachine) {
+		sh.Look(func(m shards.TxnMachine) {
 			s.Counters = addTxns(s.Counters, t.total())
 			if m != nil {
 				s.Open++

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -17,13 +18,13 @@ import (
 func (n *Node) upgradable() []*upgrade.Shard {
 	var all []*upgrade.Shard
 	for i, s := range n.groups {
-		all = append(all, upgradeShard(storage.ShardID(i), s, func(m groupMachine, f upgrade.Finalized) {
+		all = append(all, upgradeShard(storage.ShardID(i), s, func(m shards.GroupMachine, f upgrade.Finalized) {
 			n.groupCodecs[i].Versions = f.Writes()
 			n.configureGroups(i, m)
 		}))
 	}
 	for i, s := range n.txns {
-		all = append(all, upgradeShard(TxnShards+storage.ShardID(i), s, func(m txnMachine, f upgrade.Finalized) {
+		all = append(all, upgradeShard(TxnShards+storage.ShardID(i), s, func(m shards.TxnMachine, f upgrade.Finalized) {
 			n.txnCodecs[i].Versions = f.Writes()
 			if open, is := m.(*txn.Machine); is {
 				open.SetTransactionVersion(n.transactionVersion(f))
@@ -77,7 +78,7 @@ func (n *Node) groupConfigOf(i int) group.Config {
 }
 
 // configureGroups passes the current settings to the machine of a shard, if the shard is open.
-func (n *Node) configureGroups(i int, m groupMachine) {
+func (n *Node) configureGroups(i int, m shards.GroupMachine) {
 	if open, is := m.(*group.Machine); is {
 		open.Configure(n.groupConfigOf(i))
 	}

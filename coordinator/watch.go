@@ -26,7 +26,7 @@ type watcher struct {
 // The receiver then calls Node.Group to get the durable state. The caller must call stop.
 func (n *Node) Watch(id string) (changed <-chan struct{}, stop func()) {
 	w := &watcher{changed: make(chan struct{}, 1)}
-	ws := &n.watched[ShardOf(id, len(n.groups))]
+	ws := &n.watched[n.groups.Partition(id)]
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	if ws.byGroup == nil {

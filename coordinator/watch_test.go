@@ -61,7 +61,7 @@ func TestWatch(t *testing.T) {
 		if signalled(changed) {
 			t.Error("a signal after stop")
 		}
-		if w := &n.watched[ShardOf("g", len(n.groups))]; len(w.byGroup) > 1 {
+		if w := &n.watched[n.groups.Partition("g")]; len(w.byGroup) > 1 {
 			t.Errorf("%d groups are watched", len(w.byGroup))
 		}
 	})

@@ -10,18 +10,10 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/shard"
-	"github.com/kcoord/kcoord/coordinator/txn"
-	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/history"
-)
-
-type (
-	groupShard = shard.Shard[group.Request, state.Record, group.Response, group.Effect]
-	txnShard   = shard.Shard[txn.Request, txnstate.Record, txn.Response, txn.Effect]
 )
 
 // Config contains the settings history.*. Zero numbers stand for the defaults.
@@ -43,7 +35,7 @@ type Stats struct {
 
 // Keeper maintains the history of all shards of a node.
 type Keeper struct {
-	groups []*groupShard
+	groups shards.Groups
 	stores []*store        // of the groups, followed by those of transactional ids
 	disk   *diskspace.Disk // may be nil
 	log    zerolog.Logger
@@ -60,7 +52,7 @@ type Keeper struct {
 }
 
 // New returns the keeper of some shards. It reads nothing.
-func New(c Config, groups []*groupShard, txns []*txnShard, disk *diskspace.Disk, log zerolog.Logger) *Keeper {
+func New(c Config, groups shards.Groups, txns shards.Txns, disk *diskspace.Disk, log zerolog.Logger) *Keeper {
 	k := &Keeper{groups: groups, disk: disk, log: log}
 	for _, s := range groups {
 		k.stores = append(k.stores, newStore(s))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 )
@@ -194,8 +195,9 @@ func (k *Keeper) Deleted(ctx context.Context, visit func(id string, e history.Ev
 			if !ok || e.Kind == history.GivenBack || e.At.Before(expiry) {
 				return
 			}
-			exists := true
-			if look(s, func(m *group.Machine) { exists = m.Exists(last.ID) }); !exists {
+			var exists bool
+			err := shards.Look(s, func(m *group.Machine) { exists = m.Exists(last.ID) })
+			if err == nil && !exists {
 				e.Changes = nil
 				visit(last.ID, e)
 			}

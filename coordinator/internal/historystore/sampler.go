@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/internal/diskspace"
@@ -45,22 +45,14 @@ func (k *Keeper) keepSampling(ctx context.Context) {
 	}
 }
 
-// look calls see between two steps of a shard, if the shard is open. It returns the machine, or nil.
-func look(s *groupShard, see func(*group.Machine)) (open *group.Machine) {
-	s.Look(func(m machine.Machine[group.Request, state.Record, group.Response, group.Effect]) {
-		if open, _ = m.(*group.Machine); open != nil {
-			see(open)
-		}
-	})
-	return open
-}
-
 func (k *Keeper) sampleShard(ctx context.Context, i int) error {
 	if k.disk.Level() >= diskspace.Blocked {
 		return nil // the groups stay due
 	}
 	s := sampler{k: k, shard: k.groups[i], store: k.stores[i]}
-	s.machine = look(s.shard, func(m *group.Machine) { s.ids = m.Unsampled() })
+	if err := shards.Look(s.shard, func(m *group.Machine) { s.machine, s.ids = m, m.Unsampled() }); err != nil {
+		return err
+	}
 	for len(s.ids) > 0 {
 		var pause time.Duration
 		err := s.store.locked(ctx, func() error {
@@ -81,7 +73,7 @@ func (k *Keeper) sampleShard(ctx context.Context, i int) error {
 // sampler does the part of a round that concerns one shard.
 type sampler struct {
 	k       *Keeper
-	shard   *groupShard
+	shard   *shards.Group
 	store   *store
 	machine *group.Machine
 	ids     []string // the groups that remain
@@ -98,12 +90,12 @@ func (s *sampler) take() (samples map[string]sample, pause time.Duration) {
 			s.changes, isInMemory = m.Sample(id, s.changes[:0])
 			at = time.Now()
 		}
-		look(s.shard, read)
+		_ = shards.Look(s.shard, read)
 		for loads := 0; !isInMemory && loads < maxLoads; loads++ {
 			// An empty Rewrite loads the group without using it. So it is the first to be evicted again, which can happen
 			// before it is read.
 			s.shard.Do(machine.Rewrite{ID: id}, func(group.Response, error) {})
-			look(s.shard, read)
+			_ = shards.Look(s.shard, read)
 			pause += pausePerLoad
 		}
 		if pause += pausePerGroup; isInMemory && len(s.changes) > 0 && len(id) <= history.MaxID {
@@ -120,7 +112,9 @@ func (s *sampler) write(ctx context.Context, samples map[string]sample) error {
 	if err := awaitDurable(ctx, s.store); err != nil {
 		return err
 	}
-	if look(s.shard, func(*group.Machine) {}) != s.machine {
+	isSame := false
+	s.shard.Look(func(m shards.GroupMachine) { isSame = m == s.machine })
+	if !isSame {
 		return shard.ErrFailed
 	}
 	prefixes := make([][]byte, 0, len(samples))

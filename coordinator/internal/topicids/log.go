@@ -1,4 +1,4 @@
-package coordinator
+package topicids
 
 import (
 	"encoding/binary"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -138,7 +139,7 @@ func (l *topicLog) replace(cluster string, ids map[string][16]byte) error {
 		}
 	}
 	if err = errors.Join(err, l.reopen()); err != nil {
-		return fmt.Errorf("%w: storing topic ids: %w", ErrNotCoordinator, err)
+		return fmt.Errorf("%w: storing topic ids: %w", shard.ErrFailed, err)
 	}
 	for name := range ids {
 		delete(l.byName, name)

@@ -1,5 +1,4 @@
-// Package groupscan reads the offsets of all groups of a shard: from memory if they are loaded, and otherwise from disk.
-package groupscan
+package coordinator
 
 import (
 	"bytes"
@@ -10,42 +9,30 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
-	"github.com/kcoord/kcoord/coordinator/machine"
-	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/storage"
 )
 
-type groupShard = shard.Shard[group.Request, state.Record, group.Response, group.Effect]
+var scanBatches = sync.Pool{New: func() any { return &group.ScanBatch{} }}
 
-var batches = sync.Pool{New: func() any { return &group.ScanBatch{} }}
-
-// look calls see between two steps of an open shard.
-func look(s *groupShard, see func(*group.Machine)) error {
-	err := shard.ErrLoading
-	s.Look(func(m machine.Machine[group.Request, state.Record, group.Response, group.Effect]) {
-		if m != nil {
-			see(m.(*group.Machine))
-			err = nil
-		}
-	})
-	return err
-}
-
-// Scan implements coordinator.Node.ScanGroups.
-func Scan(s *groupShard, visit func(group.Scanned)) error {
+// ScanGroups visits each group of a shard once, in any order. It neither loads nor uses a group, so it evicts none. It
+// sees all commits that were acknowledged before the call, and may see some that are not durable yet. The offsets are
+// valid only during visit, which runs without the shard's lock.
+func (n *Node) ScanGroups(shard int, visit func(group.Scanned)) error {
+	s := n.groups[shard]
 	if err := s.Open(); err != nil {
 		return err
 	}
 	var resident, stored []string
-	if err := look(s, func(m *group.Machine) { resident, stored = m.Residents() }); err != nil {
+	if err := shards.Look(s, func(m *group.Machine) { resident, stored = m.Residents() }); err != nil {
 		return err
 	}
-	batch := batches.Get().(*group.ScanBatch)
-	defer batches.Put(batch)
+	batch := scanBatches.Get().(*group.ScanBatch)
+	defer scanBatches.Put(batch)
 	for len(resident) > 0 {
-		if err := look(s, func(m *group.Machine) { resident = m.Scan(resident, batch) }); err != nil {
+		if err := shards.Look(s, func(m *group.Machine) { resident = m.Scan(resident, batch) }); err != nil {
 			return err
 		}
 		for _, g := range batch.Groups {

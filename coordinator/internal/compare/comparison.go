@@ -1,0 +1,176 @@
+package compare
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
+	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/coordinator/txn/marker"
+	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/wait"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// Options are the parts of the node that a Comparison uses. coordinator.Options describes them.
+type Options struct {
+	Shards   shards.Txns
+	Versions *upgrade.Versions
+	Brokers  marker.Brokers
+	Log      zerolog.Logger
+
+	CoordinatorEpoch, PreviousEpoch int32
+	Failover, KeepUndecided         bool
+}
+
+// Comparison holds back transactions until their logs are compared with the brokers. It is safe for concurrent use.
+type Comparison struct {
+	o        Options
+	restored []atomic.Int64  // by shard: the log's end at the latest restore
+	retiring sync.Mutex      // held by RetireProducers
+	noted    atomic.Bool     // a restore was found since the start
+	proof    string          // kept for the next attempt, because retiring an id removes the proof
+	froze    chan struct{}   // gets a signal after RetireProducers
+	surveyor marker.Surveyor // nil: the brokers cannot be asked
+
+	known   atomic.Bool // transactions are served
+	mu      sync.Mutex
+	waiting []func(error)
+	closed  bool
+}
+
+// New reads the notes about earlier restores. Call it before a shard opens.
+func New(o Options) *Comparison {
+	c := &Comparison{o: o, restored: make([]atomic.Int64, len(o.Shards)), froze: make(chan struct{}, 1), surveyor: marker.SurveyorOf(o.Brokers)}
+	c.known.Store(c.surveyor == nil)
+	for id, end := range o.Versions.Restored() {
+		if i := int(id - shards.FirstTxn); i >= 0 && i < len(o.Shards) {
+			c.restored[i].Store(int64(end))
+		}
+	}
+	return c
+}
+
+// IsDone reports whether transactions are served.
+func (c *Comparison) IsDone() bool { return c.known.Load() }
+
+// RestoredBefore returns the end of a shard's log at the latest restore.
+func (c *Comparison) RestoredBefore(shard int) storage.Offset {
+	return storage.Offset(c.restored[shard].Load())
+}
+
+// hasRestore reports whether any shard has records from before a restore.
+func (c *Comparison) hasRestore() bool {
+	for i := range c.restored {
+		if c.restored[i].Load() > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// After calls f(nil) as soon as transactions are served. If the brokers do not answer, f gets an error that wraps
+// shard.ErrLoading.
+func (c *Comparison) After(f func(error)) {
+	c.mu.Lock()
+	known, closed := c.known.Load(), c.closed
+	if !known && !closed {
+		c.waiting = append(c.waiting, f)
+	}
+	c.mu.Unlock()
+	switch {
+	case known:
+		f(nil)
+	case closed:
+		f(shard.ErrFailed)
+	}
+}
+
+// release calls all waiting functions with err. If err is nil, transactions are served from now on.
+func (c *Comparison) release(err error) {
+	c.mu.Lock()
+	c.known.Store(err == nil)
+	c.closed = errors.Is(err, shard.ErrFailed)
+	waiting := c.waiting
+	c.waiting = nil
+	c.mu.Unlock()
+	for _, f := range waiting {
+		f(err)
+	}
+}
+
+// RetireProducers implements that method of coordinator.Node.
+func (c *Comparison) RetireProducers(reason string) error {
+	c.retiring.Lock()
+	defer c.retiring.Unlock()
+	defer wait.Signal(c.froze)
+	ends := map[storage.ShardID]storage.Offset{}
+	for i, s := range c.o.Shards {
+		err := s.Reopen(func(end storage.Offset) {
+			c.restored[i].Store(int64(end))
+			ends[shards.FirstTxn+storage.ShardID(i)] = end
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if err := c.o.Versions.NoteRestore(ends); err != nil {
+		return err
+	}
+	c.noted.Store(true)
+	c.o.Log.Warn().Str("audit", "restore").Str("found", reason).
+		Msg("the log does not match the brokers' partitions: all existing transactional producers are fenced")
+	return nil
+}
+
+// Run releases the waiting transactions when the brokers have answered. Then it resolves frozen transactions
+// until the context ends.
+func (c *Comparison) Run(ctx context.Context) {
+	if !c.known.Load() && !c.awaitBrokers(ctx) {
+		return
+	}
+	for {
+		var retry <-chan time.Time
+		if !c.resolveFrozen(ctx) {
+			retry = time.After(surveyRetry)
+		}
+		select {
+		case <-retry:
+		case <-c.froze:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// surveyRetry is the pause before the brokers are asked again.
+const surveyRetry = time.Second
+
+// awaitBrokers repeats the comparison until it succeeds. It returns false if the context ends first.
+func (c *Comparison) awaitBrokers(ctx context.Context) bool {
+	for logged := false; ; logged = true {
+		err := c.compare(ctx)
+		if err == nil {
+			break
+		}
+		if !logged && ctx.Err() == nil {
+			c.o.Log.Warn().Err(err).Msg("transactions wait until the brokers can be asked for their producers")
+		}
+		c.release(fmt.Errorf("%w: %w", shard.ErrLoading, err))
+		if wait.Sleep(ctx, surveyRetry) != nil {
+			c.release(shard.ErrFailed)
+			return false
+		}
+	}
+	c.release(nil)
+	// The shards have also delayed their markers. If a shard fails now, it sends its markers when it opens again.
+	c.o.Shards.DoAll(txn.Resume{}, func([]txn.Response, error) {})
+	return true
+}

@@ -1,0 +1,28 @@
+// Package compare compares the logged transactions with the state of their producers at the brokers. It finds out whether
+// the log lacks transactions, as after a restore.
+//
+// Each start and each new leader raises the coordinator epoch, even after a restore, and compares the log with the
+// brokers (DescribeProducers). Transactions and their timeouts wait for the answer, because a stale producer
+// could commit in the meantime. Groups do not wait.
+//
+// To retire a producer id is to give it the highest epoch. That fences all of its producers, and the next
+// InitProducerId gets a new id. What the node retires depends on what it finds:
+//
+//   - The note that kcoord's restore and recovery commands leave retires all producer ids, because the log could give a
+//     new producer an epoch that another one has.
+//   - At a start, a producer epoch or coordinator epoch that this log cannot have used proves a restored volume
+//     snapshot. It also retires all producer ids. An election in a running quorum is never a restore.
+//   - Late records, or any other difference, retire only that producer id.
+//
+// After a restore, a partition may hold a later transaction than the logged one. So an open transaction is frozen until
+// its partitions have answered.
+//
+// # Which partition gets which marker
+//
+// A marker ends the transaction that is open in a partition, whichever one that is. If the log is complete, it is the
+// logged transaction. After a restore it may be a later one. So a logged commit goes only to partitions that provably
+// hold its records, and an abort goes to no partition that may hold them. Other partitions are in doubt: they get no
+// marker, and an operator decides.
+//
+// Epochs are proof. Timestamps come from other clocks, so they can only raise doubt.
+package compare

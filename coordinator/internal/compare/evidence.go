@@ -1,0 +1,99 @@
+package compare
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/coordinator/txn/marker"
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+)
+
+// clockTolerance is how far the clock of a producer may be ahead without raising doubt.
+const clockTolerance = 10 * time.Second
+
+// evidence contains the facts about one transactional id.
+type evidence struct {
+	logged txn.Explanation
+	seen   []marker.PartitionState
+	// unseen are the partitions of the logged transaction that did not describe their producers.
+	unseen txn.Topics
+	// now is the time of the brokers' answers.
+	now time.Time
+}
+
+func (e *evidence) status() state.Status {
+	s, _ := state.StatusOf(e.logged.Status)
+	return s
+}
+
+func (e *evidence) some(matches func(marker.PartitionState) bool) bool {
+	return slices.ContainsFunc(e.seen, matches)
+}
+
+func (e *evidence) isLogged(p marker.PartitionState) bool {
+	return e.logged.Topics.Has(p.Topic, p.Partition)
+}
+
+// latestEpoch returns the highest epoch that a partition has seen.
+func (e *evidence) latestEpoch() txn.Epoch {
+	latest := state.NoEpoch
+	for _, p := range e.seen {
+		latest = max(latest, p.Epoch)
+	}
+	return latest
+}
+
+// provesRestore reports whether a partition has seen an epoch that this log cannot have used.
+//
+// The markers of an abort of version 1 may have the next epoch, and a downgrade removes that fact from the record. So
+// the next epoch proves nothing unless it has records.
+func (e *evidence) provesRestore() bool {
+	mayBeAbort := e.logged.Version == 0 && e.status() != state.Empty
+	return e.some(func(p marker.PartitionState) bool {
+		return p.Epoch > e.logged.Latest && (!mayBeAbort || p.HasRecords || p.Epoch-1 > e.logged.Producer.Epoch)
+	})
+}
+
+// endedEpoch reports whether the markers of the logged abort had the next epoch, although its record does not say so.
+func (e *evidence) endedEpoch() bool {
+	return e.status().Aborted() && e.latestEpoch() > e.logged.Latest && !e.provesRestore()
+}
+
+// suggestsRestore reports whether the log may lack transactions of this producer. Without provesRestore, that says
+// nothing about other producers.
+func (e *evidence) suggestsRestore() bool {
+	if e.latestEpoch() > e.logged.Latest {
+		return !e.endedEpoch()
+	}
+	return e.status() == state.PrepareCommit && e.some(func(p marker.PartitionState) bool {
+		return p.IsOpen && p.Epoch == e.logged.Latest && (e.logged.Version >= 2 || e.looksNewer(p))
+	})
+}
+
+// looksNewer reports whether a partition's latest record seems to be written after the logged record. A time in the
+// future is not the time of a write.
+func (e *evidence) looksNewer(p marker.PartitionState) bool {
+	return p.Last.After(e.logged.Updated.Add(clockTolerance)) && !p.Last.After(e.now)
+}
+
+// wasExamined reports whether an earlier comparison has retired the producer id. Its remaining transactions are in doubt.
+func (e *evidence) wasExamined() bool {
+	return e.logged.Producer.Epoch.Fences() && e.status() != state.Empty
+}
+
+// unlogged returns the partitions that have an open transaction, and are not part of the logged one. If the log is
+// complete, their records arrived after their marker.
+func (e *evidence) unlogged() txn.Topics {
+	var topics []txn.Topic
+	for _, p := range e.seen {
+		if p.IsOpen && !e.isLogged(p) {
+			topics = append(topics, topicOf(p))
+		}
+	}
+	return state.TopicsOf(topics...)
+}
+
+func topicOf(p marker.PartitionState) txn.Topic {
+	return txn.Topic{Name: p.Topic, Partitions: []int32{p.Partition}}
+}

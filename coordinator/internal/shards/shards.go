@@ -1,0 +1,85 @@
+// Package shards selects the shard of a group or transactional id, and sends requests to it. It ignores owners and moves.
+package shards
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/wait"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// FirstTxn is the id of the first shard of transactional ids. The shards of groups begin at 0.
+const FirstTxn storage.ShardID = 0x4000
+
+// The types for groups and for transactional ids.
+type (
+	Groups       = Set[group.Request, state.Record, group.Response, group.Effect]
+	Group        = shard.Shard[group.Request, state.Record, group.Response, group.Effect]
+	GroupMachine = machine.Machine[group.Request, state.Record, group.Response, group.Effect]
+
+	Txns       = Set[txn.Request, txnstate.Record, txn.Response, txn.Effect]
+	Txn        = shard.Shard[txn.Request, txnstate.Record, txn.Response, txn.Effect]
+	TxnMachine = machine.Machine[txn.Request, txnstate.Record, txn.Response, txn.Effect]
+)
+
+type request interface{ Entity() (id string, one bool) }
+
+// Set contains all shards of one kind.
+type Set[Req request, Rec, Resp, Eff any] []*shard.Shard[Req, Rec, Resp, Eff]
+
+// Partition returns the index of an id's shard.
+func (s Set[Req, Rec, Resp, Eff]) Partition(id string) int32 { return entity.Partition(id, len(s)) }
+
+// Of returns the shard of an id.
+func (s Set[Req, Rec, Resp, Eff]) Of(id string) *shard.Shard[Req, Rec, Resp, Eff] {
+	return s[s.Partition(id)]
+}
+
+// For returns the shard of a request's id.
+func (s Set[Req, Rec, Resp, Eff]) For(req Req) *shard.Shard[Req, Rec, Resp, Eff] {
+	id, _ := req.Entity()
+	return s.Of(id)
+}
+
+// Ask sends a request to the shard of its id, and waits for the response.
+func (s Set[Req, Rec, Resp, Eff]) Ask(req Req) (Resp, error) {
+	return wait.Reply(context.Background(), func(reply func(Resp, error)) { s.For(req).Do(req, reply) })
+}
+
+// DoAll sends a request to all shards. The function reply gets the responses in the order of the shards, or the first error.
+func (s Set[Req, Rec, Resp, Eff]) DoAll(req Req, reply func([]Resp, error)) {
+	gather(len(s), reply, func(i int, reply func(Resp, error)) { s[i].Do(req, reply) })
+}
+
+// AskAll is like DoAll, but waits.
+func (s Set[Req, Rec, Resp, Eff]) AskAll(req Req) ([]Resp, error) {
+	return wait.Reply(context.Background(), func(reply func([]Resp, error)) { s.DoAll(req, reply) })
+}
+
+// PrivateKeys calls that method of all shards. It returns only the first error, because they usually fail for one reason.
+func (s Set[Req, Rec, Resp, Eff]) PrivateKeys(prefix string, visit func(key []byte)) (err error) {
+	for _, one := range s {
+		err = cmp.Or(err, one.PrivateKeys(prefix, visit))
+	}
+	return err
+}
+
+// Look calls see between two steps of a shard of groups. It returns shard.ErrLoading if the shard is not open.
+func Look(s *Group, see func(*group.Machine)) error {
+	err := shard.ErrLoading
+	s.Look(func(m GroupMachine) {
+		if m != nil {
+			see(m.(*group.Machine))
+			err = nil
+		}
+	})
+	return err
+}

@@ -1,0 +1,108 @@
+package coordinator
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/owners"
+	"github.com/kcoord/kcoord/coordinator/internal/restored"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// handleRestore acts on the note that a restore or a recovery has left.
+func (n *Node) handleRestore() error {
+	r, can := n.o.Backend.(storage.Restorer)
+	if !can {
+		return nil
+	}
+	if isRestored, err := r.Restored(); err != nil || !isRestored {
+		return err
+	}
+	if err := n.beginAfterRestore(); err != nil {
+		return err
+	}
+	return r.ForgetRestore()
+}
+
+// RetireProducers retires all producer ids that are in the logs now. This is necessary if the logs do not match the
+// brokers' partitions, for example after a restore from a backup. reason is logged.
+func (n *Node) RetireProducers(reason string) error { return n.comparison.RetireProducers(reason) }
+
+// beginAfterRestore makes sure that nothing in a restored log is taken for current. It runs before the shards open, and may
+// be repeated after a crash.
+func (n *Node) beginAfterRestore() error {
+	if n.o.Cluster != nil {
+		groups, err := n.markRestored(0, len(n.groups))
+		if err != nil {
+			return err
+		}
+		ids, err := n.markRestored(TxnShards, len(n.txns))
+		if err != nil {
+			return err
+		}
+		n.o.Log.Info().Str("audit", "restore").Int("groups", groups).Int("transactionalIds", ids).
+			Msg("each restored name is compared with the broker before it is served")
+	}
+	if err := n.removeRestoredMembers(); err != nil {
+		return err
+	}
+	return n.RetireProducers("the data folder was restored or recovered")
+}
+
+// markRestored holds all names of some shards until they are compared with the broker, and returns their number.
+func (n *Node) markRestored(first storage.ShardID, count int) (names int, err error) {
+	for i := range storage.ShardID(count) {
+		marked, err := restored.Mark(n.o.Backend, first+i, n.o.RestoredUntil, func() error { return n.Versions.SetMoving(true) })
+		if err != nil {
+			return 0, err
+		}
+		names += marked
+	}
+	return names, nil
+}
+
+// removeRestoredMembers empties all groups. See ownership.Restore.
+func (n *Node) removeRestoredMembers() error {
+	for _, s := range n.groups {
+		all, err := shards.Ask[[]group.Listed](s, group.Request(group.Overview{}))
+		if err != nil {
+			return err
+		}
+		withMembers := slices.DeleteFunc(all, func(g group.Listed) bool { return g.Members == 0 })
+		_, err = shards.AskEach(s, withMembers, func(g group.Listed) group.Request {
+			return ownership.Restore{Name: entity.Name{Kind: entity.Group, ID: g.ID}}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// letRejoin replaces the error that ends a member of a consumer group if its group is missing, or has another type. A
+// restored log may be older than the group. The member then joins again, and creates it.
+func letRejoin(req group.Request, reply func(group.Response, error)) func(group.Response, error) {
+	if r, is := req.(group.ConsumerHeartbeat); !is || r.MemberEpoch <= 0 {
+		return reply
+	}
+	return func(resp group.Response, err error) {
+		if r, is := resp.(*group.ConsumerReply); is && r.ErrorCode == kerr.GroupIDNotFound.Code {
+			r.ErrorCode = kerr.UnknownMemberID.Code
+		}
+		reply(resp, err)
+	}
+}
+
+// withRestores adds the phase of restored names to both movers.
+func (n *Node) withRestores(m owners.Moves) owners.Moves {
+	c := &restored.Comparer{Options: restored.Options{
+		Owners: n.owners, Mirror: n.mirror, Log: n.o.Log, Txn: n.awaitStoredTxn, Group: n.groups.Ask, AwaitTopics: n.topics.Await,
+	}}
+	m.Groups, m.Txns = c.Around(entity.Group, m.Groups), c.Around(entity.Txn, m.Txns)
+	return m
+}
