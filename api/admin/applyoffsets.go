@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/admin/internal/past"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
@@ -120,7 +119,7 @@ func (o *offsets) checkPartitions(ctx context.Context, changes []*adminpb.Offset
 		if err := checkPartition(topics, topicPartition{c.Topic, c.Partition}); err != nil {
 			return err
 		}
-		if c.TopicId != nil && c.GetTopicId() != past.FormatID(topics[c.Topic].ID) {
+		if c.TopicId != nil && c.GetTopicId() != formatTopicID(topics[c.Topic].ID) {
 			return status.Errorf(codes.FailedPrecondition, "topic %q was deleted and created again since the plan was made: make a new plan", c.Topic)
 		}
 	}

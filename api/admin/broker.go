@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/admin/internal/logtimes"
+	"github.com/kcoord/kcoord/api/admin/internal/lags"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
 
@@ -44,7 +44,7 @@ func NewBroker(options ...kgo.Opt) (*Broker, error) {
 	}
 	b := &Broker{raw: client, client: kadm.NewClient(client), timeout: brokerTimeout}
 	finder := func(precision float64) *timeline.Finder {
-		return &timeline.Finder{Brokers: logtimes.Brokers{Client: client, Metadata: b.metadata}, Precision: precision}
+		return &timeline.Finder{Brokers: lags.LogTimes{Client: client, Metadata: b.metadata}, Precision: precision}
 	}
 	b.allAges, b.someAges, b.pastAges = finder(0.05), finder(0.005), finder(0.2)
 	return b, nil

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/admin/internal/past"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/entity"
@@ -35,13 +34,13 @@ func listLimit(requested int32) (int, error) {
 	if requested < 0 || requested > maxListed {
 		return 0, status.Errorf(codes.InvalidArgument, "the limit is %d: use 1 to %d", requested, maxListed)
 	}
-	return cmp.Or(int(requested), past.DefaultLimit), nil
+	return cmp.Or(int(requested), defaultEventLimit), nil
 }
 
 // ListGroupEvents lists the history of a group.
 func (h *historyService) ListGroupEvents(ctx context.Context, req *adminpb.ListGroupEventsRequest) (*adminpb.ListGroupEventsResponse, error) {
 	limit, limitErr := listLimit(req.GetLimit())
-	kinds, err := past.Kinds(req.GetKinds())
+	kinds, err := eventKinds(req.GetKinds())
 	if err = cmp.Or(limitErr, err); err != nil {
 		return nil, err
 	}
@@ -59,7 +58,7 @@ func (h *historyService) ListGroupEvents(ctx context.Context, req *adminpb.ListG
 	if err != nil {
 		return nil, err
 	}
-	resp := past.List(events, limit)
+	resp := listEvents(events, limit)
 	resp.HistoryOff = h.isOff()
 	return resp, nil
 }
@@ -76,7 +75,7 @@ func readHistory(ctx context.Context, n *coordinator.Node, id string, q history.
 	}
 	events, err := n.GroupHistory(ctx, id, q)
 	if len(wanted) > 0 {
-		events = past.Select(events, func(topic string, partition int32) bool { return isWanted(wanted, topic, partition) })
+		events = selectPartitions(events, func(topic string, partition int32) bool { return isWanted(wanted, topic, partition) })
 	}
 	return events, historyStatus(ctx, err)
 }
@@ -95,7 +94,7 @@ func (h *historyService) ListDeletedGroups(ctx context.Context, req *adminpb.Lis
 	if err = cmp.Or(limitErr, err); err != nil {
 		return nil, err
 	}
-	latest := past.Latest{Limit: limit}
+	latest := latestDeleted{Limit: limit}
 	if n := h.node(); n != nil {
 		add := func(id string, e history.Event) {
 			if pattern == nil || pattern.MatchString(id) {
@@ -131,7 +130,7 @@ func (h *historyService) PlanRestore(ctx context.Context, req *adminpb.PlanResto
 	if err != nil {
 		return nil, err
 	}
-	f := past.Facts{IsOff: h.isOff(), Topics: func(names []string) (map[string]past.Topic, error) { return h.topics(ctx, names) }}
+	f := restoreFacts{IsOff: h.isOff(), Topics: func(names []string) (map[string]restoreTopic, error) { return h.topics(ctx, names) }}
 	if f.Committed, err = committedOffsets(ctx, h.coordinator, id, req.GetPartitions()); err != nil {
 		return nil, err
 	}
@@ -149,7 +148,7 @@ func (h *historyService) PlanRestore(ctx context.Context, req *adminpb.PlanResto
 	if d.ErrorCode != 0 && len(f.Events) == 0 && len(req.GetPartitions()) == 0 && !f.IsOff {
 		return nil, groupStatus(d.ErrorCode, id)
 	}
-	resp, err := past.Plan(req, f)
+	resp, err := planRestore(req, f)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +157,7 @@ func (h *historyService) PlanRestore(ctx context.Context, req *adminpb.PlanResto
 }
 
 // topics returns the ids and logs of those topics that exist.
-func (h *historyService) topics(ctx context.Context, names []string) (map[string]past.Topic, error) {
+func (h *historyService) topics(ctx context.Context, names []string) (map[string]restoreTopic, error) {
 	logs, logsErr := h.broker.logRanges(ctx, names)
 	names = slices.DeleteFunc(names, func(name string) bool { return logs[name] == nil })
 	if logsErr != nil {
@@ -170,9 +169,9 @@ func (h *historyService) topics(ctx context.Context, names []string) (map[string
 	if err = cmp.Or(err, details.Error()); err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
-	topics := map[string]past.Topic{}
+	topics := map[string]restoreTopic{}
 	for _, name := range names {
-		topics[name] = past.Topic{ID: details[name].ID, Logs: logs[name]}
+		topics[name] = restoreTopic{ID: details[name].ID, Logs: logs[name]}
 	}
 	return topics, nil
 }
@@ -187,7 +186,7 @@ func pastRebalance(ctx context.Context, n *coordinator.Node, o group.Observed) *
 	if len(events) == 0 {
 		return nil
 	}
-	if r := past.Event(events[0]).GetRebalance(); r.GetGeneration() == o.Generation && !r.GetInterrupted() {
+	if r := groupEvent(events[0]).GetRebalance(); r.GetGeneration() == o.Generation && !r.GetInterrupted() {
 		return r.GetRebalance()
 	}
 	return nil

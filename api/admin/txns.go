@@ -18,7 +18,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/admin/internal/txnevents"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -311,7 +310,7 @@ func (t *transactions) ExplainTransaction(ctx context.Context, req *adminpb.Expl
 	if describeErr != nil && !isAtBroker(describeErr) { // an id of the broker may have a history from before its move
 		return nil, describeErr
 	}
-	reader := txnevents.Reader{Node: t.node()}
+	reader := txnHistory{Node: t.node()}
 	events, err := reader.Of(ctx, id, x.Events)
 	if err != nil {
 		return nil, coordinatorStatus(err)
@@ -344,7 +343,7 @@ func (t *transactions) ListFences(ctx context.Context, req *adminpb.ListFencesRe
 	for _, s := range shards {
 		inMemory = append(inMemory, s.([]txn.Event)...)
 	}
-	reader := txnevents.Reader{Node: t.node()}
+	reader := txnHistory{Node: t.node()}
 	events, err := reader.Fences(ctx, limit, inMemory)
 	if err != nil {
 		return nil, coordinatorStatus(err)

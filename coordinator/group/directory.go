@@ -3,7 +3,6 @@ package group
 import (
 	"time"
 
-	"github.com/kcoord/kcoord/coordinator/group/internal/changes"
 	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/shard/directory"
@@ -29,7 +28,7 @@ type entry struct {
 	quarantined bool
 	hasPending  bool // the group has pending offsets, so it stays in memory until their marker arrives
 
-	outsiders changes.Resets // judges the commits without a member
+	outsiders resets // judges the commits without a member
 
 	check timerheap.Timer[*entry] // fires when something in the group may expire; not set if nothing will
 }

@@ -8,18 +8,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/kcoord/kcoord/coordinator/group/internal/changes"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/storage"
 )
-
-// Sender is the client of a connection, as the history names it.
-type Sender = changes.Sender
-
-// NewSender returns a sender. Each connection has its own number.
-func NewSender(by history.Actor, connection uint64) *Sender { return changes.NewSender(by, connection) }
 
 var unknownSender = NewSender(history.Actor{}, 0)
 
@@ -60,7 +53,7 @@ func (m *Machine) remember(e *entry, req Request, out *output) {
 	}
 	for _, effect := range out.Effects {
 		if r, is := effect.(Rebalance); is {
-			e.outsiders = changes.Resets{}
+			e.outsiders = resets{}
 			m.writeEvent(e.id, rebalanced(r), m.journal.Add, out)
 		}
 	}
@@ -68,7 +61,7 @@ func (m *Machine) remember(e *entry, req Request, out *output) {
 
 // rememberChanges writes an event for any step that changes offsets, or moves or deletes the group.
 func (m *Machine) rememberChanges(e *entry, req Request, out *output) {
-	ev := history.Event{Kind: history.Reset, Changes: changes.Of(m.hard.Group(e.id), out.Records)}
+	ev := history.Event{Kind: history.Reset, Changes: changesOf(m.hard.Group(e.id), out.Records)}
 	if !slices.ContainsFunc(ev.Changes, func(c history.Change) bool { return c.After.Offset != history.None }) {
 		ev.Kind = history.OffsetsDeleted
 	}
@@ -104,14 +97,14 @@ func (m *Machine) rememberCommit(e *entry, r Commit, s *Sender, out *output) {
 		return
 	}
 	g := m.hard.Group(e.id)
-	isReset := r.Generation < 0 && e.outsiders.IsReset(s, e.members != nil && e.members.ProtocolType() != "", m.now, g, out.Records)
-	if !isReset && !changes.GoBack(g, out.Records) {
+	isReset := r.Generation < 0 && e.outsiders.isReset(s, e.members != nil && e.members.ProtocolType() != "", m.now, g, out.Records)
+	if !isReset && !goesBack(g, out.Records) {
 		return
 	}
-	ev := history.Event{Kind: history.Reset, By: withMember(s.Actor, r.MemberID, r.Generation), Changes: changes.Of(g, out.Records)}
+	ev := history.Event{Kind: history.Reset, By: withMember(s.Actor, r.MemberID, r.Generation), Changes: changesOf(g, out.Records)}
 	add := m.journal.Add
 	if !isReset && (r.Generation >= 0 || !s.IsTool()) {
-		ev.Kind, ev.Changes, add = history.Rewind, slices.DeleteFunc(ev.Changes, changes.IsForward), m.journal.Repeat
+		ev.Kind, ev.Changes, add = history.Rewind, slices.DeleteFunc(ev.Changes, isForward), m.journal.Repeat
 	}
 	if len(ev.Changes) > 0 {
 		m.writeEvent(e.id, ev, add, out)
@@ -146,7 +139,7 @@ func (m *Machine) rememberMarker(r Marker, out *output) {
 	}
 	for _, recs := range m.hard.Rewinds(r.Producer) {
 		id := recs[0].Group
-		ev := history.Event{Kind: history.Rewind, By: sender.Actor, Changes: changes.Of(m.hard.Group(id), recs)}
+		ev := history.Event{Kind: history.Rewind, By: sender.Actor, Changes: changesOf(m.hard.Group(id), recs)}
 		if id != sender.group {
 			ev.By.MemberID, ev.By.Generation = "", 0
 		}
@@ -251,7 +244,7 @@ func (m *Machine) Sample(id string, all []history.Change) (_ []history.Change, o
 	if g := m.hard.Group(id); g != nil {
 		first := len(all)
 		g.EachOffset(func(topic string, partition int32, o state.Offset) {
-			all = append(all, history.Change{Topic: topic, Partition: partition, After: changes.Position(&o)})
+			all = append(all, history.Change{Topic: topic, Partition: partition, After: positionOf(&o)})
 		})
 		m.addTopicIDs(all[first:])
 	}

@@ -1,5 +1,4 @@
-// Package txnevents reads the events of transactional ids from the history, and converts them for the admin API.
-package txnevents
+package admin
 
 import (
 	"context"
@@ -12,41 +11,41 @@ import (
 )
 
 const (
-	// maxRecords limits the records that are read for one id. A producer that is refused for a month causes fewer.
-	maxRecords = 4096
-	// maxEvents limits the events that Of returns.
-	maxEvents = 256
+	// maxTxnRecords limits the records that are read for one id. A producer that is refused for a month causes fewer.
+	maxTxnRecords = 4096
+	// maxTxnEvents limits the events that Of returns.
+	maxTxnEvents = 256
 	// maxFencesOfID keeps one id from filling the list of all fences.
 	maxFencesOfID = 10
 )
 
-// Reader reads from the history of a node. Without a node or a history, only the events in memory count.
-type Reader struct{ Node *coordinator.Node }
+// txnHistory reads from the history of a node. Without a node or a history, only the events in memory count.
+type txnHistory struct{ Node *coordinator.Node }
 
 // IsOff reports whether there is no history.
-func (r Reader) IsOff() bool { return r.Node == nil || !r.Node.HasHistory() }
+func (r txnHistory) IsOff() bool { return r.Node == nil || !r.Node.HasHistory() }
 
 // Of returns the latest events of an id, the oldest first.
-func (r Reader) Of(ctx context.Context, id string, inMemory []txn.Event) ([]*adminpb.TransactionEvent, error) {
+func (r txnHistory) Of(ctx context.Context, id string, inMemory []txn.Event) ([]*adminpb.TransactionEvent, error) {
 	if _, isValid := (txn.Explain{TransactionalID: id}).Entity(); !isValid || r.IsOff() {
-		return convert(inMemory), nil
+		return txnEvents(inMemory), nil
 	}
-	stored, err := r.Node.TxnHistory(ctx, id, history.Query{Last: maxRecords})
+	stored, err := r.Node.TxnHistory(ctx, id, history.Query{Last: maxTxnRecords})
 	if err != nil {
 		return nil, err
 	}
 	events := txn.MergeEvents(id, stored, inMemory)
-	events = events[max(len(events)-maxEvents, 0):]
+	events = events[max(len(events)-maxTxnEvents, 0):]
 	for i := range events {
 		if err := r.findOther(ctx, &events[i]); err != nil {
 			return nil, err
 		}
 	}
-	return convert(events), nil
+	return txnEvents(events), nil
 }
 
 // Fences returns the latest fences and refusals of all ids, the latest first.
-func (r Reader) Fences(ctx context.Context, limit int, inMemory []txn.Event) ([]*adminpb.TransactionEvent, error) {
+func (r txnHistory) Fences(ctx context.Context, limit int, inMemory []txn.Event) ([]*adminpb.TransactionEvent, error) {
 	var stored []history.Event
 	if !r.IsOff() {
 		var err error
@@ -69,11 +68,11 @@ func (r Reader) Fences(ctx context.Context, limit int, inMemory []txn.Event) ([]
 		}
 		fences = append(fences, ev)
 	}
-	return convert(fences), nil
+	return txnEvents(fences), nil
 }
 
 // findOther looks up the other side of an event, if that client initialised the id before a restart.
-func (r Reader) findOther(ctx context.Context, ev *txn.Event) error {
+func (r txnHistory) findOther(ctx context.Context, ev *txn.Event) error {
 	if !ev.LacksOther() || r.IsOff() {
 		return nil
 	}
@@ -84,7 +83,7 @@ func (r Reader) findOther(ctx context.Context, ev *txn.Event) error {
 	return err
 }
 
-func convert(events []txn.Event) []*adminpb.TransactionEvent {
+func txnEvents(events []txn.Event) []*adminpb.TransactionEvent {
 	var all []*adminpb.TransactionEvent
 	for _, ev := range events {
 		all = append(all, &adminpb.TransactionEvent{

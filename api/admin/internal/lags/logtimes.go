@@ -1,5 +1,4 @@
-// Package logtimes asks the brokers for the timestamps of records and for transaction markers.
-package logtimes
+package lags
 
 import (
 	"context"
@@ -14,8 +13,8 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// Brokers implements timeline.Brokers.
-type Brokers struct {
+// LogTimes implements timeline.Brokers.
+type LogTimes struct {
 	Client   *kgo.Client
 	Metadata func(context.Context, *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 }
@@ -23,12 +22,12 @@ type Brokers struct {
 type offsets = map[timeline.Partition]int64
 
 // Search sends ListOffsets, which needs the right Describe on the topics.
-func (b Brokers) Search(ctx context.Context, times map[timeline.Partition]int64) (found map[timeline.Partition]timeline.Record) {
+func (b LogTimes) Search(ctx context.Context, times map[timeline.Partition]int64) (found map[timeline.Partition]timeline.Record) {
 	_ = panics.Catch(func() { found = b.search(ctx, times) }) // missing partitions count as failed
 	return found
 }
 
-func (b Brokers) search(ctx context.Context, times map[timeline.Partition]int64) map[timeline.Partition]timeline.Record {
+func (b LogTimes) search(ctx context.Context, times map[timeline.Partition]int64) map[timeline.Partition]timeline.Record {
 	req := kmsg.NewPtrListOffsetsRequest()
 	for topic, numbers := range byTopic(times) {
 		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
@@ -67,12 +66,12 @@ func byTopic(partitions offsets) map[string][]int32 {
 const markerSize = 78
 
 // SkipMarkers sends Fetch, and looks only at the headers of batches. Without the right Read on a topic, it skips nothing.
-func (b Brokers) SkipMarkers(ctx context.Context, from map[timeline.Partition]int64) (skipped map[timeline.Partition]int64) {
+func (b LogTimes) SkipMarkers(ctx context.Context, from map[timeline.Partition]int64) (skipped map[timeline.Partition]int64) {
 	_ = panics.Catch(func() { skipped = b.skipMarkers(ctx, from) }) // missing partitions count as failed
 	return skipped
 }
 
-func (b Brokers) skipMarkers(ctx context.Context, from map[timeline.Partition]int64) map[timeline.Partition]int64 {
+func (b LogTimes) skipMarkers(ctx context.Context, from map[timeline.Partition]int64) map[timeline.Partition]int64 {
 	req := kmsg.NewPtrMetadataRequest()
 	for topic := range byTopic(from) {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})

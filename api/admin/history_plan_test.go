@@ -1,4 +1,4 @@
-package past
+package admin
 
 import (
 	"fmt"
@@ -17,7 +17,7 @@ import (
 // TestPlanAgainstTopics restores a deleted group with two topics. The broker has the offsets 10 to 20 of both.
 func TestPlanAgainstTopics(t *testing.T) {
 	id := [16]byte{1}
-	topic := Topic{ID: id, Logs: map[int32]lag.Range{0: {Start: 10, End: 20}}}
+	topic := restoreTopic{ID: id, Logs: map[int32]lag.Range{0: {Start: 10, End: 20}}}
 	lost := func(topic string, offset int64, id [16]byte) history.Change {
 		return history.Change{
 			Topic: topic, Before: history.Position{Offset: offset, LeaderEpoch: 3, Metadata: "m", TopicID: id}, After: history.Position{Offset: history.None},
@@ -34,9 +34,11 @@ func TestPlanAgainstTopics(t *testing.T) {
 		{lost("gone", 15, id), "a=15/3/m the plan leaves out gone-0"},
 		{lost("b", 15, [16]byte{2}), `FailedPrecondition the old offsets of group "g" do not fit topic b, which was deleted and created again: to restore only the other topics, add --topic a`},
 	} {
-		resp, err := Plan(&adminpb.PlanRestoreRequest{Group: "g", Target: &adminpb.PlanRestoreRequest_Deleted{Deleted: true}}, Facts{
+		resp, err := planRestore(&adminpb.PlanRestoreRequest{Group: "g", Target: &adminpb.PlanRestoreRequest_Deleted{Deleted: true}}, restoreFacts{
 			Events: []history.Event{{At: time.Unix(1, 0), Kind: history.GroupDeleted, Changes: []history.Change{lost("a", 15, id), c.lost}}},
-			Topics: func([]string) (map[string]Topic, error) { return map[string]Topic{"a": topic, "b": topic}, nil },
+			Topics: func([]string) (map[string]restoreTopic, error) {
+				return map[string]restoreTopic{"a": topic, "b": topic}, nil
+			},
 		})
 		var words []string
 		for _, c := range resp.GetPlan().GetChanges() {
@@ -62,7 +64,7 @@ func TestListThinsSamplesFirst(t *testing.T) {
 		events = append(events, e)
 	}
 	for limit, want := range map[int]string{1: "7", 2: "07", 3: "079", 6: "024679", 10: "0123456789", 50: "0123456789"} {
-		resp, got := List(events, limit), ""
+		resp, got := listEvents(events, limit), ""
 		for _, e := range resp.GetEvents() {
 			got += fmt.Sprint(e.GetAtMs())
 		}
@@ -73,7 +75,7 @@ func TestListThinsSamplesFirst(t *testing.T) {
 }
 
 func TestLatestDeletedGroups(t *testing.T) {
-	latest := Latest{Limit: 2}
+	latest := latestDeleted{Limit: 2}
 	for i := range int64(20) {
 		latest.Add(fmt.Sprint(i*7%20), history.Event{At: time.UnixMilli(i * 7 % 20)})
 	}
@@ -99,10 +101,10 @@ func TestUndoWarnings(t *testing.T) {
 		{[]history.Event{reset}, 12, "the group has committed a-0 since the change, and the plan replaces these offsets; " + gone},
 		{[]history.Event{reset, taken(3)}, 10, "the broker has owned the group since the change, so the history may lack later changes; " + gone},
 	} {
-		resp, err := Plan(&adminpb.PlanRestoreRequest{Group: "g", Target: &adminpb.PlanRestoreRequest_Undo{Undo: true}}, Facts{
+		resp, err := planRestore(&adminpb.PlanRestoreRequest{Group: "g", Target: &adminpb.PlanRestoreRequest_Undo{Undo: true}}, restoreFacts{
 			Events: c.events, Committed: []*adminpb.PartitionOffset{{Topic: "a", Offset: c.offset}},
-			Topics: func([]string) (map[string]Topic, error) {
-				return map[string]Topic{"a": {Logs: map[int32]lag.Range{0: {End: 20}}}}, nil
+			Topics: func([]string) (map[string]restoreTopic, error) {
+				return map[string]restoreTopic{"a": {Logs: map[int32]lag.Range{0: {End: 20}}}}, nil
 			},
 		})
 		if got := strings.Join(resp.GetWarnings(), "; "); err != nil || got != c.want {

@@ -1,6 +1,4 @@
-// Package past turns the history of a group into responses of the admin API: lists of events, and plans that restore
-// offsets. It asks neither the coordinator nor the broker.
-package past
+package admin
 
 import (
 	"cmp"
@@ -12,31 +10,30 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/recordbin"
 )
 
-var kindNames = []string{
+var eventKindNames = []string{
 	history.Progress: "progress", history.Reset: "reset", history.Rewind: "rewind",
 	history.OffsetsDeleted: "offsets-deleted", history.OffsetsExpired: "offsets-expired",
 	history.GroupDeleted: "group-deleted", history.GroupExpired: "group-expired",
 	history.Taken: "taken", history.GivenBack: "given-back", history.Rebalanced: "rebalanced", history.CommitRefused: "commit-refused",
 }
 
-// Kinds parses the names of kinds.
-func Kinds(names []string) (kinds []history.Kind, err error) {
+// eventKinds parses the names of kinds.
+func eventKinds(names []string) (kinds []history.Kind, err error) {
 	for _, name := range names {
-		i := slices.Index(kindNames, name)
+		i := slices.Index(eventKindNames, name)
 		if i <= 0 {
-			return nil, status.Errorf(codes.InvalidArgument, "%.40q is not a kind of event: use one of %v", name, kindNames[1:])
+			return nil, status.Errorf(codes.InvalidArgument, "%.40q is not a kind of event: use one of %v", name, eventKindNames[1:])
 		}
 		kinds = append(kinds, history.Kind(i))
 	}
 	return kinds, nil
 }
 
-// Select removes the changes of unwanted partitions, and the events that had only such changes. The deletion of a group
+// selectPartitions removes the changes of unwanted partitions, and the events that had only such changes. The deletion of a group
 // stays, because it concerns all partitions.
-func Select(events []history.Event, isWanted func(topic string, partition int32) bool) (kept []history.Event) {
+func selectPartitions(events []history.Event, isWanted func(topic string, partition int32) bool) (kept []history.Event) {
 	for _, e := range events {
 		had := len(e.Changes)
 		e.Changes = slices.DeleteFunc(slices.Clone(e.Changes), func(c history.Change) bool { return !isWanted(c.Topic, c.Partition) })
@@ -47,14 +44,14 @@ func Select(events []history.Event, isWanted func(topic string, partition int32)
 	return kept
 }
 
-// DefaultLimit is the length of a list whose request has no limit.
-const DefaultLimit = 1000
+// defaultEventLimit is the length of a list whose request has no limit.
+const defaultEventLimit = 1000
 
 // maxChanges limits the changes in a list of events, except for its latest event.
 const maxChanges = 200_000
 
-// List returns at most limit events. It thins the samples first, and then leaves out the oldest events.
-func List(events []history.Event, limit int) *adminpb.ListGroupEventsResponse {
+// listEvents returns at most limit events. It thins the samples first, and then leaves out the oldest events.
+func listEvents(events []history.Event, limit int) *adminpb.ListGroupEventsResponse {
 	samples, widest, room := 0, 1, maxChanges
 	for _, e := range events {
 		if e.Kind == history.Progress {
@@ -63,22 +60,22 @@ func List(events []history.Event, limit int) *adminpb.ListGroupEventsResponse {
 			room -= len(e.Changes)
 		}
 	}
-	kept := thin(events, samples, min(limit-(len(events)-samples), room/widest))
+	kept := thinSamples(events, samples, min(limit-(len(events)-samples), room/widest))
 	resp := &adminpb.ListGroupEventsResponse{}
 	room = maxChanges
 	for _, e := range slices.Backward(kept) {
 		if room -= len(e.Changes); len(resp.Events) == limit || room < 0 && len(resp.Events) > 0 {
 			break
 		}
-		resp.Events = append(resp.Events, Event(e))
+		resp.Events = append(resp.Events, groupEvent(e))
 	}
 	slices.Reverse(resp.Events)
 	resp.Truncated = len(resp.Events) < len(events)
 	return resp
 }
 
-// thin keeps evenly spaced samples, among them the latest.
-func thin(events []history.Event, samples, keep int) (kept []history.Event) {
+// thinSamples keeps evenly spaced samples, among them the latest.
+func thinSamples(events []history.Event, samples, keep int) (kept []history.Event) {
 	seen := 0
 	for _, e := range events {
 		if e.Kind == history.Progress {
@@ -91,38 +88,38 @@ func thin(events []history.Event, samples, keep int) (kept []history.Event) {
 	return kept
 }
 
-// Event converts an event to its protobuf message.
-func Event(e history.Event) *adminpb.GroupEvent {
-	out := &adminpb.GroupEvent{AtMs: e.At.UnixMilli(), Kind: "unknown", By: actor(e.By), Detail: text(e.Detail), Count: int32(max(e.Count, 1))}
-	if int(e.Kind) < len(kindNames) {
-		out.Kind = kindNames[e.Kind]
+// groupEvent converts an event to its protobuf message.
+func groupEvent(e history.Event) *adminpb.GroupEvent {
+	out := &adminpb.GroupEvent{AtMs: e.At.UnixMilli(), Kind: "unknown", By: eventActor(e.By), Detail: validText(e.Detail), Count: int32(max(e.Count, 1))}
+	if int(e.Kind) < len(eventKindNames) {
+		out.Kind = eventKindNames[e.Kind]
 	}
 	for _, c := range e.Changes {
-		move := &adminpb.OffsetMove{Topic: text(c.Topic), Partition: c.Partition, After: offset(c.After.Offset)}
+		move := &adminpb.OffsetMove{Topic: validText(c.Topic), Partition: c.Partition, After: eventOffset(c.After.Offset)}
 		if e.Kind != history.Progress {
-			move.Before = offset(c.Before.Offset)
+			move.Before = eventOffset(c.Before.Offset)
 		}
 		out.Changes = append(out.Changes, move)
 	}
 	if r := e.Rebalance; r != nil {
 		out.Rebalance = &adminpb.PastRebalance{
 			Rebalance: &adminpb.Rebalance{
-				Cause: text(r.Cause), MemberId: text(e.By.MemberID), ClientHost: text(e.By.Host), Reason: text(r.Reason), LateMembers: int32(r.Late),
+				Cause: validText(r.Cause), MemberId: validText(e.By.MemberID), ClientHost: validText(e.By.Host), Reason: validText(r.Reason), LateMembers: int32(r.Late),
 				BeganMs: e.At.UnixMilli() - r.Duration.Milliseconds(), DurationMs: proto.Int64(r.Duration.Milliseconds()),
 			},
-			Generation: r.Generation, Members: int32(r.MemberCount), Interrupted: r.IsInterrupted, Joined: texts(r.Joined), Left: texts(r.Left),
+			Generation: r.Generation, Members: int32(r.MemberCount), Interrupted: r.IsInterrupted, Joined: validTexts(r.Joined), Left: validTexts(r.Left),
 		}
 	}
 	return out
 }
 
-func actor(a history.Actor) *adminpb.Actor {
+func eventActor(a history.Actor) *adminpb.Actor {
 	if a == (history.Actor{}) {
 		return nil
 	}
 	out := &adminpb.Actor{
-		Principal: text(a.Principal), User: text(a.User), ClientId: text(a.ClientID), ClientHost: text(a.Host),
-		MemberId: text(a.MemberID), TransactionalId: text(a.TransactionalID),
+		Principal: validText(a.Principal), User: validText(a.User), ClientId: validText(a.ClientID), ClientHost: validText(a.Host),
+		MemberId: validText(a.MemberID), TransactionalId: validText(a.TransactionalID),
 	}
 	if a.MemberID != "" {
 		out.Generation = &a.Generation
@@ -130,41 +127,38 @@ func actor(a history.Actor) *adminpb.Actor {
 	return out
 }
 
-// offset returns nil for history.None.
-func offset(n int64) *int64 {
+// eventOffset returns nil for history.None.
+func eventOffset(n int64) *int64 {
 	if n == history.None {
 		return nil
 	}
 	return &n
 }
 
-// text makes a string fit for protobuf, which only accepts UTF-8.
-func text(s string) string { return recordbin.JavaString([]byte(s)) }
-
-func texts(all []string) (out []string) {
+func validTexts(all []string) (out []string) {
 	for _, s := range all {
-		out = append(out, text(s))
+		out = append(out, validText(s))
 	}
 	return out
 }
 
-// Latest collects the groups that were deleted last. Its memory does not depend on the number of groups.
-type Latest struct {
+// latestDeleted collects the groups that were deleted last. Its memory does not depend on the number of groups.
+type latestDeleted struct {
 	Limit  int
 	groups []*adminpb.DeletedGroup
 	total  int32
 }
 
 // Add adds a group with the event that ended it.
-func (l *Latest) Add(id string, e history.Event) {
+func (l *latestDeleted) Add(id string, e history.Event) {
 	l.total++
-	l.groups = append(l.groups, &adminpb.DeletedGroup{Group: text(id), AtMs: e.At.UnixMilli(), Expired: e.Kind == history.GroupExpired, By: actor(e.By)})
+	l.groups = append(l.groups, &adminpb.DeletedGroup{Group: validText(id), AtMs: e.At.UnixMilli(), Expired: e.Kind == history.GroupExpired, By: eventActor(e.By)})
 	if len(l.groups) > 2*l.Limit {
 		l.cut()
 	}
 }
 
-func (l *Latest) cut() {
+func (l *latestDeleted) cut() {
 	slices.SortFunc(l.groups, func(a, b *adminpb.DeletedGroup) int {
 		return cmp.Or(cmp.Compare(b.AtMs, a.AtMs), cmp.Compare(a.Group, b.Group))
 	})
@@ -172,7 +166,7 @@ func (l *Latest) cut() {
 }
 
 // Response returns the groups, the latest first.
-func (l *Latest) Response() *adminpb.ListDeletedGroupsResponse {
+func (l *latestDeleted) Response() *adminpb.ListDeletedGroupsResponse {
 	l.cut()
 	return &adminpb.ListDeletedGroupsResponse{Groups: l.groups, Total: l.total}
 }

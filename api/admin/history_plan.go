@@ -1,4 +1,4 @@
-package past
+package admin
 
 import (
 	"encoding/base64"
@@ -19,37 +19,37 @@ import (
 	"github.com/kcoord/kcoord/internal/shell"
 )
 
-// Topic is a topic as the broker has it now.
-type Topic struct {
+// restoreTopic is a topic as the broker has it now.
+type restoreTopic struct {
 	ID   [16]byte
 	Logs map[int32]lag.Range
 }
 
-// FormatID formats a topic id as Kafka's tools do.
-func FormatID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
+// formatTopicID formats a topic id as Kafka's tools do.
+func formatTopicID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// Facts are the inputs of a plan. Events and Committed have only the partitions of the request.
-type Facts struct {
+// restoreFacts are the inputs of a plan. Events and Committed have only the partitions of the request.
+type restoreFacts struct {
 	Events    []history.Event
 	Committed []*adminpb.PartitionOffset
 	IsOff     bool // kcoord records no history now
 	// Topics returns those of the topics that exist.
-	Topics func(names []string) (map[string]Topic, error)
+	Topics func(names []string) (map[string]restoreTopic, error)
 }
 
 const reasonUndo = "undo"
 
-type planner struct {
-	Facts
+type restorePlanner struct {
+	restoreFacts
 	group     string
 	isPartial bool // the request names partitions
 	current   map[restore.Partition]*adminpb.PartitionOffset
 	resp      *adminpb.PlanRestoreResponse
 }
 
-// Plan returns the plan for a request, with its warnings. Its errors have a gRPC status.
-func Plan(req *adminpb.PlanRestoreRequest, f Facts) (*adminpb.PlanRestoreResponse, error) {
-	p := &planner{Facts: f, group: req.GetGroup(), isPartial: len(req.GetPartitions()) > 0, current: map[restore.Partition]*adminpb.PartitionOffset{}}
+// planRestore returns the plan for a request, with its warnings. Its errors have a gRPC status.
+func planRestore(req *adminpb.PlanRestoreRequest, f restoreFacts) (*adminpb.PlanRestoreResponse, error) {
+	p := &restorePlanner{restoreFacts: f, group: req.GetGroup(), isPartial: len(req.GetPartitions()) > 0, current: map[restore.Partition]*adminpb.PartitionOffset{}}
 	p.resp = &adminpb.PlanRestoreResponse{Plan: &adminpb.OffsetsPlan{Group: p.group}}
 	offsets := map[restore.Partition]int64{}
 	for _, o := range f.Committed {
@@ -72,7 +72,7 @@ func Plan(req *adminpb.PlanRestoreRequest, f Facts) (*adminpb.PlanRestoreRespons
 		return nil, err
 	}
 	if r.Reverses.Kind != 0 {
-		p.resp.Reverses = Event(r.Reverses)
+		p.resp.Reverses = groupEvent(r.Reverses)
 	}
 	if f.IsOff {
 		p.warn("history.enable is false, so the history lacks later changes, and this change cannot be undone from it")
@@ -80,12 +80,12 @@ func Plan(req *adminpb.PlanRestoreRequest, f Facts) (*adminpb.PlanRestoreRespons
 	return p.resp, p.addChanges(r.Targets)
 }
 
-func (p *planner) warn(format string, args ...any) {
+func (p *restorePlanner) warn(format string, args ...any) {
 	p.resp.Warnings = append(p.resp.Warnings, fmt.Sprintf(format, args...))
 }
 
 // notFound returns the error for a history that lacks something.
-func (p *planner) notFound(format string, args ...any) error {
+func (p *restorePlanner) notFound(format string, args ...any) error {
 	message := fmt.Sprintf("the history of group %q has no ", p.group) + fmt.Sprintf(format, args...)
 	if p.isPartial {
 		message = "for the selected partitions, " + message
@@ -96,14 +96,14 @@ func (p *planner) notFound(format string, args ...any) error {
 	return status.Errorf(codes.NotFound, "%s: see `%s`", message, shell.Command("kcoord offsets history %s", p.group))
 }
 
-func (p *planner) undo(offsets map[restore.Partition]int64) (restore.Result, error) {
+func (p *restorePlanner) undo(offsets map[restore.Partition]int64) (restore.Result, error) {
 	r := restore.Undo(p.Events, offsets)
 	switch {
 	case r.Reverses.Kind == 0:
 		return r, p.notFound("reset, rewind, deletion or expiry to undo")
 	case len(r.Targets) == 0:
 		return r, status.Errorf(codes.FailedPrecondition, "the consumers of group %q have gone on since the change at %s, so nothing is left to undo: to go back, use `%s`",
-			p.group, formatTime(r.Reverses.At), shell.Command("kcoord offsets restore %s --at TIME", p.group))
+			p.group, formatEventTime(r.Reverses.At), shell.Command("kcoord offsets restore %s --at TIME", p.group))
 	case r.Reverses.Detail == reasonUndo:
 		p.warn("the latest change is itself an undo, so this plan repeats the change before it: to go further back, use `%s`",
 			shell.Command("kcoord offsets restore %s --at TIME", p.group))
@@ -112,16 +112,16 @@ func (p *planner) undo(offsets map[restore.Partition]int64) (restore.Result, err
 		p.warn("the broker has owned the group since the change, so the history may lack later changes")
 	}
 	if committed := slices.DeleteFunc(r.Continued, func(tp restore.Partition) bool { return p.current[tp] == nil }); len(committed) > 0 {
-		p.warn("the group has committed %s since the change, and the plan replaces these offsets", list(committed))
+		p.warn("the group has committed %s since the change, and the plan replaces these offsets", partitionNames(committed))
 	}
 	if r.Kept != nil {
-		p.warn("the plan leaves out %s, because the consumers are now ahead of the position before the change", list(r.Kept))
+		p.warn("the plan leaves out %s, because the consumers are now ahead of the position before the change", partitionNames(r.Kept))
 	}
 	p.resp.Plan.Reason = proto.String(reasonUndo)
 	return r, nil
 }
 
-func (p *planner) deleted(offsets map[restore.Partition]int64) (restore.Result, error) {
+func (p *restorePlanner) deleted(offsets map[restore.Partition]int64) (restore.Result, error) {
 	r := restore.Deleted(p.Events, offsets)
 	switch {
 	case r.Reverses.Kind == 0:
@@ -129,7 +129,7 @@ func (p *planner) deleted(offsets map[restore.Partition]int64) (restore.Result, 
 	case len(r.Targets) == 0:
 		return r, p.notFound("offsets from before its end")
 	case r.Continued != nil:
-		p.warn("the group exists again, and the plan replaces its new offsets of %s", list(r.Continued))
+		p.warn("the group exists again, and the plan replaces its new offsets of %s", partitionNames(r.Continued))
 	}
 	p.resp.Plan.Reason = proto.String("restore of the group")
 	return r, nil
@@ -138,29 +138,29 @@ func (p *planner) deleted(offsets map[restore.Partition]int64) (restore.Result, 
 // maxClockSkew is how far the caller's clock may be ahead.
 const maxClockSkew = time.Second
 
-func (p *planner) at(at time.Time, offsets map[restore.Partition]int64) (restore.Result, error) {
+func (p *restorePlanner) at(at time.Time, offsets map[restore.Partition]int64) (restore.Result, error) {
 	r := restore.At(p.Events, at, offsets)
 	switch now := time.Now(); {
 	case at.After(now.Add(maxClockSkew)):
-		return r, status.Errorf(codes.InvalidArgument, "%s is in the future: it is %s now, and times without a zone are in UTC", formatTime(at), formatTime(now))
+		return r, status.Errorf(codes.InvalidArgument, "%s is in the future: it is %s now, and times without a zone are in UTC", formatEventTime(at), formatEventTime(now))
 	case len(r.Targets) == 0 && len(p.Events) > 0 && !p.Events[0].At.Before(at):
-		return r, p.notFound("offsets from before %s, because it begins at %s", formatTime(at), formatTime(p.Events[0].At))
+		return r, p.notFound("offsets from before %s, because it begins at %s", formatEventTime(at), formatEventTime(p.Events[0].At))
 	case len(r.Targets) == 0:
-		return r, p.notFound("offsets for %s", formatTime(at))
+		return r, p.notFound("offsets for %s", formatEventTime(at))
 	}
 	if r.Kept != nil {
 		p.warn("the plan leaves out %s, because no offset from before that time is known: `kcoord offsets reset --to-datetime` goes by the time of the records",
-			list(r.Kept))
+			partitionNames(r.Kept))
 	}
 	if restore.WasAtBroker(p.Events, at) {
 		p.warn("the broker owned the group at that time, so the plan has the offsets from before the move")
 	}
-	p.resp.Plan.Reason = proto.String("restore to " + formatTime(at))
+	p.resp.Plan.Reason = proto.String("restore to " + formatEventTime(at))
 	return r, nil
 }
 
 // addChanges checks the targets against the broker's topics, and adds them to the plan.
-func (p *planner) addChanges(targets map[restore.Partition]restore.Target) error {
+func (p *restorePlanner) addChanges(targets map[restore.Partition]restore.Target) error {
 	partitions := slices.SortedFunc(maps.Keys(targets), restore.Partition.Compare)
 	topics, err := p.Topics(topicsOf(partitions))
 	if err != nil {
@@ -179,7 +179,7 @@ func (p *planner) addChanges(targets map[restore.Partition]restore.Target) error
 		switch {
 		case t.Offset < 0 && now == nil:
 			continue
-		case topic.Logs != nil && (!deletedAt[tp.Topic].Before(t.KnownAt) || isKnown(t.TopicID) && isKnown(topic.ID) && t.TopicID != topic.ID):
+		case topic.Logs != nil && (!deletedAt[tp.Topic].Before(t.KnownAt) || isKnownTopicID(t.TopicID) && isKnownTopicID(topic.ID) && t.TopicID != topic.ID):
 			recreated = append(recreated, tp)
 			continue
 		case t.Offset < 0:
@@ -196,8 +196,8 @@ func (p *planner) addChanges(targets map[restore.Partition]restore.Target) error
 				after, c.Note = append(after, tp), fmt.Sprintf("%d is after the log", t.Offset)
 			}
 		}
-		if isKnown(topic.ID) {
-			c.TopicId = proto.String(FormatID(topic.ID))
+		if isKnownTopicID(topic.ID) {
+			c.TopicId = proto.String(formatTopicID(topic.ID))
 		}
 		differs = differs || now == nil || c.New == nil || *c.New != now.Offset
 		usable, p.resp.Plan.Changes = append(usable, tp), append(p.resp.Plan.Changes, c)
@@ -206,7 +206,7 @@ func (p *planner) addChanges(targets map[restore.Partition]restore.Target) error
 	case recreated != nil:
 		return p.recreatedError(topicsOf(recreated), topicsOf(usable))
 	case usable == nil && missing != nil:
-		return status.Errorf(codes.NotFound, "the broker no longer has %s, so group %q has nothing to restore", list(missing), p.group)
+		return status.Errorf(codes.NotFound, "the broker no longer has %s, so group %q has nothing to restore", partitionNames(missing), p.group)
 	case !differs:
 		return status.Errorf(codes.NotFound, "group %q already has these offsets: nothing was changed", p.group)
 	}
@@ -217,9 +217,9 @@ func (p *planner) addChanges(targets map[restore.Partition]restore.Target) error
 	return nil
 }
 
-func (p *planner) warnOf(partitions []restore.Partition, format string) {
+func (p *restorePlanner) warnOf(partitions []restore.Partition, format string) {
 	if partitions != nil {
-		p.warn(format, list(partitions))
+		p.warn(format, partitionNames(partitions))
 	}
 }
 
@@ -228,18 +228,18 @@ func setPosition(c *adminpb.OffsetChange, t restore.Target, now *adminpb.Partiti
 	if now != nil && now.Offset == t.Offset && t.Metadata == "" {
 		t.LeaderEpoch, t.Metadata = now.LeaderEpoch, now.Metadata
 	}
-	c.New, c.Metadata = &t.Offset, text(t.Metadata)
+	c.New, c.Metadata = &t.Offset, validText(t.Metadata)
 	if t.LeaderEpoch >= 0 {
 		c.LeaderEpoch = &t.LeaderEpoch
 	}
 	if t.IsSample {
-		c.Note = "as of " + formatTime(t.KnownAt)
+		c.Note = "as of " + formatEventTime(t.KnownAt)
 	}
 }
 
-func isKnown(id [16]byte) bool { return id != [16]byte{} }
+func isKnownTopicID(id [16]byte) bool { return id != [16]byte{} }
 
-func (p *planner) recreatedError(recreated, others []string) error {
+func (p *restorePlanner) recreatedError(recreated, others []string) error {
 	others = slices.DeleteFunc(others, func(t string) bool { return slices.Contains(recreated, t) })
 	advice := "choose new offsets with `kcoord offsets reset`"
 	if len(others) > 0 {
@@ -257,12 +257,12 @@ func topicsOf(partitions []restore.Partition) (topics []string) {
 	return slices.Compact(topics)
 }
 
-// list names the first partitions, and says how many more there are.
-func list(partitions []restore.Partition) string {
+// partitionNames names the first partitions, and says how many more there are.
+func partitionNames(partitions []restore.Partition) string {
 	const most = 5
 	var names []string
 	for _, p := range partitions[:min(len(partitions), most)] {
-		names = append(names, fmt.Sprint(text(p.Topic), "-", p.Number))
+		names = append(names, fmt.Sprint(validText(p.Topic), "-", p.Number))
 	}
 	if more := len(partitions) - most; more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), more)
@@ -270,4 +270,4 @@ func list(partitions []restore.Partition) string {
 	return strings.Join(names, ", ")
 }
 
-func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
+func formatEventTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }

@@ -1,4 +1,4 @@
-package changes
+package group
 
 import (
 	"hash/fnv"
@@ -10,22 +10,22 @@ import (
 	"github.com/kcoord/kcoord/internal/history"
 )
 
-// Sender is the client of a connection. It never changes, so all requests of the connection can share it.
+// Sender is the client of a connection, as the history names it. It never changes, so all its requests can share it.
 type Sender struct {
 	history.Actor
 	connection uint64
-	client     client
+	client     clientHash
 	isTool     bool
 }
 
-// client is a hash of a principal and a client id. It lacks the host, which often changes in a restart. 0 means unknown.
-type client uint32
+// clientHash is a hash of a principal and a client id. It lacks the host, which often changes in a restart. 0 means unknown.
+type clientHash uint32
 
 // NewSender returns the sender with the given number of its connection.
 func NewSender(by history.Actor, connection uint64) *Sender {
 	h := fnv.New32a()
 	h.Write([]byte(by.Principal + "\x00" + by.ClientID))
-	return &Sender{Actor: by, connection: connection, client: client(max(h.Sum32(), 1)), isTool: isTool(by.ClientID)}
+	return &Sender{Actor: by, connection: connection, client: clientHash(max(h.Sum32(), 1)), isTool: isTool(by.ClientID)}
 }
 
 // The default client ids of tools that reset offsets. The admin clients of franz-go, librdkafka and Sarama have the same
@@ -47,31 +47,31 @@ func (s *Sender) IsTool() bool { return s.isTool }
 // partition is committed again, so a script can reset any number of partitions. Tools have their own limits, so that
 // consumers cannot hide them.
 var (
-	toolLimits  = limits{inRow: 8, total: 32}
-	otherLimits = limits{inRow: 3, total: 8}
+	toolLimits  = roundLimits{inRow: 8, total: 32}
+	otherLimits = roundLimits{inRow: 3, total: 8}
 )
 
-const pause = time.Hour
+const resetPause = time.Hour
 
-type limits struct{ inRow, total uint8 }
+type roundLimits struct{ inRow, total uint8 }
 
-// Resets decides which commits without a member reset the offsets of one group. It is soft state, and small enough for
+// resets decides which commits without a member reset the offsets of one group. It is soft state, and small enough for
 // every stored group.
-type Resets struct {
-	usual client                          // the consumer that commits without being a member
+type resets struct {
+	usual clientHash                      // the consumer that commits without being a member
 	used  *struct{ tools, others series } // nil until a commit looks like a reset
 }
 
 type series struct {
-	connection uint64 // of the latest commit
-	at         int64  // when that connection took over, in Unix milliseconds
-	round      int64  // when the current round began; 0 if the limits have refused it
-	limits            // how much of them is used
+	connection  uint64 // of the latest commit
+	at          int64  // when that connection took over, in Unix milliseconds
+	round       int64  // when the current round began; 0 if the limits have refused it
+	roundLimits        // how much of them is used
 }
 
-// IsReset reports whether a commit without a member is a reset, even if it moves forward. It looks like one if it comes
+// isReset reports whether a commit without a member is a reset, even if it moves forward. It looks like one if it comes
 // from a tool, if the group has had members, or if another client usually commits. g may be nil.
-func (r *Resets) IsReset(s *Sender, hadMembers bool, now time.Time, g *state.Group, recs []state.Record) bool {
+func (r *resets) isReset(s *Sender, hadMembers bool, now time.Time, g *state.Group, recs []state.Record) bool {
 	if !s.isTool && !hadMembers && (r.usual == 0 || r.usual == s.client) {
 		r.usual = s.client
 		return false
@@ -105,9 +105,9 @@ func (c *series) isInRound(now time.Time, g *state.Group, recs []state.Record) b
 }
 
 // admit begins a round, if the limits allow it.
-func (c *series) admit(connection uint64, most limits, now time.Time) bool {
+func (c *series) admit(connection uint64, most roundLimits, now time.Time) bool {
 	if connection != c.connection {
-		if now.UnixMilli()-c.at >= pause.Milliseconds() {
+		if now.UnixMilli()-c.at >= resetPause.Milliseconds() {
 			c.total = 0
 		}
 		c.connection, c.at, c.inRow = connection, now.UnixMilli(), 0

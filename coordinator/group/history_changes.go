@@ -1,0 +1,58 @@
+package group
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/storage"
+)
+
+var noPosition = history.Position{Offset: history.None, LeaderEpoch: -1}
+
+// positionOf returns an offset as the history stores it.
+func positionOf(o *state.Offset) history.Position {
+	return history.Position{Offset: o.Offset, Committed: o.Committed, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, TopicID: o.TopicID}
+}
+
+// changesOf returns the partitions whose committed offsets the records move, in order. g is nil if the group has no records yet.
+func changesOf(g *state.Group, recs []state.Record) []history.Change {
+	var all []history.Change
+	for i := range slices.Backward(recs) { // the last record of a partition counts
+		r := &recs[i]
+		if r.Kind != state.KindOffset || r.Txn.Kind == storage.Pending {
+			continue
+		}
+		c := history.Change{Topic: r.Topic, Partition: r.Partition, Before: noPosition, After: noPosition}
+		if !r.Tombstone {
+			c.After = positionOf(&r.Offset)
+		}
+		if g != nil {
+			if o, has := g.Offset(r.Topic, r.Partition); has {
+				c.Before = positionOf(&o)
+			}
+		}
+		all = append(all, c)
+	}
+	slices.SortStableFunc(all, compareChanges)
+	all = slices.CompactFunc(all, func(a, b history.Change) bool { return compareChanges(a, b) == 0 })
+	return slices.DeleteFunc(all, func(c history.Change) bool { return c.Before.Offset == c.After.Offset })
+}
+
+func compareChanges(a, b history.Change) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
+// goesBack reports whether a record of a commit has a lower offset than its partition. Unlike changesOf, it is cheap.
+func goesBack(g *state.Group, recs []state.Record) bool {
+	for i := range recs {
+		if g != nil && g.GoesBack(&recs[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+// isForward reports whether a change raises an offset.
+func isForward(c history.Change) bool { return c.After.Offset > c.Before.Offset }
