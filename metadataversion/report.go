@@ -170,14 +170,8 @@ func (p *Plan) NameConsumerGroups(limit int) string {
 	if p.DeletedConsumerGroups == 0 {
 		return ""
 	}
-	var names []string
-	for _, id := range p.ConsumerGroups[:min(len(p.ConsumerGroups), limit)] {
-		names = append(names, printName(id))
-	}
-	if more := p.DeletedConsumerGroups - int64(len(names)); more > 0 {
-		names = append(names, fmt.Sprintf("and %d more", more))
-	}
-	return fmt.Sprintf("%s would be deleted (%s), but all committed offsets stay", table.Count(p.DeletedConsumerGroups, "consumer group"), strings.Join(names, ", "))
+	names := table.List(p.ConsumerGroups, int(p.DeletedConsumerGroups), limit, printName)
+	return fmt.Sprintf("%s would be deleted (%s), but all committed offsets stay", table.Count(p.DeletedConsumerGroups, "consumer group"), names)
 }
 
 // Steps says what to do before the brokers go back to a release that does not tolerate newer records. It returns nil

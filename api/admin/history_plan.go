@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/table"
 )
 
 // restoreTopic is a topic as the broker has it now.
@@ -259,15 +260,7 @@ func topicsOf(partitions []restore.Partition) (topics []string) {
 
 // partitionNames names the first partitions, and says how many more there are.
 func partitionNames(partitions []restore.Partition) string {
-	const most = 5
-	var names []string
-	for _, p := range partitions[:min(len(partitions), most)] {
-		names = append(names, fmt.Sprint(validText(p.Topic), "-", p.Number))
-	}
-	if more := len(partitions) - most; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), more)
-	}
-	return strings.Join(names, ", ")
+	return table.List(partitions, len(partitions), 5, func(p restore.Partition) string { return fmt.Sprint(validText(p.Topic), "-", p.Number) })
 }
 
 func formatEventTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }

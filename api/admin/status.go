@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/protoadapt"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/table"
 )
 
 // groupStatus converts one of Kafka's error codes for a group to a gRPC status. It returns nil for code 0.
@@ -59,34 +60,18 @@ func InUse(id, state string, members []*adminpb.Member, topics ...string) string
 
 // memberNames returns the first five members as text, and says how many more there are.
 func memberNames(members []*adminpb.Member) string {
-	const most = 5
-	var names []string
-	for i, m := range members {
-		if i == most {
-			names = append(names, fmt.Sprintf("and %d more", len(members)-most))
-			break
-		}
-		names = append(names, fmt.Sprintf("%s (%s)", m.GetMemberId(), m.GetClientHost()))
-	}
-	if names == nil {
+	if len(members) == 0 {
 		return "a member is about to join"
 	}
-	return strings.Join(names, ", ")
+	return table.List(members, len(members), 5, func(m *adminpb.Member) string { return fmt.Sprintf("%s (%s)", m.GetMemberId(), m.GetClientHost()) })
 }
 
 // outdatedPlanError refuses a plan because offsets have changed since the plan was made.
 func outdatedPlanError(detail *adminpb.OffsetsDiffer) error {
-	const most = 3
-	var differences []string
-	for i, d := range detail.Differences {
-		if i == most {
-			differences = append(differences, fmt.Sprintf("and %d more", len(detail.Differences)-most))
-			break
-		}
-		differences = append(differences, fmt.Sprintf("%s-%d is at %s, not %s", d.Topic, d.Partition, formatOffset(d.Current), formatOffset(d.Expected)))
-	}
-	return withDetail(status.Newf(codes.FailedPrecondition, "group %q has changed since the plan was made: %s",
-		detail.Group, strings.Join(differences, ", ")), detail)
+	differences := table.List(detail.Differences, len(detail.Differences), 3, func(d *adminpb.OffsetDifference) string {
+		return fmt.Sprintf("%s-%d is at %s, not %s", d.Topic, d.Partition, formatOffset(d.Current), formatOffset(d.Expected))
+	})
+	return withDetail(status.Newf(codes.FailedPrecondition, "group %q has changed since the plan was made: %s", detail.Group, differences), detail)
 }
 
 func formatOffset(n *int64) string {

@@ -3,10 +3,7 @@ package check
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -15,6 +12,7 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/table"
 )
 
 // versions checks that the broker supports the requests that kcoord sends.
@@ -123,8 +121,5 @@ func valuesOf(of kadm.ResourceConfig) map[string]string {
 
 // firstNames returns the first few names of a list and the number of the others.
 func firstNames(names []string) string {
-	if more := len(names) - 5; more > 0 {
-		names = append(slices.Clone(names[:5]), fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(names, ", ")
+	return table.FirstNames(names, 5)
 }

@@ -47,14 +47,7 @@ func (a Affected) Describe(maxNames int) string {
 
 // ListNames lists the first of count names.
 func ListNames(names []Text, count, maxNames int) string {
-	var shown []string
-	for _, name := range names[:min(len(names), maxNames)] {
-		shown = append(shown, PrintName(name))
-	}
-	if count > len(shown) {
-		shown = append(shown, fmt.Sprintf("and %d more", count-len(shown)))
-	}
-	return strings.Join(shown, ", ")
+	return table.List(names, count, maxNames, PrintName)
 }
 
 // PrintName escapes and shortens a name that a client has chosen.

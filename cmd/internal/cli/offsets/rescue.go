@@ -143,11 +143,8 @@ func (r *rescue) printSource(a *cli.AdminFlags, count int) error {
 
 // firstOf lists the first names in alphabetical order.
 func firstOf(names []string) string {
-	const shown = 10
-	if slices.Sort(names); len(names) > shown {
-		names = append(names[:shown:shown], fmt.Sprintf("and %d more", len(names)-shown))
-	}
-	return strings.Join(names, ", ")
+	slices.Sort(names)
+	return table.FirstNames(names, 10)
 }
 
 // The notes of changes that do not fit the brokers.

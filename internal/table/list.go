@@ -1,0 +1,23 @@
+package table
+
+import (
+	"fmt"
+	"strings"
+)
+
+// List names at most limit items, separated by commas, and says how many of a total are left out.
+func List[T any](items []T, total, limit int, name func(T) string) string {
+	var names []string
+	for _, item := range items[:min(len(items), limit)] {
+		names = append(names, name(item))
+	}
+	if more := total - len(names); more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(names, ", ")
+}
+
+// FirstNames is List for all of some strings.
+func FirstNames(names []string, limit int) string {
+	return List(names, len(names), limit, func(name string) string { return name })
+}
