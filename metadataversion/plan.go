@@ -1,9 +1,9 @@
 package metadataversion
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/kcoord/kcoord/groupmeta"
@@ -133,19 +133,13 @@ func addLoss(all map[lossKey]*Loss, rec lossyRecord, what Fields) {
 }
 
 func (r lossyRecord) example() Example {
-	e := Example{Entity: string(r.entity), Shard: r.shard, Key: fmt.Sprintf("%x", r.key), Version: None}
+	_, key, _ := Describe(r.log, r.key, nil)
+	e := Example{Entity: string(r.entity), Shard: r.shard, Key: string(bytes.Trim(key, `"`)), Version: None}
 	if len(r.value) >= 2 {
 		e.Version = int16(r.value[0])<<8 | int16(r.value[1])
 	}
 	if r.problem != nil {
 		e.Problem = r.problem.Error()
-	}
-	if r.log == TransactionsLog {
-		if k, err := txnlog.DecodeKey(r.key); err == nil {
-			e.Key = string(k.AppendJSON(nil))
-		}
-	} else if k, err := groupmeta.DecodeKey(r.key); err == nil {
-		e.Key = string(k.AppendJSON(nil))
 	}
 	return e
 }

@@ -23,31 +23,19 @@ func (s *Survey) ReadTopic(ctx context.Context, brokers *cluster.Client, log mv.
 		return nil, err
 	}
 	for partition := range int32(t.Partitions) {
-		read := func(reader *topiclog.Reader, visit func(*recordbatch.Scanned) error) error {
-			scan := new(recordbatch.Scanner).Fetches(visit)
+		read := func(replica topiclog.Topic, visit func(*recordbatch.Scanned) error) error {
+			reader, scan := replica.Reader(partition), new(recordbatch.Scanner).Fetches(visit)
 			return reader.CatchUp(ctx, func(batches []byte, from int64) (int64, error) {
 				progress((float64(partition) + float64(from)/float64(reader.End())) / float64(t.Partitions))
 				return scan(batches, from)
 			})
 		}
-		check := func(b *recordbatch.Scanned) error { return s.CheckLoad(log, b) }
-		// As with folders, a follower replaces the leader if it cannot be loaded and the leader can.
-		worst := t.Reader(partition)
 		followers, isComplete, err := s.openFollowers(ctx, brokers, log, partition)
 		if err != nil {
 			return nil, err
 		}
-		for _, follower := range followers {
-			err := read(follower.Reader(partition), check)
-			if errors.Is(err, ErrStopsLoad) {
-				if read(t.Reader(partition), check) == nil { // an error comes again when the leader is replayed
-					worst = follower.Reader(partition)
-				}
-				break
-			}
-			isComplete = isComplete && err == nil
-		}
-		if !isComplete {
+		worst, err := WorstReplica(s, log, t, followers, read)
+		if err != nil || !isComplete {
 			unchecked = append(unchecked, partition)
 		}
 		replay := s.NewReplay(log, partition)
@@ -60,19 +48,6 @@ func (s *Survey) ReadTopic(ctx context.Context, brokers *cluster.Client, log mv.
 	}
 	s.Topics = append(s.Topics, Topic{Name: log.String(), Partitions: t.Partitions})
 	return unchecked, nil
-}
-
-// ErrStopsLoad is the result of CheckLoad.
-var ErrStopsLoad = errors.New("a record stops the load")
-
-// CheckLoad returns ErrStopsLoad if the release cannot load a batch.
-func (s *Survey) CheckLoad(log mv.Log, b *recordbatch.Scanned) error {
-	for i := range b.Records {
-		if b.Attributes&recordbatch.Control == 0 && stopsLoad(s.judge.outcome(log, b.Frame(), &b.Records[i])) {
-			return ErrStopsLoad
-		}
-	}
-	return nil
 }
 
 // openFollowers opens the topic on each live follower of a partition. It also reports whether all followers are live.

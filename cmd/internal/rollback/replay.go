@@ -3,7 +3,6 @@ package rollback
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"maps"
 	"slices"
 
@@ -13,80 +12,6 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 	"github.com/kcoord/kcoord/txnlog"
 )
-
-// judge decides what a release does with single records.
-type judge struct {
-	last     mv.Version // of the release
-	reader   mv.Reader
-	rewriter *mv.Rewriter
-	scratch  []byte
-
-	// writesVersion0 means that a release since 4.0 runs at transaction.version 0. It keeps an id's
-	// clientTransactionVersion in memory, but cannot write it. So each request for the id fails.
-	writesVersion0 bool
-}
-
-func newJudge(to mv.Target) *judge {
-	last, _ := mv.Parse(to.Version.Release())
-	return &judge{last, mv.ReaderOf(to.Release), mv.NewRewriter(to), make([]byte, 0, 1<<16), false}
-}
-
-type verdict struct {
-	outcome       mv.Outcome
-	lost, ignored mv.Fields
-	problem       error
-	isTooNew      bool // the release knows the type, but not the version of the value
-}
-
-func stopsLoad(o mv.Outcome) bool { return o >= mv.PartialPartition }
-
-var (
-	errFormat = errors.New("the release does not know the message format of the batch")
-	errZstd   = errors.New("the release does not know the compression zstd")
-)
-
-// checkFormat returns an error if the release cannot read a batch.
-func (j *judge) checkFormat(f recordbatch.Frame) error {
-	switch {
-	case f.Magic == 2 && j.last < mv.V0_11_0_IV0, f.Magic == 1 && j.last < mv.V0_10_0_IV0:
-		return errFormat
-	case f.Codec == "zstd" && j.last < mv.V2_1_IV2:
-		return errZstd
-	}
-	return nil
-}
-
-func (j *judge) outcome(log mv.Log, f recordbatch.Frame, r *recordbatch.Record) mv.Outcome {
-	if j.checkFormat(f) != nil {
-		return mv.EmptyPartition
-	}
-	return j.reader.Read(log, r.Key, r.Value)
-}
-
-func (j *judge) judge(log mv.Log, f recordbatch.Frame, r *recordbatch.Record) verdict {
-	result := j.rewriter.Rewrite(j.scratch, log, r.Key, r.Value)
-	v := verdict{j.outcome(log, f, r), result.Lost, result.Ignored, cmp.Or(j.checkFormat(f), result.Problem), false}
-	v.isTooNew = v.outcome != mv.Read && j.reader.Read(log, r.Key, nil) == mv.Read
-	if v.outcome != mv.Read && v.lost&mv.Damaged == 0 && (r.Value != nil || stopsLoad(v.outcome)) {
-		v.lost, v.ignored = v.lost|mv.WholeRecord, 0
-	}
-	if j.writesVersion0 && clientVersion(log, r.Value) != 0 {
-		v.lost |= mv.ClientTransactionVersion
-	}
-	return v
-}
-
-// clientVersion returns the transaction version in the record of a transactional id, and 0 for all other records.
-func clientVersion(log mv.Log, value []byte) int16 {
-	if log != mv.TransactionsLog {
-		return 0
-	}
-	v := txnlog.NewTransactionLogValue()
-	if _, err := v.Decode(value); err != nil {
-		return 0
-	}
-	return v.ClientTransactionVersion
-}
 
 // record is a stored record with its verdict.
 type record struct {

@@ -1,6 +1,7 @@
 package rollback
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
@@ -8,10 +9,8 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/kcoord/kcoord/groupmeta"
 	mv "github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage/recordbatch"
-	"github.com/kcoord/kcoord/txnlog"
 )
 
 // Limits that keep a report small.
@@ -143,16 +142,12 @@ func (s *Survey) countLatest(rec *record) {
 }
 
 func exampleOf(rec *record) Example {
-	e := Example{Entity: Text(rec.entity), Partition: rec.partition, Offset: rec.offset, Key: Text(fmt.Sprintf("%x", rec.key)), Version: prefixOf(rec.value)}
+	_, key, _ := mv.Describe(rec.log, rec.key, nil)
+	e := Example{Entity: Text(rec.entity), Partition: rec.partition, Offset: rec.offset, Key: Text(bytes.Trim(key, `"`)), Version: prefixOf(rec.value)}
 	if rec.problem != nil {
 		e.Problem = Text(rec.problem.Error())
 	} else if rec.isTooNew {
 		e.Problem = Text(fmt.Sprintf("the release does not know version %d", e.Version))
-	}
-	if k, err := txnlog.DecodeKey(rec.key); err == nil && rec.log == mv.TransactionsLog {
-		e.Key = Text(k.AppendJSON(nil))
-	} else if k, err := groupmeta.DecodeKey(rec.key); err == nil && rec.log == mv.GroupLog {
-		e.Key = Text(k.AppendJSON(nil))
 	}
 	return e
 }

@@ -2,13 +2,13 @@ package rollback
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/logdir"
 	"github.com/kcoord/kcoord/cmd/internal/rollback"
 	mv "github.com/kcoord/kcoord/metadataversion"
+	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
 // maxDamaged limits the damaged places that a report lists.
@@ -63,7 +63,10 @@ func readTopic(ctx context.Context, s *rollback.Survey, folders *cli.Folders, lo
 	folders.Begin("reading "+log.String(), size)
 	var census logdir.Census
 	for _, p := range partitions {
-		replica, err := worstReplica(ctx, s, folders, log, p)
+		reader := logdir.Reader{OnRead: folders.Add, OnDamage: folders.OnDamage}
+		replica, err := rollback.WorstReplica(s, log, p[0], p[1:], func(r logdir.Replica, visit func(*recordbatch.Scanned) error) error {
+			return reader.Read(ctx, r.Log, func(b *logdir.Batch) error { return visit(b.Scanned) })
+		})
 		if err != nil {
 			return err
 		}
@@ -82,26 +85,4 @@ func readTopic(ctx context.Context, s *rollback.Survey, folders *cli.Folders, lo
 	}
 	s.Topics = append(s.Topics, rollback.Topic{Name: log.String(), Partitions: count, Missing: missing})
 	return nil
-}
-
-// worstReplica returns the most recent replica, unless only another one has a record that stops the load. Each broker
-// compacts its own replica, and any of them can become the leader.
-func worstReplica(ctx context.Context, s *rollback.Survey, folders *cli.Folders, log mv.Log, p logdir.Partition) (logdir.Replica, error) {
-	reader := logdir.Reader{OnRead: folders.Add, OnDamage: folders.OnDamage}
-	fails := func(r logdir.Replica) (bool, error) {
-		err := reader.Read(ctx, r.Log, func(b *logdir.Batch) error { return s.CheckLoad(log, b.Scanned) })
-		if errors.Is(err, rollback.ErrStopsLoad) {
-			return true, nil
-		}
-		return false, err
-	}
-	for _, other := range p[1:] {
-		if otherFails, err := fails(other); err != nil || otherFails {
-			if firstFails, _ := fails(p[0]); firstFails { // an error comes again when the replica is replayed
-				return p[0], err
-			}
-			return other, err
-		}
-	}
-	return p[0], nil
 }

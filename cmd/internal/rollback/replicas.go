@@ -1,0 +1,39 @@
+package rollback
+
+import (
+	"cmp"
+	"errors"
+
+	mv "github.com/kcoord/kcoord/metadataversion"
+	"github.com/kcoord/kcoord/storage/recordbatch"
+)
+
+// WorstReplica returns the most recent replica of a partition, unless only another one has a record that stops the load.
+// Each broker compacts its own replica, and any of them can become the leader. The error is that of the first other
+// replica that cannot be read; the result is valid even then.
+func WorstReplica[R any](s *Survey, log mv.Log, recent R, others []R, read func(R, func(*recordbatch.Scanned) error) error) (_ R, unread error) {
+	check := func(b *recordbatch.Scanned) error { return s.checkLoad(log, b) }
+	for _, other := range others {
+		switch err := read(other, check); {
+		case !errors.Is(err, errStopsLoad):
+			unread = cmp.Or(unread, err)
+		case read(recent, check) == nil:
+			return other, unread
+		default: // the replay meets the same record or error
+			return recent, unread
+		}
+	}
+	return recent, unread
+}
+
+var errStopsLoad = errors.New("a record stops the load")
+
+// checkLoad returns errStopsLoad if the release cannot load a batch.
+func (s *Survey) checkLoad(log mv.Log, b *recordbatch.Scanned) error {
+	for i := range b.Records {
+		if b.Attributes&recordbatch.Control == 0 && stopsLoad(s.judge.outcome(log, b.Frame(), &b.Records[i])) {
+			return errStopsLoad
+		}
+	}
+	return nil
+}
