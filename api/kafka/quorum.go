@@ -108,7 +108,7 @@ func (c *conn) node() Node {
 	if c.role.Node != nil {
 		return c.role.Node
 	}
-	return follower{leader: c.role.Leader, listsNothing: c.role.Leader != nil && c.seesLeaderAsOtherBroker()}
+	return follower{leader: c.role.Leader, conn: c}
 }
 
 // produceChecker returns the checker for one Produce. The end of the Produce is reported to the term that allowed it.
@@ -140,23 +140,13 @@ func (s *Server) topicsChanged(deleted bool) {
 	}
 }
 
-// seesLeaderAsOtherBroker reports whether the client's Metadata lists both this port of a follower and the leader.
-func (c *conn) seesLeaderAsOtherBroker() bool {
-	leader, ok := c.srv.o.Quorum.Leader()
-	if c.port.listener.Gateway != nil {
-		return ok && (c.port.node >= 0 || c.needsStandbys.Load())
-	}
-	cluster, _ := c.srv.o.Upstream.Cluster()
-	return ok && leader.Broker >= 0 && leader.Broker != cluster.NodeID
-}
-
 // follower takes the place of the coordinator on a node that does not lead.
 type follower struct {
 	leader Leader // may be nil
-	// listsNothing is true if clients get the lists of groups and transactions from another broker. Clients ask every
-	// broker.
-	listsNothing bool
+	conn   *conn
 }
+
+func (f follower) listsNothing() bool { return f.leader != nil && f.conn.leavesListToLeader() }
 
 func (follower) Group(_ group.Request, reply func(group.Response, error)) {
 	reply(nil, coordinator.ErrNotCoordinator)
@@ -185,7 +175,7 @@ func (f follower) EachTxn(_ txn.Request, reply func([]txn.Response, error)) {
 
 // listError returns a retriable error, or nil if the follower should answer with an empty list.
 func (f follower) listError() error {
-	if f.listsNothing {
+	if f.listsNothing() {
 		return nil
 	}
 	return coordinator.ErrLoading

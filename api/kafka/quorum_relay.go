@@ -24,11 +24,7 @@ func (c *conn) IsForLeader(k *call.Call) bool {
 	case kmsg.OffsetCommit, kmsg.OffsetFetch:
 		return k.Version == 0 // Kafka kept these offsets in ZooKeeper
 	case kmsg.ListGroups, kmsg.ListTransactions:
-		// kafkajs sends ApiVersions only on its first connection, and has learned of this standby there.
-		if k.API.Key == kmsg.ListGroups && k.Version == 2 && !c.hasVersions {
-			c.needsStandbys.Store(true)
-		}
-		return !c.seesLeaderAsOtherBroker()
+		return !c.leavesListToLeader()
 	case kmsg.UpdateFeatures:
 		return true
 	default:
@@ -45,11 +41,12 @@ func (c *conn) RelayToLeader(k *call.Call, req kmsg.Request) bool {
 	if !c.IsForLeader(k) {
 		return false
 	}
+	principal := c.principal
 	if k.API.Key == kmsg.OffsetCommit {
-		c.Sender() // the leader cannot ask for the principal
+		principal = c.Sender().Principal // the history needs it, and the leader cannot ask for it
 	}
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(c.clientID)).AppendRequest(nil, req, k.Correlation)
-	answer, err := c.role.Leader.Answer(c.Context(), c.remote, c.principal, frame[4:])
+	answer, err := c.role.Leader.Answer(c.Context(), c.remote, principal, frame[4:])
 	resp := req.ResponseKind()
 	if err != nil || len(answer) < 4 || wire.DecodeResponse(resp, answer[4:]) != nil {
 		return false
@@ -90,3 +87,16 @@ type relayedConn struct {
 }
 
 func (r relayedConn) RemoteAddr() net.Addr { return r.client }
+
+// leavesListToLeader reports whether a follower answers the current ListGroups or ListTransactions without kcoord's names.
+// Clients ask every broker in their Metadata. So it does if that lists both this port and the leader.
+func (c *conn) leavesListToLeader() bool {
+	leader, ok := c.srv.o.Quorum.Leader()
+	if c.port.listener.Gateway != nil {
+		// kafkajs sends ApiVersions only on its first connection, and has learned of this standby there.
+		isKafkaJS := !c.hasVersions && c.handling.API.Key == kmsg.ListGroups && c.handling.Version == 2
+		return ok && (c.port.node >= 0 || c.needsStandbys.Load() || isKafkaJS)
+	}
+	cluster, _ := c.srv.o.Upstream.Cluster()
+	return ok && leader.Broker >= 0 && leader.Broker != cluster.NodeID
+}

@@ -25,17 +25,23 @@ func (c *conn) RefuseStale(k *call.Call, s txn.Stale) {
 	c.close(errStale)
 }
 
-// TxnClient returns the sender of a transactional request. It has a principal only after a call of Sender.
+// TxnClient returns the sender of a transactional request. It does not wait, so the principal may be missing.
 func (c *conn) TxnClient() txn.Client {
 	return txn.Client{ID: c.clientID, Host: c.host, Principal: c.principal, Conn: c.number, PredatesTerm: c.predatesTerm}
+}
+
+// TxnSender implements call.Client.
+func (c *conn) TxnSender() txn.Client {
+	client := c.TxnClient()
+	client.Principal = c.Sender().Principal
+	return client
 }
 
 // ControlClient returns the sender of a control request, such as EndTxn. It records that the connection controls the
 // transactional id.
 func (c *conn) ControlClient(id string) txn.Client {
 	c.controlledID = id
-	c.Sender()
-	return c.TxnClient()
+	return c.TxnSender()
 }
 
 // Controls implements call.Client.

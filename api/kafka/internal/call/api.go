@@ -17,6 +17,9 @@ type API struct {
 	Handle Handler
 	// Pipelined: the connection's next request does not wait for the response.
 	Pipelined bool
+	// SurvivesTake: if a take ends while the broker has the request, kcoord handles it too, instead of answering
+	// NOT_COORDINATOR. Clients back off after that error, and a stable classic group sends only such requests.
+	SurvivesTake bool
 	// Parks: the request may be parked. A shutdown does not wait for it.
 	Parks bool
 	// Polls: the broker may wait for records before it answers. A shutdown does not wait for the answer, because the

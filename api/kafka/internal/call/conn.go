@@ -48,7 +48,9 @@ type Client interface {
 	Sender() *group.Sender
 	GroupClient() group.Client
 	TxnClient() txn.Client
-	// ControlClient is like TxnClient, and records that the connection controls a transactional id.
+	// TxnSender is like TxnClient, but may wait for the broker to learn the principal.
+	TxnSender() txn.Client
+	// ControlClient is like TxnSender, and records that the connection controls a transactional id.
 	ControlClient(id string) txn.Client
 	// Controls reports whether the latest call of ControlClient had this id.
 	Controls(id string) bool

@@ -80,8 +80,7 @@ func (k *Call) Recheck(names ...entity.Name) {
 // entry for each name that kcoord must not handle. The entry is nil if the client may get the broker's answer.
 //
 // The owners are checked again after the broker has answered. A move that has begun in between may have missed the
-// request, so the client must send it again. After a take, kcoord handles commits and heartbeats itself instead: they are
-// all that a stable classic group sends, and clients back off after NOT_COORDINATOR.
+// request, so the client must send it again, unless API.SurvivesTake is set.
 func (k *Call) PassAll(questions []Question, forward func(names []string) error) map[string]error {
 	return k.passAll(questions, func(names []string, _ []Question, _ []ownership.Answer) error { return forward(names) })
 }
@@ -114,7 +113,7 @@ func (k *Call) passAll(questions []Question, forward func(names []string, again 
 	}
 	for i, v := range k.Conn.Owners(atBroker) {
 		switch {
-		case v.Owner == ownership.Kcoord && (k.API.Key == kmsg.OffsetCommit || k.API.Key == kmsg.Heartbeat):
+		case v.Owner == ownership.Kcoord && k.API.SurvivesTake:
 			delete(passed, names[i])
 		case v.Owner != before[i].Owner || v.Stamp != before[i].Stamp:
 			passed[names[i]] = coordinator.ErrNotCoordinator

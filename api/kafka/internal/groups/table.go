@@ -10,7 +10,7 @@ import (
 // APIs contains this package's lines of the dispatch table.
 var APIs = []call.API{
 	{Key: kmsg.JoinGroup, Max: 9, Handle: call.Decoded(joinGroup), Parks: true},
-	{Key: kmsg.Heartbeat, Max: 4, Handle: heartbeat, Pipelined: true},
+	{Key: kmsg.Heartbeat, Max: 4, Handle: heartbeat, Pipelined: true, SurvivesTake: true},
 	{Key: kmsg.LeaveGroup, Max: 5, Handle: call.Decoded(leaveGroup)},
 	{Key: kmsg.SyncGroup, Max: 5, Handle: call.Decoded(syncGroup), Parks: true},
 	{Key: kmsg.DescribeGroups, Max: 6, Handle: call.Decoded(describeGroups)},

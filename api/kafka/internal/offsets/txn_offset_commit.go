@@ -64,10 +64,9 @@ func txnOffsetCommit(k *call.Call, body []byte) error {
 		passTxnCommit(k, req, ofID)
 		return nil
 	}
-	k.Conn.Sender() // so TxnClient has the principal
 	k.Conn.Transactions().CommitInTxn(
 		coordinator.TxnCommit{
-			Client: k.Conn.TxnClient(), TxnCommit: group.TxnCommit{TxnOffsetCommitRequest: req, HasMember: k.Version >= 3}, Implicit: k.Version >= 5,
+			Client: k.Conn.TxnSender(), TxnCommit: group.TxnCommit{TxnOffsetCommitRequest: req, HasMember: k.Version >= 3}, Implicit: k.Version >= 5,
 			Control: k.Conn.Controls(req.TransactionalID),
 		},
 		func(done group.TxnCommitted, err error) {
