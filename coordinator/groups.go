@@ -20,7 +20,7 @@ import (
 func (n *Node) newGroupShard(i int) *shards.Group {
 	codec := &state.Codec{Unreadable: n.unreadableGroups.add, Versions: n.Versions.Finalized().Writes()}
 	n.groupCodecs[i] = codec
-	countMembers := n.members.counter()
+	countMembers, checkRoom := n.members.counter(), room.For[group.Request](n.o.Space, nil)
 	return shard.New(shard.Options[group.Request, state.Record, group.Response, group.Effect]{
 		ID:      storage.ShardID(i),
 		Backend: n.o.Backend,
@@ -37,7 +37,7 @@ func (n *Node) newGroupShard(i int) *shards.Group {
 		},
 		Now:       time.Now,
 		Monotonic: n.clock.monotonic,
-		Check:     room.For[group.Request](n.o.Space, nil),
+		Check:     func(req group.Request) error { return checkRoom(withoutSender(req)) },
 		Effect:    n.groupEffect,
 		Timer:     func(at time.Time) { n.clock.set(i, at) },
 		Memory:    n.memory,
@@ -76,7 +76,7 @@ func (n *Node) groupEffect(e group.Effect) {
 // not block. Group waits while the group is loaded, while the broker is asked for it, and while a move holds it. If the
 // broker owns the group, reply gets ErrAtBroker.
 func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
-	if err := n.topics.Await(req); err != nil {
+	if err := n.topics.Await(withoutSender(req)); err != nil {
 		reply(nil, err)
 		return
 	}
@@ -93,6 +93,14 @@ func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
 	if why := s.Offer(req, reply); why != nil {
 		awaitOwner(n, s, entity.Name{Kind: entity.Group, ID: id}, why, req, reply)
 	}
+}
+
+// withoutSender returns a request as the node's checks see it. Only the state machine needs the sender.
+func withoutSender(req group.Request) group.Request {
+	if r, is := req.(*group.CommitBy); is {
+		return r.Commit
+	}
+	return req
 }
 
 // StoredGroup is like Group, but ignores the group's owner and its move. A request that stores a group of the broker

@@ -16,6 +16,14 @@ import (
 
 var unknownSender = NewSender(history.Actor{}, 0)
 
+// splitSender turns a CommitBy into a Commit, so that the rest of the machine knows only one of them.
+func splitSender(req Request) (Request, *Sender) {
+	if r, is := req.(*CommitBy); is {
+		return r.Commit, r.Sender
+	}
+	return req, unknownSender
+}
+
 // txnSender is the sender of a producer's latest pending offsets.
 type txnSender struct {
 	history.Actor
@@ -42,10 +50,8 @@ func (m *Machine) remember(e *entry, req Request, out *output) {
 		return
 	}
 	switch r := req.(type) {
-	case *CommitBy:
-		m.rememberCommit(e, r.Commit, r.Sender, out)
 	case Commit:
-		m.rememberCommit(e, r, unknownSender, out)
+		m.rememberCommit(e, r, m.sender, out)
 	default:
 		if len(out.Records) > 0 {
 			m.rememberChanges(e, req, out)

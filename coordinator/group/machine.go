@@ -36,6 +36,7 @@ type Machine struct {
 	changed func(id string, isUrgent bool) // see ReportChanges
 
 	journal    history.Journal
+	sender     *Sender             // of the current request
 	txnSenders map[int64]txnSender // by producer id, until the marker
 	topicID    func(topic string) [16]byte
 	isShort    func() bool // see ShareShortage
@@ -99,6 +100,7 @@ func (m *Machine) Touches(req Request) (string, bool) { return req.Entity() }
 // Handle implements machine.Machine.
 func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) {
 	m.begin(now, out)
+	in.Req, m.sender = splitSender(in.Req)
 	id, one := in.Req.Entity()
 	if !one {
 		out.Reply(in.Token, m.handleAll(in.Req, out))

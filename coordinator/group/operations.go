@@ -19,7 +19,7 @@ type operation struct {
 // both a handler and a refusal.
 func (o *operation) run(req Request) {
 	switch req.(type) {
-	case *CommitBy, Commit, TxnCommit, Fetch, DeleteTopicOffsets:
+	case Commit, TxnCommit, Fetch, DeleteTopicOffsets:
 	default:
 		o.m.ownMembers(o.e)
 	}
@@ -27,8 +27,6 @@ func (o *operation) run(req Request) {
 		return
 	}
 	switch r := req.(type) {
-	case *CommitBy:
-		answer(o, r.Commit, (*Machine).commit, commitReply)
 	case Commit:
 		answer(o, r, (*Machine).commit, commitReply)
 	case TxnCommit:

@@ -24,8 +24,9 @@ func (m *Machine) Admit(now time.Time, req Request) (err error) {
 		return nil
 	}
 	e := m.dir.Find(id)
+	req, _ = splitSender(req)
 	switch r := req.(type) {
-	case *CommitBy, Commit, TxnCommit, Fetch, Heartbeat, ConsumerHeartbeat, ConsumerDescribe, Join, Sync, Leave, DeleteOffsets, Describe, Observe, Delete:
+	case Commit, TxnCommit, Fetch, Heartbeat, ConsumerHeartbeat, ConsumerDescribe, Join, Sync, Leave, DeleteOffsets, Describe, Observe, Delete:
 		if err = e.own.Admit(now, e.exists()); e.isDraining() && m.waitsForBroker(e, req) {
 			err = ownership.ErrHeld
 		}

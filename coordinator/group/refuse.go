@@ -36,6 +36,7 @@ func (m *Machine) Refuse(now time.Time, in machine.Input[Request], out *output) 
 	m.begin(now, out)
 	m.counts = m.before
 	out.Effects = slices.DeleteFunc(out.Effects, func(e Effect) bool { _, is := e.(history.Written); return is })
+	in.Req, _ = splitSender(in.Req)
 	id, _ := in.Req.Entity()
 	e := m.dir.Entry(id)
 	switch r := in.Req.(type) {

@@ -18,7 +18,7 @@ import (
 // refusedFrom returns the level from which a request is refused.
 func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 	switch r := req.(type) {
-	case group.Commit, *group.CommitBy, txn.Init:
+	case group.Commit, txn.Init:
 		return diskspace.Full
 	case txn.AddPartitions, txn.AddOffsets, txn.AddImplicit, txn.BeginOffsets:
 		// Java cannot even abort while it repeats one of these, so the transaction would time out and fence its producer.

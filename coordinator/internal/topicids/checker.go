@@ -240,8 +240,6 @@ func (c *Checker) hasStoredTopics(req group.Request) bool {
 	ok, deadline := true, time.Time{}
 	isStored := func(name string, id [16]byte) bool { return c.isStoredTopic(name, id, &deadline) }
 	switch r := req.(type) {
-	case *group.CommitBy:
-		return c.hasStoredTopics(r.Commit)
 	case group.Commit:
 		for i := range r.Topics {
 			ok = ok && isStored(r.Topics[i].Topic, r.Topics[i].TopicID)
