@@ -246,6 +246,20 @@ func (s *Shard[Req, Rec, Resp, Eff]) Look(see func(machine.Machine[Req, Rec, Res
 	see(s.m)
 }
 
+// LookAt is like Look, but first opens the shard and loads an entity. The entity stays in memory until see returns. This
+// does not count as a use of the entity. After an error, see is not called.
+func (s *Shard[Req, Rec, Resp, Eff]) LookAt(entity string, see func(machine.Machine[Req, Rec, Resp, Eff])) (wasInMemory bool, err error) {
+	s.mu.Lock()
+	defer s.unlock()
+	defer panics.Exit()
+	wasInMemory = s.m != nil && s.m.Has(entity)
+	if err := s.ensureLoaded(entity); err != nil {
+		return false, err
+	}
+	see(s.m)
+	return wasInMemory, nil
+}
+
 // Adjust is like Look, for functions that change the machine's settings.
 func (s *Shard[Req, Rec, Resp, Eff]) Adjust(change func(machine.Machine[Req, Rec, Resp, Eff])) {
 	s.mu.Lock()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
-	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/entity"
@@ -26,8 +25,6 @@ const (
 	pausePerGroup  = 3200 * time.Microsecond
 	pausePerOffset = 80 * time.Microsecond
 	pausePerLoad   = 5 * time.Millisecond
-	// maxLoads limits the attempts to read an evicted group, because its shard may have failed.
-	maxLoads = 20
 	// stepPause ends a step: it has the samples of as many groups as cause this pause.
 	stepPause = 800 * time.Millisecond
 )
@@ -84,21 +81,17 @@ type sampler struct {
 func (s *sampler) take() (samples map[string]sample, pause time.Duration) {
 	samples = make(map[string]sample, min(len(s.ids), int(stepPause/pausePerGroup)))
 	for ; len(s.ids) > 0 && pause < stepPause; s.ids = s.ids[1:] {
-		id, isInMemory := s.ids[0], false
+		id := s.ids[0]
 		var at time.Time
-		read := func(m *group.Machine) {
-			s.changes, isInMemory = m.Sample(id, s.changes[:0])
+		wasInMemory, err := s.shard.LookAt(id, func(m shards.GroupMachine) {
+			s.changes, _ = m.(*group.Machine).Sample(id, s.changes[:0])
 			at = time.Now()
-		}
-		_ = shards.Look(s.shard, read)
-		for loads := 0; !isInMemory && loads < maxLoads; loads++ {
-			// An empty Rewrite loads the group without using it. So it is the first to be evicted again, which can happen
-			// before it is read.
-			s.shard.Do(machine.Rewrite{ID: id}, func(group.Response, error) {})
-			_ = shards.Look(s.shard, read)
+		})
+		pause += pausePerGroup
+		if !wasInMemory {
 			pause += pausePerLoad
 		}
-		if pause += pausePerGroup; isInMemory && len(s.changes) > 0 && len(id) <= history.MaxID {
+		if err == nil && len(s.changes) > 0 && len(id) <= history.MaxID {
 			samples[id] = newSample(at, s.changes)
 			pause += time.Duration(len(s.changes)) * pausePerOffset
 		}
