@@ -3,8 +3,10 @@ package compat
 import (
 	"fmt"
 	"io/fs"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,7 +19,8 @@ import (
 	"github.com/kcoord/kcoord/test/rig"
 )
 
-func TestReleasedGoNames(t *testing.T) {
+// goapi runs that command for this module, and returns its output.
+func goapi(t *testing.T, verb, file string) string {
 	module, err := filepath.Abs("../..")
 	rig.Check(t, err)
 	// go test repeats a cached test only if the test itself has looked at a file that changed.
@@ -27,15 +30,35 @@ func TestReleasedGoNames(t *testing.T) {
 		}
 		return err
 	}))
-	goapi := func(verb string) func(*testing.T, string) {
-		return func(t *testing.T, file string) {
-			cmd := exec.CommandContext(t.Context(), "go", "run", "-C", "testdata/goapi", ".", verb, file, module)
-			if out, err := cmd.CombinedOutput(); err != nil {
-				t.Errorf("%v\n%s", err, out)
+	cmd := exec.CommandContext(t.Context(), "go", "run", "-C", "testdata/goapi", ".", verb, file, module)
+	cmd.Stderr = t.Output()
+	out, err := cmd.Output()
+	rig.Check(t, err)
+	return string(out)
+}
+
+func TestReleasedGoNames(t *testing.T) {
+	const unreleased = "testdata/unreleased.txt"
+	eachRelease(t, "go-api.gz", func(t *testing.T, file string) {
+		goapi(t, "record", file)
+		rig.Check(t, os.WriteFile(unreleased, nil, 0o644))
+	}, func(t *testing.T, file string) { goapi(t, "check", file) })
+
+	t.Run("unreleased", func(t *testing.T) {
+		content, err := os.ReadFile(unreleased)
+		rig.Check(t, err)
+		listed, added := strings.Fields(string(content)), strings.Fields(goapi(t, "added", "../releases/*/go-api.gz"))
+		for _, name := range added {
+			if !slices.Contains(listed, name) {
+				t.Errorf("the next release would promise %s forever: hide it, or add it to %s", name, unreleased)
 			}
 		}
-	}
-	eachRelease(t, "go-api.gz", goapi("record"), goapi("check"))
+		for _, name := range listed {
+			if !slices.Contains(added, name) {
+				t.Errorf("%s is no new exported name: remove it from %s", name, unreleased)
+			}
+		}
+	})
 }
 
 func TestReleasedProtos(t *testing.T) {

@@ -7,7 +7,8 @@
 //	*.txt          flags, settings, protos, metrics, JSON fields and exit codes, one promise per line
 //	*.zip          data folders that the release wrote; moves.zip also has a backup
 //
-// Additions always pass. If a test fails, restore the name or leave an alias. Never edit a release's files.
+// If a promise is broken, restore the name or leave an alias. Never edit a release's files. Additions pass, but
+// testdata/unreleased.txt must list each exported Go name that no release has. Review that list before a release.
 //
 // To add a release, run this at its commit, and commit the new files:
 //

@@ -2,6 +2,7 @@
 //
 //	goapi record FILE MODULE-FOLDER [PATTERN...]
 //	goapi check  FILE MODULE-FOLDER
+//	goapi added  GLOB MODULE-FOLDER
 //
 // It uses apidiff as a library, because the apidiff command records local paths and cannot leave out packages. It has
 // its own module to keep tools out of kcoord's go.mod.
@@ -36,9 +37,9 @@ var (
 
 func main() {
 	log.SetFlags(0)
-	verbs := map[string]func(string, []*types.Package) error{"record": record, "check": check}
+	verbs := map[string]func(string, []*types.Package) error{"record": record, "check": check, "added": added}
 	if len(os.Args) < 4 || verbs[os.Args[1]] == nil {
-		log.Fatal("usage: goapi record|check FILE MODULE-FOLDER [PATTERN...]")
+		log.Fatal("usage: goapi record|check|added FILE MODULE-FOLDER [PATTERN...]")
 	}
 	public, err := load(os.Args[3], os.Args[4:])
 	if err == nil {
@@ -121,25 +122,37 @@ func dropPrivateFields(p *types.Package) {
 	}
 }
 
-func check(file string, public []*types.Package) error {
+// read returns the packages of a recording.
+func read(file string) (released []*types.Package, _ error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r, err := gzip.NewReader(bytes.NewReader(b))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var released []export
-	if err := gob.NewDecoder(r).Decode(&released); err != nil {
+	var exports []export
+	if err := gob.NewDecoder(r).Decode(&exports); err != nil {
+		return nil, err
+	}
+	for _, e := range exports {
+		p, err := gcexportdata.Read(bytes.NewReader(e.Data), token.NewFileSet(), map[string]*types.Package{}, e.Path)
+		if err != nil {
+			return nil, err
+		}
+		released = append(released, p)
+	}
+	return released, nil
+}
+
+func check(file string, public []*types.Package) error {
+	released, err := read(file)
+	if err != nil {
 		return err
 	}
 	var breaks []error
-	for _, e := range released {
-		old, err := gcexportdata.Read(bytes.NewReader(e.Data), token.NewFileSet(), map[string]*types.Package{}, e.Path)
-		if err != nil {
-			return err
-		}
+	for _, old := range released {
 		i := slices.IndexFunc(public, func(p *types.Package) bool { return p.Path() == old.Path() })
 		if i < 0 {
 			breaks = append(breaks, fmt.Errorf("%s: removed", old.Path()))
