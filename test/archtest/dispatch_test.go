@@ -58,7 +58,10 @@ func TestTxnRequestsAreDispatched(t *testing.T) {
 
 // nodesOf returns the syntax nodes of a package, without its tests.
 func nodesOf(t *testing.T, path string) iter.Seq[ast.Node] {
-	p := listPattern(t, module+path)[0]
+	return listPattern(t, module+path)[0].nodes(t)
+}
+
+func (p pkg) nodes(t *testing.T) iter.Seq[ast.Node] {
 	return func(yield func(ast.Node) bool) {
 		for _, name := range p.GoFiles {
 			f, err := parser.ParseFile(token.NewFileSet(), filepath.Join(p.Dir, name), nil, 0)

@@ -40,7 +40,7 @@ var world = []string{"net/...", "os/...", "sync/...", "syscall", "context", "log
 var rules = []rule{
 	{
 		of:    []string{"coordinator/group/...", "coordinator/txn", "coordinator/txn/state"},
-		never: append([]string{"coordinator", "coordinator/shard", "coordinator/shard/shardtest", "storage/...", "api/...", "cmd/..."}, world...),
+		never: append([]string{"coordinator", "coordinator/shard", "coordinator/shard/shardtest", "storage/...", "api/...", "cmd/...", "internal/cluster/...", "internal/wait"}, world...),
 		why:   "state machines are deterministic: they see records and requests, but no disks, networks or other goroutines",
 	},
 	{of: []string{"coordinator/group/..."}, never: []string{"coordinator/txn/..."}, why: "groups and transactions are independent"},
@@ -54,7 +54,7 @@ var rules = []rule{
 	{of: []string{"coordinator/shard/directory"}, only: []string{"storage"}, std: true, why: "state machines contain it"},
 	{of: []string{"coordinator/shard"}, only: []string{"coordinator/machine", "storage", "internal/ownership", "internal/panics"}, why: "the runner depends only on the interfaces"},
 	{
-		of: []string{"coordinator/upgrade"}, only: []string{"coordinator/machine", "metadataversion", "storage", "internal/features", "internal/ownership", "internal/shell", "internal/table"},
+		of: []string{"coordinator/upgrade"}, only: []string{"coordinator/machine", "metadataversion", "storage", "internal/features", "internal/ownership", "internal/shell", "internal/table", "internal/wait"},
 		why: "a version change sees shards through upgrade.Shard, whatever they store",
 	},
 	{of: []string{"coordinator"}, never: []string{"api/...", "cmd/...", "storage/pebblelog", "storage/memlog"}, why: "imports point down"},
@@ -73,12 +73,12 @@ var rules = []rule{
 	},
 	{of: []string{"api/kafka/wire"}, only: []string{"internal/nowait", "internal/recordbin", "internal/shortio"}, why: "the protocol's encoding knows neither connections nor the coordinator"},
 	{
-		of: []string{"api/kafka/proxy"}, only: []string{"api/kafka/access", "api/kafka/wire", "api/kafka/upstream", "coordinator/txn", "storage/recordbatch", "internal/ownership"},
+		of: []string{"api/kafka/proxy"}, only: []string{"api/kafka/access", "api/kafka/wire", "api/kafka/upstream", "coordinator/txn", "storage/recordbatch", "internal/entity", "internal/ownership"},
 		why: "the proxy gets a reader and a writer from the client's connection, which owns the order of responses",
 	},
 	{of: []string{"api/controller"}, only: []string{"api/audit", "api/internal/exchange", "api/kafka/access", "api/kafka/wire", "api/ssl", "internal/panics", "storage/quorum"}, why: "the quorum port works without a coordinator"},
 	{of: []string{"api/ssl"}, only: []string{"internal/nowait", "internal/strangers", "internal/textfile"}, why: "all listeners and clients share it"},
-	{of: []string{"api/leader"}, only: []string{"coordinator", "coordinator/group", "coordinator/txn", "internal/features", "internal/ownership", "internal/panics"}, std: true, why: "a session needs only a connection and the coordinator's requests"},
+	{of: []string{"api/leader"}, only: []string{"coordinator", "coordinator/group", "coordinator/txn", "internal/features", "internal/ownership", "internal/panics", "internal/wait"}, std: true, why: "a session needs only a connection and the coordinator's requests"},
 	{of: []string{"api/kafka/...", "coordinator/..."}, never: []string{"storage/quorum/...", "storage/raftlog", "api/controller", "api/leader"}, why: "only cmd/internal/server connects them to a quorum"},
 	{of: []string{"api/...", "coordinator/...", "storage/...", "cmd/internal/config", "cmd/internal/datafolder"}, never: []string{"cmd/internal/server"}, why: "the server puts the parts together"},
 	{of: []string{"api/clients"}, only: []string{}, std: true, why: "the Kafka listener and the admin API share it"},
