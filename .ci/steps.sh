@@ -1,27 +1,61 @@
 # Sourced by .ci/run and .ci/full. STEPS is a regular expression that selects steps by name.
 began=$SECONDS
-passed=0
-failures=()
-skipped=()
 tools=${CI_TOOLS:-${XDG_CACHE_HOME:-${HOME:-/tmp}/.cache}/kcoord-tools}
+tmp=$(mktemp -d)
+trap 'rm -r "$tmp"' EXIT
+trap 'trap - TERM; kill 0' INT # background steps ignore Ctrl-C
+names=()                       # of the selected steps; step N writes $tmp/N.log and $tmp/N.result
+unselected=0
+lanes=2
 
-# step NAME COMMAND... runs a command and remembers its result.
+# step NAME COMMAND... waits for all earlier steps, and runs a command. The status 77 means that it was skipped.
 step() {
-  local name=$1 at=$SECONDS status=0
+  select_step "$1" || return 0
+  wait
+  printf '\n== %s\n' "$1"
+  run_step "$@" | tee "$files.log"
+}
+
+# parallel_step is like step, but starts as soon as fewer than $lanes steps run. It prints the output at its end.
+parallel_step() {
+  select_step "$1" || return 0
+  while [ "$(jobs -pr | wc -l)" -ge "$lanes" ]; do sleep 1; done
+  {
+    run_step "$@" >"$files.log"
+    printf '\n== %s\n%s\n' "$1" "$(<"$files.log")"
+  } &
+}
+
+select_step() {
+  [[ $1 =~ ${STEPS:-.} ]] || { unselected=$((unselected + 1)); return 1; }
+  files=$tmp/${#names[@]}
+  names+=("$1")
+}
+
+run_step() {
+  local name=$1 at=$SECONDS result
   shift
-  [[ $name =~ ${STEPS:-.} ]] || { skipped+=("$name"); return; }
-  printf '\n== %s\n' "$name"
-  "$@" </dev/null || status=$?
-  case $status in
-  0) echo "== $name: ok ($((SECONDS - at)) s)"; passed=$((passed + 1)) ;;
-  77) echo "== $name: skipped"; skipped+=("$name") ;;
-  *) echo "== $name: FAILED ($((SECONDS - at)) s)"; failures+=("$name") ;;
+  ("$@") </dev/null 2>&1
+  case $? in
+  0) result=ok ;;
+  77) result=skipped ;;
+  *) result=FAILED ;;
   esac
+  echo "$result $((SECONDS - at))" >"$files.result"
+  echo "== $name: $result ($((SECONDS - at)) s)"
+}
+
+# needs PROGRAM... skips a step if a program is missing, or fails it in CI.
+needs() { hash "$@" || { [ "${CI:-}" = true ] && return 1 || return 77; }; }
+
+# tests_tagged TAG PACKAGE prints a pattern for the tests that exist only with a build tag.
+tests_tagged() {
+  echo "^($(grep -lE "^//go:build (.* )?$1( |$)" "$2"/*_test.go | xargs sed -n 's/^func \(Test[^(]*\)(.*/\1/p' | paste -sd '|' -))\$"
 }
 
 # apt_install PROGRAM PACKAGE installs a missing program in CI.
 apt_install() {
-  [ "${CI:-}" != true ] || hash "$1" 2>/dev/null || { apt-get -qq update && apt-get -qq install -y "$2"; }
+  [ "${CI:-}" != true ] || hash "$1" 2>/dev/null || flock "$tmp/apt" sh -c "apt-get -qq update && apt-get -qq install -y $2"
 }
 
 # conda_install NAME PACKAGE... installs packages from conda-forge into a folder of their own in CI, and adds that folder
@@ -38,8 +72,7 @@ conda_install() {
 # skipped, or fails in CI.
 with_kafka() {
   apt_install strace strace
-  hash java mvn python3 npm strace || { [ "${CI:-}" = true ] && return 1 || return 77; }
-  go_test "$@"
+  needs java mvn python3 npm strace && go_test "$@"
 }
 
 # with_helm ARGS... is like with_kafka, for the tests of the Helm chart. Its pods need root.
@@ -50,15 +83,17 @@ with_helm() (
   go_test "$@"
 )
 
-# go_test ARGS... runs go test, and hides the output of tests that pass. A skipped test is a failure.
+# go_test ARGS... runs go test, and hides the output of tests that pass. It shows their retries. A skipped test is a
+# failure. go vet has its own step.
 go_test() {
-  go test -v "$@" 2>&1 | awk '
+  go test -v -vet=off "$@" 2>&1 | awk '
     function release(i) { for (i = 0; i < n; i++) if (!(owner[i] in passed)) print held[i]; forget() }
     function forget() { n = 0; test = ""; split("", passed); fflush() }
     BEGIN { forget() }
     /^=== (RUN|PAUSE|CONT|NAME)/ { test = $3; next }
     /^ *--- PASS/ { passed[$3]; test = ""; next }
     /^ *--- SKIP/ { print; hasSkipped = 1; next }
+    /RETRY:/ { print; next }
     /^\? / { next }
     /^ok  \t/ { print; forget(); next }
     /^( *--- FAIL|FAIL|panic|WARNING: DATA RACE)/ { test = "" }
@@ -67,23 +102,33 @@ go_test() {
     END { release(); exit hasSkipped }'
 }
 
-# finish reports the failed and the skipped steps, and exits.
+# finish prints the results, and exits. It repeats the last lines of each failed step, because some CI systems keep only
+# the end of the output.
 finish() {
-  local list
+  local i result seconds passed=0 failed=() list=
+  wait
+  printf '\n%-40s %-8s %7s\n' STEP RESULT SECONDS
+  for i in "${!names[@]}"; do
+    read -r result seconds <"$tmp/$i.result" || { result=FAILED seconds='?'; }
+    printf '%-40s %-8s %7s\n' "${names[i]}" "$result" "$seconds"
+    case $result in
+    ok) passed=$((passed + 1)) ;;
+    FAILED) failed+=("$i") ;;
+    esac
+  done
   printf '\n'
-  if [ ${#skipped[@]} -gt 0 ]; then
-    printf -v list '; %s' "${skipped[@]}"
-    echo "ci: skipped: ${list:2}"
-  fi
-  if [ ${#failures[@]} -gt 0 ]; then
-    printf -v list '; %s' "${failures[@]}"
+  if [ ${#failed[@]} -gt 0 ]; then
+    for i in "${failed[@]}"; do
+      grep -vE '^ok  |^ *\{"level"' "$tmp/$i.log" | tail -n 25
+      list+="; ${names[i]}"
+    done
     echo "ci: FAILED after $((SECONDS - began)) s: ${list:2}"
     exit 1
   elif [ $passed = 0 ]; then
     echo 'ci: FAILED: no step has run'
     exit 1
-  elif [ ${#skipped[@]} -gt 0 ]; then
-    echo "ci: $passed steps passed in $((SECONDS - began)) s, but ${#skipped[@]} did not run"
+  elif [ $passed -lt $((${#names[@]} + unselected)) ]; then
+    echo "ci: $passed steps passed in $((SECONDS - began)) s, but $((${#names[@]} + unselected - passed)) did not run"
   else
     echo "ci: all passed in $((SECONDS - began)) s"
   fi

@@ -3,6 +3,7 @@
 package adoption
 
 import (
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -20,11 +21,15 @@ import (
 	"github.com/kcoord/kcoord/test/rig"
 )
 
-// TestHundredTakes logs the longest pauses. Run it with -v on an idle machine to see them.
-func TestHundredTakes(t *testing.T) {
-	t.Run("eager", func(t *testing.T) { testRoundTrips(t, groupKind{protocol: rig.Classic}, 34) })
-	t.Run("cooperative", func(t *testing.T) { testRoundTrips(t, groupKind{protocol: rig.Classic, isCooperative: true}, 33) })
-	t.Run("static", func(t *testing.T) { testRoundTrips(t, groupKind{protocol: rig.Classic, isStatic: true}, 33) })
+var tripCount = flag.Int("trips", 34, "number of round trips of each kind of group in TestManyTakes")
+
+// TestManyTakes logs the longest pauses. Run it with -v on an idle machine to see them.
+func TestManyTakes(t *testing.T) {
+	t.Run("eager", func(t *testing.T) { testRoundTrips(t, groupKind{protocol: rig.Classic}, *tripCount) })
+	t.Run("cooperative", func(t *testing.T) {
+		testRoundTrips(t, groupKind{protocol: rig.Classic, isCooperative: true}, *tripCount)
+	})
+	t.Run("static", func(t *testing.T) { testRoundTrips(t, groupKind{protocol: rig.Classic, isStatic: true}, *tripCount) })
 }
 
 func TestMoreConsumerGroups(t *testing.T) {

@@ -5,6 +5,7 @@ package compat
 import (
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -158,15 +159,18 @@ func commitInBackground(t *testing.T, c *rig.Cluster, topic string) (stop func()
 	}
 }
 
+// buildRelease uses -trimpath, so that builds in different folders share Go's cache.
 func buildRelease(t *testing.T, commit string) string {
 	dir := t.TempDir()
 	source := filepath.Join(dir, "source.tar")
 	for _, args := range [][]string{
 		{"git", "-C", "../..", "archive", "--output", source, commit},
 		{"tar", "-xf", source, "-C", dir},
-		{"go", "build", "-C", dir, "-o", "kcoord", "./cmd/kcoord"},
+		{"go", "build", "-C", dir, "-trimpath", "-ldflags=-w", "-o", "kcoord", "./cmd/kcoord"},
 	} {
-		if out, err := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput(); err != nil {
+		cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // as in a release
+		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("building %s (in a shallow clone, run git fetch --unshallow): %v: %s", commit, err, out)
 		}
 	}
