@@ -16,9 +16,9 @@ type history struct {
 	consumer []kmsg.ConsumerGroupDescribeResponseGroup
 
 	hasDiverged bool // the groups may differ in ways that show only later
-	// hasEarlyRegex reports that kcoord has resolved matchesNothing before Kafka. That raises no epoch, so it shows only
-	// at the next change of a regular expression.
-	hasEarlyRegex bool
+	// hasEarlyRegex contains the groups in which kcoord has resolved matchesNothing before Kafka. That raises no epoch,
+	// so it shows only at the next change of a regular expression.
+	hasEarlyRegex map[string]bool
 }
 
 // mayDiffer must be called after each op or burst. It reports whether a difference is intended.
@@ -61,16 +61,20 @@ func (s *sequence) mayDiffer(ops []op) (bool, error) {
 // resolvedEarlier reports whether the group epochs differ because a heartbeat has dropped a regular expression. If no
 // resolved expression is left, kcoord resolves the others at once. Kafka still counts the dropped one for its pause of
 // 10 s, and resolves the others at the next heartbeat. See maybeUpdateRegularExpressions in its GroupMetadataManager.
+// A description does not show which expressions are resolved, so any dropped one counts.
 func (m *history) resolvedEarlier(before, kafka, kcoord kmsg.ConsumerGroupDescribeResponseGroup) bool {
 	old, current := regexesOf(before), regexesOf(kafka)
-	if len(current) == 0 || slices.Equal(old, current) {
+	if slices.Equal(old, current) {
 		return false
+	}
+	if m.hasEarlyRegex == nil {
+		m.hasEarlyRegex = map[string]bool{}
 	}
 	hasDropped := slices.ContainsFunc(old, func(regex string) bool { return !slices.Contains(current, regex) })
 	lead := kcoord.Epoch - kafka.Epoch
-	differs := hasDropped && lead == 1 || m.hasEarlyRegex && (lead == 1 || lead == -1)
-	m.hasEarlyRegex = hasDropped && slices.Contains(current, matchesNothing)
-	return differs
+	differs := hasDropped && lead == 1 || m.hasEarlyRegex[before.Group] && (lead == 1 || lead == -1)
+	m.hasEarlyRegex[before.Group] = hasDropped && slices.Contains(current, matchesNothing)
+	return differs && len(current) > 0
 }
 
 // regexesOf returns the regular expression of each member that has one, sorted.

@@ -19,7 +19,7 @@
 // The good clients send each request when it is due, even if earlier ones have no response yet. The latency of a
 // request is the time from its write to its response. Each member has its own connection, sends heartbeats, and commits
 // its own partitions. Half of the groups use the consumer protocol. An error code, a closed connection or a rebalance of
-// a good group is a failure. So is a good group that kcoord leaves to the broker.
+// a good group is a failure. So is a good group that kcoord leaves to the broker at the start.
 //
 // After each phase with bad clients, kcoord must return to its earlier numbers of connections, goroutines and open
 // files. At the end, the memory that kcoord used in the last rounds is compared with that in the first rounds.
