@@ -222,10 +222,10 @@ func (r *round) commitRequest(offsets []Offset) *kmsg.OffsetCommitRequest {
 	return req
 }
 
-// deleteOffsets reports whether all offsets are gone. Those of a deleted topic stay until the broker's coordinator
+// deleteOffsets returns the offsets that are gone. Those of a deleted topic stay until the broker's coordinator
 // learns of the deletion.
-func (b *broker) deleteOffsets(ctx context.Context, group string, offsets []Offset) (areGone bool, _ error) {
-	areGone = true
+func (b *broker) deleteOffsets(ctx context.Context, group string, offsets []Offset) (gone []Offset, _ error) {
+	isUnknown := map[string]bool{}
 	for _, chunk := range chunks(group, offsets) {
 		req := &kmsg.OffsetDeleteRequest{Group: group}
 		for i, o := range chunk {
@@ -236,21 +236,18 @@ func (b *broker) deleteOffsets(ctx context.Context, group string, offsets []Offs
 			t.Partitions = append(t.Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: o.Partition})
 		}
 		resp, err := req.RequestWith(ctx, b)
-		codes := []int16{resp.ErrorCode}
+		err = cmp.Or(err, deletionError(group, resp.ErrorCode))
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				codes = append(codes, p.ErrorCode)
+				err = cmp.Or(err, deletionError(group, p.ErrorCode))
+				isUnknown[t.Topic] = isUnknown[t.Topic] || p.ErrorCode == kerr.UnknownTopicOrPartition.Code
 			}
 		}
-		for _, code := range codes {
-			err = cmp.Or(err, deletionError(group, code))
-			areGone = areGone && code != kerr.UnknownTopicOrPartition.Code
-		}
 		if err != nil {
-			return false, failure(req, err)
+			return nil, failure(req, err)
 		}
 	}
-	return areGone, nil
+	return slices.DeleteFunc(slices.Clone(offsets), func(o Offset) bool { return isUnknown[o.Topic] }), nil
 }
 
 func (b *broker) deleteGroup(ctx context.Context, group string) error {

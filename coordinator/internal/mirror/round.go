@@ -294,9 +294,9 @@ func (r *round) writeOffsets(ctx context.Context, offsets []Offset, earlier []wr
 
 // delete deletes the copies of offsets that kcoord no longer has, or the copy of a deleted group.
 func (r *round) delete(ctx context.Context, stale []Offset) (err error) {
-	areGone := true
+	gone := stale
 	if r.Exists {
-		areGone, err = r.broker.deleteOffsets(ctx, r.id, stale)
+		gone, err = r.broker.deleteOffsets(ctx, r.id, stale)
 	} else {
 		err = r.broker.deleteGroup(ctx, r.id)
 	}
@@ -304,9 +304,7 @@ func (r *round) delete(ctx context.Context, stale []Offset) (err error) {
 		return err
 	}
 	r.hasWritten = true
-	if areGone { // an offset that leaves the note too early looks like a bypass
-		r.note.copies = without(r.note.copies, stale)
-	}
+	r.note.copies = without(r.note.copies, gone) // an offset that leaves the note too early looks like a bypass
 	return nil
 }
 

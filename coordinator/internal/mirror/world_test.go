@@ -286,6 +286,10 @@ func (w *world) handle(req kmsg.Request) kmsg.Response {
 				}
 			}
 		}
+		if refusal == kerr.UnknownTopicOrPartition.Code { // Kafka reports this for each partition
+			t := kmsg.OffsetDeleteResponseTopic{Topic: "t", Partitions: []kmsg.OffsetDeleteResponseTopicPartition{{ErrorCode: refusal}}}
+			return &kmsg.OffsetDeleteResponse{Topics: []kmsg.OffsetDeleteResponseTopic{t}}
+		}
 		return &kmsg.OffsetDeleteResponse{ErrorCode: refusal}
 	case *kmsg.DeleteGroupsRequest:
 		if w.members[r.Groups[0]] != "" {
