@@ -27,7 +27,7 @@ import (
 //	kafka_server_socketserver_connections                          open connections
 //	kafka_server_socketserver_connections_total                    accepted connections
 //	kafka_server_socketserver_connections_refused_total            connections over max.connections or max.connections.per.ip
-//	kcoord_listener_connections_closed_total{reason}               closed by kcoord: malformed, too_large, unsupported, idle, upstream, stale, denied, authentication, expired, panic
+//	kcoord_listener_connections_closed_total{reason}               closed by kcoord: malformed, too_large, unsupported, idle, upstream, stale, denied, authentication, expired, panic, misdirected
 //	kcoord_listener_legacy_requests_total{request,version,outcome} requests in versions that Kafka 4 removed: allowed, warned, denied
 //	kcoord_listener_passed_requests_total{request}                 requests passed through for the broker's groups and transactional ids
 //	kcoord_transactions_legacy_commits_total{outcome}              transactional commits that name no member: allowed, warned, denied
@@ -134,7 +134,7 @@ func (m *metrics) disconnected(err error) {
 	}{
 		{wire.ErrMalformed, "malformed"}, {wire.ErrNegativeSize, "malformed"}, {wire.ErrTooLarge, "too_large"}, {wire.ErrMemory, "too_large"}, {errUnknownAPI, "unsupported"},
 		{errVersion, "unsupported"}, {errIdle, "idle"}, {proxy.ErrBroker, "upstream"}, {wire.ErrMismatch, "upstream"},
-		{panics.ErrRecovered, "panic"}, {errStale, "stale"}, {errRefused, "malformed"}, {errDenied, "denied"},
+		{panics.ErrRecovered, "panic"}, {errStale, "stale"}, {errRefused, "malformed"}, {errDenied, "denied"}, {errMisdirected, "misdirected"},
 		{access.ErrAuthentication, "authentication"}, {access.ErrExpired, "expired"}, {access.ErrUndecided, "upstream"},
 	} {
 		if errors.Is(err, r.err) {

@@ -84,6 +84,7 @@ func (c *conn) nextFrame() (int, error) {
 }
 
 // maxRedirects is how many responses with NOT_COORDINATOR a connection gets in one role before a follower closes it.
+// Responses to pipelined requests may count as one.
 //
 // A stale DNS answer for the leader's name can lead a client to a follower. FindCoordinator then repeats that name, so
 // franz-go keeps the connection. It resolves the name again only after the connection has ended.

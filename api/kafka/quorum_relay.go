@@ -89,12 +89,12 @@ type relayedConn struct {
 func (r relayedConn) RemoteAddr() net.Addr { return r.client }
 
 // leavesListToLeader reports whether a follower answers the current ListGroups or ListTransactions without kcoord's names.
-// Clients ask every broker in their Metadata. So it does if that lists both this port and the leader.
+// The follower omits them if the client's Metadata lists both this port and the leader, because clients ask every broker.
 func (c *conn) leavesListToLeader() bool {
 	leader, ok := c.srv.o.Quorum.Leader()
 	if c.port.listener.Gateway != nil {
 		// kafkajs sends ApiVersions only on its first connection, and has learned of this standby there.
-		isKafkaJS := !c.hasVersions && c.handling.API.Key == kmsg.ListGroups && c.handling.Version == 2
+		isKafkaJS := !c.hasVersions && c.handling != nil && c.handling.API.Key == kmsg.ListGroups && c.handling.Version == 2
 		return ok && (c.port.node >= 0 || c.needsStandbys.Load() || isKafkaJS)
 	}
 	cluster, _ := c.srv.o.Upstream.Cluster()

@@ -213,7 +213,8 @@ func bareSocket(src io.Reader) *net.TCPConn {
 func (r *Reader) copyTo(dst io.Writer, n int) (int, error) {
 	var src io.Reader
 	socket := bareSocket(r.Src)
-	maySplice := socket != nil && splices.TryAcquire(1)
+	_, isToSocket := dst.(syscall.Conn)
+	maySplice := socket != nil && isToSocket && splices.TryAcquire(1)
 	if maySplice {
 		defer splices.Release(1)
 		src = socket
