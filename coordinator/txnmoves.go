@@ -48,22 +48,22 @@ const MoveWaiting = moves.Waiting
 // a producer id, so the producer gets no error. If that takes more than a few seconds, the status is MoveWaiting, and the
 // move waits until it is made or GiveBackTxns cancels it. Otherwise TakeTxns is like TakeGroups.
 func (n *Node) TakeTxns(ctx context.Context, ids []string, dryRun bool, report func(MoveReport)) error {
-	return n.txnOwners.mover.Move(ctx, ids, moves.Command{To: ownership.Kcoord, DryRun: dryRun}, report)
+	return n.txnOwners.mover.Move(ctx, ids, moves.TxnCommand{To: ownership.Kcoord, DryRun: dryRun}, report)
 }
 
 // GiveBackTxns moves transactional ids from kcoord to the broker. Otherwise it is like TakeTxns.
 func (n *Node) GiveBackTxns(ctx context.Context, ids []string, dryRun bool, report func(MoveReport)) error {
-	return n.txnOwners.mover.Move(ctx, ids, moves.Command{To: ownership.Broker, DryRun: dryRun}, report)
+	return n.txnOwners.mover.Move(ctx, ids, moves.TxnCommand{To: ownership.Broker, DryRun: dryRun}, report)
 }
 
 // TakeTxnsNow is like TakeTxns, but only waits for open transactions. A running producer gets one abortable error.
 func (n *Node) TakeTxnsNow(ctx context.Context, ids []string, dryRun bool, report func(MoveReport)) error {
-	return n.txnOwners.mover.Move(ctx, ids, moves.Command{To: ownership.Kcoord, DryRun: dryRun, Now: true}, report)
+	return n.txnOwners.mover.Move(ctx, ids, moves.TxnCommand{To: ownership.Kcoord, DryRun: dryRun, Now: true}, report)
 }
 
 // GiveBackTxnsNow is like TakeTxnsNow, for GiveBackTxns.
 func (n *Node) GiveBackTxnsNow(ctx context.Context, ids []string, dryRun bool, report func(MoveReport)) error {
-	return n.txnOwners.mover.Move(ctx, ids, moves.Command{To: ownership.Broker, DryRun: dryRun, Now: true}, report)
+	return n.txnOwners.mover.Move(ctx, ids, moves.TxnCommand{To: ownership.Broker, DryRun: dryRun, Now: true}, report)
 }
 
 // TxnMoveNotes returns the notes about the moves of some transactional ids. Without ids, it returns those of all ids that

@@ -34,7 +34,7 @@ func listLimit(requested int32) (int, error) {
 	if requested < 0 || requested > maxListed {
 		return 0, status.Errorf(codes.InvalidArgument, "the limit is %d: use 1 to %d", requested, maxListed)
 	}
-	return cmp.Or(int(requested), defaultEventLimit), nil
+	return cmp.Or(int(requested), defaultHistoryLimit), nil
 }
 
 // ListGroupEvents lists the history of a group.

@@ -44,8 +44,8 @@ func selectPartitions(events []history.Event, isWanted func(topic string, partit
 	return kept
 }
 
-// defaultEventLimit is the length of a list whose request has no limit.
-const defaultEventLimit = 1000
+// defaultHistoryLimit is the length of a list whose request has no limit.
+const defaultHistoryLimit = 1000
 
 // maxChanges limits the changes in a list of events, except for its latest event.
 const maxChanges = 200_000

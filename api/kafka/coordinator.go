@@ -122,7 +122,7 @@ func (c *conn) lookUpHidden(source ownerSource, kind entity.Kind, questions []ca
 	if hidden == nil {
 		return
 	}
-	findings, err := cluster.Describe(c.Context(), cluster.RequestorFunc(c.askNewest), kind, ids)
+	findings, err := cluster.LookUp(c.Context(), cluster.RequestorFunc(c.askNewest), kind, ids)
 	if err != nil {
 		return
 	}
@@ -163,7 +163,7 @@ func (c *conn) confirmAbsent(kind entity.Kind, ids []string) (findings map[strin
 	}
 	err := c.confirmCoordinator(entity.Name{Kind: kind, ID: ids[0]})
 	if err == nil {
-		findings, err = cluster.Describe(c.Context(), cluster.RequestorFunc(c.askNewest), kind, ids)
+		findings, err = cluster.LookUp(c.Context(), cluster.RequestorFunc(c.askNewest), kind, ids)
 	}
 	if err != nil {
 		findings = make(map[string]cluster.Finding, len(ids))

@@ -58,11 +58,11 @@ type roundLimits struct{ inRow, total uint8 }
 // resets decides which commits without a member reset the offsets of one group. It is soft state, and small enough for
 // every stored group.
 type resets struct {
-	usual clientHash                      // the consumer that commits without being a member
-	used  *struct{ tools, others series } // nil until a commit looks like a reset
+	usual clientHash                           // the consumer that commits without being a member
+	used  *struct{ tools, others resetSeries } // nil until a commit looks like a reset
 }
 
-type series struct {
+type resetSeries struct {
 	connection  uint64 // of the latest commit
 	at          int64  // when that connection took over, in Unix milliseconds
 	round       int64  // when the current round began; 0 if the limits have refused it
@@ -77,7 +77,7 @@ func (r *resets) isReset(s *Sender, hadMembers bool, now time.Time, g *state.Gro
 		return false
 	}
 	if r.used == nil {
-		r.used = new(struct{ tools, others series })
+		r.used = new(struct{ tools, others resetSeries })
 	}
 	if c := &r.used.tools; s.isTool {
 		return c.isInRound(now, g, recs) || c.admit(s.connection, toolLimits, now)
@@ -92,7 +92,7 @@ func (r *resets) isReset(s *Sender, hadMembers bool, now time.Time, g *state.Gro
 }
 
 // isInRound reports whether a commit continues the current round.
-func (c *series) isInRound(now time.Time, g *state.Group, recs []state.Record) bool {
+func (c *resetSeries) isInRound(now time.Time, g *state.Group, recs []state.Record) bool {
 	if c.round == 0 || now.UnixMilli() < c.round || g == nil {
 		return false
 	}
@@ -105,7 +105,7 @@ func (c *series) isInRound(now time.Time, g *state.Group, recs []state.Record) b
 }
 
 // admit begins a round, if the limits allow it.
-func (c *series) admit(connection uint64, most roundLimits, now time.Time) bool {
+func (c *resetSeries) admit(connection uint64, most roundLimits, now time.Time) bool {
 	if connection != c.connection {
 		if now.UnixMilli()-c.at >= resetPause.Milliseconds() {
 			c.total = 0

@@ -78,3 +78,16 @@ func offsets(ctx context.Context, b Brokers, ids []string) (map[string]kmsg.Offs
 	}
 	return found, nil
 }
+
+// OnlyGroup converts an OffsetFetch response before version 8, which has one group, to the later form.
+func OnlyGroup(group string, resp *kmsg.OffsetFetchResponse) kmsg.OffsetFetchResponseGroup {
+	g := kmsg.OffsetFetchResponseGroup{Group: group, ErrorCode: resp.ErrorCode}
+	for _, t := range resp.Topics {
+		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition(p))
+		}
+		g.Topics = append(g.Topics, topic)
+	}
+	return g
+}

@@ -22,8 +22,8 @@ func (f Finding) IsDenied() bool {
 	return errors.Is(f.Err, kerr.GroupAuthorizationFailed) || errors.Is(f.Err, kerr.TransactionalIDAuthorizationFailed)
 }
 
-// Describe asks a broker whether it has names. Only their coordinator can tell. The result has a finding for each id.
-func Describe(ctx context.Context, broker kmsg.Requestor, kind entity.Kind, ids []string) (map[string]Finding, error) {
+// LookUp asks a broker whether it has names. Only their coordinator can tell. The result has a finding for each id.
+func LookUp(ctx context.Context, broker kmsg.Requestor, kind entity.Kind, ids []string) (map[string]Finding, error) {
 	describe := describeGroups
 	if kind == entity.Txn {
 		describe = describeTxns

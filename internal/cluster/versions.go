@@ -20,16 +20,3 @@ func MaxVersion(resp *kmsg.ApiVersionsResponse, key kmsg.Key) int16 {
 	_, last := Versions(resp, key)
 	return last
 }
-
-// OnlyGroup converts an OffsetFetch response before version 8, which has one group, to the later form.
-func OnlyGroup(group string, resp *kmsg.OffsetFetchResponse) kmsg.OffsetFetchResponseGroup {
-	g := kmsg.OffsetFetchResponseGroup{Group: group, ErrorCode: resp.ErrorCode}
-	for _, t := range resp.Topics {
-		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
-		for _, p := range t.Partitions {
-			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition(p))
-		}
-		g.Topics = append(g.Topics, topic)
-	}
-	return g
-}

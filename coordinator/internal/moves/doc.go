@@ -28,7 +28,7 @@
 // version 2. So a command only notes in the log that the id waits for its new owner. When the old owner has accepted
 // such a request, the node delays the response, moves the id, and responds with the producer of the new owner.
 //
-// With Command.Now, an id moves between any two transactions. First it is drained: its open transaction may end, and the
+// With TxnCommand.Now, an id moves between any two transactions. First it is drained: its open transaction may end, and the
 // next one waits. That changes nothing, so it is not logged. Package txn then leads the former producer to its new
 // producer id, with one abortable error.
 //

@@ -147,7 +147,7 @@ func (m *Groups) planGiveBack(ctx context.Context, id string) (rep Report, first
 		rep.Detail, err = m.checkLimits(ctx, id, d)
 	}
 	if err == nil {
-		err = retry(ctx, id, m.Mirror.Check)
+		err = retryMirror(ctx, id, m.Mirror.Check)
 	}
 	first = ownership.Move{To: ownership.Broker, Phase: draining, Serves: ownership.Kcoord, Data: []byte(was)}
 	return rep, first, err
@@ -166,9 +166,9 @@ func (m *Groups) drain(ctx context.Context, id string, move ownership.Move) (own
 			return ownership.Move{Phase: flushing, Serves: ownership.Nobody, Data: move.Data}, nil
 		case isLate && len(d.Members) > 0:
 			mb := d.Members[0]
-			return keep(fmt.Errorf("member %q at %q did not give up its partitions within %s", mb.MemberID, mb.ClientHost, maxDrain)), nil
+			return keepGroup(fmt.Errorf("member %q at %q did not give up its partitions within %s", mb.MemberID, mb.ClientHost, maxDrain)), nil
 		case isLate:
-			return keep(fmt.Errorf("a transaction with offsets of the group did not end within %s: see kcoord txns list", maxDrain)), nil
+			return keepGroup(fmt.Errorf("a transaction with offsets of the group did not end within %s: see kcoord txns list", maxDrain)), nil
 		}
 		if err := backoff.Sleep(ctx); err != nil {
 			return move, err
@@ -187,18 +187,18 @@ func (m *Groups) flush(ctx context.Context, id string, move ownership.Move) (own
 	}
 	limited, cancel := context.WithTimeout(ctx, maxFlush)
 	defer cancel()
-	err = retry(limited, id, m.Mirror.Flush)
+	err = retryMirror(limited, id, m.Mirror.Flush)
 	switch {
 	case ctx.Err() != nil:
 		return move, ctx.Err()
 	case err != nil:
-		return keep(err), nil
+		return keepGroup(err), nil
 	}
 	return ownership.Move{Phase: deleting, Serves: ownership.Nobody}, nil
 }
 
-// retry repeats a call until ctx ends, unless its error will last.
-func retry(ctx context.Context, id string, try func(context.Context, string) error) error {
+// retryMirror repeats a call until ctx ends, unless its error will last.
+func retryMirror(ctx context.Context, id string, try func(context.Context, string) error) error {
 	var previous error
 	backoff := wait.Backoff{Pause: 20 * time.Millisecond, Max: time.Second}
 	for {
@@ -213,7 +213,7 @@ func retry(ctx context.Context, id string, try func(context.Context, string) err
 	}
 }
 
-// keep returns the phase that ends a give-back without moving the group.
-func keep(reason error) ownership.Move {
+// keepGroup returns the phase that ends a give-back without moving the group.
+func keepGroup(reason error) ownership.Move {
 	return ownership.Move{Phase: ownership.Done, Serves: ownership.Kcoord, Problem: reason.Error()}
 }

@@ -34,7 +34,7 @@ func (m *Groups) checkLimits(ctx context.Context, id string, d group.Drained) (n
 	}
 	const unknown = "; kcoord cannot tell whether the broker's limits allow these members, because "
 	var limits brokerLimits
-	err := retry(ctx, id, func(ctx context.Context, id string) (err error) {
+	err := retryMirror(ctx, id, func(ctx context.Context, id string) (err error) {
 		limits, err = m.readLimits(ctx, id)
 		_, isCode := errors.AsType[*kerr.Error](err)
 		switch {

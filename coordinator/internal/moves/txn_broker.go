@@ -37,7 +37,7 @@ func (m *Txns) describeAtBroker(ctx context.Context, id string) (txnFacts, error
 	}
 	all := resp.TransactionStates
 	if len(all) != 1 || all[0].ErrorCode == kerr.TransactionalIDNotFound.Code {
-		return txnFacts{}, errMissing
+		return txnFacts{}, errNoTxn
 	}
 	t := all[0]
 	if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
@@ -60,7 +60,7 @@ func (m *Txns) describeAtBroker(ctx context.Context, id string) (txnFacts, error
 // IsCurrentAtBroker reports whether a producer is the current one of an id at the broker.
 func (m *Txns) IsCurrentAtBroker(ctx context.Context, id string, p txn.Producer) (bool, error) {
 	f, err := m.describeAtBroker(ctx, id)
-	if errors.Is(err, errMissing) {
+	if errors.Is(err, errNoTxn) {
 		return false, nil
 	}
 	return f.producer == p, err
@@ -137,7 +137,7 @@ func (m *Txns) sendInit(ctx context.Context, id string, req *kmsg.InitProducerID
 // none.
 func (m *Txns) lateInit(ctx context.Context, id string) (current txn.Producer, late txn.SentInit, _ error) {
 	f, err := m.describeAtBroker(ctx, id)
-	if errors.Is(err, errMissing) {
+	if errors.Is(err, errNoTxn) {
 		f.producer = state.NoProducer
 	} else if err != nil {
 		return current, late, err

@@ -48,7 +48,7 @@ func (m *Txns) MoveIfDue(id string, to ownership.Owner, asked, issued txn.Produc
 func (m *Txns) moveDue(id string, to ownership.Owner, asked, issued txn.Producer) (isMoved bool, _ error) {
 	checking, cancel := context.WithTimeout(context.Background(), dueWait)
 	defer cancel()
-	v := txnMove{Txns: m, Command: Command{To: to}, id: id}
+	v := txnMove{Txns: m, TxnCommand: TxnCommand{To: to}, id: id}
 	f, err := v.describe(checking)
 	for err == nil && f.status.Preparing() {
 		if err = wait.Sleep(checking, markerPoll); err == nil {
@@ -112,10 +112,10 @@ func (m *Txns) ExpireHandovers() {
 	for id, notes := range all {
 		if notes.WaitsFor != ownership.Nobody {
 			ctx, cancel := context.WithTimeout(context.Background(), dueWait)
-			_, err := (&txnMove{Txns: m, Command: Command{To: notes.WaitsFor}, id: id}).describe(ctx)
+			_, err := (&txnMove{Txns: m, TxnCommand: TxnCommand{To: notes.WaitsFor}, id: id}).describe(ctx)
 			isLate := ctx.Err() != nil
 			cancel()
-			if errors.Is(err, errMissing) {
+			if errors.Is(err, errNoTxn) {
 				_, _ = m.note(txn.NoteMove{TransactionalID: id, WaitsFor: new(ownership.Nobody)})
 			} else if isLate { // each further id would wait as long
 				return

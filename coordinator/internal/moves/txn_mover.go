@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	movesAtOnce  = 32
+	txnsAtOnce   = 32
 	pollInterval = 25 * time.Millisecond
 	// abortDelay is the time that a coordinator may need to abort a transaction after its timeout.
 	abortDelay = 20 * time.Second
@@ -54,8 +54,8 @@ type Txns struct {
 	failed    failures
 }
 
-// Command is an operator's request.
-type Command struct {
+// TxnCommand is an operator's request.
+type TxnCommand struct {
 	To     ownership.Owner
 	DryRun bool
 	// Now does not wait for the producer, which then gets an abortable error.
@@ -65,7 +65,7 @@ type Command struct {
 func txnName(id string) entity.Name { return entity.Name{Kind: entity.Txn, ID: id} }
 
 // Move moves ids to an owner, and reports each of them. If ctx ends, no further move begins or starts to wait.
-func (m *Txns) Move(ctx context.Context, ids []string, c Command, report func(Report)) error {
+func (m *Txns) Move(ctx context.Context, ids []string, c TxnCommand, report func(Report)) error {
 	if err := room.CheckReserve(m.Space); err != nil && c.To == ownership.Broker {
 		return err
 	}
@@ -81,9 +81,9 @@ func (m *Txns) Move(ctx context.Context, ids []string, c Command, report func(Re
 		}
 		report(rep)
 	}}
-	err := each(ctx, ids, movesAtOnce, func(ctx context.Context, id string) error {
-		one := txnMove{Txns: m, Command: c, id: id, report: r.add}
-		result := one.run(ctx) // an interrupted move is one refusal, whereas that of a group ends the call
+	err := each(ctx, ids, txnsAtOnce, func(ctx context.Context, id string) error {
+		one := txnMove{Txns: m, TxnCommand: c, id: id, report: r.add}
+		result := one.run(ctx) // an interrupted move is only a refusal of this id
 		if ctx.Err() == nil {
 			r.add(result)
 		}
@@ -123,7 +123,7 @@ func (m *Txns) awaitProducers(ctx context.Context, waiting []Report, to ownershi
 // txnMove is a command for one id.
 type txnMove struct {
 	*Txns
-	Command
+	TxnCommand
 	id     string
 	report func(Report)
 	state  string // the latest state at the old owner
@@ -339,7 +339,7 @@ var errInterrupted = errors.New("the move was interrupted, and kcoord will finis
 
 // drive logs the move, and waits for its end. It returns nil if the id has moved.
 func (v *txnMove) drive(ctx context.Context, d txnData) error {
-	first := next(phaseCheck, d)
+	first := nextTxnPhase(phaseCheck, d)
 	if first.To = v.To; v.To == ownership.Broker {
 		first.Phase = phaseInit
 	}

@@ -37,12 +37,12 @@ type txnData struct {
 	IsDue bool `json:"due,omitempty"`
 }
 
-func next(phase ownership.Phase, d txnData) ownership.Move {
+func nextTxnPhase(phase ownership.Phase, d txnData) ownership.Move {
 	encoded, _ := json.Marshal(d) // cannot fail for these types
 	return ownership.Move{Phase: phase, Data: encoded}
 }
 
-func done(owner ownership.Owner, problem error) ownership.Move {
+func lastTxnPhase(owner ownership.Owner, problem error) ownership.Move {
 	m := ownership.Move{Phase: ownership.Done, Serves: owner}
 	if problem != nil {
 		m.Problem = problem.Error()
@@ -55,7 +55,7 @@ func (m *Txns) undo(id string, d txnData, owner ownership.Owner, problem error) 
 	if d.IsDue {
 		m.failed.add(id, problem)
 	}
-	return done(owner, problem)
+	return lastTxnPhase(owner, problem)
 }
 
 // Step implements ownership.Mover.
@@ -73,25 +73,25 @@ func (m *Txns) Step(ctx context.Context, id string, logged ownership.Move) (owne
 		case err != nil:
 			return m.undo(id, d, ownership.Broker, err), ctx.Err()
 		case d.IsDue:
-			return next(phaseAdopt, d), nil
+			return nextTxnPhase(phaseAdopt, d), nil
 		}
-		return next(phaseFence, d), nil
+		return nextTxnPhase(phaseFence, d), nil
 	case phaseFence:
 		_, err := m.initAtBroker(ctx, id, state.NoProducer, d.Timeout)
 		if e, is := errors.AsType[*kerr.Error](err); is && !e.Retriable {
-			return done(ownership.Broker, err), nil
+			return lastTxnPhase(ownership.Broker, err), nil
 		}
-		return next(phaseAdopt, d), err
+		return nextTxnPhase(phaseAdopt, d), err
 	case phaseAdopt:
-		return done(ownership.Kcoord, nil), m.apply(txn.Adopt{TransactionalID: id, Former: d.Former, Timeout: d.Timeout, Fresh: d.Next.ID, IsTold: d.IsDue})
+		return lastTxnPhase(ownership.Kcoord, nil), m.apply(txn.Adopt{TransactionalID: id, Former: d.Former, Timeout: d.Timeout, Fresh: d.Next.ID, IsTold: d.IsDue})
 	case phaseInit:
 		d, err := m.prepareGiveBack(ctx, id, d)
 		if err != nil {
 			return m.undo(id, d, ownership.Kcoord, err), ctx.Err()
 		}
-		return next(phaseRelease, d), nil
+		return nextTxnPhase(phaseRelease, d), nil
 	case phaseRelease:
-		return done(ownership.Broker, nil), m.apply(txn.Release{TransactionalID: id, Next: d.Next})
+		return lastTxnPhase(ownership.Broker, nil), m.apply(txn.Release{TransactionalID: id, Next: d.Next})
 	}
 	return logged, fmt.Errorf("the phase %q is unknown: it may be from a later release", logged.Phase)
 }
@@ -169,7 +169,7 @@ func (m *Txns) prepareGiveBack(ctx context.Context, id string, d txnData) (txnDa
 
 var (
 	errUnreadable = errors.New("its record cannot be read, or waits for the brokers after a restore: run `kcoord txns describe`")
-	errMissing    = errors.New("there is no such transactional id")
+	errNoTxn      = errors.New("there is no such transactional id")
 )
 
 func (m *Txns) describeOwn(id string) (txnFacts, error) {
@@ -180,7 +180,7 @@ func (m *Txns) describeOwn(id string) (txnFacts, error) {
 	case x.Quarantined || x.Frozen:
 		return txnFacts{}, errUnreadable
 	case !x.Exists:
-		return txnFacts{}, errMissing
+		return txnFacts{}, errNoTxn
 	}
 	status, _ := state.StatusOf(x.Status)
 	return txnFacts{status: status, producer: x.Producer, timeout: x.Timeout, started: x.Started, version: x.Version}, nil

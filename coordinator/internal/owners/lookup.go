@@ -243,7 +243,7 @@ func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error 
 }
 
 func (l *lookup) describe(ctx context.Context, node int32, ids []string, batch []query) error {
-	found, err := cluster.Describe(ctx, cluster.Broker(l.cluster, node), l.kind, ids)
+	found, err := cluster.LookUp(ctx, cluster.Broker(l.cluster, node), l.kind, ids)
 	if err != nil {
 		return err
 	}

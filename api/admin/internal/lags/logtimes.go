@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// LogTimes implements timeline.Brokers.
+// LogTimes asks the brokers for the timestamps of records and for transaction markers. It implements timeline.Brokers.
 type LogTimes struct {
 	Client   *kgo.Client
 	Metadata func(context.Context, *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
