@@ -53,6 +53,7 @@ func (b *bench) compare(results *table, servers []*server, l load) {
 			b.awaitIdle(s)
 		}
 	}
+	allocated := b.allocations(servers)
 	for i, s := range servers {
 		spent[i] = b.cpuTime(s)
 	}
@@ -83,11 +84,25 @@ func (b *bench) compare(results *table, servers []*server, l load) {
 			results.add(l.cpuLabel(), i, (b.cpuTime(s)-spent[i]).Seconds()*1e6/operations[i])
 		}
 	}
+	for i, count := range b.allocations(servers) {
+		results.add(l.name+", allocations", i, (count-allocated[i])/operations[i]/float64(max(l.batch, 1)))
+	}
 	for i, verify := range verifiers {
 		if verify != nil {
 			b.checkServer(servers[i], verify())
 		}
 	}
+}
+
+// allocations returns the count of each server's leader. It returns nil unless two builds of kcoord are compared.
+func (b *bench) allocations(servers []*server) (counts []float64) {
+	for _, s := range servers {
+		if b.against == "" || s.kcoord == nil {
+			return nil
+		}
+		counts = append(counts, s.kcoord.Allocations())
+	}
+	return counts
 }
 
 func (b *bench) warmUp(s *server, clients []operation, l load) {

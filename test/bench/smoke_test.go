@@ -63,7 +63,7 @@ func TestCapIsChecked(t *testing.T) {
 
 func TestAgainstAnotherKcoord(t *testing.T) {
 	out, err := runTiny(t, "-against", rig.Executable(t), "commits")
-	if err != nil || !strings.Contains(out, "| other kcoord | kcoord | ratio |") {
+	if err != nil || !strings.Contains(out, "| other kcoord | kcoord | ratio |") || !strings.Contains(out, ", allocations |") {
 		t.Errorf("got no comparison: %v", err)
 	}
 }

@@ -191,6 +191,17 @@ func (n *Node) Probe(path string) error {
 // Metrics returns the page /metrics.
 func (n *Node) Metrics() (string, error) { return n.get("/metrics") }
 
+// Allocations returns the number of objects that the process has allocated on its heap.
+func (n *Node) Allocations() (count float64) {
+	n.t.Helper()
+	profile, err := n.get("/debug/pprof/heap?debug=1")
+	Check(n.t, err)
+	_, number, _ := strings.Cut(profile, "# Mallocs = ")
+	_, err = fmt.Sscan(number, &count)
+	Check(n.t, err)
+	return count
+}
+
 func (n *Node) get(path string) (string, error) {
 	resp, err := (&http.Client{Timeout: patience}).Get("http://" + n.Settings["http"] + path)
 	if err != nil {
