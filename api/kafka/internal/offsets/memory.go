@@ -11,6 +11,8 @@ type offsetCall struct {
 	commit commitMemory
 	asked  group.CommitBy
 	fetch  fetchMemory
+
+	usesFetch bool
 }
 
 // withMemory returns a call with its memory. The memory is allocated once, and stays with the call for later requests.
@@ -24,5 +26,8 @@ func withMemory(c *call.Call) *offsetCall {
 // Clear prepares the memory for the next request.
 func (k *offsetCall) Clear() {
 	k.commit.reset()
-	k.fetch.reset()
+	if k.usesFetch { // the large frame of reset would grow the stack of each commit's writer
+		k.fetch.reset()
+		k.usesFetch = false
+	}
 }

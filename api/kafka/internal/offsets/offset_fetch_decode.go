@@ -61,6 +61,7 @@ func (f *fetchMemory) reset() {
 
 // decodeFetch reads the request into k.fetch.
 func (k *offsetCall) decodeFetch(body []byte) error {
+	k.usesFetch = true
 	f, v := &k.fetch, k.Version
 	d := wire.NewDecoder(body, v >= k.API.Flexible)
 	if v < 8 {
@@ -82,6 +83,7 @@ func (k *offsetCall) decodeFetch(body []byte) error {
 }
 
 func (k *offsetCall) decodeFetchGroup(d *wire.Decoder) {
+	k.usesFetch = true
 	f, recent := &k.fetch, k.Conn.Recent()
 	g := kmsg.NewOffsetFetchRequestGroup()
 	recent.Group = wire.Intern(recent.Group, d.RequiredString())
@@ -108,6 +110,7 @@ func (k *offsetCall) decodeFetchGroup(d *wire.Decoder) {
 }
 
 func (k *offsetCall) decodeFetchTopic(d *wire.Decoder) (t kmsg.OffsetFetchRequestGroupTopic) {
+	k.usesFetch = true
 	f := &k.fetch
 	if k.Version >= 10 {
 		copy(t.TopicID[:], d.Next(16))
