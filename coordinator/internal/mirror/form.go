@@ -50,8 +50,9 @@ func (b *broker) describe(ctx context.Context, rounds []*round) {
 		req.Groups, byID[r.id] = append(req.Groups, r.id), r
 	}
 	resp, err := req.RequestWith(ctx, b)
+	unlessAnswered := failure(req, cmp.Or(err, errNoAnswer))
 	for _, r := range rounds {
-		r.describeErr = failure(req, cmp.Or(err, errNoAnswer))
+		r.describeErr = unlessAnswered
 	}
 	var unclear []string
 	for _, g := range resp.Groups {
