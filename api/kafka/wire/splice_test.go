@@ -4,12 +4,14 @@ import (
 	"io"
 	"net"
 	"sync/atomic"
+	"syscall"
 	"testing"
 )
 
 // sourceSpy notes whether it could have spliced from its source.
 type sourceSpy struct {
 	io.Writer
+	syscall.Conn
 	sawSocket bool
 }
 
