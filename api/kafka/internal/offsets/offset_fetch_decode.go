@@ -83,7 +83,6 @@ func (k *offsetCall) decodeFetch(body []byte) error {
 }
 
 func (k *offsetCall) decodeFetchGroup(d *wire.Decoder) {
-	k.usesFetch = true
 	f, recent := &k.fetch, k.Conn.Recent()
 	g := kmsg.NewOffsetFetchRequestGroup()
 	recent.Group = wire.Intern(recent.Group, d.RequiredString())
@@ -110,7 +109,6 @@ func (k *offsetCall) decodeFetchGroup(d *wire.Decoder) {
 }
 
 func (k *offsetCall) decodeFetchTopic(d *wire.Decoder) (t kmsg.OffsetFetchRequestGroupTopic) {
-	k.usesFetch = true
 	f := &k.fetch
 	if k.Version >= 10 {
 		copy(t.TopicID[:], d.Next(16))
