@@ -20,6 +20,7 @@ step() {
 parallel_step() {
   select_step "$1" || return 0
   while [ "$(jobs -pr | wc -l)" -ge "$lanes" ]; do sleep 1; done
+  echo "ci: starting $1"
   {
     run_step "$@" >"$files.log"
     printf '\n== %s\n%s\n' "$1" "$(<"$files.log")"
@@ -84,16 +85,20 @@ with_helm() (
 )
 
 # go_test ARGS... runs go test, and hides the output of tests that pass. It shows their retries. A skipped test is a
-# failure. go vet has its own step.
+# failure, and so is a flag -run that selects nothing. go vet has its own step.
 go_test() {
-  go test -v -vet=off "$@" 2>&1 | awk '
+  local selects=0
+  [[ " $* " != *' -run '* ]] || selects=1
+  go test -v -vet=off "$@" 2>&1 | awk -v selects=$selects '
     function release(i) { for (i = 0; i < n; i++) if (!(owner[i] in passed)) print held[i]; forget() }
     function forget() { n = 0; test = ""; split("", passed); fflush() }
     BEGIN { forget() }
+    /RETRY:/ || isRetry && /^        / { print; isRetry = 1; next }
+    { isRetry = 0 }
     /^=== (RUN|PAUSE|CONT|NAME)/ { test = $3; next }
     /^ *--- PASS/ { passed[$3]; test = ""; next }
     /^ *--- SKIP/ { print; hasSkipped = 1; next }
-    /RETRY:/ { print; next }
+    /^ok  .*no tests to run/ && selects { hasSkipped = 1 }
     /^\? / { next }
     /^ok  \t/ { print; forget(); next }
     /^( *--- FAIL|FAIL|panic|WARNING: DATA RACE)/ { test = "" }

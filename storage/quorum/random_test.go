@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/kcoord/kcoord/test/testseed"
 )
 
 var schedules = flag.Int("schedules", 0, "the number of schedules in TestRandomSchedules")
 
 // TestRandomSchedules injects random faults under load. The seed fixes the faults, but not the order of the goroutines,
-// so repeat a failed seed with -count.
+// so repeat a failed seed with RAPID_SEED, -schedules 1 and -count.
 func TestRandomSchedules(t *testing.T) {
 	count := 10
 	switch {
@@ -25,7 +27,9 @@ func TestRandomSchedules(t *testing.T) {
 	case os.Getenv("SLOW_TESTS") != "":
 		count = 30
 	}
-	for seed := range uint64(count) {
+	first := testseed.Of(t)
+	for i := range uint64(count) {
+		seed := first + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			tune := func(o *Options) {
