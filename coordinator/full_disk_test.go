@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/diskspace/diskspacetest"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage/memlog"
@@ -162,6 +163,24 @@ func TestBlockedDiskKeepsConsumersAssignments(t *testing.T) {
 		time.Sleep(time.Second)
 		if r := heartbeat(epoch, "t"); r.ErrorCode != 0 || r.MemberEpoch != epoch+1 {
 			t.Errorf("with space: %+v", r)
+		}
+
+		drain := ownership.Move{To: ownership.Broker, Serves: ownership.Kcoord, Phase: "drain"}
+		if _, err := n.groups.Ask(ownership.Log{Name: entity.Name{ID: "g"}, Move: drain, IsFirst: true}); err != nil {
+			t.Fatal(err)
+		}
+		disk.Fill(diskspace.Blocked)
+		time.Sleep(2 * time.Minute)
+		if r := heartbeat(epoch+1, "t"); r.ErrorCode != kerr.CoordinatorLoadInProgress.Code {
+			t.Errorf("during a give-back: %+v", r)
+		}
+		if _, err := n.groups.Ask(group.Drain{Group: "g"}); !errors.Is(err, ErrLoading) {
+			t.Errorf("the give-back goes on without space: %v", err)
+		}
+		disk.Fill(diskspace.Ample)
+		time.Sleep(time.Second)
+		if d := do[group.Drained](t, n, group.Drain{Group: "g"}); len(d.Members) != 1 {
+			t.Error("the member has timed out, although it has sent heartbeats")
 		}
 	})
 }

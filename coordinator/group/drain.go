@@ -152,9 +152,7 @@ func (m *Machine) drainConsumer(e *entry, req ConsumerHeartbeat, out *output) *C
 	if e.consumer() == nil || r.Check(&m.cfg.Consumer) != nil {
 		return m.consumerHeartbeat(e, req, out) // which fails
 	}
-	if m.isBlocked() {
-		return refuseConsumerHeartbeat(req, coordinatorLoadInProgress)
-	}
+	r.IsReadOnly = m.isBlocked()
 	reply, failure := e.consumer().Drain(r)
 	if failure != nil {
 		return failure.Reply()

@@ -49,7 +49,7 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 			return diskspace.Blocked
 		}
 	case group.Sync, group.Leave, group.ResolveRegex, group.Assigned, group.Delete, group.DeleteOffsets, group.DeleteTopicOffsets,
-		group.Marker, txn.End, txn.Abort, txn.MarkersDone, txn.PartitionsDeleted, ownership.Write:
+		group.Drain, group.Marker, txn.End, txn.Abort, txn.MarkersDone, txn.PartitionsDeleted, ownership.Write:
 		return diskspace.Blocked
 	case ownership.Log:
 		if r.IsFirst {

@@ -105,6 +105,10 @@ func (g *Group) Drain(r Heartbeat) (*Reply, *Failure) {
 	if failure != nil {
 		return nil, failure
 	}
+	if r.IsReadOnly {
+		g.renewSession(mb)
+		return nil, &Failure{Code: coordinatorLoadInProgress}
+	}
 	if r.MemberEpoch > 0 && len(mb.assigned)+len(mb.revoking) > 0 && claims(r.Topics).mayInclude(func(partition) bool { return true }) {
 		g.useSettings(r.Settings)
 		g.renewSession(mb)
