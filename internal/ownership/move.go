@@ -36,6 +36,8 @@ type Move struct {
 	Stamp Stamp     `json:"stamp"`
 	// IsResumed is true if an earlier start or leader logged this phase.
 	IsResumed bool `json:"-"`
+	// IsRetried is true if the previous attempt at this phase has failed.
+	IsRetried bool `json:"-"`
 }
 
 // Record returns the key and the value of the record that logs the move for a name.

@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/diskspace/diskspacetest"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
@@ -29,6 +30,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type world struct {
 	t      *testing.T
 	disk   *memlog.Backend
+	space  *diskspacetest.Disk
 	kcoord *coordinator.Node
 	broker *coordinator.Node
 	config group.Config // for the next start of kcoord
@@ -44,7 +46,7 @@ type world struct {
 var topicID = [16]byte{1}
 
 func newWorld(t *testing.T) *world {
-	w := &world{t: t, disk: memlog.New(coordinator.Index), config: group.Config{
+	w := &world{t: t, disk: memlog.New(coordinator.Index), space: diskspacetest.New(t.Context(), 1<<30), config: group.Config{
 		LegacyTxnCommit:   group.AllowLegacy,
 		MaxSessionTimeout: time.Hour, MaxSize: 10, MetadataMaxChars: 4096, Retention: 3 * time.Hour, RetentionCheckInterval: time.Minute,
 		Consumer: group.ConsumerConfig{
@@ -74,7 +76,7 @@ func (w *world) open(o coordinator.Options) *coordinator.Node {
 
 // start starts kcoord. Its mirror is off.
 func (w *world) start() {
-	w.kcoord = w.open(coordinator.Options{Backend: w.disk, Cluster: func() (cluster.Sender, func()) { return w, func() {} }})
+	w.kcoord = w.open(coordinator.Options{Backend: w.disk, Space: w.space.Disk, Cluster: func() (cluster.Sender, func()) { return w, func() {} }})
 }
 
 func (w *world) failWith(fault func(kmsg.Request) error) {

@@ -221,6 +221,7 @@ func (w *Owners) drive(name entity.Name, first *ownership.Move, progress Progres
 				break
 			}
 			progress(m, err)
+			m.IsRetried = true
 			if backoff.Pause < maxBackoff && 2*backoff.Pause >= maxBackoff {
 				log.Warn().Err(err).Str("phase", string(m.Phase)).Msg("a phase of a move keeps failing and is retried")
 			}
@@ -232,7 +233,7 @@ func (w *Owners) drive(name entity.Name, first *ownership.Move, progress Progres
 				return m, retriable{err}
 			}
 		}
-		next.To, next.Began, next.IsResumed = m.To, m.Began, false
+		next.To, next.Began, next.IsResumed, next.IsRetried = m.To, m.Began, false, false
 		m = next
 		err = w.log(name, &m, false)
 	}
