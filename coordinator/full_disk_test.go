@@ -65,6 +65,17 @@ func TestFullDiskRefusals(t *testing.T) {
 	})
 }
 
+func TestCommitUsesFreedSpaceAtOnce(t *testing.T) {
+	onDisk(t, func(t *testing.T, n *Node, disk *diskspacetest.Disk, _ *remembering) {
+		disk.Fill(diskspace.Full)
+		_, _ = disk.Use(-500 << 20) // without a new measurement
+		_, err := wait.Reply(t.Context(), func(reply func(group.Response, error)) { n.Group(commit("g", "t", 1), reply) })
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestFullDiskEndsTransactions(t *testing.T) {
 	onDisk(t, func(t *testing.T, n *Node, disk *diskspacetest.Disk, c *remembering) {
 		p := begun(t, n, "x")

@@ -84,7 +84,7 @@ func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
 		reply(nil, err)
 		return
 	}
-	room.Pace(n.o.Space, req)
+	room.Prepare(n.o.Space, withoutSender(req))
 	if n.wasRestored {
 		reply = letRejoin(req, reply)
 	}

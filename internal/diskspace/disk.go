@@ -135,6 +135,14 @@ func (d *Disk) Update() {
 	d.update()
 }
 
+// UpdateIfFull measures a full disk again, unless another caller does. The Disk may be nil.
+func (d *Disk) UpdateIfFull() {
+	if d.Usage().Level >= Full && d.mu.TryLock() {
+		defer d.mu.Unlock()
+		d.update()
+	}
+}
+
 // REQUIRES: mu held.
 func (d *Disk) update() {
 	reserve := reserveUnits * d.unit

@@ -100,9 +100,12 @@ func Checkpoints(disk *diskspace.Disk, save func(dir string) (int64, error)) fun
 	}
 }
 
-// Pace delays a deletion while the disk needs that.
-func Pace(disk *diskspace.Disk, req group.Request) {
+// Prepare runs before a request reaches its shard, and may wait. It lets a commit use space that was just freed, and
+// delays a deletion while the disk needs that.
+func Prepare(disk *diskspace.Disk, req group.Request) {
 	switch req.(type) {
+	case group.Commit:
+		disk.UpdateIfFull()
 	case group.Delete, group.DeleteOffsets:
 		disk.PaceDeletion()
 	}
