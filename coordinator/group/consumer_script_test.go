@@ -67,7 +67,7 @@ func (s *script) topics() {
 }
 
 // beat sends a ConsumerGroupHeartbeat. Without the argument epoch, the member joins. The argument owns lists its
-// partitions, such as owns=t-0,t-1.
+// partitions, such as owns=t-0,t-1. owns-none-of lists topics without partitions.
 func (s *script) beat() {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.MemberEpoch = int16(s.Int("v", 1)), s.group(), s.h.id(s.Str("m", "")), int32(s.Int("epoch", 0))
@@ -89,6 +89,9 @@ func (s *script) beat() {
 	for _, tp := range s.List("owns") {
 		topic, p := s.TopicPartition(tp)
 		r.Topics = append(r.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: idOf(topic), Partitions: []int32{p}})
+	}
+	for _, topic := range s.List("owns-none-of") {
+		r.Topics = append(r.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: idOf(topic)})
 	}
 	req := ConsumerHeartbeat{ConsumerGroupHeartbeatRequest: r, Client: Client{ID: "client", Host: "/127.0.0.1"}}
 	if session := s.Duration("session", 0); session > 0 {

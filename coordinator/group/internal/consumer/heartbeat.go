@@ -170,7 +170,7 @@ func (g *Group) sender(r Heartbeat, id string) (*member, *Failure) {
 		return mb, nil
 	case r.MemberEpoch > mb.epoch:
 		return nil, fail(fencedMemberEpoch, fenced, "greater", r.MemberEpoch, mb.epoch)
-	case r.MemberEpoch == mb.previous && !claims(r.Topics).mayInclude(func(p partition) bool { return !mb.assigned.has(p) }):
+	case r.MemberEpoch == mb.previous && claims(r.Topics).areWithin(mb.assigned):
 		return mb, nil // it has missed the reply with its new epoch
 	}
 	return nil, fail(fencedMemberEpoch, fenced, "smaller", r.MemberEpoch, mb.epoch)

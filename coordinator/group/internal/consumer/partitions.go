@@ -121,6 +121,16 @@ func (mb *member) isTarget(p partition) bool {
 // claims are the partitions that a client says it owns. They are nil if the client does not say.
 type claims []kmsg.ConsumerGroupHeartbeatRequestTopic
 
+// areWithin reports whether the client claims only assigned partitions. As in Kafka, it must not even name another topic.
+func (c claims) areWithin(assigned holdings) bool {
+	topics := map[[16]byte]bool{}
+	for _, h := range assigned {
+		topics[h.topic] = true
+	}
+	isOther := func(t kmsg.ConsumerGroupHeartbeatRequestTopic) bool { return !topics[t.TopicID] }
+	return !slices.ContainsFunc(c, isOther) && !c.mayInclude(func(p partition) bool { return !assigned.has(p) })
+}
+
 // mayInclude reports whether the client may own a partition that satisfies a condition.
 func (c claims) mayInclude(is func(partition) bool) bool {
 	for _, t := range c {
