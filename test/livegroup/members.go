@@ -52,18 +52,6 @@ func (g *Group) Leave(p rig.Protocol, libraries ...string) {
 	}
 }
 
-// javaClassPath compiles the Java member once, because that takes longer than its start.
-var javaClassPath = sync.OnceValue(func() string {
-	t := rig.Shared()
-	classes, jars := t.TempDir(), rig.Jars(t, rig.KafkaVersion)
-	source := filepath.Join(classes, "Member.java")
-	rig.Check(t, os.WriteFile(source, javaMember, 0o600))
-	if out, err := rig.Java(t.Context(), jars, "com.sun.tools.javac.Main", "-proc:none", source).CombinedOutput(); err != nil {
-		t.Fatalf("compiling the Java member: %v: %s", err, out)
-	}
-	return classes + string(filepath.ListSeparator) + jars
-})
-
 func (g *Group) startJava(name string, p rig.Protocol) func() {
 	settings := []string{"enable.metrics.push=false"}
 	if g.IsCooperative && p == rig.Classic {
@@ -72,7 +60,9 @@ func (g *Group) startJava(name string, p rig.Protocol) func() {
 	if g.User != "" {
 		settings = append(settings, fmt.Sprintf("sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password=%[1]q;", g.User))
 	}
-	return g.startProgram(name, p, rig.Java(g.t.Context(), javaClassPath(), "Member"), settings)
+	source := filepath.Join(g.t.TempDir(), "Member.java")
+	rig.Check(g.t, os.WriteFile(source, javaMember, 0o600))
+	return g.startProgram(name, p, rig.Java(g.t.Context(), rig.Jars(g.t, rig.KafkaVersion), source), settings)
 }
 
 func (g *Group) startLibrdkafka(name string, p rig.Protocol) func() {

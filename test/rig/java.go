@@ -2,6 +2,7 @@ package rig
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,16 +16,16 @@ import (
 // KafkaVersion is the release of Apache Kafka that is the reference.
 const KafkaVersion = "4.4.0"
 
-var (
-	// quickJVM starts with little CPU. Java's optimizing compiler would take one of two cores.
-	quickJVM = []string{"-Xmx1g", "-Xms128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"}
+// ProductionJVM has the options of Kafka's start script. Benchmarks assign it to Broker.JVM.
+var ProductionJVM = []string{
+	"-server", "-Xmx1g", "-Xms1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+	"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true",
+}
 
-	// ProductionJVM has the options of Kafka's start script. Benchmarks assign it to Broker.JVM.
-	ProductionJVM = []string{
-		"-server", "-Xmx1g", "-Xms1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
-		"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true",
-	}
-)
+// quickJVM returns options that need little CPU. Java's optimizing compiler would take one of two cores.
+func quickJVM() []string {
+	return append(useArchive(), "-Xmx1g", "-Xms128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData")
+}
 
 // Jars returns a class path with the broker, the tools and the client of a Kafka version, and with more artifacts such
 // as kafka-streams. The first call fetches them into the user's cache with Maven.
@@ -62,7 +63,15 @@ func fetchJars(dir, version string, artifacts ...string) error {
 
 // Java returns a command that runs a class or a source file. The arguments may begin with options for the JVM.
 func Java(ctx context.Context, classPath string, args ...string) *exec.Cmd {
-	return java(ctx, quickJVM, classPath, args...)
+	var err error
+	main := slices.IndexFunc(args, func(arg string) bool { return !strings.HasPrefix(arg, "-") })
+	if strings.HasSuffix(args[main], ".java") {
+		args = slices.Clone(args)
+		classPath, args[main], err = compile(ctx, classPath, args[main])
+	}
+	cmd := java(ctx, quickJVM(), classPath, args...)
+	cmd.Err = errors.Join(cmd.Err, err)
+	return cmd
 }
 
 func java(ctx context.Context, options []string, classPath string, args ...string) *exec.Cmd {

@@ -35,11 +35,17 @@ type Brokers []*Broker
 // transaction.partition.verification.enable=true.
 func NewBrokers(t T, count int, settings Settings) Brokers {
 	t.Helper()
+	createArchive(t)
+	return newBrokers(t, count, settings)
+}
+
+func newBrokers(t T, count int, settings Settings) Brokers {
+	t.Helper()
 	brokers := make(Brokers, count)
 	replicas := strconv.Itoa(min(count, 3))
 	var controller string
 	for i := range brokers {
-		b := &Broker{ID: i + 1, ClassPath: Jars(t, KafkaVersion), JVM: slices.Clone(quickJVM), t: t, cluster: brokers}
+		b := &Broker{ID: i + 1, ClassPath: Jars(t, KafkaVersion), JVM: quickJVM(), t: t, cluster: brokers}
 		b.Client = b.Listen("PLAINTEXT", "PLAINTEXT")
 		b.Direct = Address(b.Listen("INTERNAL", "PLAINTEXT").Address)
 		roles := "broker"

@@ -105,8 +105,8 @@ func Check(t T, err error) {
 // Retry repeats a function until it succeeds. The goal names the thing or the state that it waits for.
 func Retry(t T, goal string, try func() error) {
 	t.Helper()
-	tick := time.Tick(20 * time.Millisecond)
-	for began := time.Now(); ; <-tick {
+	// The pauses grow, because the attempts take CPU from the processes that the test waits for.
+	for began := time.Now(); ; time.Sleep(min(20*time.Millisecond+time.Since(began)/20, 250*time.Millisecond)) {
 		err := try()
 		if err == nil {
 			return
