@@ -58,7 +58,8 @@ func (s *sequence) consumerDifference(i int) string {
 
 // assignedByChance reports whether the targets have different target assignments for a reason that clients cannot rely
 // on. The range assignor sorts members by their ids, which may be random. Kafka's uniform assignor follows the order of
-// hash maps, so only the sizes of the assignments must be equal.
+// hash maps, so only the sizes of the assignments must be equal. With different subscriptions, that order also affects
+// the sizes.
 func (s *sequence) assignedByChance() bool {
 	if !s.consumers.enabled {
 		return false
@@ -70,6 +71,7 @@ func (s *sequence) assignedByChance() bool {
 	for i := range both[0].Groups {
 		var order, targets [2][]string
 		var sizes [2][]int
+		var totals [2]int
 		for j, t := range s.targets {
 			members := both[j].Groups[i].Members
 			slices.SortFunc(members, func(a, b kmsg.ConsumerGroupDescribeResponseGroupMember) int {
@@ -80,6 +82,7 @@ func (s *sequence) assignedByChance() bool {
 				for _, topic := range m.TargetAssignment.TopicPartitions {
 					size += len(topic.Partitions)
 				}
+				totals[j] += size
 				order[j], sizes[j] = append(order[j], t.name(m.MemberID)), append(sizes[j], size)
 				targets[j] = append(targets[j], t.name(m.MemberID)+describe(t, &m.TargetAssignment, s.prefix))
 			}
@@ -89,11 +92,20 @@ func (s *sequence) assignedByChance() bool {
 		if len(order[0]) != len(order[1]) || slices.Equal(targets[0], targets[1]) {
 			continue
 		}
-		if !slices.Equal(order[0], order[1]) || both[0].Groups[i].AssignorName == "uniform" && slices.Equal(sizes[0], sizes[1]) {
+		isAsEven := slices.Equal(sizes[0], sizes[1]) || totals[0] == totals[1] && !subscribeAlike(both[0].Groups[i].Members)
+		if !slices.Equal(order[0], order[1]) || both[0].Groups[i].AssignorName == "uniform" && isAsEven {
 			return true
 		}
 	}
 	return false
+}
+
+func subscribeAlike(members []kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
+	subscriptions := map[string]bool{}
+	for _, m := range members {
+		subscriptions[fmt.Sprint(slices.Sorted(slices.Values(m.SubscribedTopics)), *cmp.Or(m.SubscribedTopicRegex, new("")))] = true
+	}
+	return len(subscriptions) <= 1
 }
 
 // sortedAssignment sorts the topics and partitions in the assignment of a classic member. A consumer group of Kafka

@@ -18,7 +18,7 @@ var (
 	count    = flag.Int("sequences", 300, "number of sequences")
 	seedFlag = flag.Uint64("seed", 1, "seed of the first sequence and of the first storm; 0 chooses a random one")
 	length   = flag.Int("length", 25, "number of ops in a sequence")
-	repeats  = flag.Int("repeats", 3, "number of attempts to reproduce a difference; without success it counts as a timing effect")
+	repeats  = flag.Int("repeats", 3, "number of attempts to reproduce a difference; it is a failure if half of them succeed")
 	weird    = flag.Bool("weird", false, "use unusual strings")
 )
 
@@ -44,7 +44,11 @@ func TestDifferences(t *testing.T) {
 
 // TestRareSequences runs sequences with intended differences that few seeds reach.
 func TestRareSequences(t *testing.T) {
-	compareSequences(t, []uint64{45629706402, 45629706505, 45629706677, 45629706909})
+	seeds := []uint64{45629706402, 45629706505, 45629706677, 45629706909}
+	noVerdicts := compareSequences(t, seeds)
+	if noVerdicts < len(seeds) {
+		t.Errorf("only %d of the sequences end early: if the generator has changed, find new seeds", noVerdicts)
+	}
 }
 
 // compareSequences runs a sequence for each seed, and returns how many of them ended without a verdict.
@@ -115,27 +119,32 @@ func (f *findings) check(t *testing.T, seed uint64, servers [2]server) {
 	}
 	left := len(ops) - at
 	ops = ops[:at+1]
-	again := ""
 	// Run the ops again, because the difference may come from a slow machine or from the order of random ids.
-	for n := 0; n < *repeats && again == ""; n++ {
-		again, _, _ = run(ops)
+	recurrences := 0
+	for range *repeats {
+		again, _, _ := run(ops)
+		if again != "" {
+			recurrences++
+		}
 	}
-	if again == "" {
-		t.Logf("RETRY: seed %d showed a difference that did not occur again\n%s\n%s", seed, diff, strings.Join(first.log, "\n"))
+	if 2*recurrences < *repeats {
+		t.Logf("RETRY: the difference of seed %d occurred in %d of %d more runs\n%s", seed, recurrences, *repeats, diff)
 		f.noVerdict(left)
 		return
 	}
-	ops = shrink(ops, func(less []op) bool { d, _, _ := run(less); return d != "" && kind(d) == kind(again) })
-	last, s, _ := run(ops)
-	if last == "" {
-		t.Logf("RETRY: seed %d showed a difference that did not occur every time\n%s\n%s", seed, again, strings.Join(s.log, "\n"))
-		f.noVerdict(left)
-		return
-	}
+	log := first.log
+	shrink(ops, func(less []op) bool {
+		again, s, _ := run(less)
+		if kind(again) != kind(diff) {
+			return false
+		}
+		diff, log = again, s.log
+		return true
+	})
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.kinds[kind(last)]++; f.kinds[kind(last)] <= maxPrinted {
-		t.Errorf("replay with -run Differences -sequences 1 -seed %d and the other flags of this run:\n%s\n%s", seed, strings.Join(s.log, "\n"), last)
+	if f.kinds[kind(diff)]++; f.kinds[kind(diff)] <= maxPrinted {
+		t.Errorf("replay with -run Differences -sequences 1 -seed %d and the other flags of this run:\n%s\n%s", seed, strings.Join(log, "\n"), diff)
 	}
 }
 

@@ -21,7 +21,7 @@
 // that no client may rely on, such as error messages and throttle times, are ignored, and lists are sorted. A sequence
 // ends without a verdict if Kafka's next response depends on chance, for example on the order of a hash map. It also
 // ends without a verdict if the machine was so slow that a timer may have fired in only one coordinator. A difference
-// that cannot be reproduced is no failure, but the test prints it after a line with "RETRY:".
+// is a failure if it occurs in two of three more runs. Otherwise the test prints it after a line with "RETRY:".
 //
 // While a request is parked, the next op waits until both coordinators describe the groups in the same way. Otherwise
 // it could overtake the parked request.

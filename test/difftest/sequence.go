@@ -210,6 +210,9 @@ func (s *sequence) awaitResponses(from, i int, ops []op) string {
 			if slow {
 				return inconclusive
 			}
+			if s.mayStillAnswer(began) {
+				continue
+			}
 			j := 0
 			if _, ok := s.got[0][odd]; !ok {
 				j = 1

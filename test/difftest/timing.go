@@ -67,6 +67,11 @@ func (s *sequence) tooLong() bool {
 	return s.pace.lost
 }
 
+// mayStillAnswer gives a target on a busy machine more time, unless a short timeout could produce the response.
+func (s *sequence) mayStillAnswer(sent time.Time) bool {
+	return !s.timed && time.Since(sent) < 4*missing
+}
+
 // wait waits until the timers have fired.
 func (s *sequence) wait() {
 	s.tooLong()
@@ -120,7 +125,7 @@ func (s *sequence) checkParked(i int, sent time.Time, slow bool) (bool, string) 
 		return false, err.Error()
 	case apart == "":
 		return since > min(slower*took, missing), ""
-	case since <= missing:
+	case since <= missing, !slow && s.mayStillAnswer(sent):
 		return false, ""
 	case slow:
 		return false, inconclusive
