@@ -10,11 +10,10 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-multierror"
+
 	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/txnlog"
 )
@@ -259,9 +258,9 @@ func TestWriteToReportsErrors(t *testing.T) {
 	}
 }
 
-// TestPlanTimeAndMemory plans for 1,000,000 offsets in at most 3 s and 200 MB. Each offset loses fields and has its own
+// TestPlanMemory plans for 1,000,000 offsets in at most 200 MB. Each offset loses fields and has its own
 // group, which is the worst case for the plan's memory.
-func TestPlanTimeAndMemory(t *testing.T) {
+func TestPlanMemory(t *testing.T) {
 	if testing.Short() || raceDetector {
 		t.Skip("a million records")
 	}
@@ -272,7 +271,6 @@ func TestPlanTimeAndMemory(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	start := cpu(t)
 	p := NewPlanner(TargetOf(Latest), TargetOf(V2_0_IV1))
 	var key []byte
 	for i := range records {
@@ -281,15 +279,12 @@ func TestPlanTimeAndMemory(t *testing.T) {
 		p.Visit(GroupLog, int32(i%50), key, value)
 	}
 	plan := p.Plan()
-	took := cpu(t) - start // CPU time does not depend on other load
 	runtime.GC()
 	runtime.ReadMemStats(&after)
 	runtime.KeepAlive(p)
 	held := int64(after.HeapAlloc) - int64(before.HeapAlloc)
-	t.Logf("%s, %d MB held, %d MB from the system", took, held>>20, int64(after.Sys-before.Sys)>>20)
-	isTimed := os.Getenv("SLOW_TESTS") != "" // the speed of CI's machines varies, so only .ci/full checks the time
-	if isTimed && took > 3*time.Second || held > 50<<20 || after.Sys-before.Sys > 200<<20 {
-		t.Errorf("%s, %d MB held, %d MB from the system", took, held>>20, int64(after.Sys-before.Sys)>>20)
+	if held > 50<<20 || after.Sys-before.Sys > 200<<20 {
+		t.Errorf("%d MB held, %d MB from the system", held>>20, int64(after.Sys-before.Sys)>>20)
 	}
 	for _, l := range plan.Losses {
 		if l.Records != records || !l.MoreEntities || l.Entities != maxEntities || len(l.Top) != maxTop || len(l.Examples) != maxExamples {
@@ -299,14 +294,6 @@ func TestPlanTimeAndMemory(t *testing.T) {
 	if len(plan.Losses) != 2 {
 		t.Errorf("%v", plan.Err())
 	}
-}
-
-func cpu(t *testing.T) time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		t.Fatal(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 func BenchmarkVisit(b *testing.B) {

@@ -21,7 +21,7 @@ import (
 	"github.com/kcoord/kcoord/test/rig"
 )
 
-var tripCount = flag.Int("trips", 34, "number of round trips of each kind of group in TestManyTakes")
+var tripCount = flag.Int("trips", 34, "number of round trips of each kind of group")
 
 // TestManyTakes logs the longest pauses. Run it with -v on an idle machine to see them.
 func TestManyTakes(t *testing.T) {
@@ -33,12 +33,14 @@ func TestManyTakes(t *testing.T) {
 }
 
 func TestMoreConsumerGroups(t *testing.T) {
-	t.Run("dynamic", func(t *testing.T) { testRoundTrips(t, groupKind{protocol: rig.Consumer}, 10) })
-	t.Run("static", func(t *testing.T) { testRoundTrips(t, groupKind{protocol: rig.Consumer, isStatic: true}, 3) })
+	t.Run("dynamic", func(t *testing.T) { testRoundTrips(t, groupKind{protocol: rig.Consumer}, min(*tripCount, 10)) })
+	t.Run("static", func(t *testing.T) {
+		testRoundTrips(t, groupKind{protocol: rig.Consumer, isStatic: true}, min(*tripCount, 3))
+	})
 	t.Run("mixed", func(t *testing.T) {
 		g := startMovingGroup(t, groupKind{protocol: rig.Consumer}, "franz")
 		g.Join(rig.Classic, "java", "librdkafka")
-		for g.AwaitProgress(); len(g.held) < 3; g.giveBack() {
+		for g.AwaitProgress(); len(g.held) < min(*tripCount, 3); g.giveBack() {
 			g.take()
 		}
 		g.Leave(rig.Classic, "java", "librdkafka")

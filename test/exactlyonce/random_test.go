@@ -42,6 +42,8 @@ func TestRandomFaults(t *testing.T) {
 		withoutLibrdkafka = "java4,java3,franz"
 		consumers         = "java4/consumer,franz/consumer"
 	)
+	// The other runs have the same faults and clients, and TestGatewayProbes has a single gateway.
+	repetitions := []string{"sidecar", "gateway", "quorum-of-gateways"}
 	for _, c := range []struct {
 		name            string
 		brokers         int
@@ -58,6 +60,9 @@ func TestRandomFaults(t *testing.T) {
 		// The group migrates whenever its only member with the consumer protocol leaves or returns.
 		{"both-protocols", 1, sidecars, "kcoord-kill,worker-kill,zombie,slow-offsets,slow-group", "java3,librdkafka,franz,java4/consumer"},
 	} {
+		if testing.Short() && slices.Contains(repetitions, c.name) {
+			continue
+		}
 		t.Run(c.name, func(t *testing.T) {
 			faultNames, clientNames := choose(t, faults, cmp.Or(*faultList, c.faults)), choose(t, clients, cmp.Or(*clientList, c.workers))
 			t.Logf("replay with -seed %d -duration %s", *seed, *duration)

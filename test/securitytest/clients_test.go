@@ -47,7 +47,7 @@ func (k *cluster) testGateway(t *testing.T) {
 // A client renews its session only just before the end. If the machine stalls then, the session expires, and some
 // libraries give up. So the test repeats a failed workload if kcoord has closed a connection for this reason.
 func (k *cluster) testShortSessions(t *testing.T) {
-	const maxAttempts = 5
+	const maxAttempts = 2
 	alice, libraries := withPlain.on("REAUTH"), allLibraries(t)
 	for attempt := 1; ; attempt++ {
 		n := k.startGateway(t, account(k.at, alice.as("kcoord")))

@@ -18,9 +18,11 @@ import (
 
 func TestThreeBrokers(t *testing.T) {
 	k := newCluster(t, 3, rig.Settings{"broker.session.timeout.ms": "60000"}).start(t) // a busy machine must not fence a broker
-	t.Run("gateway", k.testGateway)
-	t.Run("consumer protocol", func(t *testing.T) { k.testConsumerProtocol(t, k.startGateway(t), gatewayIdentities...) })
-	t.Run("short sessions", k.testShortSessions)
+	if !testing.Short() {                                                              // other tests run these with one broker
+		t.Run("gateway", k.testGateway)
+		t.Run("consumer protocol", func(t *testing.T) { k.testConsumerProtocol(t, k.startGateway(t), gatewayIdentities...) })
+		t.Run("short sessions", k.testShortSessions)
+	}
 	t.Run("quorum of gateways", k.testQuorumOfGateways)
 	t.Run("quorum of sidecars", k.testQuorumOfSidecars)
 }
