@@ -86,6 +86,7 @@ type conn struct {
 	weight    int               // sum of the weights of all calls; see windowBytes
 	handling  *slot             // the call whose handler is running; only the reader may use it
 	writing   bool              // whether a goroutine is writing responses; there is never a second one
+	writer    func()            // runWriter; a go statement with the method would allocate
 	passing   bool              // the running handler waits for the broker; see conn.Forward
 	draining  bool              // the server shuts down
 	brokerErr error             // why the connection to the broker has ended
@@ -100,7 +101,7 @@ func newConn(s *Server, nc net.Conn, p *port) *conn {
 	c := &conn{srv: s, nc: nc, port: p, remote: nc.RemoteAddr().String(), done: make(chan struct{}), software: unknownSoftware}
 	c.host = clienthost.Of(nc.RemoteAddr())
 	c.socket, _ = nc.(*net.TCPConn)
-	c.changed.L = &c.mu
+	c.changed.L, c.writer = &c.mu, c.runWriter
 	if s.o.Quorum != nil {
 		c.role = s.o.Quorum.Role()
 	}

@@ -11,7 +11,7 @@ import (
 func (c *conn) startWriter() {
 	if c.closeErr == nil && !c.writing && len(c.calls) > 0 && c.calls[0].ready && c.calls[0] != c.handling {
 		c.writing = true
-		go c.runWriter()
+		go c.writer()
 	}
 }
 

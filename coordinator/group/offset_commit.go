@@ -2,6 +2,7 @@ package group
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -101,13 +102,17 @@ func (m *Machine) ownsAll(e *entry, by kind.Committer, r Commit) bool {
 
 // commitReply returns a response with the same code for all partitions.
 func commitReply(r Commit, code int16) *kmsg.OffsetCommitResponse {
-	resp := kmsg.NewPtrOffsetCommitResponse()
+	both := new(struct { // one allocation for the usual commit
+		resp   kmsg.OffsetCommitResponse
+		topics [1]kmsg.OffsetCommitResponseTopic
+	})
+	resp := &both.resp
 	n := 0
 	for i := range r.Topics {
 		n += len(r.Topics[i].Partitions)
 	}
 	all := make([]kmsg.OffsetCommitResponseTopicPartition, 0, n)
-	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(r.Topics))
+	resp.Topics = slices.Grow(both.topics[:0], len(r.Topics))[:len(r.Topics)]
 	for i := range r.Topics {
 		t := &r.Topics[i]
 		from := len(all)
