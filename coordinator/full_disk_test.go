@@ -128,7 +128,7 @@ func TestBlockedDiskPausesTimers(t *testing.T) {
 			t.Fatalf("the transaction has ended, with the markers %q", c.sent())
 		}
 		disk.Fill(diskspace.Ample)
-		time.Sleep(2 * time.Second)
+		time.Sleep(10 * time.Second)
 		if len(c.sent()) != 1 {
 			t.Errorf("after the timeout, the markers are %q", c.sent())
 		}
@@ -189,7 +189,7 @@ func TestBlockedDiskKeepsConsumersAssignments(t *testing.T) {
 			t.Errorf("the give-back goes on without space: %v", err)
 		}
 		disk.Fill(diskspace.Ample)
-		time.Sleep(time.Second)
+		time.Sleep(10 * time.Second)
 		if d := do[group.Drained](t, n, group.Drain{Group: "g"}); len(d.Members) != 1 {
 			t.Error("the member has timed out, although it has sent heartbeats")
 		}

@@ -20,7 +20,11 @@ import (
 func (n *Node) newGroupShard(i int) *shards.Group {
 	codec := &state.Codec{Unreadable: n.unreadableGroups.add, Versions: n.Versions.Finalized().Writes()}
 	n.groupCodecs[i] = codec
-	countMembers, checkRoom := n.members.counter(), room.For[group.Request](n.o.Space, nil)
+	isMoving := func(id string) bool {
+		m := n.groupTallies[i].machine
+		return m.Exists(id) && !m.Owns(id)
+	}
+	countMembers, checkRoom := n.members.counter(), room.For[group.Request](n.o.Space, isMoving)
 	return shard.New(shard.Options[group.Request, state.Record, group.Response, group.Effect]{
 		ID:      storage.ShardID(i),
 		Backend: n.o.Backend,

@@ -233,9 +233,17 @@ func (n *Node) LimitTxns(maxTimeout, expiration time.Duration) {
 	}
 }
 
-// fire waits while the disk is blocked, because most timers write: see package room.
+// fire waits while the disk is blocked, because most timers write: see package room. Afterwards, clients get time to
+// repeat their refused requests, which have renewed no session.
 func (n *Node) fire(i int) {
-	for n.o.Space.Level() >= diskspace.Blocked {
+	const grace = 6 * time.Second // longer than the libraries' default back-offs
+	var resumeAt time.Time
+	for {
+		if n.o.Space.Level() >= diskspace.Blocked {
+			resumeAt = time.Now().Add(grace)
+		} else if time.Now().After(resumeAt) {
+			break
+		}
 		if wait.Sleep(n.ctx, 100*time.Millisecond) != nil {
 			return
 		}

@@ -79,7 +79,7 @@ func (o *operation) drains(req Request) bool {
 
 func (m *Machine) drainHeartbeat(e *entry, r Heartbeat, _ *output) *kmsg.HeartbeatResponse {
 	resp := e.members.Heartbeat(r)
-	if resp.ErrorCode == none {
+	if resp.ErrorCode == none && !m.isBlocked() { // a blocked disk would refuse the join
 		resp.ErrorCode = rebalanceInProgress
 	}
 	return resp

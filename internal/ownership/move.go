@@ -31,7 +31,7 @@ type Move struct {
 	// Problem says why the move is being undone.
 	Problem string `json:"problem,omitempty"`
 
-	// The driver sets the following fields.
+	// The driver sets the following fields. A Mover may set Began to restart its time limits.
 	Began time.Time `json:"began"`
 	Stamp Stamp     `json:"stamp"`
 	// IsResumed is true if an earlier start or leader logged this phase.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/wait"
 )
@@ -156,30 +157,38 @@ func (m *Groups) planGiveBack(ctx context.Context, id string) (rep Report, first
 // drain is the phase that waits until the group has neither members nor pending offsets. The group's machine makes the
 // members leave, because it sees the logged move.
 func (m *Groups) drain(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
-	began, excuse := move.Began, ""
-	if move.IsRetried { // the members could not leave meanwhile, for example because of a full disk
-		began = time.Now()
-	} else if move.IsResumed {
-		excuse = ", during which kcoord restarted or changed its leader"
+	if move.IsRetried { // the members could not leave meanwhile, for example because of a blocked disk
+		move.Began = time.Now()
 	}
 	backoff := wait.Backoff{Pause: 5 * time.Millisecond, Max: 50 * time.Millisecond}
 	for {
 		d, err := askGroup[group.Drained](m, group.Drain{Group: id})
-		switch isLate := time.Since(began).Abs() > maxDrain; {
+		switch isLate := time.Since(move.Began).Abs() > maxDrain; {
 		case err != nil:
 			return move, err
 		case len(d.Members)+d.Transactions == 0:
-			return ownership.Move{Phase: flushing, Serves: ownership.Nobody, Data: move.Data}, nil
+			return ownership.Move{Phase: flushing, Serves: ownership.Nobody, Data: move.Data, Began: move.Began}, nil
 		case isLate && len(d.Members) > 0:
 			mb := d.Members[0]
-			return keepGroup(fmt.Errorf("member %q at %q did not give up its partitions within %s%s", mb.MemberID, mb.ClientHost, maxDrain, excuse)), nil
+			return keepGroup(fmt.Errorf("member %q at %q did not give up its partitions within %s%s", mb.MemberID, mb.ClientHost, maxDrain, m.hindrance(move))), nil
 		case isLate:
-			return keepGroup(fmt.Errorf("a transaction with offsets of the group did not end within %s%s: see kcoord txns list", maxDrain, excuse)), nil
+			return keepGroup(fmt.Errorf("a transaction with offsets of the group did not end within %s: see kcoord txns list%s", maxDrain, m.hindrance(move))), nil
 		}
 		if err := backoff.Sleep(ctx); err != nil {
 			return move, err
 		}
 	}
+}
+
+// hindrance returns a clause for an error, if kcoord itself may have kept the clients from finishing in time.
+func (m *Groups) hindrance(move ownership.Move) string {
+	if err := room.Check(m.Space); err != nil {
+		return "; " + err.Error()
+	}
+	if move.IsResumed {
+		return "; kcoord has restarted or changed its leader meanwhile, so try again"
+	}
+	return ""
 }
 
 // flush is the phase that writes the last offsets to the broker. They cannot change, because requests wait.

@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
+	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -52,6 +53,7 @@ type GroupOptions struct {
 	// Context ends when the node closes.
 	Context context.Context
 	Log     zerolog.Logger
+	Space   *diskspace.Disk // may be nil
 }
 
 // Groups moves groups. It is safe for concurrent use.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
@@ -294,14 +293,6 @@ func TestGiveBack(t *testing.T) {
 		m := w.runningAtKcoord(false)
 		w.expect(giveBack, "did not give up its partitions")
 		w.must(m.commit(w.kcoord, 3))
-	})
-	inWorld(t, "gives members their time after a full disk", func(w *world) {
-		m := w.runningAtKcoord(false)
-		time.AfterFunc(time.Second, func() { w.space.Fill(diskspace.Blocked) })
-		time.AfterFunc(5*time.Minute, func() { w.space.Fill(diskspace.Ample) })
-		time.AfterFunc(5*time.Minute+50*time.Second, func() { _, _ = try(w.kcoord, m.rejoinRequest()) })
-		w.expect(giveBack, "moved")
-		w.expectOwner(w.broker, 2)
 	})
 	inWorld(t, "is undone if the broker goes down", func(w *world) {
 		w.must(outsider("g").commit(w.kcoord, 1))

@@ -233,7 +233,7 @@ func (w *Owners) drive(name entity.Name, first *ownership.Move, progress Progres
 				return m, retriable{err}
 			}
 		}
-		next.To, next.Began, next.IsResumed, next.IsRetried = m.To, m.Began, false, false
+		next.To, next.Began, next.IsResumed, next.IsRetried = m.To, cmp.Or(next.Began, m.Began), false, false
 		m = next
 		err = w.log(name, &m, false)
 	}

@@ -18,7 +18,13 @@ import (
 // refusedFrom returns the level from which a request is refused.
 func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 	switch r := req.(type) {
-	case group.Commit, txn.Init:
+	case group.Commit:
+		// Java commits before it gives up its partitions, so a give-back could not end.
+		if isOngoing(r.Group) {
+			return diskspace.Scarce
+		}
+		return diskspace.Full
+	case txn.Init:
 		return diskspace.Full
 	case txn.AddPartitions, txn.AddOffsets, txn.AddImplicit, txn.BeginOffsets:
 		// Java cannot even abort while it repeats one of these, so the transaction would time out and fence its producer.
@@ -63,7 +69,8 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 	return diskspace.Never
 }
 
-// For returns shard.Options.Check. The disk may be nil. Only shards of transactional ids need isOngoing.
+// For returns shard.Options.Check. The disk may be nil. isOngoing reports whether a group is being moved, or whether a
+// transactional id has an open transaction.
 func For[Req any](disk *diskspace.Disk, isOngoing func(id string) bool) func(Req) error {
 	return func(req Req) error {
 		if level := disk.Level(); level >= diskspace.Full && level >= refusedFrom(req, isOngoing) {
