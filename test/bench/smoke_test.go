@@ -11,7 +11,10 @@ import (
 	"github.com/kcoord/kcoord/test/rig"
 )
 
-func TestMain(m *testing.M) { rig.Main(m) }
+func TestMain(m *testing.M) {
+	rig.ProductionJVM = []string{"-Xmx1g", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"} // these tests measure nothing
+	rig.Main(m)
+}
 
 // runTiny runs the command with sizes that are too small to measure anything.
 func runTiny(t *testing.T, args ...string) (string, error) {

@@ -24,7 +24,9 @@ func TestAuthorizerWithoutACLs(t *testing.T) {
 	k.Brokers[0].ClassPath += string(filepath.ListSeparator) + classes
 	k.start(t)
 	t.Run("gateway", k.testGateway)
-	t.Run("short sessions", k.testShortSessions)
+	if !testing.Short() {
+		t.Run("short sessions", k.testShortSessions)
+	}
 	t.Run("sidecar", k.testSidecar)
 }
 
