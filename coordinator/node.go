@@ -237,13 +237,7 @@ func (n *Node) LimitTxns(maxTimeout, expiration time.Duration) {
 // repeat their refused requests, which have renewed no session.
 func (n *Node) fire(i int) {
 	const grace = 6 * time.Second // longer than the libraries' default back-offs
-	var resumeAt time.Time
-	for {
-		if n.o.Space.Level() >= diskspace.Blocked {
-			resumeAt = time.Now().Add(grace)
-		} else if time.Now().After(resumeAt) {
-			break
-		}
+	for n.o.Space.WasBlocked(grace) {
 		if wait.Sleep(n.ctx, 100*time.Millisecond) != nil {
 			return
 		}

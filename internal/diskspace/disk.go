@@ -44,7 +44,8 @@ type Disk struct {
 	wake   chan struct{}
 
 	usage        atomic.Pointer[Usage]
-	quorum       atomic.Uint32 // a Level
+	quorum       atomic.Uint32             // a Level
+	unblocked    atomic.Pointer[time.Time] // when Level was last Blocked
 	backlog      atomic.Int64
 	written      atomic.Int64
 	waiting      atomic.Int32 // writes that have found no space at all
@@ -86,6 +87,23 @@ func (d *Disk) Level() Level {
 // IsBlocked reports whether this node's own disk accepts no writes. The Disk may be nil.
 func (d *Disk) IsBlocked() bool { return d.Usage().Level >= Blocked }
 
+// WasBlocked reports whether Level is Blocked, or was so within a time. The Disk may be nil.
+func (d *Disk) WasBlocked(within time.Duration) bool {
+	if d == nil {
+		return false
+	}
+	isBlocked := d.Level() >= Blocked
+	at := d.unblocked.Load()
+	return isBlocked || at != nil && time.Since(*at) < within
+}
+
+// noteBlock must be called before each change of the level.
+func (d *Disk) noteBlock() {
+	if d.Level() >= Blocked {
+		d.unblocked.Store(new(time.Now()))
+	}
+}
+
 // RunUnlessBlocked waits for a function that writes, and returns its error. It returns false as soon as a write
 // waits for space, and the function keeps running. The Disk may be nil.
 func (d *Disk) RunUnlessBlocked(run func() error) (isDone bool, err error) {
@@ -106,6 +124,7 @@ func (d *Disk) RunUnlessBlocked(run func() error) (isDone bool, err error) {
 // SetQuorum sets the level that a majority of the voters does not exceed. The Disk may be nil.
 func (d *Disk) SetQuorum(l Level) {
 	if d != nil {
+		d.noteBlock()
 		d.quorum.Store(uint32(l))
 	}
 }
@@ -168,6 +187,7 @@ func (d *Disk) update() {
 	}
 	u := Usage{Total: total, Free: min(max(free+held-reserve, 0), free), available: free + held}
 	u.Level = d.levelOf(u)
+	d.noteBlock()
 	d.usage.Store(&u)
 }
 

@@ -44,6 +44,22 @@ func TestLevels(t *testing.T) {
 	}
 }
 
+func TestWasBlocked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := diskspacetest.New(t.Context(), 10_000*mib)
+		for name, set := range map[string]func(diskspace.Level){"own disk": d.Fill, "quorum": d.SetQuorum} {
+			set(diskspace.Blocked)
+			time.Sleep(time.Hour)
+			set(diskspace.Ample)
+			time.Sleep(2 * time.Second)
+			set(diskspace.Ample)
+			if d.WasBlocked(time.Second) || !d.WasBlocked(3*time.Second) {
+				t.Errorf("%s: want a block that has ended 2 s ago", name)
+			}
+		}
+	})
+}
+
 func TestSuddenlyFullDiskStillAllowsJoins(t *testing.T) {
 	d := diskspacetest.New(t.Context(), 10_000*mib)
 	_, _ = d.Use(10_000 * mib)
