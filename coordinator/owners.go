@@ -56,6 +56,8 @@ func (n *Node) LeaveToBroker(groups, txns *regexp.Regexp) { n.owners.Leave(group
 func (n *Node) CheckOwners() error { return n.owners.Check() }
 
 // Has is a quick hint that kcoord owns a name. It reads nothing and does not allocate. If it is false, ask Owner.
+//
+// It cannot share a lock with the request itself: in between, a handler may ask the broker for rights and topics.
 func (n *Node) Has(name entity.Name) bool {
 	switch {
 	case !n.owners.Covers(name):

@@ -16,10 +16,15 @@ import (
 // product returns the packages of kcoord itself by their paths. It leaves out those for tests and releases, and the alias
 // client.
 func product(t *testing.T) map[string]pkg {
-	others := []string{"test/...", "packaging/...", "client", "coordinator/group/internal/simulation"}
+	others := []string{
+		"test/...", "packaging/...", "client", "coordinator/group/internal/simulation",
+		"api/kafka/access/accesstest", "api/kafka/internal/calltest", "api/ssl/ssltest",
+		"coordinator/shard/shardtest", "internal/diskspace/diskspacetest", "internal/panics/panicstest",
+		"internal/recordbin/recordtest", "storage/logtest",
+	}
 	all := map[string]pkg{}
 	for _, p := range list(t) {
-		if !matches(others, p.ImportPath) && !strings.HasSuffix(p.ImportPath, "test") {
+		if !matches(others, p.ImportPath) {
 			all[strings.TrimPrefix(p.ImportPath, module)] = p
 		}
 	}
@@ -107,17 +112,19 @@ var dialers = []string{
 
 func TestFewPackagesDial(t *testing.T) {
 	dial := regexp.MustCompile(`^(kgo\.New(Client|GroupTransactSession)|kadm\.NewOptClient|(net|tls)\.Dial(|er|TCP|Timeout|WithDialer))$`)
+	dials := map[string]bool{}
 	for path, p := range product(t) {
-		dials := false
 		for n := range p.nodes(t) {
 			if name, is := n.(*ast.SelectorExpr); is && dial.MatchString(types.ExprString(name)) {
-				dials = true
+				dials[path] = true
 			}
 		}
-		switch isListed := slices.Contains(dialers, path); {
-		case dials && !isListed:
+		if dials[path] && !slices.Contains(dialers, path) {
 			t.Errorf("%s opens its own connections: ask the brokers through internal/cluster", path)
-		case !dials && isListed:
+		}
+	}
+	for _, path := range dialers {
+		if !dials[path] {
 			t.Errorf("%s opens no connections: remove it from dialers", path)
 		}
 	}
