@@ -58,8 +58,8 @@ func (s *sequence) consumerDifference(i int) string {
 
 // assignedByChance reports whether the targets have different target assignments for a reason that clients cannot rely
 // on. The range assignor sorts members by their ids, which may be random. Kafka's uniform assignor follows the order of
-// hash maps, so only the sizes of the assignments must be equal. With different subscriptions, that order also affects
-// the sizes.
+// hash maps, so only the sizes of the assignments must be equal. With different subscriptions, that order can
+// change them by one.
 func (s *sequence) assignedByChance() bool {
 	if !s.consumers.enabled {
 		return false
@@ -92,7 +92,8 @@ func (s *sequence) assignedByChance() bool {
 		if len(order[0]) != len(order[1]) || slices.Equal(targets[0], targets[1]) {
 			continue
 		}
-		isAsEven := slices.Equal(sizes[0], sizes[1]) || totals[0] == totals[1] && !subscribeAlike(both[0].Groups[i].Members)
+		isNear := totals[0] == totals[1] && slices.EqualFunc(sizes[0], sizes[1], func(a, b int) bool { return max(a-b, b-a) <= 1 })
+		isAsEven := slices.Equal(sizes[0], sizes[1]) || isNear && !subscribeAlike(both[0].Groups[i].Members)
 		if !slices.Equal(order[0], order[1]) || both[0].Groups[i].AssignorName == "uniform" && isAsEven {
 			return true
 		}

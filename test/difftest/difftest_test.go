@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/kcoord/kcoord/test/rig"
@@ -36,23 +37,23 @@ func TestDifferences(t *testing.T) {
 	for i := range seeds {
 		seeds[i] = firstSeed() + uint64(i)
 	}
-	noVerdicts := compareSequences(t, seeds)
-	if noVerdicts >= *count {
-		t.Error("no sequence reached a verdict")
+	found := compareSequences(t, seeds)
+	if 10*found.noVerdicts > 9*len(seeds) {
+		t.Error("less than a tenth of the sequences reached a verdict")
 	}
 }
 
 // TestRareSequences runs sequences with intended differences that few seeds reach.
 func TestRareSequences(t *testing.T) {
 	seeds := []uint64{45629706402, 45629706505, 45629706677, 45629706909}
-	noVerdicts := compareSequences(t, seeds)
-	if noVerdicts < len(seeds) {
-		t.Errorf("only %d of the sequences end early: if the generator has changed, find new seeds", noVerdicts)
+	found := compareSequences(t, seeds)
+	if n := int(found.intended.Load()); n < len(seeds) {
+		t.Errorf("only %d of the sequences reach an intended difference: if the generator has changed, find new seeds", n)
 	}
 }
 
-// compareSequences runs a sequence for each seed, and returns how many of them ended without a verdict.
-func compareSequences(t *testing.T, all []uint64) int {
+// compareSequences runs a sequence for each seed.
+func compareSequences(t *testing.T, all []uint64) *findings {
 	servers := startServers()
 	seeds := make(chan uint64)
 	found := findings{kinds: map[string]int{}}
@@ -78,7 +79,7 @@ func compareSequences(t *testing.T, all []uint64) int {
 	for k, n := range found.kinds {
 		t.Logf("%d times: %s", n, k)
 	}
-	return found.noVerdicts
+	return &found
 }
 
 // findings counts differences by kind, so that each kind is printed only a few times.
@@ -87,6 +88,7 @@ type findings struct {
 	kinds map[string]int
 
 	noVerdicts, left int
+	intended         atomic.Int32 // sequences that have ended at an intended difference
 }
 
 const maxPrinted = 3
@@ -114,6 +116,9 @@ func (f *findings) check(t *testing.T, seed uint64, servers [2]server) {
 	ops := generate(seed, *length)
 	diff, first, at := run(ops)
 	if diff == "" {
+		if first.endedAsIntended {
+			f.intended.Add(1)
+		}
 		f.noVerdict(len(ops) - at)
 		return
 	}

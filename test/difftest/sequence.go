@@ -36,6 +36,8 @@ type sequence struct {
 	got           [2]map[int]answer
 	compared      map[int]bool
 	log           []string
+
+	endedAsIntended bool // at a difference that mayDiffer accepts
 }
 
 func newSequence(seed uint64, run int, servers [2]server, weird bool) *sequence {
@@ -108,6 +110,7 @@ func (s *sequence) difference(from, i int, ops []op) (diff string) {
 		if isIntended, err := s.mayDiffer(ops[from : i+1]); err != nil {
 			return err.Error()
 		} else if isIntended && diff != "" {
+			s.endedAsIntended = true
 			return inconclusive
 		}
 	}

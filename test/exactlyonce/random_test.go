@@ -42,8 +42,8 @@ func TestRandomFaults(t *testing.T) {
 		withoutLibrdkafka = "java4,java3,franz"
 		consumers         = "java4/consumer,franz/consumer"
 	)
-	// The other runs have the same faults and clients, and TestGatewayProbes has a single gateway.
-	repetitions := []string{"sidecar", "gateway", "quorum-of-gateways"}
+	// The other runs have the same layouts, faults and clients.
+	repetitions := []string{"sidecar", "quorum-of-gateways"}
 	for _, c := range []struct {
 		name            string
 		brokers         int

@@ -18,7 +18,7 @@ import (
 
 func TestThreeBrokers(t *testing.T) {
 	k := newCluster(t, 3, rig.Settings{"broker.session.timeout.ms": "60000"}).start(t) // a busy machine must not fence a broker
-	if !testing.Short() {                                                              // other tests run these with one broker
+	if !testing.Short() {                                                              // the quorums below and the tests with one broker have the same clients and mechanisms
 		t.Run("gateway", k.testGateway)
 		t.Run("consumer protocol", func(t *testing.T) { k.testConsumerProtocol(t, k.startGateway(t), gatewayIdentities...) })
 		t.Run("short sessions", k.testShortSessions)
@@ -110,7 +110,7 @@ func (k *cluster) testQuorumOfGateways(t *testing.T) {
 	k.transactAround(t, others[0], gatewayIdentities, nodes[leader].Kill)
 	k.checkRightsApply(t, others[awaitLeader(t, others)], gatewayIdentities)
 	rig.Check(t, w.checkOffsets(t, others[0]))
-	k.testConsumerProtocol(t, others[0], withPlain, withOAuth)
+	k.testConsumerProtocol(t, others[0], withPlain, withOAuth, withCertificate)
 }
 
 // testQuorumOfSidecars kills the leader, and starts it again after the election. The markers pass through all sidecars.
