@@ -1,11 +1,13 @@
 # Sourced by .ci/run and .ci/full. STEPS is a regular expression that selects steps by name.
+[ $# = 0 ] || { echo "ci: $0 takes no arguments: CONTRIBUTING.md lists its variables" >&2; exit 2; }
+[[ ${RAPID_SEED:-0} =~ ^(0|[1-9][0-9]*)$ ]] || { echo "ci: RAPID_SEED is $RAPID_SEED: use a whole number" >&2; exit 2; }
 began=$SECONDS
 tools=${CI_TOOLS:-${XDG_CACHE_HOME:-${HOME:-/tmp}/.cache}/kcoord-tools}
 tmp=$(mktemp -d)
 trap 'rm -r "$tmp"' EXIT
 trap 'trap - TERM; kill 0' INT # background steps ignore Ctrl-C
 names=()                       # of the selected steps; step N writes $tmp/N.log and $tmp/N.result
-unselected=0
+unselected=()
 lanes=2
 
 # step NAME COMMAND... waits for all earlier steps, and runs a command. The status 77 means that it was skipped.
@@ -28,7 +30,7 @@ parallel_step() {
 }
 
 select_step() {
-  [[ $1 =~ ${STEPS:-.} ]] || { unselected=$((unselected + 1)); return 1; }
+  [[ $1 =~ ${STEPS:-.} ]] || { unselected+=("$1"); return 1; }
   files=$tmp/${#names[@]}
   names+=("$1")
 }
@@ -131,9 +133,10 @@ finish() {
     exit 1
   elif [ $passed = 0 ]; then
     echo 'ci: FAILED: no step has run'
+    [ ${#names[@]} -gt 0 ] || printf '%s\n' 'STEPS must match one of these names:' "${unselected[@]}"
     exit 1
-  elif [ $passed -lt $((${#names[@]} + unselected)) ]; then
-    echo "ci: $passed steps passed in $((SECONDS - began)) s, but $((${#names[@]} + unselected - passed)) did not run"
+  elif [ $passed -lt $((${#names[@]} + ${#unselected[@]})) ]; then
+    echo "ci: $passed steps passed in $((SECONDS - began)) s, but $((${#names[@]} + ${#unselected[@]} - passed)) did not run"
   else
     echo "ci: all passed in $((SECONDS - began)) s"
   fi

@@ -19,7 +19,7 @@ import (
 )
 
 // If slow is true, the tests also cover versions that read and write the same records as the previous one, and a crash
-// at every single step. That takes minutes of CPU time, so only .ci/full does it.
+// at every single step. That takes minutes of CPU time.
 var slow = os.Getenv("SLOW_TESTS") != ""
 
 // TestEveryPair forces a downgrade from every version to every lower target. It also crashes at a random step and lets

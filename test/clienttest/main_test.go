@@ -11,7 +11,7 @@ import (
 
 func TestMain(m *testing.M) { rig.Main(m) }
 
-// slow reports whether SLOW_TESTS is set, as in .ci/full. The tests that kill kcoord then take longer.
+// slow reports whether SLOW_TESTS is set. The tests that kill kcoord then take longer.
 var slow = os.Getenv("SLOW_TESTS") != ""
 
 // killsOf returns how often a test kills kcoord. With SLOW_TESTS this is the given number, and otherwise a lower one.
