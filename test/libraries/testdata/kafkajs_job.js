@@ -83,6 +83,10 @@ async function job() {
   await consume(2, 0, 1000)
   const seen = await consume(1, 1000, 100)
   check(seen.length === 100 && seen[0] === 1000, `read again: ${seen.slice(0, 3)}`)
+  if (failover) { // it may know only ports of the dead gateway, and looks for a coordinator without new Metadata
+    await admin.disconnect()
+    await admin.connect()
+  }
   const [of] = await admin.fetchOffsets({ groupId: name, topics: [name] })
   const total = of.partitions.reduce((sum, p) => sum + Number(p.offset), 0)
   check(total === 1100, `offsets ${JSON.stringify(of)}`)
