@@ -58,6 +58,8 @@ func TestReferenceBroker(t *testing.T) {
 func TestReferenceLegacy(t *testing.T) {
 	broker := rig.NewBrokers(t, 1, referenceSettings())[0]
 	broker.ClassPath = rig.Jars(t, "3.9.1")
+	// The check can remove a new group during its first commit, which then gets COORDINATOR_NOT_AVAILABLE.
+	broker.Settings["offsets.retention.check.interval.ms"] = "86400000"
 	broker.Start()
 	suite{
 		scenarios: pick(t, "^legacy/", oldKafkaIsWrong, needZooKeeper),
