@@ -8,7 +8,7 @@ trap 'rm -r "$tmp"' EXIT
 trap 'trap - TERM; kill 0' INT # background steps ignore Ctrl-C
 names=()                       # of the selected steps; step N writes $tmp/N.log and $tmp/N.result
 unselected=()
-lanes=2
+lanes=3 # more than the cores, because most suites also wait for timers
 
 # step NAME COMMAND... waits for all earlier steps, and runs a command. The status 77 means that it was skipped.
 step() {
