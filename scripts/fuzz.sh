@@ -18,16 +18,19 @@ ended_on_time() {
   [ "$(sed -n '/^--- FAIL/,/^FAIL$/{//!p}' "$1")" = '    context deadline exceeded' ]
 }
 
+# one PACKAGE TARGET FOLDER TIME fuzzes a target. The fuzzer first replays its known inputs, and also passes if that takes
+# all its time. Then it gets more.
 one() {
   log=$3/$(echo "$1.$2" | tr '/' '_').log
-  if go test "$1" -run '^$' -fuzz "^$2\$" -fuzztime "$4" -fuzzminimizetime 1s -parallel 1 >"$log" 2>&1 ||
-    ended_on_time "$log"; then
-    echo "ok    $1 $2 ($(grep -oE 'execs: [0-9]+' "$log" | tail -1))"
-  else
-    echo "FAIL  $1 $2"
-    tail -40 "$log"
-    touch "$3/failed"
-  fi
+  for time in "$4" 20s 2m; do
+    go test -vet=off "$1" -run '^$' -fuzz "^$2\$" -fuzztime "$time" -fuzzminimizetime 1s -parallel 1 >"$log" 2>&1 ||
+      ended_on_time "$log" || break
+    execs=$(grep -oE 'execs: [0-9]+' "$log" | tail -1)
+    [ -z "$execs" ] || { echo "ok    $1 $2 ($execs in $time)"; return; }
+  done
+  echo "FAIL  $1 $2"
+  tail -40 "$log"
+  touch "$3/failed"
 }
 export -f one ended_on_time
 set -m # start a separate process group, so that no process survives this script
