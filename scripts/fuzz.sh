@@ -25,8 +25,9 @@ one() {
   for time in "$4" 20s 2m; do
     go test -vet=off "$1" -run '^$' -fuzz "^$2\$" -fuzztime "$time" -fuzzminimizetime 1s -parallel 1 >"$log" 2>&1 ||
       ended_on_time "$log" || break
-    execs=$(grep -oE 'execs: [0-9]+' "$log" | tail -1)
-    [ -z "$execs" ] || { echo "ok    $1 $2 ($execs in $time)"; return; }
+    known=$(sed -n 's#.*baseline coverage: [0-9]*/\([0-9]*\) .*#\1#p' "$log" | tail -1)
+    execs=$(sed -n 's/.*execs: \([0-9]*\).*/\1/p' "$log" | tail -1) # they include the known inputs
+    ((execs <= known)) || { echo "ok    $1 $2 ($((execs - known)) new inputs in $time)"; return; }
   done
   echo "FAIL  $1 $2"
   tail -40 "$log"
