@@ -8,7 +8,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/timearg"
 )
 
 // argumentTypes parse values that kong does not understand by itself: durations in days or in the ISO 8601 format of
@@ -19,7 +19,7 @@ var argumentTypes = []kong.Option{
 		if err != nil {
 			return err
 		}
-		d, err := cli.ParseDuration(token.String())
+		d, err := timearg.ParseDuration(token.String())
 		target.SetInt(int64(d))
 		return err
 	})),

@@ -5,33 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
 )
-
-// ParseTopics parses the values of --topic, which have the form TOPIC or TOPIC:0,1.
-func ParseTopics(args []string) ([]*adminpb.TopicPartitions, error) {
-	var selected []*adminpb.TopicPartitions
-	for _, arg := range args {
-		topic, partitions, hasPartitions := strings.Cut(arg, ":")
-		tp := &adminpb.TopicPartitions{Topic: topic}
-		for n := range strings.SplitSeq(partitions, ",") {
-			if !hasPartitions {
-				break
-			}
-			p, err := strconv.ParseInt(n, 10, 32)
-			if err != nil || p < 0 {
-				return nil, usererror.Errorf("--topic %s: use the form TOPIC or TOPIC:0,1", arg)
-			}
-			tp.Partitions = append(tp.Partitions, int32(p))
-		}
-		selected = append(selected, tp)
-	}
-	return selected, nil
-}
 
 // ConfirmAndApply prints plans, and applies them if that is confirmed.
 func ConfirmAndApply(ctx context.Context, a *AdminFlags, f *ChangeFlags, plans ...*adminpb.OffsetsPlan) error {

@@ -2,69 +2,44 @@ package cli
 
 import (
 	"fmt"
-	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/kcoord/kcoord/cmd/internal/timearg"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
-// ParsePast parses the value of a flag that is either a time or a duration before now, like 90m or "2d ago". It returns
-// milliseconds since 1970, and at least 1, because 0 means "no time" in requests.
+// clockSkew is how far the clock of this machine may be behind the clock from which a time was copied.
+const clockSkew = 5 * time.Second
+
+// ParseTime parses the value of a flag that takes a time. Only --until may be in the future: elsewhere that is usually a
+// local time without its zone.
+func ParseTime(flag, value string, now time.Time) (time.Time, error) {
+	at, err := timearg.Parse(value, now)
+	switch {
+	case err != nil:
+		return at, usererror.Errorf("%s: %w", flag, err)
+	case at.After(now.Add(clockSkew)) && flag != "--until":
+		return at, usererror.Errorf("%s %q: %s is in the future: it is %s now, and times without a zone are in UTC",
+			flag, value, FormatTime(at.UnixMilli()), FormatTime(now.UnixMilli()))
+	}
+	return at, nil
+}
+
+// ParsePast is like ParseTime. It returns milliseconds since 1970, and at least 1, because 0 means "no time" in requests.
 func ParsePast(flag, value string, now time.Time) (millis int64, _ error) {
-	at, err := ParseTime(value)
-	if err != nil {
-		d, err := ParseDuration(strings.TrimSuffix(value, " ago"))
-		if err != nil {
-			return 0, usererror.Errorf("%s: %q is neither a time nor a duration: use the form 2026-09-01T12:00:00Z, or 90m for 90 minutes ago", flag, value)
-		}
-		at = now.Add(-d)
-	}
-	return max(at.UnixMilli(), 1), nil
+	at, err := ParseTime(flag, value, now)
+	return max(at.UnixMilli(), 1), err
 }
 
-// ParseTime parses a date, or a date and a time. Without a zone it is in UTC, as for kafka-consumer-groups.
-func ParseTime(s string) (time.Time, error) {
-	s = strings.Replace(s, " ", "T", 1)
-	for _, clock := range []string{"T15:04:05", "T15:04", ""} {
-		for _, zone := range []string{"", "Z07:00", "Z0700", "Z07"} {
-			if at, err := time.Parse("2006-01-02"+clock+zone, s); err == nil {
-				return at, nil
-			}
-		}
+// DescribeTime repeats a time for the user who has typed it, such as "2026-09-01T12:00:00.000Z (14:00 CEST, 2h05m ago)".
+// The zone is that of now.
+func DescribeTime(millis int64, now time.Time) string {
+	at := time.UnixMilli(millis).In(now.Location())
+	var remarks []string
+	if _, offset := at.Zone(); offset != 0 {
+		remarks = append(remarks, at.Format("15:04 MST"))
 	}
-	return time.Time{}, fmt.Errorf("%q is not a time: use the form 2026-09-01 or 2026-09-01T12:00:00Z", s)
-}
-
-var (
-	isoDuration = regexp.MustCompile(`(?i)^P(\d+D)?(T(\d+H)?(\d+M)?(\d+(\.\d+)?S)?)?$`)
-	withDays    = regexp.MustCompile(`^(?:(\d+)w)?(?:(\d+)d)?(.*)$`)
-)
-
-// maxDays is the longest duration in days. Longer ones do not fit into a time.Duration.
-const maxDays = 100_000
-
-// ParseDuration parses a duration like 90m, 1d12h or 2w. It also accepts the format of Kafka's tools, like PT1H.
-func ParseDuration(s string) (time.Duration, error) {
-	text := s
-	if isoDuration.MatchString(s) {
-		text = strings.NewReplacer("p", "", "t", "").Replace(strings.ToLower(s))
-	}
-	parts := withDays.FindStringSubmatch(text)
-	if parts == nil || text == "" {
-		return 0, durationError(s)
-	}
-	weeks, err := strconv.Atoi("0" + parts[1])
-	days, err2 := strconv.Atoi("0" + parts[2])
-	rest, err3 := time.ParseDuration("0s" + parts[3])
-	total := time.Duration(weeks*7+days)*24*time.Hour + rest
-	if err != nil || err2 != nil || err3 != nil || weeks > maxDays/7 || days > maxDays || total < 0 {
-		return 0, durationError(s)
-	}
-	return total, nil
-}
-
-func durationError(s string) error {
-	return fmt.Errorf("%q is not a duration: use the form 90m, 12h, 1d or PT1H", s)
+	remarks = append(remarks, FormatLagTime(new(max(now.Sub(at).Round(time.Second).Seconds(), 0)))+" ago")
+	return fmt.Sprintf("%s (%s)", FormatTime(millis), strings.Join(remarks, ", "))
 }

@@ -35,7 +35,8 @@ func newLog(c config.Config) *processlog.Log {
 // zerolog escapes only fields that are strings.
 func consoleWriter(out io.Writer, s table.Style) io.Writer {
 	return zerolog.ConsoleWriter{
-		Out: out, TimeFormat: "15:04:05.000", NoColor: !s.Colors,
+		Out: out, NoColor: !s.Colors,
+		TimeFormat: "15:04:05.000Z", TimeLocation: time.UTC, // commands would take a local time for UTC
 		FormatFieldValue: func(v any) string { return table.Plain(fmt.Sprintf("%s", v)) },
 		FormatPrepare: func(event map[string]any) error {
 			if message, ok := event[zerolog.MessageFieldName].(string); ok {

@@ -20,3 +20,12 @@ func TestConsoleLogEscapesNames(t *testing.T) {
 		t.Errorf("the line is %q", line)
 	}
 }
+
+func TestConsoleLogShowsUTC(t *testing.T) {
+	var out strings.Builder
+	log := zerolog.New(consoleWriter(&out, table.Style{}))
+	log.Info().Str(zerolog.TimestampFieldName, "2026-09-01T21:00:00+09:00").Send()
+	if !strings.HasPrefix(out.String(), "12:00:00.000Z ") {
+		t.Errorf("the line is %q", out.String())
+	}
+}

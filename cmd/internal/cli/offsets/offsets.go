@@ -29,7 +29,7 @@ type Command struct {
 
 // topicFlags select partitions in the same way as Kafka's tools.
 type topicFlags struct {
-	Topic     []string `sep:"none" placeholder:"TOPIC[:P,P]" help:"Topic, optionally with partitions. May be repeated."`
+	Topic     []string `sep:"none" placeholder:"TOPIC[:P,P]" help:"Topic, optionally with partitions, as in orders:0-2,5. May be repeated."`
 	AllTopics bool     `help:"All topics for which the group has offsets."`
 }
 
@@ -43,15 +43,16 @@ func (f *topicFlags) partitions() ([]*adminpb.TopicPartitions, error) {
 
 type listCommand struct {
 	Group string   `arg:"" help:"Group id."`
-	Topic []string `placeholder:"TOPIC" help:"List only the offsets of these topics."`
+	Topic []string `sep:"none" placeholder:"TOPIC[:P,P]" help:"List only the offsets of this topic, optionally with partitions. May be repeated."`
 }
 
 // Run lists the committed offsets of a group.
 func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
-	req := &adminpb.ListOffsetsRequest{Group: l.Group}
-	for _, t := range l.Topic {
-		req.Partitions = append(req.Partitions, &adminpb.TopicPartitions{Topic: t})
+	partitions, err := cli.ParseTopics(l.Topic)
+	if err != nil {
+		return err
 	}
+	req := &adminpb.ListOffsetsRequest{Group: l.Group, Partitions: partitions}
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.ListOffsets(ctx, req)
 		if err != nil {

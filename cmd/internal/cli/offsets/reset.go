@@ -23,7 +23,7 @@ type resetCommand struct {
 	ToEarliest bool           `xor:"target" help:"Reset to the beginning of each partition."`
 	ToLatest   bool           `xor:"target" help:"Reset to the end of each partition."`
 	ToOffset   *int64         `xor:"target" placeholder:"N" help:"Reset to this offset."`
-	ToDatetime string         `xor:"target" placeholder:"TIME" help:"Reset to the first record since this time, for example 2026-09-01 or 2026-09-01T12:00:00Z. The default time zone is UTC."`
+	ToDatetime string         `xor:"target" placeholder:"TIME" help:"Reset to the first record since this time, for example 2026-09-01T12:00:00Z, 09:30 or '2 hours ago'. The default time zone is UTC."`
 	ByDuration *time.Duration `xor:"target" placeholder:"DURATION" help:"Reset to the first record that is younger than this, for example 2h30m, 1d or PT1H."`
 	ShiftBy    *int64         `xor:"target" placeholder:"N" help:"Move the offset forward by N records. A negative N moves it back."`
 	ToCurrent  bool           `xor:"target" help:"Keep the committed offsets, for example to export them. A partition without an offset is reset to its end."`
@@ -134,9 +134,9 @@ func (r *resetCommand) setTarget(req *adminpb.PlanOffsetsRequest, now time.Time)
 	case r.ShiftBy != nil:
 		req.Target = &adminpb.PlanOffsetsRequest_ShiftBy{ShiftBy: *r.ShiftBy}
 	case r.ToDatetime != "":
-		at, err := cli.ParseTime(r.ToDatetime)
+		at, err := cli.ParseTime("--to-datetime", r.ToDatetime, now)
 		if err != nil {
-			return usererror.Errorf("--to-datetime: %w", err)
+			return err
 		}
 		req.Target = &adminpb.PlanOffsetsRequest_Timestamp{Timestamp: at.UnixMilli()}
 	default:

@@ -21,26 +21,26 @@ type setCommand struct {
 func (s *setCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	set := &adminpb.OffsetsToSet{}
 	for _, arg := range s.Offsets {
-		o, err := parseOffset(arg)
+		offsets, err := parseOffsets(arg, s.Metadata)
 		if err != nil {
 			return err
 		}
-		o.Metadata = s.Metadata
-		set.Offsets = append(set.Offsets, o)
+		set.Offsets = append(set.Offsets, offsets...)
 	}
 	return planAndApply(ctx, a, &adminpb.PlanOffsetsRequest{Group: s.Group, Target: &adminpb.PlanOffsetsRequest_Set{Set: set}}, &s.ChangeFlags)
 }
 
-// parseOffset parses TOPIC:PARTITION=OFFSET.
-func parseOffset(arg string) (*adminpb.OffsetToSet, error) {
-	place, offset, ok := strings.Cut(arg, "=")
+// parseOffsets parses TOPIC:PARTITION=OFFSET. The partition may be a list like 0-2,5.
+func parseOffsets(arg, metadata string) (offsets []*adminpb.OffsetToSet, _ error) {
+	place, offset, _ := strings.Cut(arg, "=")
 	colon := strings.LastIndexByte(place, ':')
-	if ok && colon > 0 {
-		p, err := strconv.ParseInt(place[colon+1:], 10, 32)
-		n, err2 := strconv.ParseInt(offset, 10, 64)
-		if err == nil && err2 == nil && p >= 0 && n >= 0 {
-			return &adminpb.OffsetToSet{Topic: place[:colon], Partition: int32(p), Offset: n}, nil
-		}
+	partitions, ok := cli.ParseRanges(place[colon+1:])
+	n, err := strconv.ParseInt(offset, 10, 64)
+	if colon <= 0 || !ok || err != nil || n < 0 {
+		return nil, usererror.Errorf("%s: use the form TOPIC:PARTITION=OFFSET", arg)
 	}
-	return nil, usererror.Errorf("%s: use the form TOPIC:PARTITION=OFFSET", arg)
+	for _, p := range partitions {
+		offsets = append(offsets, &adminpb.OffsetToSet{Topic: place[:colon], Partition: p, Offset: n, Metadata: metadata})
+	}
+	return offsets, nil
 }

@@ -12,15 +12,16 @@ import (
 )
 
 type findHangingCommand struct {
-	Topic []string `placeholder:"TOPIC" help:"Search only these topics."`
+	Topic []string `sep:"none" placeholder:"TOPIC[:P,P]" help:"Search only this topic, optionally with partitions. May be repeated."`
 }
 
 // Run prints the hanging transactions, and for each one the command that aborts it.
 func (h *findHangingCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
-	req := &adminpb.FindHangingRequest{}
-	for _, t := range h.Topic {
-		req.Partitions = append(req.Partitions, &adminpb.TopicPartitions{Topic: t})
+	partitions, err := cli.ParseTopics(h.Topic)
+	if err != nil {
+		return err
 	}
+	req := &adminpb.FindHangingRequest{Partitions: partitions}
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.FindHanging(ctx, req)
 		if err != nil {
