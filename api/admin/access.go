@@ -122,6 +122,7 @@ var readMethods = map[string]bool{
 	adminpb.Lags_ListGroupLag_FullMethodName:                        true,
 	adminpb.Lags_SurveyGroups_FullMethodName:                        true,
 	adminpb.Moves_PlanMoves_FullMethodName:                          true,
+	adminpb.Offsets_CheckOffsets_FullMethodName:                     true,
 	adminpb.Offsets_ListOffsets_FullMethodName:                      true,
 	adminpb.Offsets_PlanOffsets_FullMethodName:                      true,
 	adminpb.Quorum_DescribeQuorum_FullMethodName:                    true,

@@ -34,7 +34,7 @@ func (o *offsets) apply(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun b
 	set, err := askGroup[group.OffsetsSet](context.WithoutCancel(ctx), o.coordinator, req)
 	// An import has read the broker's offsets with its own user, so it also works for a group that is hidden from the account.
 	isUnchecked := isHidden(err)
-	if (isAtBroker(err) || isUnchecked) && !dryRun && plan.Reason == nil {
+	if (isAtBroker(err) || isUnchecked) && plan.Reason == nil {
 		err = nil
 		if !isUnchecked {
 			err = o.owners.checkImport(ctx, req.Group, changes)
@@ -78,7 +78,7 @@ func changesOf(plan *adminpb.OffsetsPlan) (changes []group.OffsetChange, err err
 	if len(plan.GetReason()) > maxReason {
 		return nil, status.Errorf(codes.InvalidArgument, "the reason of the plan has %d bytes: use at most %d", len(plan.GetReason()), maxReason)
 	}
-	seen := map[topicPartition]bool{}
+	seen, changes := map[topicPartition]bool{}, make([]group.OffsetChange, 0, len(plan.GetChanges()))
 	for _, c := range plan.GetChanges() {
 		p := topicPartition{c.GetTopic(), c.GetPartition()}
 		switch {
@@ -99,16 +99,11 @@ func changesOf(plan *adminpb.OffsetsPlan) (changes []group.OffsetChange, err err
 // checkPartitions returns an error if a change sets the offset of a partition that the broker does not have, or
 // if it is meant for an earlier topic of the same name.
 func (o *offsets) checkPartitions(ctx context.Context, changes []*adminpb.OffsetChange) error {
-	names := map[string]bool{}
-	for _, c := range changes {
-		if c.New != nil {
-			names[c.Topic] = true
-		}
-	}
+	names := topicsToSet(changes)
 	if len(names) == 0 {
 		return nil
 	}
-	topics, err := o.broker.topics(ctx, slices.Sorted(maps.Keys(names)))
+	topics, err := o.broker.topics(ctx, names)
 	if err != nil {
 		return status.Error(codes.Unavailable, err.Error())
 	}
@@ -124,6 +119,17 @@ func (o *offsets) checkPartitions(ctx context.Context, changes []*adminpb.Offset
 		}
 	}
 	return nil
+}
+
+// topicsToSet returns the topics in which the changes set offsets.
+func topicsToSet(changes []*adminpb.OffsetChange) []string {
+	names := map[string]bool{}
+	for _, c := range changes {
+		if c.New != nil {
+			names[c.Topic] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(names))
 }
 
 // differences lists the committed offsets that differ from those in the plan.

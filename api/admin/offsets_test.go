@@ -99,6 +99,19 @@ func TestOnePartitionWithoutLeader(t *testing.T) {
 		if st, _ := w.mustFail("Offsets/PlanOffsets", `{"group":"g","partitions":[{"topic":"orders","partitions":[0,1]}],`+target+`}`); st.Code() != codes.Unavailable {
 			t.Errorf("a plan for both partitions: %v", st)
 		}
+		for _, partitions := range []string{`[]`, `[{"topic":"orders"}]`} {
+			got := w.call("Offsets/PlanOffsets", `{"group":"g","allow_offline":true,"partitions":`+partitions+`,`+target+`}`)
+			if strings.Count(got, `"new"`) != 1 || !strings.Contains(got, `"left_out":{"partitions":[{"topic":"orders","partitions":[1]}],"cause":"`) {
+				t.Errorf("a plan that allows offline partitions: %s", got)
+			}
+		}
+	}
+	plan := w.call("Offsets/PlanOffsets", `{"group":"g","allow_offline":true,"set":{"offsets":[{"topic":"orders","partition":1,"offset":7}]}}`)
+	if checked := w.call("Offsets/CheckOffsets", `{"notes":true,"plan":`+plan+`}`); !strings.Contains(plan, offlineNote) || !strings.Contains(checked, offlineNote) {
+		t.Errorf("an exact offset: %s %s", plan, checked)
+	}
+	if st, _ := w.mustFail("Offsets/PlanOffsets", `{"group":"g","allow_offline":true,"latest":true,"partitions":[{"topic":"orders","partitions":[7]}]}`); st.Code() != codes.NotFound {
+		t.Errorf("a partition that does not exist: %v", st)
 	}
 }
 
@@ -141,7 +154,7 @@ func TestPlans(t *testing.T) {
 		{`"shift_by":-3`, change(`,"new":"2","note":"1 is before the log"`, `,"new":"9"`)},
 		{`"shift_by":"9223372036854775807"`, change(`,"new":"10","note":"9223372036854775807 is after the log"`, `,"new":"10","note":"9223372036854775807 is after the log"`)},
 		{`"timestamp":"1700000004500"`, change(`,"new":"5"`, `,"new":"5"`)},
-		{`"timestamp":"1800000000000"`, change(`,"new":"10"`, `,"new":"10"`)},
+		{`"timestamp":"1800000000000"`, change(`,"new":"10","note":"no record since that time"`, `,"new":"10","note":"no record since that time"`)},
 		{`"delete":true`, change(``, ``)},
 		{`"set":{"offsets":[{"topic":"orders","partition":1,"offset":3,"metadata":"m","leader_epoch":2}]}`,
 			`{"group":"g","state":"Empty","changes":[{"topic":"orders","partition":1,"current":"12","new":"3","leader_epoch":2,"metadata":"m"}]}`},
@@ -161,6 +174,7 @@ func TestPlans(t *testing.T) {
 		`"group":"g","delete":true,"partitions":[{"topic":"empty","partitions":[0]}]`:      codes.NotFound,
 		`"group":"g","shift_by":1,"partitions":[{"topic":"empty"}]`:                        codes.FailedPrecondition,
 		`"group":"g","timestamp":-1`:                                                       codes.InvalidArgument,
+		`"group":"g","timestamp":"9000000000000","refuse_future":true`:                     codes.InvalidArgument,
 		`"group":"none","latest":true`:                                                     codes.NotFound,
 		`"group":"g","set":{"offsets":[{"topic":"orders","offset":-1}]}`:                   codes.InvalidArgument,
 		`"group":"g","set":{"offsets":[{"topic":"orders","offset":1},{"topic":"orders"}]}`: codes.InvalidArgument,
@@ -262,6 +276,23 @@ func TestApplyConcurrently(t *testing.T) {
 	all.Wait()
 	if succeeded != 1 || failed != 19 {
 		t.Errorf("%d calls succeeded and %d failed", succeeded, failed)
+	}
+}
+
+// A consumer that uses assign() is no member. It shows itself by committing between the plan and its check.
+func TestCheckWhileConsumerCommits(t *testing.T) {
+	w := newHarness(t)
+	w.commit("g", 0, 4)
+	plan := w.call("Offsets/PlanOffsets", `{"group":"g","latest":true}`)
+	if got := w.call("Offsets/CheckOffsets", `{"plan":`+plan+`}`); got != "{}" || w.offsets("g") != "orders-0=4 " {
+		t.Errorf("the check returns %s, and the offsets are %s", got, w.offsets("g"))
+	}
+	w.commit("g", 0, 5)
+	if got := w.call("Offsets/CheckOffsets", `{"allow_differences":true,"plan":`+plan+`}`); !strings.Contains(got, "stop its consumers") {
+		t.Error(got)
+	}
+	if _, details := w.mustFail("Offsets/CheckOffsets", `{"allow_members":true,"plan":`+plan+`}`); !strings.HasPrefix(details, "OffsetsDiffer") {
+		t.Error(details)
 	}
 }
 

@@ -3,12 +3,15 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -17,23 +20,30 @@ import (
 	"github.com/kcoord/kcoord/internal/lag"
 )
 
+// futureAfter is how far a caller's clock may be ahead.
+const futureAfter = 5 * time.Second
+
+const offlineNote = "the partition is offline, so its log is unknown"
+
 // offsetsPlanner has the facts that a plan needs.
 type offsetsPlanner struct {
 	req       *adminpb.PlanOffsetsRequest
 	committed map[topicPartition]int64
 	logs      lag.Ranges
-	atTime    kadm.ListedOffsets // the offsets at the requested time, if the target is a timestamp
-	logsErr   error              // why the logs of some partitions are unknown
+	atTime    kadm.ListedOffsets      // the offsets at the requested time, if the target is a timestamp
+	logsErr   error                   // why the logs of some partitions are unknown
+	offline   map[topicPartition]bool // existing partitions with an unknown log, if the request allows them
 	set       map[topicPartition]*adminpb.OffsetToSet
 }
 
-// PlanOffsets returns the changes that a request would make. It fails if ApplyOffsets would refuse them.
+// PlanOffsets returns the changes that a request would make. It fails if the group has members that prevent them,
+// unless the request allows that.
 func (o *offsets) PlanOffsets(ctx context.Context, req *adminpb.PlanOffsetsRequest) (*adminpb.OffsetsPlan, error) {
 	d, err := askGroup[group.Observed](ctx, o.coordinator, group.Observe{Group: req.GetGroup()})
 	if err != nil {
 		return nil, err
 	}
-	if err := checkUnused(d); err != nil && !isDeletion(req) {
+	if err := checkUnused(d); err != nil && !isDeletion(req) && !req.GetAllowMembers() {
 		return nil, err
 	}
 	p, err := o.newPlanner(ctx, req)
@@ -43,12 +53,19 @@ func (o *offsets) PlanOffsets(ctx context.Context, req *adminpb.PlanOffsetsReque
 	if d.ErrorCode != 0 && len(p.committed) == 0 && (isDeletion(req) || len(p.topics()) == 0) {
 		return nil, groupStatus(d.ErrorCode, req.GetGroup())
 	}
+	if _, isShift := req.GetTarget().(*adminpb.PlanOffsetsRequest_ShiftBy); isShift && isMissing(d) && len(p.committed) == 0 {
+		return nil, status.Errorf(codes.FailedPrecondition, "there is no group %q whose offsets could be shifted", req.GetGroup())
+	}
 	partitions, err := p.partitions()
 	if err != nil {
 		return nil, err
 	}
 	plan := &adminpb.OffsetsPlan{Group: req.GetGroup(), State: d.State}
 	for _, tp := range partitions {
+		if p.offline[tp] && p.set == nil {
+			p.leaveOut(plan, tp)
+			continue
+		}
 		c, err := p.change(tp)
 		if err != nil {
 			return nil, err
@@ -56,7 +73,7 @@ func (o *offsets) PlanOffsets(ctx context.Context, req *adminpb.PlanOffsetsReque
 		plan.Changes = append(plan.Changes, c)
 	}
 	// Ask the group whether it allows the deletion. Its members only protect the offsets of topics that they read.
-	if isDeletion(req) {
+	if isDeletion(req) && !req.GetAllowMembers() {
 		if _, err := o.apply(ctx, plan, true); err != nil {
 			return nil, err
 		}
@@ -72,23 +89,35 @@ func checkUnused(d group.Observed) error {
 	return nil
 }
 
+func isMissing(d group.Observed) bool { return d.ErrorCode == kerr.GroupIDNotFound.Code }
+
 func isDeletion(req *adminpb.PlanOffsetsRequest) bool {
 	_, ok := req.GetTarget().(*adminpb.PlanOffsetsRequest_Delete)
 	return ok
 }
 
-// newPlanner collects the facts for a plan from the coordinator and the broker.
-func (o *offsets) newPlanner(ctx context.Context, req *adminpb.PlanOffsetsRequest) (*offsetsPlanner, error) {
-	p := &offsetsPlanner{req: req, committed: map[topicPartition]int64{}}
-	fetched, err := fetchOffsets(ctx, o.coordinator, req.GetGroup())
+// committed returns the offsets of a group.
+func (o *offsets) committed(ctx context.Context, id string) (map[topicPartition]int64, error) {
+	fetched, err := fetchOffsets(ctx, o.coordinator, id)
 	if err != nil {
 		return nil, err
 	}
+	committed := map[topicPartition]int64{}
 	for _, t := range fetched.Topics {
 		for _, c := range t.Partitions {
-			p.committed[topicPartition{t.Topic, c.Partition}] = c.Offset
+			committed[topicPartition{t.Topic, c.Partition}] = c.Offset
 		}
 	}
+	return committed, nil
+}
+
+// newPlanner collects the facts for a plan from the coordinator and the broker.
+func (o *offsets) newPlanner(ctx context.Context, req *adminpb.PlanOffsetsRequest) (*offsetsPlanner, error) {
+	committed, err := o.committed(ctx, req.GetGroup())
+	if err != nil {
+		return nil, err
+	}
+	p := &offsetsPlanner{req: req, committed: committed}
 	topics := p.topics()
 	if slices.Contains(topics, "") {
 		return nil, status.Error(codes.InvalidArgument, "the name of a topic is empty")
@@ -101,14 +130,66 @@ func (o *offsets) newPlanner(ctx context.Context, req *adminpb.PlanOffsetsReques
 		if t.Timestamp < 0 { // for brokers, negative times stand for the start and the end of a partition
 			return nil, status.Error(codes.InvalidArgument, "the time is before 1970: use earliest instead")
 		}
+		if ahead := time.Until(time.UnixMilli(t.Timestamp)); ahead > futureAfter && req.GetRefuseFuture() {
+			return nil, status.Errorf(codes.InvalidArgument, "the time is %s in the future for kcoord: check the clocks of both machines", ahead.Round(time.Second))
+		}
 		if p.atTime, err = o.broker.offsetsAt(ctx, t.Timestamp, topics); err != nil {
 			p.logsErr = err
 		}
+		p.logsErr = cmp.Or(p.logsErr, p.errorAtTime())
 	}
-	if p.logsErr != nil && !namesPartitions(req) {
+	switch {
+	case p.logsErr != nil && req.GetAllowOffline():
+		return p, p.findOffline(ctx, o.broker, topics)
+	case p.logsErr != nil && !namesPartitions(req):
 		return nil, status.Error(codes.Unavailable, p.logsErr.Error())
 	}
 	return p, nil
+}
+
+// errorAtTime returns the error of an existing partition that the broker could not search for the requested time.
+func (p *offsetsPlanner) errorAtTime() (err error) {
+	p.atTime.Each(func(found kadm.ListedOffset) {
+		if _, exists := p.logs[found.Topic][found.Partition]; exists && found.Err != nil {
+			err = found.Err
+		}
+	})
+	return err
+}
+
+// findOffline finds the existing partitions whose new offset cannot be computed.
+func (p *offsetsPlanner) findOffline(ctx context.Context, b *Broker, names []string) error {
+	topics, err := b.topics(ctx, names)
+	if err != nil {
+		return status.Error(codes.Unavailable, err.Error())
+	}
+	_, needsTime := p.req.GetTarget().(*adminpb.PlanOffsetsRequest_Timestamp)
+	p.offline = map[topicPartition]bool{}
+	for _, name := range names {
+		if err := topics[name].Err; err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return status.Errorf(codes.Unavailable, "%s: %v", name, err)
+		}
+		for n := range topics[name].Partitions {
+			_, hasLog := p.logs[name][n]
+			if found, ok := p.atTime.Lookup(name, n); !hasLog || needsTime && (!ok || found.Err != nil) {
+				p.offline[topicPartition{name, n}] = true
+			}
+		}
+	}
+	return nil
+}
+
+// leaveOut adds a partition to those that a plan leaves out. The calls are sorted.
+func (p *offsetsPlanner) leaveOut(plan *adminpb.OffsetsPlan, tp topicPartition) {
+	if plan.LeftOut == nil {
+		plan.LeftOut = &adminpb.OfflinePartitions{Cause: errorText(p.logsErr)}
+	}
+	topics := plan.LeftOut.Partitions
+	if len(topics) == 0 || topics[len(topics)-1].Topic != tp.topic {
+		topics = append(topics, &adminpb.TopicPartitions{Topic: tp.topic})
+	}
+	last := topics[len(topics)-1]
+	last.Partitions, plan.LeftOut.Partitions = append(last.Partitions, tp.partition), topics
 }
 
 // topics returns the topics whose partitions the request may change.
@@ -158,16 +239,19 @@ func (p *offsetsPlanner) partitions() ([]topicPartition, error) {
 			chosen[tp], p.set[tp] = true, s
 		}
 	case *adminpb.PlanOffsetsRequest_Delete:
-		for tp := range p.committed {
-			if isWanted(p.req.GetPartitions(), tp.topic, tp.partition) {
-				chosen[tp] = true
-			}
-		}
+		isWhole := map[string]bool{}
 		for _, t := range p.req.GetPartitions() {
+			isWhole[t.GetTopic()] = isWhole[t.GetTopic()] || len(t.GetPartitions()) == 0
 			for _, n := range t.GetPartitions() {
-				if !chosen[topicPartition{t.GetTopic(), n}] {
+				if _, ok := p.committed[topicPartition{t.GetTopic(), n}]; !ok {
 					return nil, status.Errorf(codes.NotFound, "group %q has no offset for %s-%d", p.req.GetGroup(), t.GetTopic(), n)
 				}
+				chosen[topicPartition{t.GetTopic(), n}] = true
+			}
+		}
+		for tp := range p.committed {
+			if isWhole[tp.topic] || len(isWhole) == 0 {
+				chosen[tp] = true
 			}
 		}
 	default:
@@ -182,17 +266,19 @@ func (p *offsetsPlanner) partitions() ([]topicPartition, error) {
 // choose adds the partitions of the request to the map chosen. A topic without partitions stands for all its
 // partitions. If the request names no topic, choose adds the existing partitions for which the group has offsets.
 func (p *offsetsPlanner) choose(chosen map[topicPartition]bool) {
+	offline := map[string][]int32{}
+	for tp := range p.offline {
+		offline[tp.topic] = append(offline[tp.topic], tp.partition)
+	}
 	for _, t := range p.req.GetPartitions() {
-		for _, n := range t.GetPartitions() {
-			chosen[topicPartition{t.GetTopic(), n}] = true
+		partitions := t.GetPartitions()
+		if len(partitions) == 0 {
+			partitions = slices.AppendSeq(offline[t.GetTopic()], maps.Keys(p.logs[t.GetTopic()]))
 		}
-		if len(t.GetPartitions()) > 0 {
-			continue
+		if len(partitions) == 0 {
+			partitions = []int32{0} // p.change returns an error for it: the topic does not exist
 		}
-		if p.logs[t.GetTopic()] == nil {
-			chosen[topicPartition{t.GetTopic(), 0}] = true // p.change returns an error for it: the topic does not exist
-		}
-		for n := range p.logs[t.GetTopic()] {
+		for _, n := range partitions {
 			chosen[topicPartition{t.GetTopic(), n}] = true
 		}
 	}
@@ -200,7 +286,7 @@ func (p *offsetsPlanner) choose(chosen map[topicPartition]bool) {
 		return
 	}
 	for tp := range p.committed {
-		if _, exists := p.logs[tp.topic][tp.partition]; exists {
+		if _, exists := p.logs[tp.topic][tp.partition]; exists || p.offline[tp] {
 			chosen[tp] = true
 		}
 	}
@@ -217,20 +303,20 @@ func (p *offsetsPlanner) change(tp topicPartition) (*adminpb.OffsetChange, error
 		return c, nil
 	}
 	log, exists := p.logs[tp.topic][tp.partition]
-	if !exists && p.logsErr != nil {
+	switch {
+	case exists, p.offline[tp]:
+	case p.logsErr != nil && p.offline == nil:
 		return nil, status.Errorf(codes.Unavailable, "%s-%d: %v", tp.topic, tp.partition, p.logsErr)
-	}
-	if p.logs[tp.topic] == nil {
+	case p.logs[tp.topic] == nil:
 		return nil, status.Errorf(codes.NotFound, "the broker has no topic %q", tp.topic)
-	}
-	if !exists {
+	default:
 		return nil, status.Errorf(codes.NotFound, "the broker has no partition %s-%d", tp.topic, tp.partition)
 	}
 	switch target := p.req.GetTarget().(type) {
 	case *adminpb.PlanOffsetsRequest_Earliest:
-		c.New = &log.Start
+		c.New = new(log.Start)
 	case *adminpb.PlanOffsetsRequest_Latest:
-		c.New = &log.End
+		c.New = new(log.End)
 	case *adminpb.PlanOffsetsRequest_Offset:
 		c.New, c.Note = nearest(log, target.Offset)
 	case *adminpb.PlanOffsetsRequest_Timestamp:
@@ -238,19 +324,32 @@ func (p *offsetsPlanner) change(tp topicPartition) (*adminpb.OffsetChange, error
 		if !ok || found.Err != nil {
 			return nil, status.Errorf(codes.Unavailable, "%s-%d: %v", tp.topic, tp.partition, cmp.Or(found.Err, p.logsErr))
 		}
-		c.New, c.Note = nearest(log, found.Offset)
+		// The log was read before the search, so its end skips no record that has arrived since.
+		if c.New, _ = nearest(log, found.Offset); found.Offset < 0 || found.Offset >= log.End {
+			c.New, c.Note = new(log.End), "no record since that time"
+		}
 	case *adminpb.PlanOffsetsRequest_ShiftBy:
-		if !isCommitted {
+		if !isCommitted || current < 0 { // tools commit -1 for "no offset"
 			return nil, status.Errorf(codes.FailedPrecondition, "group %q has no offset for %s-%d that could be shifted", p.req.GetGroup(), tp.topic, tp.partition)
 		}
 		c.New, c.Note = nearest(log, shift(current, target.ShiftBy))
 	case *adminpb.PlanOffsetsRequest_Set:
 		// Use exactly the requested offset. The note warns if the log does not contain it.
 		s := p.set[tp]
-		_, c.Note = nearest(log, s.GetOffset())
+		c.Note = noteOn(p.logs, tp, s.GetOffset())
 		c.New, c.LeaderEpoch, c.Metadata = &s.Offset, s.LeaderEpoch, s.GetMetadata()
 	}
 	return c, nil
+}
+
+// noteOn returns the note for an exact offset in an existing partition.
+func noteOn(logs lag.Ranges, tp topicPartition, offset int64) string {
+	log, isKnown := logs[tp.topic][tp.partition]
+	if !isKnown {
+		return offlineNote
+	}
+	_, note := nearest(log, offset)
+	return note
 }
 
 // nearest returns the offset in the log that is nearest to the given one, and a note if they differ. Kafka's tool
@@ -258,9 +357,9 @@ func (p *offsetsPlanner) change(tp topicPartition) (*adminpb.OffsetChange, error
 func nearest(r lag.Range, offset int64) (*int64, string) {
 	switch {
 	case offset < r.Start:
-		return &r.Start, fmt.Sprintf("%d is before the log", offset)
+		return new(r.Start), fmt.Sprintf("%d is before the log", offset)
 	case offset > r.End:
-		return &r.End, fmt.Sprintf("%d is after the log", offset)
+		return new(r.End), fmt.Sprintf("%d is after the log", offset)
 	}
 	return &offset, ""
 }

@@ -169,7 +169,7 @@ func TestReflectionListsAllMethods(t *testing.T) {
 	for name, methods := range map[string][]string{
 		"Node":    {"DescribeNode"},
 		"Groups":  {"ListGroups", "DescribeGroups", "DeleteGroup", "WatchGroup", "ListQuarantined"},
-		"Offsets": {"ListOffsets", "PlanOffsets", "ApplyOffsets"},
+		"Offsets": {"ListOffsets", "PlanOffsets", "ApplyOffsets", "CheckOffsets"},
 		"Transactions": {
 			"ListTransactions", "DescribeTransactions", "PlanAbort", "ApplyAbort", "CommitHanging", "FindHanging", "ExplainTransaction", "ListQuarantinedTransactions", "SendOffsetsToTransaction",
 		},

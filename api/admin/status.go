@@ -71,6 +71,8 @@ func outdatedPlanError(detail *adminpb.OffsetsDiffer) error {
 	differences := table.List(detail.Differences, len(detail.Differences), 3, func(d *adminpb.OffsetDifference) string {
 		return fmt.Sprintf("%s-%d is at %s, not %s", d.Topic, d.Partition, formatOffset(d.Current), formatOffset(d.Expected))
 	})
+	const most = 10_000 // details travel in a header, whose size is limited
+	detail.Differences = detail.Differences[:min(len(detail.Differences), most)]
 	return withDetail(status.Newf(codes.FailedPrecondition, "group %q has changed since the plan was made: %s", detail.Group, differences), detail)
 }
 

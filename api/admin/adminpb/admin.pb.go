@@ -1888,7 +1888,13 @@ type PlanOffsetsRequest struct {
 	//	*PlanOffsetsRequest_ShiftBy
 	//	*PlanOffsetsRequest_Delete
 	//	*PlanOffsetsRequest_Set
-	Target        isPlanOffsetsRequest_Target `protobuf_oneof:"target"`
+	Target isPlanOffsetsRequest_Target `protobuf_oneof:"target"`
+	// Return a plan even if the group has members.
+	AllowMembers bool `protobuf:"varint,10,opt,name=allow_members,json=allowMembers,proto3" json:"allow_members,omitempty"`
+	// Return a plan even if the logs of some partitions are unknown. These are in "left_out". With "set", they get a note instead.
+	AllowOffline bool `protobuf:"varint,11,opt,name=allow_offline,json=allowOffline,proto3" json:"allow_offline,omitempty"`
+	// Refuse a "timestamp" in the future with INVALID_ARGUMENT.
+	RefuseFuture  bool `protobuf:"varint,12,opt,name=refuse_future,json=refuseFuture,proto3" json:"refuse_future,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2005,6 +2011,27 @@ func (x *PlanOffsetsRequest) GetSet() *OffsetsToSet {
 		}
 	}
 	return nil
+}
+
+func (x *PlanOffsetsRequest) GetAllowMembers() bool {
+	if x != nil {
+		return x.AllowMembers
+	}
+	return false
+}
+
+func (x *PlanOffsetsRequest) GetAllowOffline() bool {
+	if x != nil {
+		return x.AllowOffline
+	}
+	return false
+}
+
+func (x *PlanOffsetsRequest) GetRefuseFuture() bool {
+	if x != nil {
+		return x.RefuseFuture
+	}
+	return false
 }
 
 type isPlanOffsetsRequest_Target interface {
@@ -2189,7 +2216,9 @@ type OffsetsPlan struct {
 	Changes []*OffsetChange `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`
 	// What the group's history shows as the reason of the change, such as "undo". At most 200 bytes. A plan with a reason
 	// is never an import.
-	Reason        *string `protobuf:"bytes,4,opt,name=reason,proto3,oneof" json:"reason,omitempty"`
+	Reason *string `protobuf:"bytes,4,opt,name=reason,proto3,oneof" json:"reason,omitempty"`
+	// Only with "allow_offline". ApplyOffsets ignores it.
+	LeftOut       *OfflinePartitions `protobuf:"bytes,5,opt,name=left_out,json=leftOut,proto3,oneof" json:"left_out,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2252,6 +2281,199 @@ func (x *OffsetsPlan) GetReason() string {
 	return ""
 }
 
+func (x *OffsetsPlan) GetLeftOut() *OfflinePartitions {
+	if x != nil {
+		return x.LeftOut
+	}
+	return nil
+}
+
+type OfflinePartitions struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Partitions []*TopicPartitions     `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// Why their logs are unknown.
+	Cause         string `protobuf:"bytes,2,opt,name=cause,proto3" json:"cause,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OfflinePartitions) Reset() {
+	*x = OfflinePartitions{}
+	mi := &file_admin_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OfflinePartitions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OfflinePartitions) ProtoMessage() {}
+
+func (x *OfflinePartitions) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OfflinePartitions.ProtoReflect.Descriptor instead.
+func (*OfflinePartitions) Descriptor() ([]byte, []int) {
+	return file_admin_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *OfflinePartitions) GetPartitions() []*TopicPartitions {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+func (x *OfflinePartitions) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+type CheckOffsetsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Plan  *OffsetsPlan           `protobuf:"bytes,1,opt,name=plan,proto3" json:"plan,omitempty"`
+	// Return a warning instead of an error if the group has members.
+	AllowMembers bool `protobuf:"varint,2,opt,name=allow_members,json=allowMembers,proto3" json:"allow_members,omitempty"`
+	// Return a warning instead of an error if an offset has changed since the plan was made.
+	AllowDifferences bool `protobuf:"varint,3,opt,name=allow_differences,json=allowDifferences,proto3" json:"allow_differences,omitempty"`
+	// Compare the new offsets with the logs of their partitions.
+	Notes         bool `protobuf:"varint,4,opt,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckOffsetsRequest) Reset() {
+	*x = CheckOffsetsRequest{}
+	mi := &file_admin_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckOffsetsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckOffsetsRequest) ProtoMessage() {}
+
+func (x *CheckOffsetsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckOffsetsRequest.ProtoReflect.Descriptor instead.
+func (*CheckOffsetsRequest) Descriptor() ([]byte, []int) {
+	return file_admin_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *CheckOffsetsRequest) GetPlan() *OffsetsPlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
+func (x *CheckOffsetsRequest) GetAllowMembers() bool {
+	if x != nil {
+		return x.AllowMembers
+	}
+	return false
+}
+
+func (x *CheckOffsetsRequest) GetAllowDifferences() bool {
+	if x != nil {
+		return x.AllowDifferences
+	}
+	return false
+}
+
+func (x *CheckOffsetsRequest) GetNotes() bool {
+	if x != nil {
+		return x.Notes
+	}
+	return false
+}
+
+type CheckOffsetsResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Warnings []string               `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The notes that PlanOffsets has for "set", by the index of the change.
+	Notes map[int32]string `protobuf:"bytes,2,rep,name=notes,proto3" json:"notes,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The group does not exist, so the plan would create it.
+	IsNew         bool `protobuf:"varint,3,opt,name=is_new,json=isNew,proto3" json:"is_new,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckOffsetsResponse) Reset() {
+	*x = CheckOffsetsResponse{}
+	mi := &file_admin_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckOffsetsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckOffsetsResponse) ProtoMessage() {}
+
+func (x *CheckOffsetsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckOffsetsResponse.ProtoReflect.Descriptor instead.
+func (*CheckOffsetsResponse) Descriptor() ([]byte, []int) {
+	return file_admin_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *CheckOffsetsResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *CheckOffsetsResponse) GetNotes() map[int32]string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+func (x *CheckOffsetsResponse) GetIsNew() bool {
+	if x != nil {
+		return x.IsNew
+	}
+	return false
+}
+
 type OffsetChange struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Topic     string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -2273,7 +2495,7 @@ type OffsetChange struct {
 
 func (x *OffsetChange) Reset() {
 	*x = OffsetChange{}
-	mi := &file_admin_proto_msgTypes[28]
+	mi := &file_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2285,7 +2507,7 @@ func (x *OffsetChange) String() string {
 func (*OffsetChange) ProtoMessage() {}
 
 func (x *OffsetChange) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[28]
+	mi := &file_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2298,7 +2520,7 @@ func (x *OffsetChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetChange.ProtoReflect.Descriptor instead.
 func (*OffsetChange) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{28}
+	return file_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *OffsetChange) GetTopic() string {
@@ -2368,7 +2590,7 @@ type ApplyOffsetsResponse struct {
 
 func (x *ApplyOffsetsResponse) Reset() {
 	*x = ApplyOffsetsResponse{}
-	mi := &file_admin_proto_msgTypes[29]
+	mi := &file_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2380,7 +2602,7 @@ func (x *ApplyOffsetsResponse) String() string {
 func (*ApplyOffsetsResponse) ProtoMessage() {}
 
 func (x *ApplyOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[29]
+	mi := &file_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2393,7 +2615,7 @@ func (x *ApplyOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ApplyOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{29}
+	return file_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ApplyOffsetsResponse) GetMirrorProblem() string {
@@ -2415,7 +2637,7 @@ type GroupInUse struct {
 
 func (x *GroupInUse) Reset() {
 	*x = GroupInUse{}
-	mi := &file_admin_proto_msgTypes[30]
+	mi := &file_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2427,7 +2649,7 @@ func (x *GroupInUse) String() string {
 func (*GroupInUse) ProtoMessage() {}
 
 func (x *GroupInUse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[30]
+	mi := &file_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2440,7 +2662,7 @@ func (x *GroupInUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInUse.ProtoReflect.Descriptor instead.
 func (*GroupInUse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{30}
+	return file_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GroupInUse) GetGroup() string {
@@ -2464,7 +2686,7 @@ func (x *GroupInUse) GetMembers() []*Member {
 	return nil
 }
 
-// A detail of FAILED_PRECONDITION: the committed offsets that differ from the plan.
+// A detail of FAILED_PRECONDITION: the first 10,000 committed offsets that differ from the plan.
 type OffsetsDiffer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -2475,7 +2697,7 @@ type OffsetsDiffer struct {
 
 func (x *OffsetsDiffer) Reset() {
 	*x = OffsetsDiffer{}
-	mi := &file_admin_proto_msgTypes[31]
+	mi := &file_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2487,7 +2709,7 @@ func (x *OffsetsDiffer) String() string {
 func (*OffsetsDiffer) ProtoMessage() {}
 
 func (x *OffsetsDiffer) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[31]
+	mi := &file_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2500,7 +2722,7 @@ func (x *OffsetsDiffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsDiffer.ProtoReflect.Descriptor instead.
 func (*OffsetsDiffer) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{31}
+	return file_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *OffsetsDiffer) GetGroup() string {
@@ -2529,7 +2751,7 @@ type OffsetDifference struct {
 
 func (x *OffsetDifference) Reset() {
 	*x = OffsetDifference{}
-	mi := &file_admin_proto_msgTypes[32]
+	mi := &file_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2541,7 +2763,7 @@ func (x *OffsetDifference) String() string {
 func (*OffsetDifference) ProtoMessage() {}
 
 func (x *OffsetDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[32]
+	mi := &file_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2554,7 +2776,7 @@ func (x *OffsetDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetDifference.ProtoReflect.Descriptor instead.
 func (*OffsetDifference) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{32}
+	return file_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *OffsetDifference) GetTopic() string {
@@ -2774,7 +2996,7 @@ const file_admin_proto_rawDesc = "" +
 	"\r_start_offsetB\r\n" +
 	"\v_end_offsetB\x06\n" +
 	"\x04_lagB\x0e\n" +
-	"\f_lag_seconds\"\xd2\x02\n" +
+	"\f_lag_seconds\"\xc1\x03\n" +
 	"\x12PlanOffsetsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12@\n" +
 	"\n" +
@@ -2786,7 +3008,11 @@ const file_admin_proto_rawDesc = "" +
 	"\ttimestamp\x18\x06 \x01(\x03H\x00R\ttimestamp\x12\x1b\n" +
 	"\bshift_by\x18\a \x01(\x03H\x00R\ashiftBy\x12\x18\n" +
 	"\x06delete\x18\b \x01(\bH\x00R\x06delete\x121\n" +
-	"\x03set\x18\t \x01(\v2\x1d.kcoord.admin.v1.OffsetsToSetH\x00R\x03setB\b\n" +
+	"\x03set\x18\t \x01(\v2\x1d.kcoord.admin.v1.OffsetsToSetH\x00R\x03set\x12#\n" +
+	"\rallow_members\x18\n" +
+	" \x01(\bR\fallowMembers\x12#\n" +
+	"\rallow_offline\x18\v \x01(\bR\fallowOffline\x12#\n" +
+	"\rrefuse_future\x18\f \x01(\bR\frefuseFutureB\b\n" +
 	"\x06target\"F\n" +
 	"\fOffsetsToSet\x126\n" +
 	"\aoffsets\x18\x01 \x03(\v2\x1c.kcoord.admin.v1.OffsetToSetR\aoffsets\"\xae\x01\n" +
@@ -2796,13 +3022,33 @@ const file_admin_proto_rawDesc = "" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12&\n" +
 	"\fleader_epoch\x18\x04 \x01(\x05H\x00R\vleaderEpoch\x88\x01\x01\x12\x1a\n" +
 	"\bmetadata\x18\x05 \x01(\tR\bmetadataB\x0f\n" +
-	"\r_leader_epoch\"\x9a\x01\n" +
+	"\r_leader_epoch\"\xeb\x01\n" +
 	"\vOffsetsPlan\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x127\n" +
 	"\achanges\x18\x03 \x03(\v2\x1d.kcoord.admin.v1.OffsetChangeR\achanges\x12\x1b\n" +
-	"\x06reason\x18\x04 \x01(\tH\x00R\x06reason\x88\x01\x01B\t\n" +
-	"\a_reason\"\xa2\x02\n" +
+	"\x06reason\x18\x04 \x01(\tH\x00R\x06reason\x88\x01\x01\x12B\n" +
+	"\bleft_out\x18\x05 \x01(\v2\".kcoord.admin.v1.OfflinePartitionsH\x01R\aleftOut\x88\x01\x01B\t\n" +
+	"\a_reasonB\v\n" +
+	"\t_left_out\"k\n" +
+	"\x11OfflinePartitions\x12@\n" +
+	"\n" +
+	"partitions\x18\x01 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\n" +
+	"partitions\x12\x14\n" +
+	"\x05cause\x18\x02 \x01(\tR\x05cause\"\xaf\x01\n" +
+	"\x13CheckOffsetsRequest\x120\n" +
+	"\x04plan\x18\x01 \x01(\v2\x1c.kcoord.admin.v1.OffsetsPlanR\x04plan\x12#\n" +
+	"\rallow_members\x18\x02 \x01(\bR\fallowMembers\x12+\n" +
+	"\x11allow_differences\x18\x03 \x01(\bR\x10allowDifferences\x12\x14\n" +
+	"\x05notes\x18\x04 \x01(\bR\x05notes\"\xcb\x01\n" +
+	"\x14CheckOffsetsResponse\x12\x1a\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\x12F\n" +
+	"\x05notes\x18\x02 \x03(\v20.kcoord.admin.v1.CheckOffsetsResponse.NotesEntryR\x05notes\x12\x15\n" +
+	"\x06is_new\x18\x03 \x01(\bR\x05isNew\x1a8\n" +
+	"\n" +
+	"NotesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x05R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa2\x02\n" +
 	"\fOffsetChange\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1d\n" +
@@ -2844,11 +3090,12 @@ const file_admin_proto_rawDesc = "" +
 	"\vDeleteGroup\x12#.kcoord.admin.v1.DeleteGroupRequest\x1a$.kcoord.admin.v1.DeleteGroupResponse\x12S\n" +
 	"\n" +
 	"WatchGroup\x12\".kcoord.admin.v1.WatchGroupRequest\x1a\x1f.kcoord.admin.v1.DescribedGroup0\x01\x12d\n" +
-	"\x0fListQuarantined\x12'.kcoord.admin.v1.ListQuarantinedRequest\x1a(.kcoord.admin.v1.ListQuarantinedResponse2\x8a\x02\n" +
+	"\x0fListQuarantined\x12'.kcoord.admin.v1.ListQuarantinedRequest\x1a(.kcoord.admin.v1.ListQuarantinedResponse2\xe7\x02\n" +
 	"\aOffsets\x12X\n" +
 	"\vListOffsets\x12#.kcoord.admin.v1.ListOffsetsRequest\x1a$.kcoord.admin.v1.ListOffsetsResponse\x12P\n" +
 	"\vPlanOffsets\x12#.kcoord.admin.v1.PlanOffsetsRequest\x1a\x1c.kcoord.admin.v1.OffsetsPlan\x12S\n" +
-	"\fApplyOffsets\x12\x1c.kcoord.admin.v1.OffsetsPlan\x1a%.kcoord.admin.v1.ApplyOffsetsResponseB,Z*github.com/kcoord/kcoord/api/admin/adminpbb\x06proto3"
+	"\fApplyOffsets\x12\x1c.kcoord.admin.v1.OffsetsPlan\x1a%.kcoord.admin.v1.ApplyOffsetsResponse\x12[\n" +
+	"\fCheckOffsets\x12$.kcoord.admin.v1.CheckOffsetsRequest\x1a%.kcoord.admin.v1.CheckOffsetsResponseB,Z*github.com/kcoord/kcoord/api/admin/adminpbb\x06proto3"
 
 var (
 	file_admin_proto_rawDescOnce sync.Once
@@ -2862,7 +3109,7 @@ func file_admin_proto_rawDescGZIP() []byte {
 	return file_admin_proto_rawDescData
 }
 
-var file_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_admin_proto_goTypes = []any{
 	(*DescribeNodeRequest)(nil),     // 0: kcoord.admin.v1.DescribeNodeRequest
 	(*DescribeNodeResponse)(nil),    // 1: kcoord.admin.v1.DescribeNodeResponse
@@ -2892,11 +3139,15 @@ var file_admin_proto_goTypes = []any{
 	(*OffsetsToSet)(nil),            // 25: kcoord.admin.v1.OffsetsToSet
 	(*OffsetToSet)(nil),             // 26: kcoord.admin.v1.OffsetToSet
 	(*OffsetsPlan)(nil),             // 27: kcoord.admin.v1.OffsetsPlan
-	(*OffsetChange)(nil),            // 28: kcoord.admin.v1.OffsetChange
-	(*ApplyOffsetsResponse)(nil),    // 29: kcoord.admin.v1.ApplyOffsetsResponse
-	(*GroupInUse)(nil),              // 30: kcoord.admin.v1.GroupInUse
-	(*OffsetsDiffer)(nil),           // 31: kcoord.admin.v1.OffsetsDiffer
-	(*OffsetDifference)(nil),        // 32: kcoord.admin.v1.OffsetDifference
+	(*OfflinePartitions)(nil),       // 28: kcoord.admin.v1.OfflinePartitions
+	(*CheckOffsetsRequest)(nil),     // 29: kcoord.admin.v1.CheckOffsetsRequest
+	(*CheckOffsetsResponse)(nil),    // 30: kcoord.admin.v1.CheckOffsetsResponse
+	(*OffsetChange)(nil),            // 31: kcoord.admin.v1.OffsetChange
+	(*ApplyOffsetsResponse)(nil),    // 32: kcoord.admin.v1.ApplyOffsetsResponse
+	(*GroupInUse)(nil),              // 33: kcoord.admin.v1.GroupInUse
+	(*OffsetsDiffer)(nil),           // 34: kcoord.admin.v1.OffsetsDiffer
+	(*OffsetDifference)(nil),        // 35: kcoord.admin.v1.OffsetDifference
+	nil,                             // 36: kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
 }
 var file_admin_proto_depIdxs = []int32{
 	4,  // 0: kcoord.admin.v1.ListGroupsResponse.groups:type_name -> kcoord.admin.v1.ListedGroup
@@ -2920,32 +3171,38 @@ var file_admin_proto_depIdxs = []int32{
 	13, // 18: kcoord.admin.v1.PlanOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
 	25, // 19: kcoord.admin.v1.PlanOffsetsRequest.set:type_name -> kcoord.admin.v1.OffsetsToSet
 	26, // 20: kcoord.admin.v1.OffsetsToSet.offsets:type_name -> kcoord.admin.v1.OffsetToSet
-	28, // 21: kcoord.admin.v1.OffsetsPlan.changes:type_name -> kcoord.admin.v1.OffsetChange
-	10, // 22: kcoord.admin.v1.GroupInUse.members:type_name -> kcoord.admin.v1.Member
-	32, // 23: kcoord.admin.v1.OffsetsDiffer.differences:type_name -> kcoord.admin.v1.OffsetDifference
-	0,  // 24: kcoord.admin.v1.Node.DescribeNode:input_type -> kcoord.admin.v1.DescribeNodeRequest
-	2,  // 25: kcoord.admin.v1.Groups.ListGroups:input_type -> kcoord.admin.v1.ListGroupsRequest
-	5,  // 26: kcoord.admin.v1.Groups.DescribeGroups:input_type -> kcoord.admin.v1.DescribeGroupsRequest
-	18, // 27: kcoord.admin.v1.Groups.DeleteGroup:input_type -> kcoord.admin.v1.DeleteGroupRequest
-	20, // 28: kcoord.admin.v1.Groups.WatchGroup:input_type -> kcoord.admin.v1.WatchGroupRequest
-	14, // 29: kcoord.admin.v1.Groups.ListQuarantined:input_type -> kcoord.admin.v1.ListQuarantinedRequest
-	21, // 30: kcoord.admin.v1.Offsets.ListOffsets:input_type -> kcoord.admin.v1.ListOffsetsRequest
-	24, // 31: kcoord.admin.v1.Offsets.PlanOffsets:input_type -> kcoord.admin.v1.PlanOffsetsRequest
-	27, // 32: kcoord.admin.v1.Offsets.ApplyOffsets:input_type -> kcoord.admin.v1.OffsetsPlan
-	1,  // 33: kcoord.admin.v1.Node.DescribeNode:output_type -> kcoord.admin.v1.DescribeNodeResponse
-	3,  // 34: kcoord.admin.v1.Groups.ListGroups:output_type -> kcoord.admin.v1.ListGroupsResponse
-	6,  // 35: kcoord.admin.v1.Groups.DescribeGroups:output_type -> kcoord.admin.v1.DescribeGroupsResponse
-	19, // 36: kcoord.admin.v1.Groups.DeleteGroup:output_type -> kcoord.admin.v1.DeleteGroupResponse
-	7,  // 37: kcoord.admin.v1.Groups.WatchGroup:output_type -> kcoord.admin.v1.DescribedGroup
-	15, // 38: kcoord.admin.v1.Groups.ListQuarantined:output_type -> kcoord.admin.v1.ListQuarantinedResponse
-	22, // 39: kcoord.admin.v1.Offsets.ListOffsets:output_type -> kcoord.admin.v1.ListOffsetsResponse
-	27, // 40: kcoord.admin.v1.Offsets.PlanOffsets:output_type -> kcoord.admin.v1.OffsetsPlan
-	29, // 41: kcoord.admin.v1.Offsets.ApplyOffsets:output_type -> kcoord.admin.v1.ApplyOffsetsResponse
-	33, // [33:42] is the sub-list for method output_type
-	24, // [24:33] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	31, // 21: kcoord.admin.v1.OffsetsPlan.changes:type_name -> kcoord.admin.v1.OffsetChange
+	28, // 22: kcoord.admin.v1.OffsetsPlan.left_out:type_name -> kcoord.admin.v1.OfflinePartitions
+	13, // 23: kcoord.admin.v1.OfflinePartitions.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	27, // 24: kcoord.admin.v1.CheckOffsetsRequest.plan:type_name -> kcoord.admin.v1.OffsetsPlan
+	36, // 25: kcoord.admin.v1.CheckOffsetsResponse.notes:type_name -> kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
+	10, // 26: kcoord.admin.v1.GroupInUse.members:type_name -> kcoord.admin.v1.Member
+	35, // 27: kcoord.admin.v1.OffsetsDiffer.differences:type_name -> kcoord.admin.v1.OffsetDifference
+	0,  // 28: kcoord.admin.v1.Node.DescribeNode:input_type -> kcoord.admin.v1.DescribeNodeRequest
+	2,  // 29: kcoord.admin.v1.Groups.ListGroups:input_type -> kcoord.admin.v1.ListGroupsRequest
+	5,  // 30: kcoord.admin.v1.Groups.DescribeGroups:input_type -> kcoord.admin.v1.DescribeGroupsRequest
+	18, // 31: kcoord.admin.v1.Groups.DeleteGroup:input_type -> kcoord.admin.v1.DeleteGroupRequest
+	20, // 32: kcoord.admin.v1.Groups.WatchGroup:input_type -> kcoord.admin.v1.WatchGroupRequest
+	14, // 33: kcoord.admin.v1.Groups.ListQuarantined:input_type -> kcoord.admin.v1.ListQuarantinedRequest
+	21, // 34: kcoord.admin.v1.Offsets.ListOffsets:input_type -> kcoord.admin.v1.ListOffsetsRequest
+	24, // 35: kcoord.admin.v1.Offsets.PlanOffsets:input_type -> kcoord.admin.v1.PlanOffsetsRequest
+	27, // 36: kcoord.admin.v1.Offsets.ApplyOffsets:input_type -> kcoord.admin.v1.OffsetsPlan
+	29, // 37: kcoord.admin.v1.Offsets.CheckOffsets:input_type -> kcoord.admin.v1.CheckOffsetsRequest
+	1,  // 38: kcoord.admin.v1.Node.DescribeNode:output_type -> kcoord.admin.v1.DescribeNodeResponse
+	3,  // 39: kcoord.admin.v1.Groups.ListGroups:output_type -> kcoord.admin.v1.ListGroupsResponse
+	6,  // 40: kcoord.admin.v1.Groups.DescribeGroups:output_type -> kcoord.admin.v1.DescribeGroupsResponse
+	19, // 41: kcoord.admin.v1.Groups.DeleteGroup:output_type -> kcoord.admin.v1.DeleteGroupResponse
+	7,  // 42: kcoord.admin.v1.Groups.WatchGroup:output_type -> kcoord.admin.v1.DescribedGroup
+	15, // 43: kcoord.admin.v1.Groups.ListQuarantined:output_type -> kcoord.admin.v1.ListQuarantinedResponse
+	22, // 44: kcoord.admin.v1.Offsets.ListOffsets:output_type -> kcoord.admin.v1.ListOffsetsResponse
+	27, // 45: kcoord.admin.v1.Offsets.PlanOffsets:output_type -> kcoord.admin.v1.OffsetsPlan
+	32, // 46: kcoord.admin.v1.Offsets.ApplyOffsets:output_type -> kcoord.admin.v1.ApplyOffsetsResponse
+	30, // 47: kcoord.admin.v1.Offsets.CheckOffsets:output_type -> kcoord.admin.v1.CheckOffsetsResponse
+	38, // [38:48] is the sub-list for method output_type
+	28, // [28:38] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_admin_proto_init() }
@@ -2971,15 +3228,15 @@ func file_admin_proto_init() {
 	}
 	file_admin_proto_msgTypes[26].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[27].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[28].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[32].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[31].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[35].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_proto_rawDesc), len(file_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   33,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -414,6 +414,7 @@ const (
 	Offsets_ListOffsets_FullMethodName  = "/kcoord.admin.v1.Offsets/ListOffsets"
 	Offsets_PlanOffsets_FullMethodName  = "/kcoord.admin.v1.Offsets/PlanOffsets"
 	Offsets_ApplyOffsets_FullMethodName = "/kcoord.admin.v1.Offsets/ApplyOffsets"
+	Offsets_CheckOffsets_FullMethodName = "/kcoord.admin.v1.Offsets/CheckOffsets"
 )
 
 // OffsetsClient is the client API for Offsets service.
@@ -443,6 +444,8 @@ type OffsetsClient interface {
 	// A plan for a group of the broker is an import, and makes kcoord the owner. It is refused with FAILED_PRECONDITION
 	// unless it sets all partitions for which the broker has offsets, and no member passes through kcoord.
 	ApplyOffsets(ctx context.Context, in *OffsetsPlan, opts ...grpc.CallOption) (*ApplyOffsetsResponse, error)
+	// CheckOffsets makes the checks of ApplyOffsets and returns its errors, but changes nothing.
+	CheckOffsets(ctx context.Context, in *CheckOffsetsRequest, opts ...grpc.CallOption) (*CheckOffsetsResponse, error)
 }
 
 type offsetsClient struct {
@@ -483,6 +486,16 @@ func (c *offsetsClient) ApplyOffsets(ctx context.Context, in *OffsetsPlan, opts 
 	return out, nil
 }
 
+func (c *offsetsClient) CheckOffsets(ctx context.Context, in *CheckOffsetsRequest, opts ...grpc.CallOption) (*CheckOffsetsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CheckOffsetsResponse)
+	err := c.cc.Invoke(ctx, Offsets_CheckOffsets_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // OffsetsServer is the server API for Offsets service.
 // All implementations must embed UnimplementedOffsetsServer
 // for forward compatibility.
@@ -510,6 +523,8 @@ type OffsetsServer interface {
 	// A plan for a group of the broker is an import, and makes kcoord the owner. It is refused with FAILED_PRECONDITION
 	// unless it sets all partitions for which the broker has offsets, and no member passes through kcoord.
 	ApplyOffsets(context.Context, *OffsetsPlan) (*ApplyOffsetsResponse, error)
+	// CheckOffsets makes the checks of ApplyOffsets and returns its errors, but changes nothing.
+	CheckOffsets(context.Context, *CheckOffsetsRequest) (*CheckOffsetsResponse, error)
 	mustEmbedUnimplementedOffsetsServer()
 }
 
@@ -528,6 +543,9 @@ func (UnimplementedOffsetsServer) PlanOffsets(context.Context, *PlanOffsetsReque
 }
 func (UnimplementedOffsetsServer) ApplyOffsets(context.Context, *OffsetsPlan) (*ApplyOffsetsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ApplyOffsets not implemented")
+}
+func (UnimplementedOffsetsServer) CheckOffsets(context.Context, *CheckOffsetsRequest) (*CheckOffsetsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CheckOffsets not implemented")
 }
 func (UnimplementedOffsetsServer) mustEmbedUnimplementedOffsetsServer() {}
 func (UnimplementedOffsetsServer) testEmbeddedByValue()                 {}
@@ -604,6 +622,24 @@ func _Offsets_ApplyOffsets_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Offsets_CheckOffsets_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CheckOffsetsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OffsetsServer).CheckOffsets(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Offsets_CheckOffsets_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OffsetsServer).CheckOffsets(ctx, req.(*CheckOffsetsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Offsets_ServiceDesc is the grpc.ServiceDesc for Offsets service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -622,6 +658,10 @@ var Offsets_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ApplyOffsets",
 			Handler:    _Offsets_ApplyOffsets_Handler,
+		},
+		{
+			MethodName: "CheckOffsets",
+			Handler:    _Offsets_CheckOffsets_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

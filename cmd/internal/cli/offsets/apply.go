@@ -28,7 +28,7 @@ func (f *applyCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	if err := checkOwner(ctx, a, plan.GetGroup()); err != nil {
 		return err
 	}
-	return cli.ConfirmAndApply(ctx, a, &f.ChangeFlags, plan)
+	return cli.ApplySaved(ctx, a, &f.ChangeFlags, plan)
 }
 
 // checkOwner refuses a group of the broker, because kcoord would take the plan for an import.
@@ -43,6 +43,7 @@ func checkOwner(ctx context.Context, a *cli.AdminFlags, group string) error {
 }
 
 func askPlan(ctx context.Context, a *cli.AdminFlags, req *adminpb.PlanOffsetsRequest) (plan *adminpb.OffsetsPlan, err error) {
+	req.AllowOffline, req.RefuseFuture = true, true
 	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 		plan, err = api.PlanOffsets(ctx, req)
 		return err
@@ -52,6 +53,7 @@ func askPlan(ctx context.Context, a *cli.AdminFlags, req *adminpb.PlanOffsetsReq
 
 // planAndApply asks kcoord for a plan and then applies it.
 func planAndApply(ctx context.Context, a *cli.AdminFlags, req *adminpb.PlanOffsetsRequest, f *cli.ChangeFlags) error {
+	req.AllowMembers = f.DryRun
 	plan, err := askPlan(ctx, a, req)
 	if err != nil {
 		return err

@@ -80,9 +80,7 @@ func (i *importCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			copies = append(copies, planCopy(g.Group, g.State, source, target, i.Overwrite))
 		}
 		return copies, nil
-	}, func(ctx context.Context, api cli.API, _ *brokerClient, plan *adminpb.OffsetsPlan) error {
-		return api.Apply(ctx, plan)
-	})
+	}, func(api cli.API, _ *brokerClient) copyTarget { return kcoordTarget{api} })
 }
 
 // checkVisible fails if the user may not describe all topics and the groups to copy. The broker would leave out their
@@ -151,15 +149,13 @@ func (e *exportCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			copies = append(copies, planCopy(g.GetGroup(), g.GetState(), source, target, e.Overwrite))
 		}
 		return copies, nil
-	}, func(ctx context.Context, _ cli.API, b *brokerClient, plan *adminpb.OffsetsPlan) error {
-		return b.commit(ctx, plan)
-	})
+	}, func(_ cli.API, b *brokerClient) copyTarget { return b })
 }
 
 // copyOffsets connects to kcoord and the broker, makes the plan, and executes it.
 func copyOffsets(ctx context.Context, a *cli.AdminFlags, broker string, f copyFlags,
 	plan func(context.Context, cli.API, *brokerClient) ([]groupCopy, error),
-	apply func(context.Context, cli.API, *brokerClient, *adminpb.OffsetsPlan) error,
+	target func(cli.API, *brokerClient) copyTarget,
 ) error {
 	return a.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
 		node, err := api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{})
@@ -175,16 +171,19 @@ func copyOffsets(ctx context.Context, a *cli.AdminFlags, broker string, f copyFl
 		if err != nil {
 			return err
 		}
-		return f.execute(ctx, a, copies, func(plan *adminpb.OffsetsPlan) error { return apply(ctx, api, b, plan) })
+		return f.execute(ctx, a, copies, target(api, b))
 	})
 }
 
-// execute prints the plan. If the user confirms it, execute calls the function apply for each group.
-func (f *copyFlags) execute(ctx context.Context, a *cli.AdminFlags, copies []groupCopy, apply func(*adminpb.OffsetsPlan) error) error {
+// execute prints the plan. If the user confirms it, execute copies each group. Only a dry run may have no target.
+func (f *copyFlags) execute(ctx context.Context, a *cli.AdminFlags, copies []groupCopy, target copyTarget) error {
 	for _, id := range f.Group {
 		if !slices.ContainsFunc(copies, func(c groupCopy) bool { return c.plan.GetGroup() == id }) {
 			return usererror.Errorf("there is no group %q to copy", id)
 		}
+	}
+	if target != nil {
+		compareWithTopics(ctx, target, copies)
 	}
 	if err := printCopies(a, copies); err != nil {
 		return err
@@ -195,8 +194,11 @@ func (f *copyFlags) execute(ctx context.Context, a *cli.AdminFlags, copies []gro
 			errs = append(errs, c.err)
 		}
 	}
-	if err := dropImpossible(copies); err != nil && !f.DryRun {
+	if err := dropImpossible(copies); err != nil {
 		errs = append(errs, err)
+	}
+	if target != nil && !f.Yes { // each group is copied on its own, so with --yes the copy itself is the check
+		errs = append(errs, target.check(ctx, a, copies)...)
 	}
 	offsets, groups := countChanges(copies)
 	switch {
@@ -208,7 +210,7 @@ func (f *copyFlags) execute(ctx context.Context, a *cli.AdminFlags, copies []gro
 	if ok, err := f.Confirm(ctx, a, "copy "+describeChanges(offsets, groups)); !ok {
 		return cli.JoinErrors(append(errs, err))
 	}
-	copied, failures := applyCopies(ctx, a, copies, apply)
+	copied, failures := applyCopies(ctx, a, "copying", copies, func(plan *adminpb.OffsetsPlan) error { return target.commit(ctx, plan) })
 	return cli.JoinErrors(append(append(errs, failures...), a.PrintNote(fmt.Sprintf("Copied %s.", describeChanges(countChanges(copied))))))
 }
 

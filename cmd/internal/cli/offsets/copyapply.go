@@ -24,10 +24,10 @@ const (
 
 // applyCopies calls apply for each group with changes. If one fails, the others are still copied. It returns the copied
 // groups, and the errors in the order of the groups.
-func applyCopies(ctx context.Context, a *cli.AdminFlags, copies []groupCopy, apply func(*adminpb.OffsetsPlan) error) (copied []groupCopy, errs []error) {
+func applyCopies(ctx context.Context, a *cli.AdminFlags, stage string, copies []groupCopy, apply func(*adminpb.OffsetsPlan) error) (copied []groupCopy, errs []error) {
 	progress := cli.NewProgress()
 	defer progress.Clear()
-	progress.Begin("copying", int64(len(copies)))
+	progress.Begin(stage, int64(len(copies)))
 	var mu sync.Mutex
 	unavailable := 0
 	results := make([]error, len(copies))

@@ -34,7 +34,7 @@ func TestCopyEndsOnlyIfItCannotGoOn(t *testing.T) {
 	} {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		var calls atomic.Int32
-		copied, errs := applyCopies(ctx, &cli.AdminFlags{}, copies, func(plan *adminpb.OffsetsPlan) error {
+		copied, errs := applyCopies(ctx, &cli.AdminFlags{}, "copying", copies, func(plan *adminpb.OffsetsPlan) error {
 			if calls.Add(1); tc.code == codes.Canceled {
 				cancel(errors.New("interrupted"))
 			}

@@ -53,6 +53,8 @@ func planCopy(group, state string, source, target map[topicPartition]committedOf
 			to = current
 		}
 		switch {
+		case from.offset < 0: // tools commit -1 for "no offset"
+			continue
 		case from == to:
 			c.same++
 			continue
@@ -93,7 +95,7 @@ func printCopies(a *cli.AdminFlags, copies []groupCopy) error {
 			continue
 		}
 		t.Row(c.plan.GetGroup(), c.state, strconv.Itoa(c.same), strconv.Itoa(c.ahead), strconv.Itoa(len(c.plan.GetChanges())))
-		active = active || c.state != "" && c.state != "Empty" && c.state != "Dead"
+		active = active || isActive(c.state)
 	}
 	if err := a.PrintTable(t, "no groups"); err != nil {
 		return err

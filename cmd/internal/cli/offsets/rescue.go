@@ -2,7 +2,6 @@ package offsets
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -74,12 +73,10 @@ func (i *importCommand) importFolders(ctx context.Context, a *cli.AdminFlags, pa
 			copies = append(copies, planCopy(id, "", r.groups[id].offsets, target, i.Overwrite))
 			delete(r.groups, id)
 		}
-		if r.Clear(); !isOffline {
-			compareWithTopics(ctx, api, copies)
+		if r.Clear(); isOffline {
+			return i.execute(ctx, a, copies, nil)
 		}
-		return i.execute(ctx, a, copies, func(plan *adminpb.OffsetsPlan) error {
-			return api.Apply(ctx, plan)
-		})
+		return i.execute(ctx, a, copies, kcoordTarget{api})
 	})
 }
 
@@ -145,77 +142,4 @@ func (r *rescue) printSource(a *cli.AdminFlags, count int) error {
 func firstOf(names []string) string {
 	slices.Sort(names)
 	return table.FirstNames(names, 10)
-}
-
-// The notes of changes that do not fit the brokers.
-const (
-	noPartition = "the broker has no such partition"
-	beyondEnd   = "the partition ends before this offset"
-)
-
-// compareWithTopics adds notes to the changes that do not fit kcoord's brokers, and warns about them. These brokers
-// belong to another cluster, or have lost records themselves.
-func compareWithTopics(ctx context.Context, api cli.API, copies []groupCopy) {
-	ends := map[string]map[int32]int64{}
-	noted := map[string]map[string]bool{noPartition: {}, beyondEnd: {}}
-	for _, c := range copies {
-		for _, change := range c.plan.GetChanges() {
-			if _, isKnown := ends[change.Topic]; !isKnown {
-				ends[change.Topic] = endsOf(ctx, api, change.Topic)
-			}
-			switch end, exists := ends[change.Topic][change.Partition]; {
-			case ends[change.Topic] == nil:
-				continue
-			case !exists:
-				change.Note = noPartition
-			case change.GetNew() > end:
-				change.Note = beyondEnd
-			default:
-				continue
-			}
-			noted[change.Note][change.Topic] = true
-		}
-	}
-	maps.DeleteFunc(ends, func(_ string, known map[int32]int64) bool { return known != nil })
-	if topics := slices.Collect(maps.Keys(ends)); len(topics) > 0 {
-		cli.PrintWarnings([]string{"cannot tell whether the offsets fit these topics, because their ends are not known: " + firstOf(topics)})
-	}
-	if topics := slices.Collect(maps.Keys(noted[noPartition])); len(topics) > 0 {
-		cli.PrintWarnings([]string{"the brokers lack partitions of these topics, so their offsets cannot be copied: " + firstOf(topics)})
-	}
-	if topics := slices.Collect(maps.Keys(noted[beyondEnd])); len(topics) > 0 {
-		cli.PrintWarnings([]string{"some offsets are beyond the end of these topics, so consumers would apply auto.offset.reset: " + firstOf(topics)})
-	}
-}
-
-// endsOf returns the end offsets of a topic's partitions at kcoord's brokers. The result is empty if the topic does not
-// exist, and nil if kcoord cannot tell.
-func endsOf(ctx context.Context, api cli.API, topic string) map[int32]int64 {
-	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
-	defer cancel()
-	listed, err := api.ListOffsets(ctx, &adminpb.ListOffsetsRequest{WithoutGroup: true, Partitions: []*adminpb.TopicPartitions{{Topic: topic}}})
-	if err != nil || listed.GetEndsUnknown() != "" {
-		return nil
-	}
-	ends := map[int32]int64{}
-	for _, p := range listed.GetOffsets() {
-		if p.EndOffset != nil {
-			ends[p.GetPartition()] = p.GetEndOffset()
-		}
-	}
-	return ends
-}
-
-// dropImpossible removes the changes of partitions that do not exist, because kcoord would refuse their whole group.
-func dropImpossible(copies []groupCopy) error {
-	dropped := 0
-	for _, c := range copies {
-		dropped += len(c.plan.Changes)
-		c.plan.Changes = slices.DeleteFunc(c.plan.Changes, func(change *adminpb.OffsetChange) bool { return change.Note == noPartition })
-		dropped -= len(c.plan.Changes)
-	}
-	if dropped == 0 {
-		return nil
-	}
-	return cli.Refuse(errors.New("the brokers lack the partitions of " + table.Count(int64(dropped), "offset") + ": create them, and import again"))
 }

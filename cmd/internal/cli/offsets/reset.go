@@ -1,6 +1,7 @@
 package offsets
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/mattn/go-isatty"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -46,21 +49,51 @@ func (r *resetCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		plan = r.planFromFile
 	}
 	plans, err := plan(ctx, a)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case r.Export:
-		return r.export(ctx, a, plans)
 	}
-	return cli.ConfirmAndApply(ctx, a, &r.ChangeFlags, plans...)
+	plans, leftOut := cutLeftOut(plans)
+	switch {
+	case len(plans) == 0:
+		return leftOut
+	case leftOut != nil && !r.Yes && !r.Export: // before the user confirms
+		cli.PrintWarnings([]string{leftOut.Error()})
+	}
+	if r.Export {
+		err = r.export(ctx, a, plans)
+	} else if err = cli.ConfirmAndApply(ctx, a, &r.ChangeFlags, plans...); !r.Yes {
+		return err
+	}
+	return cmp.Or(err, leftOut) // a script must not take a part for the whole
+}
+
+func (r *resetCommand) isDryRun() bool { return r.DryRun || r.Export && !r.Yes }
+
+// cutLeftOut returns the plans that have changes, and an error that names their offline partitions.
+func cutLeftOut(plans []*adminpb.OffsetsPlan) (rest []*adminpb.OffsetsPlan, _ error) {
+	var names []string
+	var cause string
+	for _, plan := range plans {
+		for _, t := range plan.GetLeftOut().GetPartitions() {
+			names = append(names, fmt.Sprintf("%s:%s of group %q", t.GetTopic(), cli.FormatRanges(t.GetPartitions()), plan.GetGroup()))
+			cause = plan.GetLeftOut().GetCause()
+		}
+		if plan.LeftOut == nil || len(plan.GetChanges()) > 0 {
+			plan.LeftOut, rest = nil, append(rest, plan)
+		}
+	}
+	if names == nil {
+		return rest, nil
+	}
+	return rest, fmt.Errorf("the plan leaves out the offline partitions %s: reset them later with --topic (%s)", firstOf(names), cause)
 }
 
 func (r *resetCommand) planFromFlags(ctx context.Context, a *cli.AdminFlags) (plans []*adminpb.OffsetsPlan, err error) {
-	req := &adminpb.PlanOffsetsRequest{}
+	req, now := &adminpb.PlanOffsetsRequest{AllowMembers: r.isDryRun()}, time.Now()
 	if req.Partitions, err = r.partitions(); err != nil {
 		return nil, err
 	}
-	if err := r.setTarget(req, time.Now()); err != nil {
+	if err := r.setTarget(req, now); err != nil {
 		return nil, err
 	}
 	groups := r.Groups
@@ -74,31 +107,64 @@ func (r *resetCommand) planFromFlags(ctx context.Context, a *cli.AdminFlags) (pl
 		if err != nil {
 			return nil, err
 		}
-		for _, c := range plan.GetChanges() {
-			if r.ToCurrent && c.Current != nil && c.GetCurrent() >= 0 {
-				c.New = c.Current
+		if r.ToCurrent {
+			if err := keepCurrent(plan); err != nil {
+				return nil, err
 			}
 		}
 		plans = append(plans, plan)
 	}
-	return plans, nil
+	if at, ok := req.GetTarget().(*adminpb.PlanOffsetsRequest_Timestamp); ok {
+		out := os.Stdout
+		if a.IsData() || r.Export {
+			out = os.Stderr
+		}
+		_, err = fmt.Fprintf(out, "Reset to the first records since %s.\n", cli.DescribeTime(at.Timestamp, now))
+	}
+	return plans, err
 }
 
-// groupsWithOffsets returns the groups that have offsets in existing partitions.
+// keepCurrent turns a plan for the ends of the logs into one for the committed offsets.
+func keepCurrent(plan *adminpb.OffsetsPlan) error {
+	if plan.GetState() == "Dead" {
+		return usererror.Errorf("there is no group %q", plan.GetGroup())
+	}
+	for _, c := range plan.GetChanges() {
+		if c.Current == nil || c.GetCurrent() < 0 {
+			c.Note = "no offset is committed, so this is the end"
+			continue
+		}
+		if c.GetCurrent() > c.GetNew() {
+			c.Note = fmt.Sprint(c.GetCurrent(), afterLog)
+		}
+		c.New = c.Current
+	}
+	return nil
+}
+
+// groupsWithOffsets returns the groups that have offsets in partitions that may exist.
 func groupsWithOffsets(ctx context.Context, a *cli.AdminFlags) (groups []string, err error) {
 	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Lag: true})
+		if err != nil {
+			return err
+		}
 		for _, g := range resp.GetGroups() {
-			if g.Lag != nil {
+			hasOffsets := g.Lag != nil
+			if !hasOffsets { // its partitions may be offline
+				listed, err := api.ListOffsets(ctx, &adminpb.ListOffsetsRequest{Group: g.GetGroup()})
+				if err != nil && status.Code(err) != codes.NotFound {
+					return err
+				}
+				hasOffsets = slices.ContainsFunc(listed.GetOffsets(), func(o *adminpb.PartitionOffset) bool {
+					return o.GetOffset() >= 0 && (o.EndOffset != nil || listed.GetEndsUnknown() != "")
+				})
+			}
+			if hasOffsets {
 				groups = append(groups, g.GetGroup())
 			}
 		}
-		switch {
-		case err != nil:
-			return err
-		case resp.GetEndsUnknown() != "":
-			return fmt.Errorf("the end offsets of some partitions are unknown: %s", resp.GetEndsUnknown())
-		case groups == nil:
+		if groups == nil {
 			return usererror.Errorf("no group has offsets")
 		}
 		return nil
@@ -108,6 +174,9 @@ func groupsWithOffsets(ctx context.Context, a *cli.AdminFlags) (groups []string,
 
 // export prints plans as CSV. All other output goes to stderr.
 func (r *resetCommand) export(ctx context.Context, a *cli.AdminFlags, plans []*adminpb.OffsetsPlan) error {
+	if err := cli.CheckPlans(ctx, a, plans, r.isDryRun()); err != nil {
+		return err
+	}
 	show := func(name string) string { return name }
 	if isatty.IsTerminal(os.Stdout.Fd()) {
 		show = table.Plain
@@ -127,6 +196,8 @@ func (r *resetCommand) setTarget(req *adminpb.PlanOffsetsRequest, now time.Time)
 		req.Target = &adminpb.PlanOffsetsRequest_Earliest{Earliest: true}
 	case r.ToLatest, r.ToCurrent:
 		req.Target = &adminpb.PlanOffsetsRequest_Latest{Latest: true}
+	case r.ToOffset != nil && *r.ToOffset < 0: // in Kafka, -1 means "no offset" or "the end"
+		return usererror.Errorf("--to-offset %d is not a position: use --to-earliest, --to-latest or --shift-by", *r.ToOffset)
 	case r.ToOffset != nil:
 		req.Target = &adminpb.PlanOffsetsRequest_Offset{Offset: *r.ToOffset}
 	case r.ByDuration != nil:

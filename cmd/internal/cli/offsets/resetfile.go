@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -35,7 +36,7 @@ func (r *resetCommand) planFromFile(ctx context.Context, a *cli.AdminFlags) (pla
 		if offsets[id] == nil {
 			return nil, usererror.Errorf("%s has no offsets of group %q", r.FromFile, id)
 		}
-		plan, err := planWithinLog(ctx, a, id, offsets[id])
+		plan, err := r.planWithinLog(ctx, a, id, offsets[id])
 		if err != nil {
 			return nil, err
 		}
@@ -65,34 +66,45 @@ func offsetsByGroup(rows []csvOffset) map[string][]*adminpb.OffsetToSet {
 	return offsets
 }
 
+// The notes of offsets outside the log end with these words.
+const (
+	beforeLog = " is before the log"
+	afterLog  = " is after the log"
+)
+
 // planWithinLog plans to set offsets. Like Kafka's tool, it moves those outside the log to its start or its end.
-func planWithinLog(ctx context.Context, a *cli.AdminFlags, id string, offsets []*adminpb.OffsetToSet) (*adminpb.OffsetsPlan, error) {
-	plan, err := askPlan(ctx, a, &adminpb.PlanOffsetsRequest{Group: id, Target: &adminpb.PlanOffsetsRequest_Set{Set: &adminpb.OffsetsToSet{Offsets: offsets}}})
+func (r *resetCommand) planWithinLog(ctx context.Context, a *cli.AdminFlags, id string, offsets []*adminpb.OffsetToSet) (*adminpb.OffsetsPlan, error) {
+	plan, err := askPlan(ctx, a, &adminpb.PlanOffsetsRequest{
+		Group: id, AllowMembers: r.isDryRun(), Target: &adminpb.PlanOffsetsRequest_Set{Set: &adminpb.OffsetsToSet{Offsets: offsets}},
+	})
 	if err != nil {
 		return nil, err
 	}
-	var outside []*adminpb.OffsetChange
-	req := &adminpb.PlanOffsetsRequest{Group: id, Target: &adminpb.PlanOffsetsRequest_Earliest{Earliest: true}}
-	for _, c := range plan.GetChanges() {
-		if c.GetNote() != "" {
-			outside = append(outside, c)
-			req.Partitions = append(req.Partitions, &adminpb.TopicPartitions{Topic: c.GetTopic(), Partitions: []int32{c.GetPartition()}})
+	for note, req := range map[string]*adminpb.PlanOffsetsRequest{
+		beforeLog: {Target: &adminpb.PlanOffsetsRequest_Earliest{Earliest: true}},
+		afterLog:  {Target: &adminpb.PlanOffsetsRequest_Latest{Latest: true}},
+	} {
+		outside := slices.DeleteFunc(slices.Clone(plan.GetChanges()), func(c *adminpb.OffsetChange) bool { return !strings.HasSuffix(c.GetNote(), note) })
+		for changes := range slices.Chunk(outside, 50_000) { // a second plan of full size would double the memory
+			req.Group, req.AllowMembers, req.Partitions = id, r.isDryRun(), nil
+			for _, c := range changes {
+				req.Partitions = append(req.Partitions, &adminpb.TopicPartitions{Topic: c.GetTopic(), Partitions: []int32{c.GetPartition()}})
+			}
+			bounds, err := askPlan(ctx, a, req)
+			if err != nil {
+				return nil, err
+			}
+			if bounds.LeftOut != nil {
+				return nil, fmt.Errorf("a partition of group %q has just gone offline: try again", id)
+			}
+			for i, c := range changes { // all plans are sorted by partition
+				if bound := bounds.GetChanges()[i].GetNew(); note == beforeLog {
+					*c.New = max(c.GetNew(), bound)
+				} else {
+					*c.New = min(c.GetNew(), bound)
+				}
+			}
 		}
-	}
-	if outside == nil {
-		return plan, nil
-	}
-	starts, err := askPlan(ctx, a, req)
-	if err != nil {
-		return nil, err
-	}
-	req.Target = &adminpb.PlanOffsetsRequest_Latest{Latest: true}
-	ends, err := askPlan(ctx, a, req)
-	if err != nil {
-		return nil, err
-	}
-	for i, c := range outside { // all plans are sorted by partition
-		*c.New = min(max(c.GetNew(), starts.GetChanges()[i].GetNew()), ends.GetChanges()[i].GetNew())
 	}
 	return plan, nil
 }
