@@ -12,21 +12,31 @@ import (
 
 type resumeCommand struct{ moves.Flags }
 
-// Run shows the bypassed groups that match the pattern, and lets the mirror overwrite their offsets at the broker. If
+// Run shows the bypassed groups that match a pattern, and lets the mirror overwrite their offsets at the broker. If
 // the mirror is off, bypasses are unknown, so all matching groups count.
 func (r *resumeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	selector, err := r.Selector()
+	if err != nil {
+		return err
+	}
 	var resp *adminpb.ListGroupsResponse
-	err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
-		resp, err = api.ListGroups(ctx, &adminpb.ListGroupsRequest{Pattern: r.Pattern})
+	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+		resp, err = api.ListGroups(ctx, &adminpb.ListGroupsRequest{Pattern: selector.ListPattern()})
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if len(resp.GetGroups()) == 0 {
-		return r.NoMatch("group of kcoord")
+	var listed []string
+	for _, g := range resp.GetGroups() {
+		listed = append(listed, g.GetGroup())
 	}
-	resp.Groups = slices.DeleteFunc(resp.Groups, func(g *adminpb.ListedGroup) bool { return g.GetBypass() == "" && !resp.GetMirrorOff() })
+	if _, err := selector.Select("group of kcoord", listed); err != nil {
+		return err
+	}
+	resp.Groups = slices.DeleteFunc(resp.Groups, func(g *adminpb.ListedGroup) bool {
+		return !selector.Matches(g.GetGroup()) || g.GetBypass() == "" && !resp.GetMirrorOff()
+	})
 	t := table.New("GROUP", "BYPASS")
 	for _, g := range resp.GetGroups() {
 		t.Row(g.GetGroup(), g.GetMirrorProblem())

@@ -31,25 +31,6 @@ type Kind interface {
 	row(r *adminpb.MoveReport) []string
 }
 
-// Flags are the arguments of the commands that select names by a pattern.
-type Flags struct {
-	Pattern string `arg:"" help:"A regular expression (RE2) that must match the whole name, for example 'orders-.*'."`
-	cli.ChangeFlags
-}
-
-// AfterApply refuses an empty pattern. It is probably an unset variable, and listings would take it for all names.
-func (f *Flags) AfterApply() error {
-	if f.Pattern == "" {
-		return errors.New("the pattern is empty: to select all names, use '.*'")
-	}
-	return nil
-}
-
-// NoMatch returns the error for a pattern that selects nothing.
-func (f *Flags) NoMatch(noun string) error {
-	return usererror.Errorf("no %s matches %q: the pattern is a regular expression, and must match the whole name", noun, f.Pattern)
-}
-
 // Take moves names from the broker to kcoord.
 type Take[K Kind] struct{ Flags }
 
@@ -164,11 +145,15 @@ func countCancelled(reports []*adminpb.MoveReport) (n int) {
 	return n
 }
 
-// plan returns a report for each name that matches the pattern.
+// plan returns a report for each name that matches a pattern.
 func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, error) {
+	selector, err := m.Selector()
+	if err != nil {
+		return nil, err
+	}
 	listCtx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
 	defer cancel()
-	names, brokerUnknown, err := m.kind.list(listCtx, api, m.Pattern)
+	names, brokerUnknown, err := m.kind.list(listCtx, api, selector.ListPattern())
 	switch {
 	case err != nil:
 		return nil, err
@@ -177,6 +162,7 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 	case brokerUnknown != "" && m.kind == Groups{}:
 		cli.PrintWarnings([]string{"the broker may keep the copies of deleted groups, because its groups cannot be listed: " + brokerUnknown})
 	}
+	names, noMatch := selector.Select(m.kind.noun(), names)
 	bar := cli.NewProgressBar(os.Stderr)
 	defer bar.Clear()
 	// Without names, the request only shows whether kcoord can move anything.
@@ -188,8 +174,8 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 		return nil, usererror.Errorf("the kcoord on %s cannot move %ss: upgrade it, or use kcoord offsets import and export", m.admin.Admin, m.kind.noun())
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("nothing was changed: %w", context.Cause(ctx))
-	case len(names) == 0 && err == nil:
-		return nil, m.NoMatch(m.kind.noun())
+	case noMatch != nil && err == nil:
+		return nil, noMatch
 	}
 	return plan, err
 }

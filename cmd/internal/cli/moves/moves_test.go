@@ -92,7 +92,7 @@ func (s *server) run(ctx context.Context, t *testing.T, command func(context.Con
 	return code, text
 }
 
-var allGroups = Flags{Pattern: ".*", ChangeFlags: cli.ChangeFlags{Yes: true}}
+var allGroups = Flags{Patterns: []string{"(?s).*"}, ChangeFlags: cli.ChangeFlags{Yes: true}}
 
 func TestTake(t *testing.T) {
 	interrupted, interrupt := context.WithCancelCause(t.Context())
