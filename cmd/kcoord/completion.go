@@ -70,6 +70,7 @@ func complete(app *kong.Node, line string) []string {
 			if flag = findFlag(node, word); flag != nil && flag.IsBool() {
 				flag = nil
 			}
+		case node == app && word == "help": // its arguments are commands
 		case child >= 0:
 			node = node.Children[child]
 		default:

@@ -48,6 +48,7 @@ type commands struct {
 	Versions  versions.ListCommand      `cmd:"" help:"List Kafka's metadata versions and what each one changed."`
 	Version   versionCommand            `cmd:"" help:"Print the version of kcoord."`
 
+	Help        helpCommand       `cmd:"" help:"Show the commands, or the flags of one command."`
 	Completion  completionCommand `cmd:"" help:"Print a script that turns on completion in a shell."`
 	ShowVersion kong.VersionFlag  `name:"version" help:"Print the version of kcoord."`
 
@@ -57,9 +58,9 @@ type commands struct {
 func main() { os.Exit(run(os.Args[1:])) }
 
 func run(args []string) int {
-	options := append(slices.Concat(argumentTypes, defaultCommands), kong.Name("kcoord"),
+	options := append(slices.Concat(argumentTypes, helpOptions), kong.Name("kcoord"),
 		kong.Description("A group and transaction coordinator that speaks Kafka's protocol and runs apart from the broker."),
-		kong.Vars{"admin": cli.DefaultAdmin, "version": versionText()}, kong.ConfigureHelp(kong.HelpOptions{Compact: true}))
+		kong.Vars{"admin": cli.DefaultAdmin, "version": versionText()})
 	parser := kong.Must(&commands{}, options...)
 	if line, ok := os.LookupEnv("COMP_LINE"); ok { // set by the scripts of kcoord completion
 		for _, word := range complete(parser.Model.Node, line) {
@@ -67,13 +68,9 @@ func run(args []string) int {
 		}
 		return 0
 	}
-	call, err := parser.Parse(args)
+	call, err := parse(parser, args)
 	if err != nil {
-		command := "kcoord"
-		if pe := (*kong.ParseError)(nil); errors.As(err, &pe) && pe.Context.Selected() != nil {
-			command += " " + pe.Context.Selected().Path()
-		}
-		return cli.PrintError(usererror.Errorf("%w (see %s --help)", err, command))
+		return cli.PrintError(err)
 	}
 	// The demo always cleans up after an interrupt. That takes about a second.
 	ctx, stop := signalContext(call.Command() != "demo")
@@ -84,6 +81,19 @@ func run(args []string) int {
 		return printServerError(err)
 	}
 	return cli.PrintError(err)
+}
+
+// parse parses a command line. Its error points to the help of the command.
+func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
+	call, err := parser.Parse(args)
+	if err == nil {
+		return call, nil
+	}
+	command := "kcoord"
+	if pe := (*kong.ParseError)(nil); errors.As(err, &pe) && pe.Context.Selected() != nil {
+		command += " " + pe.Context.Selected().Path()
+	}
+	return nil, usererror.Errorf("%w (see %s --help)", err, command)
 }
 
 // printServerError is like cli.PrintError, but a stalled reader of the log cannot keep the server from exiting.
