@@ -44,8 +44,7 @@ func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroups
 	for _, id := range req.GetGroups() {
 		o, err := askGroup[group.Observed](ctx, g.coordinator, group.Observe{Group: id})
 		if isAtBroker(err) {
-			e := kerr.GroupIDNotFound
-			resp.Groups = append(resp.Groups, &adminpb.DescribedGroup{Group: id, AtBroker: true, ErrorCode: int32(e.Code), Error: e.Message, State: "Dead", Generation: -1})
+			resp.Groups = append(resp.Groups, g.brokersGroup(ctx, id, req))
 			continue
 		} else if err != nil {
 			return nil, err
@@ -59,6 +58,11 @@ func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroups
 				return nil, err
 			}
 			d.Uncommitted = uncommitted(d.Members, d.Offsets)
+			copied, err := askGroup[group.Copied](ctx, g.coordinator, group.Copy{Group: id})
+			if err != nil {
+				return nil, err
+			}
+			d.LastCommitMs = millis(copied.Committed)
 		}
 		resp.Groups = append(resp.Groups, d)
 	}
@@ -71,6 +75,16 @@ func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroups
 		}
 	}
 	return resp, nil
+}
+
+// brokersGroup describes a group that the broker owns, as far as the request asks for that.
+func (g *groups) brokersGroup(ctx context.Context, id string, req *adminpb.DescribeGroupsRequest) *adminpb.DescribedGroup {
+	if b := g.owners.brokers(); b != nil && req.GetBroker() {
+		return describeAtBroker(ctx, b, id, req.GetOffsets())
+	}
+	d := undescribed(id, kerr.GroupIDNotFound)
+	d.AtBroker = true
+	return d
 }
 
 // addEnds sets the log ranges and lags of all groups with one request to the broker.

@@ -8,9 +8,12 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 type offsets struct {
@@ -65,7 +68,9 @@ func (o *offsets) listPartitions(ctx context.Context, wanted []*adminpb.TopicPar
 
 func (o *offsets) listCommitted(ctx context.Context, req *adminpb.ListOffsetsRequest) (*adminpb.ListOffsetsResponse, error) {
 	d, err := askGroup[group.Observed](ctx, o.coordinator, group.Observe{Group: req.GetGroup()})
-	if err != nil {
+	if b := o.owners.brokers(); isAtBroker(err) && b != nil && req.GetBroker() {
+		return o.listAtBroker(ctx, b, req)
+	} else if err != nil {
 		return nil, err
 	}
 	committed, err := committedOffsets(ctx, o.coordinator, req.GetGroup(), req.GetPartitions())
@@ -75,6 +80,21 @@ func (o *offsets) listCommitted(ctx context.Context, req *adminpb.ListOffsetsReq
 	if len(committed) == 0 && d.ErrorCode != 0 { // groups of unsupported protocols have offsets, but no description
 		return nil, groupStatus(d.ErrorCode, req.GetGroup())
 	}
+	return &adminpb.ListOffsetsResponse{Offsets: committed, EndsUnknown: addLogRanges(ctx, o.broker, committed)}, nil
+}
+
+func (o *offsets) listAtBroker(ctx context.Context, b cluster.Brokers, req *adminpb.ListOffsetsRequest) (*adminpb.ListOffsetsResponse, error) {
+	id := req.GetGroup()
+	d := describeAtBroker(ctx, b, id, true)
+	switch {
+	case !d.AtBroker:
+		return nil, groupStatus(int16(d.ErrorCode), id)
+	case d.ErrorCode != 0:
+		return nil, status.Errorf(codes.Unavailable, "the broker owns group %q, and %s", id, d.Error)
+	case d.Type == "share":
+		return nil, status.Errorf(codes.NotFound, "group %q is a share group, which commits no offsets: use kafka-share-groups to see its progress", id)
+	}
+	committed := slices.DeleteFunc(d.Offsets, func(p *adminpb.PartitionOffset) bool { return !isWanted(req.GetPartitions(), p.Topic, p.Partition) })
 	return &adminpb.ListOffsetsResponse{Offsets: committed, EndsUnknown: addLogRanges(ctx, o.broker, committed)}, nil
 }
 

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -11,52 +10,14 @@ import (
 
 // members returns the member ids of groups with the same coordinator. It leaves out groups of other types.
 func members(ctx context.Context, b Brokers, groupType string, ids []string) (map[string][]string, error) {
-	var req kmsg.Request
-	switch groupType {
-	case "consumer":
-		req = &kmsg.ConsumerGroupDescribeRequest{Groups: ids}
-	case "streams":
-		req = &kmsg.StreamsGroupDescribeRequest{Groups: ids}
-	case "share":
-		req = &kmsg.ShareGroupDescribeRequest{GroupIDs: ids}
-	default:
-		req = &kmsg.DescribeGroupsRequest{Groups: ids}
-	}
-	resp, err := b.Coordinator(ctx, entity.Name{Kind: entity.Group, ID: ids[0]}, req)
-	if err != nil && !errors.Is(err, ErrUnsupported) {
-		return nil, err
-	}
+	described, err := describe(ctx, b, groupType, ids)
 	found := map[string][]string{}
-	switch resp := resp.(type) {
-	case *kmsg.DescribeGroupsResponse:
-		for _, g := range resp.Groups {
-			add(found, g.Group, g.ErrorCode, g.State, g.Members, func(m kmsg.DescribeGroupsResponseGroupMember) string { return m.MemberID })
-		}
-	case *kmsg.ConsumerGroupDescribeResponse:
-		for _, g := range resp.Groups {
-			add(found, g.Group, g.ErrorCode, g.State, g.Members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) string { return m.MemberID })
-		}
-	case *kmsg.StreamsGroupDescribeResponse:
-		for _, g := range resp.Groups {
-			add(found, g.Group, g.ErrorCode, g.State, g.Members, func(m kmsg.StreamsGroupDescribeResponseGroupMember) string { return m.MemberID })
-		}
-	case *kmsg.ShareGroupDescribeResponse:
-		for _, g := range resp.Groups {
-			add(found, g.GroupID, g.ErrorCode, g.GroupState, g.Members, func(m kmsg.ShareGroupDescribeResponseGroupMember) string { return m.MemberID })
+	for _, d := range described {
+		if d.exists() {
+			found[d.id] = d.members
 		}
 	}
-	return found, nil
-}
-
-// add stores the member ids of a group, if the broker has described it.
-func add[M any](found map[string][]string, group string, code int16, state string, members []M, id func(M) string) {
-	if code != 0 || state == "Dead" {
-		return
-	}
-	found[group] = make([]string, len(members))
-	for i, m := range members {
-		found[group][i] = id(m)
-	}
+	return found, err
 }
 
 // offsets returns all offsets of groups with the same coordinator. Brokers before Kafka 3.0 only answer for the first.

@@ -21,7 +21,7 @@ type Group struct {
 // FindGroup returns one group with its type, members and offsets. The type is empty if the broker cannot describe the group.
 func FindGroup(ctx context.Context, b Brokers, id string) (*Group, error) {
 	g := &Group{ListGroupsResponseGroup: kmsg.ListGroupsResponseGroup{Group: id}}
-	for _, groupType := range []string{"classic", "consumer", "streams", "share"} {
+	for _, groupType := range groupTypes {
 		found, err := members(ctx, b, groupType, []string{id})
 		if err != nil {
 			return nil, err

@@ -525,7 +525,9 @@ type DescribeGroupsRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Groups []string               `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
 	// Return the offsets of the groups too.
-	Offsets       bool `protobuf:"varint,2,opt,name=offsets,proto3" json:"offsets,omitempty"`
+	Offsets bool `protobuf:"varint,2,opt,name=offsets,proto3" json:"offsets,omitempty"`
+	// Ask the broker about the groups that it owns.
+	Broker        bool `protobuf:"varint,3,opt,name=broker,proto3" json:"broker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -570,6 +572,13 @@ func (x *DescribeGroupsRequest) GetGroups() []string {
 func (x *DescribeGroupsRequest) GetOffsets() bool {
 	if x != nil {
 		return x.Offsets
+	}
+	return false
+}
+
+func (x *DescribeGroupsRequest) GetBroker() bool {
+	if x != nil {
+		return x.Broker
 	}
 	return false
 }
@@ -629,7 +638,7 @@ type DescribedGroup struct {
 	// For the type "consumer": the assignor.
 	Protocol string    `protobuf:"bytes,6,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	Members  []*Member `protobuf:"bytes,7,rep,name=members,proto3" json:"members,omitempty"`
-	// For the type "consumer": the group epoch. -1: the group does not exist.
+	// For the type "consumer": the group epoch. -1: the group does not exist, or is a classic group of the broker.
 	Generation int32 `protobuf:"varint,8,opt,name=generation,proto3" json:"generation,omitempty"`
 	// Committed offsets, if requested.
 	Offsets []*PartitionOffset `protobuf:"bytes,9,rep,name=offsets,proto3" json:"offsets,omitempty"`
@@ -644,12 +653,16 @@ type DescribedGroup struct {
 	Blocking []*BlockingTransaction `protobuf:"bytes,13,rep,name=blocking,proto3" json:"blocking,omitempty"`
 	// Why "blocking" may be incomplete. Empty: it is complete.
 	BlockingUnknown string `protobuf:"bytes,14,opt,name=blocking_unknown,json=blockingUnknown,proto3" json:"blocking_unknown,omitempty"`
-	// "classic" or "consumer". Empty if the group does not exist, and from releases that only have classic groups.
+	// "classic" or "consumer"; at the broker also "share" or "streams". Empty if the group does not exist, and from
+	// releases that only have classic groups.
 	Type string `protobuf:"bytes,15,opt,name=type,proto3" json:"type,omitempty"`
 	// The group epoch for which the target assignment was computed. Only for the type "consumer".
 	AssignmentEpoch *int32 `protobuf:"varint,16,opt,name=assignment_epoch,json=assignmentEpoch,proto3,oneof" json:"assignment_epoch,omitempty"`
-	// The broker owns the group, so kcoord cannot describe it. The error is GROUP_ID_NOT_FOUND.
-	AtBroker      bool `protobuf:"varint,17,opt,name=at_broker,json=atBroker,proto3" json:"at_broker,omitempty"`
+	// The broker owns the group. Unless the request sets "broker", the error is GROUP_ID_NOT_FOUND.
+	AtBroker bool `protobuf:"varint,17,opt,name=at_broker,json=atBroker,proto3" json:"at_broker,omitempty"`
+	// The time of the latest commit or reset among the offsets, in milliseconds since 1970, if offsets are requested.
+	// Absent if the group has none, or if the broker owns it.
+	LastCommitMs  *int64 `protobuf:"varint,18,opt,name=last_commit_ms,json=lastCommitMs,proto3,oneof" json:"last_commit_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -801,6 +814,13 @@ func (x *DescribedGroup) GetAtBroker() bool {
 		return x.AtBroker
 	}
 	return false
+}
+
+func (x *DescribedGroup) GetLastCommitMs() int64 {
+	if x != nil && x.LastCommitMs != nil {
+		return *x.LastCommitMs
+	}
+	return 0
 }
 
 // BlockingTransaction is the first open transaction in some partitions. read_committed consumers wait until it ends.
@@ -1651,7 +1671,9 @@ type ListOffsetsRequest struct {
 	// Return only the offsets of these partitions. A topic without partitions stands for all its partitions. Empty: all.
 	Partitions []*TopicPartitions `protobuf:"bytes,2,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// Ignore the group, and list those of the named partitions that the brokers have. Their offset is -1.
-	WithoutGroup  bool `protobuf:"varint,3,opt,name=without_group,json=withoutGroup,proto3" json:"without_group,omitempty"`
+	WithoutGroup bool `protobuf:"varint,3,opt,name=without_group,json=withoutGroup,proto3" json:"without_group,omitempty"`
+	// Ask the broker if it owns the group.
+	Broker        bool `protobuf:"varint,4,opt,name=broker,proto3" json:"broker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1703,6 +1725,13 @@ func (x *ListOffsetsRequest) GetPartitions() []*TopicPartitions {
 func (x *ListOffsetsRequest) GetWithoutGroup() bool {
 	if x != nil {
 		return x.WithoutGroup
+	}
+	return false
+}
+
+func (x *ListOffsetsRequest) GetBroker() bool {
+	if x != nil {
+		return x.Broker
 	}
 	return false
 }
@@ -2865,12 +2894,13 @@ const file_admin_proto_rawDesc = "" +
 	"lag_change\x18\r \x01(\x03H\x02R\tlagChange\x88\x01\x01B\x06\n" +
 	"\x04_lagB\x0e\n" +
 	"\f_lag_secondsB\r\n" +
-	"\v_lag_change\"I\n" +
+	"\v_lag_change\"a\n" +
 	"\x15DescribeGroupsRequest\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\tR\x06groups\x12\x18\n" +
-	"\aoffsets\x18\x02 \x01(\bR\aoffsets\"Q\n" +
+	"\aoffsets\x18\x02 \x01(\bR\aoffsets\x12\x16\n" +
+	"\x06broker\x18\x03 \x01(\bR\x06broker\"Q\n" +
 	"\x16DescribeGroupsResponse\x127\n" +
-	"\x06groups\x18\x01 \x03(\v2\x1f.kcoord.admin.v1.DescribedGroupR\x06groups\"\xc5\x05\n" +
+	"\x06groups\x18\x01 \x03(\v2\x1f.kcoord.admin.v1.DescribedGroupR\x06groups\"\x83\x06\n" +
 	"\x0eDescribedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1d\n" +
 	"\n" +
@@ -2892,8 +2922,10 @@ const file_admin_proto_rawDesc = "" +
 	"\x10blocking_unknown\x18\x0e \x01(\tR\x0fblockingUnknown\x12\x12\n" +
 	"\x04type\x18\x0f \x01(\tR\x04type\x12.\n" +
 	"\x10assignment_epoch\x18\x10 \x01(\x05H\x00R\x0fassignmentEpoch\x88\x01\x01\x12\x1b\n" +
-	"\tat_broker\x18\x11 \x01(\bR\batBrokerB\x13\n" +
-	"\x11_assignment_epoch\"\xb1\x02\n" +
+	"\tat_broker\x18\x11 \x01(\bR\batBroker\x12)\n" +
+	"\x0elast_commit_ms\x18\x12 \x01(\x03H\x01R\flastCommitMs\x88\x01\x01B\x13\n" +
+	"\x11_assignment_epochB\x11\n" +
+	"\x0f_last_commit_ms\"\xb1\x02\n" +
 	"\x13BlockingTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x1f\n" +
 	"\vproducer_id\x18\x02 \x01(\x03R\n" +
@@ -2971,13 +3003,14 @@ const file_admin_proto_rawDesc = "" +
 	"\x13DeleteGroupResponse\x12%\n" +
 	"\x0emirror_problem\x18\x01 \x01(\tR\rmirrorProblem\")\n" +
 	"\x11WatchGroupRequest\x12\x14\n" +
-	"\x05group\x18\x01 \x01(\tR\x05group\"\x91\x01\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\"\xa9\x01\n" +
 	"\x12ListOffsetsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12@\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\n" +
 	"partitions\x12#\n" +
-	"\rwithout_group\x18\x03 \x01(\bR\fwithoutGroup\"t\n" +
+	"\rwithout_group\x18\x03 \x01(\bR\fwithoutGroup\x12\x16\n" +
+	"\x06broker\x18\x04 \x01(\bR\x06broker\"t\n" +
 	"\x13ListOffsetsResponse\x12:\n" +
 	"\aoffsets\x18\x01 \x03(\v2 .kcoord.admin.v1.PartitionOffsetR\aoffsets\x12!\n" +
 	"\fends_unknown\x18\x02 \x01(\tR\vendsUnknown\"\xdd\x02\n" +

@@ -139,7 +139,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Groups shows and deletes the groups that kcoord coordinates. A group that the broker owns counts as one that does not
-// exist, and errors say so.
+// exist, and errors say so, unless the request sets "broker".
 type GroupsClient interface {
 	// ListGroups lists groups, sorted by id.
 	ListGroups(ctx context.Context, in *ListGroupsRequest, opts ...grpc.CallOption) (*ListGroupsResponse, error)
@@ -230,7 +230,7 @@ func (c *groupsClient) ListQuarantined(ctx context.Context, in *ListQuarantinedR
 // for forward compatibility.
 //
 // Groups shows and deletes the groups that kcoord coordinates. A group that the broker owns counts as one that does not
-// exist, and errors say so.
+// exist, and errors say so, unless the request sets "broker".
 type GroupsServer interface {
 	// ListGroups lists groups, sorted by id.
 	ListGroups(context.Context, *ListGroupsRequest) (*ListGroupsResponse, error)

@@ -20,6 +20,8 @@ const maxListed = 5
 
 func isConsumerGroup(g *adminpb.DescribedGroup) bool { return g.GetType() == "consumer" }
 
+func isClassicGroup(g *adminpb.DescribedGroup) bool { return cmp.Or(g.GetType(), "classic") == "classic" }
+
 func countClassic(g *adminpb.DescribedGroup) (n int) {
 	for _, m := range g.GetMembers() {
 		if m.GetConsumer().GetClassic() {
@@ -29,9 +31,9 @@ func countClassic(g *adminpb.DescribedGroup) (n int) {
 	return n
 }
 
-// formatEpoch returns the epoch of a consumer group, or the generation of a classic one.
+// formatEpoch returns the generation of a classic group, or the epoch of another one.
 func formatEpoch(g *adminpb.DescribedGroup) string {
-	if isConsumerGroup(g) {
+	if !isClassicGroup(g) {
 		return fmt.Sprintf("epoch %d", g.GetGeneration())
 	}
 	return fmt.Sprintf("generation %d", g.GetGeneration())

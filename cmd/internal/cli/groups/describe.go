@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/cli/history"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
 )
@@ -40,7 +41,7 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 				d.Groups = append(d.Groups, g.GetGroup())
 			}
 		}
-		resp, err := api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: d.Groups, Offsets: true})
+		resp, err := api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: d.Groups, Offsets: true, Broker: true})
 		if err != nil {
 			return err
 		}
@@ -52,7 +53,12 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			errs = append(errs, a.PrintData(resp))
 		}
 		for i, g := range resp.GetGroups() {
-			errs = append(errs, groupError(g))
+			deletion := findDeletion(ctx, api, g)
+			if deletion != nil {
+				errs = append(errs, deletedError(g.GetGroup(), deletion))
+			} else {
+				errs = append(errs, groupError(g))
+			}
 			if a.IsData() {
 				continue
 			}
@@ -61,6 +67,9 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			}
 			if err := describeGroup(a, g); err != nil {
 				return err
+			}
+			if deletion != nil {
+				fmt.Print("\n", history.FormatEvent(deletion))
 			}
 		}
 		return cli.JoinErrors(errs)
@@ -72,8 +81,10 @@ func groupError(g *adminpb.DescribedGroup) error {
 	switch {
 	case g.GetErrorCode() == 0:
 		return nil
-	case g.GetAtBroker():
+	case g.GetAtBroker() && g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code): // kcoord has not asked the broker
 		return usererror.Mark(errors.New(admin.AtBroker(g.GetGroup(), false)))
+	case g.GetAtBroker():
+		return fmt.Errorf("the broker owns group %q, and %s", g.GetGroup(), g.GetError())
 	case g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code):
 		return usererror.Errorf("there is no group %q", g.GetGroup())
 	}
@@ -93,7 +104,10 @@ func describeGroup(a *cli.AdminFlags, g *adminpb.DescribedGroup) error {
 		}
 	}
 	offsets := slices.Concat(g.GetOffsets(), g.GetUncommitted())
-	if len(offsets) == 0 {
+	if g.GetType() == "share" {
+		fmt.Println("A share group commits no offsets. Use kafka-share-groups to see its progress.")
+		return nil
+	} else if len(offsets) == 0 {
 		fmt.Println("No offsets are committed.")
 		return nil
 	}
@@ -111,7 +125,7 @@ func describeGroup(a *cli.AdminFlags, g *adminpb.DescribedGroup) error {
 	return nil
 }
 
-// formatDetails describes a group's subscriptions, its latest rebalance, and the members that hold it up.
+// formatDetails describes a group's subscriptions, its latest commit and rebalance, and the members that hold it up.
 func formatDetails(g *adminpb.DescribedGroup, now time.Time) string {
 	text := formatSubscriptions(g)
 	if isConsumerGroup(g) && len(g.GetMembers()) > 0 && g.GetState() != "Stable" {
@@ -120,6 +134,13 @@ func formatDetails(g *adminpb.DescribedGroup, now time.Time) string {
 			epoch += ", and a new assignment is pending"
 		}
 		text += property("assignment epoch", epoch)
+	}
+	switch {
+	case g.LastCommitMs != nil:
+		age := float64(max(now.UnixMilli()-g.GetLastCommitMs(), 0)) / 1000
+		text += property("last commit", cli.FormatTime(g.GetLastCommitMs())+", "+cli.FormatLagTime(&age)+" ago")
+	case len(g.GetOffsets()) == 0 && len(g.GetUncommitted()) > 0:
+		text += property("last commit", "none")
 	}
 	if r := g.GetRebalance(); r != nil {
 		text += formatRebalance(r)
@@ -155,7 +176,7 @@ func memberTable(g *adminpb.DescribedGroup, wide bool) *table.Table {
 // formatState describes a group's state in a few words.
 func formatState(g *adminpb.DescribedGroup) string {
 	switch {
-	case g.GetAtBroker():
+	case g.GetAtBroker() && g.GetErrorCode() != 0:
 		return "at the broker"
 	case g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code):
 		return "does not exist"
@@ -164,11 +185,16 @@ func formatState(g *adminpb.DescribedGroup) string {
 	case g.GetError() != "":
 		return g.GetError()
 	}
-	text := g.GetState() + ", "
-	if isConsumerGroup(g) {
-		text += "consumer protocol, "
+	text := g.GetState()
+	if g.GetAtBroker() {
+		text += ", at the broker"
 	}
-	text += formatEpoch(g)
+	if !isClassicGroup(g) {
+		text += ", " + g.GetType() + " protocol"
+	}
+	if g.GetGeneration() >= 0 {
+		text += ", " + formatEpoch(g)
+	}
 	if g.GetProtocol() != "" {
 		text += ", " + table.Plain(g.GetProtocol())
 	}

@@ -52,7 +52,7 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	if err != nil {
 		return err
 	}
-	req := &adminpb.ListOffsetsRequest{Group: l.Group, Partitions: partitions}
+	req := &adminpb.ListOffsetsRequest{Group: l.Group, Partitions: partitions, Broker: true}
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.ListOffsets(ctx, req)
 		if err != nil {

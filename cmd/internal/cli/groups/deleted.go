@@ -1,0 +1,36 @@
+package groups
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/shell"
+)
+
+// findDeletion returns the event in which a missing group was deleted or has expired. It returns nil if the history has
+// none or cannot be read.
+func findDeletion(ctx context.Context, api cli.API, g *adminpb.DescribedGroup) *adminpb.GroupEvent {
+	if g.GetErrorCode() != int32(kerr.GroupIDNotFound.Code) || g.GetAtBroker() {
+		return nil
+	}
+	// After a give-back, the group has ended at the broker, and an earlier deletion does not explain that.
+	resp, _ := api.ListGroupEvents(ctx, &adminpb.ListGroupEventsRequest{
+		Group: g.GetGroup(), Kinds: []string{"group-deleted", "group-expired", "given-back"}, Limit: 1,
+	})
+	if events := resp.GetEvents(); len(events) > 0 && events[0].GetKind() != "given-back" {
+		return events[0]
+	}
+	return nil
+}
+
+func deletedError(id string, e *adminpb.GroupEvent) error {
+	fate := "was deleted"
+	if e.GetKind() == "group-expired" {
+		fate = "has expired"
+	}
+	return usererror.Errorf("there is no group %q, because it %s: to bring back its offsets, run `%s`", id, fate, shell.Command("kcoord groups restore %s", id))
+}
