@@ -102,6 +102,9 @@ func TestPlanText(t *testing.T) {
 			t.Errorf("%d of %d bytes, %v", n, b.Len(), err)
 		}
 		golden(t, "plan-"+to+".txt", b.String())
+		if to == "3.9" || to == "0.10.0" {
+			golden(t, "summary-"+to+".txt", planOf(sampleStore(), TargetOf(Latest), target).Summary())
+		}
 	}
 }
 
@@ -126,6 +129,9 @@ func TestPlanNamesConsumerGroups(t *testing.T) {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("no %q in %s", want, b.String())
 		}
+	}
+	if want := "  whole records of at least 12 groups: a, b, c, d, e, f, g, h, i, j, and 2 more\n"; !strings.Contains(plan.Summary(), want) {
+		t.Errorf("no %q in %s", want, plan.Summary())
 	}
 	if got := plan.NameConsumerGroups(2); got != "12 consumer groups would be deleted (a, b, and 10 more), but all committed offsets stay" {
 		t.Error(got)

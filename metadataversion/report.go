@@ -100,12 +100,8 @@ type Reason struct {
 
 // Error describes the loss in one line.
 func (r *Reason) Error() string {
-	of := "group"
-	if r.Log == TransactionsLog {
-		of = "transactional id"
-	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s%s %s", r.TypeName(), table.Count(r.Records, "record"), r.entities(of), r.verb())
+	fmt.Fprintf(&b, "%s: %s%s %s", r.TypeName(), table.Count(r.Records, "record"), r.entities(r.noun()), r.verb())
 	if len(r.Examples) > 0 {
 		e := r.Examples[0]
 		fmt.Fprintf(&b, ", for example %s", printKey(e.Key))
@@ -130,6 +126,13 @@ func (r *Reason) verb() string {
 		return "cannot be read by any version and would be deleted"
 	}
 	return fmt.Sprintf("would lose %s at %s", r.What.name(), r.To)
+}
+
+func (l Loss) noun() string {
+	if l.Log == TransactionsLog {
+		return "transactional id"
+	}
+	return "group"
 }
 
 func (l Loss) entities(of string) string {
@@ -194,42 +197,29 @@ func target(t Target) string {
 // WriteTo writes the report as text.
 func (p *Plan) WriteTo(w io.Writer) (int64, error) {
 	out := &countingWriter{w: bufio.NewWriter(w)}
-	fmt.Fprintf(out, "From %s to %s: %s, %d to rewrite, %d to delete.\n", p.From, p.To, table.Count(p.Records, "record"), p.Rewritten, p.Deleted)
-	for f := range features {
-		if from, to := p.From.Levels[f], p.To.Levels[f]; from != to {
-			fmt.Fprintf(out, "  %s goes from %d to %d\n", f, from, to)
+	p.writeAffected(out, len(p.ConsumerGroups), len(p.Fatal))
+	for _, r := range p.Reasons() {
+		fmt.Fprintf(out, "  %v\n", r)
+		for _, t := range r.Top {
+			fmt.Fprintf(out, "    %8d  %s\n", t.Records, printName(t.Entity))
+		}
+		switch more := r.Entities - len(r.Top); {
+		case r.MoreEntities:
+			fmt.Fprintf(out, "              and at least %d more\n", more)
+		case more > 0:
+			fmt.Fprintf(out, "              and %d more\n", more)
 		}
 	}
+	for _, l := range p.Ignored {
+		fmt.Fprintf(out, "Kept, but %s ignores it and drops it with its next write: %s of %s\n", p.To, l.What.name(), table.Count(l.Records, l.TypeName()))
+	}
+	p.writeFeatures(out)
 	if len(p.Between) > 0 {
 		fmt.Fprintln(out, "Versions in between that are not backward compatible:")
 		for _, v := range p.Between {
 			fmt.Fprintf(out, "  %s: %s\n", v, strings.Join(v.WhyNotCompatible(), "; "))
 		}
 	}
-	if !p.Lossy() {
-		fmt.Fprintln(out, "Nothing would be lost.")
-	} else {
-		fmt.Fprintln(out, "Would be lost:")
-		for _, r := range p.Reasons() {
-			fmt.Fprintf(out, "  %v\n", r)
-			for _, t := range r.Top {
-				fmt.Fprintf(out, "    %8d  %s\n", t.Records, printName(t.Entity))
-			}
-			switch more := r.Entities - len(r.Top); {
-			case r.MoreEntities:
-				fmt.Fprintf(out, "              and at least %d more\n", more)
-			case more > 0:
-				fmt.Fprintf(out, "              and %d more\n", more)
-			}
-		}
-	}
-	if groups := p.NameConsumerGroups(len(p.ConsumerGroups)); groups != "" {
-		fmt.Fprintln(out, groups)
-	}
-	for _, l := range p.Ignored {
-		fmt.Fprintf(out, "Kept, but %s ignores it and drops it with its next write: %s of %s\n", p.To, l.What.name(), table.Count(l.Records, l.TypeName()))
-	}
-	p.writeClients(out)
 	p.writeSteps(out)
 	if out.err == nil {
 		out.err = out.w.Flush()
@@ -237,12 +227,37 @@ func (p *Plan) WriteTo(w io.Writer) (int64, error) {
 	return out.n, out.err
 }
 
-func (p *Plan) writeClients(out io.Writer) {
+// writeAffected begins a report with the deleted groups and the failing clients. It ends with the heading of the losses.
+func (p *Plan) writeAffected(out io.Writer, maxGroups, maxClients int) {
+	fmt.Fprintf(out, "From %s to %s: %s, %d to rewrite, %d to delete.\n", p.From, p.To, table.Count(p.Records, "record"), p.Rewritten, p.Deleted)
+	if groups := p.NameConsumerGroups(maxGroups); groups != "" {
+		fmt.Fprintln(out, groups)
+	}
+	p.writeClients(out, p.Fatal[:min(len(p.Fatal), maxClients)])
+	if p.Lossy() {
+		fmt.Fprintln(out, "Would be lost:")
+	} else {
+		fmt.Fprintln(out, "Nothing would be lost.")
+	}
+}
+
+func (p *Plan) writeFeatures(out io.Writer) {
+	if p.From.Levels != p.To.Levels {
+		fmt.Fprintln(out, "Features:")
+	}
+	for f := range features {
+		if from, to := p.From.Levels[f], p.To.Levels[f]; from != to {
+			fmt.Fprintf(out, "  %s goes from %d to %d\n", f, from, to)
+		}
+	}
+}
+
+func (p *Plan) writeClients(out io.Writer, listed []Fatal) {
 	if p.FatalClients == 0 {
 		return
 	}
 	fmt.Fprintf(out, "Clients that cannot continue with Kafka %s (%d):\n", p.To.Release, p.FatalClients)
-	for _, f := range p.Fatal {
+	for _, f := range listed {
 		switch {
 		case f.Member != "":
 			fmt.Fprintf(out, "  member %s of group %s\n", printName(f.Member), printName(f.Entity))
@@ -252,7 +267,7 @@ func (p *Plan) writeClients(out io.Writer) {
 			fmt.Fprintf(out, "  producer %d of transactional id %s\n", f.ProducerID, printName(f.Entity))
 		}
 	}
-	if more := p.FatalClients - int64(len(p.Fatal)); more > 0 {
+	if more := p.FatalClients - int64(len(listed)); more > 0 {
 		fmt.Fprintf(out, "  and %d more\n", more)
 	}
 }

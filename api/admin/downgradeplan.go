@@ -18,12 +18,13 @@ func downgradePlan(p *metadataversion.Plan, cluster *adminpb.UnchangedCluster) *
 	if cluster != nil {
 		text.WriteString(cluster.GetNote() + "\n")
 	}
+	summary := text.String() + p.Summary()
 	_, _ = p.WriteTo(&text) // writing to memory cannot fail
 	out := &adminpb.DowngradePlan{
 		From: p.From.String(), To: p.To.String(), Tolerates: p.To.Release.Tolerates(), Steps: p.Steps(),
 		Records: p.Records, Rewritten: p.Rewritten, Deleted: p.Deleted, FatalClients: p.FatalClients, Text: text.String(),
 		Losses: downgradeLosses(p.Losses, p.To), Ignored: downgradeLosses(p.Ignored, p.To), Features: featureChanges(p.From, p.To),
-		DeletedConsumerGroups: p.DeletedConsumerGroups, Cluster: cluster,
+		DeletedConsumerGroups: p.DeletedConsumerGroups, Cluster: cluster, Summary: summary,
 	}
 	for _, id := range p.ConsumerGroups {
 		out.ConsumerGroups = append(out.ConsumerGroups, validUTF8(id))

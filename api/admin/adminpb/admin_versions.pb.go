@@ -525,7 +525,9 @@ type DowngradePlan struct {
 	// The ids of these groups, up to 256 KiB.
 	ConsumerGroups []string `protobuf:"bytes,16,rep,name=consumer_groups,json=consumerGroups,proto3" json:"consumer_groups,omitempty"`
 	// The cluster behind kcoord, which the downgrade does not change. Absent for kcoord dev.
-	Cluster       *UnchangedCluster `protobuf:"bytes,17,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Cluster *UnchangedCluster `protobuf:"bytes,17,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// A shorter text, without the types of records.
+	Summary       string `protobuf:"bytes,18,opt,name=summary,proto3" json:"summary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -677,6 +679,13 @@ func (x *DowngradePlan) GetCluster() *UnchangedCluster {
 		return x.Cluster
 	}
 	return nil
+}
+
+func (x *DowngradePlan) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
 }
 
 type UnchangedCluster struct {
@@ -1618,7 +1627,7 @@ const file_admin_versions_proto_rawDesc = "" +
 	"\x15PlanDowngradeResponse\x12;\n" +
 	"\bprogress\x18\x01 \x01(\v2\x1d.kcoord.admin.v1.PlanProgressH\x00R\bprogress\x124\n" +
 	"\x04plan\x18\x02 \x01(\v2\x1e.kcoord.admin.v1.DowngradePlanH\x00R\x04planB\x06\n" +
-	"\x04step\"\xb2\x05\n" +
+	"\x04step\"\xcc\x05\n" +
 	"\rDowngradePlan\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1c\n" +
@@ -1637,7 +1646,8 @@ const file_admin_versions_proto_rawDesc = "" +
 	"\x04text\x18\x0e \x01(\tR\x04text\x126\n" +
 	"\x17deleted_consumer_groups\x18\x0f \x01(\x03R\x15deletedConsumerGroups\x12'\n" +
 	"\x0fconsumer_groups\x18\x10 \x03(\tR\x0econsumerGroups\x12;\n" +
-	"\acluster\x18\x11 \x01(\v2!.kcoord.admin.v1.UnchangedClusterR\acluster\"Q\n" +
+	"\acluster\x18\x11 \x01(\v2!.kcoord.admin.v1.UnchangedClusterR\acluster\x12\x18\n" +
+	"\asummary\x18\x12 \x01(\tR\asummary\"Q\n" +
 	"\x10UnchangedCluster\x12)\n" +
 	"\x10metadata_version\x18\x01 \x01(\tR\x0fmetadataVersion\x12\x12\n" +
 	"\x04note\x18\x02 \x01(\tR\x04note\"M\n" +

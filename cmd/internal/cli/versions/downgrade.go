@@ -109,14 +109,19 @@ func (d *downgradeToCommand) plan(ctx context.Context, api cli.API) (*adminpb.Do
 
 func (d *downgradeToCommand) printDowngradePlan(plan *adminpb.DowngradePlan) error {
 	if d.IsData() {
-		plan.Text = ""
+		plan.Text, plan.Summary = "", ""
 		return d.PrintData(plan)
 	}
-	width := 80
-	if d.Output == "wide" {
-		width = 1 << 20
+	text, width := plan.GetSummary(), 80
+	switch {
+	case d.Output == "wide":
+		text, width = plan.GetText(), 1<<20
+	case text == "": // older releases have no summary
+		text = plan.GetText()
+	case len(plan.GetLosses())+len(plan.GetIgnored()) > 0:
+		text += "To see the records, add -o wide.\n"
 	}
-	for line := range strings.Lines(plan.GetText()) {
+	for line := range strings.Lines(text) {
 		if _, err := fmt.Println(cli.WrapIndented(strings.TrimSuffix(line, "\n"), width)); err != nil {
 			return err
 		}
