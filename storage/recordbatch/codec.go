@@ -24,6 +24,8 @@ var codecNames = [...]string{"none", "gzip", "snappy", "lz4", "zstd"}
 // codecs holds the reusable state of the compression libraries. Each part is created on first use.
 type codecs struct {
 	plain []byte // the result of the last decompression
+	// onPiece may take bytes out of plain during a decompression. It is nil except in expand.
+	onPiece func() error
 
 	gzipIn     bytes.Reader
 	gzipOut    appendWriter
@@ -31,6 +33,7 @@ type codecs struct {
 	gzipWriter *gzip.Writer
 	lz4        *lz4.Compressor
 	zstd       *zstd.Decoder
+	zstdStream *zstd.Decoder
 }
 
 // decompress returns at most limit bytes, which are valid until the next call.
@@ -45,7 +48,11 @@ func (c *codecs) decompress(data []byte, codec int16, magic int8, limit int) ([]
 	case codecLZ4:
 		err = c.decodeLZ4(data, magic, limit)
 	case codecZstd:
-		err = c.decodeZstd(data, limit)
+		if c.onPiece != nil {
+			err = c.streamZstd(data, limit)
+		} else {
+			err = c.decodeZstd(data, limit)
+		}
 	default:
 		return nil, fmt.Errorf("%w %d", ErrCodec, codec)
 	}
@@ -78,6 +85,9 @@ func (c *codecs) decodeGzip(data []byte, limit int) error {
 		// One byte beyond the limit shows that the data is too large.
 		n, err := c.gzipReader.Read(c.reserve(min(32<<10, limit-len(c.plain))+1, max(limit, limit+1)))
 		c.plain = c.plain[:len(c.plain)+n]
+		if err := c.endPiece(); err != nil {
+			return err
+		}
 		if errors.Is(err, io.EOF) {
 			// Like Java, read a following stream and ignore any other bytes.
 			if hasNext := c.gzipReader.Reset(&c.gzipIn) == nil; !hasNext {

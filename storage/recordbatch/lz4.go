@@ -76,6 +76,9 @@ func (c *codecs) decodeLZ4(data []byte, magic int8, limit int) error {
 			c.reserve(size, limit)
 			c.plain = append(c.plain, data[:size]...)
 		}
+		if err := c.endPiece(); err != nil {
+			return err
+		}
 		data = data[size:]
 		if flags&lz4BlockChecksum != 0 {
 			data = data[min(4, len(data)):]

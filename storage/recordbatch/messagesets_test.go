@@ -136,9 +136,11 @@ func unwrapped(t *testing.T, set []byte) (out []byte) {
 		}
 		plain, err := c.codecs.decompress(m.value, codec, m.magic, ample)
 		noError(t, err)
-		base, err := innerBase(&m, plain)
+		inner := innerSet{wrapper: &m}
+		_, err = inner.check(plain)
 		noError(t, err)
-		shiftOffsets(plain, base)
+		noError(t, inner.findBase())
+		shiftOffsets(plain, inner.base)
 		header := map[int16]int{codecGzip: 4, Snappy: 16, codecLZ4: 7}[codec]
 		m.value = slices.Concat(m.value[:header], plain)
 		out = m.appendTo(out)

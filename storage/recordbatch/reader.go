@@ -107,61 +107,78 @@ func (r *reader) readWrapper(yield func(Record) bool) error {
 	case wrapper.value == nil:
 		return fmt.Errorf("%w: a compressed message has no value", ErrInvalid)
 	}
-	set, err := r.codecs.decompress(wrapper.value, r.codec(), r.magic, r.maxPlain)
+	plain, err := r.codecs.decompress(wrapper.value, r.codec(), r.magic, r.maxPlain)
 	if err != nil {
 		return err
 	}
-	base, err := innerBase(wrapper, set)
-	if err != nil {
+	set := innerSet{wrapper: wrapper}
+	if _, err := set.check(plain); err != nil {
 		return err
 	}
-	var m message
-	for pos := 0; ; {
-		size, ok := completeSize(set[pos:])
-		if !ok {
-			return nil
+	if err := set.findBase(); err != nil {
+		return err
+	}
+	_, _, err = set.read(plain, yield)
+	return err
+}
+
+// innerSet reads the decompressed messages of a wrapper. Pass all of them to check, call findBase, and pass them to read.
+type innerSet struct {
+	wrapper    *message
+	pos        int   // of the next message, in check and then in read
+	last, base int64 // offsets
+}
+
+// check checks the structure of the whole messages in plain, and returns the bytes after them.
+func (s *innerSet) check(plain []byte) (rest []byte, _ error) {
+	for {
+		size, err := entrySize(plain)
+		if err != nil {
+			return nil, fmt.Errorf("decompressed byte %d: %w", s.pos, err)
 		}
-		if err := m.parse(set[pos : pos+size]); err != nil {
-			return fmt.Errorf("decompressed byte %d: %w", pos, err)
+		if size == 0 {
+			return plain, nil
 		}
-		if wrapper.attributes&LogAppendTime != 0 {
-			m.timestamp = wrapper.timestamp
+		if magic := int8(plain[atMagic]); magic != s.wrapper.magic {
+			return nil, fmt.Errorf("%w: magic %d within magic %d", ErrInvalid, magic, s.wrapper.magic)
 		}
-		if !yield(Record{Offset: base + m.offset, Timestamp: m.timestamp, Key: m.key, Value: m.value}) {
-			return nil
+		if plain[atMessageAttributes]&CompressionMask != 0 {
+			return nil, fmt.Errorf("%w: a message is compressed twice", ErrInvalid)
 		}
-		pos += size
+		s.last = int64(binary.BigEndian.Uint64(plain))
+		s.pos, plain = s.pos+size, plain[size:]
 	}
 }
 
-// innerBase checks the structure of a wrapper's decompressed set. It returns the base of the offsets in the set.
-func innerBase(wrapper *message, set []byte) (int64, error) {
-	var last int64
-	pos := 0
-	for {
-		size, err := entrySize(set[pos:])
-		if err != nil {
-			return 0, fmt.Errorf("decompressed byte %d: %w", pos, err)
-		}
-		if size == 0 {
-			break
-		}
-		if magic := int8(set[pos+atMagic]); magic != wrapper.magic {
-			return 0, fmt.Errorf("%w: magic %d within magic %d", ErrInvalid, magic, wrapper.magic)
-		}
-		if set[pos+atMessageAttributes]&CompressionMask != 0 {
-			return 0, fmt.Errorf("%w: a message is compressed twice", ErrInvalid)
-		}
-		last = int64(binary.BigEndian.Uint64(set[pos:]))
-		pos += size
-	}
+// findBase finds the base of the inner offsets.
+func (s *innerSet) findBase() error {
 	switch {
-	case pos == 0:
-		return 0, fmt.Errorf("%w: a compressed message contains no messages", ErrInvalid)
-	case wrapper.magic == 0 || wrapper.offset == 0: // some producers leave the wrapper's offset at 0
-		return 0, nil
-	case wrapper.offset < last:
-		return 0, fmt.Errorf("%w: the last inner offset %d is greater than the wrapper's", ErrInvalid, last)
+	case s.pos == 0:
+		return fmt.Errorf("%w: a compressed message contains no messages", ErrInvalid)
+	case s.wrapper.magic == 0 || s.wrapper.offset == 0: // some producers leave the wrapper's offset at 0
+	case s.wrapper.offset < s.last:
+		return fmt.Errorf("%w: the last inner offset %d is greater than the wrapper's", ErrInvalid, s.last)
+	default:
+		s.base = s.wrapper.offset - s.last
 	}
-	return wrapper.offset - last, nil
+	s.pos = 0
+	return nil
+}
+
+// read yields the whole messages in plain, and returns the bytes after them.
+func (s *innerSet) read(plain []byte, yield func(Record) bool) (rest []byte, wantsMore bool, _ error) {
+	var m message
+	for size, ok := completeSize(plain); ok; size, ok = completeSize(plain) {
+		if err := m.parse(plain[:size]); err != nil {
+			return nil, false, fmt.Errorf("decompressed byte %d: %w", s.pos, err)
+		}
+		if s.wrapper.attributes&LogAppendTime != 0 {
+			m.timestamp = s.wrapper.timestamp
+		}
+		if !yield(Record{Offset: s.base + m.offset, Timestamp: m.timestamp, Key: m.key, Value: m.value}) {
+			return nil, false, nil
+		}
+		s.pos, plain = s.pos+size, plain[size:]
+	}
+	return plain, true, nil
 }

@@ -2,16 +2,38 @@ package recordbatch
 
 import (
 	"encoding/binary"
+	"errors"
 	"hash/crc32"
 )
 
 // Scanned is a batch with its decompressed records. In the old formats, it is a message or a wrapper of messages.
 type Scanned struct {
-	Batch   // zero in the old formats
-	Records []Record
-	Next    int64 // the offset after the batch
+	Batch            // zero in the old formats
+	Records []Record // nil if the Scanner is streaming
+	Next    int64    // the offset after the batch
 
-	stored []byte
+	stored  []byte
+	held    []Record
+	isLarge bool   // held is incomplete
+	in      reader // at the batch, if it is large
+}
+
+// All iterates over the records. Each one is valid until the next one.
+func (s *Scanned) All(yield func(*Record) bool) {
+	if s.isLarge {
+		var current Record
+		for current = range s.in.stream { // cannot fail, because Scan has read the same bytes
+			if !yield(&current) {
+				return
+			}
+		}
+		return
+	}
+	for i := range s.held {
+		if !yield(&s.held[i]) {
+			return
+		}
+	}
 }
 
 // Frame contains the fields that the batches of all formats have.
@@ -70,6 +92,10 @@ func HasValidChecksum(batch []byte) bool {
 
 // Scanner reads fetched records of all formats and codecs. It reuses its memory. The zero value is ready for use.
 type Scanner struct {
+	// Streaming leaves Scanned.Records nil, so use Scanned.All. The memory then depends on the largest record, and not on
+	// the largest batch. The exceptions are a window of zstd, and a block of Snappy without framing.
+	Streaming bool
+
 	codecs  codecs
 	scanned Scanned
 }
@@ -79,12 +105,18 @@ type Scanner struct {
 func (s *Scanner) Scan(data []byte, maxPlain int, visit func(*Scanned) error) error {
 	in, out := reader{data: data, maxPlain: maxPlain, codecs: &s.codecs}, &s.scanned
 	for in.next() {
-		*out = Scanned{Records: out.Records[:0], Next: in.nextOffset, stored: data[in.pos:in.end]}
+		out.Batch, out.Records, out.Next, out.stored = Batch{}, nil, in.nextOffset, data[in.pos:in.end]
+		out.held, out.isLarge = out.held[:0], false
 		if in.magic == 2 {
 			out.Batch = in.batch
 		}
-		for r := range in.records {
-			out.Records = append(out.Records, r)
+		if s.Streaming {
+			out.holdOrCheck(&in)
+		} else {
+			for r := range in.records {
+				out.held = append(out.held, r)
+			}
+			out.Records = out.held
 		}
 		if in.err != nil {
 			break
@@ -94,6 +126,31 @@ func (s *Scanner) Scan(data []byte, maxPlain int, visit func(*Scanned) error) er
 		}
 	}
 	return in.err
+}
+
+// A streaming Scanner holds a batch within these limits in memory. It decodes a larger one twice.
+const (
+	maxHeldBytes   = 2 << 20
+	maxHeldRecords = 1 << 14
+)
+
+// holdOrCheck holds the records of a small batch. It only checks those of a large one, so that no visitor sees a part of
+// an invalid batch.
+func (s *Scanned) holdOrCheck(in *reader) {
+	limit := in.maxPlain
+	in.maxPlain = min(limit, maxHeldBytes)
+	for r := range in.records {
+		if s.isLarge = len(s.held) == maxHeldRecords; s.isLarge {
+			break
+		}
+		s.held = append(s.held, r)
+	}
+	in.maxPlain = limit
+	if s.isLarge || errors.Is(in.err, ErrTooLarge) {
+		s.isLarge, in.err = true, nil
+		s.in = *in
+		in.stream(func(Record) bool { return true })
+	}
 }
 
 // Fetches returns a function that scans the response to a fetch from an offset. It passes over earlier batches, and

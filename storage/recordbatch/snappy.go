@@ -178,9 +178,11 @@ func (c *codecs) decodeSnappy(data []byte, limit int) error {
 		if size > limit-len(c.plain) {
 			return ErrTooLarge
 		}
-		_, err := s2.Decode(c.reserve(size, limit), block)
+		if _, err := s2.Decode(c.reserve(size, limit), block); err != nil {
+			return err
+		}
 		c.plain = c.plain[:len(c.plain)+size]
-		return err
+		return c.endPiece()
 	})
 }
 

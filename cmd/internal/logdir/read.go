@@ -12,6 +12,8 @@ import (
 const (
 	// maxBatch limits a batch, before and after decompression. By default, brokers accept requests of up to 100 MiB.
 	maxBatch = 256 << 20
+	// trustedSize is the largest batch that is loaded before its checksum is known. After damage, it is smallSize.
+	trustedSize, smallSize = 16 << 20, 16 << 10
 	// tornZeros is the number of zeros at the end of a file that show an unfinished write. Batches often end with a few.
 	tornZeros = 16
 )
@@ -34,7 +36,7 @@ type Damage struct {
 // Error names the place and the problem.
 func (d Damage) Error() string { return fmt.Sprintf("%s: byte %d: %s", d.File, d.Position, d.Problem) }
 
-// Reader reads logs. Its memory depends only on the largest batch. The zero value is ready for use, and fails at the
+// Reader reads logs. Its memory depends only on the largest stored batch and the largest record. The zero value is ready for use, and fails at the
 // first Damage.
 type Reader struct {
 	OnDamage func(Damage) error // if it returns nil, reading continues with the next valid batch
@@ -48,6 +50,7 @@ type Reader struct {
 
 // Read calls visit for each valid batch of a log. The batch is valid during the call.
 func (r *Reader) Read(ctx context.Context, l Log, visit func(*Batch) error) error {
+	r.scanner.Streaming = true
 	next := int64(0)
 	for i, segment := range l.Segments {
 		file, err := os.Open(segment.Path)
@@ -72,7 +75,10 @@ type segmentReader struct {
 	segment Segment
 	isLast  bool
 	next    int64 // the lowest offset that the next batch may have
-	end     int64 // the result of dataEnd; -1 until it is needed
+	end     int64 // the result of dataEnd; -1 until the first damage
+
+	position  int64 // of the current batch or damage
+	checksums func(position int64, head []byte) (bool, error)
 }
 
 func (s *segmentReader) read(visit func(*Batch) error) error {
@@ -82,45 +88,70 @@ func (s *segmentReader) read(visit func(*Batch) error) error {
 		return nil
 	}
 	for position := int64(0); position < s.size; {
-		data, problem := s.batchAt(position)
+		s.position = position
+		size, problem := s.sizeAt(position)
+		if problem == "" && (size > trustedSize || s.end >= 0) && !s.hasValidChecksum(position, size) {
+			problem = wrongChecksum
+		}
 		if problem == "" {
+			data := s.at(position, size)
+			if s.err != nil {
+				return s.err
+			}
 			if err := s.scanner.Scan(data, maxBatch, keep); err == nil {
 				batch.Position = position
 				if err := s.accept(&batch, data, visit); err != nil {
 					return err
 				}
-				position += int64(len(data))
+				position += size
 				continue
-			} else if problem = "the checksum of the batch is wrong"; recordbatch.HasValidChecksum(data) {
+			} else if problem = wrongChecksum; recordbatch.HasValidChecksum(data) {
 				problem = fmt.Sprintf("the records of the batch cannot be decoded (%v)", err)
 			}
 		}
 		var err error
-		if position, err = s.skip(position, int64(len(data)), problem); err != nil {
+		if position, err = s.skip(position, size, problem); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-const incomplete = "the file ends within the batch"
+const (
+	incomplete    = "the file ends within the batch"
+	wrongChecksum = "the checksum of the batch is wrong"
+)
 
-// batchAt returns the bytes of the batch at a position, or why there is none. It does not verify the checksum.
-func (s *segmentReader) batchAt(position int64) (data []byte, problem string) {
+// sizeAt returns the size of the batch at a position, or why there is none. It does not verify the checksum.
+func (s *segmentReader) sizeAt(position int64) (size int64, problem string) {
 	head := s.at(position, recordbatch.PeekSize)
 	switch _, size, ok := recordbatch.Peek(head); {
 	case len(head) < recordbatch.PeekSize:
-		return nil, incomplete
+		return 0, incomplete
 	case !ok || size > maxBatch:
-		return nil, "no batch begins here"
+		return 0, "no batch begins here"
 	case position+size > s.size:
-		return nil, incomplete
+		return 0, incomplete
 	default:
-		if data = s.at(position, size); data == nil {
-			return nil, incomplete
-		}
-		return data, ""
+		return size, ""
 	}
+}
+
+// hasValidChecksum verifies a batch whose size may be wrong. Its cost does not depend on that size.
+func (s *segmentReader) hasValidChecksum(position, size int64) bool {
+	if size <= smallSize {
+		data := s.at(position, size)
+		return s.err == nil && recordbatch.HasValidChecksum(data)
+	}
+	head := s.at(position, recordbatch.HeaderSize)
+	if s.err != nil {
+		return false
+	}
+	if s.checksums == nil {
+		s.checksums = recordbatch.Checksums(&s.window, s.position)
+	}
+	isValid, _ := s.checksums(position, head) // the window keeps the error
+	return isValid
 }
 
 // accept checks the offset of a batch, which the checksum does not cover, and visits the batch.
@@ -185,8 +216,8 @@ func (s *segmentReader) isValidAt(position int64) bool {
 	if offset, _, ok := recordbatch.Peek(s.at(position, recordbatch.PeekSize)); !ok || offset < s.next || !s.holds(offset) {
 		return false
 	}
-	data, problem := s.batchAt(position)
-	return problem == "" && recordbatch.HasValidChecksum(data)
+	size, problem := s.sizeAt(position)
+	return problem == "" && s.hasValidChecksum(position, size)
 }
 
 func (r *Reader) report(d Damage) error {

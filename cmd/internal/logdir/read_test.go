@@ -3,12 +3,15 @@ package logdir
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -53,7 +56,7 @@ func readAll(t rapid.TB, path string) (r result) {
 	}
 	if err := reader.Read(context.Background(), logs[0], func(b *Batch) error {
 		r.positions = append(r.positions, b.Position)
-		for _, record := range b.Records {
+		for record := range b.All {
 			r.values = append(r.values, string(record.Value))
 		}
 		return nil
@@ -151,6 +154,32 @@ func TestEndsOfSegments(t *testing.T) {
 		if got := readAll(t, folder); !slices.Equal(got.values, tc.values) || len(got.damaged) != tc.damaged {
 			t.Errorf("%s: read %.10q, damaged %v", name, got.values, got.damaged)
 		}
+	}
+}
+
+// TestWrongLengthIsNotLoaded has a batch with a wrong length, whose value is full of false starts of large batches.
+func TestWrongLengthIsNotLoaded(t *testing.T) {
+	const size = 3 * trustedSize / 2
+	var starts []byte
+	for i := range 300 {
+		start := batchOf(2, 0, "")
+		binary.BigEndian.PutUint32(start[8:], uint32(size-i))
+		start[16] = byte(i % 3) // the magic
+		starts = append(starts, start...)
+	}
+	damaged := batchOf(1, 0, string(starts))
+	binary.BigEndian.PutUint32(damaged[8:], size)
+	path := filepath.Join(t.TempDir(), nameOf(0, ""))
+	write(t, path, batchOf(0, 0, "a"), damaged, batchOf(2, 0, strings.Repeat("c", 2*smallSize)), make([]byte, size))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	got := readAll(t, path)
+	runtime.ReadMemStats(&after)
+	if len(got.values) != 2 || len(got.damaged) != 1 || got.damaged[0].Size != int64(len(damaged)) {
+		t.Errorf("read %.10q, damaged %v", got.values, got.damaged)
+	}
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > size/8 {
+		t.Errorf("allocated %d bytes", allocated)
 	}
 }
 

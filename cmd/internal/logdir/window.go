@@ -2,6 +2,7 @@ package logdir
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,9 +38,6 @@ func (w *window) at(position, n int64) []byte {
 }
 
 func (w *window) load(position, n int64) {
-	if w.err = context.Cause(w.ctx); w.err != nil {
-		return
-	}
 	if w.onRead != nil {
 		w.onRead(position + n - w.start - int64(len(w.data)))
 	}
@@ -47,12 +45,21 @@ func (w *window) load(position, n int64) {
 		w.data = make([]byte, n)
 	}
 	w.start, w.data = position, w.data[:n]
-	read, err := w.file.ReadAt(w.data, position)
+	_, _ = w.ReadAt(w.data, position)
+}
+
+// ReadAt reads from the file, and leaves the bytes in memory alone. It also sets w.err.
+func (w *window) ReadAt(p []byte, position int64) (int, error) {
+	if w.err = cmp.Or(w.err, context.Cause(w.ctx)); w.err != nil {
+		return 0, w.err
+	}
+	read, err := w.file.ReadAt(p, position)
 	if pe, ok := errors.AsType[*fs.PathError](err); ok {
 		w.err = fmt.Errorf("%s: byte %d: %w: copy the file with a tool for failing disks", w.file.Name(), position+int64(read), pe.Err)
 	} else if errors.Is(err, io.EOF) {
 		w.err = fmt.Errorf("%s has become shorter while it was read: stop the broker, or read a copy", w.file.Name())
 	}
+	return read, w.err
 }
 
 // dataEnd returns the position after the last byte that is not zero.

@@ -24,7 +24,7 @@ func (s *Survey) ReadTopic(ctx context.Context, brokers *cluster.Client, log mv.
 	}
 	for partition := range int32(t.Partitions) {
 		read := func(replica topiclog.Topic, visit func(*recordbatch.Scanned) error) error {
-			reader, scan := replica.Reader(partition), new(recordbatch.Scanner).Fetches(visit)
+			reader, scan := replica.Reader(partition), (&recordbatch.Scanner{Streaming: true}).Fetches(visit)
 			return reader.CatchUp(ctx, func(batches []byte, from int64) (int64, error) {
 				progress((float64(partition) + float64(from)/float64(reader.End())) / float64(t.Partitions))
 				return scan(batches, from)

@@ -57,8 +57,7 @@ func (s *Survey) NewReplay(log mv.Log, partition int32) *Replay {
 // Visit replays the next batch.
 func (p *Replay) Visit(b *recordbatch.Scanned) error {
 	frame := b.Frame()
-	for i := range b.Records {
-		r := &b.Records[i]
+	for r := range b.All {
 		txn, _ := b.Txn(r)
 		if b.Attributes&recordbatch.Control != 0 {
 			p.endTransaction(txn)

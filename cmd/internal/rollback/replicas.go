@@ -30,8 +30,8 @@ var errStopsLoad = errors.New("a record stops the load")
 
 // checkLoad returns errStopsLoad if the release cannot load a batch.
 func (s *Survey) checkLoad(log mv.Log, b *recordbatch.Scanned) error {
-	for i := range b.Records {
-		if b.Attributes&recordbatch.Control == 0 && stopsLoad(s.judge.outcome(log, b.Frame(), &b.Records[i])) {
+	for r := range b.All {
+		if b.Attributes&recordbatch.Control == 0 && stopsLoad(s.judge.outcome(log, b.Frame(), r)) {
 			return errStopsLoad
 		}
 	}

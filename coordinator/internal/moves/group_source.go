@@ -26,6 +26,7 @@ type source struct {
 
 func newSource(reader *topiclog.Reader, ids []string) *source {
 	s := &source{reader: reader, groups: state.NewGroups(), writers: map[string]map[state.TopicPartition]int64{}}
+	s.scanner.Streaming = true
 	for _, id := range ids {
 		s.writers[id] = map[state.TopicPartition]int64{}
 	}
@@ -38,8 +39,7 @@ func (s *source) catchUp(ctx context.Context) error {
 }
 
 func (s *source) apply(b *recordbatch.Scanned) error {
-	for i := range b.Records {
-		r := &b.Records[i]
+	for r := range b.All {
 		txn, err := b.Txn(r)
 		if err != nil {
 			return err

@@ -75,16 +75,18 @@ func (d *dump) visit(b *logdir.Batch) error {
 		d.batch(b)
 		needsHeader = false
 	}
-	for i := range b.Records {
-		if d.decoder.decode(b, &b.Records[i]); !d.filter.selects(b, &d.decoder) {
+	for r := range b.All {
+		if d.decoder.decode(b, r); !d.filter.selects(b, &d.decoder) {
 			continue
 		}
 		if needsHeader {
 			d.batch(b)
 			needsHeader = false
 		}
-		if d.record(b, &b.Records[i], &d.decoder.decoded); len(d.out) >= flushAt {
-			_ = d.flush()
+		if d.record(b, r, &d.decoder.decoded); len(d.out) >= flushAt {
+			if err := d.flush(); err != nil {
+				return err
+			}
 		}
 	}
 	if len(d.out) >= flushAt {

@@ -91,9 +91,13 @@ func (l *lines) batch(b *logdir.Batch) {
 		l.out = append(l.out, "batch"...)
 		l.number("position", b.Position)
 	}
-	f, first := b.Frame(), b.BaseOffset
-	if f.Magic < 2 && len(b.Records) > 0 {
-		first = b.Records[0].Offset
+	f, first, count := b.Frame(), b.BaseOffset, int64(b.Count)
+	if f.Magic < 2 { // the old formats have neither field
+		for r := range b.All {
+			if count++; count == 1 {
+				first = r.Offset
+			}
+		}
 	}
 	l.number("size", int64(f.Size))
 	l.number("magic", int64(f.Magic))
@@ -101,7 +105,7 @@ func (l *lines) batch(b *logdir.Batch) {
 	l.number("crc", int64(f.Checksum))
 	l.number("base_offset", first)
 	l.number("last_offset", b.Next-1)
-	l.number("count", int64(len(b.Records)))
+	l.number("count", count)
 	l.number("max_timestamp", f.Timestamp)
 	l.boolean("log_append_time", f.IsLogAppendTime)
 	if f.Magic == 2 {

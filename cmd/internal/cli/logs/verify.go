@@ -105,8 +105,7 @@ func (c *verifyCommand) Run(ctx context.Context) error {
 
 func (v *verdict) check(b *logdir.Batch, d *decoder, f *filter) {
 	v.Batches++
-	for i := range b.Records {
-		r := &b.Records[i]
+	for r := range b.All {
 		if d.decode(b, r); !f.selects(b, d) {
 			continue
 		}

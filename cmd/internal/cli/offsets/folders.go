@@ -164,8 +164,7 @@ func (p *offsetsReplay) visit(b *logdir.Batch) error {
 			p.end(storage.Txn{Producer: producer, Epoch: open.epoch, Kind: storage.Abort})
 		}
 	}
-	for i := range b.Records {
-		r := &b.Records[i]
+	for r := range b.All {
 		txn, err := b.Txn(r)
 		group, t, keyErr := groupmeta.GroupOfKey(r.Key)
 		switch {
@@ -266,7 +265,7 @@ func (r *rescue) readCommits(ctx context.Context) error {
 		if _, err := r.readIntact(ctx, p, func() func(*logdir.Batch) error {
 			decided = map[string]txnlog.Value{}
 			return func(b *logdir.Batch) error {
-				for _, record := range b.Records {
+				for record := range b.All {
 					if k, err := txnlog.DecodeKey(record.Key); err == nil {
 						census.Add(k.TransactionalID, p[0].Partition)
 					}

@@ -1,0 +1,94 @@
+package recordbatch
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"io"
+)
+
+// checkpointEvery is the distance between the stored checksums of a file. They take 0.2 % of its size.
+const checkpointEvery = 4 << 10
+
+// Checksums returns a function like HasValidChecksum for the batches in a file, at or after a position. It needs only the
+// first HeaderSize bytes of a batch, or all of a shorter one. All calls together read the file once for each checksum
+// algorithm, and each call reads at most 8 KiB more. So a search may try each position, whatever length it finds there.
+//
+// REQUIRES: Peek has accepted the batch, and the batch ends within the file.
+func Checksums(file io.ReaderAt, from int64) (isValid func(position int64, head []byte) (bool, error)) {
+	batches, messages := newPrefixSums(file, from, crc32.Castagnoli), newPrefixSums(file, from, crc32.IEEE)
+	return func(position int64, head []byte) (bool, error) {
+		_, size, _ := Peek(head)
+		sums, stored, start := messages, head[atMessageCRC:], position+atMagic
+		if head[atMagic] == 2 {
+			sums, stored, start = batches, head[atCRC:], position+atAttributes
+		}
+		want := binary.BigEndian.Uint32(stored)
+		actual, err := sums.between(start, position+size)
+		return err == nil && actual == want, err
+	}
+}
+
+// prefixSums computes the CRC of any range of a file from those of two prefixes.
+type prefixSums struct {
+	file        io.ReaderAt
+	from        int64
+	polynomial  uint32
+	table       *crc32.Table
+	powers      [32]uint32 // x to the power of the bits in 1, 2, 4, … bytes
+	checkpoints []uint32   // the sums of the first 0, 1, 2, … blocks
+	buffer      []byte
+}
+
+func newPrefixSums(file io.ReaderAt, from int64, polynomial uint32) *prefixSums {
+	p := &prefixSums{
+		file: file, from: from, polynomial: polynomial, table: crc32.MakeTable(polynomial),
+		checkpoints: []uint32{0}, buffer: make([]byte, 64*checkpointEvery),
+	}
+	p.powers[0] = 1 << (31 - 8)
+	for i := 1; i < len(p.powers); i++ {
+		p.powers[i] = p.multiply(p.powers[i-1], p.powers[i-1])
+	}
+	return p
+}
+
+// between relies on the linearity of a CRC: sum(a+b) = sum(a)·x^bits(b) + sum(b), modulo the polynomial.
+func (p *prefixSums) between(start, end int64) (uint32, error) {
+	before, err := p.upTo(start)
+	if err != nil {
+		return 0, err
+	}
+	for i, n := 0, end-start; n > 0; i, n = i+1, n>>1 {
+		if n&1 != 0 {
+			before = p.multiply(before, p.powers[i])
+		}
+	}
+	all, err := p.upTo(end)
+	return all ^ before, err
+}
+
+func (p *prefixSums) upTo(end int64) (uint32, error) {
+	blocks := (end - p.from) / checkpointEvery
+	for known := int64(len(p.checkpoints) - 1); known < blocks; known = int64(len(p.checkpoints) - 1) {
+		data := p.buffer[:min(int64(len(p.buffer)), (blocks-known)*checkpointEvery)]
+		if n, err := p.file.ReadAt(data, p.from+known*checkpointEvery); n < len(data) {
+			return 0, err
+		}
+		for ; len(data) > 0; data = data[checkpointEvery:] {
+			p.checkpoints = append(p.checkpoints, crc32.Update(p.checkpoints[len(p.checkpoints)-1], p.table, data[:checkpointEvery]))
+		}
+	}
+	rest := p.buffer[:(end-p.from)%checkpointEvery]
+	if n, err := p.file.ReadAt(rest, end-int64(len(rest))); n < len(rest) {
+		return 0, err
+	}
+	return crc32.Update(p.checkpoints[blocks], p.table, rest), nil
+}
+
+// multiply multiplies modulo the polynomial. As in package crc32, the highest bit is the coefficient of x⁰.
+func (p *prefixSums) multiply(a, b uint32) (product uint32) {
+	for ; a != 0; a <<= 1 {
+		product ^= b & -(a >> 31)
+		b = b>>1 ^ p.polynomial&-(b&1)
+	}
+	return product
+}
