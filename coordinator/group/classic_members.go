@@ -26,7 +26,7 @@ func (*noMembers) Close() {}
 // ownMembers replaces noMembers with a classic group that may be changed.
 func (m *Machine) ownMembers(e *entry) {
 	if e.members == members(m.noMembers) {
-		e.members = &classicMembers{classic.New(e.id, m.now), &m.step}
+		e.members = &classicMembers{classic.New(e.id, time.Time{}), &m.step}
 		m.resize(e, m.hard.Group(e.id))
 	}
 }
@@ -103,8 +103,8 @@ func (m *Machine) join(tok machine.Token, e *entry, r Join, out *output) {
 		out.Reply(tok, classic.JoinError(unknownMemberID, r.MemberID))
 	default:
 		m.deleteMembers(e, out)
-		m.create(e)
-		m.ownMembers(e)
+		e.members = &classicMembers{classic.New(e.id, m.now), &m.step} // the offsets of a former group stay while it joins
+		m.resize(e, m.hard.Group(e.id))
 		e.members.Join(tok, r, out)
 		// Write the new group, even if its first member was refused. Its members are written later, with the first
 		// generation.

@@ -19,6 +19,7 @@ var moveCommands = map[string]func(*script){
 	"give-back": func(s *script) { s.logMove("drain") },
 	"undo":      func(s *script) { s.logMove(ownership.Done) },
 	"drain":     func(s *script) { s.h.do("drain", Drain{s.group()}) },
+	"restore":   func(s *script) { s.h.do("restore", ownership.Restore{Name: entity.Name{ID: s.group()}}) },
 	"discard":   func(s *script) { s.h.do("discard", Discard{Group: s.group()}) },
 }
 

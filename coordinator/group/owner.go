@@ -78,6 +78,8 @@ func (m *Machine) forgetMembers(e *entry, out *output) {
 		out.Record(state.Record{Kind: state.KindGroup, Group: e.id, Classic: &written})
 		m.close(e)
 		e.members = &classicMembers{classic.Load(&m.step, e.id, &written), &m.step}
+	} else if e.consumer() != nil && m.cfg.Consumer.Enabled {
+		e.consumer().RestartRetention()
 	}
 	m.end(e, out)
 	m.remember(e, nil, out)

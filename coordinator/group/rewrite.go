@@ -22,6 +22,9 @@ func (m *Machine) rewrite(e *entry, r machine.Rewrite, out *output) (done machin
 		if g.Outdated(&rec) {
 			rec.Tombstone, rec.Value = true, nil
 		}
+		if rec.Kind == state.KindOther {
+			rec.Offset.Committed = m.now
+		}
 		out.Record(rec)
 		done.Count(rec.Tombstone)
 		if rec.Kind == state.KindOther && rec.Tombstone {

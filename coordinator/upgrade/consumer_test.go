@@ -256,6 +256,38 @@ func deleteConsumerGroups(t *testing.T, to metadataversion.Target) {
 	}
 }
 
+// TestQuietOffsetOutlastsItsLastMember checks that the time at which a group became empty survives a restart and a downgrade.
+func TestQuietOffsetOutlastsItsLastMember(t *testing.T) {
+	fs := vfs.NewMem()
+	for i, step := range []func(n *coordinator.Node){
+		func(n *coordinator.Node) {
+			err := commitAs(t, n, "g", "m", joinConsumer(t, n, "g", "m"), 7)
+			if _, left := heartbeat(n, "g", "m", -1); err != nil || left != nil {
+				t.Fatal(err, left)
+			}
+		},
+		func(*coordinator.Node) {},
+		func(n *coordinator.Node) {
+			if _, err := n.Versions.Change(t.Context(), upgrade.Change{To: withoutConsumerGroups(), Force: true}); err != nil {
+				t.Fatal(err)
+			}
+			awaitRewrite(t, n)
+		},
+	} {
+		b := openPebble(t, fs)
+		n := openNode(t, b, b.Checkpoint, withConsumers)
+		step(n)
+		do[group.Checked](t, n, group.Check{Group: "g"})
+		if got := offset(t, n, "g", "t"); got != 7 {
+			t.Errorf("after step %d, the offset is %d", i, got)
+		}
+		n.Close()
+		if err := b.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // expectOnlyOffsets checks that groups have become empty classic groups. Their retention time begins with that record:
 // otherwise the offsets of quiet partitions would expire at once.
 func expectOnlyOffsets(t *testing.T, n *coordinator.Node, b storage.Compactor, epochs map[string]int32) {

@@ -45,9 +45,9 @@ type Group struct {
 	turnover   *kind.Turnover
 }
 
-// New returns a group without members.
-func New(id string, now time.Time) *Group {
-	g := &Group{id: id, state: empty, previous: dead, since: now}
+// New returns a group that is empty since the given time. The time is zero for a group that only has offsets.
+func New(id string, since time.Time) *Group {
+	g := &Group{id: id, state: empty, previous: dead, since: since}
 	g.join.Of.Group = g
 	g.sync.Of = Event{Group: g, kind: syncPhaseEnds}
 	return g
@@ -57,7 +57,7 @@ func New(id string, now time.Time) *Group {
 // has offsets.
 func Load(s *Step, id string, written *state.Classic) *Group {
 	if written == nil {
-		return New(id, s.Now)
+		return New(id, time.Time{})
 	}
 	g := New(id, written.Since)
 	g.protocolType, g.generation, g.protocol = written.ProtocolType, written.Generation, written.Protocol

@@ -27,17 +27,15 @@ func (g *Group) MayCommit(memberID string, instance *string, generation int32, t
 	return none
 }
 
-// RetentionStart returns when the retention time of an offset starts: when the group became empty, or else when the
-// offset was committed (KIP-211). The result paused is true if no offset may expire now, because the group rebalances
-// or its topics are not known.
+// RetentionStart returns when the retention time of an offset starts: when it was committed, or when the group became
+// empty if that is later (KIP-211). The result paused is true if no offset may expire now, because the group
+// rebalances or its topics are not known.
 func (g *Group) RetentionStart(committed time.Time) (start time.Time, paused bool) {
 	switch {
-	case g.protocolType == "":
-		return committed, false
 	case g.state != empty:
-		return committed, g.state != stable || !g.topicsKnown
-	case g.since.IsZero():
-		return committed, false
+		return committed, g.protocolType != "" && (g.state != stable || !g.topicsKnown)
+	case g.since.After(committed):
+		return g.since, false
 	}
-	return g.since, false
+	return committed, false
 }

@@ -5,13 +5,15 @@ import (
 	"slices"
 
 	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/internal/recordbin"
 	"github.com/kcoord/kcoord/storage"
 )
 
 // other is a record of the kind KindOther without its key.
 type other struct {
-	at    storage.Offset
-	value []byte
+	at      storage.Offset
+	written int64 // Unix milliseconds; -1 if not known
+	value   []byte
 }
 
 func (g *Group) putOther(offset storage.Offset, rec *Record) {
@@ -23,7 +25,7 @@ func (g *Group) putOther(offset storage.Offset, rec *Record) {
 	if g.other == nil {
 		g.other, g.otherTypes = map[string]other{}, map[groupmeta.Type]int{}
 	}
-	g.other[key] = other{offset, rec.Value}
+	g.other[key] = other{offset, recordbin.Millis(rec.Offset.Committed), rec.Value}
 	g.otherTypes[rec.Type()]++
 	g.bytes += len(key) + len(rec.Value)
 }
@@ -64,6 +66,6 @@ func (g *Group) OtherCount() int { return len(g.other) }
 func (g *Group) Others(visit func(Record)) {
 	for _, k := range slices.Sorted(maps.Keys(g.other)) {
 		o := g.other[k]
-		visit(Record{Kind: KindOther, Group: g.id, Key: []byte(k), Value: o.value, Offset: Offset{At: o.at}})
+		visit(Record{Kind: KindOther, Group: g.id, Key: []byte(k), Value: o.value, Offset: Offset{At: o.at, Committed: recordbin.Instant(o.written)}})
 	}
 }

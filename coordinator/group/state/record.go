@@ -22,7 +22,8 @@ type Record struct {
 	// Txn is the transaction of the record. A record of the kind KindMarker ends the transaction.
 	Txn storage.Txn
 
-	// Topic and Partition are only set for KindOffset. For other kinds, Offset contains only the field At.
+	// Topic and Partition are only set for KindOffset. For other kinds, Offset contains only the field At. For
+	// KindOther, its field Committed is the record's timestamp in the log, or zero if that is not known.
 	Topic     string
 	Partition int32
 	Offset    Offset

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/groupmeta"
@@ -49,7 +50,7 @@ func (s *source) apply(b *recordbatch.Scanned) error {
 				continue
 			}
 		}
-		rec := s.codec.Decode(storage.Record{Key: r.Key, Value: r.Value, Txn: txn})
+		rec := s.codec.Decode(storage.Record{Key: r.Key, Value: r.Value, Time: time.UnixMilli(r.Timestamp), Txn: txn})
 		rec.LegacyKey = false // both kinds of keys name the same offset, and the broker keeps the later one
 		s.groups.Apply(storage.Offset(r.Offset), &rec)
 		switch tp := (state.TopicPartition{Topic: rec.Topic, Partition: rec.Partition}); {

@@ -18,6 +18,9 @@
 // that leaves makes the epochs equal and sets the assignment's time to 0, as in Kafka. A group with members never
 // has both. So the shard knows which groups it must load without reading their members.
 //
+// No field of Kafka's records says since when a group is empty. But the last member that leaves raises the group epoch,
+// so the timestamp of that record tells the time. A later copy of the record only keeps the offsets longer.
+//
 // # Costs
 //
 // A heartbeat costs time in proportion to its member's partitions. Only an assignment, a description and a migration

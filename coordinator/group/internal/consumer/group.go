@@ -3,6 +3,7 @@ package consumer
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/groupmeta"
@@ -34,10 +35,11 @@ type Group struct {
 	id string
 
 	// These fields mirror the group's records.
-	meta     groupmeta.ConsumerGroupMetadataValue
-	target   groupmeta.ConsumerGroupTargetAssignmentMetadataValue
-	members  map[string]*member
-	resolved map[string][]string // sorted topics by regular expression
+	meta        groupmeta.ConsumerGroupMetadataValue
+	metaWritten time.Time // the timestamp of that record; zero if not known
+	target      groupmeta.ConsumerGroupTargetAssignmentMetadataValue
+	members     map[string]*member
+	resolved    map[string][]string // sorted topics by regular expression
 
 	indexes
 

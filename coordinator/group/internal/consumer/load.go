@@ -59,7 +59,7 @@ func Load(s *Step, hard *state.Group) *Group {
 		key, _ := groupmeta.DecodeKey(r.Key) // the codec has checked the key and the value
 		switch v, _, _ := groupmeta.DecodeValue(r.Type(), r.Value); v := v.(type) {
 		case *groupmeta.ConsumerGroupMetadataValue:
-			g.meta = *v
+			g.meta, g.metaWritten = *v, r.Offset.Committed
 		case *groupmeta.ConsumerGroupTargetAssignmentMetadataValue:
 			g.target = *v
 		case *info:

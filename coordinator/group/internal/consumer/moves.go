@@ -58,11 +58,11 @@ func (g *Group) Needs() (n kind.Needs) {
 func (g *Group) Arrive(records *state.Group) {
 	records.Others(func(r state.Record) {
 		if r.Type() != groupmeta.TypeConsumerGroupPartitionMetadata { // the hash has replaced it
-			r.Offset.At = 0
+			r.Offset = state.Offset{Committed: g.s.Now}
 			g.s.Out.Record(r)
 		}
 	})
-	g.s.Wrote = true
+	g.s.Wrote, g.metaWritten = true, g.s.Now
 	if cat := g.catalog(); cat != nil && g.coversTopics(cat) {
 		g.putEpoch(g.meta.Epoch, g.topicsHash(cat))
 	}

@@ -62,8 +62,14 @@ func (mb *member) checkEpoch(epoch int32) int16 {
 // Subscribes reports whether a member subscribes to a topic.
 func (g *Group) Subscribes(topic string) bool { return g.topics[topic] > 0 }
 
-// RetentionStart returns when the retention time of an offset starts: when it was committed. Expiry is paused while the
-// topics of a regular expression are not known.
+// RetentionStart returns when the retention time of an offset starts: when it was committed, or when the group became
+// empty if that is later. Expiry is paused while the topics of a regular expression are not known.
 func (g *Group) RetentionStart(committed time.Time) (start time.Time, paused bool) {
+	if g.Empty() && g.metaWritten.After(committed) {
+		return g.metaWritten, false
+	}
 	return committed, len(g.resolved) < len(g.patterns)
 }
+
+// RestartRetention makes the retention time of an empty group start now.
+func (g *Group) RestartRetention() { g.putEpoch(g.meta.Epoch, g.meta.MetadataHash) }

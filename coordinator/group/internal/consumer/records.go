@@ -13,7 +13,7 @@ import (
 // write writes a record, or a tombstone if the value is nil. It panics if the record cannot be encoded. This never
 // happens, because checkInfo has refused values that are too long.
 func (g *Group) write(key groupmeta.Key, value groupmeta.Value) {
-	rec := state.Record{Kind: state.KindOther, Group: g.id, Tombstone: value == nil}
+	rec := state.Record{Kind: state.KindOther, Group: g.id, Tombstone: value == nil, Offset: state.Offset{Committed: g.s.Now}}
 	var err error
 	if rec.Key, err = key.AppendTo(nil); err == nil && value != nil {
 		rec.Value, err = value.AppendTo(nil, 0)
@@ -27,7 +27,7 @@ func (g *Group) write(key groupmeta.Key, value groupmeta.Value) {
 }
 
 func (g *Group) putEpoch(epoch int32, topicsHash int64) {
-	g.meta.Epoch, g.meta.MetadataHash = epoch, topicsHash
+	g.meta.Epoch, g.meta.MetadataHash, g.metaWritten = epoch, topicsHash, g.s.Now
 	g.write(&groupmeta.ConsumerGroupMetadataKey{Group: g.id}, &g.meta)
 }
 
