@@ -25,6 +25,7 @@ var olderDifferences = []struct {
 }{
 	// Consumer groups need group.version 1.
 	{"4.0-IV0", "UNSUPPORTED_VERSION", []string{
+		"better/static-member-repeats-its-join",
 		"bugs/crash/deleted-stays-deleted",
 		"consumer/.*",
 		"crash/consumer-group-.*",

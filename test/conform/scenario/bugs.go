@@ -412,6 +412,16 @@ func init() {
 		p.withEpoch(p.epoch-1).end(5, true)
 	})
 
+	// A static member repeats its join, because it has missed the response. Kafka 4.4.0 returns UNRELEASED_INSTANCE_ID,
+	// which is fatal for clients. The transcript is Kafka's, with the first response in place of the second one.
+	add("better/static-member-repeats-its-join", func(r *Run) {
+		g := r.newCalmGroup()
+		m := g.consumer("m1", "i1")
+		m.join(g.t.name)
+		m.join(g.t.name)
+		g.consumer("twin", "i1").join(g.t.name)
+	})
+
 	// apache/kafka#22096: a producer with an exhausted epoch gets a new producer id, and a retry must get the same
 	// one. Kafka 4.4.0 fences the retry after a restart. The transcript is from a Kafka that did not restart.
 	add("better/crash/last-epoch-asked-for-again", func(r *Run) {

@@ -90,8 +90,6 @@ func init() {
 		m1, m2 := g.stableConsumers("i1", "i2")
 		twin, stranger := g.consumer("twin", "i1"), g.consumer("m1", "i9")
 		twin.join(g.t.name)
-		r.Note("even the same member must leave before it joins again")
-		g.consumer("m1", "i1").join(g.t.name)
 		twin.epoch, stranger.epoch = 3, 3
 		twin.ping()
 		twin.leave(-2)

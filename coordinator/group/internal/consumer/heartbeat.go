@@ -155,7 +155,8 @@ func (g *Group) sender(r Heartbeat, id string) (*member, *Failure) {
 		return nil, failure
 	}
 	if r.Joins() {
-		if old := g.static(r.InstanceID); old != nil && !old.isClassic() && old.epoch != staticLeaveEpoch {
+		// A static member joins again with its own id if it has missed the reply, or was fenced.
+		if old := g.static(r.InstanceID); old != nil && old.id != id && !old.isReplaceable() {
 			return nil, fail(unreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", id, *r.InstanceID, old.id)
 		}
 		return g.joiner(id, r.InstanceID), nil

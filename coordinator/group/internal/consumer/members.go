@@ -51,6 +51,9 @@ func newMember(id string) *member {
 
 func (mb *member) isClassic() bool { return mb.info.ClassicMemberMetadata != nil }
 
+// isReplaceable reports whether a new client may take over the instance id of a static member.
+func (mb *member) isReplaceable() bool { return mb.isClassic() || mb.epoch == staticLeaveEpoch }
+
 func (mb *member) regex() string { return mb.info.SubscribedTopicRegex.String }
 
 func (mb *member) isSettled(targetEpoch int32) bool {
