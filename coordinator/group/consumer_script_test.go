@@ -116,9 +116,12 @@ func (s *script) rewrite() {
 	s.h.do("rewrite", r)
 }
 
-// consumerSubscription returns the metadata of a classic consumer with the arguments subscribes and owns.
+// consumerSubscription returns the metadata of a classic consumer with the arguments subscribes, owns and user-data.
 func (s *script) consumerSubscription() string {
 	sub := kmsg.ConsumerMemberMetadata{Version: 1, Topics: s.List("subscribes")}
+	if data := s.StrPtr("user-data"); data != nil {
+		sub.UserData = []byte(*data)
+	}
 	for _, tp := range s.List("owns") {
 		topic, p := s.TopicPartition(tp)
 		sub.OwnedPartitions = append(sub.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: topic, Partitions: []int32{p}})

@@ -91,12 +91,17 @@ func (g *liveGroup) epochs() map[string]int32 {
 }
 
 // TestMigration changes the protocol of a running group and changes it back, as two rolling restarts do.
-func TestMigration(t *testing.T) { testMigration(t, false, "java", "franz") }
+func TestMigration(t *testing.T) { testMigration(newLiveGroup(t, false), "java", "franz") }
 
-func testMigration(t *testing.T, isQuorum bool, libraryNames ...string) {
-	g := newLiveGroup(t, isQuorum)
+func testMigration(g *liveGroup, libraryNames ...string) {
 	g.Join(rig.Classic, libraryNames...)
 	g.AwaitProgress()
+	migrate(g, libraryNames...)
+}
+
+// migrate restarts the members of a classic group with the consumer protocol, and then with the classic one.
+func migrate(g *liveGroup, libraryNames ...string) {
+	t := g.t
 	rig.Classic.AwaitGroup(t, g.kcoord.Leader().Franz(t), g.ID)
 	for _, step := range []struct{ from, to rig.Protocol }{{rig.Classic, rig.Consumer}, {rig.Consumer, rig.Classic}} {
 		for i, l := range libraryNames {

@@ -48,8 +48,8 @@ type Group struct {
 	lag      catalogLag
 	regexes  regexRefresh
 	job      *snapshot // the assignment that is being computed; nil if there is none
-	// isIncomplete means that the target comes from a classic group that was rebalancing. The step of the upgrade must
-	// raise the group epoch.
+	// isIncomplete means that the target comes from a classic group that was rebalancing, or that it does not fit the
+	// topics. The step of the upgrade must raise the group epoch.
 	isIncomplete bool
 	// isDowngradePending means that the group may have missed its downgrade, because the topics were not known.
 	isDowngradePending bool

@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -49,7 +50,7 @@ func Upgrade(s *Step, id, protocolType string, r kind.Roster) (*Group, *Failure)
 		g.putTarget(mb, mb.assigned.assignment())
 	}
 	g.putTargetEpoch(epoch, 0)
-	isComplete := r.Settled
+	isComplete := r.Settled && g.coversTopics(cat) // the classic leader may not know the latest topics
 	for i, mb := range members {
 		// During a cooperative rebalance, a member still owns partitions that are in nobody's assignment.
 		_, unassigned := claimed[i].split(g.owners.has)
@@ -70,21 +71,21 @@ func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member) (mb *member, claimed
 	if len(m.Assignment) > 0 && (assignment.ReadFrom(m.Assignment) != nil || assignment.Version < 0) {
 		return nil, nil, malformed
 	}
-	if len(assignment.UserData) > 0 {
-		return nil, nil, "an unsupported custom assignor is in use. " +
-			"Please refer to the documentation or switch to a default assignor before re-attempting the upgrade"
-	}
 	classic := &groupmeta.ClassicMemberMetadata{SessionTimeoutMs: int32(m.SessionTimeout.Milliseconds())}
-	var metadata []byte
+	var used kind.Protocol
 	for i, p := range m.Protocols {
 		if i == 0 || r.Protocol != nil && p.Name == *r.Protocol {
-			metadata = p.Metadata
+			used = p
 		}
 		classic.SupportedProtocols = append(classic.SupportedProtocols, groupmeta.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
 	}
-	sub, ok := decodeSubscription(metadata)
+	sub, ok := decodeSubscription(used.Metadata)
 	if !ok {
 		return nil, nil, malformed
+	}
+	if needsUserData(used.Name, sub.UserData, assignment.UserData) {
+		return nil, nil, "an unsupported custom assignor is in use. " +
+			"Please refer to the documentation or switch to a default assignor before re-attempting the upgrade"
 	}
 	mb = newMember(m.ID)
 	mb.info = classicInfo(mb.info, sub, kind.Client{ID: m.ClientID, Host: m.ClientHost}, m.InstanceID, int32(m.RebalanceTimeout.Milliseconds()))
@@ -108,6 +109,18 @@ func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member) (mb *member, claimed
 	}
 	mb.epoch, mb.previous, mb.assigned = r.Generation, r.Generation, mb.assigned.sorted()
 	return mb, claimed, ""
+}
+
+// needsUserData reports whether a member may depend on the user data in its assignment, which a consumer group cannot
+// provide. A leader that uses librdkafka copies each member's own data into the assignment, whatever the assignor is.
+func needsUserData(assignor string, subscribed, assigned []byte) bool {
+	switch assignor {
+	case "cooperative-sticky", "sticky":
+		return false // the data names earlier partitions, and changes with each join
+	case "range", "roundrobin":
+		return len(assigned) > 0 && !bytes.Equal(assigned, subscribed)
+	}
+	return len(assigned) > 0
 }
 
 // mayDowngrade reports whether a classic group may take over the members. If the topics are not known, the answer is
