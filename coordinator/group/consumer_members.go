@@ -110,7 +110,7 @@ func notConsumer(e *entry) *consumer.Failure {
 
 func (m *Machine) resolveRegex(e *entry, r ResolveRegex, _ *output) Done {
 	if g := e.consumer(); g != nil && m.cfg.Consumer.Enabled {
-		g.Resolve(r.Topics, r.Version)
+		g.Resolve(r.Topics, r.TooSlow, r.Version)
 	}
 	return Done{}
 }

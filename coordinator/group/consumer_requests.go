@@ -43,11 +43,12 @@ type ConsumerHeartbeat struct {
 // a ResolveRegex.
 type ConsumerReply = consumer.Reply
 
-// ResolveRegex brings the topics that match a group's regular expressions. The response is a Done.
+// ResolveRegex brings the topics that match some of a group's regular expressions. The response is a Done.
 type ResolveRegex struct {
 	Group   string
 	Topics  map[string][]string // names by regular expression
 	Version int64               // of the catalog that the names come from
+	TooSlow []string            // expressions whose matching has timed out
 }
 
 // Assign is an effect that asks for a large assignment. The caller calls Run outside the shard's lock, and sends the

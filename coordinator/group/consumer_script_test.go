@@ -100,8 +100,13 @@ func (s *script) beat() {
 	s.h.do(s.who(), req)
 }
 
+// resolve sends the topics of an expression, or says that it is too slow. With behind=1, it uses the previous catalog.
 func (s *script) resolve() {
-	s.h.do("resolve", ResolveRegex{s.group(), map[string][]string{s.Str("regex", ""): s.List("topics")}, s.h.catalogs})
+	r := ResolveRegex{Group: s.group(), Version: s.h.catalogs - s.Int("behind", 0), TooSlow: s.List("too-slow")}
+	if regex := s.StrPtr("regex"); regex != nil {
+		r.Topics = map[string][]string{*regex: s.List("topics")}
+	}
+	s.h.do("resolve", r)
 }
 
 // rewrite deletes the group's records of the types in the argument types, as a downgrade does.

@@ -1,8 +1,12 @@
 // Package regexes finds the topics that match the regular expressions of consumer groups. It works in the background,
 // within limits that all groups share. It may drop any job, because the group asks again.
+//
+// A group's job gives each expression only a short time. An expression that needs more gets a slow job of its own, with
+// its own result. So it delays neither the other members of its group nor other groups.
 package regexes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -20,14 +24,16 @@ import (
 )
 
 const (
-	// maxJobs limits the groups whose expressions are being resolved or wait for that.
+	// maxJobs limits the jobs of each queue.
 	maxJobs = 1024
-	// maxRunning limits the jobs that take turns at matching, each with a compiled expression in memory.
-	maxRunning = 32
+	// maxRunning and maxSlowRunning limit the jobs that take turns at matching, each with a compiled expression in memory.
+	maxRunning, maxSlowRunning = 32, 4
 	// timeSlice is how long a job matches names before it lets other jobs use the processor.
 	timeSlice = 5 * time.Millisecond
-	// maxMatchTime limits the processor time of one job.
-	maxMatchTime = 10 * time.Second
+	// maxQuickTime and maxMatchTime limit the processor time of one expression in a group's job, and in a slow job.
+	maxQuickTime, maxMatchTime = 100 * time.Millisecond, 10 * time.Second
+	// maxCharge is the most that one slice counts. A pause of the process must not make an expression too slow.
+	maxCharge = 500 * time.Millisecond
 	// maxNames limits the matches that all jobs hold together.
 	maxNames = 4 << 20
 	// rightsBatch is how many names are checked at a time. The member's requests wait meanwhile.
@@ -53,7 +59,7 @@ type Job struct {
 	IsNew bool
 	// Denied returns the names that the member may not describe. It is nil if the member may describe all topics.
 	Denied func(names []string) (map[string]bool, error)
-	// Send passes the result to the group.
+	// Send passes a result to the group. A job can have several results.
 	Send func(group.Request, func(group.Response, error))
 }
 
@@ -62,44 +68,66 @@ type Resolver struct {
 	ctx        context.Context
 	topics     Topics
 	log        zerolog.Logger
-	running    chan struct{} // has an element for each job that takes turns
+	compile    func(pattern string) (matches func(name string) bool)
 	processors chan struct{} // has an element for each job that is matching names
 	names      atomic.Int64  // the matches that all jobs hold
 	done       sync.WaitGroup
 
-	mu     sync.Mutex
-	groups map[string]struct{} // the groups that have a job
+	mu          sync.Mutex
+	quick, slow queue
 }
+
+// queue contains the jobs that have the same time limit.
+type queue struct {
+	limit   time.Duration    // for each expression
+	running chan struct{}    // has an element for each job that takes turns
+	jobs    map[key]struct{} // guarded by Resolver.mu
+}
+
+// key identifies a job. Only a slow job has a pattern.
+type key struct{ group, pattern string }
 
 // New returns a resolver whose jobs end with the context. Matching takes at most half of the processors.
 func New(ctx context.Context, topics Topics, log zerolog.Logger) *Resolver {
 	return &Resolver{
-		ctx: ctx, topics: topics, log: log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Minute}), groups: map[string]struct{}{},
-		running: make(chan struct{}, maxRunning), processors: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+		ctx: ctx, topics: topics, log: log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Minute}), compile: compile,
+		processors: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+		quick:      queue{maxQuickTime, make(chan struct{}, maxRunning), map[key]struct{}{}},
+		slow:       queue{maxMatchTime, make(chan struct{}, maxSlowRunning), map[key]struct{}{}},
 	}
 }
 
+// compile returns the test for a pattern. As in Kafka, an invalid pattern matches nothing.
+func compile(pattern string) func(name string) bool {
+	regex, err := topicregex.Compile(pattern)
+	return func(name string) bool { return err == nil && regex.Match(name) }
+}
+
 // Start starts a job, unless its group has one or there are too many. It does not wait.
-func (r *Resolver) Start(j Job) {
+func (r *Resolver) Start(j Job) { r.start(&r.quick, key{group: j.Group}, j) }
+
+func (r *Resolver) start(q *queue, k key, j Job) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, hasJob := r.groups[j.Group]; hasJob || len(r.groups) == maxJobs {
+	if _, hasJob := q.jobs[k]; hasJob || len(q.jobs) == maxJobs {
 		return
 	}
-	r.groups[j.Group] = struct{}{}
+	q.jobs[k] = struct{}{}
 	r.done.Go(func() {
 		var result group.ResolveRegex
 		err := panics.Try(func() (err error) {
-			result, err = r.resolve(j)
+			result, err = r.resolve(q, j)
 			return err
 		})
 		r.mu.Lock()
-		delete(r.groups, j.Group) // before the group learns of the result, because it may then ask for the next job
+		delete(q.jobs, k) // before the group learns of the result, because it may then ask for the next job
 		r.mu.Unlock()
+		if errors.Is(err, errTooMany) || err == nil && len(result.TooSlow) > 0 {
+			r.log.Warn().Err(cmp.Or(err, errTooSlow)).Str("group", j.Group).
+				Msg("a regular expression of a group cannot be resolved: subscribe with a simpler one, or with names")
+		}
 		if err == nil {
 			j.Send(result, func(group.Response, error) {})
-		} else if errors.Is(err, errTooSlow) || errors.Is(err, errTooMany) {
-			r.log.Warn().Err(err).Str("group", j.Group).Msg("the regular expressions of a group cannot be resolved: subscribe with simpler ones, or with names")
 		}
 	})
 }
@@ -107,62 +135,83 @@ func (r *Resolver) Start(j Job) {
 // Wait waits for all jobs. End the context first.
 func (r *Resolver) Wait() { r.done.Wait() }
 
-func (r *Resolver) resolve(j Job) (result group.ResolveRegex, err error) {
+func (r *Resolver) resolve(q *queue, j Job) (result group.ResolveRegex, err error) {
 	if j.IsNew {
 		r.topics.RefreshCatalog(r.ctx)
 	}
-	catalog := r.topics.Catalog()
-	if catalog == nil {
-		return result, errors.New("the topics are not known yet")
+	result = group.ResolveRegex{Group: j.Group, Topics: make(map[string][]string, len(j.Patterns))}
+	held := 0
+	defer func() { r.names.Add(-int64(held)) }()
+	if err = r.matchAll(q, j, &result, &held); err == nil && j.Denied != nil {
+		err = removeDenied(result.Topics, j.Denied)
 	}
-	var held int64
-	defer func() { r.names.Add(-held) }()
-	matches, err := r.match(j.Patterns, catalog, &held)
-	if err == nil && j.Denied != nil {
-		err = removeDenied(matches, j.Denied)
-	}
-	return group.ResolveRegex{Group: j.Group, Topics: matches, Version: catalog.Version()}, err
+	return result, err
 }
 
-// match returns the sorted names that match each pattern. As in Kafka, an invalid pattern matches nothing. It adds
-// their number to held and to Resolver.names, even if it fails.
-func (r *Resolver) match(patterns []string, catalog *group.Catalog, held *int64) (map[string][]string, error) {
-	r.running <- struct{}{}
-	defer func() { <-r.running }()
+// matchAll fills the result of a job. It adds the number of the matches to held and to Resolver.names, even if it fails.
+func (r *Resolver) matchAll(q *queue, j Job, result *group.ResolveRegex, held *int) error {
+	q.running <- struct{}{}
+	defer func() { <-q.running }()
+	catalog := r.topics.Catalog()
+	if catalog == nil {
+		return errors.New("the topics are not known yet")
+	}
+	result.Version = catalog.Version()
+	for _, pattern := range j.Patterns {
+		k := key{j.Group, pattern}
+		if q == &r.quick && r.hasSlowJob(k) {
+			continue
+		}
+		switch names, err := r.match(pattern, catalog, q.limit); {
+		case errors.Is(err, errTooSlow) && q == &r.quick:
+			r.start(&r.slow, k, Job{Group: j.Group, Patterns: []string{pattern}, Denied: j.Denied, Send: j.Send})
+		case errors.Is(err, errTooSlow):
+			result.TooSlow = append(result.TooSlow, pattern)
+		case err != nil:
+			return err
+		default:
+			if *held += len(names); r.names.Add(int64(len(names))) > maxNames {
+				return errTooMany
+			}
+			result.Topics[pattern] = names
+		}
+	}
+	return nil
+}
+
+func (r *Resolver) hasSlowJob(k key) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, has := r.slow.jobs[k]
+	return has
+}
+
+// match returns the sorted names that match a pattern, or errTooSlow after the limit.
+func (r *Resolver) match(pattern string, catalog *group.Catalog, limit time.Duration) (names []string, err error) {
 	r.processors <- struct{}{}
 	defer func() { <-r.processors }()
-	matches, began, used := make(map[string][]string, len(patterns)), time.Now(), time.Duration(0)
-	takeTurns := func() error {
-		took := time.Since(began)
-		if took < timeSlice {
-			return nil
-		}
-		if used += took; used > maxMatchTime {
-			return errTooSlow
-		}
-		<-r.processors
-		r.processors <- struct{}{}
-		began = time.Now()
-		return r.ctx.Err()
+	if err := r.ctx.Err(); err != nil {
+		return nil, err
 	}
-	for _, pattern := range patterns {
-		var names []string
-		regex, invalid := topicregex.Compile(pattern)
-		for topic := range catalog.All() {
-			if err := takeTurns(); err != nil {
-				return nil, err
+	began := time.Now()
+	matches := r.compile(pattern)
+	for topic := range catalog.All() {
+		if took := time.Since(began); took >= timeSlice {
+			if limit -= min(took, maxCharge); limit < 0 {
+				return nil, errTooSlow
 			}
-			if invalid == nil && regex.Match(topic.Name) {
-				names = append(names, topic.Name)
+			<-r.processors
+			r.processors <- struct{}{}
+			if began = time.Now(); r.ctx.Err() != nil {
+				return nil, r.ctx.Err()
 			}
 		}
-		if *held += int64(len(names)); r.names.Add(int64(len(names))) > maxNames {
-			return nil, errTooMany
+		if matches(topic.Name) {
+			names = append(names, topic.Name)
 		}
-		slices.Sort(names)
-		matches[pattern] = names
 	}
-	return matches, nil
+	slices.Sort(names)
+	return names, nil
 }
 
 // removeDenied removes the names that the member may not describe.

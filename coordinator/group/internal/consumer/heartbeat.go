@@ -97,7 +97,10 @@ func (g *Group) Heartbeat(r Heartbeat) (*Reply, *Failure) {
 		return nil, failure
 	}
 	next := r.applyTo(mb.info)
-	replaces := r.Joins() && g.static(r.InstanceID) != nil
+	if failure := g.checkSpeed(next.SubscribedTopicRegex.String); failure != nil {
+		return nil, failure
+	}
+	replaces := r.Joins() && g.static(r.InstanceID) != nil && mb.isReplaceable()
 	isChanged := replaces || g.members[id] != mb || !sameInfo(&mb.info, &next)
 	if isChanged {
 		if failure := g.checkChange(mb, id, next); failure != nil {

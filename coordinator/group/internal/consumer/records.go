@@ -103,7 +103,11 @@ func (g *Group) putResolved(regex string, topics []string, version int64) {
 
 // deleteUnused deletes the topics of a regular expression if no member uses it.
 func (g *Group) deleteUnused(regex string) {
-	if _, has := g.resolved[regex]; has && g.patterns[regex] == 0 {
+	if g.patterns[regex] > 0 {
+		return
+	}
+	delete(g.regexes.attempts, regex)
+	if _, has := g.resolved[regex]; has {
 		g.indexResolved(regex, -1)
 		delete(g.resolved, regex)
 		g.write(&groupmeta.ConsumerGroupRegularExpressionKey{Group: g.id, RegularExpression: regex}, nil)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/internal/assignor"
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
+	"github.com/kcoord/kcoord/internal/topicregex"
 )
 
 // maxLag is how long a loaded group waits for the catalog to show the partitions that it has assigned.
@@ -98,8 +99,22 @@ func (g *Group) noticeTopics(cat *Catalog) {
 type regexRefresh struct {
 	askedAt    time.Time // zero if no answer is outstanding
 	resolvedAt time.Time
-	version    int64 // of the catalog that was used
-	hasVersion bool  // false after a load, because catalogs of different processes cannot be compared
+	// attempts is empty after a load, because catalogs of different processes cannot be compared.
+	attempts map[string]attempt // by expression
+	oldest   int64              // the lowest version in attempts
+}
+
+// attempt is the latest attempt to resolve a regular expression.
+type attempt struct {
+	version   int64 // of the catalog
+	isTooSlow bool
+}
+
+func (r *regexRefresh) note(regex string, a attempt) {
+	if r.attempts == nil {
+		r.attempts = map[string]attempt{}
+	}
+	r.attempts[regex] = a
 }
 
 // minRegexRefresh is the least time between two resolutions for one group, as in Kafka.
@@ -114,7 +129,7 @@ func (g *Group) dueRegexes(cat *Catalog) []string {
 	if len(g.resolved) > 0 && g.isRecent(r.resolvedAt, minRegexRefresh) {
 		return nil
 	}
-	if len(g.resolved) == len(g.patterns) && r.hasVersion && r.version >= cat.version && g.isRecent(r.resolvedAt, g.s.Config.RegexRefreshInterval) {
+	if len(r.attempts) == len(g.patterns) && r.oldest >= cat.version && g.isRecent(r.resolvedAt, g.s.Config.RegexRefreshInterval) {
 		return nil
 	}
 	r.askedAt = g.s.Now
@@ -126,27 +141,46 @@ func (g *Group) isRecent(at time.Time, d time.Duration) bool {
 	return !g.s.Now.Before(at) && g.s.Now.Before(at.Add(d))
 }
 
-// Resolve stores the topics of regular expressions. They come from the catalog with the given version. If the
-// node has no memory for them, the group keeps its topics and asks again later.
-func (g *Group) Resolve(topics map[string][]string, version int64) {
-	if g.regexes.hasVersion && version < g.regexes.version {
-		return // a later resolution has overtaken it
+// checkSpeed refuses a regular expression that was too slow to be resolved even once. Its member would never get a
+// partition, and would not learn why.
+func (g *Group) checkSpeed(regex string) *Failure {
+	if _, isResolved := g.resolved[regex]; isResolved || !g.regexes.attempts[regex].isTooSlow {
+		return nil
+	}
+	err := topicregex.Error{Pattern: regex, Description: "matching the cluster's topics takes too long; use a simpler expression"}
+	return &Failure{invalidRegularExpression, err.Error()}
+}
+
+// Resolve stores the topics of some regular expressions. They come from the catalog with the given version. An
+// expression that was too slow keeps its topics. If the node has no memory for the new ones, the group asks again later.
+func (g *Group) Resolve(topics map[string][]string, tooSlow []string, version int64) {
+	isWanted := func(regex string) bool { // a later resolution may have overtaken this one
+		return g.patterns[regex] > 0 && version >= g.regexes.attempts[regex].version
 	}
 	growth := 0
 	for regex, names := range topics {
-		if g.patterns[regex] > 0 {
+		if isWanted(regex) {
 			growth += namesBytes(names) - namesBytes(g.resolved[regex])
 		}
 	}
 	if g.s.checkGrowth(kind.Refusal{Group: g.id, Bytes: growth}, len(g.members)) != nil {
 		return
 	}
-	g.regexes = regexRefresh{resolvedAt: g.s.Now, version: version, hasVersion: true}
+	g.regexes.askedAt, g.regexes.resolvedAt = time.Time{}, g.s.Now
+	for _, regex := range tooSlow {
+		if isWanted(regex) {
+			g.regexes.note(regex, attempt{version, true})
+		}
+	}
 	cat, cause, isChanged := g.catalog(), topicsChanged, false
 	for _, regex := range slices.Sorted(maps.Keys(topics)) {
+		if !isWanted(regex) {
+			continue
+		}
+		g.regexes.note(regex, attempt{version: version})
 		names := sortedSet(topics[regex])
 		old, wasResolved := g.resolved[regex]
-		if g.patterns[regex] == 0 || wasResolved && slices.Equal(old, names) {
+		if wasResolved && slices.Equal(old, names) {
 			continue
 		}
 		g.putResolved(regex, names, version)
@@ -154,6 +188,10 @@ func (g *Group) Resolve(topics map[string][]string, version int64) {
 			cause, g.s.CheckExpiry = subscriptionChanged, true
 		}
 		isChanged = isChanged || wasResolved || len(names) > 0 || g.hasUnwantedTarget(cat, regex)
+	}
+	g.regexes.oldest = version
+	for _, a := range g.regexes.attempts {
+		g.regexes.oldest = min(g.regexes.oldest, a.version)
 	}
 	if !g.Empty() && (isChanged || g.topicsHash(cat) != g.meta.MetadataHash) {
 		g.raiseEpoch(cat, cause, nil)
