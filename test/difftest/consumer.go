@@ -178,7 +178,7 @@ func (d *draw) consumerAssignment(slot int) []byte {
 	a.Topics = []kmsg.ConsumerMemberAssignmentTopic{{Topic: []string{"dt-a", "dt-b"}[slot/4], Partitions: []int32{int32(slot % 4)}}}
 	switch {
 	case d.misbehaves(25):
-		a.UserData = []byte("data")
+		a.UserData = []byte("state") // kcoord would accept a copy of the subscription's data
 	case d.misbehaves(10):
 		a.Topics[0].Topic = "dt-missing"
 	case d.misbehaves(10):

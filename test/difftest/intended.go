@@ -5,7 +5,9 @@ package difftest
 import (
 	"cmp"
 	"slices"
+	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -34,7 +36,7 @@ func (s *sequence) mayDiffer(ops []op) (bool, error) {
 	has := func(kind string) bool { return slices.ContainsFunc(ops, func(o op) bool { return o.kind == kind }) }
 	m, differs := &s.history, len(ops) > 1 && s.consumers.migrates // a group can migrate within a burst
 	for _, g := range m.classic {
-		differs = differs || (has("consumerJoin") || has("consumerHeartbeat")) && isUnsettled(g)
+		differs = differs || (has("consumerJoin") || has("consumerHeartbeat")) && (isUnsettled(g) || s.completedUpgrade(g, both))
 	}
 	for i, g := range m.consumer {
 		kafka, kcoord := both[0].Groups[i], both[1].Groups[i]
@@ -56,6 +58,50 @@ func (s *sequence) mayDiffer(ops []op) (bool, error) {
 	}
 	m.classic, m.consumer = classic.Groups, both[0].Groups
 	return differs || m.hasDiverged, nil
+}
+
+// repeatedStaticJoin reports whether only Kafka has refused the join of op n because the member itself has the instance id.
+func (s *sequence) repeatedStaticJoin(n int) bool {
+	kafka, is := s.got[0][n].resp.(*kmsg.ConsumerGroupHeartbeatResponse)
+	if !is || kafka.ErrorCode != kerr.UnreleasedInstanceID.Code || kafka.ErrorMessage == nil {
+		return false
+	}
+	return strings.HasSuffix(*kafka.ErrorMessage, " owned by "+s.got[0][n].req.(*kmsg.ConsumerGroupHeartbeatRequest).MemberID+" member.")
+}
+
+// completedUpgrade reports whether kcoord alone has raised the epoch in the upgrade of a classic group, because the
+// group's assignment did not fit the topics.
+func (s *sequence) completedUpgrade(before kmsg.DescribeGroupsResponseGroup, after [2]*kmsg.ConsumerGroupDescribeResponse) bool {
+	i := slices.IndexFunc(after[0].Groups, func(g kmsg.ConsumerGroupDescribeResponseGroup) bool { return g.Group == before.Group })
+	if i < 0 || len(before.Members) == 0 || after[0].Groups[i].ErrorCode != 0 || after[1].Groups[i].Epoch != after[0].Groups[i].Epoch+1 {
+		return false
+	}
+	resp, err := s.targets[0].ask(&kmsg.MetadataRequest{Version: 12})
+	if err != nil {
+		return false
+	}
+	partitions, subscribed, assigned := map[string]int{}, map[string]bool{}, 0
+	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
+		partitions[*t.Topic] = len(t.Partitions)
+	}
+	for _, m := range before.Members {
+		var md kmsg.ConsumerMemberMetadata
+		var a kmsg.ConsumerMemberAssignment
+		_, _ = md.ReadFrom(m.ProtocolMetadata), a.ReadFrom(m.MemberAssignment) // Kafka has upgraded the group
+		for _, topic := range md.Topics {
+			subscribed[topic] = true
+		}
+		for _, t := range a.Topics {
+			if partitions[t.Topic] > 0 && !slices.Contains(md.Topics, t.Topic) {
+				return true
+			}
+			assigned += min(len(t.Partitions), partitions[t.Topic])
+		}
+	}
+	for topic := range subscribed {
+		assigned -= partitions[topic]
+	}
+	return assigned != 0
 }
 
 // resolvedEarlier reports whether the group epochs differ because a heartbeat has dropped a regular expression. If no

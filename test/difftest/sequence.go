@@ -252,6 +252,10 @@ func (s *sequence) compare(i int, ops []op) string {
 		if shown[0] != shown[1] && s.hiddenGroup && ops[n].dependsOnEmptyGroups() {
 			return inconclusive
 		}
+		if shown[0] != shown[1] && s.repeatedStaticJoin(n) {
+			s.endedAsIntended = true
+			return inconclusive
+		}
 		if shown[0] != shown[1] && (s.sequenceUnchecked(n) || s.idUnchecked(n) || s.epochRefusedEarly(n) || s.abortEndedEpoch(n) || s.tooLong() || s.assignedByChance()) {
 			return inconclusive
 		}
