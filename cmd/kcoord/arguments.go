@@ -8,6 +8,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/timearg"
 )
 
@@ -36,4 +38,26 @@ func decodeDecimal(ctx *kong.DecodeContext, target reflect.Value) error {
 	}
 	target.SetInt(n)
 	return nil
+}
+
+// warnOfPatterns warns of regular expressions in a command that seem to be meant as lists or as a shell's patterns.
+func warnOfPatterns(call *kong.Context) {
+	for _, p := range call.Path {
+		v := p.Positional
+		if p.Flag != nil {
+			v = p.Flag.Value
+		}
+		if v == nil || v.Name != "pattern" {
+			continue
+		}
+		patterns, _ := v.Target.Interface().([]string)
+		if v.Target.Kind() == reflect.String {
+			patterns = []string{v.Target.String()}
+		}
+		for _, pattern := range patterns {
+			if doubt := config.DoubtPattern(pattern); doubt != "" {
+				cli.PrintWarnings([]string{fmt.Sprintf("%q %s", pattern, doubt)})
+			}
+		}
+	}
 }

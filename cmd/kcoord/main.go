@@ -76,6 +76,7 @@ func run(args []string) int {
 	ctx, stop := signalContext(call.Command() != "demo")
 	defer stop()
 	call.BindTo(ctx, (*context.Context)(nil))
+	warnOfPatterns(call)
 	err = call.Run()
 	if command := call.Command(); err != nil && (command == "serve" || command == "dev") {
 		return printServerError(err)

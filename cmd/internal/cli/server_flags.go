@@ -20,7 +20,7 @@ type ServerFlags struct {
 	Data       *string  `placeholder:"DIR" help:"Data folder (default for kcoord dev: a temporary one)."`
 	Properties string   `placeholder:"FILE" help:"File with settings in Kafka's format, for example the broker's server.properties."`
 	Config     string   `placeholder:"FILE" help:"File with settings in YAML."`
-	Set        []string `sep:"none" placeholder:"KEY=VALUE" help:"Set any setting; docs/configuration.md lists the keys. May be repeated."`
+	Set        []string `sep:"none" placeholder:"KEY=VALUE" help:"Set any setting; kcoord config explain lists the keys. May be repeated."`
 	LogLevel   *string  `placeholder:"LEVEL" help:"Log level: trace, debug, info, warn or error (default: info)."`
 	LogFormat  *string  `placeholder:"FORMAT" help:"Log format: console, json or auto (default: auto)."`
 }

@@ -156,7 +156,8 @@ func Load(sources Sources) (Config, error) {
 	c.Ignored, c.Unsupported = slices.Sorted(slices.Values(rest.ignored)), slices.Compact(slices.Sorted(slices.Values(unsupported)))
 	c.Warnings = append(c.Warnings, rest.warnings...)
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		c.Warnings = append(c.Warnings, settings[key].warnings()...)
+		k, _ := findKey(key)
+		c.Warnings = append(c.Warnings, settings[key].warnings(k)...)
 	}
 	c.warnOfIgnoredListeners()
 	return c, nil

@@ -78,7 +78,7 @@ func TestInvalidSettings(t *testing.T) {
 		"misspelt in the environment": {Sources{Env: []string{"KCOORD_LISTN=x"}}, "",
 			`config: unknown key "listn" in the environment as KCOORD_LISTN: did you mean listen?`},
 		"unlike any key": {properties, "completely.different.thing=1\nlisten=a:1",
-			`config: unknown key "completely.different.thing" in a.properties line 1: docs/configuration.md lists the keys`},
+			`config: unknown key "completely.different.thing" in a.properties line 1: ` + "`kcoord config explain` lists the keys"},
 		"not a number": {properties, "group.max.size=many",
 			`config: group.max.size = "many" in a.properties line 1: must be a whole number from 1 to 2147483647`},
 		"out of range, of a later feature": {properties, "transaction.max.timeout.ms=0",

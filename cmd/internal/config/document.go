@@ -34,6 +34,7 @@ func Document(w io.Writer) error {
 	d.line("| The broker's properties file | Ignored | Warning; an error if the file also has settings that only kcoord knows |")
 	d.line("")
 	d.line("Files can be UTF-8, UTF-16 or Latin-1, with any line ends. A path can begin with `~/`, but not with a variable.")
+	d.line("kcoord warns of values such as `$HOSTNAME`, and of `a,b` or `connect-*` where it expects a regular expression.")
 	d.line("In YAML, paths are relative to the file's folder.")
 	d.line("")
 	d.line("Properties files, including those of `--command-config`, can use Kafka's config providers: `${env:NAME}`, `${file:PATH:KEY}` and")

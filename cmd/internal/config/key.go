@@ -28,8 +28,9 @@ type Key struct {
 	Literal        bool // the value is a number, or true or false
 	Secret         bool // the value is never shown
 
-	limit limit // zero if no value is more generous than another
-	parse func(*Config, string) error
+	isPattern bool
+	limit     limit // zero if no value is more generous than another
+	parse     func(*Config, string) error
 }
 
 // apply checks a setting and stores its value in c.
@@ -214,7 +215,7 @@ func text(name, allowed string, field func(*Config) *string, doc string) Key {
 
 // pattern returns a key for a regular expression that must match a whole name. An empty value leaves the field nil.
 func pattern(name string, field func(*Config) **regexp.Regexp, doc string) Key {
-	return Key{Name: name, Allowed: "a regular expression (RE2) such as .* or connect-.*, or empty", Doc: doc, parse: func(c *Config, s string) error {
+	return Key{Name: name, Allowed: "a regular expression (RE2) such as .* or connect-.*, or empty", Doc: doc, isPattern: true, parse: func(c *Config, s string) error {
 		var code int16
 		if *field(c), code = txn.Pattern(&s); code != 0 {
 			return errValue

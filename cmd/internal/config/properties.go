@@ -95,7 +95,7 @@ func ReadClientProperties(file string) (_ Upstream, warnings []string, _ error) 
 			if err := byName["upstream."+s.Key].apply(&c, expandHome(s)); err != nil {
 				return Upstream{}, nil, err
 			}
-			warnings = append(warnings, s.warnings()...)
+			warnings = append(warnings, s.warnings(byName["upstream."+s.Key])...)
 		}
 	}
 	return c.Account, warnings, nil

@@ -143,11 +143,3 @@ func checkAllowed(path string, allowedPaths []string) error {
 	}
 	return missingValue(path + " is not in the provider's allowed.paths")
 }
-
-// warnings describes a placeholder that stays in the value.
-func (s Setting) warnings() []string {
-	if s.unresolved == "" {
-		return nil
-	}
-	return []string{fmt.Sprintf("%s %s keeps a placeholder as text, because %s", s.Key, s.Source, s.unresolved)}
-}

@@ -123,7 +123,7 @@ func unknownKeyError(s Setting) error {
 	if text := advice(s.Key); text != "" {
 		return fmt.Errorf("config: %s %s %s", key, s.Source, text)
 	}
-	near, hint := nearest(s.Key), "docs/configuration.md lists the keys"
+	near, hint := nearest(s.Key), "`kcoord config explain` lists the keys"
 	if near != "" {
 		hint = "did you mean " + near + "?"
 	}

@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/kcoord/kcoord/cmd/internal/yamltext"
 	"github.com/kcoord/kcoord/internal/textfile"
 )
 
@@ -22,6 +23,17 @@ func readYAML(file string) ([]Setting, error) {
 	if err != nil {
 		return nil, fmt.Errorf("config: %w", readError(file, err))
 	}
+	settings, err := parseYAML(file, text)
+	if quoted := bareStar.ReplaceAllString(text, "$1'$2'$3"); err != nil && quoted != text {
+		return parseYAML(file, quoted)
+	}
+	return settings, err
+}
+
+// bareStar matches a value such as *=0.0.0.0:9200. YAML refuses it without quotes, although it cannot be an alias.
+var bareStar = regexp.MustCompile(`(?m)^( *(?:[\w.-]+:|-) +)(\*(?:[=.:][^#'\n]*?)?)( +#.*| *)$`)
+
+func parseYAML(file, text string) ([]Setting, error) {
 	y := yamlFile{name: file, lines: map[string]int{}}
 	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
 		var doc yaml.Node
@@ -133,9 +145,6 @@ func (y *yamlFile) add(key, value string, n *yaml.Node) error {
 	return nil
 }
 
-// falseSpace matches a tab or a no-break space in a place where YAML needs a space.
-var falseSpace = regexp.MustCompile(`(?m)^ *\t|^ *([\w.-]+:|-)?\x{a0}`)
-
 // bareIPv6 matches an address such as [::1]:9092 without quotes, which YAML takes for a list.
 var bareIPv6 = regexp.MustCompile(`(?m)^[^#\n]*[:-] +\[[[:xdigit:]:]+\]:`)
 
@@ -143,8 +152,8 @@ func (y *yamlFile) parseError(text string, err error) error {
 	if at := bareIPv6.FindStringIndex(text); at != nil {
 		return fmt.Errorf("config: %s line %d has an IPv6 address: put it in quotes", y.name, 1+strings.Count(text[:at[0]], "\n"))
 	}
-	if at := falseSpace.FindStringIndex(text); at != nil {
-		return fmt.Errorf("config: %s line %d has a tab or a no-break space: replace it with spaces", y.name, 1+strings.Count(text[:at[0]], "\n"))
+	if line := yamltext.FalseSpace(text); line > 0 {
+		return fmt.Errorf("config: %s line %d has a tab or a no-break space: replace it with spaces", y.name, line)
 	}
 	if strings.Contains(err.Error(), "unknown anchor") { // the error quotes the value, which may be a password
 		return fmt.Errorf("config: %s: a value begins with *, but names no anchor: put the value in quotes", y.name)

@@ -1,7 +1,9 @@
-// Package yamltext puts text with any characters into the YAML and JSON output of commands.
+// Package yamltext puts text with any characters into the YAML and JSON output of commands, and finds slips
+// in the YAML that people write.
 package yamltext
 
 import (
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -16,4 +18,16 @@ func Node(s string) *yaml.Node {
 		n.Style = yaml.DoubleQuotedStyle
 	}
 	return n
+}
+
+// falseSpace matches a tab or a no-break space in a place where YAML needs a space.
+var falseSpace = regexp.MustCompile(`(?m)^ *\t|^ *([\w.-]+:|-)?\x{a0}`)
+
+// FalseSpace returns the first line with a tab or a no-break space where YAML needs a space, or 0. The parser's errors do
+// not name this cause.
+func FalseSpace(text string) (line int) {
+	if at := falseSpace.FindStringIndex(text); at != nil {
+		return 1 + strings.Count(text[:at[0]], "\n")
+	}
+	return 0
 }

@@ -1,0 +1,69 @@
+package config
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// These values are valid, and releases have accepted them. So they get warnings, not errors.
+var (
+	// Names such as $ConnectionString and Outer$Inner are meant as they are written.
+	shellVariable = regexp.MustCompile(`\$[A-Z_][A-Z0-9_]+\b|\$[({]|%[A-Z_]{3,}%|\{\{`)
+	// A password may contain anything, so only a whole value counts.
+	secretVariable = regexp.MustCompile(`(^|")\$\{?[A-Z_][A-Z0-9_]+\}?("|$)`)
+	wildcardHost   = regexp.MustCompile(`\*[:.]`)
+
+	// escapesAndClasses matches the parts of a regular expression in which commas, spaces and stars are no slips.
+	escapesAndClasses = regexp.MustCompile(`\\Q.*?(\\E|$)|\\[pPx]\{[^}]*\}|\\.|\[\^?\]?(\[:\w+:\]|\\.|[^\]])*\]|\{\d+(,\d*)?\}`)
+	patternDoubts     = []struct {
+		slip *regexp.Regexp
+		text string
+	}{
+		{regexp.MustCompile(`\$[\w{(]`), "kcoord does not expand variables: write the value itself"},
+		{regexp.MustCompile(`^".*"$|^'.*'$|^/.*/$`), "its first and last characters must be part of the name: remove them"},
+		{regexp.MustCompile(`[,; ]`), `a comma, semicolon or space must be part of the name: write a|b for several names, or a[,]b for one`},
+		{regexp.MustCompile(`[^.)]\*`), "* only repeats the character before it: write .* for any text"},
+	}
+)
+
+// DoubtPattern explains why a regular expression seems to be meant as a list or as a shell's pattern. Otherwise it
+// returns "".
+func DoubtPattern(pattern string) string {
+	plain := escapesAndClasses.ReplaceAllString(pattern, ".")
+	for _, d := range patternDoubts {
+		if d.slip.MatchString(plain) {
+			return "is a regular expression, so " + d.text
+		}
+	}
+	return ""
+}
+
+// doubt explains why a valid value is probably not what its author meant. Otherwise it returns "".
+func (k *Key) doubt(value string) string {
+	hasHost := strings.Contains(k.Allowed, "HOST")
+	hasNames := strings.Contains(k.Allowed, "=POLICY") || k.Name == nodePrincipalsKey
+	switch {
+	case k.isPattern:
+		return DoubtPattern(value)
+	case k.Secret && secretVariable.MatchString(value), !k.Secret && shellVariable.MatchString(value), hasHost && strings.Contains(value, "$"):
+		return "seems to contain a variable, but kcoord does not expand variables: write the value itself"
+	case hasHost && wildcardHost.MatchString(value), hasNames && strings.Contains(value, "*"):
+		return "contains *, but is not a pattern: write each name in full"
+	case k.Name == nodePrincipalsKey && strings.Contains(strings.ReplaceAll(value, " ", ""), ",User:"):
+		return "has a comma between two principals, so they count as one: use a semicolon"
+	}
+	return ""
+}
+
+// warnings describes a placeholder that stays in the value, or a value that is probably a mistake. They do not show the
+// value, which may be a secret.
+func (s Setting) warnings(k *Key) []string {
+	if s.unresolved != "" {
+		return []string{fmt.Sprintf("%s %s keeps a placeholder as text, because %s", s.Key, s.Source, s.unresolved)}
+	}
+	if doubt := k.doubt(strings.TrimSpace(s.Value)); doubt != "" {
+		return []string{fmt.Sprintf("%s %s %s", s.Key, s.Source, doubt)}
+	}
+	return nil
+}

@@ -1,0 +1,53 @@
+package config
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestDoubtfulValuesGetWarnings(t *testing.T) {
+	for want, settings := range map[string][]string{
+		"write a|b":       {"broker.groups=billing,shop", "broker.groups=billing | shop", "broker.transactional.ids=tx-{a,b}"},
+		"write .*":        {"broker.groups=connect-*", "broker.transactional.ids=a.*|shop*"},
+		"remove them":     {`broker.groups="connect-.*"`, "broker.groups=/connect-.*/"},
+		"not a pattern":   {"legacy.clients.ids=app-*=deny", "transaction.offset.commit.legacy.groups=*=allow", "quorum.node.principals=User:*", "advertise=*.example:9092"},
+		"use a semicolon": {"quorum.node.principals=User:CN=a, User:CN=b"},
+		"expand variables": {
+			"advertise=$HOSTNAME:9192", "advertise=$host:9192", "advertise=${HOSTNAME}:9192", "advertise=%COMPUTERNAME%:9192", "upstream=$(hostname):9093",
+			"data=/var/lib/$USER", "cluster.id={{ id }}", "broker.groups=$GROUPS", "upstream.sasl.password=$PASSWORD",
+		},
+		"": {
+			"broker.groups=.*", `broker.groups=^(a|b)*\d*[,* ]*x{1,3}\,\p{L}*$`, "advertise=[fe80::1%eth0]:9192", "legacy.clients.ids=a=deny,b=warn",
+			"upstream.sasl.username=$ConnectionString", "upstream.sasl.password=a$BC{{", "quorum.node.principals=User:CN=a,O=b;User:CN=c",
+		},
+	} {
+		for _, setting := range settings {
+			key, value, _ := strings.Cut(setting, "=")
+			c, err := Load(Sources{Flags: []Setting{{Key: key, Value: value, Source: "as --set"}}})
+			got := strings.Join(c.Warnings, "\n")
+			if err != nil || (got == "") != (want == "") || !strings.Contains(got, want) || got != "" && !strings.HasPrefix(got, key+" as --set ") {
+				t.Errorf("%s: got %q, %v; want a warning with %q", setting, got, err, want)
+			}
+		}
+	}
+}
+
+func TestYAMLValuesThatBeginWithStar(t *testing.T) {
+	load := func(text string) (Config, error) {
+		file := filepath.Join(t.TempDir(), "a.yaml")
+		if err := os.WriteFile(file, []byte("upstream: kafka1:9093\n"+text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return Load(Sources{YAML: file})
+	}
+	for _, text := range []string{"gateway.listen: *=0.0.0.0:9200\n", "gateway:\n  listen: *=0.0.0.0:9200 # all\n", "gateway.listen:\n- *=0.0.0.0:9200"} {
+		if c, err := load(text); err != nil || c.GatewayListen.Rest == nil || c.GatewayListen.Rest.Port != 9200 {
+			t.Errorf("%q: got %v, %v", text, c.GatewayListen, err)
+		}
+	}
+	if _, err := load("broker:\n  groups: *\n"); err == nil || !strings.Contains(err.Error(), `broker.groups = "*"`) {
+		t.Errorf("a pattern of a shell: %v", err)
+	}
+}
