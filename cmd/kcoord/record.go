@@ -11,6 +11,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/groupmeta/recordjson"
 	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 type recordCommand struct {
@@ -36,11 +37,15 @@ func (d *recordDecodeCommand) Run() error {
 }
 
 func decodeLines(in io.Reader, out io.Writer) error {
-	r, w := bufio.NewReader(in), bufio.NewWriter(out)
+	r, w := textfile.NewReader(in), bufio.NewWriter(out)
 	lines := table.JSON(w)
 	for {
-		line, err := r.ReadBytes('\n')
-		if len(bytes.TrimSpace(line)) > 0 {
+		text, err := r.ReadBytes('\n')
+		text = bytes.TrimPrefix(text, []byte(textfile.BOM)) // files may have been concatenated
+		for line := range bytes.SplitSeq(text, []byte("\r")) {
+			if len(bytes.TrimSpace(line)) == 0 {
+				continue
+			}
 			if _, err := lines.Write(append(recordjson.DescribeLine(line), '\n')); err != nil {
 				return fmt.Errorf("writing: %w", err)
 			}

@@ -2,7 +2,9 @@
 package textfile
 
 import (
+	"bufio"
 	"bytes"
+	"io"
 	"os"
 	"strings"
 	"unicode/utf8"
@@ -19,6 +21,30 @@ const BOM = "\ufeff"
 func Read(file string) (string, error) {
 	raw, err := os.ReadFile(file)
 	return Decode(raw), err
+}
+
+// NewReader converts a stream from UTF-16 if necessary, and removes its byte order mark. Other bytes stay as they are.
+func NewReader(in io.Reader) *bufio.Reader {
+	raw := bufio.NewReader(&stickyReader{in: in})
+	start, _ := raw.Peek(2)
+	text := bufio.NewReader(encodingOf(start).NewDecoder().Reader(raw))
+	if start, _ := text.Peek(len(BOM)); string(start) == BOM {
+		_, _ = text.Discard(len(BOM))
+	}
+	return text
+}
+
+// stickyReader repeats its first error, because Peek consumes errors. A terminal also reports its end only once.
+type stickyReader struct {
+	in  io.Reader
+	err error
+}
+
+func (r *stickyReader) Read(p []byte) (n int, _ error) {
+	if r.err == nil {
+		n, r.err = r.in.Read(p)
+	}
+	return n, r.err
 }
 
 var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")

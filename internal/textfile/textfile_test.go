@@ -1,6 +1,11 @@
 package textfile
 
-import "testing"
+import (
+	"io"
+	"strings"
+	"testing"
+	"testing/iotest"
+)
 
 func TestDecode(t *testing.T) {
 	const want = "a\nü\n"
@@ -13,5 +18,18 @@ func TestDecode(t *testing.T) {
 		if got := Decode(append([]byte(raw), more...)); got != want+"€\n" {
 			t.Errorf("%q: got %q", raw, got)
 		}
+	}
+}
+
+func TestNewReader(t *testing.T) {
+	for raw, want := range map[string]string{
+		"": "", "a": "a", BOM: "", BOM + "a\r\n\xfc": "a\r\n\xfc", "\xff\xfea\x00\xfc\x00": "aü", "\xfe\xff\x00a": "a", "a\x00b\x00": "ab",
+	} {
+		if got, err := io.ReadAll(NewReader(iotest.OneByteReader(strings.NewReader(raw)))); err != nil || string(got) != want {
+			t.Errorf("%q: got %q, %v", raw, got, err)
+		}
+	}
+	if _, err := io.ReadAll(NewReader(io.MultiReader(iotest.TimeoutReader(strings.NewReader("a")), strings.NewReader("b")))); err == nil {
+		t.Error("the error of an early read was lost")
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // Files and folders in the data folder.
@@ -37,7 +38,7 @@ const (
 // that the number has not changed.
 func ClaimShards(folder, name string, shards int) error {
 	file := filepath.Join(folder, name)
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if errors.Is(err, os.ErrNotExist) {
 		if _, err := os.Stat(filepath.Join(folder, LogFolder, "FORMAT")); name == ShardsFile && err == nil { // FORMAT is the first file that package storage creates
 			return usererror.Errorf("the data folder %s is not new, but its file %q with the number of shards is missing: restore the file, or write the number into it (50, unless you changed this setting)", folder, name)
@@ -50,7 +51,7 @@ func ClaimShards(folder, name string, shards int) error {
 	if err != nil {
 		return dataFolderError(err)
 	}
-	existing, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	existing, err := strconv.Atoi(strings.TrimSpace(text))
 	switch {
 	case err != nil:
 		return usererror.Errorf("%s contains %q instead of a number of shards: restore the file, or use another data folder", file, text)
@@ -122,14 +123,14 @@ func overwrite(file, text string) error {
 // LowestEpoch returns the result of NextEpoch without storing it. A quorum stores its epoch in its log.
 func LowestEpoch(folder string, now time.Time) (int32, error) {
 	file := filepath.Join(folder, epochFile)
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	latest := int64(-1)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 	case err != nil:
 		return 0, dataFolderError(err)
 	default:
-		if latest, err = strconv.ParseInt(strings.TrimSpace(string(text)), 10, 32); err != nil || latest < 0 {
+		if latest, err = strconv.ParseInt(strings.TrimSpace(text), 10, 32); err != nil || latest < 0 {
 			return 0, usererror.Errorf("%s contains %q instead of a coordinator epoch: write a number into it that is higher than all earlier epochs", file, text)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/properties"
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // metaFile says which cluster and which quorum a data folder belongs to. Kafka's data folders have a file with the same
@@ -36,12 +37,12 @@ const (
 type meta map[string]string
 
 func readMeta(folder string) (meta, error) {
-	text, err := os.ReadFile(filepath.Join(folder, metaFile))
+	text, err := textfile.Read(filepath.Join(folder, metaFile))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, dataFolderError(err)
 	}
 	// Values are stored without escapes, so a backslash in a cluster id stands for itself.
-	entries, err := properties.Parse(strings.ReplaceAll(string(text), `\`, `\\`))
+	entries, err := properties.Parse(strings.ReplaceAll(text, `\`, `\\`))
 	if err != nil {
 		return nil, dataFolderError(err)
 	}

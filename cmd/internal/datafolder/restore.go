@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/backup"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/textfile"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 	"github.com/kcoord/kcoord/storage/raftlog"
@@ -196,7 +197,7 @@ func keepEpoch(folder string, epoch int32) error {
 
 // StoredEpoch returns the coordinator epoch in a data folder's file, or 0. The log of a quorum may have a higher one.
 func StoredEpoch(folder string) int32 {
-	text, _ := os.ReadFile(filepath.Join(folder, epochFile))
-	stored, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 32)
+	text, _ := textfile.Read(filepath.Join(folder, epochFile))
+	stored, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
 	return int32(stored)
 }

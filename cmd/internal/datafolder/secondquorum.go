@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // secondQuorumFile marks a folder whose quorum has yielded to another one. It contains the folder's directory id and the
@@ -21,11 +22,11 @@ func MarkSecondQuorum(folder string, m *Membership, cause error) error {
 
 // CheckSecondQuorum returns an error if MarkSecondQuorum has marked the folder.
 func CheckSecondQuorum(folder string, m *Membership) error {
-	text, err := os.ReadFile(filepath.Join(folder, secondQuorumFile))
+	text, err := textfile.Read(filepath.Join(folder, secondQuorumFile))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return dataFolderError(err)
 	}
-	if cause, ok := strings.CutPrefix(string(text), FormatUUID(m.DirectoryID)); ok {
+	if cause, ok := strings.CutPrefix(text, FormatUUID(m.DirectoryID)); ok {
 		return secondQuorumError(folder, strings.TrimSpace(cause))
 	}
 	return nil

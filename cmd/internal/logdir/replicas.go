@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // End tells how recent a replica is.
@@ -146,8 +147,8 @@ func readFields(path string) []string {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > 16<<20 {
 		return nil
 	}
-	text, _ := os.ReadFile(path)
-	return strings.Fields(string(text))
+	text, _ := textfile.Read(path)
+	return strings.Fields(text)
 }
 
 // end reads the last segment that has a batch.
