@@ -40,7 +40,7 @@ func (t *Table) fit(limit int) []shortener {
 	for i, h := range t.header {
 		width := columns(h)
 		for _, row := range t.rows {
-			width = max(width, columns(row[i]))
+			width = max(width, columns(row.cell(i)))
 		}
 		fitted[i] = shortener{width, starts[0]}
 		total += width + gap
@@ -91,11 +91,11 @@ next:
 		s := shortener{width, start}
 		cells := map[string]string{}
 		for _, row := range t.rows {
-			short := s.apply(row[column])
-			if other, has := cells[short]; has && other != row[column] {
+			short := s.apply(row.cell(column))
+			if other, has := cells[short]; has && other != row.cell(column) {
 				continue next
 			}
-			cells[short] = row[column]
+			cells[short] = row.cell(column)
 		}
 		return s, true
 	}

@@ -19,8 +19,21 @@ const gap = 2 // spaces between columns
 // Table is a header with rows.
 type Table struct {
 	header  []string
-	rows    [][]string
+	rows    []row
 	numbers map[int]bool
+}
+
+// row has its cells in one string, which takes half the memory of a slice. Plain escapes the separator.
+type row string
+
+const separator = "\x00"
+
+func (r row) cell(column int) (cell string) {
+	rest := string(r)
+	for range column + 1 {
+		cell, rest, _ = strings.Cut(rest, separator)
+	}
+	return cell
 }
 
 // New returns a table. A header with the prefix ">" belongs to a column of numbers, which is aligned to the right.
@@ -36,14 +49,14 @@ func New(header ...string) *Table {
 
 // Row adds a row. Empty cells are shown as "-".
 func (t *Table) Row(cells ...string) {
-	row := make([]string, len(t.header))
-	for i := range row {
-		row[i] = "-"
+	shown := make([]string, len(t.header))
+	for i := range shown {
+		shown[i] = "-"
 		if i < len(cells) && cells[i] != "" {
-			row[i] = Plain(cells[i])
+			shown[i] = Plain(cells[i])
 		}
 	}
-	t.rows = append(t.rows, row)
+	t.rows = append(t.rows, row(strings.Join(shown, separator)))
 }
 
 // Plain escapes unprintable characters and invalid UTF-8 like Go, for example as "\x1b". Clients choose the names that
@@ -74,9 +87,10 @@ func (t *Table) Print(w io.Writer, s Style) error {
 	shorten := t.fit(s.Width)
 	b := bufio.NewWriterSize(w, 64<<10)
 	var line bytes.Buffer
-	for _, row := range append([][]string{t.header}, t.rows...) {
+	for _, r := range append([]row{row(strings.Join(t.header, separator))}, t.rows...) {
 		line.Reset()
-		for i, cell := range row {
+		for i := range t.header {
+			cell := r.cell(i)
 			color := colorOf(t.header[i], cell)
 			cell = shorten[i].apply(cell)
 			pad := strings.Repeat(" ", shorten[i].width-columns(cell))

@@ -23,9 +23,55 @@ func (a *AdminFlags) IsData() bool { return a.Output == "json" || a.Output == "y
 // PrintData prints a message as a line of JSON or as a YAML document.
 func (a *AdminFlags) PrintData(m proto.Message) error {
 	if a.Output == "yaml" {
-		return WriteData(os.Stdout, a.Output, messageNode(m.ProtoReflect()))
+		return writeYAML(os.Stdout, m.ProtoReflect())
 	}
 	return writeMessage(os.Stdout, m.ProtoReflect())
+}
+
+// writeYAML writes the same YAML as WriteData does for messageNode. It encodes long lists in parts, because their tree
+// would take gigabytes.
+func writeYAML(w io.Writer, m protoreflect.Message) error {
+	const part = 500
+	header := 0 // lines to skip: the start of the document, and the key of a list that continues
+	write := func(f protoreflect.FieldDescriptor, value *yaml.Node) error {
+		var b bytes.Buffer
+		if err := WriteData(&b, "yaml", &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{yamltext.Node(string(f.Name())), value}}); err != nil {
+			return err
+		}
+		_, err := w.Write(bytes.SplitAfterN(b.Bytes(), []byte("\n"), header+1)[header])
+		return err
+	}
+	for i := range m.Descriptor().Fields().Len() {
+		f := m.Descriptor().Fields().Get(i)
+		switch {
+		case isOmitted(f, m):
+			continue
+		case f.IsList() && m.Has(f):
+			list := m.Get(f).List()
+			for from := 0; from < list.Len(); from, header = from+part, 2 {
+				if err := write(f, listNode(f, list, from, min(from+part, list.Len()))); err != nil {
+					return err
+				}
+			}
+		default:
+			if err := write(f, fieldNode(f, m)); err != nil {
+				return err
+			}
+		}
+		header = 1
+	}
+	if header == 0 {
+		return WriteData(w, "yaml", messageNode(m))
+	}
+	return nil
+}
+
+func listNode(f protoreflect.FieldDescriptor, list protoreflect.List, from, to int) *yaml.Node {
+	n := &yaml.Node{Kind: yaml.SequenceNode}
+	for i := from; i < to; i++ {
+		n.Content = append(n.Content, valueNode(f, list.Get(i)))
+	}
+	return n
 }
 
 func WriteData(w io.Writer, format string, n *yaml.Node) error {
@@ -68,11 +114,7 @@ func fieldNode(f protoreflect.FieldDescriptor, m protoreflect.Message) *yaml.Nod
 	v := m.Get(f)
 	switch {
 	case f.IsList():
-		n := &yaml.Node{Kind: yaml.SequenceNode}
-		for i := range v.List().Len() {
-			n.Content = append(n.Content, valueNode(f, v.List().Get(i)))
-		}
-		return n
+		return listNode(f, v.List(), 0, v.List().Len())
 	case f.IsMap():
 		n := &yaml.Node{Kind: yaml.MappingNode}
 		var keys []protoreflect.MapKey

@@ -105,3 +105,16 @@ func TestYAMLEqualsJSON(t *testing.T) {
 		}
 	}
 }
+
+func TestYAMLInParts(t *testing.T) {
+	long := &adminpb.OffsetsPlan{Group: "g", Reason: new("undo"), Changes: slices.Repeat([]*adminpb.OffsetChange{{Topic: "t", Note: "a\n\n"}}, 1001)}
+	for _, m := range append(slices.Clone(dataMessages), long, &adminpb.DescribeNodeRequest{}) {
+		var whole, inParts strings.Builder
+		if err := WriteData(&whole, "yaml", messageNode(m.ProtoReflect())); err != nil {
+			t.Fatal(err)
+		}
+		if err := writeYAML(&inParts, m.ProtoReflect()); err != nil || inParts.String() != whole.String() {
+			t.Errorf("%v: in parts, the output is\n%.500s, not\n%.500s", err, &inParts, &whole)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package offsets
 
 import (
 	"context"
+	"io"
 	"slices"
 
 	"github.com/kcoord/kcoord/api/admin"
@@ -17,13 +18,13 @@ type applyCommand struct {
 
 // Run applies a plan from a file. kcoord refuses the plan if the group has changed since the plan was made.
 func (f *applyCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
-	text, err := readText(f.File)
+	var plan *adminpb.OffsetsPlan
+	err := readText(f.File, " is not a plan that kcoord can apply", func(text io.Reader) (err error) {
+		plan, err = parsePlan(text)
+		return err
+	})
 	if err != nil {
 		return err
-	}
-	plan, err := parsePlan(text)
-	if err != nil {
-		return usererror.Errorf("%s is not a plan that kcoord can apply: %w", f.File, err)
 	}
 	if err := checkOwner(ctx, a, plan.GetGroup()); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // The CSV of kafka-consumer-groups has the columns topic, partition and offset for one group. For several groups, the
@@ -78,12 +79,13 @@ func parseCSV(text []byte, named []string) ([]csvOffset, error) {
 	if !hasGroup && len(named) != 1 {
 		return nil, errors.New("the rows have no group: name exactly one group in the command")
 	}
-	var offsets []csvOffset
-	for _, r := range rows {
+	offsets, cells, names := make([]csvOffset, 0, len(rows)), map[string]string{}, sharedNames{}
+	for i, r := range rows {
+		rows[i].cells = nil // frees the line
 		if len(r.cells) > len(columns) {
 			return nil, fmt.Errorf("line %d has %d cells: use the columns %s", r.line, len(r.cells), strings.Join(columns, ", "))
 		}
-		cells := map[string]string{}
+		clear(cells)
 		for i, cell := range r.cells {
 			cells[columns[i]] = cell
 		}
@@ -96,6 +98,7 @@ func parseCSV(text []byte, named []string) ([]csvOffset, error) {
 		case (o.group == "" || o.group != strings.TrimSpace(o.group)) && o.group == cells["group"] && !slices.Contains(named, o.group):
 			return nil, fmt.Errorf("line %d: the group %q is blank or has spaces around it: correct it, or name it in the command", r.line, o.group)
 		}
+		o.group, o.topic = names.share(o.group), names.share(o.topic)
 		offsets = append(offsets, o)
 	}
 	return offsets, nil
@@ -188,8 +191,13 @@ func splitRows(text []byte) (rows []csvRow, err error) {
 // because a row ends with numbers, while its group may contain the other separators.
 func prepareCSV(text []byte) (prepared []byte, separator rune) {
 	var isQuoted, isFound bool
-	for i, c := range text {
-		isCRLF := bytes.HasPrefix(text[i:], []byte("\r\n"))
+	prepared = make([]byte, 0, len(text))
+	for i := 0; i < len(text); i++ {
+		if !isQuoted && i > 0 && text[i-1] == '\n' && bytes.HasPrefix(text[i:], []byte(textfile.BOM)) { // files may have been concatenated
+			i += len(textfile.BOM) - 1
+			continue
+		}
+		c, isCRLF := text[i], bytes.HasPrefix(text[i:], []byte("\r\n"))
 		switch {
 		case c == '"':
 			isQuoted = !isQuoted

@@ -1,44 +1,62 @@
 package offsets
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strconv"
-	"unicode/utf8"
+	"strings"
 
-	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/encoding"
 	"golang.org/x/text/transform"
 
-	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
-// readText returns the text of a file, or of stdin for "-", without a byte order mark. PowerShell and spreadsheets
-// write UTF-16, which it converts.
-func readText(path string) ([]byte, error) {
+// maxFile has room for a million partitions with long names.
+const maxFile = 512 << 20
+
+// readText passes the text of a file, or of stdin for "-", to the function parse. The errors of reading replace those of
+// parse, which follow the path and the remark.
+func readText(path, remark string, parse func(io.Reader) error) error {
 	in := os.Stdin
 	if path != "-" {
 		file, err := os.Open(path)
 		if err != nil {
-			return nil, usererror.Mark(err)
+			return usererror.Mark(err)
 		}
 		defer file.Close()
 		in = file
 	}
-	text, err := io.ReadAll(io.LimitReader(in, admin.MaxMessage+1))
-	if err != nil {
-		return nil, usererror.Mark(err)
+	limited := &io.LimitedReader{R: in, N: maxFile + 1}
+	decoded := textfile.NewReader(limited)
+	start, _ := decoded.Peek(4)
+	isSpreadsheet := string(start) == "PK\x03\x04"
+	text := &watchedReader{Reader: transform.NewReader(decoded, encoding.UTF8Validator)}
+	switch err := parse(text); {
+	case limited.N == 0:
+		return usererror.Errorf("%s is larger than %d MiB: split it", path, maxFile>>20)
+	case isSpreadsheet, errors.Is(text.err, encoding.ErrInvalidUTF8):
+		return usererror.Errorf("%s is not text in UTF-8: save it in this encoding", path)
+	case text.err != nil && !errors.Is(text.err, io.EOF):
+		return usererror.Mark(text.err)
+	case err != nil:
+		return usererror.Errorf("%s%s: %w", path, remark, err)
 	}
-	if len(text) > admin.MaxMessage {
-		return nil, usererror.Errorf("%s is larger than %d MiB: split it", path, admin.MaxMessage>>20)
-	}
-	if text, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), text); err != nil || !utf8.Valid(text) || bytes.HasPrefix(text, []byte("PK\x03\x04")) {
-		return nil, usererror.Errorf("%s is not text in UTF-8: save it in this encoding", path)
-	}
-	return text, nil
+	return nil
+}
+
+// watchedReader keeps its error, which parsers turn into their own.
+type watchedReader struct {
+	io.Reader
+	err error
+}
+
+func (r *watchedReader) Read(p []byte) (n int, _ error) {
+	n, r.err = r.Reader.Read(p)
+	return n, r.err
 }
 
 // parseNumber parses a partition or an offset. Leading zeros do not make it octal.
@@ -53,4 +71,16 @@ func parseNumber[T int32 | int64](what, text string) (T, error) {
 		return 0, fmt.Errorf("%s is %.40q: write a whole number, with digits only", what, text)
 	}
 	return T(n), nil
+}
+
+// sharedNames keeps one copy of each name in a file.
+type sharedNames map[string]string
+
+func (s sharedNames) share(name string) string {
+	shared, ok := s[name]
+	if !ok {
+		shared = strings.Clone(name)
+		s[shared] = shared
+	}
+	return shared
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/cli/history"
+	"github.com/kcoord/kcoord/cmd/internal/memory"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
@@ -25,6 +26,12 @@ type Command struct {
 	Apply   applyCommand           `cmd:"" help:"Apply a plan that another offsets command printed with -o json or yaml."`
 	Import  importCommand          `cmd:"" help:"Copy offsets to kcoord, from the broker's own coordinator or from the folders of a stopped cluster."`
 	Export  exportCommand          `cmd:"" help:"Copy offsets from kcoord to the broker's own coordinator."`
+}
+
+// BeforeApply sets the collector's pace. Otherwise garbage would double the memory of a large plan.
+func (*Command) BeforeApply() error {
+	memory.Setup()
+	return nil
 }
 
 // topicFlags select partitions in the same way as Kafka's tools.

@@ -1,9 +1,8 @@
 package offsets
 
 import (
-	"bytes"
+	"bufio"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -24,11 +23,13 @@ var topicID = regexp.MustCompile(`^[\w-]{22}$`)
 
 // parsePlan reads a plan in JSON or YAML. It takes values as they are written, because YAML would read 020 as 16, and
 // a forgotten offset as an order to delete it.
-func parsePlan(text []byte) (*adminpb.OffsetsPlan, error) {
-	next := yamlDocuments(text)
-	if jsonStart.Match(text) {
-		next = newJSONReader(text).next
+func parsePlan(text io.Reader) (*adminpb.OffsetsPlan, error) {
+	in, changes := bufio.NewReaderSize(text, 64<<10), changeList{names: sharedNames{}}
+	read := newYAMLReader
+	if start, _ := in.Peek(in.Size()); jsonStart.Match(start) {
+		read = newJSONReader
 	}
+	next := read(in, changes.add)
 	root, err := next()
 	if errors.Is(err, io.EOF) {
 		return nil, errors.New("it is empty")
@@ -45,43 +46,63 @@ func parsePlan(text []byte) (*adminpb.OffsetsPlan, error) {
 		"group":  textField(&plan.Group),
 		"state":  textField(&plan.State),
 		"reason": optionalTextField(&plan.Reason),
-		"changes": func(_ string, list *yaml.Node) (err error) {
-			plan.Changes, err = readChanges(list)
-			return err
+		"changes": func(_ string, list *yaml.Node) error {
+			if list.Kind != yaml.SequenceNode {
+				return fmt.Errorf("line %d: changes must be a list", list.Line)
+			}
+			for _, n := range list.Content {
+				if err := changes.add(n); err != nil {
+					return err
+				}
+			}
+			plan.Changes = changes.all
+			return changes.checkRepeats()
 		},
 	}, "group")
 }
 
-func readChanges(list *yaml.Node) (changes []*adminpb.OffsetChange, err error) {
-	if list.Kind != yaml.SequenceNode {
-		return nil, fmt.Errorf("line %d: changes must be a list", list.Line)
+// changeList collects the changes of a plan.
+type changeList struct {
+	all   []*adminpb.OffsetChange
+	lines []int
+	names sharedNames
+}
+
+func (l *changeList) add(n *yaml.Node) error {
+	c := &adminpb.OffsetChange{}
+	var partition *int32
+	err := readFields(n, fields{
+		"topic": textField(&c.Topic), "partition": numberField(&partition), "current": numberField(&c.Current), "new": numberField(&c.New),
+		"leader_epoch": numberField(&c.LeaderEpoch), "metadata": textField(&c.Metadata), "note": textField(&c.Note),
+		"topic_id": optionalTextField(&c.TopicId),
+	}, "topic", "partition")
+	switch {
+	case err != nil:
+		return err
+	case *partition < 0 || c.GetNew() < 0:
+		return fmt.Errorf("line %d: the partition and the new offset must not be negative", n.Line)
+	case c.TopicId != nil && !topicID.MatchString(*c.TopicId):
+		return fmt.Errorf("line %d: topic_id is %.40q: use the 22 characters that Kafka's tools show, or remove the key", n.Line, *c.TopicId)
 	}
-	lines := map[string]int{}
-	for _, n := range list.Content {
-		c := &adminpb.OffsetChange{}
-		var partition *int32
-		err := readFields(n, fields{
-			"topic": textField(&c.Topic), "partition": numberField(&partition), "current": numberField(&c.Current), "new": numberField(&c.New),
-			"leader_epoch": numberField(&c.LeaderEpoch), "metadata": textField(&c.Metadata), "note": textField(&c.Note),
-			"topic_id": optionalTextField(&c.TopicId),
-		}, "topic", "partition")
-		if err != nil {
-			return nil, err
-		}
-		c.Partition = *partition
-		name := fmt.Sprint(c.GetTopic(), "-", c.GetPartition())
-		switch {
-		case c.GetPartition() < 0 || c.GetNew() < 0:
-			return nil, fmt.Errorf("line %d: the partition and the new offset must not be negative", n.Line)
-		case c.TopicId != nil && !topicID.MatchString(*c.TopicId):
-			return nil, fmt.Errorf("line %d: topic_id is %.40q: use the 22 characters that Kafka's tools show, or remove the key", n.Line, *c.TopicId)
-		case lines[name] != 0:
-			return nil, fmt.Errorf("line %d: %s is already in line %d: remove one of them", n.Line, name, lines[name])
-		}
-		lines[name] = n.Line
-		changes = append(changes, c)
+	c.Topic, c.Partition = l.names.share(c.Topic), *partition
+	l.all, l.lines = append(l.all, c), append(l.lines, n.Line)
+	return nil
+}
+
+// checkRepeats returns an error if a partition has two changes. Sorting takes less memory than a map.
+func (l *changeList) checkRepeats() error {
+	order := make([]int, len(l.all))
+	for i := range order {
+		order[i] = i
 	}
-	return changes, nil
+	at := func(i int) topicPartition { return topicPartition{l.all[i].Topic, l.all[i].Partition} }
+	slices.SortFunc(order, func(a, b int) int { return cmp.Or(at(a).compare(at(b)), a-b) })
+	for i := 1; i < len(order); i++ {
+		if first, p := order[i-1], at(order[i]); at(first) == p {
+			return fmt.Errorf("line %d: %s-%d is already in line %d: remove one of them", l.lines[order[i]], p.topic, p.partition, l.lines[first])
+		}
+	}
+	return nil
 }
 
 // fields has a function for each key of a mapping, which stores its value.
@@ -154,82 +175,4 @@ func numberField[T int32 | int64](to **T) func(string, *yaml.Node) error {
 		*to = &number
 		return nil
 	}
-}
-
-// yamlDocuments returns a function that reads the next document that is not empty, or returns io.EOF.
-func yamlDocuments(text []byte) func() (*yaml.Node, error) {
-	d := yaml.NewDecoder(bytes.NewReader(text))
-	return func() (*yaml.Node, error) {
-		for {
-			var document yaml.Node
-			if err := d.Decode(&document); err != nil {
-				return nil, err
-			}
-			if root := document.Content[0]; !isNull(root) {
-				return root, nil
-			}
-		}
-	}
-}
-
-// jsonReader reads JSON as YAML nodes. The YAML parser refuses some JSON, such as escaped surrogate pairs.
-type jsonReader struct {
-	d       *json.Decoder
-	text    []byte
-	counted int64 // bytes whose line breaks are included in line
-	line    int
-}
-
-func newJSONReader(text []byte) *jsonReader {
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	return &jsonReader{d: d, text: text, line: 1}
-}
-
-// next reads the next document, or returns io.EOF.
-func (r *jsonReader) next() (*yaml.Node, error) {
-	n, err := r.value(0)
-	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("line %d: %w", r.line, err)
-	}
-	return n, err
-}
-
-// value reads a value with its contents. It returns nil at the end of an object or an array.
-func (r *jsonReader) value(depth int) (*yaml.Node, error) {
-	token, err := r.d.Token()
-	r.line += bytes.Count(r.text[r.counted:r.d.InputOffset()], []byte("\n"))
-	r.counted = r.d.InputOffset()
-	switch {
-	case errors.Is(err, io.EOF) && depth > 0:
-		return nil, io.ErrUnexpectedEOF
-	case err != nil:
-		return nil, err
-	case depth > 10:
-		return nil, errors.New("the values are nested too deeply")
-	}
-	n := &yaml.Node{Kind: yaml.ScalarNode, Line: r.line}
-	switch token {
-	case nil:
-		n.Tag, n.Value = "!!null", "null"
-	case json.Delim('}'), json.Delim(']'):
-		return nil, nil
-	case json.Delim('{'):
-		n.Kind = yaml.MappingNode
-	case json.Delim('['):
-		n.Kind = yaml.SequenceNode
-	default:
-		n.Value = fmt.Sprint(token)
-	}
-	for n.Kind != yaml.ScalarNode {
-		child, err := r.value(depth + 1)
-		if err != nil {
-			return nil, err
-		}
-		if child == nil {
-			break
-		}
-		n.Content = append(n.Content, child)
-	}
-	return n, nil
 }

@@ -1,11 +1,16 @@
 package offsets
 
 import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"go.yaml.in/yaml/v3"
 	"golang.org/x/text/encoding/unicode"
 	"google.golang.org/protobuf/proto"
 
@@ -19,7 +24,11 @@ func saveAndRead(t *testing.T, text string) []byte {
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	read, err := readText(path)
+	var read []byte
+	err := readText(path, "", func(in io.Reader) (err error) {
+		read, err = io.ReadAll(in)
+		return err
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +53,7 @@ func TestPlansAreReadAsWritten(t *testing.T) {
 	withNull := strings.Replace(jsonPlan, `"new"`, `"leader_epoch":null,"new"`, 1)
 	for _, plan := range []string{yamlPlan, jsonPlan, inBraces, withNull, "# a comment\n---\n" + yamlPlan + "---\n"} {
 		for _, text := range []string{plan, "\ufeff" + plan, strings.ReplaceAll(plan, "\n", "\r\n"), utf16(plan)} {
-			if got, err := parsePlan(saveAndRead(t, text)); err != nil || !proto.Equal(got, want) {
+			if got, err := parsePlan(bytes.NewReader(saveAndRead(t, text))); err != nil || !proto.Equal(got, want) {
 				t.Errorf("%q is read as %v, %v", text, got, err)
 			}
 		}
@@ -77,12 +86,50 @@ func TestPlansAreRefused(t *testing.T) {
 		inJSON(`"new"`, `"new":1,"new"`):    "the key new appears twice",
 		inYAML("    partition: 010\n", ""):  "line 4: partition is missing",
 		inYAML(" 007", ""):                  "group is missing",
+		inYAML("    new", "\tnew"):          "line 7 has a tab",
 		inYAML("007", "[a]"):                "group must be text",
 
 		yamlPlan + "  - {topic: '1.10', partition: 10, new: 1}": "line 10: 1.10-10 is already in line 4",
 	} {
-		if _, err := parsePlan([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := parsePlan(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.200q: the error is %v, not %s", text, err, want)
+		}
+	}
+}
+
+func TestLongPlansAreStreamed(t *testing.T) {
+	const count = 2500 // more than two chunks
+	note := strings.Repeat("x", 1000)
+	for _, format := range []struct {
+		read             func(*bufio.Reader, func(*yaml.Node) error) func() (*yaml.Node, error)
+		head, item, tail string
+	}{
+		{newYAMLReader, "state: Empty\nchanges:\n", "  - topic: t\n    partition: %d\n# - a comment\n    note: %s\n", "group: g\n"},
+		{newYAMLReader, "group: g\r\nchanges: # all\r\n", "-\r\n  topic: t\r\n  partition: %d\r\n  note: %s\r\n", ""},
+		{newJSONReader, "{\"group\":\"g\",\n\"changes\":[\n", "{\"topic\":\"t\",\n\"partition\":%d,\n\n\"note\":%q},\n", `{"topic":"u","partition":0}]}`},
+	} {
+		var b strings.Builder
+		for i := range count {
+			fmt.Fprintf(&b, format.item, i, note)
+		}
+		text, streamed := format.head+b.String()+format.tail, 0
+		if _, err := format.read(bufio.NewReader(strings.NewReader(text)), func(*yaml.Node) error { streamed++; return nil })(); err != nil || streamed < count/2 {
+			t.Errorf("%q: %d changes were streamed: %v", format.item, streamed, err)
+		}
+		plan, err := parsePlan(strings.NewReader(text))
+		if err != nil || plan.GetGroup() != "g" || len(plan.GetChanges()) < count {
+			t.Fatalf("%q: %d changes, %v", format.item, len(plan.GetChanges()), err)
+		}
+		for i, c := range plan.GetChanges()[:count] {
+			if c.GetPartition() != int32(i) || c.GetNote() != note {
+				t.Fatalf("%q: change %d is %v", format.item, i, c)
+			}
+		}
+		for _, wrong := range []string{"1500", "2499"} { // in a chunk, and in the rest
+			line := 1 + strings.Count(text[:strings.Index(text, wrong)], "\n")
+			if _, err := parsePlan(strings.NewReader(strings.Replace(text, wrong, "1.5", 1))); err == nil || !strings.HasPrefix(err.Error(), fmt.Sprintf("line %d: partition", line)) {
+				t.Errorf("%q: the error is %v, not in line %d", format.item, err, line)
+			}
 		}
 	}
 }

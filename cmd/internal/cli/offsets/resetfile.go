@@ -1,11 +1,14 @@
 package offsets
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -19,13 +22,16 @@ func (r *resetCommand) planFromFile(ctx context.Context, a *cli.AdminFlags) (pla
 	if len(r.Topic) > 0 {
 		return nil, usererror.Errorf("--from-file takes the partitions from the file: remove --topic")
 	}
-	text, err := readText(r.FromFile)
+	var rows []csvOffset
+	err = readText(r.FromFile, "", func(in io.Reader) error {
+		text, err := io.ReadAll(in)
+		if err == nil {
+			rows, err = parseCSV(text, r.Groups)
+		}
+		return err
+	})
 	if err != nil {
 		return nil, err
-	}
-	rows, err := parseCSV(text, r.Groups)
-	if err != nil {
-		return nil, usererror.Errorf("%s: %w", r.FromFile, err)
 	}
 	offsets := offsetsByGroup(rows)
 	groups := r.Groups
@@ -36,7 +42,9 @@ func (r *resetCommand) planFromFile(ctx context.Context, a *cli.AdminFlags) (pla
 		if offsets[id] == nil {
 			return nil, usererror.Errorf("%s has no offsets of group %q", r.FromFile, id)
 		}
-		plan, err := r.planWithinLog(ctx, a, id, offsets[id])
+		wanted := offsets[id]
+		delete(offsets, id) // frees the rows once they are sent
+		plan, err := r.planWithinLog(ctx, a, id, wanted)
 		if err != nil {
 			return nil, err
 		}
@@ -45,22 +53,30 @@ func (r *resetCommand) planFromFile(ctx context.Context, a *cli.AdminFlags) (pla
 		}
 		plans = append(plans, plan)
 	}
-	if others := len(offsets) - len(groups); others > 0 {
-		fmt.Fprintf(os.Stderr, "Skipped the rows of %s.\n", table.Count(int64(others), "other group"))
+	var others []string // may be misspelt
+	for id := range offsets {
+		others = append(others, strconv.Quote(id))
+	}
+	if others != nil {
+		fmt.Fprintf(os.Stderr, "Skipped the rows of %s: %s.\n", table.Count(int64(len(others)), "other group"), firstOf(others))
 	}
 	return plans, nil
 }
 
 // offsetsByGroup collects the rows of each group. As in Kafka's tool, the last row of a partition counts.
 func offsetsByGroup(rows []csvOffset) map[string][]*adminpb.OffsetToSet {
-	offsets, last := map[string][]*adminpb.OffsetToSet{}, map[csvOffset]csvOffset{}
-	for _, r := range slices.Backward(rows) {
-		key := csvOffset{group: r.group, topic: r.topic, partition: r.partition}
-		if later, ok := last[key]; !ok {
-			last[key] = r
+	compare := func(a, b csvOffset) int {
+		return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+	}
+	slices.SortFunc(rows, func(a, b csvOffset) int { return cmp.Or(compare(a, b), cmp.Compare(b.line, a.line)) })
+	offsets := map[string][]*adminpb.OffsetToSet{}
+	var last csvOffset
+	for i, r := range rows {
+		if i == 0 || compare(last, r) != 0 {
+			last = r
 			offsets[r.group] = append(offsets[r.group], &adminpb.OffsetToSet{Topic: r.topic, Partition: r.partition, Offset: r.offset})
-		} else if later.offset != r.offset {
-			fmt.Fprintf(os.Stderr, "Line %d replaces line %d: both are for %s-%d.\n", later.line, r.line, table.Plain(r.topic), r.partition)
+		} else if last.offset != r.offset {
+			fmt.Fprintf(os.Stderr, "Line %d replaces line %d: both are for %s-%d.\n", last.line, r.line, table.Plain(r.topic), r.partition)
 		}
 	}
 	return offsets

@@ -1,0 +1,173 @@
+package offsets
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/kcoord/kcoord/cmd/internal/yamltext"
+)
+
+// The tree of a plan for a million partitions would take gigabytes. So the readers in this file pass the first changes
+// of a plan to a function, and leave only the remaining ones in the tree. They return a function that reads the next
+// document, or returns io.EOF.
+
+// chunkBytes is how much YAML is parsed at once. Anchors work only within a chunk.
+const chunkBytes = 1 << 20
+
+var (
+	changesKey = regexp.MustCompile(`^changes:\s*(#.*\s*)?$`)
+	listItem   = regexp.MustCompile(`^ *-\s`)
+)
+
+func newYAMLReader(in *bufio.Reader, add func(*yaml.Node) error) func() (*yaml.Node, error) {
+	text, err := cutChanges(in, add)
+	d := yaml.NewDecoder(bytes.NewReader(text))
+	return func() (*yaml.Node, error) {
+		for err == nil {
+			var document yaml.Node
+			if err = d.Decode(&document); err == nil && !isNull(document.Content[0]) {
+				return document.Content[0], nil
+			} else if err != nil && !errors.Is(err, io.EOF) {
+				err = explainSpaces(text, err)
+			}
+		}
+		return nil, err
+	}
+}
+
+// explainSpaces replaces an error of the parser if a line has something else where YAML needs a space.
+func explainSpaces(text []byte, err error) error {
+	if line := yamltext.FalseSpace(string(text)); line > 0 {
+		return fmt.Errorf("line %d has a tab or a no-break space: replace it with spaces", line)
+	}
+	return err
+}
+
+// cutChanges returns a YAML text in which empty lines replace the changes that it has passed to add. The parser has no
+// way to stream a list, so cutChanges finds the items by their indentation.
+func cutChanges(in *bufio.Reader, add func(*yaml.Node) error) (text []byte, _ error) {
+	var hasKey, isOver bool
+	var dash []byte      // the start of an item
+	var start, lines int // the position of the chunk, and the lines before it
+	for {
+		line, err := in.ReadBytes('\n')
+		switch content := bytes.TrimSpace(line); {
+		case isOver, len(content) == 0, content[0] == '#':
+		case !hasKey:
+			hasKey = changesKey.Match(line)
+		case dash == nil && listItem.Match(line):
+			dash, start, lines = line[:bytes.IndexByte(line, '-')+1], len(text), bytes.Count(text, []byte("\n"))
+		case dash == nil, line[0] != ' ' && !listItem.Match(line):
+			isOver = true
+		case len(text)-start >= chunkBytes && bytes.HasPrefix(line, dash) && listItem.Match(line):
+			if err := addChunk(text[start:], lines, add); err != nil {
+				return nil, err
+			}
+			breaks := bytes.Count(text[start:], []byte("\n"))
+			text = append(text[:start], bytes.Repeat([]byte("\n"), breaks)...)
+			start, lines = len(text), lines+breaks
+		}
+		if text = append(text, line...); errors.Is(err, io.EOF) {
+			return text, nil
+		} else if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// addChunk parses items of a list, which follow some lines of their file.
+func addChunk(chunk []byte, lines int, add func(*yaml.Node) error) error {
+	var document yaml.Node
+	if yaml.Unmarshal(chunk, &document) != nil {
+		return yaml.Unmarshal(slices.Concat(bytes.Repeat([]byte("\n"), lines), chunk), &document) // the error with the right line
+	}
+	moveDown(&document, lines)
+	for _, item := range document.Content[0].Content {
+		if err := add(item); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func moveDown(n *yaml.Node, lines int) {
+	n.Line += lines
+	for _, child := range n.Content {
+		moveDown(child, lines)
+	}
+}
+
+// jsonReader reads JSON as YAML nodes. The YAML parser refuses some JSON, such as escaped surrogate pairs.
+type jsonReader struct {
+	d      *json.Decoder
+	add    func(*yaml.Node) error
+	addErr error
+	ahead  bytes.Buffer // what the decoder has read, but not yet returned as tokens
+	offset int64        // where ahead begins
+	line   int
+}
+
+func newJSONReader(in *bufio.Reader, add func(*yaml.Node) error) func() (*yaml.Node, error) {
+	r := &jsonReader{add: add, line: 1}
+	r.d = json.NewDecoder(io.TeeReader(in, &r.ahead))
+	r.d.UseNumber()
+	return func() (*yaml.Node, error) {
+		n, err := r.value(0, false)
+		if err != nil && !errors.Is(err, io.EOF) && r.addErr == nil {
+			return nil, fmt.Errorf("line %d: %w", r.line, err)
+		}
+		return n, err
+	}
+}
+
+// value reads a value with its contents. It returns nil at the end of an object or an array.
+func (r *jsonReader) value(depth int, isChanges bool) (*yaml.Node, error) {
+	token, err := r.d.Token()
+	r.line += bytes.Count(r.ahead.Next(int(r.d.InputOffset()-r.offset)), []byte("\n"))
+	r.offset = r.d.InputOffset()
+	switch {
+	case errors.Is(err, io.EOF) && depth > 0:
+		return nil, io.ErrUnexpectedEOF
+	case err != nil:
+		return nil, err
+	case depth > 10:
+		return nil, errors.New("the values are nested too deeply")
+	}
+	n := &yaml.Node{Kind: yaml.ScalarNode, Line: r.line}
+	switch token {
+	case nil:
+		n.Tag, n.Value = "!!null", "null"
+	case json.Delim('}'), json.Delim(']'):
+		return nil, nil
+	case json.Delim('{'):
+		n.Kind = yaml.MappingNode
+	case json.Delim('['):
+		n.Kind = yaml.SequenceNode
+	default:
+		n.Value = fmt.Sprint(token)
+	}
+	for n.Kind != yaml.ScalarNode {
+		count := len(n.Content)
+		child, err := r.value(depth+1, depth == 0 && count%2 == 1 && n.Content[count-1].Value == "changes")
+		if err != nil {
+			return nil, err
+		}
+		if child == nil {
+			break
+		}
+		if !isChanges || n.Kind != yaml.SequenceNode {
+			n.Content = append(n.Content, child)
+		} else if r.addErr = r.add(child); r.addErr != nil {
+			return nil, r.addErr
+		}
+	}
+	return n, nil
+}
