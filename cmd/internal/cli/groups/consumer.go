@@ -20,7 +20,9 @@ const maxListed = 5
 
 func isConsumerGroup(g *adminpb.DescribedGroup) bool { return g.GetType() == "consumer" }
 
-func isClassicGroup(g *adminpb.DescribedGroup) bool { return cmp.Or(g.GetType(), "classic") == "classic" }
+func isClassicGroup(g *adminpb.DescribedGroup) bool {
+	return cmp.Or(g.GetType(), "classic") == "classic"
+}
 
 func countClassic(g *adminpb.DescribedGroup) (n int) {
 	for _, m := range g.GetMembers() {
