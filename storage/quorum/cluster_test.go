@@ -168,7 +168,12 @@ func (c *cluster) start(n *node) *node {
 	o.Log, o.Logger = p.store, zerolog.New(c).Level(zerolog.InfoLevel).With().Int32("node", p.node).Logger()
 	o.Dial = func(ctx context.Context, address string) (net.Conn, error) { return c.dial(ctx, p, address) }
 	o.Fatal = func(err error) { p.fatal.Store(&err) }
-	o.beforeSync = func() { wait(alive, time.After(time.Duration(p.syncDelay.Load()))) }
+	o.beforeSync = func() {
+		// Go's race detector can crash if two goroutines of a bubble receive from timers that are already due.
+		if delay := time.Duration(p.syncDelay.Load()); delay > 0 {
+			wait(alive, time.After(delay))
+		}
+	}
 	if o.Lead == nil {
 		o.Lead = func(term storage.Term, backend *raftlog.Term) (func(), error) {
 			return func() {}, c.lead(p, term, backend)
