@@ -48,6 +48,9 @@ func (n *Node) beginAfterRestore() error {
 		n.o.Log.Info().Str("audit", "restore").Int("groups", groups).Int("transactionalIds", ids).
 			Msg("each restored name is compared with the broker before it is served")
 	}
+	if err := n.history.MarkRestored(n.o.RestoredUntil); err != nil {
+		return err
+	}
 	if err := n.removeRestoredMembers(); err != nil {
 		return err
 	}

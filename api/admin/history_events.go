@@ -17,26 +17,32 @@ var eventKindNames = []string{
 	history.OffsetsDeleted: "offsets-deleted", history.OffsetsExpired: "offsets-expired",
 	history.GroupDeleted: "group-deleted", history.GroupExpired: "group-expired",
 	history.Taken: "taken", history.GivenBack: "given-back", history.Rebalanced: "rebalanced", history.CommitRefused: "commit-refused",
+	history.Restored: "restored", history.Jump: "jump", history.SingleCommit: "single-commit",
 }
 
-// eventKinds parses the names of kinds.
-func eventKinds(names []string) (kinds []history.Kind, err error) {
-	for _, name := range names {
-		i := slices.Index(eventKindNames, name)
-		if i <= 0 {
-			return nil, status.Errorf(codes.InvalidArgument, "%.40q is not a kind of event: use one of %v", name, eventKindNames[1:])
+// eventKinds parses the names of kinds. No names stand for all kinds.
+func eventKinds(names, optional []string) (kinds []history.Kind, err error) {
+	known := slices.DeleteFunc(slices.Clone(eventKindNames), func(name string) bool { return name == "" })
+	if i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(known, name) }); i >= 0 {
+		return nil, status.Errorf(codes.InvalidArgument, "%.40q is not a kind of event: use one of %v", names[i], known)
+	}
+	for kind, name := range eventKindNames {
+		if name != "" && (len(names) == 0 || slices.Contains(names, name) || slices.Contains(optional, name)) {
+			kinds = append(kinds, history.Kind(kind))
 		}
-		kinds = append(kinds, history.Kind(i))
 	}
 	return kinds, nil
 }
 
 // selectPartitions removes the changes of unwanted partitions, and the events that had only such changes. The deletion of a group
 // stays, because it concerns all partitions.
-func selectPartitions(events []history.Event, isWanted func(topic string, partition int32) bool) (kept []history.Event) {
+func selectPartitions(events []history.Event, wanted []*adminpb.TopicPartitions) (kept []history.Event) {
+	if len(wanted) == 0 {
+		return events
+	}
 	for _, e := range events {
 		had := len(e.Changes)
-		e.Changes = slices.DeleteFunc(slices.Clone(e.Changes), func(c history.Change) bool { return !isWanted(c.Topic, c.Partition) })
+		e.Changes = slices.DeleteFunc(slices.Clone(e.Changes), func(c history.Change) bool { return !isWanted(wanted, c.Topic, c.Partition) })
 		if len(e.Changes) > 0 || had == 0 || e.Kind == history.GroupDeleted || e.Kind == history.GroupExpired {
 			kept = append(kept, e)
 		}
@@ -93,6 +99,9 @@ func groupEvent(e history.Event) *adminpb.GroupEvent {
 	out := &adminpb.GroupEvent{AtMs: e.At.UnixMilli(), Kind: "unknown", By: eventActor(e.By), Detail: validText(e.Detail), Count: int32(max(e.Count, 1))}
 	if int(e.Kind) < len(eventKindNames) {
 		out.Kind = eventKindNames[e.Kind]
+	}
+	if e.Kind == history.Restored && !e.Since.IsZero() {
+		out.Detail = "the history lacks the time since " + formatEventTime(e.Since)
 	}
 	for _, c := range e.Changes {
 		move := &adminpb.OffsetMove{Topic: validText(c.Topic), Partition: c.Partition, After: eventOffset(c.After.Offset)}

@@ -22,18 +22,20 @@ import (
 
 // restoreTopic is a topic as the broker has it now.
 type restoreTopic struct {
-	ID   [16]byte
-	Logs map[int32]lag.Range
+	ID         [16]byte
+	Partitions int32
+	Logs       map[int32]lag.Range // it lacks the partitions whose leaders do not answer
 }
 
 // formatTopicID formats a topic id as Kafka's tools do.
 func formatTopicID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// restoreFacts are the inputs of a plan. Events and Committed have only the partitions of the request.
+// restoreFacts are the inputs of a plan.
 type restoreFacts struct {
-	Events    []history.Event
+	Events    []history.Event // judged, unless the plan is for a time
 	Committed []*adminpb.PartitionOffset
 	IsOff     bool // kcoord records no history now
+	Warnings  []string
 	// Topics returns those of the topics that exist.
 	Topics func(names []string) (map[string]restoreTopic, error)
 }
@@ -42,16 +44,16 @@ const reasonUndo = "undo"
 
 type restorePlanner struct {
 	restoreFacts
-	group     string
-	isPartial bool // the request names partitions
-	current   map[restore.Partition]*adminpb.PartitionOffset
-	resp      *adminpb.PlanRestoreResponse
+	group   string
+	wanted  []*adminpb.TopicPartitions // empty: all
+	current map[restore.Partition]*adminpb.PartitionOffset
+	resp    *adminpb.PlanRestoreResponse
 }
 
 // planRestore returns the plan for a request, with its warnings. Its errors have a gRPC status.
 func planRestore(req *adminpb.PlanRestoreRequest, f restoreFacts) (*adminpb.PlanRestoreResponse, error) {
-	p := &restorePlanner{restoreFacts: f, group: req.GetGroup(), isPartial: len(req.GetPartitions()) > 0, current: map[restore.Partition]*adminpb.PartitionOffset{}}
-	p.resp = &adminpb.PlanRestoreResponse{Plan: &adminpb.OffsetsPlan{Group: p.group}}
+	p := &restorePlanner{restoreFacts: f, group: req.GetGroup(), wanted: req.GetPartitions(), current: map[restore.Partition]*adminpb.PartitionOffset{}}
+	p.resp = &adminpb.PlanRestoreResponse{Plan: &adminpb.OffsetsPlan{Group: p.group}, Warnings: f.Warnings}
 	offsets := map[restore.Partition]int64{}
 	for _, o := range f.Committed {
 		tp := restore.Partition{Topic: o.Topic, Number: o.Partition}
@@ -61,13 +63,18 @@ func planRestore(req *adminpb.PlanRestoreRequest, f restoreFacts) (*adminpb.Plan
 	var err error
 	switch target := req.GetTarget().(type) {
 	case *adminpb.PlanRestoreRequest_Undo:
-		r, err = p.undo(offsets)
+		r = restore.Undo(selectPartitions(f.Events, p.wanted), offsets)
+		err = p.undo(r, "reset, rewind, jump, deletion or expiry to undo", "choose one with --event TIME")
+	case *adminpb.PlanRestoreRequest_UndoEventMs:
+		at := time.UnixMilli(target.UndoEventMs)
+		r = restore.UndoAt(selectPartitions(f.Events, p.wanted), at, offsets)
+		err = p.undo(r, "change of offsets at exactly "+formatEventTime(at), "choose its partitions with --topic")
 	case *adminpb.PlanRestoreRequest_AtMs:
 		r, err = p.at(time.UnixMilli(target.AtMs), offsets)
 	case *adminpb.PlanRestoreRequest_Deleted:
 		r, err = p.deleted(offsets)
 	default:
-		err = status.Error(codes.InvalidArgument, "the plan has no target: set undo, at_ms or deleted")
+		err = status.Error(codes.InvalidArgument, "the plan has no target: set undo, undo_event_ms, at_ms or deleted")
 	}
 	if err != nil {
 		return nil, err
@@ -88,7 +95,7 @@ func (p *restorePlanner) warn(format string, args ...any) {
 // notFound returns the error for a history that lacks something.
 func (p *restorePlanner) notFound(format string, args ...any) error {
 	message := fmt.Sprintf("the history of group %q has no ", p.group) + fmt.Sprintf(format, args...)
-	if p.isPartial {
+	if len(p.wanted) > 0 {
 		message = "for the selected partitions, " + message
 	}
 	if p.IsOff {
@@ -97,20 +104,34 @@ func (p *restorePlanner) notFound(format string, args ...any) error {
 	return status.Errorf(codes.NotFound, "%s: see `%s`", message, shell.Command("kcoord offsets history %s", p.group))
 }
 
-func (p *restorePlanner) undo(offsets map[restore.Partition]int64) (restore.Result, error) {
-	r := restore.Undo(p.Events, offsets)
+// undo checks the result of an undo. The texts say what the history may lack, and how to choose among several changes.
+func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	switch {
+	case r.Candidates != nil:
+		return p.candidatesError(r.Candidates, advice)
 	case r.Reverses.Kind == 0:
-		return r, p.notFound("reset, rewind, deletion or expiry to undo")
+		return p.notFound("%s", missing)
 	case len(r.Targets) == 0:
-		return r, status.Errorf(codes.FailedPrecondition, "the consumers of group %q have gone on since the change at %s, so nothing is left to undo: to go back, use `%s`",
+		return status.Errorf(codes.FailedPrecondition, "the consumers of group %q have gone on since the change at %s, so nothing is left to undo: to go back, use `%s`",
 			p.group, formatEventTime(r.Reverses.At), shell.Command("kcoord offsets restore %s --at TIME", p.group))
 	case r.Reverses.Detail == reasonUndo:
 		p.warn("the latest change is itself an undo, so this plan repeats the change before it: to go further back, use `%s`",
 			shell.Command("kcoord offsets restore %s --at TIME", p.group))
+	case r.Reverses.Kind == history.Jump && r.Reverses.Doubt != history.Certain:
+		p.warn("kcoord cannot tell whether the consumers have skipped these records or read them")
 	}
-	if slices.ContainsFunc(p.Events, func(e history.Event) bool { return e.Kind == history.Taken && e.At.After(r.Reverses.At) }) {
+	hasFollowed := func(kind history.Kind) bool {
+		return slices.ContainsFunc(p.Events, func(e history.Event) bool { return e.Kind == kind && e.At.After(r.Reverses.At) })
+	}
+	if hasFollowed(history.Taken) {
 		p.warn("the broker has owned the group since the change, so the history may lack later changes")
+	}
+	if hasFollowed(history.Restored) {
+		p.warn("kcoord was restored since the change, so the history may lack later changes")
+	}
+	if r.Nearby.Kind != 0 {
+		p.warn("the plan does not reverse the %s of other partitions shortly before: for that, run `%s`", eventKindNames[r.Nearby.Kind],
+			shell.Command("kcoord offsets undo %s --event "+formatEventTime(r.Nearby.At), p.group))
 	}
 	if committed := slices.DeleteFunc(r.Continued, func(tp restore.Partition) bool { return p.current[tp] == nil }); len(committed) > 0 {
 		p.warn("the group has committed %s since the change, and the plan replaces these offsets", partitionNames(committed))
@@ -119,11 +140,27 @@ func (p *restorePlanner) undo(offsets map[restore.Partition]int64) (restore.Resu
 		p.warn("the plan leaves out %s, because the consumers are now ahead of the position before the change", partitionNames(r.Kept))
 	}
 	p.resp.Plan.Reason = proto.String(reasonUndo)
-	return r, nil
+	return nil
+}
+
+// candidatesError refuses to choose among changes.
+func (p *restorePlanner) candidatesError(candidates []history.Event, advice string) error {
+	// Details travel in a header, which has little room.
+	const mostChanges = 4
+	detail := &adminpb.UndoCandidates{}
+	for _, e := range candidates {
+		detail.Partitions, e.Changes = append(detail.Partitions, int32(len(e.Changes))), e.Changes[:min(len(e.Changes), mostChanges)]
+		detail.Events = append(detail.Events, groupEvent(e))
+	}
+	message := fmt.Sprintf("several changes of group %q may be meant: %s", p.group, advice)
+	if len(candidates) == 1 {
+		message = fmt.Sprintf("the only change of group %q may be a consumer's ordinary commit: to reverse it, add --event %s", p.group, formatEventTime(candidates[0].At))
+	}
+	return withDetail(status.New(codes.FailedPrecondition, message), detail)
 }
 
 func (p *restorePlanner) deleted(offsets map[restore.Partition]int64) (restore.Result, error) {
-	r := restore.Deleted(p.Events, offsets)
+	r := restore.Deleted(selectPartitions(p.Events, p.wanted), offsets)
 	switch {
 	case r.Reverses.Kind == 0:
 		return r, p.notFound("deletion or expiry of the group")
@@ -139,19 +176,27 @@ func (p *restorePlanner) deleted(offsets map[restore.Partition]int64) (restore.R
 // maxClockSkew is how far the caller's clock may be ahead.
 const maxClockSkew = time.Second
 
+const byRecordTime = "go by the time of the records with `kcoord offsets reset --to-datetime`"
+
 func (p *restorePlanner) at(at time.Time, offsets map[restore.Partition]int64) (restore.Result, error) {
 	r := restore.At(p.Events, at, offsets)
+	isUnwanted := func(tp restore.Partition) bool { return !isWanted(p.wanted, tp.Topic, tp.Number) }
+	maps.DeleteFunc(r.Targets, func(tp restore.Partition, _ restore.Target) bool { return isUnwanted(tp) })
+	unknown := slices.DeleteFunc(r.Kept, isUnwanted)
+	lostSince, lostUntil := restore.LostTime(p.Events, at)
 	switch now := time.Now(); {
 	case at.After(now.Add(maxClockSkew)):
 		return r, status.Errorf(codes.InvalidArgument, "%s is in the future: it is %s now, and times without a zone are in UTC", formatEventTime(at), formatEventTime(now))
+	case !lostUntil.IsZero():
+		return r, status.Errorf(codes.FailedPrecondition, "kcoord was restored, and does not know the offsets of group %q between %s and %s: choose another time, or %s",
+			p.group, formatEventTime(lostSince), formatEventTime(lostUntil), byRecordTime)
 	case len(r.Targets) == 0 && len(p.Events) > 0 && !p.Events[0].At.Before(at):
 		return r, p.notFound("offsets from before %s, because it begins at %s", formatEventTime(at), formatEventTime(p.Events[0].At))
 	case len(r.Targets) == 0:
 		return r, p.notFound("offsets for %s", formatEventTime(at))
-	}
-	if r.Kept != nil {
-		p.warn("the plan leaves out %s, because no offset from before that time is known: `kcoord offsets reset --to-datetime` goes by the time of the records",
-			partitionNames(r.Kept))
+	case len(unknown) > 0: // their consumers would skip records
+		return r, status.Errorf(codes.FailedPrecondition, "kcoord does not know the offsets of group %q for %s at %s: name the other partitions with --topic, or %s",
+			p.group, partitionNames(unknown), formatEventTime(at), byRecordTime)
 	}
 	if restore.WasAtBroker(p.Events, at) {
 		p.warn("the broker owned the group at that time, so the plan has the offsets from before the move")
@@ -168,11 +213,12 @@ func (p *restorePlanner) addChanges(targets map[restore.Partition]restore.Target
 		return err
 	}
 	deletedAt := restore.TopicDeletions(p.Events)
-	var missing, recreated, usable, before, after, deleted []restore.Partition
+	var missing, recreated, usable, before, after, deleted, started, unchecked, startless []restore.Partition
 	differs := false
 	for _, tp := range partitions {
-		t, topic, now := targets[tp], topics[tp.Topic], p.current[tp]
-		log, exists := topic.Logs[tp.Number]
+		t, now := targets[tp], p.current[tp]
+		topic, hasTopic := topics[tp.Topic]
+		log, isOnline := topic.Logs[tp.Number]
 		c := &adminpb.OffsetChange{Topic: tp.Topic, Partition: tp.Number}
 		if now != nil {
 			c.Current = &now.Offset
@@ -180,24 +226,32 @@ func (p *restorePlanner) addChanges(targets map[restore.Partition]restore.Target
 		switch {
 		case t.Offset < 0 && now == nil:
 			continue
-		case topic.Logs != nil && (!deletedAt[tp.Topic].Before(t.KnownAt) || isKnownTopicID(t.TopicID) && isKnownTopicID(topic.ID) && t.TopicID != topic.ID):
+		case hasTopic && !t.IsStart && (!deletedAt[tp.Topic].Before(t.KnownAt) || restore.IsOtherTopic(t.TopicID, topic.ID)):
 			recreated = append(recreated, tp)
 			continue
 		case t.Offset < 0:
 			deleted = append(deleted, tp)
-		case !exists:
+		case tp.Number >= topic.Partitions:
 			missing = append(missing, tp)
 			continue
+		case !isOnline && t.IsStart:
+			startless = append(startless, tp)
+			continue
+		case !isOnline:
+			setPosition(c, t, now)
+			unchecked = append(unchecked, tp)
+		case t.IsStart:
+			started, c.New, c.Note = append(started, tp), &log.Start, "it had no offset"
 		case t.Offset < log.Start: // with this offset, a consumer might jump to the end
 			before = append(before, tp)
-			c.New, c.Metadata, c.Note = &log.Start, t.Metadata, fmt.Sprintf("%d is before the log", t.Offset)
+			c.New, c.Metadata, c.Note = &log.Start, validText(t.Metadata), fmt.Sprintf("%d is before the log", t.Offset)
 		default:
 			setPosition(c, t, now)
 			if t.Offset > log.End {
 				after, c.Note = append(after, tp), fmt.Sprintf("%d is after the log", t.Offset)
 			}
 		}
-		if isKnownTopicID(topic.ID) {
+		if topic.ID != [16]byte{} {
 			c.TopicId = proto.String(formatTopicID(topic.ID))
 		}
 		differs = differs || now == nil || c.New == nil || *c.New != now.Offset
@@ -206,6 +260,8 @@ func (p *restorePlanner) addChanges(targets map[restore.Partition]restore.Target
 	switch {
 	case recreated != nil:
 		return p.recreatedError(topicsOf(recreated), topicsOf(usable))
+	case !differs && startless != nil:
+		return status.Errorf(codes.Unavailable, "the start of %s is unknown, because its leader does not answer: try again later", partitionNames(startless))
 	case usable == nil && missing != nil:
 		return status.Errorf(codes.NotFound, "the broker no longer has %s, so group %q has nothing to restore", partitionNames(missing), p.group)
 	case !differs:
@@ -215,6 +271,9 @@ func (p *restorePlanner) addChanges(targets map[restore.Partition]restore.Target
 	p.warnOf(before, "the broker has deleted records of %s that the group had not read: the plan uses the start of the log")
 	p.warnOf(after, "the log of %s ends before the restored offset: consumers will start where auto.offset.reset says")
 	p.warnOf(deleted, "the group had no offset for %s: consumers will start where auto.offset.reset says")
+	p.warnOf(started, "the group had no offset for %s at that time: the plan uses the start of the log, so that no record is skipped")
+	p.warnOf(unchecked, "the leader of %s does not answer, so kcoord has not checked that the log still has the offset")
+	p.warnOf(startless, "the plan leaves out %s, whose leader does not answer: repeat the command when it is back, before you start the consumers")
 	return nil
 }
 
@@ -237,8 +296,6 @@ func setPosition(c *adminpb.OffsetChange, t restore.Target, now *adminpb.Partiti
 		c.Note = "as of " + formatEventTime(t.KnownAt)
 	}
 }
-
-func isKnownTopicID(id [16]byte) bool { return id != [16]byte{} }
 
 func (p *restorePlanner) recreatedError(recreated, others []string) error {
 	others = slices.DeleteFunc(others, func(t string) bool { return slices.Contains(recreated, t) })

@@ -17,7 +17,7 @@ import (
 // TestPlanAgainstTopics restores a deleted group with two topics. The broker has the offsets 10 to 20 of both.
 func TestPlanAgainstTopics(t *testing.T) {
 	id := [16]byte{1}
-	topic := restoreTopic{ID: id, Logs: map[int32]lag.Range{0: {Start: 10, End: 20}}}
+	topic := restoreTopic{ID: id, Partitions: 1, Logs: map[int32]lag.Range{0: {Start: 10, End: 20}}}
 	lost := func(topic string, offset int64, id [16]byte) history.Change {
 		return history.Change{
 			Topic: topic, Before: history.Position{Offset: offset, LeaderEpoch: 3, Metadata: "m", TopicID: id}, After: history.Position{Offset: history.None},
@@ -104,11 +104,59 @@ func TestUndoWarnings(t *testing.T) {
 		resp, err := planRestore(&adminpb.PlanRestoreRequest{Group: "g", Target: &adminpb.PlanRestoreRequest_Undo{Undo: true}}, restoreFacts{
 			Events: c.events, Committed: []*adminpb.PartitionOffset{{Topic: "a", Offset: c.offset}},
 			Topics: func([]string) (map[string]restoreTopic, error) {
-				return map[string]restoreTopic{"a": {Logs: map[int32]lag.Range{0: {End: 20}}}}, nil
+				return map[string]restoreTopic{"a": {Partitions: 1, Logs: map[int32]lag.Range{0: {End: 20}}}}, nil
 			},
 		})
 		if got := strings.Join(resp.GetWarnings(), "; "); err != nil || got != c.want {
 			t.Errorf("got %s, %v\nwant %s", got, err, c.want)
+		}
+	}
+}
+
+// TestRestoreSkipsNothing restores the second 50. Only the partitions 0 and 1 have leaders, and their logs start at 10.
+func TestRestoreSkipsNothing(t *testing.T) {
+	event := func(second int64, kind history.Kind, offsets map[int32]int64) history.Event {
+		e := history.Event{At: time.Unix(second, 0), Kind: kind}
+		for p, offset := range offsets {
+			e.Changes = append(e.Changes, history.Change{Topic: "t", Partition: p, After: history.Position{Offset: offset}})
+		}
+		return e
+	}
+	sample, restored := event(40, history.Progress, map[int32]int64{0: 15, 2: 16}), event(60, history.Restored, nil)
+	for name, c := range map[string]struct {
+		events    []history.Event
+		committed []int32
+		lostSince int64
+		want      string
+	}{
+		"an offline partition":     {[]history.Event{sample}, []int32{0, 2}, 0, "0=15 2=16 the leader of t-2 does not answer"},
+		"an added partition":       {[]history.Event{sample}, []int32{0, 1}, 0, "0=15 1=10 2=16 the group had no offset for t-1"},
+		"an added, offline one":    {[]history.Event{sample}, []int32{0, 3}, 0, "so kcoord has not checked that the log still has the offset the plan leaves out t-3"},
+		"an unknown partition":     {[]history.Event{event(40, history.Reset, map[int32]int64{0: 15})}, []int32{0, 1}, 0, "FailedPrecondition kcoord does not know"},
+		"a time that is lost":      {[]history.Event{sample, restored}, []int32{0}, 45, "FailedPrecondition kcoord was restored"},
+		"a time that may be lost":  {[]history.Event{sample, restored}, []int32{0}, 0, "FailedPrecondition kcoord was restored"},
+		"a time before the backup": {[]history.Event{sample, restored}, []int32{0}, 55, "0=15 2=16"},
+	} {
+		f := restoreFacts{Events: c.events, Topics: func([]string) (map[string]restoreTopic, error) {
+			return map[string]restoreTopic{"t": {Partitions: 4, Logs: map[int32]lag.Range{0: {Start: 10, End: 20}, 1: {Start: 10, End: 20}}}}, nil
+		}}
+		if c.lostSince > 0 {
+			f.Events[1].Since = time.Unix(c.lostSince, 0)
+		}
+		for _, p := range c.committed {
+			f.Committed = append(f.Committed, &adminpb.PartitionOffset{Topic: "t", Partition: p, Offset: 20})
+		}
+		resp, err := planRestore(&adminpb.PlanRestoreRequest{Group: "g", Target: &adminpb.PlanRestoreRequest_AtMs{AtMs: 50_000}}, f)
+		var words []string
+		for _, c := range resp.GetPlan().GetChanges() {
+			words = append(words, fmt.Sprint(c.GetPartition(), "=", c.GetNew()))
+		}
+		got := strings.Join(append(words, resp.GetWarnings()...), " ")
+		if err != nil {
+			got = fmt.Sprint(status.Code(err), " ", status.Convert(err).Message())
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s\nwant %s", name, got, c.want)
 		}
 	}
 }

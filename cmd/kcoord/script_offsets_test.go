@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"regexp"
@@ -93,6 +94,30 @@ func commitOffsets(ts *testscript.TestScript, _ bool, args []string) {
 		offsets.AddOffset(args[1], int32(parseNumber(ts, p)), parseNumber(ts, at), -1)
 	}
 	ts.Check(kadm.NewClient(c).CommitAllOffsets(context.Background(), args[0], offsets))
+}
+
+// commitAs has the arguments CLIENT GROUP TOPIC:PARTITION OFFSET…. It commits one offset after the other on a new connection.
+func commitAs(ts *testscript.TestScript, _ bool, args []string) {
+	c := scriptClient(ts, kgo.ClientID(args[0]))
+	defer c.Close()
+	for _, offset := range args[3:] {
+		ts.Check(kadm.NewClient(c).CommitAllOffsets(context.Background(), args[1], offsetOf(ts, args[2], offset)))
+	}
+}
+
+// deleteRecords has the arguments TOPIC:PARTITION START.
+func deleteRecords(ts *testscript.TestScript, _ bool, args []string) {
+	c := scriptClient(ts)
+	defer c.Close()
+	deleted, err := kadm.NewClient(c).DeleteRecords(context.Background(), offsetOf(ts, args[0], args[1]))
+	ts.Check(errors.Join(err, deleted.Error()))
+}
+
+func offsetOf(ts *testscript.TestScript, partition, offset string) kadm.Offsets {
+	topic, p, _ := strings.Cut(partition, ":")
+	offsets := kadm.Offsets{}
+	offsets.AddOffset(topic, int32(parseNumber(ts, p)), parseNumber(ts, offset), -1)
+	return offsets
 }
 
 func joinGroup(ts *testscript.TestScript, _ bool, args []string) { startConsumer(ts, args) }

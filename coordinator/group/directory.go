@@ -6,6 +6,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/shard/directory"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/timerheap"
 	"github.com/kcoord/kcoord/storage"
@@ -28,7 +29,7 @@ type entry struct {
 	quarantined bool
 	hasPending  bool // the group has pending offsets, so it stays in memory until their marker arrives
 
-	outsiders resets // judges the commits without a member
+	habit history.Habit // of all its partitions, while the group is evicted
 
 	check timerheap.Timer[*entry] // fires when something in the group may expire; not set if nothing will
 }
@@ -150,6 +151,7 @@ func (m *Machine) Loaded(now time.Time, id string, out *output) {
 	m.resize(e, m.hard.Group(id))
 	m.dir.Loaded(e, e.idle())
 	m.resample(e)
+	m.restoreHabits(e)
 }
 
 // idle reports whether the group may be evicted.
@@ -193,6 +195,7 @@ func (m *Machine) unload(e *entry) {
 	}
 	m.memberBytes -= e.memberBytes
 	e.resident, e.quarantined, e.hasPending = &notResident, false, false
+	m.saveHabits(e)
 	m.hard.Evict(e.id)
 	if !e.Stored {
 		m.expiry.Cancel(&e.check)

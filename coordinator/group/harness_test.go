@@ -163,6 +163,7 @@ func (h *harness) stored() map[string][]located {
 
 func (h *harness) load(group string) {
 	for _, l := range h.stored()[group] {
+		l.rec.Offset.Habit = history.Habit{} // a real log does not store it
 		h.Machine.Apply(l.at, &l.rec)
 	}
 }

@@ -2,33 +2,14 @@ package group
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/storage"
 )
-
-var unknownSender = NewSender(history.Actor{}, 0)
-
-// splitSender turns a CommitBy into a Commit, so that the rest of the machine knows only one of them.
-func splitSender(req Request) (Request, *Sender) {
-	if r, is := req.(*CommitBy); is {
-		return r.Commit, r.Sender
-	}
-	return req, unknownSender
-}
-
-// txnSender is the sender of a producer's latest pending offsets.
-type txnSender struct {
-	history.Actor
-	group string
-}
 
 // Opened implements machine.Historian.
 func (m *Machine) Opened(end storage.Offset) { m.journal.Begin(int64(end)) }
@@ -51,7 +32,7 @@ func (m *Machine) remember(e *entry, req Request, out *output) {
 	}
 	switch r := req.(type) {
 	case Commit:
-		m.rememberCommit(e, r, m.sender, out)
+		m.rememberCommit(e, r, out)
 	default:
 		if len(out.Records) > 0 {
 			m.rememberChanges(e, req, out)
@@ -59,7 +40,6 @@ func (m *Machine) remember(e *entry, req Request, out *output) {
 	}
 	for _, effect := range out.Effects {
 		if r, is := effect.(Rebalance); is {
-			e.outsiders = resets{}
 			m.writeEvent(e.id, rebalanced(r), m.journal.Add, out)
 		}
 	}
@@ -94,65 +74,6 @@ func (m *Machine) rememberChanges(e *entry, req Request, out *output) {
 	}
 	if isOfGroup || len(ev.Changes) > 0 {
 		m.writeEvent(e.id, ev, m.journal.Add, out)
-	}
-}
-
-// rememberCommit writes an event for a reset, or for the offsets that a consumer moves back.
-func (m *Machine) rememberCommit(e *entry, r Commit, s *Sender, out *output) {
-	if len(out.Records) == 0 {
-		return
-	}
-	g := m.hard.Group(e.id)
-	isReset := r.Generation < 0 && e.outsiders.isReset(s, e.members != nil && e.members.ProtocolType() != "", m.now, g, out.Records)
-	if !isReset && !goesBack(g, out.Records) {
-		return
-	}
-	ev := history.Event{Kind: history.Reset, By: withMember(s.Actor, r.MemberID, r.Generation), Changes: changesOf(g, out.Records)}
-	add := m.journal.Add
-	if !isReset && (r.Generation >= 0 || !s.IsTool()) {
-		ev.Kind, ev.Changes, add = history.Rewind, slices.DeleteFunc(ev.Changes, isForward), m.journal.Repeat
-	}
-	if len(ev.Changes) > 0 {
-		m.writeEvent(e.id, ev, add, out)
-	}
-}
-
-// rememberTxnCommit writes an event for a refusal. Otherwise it keeps the sender for rememberMarker.
-func (m *Machine) rememberTxnCommit(r TxnCommit, code int16, legacy LegacyCommit, out *output) {
-	if !m.cfg.History {
-		return
-	}
-	by := withMember(r.By, r.MemberID, r.Generation)
-	by.TransactionalID = r.TransactionalID
-	if code == none {
-		m.txnSenders[r.ProducerID] = txnSender{by, r.Group}
-		return
-	}
-	ev := history.Event{Kind: history.CommitRefused, By: by, Detail: kerr.TypedErrorForCode(code).Message}
-	if legacy == LegacyDenied {
-		ev.Detail += ": transaction.offset.commit.legacy requires a member"
-	}
-	m.writeEvent(r.Group, ev, m.journal.Repeat, out)
-}
-
-// rememberMarker writes an event for each group whose offsets a transaction moves back. If the shard was opened during
-// the transaction, only the transactional id is known.
-func (m *Machine) rememberMarker(r Marker, out *output) {
-	sender := m.txnSenders[r.Producer]
-	delete(m.txnSenders, r.Producer)
-	if !m.cfg.History || !r.Commit {
-		return
-	}
-	for _, recs := range m.hard.Rewinds(r.Producer) {
-		id := recs[0].Group
-		ev := history.Event{Kind: history.Rewind, By: sender.Actor, Changes: changesOf(m.hard.Group(id), recs)}
-		if id != sender.group {
-			ev.By.MemberID, ev.By.Generation = "", 0
-		}
-		if ev.By.TransactionalID = cmp.Or(sender.TransactionalID, r.TransactionalID); ev.By.TransactionalID == "" {
-			ev.Detail = fmt.Sprintf("a transaction of producer %d", r.Producer)
-		}
-		m.writeEvent(id, ev, m.journal.Repeat, out)
 	}
 }
 

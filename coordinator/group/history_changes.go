@@ -30,7 +30,7 @@ func changesOf(g *state.Group, recs []state.Record) []history.Change {
 		}
 		if g != nil {
 			if o, has := g.Offset(r.Topic, r.Partition); has {
-				c.Before = positionOf(&o)
+				c.Before, c.Context = positionOf(&o), o.Habit.Context(r.Offset.Habit)
 			}
 		}
 		all = append(all, c)
@@ -43,16 +43,3 @@ func changesOf(g *state.Group, recs []state.Record) []history.Change {
 func compareChanges(a, b history.Change) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
-
-// goesBack reports whether a record of a commit has a lower offset than its partition. Unlike changesOf, it is cheap.
-func goesBack(g *state.Group, recs []state.Record) bool {
-	for i := range recs {
-		if g != nil && g.GoesBack(&recs[i]) {
-			return true
-		}
-	}
-	return false
-}
-
-// isForward reports whether a change raises an offset.
-func isForward(c history.Change) bool { return c.After.Offset > c.Before.Offset }

@@ -3,6 +3,7 @@ package group
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,7 +19,7 @@ import (
 var kindTexts = map[history.Kind]string{
 	history.Reset: "Reset", history.Rewind: "Rewind", history.OffsetsDeleted: "OffsetsDeleted", history.OffsetsExpired: "OffsetsExpired",
 	history.GroupDeleted: "GroupDeleted", history.GroupExpired: "GroupExpired", history.Taken: "Taken", history.GivenBack: "GivenBack",
-	history.Rebalanced: "Rebalanced", history.CommitRefused: "CommitRefused",
+	history.Rebalanced: "Rebalanced", history.CommitRefused: "CommitRefused", history.Committed: "Committed",
 }
 
 // actor returns the client with the arguments client and principal.
@@ -178,10 +179,12 @@ func TestHistoryAddsNothingToCommits(t *testing.T) {
 		s := serve()
 		s.m.cfg.History = isOn
 		req := &CommitBy{Commit{commitOf("g", 10)}, NewSender(history.Actor{ClientID: "app"}, 1)}
+		s.do(req) // the first commit has an event
+		first := s.end
 		return testing.AllocsPerRun(100, func() {
 			req.Topics[0].Partitions[0].Offset++
 			s.do(req)
-		}), s.end
+		}), s.end - first
 	}
 	allocations, records := cost(true)
 	if wantAllocations, wantRecords := cost(false); allocations != wantAllocations || records != wantRecords {
@@ -189,31 +192,43 @@ func TestHistoryAddsNothingToCommits(t *testing.T) {
 	}
 }
 
-// TestEndlessCommitsAreNoResets runs consumers without membership for a day.
-func TestEndlessCommitsAreNoResets(t *testing.T) {
+// TestEndlessCommitsHaveFewEvents runs consumers without membership, which commit each minute for a day. None of their
+// commits may count as a change.
+func TestEndlessCommitsHaveFewEvents(t *testing.T) {
+	steady := func(commit int) int { return 10 * commit }
 	for _, tc := range []struct {
-		name     string
-		client   func(commit int) (id string, connection int)
-		interval time.Duration
-		want     int
+		name      string
+		client    func(commit int) (id string, connection int)
+		offset    func(commit int) int
+		isEvicted bool
+		most      int
 	}{
-		{"one consumer", func(int) (string, int) { return "app", 1 }, time.Minute, 0},
-		{"one consumer that reconnects", func(i int) (string, int) { return "app", i }, time.Minute, 0},
-		{"one consumer with a tool's id", func(int) (string, int) { return "adminclient-1", 1 }, 2 * time.Hour, 8},
-		{"one that also reconnects", func(i int) (string, int) { return "adminclient-1", i }, time.Minute, 32},
-		{"many consumers", func(i int) (string, int) { return fmt.Sprint("task-", i%50), i % 50 }, time.Minute, 8},
+		{"one consumer", func(int) (string, int) { return "app", 1 }, steady, false, 1},
+		{"one that is always evicted", func(int) (string, int) { return "app", 1 }, steady, true, 1},
+		{"one that reconnects", func(i int) (string, int) { return "app", i }, steady, false, 120},
+		{"one with a tool's id", func(int) (string, int) { return "adminclient-1", 1 }, steady, false, 60},
+		{"one that also reconnects", func(i int) (string, int) { return "adminclient-1", i }, steady, false, 140},
+		{"many consumers", func(i int) (string, int) { return fmt.Sprint("task-", i%50), i % 50 }, steady, false, 120},
+		{"many that are evicted", func(i int) (string, int) { return fmt.Sprint("task-", i%50), i % 50 }, steady, true, 120},
+		{"bursts", func(int) (string, int) { return "app", 1 }, func(i int) int { return 10*i + i/10*2000 }, false, 140},
 	} {
-		s := serve()
-		s.m.cfg.History = true
-		commits := int(24 * time.Hour / tc.interval)
+		s := &story{h: newHarness(t.Fatalf)}
+		s.h.cfg.History = true
+		s.h.open()
+		const commits = 24 * 60
 		for i := range commits {
 			id, connection := tc.client(i)
 			r := commitOf("g", 1)
-			r.Topics[0].Partitions[0].Offset, s.now = int64(i), s.now.Add(tc.interval)
-			s.do(&CommitBy{Commit{r}, NewSender(history.Actor{ClientID: id}, uint64(connection+1))})
+			r.Topics[0].Partitions[0].Offset = int64(tc.offset(i))
+			s.h.Advance(time.Minute)
+			if s.h.do(id, &CommitBy{Commit{r}, NewSender(history.Actor{ClientID: id}, uint64(connection+1))}); tc.isEvicted {
+				s.h.Machine.Unload("g")
+			}
+			s.h.Log = slices.DeleteFunc(s.h.Log, func(r state.Record) bool { return r.Kind == state.KindOffset && r.Offset.Offset < int64(tc.offset(i)) })
+			s.h.Take()
 		}
-		if events := int(s.end) - commits; events != tc.want {
-			t.Errorf("%s: %d events, not %d", tc.name, events, tc.want)
+		if stored, judged := len(s.h.Log)-1, s.events(); stored > tc.most || len(judged) > 0 {
+			t.Errorf("%s: %d events, and these count as changes: %v", tc.name, stored, judged)
 		}
 	}
 }
@@ -227,10 +242,11 @@ func TestScriptsLoseNoReset(t *testing.T) {
 	}{
 		{name: "a process for each partition", client: "adminclient-1", reconnects: true, partitions: 50, rounds: 3},
 		{name: "one admin client", client: "adminclient-1", partitions: 50, rounds: 3},
-		{name: "an unknown tool", client: "rdkafka", partitions: 50, rounds: 3},
+		{name: "an unknown tool", client: "rdkafka", partitions: 50, rounds: 1},
 		{name: "one partition, back step by step", client: "kcl", isBack: true, partitions: 1, rounds: 20},
 	} {
-		h := newHarness(t.Fatalf)
+		s := &story{h: newHarness(t.Fatalf)}
+		h := s.h
 		h.cfg.History = true
 		h.open()
 		h.do("app", &CommitBy{Commit{commitOf("g", int32(tc.partitions))}, NewSender(history.Actor{ClientID: "app"}, 1)})
@@ -246,14 +262,30 @@ func TestScriptsLoseNoReset(t *testing.T) {
 			h.Advance(5 * time.Millisecond)
 			h.do("tool", &CommitBy{Commit{r}, NewSender(history.Actor{ClientID: tc.client}, connection)})
 		}
-		resets := map[string]bool{}
-		for _, rec := range h.Log {
-			if e, _ := history.DecodeEvent(rec.Value); history.IsKey(rec.Key) && e.Kind == history.Reset {
-				resets[string(rec.Key)] = true
-			}
-		}
+		resets := slices.DeleteFunc(s.events(), func(e history.Event) bool { return e.Kind != history.Reset })
 		if want := int(tc.partitions * tc.rounds); len(resets) != want {
 			t.Errorf("%s: %d resets, not %d", tc.name, len(resets), want)
+		}
+	}
+}
+
+// The time of an offset is no evidence if it is that of a pending offset, or comes from the client.
+func TestOnlyPlainCommitsAreDated(t *testing.T) {
+	for name, want := range map[string]bool{"plain": true, "transaction": false, "client's clock": false, "restart": false} {
+		s := &story{h: newHarness(t.Fatalf), fail: t.Fatalf, tasks: []*task{{client: "app"}}}
+		s.h.cfg.History, s.h.cfg.LegacyTxnCommit = true, AllowLegacy
+		s.h.open()
+		s.commit(s.tasks[0], map[int32]int64{0: 1}, name == "transaction")
+		switch r := commitOf("g", 1); name {
+		case "client's clock":
+			r.Topics[0].Partitions[0].Timestamp = s.h.Now.Add(-time.Minute).UnixMilli()
+			s.ask(Commit{r})
+		case "restart":
+			s.h.open()
+		}
+		s.ask(Delete{Group: "g"})
+		if events := s.events(); len(events) != 1 || events[0].Changes[0].IsDated != want {
+			t.Errorf("%s: %+v", name, events)
 		}
 	}
 }

@@ -102,6 +102,7 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 			}})
 		}
 	}
+	m.followTxnCommit(e, r, out.Records[n:])
 	if n = len(out.Records) - n; n > 0 {
 		m.counts.OffsetCommits += int64(n)
 		m.create(e)

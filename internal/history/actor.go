@@ -1,6 +1,10 @@
 package history
 
-import "context"
+import (
+	"context"
+	"slices"
+	"strings"
+)
 
 // TopicDeleted is the Detail of offsets that were deleted together with their topic.
 const TopicDeleted = "the topic was deleted"
@@ -17,3 +21,18 @@ func ActorOf(ctx context.Context) Actor {
 	by, _ := ctx.Value(actorKey{}).(Actor)
 	return by
 }
+
+// The default client ids of tools that reset offsets. The admin clients of franz-go, librdkafka and Sarama have the same
+// ids as their consumers.
+var (
+	toolIDs      = []string{"kadm", "kcl", "rpk", "redpanda-console"}
+	toolPrefixes = []string{"adminclient", "kafkactl", "kafka-ui-admin", "kafbat-ui-admin"}
+)
+
+// HasToolID reports whether the actor has the client id of an admin tool. Some applications commit with such an id, too.
+func (a *Actor) HasToolID() bool {
+	return slices.Contains(toolIDs, a.ClientID) || slices.ContainsFunc(toolPrefixes, func(p string) bool { return strings.HasPrefix(a.ClientID, p) })
+}
+
+// IsMember reports whether the actor has committed as a member of the group.
+func (a *Actor) IsMember() bool { return a.MemberID != "" && a.Generation >= 0 }

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -26,6 +27,9 @@ const (
 	fieldCount
 	fieldChanges   // see appendChanges
 	fieldRebalance // has the fields below
+	fieldContexts  // see appendContexts; it follows fieldChanges
+	fieldIsCommit
+	fieldSince
 
 	fieldTxn protowire.Number = 20 // see appendTxn
 )
@@ -66,6 +70,13 @@ func AppendEvent(b []byte, e Event) []byte {
 	if e.Rebalance != nil {
 		b = appendBytes(b, fieldRebalance, appendRebalance(nil, e.Rebalance))
 	}
+	if slices.ContainsFunc(e.Changes, func(c Change) bool { return c.Context != Context{} }) {
+		b = appendBytes(b, fieldContexts, appendContexts(nil, e.Changes))
+	}
+	if e.IsCommit {
+		b = appendInt(b, fieldIsCommit, 1)
+	}
+	b = appendInt(b, fieldSince, millis(e.Since))
 	if e.Txn != nil {
 		b = appendBytes(b, fieldTxn, appendTxn(nil, e.Txn))
 	}
@@ -109,6 +120,12 @@ func DecodeEvent(b []byte) (Event, bool) {
 		case fieldRebalance:
 			e.Rebalance, ok = decodeRebalance(text)
 			return ok
+		case fieldContexts:
+			return decodeContexts(text, e.Changes)
+		case fieldIsCommit:
+			e.IsCommit = n != 0
+		case fieldSince:
+			e.Since = instant(n)
 		case fieldTxn:
 			e.Txn, ok = decodeTxn(text)
 			return ok

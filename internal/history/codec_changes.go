@@ -79,6 +79,33 @@ func decodeChanges(b []byte) (changes []Change, ok bool) {
 	return changes, !r.isDamaged
 }
 
+// A stored context is two bytes: the relation with the flag below, and the usual step.
+const (
+	relationBits = 0x07
+	isDatedBit   = 0x08
+)
+
+func appendContexts(b []byte, changes []Change) []byte {
+	for _, c := range changes {
+		first := byte(c.Committer)
+		if c.IsDated {
+			first |= isDatedBit
+		}
+		b = append(b, first, byte(c.Usual))
+	}
+	return b
+}
+
+func decodeContexts(b []byte, changes []Change) (ok bool) {
+	if len(b) != 2*len(changes) {
+		return false
+	}
+	for i := range changes {
+		changes[i].Context = Context{Relation(b[2*i] & relationBits), Step(b[2*i+1]), b[2*i]&isDatedBit != 0}
+	}
+	return true
+}
+
 // changeReader returns zero values once it has found damage.
 type changeReader struct {
 	rest      []byte

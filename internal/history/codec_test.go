@@ -18,8 +18,8 @@ var (
 	codecEvent = Event{
 		At: codecTime, Kind: Reset, By: Actor{"User:a", "u", "c", "/h", "m", 3, "x"}, Detail: "undo", Count: 2,
 		Changes: []Change{
-			{"t", 0, Position{9, codecTime, 4, "note", [16]byte{1}}, Position{Offset: None, LeaderEpoch: -1}},
-			{"t", math.MaxInt32, Position{math.MaxInt64, codecTime, 4, "", [16]byte{1}}, Position{Offset: math.MinInt64}},
+			{"t", 0, Position{9, codecTime, 4, "note", [16]byte{1}}, Position{Offset: None, LeaderEpoch: -1}, Context{}},
+			{"t", math.MaxInt32, Position{math.MaxInt64, codecTime, 4, "", [16]byte{1}}, Position{Offset: math.MinInt64}, Context{}},
 			{Topic: "u", Partition: -2},
 		},
 		Rebalance: &Rebalance{"cause", "why", time.Second, 5, 2, 1, true, []string{"a", "b"}, []string{"c"}},
@@ -44,6 +44,24 @@ func TestEventRoundTrip(t *testing.T) {
 	for _, value := range []string{"", "\x01", "\x02" + storedEvent[1:], storedEvent[:len(storedEvent)-1]} {
 		if got, ok := DecodeEvent([]byte(value)); ok {
 			t.Errorf("%q is read as %+v", value, got)
+		}
+	}
+}
+
+func TestContextsRoundTrip(t *testing.T) {
+	const stored = "\x01\x10\x18b\b \x00\x02t\x00\x00\x00\x02r\x04\x0b\x09\x00\x00x\x02\x80\x01\x80\xa0\xab\xfe\xf9b"
+	e := Event{Kind: Committed, IsCommit: true, Since: codecTime, Changes: []Change{
+		{Topic: "t", Context: Context{Committer: NewClient, Usual: StepOf(10), IsDated: true}}, {Topic: "t", Partition: 1},
+	}}
+	if got, ok := DecodeEvent([]byte(stored)); !ok || !reflect.DeepEqual(got, e) || string(AppendEvent(nil, e)) != stored {
+		t.Errorf("read as %+v, %t, and written as %q", got, ok, AppendEvent(nil, e))
+	}
+}
+
+func TestStepsRoundDown(t *testing.T) {
+	for _, n := range []int64{1, 7, 8, 9, 15, 16, 1000, 1 << 40, math.MaxInt64} {
+		if got := StepOf(n).Records(); got > n || got < n-n/5 {
+			t.Errorf("%d becomes %d", n, got)
 		}
 	}
 }

@@ -23,6 +23,13 @@ const (
 	Rebalanced
 	// CommitRefused is a transactional commit that the group has refused.
 	CommitRefused
+	// Committed is an unusual commit that moves no offset back: see Habit. Readers judge it, and never show this kind.
+	Committed
+	// Restored ends a time that the history has lost, because the log was restored or recovered.
+	Restored
+	// Jump and SingleCommit are never stored. They are results of restore.Judge.
+	Jump
+	SingleCommit
 )
 
 // The events of a transactional id. Txn.Rule tells them apart further.
@@ -47,7 +54,22 @@ type Event struct {
 	Changes   []Change   // sorted by topic and partition
 	Rebalance *Rebalance // only for the kind Rebalanced
 	Txn       *Txn       // only for the events of a transactional id
+	// IsCommit means that the event is a client's commit, and that its kind is only a first impression.
+	IsCommit bool
+	// Since is the start of the lost time, for the kind Restored. Zero means unknown.
+	Since time.Time
+	// Doubt is never stored. It is a result of restore.Judge.
+	Doubt Doubt
 }
+
+// Doubt says how well an event can be told from the ordinary work of consumers.
+type Doubt uint8
+
+const (
+	Certain  Doubt = iota
+	Likely         // it is unlike that work
+	Possible       // it may just as well be that work
+)
 
 // Actor is the client or operator behind an event. Unknown fields are empty. kcoord itself is the zero value.
 type Actor struct {
@@ -65,6 +87,7 @@ type Change struct {
 	Topic         string
 	Partition     int32
 	Before, After Position
+	Context
 }
 
 // Position is a committed offset.

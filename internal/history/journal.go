@@ -67,7 +67,7 @@ func (j *Journal) Repeat(name entity.Name, e Event) (Record, Written) {
 			if e.Changes[i].After.Offset > c.After.Offset {
 				e.Changes[i].After = c.After
 			}
-			e.Changes[i].Before = c.Before
+			e.Changes[i].Before, e.Changes[i].Context = c.Before, c.Context
 		}
 	}
 	rec, w := written(r.key, e, r.rec.size())

@@ -11,6 +11,8 @@ type Query struct {
 	Kinds        []Kind    // empty: all
 	// Last selects only so many of the latest events that match; 0: all.
 	Last int
+	// WithCurrent appends a sample of the group's current offsets, even if it has none. Events may be newer than it.
+	WithCurrent bool
 }
 
 // HasKind reports whether the query selects a kind.

@@ -32,7 +32,9 @@ type ListGroupEventsRequest struct {
 	// Return only the changes of these partitions. A topic without partitions stands for all its partitions. Empty: all.
 	Partitions []*TopicPartitions `protobuf:"bytes,5,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// Return at most this many of the latest events. 0: 1,000. Samples are thinned evenly before other events are left out.
-	Limit         int32 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
+	Limit int32 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
+	// More kinds, if "kinds" is not empty. A release that lacks one of these ignores it, and does not fail.
+	OptionalKinds []string `protobuf:"bytes,7,rep,name=optional_kinds,json=optionalKinds,proto3" json:"optional_kinds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -109,6 +111,13 @@ func (x *ListGroupEventsRequest) GetLimit() int32 {
 	return 0
 }
 
+func (x *ListGroupEventsRequest) GetOptionalKinds() []string {
+	if x != nil {
+		return x.OptionalKinds
+	}
+	return nil
+}
+
 type ListGroupEventsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Events []*GroupEvent          `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
@@ -174,8 +183,9 @@ func (x *ListGroupEventsResponse) GetHistoryOff() bool {
 type GroupEvent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	AtMs  int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	// progress, reset, rewind, offsets-deleted, offsets-expired, group-deleted, group-expired, taken, given-back,
-	// rebalanced or commit-refused. Only progress is sampled.
+	// progress, reset, rewind, jump, single-commit, offsets-deleted, offsets-expired, group-deleted, group-expired, taken,
+	// given-back, restored, rebalanced or commit-refused. Only progress is sampled. The kind of a recent commit can change,
+	// because kcoord judges it by what has followed.
 	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	// Absent if kcoord itself has acted, or if the client is unknown.
 	By *Actor `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`
@@ -716,7 +726,10 @@ type PlanRestoreRequest struct {
 	//	*PlanRestoreRequest_Undo
 	//	*PlanRestoreRequest_AtMs
 	//	*PlanRestoreRequest_Deleted
-	Target        isPlanRestoreRequest_Target `protobuf_oneof:"target"`
+	//	*PlanRestoreRequest_UndoEventMs
+	Target isPlanRestoreRequest_Target `protobuf_oneof:"target"`
+	// Make the plan even if the group has members. ApplyOffsets refuses it until they have left.
+	AllowMembers  bool `protobuf:"varint,7,opt,name=allow_members,json=allowMembers,proto3" json:"allow_members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -799,12 +812,28 @@ func (x *PlanRestoreRequest) GetDeleted() bool {
 	return false
 }
 
+func (x *PlanRestoreRequest) GetUndoEventMs() int64 {
+	if x != nil {
+		if x, ok := x.Target.(*PlanRestoreRequest_UndoEventMs); ok {
+			return x.UndoEventMs
+		}
+	}
+	return 0
+}
+
+func (x *PlanRestoreRequest) GetAllowMembers() bool {
+	if x != nil {
+		return x.AllowMembers
+	}
+	return false
+}
+
 type isPlanRestoreRequest_Target interface {
 	isPlanRestoreRequest_Target()
 }
 
 type PlanRestoreRequest_Undo struct {
-	// The offsets before the latest reset, rewind, deletion or expiry.
+	// The offsets before the latest reset, rewind, jump, deletion or expiry.
 	Undo bool `protobuf:"varint,3,opt,name=undo,proto3,oneof"`
 }
 
@@ -818,11 +847,73 @@ type PlanRestoreRequest_Deleted struct {
 	Deleted bool `protobuf:"varint,5,opt,name=deleted,proto3,oneof"`
 }
 
+type PlanRestoreRequest_UndoEventMs struct {
+	// Like "undo", for the change that has an event with this "at_ms".
+	UndoEventMs int64 `protobuf:"varint,6,opt,name=undo_event_ms,json=undoEventMs,proto3,oneof"`
+}
+
 func (*PlanRestoreRequest_Undo) isPlanRestoreRequest_Target() {}
 
 func (*PlanRestoreRequest_AtMs) isPlanRestoreRequest_Target() {}
 
 func (*PlanRestoreRequest_Deleted) isPlanRestoreRequest_Target() {}
+
+func (*PlanRestoreRequest_UndoEventMs) isPlanRestoreRequest_Target() {}
+
+// A detail of FAILED_PRECONDITION: the changes that an undo may mean, the oldest first.
+type UndoCandidates struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Each has only its first few changes.
+	Events []*GroupEvent `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
+	// For each event, the number of all its changes.
+	Partitions    []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UndoCandidates) Reset() {
+	*x = UndoCandidates{}
+	mi := &file_admin_history_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndoCandidates) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndoCandidates) ProtoMessage() {}
+
+func (x *UndoCandidates) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_history_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndoCandidates.ProtoReflect.Descriptor instead.
+func (*UndoCandidates) Descriptor() ([]byte, []int) {
+	return file_admin_history_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *UndoCandidates) GetEvents() []*GroupEvent {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
+func (x *UndoCandidates) GetPartitions() []int32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
 
 type PlanRestoreResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -837,7 +928,7 @@ type PlanRestoreResponse struct {
 
 func (x *PlanRestoreResponse) Reset() {
 	*x = PlanRestoreResponse{}
-	mi := &file_admin_history_proto_msgTypes[10]
+	mi := &file_admin_history_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -849,7 +940,7 @@ func (x *PlanRestoreResponse) String() string {
 func (*PlanRestoreResponse) ProtoMessage() {}
 
 func (x *PlanRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_history_proto_msgTypes[10]
+	mi := &file_admin_history_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -862,7 +953,7 @@ func (x *PlanRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanRestoreResponse.ProtoReflect.Descriptor instead.
 func (*PlanRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_admin_history_proto_rawDescGZIP(), []int{10}
+	return file_admin_history_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PlanRestoreResponse) GetPlan() *OffsetsPlan {
@@ -890,7 +981,7 @@ var File_admin_history_proto protoreflect.FileDescriptor
 
 const file_admin_history_proto_rawDesc = "" +
 	"\n" +
-	"\x13admin_history.proto\x12\x0fkcoord.admin.v1\x1a\vadmin.proto\"\xd2\x01\n" +
+	"\x13admin_history.proto\x12\x0fkcoord.admin.v1\x1a\vadmin.proto\"\xf9\x01\n" +
 	"\x16ListGroupEventsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12\x19\n" +
@@ -899,7 +990,8 @@ const file_admin_history_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x05 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\n" +
 	"partitions\x12\x14\n" +
-	"\x05limit\x18\x06 \x01(\x05R\x05limit\"\x8d\x01\n" +
+	"\x05limit\x18\x06 \x01(\x05R\x05limit\x12%\n" +
+	"\x0eoptional_kinds\x18\a \x03(\tR\roptionalKinds\"\x8d\x01\n" +
 	"\x17ListGroupEventsResponse\x123\n" +
 	"\x06events\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.GroupEventR\x06events\x12\x1c\n" +
 	"\ttruncated\x18\x02 \x01(\bR\ttruncated\x12\x1f\n" +
@@ -955,7 +1047,7 @@ const file_admin_history_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x18\n" +
 	"\aexpired\x18\x03 \x01(\bR\aexpired\x12&\n" +
-	"\x02by\x18\x04 \x01(\v2\x16.kcoord.admin.v1.ActorR\x02by\"\xbf\x01\n" +
+	"\x02by\x18\x04 \x01(\v2\x16.kcoord.admin.v1.ActorR\x02by\"\x8a\x02\n" +
 	"\x12PlanRestoreRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12@\n" +
 	"\n" +
@@ -963,8 +1055,15 @@ const file_admin_history_proto_rawDesc = "" +
 	"partitions\x12\x14\n" +
 	"\x04undo\x18\x03 \x01(\bH\x00R\x04undo\x12\x15\n" +
 	"\x05at_ms\x18\x04 \x01(\x03H\x00R\x04atMs\x12\x1a\n" +
-	"\adeleted\x18\x05 \x01(\bH\x00R\adeletedB\b\n" +
-	"\x06target\"\x9c\x01\n" +
+	"\adeleted\x18\x05 \x01(\bH\x00R\adeleted\x12$\n" +
+	"\rundo_event_ms\x18\x06 \x01(\x03H\x00R\vundoEventMs\x12#\n" +
+	"\rallow_members\x18\a \x01(\bR\fallowMembersB\b\n" +
+	"\x06target\"e\n" +
+	"\x0eUndoCandidates\x123\n" +
+	"\x06events\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.GroupEventR\x06events\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x02 \x03(\x05R\n" +
+	"partitions\"\x9c\x01\n" +
 	"\x13PlanRestoreResponse\x120\n" +
 	"\x04plan\x18\x01 \x01(\v2\x1c.kcoord.admin.v1.OffsetsPlanR\x04plan\x127\n" +
 	"\breverses\x18\x02 \x01(\v2\x1b.kcoord.admin.v1.GroupEventR\breverses\x12\x1a\n" +
@@ -986,7 +1085,7 @@ func file_admin_history_proto_rawDescGZIP() []byte {
 	return file_admin_history_proto_rawDescData
 }
 
-var file_admin_history_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_admin_history_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_admin_history_proto_goTypes = []any{
 	(*ListGroupEventsRequest)(nil),    // 0: kcoord.admin.v1.ListGroupEventsRequest
 	(*ListGroupEventsResponse)(nil),   // 1: kcoord.admin.v1.ListGroupEventsResponse
@@ -998,34 +1097,36 @@ var file_admin_history_proto_goTypes = []any{
 	(*ListDeletedGroupsResponse)(nil), // 7: kcoord.admin.v1.ListDeletedGroupsResponse
 	(*DeletedGroup)(nil),              // 8: kcoord.admin.v1.DeletedGroup
 	(*PlanRestoreRequest)(nil),        // 9: kcoord.admin.v1.PlanRestoreRequest
-	(*PlanRestoreResponse)(nil),       // 10: kcoord.admin.v1.PlanRestoreResponse
-	(*TopicPartitions)(nil),           // 11: kcoord.admin.v1.TopicPartitions
-	(*Rebalance)(nil),                 // 12: kcoord.admin.v1.Rebalance
-	(*OffsetsPlan)(nil),               // 13: kcoord.admin.v1.OffsetsPlan
+	(*UndoCandidates)(nil),            // 10: kcoord.admin.v1.UndoCandidates
+	(*PlanRestoreResponse)(nil),       // 11: kcoord.admin.v1.PlanRestoreResponse
+	(*TopicPartitions)(nil),           // 12: kcoord.admin.v1.TopicPartitions
+	(*Rebalance)(nil),                 // 13: kcoord.admin.v1.Rebalance
+	(*OffsetsPlan)(nil),               // 14: kcoord.admin.v1.OffsetsPlan
 }
 var file_admin_history_proto_depIdxs = []int32{
-	11, // 0: kcoord.admin.v1.ListGroupEventsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	12, // 0: kcoord.admin.v1.ListGroupEventsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
 	2,  // 1: kcoord.admin.v1.ListGroupEventsResponse.events:type_name -> kcoord.admin.v1.GroupEvent
 	3,  // 2: kcoord.admin.v1.GroupEvent.by:type_name -> kcoord.admin.v1.Actor
 	4,  // 3: kcoord.admin.v1.GroupEvent.changes:type_name -> kcoord.admin.v1.OffsetMove
 	5,  // 4: kcoord.admin.v1.GroupEvent.rebalance:type_name -> kcoord.admin.v1.PastRebalance
-	12, // 5: kcoord.admin.v1.PastRebalance.rebalance:type_name -> kcoord.admin.v1.Rebalance
+	13, // 5: kcoord.admin.v1.PastRebalance.rebalance:type_name -> kcoord.admin.v1.Rebalance
 	8,  // 6: kcoord.admin.v1.ListDeletedGroupsResponse.groups:type_name -> kcoord.admin.v1.DeletedGroup
 	3,  // 7: kcoord.admin.v1.DeletedGroup.by:type_name -> kcoord.admin.v1.Actor
-	11, // 8: kcoord.admin.v1.PlanRestoreRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	13, // 9: kcoord.admin.v1.PlanRestoreResponse.plan:type_name -> kcoord.admin.v1.OffsetsPlan
-	2,  // 10: kcoord.admin.v1.PlanRestoreResponse.reverses:type_name -> kcoord.admin.v1.GroupEvent
-	0,  // 11: kcoord.admin.v1.History.ListGroupEvents:input_type -> kcoord.admin.v1.ListGroupEventsRequest
-	6,  // 12: kcoord.admin.v1.History.ListDeletedGroups:input_type -> kcoord.admin.v1.ListDeletedGroupsRequest
-	9,  // 13: kcoord.admin.v1.History.PlanRestore:input_type -> kcoord.admin.v1.PlanRestoreRequest
-	1,  // 14: kcoord.admin.v1.History.ListGroupEvents:output_type -> kcoord.admin.v1.ListGroupEventsResponse
-	7,  // 15: kcoord.admin.v1.History.ListDeletedGroups:output_type -> kcoord.admin.v1.ListDeletedGroupsResponse
-	10, // 16: kcoord.admin.v1.History.PlanRestore:output_type -> kcoord.admin.v1.PlanRestoreResponse
-	14, // [14:17] is the sub-list for method output_type
-	11, // [11:14] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	12, // 8: kcoord.admin.v1.PlanRestoreRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	2,  // 9: kcoord.admin.v1.UndoCandidates.events:type_name -> kcoord.admin.v1.GroupEvent
+	14, // 10: kcoord.admin.v1.PlanRestoreResponse.plan:type_name -> kcoord.admin.v1.OffsetsPlan
+	2,  // 11: kcoord.admin.v1.PlanRestoreResponse.reverses:type_name -> kcoord.admin.v1.GroupEvent
+	0,  // 12: kcoord.admin.v1.History.ListGroupEvents:input_type -> kcoord.admin.v1.ListGroupEventsRequest
+	6,  // 13: kcoord.admin.v1.History.ListDeletedGroups:input_type -> kcoord.admin.v1.ListDeletedGroupsRequest
+	9,  // 14: kcoord.admin.v1.History.PlanRestore:input_type -> kcoord.admin.v1.PlanRestoreRequest
+	1,  // 15: kcoord.admin.v1.History.ListGroupEvents:output_type -> kcoord.admin.v1.ListGroupEventsResponse
+	7,  // 16: kcoord.admin.v1.History.ListDeletedGroups:output_type -> kcoord.admin.v1.ListDeletedGroupsResponse
+	11, // 17: kcoord.admin.v1.History.PlanRestore:output_type -> kcoord.admin.v1.PlanRestoreResponse
+	15, // [15:18] is the sub-list for method output_type
+	12, // [12:15] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_admin_history_proto_init() }
@@ -1040,6 +1141,7 @@ func file_admin_history_proto_init() {
 		(*PlanRestoreRequest_Undo)(nil),
 		(*PlanRestoreRequest_AtMs)(nil),
 		(*PlanRestoreRequest_Deleted)(nil),
+		(*PlanRestoreRequest_UndoEventMs)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1047,7 +1149,7 @@ func file_admin_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_history_proto_rawDesc), len(file_admin_history_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

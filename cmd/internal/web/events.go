@@ -12,6 +12,9 @@ import (
 var (
 	undoableKinds = []string{"reset", "rewind", "offsets-deleted", "offsets-expired", "group-deleted", "group-expired"}
 	exactKinds    = append([]string{"taken", "given-back", "rebalanced", "commit-refused"}, undoableKinds...)
+	// The leader of a quorum may lack these kinds during an upgrade.
+	optionalUndoableKinds = []string{"jump"}
+	optionalExactKinds    = append([]string{"single-commit", "restored"}, optionalUndoableKinds...)
 )
 
 // event is an event of a group, with the words that describe it.
@@ -25,7 +28,9 @@ func newestFirst(events []*adminpb.GroupEvent) (all []event) {
 }
 
 // IsUndoable reports whether the history has the offsets from before the event.
-func (e event) IsUndoable() bool { return slices.Contains(undoableKinds, e.GetKind()) }
+func (e event) IsUndoable() bool {
+	return slices.Contains(undoableKinds, e.GetKind()) || slices.Contains(optionalUndoableKinds, e.GetKind())
+}
 
 // EndsGroup reports whether the group was deleted or has expired.
 func (e event) EndsGroup() bool { return strings.HasPrefix(e.GetKind(), "group-") }
@@ -36,7 +41,7 @@ func (e event) Label() string { return strings.ReplaceAll(e.GetKind(), "-", " ")
 // Headline returns the beginning of a sentence about an event that can be undone.
 func (e event) Headline() string {
 	return map[string]string{
-		"reset": "Offsets were reset", "rewind": "Offsets were moved back", "offsets-deleted": "Offsets were deleted",
+		"reset": "Offsets were reset", "rewind": "Offsets were moved back", "jump": "Offsets jumped forward", "offsets-deleted": "Offsets were deleted",
 		"offsets-expired": "Offsets expired", "group-deleted": "The group was deleted", "group-expired": "The group expired",
 	}[e.GetKind()]
 }

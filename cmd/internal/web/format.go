@@ -128,10 +128,10 @@ func tone(word string) string {
 		return "good"
 	case "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "rebalanced", "PrepareCommit", "PrepareAbort", "init", "timeout":
 		return "warn"
-	case "Dead", "reset", "rewind", "offsets-deleted", "offsets-expired", "group-deleted", "group-expired", "commit-refused",
+	case "Dead", "reset", "rewind", "jump", "offsets-deleted", "offsets-expired", "group-deleted", "group-expired", "commit-refused",
 		"init-aborts", "admin", "refused", "stale", "retired", "offsets-refused":
 		return "bad"
-	case "Ongoing", "taken", "given-back":
+	case "Ongoing", "taken", "given-back", "restored":
 		return "info"
 	}
 	return "plain"

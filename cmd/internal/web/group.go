@@ -84,12 +84,16 @@ func loadGroup(ctx context.Context, v *view) any {
 	fetch(ctx, v, "the group", &quick, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}})
 	fetchOrDefer(ctx, v, "the offsets", &full, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Offsets: true})
 	fetchOrDefer(ctx, v, "the lag", &lag, v.api.ListGroupLag, &adminpb.ListGroupLagRequest{Group: g.ID, SinceMs: since})
-	fetch(ctx, v, "the history", &exact, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{Group: g.ID, SinceMs: since, Kinds: exactKinds, Limit: maxEvents})
+	fetch(ctx, v, "the history", &exact, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{
+		Group: g.ID, SinceMs: since, Kinds: exactKinds, OptionalKinds: optionalExactKinds, Limit: maxEvents,
+	})
 	fetch(ctx, v, "the history", &progress, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{
 		Group: g.ID, SinceMs: since, Kinds: []string{"progress"}, Partitions: g.chosenPartition(), Limit: maxSamples,
 	})
 	fetch(ctx, v, "the history", &earlier, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{Group: g.ID, UntilMs: since - 1, Kinds: []string{"progress"}, Limit: 1})
-	fetch(ctx, v, "the history", &latest, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{Group: g.ID, Kinds: undoableKinds, Limit: 1})
+	fetch(ctx, v, "the history", &latest, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{
+		Group: g.ID, Kinds: undoableKinds, OptionalKinds: optionalUndoableKinds, Limit: 1,
+	})
 	v.calls.Wait()
 	if described := cmp.Or(full, quick).GetGroups(); len(described) > 0 {
 		g.Group = described[0]

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"unsafe"
 
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/recordbin"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -30,6 +31,7 @@ type compactOffset struct {
 	at          storage.Offset
 	partition   int32
 	leaderEpoch int32
+	habit       history.Habit
 }
 
 type details struct {
@@ -49,12 +51,12 @@ func (t *topic) offsetAt(i int) Offset {
 	k, d := &t.parts[i], t.detailsAt(i)
 	return Offset{
 		Offset: k.offset, LeaderEpoch: k.leaderEpoch, Metadata: d.metadata,
-		Committed: recordbin.Instant(k.committed), Expires: recordbin.Instant(d.expires), TopicID: d.topicID, At: k.at,
+		Committed: recordbin.Instant(k.committed), Expires: recordbin.Instant(d.expires), TopicID: d.topicID, At: k.at, Habit: k.habit,
 	}
 }
 
 func (t *topic) set(i int, at storage.Offset, partition int32, o *Offset) {
-	t.parts[i] = compactOffset{offset: o.Offset, committed: recordbin.Millis(o.Committed), at: at, partition: partition, leaderEpoch: o.LeaderEpoch}
+	t.parts[i] = compactOffset{offset: o.Offset, committed: recordbin.Millis(o.Committed), at: at, partition: partition, leaderEpoch: o.LeaderEpoch, habit: o.Habit}
 	if t.details == nil {
 		if o.Metadata == "" && o.Expires.IsZero() && o.TopicID == t.id {
 			return
@@ -184,6 +186,17 @@ func (g *Group) GoesBack(r *Record) bool {
 	}
 	t, i := g.current(r.Topic, r.Partition)
 	return t != nil && r.Offset.Offset < t.parts[i].offset
+}
+
+// Habits is an iterator over the habits of the committed offsets. The caller may change them, because they are soft state.
+func (g *Group) Habits(visit func(*history.Habit) bool) {
+	for _, t := range g.sortedTopics() {
+		for i := range t.parts {
+			if !visit(&t.parts[i].habit) {
+				return
+			}
+		}
+	}
 }
 
 // Resets returns how often a committed offset has gone back since the group was loaded.

@@ -140,9 +140,14 @@ func (s *Groups) endTransaction(offset storage.Offset, marker *Record) {
 	}
 }
 
-// Rewinds returns the pending offsets of a producer that would move committed offsets back if its transaction committed
-// now. There is one list for each group, in the order of their ids. The records no longer belong to the transaction.
-func (s *Groups) Rewinds(producerID int64) (all [][]Record) {
+// Rewinds is like Outcome, for the offsets that would go back.
+func (s *Groups) Rewinds(producerID int64) [][]Record {
+	return s.Outcome(producerID, func(g *Group, r Record) bool { return g.GoesBack(&r) })
+}
+
+// Outcome returns the wanted ones among the pending offsets of a producer that would take effect if its transaction
+// committed now. There is one list for each group, in the order of their ids. The records no longer belong to the transaction.
+func (s *Groups) Outcome(producerID int64, isWanted func(*Group, Record) bool) (all [][]Record) {
 	p := s.producers[producerID]
 	if p == nil {
 		return nil
@@ -151,10 +156,10 @@ func (s *Groups) Rewinds(producerID int64) (all [][]Record) {
 		g := s.byID[id]
 		var recs []Record
 		for _, rec := range g.pending[producerID] {
-			if rec.Kind != KindOffset || !g.GoesBack(&rec) {
+			if rec.Kind != KindOffset || !isWanted(g, rec) {
 				continue
 			}
-			if o, _ := g.Offset(rec.Topic, rec.Partition); rec.Offset.At > o.At {
+			if o, has := g.Offset(rec.Topic, rec.Partition); !has || rec.Offset.At > o.At {
 				recs = append(recs, rec.stored(rec.Offset.At))
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -67,6 +68,8 @@ type Offset struct {
 	TopicID     [16]byte  // zero if not known
 	// At is the offset of the record in the log. It is 0 until the record is applied.
 	At storage.Offset
+	// Habit is soft state for the history. It is never stored, so it is zero for a record from the log.
+	Habit history.Habit
 }
 
 // Classic is a written generation of a classic group (GroupMetadataValue). It is immutable once it is part of a Record.

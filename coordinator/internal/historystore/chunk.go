@@ -12,7 +12,7 @@ import (
 const (
 	recentSamples history.Stream = 'r' // one record for each group, with its latest samples
 	olderSamples  history.Stream = 's'
-	minorEvents   history.Stream = 'm' // events that change no offsets
+	minorEvents   history.Stream = 'm' // see isMinor
 	majorEvents   history.Stream = 'x'
 )
 

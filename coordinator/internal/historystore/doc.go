@@ -20,6 +20,6 @@
 // # What is never lost alone
 //
 // A restore takes the last known position before a time. If a reset were missing but an older position were not, the
-// restore could skip records. So whenever an event that changes offsets is dropped or left out of a read, so are all
-// older positions of its name.
+// restore could skip records. So whenever a major event is dropped or left out of a read, so are all older positions of
+// its name. Events that only move offsets forward are minor, unless they look like a tool's.
 package historystore

@@ -169,12 +169,12 @@ func TestSamplesAndEventsInOrder(t *testing.T) {
 		age()
 		w.crash()
 		all := w.read("g", history.Query{Since: resetAt.Add(-time.Minute)})
-		w.want(all, "20 5! 7")
-		if c := all[2].Changes[1]; c.Topic != "orders" || c.Partition != 1 || c.After.Offset != 3 || c.After.LeaderEpoch != 3 {
+		w.want(all, "20 5! 7! 7") // the first commit after a reset has an event
+		if c := all[3].Changes[1]; c.Topic != "orders" || c.Partition != 1 || c.After.Offset != 3 || c.After.LeaderEpoch != 3 {
 			w.Errorf("the sample has %+v", c)
 		}
-		w.want(w.read("g", history.Query{Until: resetAt, Last: 2}), "20 5!")
-		w.want(w.read("g", history.Query{Since: resetAt}), "5! 7")
+		w.want(w.read("g", history.Query{Until: resetAt, Last: 3}), "20 5! 7!")
+		w.want(w.read("g", history.Query{Since: resetAt}), "5! 7! 7")
 		w.want(w.read("g", history.Query{Last: 1}), "7")
 		w.want(w.read("g", only(history.Progress)), "20 7")
 		w.want(w.read("other", history.Query{}), "")

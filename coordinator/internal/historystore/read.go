@@ -21,7 +21,18 @@ const (
 
 // Group returns the events of a group in a shard, oldest first. At equal times, a sample comes before exact events.
 func (k *Keeper) Group(ctx context.Context, shard int, id string, q history.Query) ([]history.Event, error) {
-	return k.readAll(ctx, k.stores[shard:shard+1], entity.Name{Kind: entity.Group, ID: id}, q)
+	var current []history.Event
+	if q.WithCurrent { // first, so that the events explain all its offsets
+		_, err := k.groups[shard].LookAt(id, func(m shards.GroupMachine) {
+			changes, _ := m.(*group.Machine).Sample(id, nil)
+			current = []history.Event{{At: time.Now(), Kind: history.Progress, Changes: changes}}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	events, err := k.readAll(ctx, k.stores[shard:shard+1], entity.Name{Kind: entity.Group, ID: id}, q)
+	return append(events, current...), err
 }
 
 // Txn is like Group, for a transactional id in the shards from <= number < to. The query applies to each shard.

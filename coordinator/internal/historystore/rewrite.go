@@ -32,13 +32,13 @@ type contents struct {
 	samples      []sample
 	minor, major []event
 	unknown      []record // chunks that this release cannot read
+	dropped      int      // events
 }
 
 // rewrite returns the records that replace those of a name, and how many events it has dropped to fit them into the share.
 func rewrite(name entity.Name, old []record, l limits) (records []record, dropped int) {
 	c := decode(name, old)
 	c.expire(l)
-	events := len(c.minor) + len(c.major)
 	c.dropMinor(excessEvents(c.minor))
 	c.dropMajor(excessEvents(c.major))
 	for {
@@ -49,7 +49,7 @@ func rewrite(name entity.Name, old []record, l limits) (records []record, droppe
 		canThin := len(c.samples) > 1 || len(c.samples) == 1 && sizeOf(samples) > l.share/2
 		switch {
 		case excess <= 0:
-			return records, events - len(c.minor) - len(c.major)
+			return records, c.dropped
 		case len(c.unknown) > 0:
 			c.unknown = nil
 		case len(c.samples) > 1 && sizeOf(samples) >= sizeOf(minor):
@@ -110,13 +110,23 @@ func (c *contents) expire(l limits) {
 	c.samples = thin(slices.DeleteFunc(c.samples, func(s sample) bool { return s.at < l.expiry || s.at > l.now }), l.now)
 }
 
-func (c *contents) dropMinor(n int) { c.minor = c.minor[n:] }
+// dropMinor drops the oldest minor events. The first commit of a partition is no more of a loss than a sample.
+func (c *contents) dropMinor(n int) {
+	for _, stored := range c.minor[:n] {
+		e, _ := history.DecodeEvent(stored.value)
+		if e.Kind != history.Committed || slices.ContainsFunc(e.Changes, func(c history.Change) bool { return c.Before.Offset != history.None }) {
+			c.dropped++
+		}
+	}
+	c.minor = c.minor[n:]
+}
 
 // dropMajor drops the oldest major events, and the samples that they may have outdated.
 func (c *contents) dropMajor(n int) {
 	if n == 0 {
 		return
 	}
+	c.dropped += n
 	last := c.major[n-1]
 	if e, ok := history.DecodeEvent(last.value); ok {
 		last.at = max(last.at, e.At.UnixMilli()) // a repeated event ends after the time of its key

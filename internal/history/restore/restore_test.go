@@ -16,7 +16,7 @@ import (
 
 var kinds = map[string]history.Kind{
 	"sample": history.Progress, "reset": history.Reset, "rewind": history.Rewind, "delete": history.OffsetsDeleted, "drop": history.OffsetsDeleted,
-	"expire": history.OffsetsExpired, "deleted": history.GroupDeleted, "expired": history.GroupExpired, "taken": history.Taken, "given": history.GivenBack,
+	"jump": history.Jump, "single": history.SingleCommit, "expire": history.OffsetsExpired, "deleted": history.GroupDeleted, "expired": history.GroupExpired, "taken": history.Taken, "given": history.GivenBack,
 }
 
 func number(s string) int64 {
@@ -28,13 +28,24 @@ func number(s string) int64 {
 }
 
 // parse reads events like "20 reset@bob a:5~12>0 b:->3; 30 sample a:>4": the second, the kind with the user, and for each
-// topic the offsets before and after. ~12 is the second of the commit. "drop" deletes a topic, and "*3" is a count.
+// topic the offsets before and after. ~12 is the second of the commit, and ~12? one that cannot be trusted. "drop" deletes a
+// topic, "*3" is a count, and "reset?" is doubtful. The user "op" runs kcoord's commands.
 func parse(text string) (events []history.Event) {
 	for line := range strings.SplitSeq(text, ";") {
 		words := strings.Fields(line)
 		kind, count, _ := strings.Cut(words[1], "*")
 		kind, user, _ := strings.Cut(kind, "@")
-		e := history.Event{At: time.Unix(number(words[0]), 0), Kind: kinds[kind], By: history.Actor{User: user}, Count: int(max(number(count), 0))}
+		kind, isLikely := strings.CutSuffix(kind, "?")
+		e := history.Event{At: time.Unix(number(words[0]), 0), Kind: kinds[kind], By: history.Actor{ClientID: "client-" + user}, Count: int(max(number(count), 0))}
+		switch {
+		case user == "op":
+			e.By = history.Actor{User: user}
+		case isLikely:
+			e.Doubt = history.Likely
+		case kind == "single":
+			e.Doubt = history.Possible
+		}
+		e.IsCommit = user != "op" && (kind == "reset" || kind == "single")
 		if kind == "drop" {
 			e.Detail = history.TopicDeleted
 		}
@@ -44,7 +55,8 @@ func parse(text string) (events []history.Event) {
 			before, committed, hasTime := strings.Cut(before, "~")
 			c := history.Change{Topic: topic, Before: history.Position{Offset: number(before)}, After: history.Position{Offset: number(after)}}
 			if hasTime {
-				c.Before.Committed = time.Unix(number(committed), 0)
+				committed, isFalse := strings.CutSuffix(committed, "?")
+				c.Before.Committed, c.IsDated = time.Unix(number(committed), 0), !isFalse
 			}
 			e.Changes = append(e.Changes, c)
 		}
@@ -56,7 +68,17 @@ func parse(text string) (events []history.Event) {
 func format(r Result) string {
 	var words []string
 	for _, p := range slices.SortedFunc(maps.Keys(r.Targets), Partition.Compare) {
-		words = append(words, fmt.Sprint(p.Topic, "=", r.Targets[p].Offset))
+		if r.Targets[p].IsStart {
+			words = append(words, p.Topic+"=start")
+		} else {
+			words = append(words, fmt.Sprint(p.Topic, "=", r.Targets[p].Offset))
+		}
+	}
+	for _, e := range r.Candidates {
+		words = append(words, fmt.Sprint("maybe:", e.At.Unix()))
+	}
+	if r.Nearby.Kind != 0 {
+		words = append(words, fmt.Sprint("nearby:", r.Nearby.At.Unix()))
 	}
 	for _, p := range r.Continued {
 		words = append(words, "continued:"+p.Topic)
@@ -71,6 +93,9 @@ func TestRules(t *testing.T) {
 	at50 := func(events []history.Event, current map[Partition]int64) Result {
 		return At(events, time.Unix(50, 0), current)
 	}
+	event2 := func(events []history.Event, current map[Partition]int64) Result {
+		return UndoAt(events, time.Unix(2, 0), current)
+	}
 	for _, c := range []struct {
 		name                  string
 		rule                  func([]history.Event, map[Partition]int64) Result
@@ -79,8 +104,20 @@ func TestRules(t *testing.T) {
 		{"undo: no change", Undo, "1 sample a:>5; 2 taken a:->5", "a=5", ""},
 		{"undo: only the latest", Undo, "1 reset a:9>5 b:9>5; 2 reset a:5>0", "a=0 b=5", "a=5"},
 		{"undo: a request for each topic", Undo, "1 reset a:9>0; 8 reset b:7>0; 15 reset c:6>0", "a=0 b=0 c=0", "a=9 b=7 c=6"},
-		{"undo: after a pause", Undo, "1 reset a:9>0; 12 reset b:7>0", "a=0 b=0", "b=7"},
-		{"undo: another operator", Undo, "1 reset@ann a:9>0; 2 reset@bob b:7>0", "a=0 b=0", "b=7"},
+		{"undo: after a pause", Undo, "1 reset a:9>0; 12 reset b:7>0", "a=0 b=0", "b=7 nearby:1"},
+		{"undo: another operator", Undo, "1 reset@ann a:9>0; 2 reset@bob b:7>0", "a=0 b=0", "b=7 nearby:1"},
+		{"undo: two commands", Undo, "1 reset@op a:9>0; 2 reset@op b:7>9", "a=0 b=9", "b=7 nearby:1"},
+		{"undo: another client in between", Undo, "1 reset a:9>0; 2 single@bob c:1>2; 3 reset b:7>0", "a=0 b=0 c=2", "a=9 b=7"},
+		{"undo: one request of a tool is small", Undo, "1 reset? a:2>90; 2 single b:7>8", "a=90 b=8", "a=2 b=7"},
+		{"undo: members jump one after the other", Undo, "1 jump@ann a:2>90; 200 jump@bob b:3>90", "a=90 b=90", "a=2 b=3"},
+		{"undo: a doubtful change alone", Undo, "1 reset@op a:->1; 60 jump? a:2>90", "a=90", "a=2"},
+		{"undo: a doubtful change after another", Undo, "1 reset a:1>5; 2 reset a:5>9; 60 jump? a:20>90", "a=90", "maybe:2 maybe:60"},
+		{"undo: a doubtful change before another", Undo, "1 jump? a:1>50; 60 reset a:60>90", "a=90", "a=60"},
+		{"undo: perhaps no change at all", Undo, "1 single a:1>5", "a=5", "maybe:1"},
+		{"undo: a late commit does not hide a reset", Undo, "1 reset a:2>90; 60 rewind? a:95>93", "a=99", "a=2 continued:a"},
+		{"undo: a chosen event", event2, "2 reset a:2>90; 3 reset b:3>90; 60 jump? a:95>200", "a=200 b=90", "a=2 b=3 continued:a"},
+		{"undo: no event at the chosen time", event2, "3 reset a:2>90", "a=90", ""},
+		{"undo: two changes at the chosen time", event2, "2 reset@op a:2>9; 2 reset@op b:2>9", "a=9 b=9", "maybe:2 maybe:2"},
 		{"undo: members rewind together", Undo, "1 rewind@ann a:9>0; 2 rewind@bob b:7>0", "a=0 b=0", "a=9 b=7"},
 		{"undo: a reset that moved nothing", Undo, "1 reset a:9>0; 60 reset a:0>0", "a=0", "a=9"},
 		{"undo: the deletion of a topic", Undo, "1 reset a:9>0; 60 drop b:4>-", "a=0", "a=9"},
@@ -103,12 +140,15 @@ func TestRules(t *testing.T) {
 		{"at: strictly before", at50, "40 sample a:>4; 50 sample a:>5", "a=9", "a=4"},
 		{"at: before the history", at50, "60 sample a:>4", "a=9", "kept:a"},
 		{"at: before the first offset", at50, "60 reset a:->4", "a=4", "kept:a"},
-		{"at: an unknown partition", at50, "40 sample a:>4; 60 sample a:>5 b:>5", "a=9 b=9", "a=4 kept:b"},
-		{"at: a partition without an offset", at50, "40 sample a:>4; 60 reset b:->5", "a=9 b=5", "a=4 b=-1"},
-		{"at: an offset may have come back", at50, "30 sample a:>4 b:>4; 40 delete b:4>-", "a=9 b=9", "a=4 kept:b"},
+		{"at: a partition that was added", at50, "40 sample a:>4; 60 sample a:>5 b:>5", "a=9 b=9", "a=4 b=start"},
+		{"at: an unknown partition", at50, "40 reset a:1>4; 60 sample a:>5 b:>5", "a=9 b=9", "a=4 kept:b"},
+		{"at: a partition without an offset", at50, "40 sample a:>4; 60 reset b:->5", "a=9 b=5", "a=4 b=start"},
+		{"at: an offset may have come back", at50, "30 sample a:>4 b:>4; 40 delete b:4>-", "a=9 b=9", "a=4 b=start"},
 		{"at: a later reset knows better", at50, "40 sample a:>4; 60 reset a:7~45>0", "a=0", "a=7"},
 		{"at: a later commit", at50, "40 sample a:>4; 60 reset a:7~55>0", "a=0", "a=4"},
-		{"at: a false commit time", at50, "40 sample a:>4; 60 reset a:7~1>0", "a=0", "a=4"},
+		{"at: a false commit time", at50, "40 sample a:>4; 60 reset a:7~45?>0", "a=0", "a=4"},
+		{"at: the time of an event", at50, "40 sample a:>4; 50 reset a:7~45?>0", "a=0", "a=7"},
+		{"at: the offset went back at the broker", at50, "40 given a:4>- b:4>-; 60 taken a:->9 b:->2", "a=9 b=9", "a=4 kept:b"},
 		{"at: an idle group without samples", at50, "60 deleted a:7~1>-", "", "a=7"},
 		{"at: the first sample comes later", at50, "55 sample a:>7; 60 deleted a:7~45>-", "", "a=7"},
 		{"at: among counted rewinds", at50, "44 rewind a:9>8; 52 rewind*5 a:8~44>2", "a=2", "a=2"},
@@ -155,13 +195,13 @@ func TestAtSkipsNothing(t *testing.T) {
 				continue
 			}
 			if e.Kind != history.Progress && before != now[p] {
-				e.Changes = []history.Change{{Partition: p, Before: before, After: now[p]}}
+				e.Changes = []history.Change{{Partition: p, Before: before, After: now[p], Context: history.Context{IsDated: true}}}
 			}
 			events = append(events, e)
 		}
 		for second, want := range truth {
 			for p, got := range At(events, time.Unix(int64(second), 0), nil).Targets {
-				if w := want[p.Number].Offset; got.Offset > w || got.Offset != w && (!got.IsSample || got.Offset < 0) {
+				if w := want[p.Number].Offset; !got.IsStart && (got.Offset > w || got.Offset != w && !got.IsSample) {
 					t.Fatalf("second %d, partition %d: got %+v, but the offset was %d", second, p.Number, got, w)
 				}
 			}

@@ -30,6 +30,9 @@ type eventFlags struct {
 // offsetKinds are the exact events that change offsets.
 var offsetKinds = []string{"reset", "rewind", "offsets-deleted", "offsets-expired", "group-deleted", "group-expired", "taken", "given-back"}
 
+// optionalKinds are those that the leader of a quorum may lack during an upgrade.
+var optionalKinds = []string{"jump", "single-commit", "restored"}
+
 // list prints the selected events as data, or with the function show.
 func (f *eventFlags) list(ctx context.Context, a *cli.AdminFlags, req *adminpb.ListGroupEventsRequest, show func([]*adminpb.GroupEvent) error) error {
 	var sinceErr, untilErr error
@@ -45,7 +48,7 @@ func (f *eventFlags) list(ctx context.Context, a *cli.AdminFlags, req *adminpb.L
 	if req.UntilMs != 0 && req.UntilMs < req.SinceMs {
 		return usererror.Errorf("--until %s is before --since %s: swap them", f.Until, f.Since)
 	}
-	req.Group, req.Limit = f.Group, f.Limit
+	req.Group, req.Limit, req.OptionalKinds = f.Group, f.Limit, optionalKinds
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.ListGroupEvents(ctx, req)
 		if err == nil && len(resp.GetEvents()) == 0 && !resp.GetHistoryOff() {
@@ -121,18 +124,27 @@ func (o *Offsets) Run(ctx context.Context, a *cli.AdminFlags) (err error) {
 		return err
 	}
 	return o.list(ctx, a, req, func(events []*adminpb.GroupEvent) error {
-		t := table.New("TIME", "EVENT", "TOPIC", ">PARTITION", ">BEFORE", ">AFTER", "BY")
+		t := newEventTable()
 		for _, e := range events {
-			at, kind, by := cli.FormatTime(e.GetAtMs()), formatKind(e), formatActor(e.GetBy())
-			if len(e.GetChanges()) == 0 {
-				t.Row(at, kind, "", "", "", "", by)
-			}
-			for _, c := range e.GetChanges() {
-				t.Row(at, kind, c.GetTopic(), strconv.Itoa(int(c.GetPartition())), cli.FormatOptional(c.Before), cli.FormatOptional(c.After), by)
-			}
+			addRows(t, e)
 		}
 		return a.PrintTable(t, "")
 	})
+}
+
+func newEventTable() *table.Table {
+	return table.New("TIME", "EVENT", "TOPIC", ">PARTITION", ">BEFORE", ">AFTER", "BY")
+}
+
+// addRows adds a row for each partition of an event.
+func addRows(t *table.Table, e *adminpb.GroupEvent) {
+	at, kind, by := cli.FormatTime(e.GetAtMs()), formatKind(e), formatActor(e.GetBy())
+	if len(e.GetChanges()) == 0 {
+		t.Row(at, kind, "", "", "", "", by)
+	}
+	for _, c := range e.GetChanges() {
+		t.Row(at, kind, c.GetTopic(), strconv.Itoa(int(c.GetPartition())), cli.FormatOptional(c.Before), cli.FormatOptional(c.After), by)
+	}
 }
 
 // Group is kcoord groups history.

@@ -1,9 +1,12 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
+
+	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -19,11 +22,21 @@ type restoreFlags struct {
 }
 
 // Undo is kcoord offsets undo.
-type Undo struct{ restoreFlags }
+type Undo struct {
+	restoreFlags
+	Event string `placeholder:"TIME" help:"Reverse the change at this time, as kcoord offsets history prints it. The default is the latest change."`
+}
 
-// Run reverses the latest change of a group's offsets.
+// Run reverses a change of a group's offsets.
 func (u *Undo) Run(ctx context.Context, a *cli.AdminFlags) error {
-	return u.restore(ctx, a, &adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_Undo{Undo: true}})
+	if u.Event == "" {
+		return u.restore(ctx, a, &adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_Undo{Undo: true}})
+	}
+	at, err := cli.ParsePast("--event", u.Event, time.Now())
+	if err != nil {
+		return err
+	}
+	return u.restore(ctx, a, &adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_UndoEventMs{UndoEventMs: at}})
 }
 
 // RestoreOffsets is kcoord offsets restore.
@@ -52,17 +65,19 @@ func (r *RestoreGroup) Run(ctx context.Context, a *cli.AdminFlags) error {
 // restore prints a plan with its warnings, and applies it if that is confirmed. As data, it prints only the plan, so that
 // kcoord offsets apply can read it.
 func (f *restoreFlags) restore(ctx context.Context, a *cli.AdminFlags, req *adminpb.PlanRestoreRequest) (err error) {
-	req.Group = f.Group
+	req.Group, req.AllowMembers = f.Group, f.DryRun
 	if req.Partitions, err = cli.ParseTopics(f.Topic); err != nil {
 		return err
 	}
 	var resp *adminpb.PlanRestoreResponse
 	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 		resp, err = api.PlanRestore(ctx, req)
-		return err
+		return cmp.Or(printCandidates(a, err), err)
 	})
 	if e := resp.GetReverses(); e != nil {
 		err = a.PrintNote(formatReversed(e))
+	} else if err == nil && req.GetAtMs() != 0 {
+		err = a.PrintNote(fmt.Sprintf("This restores the offsets of %s.", cli.FormatTime(req.GetAtMs())))
 	}
 	if err != nil {
 		return err
@@ -76,6 +91,25 @@ func (f *restoreFlags) restore(ctx context.Context, a *cli.AdminFlags, req *admi
 		}
 	}
 	return cli.ApplyIfConfirmed(ctx, a, &f.ChangeFlags, resp.GetPlan())
+}
+
+// printCandidates lists the changes among which kcoord has refused to choose, if an error has any.
+func printCandidates(a *cli.AdminFlags, refusal error) error {
+	for _, detail := range status.Convert(refusal).Details() {
+		candidates, is := detail.(*adminpb.UndoCandidates)
+		if !is {
+			continue
+		}
+		t := newEventTable()
+		for i, e := range candidates.GetEvents() {
+			addRows(t, &adminpb.GroupEvent{AtMs: e.GetAtMs(), Kind: e.GetKind(), Detail: e.GetDetail(), By: e.GetBy(), Changes: e.GetChanges()})
+			if more := int(candidates.GetPartitions()[i]) - len(e.GetChanges()); more > 0 {
+				t.Row("", "", fmt.Sprintf("and %d more", more), "", "", "", "")
+			}
+		}
+		return a.Print(candidates, t, "")
+	}
+	return nil
 }
 
 func formatReversed(e *adminpb.GroupEvent) string {

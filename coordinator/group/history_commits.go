@@ -1,0 +1,177 @@
+package group
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// Sender is the client of a connection, as the history names it. It never changes, so all its requests can share it.
+type Sender struct {
+	history.Actor
+	committer history.Committer
+}
+
+// NewSender returns the sender with the given number of its connection.
+func NewSender(by history.Actor, connection uint64) *Sender {
+	return &Sender{by, history.NewCommitter(&by, connection)}
+}
+
+// IsTool reports whether the sender has the client id of an admin tool.
+func (s *Sender) IsTool() bool { return s.HasToolID() }
+
+var unknownSender = NewSender(history.Actor{}, 0)
+
+// splitSender turns a CommitBy into a Commit, so that the rest of the machine knows only one of them.
+func splitSender(req Request) (Request, *Sender) {
+	if r, is := req.(*CommitBy); is {
+		return r.Commit, r.Sender
+	}
+	return req, unknownSender
+}
+
+// txnSender is the sender of a producer's latest pending offsets.
+type txnSender struct {
+	history.Actor
+	group string
+}
+
+// follow gives the records of a commit their habits. It returns what is unusual about the commit.
+func (m *Machine) follow(e *entry, c history.Commit, recs []state.Record) (causes history.Cause) {
+	g := m.hard.Group(e.id)
+	c.At = m.now
+	for i := range recs {
+		o, last := &recs[i].Offset, committedOffset(g, &recs[i])
+		c.HasClientTime = !o.Committed.Equal(m.now)
+		var cause history.Cause
+		o.Habit, cause = last.Habit.Follow(&c, last.Offset, o.Offset, last.Committed)
+		causes |= cause
+	}
+	for i := 0; causes != 0 && i < len(recs); i++ {
+		recs[i].Offset.Habit.Note(causes)
+	}
+	return causes
+}
+
+// committedOffset returns the offset that a record replaces. g may be nil.
+func committedOffset(g *state.Group, r *state.Record) state.Offset {
+	if g != nil {
+		if o, has := g.Offset(r.Topic, r.Partition); has {
+			return o
+		}
+	}
+	return state.Offset{Offset: history.None}
+}
+
+// rememberCommit writes an event for an unusual commit.
+func (m *Machine) rememberCommit(e *entry, r Commit, out *output) {
+	c := history.Commit{By: m.sender.committer}
+	if r.Generation >= 0 {
+		c.By = c.By.AsMember(r.MemberID)
+	} else {
+		c.HadMembers = e.members != nil && e.members.ProtocolType() != ""
+	}
+	causes := m.follow(e, c, out.Records)
+	if causes == 0 {
+		return
+	}
+	ev := history.Event{By: withMember(m.sender.Actor, r.MemberID, r.Generation), Changes: changesOf(m.hard.Group(e.id), out.Records)}
+	if causes == history.GoesBack {
+		ev.Changes = slices.DeleteFunc(ev.Changes, isForward)
+	}
+	if causes&history.LooksLikeTool != 0 {
+		ev.Kind = history.Reset
+	}
+	m.writeCommit(e.id, ev, out)
+}
+
+// writeCommit writes the event of a commit, unless it has moved no offset. Only a Reset has its kind already.
+func (m *Machine) writeCommit(id string, ev history.Event, out *output) {
+	add := m.journal.Add
+	switch {
+	case len(ev.Changes) == 0:
+		return
+	case ev.Kind == history.Reset:
+	case slices.ContainsFunc(ev.Changes, func(c history.Change) bool { return !isForward(c) }):
+		ev.Kind, add = history.Rewind, m.journal.Repeat
+	default:
+		ev.Kind = history.Committed
+	}
+	ev.IsCommit = true
+	m.writeEvent(id, ev, add, out)
+}
+
+func isForward(c history.Change) bool { return c.After.Offset > c.Before.Offset }
+
+// rememberTxnCommit writes an event for a refusal. Otherwise it keeps the sender for rememberMarker.
+func (m *Machine) rememberTxnCommit(r TxnCommit, code int16, legacy LegacyCommit, out *output) {
+	if !m.cfg.History {
+		return
+	}
+	by := withMember(r.By, r.MemberID, r.Generation)
+	by.TransactionalID = r.TransactionalID
+	if code == none {
+		m.txnSenders[r.ProducerID] = txnSender{by, r.Group}
+		return
+	}
+	ev := history.Event{Kind: history.CommitRefused, By: by, Detail: kerr.TypedErrorForCode(code).Message}
+	if legacy == LegacyDenied {
+		ev.Detail += ": transaction.offset.commit.legacy requires a member"
+	}
+	m.writeEvent(r.Group, ev, m.journal.Repeat, out)
+}
+
+// followTxnCommit gives pending offsets their habits. So an aborted transaction leaves no trace in them.
+func (m *Machine) followTxnCommit(e *entry, r TxnCommit, recs []state.Record) {
+	if !m.cfg.History {
+		return
+	}
+	c := history.Commit{By: history.NewCommitter(&r.By, uint64(r.ProducerID)), IsPending: true}
+	if r.Generation >= 0 {
+		c.By = c.By.AsMember(r.MemberID)
+	}
+	m.follow(e, c, recs)
+}
+
+// rememberMarker writes an event for each group in which a transaction commits unusual offsets. If the shard was opened
+// during the transaction, only the transactional id is known.
+func (m *Machine) rememberMarker(r Marker, out *output) {
+	sender := m.txnSenders[r.Producer]
+	delete(m.txnSenders, r.Producer)
+	if !m.cfg.History || !r.Commit {
+		return
+	}
+	isUnusual := func(g *state.Group, rec state.Record) bool { return rec.Offset.Habit.IsUnusual() || g.GoesBack(&rec) }
+	for _, recs := range m.hard.Outcome(r.Producer, isUnusual) {
+		id := recs[0].Group
+		ev := history.Event{By: sender.Actor, Changes: changesOf(m.hard.Group(id), recs)}
+		if id != sender.group {
+			ev.By.MemberID, ev.By.Generation = "", 0
+		}
+		if ev.By.TransactionalID = cmp.Or(sender.TransactionalID, r.TransactionalID); ev.By.TransactionalID == "" {
+			ev.Detail = fmt.Sprintf("a transaction of producer %d", r.Producer)
+		}
+		m.writeCommit(id, ev, out)
+	}
+}
+
+// saveHabits keeps a summary of a group's habits for restoreHabits. Otherwise each eviction would cause an event.
+func (m *Machine) saveHabits(e *entry) {
+	if g := m.hard.Group(e.id); g != nil && m.cfg.History {
+		e.habit = history.SharedHabit(g.Habits)
+	}
+}
+
+func (m *Machine) restoreHabits(e *entry) {
+	if g := m.hard.Group(e.id); g != nil && e.habit != (history.Habit{}) {
+		for h := range g.Habits {
+			*h = e.habit
+		}
+	}
+	e.habit = history.Habit{}
+}

@@ -1,0 +1,386 @@
+package group
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"pgregory.net/rapid"
+
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+)
+
+// TestUndoNeverGuesses lets an application, restarts and one accident happen to a group. Undo must return exactly to the
+// offsets before the accident, or refuse and list the accident.
+func TestUndoNeverGuesses(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) { playStory(t.Fatalf, rapid.Uint64().Draw(t, "seed")) })
+}
+
+func TestUndoSeldomRefuses(t *testing.T) {
+	const runs = 1000
+	refusals := map[string]int{}
+	total := 0
+	for seed := range uint64(runs) {
+		if s := playStory(t.Fatalf, seed); s.wasRefused {
+			refusals[s.accident]++
+			total++
+		}
+	}
+	if t.Logf("refusals in %d runs: %v", runs, refusals); total >= runs/20 {
+		t.Errorf("undo has refused in %d of %d runs", total, runs)
+	}
+}
+
+// story is the life of the group g, which reads the topic t.
+type story struct {
+	*rand.Rand
+	h    *harness
+	fail func(string, ...any)
+	told []string
+
+	// The application.
+	style            string // members, transactions, assign or tasks
+	naming           string // fixed, default, fresh or admin
+	interval         time.Duration
+	pace             int64 // records in a partition and interval, on average
+	tasks            []*task
+	runs, generation int32
+	positions, ends  []int64 // of each partition
+
+	connections uint64
+	starts      []int64 // of the logs
+	accident    string
+	before      map[int32]int64 // the offsets that the accident has changed
+	others      map[int32]int64 // those of the other partitions at that time
+	wasRefused  bool
+}
+
+// task is a consumer of the application. Task i reads the partitions p with p%len(tasks) == i.
+type task struct {
+	client, member string
+	connection     uint64
+}
+
+func pick[T any](s *story, from ...T) T { return from[s.IntN(len(from))] }
+
+func playStory(fail func(string, ...any), seed uint64) *story {
+	s := &story{Rand: rand.New(rand.NewPCG(seed, 0))}
+	s.fail = func(format string, args ...any) {
+		fail("seed %d: %s\n%s", seed, fmt.Sprintf(format, args...), strings.Join(s.told, "\n"))
+	}
+	s.h = newHarness(s.fail)
+	s.h.cfg.History, s.h.cfg.LegacyTxnCommit = true, AllowLegacy
+	s.h.open()
+	s.style, s.naming = pick(s, "members", "transactions", "assign", "tasks"), pick(s, "fixed", "default", "fresh")
+	if s.style == "tasks" && s.IntN(3) == 0 {
+		s.naming = "admin"
+	}
+	s.interval, s.pace = pick(s, 100*time.Millisecond, 5*time.Second, time.Minute), pick[int64](s, 3, 50, 5000)
+	partitions := 1 + s.IntN(4)
+	s.positions, s.ends, s.starts = make([]int64, partitions), make([]int64, partitions), make([]int64, partitions)
+	if s.tasks = make([]*task, 1); s.style != "assign" {
+		s.tasks = make([]*task, 1+s.IntN(partitions))
+	}
+	s.tell("%d %s with %s client ids commit %d records every %s", len(s.tasks), s.style, s.naming, s.pace, s.interval)
+
+	s.run(5 + s.IntN(10))
+	for range s.IntN(3) {
+		s.pause()
+		s.run(1 + s.IntN(12))
+	}
+	s.pause()
+	s.haveAccident()
+	s.check()
+	return s
+}
+
+func (s *story) tell(format string, args ...any) {
+	s.told = append(s.told, fmt.Sprintf(format, args...))
+}
+
+// wait lets time pass, in which records arrive. Sometimes kcoord restarts, or evicts the group.
+func (s *story) wait(d time.Duration) {
+	s.h.Advance(d)
+	for p := range s.ends {
+		s.ends[p] += max(int64(float64(s.pace)*float64(d)/float64(s.interval)*(0.5+s.Float64())), 1)
+	}
+	switch e := s.h.Machine.dir.Find("g"); s.IntN(16) {
+	case 0:
+		s.tell("kcoord restarts")
+		s.h.open()
+		for _, t := range s.tasks {
+			if t != nil {
+				t.connection = s.connect()
+			}
+		}
+	case 1:
+		if e != nil && e.InMemory && e.idle() {
+			s.tell("kcoord evicts the group")
+			s.h.Machine.Unload("g")
+		}
+	}
+	s.h.Take()
+}
+
+func (s *story) pause() { s.wait(pick(s, s.interval, 3*s.interval, 10*time.Minute, 3*time.Hour)) }
+
+func (s *story) connect() uint64 {
+	s.connections++
+	return s.connections
+}
+
+func (s *story) ask(req Request) (resp Response) {
+	s.h.seen = func(_ string, r Response) { resp = r }
+	s.h.do("client", req)
+	return resp
+}
+
+func (s *story) stored(p int32) int64 {
+	s.h.Need("g")
+	return committedOffset(s.h.Machine.hard.Group("g"), &state.Record{Topic: "t", Partition: p}).Offset
+}
+
+// join makes the tasks the members of the group.
+func (s *story) join(tasks ...*task) {
+	send := func(t *task) {
+		r := kmsg.NewPtrJoinGroupRequest()
+		r.Group, r.MemberID, r.ProtocolType, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = "g", t.member, "consumer", 1_800_000, 60_000
+		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
+		s.h.do(t.client, Join{JoinGroupRequest: r})
+	}
+	for i, t := range tasks {
+		s.h.seen = func(_ string, resp Response) {
+			if j, is := resp.(*kmsg.JoinGroupResponse); is {
+				if s.generation = j.Generation; !slices.ContainsFunc(tasks[:i], func(t *task) bool { return t.member == j.MemberID }) {
+					t.member = j.MemberID
+				}
+			}
+		}
+		send(t)
+		for _, earlier := range tasks[:i] {
+			send(earlier)
+		}
+		s.h.Advance(0)
+	}
+	for _, t := range tasks {
+		s.ask(Sync{&kmsg.SyncGroupRequest{Group: "g", MemberID: t.member, Generation: s.generation}})
+	}
+}
+
+func (s *story) leave(tasks ...*task) {
+	r := &kmsg.LeaveGroupRequest{Version: 3, Group: "g"}
+	for _, t := range tasks {
+		r.Members = append(r.Members, kmsg.LeaveGroupRequestMember{MemberID: t.member})
+	}
+	s.ask(Leave{r})
+}
+
+func (s *story) commit(t *task, offsets map[int32]int64, inTransaction bool) {
+	s.tell("%s/%d commits %v", t.client, t.connection, offsets)
+	by, generation := history.Actor{ClientID: t.client, Host: "/app"}, s.generation
+	if t.member == "" {
+		generation = -1
+	}
+	if !slices.Contains(s.tasks, t) {
+		by.Host = "/laptop"
+	}
+	plain, txn := commitOf("g", 0), kmsg.TxnOffsetCommitRequestTopic{Topic: "t"}
+	plain.MemberID, plain.Generation = t.member, generation
+	for _, p := range slices.Sorted(maps.Keys(offsets)) {
+		plain.Topics[0].Partitions = append(plain.Topics[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p, Offset: offsets[p]})
+		txn.Partitions = append(txn.Partitions, kmsg.TxnOffsetCommitRequestTopicPartition{Partition: p, Offset: offsets[p]})
+	}
+	if inTransaction {
+		producer := int64(slices.Index(s.tasks, t))
+		s.ask(TxnCommit{By: by, HasMember: true, TxnOffsetCommitRequest: &kmsg.TxnOffsetCommitRequest{
+			TransactionalID: "tx", Group: "g", ProducerID: producer, MemberID: t.member, Generation: generation, Topics: []kmsg.TxnOffsetCommitRequestTopic{txn},
+		}})
+		s.ask(Marker{Producer: producer, Commit: true, TransactionalID: "tx"})
+	} else {
+		s.ask(&CommitBy{Commit{plain}, NewSender(by, t.connection)})
+	}
+	for p, offset := range offsets {
+		if got := s.stored(p); got != offset {
+			s.fail("partition %d is at %d after the commit", p, got)
+		}
+	}
+}
+
+// run starts the application, lets it commit, and stops it. It reads up to 20 times as fast as records arrive.
+func (s *story) run(rounds int, before ...func(round int)) {
+	s.runs++
+	for i := range s.tasks {
+		s.tasks[i] = &task{connection: s.connect(), client: map[string]string{
+			"fixed": fmt.Sprint("app-", i), "default": "rdkafka", "fresh": fmt.Sprint("app-", s.runs, "-", i), "admin": "adminclient-1",
+		}[s.naming]}
+	}
+	if s.style == "members" || s.style == "transactions" {
+		s.join(s.tasks...)
+		defer s.leave(s.tasks...)
+	}
+	for p := range s.positions {
+		if s.positions[p] = s.stored(int32(p)); s.positions[p] < s.starts[p] && s.runs > 1 {
+			s.positions[p] = s.ends[p] // auto.offset.reset=latest
+		}
+	}
+	for round := range rounds {
+		s.wait(s.interval)
+		for _, f := range before {
+			f(round)
+		}
+		for i, t := range s.tasks {
+			offsets := map[int32]int64{}
+			for p := i; p < len(s.positions); p += len(s.tasks) {
+				s.positions[p] = min(max(s.positions[p], 0)+20*s.pace, s.ends[p])
+				offsets[int32(p)] = s.positions[p]
+			}
+			s.h.Advance(time.Millisecond)
+			s.commit(t, offsets, s.style == "transactions")
+		}
+	}
+}
+
+// haveAccident changes some partitions. Afterwards the application may run again, but never makes up for a rewind.
+func (s *story) haveAccident() {
+	s.accident = pick(s, "command", "admin tool", "unknown tool", "joining tool", "deletion", "auto.offset.reset", "seek back")
+	isBack := s.accident == "seek back" || s.accident != "auto.offset.reset" && s.IntN(3) == 0
+	to := map[int32]int64{}
+	s.before = map[int32]int64{}
+	for _, p := range s.Perm(len(s.ends))[:1+s.IntN(len(s.ends))] {
+		s.before[int32(p)] = s.stored(int32(p))
+		s.ends[p] += 1000 * s.pace // the backlog that makes an operator act
+		if to[int32(p)] = s.ends[p]; isBack {
+			to[int32(p)] = 0
+		}
+	}
+	s.noteOthers()
+	s.tell("the accident: %s", s.accident)
+	switch s.accident {
+	case "command":
+		r := SetOffsets{Group: "g", By: history.Actor{User: "bob"}}
+		for p, offset := range to {
+			r.Changes = append(r.Changes, OffsetChange{Topic: "t", Partition: p, Expected: s.before[p], New: offset})
+		}
+		s.ask(r)
+	case "deletion":
+		maps.Copy(s.before, s.others)
+		clear(s.others)
+		s.ask(Delete{Group: "g"})
+		isBack = false
+	case "auto.offset.reset":
+		for p, end := range to {
+			s.starts[p] = (s.before[p] + end) / 2
+		}
+		s.run(1 + s.IntN(12))
+	case "seek back":
+		s.seekBack()
+	default:
+		s.useTool(to)
+	}
+	if !isBack && s.IntN(2) == 0 {
+		s.pause()
+		s.run(1 + s.IntN(12))
+	}
+}
+
+func (s *story) noteOthers() {
+	s.others = map[int32]int64{}
+	for p := range int32(len(s.ends)) {
+		if _, has := s.before[p]; !has {
+			s.others[p] = s.stored(p)
+		}
+	}
+}
+
+func (s *story) useTool(to map[int32]int64) {
+	t := &task{connection: s.connect(), client: map[string]string{
+		"admin tool": pick(s, "adminclient-1", "rpk"), "unknown tool": pick(s, "script", "rdkafka"), "joining tool": pick(s, "kafkactl-bob", "sarama"),
+	}[s.accident]}
+	if s.accident == "joining tool" {
+		s.join(t)
+		defer s.leave(t)
+	}
+	if s.IntN(2) == 0 {
+		s.commit(t, to, false)
+		return
+	}
+	for _, p := range slices.Sorted(maps.Keys(to)) {
+		s.h.Advance(20 * time.Millisecond)
+		s.commit(t, map[int32]int64{p: to[p]}, false)
+	}
+}
+
+// seekBack lets the running application go back to the start.
+func (s *story) seekBack() {
+	rounds := 2 + s.IntN(5)
+	s.run(rounds, func(round int) {
+		if round < rounds-1 {
+			return
+		}
+		s.noteOthers()
+		for p := range s.before {
+			s.before[p], s.positions[p], s.ends[p] = s.stored(p), 0, 0
+		}
+	})
+}
+
+// events returns the group's history as an undo sees it.
+func (s *story) events() []history.Event {
+	var events []history.Event
+	index := map[string]int{}
+	for _, r := range s.h.Log {
+		e, ok := history.DecodeEvent(r.Value)
+		if i, has := index[string(r.Key)]; has {
+			events[i] = e
+		} else if ok && history.IsKey(r.Key) {
+			index[string(r.Key)], events = len(events), append(events, e)
+		}
+	}
+	s.h.Need("g")
+	current, _ := s.h.Machine.Sample("g", nil)
+	return restore.Judge(events, current, func([]string) map[restore.Partition]history.Position {
+		starts := map[restore.Partition]history.Position{}
+		for p, start := range s.starts {
+			starts[restore.Partition{Topic: "t", Number: int32(p)}] = history.Position{Offset: start}
+		}
+		return starts
+	})
+}
+
+func (s *story) check() {
+	events, current := s.events(), map[restore.Partition]int64{}
+	for p := range int32(len(s.ends)) {
+		if offset := s.stored(p); offset >= 0 {
+			current[restore.Partition{Topic: "t", Number: p}] = offset
+		}
+	}
+	for _, e := range events {
+		if len(e.Changes) > 0 {
+			s.tell("event %d by %s, doubt %d: %d partitions, the first from %d to %d", e.Kind, e.By.ClientID, e.Doubt, len(e.Changes), e.Changes[0].Before.Offset, e.Changes[0].After.Offset)
+		}
+	}
+	offsetsOf := func(r restore.Result) map[int32]int64 {
+		got := map[int32]int64{}
+		for p, t := range r.Targets {
+			got[p.Number] = t.Offset
+		}
+		return got
+	}
+	isExact := func(r restore.Result) bool { // the accident's request may have had other partitions, too
+		got := offsetsOf(r)
+		maps.DeleteFunc(got, func(p int32, offset int64) bool { was, has := s.others[p]; return has && was == offset })
+		return maps.Equal(got, s.before)
+	}
+	r := restore.Undo(events, current)
+	s.wasRefused = r.Candidates != nil
+	if !isExact(r) && !slices.ContainsFunc(r.Candidates, func(e history.Event) bool { return isExact(restore.UndoAt(events, e.At, current)) }) {
+		s.fail("undo returns to %v and lists %d changes, but the offsets were %v", offsetsOf(r), len(r.Candidates), s.before)
+	}
+}

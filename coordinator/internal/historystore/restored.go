@@ -1,0 +1,40 @@
+package historystore
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// MarkRestored adds an event to each group of a restored log, which was complete up to a time. Each group needs its own, so
+// that trimming never drops the event and keeps the offsets before it.
+func (k *Keeper) MarkRestored(until time.Time) error {
+	if !k.config.Load().Enabled {
+		return nil
+	}
+	const groupsPerStep = 2000
+	now := time.Now()
+	value := history.AppendEvent(nil, history.Event{At: now, Kind: history.Restored, Since: until})
+	for i, s := range k.groups {
+		all, err := shards.Ask[[]string](s, group.Request(group.IDs{}))
+		if err != nil {
+			return err
+		}
+		for ids := range slices.Chunk(slices.DeleteFunc(all, func(id string) bool { return len(id) > history.MaxID }), groupsPerStep) {
+			records := make([]history.Record, len(ids))
+			for j, id := range ids {
+				key := history.Key{Stream: history.Events, Name: entity.Name{Kind: entity.Group, ID: id}, At: now}
+				records[j] = history.Record{Key: key.Bytes(), Value: value}
+			}
+			if err := k.stores[i].put(context.Background(), records); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

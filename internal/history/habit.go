@@ -1,0 +1,270 @@
+package history
+
+import (
+	"iter"
+	"math/bits"
+	"time"
+)
+
+// Committer identifies the sender of commits by short hashes.
+type Committer struct {
+	// client is a hash of the principal and the client id. It lacks the host, which often changes in a restart.
+	client uint16
+	// session tells the members of one client id apart, or else its connections.
+	session          uint16
+	isMember, isTool bool
+}
+
+// NewCommitter returns a client that commits without being a member.
+func NewCommitter(by *Actor, connection uint64) Committer {
+	return Committer{client: max(hash(by.Principal, by.ClientID), 1), session: uint16(connection), isTool: by.HasToolID()}
+}
+
+// AsMember returns the same client as a member of the group.
+func (c Committer) AsMember(id string) Committer {
+	c.session, c.isMember = hash(id), true
+	return c
+}
+
+// hash is FNV-1a, folded to 16 bits.
+func hash(texts ...string) uint16 {
+	const basis, prime = 2166136261, 16777619
+	h := uint32(basis)
+	for _, s := range texts {
+		for i := range len(s) {
+			h = (h ^ uint32(s[i])) * prime
+		}
+		h *= prime
+	}
+	return uint16(h ^ h>>16)
+}
+
+// Commit describes a commit to a Habit.
+type Commit struct {
+	By Committer
+	At time.Time
+	// HadMembers means that the group has had members, but the sender is none.
+	HadMembers bool
+	// IsPending means that the commit takes effect later, with its transaction.
+	IsPending bool
+	// HasClientTime means that the client has chosen the time of the offset, as version 1 of OffsetCommit allows.
+	HasClientTime bool
+}
+
+// Habit says who commits a partition, and how far. It selects the commits that get an event: those that move the offset
+// back, come from another committer than before, or move much further than before. It judges nothing: see restore.Judge.
+//
+// A Habit is soft state. The zero value means unknown, so the first commit after a restart has an event.
+//
+// Two counters limit the events, and each goes down by one in every period. They have several limits, so that a common
+// cause cannot hide a rare one.
+type Habit struct {
+	client, session  uint16
+	step             Step // follows a larger step faster than a smaller one
+	handovers, jumps uint8
+	flags            habitFlags
+}
+
+type habitFlags uint8
+
+const (
+	byMember habitFlags = 1 << iota
+	isDated             // see Context.IsDated
+	hasClientTime
+	hasMoved // the latest commit has moved the offset
+	isNoted  // the latest commit has an event
+	// The commit after an event shows whether its sender has gone on, and at which pace. So it has an event despite the limits.
+	awaitsHandover // if it has another committer
+	awaitsAny
+)
+
+const period = 30 * time.Minute
+
+// The limits of Habit.handovers.
+const (
+	maxNewSessions = 8 // also limits the commits of a tool on one connection
+	maxNewClients  = 16
+	maxTools       = 32
+)
+
+// A step is a jump if it exceeds JumpFactor times the usual one, and MinJump. After freeJumps, the factor grows.
+const (
+	JumpFactor = 4
+	MinJump    = 16
+	freeJumps  = 4
+)
+
+// Cause is a set of reasons for the event of a commit.
+type Cause uint8
+
+const (
+	// GoesBack has no limit here, because a restore relies on these events. See Journal.Repeat.
+	GoesBack Cause = 1 << iota
+	// LooksLikeTool means that a tool's client id has taken over, or a client that is no member has taken over from one.
+	LooksLikeTool
+	isHandover
+	isJump
+	needsContext // the whole commit is recorded, but no counter grows
+)
+
+// Follow returns the habit after a commit has changed the offset, and what is unusual about that. The argument committed
+// is the time of the previous offset. If any partition of the commit has a cause, the caller must call Note for all.
+func (h Habit) Follow(c *Commit, from, to int64, committed time.Time) (Habit, Cause) {
+	if h.handovers|h.jumps != 0 && h.flags&hasClientTime == 0 {
+		const ms = int64(period / time.Millisecond)
+		periods := uint8(min(max(c.At.UnixMilli()/ms-committed.UnixMilli()/ms, 0), 255))
+		h.handovers, h.jumps = h.handovers-min(h.handovers, periods), h.jumps-min(h.jumps, periods)
+	}
+	h.flags &^= isDated | hasClientTime | hasMoved | isNoted
+	if c.HasClientTime {
+		h.flags |= hasClientTime
+	} else if !c.IsPending {
+		h.flags |= isDated
+	}
+	if from == to { // a consumer repeats the offset of a reset until it reads a record, and must not be taken for its sender
+		return h, 0
+	}
+	cause := h.causeOf(c, from, to)
+	if 0 <= from && from < to && cause&LooksLikeTool == 0 {
+		h.step = h.step.follow(StepOf(to - from))
+	}
+	h.client, h.session, h.flags = c.By.client, c.By.session, h.flags&^(byMember|awaitsHandover|awaitsAny)|hasMoved
+	if c.By.isMember {
+		h.flags |= byMember
+	}
+	return h, cause
+}
+
+func (h *Habit) causeOf(c *Commit, from, to int64) (cause Cause) {
+	relation := h.relationTo(c.By.client, c.By.session, c.By.isMember)
+	isOutsider := c.HadMembers && (h.flags&byMember != 0 || relation == UnknownCommitter)
+	isTool := !c.IsPending && (c.By.isTool || isOutsider)
+	var limit uint8
+	switch {
+	case isTool && relation != SameCommitter:
+		limit = maxTools
+	case isTool, relation == NewSession:
+		limit = maxNewSessions
+	case relation != SameCommitter:
+		limit = maxNewClients
+	}
+	if h.handovers < limit {
+		cause |= isHandover
+	}
+	if to < from {
+		cause |= GoesBack
+	} else if step := to - from; from >= 0 && step > MinJump && step>>((max(h.jumps, freeJumps)-freeJumps)/2)/JumpFactor > h.step.Records() {
+		cause |= isJump
+	}
+	if h.flags&awaitsAny != 0 || relation != SameCommitter && (h.flags&awaitsHandover != 0 || to < from) {
+		cause |= needsContext
+	}
+	if isTool && cause != 0 && (relation != SameCommitter || to < from) {
+		cause |= LooksLikeTool
+	}
+	return cause
+}
+
+func (h *Habit) relationTo(client, session uint16, isMember bool) Relation {
+	switch {
+	case h.client == 0 || client == 0:
+		return UnknownCommitter
+	case h.client != client || isMember != (h.flags&byMember != 0):
+		return NewClient
+	case h.session != session:
+		return NewSession
+	}
+	return SameCommitter
+}
+
+// Note counts the event of a commit. All its partitions count it, so that the limits hold for any number of them.
+func (h *Habit) Note(causes Cause) {
+	const most = 200
+	var flags habitFlags
+	if causes&isHandover != 0 {
+		h.handovers, flags = min(h.handovers+1, most), awaitsHandover
+	}
+	if causes&isJump != 0 {
+		h.jumps = min(h.jumps+1, most)
+	}
+	if causes&isJump != 0 || causes&isHandover != 0 && causes&LooksLikeTool != 0 {
+		flags = awaitsAny
+	}
+	if h.flags&hasMoved != 0 && causes != GoesBack {
+		h.flags |= flags | isNoted
+	}
+}
+
+// IsUnusual reports whether the latest commit needs an event, even if it has not moved this offset back.
+func (h Habit) IsUnusual() bool { return h.flags&isNoted != 0 || h == Habit{} }
+
+// Context returns what the habit says about a change that leads to the habit next.
+func (h Habit) Context(next Habit) Context {
+	return Context{h.relationTo(next.client, next.session, next.flags&byMember != 0), h.step, h.flags&isDated != 0}
+}
+
+// SharedHabit returns one habit that can stand for several.
+func SharedHabit(all iter.Seq[*Habit]) (shared Habit) {
+	isFirst := true
+	for h := range all {
+		if isFirst {
+			shared, isFirst = *h, false
+		}
+		if h.client != shared.client || h.session != shared.session {
+			shared.client = 0
+		}
+		shared.step, shared.handovers, shared.jumps = max(shared.step, h.step), max(shared.handovers, h.handovers), max(shared.jumps, h.jumps)
+		shared.flags = shared.flags&h.flags | (shared.flags|h.flags)&hasClientTime
+	}
+	return shared
+}
+
+// Context is what a partition's Habit knew before a change. The zero value means nothing.
+type Context struct {
+	Committer Relation // only for a commit
+	Usual     Step     // of the previous commits
+	// IsDated means that Before.Committed is the time at which the offset took effect, by kcoord's clock.
+	IsDated bool
+}
+
+// Relation compares a committer with the previous one of the partition. The values are stored, so they never change.
+type Relation uint8
+
+const (
+	UnknownCommitter Relation = iota
+	SameCommitter
+	NewSession // the same principal and client id, but another member or connection
+	NewClient
+)
+
+// Step is a number of records, rounded down to three significant bits. 0 means unknown. It is stored.
+type Step uint8
+
+// StepOf returns the step for a positive number of records.
+func StepOf(records int64) Step {
+	if records < 8 {
+		return Step(records)
+	}
+	length := bits.Len64(uint64(records))
+	return Step(4*(length-2)) + Step(records>>(length-3)&3)
+}
+
+// Records is the reverse of StepOf.
+func (s Step) Records() int64 {
+	if s < 8 {
+		return int64(s)
+	}
+	return int64(4+s&3) << min(s/4-1, 60)
+}
+
+// follow returns the usual step after one more. A single jump raises it only fourfold, so that it cannot hide the next one.
+func (s Step) follow(next Step) Step {
+	const fourfold = 8
+	switch {
+	case s == 0:
+		return next
+	case next >= s:
+		return s + min(next-s, fourfold)
+	}
+	return s - max((s-next)/4, 1)
+}

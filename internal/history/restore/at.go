@@ -1,0 +1,150 @@
+package restore
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// At returns the last known positions before a time. It returns no targets unless the group had some offset then.
+//
+// A partition that had no offset, and has got one since, goes to the start of its log. Without an offset, its consumer
+// might start at the end.
+func At(events []history.Event, at time.Time, current map[Partition]int64) Result {
+	split := slices.IndexFunc(events, func(e history.Event) bool { return !e.At.Before(at) })
+	if split < 0 {
+		split = len(events)
+	}
+	r := Result{}
+	var listedAt time.Time
+	r.Targets, listedAt = lastKnown(events[:split])
+	later, fallen := improve(r.Targets, events[split:], at)
+
+	topics := map[string]bool{}
+	for p, t := range r.Targets {
+		topics[p.Topic] = topics[p.Topic] || t.Offset >= 0
+	}
+	hadOffsets := slices.Contains(slices.Collect(maps.Values(topics)), true)
+	for p := range current {
+		later[p] = true
+	}
+	for _, p := range slices.SortedFunc(maps.Keys(later), Partition.Compare) {
+		t, isKnown := r.Targets[p]
+		_, hasOffset := current[p]
+		switch {
+		case isKnown && t.Offset >= 0:
+		case fallen[p] || !isKnown && listedAt.IsZero() || !hadOffsets:
+			if hasOffset {
+				r.Kept = append(r.Kept, p)
+			}
+		case hasOffset || topics[p.Topic]:
+			r.Targets[p] = Target{Position: history.Position{LeaderEpoch: -1}, IsStart: true}
+		}
+	}
+	maps.DeleteFunc(r.Targets, func(_ Partition, t Target) bool { return t.Offset < 0 })
+	return r
+}
+
+// lastKnown returns the positions after some events, and the latest time at which all partitions of the group were known.
+func lastKnown(events []history.Event) (known map[Partition]Target, listedAt time.Time) {
+	known = map[Partition]Target{}
+	for _, e := range events {
+		if e.Kind == history.Progress || e.Kind == history.Taken {
+			listedAt = e.At
+		}
+		for _, c := range e.Changes {
+			p := partitionOf(c)
+			if e.Kind == history.GivenBack {
+				c.After = c.Before // the offset lives on at the broker
+			}
+			if e.Kind == history.Progress && known[p].Offset == c.After.Offset {
+				c.After.Metadata = known[p].Metadata // samples have none
+			}
+			known[p] = Target{Position: c.After, KnownAt: e.At, IsSample: true}
+		}
+	}
+	return known, listedAt
+}
+
+// improve corrects the last known positions with the events since the time at, up to each partition's first exact change.
+// It returns the partitions of these events, and those whose offset has gone back at an unknown time.
+func improve(known map[Partition]Target, events []history.Event, at time.Time) (seen, fallen map[Partition]bool) {
+	seen, fallen = map[Partition]bool{}, map[Partition]bool{}
+	isDecided := map[Partition]bool{}
+	for _, e := range events {
+		for _, c := range e.Changes {
+			p := partitionOf(c)
+			if seen[p] = true; isDecided[p] {
+				continue
+			}
+			last, isKnown := known[p]
+			if hasFallen(e, c, last) {
+				delete(known, p)
+				fallen[p] = true
+			}
+			// The offsets at the broker are unknown before a take.
+			if isDecided[p] = e.Kind != history.Progress; !isDecided[p] || e.Kind == history.Taken {
+				continue
+			}
+			if t, ok := inHindsight(e, c, at, last, isKnown); ok {
+				known[p] = t
+			}
+		}
+	}
+	return seen, fallen
+}
+
+// hasFallen reports whether an event finds an offset below its last known position. Then it went back at an unknown time,
+// for example while the history was off.
+func hasFallen(e history.Event, c history.Change, known Target) bool {
+	found := c.Before.Offset
+	if e.Kind == history.Progress || e.Kind == history.Taken {
+		found = c.After.Offset
+	}
+	return e.Count <= 1 && 0 <= found && found < known.Offset
+}
+
+// inHindsight improves on the last known position with a partition's first exact change since the time at. That
+// change may show that nothing has happened in between.
+func inHindsight(e history.Event, c history.Change, at time.Time, known Target, isKnown bool) (_ Target, ok bool) {
+	next := Target{Position: c.Before, KnownAt: at}
+	switch {
+	case e.Count > 1 && e.At.Sub(at) < history.RepeatWindow: // some of the repetitions may be from before the time
+		return Target{Position: c.After, KnownAt: e.At, IsSample: true}, isKnown && 0 <= c.After.Offset && c.After.Offset < known.Offset
+	case next.Offset < 0:
+		return next, !isKnown
+	case isKnown && next.Offset == known.Offset, e.At.Equal(at):
+		return next, true
+	}
+	return next, c.IsDated && next.Committed.Before(at)
+}
+
+// WasAtBroker reports whether the broker owned the group at a time.
+func WasAtBroker(events []history.Event, at time.Time) (was bool) {
+	for _, e := range events {
+		if e.At.Before(at) && (e.Kind == history.Taken || e.Kind == history.GivenBack) {
+			was = e.Kind == history.GivenBack
+		}
+	}
+	return was
+}
+
+// LostTime returns the range around a time about which the history knows nothing, because the log was restored. The results
+// are zero if there is none.
+func LostTime(events []history.Event, at time.Time) (since, until time.Time) {
+	var latest time.Time
+	for _, e := range events {
+		if e.Kind == history.Restored && !at.After(e.At) {
+			if since = e.Since; since.IsZero() {
+				since = latest
+			}
+			if at.After(since) {
+				return since, e.At
+			}
+		}
+		latest = e.At
+	}
+	return time.Time{}, time.Time{}
+}

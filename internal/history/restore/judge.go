@@ -1,0 +1,172 @@
+package restore
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// Evidence are the kinds of stored events that Judge needs.
+var Evidence = append([]history.Kind{history.Committed, history.Taken, history.GivenBack, history.Restored}, Changes...)
+
+// The details of the events that Judge has found.
+const (
+	cameOnce    = "the client came only once"
+	mayBeWork   = "an application may commit with this client id"
+	pastDeleted = "the broker had deleted the records at its offset"
+	muchFurther = "much further than usual"
+)
+
+// LogStarts returns the first position in the partitions of some topics. It leaves out those that are unknown.
+type LogStarts func(topics []string) map[Partition]history.Position
+
+// Judge gives the commits among the events their final kinds and doubts, and removes those that are ordinary work.
+// The argument current has the group's offsets as the positions After. Judge calls starts at most once.
+func Judge(events []history.Event, current []history.Change, starts LogStarts) (judged []history.Event) {
+	moves, tracks := make([][]move, len(events)), map[Partition]track{}
+	for i := range events {
+		if e := &events[i]; e.Kind != history.Progress {
+			moves[i] = make([]move, len(e.Changes))
+			for j, c := range e.Changes {
+				moves[i][j] = move{Change: &e.Changes[j], event: e}
+				tracks[partitionOf(c)] = append(tracks[partitionOf(c)], &moves[i][j])
+			}
+		}
+	}
+	now, consumers := map[Partition]*history.Position{}, map[client]bool{}
+	for i, c := range current {
+		now[partitionOf(c)] = &current[i].After
+	}
+	for p, t := range tracks {
+		t.link(now[p])
+		t.findConsumers(consumers)
+	}
+	isConsumer := func(m *move) bool {
+		if m.toolRun != nil {
+			return m.toolRun.isConsumer()
+		}
+		return m.event.IsCommit && consumers[clientOf(m.event)]
+	}
+	for _, t := range tracks {
+		t.countToolRuns(consumers)
+		t.measure(isConsumer)
+	}
+	findDeleted(tracks, starts)
+
+	for i, e := range events {
+		switch ms := verdict(moves[i]); {
+		case e.Kind == history.OffsetsExpired: // nobody has asked for it, so an earlier accident may be meant
+			e.Doubt = history.Likely
+		case !e.IsCommit:
+		case ms.any(isConsumer):
+			e = ms.ofConsumer(e)
+		case e.By.HasToolID():
+			e = ms.ofTool(e)
+		default:
+			e = ms.ofVisitor(e)
+		}
+		if e.Kind != history.Committed {
+			judged = append(judged, e)
+		}
+	}
+	return judged
+}
+
+// findDeleted finds the traces of auto.offset.reset.
+func findDeleted(tracks map[Partition]track, starts LogStarts) {
+	topics := map[string]bool{}
+	for p, t := range tracks {
+		if slices.ContainsFunc(t, (*move).mayBePastDeleted) {
+			topics[p.Topic] = true
+		}
+	}
+	if len(topics) == 0 {
+		return
+	}
+	for p, start := range starts(slices.Sorted(maps.Keys(topics))) {
+		for _, m := range tracks[p] {
+			m.isPastDeleted = m.mayBePastDeleted() && m.Before.Offset < start.Offset && start.Offset < m.After.Offset &&
+				!IsOtherTopic(m.Before.TopicID, start.TopicID)
+		}
+	}
+}
+
+// IsOtherTopic reports whether two topic ids are known, and differ.
+func IsOtherTopic(a, b [16]byte) bool { return a != b && a != [16]byte{} && b != [16]byte{} }
+
+// verdict judges the moves of one commit. Its methods return the kind Committed for ordinary work.
+type verdict []move
+
+func (v verdict) any(is func(*move) bool) bool {
+	for i := range v {
+		if is(&v[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+func (v verdict) changes(isWanted func(*move) bool) (all []history.Change) {
+	for i := range v {
+		if isWanted(&v[i]) {
+			all = append(all, *v[i].Change)
+		}
+	}
+	return all
+}
+
+func (v verdict) ofTool(e history.Event) history.Event {
+	e.Kind = history.Reset
+	if !v.any((*move).isBack) && v.any(func(m *move) bool { return !m.toolRun.isShort() }) {
+		e.Doubt, e.Detail = history.Likely, mayBeWork
+	}
+	return e
+}
+
+// ofVisitor judges a client with an unknown id that has never gone on.
+func (v verdict) ofVisitor(e history.Event) history.Event {
+	isOutsider := e.Kind == history.Reset && v.any(func(m *move) bool { return m.followsMember })
+	e.Kind = history.Reset
+	switch {
+	case isOutsider, v.any((*move).isFarBack):
+	case v.any(func(m *move) bool { return m.isPastDeleted }):
+		e.Kind, e.Detail = history.Jump, pastDeleted
+	case !v.any(func(m *move) bool { return !m.isFirst() }):
+		e.Kind = history.Committed
+	case v.any(func(m *move) bool { return m.isBack() || m.isForward() && !m.isRereading && m.step()/2 > m.expected }):
+		e.Doubt, e.Detail = history.Likely, cameOnce
+	default:
+		e.Kind, e.Doubt = history.SingleCommit, history.Possible
+	}
+	return e
+}
+
+func (v verdict) ofConsumer(e history.Event) history.Event {
+	switch {
+	case v.any((*move).isBack):
+		e.Kind = history.Rewind
+		// A tool may share the consumer's client id, and move other partitions forward.
+		e.Changes = v.changes(func(m *move) bool { return m.isBack() || m.isJump || m.isPastDeleted })
+		if !v.any((*move).isFarBack) {
+			e.Doubt = history.Likely
+		}
+	case v.any(func(m *move) bool { return m.isPastDeleted }):
+		e.Kind, e.Detail = history.Jump, pastDeleted
+		e.Changes = v.changes(func(m *move) bool { return m.isPastDeleted })
+	case v.any(func(m *move) bool { return m.isJump }):
+		e.Kind, e.Doubt, e.Detail = history.Jump, history.Likely, muchFurther
+		e.Changes = v.changes((*move).isForward) // a smaller skip cannot be told from progress
+	case v.any(func(m *move) bool { return m.isLone }):
+		e.Kind, e.Doubt = history.SingleCommit, history.Possible
+	default:
+		e.Kind = history.Committed
+	}
+	return e
+}
+
+// isFarBack is false for the two ways in which consumers go back by themselves. A late commit follows a rebalance, and a job
+// that keeps its offsets elsewhere overwrites a reset.
+func (m *move) isFarBack() bool {
+	return m.isBack() && !m.followsReset && m.step()/history.JumpFactor >= m.usual
+}

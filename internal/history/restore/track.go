@@ -1,0 +1,251 @@
+package restore
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// move is the change of one partition in an event, with what the partition's other changes say about it.
+type move struct {
+	*history.Change
+	event *history.Event
+	// next is the position before the partition's next change, or else its current one.
+	next history.Position
+
+	wentOn  bool // its sender has committed again, as the same member or on the same connection
+	toolRun *toolRun
+
+	usual    int64 // the records in an ordinary commit; 0: unknown
+	expected int64 // like usual, but with the backlog after a pause
+	// Steps are naturally large while a consumer reads records again, and in its first commit after a reset.
+	isRereading, followsReset bool
+	followsMember             bool // the partition's latest consumer was a member, or is unknown
+	isJump                    bool // it goes much further than before and after
+	isLone                    bool // a pause explains how far it goes, but its sender has come once
+	isPastDeleted             bool // its offset was before the start of the log, and is now after it
+}
+
+func (m *move) isForward() bool { return 0 <= m.Before.Offset && m.Before.Offset < m.After.Offset }
+func (m *move) isBack() bool    { return m.After.Offset < m.Before.Offset }
+func (m *move) isFirst() bool   { return m.Before.Offset < 0 }
+
+// step returns how many records the offset has moved, in any direction.
+func (m *move) step() int64 {
+	from, to := max(m.Before.Offset, 0), max(m.After.Offset, 0)
+	return max(to-from, from-to)
+}
+
+// client names a sender across its connections and member ids.
+type client struct {
+	principal, id string
+	isMember      bool
+}
+
+func clientOf(e *history.Event) client { return client{e.By.Principal, e.By.ClientID, e.By.IsMember()} }
+
+func isTransaction(e *history.Event) bool { return e.By.TransactionalID != "" || e.Detail != "" }
+
+// track has the moves of one partition, oldest first.
+type track []*move
+
+// link sets the fields next and wentOn. The argument current is nil if the partition has no offset now.
+func (t track) link(current *history.Position) {
+	for i, m := range t {
+		m.next = m.After
+		if i+1 < len(t) {
+			next := t[i+1]
+			isSame := m.leadsTo(next) && (m.event.By.IsMember() || next.isBack()) && m.event.By.MemberID == next.event.By.MemberID // despite a restart
+			m.next, m.wentOn = next.Before, isSame || next.event.IsCommit && next.Committer == history.SameCommitter
+		} else if current != nil && !current.Committed.Before(m.After.Committed) {
+			m.next = *current
+		}
+		// Any other committer would have had an event. But trimming keeps a Reset longer than the events after it.
+		m.wentOn = m.wentOn || m.event.Kind != history.Reset && (m.next.Offset > m.After.Offset || m.event.Count > 1)
+	}
+}
+
+// toolRun counts the commits of one client with a tool's id, until a consumer commits the partition.
+type toolRun struct{ commits, repeats int }
+
+// isConsumer reports whether an application commits through an admin client, as MirrorMaker does.
+func (r *toolRun) isConsumer() bool { return r.repeats >= 4 || r.commits >= 16 }
+
+// isShort reports whether the commits are certainly an operator's.
+func (r *toolRun) isShort() bool { return r.commits <= 2 }
+
+func hasToolID(e *history.Event) bool { return e.By.HasToolID() && !isTransaction(e) }
+
+func (t track) countToolRuns(consumers map[client]bool) {
+	type tool struct {
+		client
+		host string
+	}
+	runs := map[tool]*toolRun{}
+	for _, m := range t {
+		switch key := (tool{clientOf(m.event), m.event.By.Host}); {
+		case !m.event.IsCommit:
+		case consumers[key.client]:
+			clear(runs)
+		case hasToolID(m.event):
+			if runs[key] == nil {
+				runs[key] = new(toolRun)
+			}
+			if m.toolRun = runs[key]; m.isForward() {
+				m.toolRun.commits++
+			}
+			if m.isForward() && m.Committer == history.SameCommitter {
+				m.toolRun.repeats++
+			}
+		}
+	}
+}
+
+// A batch job commits once in each run. It is a consumer after so many runs in a row with one client id, or after so many
+// runs of the usual size with any.
+const (
+	runsOfOneClient = 3
+	runsOfAnyClient = 5
+)
+
+// findConsumers adds the clients that have gone on, or have come again and again. The client that has created the offset
+// counts too, unless another one has turned out to be the consumer.
+func (t track) findConsumers(consumers map[client]bool) {
+	var visitors []client
+	var latest client
+	inRow, usualRuns, hasOne := 0, 0, false
+	for _, m := range t {
+		if !m.event.IsCommit || hasToolID(m.event) {
+			continue
+		}
+		c := clientOf(m.event)
+		if m.wentOn || isTransaction(m.event) {
+			consumers[c], hasOne = true, true
+		}
+		if m.wentOn || m.isBack() || m.event.Kind == history.Reset {
+			inRow = 0
+			continue
+		}
+		if c != latest {
+			latest, inRow = c, 0
+		}
+		if inRow++; inRow >= runsOfOneClient {
+			consumers[c] = true
+		}
+		if m.step()/history.JumpFactor < m.Usual.Records() {
+			visitors, usualRuns = append(visitors, c), usualRuns+1
+		} else if m.Usual == 0 {
+			visitors = append(visitors, c)
+		}
+	}
+	for i := 0; usualRuns >= runsOfAnyClient && i < len(visitors); i++ {
+		consumers[visitors[i]] = true
+	}
+	if first := t[0]; !hasOne && first.isFirst() && first.event.Kind == history.Committed {
+		consumers[clientOf(first.event)] = true
+	}
+}
+
+// minRateTime is the shortest time over which a rate means anything.
+const minRateTime = 10 * time.Second
+
+// backlog returns the records that arrive in a time, at the rate of the commits without events that follow m.
+func (m *move) backlog(in time.Duration) int64 {
+	records, took := m.next.Offset-m.After.Offset, m.next.Committed.Sub(m.event.At)
+	if m.After.Offset < 0 || records <= 0 || took < minRateTime {
+		return 0
+	}
+	return int64(min(float64(records)*in.Seconds()/took.Seconds(), 1<<60))
+}
+
+// measure compares each move with the ordinary work before and after it.
+func (t track) measure(isConsumer func(*move) bool) {
+	var usual, highest int64
+	var steady *move // the latest move whose sender has gone on for some time
+	followsMember := true
+	for i, m := range t {
+		if i > 0 {
+			m.followsReset = !isConsumer(t[i-1]) && t[i-1].event.Kind != history.Taken && t[i-1].After.Offset == m.Before.Offset
+		}
+		usual = cmp.Or(m.Usual.Records(), usual)
+		m.usual, m.expected, m.followsMember, m.isRereading = usual, usual, followsMember, m.Before.Offset < highest
+		if pause := m.event.At.Sub(m.Before.Committed); m.isForward() {
+			m.expected = max(m.expected, t.stepAfter(i), m.backlog(pause))
+			if i > 0 && t[i-1].leadsTo(m) && t[i-1].isForward() && !t[i-1].isJump {
+				m.expected = max(m.expected, t[i-1].step())
+			}
+			if steady != nil {
+				m.expected = max(m.expected, steady.backlog(pause))
+			}
+		}
+		if highest = max(highest, m.Before.Offset); isTopicDeletion(*m.event) {
+			highest = 0
+		}
+		if !isConsumer(m) {
+			continue
+		}
+		if m.isForward() && !m.isRereading && !m.followsReset && m.step() > history.MinJump {
+			m.isJump = m.expected > 0 && m.step()/history.JumpFactor > m.expected
+			m.isLone = m.step()/history.JumpFactor > m.usual && !m.wentOn && m.Committer != history.SameCommitter && !isTransaction(m.event) &&
+				(i+1 == len(t) || !m.leadsTo(t[i+1]))
+		}
+		followsMember = m.event.By.IsMember()
+		if m.backlog(time.Hour) > 0 {
+			steady = m
+		}
+		switch progress := m.next.Offset - m.After.Offset; {
+		case m.isForward() && !m.isJump && !m.isRereading && !m.followsReset:
+			usual = cmp.Or(usual, m.step())
+		case m.isFirst() && progress > 0: // a larger first step would have had an event
+			usual = min(progress, history.MinJump)
+		}
+	}
+	t.excuseBursts()
+}
+
+// leadsTo reports whether next is the very next commit of the same sender. A restart of kcoord may lie between them.
+func (m *move) leadsTo(next *move) bool {
+	return m.event.IsCommit && next.event.IsCommit && m.After.Offset == next.Before.Offset && m.event.By.Host == next.event.By.Host &&
+		clientOf(m.event) == clientOf(next.event) && next.Committer != history.NewSession
+}
+
+// stepAfter returns the step of the next commit by the same sender, or 0. If nothing else is known, all its later progress
+// stands for that step.
+func (t track) stepAfter(i int) int64 {
+	m := t[i]
+	if i+1 < len(t) && m.leadsTo(t[i+1]) && t[i+1].isForward() {
+		return t[i+1].step()
+	}
+	if m.usual == 0 {
+		return max(m.next.Offset-m.After.Offset, 0)
+	}
+	return 0
+}
+
+// excuseBursts clears the jumps that are common in the partition: several others are at least half as large.
+func (t track) excuseBursts() {
+	const others = 3
+	var steps []int64
+	for _, m := range t {
+		if m.isJump || m.isLone {
+			steps = append(steps, m.step())
+		}
+	}
+	if len(steps) <= others {
+		return
+	}
+	slices.Sort(steps)
+	for _, m := range t {
+		if m.step()/2 <= steps[len(steps)-1-others] {
+			m.isJump, m.isLone = false, false
+		}
+	}
+}
+
+// mayBePastDeleted reports whether the start of the log can tell anything about a move. Retention later passes through
+// every ordinary step.
+func (m *move) mayBePastDeleted() bool {
+	return m.event.IsCommit && m.isForward() && m.step()/2 > m.usual
+}

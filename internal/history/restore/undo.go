@@ -1,0 +1,193 @@
+package restore
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+const (
+	// maxPause is the longest time between two requests of one change. Tools send a request for each topic or partition,
+	// and the members of a group commit one after the other.
+	maxPause = 10 * time.Second
+	// maxStagger is the longest time between the jumps of two members, which may start one after the other.
+	maxStagger = 15 * time.Minute
+	// maxOpen is how many changes can have their requests mixed.
+	maxOpen = 8
+	// MaxCandidates limits Result.Candidates.
+	MaxCandidates = 20
+)
+
+// Undo returns the positions before the latest change. It needs the result of Judge, and the group's offsets now.
+//
+// A doubtful change may be ordinary work, so the one before it can be meant, too. Then the result has only Candidates.
+func Undo(events []history.Event, current map[Partition]int64) Result {
+	all := changesIn(events)
+	var open []int // the changes that have left something to undo
+	for i, c := range all {
+		if len(c.reverse(current).Targets) > 0 {
+			open = append(open, i)
+		}
+		if c.Doubt == history.Certain || len(open) == MaxCandidates {
+			break
+		}
+	}
+	switch {
+	case len(all) == 0:
+		return Result{}
+	case len(open) == 0:
+		return all[0].reverse(current)
+	case len(open) == 1 && all[open[0]].Doubt != history.Possible:
+		return reverseOne(all, open[0], current)
+	}
+	return candidates(all, open)
+}
+
+// UndoAt is like Undo, for the change that has an event at a time.
+func UndoAt(events []history.Event, at time.Time, current map[Partition]int64) Result {
+	all := changesIn(events)
+	var found []int
+	for i, c := range all {
+		if slices.ContainsFunc(c.times, at.Equal) {
+			found = append(found, i)
+		}
+	}
+	if len(found) == 1 {
+		return reverseOne(all, found[0], current)
+	}
+	return candidates(all, found)
+}
+
+func candidates(all []*change, chosen []int) (r Result) {
+	for _, i := range slices.Backward(chosen) {
+		r.Candidates = append(r.Candidates, all[i].event())
+	}
+	return r
+}
+
+// reverseOne also reports the changes around the chosen one that the operator should know of.
+func reverseOne(all []*change, i int, current map[Partition]int64) Result {
+	r := all[i].reverse(current)
+	if i+1 < len(all) {
+		if other := all[i+1]; other.Doubt != history.Possible && all[i].first().Sub(other.At) <= maxStagger && !other.touchesAny(all[i].moves) &&
+			len(other.reverse(current).Targets) > 0 && !other.onlyCreates() {
+			r.Nearby = other.event()
+		}
+	}
+	return r
+}
+
+// change is one act of an operator or an application, which may take several requests. Its Event is the latest of them.
+type change struct {
+	history.Event
+	moves map[Partition]history.Change
+	times []time.Time // of the requests, newest first
+}
+
+func (c *change) first() time.Time { return c.times[len(c.times)-1] }
+
+func (c *change) event() history.Event {
+	e := c.Event
+	e.Changes, e.Count = sorted(c.moves), len(c.times)
+	return e
+}
+
+func (c *change) touchesAny(moves map[Partition]history.Change) bool {
+	for p := range moves {
+		if _, has := c.moves[p]; has {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *change) onlyCreates() bool {
+	for _, m := range c.moves {
+		if m.Before.Offset >= 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// changesIn joins the events that can be reversed into changes, newest first.
+func changesIn(events []history.Event) (all []*change) {
+	for _, e := range slices.Backward(events) {
+		if !slices.Contains(Changes, e.Kind) || isTopicDeletion(e) {
+			continue
+		}
+		next := &change{Event: e, moves: map[Partition]history.Change{}, times: []time.Time{e.At}}
+		for _, c := range e.Changes {
+			if c.Before.Offset != c.After.Offset {
+				next.moves[partitionOf(c)] = c
+			}
+		}
+		if len(next.moves) > 0 && !joinAny(all[max(len(all)-maxOpen, 0):], next) {
+			all = append(all, next)
+		}
+	}
+	return all
+}
+
+// joinAny adds an earlier request to the change to which it belongs. No other change of its partitions may lie in between.
+func joinAny(later []*change, e *change) bool {
+	for _, c := range slices.Backward(later) {
+		if c.touchesAny(e.moves) {
+			return false
+		}
+		if !c.includes(e) {
+			continue
+		}
+		for p, m := range e.moves {
+			c.moves[p] = m
+		}
+		if c.times = append(c.times, e.At); e.Doubt < c.Doubt {
+			c.Kind, c.Doubt, c.Detail = e.Kind, e.Doubt, e.Detail
+		}
+		return true
+	}
+	return false
+}
+
+// includes reports whether an earlier request has the same cause.
+func (c *change) includes(e *change) bool {
+	bothAre := func(kinds ...history.Kind) bool {
+		return slices.Contains(kinds, c.Kind) && slices.Contains(kinds, e.Kind)
+	}
+	switch pause := c.first().Sub(e.At); {
+	case bothAre(history.Jump):
+		return pause <= maxStagger && c.Doubt == e.Doubt
+	case pause > maxPause:
+		return false
+	case bothAre(history.Rewind):
+		return true
+	case bothAre(history.Reset, history.SingleCommit, history.Jump) && c.IsCommit && e.IsCommit:
+		return clientOf(&c.Event) == clientOf(&e.Event) && c.By.Host == e.By.Host
+	case bothAre(history.Reset, history.OffsetsDeleted) && c.By.ClientID == "": // kcoord's commands send one request for a group
+		return false
+	}
+	return c.Kind == e.Kind && c.Detail == e.Detail && c.By == e.By
+}
+
+// reverse returns the positions before the change.
+func (c *change) reverse(current map[Partition]int64) Result {
+	r := Result{Targets: map[Partition]Target{}, Reverses: c.event()}
+	for _, m := range r.Reverses.Changes {
+		p, before, after := partitionOf(m), m.Before.Offset, m.After.Offset
+		now, has := current[p]
+		if !has {
+			now = history.None
+		}
+		switch {
+		case now == after:
+		case has && before < 0, 0 <= after && after < before && before <= now:
+			r.Kept = append(r.Kept, p)
+			continue
+		default:
+			r.Continued = append(r.Continued, p)
+		}
+		r.Targets[p] = Target{Position: m.Before, KnownAt: c.first()}
+	}
+	return r
+}
