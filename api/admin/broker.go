@@ -21,10 +21,15 @@ import (
 // Broker asks the brokers for what only they know: which partitions exist, where their logs start and end, and which
 // transactions are open in them.
 type Broker struct {
+	// SkipAges turns off the lag in seconds, and the reads of records for it. Set it before the first use.
+	SkipAges bool
+
 	raw     *kgo.Client
 	client  *kadm.Client
 	timeout time.Duration // limits each call of a method
 
+	// A broker answers the requests of a connection in order, so slow searches have their own client.
+	searches *kgo.Client
 	// Each kind of caller has a Finder of its own, because a Finder keeps only the answers that its latest query needs.
 	allAges  *timeline.Finder // for all groups at once
 	someAges *timeline.Finder // for the partitions of single groups
@@ -42,16 +47,24 @@ func NewBroker(options ...kgo.Opt) (*Broker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("admin: a client for the broker: %w", err)
 	}
-	b := &Broker{raw: client, client: kadm.NewClient(client), timeout: brokerTimeout}
+	searches, err := kgo.NewClient(client.Opts()...)
+	if err != nil {
+		client.Close()
+		return nil, fmt.Errorf("admin: a client for the broker: %w", err)
+	}
+	b := &Broker{raw: client, client: kadm.NewClient(client), searches: searches, timeout: brokerTimeout}
 	finder := func(precision float64) *timeline.Finder {
-		return &timeline.Finder{Brokers: lags.LogTimes{Client: client, Metadata: b.metadata}, Precision: precision}
+		return &timeline.Finder{Brokers: lags.LogTimes{Client: searches, Metadata: b.metadata}, Precision: precision}
 	}
 	b.allAges, b.someAges, b.pastAges = finder(0.05), finder(0.005), finder(0.2)
 	return b, nil
 }
 
-// Close closes the connections.
-func (b *Broker) Close() { b.client.Close() }
+// Close closes the connections, which ends the searches in the background.
+func (b *Broker) Close() {
+	b.searches.Close()
+	b.client.Close()
+}
 
 // offsetsAt returns the offset of the first record at or after a time, for each partition. If there is no such record,
 // it returns the end of the partition.

@@ -24,6 +24,7 @@ func describeAtBroker(ctx context.Context, b cluster.Brokers, id string, withOff
 	if err == nil && withOffsets && found.Type != "share" { // share groups do not commit offsets
 		d.Offsets, err = offsetsAtBroker(ctx, b, id)
 		d.Uncommitted = uncommitted(d.Members, d.Offsets)
+		subscriptionAtBroker(d, found).mark(d.Offsets)
 	}
 	if err == nil {
 		d.Group, d.AtBroker = id, true

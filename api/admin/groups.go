@@ -63,6 +63,7 @@ func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroups
 				return nil, err
 			}
 			d.LastCommitMs = millis(copied.Committed)
+			subscriptionOf(d, o.Members).mark(d.Offsets)
 		}
 		resp.Groups = append(resp.Groups, d)
 	}

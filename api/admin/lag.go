@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/internal/lags"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
 	"github.com/kcoord/kcoord/internal/panics"
@@ -30,7 +31,7 @@ type lagSource struct {
 // Together, these limits are shorter than the wait of a scrape, so that it gets the lag of the other brokers if one hangs.
 const (
 	rangesTimeout = 4 * time.Second
-	agesTimeout   = 800 * time.Millisecond // the next computation continues the search
+	agesTimeout   = 800 * time.Millisecond // the searches continue in the background
 )
 
 func (s lagSource) Shards() int { return int(s.node.Partitions()) }
@@ -60,7 +61,7 @@ func (s lagSource) Scan(shard int, visit func(lag.Scanned)) error {
 		}
 		r := g.Members.Rebalance
 		scanned := lag.Scanned{
-			ID: g.ID, Offsets: withUncommitted(g.Offsets, described(*g.Members).Members),
+			ID: g.ID, Offsets: offsetsToRead(g.Offsets, *g.Members),
 			Active: slices.MaxFunc([]time.Time{g.Committed, r.Began, r.Ended}, time.Time.Compare),
 		}
 		if r.Running() {
@@ -116,8 +117,15 @@ func (b lagsBackend) Offsets(ctx context.Context, id string) ([]*adminpb.Partiti
 	offsets, err := committedOffsets(ctx, b.options.Coordinator, id, nil)
 	if isAtBroker(err) || isHidden(err) {
 		return nil, nil
+	} else if err != nil {
+		return nil, err
 	}
-	return offsets, err
+	o, err := askGroup[group.Observed](ctx, b.options.Coordinator, group.Observe{Group: id})
+	if err != nil {
+		return nil, err
+	}
+	subscriptionOf(described(o), o.Members).mark(offsets)
+	return offsets, nil
 }
 
 func (b lagsBackend) Ranges(ctx context.Context, topics []string) (lag.Ranges, error) {
@@ -128,22 +136,38 @@ func (b lagsBackend) Lines(ctx context.Context, queries []timeline.Query) []*tim
 	return b.options.Broker.pastAges.Find(ctx, queries)
 }
 
+func (b lagsBackend) HasAges() bool { return !b.options.Broker.SkipAges }
+
 func (lagsBackend) Status(err error) error { return coordinatorStatus(err) }
 
 // isNegative reports whether a client has committed a negative offset, which has no lag.
 func isNegative(o lag.Offset) bool { return o.Offset < 0 }
 
-// withUncommitted adds the partitions that are assigned to members but have no committed offset.
-func withUncommitted(offsets []lag.Offset, members []*adminpb.Member) []lag.Offset {
-	seen := make(map[topicPartition]bool, len(offsets))
-	for _, o := range offsets {
-		seen[topicPartition{o.Topic, o.Partition}] = true
-	}
+// offsetsToRead marks the offsets of the topics that a group's members have left, and adds the assigned partitions
+// that have no committed offset.
+func offsetsToRead(offsets []lag.Offset, members group.Observed) []lag.Offset {
 	offsets = slices.DeleteFunc(offsets, isNegative)
-	for _, p := range assignedExcept(members, seen) {
+	d, seen := described(members), make(map[topicPartition]bool, len(offsets))
+	subscribed := subscriptionOf(d, members.Members)
+	for i, o := range offsets {
+		if seen[topicPartition{o.Topic, o.Partition}] = true; subscribed.hasLeft(o.Topic) {
+			offsets[i].Offset = lag.Unsubscribed
+		}
+	}
+	for _, p := range assignedExcept(d.Members, seen) {
 		offsets = append(offsets, lag.Offset{Topic: p.topic, Partition: p.partition, Offset: lag.Uncommitted})
 	}
 	return offsets
+}
+
+// brokerOffsetsToRead is like offsetsToRead, for a group of the broker.
+func brokerOffsetsToRead(g *cluster.Group) []*adminpb.PartitionOffset {
+	if g.GroupType == "share" { // share groups do not commit offsets
+		return nil
+	}
+	d, offsets := brokerDescription(g.Description), brokerOffsets(g)
+	subscriptionAtBroker(d, g.Description).mark(offsets)
+	return append(offsets, uncommitted(d.Members, offsets)...)
 }
 
 // AllLags returns the committed offsets of all groups with their lags. It leaves out groups that cannot be read, and

@@ -41,7 +41,7 @@ func TestListGroupsWithLag(t *testing.T) {
 	w.cluster.Close()
 	w.apiBroker.timeout = 200 * time.Millisecond
 	got = w.call("Groups/ListGroups", `{"lag":true,"pattern":"late"}`)
-	if want := `{"groups":[{"group":"late","state":"Empty","type":"classic"}],"ends_unknown":"the `; !strings.HasPrefix(got, want) {
+	if want := `{"groups":[{"group":"late","state":"Empty","type":"classic","unknown_partitions":2}],"ends_unknown":"the `; !strings.HasPrefix(got, want) {
 		t.Errorf("%s does not begin with %s", got, want)
 	}
 }
@@ -192,6 +192,7 @@ func TestAgesWhileOneBrokerFails(t *testing.T) {
 		}
 		offsets = append(offsets, &adminpb.PartitionOffset{Topic: "orders", Partition: p})
 	}
+	(&harness{cluster: cluster}).refuseReads()
 	var hasRecovered atomic.Bool
 	cluster.ControlKey(int16(kmsg.ListOffsets), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		cluster.KeepControl()

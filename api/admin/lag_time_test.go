@@ -49,8 +49,8 @@ func (l tickingLogs) Search(_ context.Context, times map[timeline.Partition]int6
 	return found
 }
 
-func (tickingLogs) SkipMarkers(_ context.Context, from map[timeline.Partition]int64) map[timeline.Partition]int64 {
-	return from
+func (tickingLogs) Read(context.Context, map[timeline.Partition]timeline.Span) map[timeline.Partition]timeline.Chunk {
+	return nil
 }
 
 type tickingBackend struct {
@@ -69,6 +69,8 @@ func (b tickingBackend) Ranges(_ context.Context, topics []string) (lag.Ranges, 
 func (b tickingBackend) Lines(_ context.Context, queries []timeline.Query) []*timeline.Line {
 	return b.logs.Lines(queries)
 }
+
+func (tickingBackend) HasAges() bool { return true }
 
 func (tickingBackend) BrokerGroups(context.Context) *adminpb.ListGroupsResponse {
 	return &adminpb.ListGroupsResponse{}
@@ -112,7 +114,7 @@ func TestSurveyFindsProblems(t *testing.T) {
 			}
 		}
 		var got []string
-		for _, found := range []*adminpb.GroupFindings{resp.Stalled, resp.Growing, resp.Rebalancing, resp.Readers["orders"], resp.Readers["clicks"], resp.Readers["other"]} {
+		for _, found := range []*adminpb.GroupFindings{resp.Stalled, resp.Growing, resp.Rebalancing, resp.Readers["orders"], resp.Readers["clicks"], resp.Readers["other"], resp.Unknown} {
 			text := fmt.Sprint(found.GetCount())
 			for _, f := range found.GetWorst() {
 				if text += " " + f.Group.Group; f.SinceMs != nil {
@@ -121,7 +123,7 @@ func TestSurveyFindsProblems(t *testing.T) {
 			}
 			got = append(got, text)
 		}
-		if want := "1 stuck for 2m20s, 1 slow, 1 split for 40s, 2 slow stuck, 1 new, 0"; strings.Join(got, ", ") != want {
+		if want := "1 stuck for 2m20s, 1 slow, 1 split for 40s, 2 slow stuck, 1 new, 0, 1 new"; strings.Join(got, ", ") != want {
 			w.t.Errorf("%s, not %s", strings.Join(got, ", "), want)
 		}
 	})

@@ -145,17 +145,9 @@ func (g *groups) addBrokerLag(ctx context.Context, resp *adminpb.ListGroupsRespo
 	if len(all) == 0 {
 		return
 	}
-	resp.EndsUnknown = cmp.Or(resp.EndsUnknown, addLogRanges(ctx, g.broker, all))
+	unknown := addLogRanges(ctx, g.broker, all)
+	resp.EndsUnknown = cmp.Or(resp.EndsUnknown, unknown)
 	for _, l := range resp.BrokerGroups {
-		isAgeUnknown := false
-		for _, o := range offsets[l.Group] {
-			if o.Lag != nil {
-				l.Lag, l.LagSeconds = new(l.GetLag()+max(o.GetLag(), 0)), new(max(l.GetLagSeconds(), o.GetLagSeconds()))
-				isAgeUnknown = isAgeUnknown || o.LagSeconds == nil
-			}
-		}
-		if isAgeUnknown && l.GetLagSeconds() == 0 { // as in lag.Total
-			l.LagSeconds = nil
-		}
+		lags.SumLag(l, offsets[l.Group], unknown != "", !g.broker.SkipAges)
 	}
 }

@@ -80,6 +80,7 @@ func (o *offsets) listCommitted(ctx context.Context, req *adminpb.ListOffsetsReq
 	if len(committed) == 0 && d.ErrorCode != 0 { // groups of unsupported protocols have offsets, but no description
 		return nil, groupStatus(d.ErrorCode, req.GetGroup())
 	}
+	subscriptionOf(described(d), d.Members).mark(committed)
 	return &adminpb.ListOffsetsResponse{Offsets: committed, EndsUnknown: addLogRanges(ctx, o.broker, committed)}, nil
 }
 
@@ -144,32 +145,6 @@ func assignedExcept(members []*adminpb.Member, seen map[topicPartition]bool) (fo
 	}
 	slices.SortFunc(found, topicPartition.compare)
 	return found
-}
-
-// addLogRanges sets the start offset, the end offset and the lag of each partition. If some of them are unknown, it
-// returns the reason.
-func addLogRanges(ctx context.Context, b *Broker, offsets []*adminpb.PartitionOffset) (unknown string) {
-	topics := map[string]bool{}
-	for _, o := range offsets {
-		topics[o.Topic] = true
-	}
-	logs, err := b.logRanges(ctx, slices.Sorted(maps.Keys(topics)))
-	if err != nil {
-		unknown = err.Error()
-	}
-	for _, o := range offsets {
-		log, ok := logs[o.Topic][o.Partition]
-		if !ok {
-			continue
-		}
-		o.StartOffset, o.EndOffset = &log.Start, &log.End
-		if o.Offset >= 0 {
-			lag := log.End - o.Offset
-			o.Lag = &lag
-		}
-	}
-	b.addAges(ctx, logs, offsets)
-	return unknown
 }
 
 // fetchOffsets returns all offsets of a group, sorted by topic and partition.

@@ -190,7 +190,7 @@ func (o owners) addBrokerGroups(ctx context.Context, req *adminpb.ListGroupsRequ
 			Group: validText(g.Group), State: g.GroupState, Type: g.GroupType, ProtocolType: validText(g.ProtocolType), Members: int32(len(g.Members)),
 			Owner: OwnerBroker, MovingTo: moving[g.Group],
 		}
-		resp.BrokerGroups, offsets[l.Group] = append(resp.BrokerGroups, l), brokerOffsets(g)
+		resp.BrokerGroups, offsets[l.Group] = append(resp.BrokerGroups, l), brokerOffsetsToRead(g)
 	}
 	return offsets
 }

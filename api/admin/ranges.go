@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/lags"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
 	"github.com/kcoord/kcoord/internal/panics"
@@ -65,13 +66,52 @@ func (b *Broker) logRanges(ctx context.Context, topics []string) (lag.Ranges, er
 	return ranges, failed
 }
 
-// addAges sets the lag in seconds of the offsets that have a lag.
-func (b *Broker) addAges(ctx context.Context, logs lag.Ranges, offsets []*adminpb.PartitionOffset) {
+// addLogRanges sets the start offset, the end offset and the lag of each partition. If some of them are unknown, it
+// returns the reason.
+func addLogRanges(ctx context.Context, b *Broker, offsets []*adminpb.PartitionOffset) (unknown string) {
+	topics := map[string]bool{}
+	for _, o := range offsets {
+		topics[o.Topic] = true
+	}
+	logs, err := b.logRanges(ctx, slices.Sorted(maps.Keys(topics)))
+	now := time.Now().UnixMilli()
+	lines := b.lines(ctx, logs, offsets, now)
+	for _, o := range offsets {
+		if log, ok := logs[o.Topic][o.Partition]; ok {
+			setLag(o, log, lines[timeline.Partition{Topic: o.Topic, Number: o.Partition}], now)
+		}
+	}
+	return errorText(err)
+}
+
+// setLag sets the range and the lag of a partition. The line may be nil.
+func setLag(o *adminpb.PartitionOffset, log lag.Range, line *timeline.Line, now int64) {
+	if o.StartOffset, o.EndOffset = &log.Start, &log.End; o.Offset < 0 {
+		return
+	}
+	if o.GetUnsubscribed() {
+		o.Lag, o.LagSeconds = new(int64), new(float64)
+		return
+	}
+	total := lag.Of(o.Offset, log, line, now)
+	records, _ := total.Lag()
+	o.Lag, o.LagSeconds, o.LostRecords = new(min(records, log.End-o.Offset)), total.Seconds(), lags.IfAny(total.Lost())
+	if records > 0 && line != nil && line.IsDenied() {
+		o.ReadDenied = new(true)
+	}
+}
+
+// lines searches the partitions in which some offsets lag.
+func (b *Broker) lines(ctx context.Context, logs lag.Ranges, offsets []*adminpb.PartitionOffset, now int64) map[timeline.Partition]*timeline.Line {
+	if b.SkipAges {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, b.timeout/2)
 	defer cancel()
-	now, behind := time.Now().UnixMilli(), map[timeline.Partition][]int64{}
+	behind := map[timeline.Partition][]int64{}
 	for _, o := range offsets {
-		if p := (timeline.Partition{Topic: o.Topic, Number: o.Partition}); o.GetLag() > 0 {
+		if log := logs[o.Topic][o.Partition]; o.Offset >= 0 && max(o.Offset, log.Start) < log.End && !o.GetUnsubscribed() {
+			p := timeline.Partition{Topic: o.Topic, Number: o.Partition}
 			behind[p] = append(behind[p], o.Offset)
 		}
 	}
@@ -85,11 +125,7 @@ func (b *Broker) addAges(ctx context.Context, logs lag.Ranges, offsets []*adminp
 	for i, line := range b.someAges.Find(ctx, queries) {
 		lines[queries[i].Partition] = line
 	}
-	for _, o := range offsets {
-		if o.Lag != nil {
-			o.LagSeconds = lag.Of(o.Offset, o.GetEndOffset(), lines[timeline.Partition{Topic: o.Topic, Number: o.Partition}], now).Seconds()
-		}
-	}
+	return lines
 }
 
 var topicName = regexp.MustCompile(`^[\w.-]{1,249}$`)

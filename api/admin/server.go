@@ -88,7 +88,7 @@ func New(o Options) *Server {
 		Server: grpc.NewServer(append(options, o.Access.serverOptions()...)...), followers: grpc.NewServer(options...),
 		inProcess: &inprocess.Conn{}, health: health.NewServer(), draining: make(chan struct{}),
 	}
-	lags := cmp.Or(o.Lag, &lag.Cache{})
+	lags := cmp.Or(o.Lag, &lag.Cache{SkipAges: o.Broker != nil && o.Broker.SkipAges})
 	lagService := newLags(o, lags)
 	watching := make(chan struct{}, maxWatching)
 	saving := make(chan struct{}, maxSaving)

@@ -8,13 +8,13 @@ import (
 	"github.com/kcoord/kcoord/internal/entity"
 )
 
-// members returns the member ids of groups with the same coordinator. It leaves out groups of other types.
-func members(ctx context.Context, b Brokers, groupType string, ids []string) (map[string][]string, error) {
+// members returns the descriptions of groups with the same coordinator. It leaves out groups of other types.
+func members(ctx context.Context, b Brokers, groupType string, ids []string) (map[string]Description, error) {
 	described, err := describe(ctx, b, groupType, ids)
-	found := map[string][]string{}
+	found := map[string]Description{}
 	for _, d := range described {
 		if d.exists() {
-			found[d.id] = d.members
+			found[d.id] = d
 		}
 	}
 	return found, err

@@ -14,6 +14,8 @@ type Group struct {
 	kmsg.ListGroupsResponseGroup
 	Members []string                             // their ids; set by AddMembers
 	Offsets []kmsg.OffsetFetchResponseGroupTopic // set by AddOffsets
+	// Description is set by AddMembers, unless the group is empty.
+	Description Description
 
 	coordinator int // the same number for the groups of one broker
 }
@@ -26,8 +28,8 @@ func FindGroup(ctx context.Context, b Brokers, id string) (*Group, error) {
 		if err != nil {
 			return nil, err
 		}
-		if ids, ok := found[id]; ok {
-			g.GroupType, g.Members = groupType, ids
+		if d, ok := found[id]; ok {
+			g.GroupType, g.Members = groupType, d.members
 			break
 		}
 	}
@@ -42,7 +44,7 @@ func AddMembers(ctx context.Context, b Brokers, groups []*Group) error {
 			return err
 		}
 		for _, g := range batch {
-			g.Members = found[g.Group]
+			g.Members, g.Description = found[g.Group].members, found[g.Group]
 		}
 	}
 	return nil

@@ -23,6 +23,7 @@ const (
 // before there is a result.
 type Cache struct {
 	KeepPartitions bool // keep the lag of each partition, and not only of each topic
+	SkipAges       bool // compute only the lag in records
 
 	mu      sync.Mutex
 	latest  *run // nil: none has finished, or it is too old
@@ -101,9 +102,9 @@ func (c *Cache) next() int {
 
 func (s *Snapshot) isSmall() bool { return s.work <= maxFreshWork }
 
-// isCheap reports whether the result is small and complete. If the next computation is slow nevertheless, many groups have
+// isCheap reports whether the result is small and has no failures. If the next computation is slow nevertheless, many groups have
 // been added or a broker has failed. The old result would hide that, so readers wait for the new one.
-func (s *Snapshot) isCheap() bool { return s.isSmall() && s.IsComplete() }
+func (s *Snapshot) isCheap() bool { return s.isSmall() && !s.hasFailures() }
 
 func (c *Cache) latestOf(source Source) *run {
 	c.mu.Lock()
@@ -148,7 +149,7 @@ func (c *Cache) finish(r *run) {
 	if previous == nil || previous.isSmall() {
 		workers = 2 // scrapes wait for this result
 	}
-	r.result = compute(r.source, previous, workers, c.KeepPartitions)
+	r.result = compute(r.source, previous, workers, c.KeepPartitions, !c.SkipAges)
 	reuse := reuseFactor * time.Since(r.result.Began)
 	r.reuseUntil = time.Now().Add(reuse)
 

@@ -43,8 +43,11 @@ type Offset struct {
 	Offset    int64
 }
 
-// Uncommitted is the offset of a partition that is assigned to a member, but has no committed offset.
-const Uncommitted = -1
+// These values replace the offset of a partition.
+const (
+	Uncommitted  = -1 // it is assigned to a member, but has no committed offset
+	Unsubscribed = -2 // the group has members, and none of them subscribes to its topic
+)
 
 // Range has the first offset of a partition, and the offset after its last record.
 type Range = timeline.Log
@@ -58,7 +61,7 @@ type Ranges = map[string]map[int32]Range
 type computation struct {
 	*Snapshot
 
-	mu      sync.Mutex       // guards indexes and the Snapshot while shards are scanned
+	mu      sync.Mutex       // guards indexes and the Snapshot while workers run
 	indexes map[string]int64 // of Snapshot.topics
 
 	logs [][]*log // by the index of the topic, and the partition
@@ -81,8 +84,8 @@ func (c *computation) log(topic, partition int64) *log {
 
 // compute scans as many shards at a time as there are workers. The previous snapshot may be nil. After a panic, the
 // result has no groups, and says why.
-func compute(source Source, previous *Snapshot, workers int, keepPartitions bool) *Snapshot {
-	c := computation{Snapshot: &Snapshot{Began: time.Now(), shards: make([]shard, source.Shards()), HasPartitions: keepPartitions}, indexes: map[string]int64{}}
+func compute(source Source, previous *Snapshot, workers int, keepPartitions, hasAges bool) *Snapshot {
+	c := computation{Snapshot: &Snapshot{Began: time.Now(), shards: make([]shard, source.Shards()), HasPartitions: keepPartitions, HasAges: hasAges}, indexes: map[string]int64{}}
 	if err := panics.Try(func() error { return c.run(source, previous, workers) }); err != nil {
 		clear(c.shards) // they may contain offsets instead of lags
 		c.GroupsUnknown, c.EndsUnknown = err, err
@@ -136,12 +139,15 @@ func divide(n, workers int, do func(worker, i int)) error {
 
 // findLines asks for the timestamps at the offsets of all groups that lag.
 func (c *computation) findLines(source Source, workers int) error {
+	if !c.HasAges {
+		return nil
+	}
 	for _, s := range c.shards {
 		for r := varints(s.data); len(r) > 0; {
 			_, _ = r.next(), r.next()
 			for topic := r.next(); topic != end; topic = r.next() {
 				for partition := r.next(); partition != end; partition = r.next() {
-					if l, offset := c.log(topic, partition), r.next(); l != nil && offset >= 0 && offset < l.End {
+					if l, offset := c.log(topic, partition), r.next(); l != nil && offset >= 0 && max(offset, l.Start) < l.End {
 						l.behind = append(l.behind, offset)
 					}
 				}
@@ -168,7 +174,9 @@ func (c *computation) findLines(source Source, workers int) error {
 		return err
 	}
 	for i, line := range source.Lines(queries) {
-		asked[i].line = line
+		if asked[i].line = line; line.IsDenied() {
+			c.Denied++
+		}
 	}
 	return nil
 }
@@ -220,7 +228,10 @@ func (c *computation) index(topic string) int64 {
 
 // subtract replaces the offsets of a shard with their lags. The argument old is the shard in the previous snapshot.
 func (c *computation) subtract(s *shard, old shard) {
-	var data, topics, partitions varints
+	var (
+		data, topics, partitions varints
+		hasUnknown, hasLost      bool
+	)
 	for i, p := range s.groups {
 		r := varints(s.data[p.at:])
 		active, g := r.next(), Group{now: c.now}
@@ -230,27 +241,29 @@ func (c *computation) subtract(s *shard, old shard) {
 			uncommitted := g.Uncommitted
 			partitions = partitions[:0]
 			for partition := r.next(); partition != end; partition = r.next() {
-				switch l, offset := c.log(topic, partition), r.next(); {
-				case l == nil:
-				case offset >= 0:
-					one := Of(offset, l.End, l.line, c.now)
-					if g.partitions == 0 || one.isOlder(g.Total) {
-						g.oldest = fingerprint(partition, offset)
-					}
-					sum.Add(one)
-					g.Add(one)
-					if c.HasPartitions {
-						partitions.add(partition, one.records, one.age)
-					}
-				case offset == Uncommitted && l.End > l.Start:
-					g.Uncommitted++
+				offset := r.next()
+				one := c.lagOf(offset, c.log(topic, partition), &g)
+				if one.partitions == 0 {
+					continue
+				}
+				if g.partitions == 0 || one.isOlder(g.Total) {
+					g.oldest = fingerprint(partition, offset)
+				}
+				sum.Add(one)
+				g.Add(one)
+				if c.HasPartitions {
+					partitions.add(partition, one.records, one.age)
 				}
 			}
 			if uncommitted = g.Uncommitted - uncommitted; sum.partitions > 0 || uncommitted > 0 {
-				topics.add(topic, sum.partitions, sum.records, sum.age, int64(uncommitted), int64(len(partitions)))
+				topics.add(topic, sum.partitions, sum.records, sum.age, sum.lost, int64(uncommitted), int64(len(partitions)))
 				topics = append(topics, partitions...)
 			}
 		}
+		if g.age == 0 && g.hasUnknown() {
+			g.age = unknownAge
+		}
+		hasUnknown, hasLost = hasUnknown || g.hasUnknown(), hasLost || g.lost > 0
 		for len(old.groups) > 0 && old.groups[0].id < p.id {
 			old.groups = old.groups[1:]
 		}
@@ -265,6 +278,30 @@ func (c *computation) subtract(s *shard, old shard) {
 		data.add(end)
 	}
 	s.data, s.now = bytes.Clone(data), c.now
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.HasUnknown, c.HasLost = c.HasUnknown || hasUnknown, c.HasLost || hasLost
+}
+
+// lagOf returns the lag of an offset, and counts it in the group if it is unknown. The result has no partitions if the
+// number of records is unknown. The log is nil if the partition has no range.
+func (c *computation) lagOf(offset int64, l *log, g *Group) (one Total) {
+	switch {
+	case l == nil:
+		if c.EndsUnknown != nil && offset != Unsubscribed { // without an error, the partition does not exist
+			g.WithoutEnd++
+		}
+	case offset == Unsubscribed:
+		one.partitions = 1
+	case offset >= 0:
+		if one = Of(offset, l.Range, l.line, c.now); one.age == unknownAge && c.HasAges {
+			g.WithoutAge++
+		}
+	case l.End > l.Start:
+		g.Uncommitted++
+	}
+	return one
 }
 
 // fingerprint identifies a position well enough to notice that it moves.

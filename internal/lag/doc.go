@@ -4,6 +4,9 @@
 // lag may be slightly too high, but a commit during the computation never hides it. A failed shard or broker removes
 // only its own part, and the Snapshot says that it is incomplete.
 //
+// Only records that wait count. Deleted ones count as lost, and a topic that the group has left has no lag. A partition
+// whose lag is unknown is counted, and never makes a group's age 0.
+//
 // The lag in seconds comes from package timeline. Trends and stalls come from a comparison with the previous
 // computation, so they are only known while readers keep asking.
 //

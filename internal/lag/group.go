@@ -17,8 +17,10 @@ const (
 type Group struct {
 	ID string
 	Total
-	// Uncommitted counts the partitions that have records and are assigned to a member, but have no committed offset.
-	Uncommitted int
+	// These fields count the partitions whose lag is not fully known.
+	Uncommitted int // they have records and are assigned to a member, but have no committed offset
+	WithoutEnd  int // a broker has not reported their range
+	WithoutAge  int // records wait, but their age is unknown
 
 	// Times are in milliseconds since 1970.
 	now              int64
@@ -32,6 +34,8 @@ type Group struct {
 	topics varints
 	names  []string
 }
+
+func (g *Group) hasUnknown() bool { return g.Uncommitted+g.WithoutEnd+g.WithoutAge > 0 }
 
 // sample is an earlier lag.
 type sample struct{ at, records int64 }
@@ -56,13 +60,14 @@ func (g *Group) follow(previous Group, active int64) {
 
 // appendTo appends the numbers that shard.group reads.
 func (g *Group) appendTo(v *varints) {
-	v.add(g.partitions, g.records, g.age, int64(g.Uncommitted), g.rebalancingSince, g.oldest, g.now-g.stillSince,
-		g.now-g.old.at, g.old.records-g.records, g.now-g.older.at, g.older.records-g.records)
+	v.add(g.partitions, g.records, g.age, g.lost, int64(g.Uncommitted), int64(g.WithoutEnd), int64(g.WithoutAge), g.rebalancingSince,
+		g.oldest, g.now-g.stillSince, g.now-g.old.at, g.old.records-g.records, g.now-g.older.at, g.older.records-g.records)
 }
 
 func (s shard) group(p position, names []string) Group {
 	r, g := varints(s.data[p.at:]), Group{ID: p.id, now: s.now, names: names}
-	g.partitions, g.records, g.age, g.Uncommitted = r.next(), r.next(), r.next(), int(r.next())
+	g.Total = Total{r.next(), r.next(), r.next(), r.next()}
+	g.Uncommitted, g.WithoutEnd, g.WithoutAge = int(r.next()), int(r.next()), int(r.next())
 	g.rebalancingSince, g.oldest, g.stillSince = r.next(), r.next(), s.now-r.next()
 	g.old = sample{s.now - r.next(), g.records + r.next()}
 	g.older = sample{s.now - r.next(), g.records + r.next()}
@@ -121,7 +126,7 @@ func (g *Group) Unread() iter.Seq[string] {
 func (g *Group) allTopics(yield func(Topic) bool) {
 	r := g.topics
 	for i := r.next(); i != end; i = r.next() {
-		t := Topic{Name: g.names[i], Total: Total{r.next(), r.next(), r.next()}, uncommitted: r.next()}
+		t := Topic{Name: g.names[i], Total: Total{r.next(), r.next(), r.next(), r.next()}, uncommitted: r.next()}
 		size := r.next()
 		t.data, r = r[:size], r[size:]
 		if !yield(t) {
@@ -139,11 +144,12 @@ type Topic struct {
 	data        varints // for each partition its number, lag and age
 }
 
-// Partitions returns the number and the lag of each partition. It returns none without Cache.KeepPartitions.
+// Partitions returns the number and the lag of each partition, without its lost records. It returns none without
+// Cache.KeepPartitions.
 func (t Topic) Partitions() iter.Seq2[int32, Total] {
 	return func(yield func(int32, Total) bool) {
 		for r := t.data; len(r) > 0; {
-			if !yield(int32(r.next()), Total{1, r.next(), r.next()}) {
+			if !yield(int32(r.next()), Total{partitions: 1, records: r.next(), age: r.next()}) {
 				return
 			}
 		}

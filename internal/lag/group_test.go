@@ -43,8 +43,8 @@ func (s *steadySource) Search(_ context.Context, asked map[timeline.Partition]in
 	return found
 }
 
-func (*steadySource) SkipMarkers(_ context.Context, from map[timeline.Partition]int64) map[timeline.Partition]int64 {
-	return from
+func (*steadySource) Read(context.Context, map[timeline.Partition]timeline.Span) map[timeline.Partition]timeline.Chunk {
+	return nil
 }
 
 func TestTrendAndStall(t *testing.T) {
@@ -83,7 +83,7 @@ func TestTrendAndStall(t *testing.T) {
 }
 
 func TestUnknownAges(t *testing.T) {
-	current, unknown, late := Total{1, 0, 0}, Total{1, 5, unknownAge}, Total{1, 5, 9}
+	current, unknown, late := Total{1, 0, 0, 0}, Total{1, 5, unknownAge, 0}, Total{1, 5, 9, 0}
 	for _, tc := range []struct {
 		a, b Total
 		want int64

@@ -14,6 +14,10 @@ type Snapshot struct {
 	EndsUnknown   error     // why the ends of some partitions are unknown
 	GroupsUnknown error     // why the offsets of some groups are unknown
 	HasPartitions bool      // Cache.KeepPartitions was set
+	HasAges       bool      // Cache.SkipAges was not set
+	HasLost       bool      // some group has lost records
+	HasUnknown    bool      // the lag of some partition is not fully known
+	Denied        int       // the number of partitions with lag that the account may not read
 
 	shards []shard
 	topics []string
@@ -32,8 +36,10 @@ type position struct {
 	at int // in shard.data
 }
 
-// IsComplete reports whether all groups were read, and the ends of all existing partitions are known.
-func (s *Snapshot) IsComplete() bool { return s.EndsUnknown == nil && s.GroupsUnknown == nil }
+// IsComplete reports whether all groups were read, and the lag of all their partitions is known.
+func (s *Snapshot) IsComplete() bool { return !s.hasFailures() && !s.HasUnknown }
+
+func (s *Snapshot) hasFailures() bool { return s.EndsUnknown != nil || s.GroupsUnknown != nil }
 
 // Groups returns all readable groups, shard by shard.
 func (s *Snapshot) Groups() iter.Seq[Group] {

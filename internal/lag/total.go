@@ -7,18 +7,19 @@ type Total struct {
 	partitions int64
 	records    int64 // the sum
 	age        int64 // the highest known one, in milliseconds; unknownAge only if no known one is above 0
+	lost       int64 // the sum
 }
 
 const unknownAge = -1
 
 // Of returns the lag of an offset at a time. The offset can be beyond the end if its topic was created again. The line
 // may be nil.
-func Of(offset, end int64, line *timeline.Line, at int64) Total {
-	t := Total{partitions: 1}
-	if offset >= end {
+func Of(offset int64, log Range, line *timeline.Line, at int64) Total {
+	t := Total{partitions: 1, lost: max(log.Start-offset, 0)}
+	if offset += t.lost; offset >= log.End || line != nil && !line.MayWait(offset, log.End) {
 		return t
 	}
-	t.records, t.age = end-offset, unknownAge
+	t.records, t.age = log.End-offset, unknownAge
 	if line != nil {
 		if age, isKnown := line.Age(offset, at); isKnown {
 			t.age = age
@@ -32,7 +33,7 @@ func (t *Total) Add(other Total) {
 	if other.isOlder(*t) {
 		t.age = other.age
 	}
-	t.partitions, t.records = t.partitions+other.partitions, t.records+other.records
+	t.partitions, t.records, t.lost = t.partitions+other.partitions, t.records+other.records, t.lost+other.lost
 }
 
 // isOlder compares ages. An unknown age is higher than 0, but lower than all others.
@@ -46,7 +47,10 @@ func (t Total) isOlder(other Total) bool {
 // Lag returns the number of records. The result is false if there are no partitions.
 func (t Total) Lag() (records int64, isKnown bool) { return t.records, t.partitions > 0 }
 
-// Age returns the age of the oldest record that the group has not committed, in milliseconds. It ignores partitions
+// Lost returns the number of records that were deleted before the group committed them.
+func (t Total) Lost() int64 { return t.lost }
+
+// Age returns the age of the oldest record that waits for the group, in milliseconds. It ignores partitions
 // whose age is unknown, unless only those lag.
 func (t Total) Age() (millis int64, isKnown bool) {
 	return t.age, t.partitions > 0 && t.age != unknownAge

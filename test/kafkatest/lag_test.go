@@ -35,7 +35,15 @@ func TestLagInSeconds(t *testing.T) {
 	rig.Check(t, producer.BeginTransaction())
 	rig.Check(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Partition: 1, Timestamp: began.Add(-time.Minute)}).FirstErr())
 	end(t, producer, kgo.TryCommit)
-	awaitStableOffsets(t, client, topic, map[int32]int64{0: 100, 1: 2, 2: 0})
+	for range 2 {
+		rig.Check(t, producer.BeginTransaction())
+		rig.Check(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Partition: 1}).FirstErr())
+		end(t, producer, kgo.TryAbort)
+	}
+	for _, age := range []time.Duration{-30 * time.Minute, 20 * time.Minute} {
+		rig.Check(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Partition: 2, Timestamp: began.Add(-age)}).FirstErr())
+	}
+	awaitStableOffsets(t, client, topic, map[int32]int64{0: 100, 1: 6, 2: 2})
 
 	groups := map[string]struct {
 		partition int32
@@ -43,7 +51,8 @@ func TestLagInSeconds(t *testing.T) {
 		age       time.Duration
 	}{
 		"deleted": {0, 3, 72 * time.Hour}, "burst": {0, 39, 72 * time.Hour}, "after-burst": {0, 40, time.Hour}, "steady": {0, 90, 10 * time.Minute},
-		"current": {0, 100, 0}, "before-marker": {1, 0, time.Minute}, "at-marker": {1, 1, 0}, "idle": {2, 0, 0},
+		"current": {0, 100, 0}, "before-marker": {1, 0, time.Minute}, "at-marker": {1, 1, 0},
+		"aborted": {1, 2, 0}, "behind-future": {2, 1, 20 * time.Minute},
 	}
 	for id, g := range groups {
 		offsets := kadm.Offsets{}
@@ -57,7 +66,7 @@ func TestLagInSeconds(t *testing.T) {
 	}
 	for id, g := range groups {
 		for precision, command := range map[float64][]string{0.05: {"groups", "list", "--pattern"}, 0.005: {"offsets", "list"}} {
-			rig.Retry(t, "the lag of "+id, func() error { // a marker is only recognized when it is some seconds old
+			rig.Retry(t, "the lag of "+id, func() error { // a search may outlast a call
 				var listed struct{ Groups, Offsets []row }
 				least := (g.age + time.Since(began)).Seconds()
 				out := must(s.Admin(append(command, "lag-"+id, "-o", "json")...))

@@ -390,14 +390,18 @@ type ListedGroup struct {
 	Bypass string `protobuf:"bytes,10,opt,name=bypass,proto3" json:"bypass,omitempty"`
 	// Why the group's offsets do not reach the broker, as text. Empty: there is no problem.
 	MirrorProblem string `protobuf:"bytes,11,opt,name=mirror_problem,json=mirrorProblem,proto3" json:"mirror_problem,omitempty"`
-	// The age of the oldest record that the group has not committed, if the lag is requested. It is an estimate. 0: the
-	// group has no lag. Absent if unknown.
+	// The age of the oldest record that waits for the group, if the lag is requested. It may be an estimate. 0: no record
+	// waits. Absent if unknown. If only some partitions are known, it is their highest value above 0.
 	LagSeconds *float64 `protobuf:"fixed64,12,opt,name=lag_seconds,json=lagSeconds,proto3,oneof" json:"lag_seconds,omitempty"`
 	// The change of the lag in records per minute, if the lag is requested. Absent until kcoord has computed the group's
 	// lag twice, some seconds apart.
-	LagChange     *int64 `protobuf:"varint,13,opt,name=lag_change,json=lagChange,proto3,oneof" json:"lag_change,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LagChange *int64 `protobuf:"varint,13,opt,name=lag_change,json=lagChange,proto3,oneof" json:"lag_change,omitempty"`
+	// The sum of "lost_records" of all partitions, if the lag is requested. Absent: none are known.
+	LostRecords *int64 `protobuf:"varint,14,opt,name=lost_records,json=lostRecords,proto3,oneof" json:"lost_records,omitempty"`
+	// The number of partitions whose end is unknown, or in which records of an unknown age wait. Absent: none.
+	UnknownPartitions *int32 `protobuf:"varint,15,opt,name=unknown_partitions,json=unknownPartitions,proto3,oneof" json:"unknown_partitions,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ListedGroup) Reset() {
@@ -517,6 +521,20 @@ func (x *ListedGroup) GetLagSeconds() float64 {
 func (x *ListedGroup) GetLagChange() int64 {
 	if x != nil && x.LagChange != nil {
 		return *x.LagChange
+	}
+	return 0
+}
+
+func (x *ListedGroup) GetLostRecords() int64 {
+	if x != nil && x.LostRecords != nil {
+		return *x.LostRecords
+	}
+	return 0
+}
+
+func (x *ListedGroup) GetUnknownPartitions() int32 {
+	if x != nil && x.UnknownPartitions != nil {
+		return *x.UnknownPartitions
 	}
 	return 0
 }
@@ -1800,11 +1818,19 @@ type PartitionOffset struct {
 	// The first offset of the partition, and the offset after its last record. Absent if unknown.
 	StartOffset *int64 `protobuf:"varint,6,opt,name=start_offset,json=startOffset,proto3,oneof" json:"start_offset,omitempty"`
 	EndOffset   *int64 `protobuf:"varint,7,opt,name=end_offset,json=endOffset,proto3,oneof" json:"end_offset,omitempty"`
-	// end_offset - offset, as in Kafka's tools. It is negative if the partition has lost the records that the group read,
-	// for example because the topic was created again.
+	// end_offset - offset, without "lost_records". It is 0 if only markers and aborted records follow the offset, and for
+	// an "unsubscribed" topic. It is negative if the partition has lost the records that the group read, for example because
+	// the topic was created again.
 	Lag *int64 `protobuf:"varint,8,opt,name=lag,proto3,oneof" json:"lag,omitempty"`
-	// The age of the oldest record that the group has not committed. 0: there is none. Absent if unknown.
-	LagSeconds    *float64 `protobuf:"fixed64,9,opt,name=lag_seconds,json=lagSeconds,proto3,oneof" json:"lag_seconds,omitempty"`
+	// The age of the first record that waits for the group. 0: there is none. Absent if unknown.
+	LagSeconds *float64 `protobuf:"fixed64,9,opt,name=lag_seconds,json=lagSeconds,proto3,oneof" json:"lag_seconds,omitempty"`
+	// start_offset - offset: the records that were deleted before the group committed them. Markers among them count too.
+	// Absent: none are known.
+	LostRecords *int64 `protobuf:"varint,10,opt,name=lost_records,json=lostRecords,proto3,oneof" json:"lost_records,omitempty"`
+	// The group has members, and none of them subscribes to the topic. Absent: false.
+	Unsubscribed *bool `protobuf:"varint,11,opt,name=unsubscribed,proto3,oneof" json:"unsubscribed,omitempty"`
+	// kcoord's account may not read the topic, so markers and aborted records count as lag. Absent: false.
+	ReadDenied    *bool `protobuf:"varint,12,opt,name=read_denied,json=readDenied,proto3,oneof" json:"read_denied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1900,6 +1926,27 @@ func (x *PartitionOffset) GetLagSeconds() float64 {
 		return *x.LagSeconds
 	}
 	return 0
+}
+
+func (x *PartitionOffset) GetLostRecords() int64 {
+	if x != nil && x.LostRecords != nil {
+		return *x.LostRecords
+	}
+	return 0
+}
+
+func (x *PartitionOffset) GetUnsubscribed() bool {
+	if x != nil && x.Unsubscribed != nil {
+		return *x.Unsubscribed
+	}
+	return false
+}
+
+func (x *PartitionOffset) GetReadDenied() bool {
+	if x != nil && x.ReadDenied != nil {
+		return *x.ReadDenied
+	}
+	return false
 }
 
 type PlanOffsetsRequest struct {
@@ -2874,7 +2921,7 @@ const file_admin_proto_rawDesc = "" +
 	"\x0edeleted_groups\x18\t \x03(\tR\rdeletedGroupsB\f\n" +
 	"\n" +
 	"_next_pageB\r\n" +
-	"\v_lag_age_ms\"\xbd\x03\n" +
+	"\v_lag_age_ms\"\xc1\x04\n" +
 	"\vListedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
@@ -2891,10 +2938,14 @@ const file_admin_proto_rawDesc = "" +
 	"\vlag_seconds\x18\f \x01(\x01H\x01R\n" +
 	"lagSeconds\x88\x01\x01\x12\"\n" +
 	"\n" +
-	"lag_change\x18\r \x01(\x03H\x02R\tlagChange\x88\x01\x01B\x06\n" +
+	"lag_change\x18\r \x01(\x03H\x02R\tlagChange\x88\x01\x01\x12&\n" +
+	"\flost_records\x18\x0e \x01(\x03H\x03R\vlostRecords\x88\x01\x01\x122\n" +
+	"\x12unknown_partitions\x18\x0f \x01(\x05H\x04R\x11unknownPartitions\x88\x01\x01B\x06\n" +
 	"\x04_lagB\x0e\n" +
 	"\f_lag_secondsB\r\n" +
-	"\v_lag_change\"a\n" +
+	"\v_lag_changeB\x0f\n" +
+	"\r_lost_recordsB\x15\n" +
+	"\x13_unknown_partitions\"a\n" +
 	"\x15DescribeGroupsRequest\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\tR\x06groups\x12\x18\n" +
 	"\aoffsets\x18\x02 \x01(\bR\aoffsets\x12\x16\n" +
@@ -3013,7 +3064,7 @@ const file_admin_proto_rawDesc = "" +
 	"\x06broker\x18\x04 \x01(\bR\x06broker\"t\n" +
 	"\x13ListOffsetsResponse\x12:\n" +
 	"\aoffsets\x18\x01 \x03(\v2 .kcoord.admin.v1.PartitionOffsetR\aoffsets\x12!\n" +
-	"\fends_unknown\x18\x02 \x01(\tR\vendsUnknown\"\xdd\x02\n" +
+	"\fends_unknown\x18\x02 \x01(\tR\vendsUnknown\"\x86\x04\n" +
 	"\x0fPartitionOffset\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -3025,11 +3076,19 @@ const file_admin_proto_rawDesc = "" +
 	"end_offset\x18\a \x01(\x03H\x01R\tendOffset\x88\x01\x01\x12\x15\n" +
 	"\x03lag\x18\b \x01(\x03H\x02R\x03lag\x88\x01\x01\x12$\n" +
 	"\vlag_seconds\x18\t \x01(\x01H\x03R\n" +
-	"lagSeconds\x88\x01\x01B\x0f\n" +
+	"lagSeconds\x88\x01\x01\x12&\n" +
+	"\flost_records\x18\n" +
+	" \x01(\x03H\x04R\vlostRecords\x88\x01\x01\x12'\n" +
+	"\funsubscribed\x18\v \x01(\bH\x05R\funsubscribed\x88\x01\x01\x12$\n" +
+	"\vread_denied\x18\f \x01(\bH\x06R\n" +
+	"readDenied\x88\x01\x01B\x0f\n" +
 	"\r_start_offsetB\r\n" +
 	"\v_end_offsetB\x06\n" +
 	"\x04_lagB\x0e\n" +
-	"\f_lag_seconds\"\xc1\x03\n" +
+	"\f_lag_secondsB\x0f\n" +
+	"\r_lost_recordsB\x0f\n" +
+	"\r_unsubscribedB\x0e\n" +
+	"\f_read_denied\"\xc1\x03\n" +
 	"\x12PlanOffsetsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12@\n" +
 	"\n" +

@@ -131,7 +131,11 @@ type SurveyGroupsResponse struct {
 	// kcoord is still listing the broker's groups, so they are missing.
 	BrokerPending bool `protobuf:"varint,14,opt,name=broker_pending,json=brokerPending,proto3" json:"broker_pending,omitempty"`
 	// For each requested topic, kcoord's groups with members that have not committed all of its records, by name.
-	Readers       map[string]*GroupFindings `protobuf:"bytes,15,rep,name=readers,proto3" json:"readers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Readers map[string]*GroupFindings `protobuf:"bytes,15,rep,name=readers,proto3" json:"readers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Groups with "lost_records", the most first.
+	Lost *GroupFindings `protobuf:"bytes,16,opt,name=lost,proto3" json:"lost,omitempty"`
+	// Groups with "uncommitted_partitions", or with records of an unknown age, by name.
+	Unknown       *GroupFindings `protobuf:"bytes,17,opt,name=unknown,proto3" json:"unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -267,6 +271,20 @@ func (x *SurveyGroupsResponse) GetBrokerPending() bool {
 func (x *SurveyGroupsResponse) GetReaders() map[string]*GroupFindings {
 	if x != nil {
 		return x.Readers
+	}
+	return nil
+}
+
+func (x *SurveyGroupsResponse) GetLost() *GroupFindings {
+	if x != nil {
+		return x.Lost
+	}
+	return nil
+}
+
+func (x *SurveyGroupsResponse) GetUnknown() *GroupFindings {
+	if x != nil {
+		return x.Unknown
 	}
 	return nil
 }
@@ -660,7 +678,7 @@ const file_admin_lag_proto_rawDesc = "" +
 	"\x04sort\x18\x02 \x01(\tR\x04sort\x12\x12\n" +
 	"\x04skip\x18\x03 \x01(\x05R\x04skip\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x05R\x05limit\x12\x16\n" +
-	"\x06topics\x18\x05 \x03(\tR\x06topics\"\xb4\x06\n" +
+	"\x06topics\x18\x05 \x03(\tR\x06topics\"\xa2\a\n" +
 	"\x14SurveyGroupsResponse\x124\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1c.kcoord.admin.v1.ListedGroupR\x06groups\x12\x18\n" +
 	"\amatches\x18\x02 \x01(\x05R\amatches\x124\n" +
@@ -682,7 +700,9 @@ const file_admin_lag_proto_rawDesc = "" +
 	"\n" +
 	"mirror_off\x18\r \x01(\bR\tmirrorOff\x12%\n" +
 	"\x0ebroker_pending\x18\x0e \x01(\bR\rbrokerPending\x12L\n" +
-	"\areaders\x18\x0f \x03(\v22.kcoord.admin.v1.SurveyGroupsResponse.ReadersEntryR\areaders\x1aZ\n" +
+	"\areaders\x18\x0f \x03(\v22.kcoord.admin.v1.SurveyGroupsResponse.ReadersEntryR\areaders\x122\n" +
+	"\x04lost\x18\x10 \x01(\v2\x1e.kcoord.admin.v1.GroupFindingsR\x04lost\x128\n" +
+	"\aunknown\x18\x11 \x01(\v2\x1e.kcoord.admin.v1.GroupFindingsR\aunknown\x1aZ\n" +
 	"\fReadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x124\n" +
 	"\x05value\x18\x02 \x01(\v2\x1e.kcoord.admin.v1.GroupFindingsR\x05value:\x028\x01\"\xce\x01\n" +
@@ -753,19 +773,21 @@ var file_admin_lag_proto_depIdxs = []int32{
 	3,  // 4: kcoord.admin.v1.SurveyGroupsResponse.rebalancing:type_name -> kcoord.admin.v1.GroupFindings
 	3,  // 5: kcoord.admin.v1.SurveyGroupsResponse.unmirrored:type_name -> kcoord.admin.v1.GroupFindings
 	8,  // 6: kcoord.admin.v1.SurveyGroupsResponse.readers:type_name -> kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry
-	4,  // 7: kcoord.admin.v1.GroupFindings.worst:type_name -> kcoord.admin.v1.GroupFinding
-	9,  // 8: kcoord.admin.v1.GroupFinding.group:type_name -> kcoord.admin.v1.ListedGroup
-	7,  // 9: kcoord.admin.v1.ListGroupLagResponse.points:type_name -> kcoord.admin.v1.LagPoint
-	3,  // 10: kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry.value:type_name -> kcoord.admin.v1.GroupFindings
-	0,  // 11: kcoord.admin.v1.Lags.SurveyGroups:input_type -> kcoord.admin.v1.SurveyGroupsRequest
-	5,  // 12: kcoord.admin.v1.Lags.ListGroupLag:input_type -> kcoord.admin.v1.ListGroupLagRequest
-	1,  // 13: kcoord.admin.v1.Lags.SurveyGroups:output_type -> kcoord.admin.v1.SurveyGroupsResponse
-	6,  // 14: kcoord.admin.v1.Lags.ListGroupLag:output_type -> kcoord.admin.v1.ListGroupLagResponse
-	13, // [13:15] is the sub-list for method output_type
-	11, // [11:13] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	3,  // 7: kcoord.admin.v1.SurveyGroupsResponse.lost:type_name -> kcoord.admin.v1.GroupFindings
+	3,  // 8: kcoord.admin.v1.SurveyGroupsResponse.unknown:type_name -> kcoord.admin.v1.GroupFindings
+	4,  // 9: kcoord.admin.v1.GroupFindings.worst:type_name -> kcoord.admin.v1.GroupFinding
+	9,  // 10: kcoord.admin.v1.GroupFinding.group:type_name -> kcoord.admin.v1.ListedGroup
+	7,  // 11: kcoord.admin.v1.ListGroupLagResponse.points:type_name -> kcoord.admin.v1.LagPoint
+	3,  // 12: kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry.value:type_name -> kcoord.admin.v1.GroupFindings
+	0,  // 13: kcoord.admin.v1.Lags.SurveyGroups:input_type -> kcoord.admin.v1.SurveyGroupsRequest
+	5,  // 14: kcoord.admin.v1.Lags.ListGroupLag:input_type -> kcoord.admin.v1.ListGroupLagRequest
+	1,  // 15: kcoord.admin.v1.Lags.SurveyGroups:output_type -> kcoord.admin.v1.SurveyGroupsResponse
+	6,  // 16: kcoord.admin.v1.Lags.ListGroupLag:output_type -> kcoord.admin.v1.ListGroupLagResponse
+	15, // [15:17] is the sub-list for method output_type
+	13, // [13:15] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_admin_lag_proto_init() }

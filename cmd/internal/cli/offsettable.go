@@ -5,13 +5,14 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
 // OffsetTable returns a table with the columns of kafka-consumer-groups. Without consumers it has no column for them,
-// and without lag none for its time.
+// without lag none for its time, and without lost records none for those.
 func (a *AdminFlags) OffsetTable(offsets []*adminpb.PartitionOffset, consumers map[string]string) *table.Table {
 	header := []string{"TOPIC", ">PARTITION", ">CURRENT-OFFSET", ">LOG-END-OFFSET", ">LAG"}
 	wide := a.Output == "wide"
@@ -24,6 +25,10 @@ func (a *AdminFlags) OffsetTable(offsets []*adminpb.PartitionOffset, consumers m
 	hasTimes := slices.ContainsFunc(offsets, HasLagTime)
 	if hasTimes {
 		header = append(header, ">LAG-TIME")
+	}
+	hasLost := slices.ContainsFunc(offsets, HasLost)
+	if hasLost {
+		header = append(header, ">LOST")
 	}
 	t := table.New(header...)
 	for _, o := range offsets {
@@ -45,6 +50,9 @@ func (a *AdminFlags) OffsetTable(offsets []*adminpb.PartitionOffset, consumers m
 		if hasTimes {
 			row = append(row, FormatLagTime(o.LagSeconds))
 		}
+		if hasLost {
+			row = append(row, FormatOptional(o.LostRecords))
+		}
 		t.Row(row...)
 	}
 	return t
@@ -52,6 +60,36 @@ func (a *AdminFlags) OffsetTable(offsets []*adminpb.PartitionOffset, consumers m
 
 // HasLagTime reports whether a group or partition needs the column LAG-TIME.
 func HasLagTime[T interface{ GetLagSeconds() float64 }](row T) bool { return row.GetLagSeconds() > 0 }
+
+// HasLost reports whether a group or partition needs the column LOST.
+func HasLost[T interface{ GetLostRecords() int64 }](row T) bool { return row.GetLostRecords() > 0 }
+
+// lostNote explains the column LOST.
+const lostNote = "LOST counts the records that the broker deleted before the group committed them."
+
+// PrintLagNotes explains the values of OffsetTable that do not follow from the offsets, and why some are missing.
+func (a *AdminFlags) PrintLagNotes(offsets []*adminpb.PartitionOffset, endsUnknown string) error {
+	note := func(format string, applies func(*adminpb.PartitionOffset) bool) {
+		var topics []string
+		for _, o := range offsets {
+			if applies(o) {
+				topics = append(topics, table.Plain(o.GetTopic()))
+			}
+		}
+		if slices.Sort(topics); topics != nil {
+			fmt.Printf(format, strings.Join(slices.Compact(topics), ", "))
+		}
+	}
+	if slices.ContainsFunc(offsets, HasLost) {
+		fmt.Println(lostNote)
+	}
+	note("No member subscribes to %s, so nothing waits there.\n", (*adminpb.PartitionOffset).GetUnsubscribed)
+	note("Only markers or aborted records follow some offsets in %s. They are no lag.\n", func(o *adminpb.PartitionOffset) bool {
+		return o.Lag != nil && o.GetLag() == 0 && !o.GetUnsubscribed() && max(o.GetOffset(), o.GetStartOffset()) < o.GetEndOffset()
+	})
+	note("kcoord's account may not read %s, so markers and aborted records count as lag, and LAG-TIME is an estimate.\n", (*adminpb.PartitionOffset).GetReadDenied)
+	return a.PrintEndsUnknown(endsUnknown)
+}
 
 // FormatLagTime formats a lag in seconds with its two largest units, such as "3m20s". It returns "" for nil.
 func FormatLagTime(seconds *float64) string {

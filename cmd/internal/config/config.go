@@ -45,7 +45,8 @@ type Config struct {
 	LogLevel  string
 	LogFormat string
 
-	GroupLag string // the labels of the metrics for the lag of groups: "topics", "partitions" or "off"
+	GroupLag      string // the labels of the metrics for the lag of groups: "topics", "partitions" or "off"
+	HasLagSeconds bool
 
 	FeaturesScope FeaturesScope
 

@@ -121,6 +121,9 @@ func ownKeys() []Key {
 		choice("metrics.group.lag", func(c *Config) *string { return &c.GroupLag },
 			"The metrics for the lag of groups: by topic, also by partition, or none. `topics` gives one series for each topic of each group. "+
 				"[metrics.md](metrics.md) says how current the lag is.", "topics", "partitions", "off"),
+		boolean("lag.seconds.enable", true, func(c *Config) *bool { return &c.HasLagSeconds },
+			"Finds the [lag in seconds](metrics.md#lag-in-seconds) for the metrics, the commands and the page. With false, they show only the lag in records, "+
+				"and kcoord reads no old records for them."),
 		duration("shutdown.timeout.ms", 10_000, 0, maxInt32, func(c *Config) *time.Duration { return &c.ShutdownTimeout },
 			"How long kcoord waits for requests in flight after SIGTERM or SIGINT. A second signal ends the process at once."),
 		duration("topics.refresh.interval.ms", 1_000, 10, maxInt32, func(c *Config) *time.Duration { return &c.TopicsRefresh },

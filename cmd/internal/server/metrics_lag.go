@@ -16,12 +16,15 @@ type lagGauge struct{ name, labels, help string }
 
 // The first two metrics have the names and labels of kafka_exporter, so that its dashboards and alerts work.
 var (
-	gaugeLagSum           = lagGauge{"kafka_consumergroup_lag_sum", "consumergroup,topic", "Records in a topic that a group has not committed yet."}
-	gaugeLag              = lagGauge{"kafka_consumergroup_lag", "consumergroup,topic,partition", "Records in a partition that a group has not committed yet. Only with `metrics.group.lag=partitions`."}
-	gaugeGroupSeconds     = lagGauge{"kcoord_group_lag_seconds", "consumergroup", "Age of the oldest record that a group has not committed yet. 0 without lag, and absent if unknown."}
-	gaugePartitionSeconds = lagGauge{"kcoord_group_partition_lag_seconds", "consumergroup,topic,partition", "Age of the oldest record in a partition that a group has not committed yet. Only with `metrics.group.lag=partitions`."}
+	gaugeLagSum           = lagGauge{"kafka_consumergroup_lag_sum", "consumergroup,topic", "Records in a topic that wait for a group."}
+	gaugeLag              = lagGauge{"kafka_consumergroup_lag", "consumergroup,topic,partition", "Records in a partition that wait for a group. Only with `metrics.group.lag=partitions`."}
+	gaugeGroupSeconds     = lagGauge{"kcoord_group_lag_seconds", "consumergroup", "Age of the oldest record that waits for a group. 0 without lag, and absent if unknown."}
+	gaugePartitionSeconds = lagGauge{"kcoord_group_partition_lag_seconds", "consumergroup,topic,partition", "Age of the first record in a partition that waits for a group. Only with `metrics.group.lag=partitions`."}
+	gaugeLost             = lagGauge{"kcoord_group_lost_records", "consumergroup,topic", "Records in a topic that were deleted before a group committed them. Absent if there are none."}
+	gaugeUnknown          = lagGauge{"kcoord_group_lag_unknown_partitions", "consumergroup,reason", "Partitions of a group whose lag is unknown, by reason: no_commit, no_end or no_age. Absent if there are none."}
+	gaugeDenied           = lagGauge{"kcoord_lag_read_denied_partitions", "", "Partitions with lag that kcoord's account may not read. Their markers and aborted records count as lag."}
 	gaugeLagAge           = lagGauge{"kcoord_lag_age_seconds", "", "Age of the data from which the lag of groups was computed. Absent until the lag is computed."}
-	gaugeLagComplete      = lagGauge{"kcoord_lag_complete", "", "1 if the lag of all groups is known. 0 if it is not computed yet, or if offsets or end offsets could not be read."}
+	gaugeLagComplete      = lagGauge{"kcoord_lag_complete", "", "1 if the lag of all groups is known. 0 if it is not computed yet, if offsets could not be read, or if the lag of a partition is unknown."}
 )
 
 func (g lagGauge) header() string {
@@ -41,8 +44,9 @@ func writeLag(w *bufio.Writer, s *lag.Snapshot) {
 		}
 		return lines
 	})
+	writeProblems(w, s)
 	writeGroups(w, s, gaugeGroupSeconds, func(lines, prefix []byte, g *lag.Group) []byte {
-		if _, isKnown := g.Age(); !isKnown {
+		if _, isKnown := g.Age(); !isKnown || !s.HasAges {
 			return lines
 		}
 		return appendSeconds(append(lines, prefix...), g.Total)
@@ -61,9 +65,36 @@ func writeLag(w *bufio.Writer, s *lag.Snapshot) {
 	writeGroups(w, s, gaugePartitionSeconds, func(lines, prefix []byte, g *lag.Group) []byte {
 		for t := range g.Topics() {
 			for partition, total := range t.Partitions() {
-				if _, isKnown := total.Age(); isKnown {
+				if _, isKnown := total.Age(); isKnown && s.HasAges {
 					lines = appendSeconds(appendPartition(append(lines, prefix...), t.Name, partition), total)
 				}
+			}
+		}
+		return lines
+	})
+}
+
+// writeProblems writes the lost records, and the partitions whose lag is unknown or inexact.
+func writeProblems(w *bufio.Writer, s *lag.Snapshot) {
+	fmt.Fprintf(w, "%s%s %d\n", gaugeDenied.header(), gaugeDenied.name, s.Denied)
+	if s.HasLost {
+		writeGroups(w, s, gaugeLost, func(lines, prefix []byte, g *lag.Group) []byte {
+			for t := range g.Topics() {
+				if t.Lost() > 0 {
+					lines = appendNumber(appendTopic(append(lines, prefix...), t.Name), t.Lost())
+				}
+			}
+			return lines
+		})
+	}
+	if !s.HasUnknown {
+		return
+	}
+	writeGroups(w, s, gaugeUnknown, func(lines, prefix []byte, g *lag.Group) []byte {
+		reasons := [...]string{"no_commit", "no_end", "no_age"}
+		for i, n := range [...]int{g.Uncommitted, g.WithoutEnd, g.WithoutAge} {
+			if n > 0 {
+				lines = appendNumber(append(append(append(lines, prefix...), `",reason="`...), reasons[i]...), int64(n))
 			}
 		}
 		return lines
@@ -105,13 +136,17 @@ func appendPartition(line []byte, topic string, partition int32) []byte {
 	return appendTopic(strconv.AppendInt(append(line, `",partition="`...), int64(partition), 10), topic)
 }
 
-// appendRecords ends the value of a label, and appends the rest of its line.
-func appendRecords(line []byte, t lag.Total) []byte {
-	records, _ := t.Lag()
-	return append(strconv.AppendInt(append(line, `"} `...), records, 10), '\n')
+// appendNumber ends the value of a label, and appends the rest of its line.
+func appendNumber(line []byte, n int64) []byte {
+	return append(strconv.AppendInt(append(line, `"} `...), n, 10), '\n')
 }
 
-// appendSeconds is like appendRecords. It rounds to tenths, which is finer than the estimate.
+func appendRecords(line []byte, t lag.Total) []byte {
+	records, _ := t.Lag()
+	return appendNumber(line, records)
+}
+
+// appendSeconds is like appendNumber. It rounds to tenths, which is finer than the estimate.
 func appendSeconds(line []byte, t lag.Total) []byte {
 	millis, _ := t.Age()
 	tenths := (millis + 50) / 100

@@ -19,11 +19,15 @@ import (
 )
 
 // oddGroups is a lag.Source with names that need care in labels.
-type oddGroups struct{ brokerErr error }
+type oddGroups struct {
+	brokerErr error
+	lacksAges bool
+	others    map[string][]lag.Offset
+}
 
 func (oddGroups) Shards() int { return 1 }
 
-func (oddGroups) Scan(_ int, visit func(lag.Scanned)) error {
+func (g oddGroups) Scan(_ int, visit func(lag.Scanned)) error {
 	offsets := []lag.Offset{
 		{Topic: "deleted"}, {Topic: "orders", Partition: 0, Offset: 5}, {Topic: "orders", Partition: 1, Offset: 13},
 		{Topic: "orders", Partition: 2}, // its end is unknown
@@ -31,11 +35,14 @@ func (oddGroups) Scan(_ int, visit func(lag.Scanned)) error {
 	visit(lag.Scanned{ID: "a\"\\\n日", Offsets: offsets})
 	visit(lag.Scanned{ID: "\xff", Offsets: offsets})
 	visit(lag.Scanned{ID: "new"})
+	for id, offsets := range g.others {
+		visit(lag.Scanned{ID: id, Offsets: offsets})
+	}
 	return nil
 }
 
 func (g oddGroups) Ranges([]string) (lag.Ranges, error) {
-	return lag.Ranges{"orders": {0: {End: 10}, 1: {End: 10}}}, g.brokerErr
+	return lag.Ranges{"orders": {0: {End: 10}, 1: {End: 10}}, "emptied": {0: {Start: 10, End: 10}}}, g.brokerErr
 }
 
 func (g oddGroups) Lines(queries []timeline.Query) []*timeline.Line {
@@ -47,19 +54,22 @@ func (oddGroups) Search(context.Context, map[timeline.Partition]int64) map[timel
 	return map[timeline.Partition]timeline.Record{{Topic: "orders"}: {Offset: 5, Timestamp: time.Now().Add(-time.Hour).UnixMilli()}}
 }
 
-func (oddGroups) SkipMarkers(context.Context, map[timeline.Partition]int64) map[timeline.Partition]int64 {
+func (oddGroups) Read(context.Context, map[timeline.Partition]timeline.Span) map[timeline.Partition]timeline.Chunk {
 	return nil
 }
 
 // compute returns a snapshot that has taken no time.
 func (g oddGroups) compute(t *testing.T, keepPartitions bool) (s *lag.Snapshot) {
-	synctest.Test(t, func(t *testing.T) { s = (&lag.Cache{KeepPartitions: keepPartitions}).Fresh(t.Context(), g) })
+	synctest.Test(t, func(t *testing.T) {
+		s = (&lag.Cache{KeepPartitions: keepPartitions, SkipAges: g.lacksAges}).Fresh(t.Context(), &g)
+	})
 	return s
 }
 
 // TestLagMetrics checks which lags are exported, and that one unusual group does not affect the others.
 func TestLagMetrics(t *testing.T) {
 	const sum, seconds, odd = "kafka_consumergroup_lag_sum ", "kcoord_group_lag_seconds ", "a\"\\\n日"
+	const unknown = "kcoord_group_lag_unknown_partitions "
 	for name, tc := range map[string]struct {
 		snapshot   *lag.Snapshot
 		isFollower bool
@@ -71,7 +81,24 @@ func TestLagMetrics(t *testing.T) {
 			seconds + odd: 3600, "kcoord_group_partition_lag_seconds " + odd + " 0 orders": 3600, "kcoord_group_partition_lag_seconds " + odd + " 1 orders": 0,
 		}},
 		"a broker is down": {
-			snapshot: oddGroups{errors.New("down")}.compute(t, false), want: map[string]float64{"kcoord_lag_complete": 0, sum + odd + " orders": 5, seconds + odd: 3600},
+			snapshot: oddGroups{brokerErr: errors.New("down")}.compute(t, false), want: map[string]float64{
+				"kcoord_lag_complete": 0, sum + odd + " orders": 5, seconds + odd: 3600, unknown + odd + " no_end": 2,
+			},
+		},
+		"without seconds": {
+			snapshot: oddGroups{lacksAges: true}.compute(t, false), want: map[string]float64{"kcoord_lag_complete": 1, sum + odd + " orders": 5},
+		},
+		"unknown is not 0": {
+			snapshot: oddGroups{others: map[string][]lag.Offset{
+				"uncommitted": {{Topic: "orders", Offset: 10}, {Topic: "orders", Partition: 1, Offset: lag.Uncommitted}},
+				"untimed":     {{Topic: "orders", Offset: 10}, {Topic: "orders", Partition: 1, Offset: 9}},
+				"overtaken":   {{Topic: "emptied", Offset: 3}},
+			}}.compute(t, false),
+			want: map[string]float64{
+				"kcoord_lag_complete": 0, sum + odd + " orders": 5, seconds + odd: 3600,
+				sum + "uncommitted orders": 0, unknown + "uncommitted no_commit": 1, sum + "untimed orders": 1, unknown + "untimed no_age": 1,
+				sum + "overtaken emptied": 0, seconds + "overtaken": 0, "kcoord_group_lost_records overtaken emptied": 7,
+			},
 		},
 		"not computed yet": {want: map[string]float64{"kcoord_lag_complete": 0}},
 		"follower":         {isFollower: true},
@@ -82,6 +109,7 @@ func TestLagMetrics(t *testing.T) {
 			if _, hasAge := got["kcoord_lag_age_seconds"]; hasAge != (tc.snapshot != nil) {
 				t.Errorf("%s: has an age: %t", name, hasAge)
 			}
+			delete(got, "kcoord_lag_read_denied_partitions")
 			if delete(got, "kcoord_lag_age_seconds"); !maps.Equal(got, tc.want) {
 				t.Errorf("%s: %v, not %v", name, got, tc.want)
 			}

@@ -157,7 +157,8 @@ func (s *server) serveClients(l listeners, advertised string) error {
 		return err
 	}
 	s.onClose(func(context.Context) error { broker.Close(); return nil })
-	s.lags.KeepPartitions = s.config.GroupLag == "partitions"
+	broker.SkipAges = !s.config.HasLagSeconds
+	s.lags.KeepPartitions, s.lags.SkipAges = s.config.GroupLag == "partitions", broker.SkipAges
 	s.kafka = s.newKafka()
 	a := s.serveAdmin(l, broker, advertised)
 	if err := s.serveHTTP(l, broker, a); err != nil {

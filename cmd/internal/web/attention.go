@@ -47,6 +47,9 @@ func (n *nowView) Findings() (all []finding) {
 	if ids := len(n.QuarantinedTxns.GetTransactions()); ids > 0 {
 		add("bad", n.Command("kcoord txns quarantined"), "kcoord cannot read the records of %s", count(ids, "transactional id"))
 	}
+	addGroups("bad", n.Survey.GetLost(), "lost records", func(g *adminpb.ListedGroup, _ int64) string {
+		return fmt.Sprintf("has lost %s: the broker has deleted records that the group had not committed.", count(g.GetLostRecords(), "record"))
+	})
 	addGroups("bad", n.Survey.GetStalled(), "members and lag, but no progress", func(g *adminpb.ListedGroup, since int64) string {
 		return fmt.Sprintf("has made no progress for %s, and is %s behind.", n.Ago(since), behind(g))
 	})
@@ -67,6 +70,12 @@ func (n *nowView) Findings() (all []finding) {
 	if r := n.Versions.GetRewrite(); r.GetUnderWay() && r.GetProblem() != "" {
 		add("warn", n.Command("kcoord downgrade status"), "The downgrade to %s makes no progress: %s", r.GetTo(), r.GetProblem())
 	}
+	addGroups("warn", n.Survey.GetUnknown(), "an unknown lag", func(g *adminpb.ListedGroup, _ int64) string {
+		if n := g.GetUncommittedPartitions(); n > 0 {
+			return fmt.Sprintf("has no committed offset in %s with records, so its lag is unknown.", count(n, "partition"))
+		}
+		return fmt.Sprintf("lags in %s by an unknown time.", count(g.GetUnknownPartitions(), "partition"))
+	})
 	if reason := cmp.Or(n.Survey.GetEndsUnknown(), n.Survey.GetOffsetsUnknown()); reason != "" {
 		add("warn", "", "The lag of some groups is unknown: %s", reason)
 	}

@@ -50,7 +50,10 @@ type groupView struct {
 	Partitions paged[partition]
 	Lag        *int64
 	LagSeconds *float64
-	Charts     charts
+	Lost       int64
+	// IsLagPartial is set if the lag of some partitions is unknown, and IsReadDenied if markers count as lag.
+	IsLagPartial, IsReadDenied bool
+	Charts                     charts
 
 	HistoryOff, IsTruncated bool
 	HasPast                 bool // the group has a history, or will get one
@@ -148,14 +151,23 @@ func (g *groupView) addTables() {
 		}
 	}
 	var rows []partition
+	isAgeUnknown := false
 	for _, o := range slices.Concat(g.Group.GetOffsets(), g.Group.GetUncommitted()) {
-		rows = append(rows, partition{o, readers[partitionID{o.GetTopic(), o.GetPartition()}]})
+		row := partition{o, readers[partitionID{o.GetTopic(), o.GetPartition()}]}
+		rows = append(rows, row)
+		g.Lost, g.IsReadDenied = g.Lost+o.GetLostRecords(), g.IsReadDenied || o.GetReadDenied()
+		g.IsLagPartial = g.IsLagPartial || row.Member != nil && o.Lag == nil && o.GetEndOffset() > o.GetStartOffset() ||
+			o.EndOffset == nil && g.Group.GetEndsUnknown() != "" && !o.GetUnsubscribed()
+		isAgeUnknown = isAgeUnknown || o.Lag != nil && o.LagSeconds == nil
 		if o.Lag != nil {
 			g.Lag = new(*cmp.Or(g.Lag, new(int64)) + max(o.GetLag(), 0))
 		}
 		if o.LagSeconds != nil && (g.LagSeconds == nil || *o.LagSeconds > *g.LagSeconds) {
 			g.LagSeconds = o.LagSeconds
 		}
+	}
+	if g.LagSeconds != nil && *g.LagSeconds == 0 && (isAgeUnknown || g.IsLagPartial) {
+		g.LagSeconds = nil
 	}
 	slices.SortFunc(rows, func(a, b partition) int {
 		if len(rows) > rowsPerPage && a.GetLag() != b.GetLag() { // the first page gets the partitions that matter

@@ -52,6 +52,23 @@ func TestNowExplainsProblems(t *testing.T) {
 	})
 }
 
+func TestLostAndUnknownLag(t *testing.T) {
+	h := newHarness(t, onLoopback)
+	lost, stuck := &pb.ListedGroup{Group: "audit", Lag: new(int64), LostRecords: new(int64(1200))}, &pb.ListedGroup{Group: "new", UncommittedPartitions: 2}
+	h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{
+		Groups: []*pb.ListedGroup{lost}, Matches: 1,
+		Lost:    &pb.GroupFindings{Count: 1, Worst: []*pb.GroupFinding{{Group: lost}}},
+		Unknown: &pb.GroupFindings{Count: 1, Worst: []*pb.GroupFinding{{Group: stuck}}},
+	})
+	h.get("/").expect(200, "Group audit has lost 1,200 records", "0 1,200 lost", "Group new has no committed offset in 2 partitions")
+	h.answers["DescribeGroups"] = with(&pb.DescribeGroupsResponse{Groups: []*pb.DescribedGroup{{State: "Stable", Offsets: []*pb.PartitionOffset{
+		{Topic: "a", Lag: new(int64), LagSeconds: new(float64), LostRecords: new(int64(7))},
+		{Topic: "b", Lag: new(int64(3)), ReadDenied: new(true)},
+		{Topic: "c", Lag: new(int64), LagSeconds: new(float64), Unsubscribed: new(true)},
+	}}}})
+	h.get("/group?id=a&wait=true").expect(200, "Lag 3 Time behind –", "has lost 7 records", "may not read", "not subscribed")
+}
+
 func TestNowAsksForOnePage(t *testing.T) {
 	h := newHarness(t, onLoopback)
 	h.answers["SurveyGroups"] = func(_ context.Context, req any) (proto.Message, error) {

@@ -1,11 +1,15 @@
 // Package timeline translates between the offsets of partitions and the timestamps of their records.
 //
-// A broker only finds the first record at or after a time. So the time of an offset is found by bisection: each
-// request halves the uncertainty for all partitions at once, and all groups share the answers. The answers stay true
-// while the log exists, so a Finder keeps them, and an offset that does not move needs no further request.
+// The age of an offset is that of the first record that waits at or after it. Markers, aborted records and the gaps of
+// compaction do not wait. Only a read of the log finds that record, and each offset needs its own read. So a Finder
+// limits its reads, and prefers offsets that do not move.
 //
-// The time of an offset is the highest timestamp up to that offset. That is the record's own timestamp if timestamps
-// ascend. A timestamp in the future hides those behind it, and their ages are unknown.
+// The other ages are estimated. A broker only finds the first record at or after a time, so the Finder bisects: each
+// request halves the uncertainty for all partitions at once, and all groups share the answers. The estimate is the
+// highest timestamp up to the offset. That is the record's own timestamp if timestamps ascend. A timestamp in the future
+// hides those behind it, and their ages are unknown.
+//
+// A Finder keeps the answers, so an offset that does not move rarely needs another request.
 //
 // All times are in milliseconds since 1970.
 package timeline

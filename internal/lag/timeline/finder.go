@@ -1,27 +1,30 @@
 package timeline
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 const (
-	// MaxMarkers is the highest lag that is checked for transaction markers. Many consumers commit the offset after their
-	// last record. If only markers follow, they keep a lag although they have read everything.
-	MaxMarkers = 16
-	// markerAge is the age from which that check is worth a request.
-	markerAge = 3_000
-	// maxPartitions is the number of partitions in a request. They are finished before the next ones begin, so that a
-	// search that times out has results.
-	maxPartitions = 2_000
-	// maxRequests is the number of requests in flight.
+	// A round of requests names between minPartitions and maxPartitions partitions. Their number follows the speed of the
+	// brokers, so that a round takes between fastRound and slowRound.
+	minPartitions, firstPartitions, maxPartitions = 4, 128, 2_000
+	fastRound, slowRound, roundTimeout            = time.Second, 4 * time.Second, time.Minute
+	// maxRequests is the number of searches by time in flight.
 	maxRequests = 16
+	// readsFirst is the number of rounds in which reads alone may answer a query.
+	readsFirst = 2
 	// maxRounds ends a search if a broker's answers contradict each other.
 	maxRounds = 100
+	// searchFor is how long a search continues. After that, the next query begins one for the current offsets.
+	searchFor = 60_000
 	// keepFor is how long the knowledge about a partition is kept without a query.
 	keepFor = 10 * 60_000
 )
@@ -38,15 +41,15 @@ type Log struct {
 	TopicID    [16]byte // zero if the broker has no ids
 }
 
-// Record is the result of a search. Its offset is -1 if there is no such record.
+// Record is the result of a search or a read. Its offset is -1 if a search has found no record.
 type Record struct{ Offset, Timestamp int64 }
 
 // Brokers reads logs. The results lack the partitions for which a request has failed.
 type Brokers interface {
 	// Search returns the first record at or after a time.
 	Search(context.Context, map[Partition]int64) map[Partition]Record
-	// SkipMarkers returns the first offset, at or after the given one, that is not known to be a transaction marker.
-	SkipMarkers(context.Context, map[Partition]int64) map[Partition]int64
+	// Read returns the records that a read_committed consumer gets.
+	Read(context.Context, map[Partition]Span) map[Partition]Chunk
 }
 
 // Query contains the questions that the Line of a partition must answer.
@@ -70,144 +73,233 @@ type Finder struct {
 	// Precision is the largest error of an age, as a fraction of the age plus ten seconds.
 	Precision float64
 
-	mu    sync.Mutex
-	lines map[Partition]*Line
-	swept int64 // when unused lines were last dropped
+	mu         sync.Mutex                  // also guards the Lines of running searches
+	lines      map[Partition]*Line         // the latest ones
+	running    map[Partition]chan struct{} // closed when the partition's search has ended
+	swept      int64                       // when unused lines were last dropped
+	partitions int                         // in a round; 0: firstPartitions
+	budget     budget
 }
 
 // search is a query in progress.
 type search struct {
 	*Line
 	Query
-	hasFailed bool
+	rounds, reads int
+	readSize      int32
+	stable        int64 // reads end here
+	hasFailed     bool  // a search by time has failed
+	hasEnded      bool
 }
 
-// Find returns a Line for each query. If ctx ends or a broker fails, some Lines cannot answer all questions.
+// Find returns a Line for each query. If ctx ends or a broker fails, some Lines cannot answer all questions. The searches
+// outlast ctx, so the caller must not change the queries' slices. Only one search runs for each partition.
 func (f *Finder) Find(ctx context.Context, queries []Query) []*Line {
 	now := time.Now().UnixMilli()
-	lines, searches := make([]*Line, len(queries)), make([]*search, len(queries))
+	searches := make([]*search, len(queries))
 	for i, q := range queries {
-		lines[i] = &Line{log: q.Log, now: now, precision: f.Precision}
-		lines[i].inherit(f.known(q.Partition))
-		searches[i] = &search{Line: lines[i], Query: q}
+		searches[i] = &search{Line: &Line{log: q.Log, now: now, precision: f.Precision}, Query: q, readSize: minReadSize, stable: q.Log.End}
 	}
-
-	// If the time is too short for all partitions, it is not always the same ones that miss out.
-	rand.Shuffle(len(searches), func(i, j int) { searches[i], searches[j] = searches[j], searches[i] })
-	for part := range slices.Chunk(searches, maxPartitions) {
-		for round, open := 0, part; len(open) > 0 && round < maxRounds && ctx.Err() == nil; round++ {
-			open = f.ask(ctx, open)
+	for waiting := searches; ; {
+		var running map[chan struct{}]bool
+		waiting, running = f.start(waiting, now)
+		for ended := range running {
+			select {
+			case <-ended:
+			case <-ctx.Done():
+			}
 		}
-		for _, s := range part {
-			s.prune(s.Query)
+		if len(waiting) == 0 || ctx.Err() != nil {
+			break
 		}
 	}
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	lines := make([]*Line, len(queries))
+	for i, s := range searches {
+		if lines[i] = s.Line; !s.hasEnded {
+			lines[i] = &Line{log: s.Log, now: now, precision: f.Precision}
+			lines[i].inherit(f.lines[s.Partition])
+		}
+	}
+	return lines
+}
+
+// start begins those searches whose partitions are free. It returns the others, and the channels of the searches that
+// run for all of these partitions.
+func (f *Finder) start(searches []*search, now int64) (waiting []*search, running map[chan struct{}]bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	if f.lines == nil {
-		f.lines = map[Partition]*Line{}
+		f.lines, f.running = map[Partition]*Line{}, map[Partition]chan struct{}{}
 	}
 	if now-f.swept > keepFor {
 		f.swept = now
 		maps.DeleteFunc(f.lines, func(_ Partition, l *Line) bool { return now-l.now > keepFor })
 	}
+	var begun []*search
+	ended, running := make(chan struct{}), map[chan struct{}]bool{}
 	for _, s := range searches {
-		f.lines[s.Partition] = s.Line
-	}
-	return lines
-}
-
-// known returns the latest Line of a partition, or nil. A stored Line never changes.
-func (f *Finder) known(p Partition) *Line {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.lines[p]
-}
-
-// ask sends one round of requests, and returns the searches that took part. A request can name a partition only once.
-func (f *Finder) ask(ctx context.Context, searches []*search) (asked []*search) {
-	var requests []map[Partition]int64
-	markers := map[Partition]int64{}
-	for _, s := range searches {
-		if s.hasFailed {
+		if other := f.running[s.Partition]; other != nil {
+			waiting, running[other] = append(waiting, s), true
 			continue
 		}
-		times, marker := s.questions()
+		s.inherit(f.lines[s.Partition])
+		s.chooseReadings(s.Ages)
+		begun = append(begun, s)
+	}
+	if len(begun) == 0 {
+		return waiting, running
+	}
+	for _, s := range begun {
+		f.lines[s.Partition], f.running[s.Partition] = s.Line, ended
+	}
+	running[ended] = true
+	go func() {
+		_ = panics.Catch(func() { f.run(begun) }) // the ages stay unknown
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		for _, s := range begun {
+			s.hasEnded = true
+			delete(f.running, s.Partition)
+		}
+		close(ended)
+	}()
+	return waiting, running
+}
+
+// run sends rounds of requests. It finishes partitions before it begins others, so that early callers get some results.
+func (f *Finder) run(searches []*search) {
+	// If the time is too short for all partitions, it is not always the same ones that miss out.
+	rand.Shuffle(len(searches), func(i, j int) { searches[i], searches[j] = searches[j], searches[i] })
+	for open, until := slices.Clone(searches), time.Now().Add(searchFor*time.Millisecond); len(open) > 0 && time.Now().Before(until); {
+		r, rest := f.plan(open)
+		r.send(f.Brokers)
+		f.learn(r)
+		open = open[len(open)-len(rest)-len(r.searches):]
+		copy(open, r.searches)
+	}
+}
+
+// round has the requests that are in flight at once, and their results. A request can name a partition only once.
+type round struct {
+	searches []*search // those that are not finished
+	times    []map[Partition]int64
+	spans    map[Partition]Span
+
+	found  []map[Partition]Record // for each of times
+	chunks map[Partition]Chunk
+	took   time.Duration
+}
+
+// plan returns a round for the first few searches that have questions, and the searches after them.
+func (f *Finder) plan(open []*search) (r *round, rest []*search) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	r, now := &round{spans: map[Partition]Span{}}, time.Now().UnixMilli()
+	for ; len(open) > 0 && len(r.searches) < cmp.Or(f.partitions, firstPartitions); open = open[1:] {
+		s := open[0]
+		offset, isStalled := s.nextRead()
+		isReading := offset >= 0 && f.budget.take(s.readSize, isStalled, now)
+		if isReading {
+			r.spans[s.Partition] = Span{offset, s.readSize}
+		}
+		var times []int64
+		if !s.hasFailed && s.rounds < maxRounds && (!isReading || s.reads >= readsFirst) {
+			times = s.questions()
+		}
 		for i, at := range times[:min(len(times), maxRequests)] {
-			if i == len(requests) {
-				requests = append(requests, map[Partition]int64{})
+			if i == len(r.times) {
+				r.times = append(r.times, map[Partition]int64{})
 			}
-			requests[i][s.Partition] = at
+			r.times[i][s.Partition] = at
 		}
-		if len(times) == 0 && marker >= 0 { // last, because the ages are known even if it fails
-			markers[s.Partition] = marker
+		// The reads of this round may leave some of the bytes that they have reserved.
+		wantsRead := offset >= 0 && len(r.spans) > 0
+		if wantsRead {
+			s.reads++
 		}
-		if len(times) > 0 || marker >= 0 {
-			asked = append(asked, s)
+		if s.rounds++; wantsRead || len(times) > 0 {
+			r.searches = append(r.searches, s)
+		} else {
+			s.prune(s.Query)
 		}
 	}
-	var (
-		found   = make([]map[Partition]Record, len(requests))
-		skipped map[Partition]int64
-		wg      sync.WaitGroup
-	)
-	for i, r := range requests {
-		wg.Go(func() { found[i] = f.Brokers.Search(ctx, r) })
+	return r, open
+}
+
+func (r *round) send(brokers Brokers) {
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(context.Background(), roundTimeout)
+	defer cancel()
+	r.found = make([]map[Partition]Record, len(r.times))
+	var wg sync.WaitGroup
+	for i, times := range r.times {
+		wg.Go(func() { r.found[i] = brokers.Search(ctx, times) })
 	}
-	if len(markers) > 0 {
-		skipped = f.Brokers.SkipMarkers(ctx, markers)
+	if len(r.spans) > 0 {
+		r.chunks = brokers.Read(ctx, r.spans)
 	}
 	wg.Wait()
-	for _, s := range asked {
-		for i, request := range requests {
-			at, isAsked := request[s.Partition]
+	r.took = time.Since(began)
+}
+
+// learn adds the results of a round to the Lines.
+func (f *Finder) learn(r *round) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if n := cmp.Or(f.partitions, firstPartitions); r.took > slowRound {
+		f.partitions = max(len(r.searches)/2, minPartitions)
+	} else if r.took < fastRound && len(r.searches) >= n {
+		f.partitions = min(2*n, maxPartitions)
+	}
+	now := time.Now().UnixMilli()
+	for _, s := range r.searches {
+		for i, times := range r.times {
+			at, isAsked := times[s.Partition]
 			if !isAsked {
 				break
 			}
-			if r, ok := found[i][s.Partition]; ok && (r.Offset < 0 || r.Timestamp >= at) {
-				s.learn(at, r)
+			if found, ok := r.found[i][s.Partition]; ok && (found.Offset < 0 || found.Timestamp >= at) {
+				s.learn(at, found)
 			} else {
 				s.hasFailed = true
 			}
 		}
-		if to, ok := skipped[s.Partition]; ok {
-			if s.skips == nil {
-				s.skips = map[int64]int64{}
-			}
-			s.skips[markers[s.Partition]] = to
-		} else if _, isAsked := markers[s.Partition]; isAsked {
-			s.hasFailed = true
+		span, isAsked := r.spans[s.Partition]
+		if chunk, ok := r.chunks[s.Partition]; ok && isAsked {
+			f.budget.correct(span.MaxBytes, chunk.Size)
+			s.learnChunk(span, chunk, now)
+		} else if isAsked {
+			s.reads = maxReads
 		}
 	}
-	return asked
 }
 
-// questions returns the timestamps to search for, and an offset to check for markers or -1.
-func (s *search) questions() (times []int64, marker int64) {
+// questions returns the timestamps to search for.
+func (s *search) questions() (times []int64) {
 	for _, at := range s.Ends {
 		if _, isKnown := s.firstAt(at); !isKnown {
 			times = append(times, at)
 		}
 	}
-	marker = -1
 	for _, m := range s.Ages {
 		for offsets := m.Offsets; len(offsets) > 0; {
-			offset := s.next(offsets[0])
-			if offset >= min(m.End, s.log.End) {
-				break
+			r, same := s.reading(offsets[0]), offsets[0]+1
+			if offset := max(r.next, s.first); r.time == 0 && r.untimed == 0 && offset < min(m.End, s.log.End) {
+				before, after := s.around(offset)
+				if at, ok := s.split(before.low, after.high, m.At); ok {
+					times = append(times, at)
+				}
+				if len(s.readings) > 0 { // unread offsets between the same two knots need the same search
+					same = max(same, min(after.offset, s.readings[0].offset))
+				}
 			}
-			before, after := s.around(offset)
-			if at, ok := s.split(before.low, after.high, m.At); ok {
-				times = append(times, at)
-			} else if _, isChecked := s.skips[offset]; !isChecked && m.End-offset <= MaxMarkers && m.At-before.low >= markerAge {
-				marker = offset
-			}
-			// The offsets between the same two knots need the same search.
-			same, _ := slices.BinarySearch(offsets, max(min(after.offset, m.End-MaxMarkers), offsets[0]+1))
-			offsets = offsets[same:]
+			i, _ := slices.BinarySearch(offsets, same)
+			offsets = offsets[i:]
 		}
 	}
 	slices.Sort(times)
-	return slices.Compact(times), marker
+	return slices.Compact(times)
 }

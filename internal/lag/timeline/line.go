@@ -2,7 +2,6 @@ package timeline
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
 )
@@ -16,7 +15,7 @@ const (
 	earliest = 1
 	// firstGuess is the age that is tried before the start of a log, which may be in slow, remote storage.
 	firstGuess = 3_600_000
-	// maxSpare is the number of knots and skips that a Line keeps although no query needs them.
+	// maxSpare is the number of knots, and of readings, that a Line keeps although no query needs them.
 	maxSpare = 32
 )
 
@@ -26,19 +25,35 @@ type Line struct {
 	now       int64
 	precision float64
 
-	first int64           // no record before this offset has a timestamp
-	knots []knot          // the offsets and both bounds ascend
-	skips map[int64]int64 // from an offset to the first one, at or after it, that may be a record and not a marker
+	first    int64     // no record before this offset has a timestamp
+	knots    []knot    // the offsets and both bounds ascend
+	readings []reading // sorted by offset
+	deniedAt int64     // when the latest read was refused; 0: it was not
 }
 
 // knot bounds the time of an offset. Both bounds are inclusive.
 type knot struct{ offset, low, high int64 }
 
-// Age returns the age that the first record at or after an offset had at a time. It is 0 if there is no such record.
-// The result is false if the age is unknown, or less precise than the Finder demands.
+// MayWait reports whether a record may wait from an offset on, and before an end.
+func (l *Line) MayWait(offset, end int64) bool {
+	r := l.reading(offset)
+	return r.next < end || r.untimed > 0
+}
+
+// IsDenied reports whether the account may not read the partition. Its ages are then estimates.
+func (l *Line) IsDenied() bool { return l.deniedAt != 0 }
+
+// Age returns the age that the first waiting record at or after an offset had at a time. It is 0 if there is no such
+// record. The result is false if the age is unknown, or less precise than the Finder demands.
 func (l *Line) Age(offset, at int64) (millis int64, isKnown bool) {
-	if offset = l.next(offset); offset >= l.log.End {
+	r := l.reading(offset)
+	switch offset = max(r.next, l.first); {
+	case r.next >= l.log.End && r.untimed == 0:
 		return 0, true
+	case r.time != 0:
+		return max(at-r.time, 0), true
+	case r.untimed > 0, offset >= l.log.End:
+		return 0, false
 	}
 	before, after := l.around(offset)
 	low, high := before.low, min(after.high, at)
@@ -77,15 +92,6 @@ func (l *Line) firstAt(at int64) (_ knot, isKnown bool) {
 func (l *Line) firstFrom(at int64) int {
 	i, _ := slices.BinarySearchFunc(l.knots, at, func(k knot, at int64) int { return cmp.Compare(k.low, at) })
 	return i
-}
-
-// next returns the first offset, at or after the given one, that may be a record.
-func (l *Line) next(offset int64) int64 {
-	offset = max(offset, l.log.Start, l.first)
-	for l.skips[offset] > offset {
-		offset = l.skips[offset]
-	}
-	return offset
 }
 
 // index returns the index of the first knot at or after an offset. It runs for each offset of each group, so it avoids
@@ -179,31 +185,23 @@ func (l *Line) inherit(old *Line) {
 		return
 	}
 	l.first, l.knots = old.first, slices.Clone(old.knots[old.index(l.log.Start):])
-	if len(old.skips) > 0 {
-		l.skips = maps.Clone(old.skips)
-	}
+	i, _ := old.readingIndex(l.log.Start)
+	l.readings, l.deniedAt = slices.Clone(old.readings[i:]), old.deniedAt
 }
 
-// prune drops the knowledge that a query does not need, if there is much of it.
+// prune drops the knots that a query does not need, if there are many.
 func (l *Line) prune(q Query) {
-	if len(l.knots) <= maxSpare && len(l.skips) <= maxSpare {
+	if len(l.knots) <= maxSpare {
 		return
 	}
-	isNeeded, skips := make([]bool, len(l.knots)+2), map[int64]int64{} // isNeeded[i+1] is about knot i
+	isNeeded := make([]bool, len(l.knots)+2) // isNeeded[i+1] is about knot i
 	need := func(i int) { isNeeded[i], isNeeded[i+1] = true, true }
 	for _, at := range q.Ends {
 		need(l.firstFrom(at))
 	}
 	for _, m := range q.Ages {
 		for _, offset := range m.Offsets {
-			offset = max(offset, l.log.Start, l.first)
-			for to, ok := l.skips[offset]; ok; to, ok = l.skips[offset] {
-				if skips[offset] = to; to == offset {
-					break
-				}
-				offset = to
-			}
-			need(l.index(offset))
+			need(l.index(max(l.reading(offset).next, l.first)))
 		}
 	}
 	var knots []knot
@@ -212,5 +210,5 @@ func (l *Line) prune(q Query) {
 			knots = append(knots, k)
 		}
 	}
-	l.knots, l.skips = knots, skips
+	l.knots = knots
 }

@@ -2,7 +2,6 @@ package timeline
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -18,8 +17,10 @@ var orders = Partition{Topic: "orders"}
 
 // fakeLog is the partition orders. It answers like a broker.
 type fakeLog struct {
-	times    []int64 // by offset
-	markers  map[int64]bool
+	times    []int64        // by offset
+	markers  map[int64]bool // and other offsets at which no record waits
+	mayRead  bool
+	bytes    atomic.Int64 // that were read
 	start    int64
 	id       [16]byte
 	isDown   bool
@@ -39,13 +40,25 @@ func (f *fakeLog) Search(_ context.Context, asked map[Partition]int64) map[Parti
 	return map[Partition]Record{orders: {f.start + int64(i), f.times[f.start+int64(i)]}}
 }
 
-func (f *fakeLog) SkipMarkers(_ context.Context, asked map[Partition]int64) map[Partition]int64 {
-	f.requests.Add(1)
-	skipped := maps.Clone(asked)
-	for f.markers[skipped[orders]] {
-		skipped[orders]++
+// recordSize lets the first read return 16 offsets.
+const recordSize = minReadSize / 16
+
+func (f *fakeLog) Read(_ context.Context, asked map[Partition]Span) map[Partition]Chunk {
+	if f.requests.Add(1); f.isDown {
+		return nil
 	}
-	return skipped
+	span, end := asked[orders], f.log().End
+	c := Chunk{Next: min(span.Offset+int64(span.MaxBytes/recordSize), end), Stable: end}
+	if !f.mayRead {
+		return map[Partition]Chunk{orders: {IsDenied: true}}
+	}
+	for offset := span.Offset; offset < c.Next; offset++ {
+		if c.Size += recordSize; !f.markers[offset] {
+			c.Records = append(c.Records, Record{offset, f.times[offset]})
+		}
+	}
+	f.bytes.Add(int64(c.Size))
+	return map[Partition]Chunk{orders: c}
 }
 
 func (f *fakeLog) find(finder *Finder, at int64, offsets ...int64) *Line {
@@ -100,6 +113,120 @@ func TestPrecision(t *testing.T) {
 	})
 }
 
+// TestReads checks that the age is that of the first record that waits, whatever precedes it.
+func TestReads(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		now, f := time.Now().UnixMilli(), &fakeLog{markers: map[int64]bool{}, mayRead: true}
+		finder := &Finder{Brokers: f, Precision: 0.05}
+		for range 4 {
+			for range rapid.IntRange(1, 5).Draw(t, "runs") {
+				isSkipped, at := rapid.Bool().Draw(t, "skipped"), now-rapid.Int64Range(0, day).Draw(t, "age")
+				for range rapid.IntRange(1, 60).Draw(t, "records") {
+					f.markers[f.log().End], f.times = isSkipped, append(f.times, at)
+				}
+			}
+			end := f.log().End
+			f.start = rapid.Int64Range(f.start, max(f.start, end/2)).Draw(t, "start")
+			offsets := rapid.SliceOfN(rapid.Int64Range(0, end), 1, 10).Draw(t, "offsets")
+			slices.Sort(offsets)
+			finder.budget = budget{}
+			line := f.find(finder, now, offsets...)
+			for _, offset := range offsets {
+				var want int64
+				first := max(offset, f.start)
+				for f.markers[first] {
+					first++
+				}
+				if first < end {
+					want = now - f.times[first]
+				}
+				if got, isKnown := line.Age(offset, now); !isKnown || got != want || line.MayWait(offset, end) != (first < end) {
+					t.Fatalf("offset %d has the age %d (known: %t), not %d", offset, got, isKnown, want)
+				}
+			}
+			before := f.requests.Load()
+			if f.find(finder, now, offsets...); f.requests.Load() != before {
+				t.Fatalf("the same query took %d more requests", f.requests.Load()-before)
+			}
+		}
+	})
+}
+
+// TestReadsAreBounded checks that 100,000 moving groups neither exceed the budget nor keep a stalled one from its read.
+func TestReadsAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const groups, apart = 100_000, 20
+		began := time.Now().UnixMilli()
+		f := &fakeLog{times: slices.Repeat([]int64{began - day}, (groups+1)*apart), mayRead: true}
+		stalled := f.log().End - 1
+		f.markers = map[int64]bool{stalled: true}
+		finder, line := &Finder{Brokers: f, Precision: 0.05}, (*Line)(nil)
+		for round := range int64(apart) {
+			var offsets []int64
+			for i := range int64(groups) {
+				offsets = append(offsets, i*apart+round)
+			}
+			finder.budget = budget{readBurst / 2, time.Now().UnixMilli()} // other partitions have used the rest
+			line = f.find(finder, time.Now().UnixMilli(), append(offsets, stalled)...)
+			if _, isKnown := line.Age(offsets[0], began); !isKnown || len(line.readings) > maxReadings {
+				t.Fatalf("the age is known: %t; %d readings", isKnown, len(line.readings))
+			}
+			time.Sleep(time.Second)
+		}
+		if line.MayWait(stalled, f.log().End) || f.bytes.Load() != recordSize || f.requests.Load() > 20 {
+			t.Errorf("the marker waits: %t; %d bytes in %d requests", line.MayWait(stalled, f.log().End), f.bytes.Load(), f.requests.Load())
+		}
+	})
+}
+
+// slowLogs has one record in each partition, and takes 40 ms to search for it.
+type slowLogs struct {
+	at       int64
+	searched atomic.Int64
+}
+
+func (*slowLogs) Read(context.Context, map[Partition]Span) map[Partition]Chunk { return nil }
+
+func (s *slowLogs) Search(ctx context.Context, asked map[Partition]int64) map[Partition]Record {
+	s.searched.Add(int64(len(asked)))
+	select {
+	case <-time.After(time.Duration(len(asked)) * 40 * time.Millisecond):
+	case <-ctx.Done():
+		return nil
+	}
+	found := map[Partition]Record{}
+	for p := range asked {
+		found[p] = Record{0, s.at}
+	}
+	return found
+}
+
+func TestSlowSearchesContinue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const partitions = 3000 // one request for all would time out
+		logs := &slowLogs{at: time.Now().UnixMilli()}
+		finder, known := &Finder{Brokers: logs, Precision: 0.05}, 0
+		for scrape := 0; scrape < 20 && known < partitions; scrape++ {
+			time.Sleep(15 * time.Second)
+			now, queries := time.Now().UnixMilli(), []Query(nil)
+			for p := range int32(partitions) {
+				queries = append(queries, Query{Partition: Partition{"t", p}, Log: Log{End: 1}, Ages: []Moment{{now, 1, []int64{0}}}})
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			known = 0
+			for _, line := range finder.Find(ctx, queries) {
+				if _, isKnown := line.Age(0, now); isKnown {
+					known++
+				}
+			}
+			cancel()
+		}
+		if known < partitions || logs.searched.Load() > partitions {
+			t.Errorf("%d ages are known after %d searches", known, logs.searched.Load())
+		}
+	})
+}
+
 func TestOddLogs(t *testing.T) {
 	const unknown = -1
 	now := time.Now().UnixMilli()
@@ -107,16 +234,19 @@ func TestOddLogs(t *testing.T) {
 		log          *fakeLog
 		offset, want int64
 	}{
-		"only markers follow":         {&fakeLog{times: []int64{now - day, now - day, now - day}, markers: map[int64]bool{1: true, 2: true}}, 1, 0},
-		"a record follows the marker": {&fakeLog{times: []int64{now - day, now - day, now - 9*second}, markers: map[int64]bool{1: true}}, 1, 9 * second},
-		"below the start":             {&fakeLog{times: []int64{now - 2*day, now - day}, start: 1}, 0, day},
-		"all records are deleted":     {&fakeLog{times: []int64{now - day}, start: 1}, 0, 0},
-		"no timestamps":               {&fakeLog{times: []int64{-1, 0}}, 0, unknown},
-		"timestamps begin later":      {&fakeLog{times: []int64{-1, now - day}}, 0, day},
-		"a clock is slightly ahead":   {&fakeLog{times: []int64{now + 5*second}}, 0, 0},
-		"before a future record":      {&fakeLog{times: []int64{now - day, now + day, now}}, 0, day},
-		"behind a future record":      {&fakeLog{times: []int64{now - day, now + day, now}}, 2, unknown},
-		"the broker is down":          {&fakeLog{times: []int64{now}, isDown: true}, 0, unknown},
+		"read: behind a future record":    {&fakeLog{times: []int64{now + day, now - day}, mayRead: true}, 1, day},
+		"read: at a future record":        {&fakeLog{times: append(slices.Repeat([]int64{now + day}, 20), now-day), mayRead: true}, 0, day},
+		"read: only future records":       {&fakeLog{times: slices.Repeat([]int64{now + day}, 1000), mayRead: true}, 0, unknown},
+		"read: no timestamps":             {&fakeLog{times: []int64{-1, 0}, mayRead: true}, 0, unknown},
+		"read: a clock is slightly ahead": {&fakeLog{times: []int64{now + 5*second}, mayRead: true}, 0, 0},
+		"below the start":                 {&fakeLog{times: []int64{now - 2*day, now - day}, start: 1}, 0, day},
+		"all records are deleted":         {&fakeLog{times: []int64{now - day}, start: 1}, 0, 0},
+		"no timestamps":                   {&fakeLog{times: []int64{-1, 0}}, 0, unknown},
+		"timestamps begin later":          {&fakeLog{times: []int64{-1, now - day}}, 0, day},
+		"a clock is slightly ahead":       {&fakeLog{times: []int64{now + 5*second}}, 0, 0},
+		"before a future record":          {&fakeLog{times: []int64{now - day, now + day, now}}, 0, day},
+		"behind a future record":          {&fakeLog{times: []int64{now - day, now + day, now}}, 2, unknown},
+		"the broker is down":              {&fakeLog{times: []int64{now}, isDown: true}, 0, unknown},
 	} {
 		got, isKnown := tc.log.find(&Finder{Brokers: tc.log, Precision: 0.01}, now, tc.offset).Age(tc.offset, now)
 		if !isKnown {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -21,7 +22,7 @@ const (
 	// A range is divided into minSteps to maxSteps parts. Groups with many partitions get fewer, so that the brokers are
 	// asked for about maxEnds ends.
 	minSteps, maxSteps, maxEnds = 12, 100, 6000
-	// rangesTimeout and linesTimeout limit the waits for the brokers. The next call continues an unfinished search.
+	// rangesTimeout and linesTimeout limit the waits for the brokers. An unfinished search continues in the background.
 	rangesTimeout = time.Second
 	linesTimeout  = 2 * time.Second
 )
@@ -41,7 +42,11 @@ func (s *Server) ListGroupLag(ctx context.Context, req *adminpb.ListGroupLagRequ
 	p := plot{since: since, until: until, spacing: func(at int64) int64 {
 		return node.SampleSpacing(time.Duration(now-at) * time.Millisecond).Milliseconds()
 	}}
-	events, err := s.events(ctx, node, req.GetGroup(), since, min(until+4*p.spacing(until), now), now)
+	offsets, err := s.Backend.Offsets(ctx, req.GetGroup())
+	if err != nil {
+		return nil, err
+	}
+	events, err := s.events(ctx, node, req.GetGroup(), offsets, since, min(until+4*p.spacing(until), now), now)
 	if err != nil {
 		return nil, err
 	}
@@ -51,13 +56,34 @@ func (s *Server) ListGroupLag(ctx context.Context, req *adminpb.ListGroupLagRequ
 	}
 	partitions := len(slices.MaxFunc(events, func(a, b history.Event) int { return cmp.Compare(len(a.Changes), len(b.Changes)) }).Changes)
 	p.step = stepFor(until-max(since, events[0].At.UnixMilli()), int64(min(max(maxEnds/max(partitions, 1), minSteps), maxSteps)))
-	resp.Points, resp.EndsUnknown = s.measure(ctx, p.choose(events), now)
+	points := p.choose(events)
+	clearUnsubscribed(points, offsets)
+	resp.Points, resp.EndsUnknown = s.measure(ctx, points, now)
 	return resp, nil
+}
+
+// clearUnsubscribed ends the lag in the topics that the group has left. The history has no subscriptions, so a partition counts
+// until its offset has reached the current one.
+func clearUnsubscribed(points []point, current []*adminpb.PartitionOffset) {
+	left := map[timeline.Partition]int64{}
+	for _, o := range current {
+		if o.GetUnsubscribed() {
+			left[timeline.Partition{Topic: o.Topic, Number: o.Partition}] = o.Offset
+		}
+	}
+	for i := 0; i < len(points) && len(left) > 0; i++ {
+		points[i].offsets = maps.Clone(points[i].offsets)
+		for p, offset := range left {
+			if o, has := points[i].offsets[p]; has && o.offset == offset {
+				points[i].offsets[p] = position{math.MaxInt64, o.topicID} // beyond any end
+			}
+		}
+	}
 }
 
 // events returns the events of a range, from the last sample before it on. If the range ends now, the last event is a
 // sample of the current offsets.
-func (s *Server) events(ctx context.Context, node *coordinator.Node, id string, since, until, now int64) ([]history.Event, error) {
+func (s *Server) events(ctx context.Context, node *coordinator.Node, id string, offsets []*adminpb.PartitionOffset, since, until, now int64) ([]history.Event, error) {
 	last, err := node.GroupHistory(ctx, id, history.Query{Until: time.UnixMilli(since), Kinds: []history.Kind{history.Progress}, Last: 1})
 	if err != nil {
 		return nil, s.Backend.Status(err)
@@ -70,9 +96,8 @@ func (s *Server) events(ctx context.Context, node *coordinator.Node, id string, 
 	if err != nil || until < now {
 		return events, s.Backend.Status(err)
 	}
-	offsets, err := s.Backend.Offsets(ctx, id)
-	if err != nil || len(offsets) == 0 && len(events) == 0 {
-		return nil, err
+	if len(offsets) == 0 && len(events) == 0 {
+		return nil, nil
 	}
 	current := history.Event{At: time.UnixMilli(now), Kind: history.Progress}
 	for _, o := range offsets {
@@ -83,7 +108,7 @@ func (s *Server) events(ctx context.Context, node *coordinator.Node, id string, 
 
 // measure returns the lag at some points, and the reason if some are unknown.
 func (s *Server) measure(ctx context.Context, points []point, now int64) (measured []*adminpb.LagPoint, unknown string) {
-	c := chart{points: points, now: now}
+	c := chart{points: points, now: now, hasAges: s.Backend.HasAges()}
 	rangesCtx, cancel := context.WithTimeout(ctx, rangesTimeout)
 	defer cancel()
 	logs, err := s.Backend.Ranges(rangesCtx, c.topics())
@@ -91,8 +116,10 @@ func (s *Server) measure(ctx context.Context, points []point, now int64) (measur
 	linesCtx, cancel := context.WithTimeout(ctx, linesTimeout)
 	defer cancel()
 	c.lines = s.Backend.Lines(linesCtx, c.queries)
-	c.askForAges()
-	c.lines = s.Backend.Lines(linesCtx, c.queries)
+	if c.hasAges {
+		c.askForAges()
+		c.lines = s.Backend.Lines(linesCtx, c.queries)
+	}
 	unknown = errorText(err)
 	for _, p := range points {
 		m := c.measure(p)
@@ -108,6 +135,7 @@ func (s *Server) measure(ctx context.Context, points []point, now int64) (measur
 type chart struct {
 	points  []point
 	now     int64
+	hasAges bool
 	queries []timeline.Query // one for each partition whose range is known
 	lines   []*timeline.Line // one for each query
 }
@@ -181,10 +209,12 @@ func (c *chart) measure(p point) *adminpb.LagPoint {
 		if !isKnown { // a partial sum would look like a drop
 			return m
 		}
-		total.Add(lag.Of(offset, end, c.lines[i], p.at))
+		total.Add(lag.Of(offset, lag.Range{Start: q.Log.Start, End: end}, c.lines[i], p.at))
 	}
 	if records, isKnown := total.Lag(); isKnown {
-		m.Lag, m.LagSeconds = &records, total.Seconds()
+		if m.Lag = &records; c.hasAges || records == 0 {
+			m.LagSeconds = total.Seconds()
+		}
 	}
 	return m
 }

@@ -36,9 +36,11 @@ func (b steadyBroker) Search(_ context.Context, asked map[timeline.Partition]int
 	return map[timeline.Partition]timeline.Record{p: {Offset: offset, Timestamp: b.zero + offset*minute}}
 }
 
-func (steadyBroker) SkipMarkers(_ context.Context, from map[timeline.Partition]int64) map[timeline.Partition]int64 {
-	return from
+func (steadyBroker) Read(context.Context, map[timeline.Partition]timeline.Span) map[timeline.Partition]timeline.Chunk {
+	return nil
 }
+
+func (steadyBroker) HasAges() bool { return true }
 
 func TestMeasure(t *testing.T) {
 	now := time.Now().UnixMilli()

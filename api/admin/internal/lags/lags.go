@@ -28,6 +28,8 @@ type Backend interface {
 	// Ranges and Lines are as in lag.Source.
 	Ranges(ctx context.Context, topics []string) (lag.Ranges, error)
 	Lines(context.Context, []timeline.Query) []*timeline.Line
+	// HasAges reports whether the lag in seconds is turned on.
+	HasAges() bool
 	// Status converts an error of the Node.
 	Status(error) error
 }
@@ -49,4 +51,40 @@ func SetLag(l *adminpb.ListedGroup, g *lag.Group) {
 		l.LagChange = &change
 	}
 	l.LagSeconds, l.UncommittedPartitions = g.Seconds(), int32(g.Uncommitted)
+	l.LostRecords, l.UnknownPartitions = IfAny(g.Lost()), IfAny(int32(g.WithoutEnd+g.WithoutAge))
+}
+
+// SumLag sets the lag of a group from that of its partitions, by the rules of package lag.
+func SumLag(l *adminpb.ListedGroup, offsets []*adminpb.PartitionOffset, lacksEnds, hasAges bool) {
+	var (
+		lost         int64
+		unknown      int32
+		isAgeUnknown bool
+	)
+	for _, o := range offsets {
+		switch {
+		case o.Lag != nil:
+			l.Lag, l.LagSeconds = new(l.GetLag()+max(o.GetLag(), 0)), new(max(l.GetLagSeconds(), o.GetLagSeconds()))
+			lost += o.GetLostRecords()
+			if isAgeUnknown = isAgeUnknown || o.LagSeconds == nil; o.LagSeconds == nil && hasAges {
+				unknown++
+			}
+		case o.EndOffset == nil && lacksEnds && !o.GetUnsubscribed():
+			unknown++
+		case o.GetEndOffset() > o.GetStartOffset():
+			l.UncommittedPartitions++
+		}
+	}
+	if l.GetLagSeconds() == 0 && (isAgeUnknown || unknown+l.UncommittedPartitions > 0) {
+		l.LagSeconds = nil
+	}
+	l.LostRecords, l.UnknownPartitions = IfAny(lost), IfAny(unknown)
+}
+
+// IfAny returns nil for 0.
+func IfAny[N int32 | int64](n N) *N {
+	if n == 0 {
+		return nil
+	}
+	return &n
 }

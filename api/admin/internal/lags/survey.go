@@ -36,7 +36,8 @@ type row struct {
 	group.Listed
 	atBroker     *adminpb.ListedGroup // nil if kcoord owns the group
 	records, age int64                // -1: unknown; the age is in milliseconds
-	since        int64                // for GroupFinding.since_ms; 0: none
+	lost         int64
+	since        int64 // for GroupFinding.since_ms; 0: none
 }
 
 func byName(a, b *row) int { return strings.Compare(a.ID, b.ID) }
@@ -54,6 +55,7 @@ func byRank(rank func(*row) int64) func(a, b *row) int {
 var (
 	byAge   = byRank(func(r *row) int64 { return -r.age })
 	bySince = byRank(func(r *row) int64 { return r.since })
+	byLost  = byRank(func(r *row) int64 { return -r.lost })
 	orders  = map[string]func(a, b *row) int{"": byName, "name": byName, "seconds": byAge, "lag": byRank(func(r *row) int64 { return -r.records })}
 )
 
@@ -88,8 +90,8 @@ type survey struct {
 	search   string        // in lower case
 	totals   adminpb.GroupTotals
 
-	page, stalled, growing, rebalancing, unmirrored top
-	readers                                         map[string]*top // by topic
+	page, stalled, growing, rebalancing, unmirrored, lost, unknown top
+	readers                                                        map[string]*top // by topic
 }
 
 // SurveyGroups visits each group once. Its state and members are current, and its lag is from the shared snapshot.
@@ -121,7 +123,7 @@ func (s *Server) SurveyGroups(ctx context.Context, req *adminpb.SurveyGroupsRequ
 		node: node, snapshot: s.Backend.Lag(waiting, node), search: strings.ToLower(req.GetSearch()), page: top{size: skip + limit, order: order},
 		stalled: top{size: maxWorst, order: byAge}, growing: top{size: maxWorst, order: byAge},
 		rebalancing: top{size: maxWorst, order: bySince}, unmirrored: top{size: maxWorst, order: byName},
-		readers: map[string]*top{},
+		lost: top{size: maxWorst, order: byLost}, unknown: top{size: maxWorst, order: byName}, readers: map[string]*top{},
 	}
 	for _, topic := range req.GetTopics() {
 		v.readers[topic] = &top{size: maxWorst, order: byName}
@@ -136,7 +138,7 @@ func (s *Server) SurveyGroups(ctx context.Context, req *adminpb.SurveyGroupsRequ
 		}
 	}
 	atBroker := <-listed
-	v.addBrokerGroups(atBroker.GetBrokerGroups())
+	v.addBrokerGroups(atBroker)
 
 	resp := v.response(skip, s.Backend)
 	resp.BrokerPending, resp.BrokerUnknown = atBroker == nil, atBroker.GetBrokerUnknown()
@@ -155,6 +157,7 @@ func (v *survey) addShard(shard int, groups []group.Listed) {
 			if age, isKnown := g.Age(); isKnown {
 				r.age = age
 			}
+			v.addLossAndUnknown(&r, g.Lost(), g.Uncommitted+g.WithoutAge > 0)
 			v.judge(&r, &g)
 		}
 		if r.since = 0; v.node.MirrorStatus(l.ID).Problem != "" {
@@ -169,6 +172,16 @@ func (v *survey) find(shard int, id string) (lag.Group, bool) {
 		return lag.Group{}, false
 	}
 	return v.snapshot.Find(shard, id)
+}
+
+// addLossAndUnknown adds a group to the findings that need no members.
+func (v *survey) addLossAndUnknown(r *row, lost int64, isUnknown bool) {
+	if r.lost = lost; lost > 0 {
+		v.lost.add(r)
+	}
+	if isUnknown {
+		v.unknown.add(r)
+	}
 }
 
 // judge adds a group to the findings about its consumers.
@@ -195,8 +208,8 @@ func (v *survey) judge(r *row, g *lag.Group) {
 	}
 }
 
-func (v *survey) addBrokerGroups(groups []*adminpb.ListedGroup) {
-	for _, l := range groups {
+func (v *survey) addBrokerGroups(listed *adminpb.ListGroupsResponse) {
+	for _, l := range listed.GetBrokerGroups() {
 		if v.node.HasGroup(l.Group) { // kcoord has taken it since the list was made
 			continue
 		}
@@ -207,6 +220,7 @@ func (v *survey) addBrokerGroups(groups []*adminpb.ListedGroup) {
 		if l.LagSeconds != nil {
 			r.age = int64(*l.LagSeconds * 1000)
 		}
+		v.addLossAndUnknown(&r, l.GetLostRecords(), l.UncommittedPartitions > 0 || l.UnknownPartitions != nil && listed.EndsUnknown == "")
 		v.totals.BrokerGroups++
 		v.add(&r)
 	}
@@ -251,7 +265,7 @@ func (v *survey) response(skip int, backend Backend) *adminpb.SurveyGroupsRespon
 	resp := &adminpb.SurveyGroupsResponse{
 		Matches: v.page.count, Totals: &v.totals, LagPending: v.snapshot == nil,
 		Stalled: findings(&v.stalled), Growing: findings(&v.growing), Rebalancing: findings(&v.rebalancing), Unmirrored: findings(&v.unmirrored),
-		Readers: map[string]*adminpb.GroupFindings{},
+		Lost: findings(&v.lost), Unknown: findings(&v.unknown), Readers: map[string]*adminpb.GroupFindings{},
 	}
 	for topic, readers := range v.readers {
 		resp.Readers[topic] = findings(readers)

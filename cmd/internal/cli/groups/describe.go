@@ -118,7 +118,7 @@ func describeGroup(a *cli.AdminFlags, g *adminpb.DescribedGroup) error {
 	if err := a.PrintTable(a.OffsetTable(offsets, consumers(g)), ""); err != nil {
 		return err
 	}
-	if err := a.PrintEndsUnknown(g.GetEndsUnknown()); err != nil {
+	if err := a.PrintLagNotes(offsets, g.GetEndsUnknown()); err != nil {
 		return err
 	}
 	fmt.Print(formatBlocking(g))

@@ -92,6 +92,7 @@ func printGroups(a *cli.AdminFlags, resp *adminpb.ListGroupsResponse, empty stri
 	if err := a.PrintTable(groupTable(a, all), empty); err != nil {
 		return err
 	}
+	cli.WarnOfLag(all)
 	printMirrorProblems(all)
 	if age := time.Duration(resp.GetLagAgeMs()) * time.Millisecond; age >= noticeableAge {
 		fmt.Fprintf(os.Stderr, "The lag is %s old. kcoord groups describe shows the current lag of a group.\n", age.Round(time.Second))
@@ -99,10 +100,10 @@ func printGroups(a *cli.AdminFlags, resp *adminpb.ListGroupsResponse, empty stri
 	return nil
 }
 
-// hasNoLag reports whether a group certainly has no lag. If a partition has no committed offset, the group may lag: its
-// consumer may be stuck at the first record.
+// hasNoLag reports whether a group certainly has neither lag nor lost records. If a partition has no committed offset,
+// the group may lag: its consumer may be stuck at the first record.
 func hasNoLag(g *adminpb.ListedGroup) bool {
-	return g.GetLag() == 0 && g.GetUncommittedPartitions() == 0
+	return g.GetLag() == 0 && g.GetUncommittedPartitions() == 0 && !cli.HasLost(g)
 }
 
 // compareLag sorts the highest lag first. Groups whose lag is unknown, for example because they have never committed,
@@ -141,6 +142,9 @@ func groupTable(a *cli.AdminFlags, groups []*adminpb.ListedGroup) *table.Table {
 	if slices.ContainsFunc(groups, cli.HasLagTime) {
 		last = append(last, ">LAG-TIME")
 	}
+	if slices.ContainsFunc(groups, cli.HasLost) {
+		last = []string{"OWNER", ">LAG-TIME", ">LOST"}
+	}
 	t := table.New(slices.Concat(header, last)...)
 	for _, g := range groups {
 		row := []string{g.GetGroup(), g.GetState(), strconv.Itoa(int(g.GetMembers())), formatLag(g), g.GetType(), g.GetProtocolType()}
@@ -148,7 +152,7 @@ func groupTable(a *cli.AdminFlags, groups []*adminpb.ListedGroup) *table.Table {
 		if g.GetBypass() != "" {
 			owner += ", bypassed"
 		}
-		t.Row(append(row[:len(header)], owner, cli.FormatLagTime(g.LagSeconds))...)
+		t.Row(append(row[:len(header)], owner, cli.FormatLagTime(g.LagSeconds), cli.FormatOptional(g.LostRecords))...)
 	}
 	return t
 }

@@ -68,6 +68,6 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if err := a.Print(resp, a.OffsetTable(resp.GetOffsets(), nil), "no offsets are committed"); err != nil || a.IsData() {
 			return err
 		}
-		return a.PrintEndsUnknown(resp.GetEndsUnknown())
+		return a.PrintLagNotes(resp.GetOffsets(), resp.GetEndsUnknown())
 	})
 }

@@ -1,0 +1,217 @@
+package admin
+
+import (
+	"fmt"
+	"math"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/cluster"
+)
+
+// batch is some records of the same age. With an end, they are a transaction.
+type batch struct {
+	count int
+	age   time.Duration
+	end   string // "commit", "abort" or "open"
+}
+
+// newTopic creates a topic with one partition.
+func (w *harness) newTopic(topic string, batches ...batch) {
+	w.t.Helper()
+	ctx := w.t.Context()
+	must := func(err error) {
+		if err != nil {
+			w.t.Fatal(err)
+		}
+	}
+	_, err := w.kadm.CreateTopic(ctx, 1, 1, nil, topic)
+	must(err)
+	for _, b := range batches {
+		options := []kgo.Opt{kgo.SeedBrokers(w.cluster.ListenAddrs()...), kgo.DefaultProduceTopic(topic)}
+		if b.end != "" {
+			options = append(options, kgo.TransactionalID(topic))
+		}
+		client, err := kgo.NewClient(options...)
+		must(err)
+		w.t.Cleanup(client.Close)
+		if b.end != "" {
+			must(client.BeginTransaction())
+		}
+		var records []*kgo.Record
+		for range b.count {
+			records = append(records, &kgo.Record{Timestamp: time.Now().Add(-b.age)})
+		}
+		must(client.ProduceSync(ctx, records...).FirstErr())
+		if b.end == "commit" || b.end == "abort" {
+			must(client.EndTransaction(ctx, b.end == "commit"))
+		}
+	}
+}
+
+// expectLag checks that the list and the description of a group come to show a lag. The age is rounded to ten minutes.
+func (w *harness) expectLag(id, want string) *adminpb.DescribedGroup {
+	w.t.Helper()
+	format := func(records, lost int64, seconds *float64) string {
+		if seconds == nil {
+			return fmt.Sprintf("%d records, %d lost, unknown", records, lost)
+		}
+		return fmt.Sprintf("%d records, %d lost, %.0f min", records, lost, 10*math.Round(*seconds/600))
+	}
+	api := adminpb.NewGroupsClient(dial(w.t, New(Options{Coordinator: w.node, Broker: w.apiBroker})))
+	for attempt := 1; ; attempt++ { // on a busy machine, a call may end before its search
+		list, err := api.ListGroups(w.t.Context(), &adminpb.ListGroupsRequest{Lag: true, Pattern: id})
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		resp, err := api.DescribeGroups(w.t.Context(), &adminpb.DescribeGroupsRequest{Groups: []string{id}, Offsets: true})
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		l, o := list.Groups[0], resp.Groups[0].Offsets[0]
+		listed, described := format(l.GetLag(), l.GetLostRecords(), l.LagSeconds), format(o.GetLag(), o.GetLostRecords(), o.LagSeconds)
+		if listed == want && described == want {
+			return resp.Groups[0]
+		} else if attempt == 20 {
+			w.t.Errorf("%s: listed with %s, and described with %s, not %s", id, listed, described, want)
+			return resp.Groups[0]
+		}
+	}
+}
+
+func TestLagCountsWhatWaits(t *testing.T) {
+	const hour = time.Hour
+	w := newHarness(t)
+	for name, tc := range map[string]struct {
+		batches       []batch
+		start, offset int64
+		want          string
+	}{
+		"marker":            {batches: []batch{{1, hour, "commit"}}, offset: 1, want: "0 records, 0 lost, 0 min"},
+		"after-marker":      {batches: []batch{{1, 9 * hour, "commit"}, {20, hour, "commit"}}, offset: 1, want: "22 records, 0 lost, 60 min"},
+		"aborted":           {batches: []batch{{1, hour, "commit"}, {3, hour, "abort"}, {40, hour, "abort"}}, offset: 1, want: "0 records, 0 lost, 0 min"},
+		"after-aborted":     {batches: []batch{{3, 9 * hour, "abort"}, {1, hour, "commit"}, {1, 0, "abort"}}, offset: 1, want: "7 records, 0 lost, 60 min"},
+		"open":              {batches: []batch{{2, hour, "open"}}, want: "2 records, 0 lost, 60 min"},
+		"behind-the-future": {batches: []batch{{1, -hour, ""}, {50, hour, ""}}, offset: 1, want: "50 records, 0 lost, 60 min"},
+		"in-the-future":     {batches: []batch{{1, -hour, ""}}, want: "1 records, 0 lost, unknown"},
+		"deleted":           {batches: []batch{{100, hour, ""}}, start: 100, offset: 10, want: "0 records, 90 lost, 0 min"},
+		"partly-deleted":    {batches: []batch{{50, 9 * hour, ""}, {50, hour, ""}}, start: 60, offset: 10, want: "40 records, 50 lost, 60 min"},
+	} {
+		w.newTopic(name, tc.batches...)
+		first := kadm.Offsets{}
+		first.AddOffset(name, 0, tc.start, -1)
+		if _, err := w.kadm.DeleteRecords(t.Context(), first); err != nil {
+			t.Fatal(err)
+		}
+		w.commitTo(name, name, 0, tc.offset)
+		w.expectLag(name, tc.want)
+	}
+}
+
+func TestLagOfTopicThatWasLeft(t *testing.T) {
+	w := newHarness(t)
+	w.newTopic("old", batch{5, time.Hour, ""})
+	w.commitTo("g", "old", 0, 0)
+	w.commit("g", 0, 10)
+	w.commit("g", 1, 10)
+	member := w.join("g")
+	if d := w.expectLag("g", "0 records, 0 lost, 0 min"); !d.Offsets[0].GetUnsubscribed() || d.Offsets[1].GetUnsubscribed() {
+		t.Error(d.Offsets)
+	}
+	w.leave("g", member)
+	w.expectLag("g", "5 records, 0 lost, 60 min")
+}
+
+func TestSubscription(t *testing.T) {
+	assigned := []*adminpb.TopicPartitions{{Topic: "new"}}
+	consumer := func(assignment []*adminpb.TopicPartitions, regex string, topics ...string) *adminpb.Member {
+		return &adminpb.Member{Assignment: assignment, Consumer: &adminpb.ConsumerMember{SubscribedRegex: regex, SubscribedTopics: topics}}
+	}
+	encode := func(topics ...string) []byte { return (&kmsg.ConsumerMemberMetadata{Topics: topics}).AppendTo(nil) }
+	for name, tc := range map[string]struct {
+		state    string
+		members  []*adminpb.Member
+		metadata []byte // of a classic member
+		hasLeft  bool
+	}{
+		"names":                   {members: []*adminpb.Member{consumer(nil, "", "new")}, hasLeft: true},
+		"another member":          {members: []*adminpb.Member{consumer(assigned, "", "new"), consumer(nil, "", "old")}},
+		"expression":              {members: []*adminpb.Member{consumer(assigned, "n.*"), consumer(nil, "n.*")}, hasLeft: true},
+		"unresolved expression":   {members: []*adminpb.Member{consumer(assigned, "", "new"), consumer(nil, "o.*")}},
+		"classic":                 {"Stable", []*adminpb.Member{{Assignment: assigned}}, encode("new"), true},
+		"classic, but unassigned": {"Stable", []*adminpb.Member{{Assignment: assigned}}, encode("new", "old"), false},
+		"classic, unreadable":     {"Stable", []*adminpb.Member{{Assignment: assigned}}, []byte{0}, false},
+		"classic, rebalancing":    {"PreparingRebalance", []*adminpb.Member{{Assignment: assigned}}, nil, true},
+		"classic, joining":        {"PreparingRebalance", []*adminpb.Member{{}}, nil, false},
+	} {
+		d := &adminpb.DescribedGroup{ProtocolType: "consumer", State: tc.state, Members: tc.members}
+		s := subscriptionOf(d, []kmsg.DescribeGroupsResponseGroupMember{{ProtocolMetadata: tc.metadata}})
+		if s.hasLeft("old") != tc.hasLeft || s.hasLeft("new") {
+			t.Errorf("%s: has left the old topic: %t, and the new one: %t", name, s.hasLeft("old"), s.hasLeft("new"))
+		}
+	}
+}
+
+// refuseReads answers each Fetch like a broker at which the account lacks the right Read.
+func (w *harness) refuseReads() {
+	w.cluster.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		w.cluster.KeepControl()
+		resp := r.ResponseKind().(*kmsg.FetchResponse)
+		for _, t := range r.(*kmsg.FetchRequest).Topics {
+			refused := kmsg.FetchResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
+			for _, p := range t.Partitions {
+				refused.Partitions = append(refused.Partitions, kmsg.FetchResponseTopicPartition{Partition: p.Partition, ErrorCode: kerr.TopicAuthorizationFailed.Code})
+			}
+			resp.Topics = append(resp.Topics, refused)
+		}
+		return resp, nil, true
+	})
+}
+
+func TestLagWithoutRead(t *testing.T) {
+	w := newHarness(t)
+	w.refuseReads()
+	w.newTopic("plain", batch{5, time.Hour, ""})
+	w.newTopic("future", batch{1, -time.Hour, ""}, batch{5, time.Hour, ""})
+	for topic, want := range map[string]string{"plain": "4 records, 0 lost, 60 min", "future": "5 records, 0 lost, unknown"} {
+		w.commitTo(topic, topic, 0, 1)
+		if d := w.expectLag(topic, want); !d.Offsets[0].GetReadDenied() {
+			t.Errorf("%v does not mention the missing right", d.Offsets)
+		}
+	}
+}
+
+func TestLagWithoutSeconds(t *testing.T) {
+	w := newHarness(t)
+	w.apiBroker.SkipAges = true
+	w.commit("g", 0, 4)
+	w.expectLag("g", "6 records, 0 lost, unknown")
+}
+
+func TestOffsetsOfBrokersGroup(t *testing.T) {
+	assignment := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "orders", Partitions: []int32{0, 1}}}}
+	g := &cluster.Group{
+		Description: cluster.Description{Type: "classic", Group: &kmsg.DescribeGroupsResponseGroup{
+			State: "Stable", ProtocolType: "consumer", Members: []kmsg.DescribeGroupsResponseGroupMember{{
+				ProtocolMetadata: (&kmsg.ConsumerMemberMetadata{Topics: []string{"orders"}}).AppendTo(nil), MemberAssignment: assignment.AppendTo(nil),
+			}},
+		}},
+		Offsets: []kmsg.OffsetFetchResponseGroupTopic{
+			{Topic: "old", Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{{}}},
+			{Topic: "orders", Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{{Offset: 10}}},
+		},
+	}
+	w, l := newHarness(t), &adminpb.ListedGroup{Group: "g"}
+	w.newTopic("old", batch{5, time.Hour, ""})
+	resp := &adminpb.ListGroupsResponse{BrokerGroups: []*adminpb.ListedGroup{l}}
+	(&groups{broker: w.apiBroker}).addBrokerLag(t.Context(), resp, map[string][]*adminpb.PartitionOffset{"g": brokerOffsetsToRead(g)})
+	if l.Lag == nil || l.GetLag() != 0 || l.LagSeconds != nil || l.UncommittedPartitions != 1 {
+		t.Error(l)
+	}
+}

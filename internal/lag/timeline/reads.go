@@ -1,0 +1,194 @@
+package timeline
+
+import (
+	"cmp"
+	"slices"
+)
+
+const (
+	// maxReadings is the number of offsets in a partition that are read. The highest ones count, because markers and
+	// aborted records mislead most near the end of a log.
+	maxReadings = 1_000
+	// maxReads is the number of reads of a partition in one search.
+	maxReads = 32
+	// A read asks for minReadSize bytes. It asks for more if a batch does not fit, or if it has found no record.
+	minReadSize, maxReadSize = 16 << 10, 1<<20 + 1<<10
+	// maxUntimed is the number of reads that look for a timestamp behind a record without a usable one.
+	maxUntimed = 4
+	// stalledAfter is the time after which an offset that has not moved gets the reserve of the budget.
+	stalledAfter = 10_000
+	// rereadAfter is the time after which a record is read again, because compaction may have removed it.
+	rereadAfter = 5 * 60_000
+	// retryDeniedAfter keeps refusals rare in the brokers' logs.
+	retryDeniedAfter = 60_000
+)
+
+// Span is the part of a partition that a read asks for.
+type Span struct {
+	Offset   int64
+	MaxBytes int32
+}
+
+// Chunk is the result of a read.
+type Chunk struct {
+	Records  []Record // all that wait from the Span's offset on, and before Next
+	Next     int64
+	Stable   int64 // a transaction is open at this offset, or the log ends there
+	Size     int   // in bytes
+	IsDenied bool  // the account may not read the topic
+}
+
+// reading is the progress of the reads for one offset of a group.
+type reading struct {
+	offset  int64
+	next    int64 // the first record that waits; until it is found, the offset of the next read
+	time    int64 // of that record; 0: not found yet
+	since   int64 // when the record was found; until then, when the offset was first asked for
+	askedAt int64 // Line.now of the latest query for the offset
+	untimed int8  // the reads that found waiting records, but no usable timestamp
+}
+
+// reading returns what is known about the records from an offset on.
+func (l *Line) reading(offset int64) reading {
+	offset = max(offset, l.log.Start)
+	if i, isFound := l.readingIndex(offset); isFound {
+		return l.readings[i]
+	}
+	return reading{offset: offset, next: offset}
+}
+
+// readingIndex runs for each offset of each group, so it avoids the callback of slices.BinarySearchFunc.
+func (l *Line) readingIndex(offset int64) (i int, isFound bool) {
+	from, to := 0, len(l.readings)
+	for from < to {
+		if middle := (from + to) / 2; l.readings[middle].offset < offset {
+			from = middle + 1
+		} else {
+			to = middle
+		}
+	}
+	return from, from < len(l.readings) && l.readings[from].offset == offset
+}
+
+// chooseReadings adds the offsets of a query to the readings. It keeps a few others for other callers.
+func (l *Line) chooseReadings(moments []Moment) {
+	if len(moments) == 0 {
+		return
+	}
+	var offsets []int64
+	for _, m := range moments {
+		for i, n := len(m.Offsets)-1, 0; i >= 0 && n < maxReadings; i-- {
+			if offset := max(m.Offsets[i], l.log.Start); offset < m.End && (n == 0 || offset != offsets[len(offsets)-1]) {
+				offsets, n = append(offsets, offset), n+1
+			}
+		}
+	}
+	slices.Sort(offsets)
+	offsets = slices.Compact(offsets)
+	offsets = offsets[max(len(offsets)-maxReadings, 0):]
+	chosen := make([]reading, len(offsets))
+	for i, offset := range offsets {
+		r := l.reading(offset)
+		r.since, r.askedAt = cmp.Or(r.since, l.now), l.now
+		chosen[i] = r
+	}
+	for _, r := range slices.Backward(l.readings) {
+		if _, isChosen := slices.BinarySearch(offsets, r.offset); !isChosen && len(chosen) < maxSpare && l.now-r.askedAt < searchFor {
+			chosen = append(chosen, r)
+		}
+	}
+	slices.SortFunc(chosen, func(a, b reading) int { return cmp.Compare(a.offset, b.offset) })
+	l.readings = chosen
+}
+
+// nextRead returns the offset from which a search reads next, or -1. It chooses a low offset, because a read also
+// answers for the offsets after it.
+func (s *search) nextRead() (offset int64, isStalled bool) {
+	offset = -1
+	if s.reads >= maxReads || s.now-s.deniedAt < retryDeniedAfter {
+		return offset, false
+	}
+	for _, r := range s.readings {
+		switch {
+		case r.askedAt != s.now, r.next >= s.stable, r.untimed >= maxUntimed, r.time != 0 && s.now-r.since < rereadAfter:
+		case r.time == 0 && s.now-r.since >= stalledAfter:
+			return r.next, true
+		case offset < 0:
+			offset = r.next
+		}
+	}
+	return offset, false
+}
+
+// learnChunk adds the result of a read that has ended at the time now.
+func (s *search) learnChunk(asked Span, c Chunk, now int64) {
+	if c.IsDenied {
+		s.deniedAt = now
+		return
+	}
+	s.deniedAt, s.stable = 0, min(s.stable, c.Stable)
+	if c.Next <= asked.Offset && asked.Offset < c.Stable && asked.MaxBytes == maxReadSize {
+		s.reads = maxReads
+	}
+	if len(c.Records) == 0 {
+		s.readSize = min(8*s.readSize, maxReadSize)
+	}
+	for i := range s.readings {
+		r := &s.readings[i]
+		if r.next < asked.Offset || r.next >= c.Next || r.untimed >= maxUntimed {
+			continue
+		}
+		first, _ := slices.BinarySearchFunc(c.Records, r.next, func(r Record, offset int64) int { return cmp.Compare(r.Offset, offset) })
+		waiting := c.Records[first:]
+		if r.time = timeOf(waiting, now); r.time != 0 {
+			r.next, r.since = waiting[0].Offset, now
+			continue
+		}
+		if r.next = c.Next; len(waiting) > 0 {
+			r.untimed++
+		}
+	}
+}
+
+// timeOf returns the time since which some records wait, or 0. If the first timestamp is missing or in the future, a
+// later one counts: the first record has waited at least as long.
+func timeOf(records []Record, now int64) int64 {
+	for _, latest := range []int64{now, now + maxSkew} {
+		for _, r := range records {
+			if r.Timestamp >= earliest && r.Timestamp <= latest {
+				return r.Timestamp
+			}
+		}
+	}
+	return 0
+}
+
+const (
+	// A Finder reads at most readBurst bytes at once, and then readRate bytes in a millisecond. Half of readBurst is the
+	// reserve for stalled offsets.
+	readBurst, readRate = 16 << 20, 1 << 10
+	// minReadCost is charged for a read with fewer bytes.
+	minReadCost = 1 << 10
+)
+
+// budget limits the bytes that a Finder reads. The zero value has spent nothing.
+type budget struct{ spent, at int64 }
+
+// take reserves bytes, and reports whether the budget has them.
+func (b *budget) take(size int32, isStalled bool, now int64) bool {
+	b.spent, b.at = max(b.spent-max(now-b.at, 0)*readRate, 0), now
+	limit := int64(readBurst / 2)
+	if isStalled {
+		limit = readBurst
+	}
+	if b.spent+int64(size) > limit {
+		return false
+	}
+	b.spent += int64(size)
+	return true
+}
+
+// correct replaces reserved bytes with those that were read.
+func (b *budget) correct(reserved int32, read int) {
+	b.spent = max(b.spent+int64(max(read, minReadCost))-int64(reserved), 0)
+}
