@@ -71,6 +71,15 @@ conda_install() {
   PATH=$prefix/bin:$PATH
 }
 
+# apt_unpack PROGRAM PACKAGE is like apt_install for a package that would start a service. It only unpacks the package,
+# and adds its programs to PATH.
+apt_unpack() {
+  local prefix=$tools/$2
+  if [ "${CI:-}" != true ] || hash "$1" 2>/dev/null; then return 0; fi
+  [ -x "$prefix/usr/bin/$1" ] || (mkdir -p "$prefix" && cd "$tmp" && flock apt apt-get -qq update && apt-get -qq download "$2" && dpkg -x "$2"_*.deb "$prefix")
+  PATH=$prefix/usr/bin:$PATH
+}
+
 # with_kafka ARGS... runs go_test on packages that start Kafka and its clients. Without their programs the step is
 # skipped, or fails in CI.
 with_kafka() {

@@ -58,6 +58,7 @@ groups:
 
       - alert: KcoordMoveStuck
         expr: kcoord_moves_age_seconds > 120
+        for: 1m
         labels:
           severity: critical
         annotations:
@@ -65,11 +66,12 @@ groups:
           description: Its clients may be waiting. `kcoord groups list` and `kcoord txns list` show the move, and the log of kcoord has the cause. Check the brokers.
 
       - alert: KcoordGroupLags # adapt the number of records to your topics
-        expr: sum by (instance, consumergroup) (min_over_time(kafka_consumergroup_lag_sum[15m])) > 10000
+        expr: sum by (instance, consumergroup) (kafka_consumergroup_lag_sum) > 10000
+        for: 15m
         labels:
           severity: warning
         annotations:
-          summary: "Group {{ $labels.consumergroup }} has lagged by {{ $value | humanize }} records or more for 15 minutes."
+          summary: "Group {{ $labels.consumergroup }} has had a high lag for 15 minutes, and is {{ $value | humanize }} records behind."
           description: "`kcoord groups describe {{ $labels.consumergroup }}` shows the partitions that lag, their members, and open transactions that block them."
 
       - alert: KcoordGroupIsLate # adapt the seconds, and exclude groups that run only now and then
@@ -81,14 +83,32 @@ groups:
           summary: "A record has waited {{ $value | humanizeDuration }} for group {{ $labels.consumergroup }}."
           description: "`kcoord groups describe {{ $labels.consumergroup }}` shows the late partitions and their members. `kcoord offsets history {{ $labels.consumergroup }}` shows whether the offsets were reset."
 
-      - alert: KcoordLagIncomplete
-        expr: kcoord_lag_complete == 0
+      - alert: KcoordGroupLostRecords
+        expr: kcoord_group_lost_records > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value | humanize }} records of topic {{ $labels.topic }} were deleted before group {{ $labels.consumergroup }} committed them."
+          description: "`kcoord groups describe {{ $labels.consumergroup }}` shows the partitions. Raise the topic's retention, and start or speed up the consumers. If nobody needs the group, delete it."
+
+      - alert: KcoordGroupDoesNotCommit # exclude groups that never commit
+        expr: kcoord_group_lag_unknown_partitions{reason="no_commit"} > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Group {{ $labels.consumergroup }} has no committed offset in {{ $value }} partitions with records, so its lag is unknown."
+          description: "A consumer may be stuck at its first record. `kcoord groups describe {{ $labels.consumergroup }}` shows the partitions and their members."
+
+      - alert: KcoordLagIncomplete # unless KcoordGroupDoesNotCommit covers the only cause
+        expr: kcoord_lag_complete == 0 unless on (instance) (kcoord_group_lag_unknown_partitions{reason="no_commit"} unless on (instance) kcoord_group_lag_unknown_partitions{reason!="no_commit"})
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} does not know the lag of all groups, so KcoordGroupLags and KcoordGroupIsLate may miss some."
-          description: "`kcoord groups list` names the cause: a broker that does not answer, a topic that kcoord may not describe, or offsets that cannot be read."
+          description: "`kcoord groups list` names the cause: a broker that does not answer, a topic that kcoord may not describe, offsets that cannot be read, or records of an unknown age."
 
       - alert: KcoordGroupKeepsRebalancing
         expr: sum by (instance) (kafka_coordinator_group_groups{state=~"PreparingRebalance|CompletingRebalance|Assigning|Reconciling"}) > 0
@@ -101,6 +121,7 @@ groups:
 
       - alert: KcoordRebalanceStuck
         expr: kcoord_group_revocation_wait_seconds > 60
+        for: 1m
         labels:
           severity: warning
         annotations:
@@ -109,6 +130,7 @@ groups:
 
       - alert: KcoordMembersLost
         expr: increase(kcoord_group_evicted_members_total[15m]) > 10
+        for: 1m
         labels:
           severity: warning
         annotations:
@@ -135,6 +157,7 @@ groups:
 
       - alert: KcoordDiskFull
         expr: kcoord_disk_full == 1
+        for: 1m
         labels:
           severity: critical
         annotations:
@@ -143,6 +166,7 @@ groups:
 
       - alert: KcoordDiskStalled
         expr: kcoord_disk_wait_seconds > 10 unless kcoord_disk_full == 1
+        for: 1m
         labels:
           severity: critical
         annotations:

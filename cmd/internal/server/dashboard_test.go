@@ -34,7 +34,8 @@ func TestDashboard(t *testing.T) {
 	}
 }
 
-// TestAlerts checks the queries of docs/alerts.yaml in the same way as TestDashboard checks those of the dashboard.
+// TestAlerts checks the queries of docs/alerts.yaml in the same way as TestDashboard checks those of the dashboard. It
+// also checks that each alert has a test for promtool.
 func TestAlerts(t *testing.T) {
 	var alerts struct {
 		Groups []struct {
@@ -46,9 +47,16 @@ func TestAlerts(t *testing.T) {
 	if len(alerts.Groups) == 0 {
 		t.Fatal("there are no alerts")
 	}
+	tests, err := os.ReadFile("../../../test/alerts/tests.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, g := range alerts.Groups {
 		for _, r := range g.Rules {
 			metrics.check(t, r.Alert, r.Expr)
+			if !strings.Contains(string(tests), `alertname="`+r.Alert+`"`) {
+				t.Errorf("test/alerts/tests.yaml does not test %s", r.Alert)
+			}
 		}
 	}
 }

@@ -1,0 +1,117 @@
+# Tests of docs/alerts.yaml: promtool test rules test/alerts/tests.yaml
+# Each instance is named after the alert for its fault.
+rule_files: [../../docs/alerts.yaml]
+evaluation_interval: 15s
+tests:
+  # A lasting fault fires its alert, and no other one.
+  - interval: 30s
+    input_series:
+      - {series: 'kcoord_quarantined_groups{instance="Quarantine"}', values: 1+0x60}
+      - {series: 'kcoord_quarantined_transactional_ids{instance="Quarantine"}', values: 0+0x60}
+      - {series: 'kcoord_recovered_panics_total{instance="Panics"}', values: 0+1x60}
+      - {series: 'kcoord_transactions_marker_wait_seconds{instance="MarkersNotWritten"}', values: 300+0x60}
+      - {series: 'kcoord_mirror_bypassed_groups{instance="GroupBypassed"}', values: 1+0x60}
+      - {series: 'kcoord_mirror_age_seconds{instance="MirrorOld"}', values: 300+0x60}
+      - {series: 'kcoord_moves_age_seconds{instance="MoveStuck"}', values: 300+0x60}
+      - {series: 'kafka_consumergroup_lag_sum{instance="GroupLags",consumergroup="g",topic="t"}', values: 20000+0x60}
+      - {series: 'kcoord_group_lag_seconds{instance="GroupIsLate",consumergroup="g"}', values: 1200+0x60}
+      - {series: 'kcoord_group_lost_records{instance="GroupLostRecords",consumergroup="g",topic="t"}', values: 990+0x60}
+      - {series: 'kcoord_group_lag_unknown_partitions{instance="GroupDoesNotCommit",consumergroup="g",reason="no_commit"}', values: 1+0x60}
+      - {series: 'kcoord_lag_complete{instance="GroupDoesNotCommit"}', values: 0+0x60}
+      - {series: 'kcoord_lag_complete{instance="LagIncomplete"}', values: 0+0x60}
+      - {series: 'kafka_coordinator_group_groups{instance="GroupKeepsRebalancing",protocol="classic",state="PreparingRebalance"}', values: 9+0x60}
+      - {series: 'kcoord_group_revocation_wait_seconds{instance="RebalanceStuck"}', values: 300+0x60}
+      - {series: 'kcoord_group_evicted_members_total{instance="MembersLost"}', values: 0+1x60}
+      - {series: 'kafka_coordinator_group_append_time_seconds_bucket{instance="DiskSlow",le="0.5"}', values: 0+0x60}
+      - {series: 'kafka_coordinator_group_append_time_seconds_bucket{instance="DiskSlow",le="1"}', values: 0+9x60}
+      - {series: 'kafka_coordinator_group_append_time_seconds_bucket{instance="DiskSlow",le="+Inf"}', values: 0+9x60}
+      - {series: 'kcoord_disk_low{instance="DiskFillsUp"}', values: 1+0x60}
+      - {series: 'kcoord_disk_free_bytes{instance="DiskFillsUp"}', values: 1000+0x60}
+      - {series: 'kcoord_disk_full{instance="DiskFull"}', values: 1+0x60}
+      - {series: 'kcoord_disk_wait_seconds{instance="DiskFull"}', values: 30+0x60}
+      - {series: 'kcoord_disk_wait_seconds{instance="DiskStalled"}', values: 30+0x60}
+      - {series: 'kcoord_disk_full{instance="DiskStalled"}', values: 0+0x60}
+      - {series: 'kafka_server_socketserver_connections_refused_total{instance="ConnectionsRefused"}', values: 0+1x60}
+      - {series: 'kcoord_quorum_has_leader{instance="QuorumNoLeader"}', values: 0+0x60}
+      - {series: 'kcoord_quorum_voter_up{instance="QuorumVoterDown",node="2"}', values: 0+0x60}
+      - {series: 'kcoord_quorum_voter_lag_entries{instance="QuorumVoterLags",node="2"}', values: 20000+0x60}
+      - {series: 'kcoord_quorum_leader_changes_total{instance="QuorumElections"}', values: 0+1x60}
+      - {series: 'kcoord_quorum_clock_offset_seconds{instance="QuorumClocksDiffer",node="2"}', values: -5+0x60}
+      - {series: 'kcoord_quorum_differing_settings{instance="QuorumSettingsDiffer",node="2"}', values: 1+0x60}
+      - {series: 'kcoord_lag_complete{instance="TwoCauses"}', values: 0+0x60}
+      - {series: 'kcoord_group_lag_unknown_partitions{instance="TwoCauses",consumergroup="g",reason="no_commit"}', values: 1+0x60}
+      - {series: 'kcoord_group_lag_unknown_partitions{instance="TwoCauses",consumergroup="g",reason="no_age"}', values: 1+0x60}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="KcoordDown"}', value: 1}
+          - {labels: '{alertname="KcoordQuarantine",instance="Quarantine"}', value: 1}
+          - {labels: '{alertname="KcoordPanics",instance="Panics"}', value: 1}
+          - {labels: '{alertname="KcoordMarkersNotWritten",instance="MarkersNotWritten"}', value: 1}
+          - {labels: '{alertname="KcoordGroupBypassed",instance="GroupBypassed"}', value: 1}
+          - {labels: '{alertname="KcoordMirrorOld",instance="MirrorOld"}', value: 1}
+          - {labels: '{alertname="KcoordMoveStuck",instance="MoveStuck"}', value: 1}
+          - {labels: '{alertname="KcoordGroupLags",instance="GroupLags"}', value: 1}
+          - {labels: '{alertname="KcoordGroupIsLate",instance="GroupIsLate"}', value: 1}
+          - {labels: '{alertname="KcoordGroupLostRecords",instance="GroupLostRecords"}', value: 1}
+          - {labels: '{alertname="KcoordGroupDoesNotCommit",instance="GroupDoesNotCommit"}', value: 1}
+          - {labels: '{alertname="KcoordLagIncomplete",instance="LagIncomplete"}', value: 1}
+          - {labels: '{alertname="KcoordGroupKeepsRebalancing",instance="GroupKeepsRebalancing"}', value: 1}
+          - {labels: '{alertname="KcoordRebalanceStuck",instance="RebalanceStuck"}', value: 1}
+          - {labels: '{alertname="KcoordMembersLost",instance="MembersLost"}', value: 1}
+          - {labels: '{alertname="KcoordDiskSlow",instance="DiskSlow"}', value: 1}
+          - {labels: '{alertname="KcoordDiskFillsUp",instance="DiskFillsUp"}', value: 1}
+          - {labels: '{alertname="KcoordDiskFull",instance="DiskFull"}', value: 1}
+          - {labels: '{alertname="KcoordDiskStalled",instance="DiskStalled"}', value: 1}
+          - {labels: '{alertname="KcoordConnectionsRefused",instance="ConnectionsRefused"}', value: 1}
+          - {labels: '{alertname="KcoordQuorumNoLeader",instance="QuorumNoLeader"}', value: 1}
+          - {labels: '{alertname="KcoordQuorumVoterDown",instance="QuorumVoterDown"}', value: 1}
+          - {labels: '{alertname="KcoordQuorumVoterLags",instance="QuorumVoterLags"}', value: 1}
+          - {labels: '{alertname="KcoordQuorumElections",instance="QuorumElections"}', value: 1}
+          - {labels: '{alertname="KcoordQuorumClocksDiffer",instance="QuorumClocksDiffer"}', value: 1}
+          - {labels: '{alertname="KcoordQuorumSettingsDiffer",instance="QuorumSettingsDiffer"}', value: 1}
+          - {labels: '{alertname="KcoordGroupDoesNotCommit",instance="TwoCauses"}', value: 1}
+          - {labels: '{alertname="KcoordLagIncomplete",instance="TwoCauses"}', value: 1}
+
+  # After a failover, the first sample of the new leader is bad. No alert ever fires.
+  - interval: 30s
+    input_series:
+      - {series: 'kafka_coordinator_group_num_partitions{instance="old"}', values: 50+0x8 stale}
+      - {series: 'kafka_coordinator_group_num_partitions{instance="new"}', values: _x10 50+0x50}
+      - {series: 'kcoord_quarantined_groups{instance="Quarantine"}', values: _x10 1 0+0x49}
+      - {series: 'kcoord_quarantined_transactional_ids{instance="Quarantine"}', values: _x10 0 0+0x49}
+      - {series: 'kcoord_recovered_panics_total{instance="Panics"}', values: _x10 50+0x50}
+      - {series: 'kcoord_transactions_marker_wait_seconds{instance="MarkersNotWritten"}', values: _x10 300 0+0x49}
+      - {series: 'kcoord_mirror_bypassed_groups{instance="GroupBypassed"}', values: _x10 1 0+0x49}
+      - {series: 'kcoord_mirror_age_seconds{instance="MirrorOld"}', values: _x10 300 0+0x49}
+      - {series: 'kcoord_moves_age_seconds{instance="MoveStuck"}', values: _x10 300 0+0x49}
+      - {series: 'kafka_consumergroup_lag_sum{instance="GroupLags",consumergroup="g",topic="t"}', values: _x10 20000 0+0x49}
+      - {series: 'kcoord_group_lag_seconds{instance="GroupIsLate",consumergroup="g"}', values: _x10 1200 0+0x49}
+      - {series: 'kcoord_group_lost_records{instance="GroupLostRecords",consumergroup="g",topic="t"}', values: _x10 990 stale}
+      - {series: 'kcoord_group_lag_unknown_partitions{instance="GroupDoesNotCommit",consumergroup="g",reason="no_commit"}', values: _x10 1 stale}
+      - {series: 'kcoord_lag_complete{instance="GroupDoesNotCommit"}', values: _x10 0 1+0x49}
+      - {series: 'kcoord_lag_complete{instance="LagIncomplete"}', values: _x10 0 1+0x49}
+      - {series: 'kafka_coordinator_group_groups{instance="GroupKeepsRebalancing",protocol="classic",state="PreparingRebalance"}', values: _x10 9 0+0x49}
+      - {series: 'kcoord_group_revocation_wait_seconds{instance="RebalanceStuck"}', values: _x10 300 0+0x49}
+      - {series: 'kcoord_group_evicted_members_total{instance="MembersLost"}', values: _x10 50+0x50}
+      - {series: 'kafka_coordinator_group_append_time_seconds_bucket{instance="DiskSlow",le="0.5"}', values: _x10 0+0x50}
+      - {series: 'kafka_coordinator_group_append_time_seconds_bucket{instance="DiskSlow",le="1"}', values: _x10 0 9+0x49}
+      - {series: 'kafka_coordinator_group_append_time_seconds_bucket{instance="DiskSlow",le="+Inf"}', values: _x10 0 9+0x49}
+      - {series: 'kcoord_disk_low{instance="DiskFillsUp"}', values: _x10 1 0+0x49}
+      - {series: 'kcoord_disk_free_bytes{instance="DiskFillsUp"}', values: _x10 1000 1000+0x49}
+      - {series: 'kcoord_disk_full{instance="DiskFull"}', values: _x10 1 0+0x49}
+      - {series: 'kcoord_disk_wait_seconds{instance="DiskFull"}', values: _x10 30 0+0x49}
+      - {series: 'kcoord_disk_wait_seconds{instance="DiskStalled"}', values: _x10 30 0+0x49}
+      - {series: 'kcoord_disk_full{instance="DiskStalled"}', values: _x10 0 0+0x49}
+      - {series: 'kafka_server_socketserver_connections_refused_total{instance="ConnectionsRefused"}', values: 0+0x10 50+0x49}
+      - {series: 'kcoord_quorum_has_leader{instance="QuorumNoLeader"}', values: _x10 0 1+0x49}
+      - {series: 'kcoord_quorum_voter_up{instance="QuorumVoterDown",node="2"}', values: _x10 0 1+0x49}
+      - {series: 'kcoord_quorum_voter_lag_entries{instance="QuorumVoterLags",node="2"}', values: _x10 20000 0+0x49}
+      - {series: 'kcoord_quorum_leader_changes_total{instance="QuorumElections"}', values: 1+0x10 2+0x49}
+      - {series: 'kcoord_quorum_clock_offset_seconds{instance="QuorumClocksDiffer",node="2"}', values: _x10 -5 0+0x49}
+      - {series: 'kcoord_quorum_differing_settings{instance="QuorumSettingsDiffer",node="2"}', values: _x10 1 0+0x49}
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertstate="firing"}[30m])
+        eval_time: 30m
+        exp_samples: []
