@@ -76,10 +76,11 @@ type StorageFlags struct {
 	Set        []string `sep:"none" placeholder:"KEY=VALUE" help:"Set any setting, such as quorum.node.id. May be repeated."`
 }
 
-// Load returns the configuration. It fails if no data folder is set.
+// Load returns the configuration, and prints its warnings. It fails if no data folder is set.
 func (f *StorageFlags) Load() (config.Config, error) {
 	flags := ServerFlags{Data: f.Data, Properties: f.Properties, Config: f.Config, Set: f.Set}
 	c, err := flags.Load(nil)
+	PrintWarnings(c.Warnings)
 	if err == nil && c.Data == "" {
 		err = usererror.Errorf("set the data folder with --data DIR")
 	}

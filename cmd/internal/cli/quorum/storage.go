@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/config"
@@ -109,6 +110,8 @@ func (f *storageFormatCommand) membership(c config.Config) (m datafolder.Members
 		return m, usererror.Errorf("set the id of the quorum with --cluster-id: run kcoord storage info on one of its nodes, or kcoord storage random-uuid for a new quorum")
 	case f.InitialControllers == nil:
 		return m, nil
+	case strings.Contains(*f.InitialControllers, "$"): // the folder would keep the text as a host
+		return m, usererror.Errorf("--initial-controllers %q: kcoord does not expand variables: write the value itself", *f.InitialControllers)
 	}
 	if m.InitialVoters, err = datafolder.ParseVoters(*f.InitialControllers); err != nil {
 		return m, usererror.Errorf("--initial-controllers: %w", err)
