@@ -40,8 +40,6 @@ type restoreFacts struct {
 	Topics func(names []string) (map[string]restoreTopic, error)
 }
 
-const reasonUndo = "undo"
-
 type restorePlanner struct {
 	restoreFacts
 	group   string
@@ -114,8 +112,8 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	case len(r.Targets) == 0:
 		return status.Errorf(codes.FailedPrecondition, "the consumers of group %q have gone on since the change at %s, so nothing is left to undo: to go back, use `%s`",
 			p.group, formatEventTime(r.Reverses.At), shell.Command("kcoord offsets restore %s --at TIME", p.group))
-	case r.Reverses.Detail == reasonUndo:
-		p.warn("the latest change is itself an undo, so this plan repeats the change before it: to go further back, use `%s`",
+	case r.Reverses.Detail == history.Undone:
+		p.warn("the latest change is itself an undo, so this plan repeats the change that it has reversed: to go further back, use `%s`",
 			shell.Command("kcoord offsets restore %s --at TIME", p.group))
 	case r.Reverses.Kind == history.Jump && r.Reverses.Doubt != history.Certain:
 		p.warn("kcoord cannot tell whether the consumers have skipped these records or read them")
@@ -136,10 +134,18 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	if committed := slices.DeleteFunc(r.Continued, func(tp restore.Partition) bool { return p.current[tp] == nil }); len(committed) > 0 {
 		p.warn("the group has committed %s since the change, and the plan replaces these offsets", partitionNames(committed))
 	}
-	if r.Kept != nil {
-		p.warn("the plan leaves out %s, because the consumers are now ahead of the position before the change", partitionNames(r.Kept))
+	var caughtUp, created []restore.Partition
+	for _, c := range r.Reverses.Changes {
+		tp := restore.Partition{Topic: c.Topic, Number: c.Partition}
+		if _, isTarget := r.Targets[tp]; !isTarget && c.Before.Offset < 0 {
+			created = append(created, tp)
+		} else if !isTarget {
+			caughtUp = append(caughtUp, tp)
+		}
 	}
-	p.resp.Plan.Reason = proto.String(reasonUndo)
+	p.warnOf(caughtUp, "the plan leaves out %s, because the consumers are now ahead of the position before the change")
+	p.warnOf(created, "the plan leaves out %s, which had no offset before the change: if its consumers have skipped records, use `kcoord offsets reset --to-earliest`")
+	p.resp.Plan.Reason = proto.String(history.Undone)
 	return nil
 }
 

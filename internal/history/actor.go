@@ -9,6 +9,9 @@ import (
 // TopicDeleted is the Detail of offsets that were deleted together with their topic.
 const TopicDeleted = "the topic was deleted"
 
+// Undone is the Detail of the change that an undo makes.
+const Undone = "undo"
+
 type actorKey struct{}
 
 // WithActor returns a context that names the operator behind a call.

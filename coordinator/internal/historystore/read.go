@@ -139,6 +139,19 @@ func (r *reading) exactEvents() []history.Event {
 	// cut sorts the events, newest first, and drops those that exceed a limit.
 	cut := func() {
 		slices.SortFunc(found, func(a, b numbered) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(b.sequence, a.sequence)) })
+		// Commits are many and minor, so they take at most half of a full result.
+		if room := maxChanges / 2; changes > maxChanges {
+			found = slices.DeleteFunc(found, func(e numbered) bool {
+				if e.Kind != history.Committed {
+					return false
+				}
+				size := changesPerEvent + len(e.Changes)
+				if room -= size; room < 0 {
+					changes -= size
+				}
+				return room < 0
+			})
+		}
 		for last := len(found) - 1; last > 0 && (changes > maxChanges || r.Last > 0 && last >= r.Last); last-- {
 			changes -= changesPerEvent + len(found[last].Changes)
 			r.skipUntil(found[last].At)

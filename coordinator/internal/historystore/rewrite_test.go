@@ -268,3 +268,19 @@ func TestLatestEventsOfABurstDecodeFewRecords(t *testing.T) {
 		t.Errorf("%v allocations", allocations)
 	}
 }
+
+func TestCommitsDoNotHideAResetFromARead(t *testing.T) {
+	var journal history.Journal
+	var records []record
+	for i := range int64(30) {
+		e := history.Event{At: time.UnixMilli(1 + i), Kind: history.Committed, Changes: make([]history.Change, 10_000)}
+		if i == 0 {
+			e.Kind = history.Reset
+		}
+		r, w := journal.Add(testName, e)
+		records = append(records, record{w.Key, r.Value})
+	}
+	if events := readRecords(records, history.Query{}); len(events) > 20 || events[0].Kind != history.Reset {
+		t.Errorf("the read has %d events, and begins with the kind %d", len(events), events[0].Kind)
+	}
+}

@@ -15,10 +15,11 @@
 //	has never gone on in any partition                   follows those of members, or goes back     Reset
 //	                                                     jumps over the start of the log            Jump
 //	                                                     goes further than usual                    Reset, likely
+//	                                                     is a member's, and goes on from a reset    no event
 //	                                                     any other                                  SingleCommit, possible
 //	is a consumer                                        goes back                                  Rewind
 //	                                                     jumps over the start of the log            Jump
-//	                                                     goes much further than before and after    Jump, likely
+//	                                                     goes much further than before and after    Jump, doubtful
 //	                                                     is the only one after a pause, and large   SingleCommit, possible
 //	                                                     any other                                  no event
 //

@@ -14,7 +14,7 @@ var Evidence = append([]history.Kind{history.Committed, history.Taken, history.G
 const (
 	cameOnce    = "the client came only once"
 	mayBeWork   = "an application may commit with this client id"
-	pastDeleted = "the broker had deleted the records at its offset"
+	pastDeleted = "the broker had deleted the next records"
 	muchFurther = "much further than usual"
 )
 
@@ -86,7 +86,7 @@ func findDeleted(tracks map[Partition]track, starts LogStarts) {
 	}
 	for p, start := range starts(slices.Sorted(maps.Keys(topics))) {
 		for _, m := range tracks[p] {
-			m.isPastDeleted = m.mayBePastDeleted() && m.Before.Offset < start.Offset && start.Offset < m.After.Offset &&
+			m.crossesStart = m.isForward() && m.Before.Offset < start.Offset && start.Offset < m.After.Offset &&
 				!IsOtherTopic(m.Before.TopicID, start.TopicID)
 		}
 	}
@@ -127,15 +127,19 @@ func (v verdict) ofTool(e history.Event) history.Event {
 // ofVisitor judges a client with an unknown id that has never gone on.
 func (v verdict) ofVisitor(e history.Event) history.Event {
 	isOutsider := e.Kind == history.Reset && v.any(func(m *move) bool { return m.followsMember })
+	isFar := v.any(func(m *move) bool { return m.isBack() || m.isForward() && !m.isRereading && m.step()/2 > m.expected })
+	onlyCreates := !v.any(func(m *move) bool { return !m.isFirst() })
 	e.Kind = history.Reset
 	switch {
-	case isOutsider, v.any((*move).isFarBack):
-	case v.any(func(m *move) bool { return m.isPastDeleted }):
-		e.Kind, e.Detail = history.Jump, pastDeleted
-	case !v.any(func(m *move) bool { return !m.isFirst() }):
+	case isOutsider && (isFar || onlyCreates), v.any((*move).isFarBack):
+	case !isOutsider && v.any((*move).isPastDeleted):
+		e = v.pastDeleted(e)
+	case onlyCreates:
 		e.Kind = history.Committed
-	case v.any(func(m *move) bool { return m.isBack() || m.isForward() && !m.isRereading && m.step()/2 > m.expected }):
+	case isOutsider, isFar:
 		e.Doubt, e.Detail = history.Likely, cameOnce
+	case e.By.IsMember() && v.any(func(m *move) bool { return m.followsReset || m.isRereading }):
+		e.Kind = history.Committed
 	default:
 		e.Kind, e.Doubt = history.SingleCommit, history.Possible
 	}
@@ -146,21 +150,35 @@ func (v verdict) ofConsumer(e history.Event) history.Event {
 	switch {
 	case v.any((*move).isBack):
 		e.Kind = history.Rewind
-		// A tool may share the consumer's client id, and move other partitions forward.
-		e.Changes = v.changes(func(m *move) bool { return m.isBack() || m.isJump || m.isPastDeleted })
-		if !v.any((*move).isFarBack) {
+		isFar, wentOn := v.any((*move).isFarBack), v.any(func(m *move) bool { return m.wentOn })
+		if !isFar || wentOn { // a job also goes back when it starts from its checkpoint
 			e.Doubt = history.Likely
 		}
-	case v.any(func(m *move) bool { return m.isPastDeleted }):
-		e.Kind, e.Detail = history.Jump, pastDeleted
-		e.Changes = v.changes(func(m *move) bool { return m.isPastDeleted })
+		// A tool may share the consumer's client id, and move other partitions forward.
+		mayBeTool := !wentOn && (isFar || v.any(func(m *move) bool { return m.Committer != history.SameCommitter }))
+		e.Changes = v.changes(func(m *move) bool { return m.isBack() || m.isJump || m.isPastDeleted() || mayBeTool && m.isForward() })
+	case v.any((*move).isPastDeleted):
+		e = v.pastDeleted(e)
+		e.Changes = v.changes(func(m *move) bool { return m.crossesStart })
 	case v.any(func(m *move) bool { return m.isJump }):
 		e.Kind, e.Doubt, e.Detail = history.Jump, history.Likely, muchFurther
+		if !v.any(func(m *move) bool { return m.isJump && !m.isMinor }) {
+			e.Doubt = history.Possible
+		}
 		e.Changes = v.changes((*move).isForward) // a smaller skip cannot be told from progress
 	case v.any(func(m *move) bool { return m.isLone }):
 		e.Kind, e.Doubt = history.SingleCommit, history.Possible
 	default:
 		e.Kind = history.Committed
+	}
+	return e
+}
+
+// pastDeleted makes an event a jump over deleted records. After a reset, the consumer may have read them before their deletion.
+func (v verdict) pastDeleted(e history.Event) history.Event {
+	e.Kind, e.Detail = history.Jump, pastDeleted
+	if v.any(func(m *move) bool { return m.isPastDeleted() && (m.isRereading || m.followsReset) }) {
+		e.Doubt = history.Likely
 	}
 	return e
 }

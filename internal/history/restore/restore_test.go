@@ -16,7 +16,7 @@ import (
 
 var kinds = map[string]history.Kind{
 	"sample": history.Progress, "reset": history.Reset, "rewind": history.Rewind, "delete": history.OffsetsDeleted, "drop": history.OffsetsDeleted,
-	"jump": history.Jump, "single": history.SingleCommit, "expire": history.OffsetsExpired, "deleted": history.GroupDeleted, "expired": history.GroupExpired, "taken": history.Taken, "given": history.GivenBack,
+	"undo": history.Reset, "jump": history.Jump, "single": history.SingleCommit, "expire": history.OffsetsExpired, "deleted": history.GroupDeleted, "expired": history.GroupExpired, "taken": history.Taken, "given": history.GivenBack,
 }
 
 func number(s string) int64 {
@@ -48,6 +48,8 @@ func parse(text string) (events []history.Event) {
 		e.IsCommit = user != "op" && (kind == "reset" || kind == "single")
 		if kind == "drop" {
 			e.Detail = history.TopicDeleted
+		} else if kind == "undo" {
+			e.Detail = history.Undone
 		}
 		for _, word := range words[2:] {
 			topic, move, _ := strings.Cut(word, ":")
@@ -115,6 +117,7 @@ func TestRules(t *testing.T) {
 		{"undo: a doubtful change before another", Undo, "1 jump? a:1>50; 60 reset a:60>90", "a=90", "a=60"},
 		{"undo: perhaps no change at all", Undo, "1 single a:1>5", "a=5", "maybe:1"},
 		{"undo: a late commit does not hide a reset", Undo, "1 reset a:2>90; 60 rewind? a:95>93", "a=99", "a=2 continued:a"},
+		{"undo: the rest of a change", Undo, "1 reset a:2>90 b:3>90; 60 undo@op a:90>2", "a=2 b=90", "maybe:1 maybe:60"},
 		{"undo: a chosen event", event2, "2 reset a:2>90; 3 reset b:3>90; 60 jump? a:95>200", "a=200 b=90", "a=2 b=3 continued:a"},
 		{"undo: no event at the chosen time", event2, "3 reset a:2>90", "a=90", ""},
 		{"undo: two changes at the chosen time", event2, "2 reset@op a:2>9; 2 reset@op b:2>9", "a=9 b=9", "maybe:2 maybe:2"},

@@ -19,13 +19,15 @@ type move struct {
 	toolRun *toolRun
 
 	usual    int64 // the records in an ordinary commit; 0: unknown
-	expected int64 // like usual, but with the backlog after a pause
+	pace     int64 // like usual, but at least the steps directly before and after this one
+	expected int64 // like pace, but with the backlog after a pause
 	// Steps are naturally large while a consumer reads records again, and in its first commit after a reset.
 	isRereading, followsReset bool
 	followsMember             bool // the partition's latest consumer was a member, or is unknown
 	isJump                    bool // it goes much further than before and after
 	isLone                    bool // a pause explains how far it goes, but its sender has come once
-	isPastDeleted             bool // its offset was before the start of the log, and is now after it
+	isMinor                   bool // the consumers have since read more records than it has passed
+	crossesStart              bool // its offset was before the present start of the log, and is now after it
 }
 
 func (m *move) isForward() bool { return 0 <= m.Before.Offset && m.Before.Offset < m.After.Offset }
@@ -172,10 +174,12 @@ func (t track) measure(isConsumer func(*move) bool) {
 		usual = cmp.Or(m.Usual.Records(), usual)
 		m.usual, m.expected, m.followsMember, m.isRereading = usual, usual, followsMember, m.Before.Offset < highest
 		if pause := m.event.At.Sub(m.Before.Committed); m.isForward() {
-			m.expected = max(m.expected, t.stepAfter(i), m.backlog(pause))
+			m.pace = max(usual, t.stepAfter(i))
 			if i > 0 && t[i-1].leadsTo(m) && t[i-1].isForward() && !t[i-1].isJump {
-				m.expected = max(m.expected, t[i-1].step())
+				m.pace = max(m.pace, t[i-1].step())
 			}
+			m.expected = max(m.pace, m.backlog(pause))
+			m.isMinor = t[len(t)-1].next.Offset-m.After.Offset > m.step()
 			if steady != nil {
 				m.expected = max(m.expected, steady.backlog(pause))
 			}
@@ -244,8 +248,11 @@ func (t track) excuseBursts() {
 	}
 }
 
+// isPastDeleted reports whether a move looks like the work of auto.offset.reset.
+func (m *move) isPastDeleted() bool { return m.crossesStart && m.mayBePastDeleted() }
+
 // mayBePastDeleted reports whether the start of the log can tell anything about a move. Retention later passes through
 // every ordinary step.
 func (m *move) mayBePastDeleted() bool {
-	return m.event.IsCommit && m.isForward() && m.step()/2 > m.usual
+	return m.event.IsCommit && m.isForward() && m.step()/2 > m.pace
 }

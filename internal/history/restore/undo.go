@@ -29,7 +29,7 @@ func Undo(events []history.Event, current map[Partition]int64) Result {
 		if len(c.reverse(current).Targets) > 0 {
 			open = append(open, i)
 		}
-		if c.Doubt == history.Certain || len(open) == MaxCandidates {
+		if c.Doubt == history.Certain && (i+1 == len(all) || !c.undoesPartOf(all[i+1])) || len(open) == MaxCandidates {
 			break
 		}
 	}
@@ -89,7 +89,7 @@ func (c *change) first() time.Time { return c.times[len(c.times)-1] }
 
 func (c *change) event() history.Event {
 	e := c.Event
-	e.Changes, e.Count = sorted(c.moves), len(c.times)
+	e.At, e.Changes, e.Count = c.first(), sorted(c.moves), len(c.times)
 	return e
 }
 
@@ -100,6 +100,11 @@ func (c *change) touchesAny(moves map[Partition]history.Change) bool {
 		}
 	}
 	return false
+}
+
+// undoesPartOf reports whether an operator has undone only some partitions of a change. The next undo may mean the rest.
+func (c *change) undoesPartOf(earlier *change) bool {
+	return c.Detail == history.Undone && len(c.moves) < len(earlier.moves) && c.touchesAny(earlier.moves)
 }
 
 func (c *change) onlyCreates() bool {
