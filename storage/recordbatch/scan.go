@@ -18,7 +18,7 @@ type Scanned struct {
 	in      reader // at the batch, if it is large
 }
 
-// All iterates over the records. Each one is valid until the next one.
+// All iterates over the records. Each one is valid until the next one. Two iterations must not be nested.
 func (s *Scanned) All(yield func(*Record) bool) {
 	if s.isLarge {
 		var current Record

@@ -158,11 +158,10 @@ func (c *Comparer) latestCommit(ctx context.Context, id string, enough time.Time
 	if at, has := t.byGroup[id]; has && !time.UnixMilli(at).Before(enough) {
 		return time.UnixMilli(at), nil
 	}
-	var scanner recordbatch.Scanner
+	scanner := recordbatch.Scanner{Streaming: true}
 	var codec state.Codec
 	err := t.reader.CatchUp(ctx, scanner.Fetches(func(b *recordbatch.Scanned) error {
-		for i := range b.Records {
-			r := &b.Records[i]
+		for r := range b.All {
 			in, err := b.Txn(r)
 			if err != nil {
 				return err

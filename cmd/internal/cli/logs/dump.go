@@ -70,9 +70,13 @@ type dump struct {
 }
 
 func (d *dump) visit(b *logdir.Batch) error {
+	var header extent
 	needsHeader := d.showsBatches
+	if needsHeader {
+		header = extentOf(b) // it may iterate over the records, so not within the loop
+	}
 	if needsHeader && d.filter.selectsAll() { // the cleaner leaves batches without records
-		d.batch(b)
+		d.batch(b, header)
 		needsHeader = false
 	}
 	for r := range b.All {
@@ -80,7 +84,7 @@ func (d *dump) visit(b *logdir.Batch) error {
 			continue
 		}
 		if needsHeader {
-			d.batch(b)
+			d.batch(b, header)
 			needsHeader = false
 		}
 		if d.record(b, r, &d.decoder.decoded); len(d.out) >= flushAt {

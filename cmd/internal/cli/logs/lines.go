@@ -84,28 +84,36 @@ func (l *lines) end() {
 	l.out = append(l.out, '\n')
 }
 
-func (l *lines) batch(b *logdir.Batch) {
+// extent is the first offset of a batch, and the number of its records.
+type extent struct{ first, count int64 }
+
+func extentOf(b *logdir.Batch) extent {
+	e := extent{b.BaseOffset, int64(b.Count)}
+	if b.Frame().Magic < 2 { // the old formats have neither field
+		for r := range b.All {
+			if e.count++; e.count == 1 {
+				e.first = r.Offset
+			}
+		}
+	}
+	return e
+}
+
+func (l *lines) batch(b *logdir.Batch, e extent) {
 	if l.begin(b); l.isJSON {
 		l.boolean("batch", true)
 	} else {
 		l.out = append(l.out, "batch"...)
 		l.number("position", b.Position)
 	}
-	f, first, count := b.Frame(), b.BaseOffset, int64(b.Count)
-	if f.Magic < 2 { // the old formats have neither field
-		for r := range b.All {
-			if count++; count == 1 {
-				first = r.Offset
-			}
-		}
-	}
+	f := b.Frame()
 	l.number("size", int64(f.Size))
 	l.number("magic", int64(f.Magic))
 	l.word("compression", f.Codec)
 	l.number("crc", int64(f.Checksum))
-	l.number("base_offset", first)
+	l.number("base_offset", e.first)
 	l.number("last_offset", b.Next-1)
-	l.number("count", count)
+	l.number("count", e.count)
 	l.number("max_timestamp", f.Timestamp)
 	l.boolean("log_append_time", f.IsLogAppendTime)
 	if f.Magic == 2 {
