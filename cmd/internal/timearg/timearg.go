@@ -135,7 +135,7 @@ func dateOf(parts map[string]string, now time.Time) (time.Time, bool) {
 	date := in(number(parts["year"]))
 	if parts["year"] == "" {
 		for year := now.Year() - 1; year <= now.Year()+1; year++ {
-			if in(year).Sub(today).Abs() < date.Sub(today).Abs() {
+			if !in(year).After(today.Add(day)) { // the zone may be a day ahead
 				date = in(year)
 			}
 		}

@@ -34,6 +34,7 @@ func TestParse(t *testing.T) {
 		"2027-01-02T09:30:00Z":           {"09:30", "9:30", "09:30:00 UTC", "09:30:00.000Z", "today 10:30+01:00", "Jan 2 09:30", "30m", "30 min ago"},
 		"2027-01-02T08:00:00Z":           {"2 hours ago", "2h", "2h ago", "2 Hours Ago", "now-2h", "PT2H", "1 hour and 60 minutes ago"},
 		"2027-01-02T10:00:00Z":           {"now", "0s"},
+		"2026-06-01T12:00:00Z":           {"Jun 1 12:00"},
 		"2027-01-03T00:00:00Z":           {"Jan 3"}, // not last year's: the caller refuses the future
 	} {
 		for _, text := range texts {
@@ -51,7 +52,7 @@ func TestParseRefuses(t *testing.T) {
 		"order of day and month":    {"01/02/2026", "17.12.2026", "1-2-26 12:00"},
 		"is ambiguous: add a unit":  {"0", "-1", "90", "2026", "20260901", "178826400000", "1788264000000000"},
 		"add the time of day":       {"yesterday", "today"},
-		"unknown or ambiguous zone": {"09:30 CST", "09:30 IST", "09:30 Europe/Nowhere", "09:30+25", "09:30 UTC CET", "2026-09-01 noon"},
+		"unknown or ambiguous zone": {"09:30 CST", "09:30 IST", "09:30 Europe/Nowhere", "09:30+25", "09:30 UTC CET", "2026-09-01 noon", "09:30 -2 hours"},
 		"does not use CET":          {"2026-09-01 14:00 CET"},
 		"when the clocks change":    {"2026-10-25 02:30 Europe/Berlin", "2026-03-29 02:30 Europe/Berlin"},
 	} {

@@ -19,7 +19,7 @@ var abbreviations = map[string]string{
 }
 
 // offsetZone matches UTC or an offset from it. The offset counts, even if a name follows as in Go's and Java's output.
-var offsetZone = regexp.MustCompile(`(?i)^(?:z|utc|gmt|(?:utc ?|gmt ?)?([+-])(\d\d?)(?::?([0-5]\d))?)(?: [a-z]{3,5}| [+-]\d+| ?\[[\w/+-]+\]| \([a-z ]+\))?$`)
+var offsetZone = regexp.MustCompile(`(?i)^(?:z|utc|gmt|(?:utc ?|gmt ?)?([+-])(\d\d?)(?::?([0-5]\d))?)(?: (?-i:[A-Z]{3,5})| [+-]\d+| ?\[[\w/+-]+\]| \([a-z ]+\))?$`)
 
 // zone is a time zone as the user has named it.
 type zone struct {

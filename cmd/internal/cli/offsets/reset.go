@@ -56,13 +56,13 @@ func (r *resetCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	switch {
 	case len(plans) == 0:
 		return leftOut
-	case leftOut != nil && !r.Yes && !r.Export: // before the user confirms
+	case leftOut != nil && !r.Yes && !r.DryRun && !r.Export: // before the user confirms
 		cli.PrintWarnings([]string{leftOut.Error()})
 	}
 	if r.Export {
 		err = r.export(ctx, a, plans)
-	} else if err = cli.ConfirmAndApply(ctx, a, &r.ChangeFlags, plans...); !r.Yes {
-		return err
+	} else {
+		err = cli.ConfirmAndApply(ctx, a, &r.ChangeFlags, plans...)
 	}
 	return cmp.Or(err, leftOut) // a script must not take a part for the whole
 }
@@ -129,8 +129,9 @@ func keepCurrent(plan *adminpb.OffsetsPlan) error {
 	if plan.GetState() == "Dead" {
 		return usererror.Errorf("there is no group %q", plan.GetGroup())
 	}
+	plan.Changes = slices.DeleteFunc(plan.Changes, func(c *adminpb.OffsetChange) bool { return c.GetCurrent() < 0 }) // a client has said "no offset"
 	for _, c := range plan.GetChanges() {
-		if c.Current == nil || c.GetCurrent() < 0 {
+		if c.Current == nil {
 			c.Note = "no offset is committed, so this is the end"
 			continue
 		}

@@ -31,6 +31,13 @@ func (s partlyOffline) ApplyOffsets(_ context.Context, plan *adminpb.OffsetsPlan
 	return &adminpb.ApplyOffsetsResponse{}, nil
 }
 
+func TestToCurrentLeavesOutMinusOne(t *testing.T) {
+	plan := &adminpb.OffsetsPlan{Changes: []*adminpb.OffsetChange{{Current: new(int64(-1)), New: new(int64(20))}, {Current: new(int64(5)), New: new(int64(20))}}}
+	if err := keepCurrent(plan); err != nil || len(plan.GetChanges()) != 1 || plan.GetChanges()[0].GetNew() != 5 {
+		t.Errorf("%v, %v", plan, err)
+	}
+}
+
 func TestResetChangesOnlinePartitionsAndFails(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
