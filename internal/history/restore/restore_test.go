@@ -46,11 +46,7 @@ func parse(text string) (events []history.Event) {
 			e.Doubt = history.Possible
 		}
 		e.IsCommit = user != "op" && (kind == "reset" || kind == "single")
-		if kind == "drop" {
-			e.Detail = history.TopicDeleted
-		} else if kind == "undo" {
-			e.Detail = history.Undone
-		}
+		e.Detail = map[string]string{"drop": history.TopicDeleted, "undo": history.Undone}[kind]
 		for _, word := range words[2:] {
 			topic, move, _ := strings.Cut(word, ":")
 			before, after, _ := strings.Cut(move, ">")
