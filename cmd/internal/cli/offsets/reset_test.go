@@ -50,11 +50,11 @@ func TestResetChangesOnlinePartitionsAndFails(t *testing.T) {
 
 	a := &cli.AdminFlags{Admin: l.Addr().String()}
 	r := resetCommand{Groups: []string{"both", "offline"}, topicFlags: topicFlags{AllTopics: true}, ToEarliest: true, ChangeFlags: cli.ChangeFlags{DryRun: true}}
-	if err := r.Run(t.Context(), a); err != nil || len(applied) > 0 {
+	const want = `leaves out the offline partitions orders:1 of group "both", orders:1 of group "offline"`
+	if err := r.Run(t.Context(), a); err == nil || !strings.Contains(err.Error(), want) || len(applied) > 0 {
 		t.Errorf("the dry run returns %v after %d changes", err, len(applied))
 	}
 	r.ChangeFlags = cli.ChangeFlags{Yes: true}
-	const want = `leaves out the offline partitions orders:1 of group "both", orders:1 of group "offline"`
 	if err := r.Run(t.Context(), a); err == nil || !strings.Contains(err.Error(), want) || len(applied) != 1 {
 		t.Errorf("the reset returns %v after %d changes", err, len(applied))
 	}
