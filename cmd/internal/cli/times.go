@@ -32,7 +32,7 @@ func ParsePast(flag, value string, now time.Time) (millis int64, _ error) {
 	return max(at.UnixMilli(), 1), err
 }
 
-// DescribeTime repeats a time for the user who has typed it, such as "2026-09-01T12:00:00.000Z (14:00 CEST, 2h05m ago)".
+// DescribeTime shows how a typed time was understood, such as "2026-09-01T12:00:00.000Z (14:00 CEST, 2h05m ago)".
 // The zone is that of now.
 func DescribeTime(millis int64, now time.Time) string {
 	at := time.UnixMilli(millis).In(now.Location())

@@ -14,10 +14,12 @@ import (
 
 const (
 	monthNames = `jan(?:uary)?|feb(?:ruary)?|mar(?:ch)?|apr(?:il)?|may|june?|july?|aug(?:ust)?|sep(?:tember|t)?|oct(?:ober)?|nov(?:ember)?|dec(?:ember)?`
-	weekday    = `(?:(?:mon|tues?|wed(?:nes)?|thu(?:rs)?|fri|sat(?:ur)?|sun)(?:day)?,? )?`
-	clock      = `(?P<hour>\d\d?):(?P<minute>\d\d)(?::(?P<second>\d\d)(?:[.,](?P<fraction>\d+))?)?(?: ?(?P<half>[ap]m)\b)?`
-	thenClock  = `(?:(?:T|,? (?:at )?)` + clock + `)?`
-	thenZone   = ` ?(?P<zone>[a-z+\[-].*?)?`
+	weekday    = `(?:(?P<weekday>mon|tues?|wed(?:nes)?|thu(?:rs)?|fri|sat(?:ur)?|sun)(?:day)?,? )?`
+	clock      = `(?P<hour>\d\d?)(?::(?P<minute>\d\d)(?::(?P<second>\d\d)(?:[.,](?P<fraction>\d+))?)?(?:` + half + `)?|` + half + `)`
+	half       = ` ?(?P<half>[ap]m)\b`
+	namedYear  = `(?P<year>19[7-9]\d|2\d{3})` // other numbers are more likely a time of day, as in "Sep 1 0930"
+	thenClock  = `(?:(?:(?P<iso>T)|,? (?:at )?)` + clock + `)?`
+	thenZone   = `(?P<gap> )?(?P<zone>[a-z+\[–—-].*?)?`
 	namedDate  = `(?:(?P<month>` + monthNames + `) (?P<day>\d\d?)|(?P<day>\d\d?) (?P<month>` + monthNames + `)\b)`
 )
 
@@ -25,9 +27,9 @@ const (
 var layouts = func() (compiled []*regexp.Regexp) {
 	for _, layout := range []string{
 		weekday + `(?P<year>\d{4})[-/](?P<month>\d\d?)[-/](?P<day>\d\d?)` + thenClock + thenZone,
-		`(?P<year>\d{4})(?P<month>\d\d)(?P<day>\d\d)T(?P<hour>\d\d)(?P<minute>\d\d)(?:(?P<second>\d\d)(?:\.(?P<fraction>\d+))?)?` + thenZone,
-		weekday + namedDate + thenClock + thenZone + ` (?P<year>\d{4})`,
-		weekday + namedDate + `(?:,? (?P<year>\d{4}))?` + thenClock + thenZone,
+		`(?P<year>\d{4})(?P<month>\d\d)(?P<day>\d\d)(?P<iso>T)(?P<hour>\d\d)(?P<minute>\d\d)(?:(?P<second>\d\d)(?:\.(?P<fraction>\d+))?)?` + thenZone,
+		weekday + namedDate + thenClock + thenZone + ` ` + namedYear,
+		weekday + namedDate + `(?:,? ` + namedYear + `)?` + thenClock + thenZone,
 		`(?:(?P<relative>today|yesterday),? (?:at )?)?` + clock + thenZone,
 	} {
 		compiled = append(compiled, regexp.MustCompile(`(?i)^`+layout+`$`))
@@ -43,10 +45,14 @@ var (
 	durationAgo   = regexp.MustCompile(`(?i)^(?:now ?- ?(.*)|(.*?)(?: ago)?)$`)
 	errNoTime     = errors.New("is not a time: use the form 2026-09-01T12:00:00Z, 09:30 or '2 hours ago'")
 	errNoSuchTime = errors.New("is not in the calendar: check the month, the day and the time of day")
+
+	negativeOffset = regexp.MustCompile(`^-\d\d?(:?\d\d)?$`)
+	westernOffset  = regexp.MustCompile(`^-((0?\d|1[0-2])(:?00)?|0?[239]:?30)$`) // those that exist
+	rangeEnd       = regexp.MustCompile(`(?i)^((to|until|-) |[–—] ?|-\d\d?:\d\d:)\d|^-\d[\d:]* ?[ap]m`)
 )
 
 // Parse parses a time, or a duration before now. A time without a zone is in UTC, as for kafka-consumer-groups. Without a
-// date it is today's, and without a year it is in the nearest year. The zone "local" is that of now.
+// date it is today's, and without a year it is within the past twelve months. The zone "local" is that of now.
 func Parse(value string, now time.Time) (time.Time, error) {
 	at, err := parse(normalize(value), now)
 	if err != nil {
@@ -55,7 +61,7 @@ func Parse(value string, now time.Time) (time.Time, error) {
 	return at, nil
 }
 
-// normalize removes what comes along when a value is copied from JSON, a log or a page.
+// normalize removes the spaces, quotes and brackets around a value that was copied from JSON, a log or a page.
 func normalize(value string) string {
 	text := strings.Trim(strings.Join(strings.Fields(value), " "), `"'`)
 	if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
@@ -98,6 +104,9 @@ func parse(text string, now time.Time) (time.Time, error) {
 
 // assemble returns the time that the named groups of a layout describe.
 func assemble(parts map[string]string, now time.Time) (time.Time, error) {
+	if mayBeRange(parts) {
+		return time.Time{}, errors.New("may be a range: give one time, and write a zone in the form UTC-05:00")
+	}
 	z, err := parseZone(parts["zone"], now.Location())
 	if err != nil {
 		return time.Time{}, err
@@ -116,7 +125,24 @@ func assemble(parts map[string]string, now time.Time) (time.Time, error) {
 	if !ok {
 		return time.Time{}, errNoSuchTime
 	}
+	if named := parts["weekday"]; named != "" && !strings.EqualFold(named[:3], date.Weekday().String()[:3]) {
+		return time.Time{}, fmt.Errorf("has the wrong day of the week, because %s is a %s: correct one of them", date.Format(time.DateOnly), date.Weekday())
+	}
 	return z.instant(time.Date(date.Year(), date.Month(), date.Day(), hour, minute, second, nanoseconds(parts["fraction"]), time.UTC))
+}
+
+// mayBeRange reports whether the text after a time is more likely the end of a range than a zone.
+func mayBeRange(parts map[string]string) bool {
+	zone, isAttached := parts["zone"], parts["gap"] == ""
+	switch {
+	case !negativeOffset.MatchString(zone):
+		return rangeEnd.MatchString(zone)
+	case parts["hour"] == "": // "Sep 1-3". With a colon, the zone and a time of day in UTC give the same instant
+		return !strings.Contains(zone, ":")
+	case parts["second"] != "" && parts["day"] != "": // as programs print it
+		return false
+	}
+	return !westernOffset.MatchString(zone) || isAttached && parts["iso"] == "" && parts["second"] == ""
 }
 
 // dateOf returns the date in the parts of a time, and whether it exists.

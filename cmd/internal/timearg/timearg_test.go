@@ -18,6 +18,7 @@ func TestParse(t *testing.T) {
 		"2026-09-01T12:00:00Z": {
 			"2026-09-01 12:00", "2026-09-01T12:00:00", "2026-09-01t12:00:00z", "2026-09-01 12:00:00 UTC", " 2026-09-01\u00a0 12:00 gmt\r\n",
 			"2026-09-01T14:00:00+02:00", "2026-09-01T14:00:00+0200", "2026-09-01T14:00:00.000+02", "2026-09-01 17:30 +05:30", "2026-09-01 07:00 UTC-5",
+			"2026-09-01T02:00-10:00", "2026-09-01 02:00:00-10:00", "2026-09-01 07:00:00-05", "2026-09-01 09:30 -02:30", "20260901T0700-0500", "Sep 1 12pm",
 			"2026-09-01 14:00:00 +0200 CEST", "2026-09-01 12:00:00 +0000 UTC", "2026-09-01T14:00+02:00[Europe/Berlin]", "2026-09-01T12:00Z[UTC]",
 			"2026-09-01 14:00 Europe/Berlin", "2026-09-01 14:00 CEST", "2026-09-01 5:00 am PDT", "2026-09-01 21:00 local", "2026-09-01 08:00 America/New_York",
 			"1788264000000", `"1788264000000"`, "CreateTime:1788264000000", "1788264000", "@1788264000", "20260901T120000.000Z",
@@ -33,6 +34,7 @@ func TestParse(t *testing.T) {
 		"2027-01-01T11:00:00Z":           {"00:00 -11:00"}, // there it is still 1 January
 		"2027-01-02T09:30:00Z":           {"09:30", "9:30", "09:30:00 UTC", "09:30:00.000Z", "today 10:30+01:00", "Jan 2 09:30", "30m", "30 min ago"},
 		"2027-01-02T08:00:00Z":           {"2 hours ago", "2h", "2h ago", "2 Hours Ago", "now-2h", "PT2H", "1 hour and 60 minutes ago"},
+		"2027-01-02T09:00:00Z":           {"9am", "9 AM UTC", "today 6pm local", "04:00 -05:00", "04:00:00-05:00", "04:00 UTC-05:00"},
 		"2027-01-02T10:00:00Z":           {"now", "0s"},
 		"2026-06-01T12:00:00Z":           {"Jun 1 12:00"},
 		"2027-01-03T00:00:00Z":           {"Jan 3"}, // not last year's: the caller refuses the future
@@ -47,14 +49,20 @@ func TestParse(t *testing.T) {
 
 func TestParseRefuses(t *testing.T) {
 	for want, texts := range map[string][]string{
-		"is not a time":             {"", "noon", "2026-12", "2 months ago", "1M", "in 2 hours", "-2h", "9h30", "2026-09-01 12", "$SINCE", "Sep 2026"},
+		"is not a time":             {"", "noon", "2026-12", "2 months ago", "1M", "in 2 hours", "-2h", "9h30", "2026-09-01 12", "$SINCE", "Sep 2026", "Sep 1 0930", "9.30pm"},
 		"is not in the calendar":    {"2026-13-01", "2026-02-29", "2026-09-00", "24:00", "12:60", "13:00 pm", "Feb 30"},
 		"order of day and month":    {"01/02/2026", "17.12.2026", "1-2-26 12:00"},
 		"is ambiguous: add a unit":  {"0", "-1", "90", "2026", "20260901", "178826400000", "1788264000000000"},
 		"add the time of day":       {"yesterday", "today"},
 		"unknown or ambiguous zone": {"09:30 CST", "09:30 IST", "09:30 Europe/Nowhere", "09:30+25", "09:30 UTC CET", "2026-09-01 noon", "09:30 -2 hours"},
-		"does not use CET":          {"2026-09-01 14:00 CET"},
-		"when the clocks change":    {"2026-10-25 02:30 Europe/Berlin", "2026-03-29 02:30 Europe/Berlin"},
+		"may be a range": {
+			"09:30-10:30", "09:30-10:00", "9:30-11", "09:30 -10:30", "09:30 - 10:30", "09:30–10:30", "09:30 to 10:30", "23:30-00:30", "9am-10", "9am-11am",
+			"09:30:00-10:30:00", "09:30:00-10:30", "yesterday 09:00-10:00", "2026-09-01 09:00-10:00", "2026-09-01T09:30-10:30", "2026-09-01T14:00-15:00",
+			"Sep 1-3", "2026-09-01-03", "2026-09-01 to 2026-09-02",
+		},
+		"wrong day of the week":  {"Mon Sep 1 12:00", "Friday, 2026-09-01"},
+		"does not use CET":       {"2026-09-01 14:00 CET"},
+		"when the clocks change": {"2026-10-25 02:30 Europe/Berlin", "2026-03-29 02:30 Europe/Berlin"},
 	} {
 		for _, text := range texts {
 			if got, err := Parse(text, now); err == nil || !strings.Contains(err.Error(), want) || !strings.HasPrefix(err.Error(), strconv.Quote(text)) {
