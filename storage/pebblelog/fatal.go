@@ -61,7 +61,7 @@ func (b *Backend) err() error {
 
 // withAdvice adds the operator's next step to an error.
 func (b *Backend) withAdvice(cause error) error {
-	const damaged = "%w: stored data is damaged: check the disk, move the whole data folder (--data) away, and %s (docs/backup.md#a-damaged-disk)"
+	const damaged = "%w: stored data is damaged: check the disk, move the whole data folder (--data) away, and %s (https://github.com/kcoord/kcoord/blob/main/docs/backup.md#a-damaged-disk)"
 	switch {
 	case !isCorruption(cause):
 		return fmt.Errorf("%w: %s", cause, advice(cause))

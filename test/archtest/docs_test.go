@@ -61,6 +61,33 @@ func TestQuotedPathsExist(t *testing.T) {
 	}
 }
 
+// The packages and the image have no docs folder, so a message must name a page by its URL.
+func TestMessagesLinkToPages(t *testing.T) {
+	const site = "https://github.com/kcoord/kcoord/blob/main/"
+	reference, all := regexp.MustCompile(`(`+site+`)?(docs/[\w-]+\.md)(?:#([\w-]+))?`), pages(t)
+	for _, p := range list(t) {
+		folder := strings.TrimPrefix(p.ImportPath, module)
+		files, _ := filepath.Glob(filepath.Join(repository, folder, "*.go"))
+		for _, file := range files {
+			if strings.HasSuffix(file, "_test.go") || strings.HasPrefix(folder, "test/") {
+				continue
+			}
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for line := range strings.Lines(string(text)) {
+				code, _, _ := strings.Cut(line, "// ")
+				for _, m := range reference.FindAllStringSubmatch(code, -1) {
+					if m[1] == "" || all[m[2]] == "" || m[3] != "" && !slices.Contains(anchors(all[m[2]]), m[3]) {
+						t.Errorf("%s names %s: use the URL of an existing page and heading", file, m[0])
+					}
+				}
+			}
+		}
+	}
+}
+
 // pages returns the text of each Markdown file without its fenced code, by its path in the repository.
 func pages(t *testing.T) map[string]string {
 	all := map[string]string{}

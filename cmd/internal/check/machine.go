@@ -23,7 +23,7 @@ func (c *checker) folder() {
 	at, made := existingParent(c.config.Data)
 	syncs, err := syncTimes(at)
 	if diskspace.IsNoSpace(err) {
-		c.add(Fail, "The disk of %s is full, so kcoord accepts no commits. Free some space there (docs/full-disk.md).", at)
+		c.add(Fail, "The disk of %s is full, so kcoord accepts no commits. Free some space there (https://github.com/kcoord/kcoord/blob/main/docs/full-disk.md).", at)
 		return
 	}
 	if err != nil {

@@ -62,7 +62,7 @@ func ClaimShards(folder, name string, shards int) error {
 	if _, err := os.Stat(filepath.Join(folder, LogFolder)); errors.Is(err, os.ErrNotExist) {
 		advice := "restore it from a backup, or use another data folder"
 		if IsFormatted(folder) {
-			advice = "move the whole data folder away, and replace this node's disk (docs/backup.md#a-damaged-disk)"
+			advice = "move the whole data folder away, and replace this node's disk (https://github.com/kcoord/kcoord/blob/main/docs/backup.md#a-damaged-disk)"
 		}
 		return usererror.Errorf("the data folder %s is not new, but its subfolder %q is missing: %s", folder, LogFolder, advice)
 	}

@@ -52,7 +52,7 @@ func ReadMembership(folder string) (*Membership, error) {
 	}
 	m, err := parseMembership(meta)
 	if err != nil {
-		return nil, usererror.Errorf("%s is damaged: %w: restore the file, or replace this node's disk (docs/quorum.md)", filepath.Join(folder, metaFile), err)
+		return nil, usererror.Errorf("%s is damaged: %w: restore the file, or replace this node's disk (https://github.com/kcoord/kcoord/blob/main/docs/quorum.md)", filepath.Join(folder, metaFile), err)
 	}
 	return m, nil
 }
