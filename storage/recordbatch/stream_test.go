@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/klauspost/compress/s2"
 	"pgregory.net/rapid"
 )
 
@@ -65,6 +66,27 @@ func TestStreamingNeedsLittleMemory(t *testing.T) {
 			expectError(t, s.Scan(set, maxHeldBytes+1<<20, nil), ErrTooLarge)
 		}
 	})
+}
+
+// librdkafka writes Snappy without framing. Such a block cannot be decoded in pieces, so only the limit bounds its memory.
+func TestStreamingLimitsASnappyBlock(t *testing.T) {
+	const size = 8 << 20
+	plain := encodeSet(2, codecNone, []Record{{Value: make([]byte, size)}})
+	set, h := slices.Concat(plain[:HeaderSize], s2.EncodeSnappy(nil, plain[HeaderSize:])), readHeader(plain)
+	h.Attributes |= Snappy
+	finish(set, &h)
+	for limit, want := range map[int]struct {
+		err       error
+		allocated uint64
+	}{size: {ErrTooLarge, size / 8}, 4 * size: {nil, size + size/8}} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		err := (&Scanner{Streaming: true}).Scan(set, limit, func(*Scanned) error { return nil })
+		runtime.ReadMemStats(&after)
+		if allocated := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, want.err) || allocated > want.allocated {
+			t.Errorf("limit %d: %v after %d bytes", limit, err, allocated)
+		}
+	}
 }
 
 func TestStreamingChecksWholeBatchFirst(t *testing.T) {

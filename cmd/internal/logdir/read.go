@@ -36,8 +36,8 @@ type Damage struct {
 // Error names the place and the problem.
 func (d Damage) Error() string { return fmt.Sprintf("%s: byte %d: %s", d.File, d.Position, d.Problem) }
 
-// Reader reads logs. Its memory depends only on the largest stored batch and the largest record. The zero value is ready for use, and fails at the
-// first Damage.
+// Reader reads logs. Its memory depends only on the largest stored batch and the largest record. The zero value is ready
+// for use, and fails at the first Damage.
 type Reader struct {
 	OnDamage func(Damage) error // if it returns nil, reading continues with the next valid batch
 	OnTorn   func(Damage)       // for a torn batch at the end of a log
