@@ -100,7 +100,7 @@ func sourcePartitions(topology *kmsg.StreamsGroupDescribeResponseGroupTopology, 
 }
 
 // offsetsAtBroker returns the sorted offsets of a group of the broker, without log ranges and lags.
-func offsetsAtBroker(ctx context.Context, b cluster.Brokers, id string) (offsets []*adminpb.PartitionOffset, _ error) {
+func offsetsAtBroker(ctx context.Context, b cluster.Brokers, id string) ([]*adminpb.PartitionOffset, error) {
 	g := &cluster.Group{ListGroupsResponseGroup: kmsg.ListGroupsResponseGroup{Group: id}}
 	if err := cluster.AddOffsets(ctx, b, []*cluster.Group{g}); err != nil {
 		return nil, err
@@ -110,6 +110,19 @@ func offsetsAtBroker(ctx context.Context, b cluster.Brokers, id string) (offsets
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 				return nil, fmt.Errorf("the offset of %s-%d: %w", t.Topic, p.Partition, err)
 			}
+		}
+	}
+	offsets := brokerOffsets(g)
+	slices.SortFunc(offsets, func(a, b *adminpb.PartitionOffset) int {
+		return topicPartition{a.Topic, a.Partition}.compare(topicPartition{b.Topic, b.Partition})
+	})
+	return offsets, nil
+}
+
+// brokerOffsets converts the committed offsets of a group of the broker.
+func brokerOffsets(g *cluster.Group) (offsets []*adminpb.PartitionOffset) {
+	for _, t := range g.Offsets {
+		for _, p := range t.Partitions {
 			if p.Offset >= 0 {
 				offsets = append(offsets, &adminpb.PartitionOffset{
 					Topic: t.Topic, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: validText(orEmpty(p.Metadata)),
@@ -117,8 +130,5 @@ func offsetsAtBroker(ctx context.Context, b cluster.Brokers, id string) (offsets
 			}
 		}
 	}
-	slices.SortFunc(offsets, func(a, b *adminpb.PartitionOffset) int {
-		return topicPartition{a.Topic, a.Partition}.compare(topicPartition{b.Topic, b.Partition})
-	})
-	return offsets, nil
+	return offsets
 }

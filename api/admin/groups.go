@@ -58,11 +58,7 @@ func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroups
 				return nil, err
 			}
 			d.Uncommitted = uncommitted(d.Members, d.Offsets)
-			copied, err := askGroup[group.Copied](ctx, g.coordinator, group.Copy{Group: id})
-			if err != nil {
-				return nil, err
-			}
-			d.LastCommitMs = millis(copied.Committed)
+			d.LastCommitMs = millis(o.LastCommit)
 			subscriptionOf(d, o.Members).mark(d.Offsets)
 		}
 		resp.Groups = append(resp.Groups, d)

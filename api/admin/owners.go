@@ -199,17 +199,6 @@ func isSelected(filter []string, value string) bool {
 	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(strings.TrimSpace(f), value) })
 }
 
-func brokerOffsets(g *cluster.Group) (offsets []*adminpb.PartitionOffset) {
-	for _, t := range g.Offsets {
-		for _, p := range t.Partitions {
-			if p.Offset >= 0 {
-				offsets = append(offsets, &adminpb.PartitionOffset{Topic: t.Topic, Partition: p.Partition, Offset: p.Offset})
-			}
-		}
-	}
-	return offsets
-}
-
 // brokerTxns lists the broker's transactional ids. The argument own has some of kcoord's.
 func (o owners) brokerTxns(ctx context.Context, req *adminpb.ListTransactionsRequest, pattern *regexp.Regexp, own []*adminpb.ListedTransaction) (found []*adminpb.ListedTransaction, _ error) {
 	b := o.brokers()

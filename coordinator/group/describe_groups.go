@@ -1,7 +1,11 @@
 package group
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group/state"
 )
 
 // Observe is a request like Describe. The response is an Observed, which also contains the generation and the latest
@@ -14,6 +18,7 @@ type Observed struct {
 	*kmsg.DescribeGroupsResponseGroup
 	Generation int32     // -1 if the group does not exist
 	Rebalance  Rebalance // latest rebalance; zero if there was none since the group was loaded
+	LastCommit time.Time // of the latest commit or reset; zero if the group has no offsets
 
 	Type     string            // "classic" or "consumer"; "" if the group does not exist
 	Consumer *ConsumerObserved // nil unless Type is "consumer"
@@ -63,7 +68,17 @@ func (m *Machine) Revision(id string) Revision {
 	return Revision{e.members, e.members.Changes()}
 }
 
-func (m *Machine) observe(e *entry, _ Observe, _ *output) Observed { return m.describe(e) }
+func (m *Machine) observe(e *entry, _ Observe, _ *output) Observed {
+	o := m.describe(e)
+	if g := m.hard.Group(e.id); g != nil {
+		g.EachOffset(func(_ string, _ int32, offset state.Offset) {
+			if offset.Committed.After(o.LastCommit) {
+				o.LastCommit = offset.Committed
+			}
+		})
+	}
+	return o
+}
 
 func (m *Machine) describeForClient(e *entry, _ Describe, _ *output) *kmsg.DescribeGroupsResponseGroup {
 	if e.members != nil && e.members.Kind() != kindClassic {

@@ -17,6 +17,8 @@ func findDeletion(ctx context.Context, api cli.API, g *adminpb.DescribedGroup) *
 	if g.GetErrorCode() != int32(kerr.GroupIDNotFound.Code) || g.GetAtBroker() {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
+	defer cancel()
 	// After a give-back, the group has ended at the broker, and an earlier deletion does not explain that.
 	resp, _ := api.ListGroupEvents(ctx, &adminpb.ListGroupEventsRequest{
 		Group: g.GetGroup(), Kinds: []string{"group-deleted", "group-expired", "given-back"}, Limit: 1,

@@ -23,7 +23,7 @@ import (
 
 type describeCommand struct {
 	Groups []string `arg:"" optional:"" name:"group" help:"Group ids."`
-	All    bool     `help:"Show all groups that kcoord owns."`
+	All    bool     `help:"Show all groups, also the broker's."`
 }
 
 // Run shows the state, members and offsets of groups.
@@ -31,17 +31,8 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	if (len(d.Groups) == 0) != d.All {
 		return usererror.Mark(errors.New("name groups, or show all with --all"))
 	}
-	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
-		if d.All {
-			listed, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{})
-			if err != nil {
-				return err
-			}
-			for _, g := range listed.GetGroups() {
-				d.Groups = append(d.Groups, g.GetGroup())
-			}
-		}
-		resp, err := api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: d.Groups, Offsets: true, Broker: true})
+	return a.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
+		resp, err := d.describe(ctx, api)
 		if err != nil {
 			return err
 		}
@@ -74,6 +65,44 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		}
 		return cli.JoinErrors(errs)
 	})
+}
+
+// brokerGroupsAtOnce keeps each call within its time limit. kcoord asks the broker about one group after the other.
+const brokerGroupsAtOnce = 200
+
+// describe returns the descriptions of the selected groups. With --all, those of the broker come last.
+func (d *describeCommand) describe(ctx context.Context, api cli.API) (*adminpb.DescribeGroupsResponse, error) {
+	own, brokers := d.Groups, []string(nil)
+	if d.All {
+		listCtx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
+		defer cancel()
+		listed, err := api.ListGroups(listCtx, &adminpb.ListGroupsRequest{Broker: true})
+		if err != nil {
+			return nil, err
+		}
+		if err := (cli.OwnerFlag{}).WarnOfBroker("groups", listed.GetBrokerUnknown()); err != nil {
+			return nil, err
+		}
+		own, brokers = idsOf(listed.GetGroups()), idsOf(listed.GetBrokerGroups())
+	}
+	all := &adminpb.DescribeGroupsResponse{}
+	for _, ids := range slices.AppendSeq([][]string{own}, slices.Chunk(brokers, brokerGroupsAtOnce)) {
+		callCtx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
+		resp, err := api.DescribeGroups(callCtx, &adminpb.DescribeGroupsRequest{Groups: ids, Offsets: true, Broker: true})
+		cancel()
+		if err != nil {
+			return nil, err
+		}
+		all.Groups = append(all.Groups, resp.GetGroups()...)
+	}
+	return all, nil
+}
+
+func idsOf(groups []*adminpb.ListedGroup) (ids []string) {
+	for _, g := range groups {
+		ids = append(ids, g.GetGroup())
+	}
+	return ids
 }
 
 // groupError returns the error of a group that could not be described, or nil.
@@ -138,7 +167,7 @@ func formatDetails(g *adminpb.DescribedGroup, now time.Time) string {
 	switch {
 	case g.LastCommitMs != nil:
 		age := float64(max(now.UnixMilli()-g.GetLastCommitMs(), 0)) / 1000
-		text += property("last commit", cli.FormatTime(g.GetLastCommitMs())+", "+cli.FormatLagTime(&age)+" ago")
+		text += property("last commit", cli.FormatTime(g.GetLastCommitMs())+", "+cli.FormatLagTime(&age)+" ago (a reset counts too)")
 	case len(g.GetOffsets()) == 0 && len(g.GetUncommitted()) > 0:
 		text += property("last commit", "none")
 	}
