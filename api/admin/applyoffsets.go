@@ -16,59 +16,75 @@ import (
 
 // ApplyOffsets makes the changes of a plan. It checks all of them again, because the plan may be old or edited.
 func (o *offsets) ApplyOffsets(ctx context.Context, plan *adminpb.OffsetsPlan) (*adminpb.ApplyOffsetsResponse, error) {
-	return o.apply(ctx, plan, false)
-}
-
-// apply checks a plan. Unless dryRun is set, it also makes the changes. The group compares all offsets with the plan
-// and changes them in one step.
-func (o *offsets) apply(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun bool) (*adminpb.ApplyOffsetsResponse, error) {
-	changes, err := changesOf(plan)
+	s, err := o.submit(ctx, plan, false)
 	if err != nil {
 		return nil, err
 	}
-	if err := o.checkPartitions(ctx, plan.GetChanges()); err != nil {
-		return nil, err
-	}
-	req := group.SetOffsets{Group: plan.GetGroup(), Changes: changes, DryRun: dryRun, By: actorOf(ctx), Detail: plan.GetReason()}
 	message := "changed offsets"
-	set, err := askGroup[group.OffsetsSet](context.WithoutCancel(ctx), o.coordinator, req)
-	// An import has read the broker's offsets with its own user, so it also works for a group that is hidden from the account.
-	isUnchecked := isHidden(err)
-	if (isAtBroker(err) || isUnchecked) && plan.Reason == nil {
-		err = nil
-		if !isUnchecked {
-			err = o.owners.checkImport(ctx, req.Group, changes)
-		}
-		if err == nil {
-			req.IsImport, message = true, "imported a group of the broker"
-			set, err = askGroup[group.OffsetsSet](context.WithoutCancel(ctx), o.coordinator, req)
-		}
+	if s.IsImport {
+		message = "imported a group of the broker"
 	}
-	if err != nil {
-		return nil, err
-	}
-	switch set.Code {
-	case 0:
-	case kerr.NonEmptyGroup.Code:
-		return nil, inUseError(plan.GetGroup(), set.State, set.Members, set.Read)
-	case kerr.GroupIDNotFound.Code:
-		return nil, status.Errorf(codes.FailedPrecondition, "group %q is a share group or a streams group, so kcoord does not know its members",
-			plan.GetGroup())
-	default:
-		return nil, groupStatus(set.Code, plan.GetGroup())
-	}
-	if len(set.Differing) > 0 {
-		return nil, outdatedPlanError(differences(plan, set.Differing))
-	}
+	audit.Offsets(o.log, auditCaller(ctx), s.Group, s.Changes, message)
 	resp := &adminpb.ApplyOffsetsResponse{}
-	if dryRun {
-		return resp, nil
-	}
-	audit.Offsets(o.log, auditCaller(ctx), plan.GetGroup(), changes, message)
-	if req.IsImport && !isUnchecked || slices.ContainsFunc(changes, func(c group.OffsetChange) bool { return c.New < c.Expected }) {
-		resp.MirrorProblem = o.owners.awaitMirror(ctx, req.Group)
+	if s.IsImport && !s.isUnchecked || slices.ContainsFunc(s.Changes, func(c group.OffsetChange) bool { return c.New < c.Expected }) {
+		resp.MirrorProblem = o.owners.awaitMirror(ctx, s.Group)
 	}
 	return resp, nil
+}
+
+// submission is a plan as its group has received it, and the group's response.
+type submission struct {
+	group.SetOffsets
+	group.OffsetsSet
+	isUnchecked bool // the group is hidden from the account, so the broker could not be asked about it
+}
+
+// submit checks a plan. Unless dryRun is set, it also makes the changes. The group compares all offsets with the plan
+// and changes them in one step.
+func (o *offsets) submit(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun bool) (s submission, err error) {
+	s.SetOffsets = group.SetOffsets{Group: plan.GetGroup(), DryRun: dryRun, By: actorOf(ctx), Detail: plan.GetReason()}
+	if s.Changes, err = changesOf(plan); err != nil {
+		return s, err
+	}
+	if err := o.checkPartitions(ctx, plan.GetChanges()); err != nil {
+		return s, err
+	}
+	if !dryRun {
+		plan.Changes = nil // frees their memory before the group needs its own
+	}
+	s.OffsetsSet, err = askGroup[group.OffsetsSet](context.WithoutCancel(ctx), o.coordinator, s.SetOffsets)
+	// An import has read the broker's offsets with its own user, so it also works for a group that is hidden from the account.
+	s.isUnchecked = isHidden(err)
+	if (isAtBroker(err) || s.isUnchecked) && plan.Reason == nil {
+		err = nil
+		if !s.isUnchecked {
+			err = o.owners.checkImport(ctx, s.Group, s.Changes)
+		}
+		if err == nil {
+			s.IsImport = true
+			s.OffsetsSet, err = askGroup[group.OffsetsSet](context.WithoutCancel(ctx), o.coordinator, s.SetOffsets)
+		}
+	}
+	if err != nil {
+		return s, err
+	}
+	return s, s.refusal()
+}
+
+// refusal returns why the group has refused the plan, or nil.
+func (s submission) refusal() error {
+	switch s.Code {
+	case 0:
+		return s.outdated()
+	case kerr.NonEmptyGroup.Code:
+		return inUseError(s.Group, s.State, s.Members, s.Read)
+	case kerr.InvalidCommitOffsetSize.Code:
+		return status.Errorf(codes.InvalidArgument, "the %d changes of group %q are too large for one plan: change fewer topics or partitions at a time",
+			len(s.Changes), s.Group)
+	case kerr.GroupIDNotFound.Code:
+		return status.Errorf(codes.FailedPrecondition, "group %q is a share group or a streams group, so kcoord does not know its members", s.Group)
+	}
+	return groupStatus(s.Code, s.Group)
 }
 
 const maxReason = 200
@@ -132,21 +148,27 @@ func topicsToSet(changes []*adminpb.OffsetChange) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// differences lists the committed offsets that differ from those in the plan.
-func differences(plan *adminpb.OffsetsPlan, found []group.OffsetChange) *adminpb.OffsetsDiffer {
-	planned := map[topicPartition]*int64{}
-	for _, c := range plan.GetChanges() {
-		planned[topicPartition{c.GetTopic(), c.GetPartition()}] = c.Current
+// outdated returns an error that lists the committed offsets that differ from those in the plan, or nil.
+func (s submission) outdated() error {
+	if len(s.Differing) == 0 {
+		return nil
 	}
-	detail := &adminpb.OffsetsDiffer{Group: plan.GetGroup()}
-	for _, f := range found {
-		d := &adminpb.OffsetDifference{Topic: f.Topic, Partition: f.Partition, Expected: planned[topicPartition{f.Topic, f.Partition}]}
-		if f.Expected >= 0 {
-			d.Current = &f.Expected
+	unlessNone := func(offset int64) *int64 {
+		if offset == -1 {
+			return nil
 		}
-		detail.Differences = append(detail.Differences, d)
+		return &offset
 	}
-	return detail
+	detail, planned := &adminpb.OffsetsDiffer{Group: s.Group}, s.Changes
+	for _, f := range s.Differing { // in the order of the plan
+		for planned[0].Topic != f.Topic || planned[0].Partition != f.Partition {
+			planned = planned[1:]
+		}
+		detail.Differences = append(detail.Differences, &adminpb.OffsetDifference{
+			Topic: f.Topic, Partition: f.Partition, Expected: unlessNone(planned[0].Expected), Current: unlessNone(max(f.Expected, -1)),
+		})
+	}
+	return outdatedPlanError(detail)
 }
 
 // orMinusOne returns *n, or -1 if n is nil. In Kafka's messages, -1 means "none".

@@ -16,11 +16,12 @@ func (o *offsets) CheckOffsets(ctx context.Context, req *adminpb.CheckOffsetsReq
 	if plan == nil {
 		return nil, status.Error(codes.InvalidArgument, "the request has no plan")
 	}
-	_, err := o.apply(ctx, plan, true)
+	s, err := o.submit(ctx, plan, true)
 	if _, isInUse := detailOf[*adminpb.GroupInUse](err); isInUse && req.GetAllowMembers() {
 		resp.Warnings = append(resp.Warnings, status.Convert(err).Message()+"; to apply the plan, stop its consumers")
-		if err = nil; !req.GetAllowDifferences() {
-			err = o.compare(ctx, plan)
+		err = nil
+		if !req.GetAllowDifferences() {
+			err = s.outdated()
 		}
 	}
 	d, observeErr := askGroup[group.Observed](ctx, o.coordinator, group.Observe{Group: plan.GetGroup()})
@@ -46,28 +47,6 @@ func detailOf[T any](err error) (detail T, ok bool) {
 		detail, ok = details[0].(T)
 	}
 	return detail, ok
-}
-
-// compare returns an error if a plan is out of date. A group with members refuses a plan without this comparison.
-func (o *offsets) compare(ctx context.Context, plan *adminpb.OffsetsPlan) error {
-	committed, err := o.committed(ctx, plan.GetGroup())
-	if err != nil {
-		return err
-	}
-	var differing []group.OffsetChange
-	for _, c := range plan.GetChanges() {
-		current, ok := committed[topicPartition{c.GetTopic(), c.GetPartition()}]
-		if !ok {
-			current = -1
-		}
-		if current != orMinusOne(c.Current) {
-			differing = append(differing, group.OffsetChange{Topic: c.GetTopic(), Partition: c.GetPartition(), Expected: current})
-		}
-	}
-	if differing == nil {
-		return nil
-	}
-	return outdatedPlanError(differences(plan, differing))
 }
 
 // notesOn returns the notes for new offsets that may be outside their logs, by the index of the change.

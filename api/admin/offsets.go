@@ -53,9 +53,9 @@ func (o *offsets) listPartitions(ctx context.Context, wanted []*adminpb.TopicPar
 	if err != nil {
 		resp.EndsUnknown = err.Error()
 	}
-	for topic, partitions := range logs {
-		for n, log := range partitions {
-			if isWanted(wanted, topic, n) {
+	for i, topic := range topics {
+		for n, log := range logs[topic] {
+			if isWanted(wanted[i:i+1], topic, n) {
 				found[topicPartition{topic, n}] = &adminpb.PartitionOffset{Topic: topic, Partition: n, Offset: -1, LeaderEpoch: -1, StartOffset: &log.Start, EndOffset: &log.End}
 			}
 		}

@@ -147,12 +147,12 @@ func TestPlans(t *testing.T) {
 	}
 	for _, tc := range []struct{ target, want string }{
 		{`"earliest":true`, change(`,"new":"2"`, `,"new":"0"`)},
-		{`"shift_by":-13`, change(`,"new":"2","note":"-9 is before the log"`, `,"new":"0","note":"-1 is before the log"`)},
+		{`"shift_by":-13`, change(`,"new":"2","note":"requested offset -9 is before the log"`, `,"new":"0","note":"requested offset -1 is before the log"`)},
 		{`"latest":true`, change(`,"new":"10"`, `,"new":"10"`)},
-		{`"offset":1`, change(`,"new":"2","note":"1 is before the log"`, `,"new":"1"`)},
-		{`"offset":11`, change(`,"new":"10","note":"11 is after the log"`, `,"new":"10","note":"11 is after the log"`)},
-		{`"shift_by":-3`, change(`,"new":"2","note":"1 is before the log"`, `,"new":"9"`)},
-		{`"shift_by":"9223372036854775807"`, change(`,"new":"10","note":"9223372036854775807 is after the log"`, `,"new":"10","note":"9223372036854775807 is after the log"`)},
+		{`"offset":1`, change(`,"new":"2","note":"requested offset 1 is before the log"`, `,"new":"1"`)},
+		{`"offset":11`, change(`,"new":"10","note":"requested offset 11 is after the log"`, `,"new":"10","note":"requested offset 11 is after the log"`)},
+		{`"shift_by":-3`, change(`,"new":"2","note":"requested offset 1 is before the log"`, `,"new":"9"`)},
+		{`"shift_by":"9223372036854775807"`, change(`,"new":"10","note":"requested offset 9223372036854775807 is after the log"`, `,"new":"10","note":"requested offset 9223372036854775807 is after the log"`)},
 		{`"timestamp":"1700000004500"`, change(`,"new":"5"`, `,"new":"5"`)},
 		{`"timestamp":"1800000000000"`, change(`,"new":"10","note":"no record since that time"`, `,"new":"10","note":"no record since that time"`)},
 		{`"delete":true`, change(``, ``)},
@@ -293,6 +293,26 @@ func TestCheckWhileConsumerCommits(t *testing.T) {
 	}
 	if _, details := w.mustFail("Offsets/CheckOffsets", `{"allow_members":true,"plan":`+plan+`}`); !strings.HasPrefix(details, "OffsetsDiffer") {
 		t.Error(details)
+	}
+}
+
+// A long name makes the records of a few deletions exceed the limit of a step.
+func TestCheckAndApplyRefuseTheSameSize(t *testing.T) {
+	w := newHarness(t)
+	id := strings.Repeat("g", 32_000)
+	plan := func(count int) string {
+		changes := make([]string, count)
+		for i := range changes {
+			changes[i] = `{"topic":"orders","partition":` + strconv.Itoa(i) + `}`
+		}
+		return `{"group":"` + id + `","changes":[` + strings.Join(changes, ",") + `]}`
+	}
+	w.call("Offsets/CheckOffsets", `{"plan":`+plan(2000)+`}`)
+	w.call("Offsets/ApplyOffsets", plan(2000))
+	for method, req := range map[string]string{"CheckOffsets": `{"plan":` + plan(2200) + `}`, "ApplyOffsets": plan(2200)} {
+		if st, _ := w.mustFail("Offsets/"+method, req); st.Code() != codes.InvalidArgument || !strings.Contains(st.Message(), "too large for one plan") {
+			t.Errorf("%s: %.100v", method, st)
+		}
 	}
 }
 

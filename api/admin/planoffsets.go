@@ -61,6 +61,9 @@ func (o *offsets) PlanOffsets(ctx context.Context, req *adminpb.PlanOffsetsReque
 		return nil, err
 	}
 	plan := &adminpb.OffsetsPlan{Group: req.GetGroup(), State: d.State}
+	if isMissing(d) && len(p.committed) == 0 {
+		plan.CreatesGroup = new(true)
+	}
 	for _, tp := range partitions {
 		if p.offline[tp] && p.set == nil {
 			p.leaveOut(plan, tp)
@@ -74,7 +77,7 @@ func (o *offsets) PlanOffsets(ctx context.Context, req *adminpb.PlanOffsetsReque
 	}
 	// Ask the group whether it allows the deletion. Its members only protect the offsets of topics that they read.
 	if isDeletion(req) && !req.GetAllowMembers() {
-		if _, err := o.apply(ctx, plan, true); err != nil {
+		if _, err := o.submit(ctx, plan, true); err != nil {
 			return nil, err
 		}
 	}
@@ -249,9 +252,15 @@ func (p *offsetsPlanner) partitions() ([]topicPartition, error) {
 				chosen[topicPartition{t.GetTopic(), n}] = true
 			}
 		}
+		hasOffsets := map[string]bool{}
 		for tp := range p.committed {
 			if isWhole[tp.topic] || len(isWhole) == 0 {
-				chosen[tp] = true
+				chosen[tp], hasOffsets[tp.topic] = true, true
+			}
+		}
+		for _, t := range p.req.GetPartitions() {
+			if isWhole[t.GetTopic()] && !hasOffsets[t.GetTopic()] {
+				return nil, status.Errorf(codes.NotFound, "group %q has no offsets for topic %q", p.req.GetGroup(), t.GetTopic())
 			}
 		}
 	default:
@@ -357,9 +366,9 @@ func noteOn(logs lag.Ranges, tp topicPartition, offset int64) string {
 func nearest(r lag.Range, offset int64) (*int64, string) {
 	switch {
 	case offset < r.Start:
-		return new(r.Start), fmt.Sprintf("%d is before the log", offset)
+		return new(r.Start), fmt.Sprintf("requested offset %d is before the log", offset)
 	case offset > r.End:
-		return new(r.End), fmt.Sprintf("%d is after the log", offset)
+		return new(r.End), fmt.Sprintf("requested offset %d is after the log", offset)
 	}
 	return &offset, ""
 }

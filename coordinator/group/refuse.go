@@ -23,8 +23,10 @@ func (m *Machine) Limit(req Request) int {
 		return math.MaxInt
 	}
 	switch req.(type) {
-	case Delete, DeleteOffsets, DeleteTopicOffsets, SetOffsets:
+	case Delete, DeleteOffsets, DeleteTopicOffsets:
 		return maxDeletion
+	case SetOffsets:
+		return math.MaxInt // maySetOffsets applies the limit, because a dry run has no records
 	case machine.Rewrite, Marker, Check, ownership.Request, history.Put:
 		return math.MaxInt // these requests only change what is already stored, so their size is not limited
 	}

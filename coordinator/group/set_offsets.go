@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
@@ -40,15 +41,15 @@ type OffsetChange struct {
 
 // OffsetsSet is the response to SetOffsets. If Code is not 0 or Differing is not empty, nothing was written.
 type OffsetsSet struct {
-	// Code is INVALID_GROUP_ID, OFFSET_METADATA_TOO_LARGE, NON_EMPTY_GROUP, or GROUP_ID_NOT_FOUND for a group that is
-	// not supported and may have members.
+	// Code is INVALID_GROUP_ID, OFFSET_METADATA_TOO_LARGE, INVALID_COMMIT_OFFSET_SIZE for too many changes, NON_EMPTY_GROUP,
+	// or GROUP_ID_NOT_FOUND for a group that is not supported and may have members.
 	Code int16
 	// State, Members and Read are only set if Code is NON_EMPTY_GROUP.
 	State   string
 	Members []kmsg.DescribeGroupsResponseGroupMember
 	Read    []string // topics whose offsets would be deleted although members read them
 	// Differing lists the changes whose partition has another offset than expected. In this list, the field Expected
-	// contains the current offset.
+	// contains the current offset. A dry run also lists them if Code is NON_EMPTY_GROUP.
 	Differing []OffsetChange
 }
 
@@ -57,16 +58,15 @@ func (r SetOffsets) Entity() (string, bool) { return r.Group, true }
 
 // setOffsets checks all changes before it writes the first one.
 func (m *Machine) setOffsets(e *entry, r SetOffsets, out *output) OffsetsSet {
-	if code := m.maySetOffsets(e, r); code != none {
-		refused := OffsetsSet{Code: code}
-		if code == nonEmptyGroup {
-			d := m.describe(e)
-			refused.State, refused.Members, refused.Read = d.State, d.Members, readTopics(e.members, r.Changes)
-		}
-		return refused
+	set := OffsetsSet{Code: m.maySetOffsets(e, r)}
+	if set.Code == nonEmptyGroup {
+		d := m.describe(e)
+		set.State, set.Members, set.Read = d.State, d.Members, readTopics(e.members, r.Changes)
+	}
+	if set.Code != none && (set.Code != nonEmptyGroup || !r.DryRun) {
+		return set
 	}
 	hard := m.hard.Group(e.id)
-	var set OffsetsSet
 	for _, c := range r.Changes {
 		current := int64(-1)
 		if hard != nil {
@@ -92,15 +92,30 @@ func (m *Machine) maySetOffsets(e *entry, r SetOffsets) int16 {
 		return invalidGroupID
 	case !e.isSupported():
 		return groupIDNotFound
-	case e.members != nil && !e.members.Empty() && !onlyUnread(e.members, r.Changes):
+	case slices.ContainsFunc(r.Changes, m.hasLongText):
+		return offsetMetadataTooLarge
+	case r.size() > maxDeletion:
+		return kerr.InvalidCommitOffsetSize.Code
+	case e.members != nil && !e.members.Empty() && !onlyUnread(e.members, r.Changes): // last, because a dry run may ignore it
 		return nonEmptyGroup
 	}
+	return none
+}
+
+func (m *Machine) hasLongText(c OffsetChange) bool {
+	return c.New >= 0 && (m.metadataTooLarge(c.Metadata) || state.TooLong(c.Metadata) || state.TooLong(c.Topic))
+}
+
+// size returns the bytes of the request's records. It leaves out the few bytes by which their formats differ.
+func (r SetOffsets) size() (bytes int) {
+	const tombstone, value = 17, 24 // without their strings
 	for _, c := range r.Changes {
-		if c.New >= 0 && (m.metadataTooLarge(c.Metadata) || state.TooLong(c.Metadata) || state.TooLong(c.Topic)) {
-			return offsetMetadataTooLarge
+		bytes += tombstone + len(r.Group) + len(c.Topic)
+		if c.New >= 0 {
+			bytes += value + len(c.Metadata)
 		}
 	}
-	return none
+	return bytes
 }
 
 // onlyUnread reports whether all changes are deletions, and no member reads the topics.
@@ -123,6 +138,7 @@ func readTopics(g members, changes []OffsetChange) []string {
 }
 
 func (m *Machine) writeOffsets(e *entry, hard *state.Group, changes []OffsetChange, out *output) {
+	out.Grow(len(changes) + 1) // one more for the event in the history
 	written, deleted := 0, 0
 	for _, c := range changes {
 		if c.New >= 0 {

@@ -2294,7 +2294,9 @@ type OffsetsPlan struct {
 	// is never an import.
 	Reason *string `protobuf:"bytes,4,opt,name=reason,proto3,oneof" json:"reason,omitempty"`
 	// Only with "allow_offline". ApplyOffsets ignores it.
-	LeftOut       *OfflinePartitions `protobuf:"bytes,5,opt,name=left_out,json=leftOut,proto3,oneof" json:"left_out,omitempty"`
+	LeftOut *OfflinePartitions `protobuf:"bytes,5,opt,name=left_out,json=leftOut,proto3,oneof" json:"left_out,omitempty"`
+	// The group does not exist, so the plan creates it. Absent: false. ApplyOffsets ignores it.
+	CreatesGroup  *bool `protobuf:"varint,6,opt,name=creates_group,json=createsGroup,proto3,oneof" json:"creates_group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2362,6 +2364,13 @@ func (x *OffsetsPlan) GetLeftOut() *OfflinePartitions {
 		return x.LeftOut
 	}
 	return nil
+}
+
+func (x *OffsetsPlan) GetCreatesGroup() bool {
+	if x != nil && x.CreatesGroup != nil {
+		return *x.CreatesGroup
+	}
+	return false
 }
 
 type OfflinePartitions struct {
@@ -3114,15 +3123,17 @@ const file_admin_proto_rawDesc = "" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12&\n" +
 	"\fleader_epoch\x18\x04 \x01(\x05H\x00R\vleaderEpoch\x88\x01\x01\x12\x1a\n" +
 	"\bmetadata\x18\x05 \x01(\tR\bmetadataB\x0f\n" +
-	"\r_leader_epoch\"\xeb\x01\n" +
+	"\r_leader_epoch\"\xa7\x02\n" +
 	"\vOffsetsPlan\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x127\n" +
 	"\achanges\x18\x03 \x03(\v2\x1d.kcoord.admin.v1.OffsetChangeR\achanges\x12\x1b\n" +
 	"\x06reason\x18\x04 \x01(\tH\x00R\x06reason\x88\x01\x01\x12B\n" +
-	"\bleft_out\x18\x05 \x01(\v2\".kcoord.admin.v1.OfflinePartitionsH\x01R\aleftOut\x88\x01\x01B\t\n" +
+	"\bleft_out\x18\x05 \x01(\v2\".kcoord.admin.v1.OfflinePartitionsH\x01R\aleftOut\x88\x01\x01\x12(\n" +
+	"\rcreates_group\x18\x06 \x01(\bH\x02R\fcreatesGroup\x88\x01\x01B\t\n" +
 	"\a_reasonB\v\n" +
-	"\t_left_out\"k\n" +
+	"\t_left_outB\x10\n" +
+	"\x0e_creates_group\"k\n" +
 	"\x11OfflinePartitions\x12@\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\n" +

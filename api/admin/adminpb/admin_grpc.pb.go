@@ -435,6 +435,7 @@ type OffsetsClient interface {
 	PlanOffsets(ctx context.Context, in *PlanOffsetsRequest, opts ...grpc.CallOption) (*OffsetsPlan, error)
 	// ApplyOffsets makes all changes of a plan, or none. Errors:
 	//
+	//	INVALID_ARGUMENT     the records of the changes would exceed 64 MiB
 	//	NOT_FOUND            the plan sets the offset of a partition that the broker does not have
 	//	UNAVAILABLE          the broker does not answer
 	//	FAILED_PRECONDITION  the group has members (details: GroupInUse). Members do not prevent the deletion of offsets of
@@ -514,6 +515,7 @@ type OffsetsServer interface {
 	PlanOffsets(context.Context, *PlanOffsetsRequest) (*OffsetsPlan, error)
 	// ApplyOffsets makes all changes of a plan, or none. Errors:
 	//
+	//	INVALID_ARGUMENT     the records of the changes would exceed 64 MiB
 	//	NOT_FOUND            the plan sets the offset of a partition that the broker does not have
 	//	UNAVAILABLE          the broker does not answer
 	//	FAILED_PRECONDITION  the group has members (details: GroupInUse). Members do not prevent the deletion of offsets of

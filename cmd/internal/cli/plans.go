@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,9 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
@@ -47,7 +48,8 @@ func CheckPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan
 			if err != nil {
 				return err
 			}
-			warnOfPlan(plan, resp)
+			PrintWarnings(resp.GetWarnings())
+			warnOfNewGroup(plan)
 		}
 		return nil
 	})
@@ -58,6 +60,9 @@ func ApplySaved(ctx context.Context, a *AdminFlags, f *ChangeFlags, plan *adminp
 	if len(plan.GetChanges()) == 0 {
 		return errEmptyPlan
 	}
+	for _, c := range plan.GetChanges() {
+		c.Note = "" // the logs may have changed since
+	}
 	var resp *adminpb.CheckOffsetsResponse
 	err := a.StreamAPI(ctx, func(ctx context.Context, api API) (err error) {
 		resp, err = api.Check(ctx, &adminpb.CheckOffsetsRequest{Plan: plan, AllowMembers: f.DryRun, Notes: true}, true)
@@ -67,18 +72,26 @@ func ApplySaved(ctx context.Context, a *AdminFlags, f *ChangeFlags, plan *adminp
 		return err
 	}
 	for i, c := range plan.GetChanges() {
-		c.Note = cmp.Or(resp.GetNotes()[int32(i)], c.GetNote())
+		c.Note = resp.GetNotes()[int32(i)]
 	}
+	if resp.GetIsNew() && plan.Reason == nil { // a restore brings back a group on purpose
+		plan.CreatesGroup = new(true)
+	}
+	warnings := resp.GetWarnings() // lets the collector free the notes' map
 	if err := PrintPlan(a, plan); err != nil {
 		return err
 	}
-	warnOfPlan(plan, resp)
+	PrintWarnings(warnings)
+	warnOfNewGroup(plan)
 	return applyChecked(ctx, a, f, plan)
 }
 
-// Check calls CheckOffsets. Older releases lack it, and an API that anyone may read refuses large requests. Then the plan
-// passes, because ApplyOffsets checks it again, and the response has a warning if warns is set.
+// Check calls CheckOffsets. Older releases lack that call, and a read-only API refuses large plans. In both cases Check lets
+// the plan pass, because ApplyOffsets makes the same checks. If warns is set, the response then has a warning.
 func (a API) Check(ctx context.Context, req *adminpb.CheckOffsetsRequest, warns bool) (*adminpb.CheckOffsetsResponse, error) {
+	if proto.Size(req) > admin.MaxMessage {
+		return nil, usererror.Errorf("the plan for group %q is larger than %d MiB: change fewer topics or partitions at a time", req.GetPlan().GetGroup(), admin.MaxMessage>>20)
+	}
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
 	resp, err := a.CheckOffsets(ctx, req)
@@ -93,44 +106,65 @@ func (a API) Check(ctx context.Context, req *adminpb.CheckOffsetsRequest, warns 
 	return resp, nil
 }
 
-func warnOfPlan(plan *adminpb.OffsetsPlan, checked *adminpb.CheckOffsetsResponse) {
-	PrintWarnings(checked.GetWarnings())
-	if checked.GetIsNew() && plan.Reason == nil { // a restore brings back a group on purpose
+func warnOfNewGroup(plan *adminpb.OffsetsPlan) {
+	if plan.GetCreatesGroup() {
 		PrintWarnings([]string{fmt.Sprintf("group %q does not exist, so the plan creates a new group: check its name", plan.GetGroup())})
 	}
 }
 
 func applyChecked(ctx context.Context, a *AdminFlags, f *ChangeFlags, plans ...*adminpb.OffsetsPlan) error {
-	change := "apply the plan"
-	if len(plans) > 1 {
-		change += "s"
-	}
-	if ok, err := f.Confirm(ctx, a, change); !ok {
+	if ok, err := f.Confirm(ctx, a, describePlans(plans)); !ok {
 		return err
 	}
 	return ApplyPlans(ctx, a, plans, a.PrintNote)
 }
 
-// ApplyPlans applies plans until one fails. Each plan is atomic, but groups cannot change together.
-func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan, report func(string) error) error {
-	for i, plan := range plans {
-		err := a.CallAPI(ctx, func(ctx context.Context, api API) error {
-			return api.Apply(ctx, plan)
-		})
-		if err != nil && i > 0 {
-			return fmt.Errorf("applied %d of %d plans, and stopped at group %q: %w", i, len(plans), plan.GetGroup(), err)
-		} else if err != nil {
-			return err
-		}
-		if err := report(fmt.Sprintf("Applied to group %s.", table.Plain(plan.GetGroup()))); err != nil {
-			return err
+// describePlans returns the words with which the user confirms plans.
+func describePlans(plans []*adminpb.OffsetsPlan) string {
+	change := "apply the plan"
+	if len(plans) > 1 {
+		change += "s"
+	}
+	var created []string
+	for _, plan := range plans {
+		if plan.GetCreatesGroup() {
+			created = append(created, strconv.Quote(plan.GetGroup()))
 		}
 	}
-	return nil
+	switch len(created) {
+	case 0:
+		return change
+	case 1:
+		return fmt.Sprintf("create the new group %s and %s", created[0], change)
+	}
+	return fmt.Sprintf("create the new groups %s and %s", table.FirstNames(created, 10), change)
+}
+
+// ApplyPlans applies plans until one fails. Each plan is atomic, but groups cannot change together.
+func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan, report func(string) error) error {
+	return a.StreamAPI(ctx, func(ctx context.Context, api API) error {
+		for i, plan := range plans {
+			if err := api.Apply(ctx, plan); err != nil && i > 0 {
+				return fmt.Errorf("applied %d of %d plans, and stopped at group %q: %w", i, len(plans), plan.GetGroup(), a.ConvertError(err))
+			} else if err != nil {
+				return err
+			}
+			text := fmt.Sprintf("Applied to group %s.", table.Plain(plan.GetGroup()))
+			if plan.GetCreatesGroup() {
+				text = fmt.Sprintf("Created group %s.\n%s", table.Plain(plan.GetGroup()), text)
+			}
+			if err := report(text); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // Apply applies a plan, and warns if the mirror has not followed.
 func (a API) Apply(ctx context.Context, plan *adminpb.OffsetsPlan) error {
+	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
+	defer cancel()
 	resp, err := a.ApplyOffsets(ctx, plan)
 	WarnOfMirror(plan.GetGroup(), resp.GetMirrorProblem())
 	return err
@@ -147,6 +181,9 @@ func WarnOfMirror(group, problem string) {
 func PrintPlan(a *AdminFlags, plan *adminpb.OffsetsPlan) error {
 	if a.IsData() {
 		return a.PrintData(plan)
+	}
+	if plan.GetCreatesGroup() {
+		fmt.Printf("Group %s does not exist. The plan creates it.\n", table.Plain(plan.GetGroup()))
 	}
 	fmt.Printf("Plan for group %s:\n", table.Plain(plan.GetGroup()))
 	hasNotes := false

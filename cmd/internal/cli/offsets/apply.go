@@ -43,19 +43,25 @@ func checkOwner(ctx context.Context, a *cli.AdminFlags, group string) error {
 	})
 }
 
-func askPlan(ctx context.Context, a *cli.AdminFlags, req *adminpb.PlanOffsetsRequest) (plan *adminpb.OffsetsPlan, err error) {
+func askPlan(ctx context.Context, api cli.API, req *adminpb.PlanOffsetsRequest) (*adminpb.OffsetsPlan, error) {
+	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
+	defer cancel()
 	req.AllowOffline, req.RefuseFuture = true, true
-	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
-		plan, err = api.PlanOffsets(ctx, req)
-		return err
-	})
+	plan, err := api.PlanOffsets(ctx, req)
+	if plan.GetState() == "Dead" && plan.CreatesGroup == nil { // older releases lack the field
+		plan.CreatesGroup = new(true)
+	}
 	return plan, err
 }
 
 // planAndApply asks kcoord for a plan and then applies it.
 func planAndApply(ctx context.Context, a *cli.AdminFlags, req *adminpb.PlanOffsetsRequest, f *cli.ChangeFlags) error {
 	req.AllowMembers = f.DryRun
-	plan, err := askPlan(ctx, a, req)
+	var plan *adminpb.OffsetsPlan
+	err := a.StreamAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+		plan, err = askPlan(ctx, api, req)
+		return err
+	})
 	if err != nil {
 		return err
 	}

@@ -15,11 +15,11 @@ import (
 	"github.com/kcoord/kcoord/internal/textfile"
 )
 
-// maxFile has room for a million partitions with long names.
+// maxFile is large enough for a million partitions with long names.
 const maxFile = 512 << 20
 
-// readText passes the text of a file, or of stdin for "-", to the function parse. The errors of reading replace those of
-// parse, which follow the path and the remark.
+// readText passes the text of a file to the function parse. The path "-" means stdin. If parse fails, the error begins
+// with the path and the remark. If the file cannot be read, readText reports that instead.
 func readText(path, remark string, parse func(io.Reader) error) error {
 	in := os.Stdin
 	if path != "-" {
@@ -48,7 +48,7 @@ func readText(path, remark string, parse func(io.Reader) error) error {
 	return nil
 }
 
-// watchedReader keeps its error, which parsers turn into their own.
+// watchedReader remembers its latest error, because parsers report a failed read as a syntax error.
 type watchedReader struct {
 	io.Reader
 	err error

@@ -4,12 +4,14 @@ package offsets
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/cli/history"
 	"github.com/kcoord/kcoord/cmd/internal/memory"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/table"
 )
 
 // Command is kcoord offsets.
@@ -65,9 +67,33 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if err != nil {
 			return err
 		}
-		if err := a.Print(resp, a.OffsetTable(resp.GetOffsets(), nil), "no offsets are committed"); err != nil || a.IsData() {
+		empty := "no offsets are committed"
+		if missing := withoutOffsets(partitions, resp.GetOffsets()); missing != nil {
+			empty += " for " + table.Plain(firstOf(missing))
+			if len(resp.GetOffsets()) > 0 || a.IsData() {
+				cli.PrintWarnings([]string{empty})
+			}
+		}
+		if err := a.Print(resp, a.OffsetTable(resp.GetOffsets(), nil), empty); err != nil || a.IsData() {
 			return err
 		}
 		return a.PrintLagNotes(resp.GetOffsets(), resp.GetEndsUnknown())
 	})
+}
+
+// withoutOffsets names the wanted topics and partitions that have no offset, because they may be misspelt.
+func withoutOffsets(wanted []*adminpb.TopicPartitions, offsets []*adminpb.PartitionOffset) (names []string) {
+	topics, partitions := map[string]bool{}, map[topicPartition]bool{}
+	for _, o := range offsets {
+		topics[o.Topic], partitions[topicPartition{o.Topic, o.Partition}] = true, true
+	}
+	for _, t := range wanted {
+		missing := slices.DeleteFunc(slices.Clone(t.Partitions), func(n int32) bool { return partitions[topicPartition{t.Topic, n}] })
+		if len(missing) > 0 {
+			names = append(names, t.Topic+":"+cli.FormatRanges(missing))
+		} else if !topics[t.Topic] {
+			names = append(names, t.Topic)
+		}
+	}
+	return names
 }

@@ -46,6 +46,8 @@ func parsePlan(text io.Reader) (*adminpb.OffsetsPlan, error) {
 		"group":  textField(&plan.Group),
 		"state":  textField(&plan.State),
 		"reason": optionalTextField(&plan.Reason),
+
+		"creates_group": textField(new(string)), // the check of the plan finds out whether that is still true
 		"changes": func(_ string, list *yaml.Node) error {
 			if list.Kind != yaml.SequenceNode {
 				return fmt.Errorf("line %d: changes must be a list", list.Line)
@@ -109,7 +111,7 @@ func (l *changeList) checkRepeats() error {
 type fields map[string]func(key string, value *yaml.Node) error
 
 // grpcKeys has the keys that gRPC tools spell differently.
-var grpcKeys = map[string]string{"leaderEpoch": "leader_epoch", "topicId": "topic_id"}
+var grpcKeys = map[string]string{"leaderEpoch": "leader_epoch", "topicId": "topic_id", "createsGroup": "creates_group"}
 
 func readFields(n *yaml.Node, known fields, required ...string) error {
 	keys := func() string { return strings.Join(slices.Sorted(maps.Keys(known)), ", ") }

@@ -110,8 +110,8 @@ type jsonReader struct {
 	d      *json.Decoder
 	add    func(*yaml.Node) error
 	addErr error
-	ahead  bytes.Buffer // what the decoder has read, but not yet returned as tokens
-	offset int64        // where ahead begins
+	ahead  bytes.Buffer // bytes that the decoder has read, but not yet returned as tokens
+	offset int64        // the position of ahead in the file
 	line   int
 }
 

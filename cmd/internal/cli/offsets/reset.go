@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"time"
@@ -29,7 +30,7 @@ type resetCommand struct {
 	ToDatetime string         `xor:"target" placeholder:"TIME" help:"Reset to the first record since this time, for example 2026-09-01T12:00:00Z, 09:30 or '2 hours ago'. The default time zone is UTC."`
 	ByDuration *time.Duration `xor:"target" placeholder:"DURATION" help:"Reset to the first record that is younger than this, for example 2h30m, 1d or PT1H."`
 	ShiftBy    *int64         `xor:"target" placeholder:"N" help:"Move the offset forward by N records. A negative N moves it back."`
-	ToCurrent  bool           `xor:"target" help:"Keep the committed offsets, for example to export them. A partition without an offset is reset to its end."`
+	ToCurrent  bool           `xor:"target" help:"Keep the committed offsets, for example to export them. Partitions without an offset are left out."`
 	FromFile   string         `xor:"target" placeholder:"FILE" help:"Reset to the offsets in a CSV file from --export or kafka-consumer-groups. Use - for stdin."`
 	Export     bool           `help:"Print the new offsets as CSV. Nothing changes without --yes."`
 	cli.ChangeFlags
@@ -44,11 +45,15 @@ func (r *resetCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		return usererror.Errorf("--export prints CSV: remove -o %s", a.Output)
 	}
 	r.Groups = slices.Compact(slices.Sorted(slices.Values(r.Groups)))
-	plan := r.planFromFlags
-	if r.FromFile != "" {
-		plan = r.planFromFile
-	}
-	plans, err := plan(ctx, a)
+	var plans []*adminpb.OffsetsPlan
+	err := a.StreamAPI(ctx, func(ctx context.Context, api cli.API) (err error) { // one connection for all groups
+		if r.FromFile != "" {
+			plans, err = r.planFromFile(ctx, api)
+		} else {
+			plans, err = r.planFromFlags(ctx, a, api)
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -75,7 +80,7 @@ func cutLeftOut(plans []*adminpb.OffsetsPlan) (rest []*adminpb.OffsetsPlan, _ er
 	var cause string
 	for _, plan := range plans {
 		for _, t := range plan.GetLeftOut().GetPartitions() {
-			names = append(names, fmt.Sprintf("%s:%s of group %q", t.GetTopic(), cli.FormatRanges(t.GetPartitions()), plan.GetGroup()))
+			names = append(names, namePartitions(plan, t.GetTopic(), t.GetPartitions()))
 			cause = plan.GetLeftOut().GetCause()
 		}
 		if plan.LeftOut == nil || len(plan.GetChanges()) > 0 {
@@ -88,7 +93,7 @@ func cutLeftOut(plans []*adminpb.OffsetsPlan) (rest []*adminpb.OffsetsPlan, _ er
 	return rest, fmt.Errorf("the plan leaves out the offline partitions %s: reset them later with --topic (%s)", firstOf(names), cause)
 }
 
-func (r *resetCommand) planFromFlags(ctx context.Context, a *cli.AdminFlags) (plans []*adminpb.OffsetsPlan, err error) {
+func (r *resetCommand) planFromFlags(ctx context.Context, a *cli.AdminFlags, api cli.API) (plans []*adminpb.OffsetsPlan, err error) {
 	req, now := &adminpb.PlanOffsetsRequest{AllowMembers: r.isDryRun()}, time.Now()
 	if req.Partitions, err = r.partitions(); err != nil {
 		return nil, err
@@ -98,21 +103,19 @@ func (r *resetCommand) planFromFlags(ctx context.Context, a *cli.AdminFlags) (pl
 	}
 	groups := r.Groups
 	if r.AllGroups {
-		if groups, err = groupsWithOffsets(ctx, a); err != nil {
+		if groups, err = groupsWithOffsets(ctx, api); err != nil {
 			return nil, err
 		}
 	}
 	for _, req.Group = range groups {
-		plan, err := askPlan(ctx, a, req)
+		plan, err := askPlan(ctx, api, req)
 		if err != nil {
 			return nil, err
 		}
-		if r.ToCurrent {
-			if err := keepCurrent(plan); err != nil {
-				return nil, err
-			}
-		}
 		plans = append(plans, plan)
+	}
+	if r.ToCurrent {
+		return r.keepCurrent(plans)
 	}
 	if at, ok := req.GetTarget().(*adminpb.PlanOffsetsRequest_Timestamp); ok {
 		out := os.Stdout
@@ -124,53 +127,78 @@ func (r *resetCommand) planFromFlags(ctx context.Context, a *cli.AdminFlags) (pl
 	return plans, err
 }
 
-// keepCurrent turns a plan for the ends of the logs into one for the committed offsets.
-func keepCurrent(plan *adminpb.OffsetsPlan) error {
-	if plan.GetState() == "Dead" {
-		return usererror.Errorf("there is no group %q", plan.GetGroup())
-	}
-	plan.Changes = slices.DeleteFunc(plan.Changes, func(c *adminpb.OffsetChange) bool { return c.GetCurrent() < 0 }) // a client has said "no offset"
-	for _, c := range plan.GetChanges() {
-		if c.Current == nil {
-			c.Note = "no offset is committed, so this is the end"
-			continue
+// keepCurrent turns plans for the ends of the logs into plans for the committed offsets. It leaves out the partitions
+// without an offset. It fails if that leaves nothing of a group or topic that the command names.
+func (r *resetCommand) keepCurrent(plans []*adminpb.OffsetsPlan) ([]*adminpb.OffsetsPlan, error) {
+	var skipped []string
+	isKept := map[string]bool{} // by topic, in all plans
+	for _, plan := range plans {
+		if plan.GetCreatesGroup() {
+			return nil, usererror.Errorf("there is no group %q", plan.GetGroup())
 		}
-		if c.GetCurrent() > c.GetNew() {
-			c.Note = fmt.Sprint(c.GetCurrent(), afterLog)
+		missing := map[string][]int32{}
+		plan.Changes = slices.DeleteFunc(plan.Changes, func(c *adminpb.OffsetChange) bool {
+			hasOffset := c.Current != nil && c.GetCurrent() >= 0 // tools commit -1 for "no offset"
+			if !hasOffset {
+				missing[c.Topic] = append(missing[c.Topic], c.Partition)
+			}
+			isKept[c.Topic] = isKept[c.Topic] || hasOffset
+			return !hasOffset
+		})
+		for topic, partitions := range missing {
+			skipped = append(skipped, namePartitions(plan, topic, partitions))
 		}
-		c.New = c.Current
+		for _, c := range plan.GetChanges() {
+			if c.GetCurrent() > c.GetNew() {
+				c.Note = fmt.Sprint("committed offset ", c.GetCurrent(), afterLog)
+			}
+			c.New = c.Current
+		}
 	}
-	return nil
+	if skipped == nil {
+		return plans, nil
+	}
+	named := len(plans)
+	plans = slices.DeleteFunc(plans, func(p *adminpb.OffsetsPlan) bool { return len(p.GetChanges()) == 0 && p.LeftOut == nil })
+	lacksTopic := !r.AllTopics && slices.Contains(slices.Collect(maps.Values(isKept)), false)
+	if len(plans) == 0 || len(plans) < named && !r.AllGroups || lacksTopic {
+		return nil, usererror.Errorf("no offsets are committed for %s: check the names, or choose another position than --to-current", firstOf(skipped))
+	}
+	cli.PrintWarnings([]string{"the plan leaves out partitions without a committed offset: " + firstOf(skipped)})
+	return plans, nil
+}
+
+func namePartitions(plan *adminpb.OffsetsPlan, topic string, partitions []int32) string {
+	return fmt.Sprintf("%s:%s of group %q", topic, cli.FormatRanges(partitions), plan.GetGroup())
 }
 
 // groupsWithOffsets returns the groups that have offsets in partitions that may exist.
-func groupsWithOffsets(ctx context.Context, a *cli.AdminFlags) (groups []string, err error) {
-	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
-		resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Lag: true})
-		if err != nil {
-			return err
-		}
-		for _, g := range resp.GetGroups() {
-			hasOffsets := g.Lag != nil
-			if !hasOffsets { // its partitions may be offline
-				listed, err := api.ListOffsets(ctx, &adminpb.ListOffsetsRequest{Group: g.GetGroup()})
-				if err != nil && status.Code(err) != codes.NotFound {
-					return err
-				}
-				hasOffsets = slices.ContainsFunc(listed.GetOffsets(), func(o *adminpb.PartitionOffset) bool {
-					return o.GetOffset() >= 0 && (o.EndOffset != nil || listed.GetEndsUnknown() != "")
-				})
+func groupsWithOffsets(ctx context.Context, api cli.API) (groups []string, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
+	defer cancel()
+	resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Lag: true})
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range resp.GetGroups() {
+		hasOffsets := g.Lag != nil
+		if !hasOffsets { // its partitions may be offline
+			listed, err := api.ListOffsets(ctx, &adminpb.ListOffsetsRequest{Group: g.GetGroup()})
+			if err != nil && status.Code(err) != codes.NotFound {
+				return nil, err
 			}
-			if hasOffsets {
-				groups = append(groups, g.GetGroup())
-			}
+			hasOffsets = slices.ContainsFunc(listed.GetOffsets(), func(o *adminpb.PartitionOffset) bool {
+				return o.GetOffset() >= 0 && (o.EndOffset != nil || listed.GetEndsUnknown() != "")
+			})
 		}
-		if groups == nil {
-			return usererror.Errorf("no group has offsets")
+		if hasOffsets {
+			groups = append(groups, g.GetGroup())
 		}
-		return nil
-	})
-	return groups, err
+	}
+	if groups == nil {
+		return nil, usererror.Errorf("no group has offsets")
+	}
+	return groups, nil
 }
 
 // export prints plans as CSV. All other output goes to stderr.

@@ -33,7 +33,7 @@ func (s partlyOffline) ApplyOffsets(_ context.Context, plan *adminpb.OffsetsPlan
 
 func TestToCurrentLeavesOutMinusOne(t *testing.T) {
 	plan := &adminpb.OffsetsPlan{Changes: []*adminpb.OffsetChange{{Current: new(int64(-1)), New: new(int64(20))}, {Current: new(int64(5)), New: new(int64(20))}}}
-	if err := keepCurrent(plan); err != nil || len(plan.GetChanges()) != 1 || plan.GetChanges()[0].GetNew() != 5 {
+	if _, err := new(resetCommand).keepCurrent([]*adminpb.OffsetsPlan{plan}); err != nil || len(plan.GetChanges()) != 1 || plan.GetChanges()[0].GetNew() != 5 {
 		t.Errorf("%v, %v", plan, err)
 	}
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // planFromFile returns a plan for each named group, or else for each group in the file.
-func (r *resetCommand) planFromFile(ctx context.Context, a *cli.AdminFlags) (plans []*adminpb.OffsetsPlan, err error) {
+func (r *resetCommand) planFromFile(ctx context.Context, api cli.API) (plans []*adminpb.OffsetsPlan, err error) {
 	if len(r.Topic) > 0 {
 		return nil, usererror.Errorf("--from-file takes the partitions from the file: remove --topic")
 	}
@@ -44,11 +44,11 @@ func (r *resetCommand) planFromFile(ctx context.Context, a *cli.AdminFlags) (pla
 		}
 		wanted := offsets[id]
 		delete(offsets, id) // frees the rows once they are sent
-		plan, err := r.planWithinLog(ctx, a, id, wanted)
+		plan, err := r.planWithinLog(ctx, api, id, wanted)
 		if err != nil {
 			return nil, err
 		}
-		if plan.GetState() == "Dead" && len(r.Groups) == 0 && !r.AllGroups {
+		if plan.GetCreatesGroup() && len(r.Groups) == 0 && !r.AllGroups {
 			return nil, usererror.Errorf("%s: there is no group %q: correct it, or add --all-groups to create it", r.FromFile, id)
 		}
 		plans = append(plans, plan)
@@ -89,8 +89,8 @@ const (
 )
 
 // planWithinLog plans to set offsets. Like Kafka's tool, it moves those outside the log to its start or its end.
-func (r *resetCommand) planWithinLog(ctx context.Context, a *cli.AdminFlags, id string, offsets []*adminpb.OffsetToSet) (*adminpb.OffsetsPlan, error) {
-	plan, err := askPlan(ctx, a, &adminpb.PlanOffsetsRequest{
+func (r *resetCommand) planWithinLog(ctx context.Context, api cli.API, id string, offsets []*adminpb.OffsetToSet) (*adminpb.OffsetsPlan, error) {
+	plan, err := askPlan(ctx, api, &adminpb.PlanOffsetsRequest{
 		Group: id, AllowMembers: r.isDryRun(), Target: &adminpb.PlanOffsetsRequest_Set{Set: &adminpb.OffsetsToSet{Offsets: offsets}},
 	})
 	if err != nil {
@@ -106,7 +106,7 @@ func (r *resetCommand) planWithinLog(ctx context.Context, a *cli.AdminFlags, id 
 			for _, c := range changes {
 				req.Partitions = append(req.Partitions, &adminpb.TopicPartitions{Topic: c.GetTopic(), Partitions: []int32{c.GetPartition()}})
 			}
-			bounds, err := askPlan(ctx, a, req)
+			bounds, err := askPlan(ctx, api, req)
 			if err != nil {
 				return nil, err
 			}
