@@ -74,7 +74,7 @@ func (n *nowView) Findings() (all []finding) {
 		if n := g.GetUncommittedPartitions(); n > 0 {
 			return fmt.Sprintf("has no committed offset in %s with records, so its lag is unknown.", count(n, "partition"))
 		}
-		return fmt.Sprintf("lags in %s by an unknown time.", count(g.GetUnknownPartitions(), "partition"))
+		return fmt.Sprintf("has an unknown lag in %s.", count(g.GetUnknownPartitions(), "partition"))
 	})
 	if reason := cmp.Or(n.Survey.GetEndsUnknown(), n.Survey.GetOffsetsUnknown()); reason != "" {
 		add("warn", "", "The lag of some groups is unknown: %s", reason)

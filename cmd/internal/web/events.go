@@ -11,10 +11,11 @@ import (
 
 var (
 	undoableKinds = []string{"reset", "rewind", "offsets-deleted", "offsets-expired", "group-deleted", "group-expired"}
-	exactKinds    = append([]string{"taken", "given-back", "rebalanced", "commit-refused"}, undoableKinds...)
+	offsetKinds   = append([]string{"taken", "given-back"}, undoableKinds...)
+	memberKinds   = []string{"rebalanced", "commit-refused"}
 	// The leader of a quorum may lack these kinds during an upgrade.
 	optionalUndoableKinds = []string{"jump"}
-	optionalExactKinds    = append([]string{"single-commit", "restored"}, optionalUndoableKinds...)
+	optionalOffsetKinds   = append([]string{"single-commit", "restored"}, optionalUndoableKinds...)
 )
 
 // event is an event of a group, with the words that describe it.

@@ -51,6 +51,7 @@ type groupView struct {
 	Lag        *int64
 	LagSeconds *float64
 	Lost       int64
+	BeyondEnd  int // the number of partitions whose offset is higher than their end
 	// IsLagPartial is set if the lag of some partitions is unknown, and IsReadDenied if markers count as lag.
 	IsLagPartial, IsReadDenied bool
 	Charts                     charts
@@ -77,34 +78,34 @@ func loadGroup(ctx context.Context, v *view) any {
 		g.Range = timeRanges[i]
 	}
 	var (
-		since           = v.Now.Add(-g.Range.Length).UnixMilli()
-		quick, full     *adminpb.DescribeGroupsResponse
-		exact, progress *adminpb.ListGroupEventsResponse
-		earlier, latest *adminpb.ListGroupEventsResponse
-		lag             *adminpb.ListGroupLagResponse
+		since             = v.Now.Add(-g.Range.Length).UnixMilli()
+		quick, full       *adminpb.DescribeGroupsResponse
+		changes, members  *adminpb.ListGroupEventsResponse
+		earlier, progress *adminpb.ListGroupEventsResponse
+		lag               *adminpb.ListGroupLagResponse
 	)
 	// The call with offsets waits for the broker, which may be down.
 	fetch(ctx, v, "the group", &quick, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}})
 	fetchOrDefer(ctx, v, "the offsets", &full, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Offsets: true})
 	fetchOrDefer(ctx, v, "the lag", &lag, v.api.ListGroupLag, &adminpb.ListGroupLagRequest{Group: g.ID, SinceMs: since})
-	fetch(ctx, v, "the history", &exact, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{
-		Group: g.ID, SinceMs: since, Kinds: exactKinds, OptionalKinds: optionalExactKinds, Limit: maxEvents,
+	// Each call for changes of offsets judges the group's whole history, so there is only one.
+	fetch(ctx, v, "the history", &changes, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{
+		Group: g.ID, Kinds: offsetKinds, OptionalKinds: optionalOffsetKinds, Limit: maxEvents,
 	})
+	fetch(ctx, v, "the history", &members, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{Group: g.ID, SinceMs: since, Kinds: memberKinds, Limit: maxEvents})
 	fetch(ctx, v, "the history", &progress, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{
 		Group: g.ID, SinceMs: since, Kinds: []string{"progress"}, Partitions: g.chosenPartition(), Limit: maxSamples,
 	})
 	fetch(ctx, v, "the history", &earlier, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{Group: g.ID, UntilMs: since - 1, Kinds: []string{"progress"}, Limit: 1})
-	fetch(ctx, v, "the history", &latest, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{
-		Group: g.ID, Kinds: undoableKinds, OptionalKinds: optionalUndoableKinds, Limit: 1,
-	})
 	v.calls.Wait()
 	if described := cmp.Or(full, quick).GetGroups(); len(described) > 0 {
 		g.Group = described[0]
 	}
-	g.HistoryOff, g.IsTruncated = exact.GetHistoryOff(), exact.GetTruncated()
-	g.Events = pageOf(v, "events", newestFirst(exact.GetEvents()), 10)
+	exact, isTruncated := eventsSince(since, changes, members)
+	g.HistoryOff, g.IsTruncated = changes.GetHistoryOff(), isTruncated
+	g.Events = pageOf(v, "events", newestFirst(exact), 10)
 	samples := progress.GetEvents()
-	change := newestFirst(latest.GetEvents())
+	change := slices.DeleteFunc(newestFirst(changes.GetEvents()), func(e event) bool { return !e.IsUndoable() })
 	if len(change) > 0 && (change[0].GetAtMs() >= since || g.IsGone()) {
 		g.Change = &change[0]
 	}
@@ -117,8 +118,17 @@ func loadGroup(ctx context.Context, v *view) any {
 	}
 	g.HasPast = len(samples)+g.Events.Total > 0 || !g.HistoryOff && !g.Group.GetAtBroker()
 	g.addTables()
-	g.Charts = g.draw(lag, exact.GetEvents(), samples)
+	g.Charts = g.draw(lag, exact, samples)
 	return g
+}
+
+// eventsSince returns the latest events of a range, oldest first. Only the list of changes may begin before the range.
+func eventsSince(since int64, changes, members *adminpb.ListGroupEventsResponse) (events []*adminpb.GroupEvent, isTruncated bool) {
+	events = slices.DeleteFunc(slices.Clone(changes.GetEvents()), func(e *adminpb.GroupEvent) bool { return e.GetAtMs() < since })
+	isTruncated = members.GetTruncated() || changes.GetTruncated() && len(events) == len(changes.GetEvents())
+	events = slices.Concat(members.GetEvents(), events)
+	slices.SortStableFunc(events, func(a, b *adminpb.GroupEvent) int { return cmp.Compare(a.GetAtMs(), b.GetAtMs()) })
+	return events[max(len(events)-maxEvents, 0):], isTruncated || len(events) > maxEvents
 }
 
 // IsGone reports whether neither kcoord nor the broker has the group.
@@ -156,8 +166,11 @@ func (g *groupView) addTables() {
 		row := partition{o, readers[partitionID{o.GetTopic(), o.GetPartition()}]}
 		rows = append(rows, row)
 		g.Lost, g.IsReadDenied = g.Lost+o.GetLostRecords(), g.IsReadDenied || o.GetReadDenied()
-		g.IsLagPartial = g.IsLagPartial || row.Member != nil && o.Lag == nil && o.GetEndOffset() > o.GetStartOffset() ||
-			o.EndOffset == nil && g.Group.GetEndsUnknown() != "" && !o.GetUnsubscribed()
+		if o.GetLag() < 0 {
+			g.BeyondEnd++
+		}
+		isUnknown := o.GetLag() < 0 || o.Lag == nil && o.GetEndOffset() > o.GetStartOffset() || o.EndOffset == nil && g.Group.GetEndsUnknown() != ""
+		g.IsLagPartial = g.IsLagPartial || isUnknown && !o.GetUnsubscribed()
 		isAgeUnknown = isAgeUnknown || o.Lag != nil && o.LagSeconds == nil
 		if o.Lag != nil {
 			g.Lag = new(*cmp.Or(g.Lag, new(int64)) + max(o.GetLag(), 0))

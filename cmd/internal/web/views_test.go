@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -66,7 +68,11 @@ func TestLostAndUnknownLag(t *testing.T) {
 		{Topic: "b", Lag: new(int64(3)), ReadDenied: new(true)},
 		{Topic: "c", Lag: new(int64), LagSeconds: new(float64), Unsubscribed: new(true)},
 	}}}})
-	h.get("/group?id=a&wait=true").expect(200, "Lag 3 Time behind –", "has lost 7 records", "may not read", "not subscribed")
+	h.get("/group?id=a&wait=true").expect(200, "Lag 3 Time behind –", "has lost 7 records", "may not read", "not subscribed", "!beyond")
+	h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Empty", Offsets: []*pb.PartitionOffset{
+		{Topic: "a", Lag: new(int64), LagSeconds: new(float64)}, {Topic: "b", Lag: new(int64(-3))},
+	}})
+	h.get("/group?id=a&wait=true").expect(200, "Lag 0 + Time behind –", "beyond the end of the log in 1 partition,")
 }
 
 func TestNowAsksForOnePage(t *testing.T) {
@@ -178,6 +184,28 @@ func TestGroupOffersTheRightCommand(t *testing.T) {
 		h.get("/group?id=a").expect(http.StatusNotFound, "There is no such group")
 		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Dead", AtBroker: true, ErrorCode: 69})
 		h.get("/group?id=a").expect(200, "The broker owns this group", "kcoord groups take a")
+	})
+}
+
+// TestGroupAsksForChangesOnce counts the calls for which the admin API judges the whole history.
+func TestGroupAsksForChangesOnce(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		var judged atomic.Int64
+		list := events(
+			&pb.GroupEvent{AtMs: ago(day), Kind: "offsets-deleted"}, &pb.GroupEvent{AtMs: ago(3 * time.Minute), Kind: "reset"},
+			&pb.GroupEvent{AtMs: ago(2 * time.Minute), Kind: "commit-refused"}, &pb.GroupEvent{AtMs: ago(time.Minute), Kind: "taken"},
+		)
+		h.answers["ListGroupEvents"] = func(ctx context.Context, req any) (proto.Message, error) {
+			if slices.Contains(req.(*pb.ListGroupEventsRequest).Kinds, "reset") {
+				judged.Add(1)
+			}
+			return list(ctx, req)
+		}
+		r := h.get("/group?id=a")
+		r.expect(200, "Offsets were reset 3 min ago", "!offsets deleted", "!Older events")
+		if !regexp.MustCompile(`History .* taken .* commit refused .* reset`).MatchString(r.text()) || judged.Load() != 1 {
+			h.t.Errorf("after %d calls: %s", judged.Load(), r.text())
+		}
 	})
 }
 
