@@ -92,17 +92,26 @@ groups:
           summary: "{{ $value | humanize }} records of topic {{ $labels.topic }} were deleted before group {{ $labels.consumergroup }} committed them."
           description: "`kcoord groups describe {{ $labels.consumergroup }}` shows the partitions. Raise the topic's retention, and start or speed up the consumers. If nobody needs the group, delete it."
 
-      - alert: KcoordGroupDoesNotCommit # exclude groups that never commit
+      - alert: KcoordGroupBeyondEnd
+        expr: kcoord_group_lag_unknown_partitions{reason="beyond_end"} > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Group {{ $labels.consumergroup }} has an offset beyond the end of the log in {{ $value }} partitions."
+          description: "Its consumers will skip records or be reset. `kcoord groups describe {{ $labels.consumergroup }}` shows these partitions with a negative lag, and `kcoord offsets reset` corrects them."
+
+      - alert: KcoordGroupDoesNotCommit # exclude groups that never commit, or that read only some partitions of a topic
         expr: kcoord_group_lag_unknown_partitions{reason="no_commit"} > 0
         for: 15m
         labels:
           severity: warning
         annotations:
           summary: "Group {{ $labels.consumergroup }} has no committed offset in {{ $value }} partitions with records, so its lag is unknown."
-          description: "A consumer may be stuck at its first record. `kcoord groups describe {{ $labels.consumergroup }}` shows the partitions and their members."
+          description: "A consumer may be stuck at its first record, or nobody reads these partitions. `kcoord groups describe {{ $labels.consumergroup }}` shows the partitions and their members."
 
-      - alert: KcoordLagIncomplete # unless KcoordGroupDoesNotCommit covers the only cause
-        expr: kcoord_lag_complete == 0 unless on (instance) (kcoord_group_lag_unknown_partitions{reason="no_commit"} unless on (instance) kcoord_group_lag_unknown_partitions{reason!="no_commit"})
+      - alert: KcoordLagIncomplete # unless the two alerts above cover all causes
+        expr: kcoord_lag_complete == 0 unless on (instance) (kcoord_group_lag_unknown_partitions unless on (instance) kcoord_group_lag_unknown_partitions{reason!~"no_commit|beyond_end"})
         for: 5m
         labels:
           severity: warning

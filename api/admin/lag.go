@@ -154,8 +154,12 @@ func offsetsToRead(offsets []lag.Offset, members group.Observed) []lag.Offset {
 			offsets[i].Offset = lag.Unsubscribed
 		}
 	}
-	for _, p := range assignedExcept(d.Members, seen) {
+	missing := assignedExcept(d.Members, seen)
+	for _, p := range missing {
 		offsets = append(offsets, lag.Offset{Topic: p.topic, Partition: p.partition, Offset: lag.Uncommitted})
+	}
+	if len(missing) > 0 { // the offsets of a topic must be adjacent
+		slices.SortStableFunc(offsets, func(a, b lag.Offset) int { return cmp.Compare(a.Topic, b.Topic) })
 	}
 	return offsets
 }

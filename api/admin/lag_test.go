@@ -26,7 +26,7 @@ func TestListGroupsWithLag(t *testing.T) {
 	w.commit("beyond", 0, 15)
 	w.commit("beyond", 1, 9)
 	got := w.call("Groups/ListGroups", `{"lag":true}`)
-	if want := `{"groups":[{"group":"beyond","state":"Empty","type":"classic","lag":"1"},{"group":"late","state":"Empty","type":"classic","lag":"11"}]}`; got != want {
+	if want := `{"groups":[{"group":"beyond","state":"Empty","type":"classic","lag":"1","unknown_partitions":1},{"group":"late","state":"Empty","type":"classic","lag":"11"}]}`; got != want {
 		t.Errorf("%s, not %s", got, want)
 	}
 	got = w.call("Groups/ListGroups", `{"pattern":"la.*|bey"}`)
@@ -77,7 +77,7 @@ func TestListGroupsInPages(t *testing.T) {
 
 	// The request of earlier releases gets the current lag.
 	w.commit("0", 0, 9)
-	if got := w.call("Groups/ListGroups", `{"lag":true,"pattern":"0"}`); !strings.Contains(got, `"lag":"1"}]}`) {
+	if got := w.call("Groups/ListGroups", `{"lag":true,"pattern":"0"}`); !strings.Contains(got, `"lag":"1",`) {
 		t.Errorf("%s lacks the latest commit", got)
 	}
 	for _, page := range []string{"-1", "2"} {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/lag"
 )
 
 // batch is some records of the same age. With an end, they are a transaction.
@@ -75,7 +76,7 @@ func (w *harness) expectLag(id, want string) *adminpb.DescribedGroup {
 			w.t.Fatal(err)
 		}
 		l, o := list.Groups[0], resp.Groups[0].Offsets[0]
-		listed, described := format(l.GetLag(), l.GetLostRecords(), l.LagSeconds), format(o.GetLag(), o.GetLostRecords(), o.LagSeconds)
+		listed, described := format(l.GetLag(), l.GetLostRecords(), l.LagSeconds), format(max(o.GetLag(), 0), o.GetLostRecords(), o.LagSeconds)
 		if listed == want && described == want {
 			return resp.Groups[0]
 		} else if attempt == 20 {
@@ -101,16 +102,86 @@ func TestLagCountsWhatWaits(t *testing.T) {
 		"behind-the-future": {batches: []batch{{1, -hour, ""}, {50, hour, ""}}, offset: 1, want: "50 records, 0 lost, 60 min"},
 		"in-the-future":     {batches: []batch{{1, -hour, ""}}, want: "1 records, 0 lost, unknown"},
 		"deleted":           {batches: []batch{{100, hour, ""}}, start: 100, offset: 10, want: "0 records, 90 lost, 0 min"},
+		"deleted-marker":    {batches: []batch{{1, hour, "commit"}}, start: 2, offset: 1, want: "0 records, 0 lost, 0 min"},
+		"beyond":            {batches: []batch{{1, hour, ""}}, offset: 2, want: "0 records, 0 lost, unknown"},
 		"partly-deleted":    {batches: []batch{{50, 9 * hour, ""}, {50, hour, ""}}, start: 60, offset: 10, want: "40 records, 50 lost, 60 min"},
 	} {
 		w.newTopic(name, tc.batches...)
-		first := kadm.Offsets{}
-		first.AddOffset(name, 0, tc.start, -1)
-		if _, err := w.kadm.DeleteRecords(t.Context(), first); err != nil {
-			t.Fatal(err)
-		}
+		w.deleteRecords(name, tc.start)
 		w.commitTo(name, name, 0, tc.offset)
 		w.expectLag(name, tc.want)
+	}
+}
+
+func (w *harness) deleteRecords(topic string, before int64) {
+	w.t.Helper()
+	first := kadm.Offsets{}
+	first.AddOffset(topic, 0, before, -1)
+	if _, err := w.kadm.DeleteRecords(w.t.Context(), first); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// TestLossOfOffsetsThatWereRead deletes all offsets after kcoord has computed the lag.
+func TestLossOfOffsetsThatWereRead(t *testing.T) {
+	const hour = time.Hour
+	w := newHarness(t)
+	for name, tc := range map[string]struct {
+		batches       []batch
+		end           int64
+		before, after string
+	}{
+		"aborted": {[]batch{{1, hour, "commit"}, {3, hour, "abort"}}, 6, "0 records, 0 lost, 0 min", "0 records, 0 lost, 0 min"},
+		"record":  {[]batch{{2, hour, ""}}, 2, "1 records, 0 lost, 60 min", "0 records, 1 lost, 0 min"},
+	} {
+		w.newTopic(name, tc.batches...)
+		w.commitTo(name, name, 0, 1)
+		w.expectLag(name, tc.before)
+		w.deleteRecords(name, tc.end)
+		w.expectLag(name, tc.after)
+	}
+}
+
+func TestUnknownLagOfGroups(t *testing.T) {
+	w := newHarness(t)
+	w.commit("beyond", 0, 10)
+	w.commit("beyond", 1, 11)
+	w.commit("stopped", 0, 0)
+	w.commit("two-topics", 0, 10)
+	w.newTopic("returns", batch{1, time.Hour, ""})
+	w.commitTo("two-topics", "returns", 0, 1)
+	w.joinWith("two-topics", kmsg.ConsumerMemberAssignmentTopic{Topic: "orders", Partitions: []int32{0, 1}}, kmsg.ConsumerMemberAssignmentTopic{Topic: "returns", Partitions: []int32{0}})
+	conn := dial(t, New(Options{Coordinator: w.node, Broker: w.apiBroker}))
+	list, err := adminpb.NewGroupsClient(conn).ListGroups(t.Context(), &adminpb.ListGroupsRequest{Lag: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range [][2]int32{{1, 0}, {0, 1}, {0, 1}} {
+		if l := list.Groups[i]; l.GetLag() == 0 && l.LagSeconds != nil || [2]int32{l.GetUnknownPartitions(), l.UncommittedPartitions} != want {
+			t.Error(l)
+		}
+	}
+	for isPending := true; isPending; {
+		resp, err := adminpb.NewLagsClient(conn).SurveyGroups(t.Context(), &adminpb.SurveyGroupsRequest{})
+		if isPending = resp.GetLagPending(); err != nil || !isPending && (resp.Unknown.Count != 3 || resp.Lost.Count != 1) {
+			t.Fatal(resp, err)
+		}
+	}
+
+	// The same rules apply to the broker's groups.
+	w.apiBroker.SkipAges = true
+	resp := &adminpb.ListGroupsResponse{BrokerGroups: []*adminpb.ListedGroup{{Group: "g"}}}
+	(&groups{broker: w.apiBroker}).addBrokerLag(t.Context(), resp, map[string][]*adminpb.PartitionOffset{"g": {{Topic: "orders", Offset: 11}}})
+	if l := resp.BrokerGroups[0]; l.LagSeconds != nil || l.GetUnknownPartitions() != 1 || l.UncommittedPartitions != 1 {
+		t.Error(l)
+	}
+}
+
+func TestRangeIdentifiesTheLog(t *testing.T) {
+	w := newHarness(t)
+	w.cluster.ShufflePartitionLeaders()
+	if logs, err := w.apiBroker.logRanges(t.Context(), []string{"orders"}); err != nil || logs["orders"][0].LeaderEpoch != 1 || logs["orders"][0].TopicID == [16]byte{} {
+		t.Error(logs, err)
 	}
 }
 
@@ -123,6 +194,13 @@ func TestLagOfTopicThatWasLeft(t *testing.T) {
 	member := w.join("g")
 	if d := w.expectLag("g", "0 records, 0 lost, 0 min"); !d.Offsets[0].GetUnsubscribed() || d.Offsets[1].GetUnsubscribed() {
 		t.Error(d.Offsets)
+	}
+	chart, err := adminpb.NewLagsClient(dial(t, New(Options{Coordinator: w.node, Broker: w.apiBroker}))).ListGroupLag(t.Context(), &adminpb.ListGroupLagRequest{Group: "g"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if now := chart.Points[len(chart.Points)-1]; now.GetLag() != 0 || now.Lag != nil && now.LagSeconds == nil {
+		t.Errorf("the chart ends with %v", now)
 	}
 	w.leave("g", member)
 	w.expectLag("g", "5 records, 0 lost, 60 min")
@@ -184,6 +262,9 @@ func TestLagWithoutRead(t *testing.T) {
 		if d := w.expectLag(topic, want); !d.Offsets[0].GetReadDenied() {
 			t.Errorf("%v does not mention the missing right", d.Offsets)
 		}
+	}
+	if s := new(lag.Cache).Fresh(t.Context(), LagSource(w.node, w.apiBroker)); s.Denied != 2 {
+		t.Errorf("%d partitions are denied", s.Denied)
 	}
 }
 

@@ -145,9 +145,10 @@ func (g *groups) addBrokerLag(ctx context.Context, resp *adminpb.ListGroupsRespo
 	if len(all) == 0 {
 		return
 	}
-	unknown := addLogRanges(ctx, g.broker, all)
+	logs, unknown := addLags(ctx, g.broker, all)
 	resp.EndsUnknown = cmp.Or(resp.EndsUnknown, unknown)
 	for _, l := range resp.BrokerGroups {
-		lags.SumLag(l, offsets[l.Group], unknown != "", !g.broker.SkipAges)
+		own := offsets[l.Group]
+		lags.SumLag(l, slices.Concat(own, otherPartitions(logs, own)), unknown != "", !g.broker.SkipAges)
 	}
 }

@@ -12,6 +12,7 @@ import (
 // TestOddAssignments checks that a member's assignment affects neither its group's description nor any lag.
 func TestOddAssignments(t *testing.T) {
 	w := newHarness(t)
+	w.commit("other", 0, 10)
 	w.commit("other", 1, 4)
 	w.commit("odd", 1, 7)
 	var topics []kmsg.ConsumerMemberAssignmentTopic
@@ -35,6 +36,7 @@ func TestOddAssignments(t *testing.T) {
 // TestForbiddenTopic checks that a topic that kcoord may not describe does not hide the lag in other topics.
 func TestForbiddenTopic(t *testing.T) {
 	w := newHarness(t)
+	w.commit("other", 0, 10)
 	w.commit("other", 1, 4)
 	w.joinWith("odd", kmsg.ConsumerMemberAssignmentTopic{Topic: "secret", Partitions: []int32{0}})
 	all, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), w.apiBroker.raw)

@@ -60,7 +60,7 @@ func (b *Broker) logRanges(ctx context.Context, topics []string) (lag.Ranges, er
 			if ranges[topic] == nil {
 				ranges[topic] = map[int32]lag.Range{}
 			}
-			ranges[topic][p] = lag.Range{Start: start.Offset, End: end.Offset, TopicID: ids[topic]}
+			ranges[topic][p] = lag.Range{Start: start.Offset, End: end.Offset, TopicID: ids[topic], LeaderEpoch: end.LeaderEpoch}
 		}
 	}
 	return ranges, failed
@@ -69,6 +69,12 @@ func (b *Broker) logRanges(ctx context.Context, topics []string) (lag.Ranges, er
 // addLogRanges sets the start offset, the end offset and the lag of each partition. If some of them are unknown, it
 // returns the reason.
 func addLogRanges(ctx context.Context, b *Broker, offsets []*adminpb.PartitionOffset) (unknown string) {
+	_, unknown = addLags(ctx, b, offsets)
+	return unknown
+}
+
+// addLags is like addLogRanges, and also returns the ranges of all partitions of the topics.
+func addLags(ctx context.Context, b *Broker, offsets []*adminpb.PartitionOffset) (_ lag.Ranges, unknown string) {
 	topics := map[string]bool{}
 	for _, o := range offsets {
 		topics[o.Topic] = true
@@ -76,12 +82,40 @@ func addLogRanges(ctx context.Context, b *Broker, offsets []*adminpb.PartitionOf
 	logs, err := b.logRanges(ctx, slices.Sorted(maps.Keys(topics)))
 	now := time.Now().UnixMilli()
 	lines := b.lines(ctx, logs, offsets, now)
+	watched := map[timeline.Partition]*timeline.Line{} // only the computation for all groups sees offsets before they are deleted
 	for _, o := range offsets {
-		if log, ok := logs[o.Topic][o.Partition]; ok {
-			setLag(o, log, lines[timeline.Partition{Topic: o.Topic, Number: o.Partition}], now)
+		p := timeline.Partition{Topic: o.Topic, Number: o.Partition}
+		log, ok := logs[o.Topic][o.Partition]
+		if !ok {
+			continue
+		}
+		setLag(o, log, lines[p], now)
+		if o.Offset >= 0 && o.Offset < log.Start && !o.GetUnsubscribed() {
+			if watched[p] == nil {
+				watched[p] = b.allAges.Known(p, log)
+			}
+			o.LostRecords = lags.IfAny(lag.Of(o.Offset, log, watched[p], now).Lost())
 		}
 	}
-	return errorText(err)
+	return logs, errorText(err)
+}
+
+// otherPartitions returns the partitions with records that the offsets of a group lack, in the topics that it reads.
+func otherPartitions(logs lag.Ranges, offsets []*adminpb.PartitionOffset) (others []*adminpb.PartitionOffset) {
+	seen, topics := map[topicPartition]bool{}, map[string]bool{}
+	for _, o := range offsets {
+		if seen[topicPartition{o.Topic, o.Partition}] = true; !o.GetUnsubscribed() {
+			topics[o.Topic] = true
+		}
+	}
+	for _, topic := range slices.Sorted(maps.Keys(topics)) {
+		for _, n := range slices.Sorted(maps.Keys(logs[topic])) {
+			if log := logs[topic][n]; log.End > log.Start && !seen[topicPartition{topic, n}] {
+				others = append(others, &adminpb.PartitionOffset{Topic: topic, Partition: n, Offset: -1, LeaderEpoch: -1, StartOffset: &log.Start, EndOffset: &log.End})
+			}
+		}
+	}
+	return others
 }
 
 // setLag sets the range and the lag of a partition. The line may be nil.
@@ -95,7 +129,7 @@ func setLag(o *adminpb.PartitionOffset, log lag.Range, line *timeline.Line, now 
 	}
 	total := lag.Of(o.Offset, log, line, now)
 	records, _ := total.Lag()
-	o.Lag, o.LagSeconds, o.LostRecords = new(min(records, log.End-o.Offset)), total.Seconds(), lags.IfAny(total.Lost())
+	o.Lag, o.LagSeconds = new(min(records, log.End-o.Offset)), total.Seconds()
 	if records > 0 && line != nil && line.IsDenied() {
 		o.ReadDenied = new(true)
 	}

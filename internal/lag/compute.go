@@ -64,15 +64,16 @@ type computation struct {
 	mu      sync.Mutex       // guards indexes and the Snapshot while workers run
 	indexes map[string]int64 // of Snapshot.topics
 
-	logs [][]*log // by the index of the topic, and the partition
-	now  int64    // when the ends were known, in milliseconds since 1970
+	logs   [][]*log // by the index of the topic, and the partition
+	filled []int    // the number of logs with records, by the index of the topic
+	now    int64    // when the ends were known, in milliseconds since 1970
 }
 
 // log is a partition whose range is known.
 type log struct {
 	Range
-	behind []int64        // the offsets of the groups that lag
-	line   *timeline.Line // nil if no group lags
+	behind []int64        // the offsets below its end
+	line   *timeline.Line // nil if there are none
 }
 
 func (c *computation) log(topic, partition int64) *log {
@@ -100,13 +101,16 @@ func (c *computation) run(source Source, previous *Snapshot, workers int) error 
 	}
 	var byName Ranges
 	byName, c.EndsUnknown = source.Ranges(c.topics)
-	c.now, c.logs = time.Now().UnixMilli(), make([][]*log, len(c.topics))
+	c.now, c.logs, c.filled = time.Now().UnixMilli(), make([][]*log, len(c.topics)), make([]int, len(c.topics))
 	for i, name := range c.topics {
 		for partition, r := range byName[name] {
 			if missing := int(partition) + 1 - len(c.logs[i]); missing > 0 {
 				c.logs[i] = append(c.logs[i], make([]*log, missing)...)
 			}
 			c.logs[i][partition] = &log{Range: r}
+			if r.End > r.Start {
+				c.filled[i]++
+			}
 		}
 		c.work += len(byName[name])
 	}
@@ -147,7 +151,7 @@ func (c *computation) findLines(source Source, workers int) error {
 			_, _ = r.next(), r.next()
 			for topic := r.next(); topic != end; topic = r.next() {
 				for partition := r.next(); partition != end; partition = r.next() {
-					if l, offset := c.log(topic, partition), r.next(); l != nil && offset >= 0 && max(offset, l.Start) < l.End {
+					if l, offset := c.log(topic, partition), r.next(); l != nil && offset >= 0 && offset < l.End {
 						l.behind = append(l.behind, offset)
 					}
 				}
@@ -174,7 +178,7 @@ func (c *computation) findLines(source Source, workers int) error {
 		return err
 	}
 	for i, line := range source.Lines(queries) {
-		if asked[i].line = line; line.IsDenied() {
+		if asked[i].line = line; line.IsDenied() && asked[i].End > asked[i].Start {
 			c.Denied++
 		}
 	}
@@ -238,11 +242,16 @@ func (c *computation) subtract(s *shard, old shard) {
 		g.rebalancingSince, topics = r.next(), topics[:0]
 		for topic := r.next(); topic != end; topic = r.next() {
 			var sum Total
-			uncommitted := g.Uncommitted
+			uncommitted := c.filled[topic] // also those without a member, because a stuck consumer may have left
 			partitions = partitions[:0]
 			for partition := r.next(); partition != end; partition = r.next() {
-				offset := r.next()
-				one := c.lagOf(offset, c.log(topic, partition), &g)
+				offset, l := r.next(), c.log(topic, partition)
+				if offset == Unsubscribed {
+					uncommitted = 0
+				} else if offset >= 0 && l != nil && l.End > l.Start {
+					uncommitted--
+				}
+				one := c.lagOf(offset, l, &g)
 				if one.partitions == 0 {
 					continue
 				}
@@ -255,15 +264,17 @@ func (c *computation) subtract(s *shard, old shard) {
 					partitions.add(partition, one.records, one.age)
 				}
 			}
-			if uncommitted = g.Uncommitted - uncommitted; sum.partitions > 0 || uncommitted > 0 {
-				topics.add(topic, sum.partitions, sum.records, sum.age, sum.lost, int64(uncommitted), int64(len(partitions)))
+			if g.Uncommitted += uncommitted; sum.partitions > 0 || uncommitted > 0 {
+				topics.add(topic)
+				sum.appendTo(&topics)
+				topics.add(int64(uncommitted), int64(len(partitions)))
 				topics = append(topics, partitions...)
 			}
 		}
 		if g.age == 0 && g.hasUnknown() {
 			g.age = unknownAge
 		}
-		hasUnknown, hasLost = hasUnknown || g.hasUnknown(), hasLost || g.lost > 0
+		hasUnknown, hasLost = hasUnknown || g.hasUnknown(), hasLost || g.lost+g.maybeLost > 0
 		for len(old.groups) > 0 && old.groups[0].id < p.id {
 			old.groups = old.groups[1:]
 		}
@@ -284,8 +295,8 @@ func (c *computation) subtract(s *shard, old shard) {
 	c.HasUnknown, c.HasLost = c.HasUnknown || hasUnknown, c.HasLost || hasLost
 }
 
-// lagOf returns the lag of an offset, and counts it in the group if it is unknown. The result has no partitions if the
-// number of records is unknown. The log is nil if the partition has no range.
+// lagOf returns the lag of an offset, and counts it in the group if its end or age is unknown. The result has no
+// partitions if the number of records is unknown. The log is nil if the partition has no range.
 func (c *computation) lagOf(offset int64, l *log, g *Group) (one Total) {
 	switch {
 	case l == nil:
@@ -295,11 +306,11 @@ func (c *computation) lagOf(offset int64, l *log, g *Group) (one Total) {
 	case offset == Unsubscribed:
 		one.partitions = 1
 	case offset >= 0:
-		if one = Of(offset, l.Range, l.line, c.now); one.age == unknownAge && c.HasAges {
+		if one = Of(offset, l.Range, l.line, c.now); offset > l.End {
+			g.BeyondEnd++
+		} else if one.age == unknownAge && c.HasAges {
 			g.WithoutAge++
 		}
-	case l.End > l.Start:
-		g.Uncommitted++
 	}
 	return one
 }

@@ -1,8 +1,8 @@
 // Package lag computes the lag of all groups, and shares the result between its readers.
 //
 // A computation reads the offsets of all groups, and then asks the brokers for the ends of their partitions. So the
-// lag may be slightly too high, but a commit during the computation never hides it. A failed shard or broker removes
-// only its own part, and the Snapshot says that it is incomplete.
+// lag may be slightly too high, but a commit during the computation neither hides it nor seems to be beyond the end. A
+// failed shard or broker removes only its own part, and the Snapshot says that it is incomplete.
 //
 // Only records that wait count. Deleted ones count as lost, and a topic that the group has left has no lag. A partition
 // whose lag is unknown is counted, and never makes a group's age 0.

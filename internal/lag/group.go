@@ -18,7 +18,8 @@ type Group struct {
 	ID string
 	Total
 	// These fields count the partitions whose lag is not fully known.
-	Uncommitted int // they have records and are assigned to a member, but have no committed offset
+	Uncommitted int // they have records and the group reads their topic, but they have no committed offset
+	BeyondEnd   int // the committed offset is higher than their end
 	WithoutEnd  int // a broker has not reported their range
 	WithoutAge  int // records wait, but their age is unknown
 
@@ -35,7 +36,7 @@ type Group struct {
 	names  []string
 }
 
-func (g *Group) hasUnknown() bool { return g.Uncommitted+g.WithoutEnd+g.WithoutAge > 0 }
+func (g *Group) hasUnknown() bool { return g.Uncommitted+g.BeyondEnd+g.WithoutEnd+g.WithoutAge > 0 }
 
 // sample is an earlier lag.
 type sample struct{ at, records int64 }
@@ -60,14 +61,15 @@ func (g *Group) follow(previous Group, active int64) {
 
 // appendTo appends the numbers that shard.group reads.
 func (g *Group) appendTo(v *varints) {
-	v.add(g.partitions, g.records, g.age, g.lost, int64(g.Uncommitted), int64(g.WithoutEnd), int64(g.WithoutAge), g.rebalancingSince,
+	g.Total.appendTo(v)
+	v.add(int64(g.Uncommitted), int64(g.BeyondEnd), int64(g.WithoutEnd), int64(g.WithoutAge), g.rebalancingSince,
 		g.oldest, g.now-g.stillSince, g.now-g.old.at, g.old.records-g.records, g.now-g.older.at, g.older.records-g.records)
 }
 
 func (s shard) group(p position, names []string) Group {
 	r, g := varints(s.data[p.at:]), Group{ID: p.id, now: s.now, names: names}
-	g.Total = Total{r.next(), r.next(), r.next(), r.next()}
-	g.Uncommitted, g.WithoutEnd, g.WithoutAge = int(r.next()), int(r.next()), int(r.next())
+	g.Total = readTotal(&r)
+	g.Uncommitted, g.BeyondEnd, g.WithoutEnd, g.WithoutAge = int(r.next()), int(r.next()), int(r.next()), int(r.next())
 	g.rebalancingSince, g.oldest, g.stillSince = r.next(), r.next(), s.now-r.next()
 	g.old = sample{s.now - r.next(), g.records + r.next()}
 	g.older = sample{s.now - r.next(), g.records + r.next()}
@@ -112,7 +114,7 @@ func (g *Group) Topics() iter.Seq[Topic] {
 	}
 }
 
-// Unread returns the topics in which the group lags, or has an assigned partition with records but no offset.
+// Unread returns the topics in which the group lags, or has a partition with records but no offset.
 func (g *Group) Unread() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for t := range g.allTopics {
@@ -126,7 +128,7 @@ func (g *Group) Unread() iter.Seq[string] {
 func (g *Group) allTopics(yield func(Topic) bool) {
 	r := g.topics
 	for i := r.next(); i != end; i = r.next() {
-		t := Topic{Name: g.names[i], Total: Total{r.next(), r.next(), r.next(), r.next()}, uncommitted: r.next()}
+		t := Topic{Name: g.names[i], Total: readTotal(&r), uncommitted: r.next()}
 		size := r.next()
 		t.data, r = r[:size], r[size:]
 		if !yield(t) {

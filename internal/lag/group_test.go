@@ -82,8 +82,28 @@ func TestTrendAndStall(t *testing.T) {
 	})
 }
 
+// busySource has a group that commits the end of each partition just before the scan sees it.
+type busySource struct{ steadySource }
+
+func (s *busySource) Scan(_ int, visit func(Scanned)) error {
+	time.Sleep(time.Minute)
+	visit(Scanned{ID: "g", Offsets: []Offset{{"t", 0, s.end()}, {"t", 1, s.end()}}})
+	return nil
+}
+
+func TestNewCommitIsNotBeyondTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := &Cache{}, &busySource{steadySource{began: time.Now()}}
+		for range 2 {
+			if !c.Fresh(t.Context(), s).IsComplete() {
+				t.Error("the ends are older than the offsets")
+			}
+		}
+	})
+}
+
 func TestUnknownAges(t *testing.T) {
-	current, unknown, late := Total{1, 0, 0, 0}, Total{1, 5, unknownAge, 0}, Total{1, 5, 9, 0}
+	current, unknown, late := Total{partitions: 1}, Total{partitions: 1, records: 5, age: unknownAge}, Total{partitions: 1, records: 5, age: 9}
 	for _, tc := range []struct {
 		a, b Total
 		want int64

@@ -15,7 +15,7 @@ type Snapshot struct {
 	GroupsUnknown error     // why the offsets of some groups are unknown
 	HasPartitions bool      // Cache.KeepPartitions was set
 	HasAges       bool      // Cache.SkipAges was not set
-	HasLost       bool      // some group has lost records
+	HasLost       bool      // some group has lost records, or may have
 	HasUnknown    bool      // the lag of some partition is not fully known
 	Denied        int       // the number of partitions with lag that the account may not read
 

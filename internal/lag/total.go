@@ -8,18 +8,29 @@ type Total struct {
 	records    int64 // the sum
 	age        int64 // the highest known one, in milliseconds; unknownAge only if no known one is above 0
 	lost       int64 // the sum
+	maybeLost  int64 // the sum
 }
 
 const unknownAge = -1
 
-// Of returns the lag of an offset at a time. The offset can be beyond the end if its topic was created again. The line
-// may be nil.
+// Of returns the lag of an offset at a time. The line may be nil. An offset beyond the end has an unknown age, because
+// it is no position in this log: its consumer will skip records or be reset.
 func Of(offset int64, log Range, line *timeline.Line, at int64) Total {
-	t := Total{partitions: 1, lost: max(log.Start-offset, 0)}
-	if offset += t.lost; offset >= log.End || line != nil && !line.MayWait(offset, log.End) {
+	if offset > log.End {
+		return Total{partitions: 1, age: unknownAge}
+	}
+	first, hasRecord := max(offset, log.Start), false
+	t := Total{partitions: 1, lost: first - offset}
+	if t.lost > 0 && line != nil {
+		t.lost, hasRecord = line.Lost(offset)
+	}
+	if t.lost == 1 && !hasRecord { // many consumers commit the offset of the marker that follows their last record
+		t.lost, t.maybeLost = 0, 1
+	}
+	if first >= log.End || line != nil && !line.MayWait(offset, log.End) {
 		return t
 	}
-	t.records, t.age = log.End-offset, unknownAge
+	t.records, t.age = log.End-first, unknownAge
 	if line != nil {
 		if age, isKnown := line.Age(offset, at); isKnown {
 			t.age = age
@@ -33,8 +44,14 @@ func (t *Total) Add(other Total) {
 	if other.isOlder(*t) {
 		t.age = other.age
 	}
-	t.partitions, t.records, t.lost = t.partitions+other.partitions, t.records+other.records, t.lost+other.lost
+	t.partitions, t.records = t.partitions+other.partitions, t.records+other.records
+	t.lost, t.maybeLost = t.lost+other.lost, t.maybeLost+other.maybeLost
 }
+
+// appendTo appends the numbers that readTotal reads.
+func (t Total) appendTo(v *varints) { v.add(t.partitions, t.records, t.age, t.lost, t.maybeLost) }
+
+func readTotal(v *varints) Total { return Total{v.next(), v.next(), v.next(), v.next(), v.next()} }
 
 // isOlder compares ages. An unknown age is higher than 0, but lower than all others.
 func (t Total) isOlder(other Total) bool {
@@ -49,6 +66,9 @@ func (t Total) Lag() (records int64, isKnown bool) { return t.records, t.partiti
 
 // Lost returns the number of records that were deleted before the group committed them.
 func (t Total) Lost() int64 { return t.lost }
+
+// MaybeLost returns the number of partitions in which a single offset was deleted, which may have been a record or a marker.
+func (t Total) MaybeLost() int64 { return t.maybeLost }
 
 // Age returns the age of the oldest record that waits for the group, in milliseconds. It ignores partitions
 // whose age is unknown, unless only those lag.

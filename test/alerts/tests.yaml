@@ -18,6 +18,8 @@ tests:
       - {series: 'kcoord_group_lost_records{instance="GroupLostRecords",consumergroup="g",topic="t"}', values: 990+0x60}
       - {series: 'kcoord_group_lag_unknown_partitions{instance="GroupDoesNotCommit",consumergroup="g",reason="no_commit"}', values: 1+0x60}
       - {series: 'kcoord_lag_complete{instance="GroupDoesNotCommit"}', values: 0+0x60}
+      - {series: 'kcoord_group_lag_unknown_partitions{instance="GroupBeyondEnd",consumergroup="g",reason="beyond_end"}', values: 1+0x60}
+      - {series: 'kcoord_lag_complete{instance="GroupBeyondEnd"}', values: 0+0x60}
       - {series: 'kcoord_lag_complete{instance="LagIncomplete"}', values: 0+0x60}
       - {series: 'kafka_coordinator_group_groups{instance="GroupKeepsRebalancing",protocol="classic",state="PreparingRebalance"}', values: 9+0x60}
       - {series: 'kcoord_group_revocation_wait_seconds{instance="RebalanceStuck"}', values: 300+0x60}
@@ -56,6 +58,7 @@ tests:
           - {labels: '{alertname="KcoordGroupIsLate",instance="GroupIsLate"}', value: 1}
           - {labels: '{alertname="KcoordGroupLostRecords",instance="GroupLostRecords"}', value: 1}
           - {labels: '{alertname="KcoordGroupDoesNotCommit",instance="GroupDoesNotCommit"}', value: 1}
+          - {labels: '{alertname="KcoordGroupBeyondEnd",instance="GroupBeyondEnd"}', value: 1}
           - {labels: '{alertname="KcoordLagIncomplete",instance="LagIncomplete"}', value: 1}
           - {labels: '{alertname="KcoordGroupKeepsRebalancing",instance="GroupKeepsRebalancing"}', value: 1}
           - {labels: '{alertname="KcoordRebalanceStuck",instance="RebalanceStuck"}', value: 1}
@@ -91,6 +94,7 @@ tests:
       - {series: 'kcoord_group_lost_records{instance="GroupLostRecords",consumergroup="g",topic="t"}', values: _x10 990 stale}
       - {series: 'kcoord_group_lag_unknown_partitions{instance="GroupDoesNotCommit",consumergroup="g",reason="no_commit"}', values: _x10 1 stale}
       - {series: 'kcoord_lag_complete{instance="GroupDoesNotCommit"}', values: _x10 0 1+0x49}
+      - {series: 'kcoord_group_lag_unknown_partitions{instance="GroupBeyondEnd",consumergroup="g",reason="beyond_end"}', values: _x10 1 stale}
       - {series: 'kcoord_lag_complete{instance="LagIncomplete"}', values: _x10 0 1+0x49}
       - {series: 'kafka_coordinator_group_groups{instance="GroupKeepsRebalancing",protocol="classic",state="PreparingRebalance"}', values: _x10 9 0+0x49}
       - {series: 'kcoord_group_revocation_wait_seconds{instance="RebalanceStuck"}', values: _x10 300 0+0x49}

@@ -39,7 +39,7 @@ func (a API) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest, opt
 	return all, nil
 }
 
-// WarnOfLag explains the column LOST of a list, and names a group whose LAG-TIME lacks some partitions.
+// WarnOfLag explains the column LOST of a list, and names a group whose lag is not fully known.
 func WarnOfLag(groups []*adminpb.ListedGroup) {
 	if slices.ContainsFunc(groups, HasLost) {
 		fmt.Fprintln(os.Stderr, lostNote)

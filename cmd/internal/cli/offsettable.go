@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"math"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -77,12 +78,18 @@ func (a *AdminFlags) PrintLagNotes(offsets []*adminpb.PartitionOffset, endsUnkno
 			}
 		}
 		if slices.Sort(topics); topics != nil {
-			fmt.Printf(format, strings.Join(slices.Compact(topics), ", "))
+			fmt.Fprintf(os.Stderr, format, strings.Join(slices.Compact(topics), ", "))
 		}
 	}
 	if slices.ContainsFunc(offsets, HasLost) {
-		fmt.Println(lostNote)
+		fmt.Fprintln(os.Stderr, lostNote)
 	}
+	note("Warning: some offsets in %s are beyond the end of the log, so consumers will skip records or be reset. kcoord offsets reset corrects them.\n",
+		func(o *adminpb.PartitionOffset) bool { return o.GetLag() < 0 })
+	note("Some offsets in %s are 1 below the start of the log. The deleted offset is usually a transaction marker, so it does not count as lost.\n",
+		func(o *adminpb.PartitionOffset) bool {
+			return o.Lag != nil && o.GetStartOffset() == o.GetOffset()+1 && !HasLost(o) && !o.GetUnsubscribed()
+		})
 	note("No member subscribes to %s, so nothing waits there.\n", (*adminpb.PartitionOffset).GetUnsubscribed)
 	note("Only markers or aborted records follow some offsets in %s. They are no lag.\n", func(o *adminpb.PartitionOffset) bool {
 		return o.Lag != nil && o.GetLag() == 0 && !o.GetUnsubscribed() && max(o.GetOffset(), o.GetStartOffset()) < o.GetEndOffset()

@@ -21,7 +21,8 @@ var (
 	gaugeGroupSeconds     = lagGauge{"kcoord_group_lag_seconds", "consumergroup", "Age of the oldest record that waits for a group. 0 without lag, and absent if unknown."}
 	gaugePartitionSeconds = lagGauge{"kcoord_group_partition_lag_seconds", "consumergroup,topic,partition", "Age of the first record in a partition that waits for a group. Only with `metrics.group.lag=partitions`."}
 	gaugeLost             = lagGauge{"kcoord_group_lost_records", "consumergroup,topic", "Records in a topic that were deleted before a group committed them. Absent if there are none."}
-	gaugeUnknown          = lagGauge{"kcoord_group_lag_unknown_partitions", "consumergroup,reason", "Partitions of a group whose lag is unknown, by reason: no_commit, no_end or no_age. Absent if there are none."}
+	gaugeMaybeLost        = lagGauge{"kcoord_group_maybe_lost_records", "consumergroup,topic", "Single deleted offsets that a group had not committed. They are usually transaction markers. Absent if there are none."}
+	gaugeUnknown          = lagGauge{"kcoord_group_lag_unknown_partitions", "consumergroup,reason", "Partitions of a group whose lag is unknown, by reason: no_commit, beyond_end, no_end or no_age. Absent if there are none."}
 	gaugeDenied           = lagGauge{"kcoord_lag_read_denied_partitions", "", "Partitions with lag that kcoord's account may not read. Their markers and aborted records count as lag."}
 	gaugeLagAge           = lagGauge{"kcoord_lag_age_seconds", "", "Age of the data from which the lag of groups was computed. Absent until the lag is computed."}
 	gaugeLagComplete      = lagGauge{"kcoord_lag_complete", "", "1 if the lag of all groups is known. 0 if it is not computed yet, if offsets could not be read, or if the lag of a partition is unknown."}
@@ -78,23 +79,29 @@ func writeLag(w *bufio.Writer, s *lag.Snapshot) {
 func writeProblems(w *bufio.Writer, s *lag.Snapshot) {
 	fmt.Fprintf(w, "%s%s %d\n", gaugeDenied.header(), gaugeDenied.name, s.Denied)
 	if s.HasLost {
-		writeGroups(w, s, gaugeLost, func(lines, prefix []byte, g *lag.Group) []byte {
-			for t := range g.Topics() {
-				if t.Lost() > 0 {
-					lines = appendNumber(appendTopic(append(lines, prefix...), t.Name), t.Lost())
-				}
-			}
-			return lines
-		})
+		writeLosses(w, s, gaugeLost, lag.Topic.Lost)
+		writeLosses(w, s, gaugeMaybeLost, lag.Topic.MaybeLost)
 	}
 	if !s.HasUnknown {
 		return
 	}
 	writeGroups(w, s, gaugeUnknown, func(lines, prefix []byte, g *lag.Group) []byte {
-		reasons := [...]string{"no_commit", "no_end", "no_age"}
-		for i, n := range [...]int{g.Uncommitted, g.WithoutEnd, g.WithoutAge} {
+		reasons := [...]string{"no_commit", "beyond_end", "no_end", "no_age"}
+		for i, n := range [...]int{g.Uncommitted, g.BeyondEnd, g.WithoutEnd, g.WithoutAge} {
 			if n > 0 {
 				lines = appendNumber(append(append(append(lines, prefix...), `",reason="`...), reasons[i]...), int64(n))
+			}
+		}
+		return lines
+	})
+}
+
+// writeLosses writes a number for each topic in which it is above 0.
+func writeLosses(w *bufio.Writer, s *lag.Snapshot, gauge lagGauge, count func(lag.Topic) int64) {
+	writeGroups(w, s, gauge, func(lines, prefix []byte, g *lag.Group) []byte {
+		for t := range g.Topics() {
+			if n := count(t); n > 0 {
+				lines = appendNumber(appendTopic(append(lines, prefix...), t.Name), n)
 			}
 		}
 		return lines

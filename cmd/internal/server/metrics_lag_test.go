@@ -29,7 +29,7 @@ func (oddGroups) Shards() int { return 1 }
 
 func (g oddGroups) Scan(_ int, visit func(lag.Scanned)) error {
 	offsets := []lag.Offset{
-		{Topic: "deleted"}, {Topic: "orders", Partition: 0, Offset: 5}, {Topic: "orders", Partition: 1, Offset: 13},
+		{Topic: "deleted"}, {Topic: "orders", Partition: 0, Offset: 5}, {Topic: "orders", Partition: 1, Offset: 10},
 		{Topic: "orders", Partition: 2}, // its end is unknown
 	}
 	visit(lag.Scanned{ID: "a\"\\\n日", Offsets: offsets})
@@ -88,16 +88,27 @@ func TestLagMetrics(t *testing.T) {
 		"without seconds": {
 			snapshot: oddGroups{lacksAges: true}.compute(t, false), want: map[string]float64{"kcoord_lag_complete": 1, sum + odd + " orders": 5},
 		},
+		"beyond the end, without seconds": {
+			snapshot: oddGroups{lacksAges: true, others: map[string][]lag.Offset{"beyond": {{Topic: "emptied", Offset: 11}}}}.compute(t, false),
+			want:     map[string]float64{"kcoord_lag_complete": 0, sum + odd + " orders": 5, sum + "beyond emptied": 0, unknown + "beyond beyond_end": 1},
+		},
 		"unknown is not 0": {
 			snapshot: oddGroups{others: map[string][]lag.Offset{
 				"uncommitted": {{Topic: "orders", Offset: 10}, {Topic: "orders", Partition: 1, Offset: lag.Uncommitted}},
 				"untimed":     {{Topic: "orders", Offset: 10}, {Topic: "orders", Partition: 1, Offset: 9}},
 				"overtaken":   {{Topic: "emptied", Offset: 3}},
+				"at-marker":   {{Topic: "emptied", Offset: 9}},
+				"beyond":      {{Topic: "orders", Offset: 10}, {Topic: "orders", Partition: 1, Offset: 11}},
+				"stopped":     {{Topic: "orders", Offset: 10}},
+				"moved-on":    {{Topic: "orders", Offset: lag.Unsubscribed}, {Topic: "emptied", Offset: lag.Uncommitted}},
 			}}.compute(t, false),
 			want: map[string]float64{
 				"kcoord_lag_complete": 0, sum + odd + " orders": 5, seconds + odd: 3600,
 				sum + "uncommitted orders": 0, unknown + "uncommitted no_commit": 1, sum + "untimed orders": 1, unknown + "untimed no_age": 1,
 				sum + "overtaken emptied": 0, seconds + "overtaken": 0, "kcoord_group_lost_records overtaken emptied": 7,
+				sum + "at-marker emptied": 0, seconds + "at-marker": 0, "kcoord_group_maybe_lost_records at-marker emptied": 1,
+				sum + "beyond orders": 0, unknown + "beyond beyond_end": 1, sum + "stopped orders": 0, unknown + "stopped no_commit": 1,
+				sum + "moved-on orders": 0, seconds + "moved-on": 0,
 			},
 		},
 		"not computed yet": {want: map[string]float64{"kcoord_lag_complete": 0}},

@@ -9,7 +9,8 @@
 // highest timestamp up to the offset. That is the record's own timestamp if timestamps ascend. A timestamp in the future
 // hides those behind it, and their ages are unknown.
 //
-// A Finder keeps the answers, so an offset that does not move rarely needs another request.
+// A Finder keeps the answers, so an offset that does not move rarely needs another request. They outlast the deletion of
+// their records, and then tell whether a group has lost records or only markers.
 //
 // All times are in milliseconds since 1970.
 package timeline

@@ -37,8 +37,9 @@ type Partition struct {
 
 // Log has the first offset of a partition, and the offset after its last record.
 type Log struct {
-	Start, End int64
-	TopicID    [16]byte // zero if the broker has no ids
+	Start, End  int64
+	TopicID     [16]byte // zero if the broker has no ids
+	LeaderEpoch int32
 }
 
 // Record is the result of a search or a read. Its offset is -1 if a search has found no record.
@@ -119,11 +120,23 @@ func (f *Finder) Find(ctx context.Context, queries []Query) []*Line {
 	lines := make([]*Line, len(queries))
 	for i, s := range searches {
 		if lines[i] = s.Line; !s.hasEnded {
-			lines[i] = &Line{log: s.Log, now: now, precision: f.Precision}
-			lines[i].inherit(f.lines[s.Partition])
+			lines[i] = f.known(s.Partition, s.Log, now)
 		}
 	}
 	return lines
+}
+
+// Known returns a Line with the answers of earlier queries. It sends no request.
+func (f *Finder) Known(p Partition, log Log) *Line {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.known(p, log, time.Now().UnixMilli())
+}
+
+func (f *Finder) known(p Partition, log Log, now int64) *Line {
+	l := &Line{log: log, now: now, precision: f.Precision}
+	l.inherit(f.lines[p])
+	return l
 }
 
 // start begins those searches whose partitions are free. It returns the others, and the channels of the searches that
@@ -252,7 +265,11 @@ func (f *Finder) learn(r *round) {
 	if n := cmp.Or(f.partitions, firstPartitions); r.took > slowRound {
 		f.partitions = max(len(r.searches)/2, minPartitions)
 	} else if r.took < fastRound && len(r.searches) >= n {
-		f.partitions = min(2*n, maxPartitions)
+		limit := max(n, firstPartitions) // fast reads do not show that searches by time are fast
+		if len(r.times) > 0 && 2*len(r.times[0]) > n {
+			limit = maxPartitions
+		}
+		f.partitions = min(2*n, limit)
 	}
 	now := time.Now().UnixMilli()
 	for _, s := range r.searches {

@@ -40,6 +40,13 @@ func (l *Line) MayWait(offset, end int64) bool {
 	return r.next < end || r.untimed > 0
 }
 
+// Lost returns the number of deleted offsets from an offset on, without those that a read has found to be markers or
+// aborted records. The result hasRecord is set if a read has found a waiting record among them.
+func (l *Line) Lost(offset int64) (offsets int64, hasRecord bool) {
+	r := l.reading(offset)
+	return r.lost, r.hasLostRecord
+}
+
 // IsDenied reports whether the account may not read the partition. Its ages are then estimates.
 func (l *Line) IsDenied() bool { return l.deniedAt != 0 }
 
@@ -179,14 +186,26 @@ func (l *Line) add(k knot) {
 	}
 }
 
-// inherit copies the knowledge of an earlier Line, unless the topic was created again or its log was truncated.
+// inherit copies the knowledge of an earlier Line, unless the topic was created again. A new leader may have truncated
+// the log and written other records, so only the knowledge about deleted offsets outlasts a leader.
 func (l *Line) inherit(old *Line) {
-	if old == nil || old.log.TopicID != l.log.TopicID || old.log.End > l.log.End || old.log.Start > l.log.Start {
+	if old == nil || old.log.TopicID != l.log.TopicID || old.log.Start > l.log.Start {
 		return
 	}
-	l.first, l.knots = old.first, slices.Clone(old.knots[old.index(l.log.Start):])
-	i, _ := old.readingIndex(l.log.Start)
-	l.readings, l.deniedAt = slices.Clone(old.readings[i:]), old.deniedAt
+	isSameLog := old.log.LeaderEpoch == l.log.LeaderEpoch && old.log.End <= l.log.End
+	if isSameLog {
+		l.first, l.knots = old.first, slices.Clone(old.knots[old.index(l.log.Start):])
+	}
+	l.readings, l.deniedAt = slices.Clone(old.readings), old.deniedAt
+	for i := range l.readings {
+		r := &l.readings[i]
+		if old.log.Start < l.log.Start {
+			r.deleteBefore(l.log.Start)
+		}
+		if !isSameLog {
+			r.restart(l.log.Start)
+		}
+	}
 }
 
 // prune drops the knots that a query does not need, if there are many.

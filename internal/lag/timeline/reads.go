@@ -45,16 +45,34 @@ type reading struct {
 	time    int64 // of that record; 0: not found yet
 	since   int64 // when the record was found; until then, when the offset was first asked for
 	askedAt int64 // Line.now of the latest query for the offset
+	lost    int64 // the deleted offsets at which a record may have waited
 	untimed int8  // the reads that found waiting records, but no usable timestamp
+
+	hasLostRecord bool // a read had found a record at one of the lost offsets
+}
+
+// restart forgets all reads of the offsets that the log still has.
+func (r *reading) restart(start int64) { r.next, r.time, r.untimed = max(r.offset, start), 0, 0 }
+
+// deleteBefore follows a new start of the log.
+func (r *reading) deleteBefore(start int64) {
+	switch {
+	case r.untimed > 0 && r.offset < start: // next is already behind the first record that waits
+		r.lost = start - r.offset
+		r.restart(start)
+	case r.next < start:
+		r.lost, r.hasLostRecord = r.lost+start-r.next, r.hasLostRecord || r.time != 0
+		r.restart(start)
+	}
 }
 
 // reading returns what is known about the records from an offset on.
 func (l *Line) reading(offset int64) reading {
-	offset = max(offset, l.log.Start)
 	if i, isFound := l.readingIndex(offset); isFound {
 		return l.readings[i]
 	}
-	return reading{offset: offset, next: offset}
+	next := max(offset, l.log.Start)
+	return reading{offset: offset, next: next, lost: next - offset}
 }
 
 // readingIndex runs for each offset of each group, so it avoids the callback of slices.BinarySearchFunc.
@@ -78,7 +96,7 @@ func (l *Line) chooseReadings(moments []Moment) {
 	var offsets []int64
 	for _, m := range moments {
 		for i, n := len(m.Offsets)-1, 0; i >= 0 && n < maxReadings; i-- {
-			if offset := max(m.Offsets[i], l.log.Start); offset < m.End && (n == 0 || offset != offsets[len(offsets)-1]) {
+			if offset := m.Offsets[i]; offset < m.End && (n == 0 || offset != offsets[len(offsets)-1]) {
 				offsets, n = append(offsets, offset), n+1
 			}
 		}

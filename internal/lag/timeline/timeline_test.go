@@ -23,11 +23,12 @@ type fakeLog struct {
 	bytes    atomic.Int64 // that were read
 	start    int64
 	id       [16]byte
+	epoch    int32
 	isDown   bool
 	requests atomic.Int64
 }
 
-func (f *fakeLog) log() Log { return Log{f.start, int64(len(f.times)), f.id} }
+func (f *fakeLog) log() Log { return Log{f.start, int64(len(f.times)), f.id, f.epoch} }
 
 func (f *fakeLog) Search(_ context.Context, asked map[Partition]int64) map[Partition]Record {
 	if f.requests.Add(1); f.isDown {
@@ -227,6 +228,27 @@ func TestSlowSearchesContinue(t *testing.T) {
 	})
 }
 
+func TestSizeOfRounds(t *testing.T) {
+	for name, tc := range map[string]struct {
+		before, searched, want int
+		took                   time.Duration
+	}{
+		"slow":                {100, 100, 50, 2 * slowRound},
+		"fast":                {firstPartitions, firstPartitions, 2 * firstPartitions, 0},
+		"fast reads":          {firstPartitions, 0, firstPartitions, 0},
+		"reads after a pause": {minPartitions, 0, 2 * minPartitions, 0},
+	} {
+		f, times := &Finder{partitions: tc.before}, map[Partition]int64{}
+		for p := range int32(tc.searched) {
+			times[Partition{"t", p}] = 0
+		}
+		f.learn(&round{searches: slices.Repeat([]*search{{}}, tc.before), times: []map[Partition]int64{times}, took: tc.took})
+		if f.partitions != tc.want {
+			t.Errorf("%s: the next round has %d partitions, not %d", name, f.partitions, tc.want)
+		}
+	}
+}
+
 func TestOddLogs(t *testing.T) {
 	const unknown = -1
 	now := time.Now().UnixMilli()
@@ -268,6 +290,78 @@ func TestReplacedLog(t *testing.T) {
 		if got, _ := next.find(finder, now, 0).Age(0, now); got != second {
 			t.Errorf("%s: the age is %d", name, got)
 		}
+	}
+}
+
+// TestReadsGrow checks that one search passes an aborted transaction that is too long for small reads.
+func TestReadsGrow(t *testing.T) {
+	now := time.Now().UnixMilli()
+	f := &fakeLog{times: slices.Repeat([]int64{now - day}, 2000), markers: map[int64]bool{}, mayRead: true}
+	for offset := range f.log().End {
+		f.markers[offset] = true
+	}
+	if f.find(&Finder{Brokers: f, Precision: 0.01}, now, 0).MayWait(0, f.log().End) {
+		t.Errorf("records wait after %d requests", f.requests.Load())
+	}
+}
+
+// TestTruncatedLog checks that records wait where an earlier leader had markers.
+func TestTruncatedLog(t *testing.T) {
+	now := time.Now().UnixMilli()
+	f := &fakeLog{times: []int64{now - day, now - day}, markers: map[int64]bool{1: true}, mayRead: true}
+	finder := &Finder{Brokers: f, Precision: 0.01}
+	f.find(finder, now, 1)
+	f.times[1], f.markers, f.epoch = now-second, nil, 1
+	if got, _ := f.find(finder, now, 1).Age(1, now); got != second {
+		t.Errorf("the age is %d", got)
+	}
+}
+
+// TestReadsAreRepeated follows a group that does not move while its account gets a right, and compaction removes its record.
+func TestReadsAreRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now().UnixMilli()
+		f := &fakeLog{times: []int64{began - 3*day, began - 2*day, began - day}, markers: map[int64]bool{0: true}}
+		finder := &Finder{Brokers: f, Precision: 0.01}
+		expect := func(after time.Duration, want int64, isDenied bool) {
+			t.Helper()
+			time.Sleep(after)
+			line := f.find(finder, began, 0)
+			if got, _ := line.Age(0, began); got != want || line.IsDenied() != isDenied {
+				t.Errorf("the age is %d, not %d; denied: %t", got, want, line.IsDenied())
+			}
+		}
+		expect(0, 3*day, true)
+		f.mayRead = true
+		expect(time.Second, 3*day, true)
+		expect(time.Minute, 2*day, false)
+		f.markers[1] = true
+		expect(time.Minute, 2*day, false)
+		expect(5*time.Minute, day, false)
+	})
+}
+
+// TestLostOffsets deletes a log in steps. A group stands before two markers, two records and another marker.
+func TestLostOffsets(t *testing.T) {
+	now := time.Now().UnixMilli()
+	f := &fakeLog{times: slices.Repeat([]int64{now}, 6), markers: map[int64]bool{1: true, 2: true, 5: true}, mayRead: true}
+	finder := &Finder{Brokers: f, Precision: 0.01}
+	for start, want := range []int64{0, 0, 0, 0, 1, 2, 2} {
+		f.start, f.epoch = int64(start), int32(start/2)
+		if got, hasRecord := f.find(finder, now, 1).Lost(1); got != want || hasRecord != (want > 0) {
+			t.Errorf("from the start %d on, %d offsets are lost, not %d; with a record: %t", start, got, want, hasRecord)
+		}
+	}
+
+	// The reads pass records without a usable timestamp, but these are no markers.
+	f = &fakeLog{times: []int64{now + day, now + day}, mayRead: true}
+	finder = &Finder{Brokers: f, Precision: 0.01}
+	f.find(finder, now, 0)
+	f.start = 2
+	if line := f.find(finder, now, 0); line.MayWait(0, 2) {
+		t.Error("deleted records wait")
+	} else if got, _ := line.Lost(0); got != 2 {
+		t.Errorf("%d records from the future are lost", got)
 	}
 }
 

@@ -209,7 +209,7 @@ func (c *chart) measure(p point) *adminpb.LagPoint {
 		if !isKnown { // a partial sum would look like a drop
 			return m
 		}
-		total.Add(lag.Of(offset, lag.Range{Start: q.Log.Start, End: end}, c.lines[i], p.at))
+		total.Add(lag.Of(min(offset, end), lag.Range{Start: q.Log.Start, End: end}, c.lines[i], p.at))
 	}
 	if records, isKnown := total.Lag(); isKnown {
 		if m.Lag = &records; c.hasAges || records == 0 {

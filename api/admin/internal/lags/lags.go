@@ -51,7 +51,7 @@ func SetLag(l *adminpb.ListedGroup, g *lag.Group) {
 		l.LagChange = &change
 	}
 	l.LagSeconds, l.UncommittedPartitions = g.Seconds(), int32(g.Uncommitted)
-	l.LostRecords, l.UnknownPartitions = IfAny(g.Lost()), IfAny(int32(g.WithoutEnd+g.WithoutAge))
+	l.LostRecords, l.UnknownPartitions = IfAny(g.Lost()), IfAny(int32(g.BeyondEnd+g.WithoutEnd+g.WithoutAge))
 }
 
 // SumLag sets the lag of a group from that of its partitions, by the rules of package lag.
@@ -66,12 +66,12 @@ func SumLag(l *adminpb.ListedGroup, offsets []*adminpb.PartitionOffset, lacksEnd
 		case o.Lag != nil:
 			l.Lag, l.LagSeconds = new(l.GetLag()+max(o.GetLag(), 0)), new(max(l.GetLagSeconds(), o.GetLagSeconds()))
 			lost += o.GetLostRecords()
-			if isAgeUnknown = isAgeUnknown || o.LagSeconds == nil; o.LagSeconds == nil && hasAges {
+			if isAgeUnknown = isAgeUnknown || o.LagSeconds == nil; o.LagSeconds == nil && hasAges || o.GetLag() < 0 {
 				unknown++
 			}
 		case o.EndOffset == nil && lacksEnds && !o.GetUnsubscribed():
 			unknown++
-		case o.GetEndOffset() > o.GetStartOffset():
+		case o.GetEndOffset() > o.GetStartOffset() && !o.GetUnsubscribed():
 			l.UncommittedPartitions++
 		}
 	}

@@ -157,7 +157,7 @@ func (v *survey) addShard(shard int, groups []group.Listed) {
 			if age, isKnown := g.Age(); isKnown {
 				r.age = age
 			}
-			v.addLossAndUnknown(&r, g.Lost(), g.Uncommitted+g.WithoutAge > 0)
+			v.addLossAndUnknown(&r, g.Lost(), g.Uncommitted+g.BeyondEnd+g.WithoutAge > 0)
 			v.judge(&r, &g)
 		}
 		if r.since = 0; v.node.MirrorStatus(l.ID).Problem != "" {
