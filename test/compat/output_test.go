@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kcoord/kcoord/test/rig"
 )
 
@@ -50,6 +52,10 @@ const recordLine = `{"type":"OffsetCommitKey","hex":"000100016700017400000000"}`
 func TestReleasedOutput(t *testing.T) {
 	s := newSite(t, t.TempDir(), true)
 	s.fill()
+	producer := s.broker.Franz(t)
+	for range 12 { // an offset beyond the end of its log has no lag in seconds
+		rig.Check(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic}).FirstErr())
+	}
 	t.Run("metrics", func(t *testing.T) {
 		expectPromises(t, "metrics.txt", append(documentedMetrics(t), metricTypes(scrape(t, s.node))...))
 	})
