@@ -14,7 +14,7 @@ import (
 type restartable struct {
 	*kfake.Cluster
 	withAuthorizer atomic.Int32
-	restarts       atomic.Bool // the next Metadata request loses its connection
+	restarts       atomic.Bool // the next refresh loses its connection
 }
 
 func newRestartable(t *testing.T, brokers int) *restartable {
@@ -33,9 +33,10 @@ func newRestartable(t *testing.T, brokers int) *restartable {
 		}
 		return resp, nil, true
 	})
-	c.ControlKey(kmsg.Metadata.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+	c.ControlKey(kmsg.Metadata.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
-		return nil, ErrUnavailable, c.restarts.Swap(false)
+		isRefresh := req.(*kmsg.MetadataRequest).Topics == nil // other connections ask only for the cluster id
+		return nil, ErrUnavailable, isRefresh && c.restarts.Swap(false)
 	})
 	return c
 }
@@ -60,6 +61,7 @@ func TestAuthorizerChangesWithRestart(t *testing.T) {
 		}
 		up := Open(o)
 		t.Cleanup(up.Close)
+		<-up.Ready() // the first refresh also asks a second broker
 		for _, id := range []int32{-1, int32(brokers - 1), -1} {
 			c.withAuthorizer.Store(id)
 			c.restarts.Store(true)
