@@ -20,7 +20,7 @@ import (
 // TestUndoNeverGuesses lets an application, restarts and one accident happen to a group. Undo must return exactly to the
 // offsets before the accident, or refuse and list the accident.
 func TestUndoNeverGuesses(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) { playStory(t.Fatalf, rapid.Uint64().Draw(t, "seed")) })
+	rapid.Check(t, func(t *rapid.T) { playStory(t.Fatalf, rapid.Uint64().Draw(t, "seed"), false) })
 }
 
 func TestUndoSeldomRefuses(t *testing.T) {
@@ -28,13 +28,20 @@ func TestUndoSeldomRefuses(t *testing.T) {
 	refusals := map[string]int{}
 	total := 0
 	for seed := range uint64(runs) {
-		if s := playStory(t.Fatalf, seed); s.wasRefused {
+		if s := playStory(t.Fatalf, seed, false); s.wasRefused {
 			refusals[s.accident]++
 			total++
 		}
 	}
 	if t.Logf("refusals in %d runs: %v", runs, refusals); total >= runs/20 {
 		t.Errorf("undo has refused in %d of %d runs", total, runs)
+	}
+}
+
+// TestUndoListsSubtleAccidents has many fixed seeds, because only a few combinations of tool and application are hard.
+func TestUndoListsSubtleAccidents(t *testing.T) {
+	for seed := range uint64(1000) {
+		playStory(t.Errorf, seed, true)
 	}
 }
 
@@ -54,6 +61,9 @@ type story struct {
 	runs, generation int32
 	positions, ends  []int64 // of each partition
 
+	// isSubtle means that a tool moves the offsets by less than an ordinary commit, and an intended reset may come earlier.
+	isSubtle bool
+
 	connections uint64
 	starts      []int64 // of the logs
 	accident    string
@@ -70,8 +80,8 @@ type task struct {
 
 func pick[T any](s *story, from ...T) T { return from[s.IntN(len(from))] }
 
-func playStory(fail func(string, ...any), seed uint64) *story {
-	s := &story{Rand: rand.New(rand.NewPCG(seed, 0))}
+func playStory(fail func(string, ...any), seed uint64, isSubtle bool) *story {
+	s := &story{Rand: rand.New(rand.NewPCG(seed, 0)), isSubtle: isSubtle}
 	s.fail = func(format string, args ...any) {
 		fail("seed %d: %s\n%s", seed, fmt.Sprintf(format, args...), strings.Join(s.told, "\n"))
 	}
@@ -91,6 +101,12 @@ func playStory(fail func(string, ...any), seed uint64) *story {
 	s.tell("%d %s with %s client ids commit %d records every %s", len(s.tasks), s.style, s.naming, s.pace, s.interval)
 
 	s.run(5 + s.IntN(10))
+	if isSubtle && s.IntN(2) == 0 {
+		s.tell("an operator skips the backlog on purpose")
+		s.pause()
+		s.ask(SetOffsets{Group: "g", By: history.Actor{User: "alice"}, Changes: []OffsetChange{{Topic: "t", Expected: s.stored(0), New: s.ends[0]}}})
+		s.run(2 + s.IntN(10))
+	}
 	for range s.IntN(3) {
 		s.pause()
 		s.run(1 + s.IntN(12))
@@ -250,6 +266,9 @@ func (s *story) run(rounds int, before ...func(round int)) {
 // haveAccident changes some partitions. Afterwards the application may run again, but never makes up for a rewind.
 func (s *story) haveAccident() {
 	s.accident = pick(s, "command", "admin tool", "unknown tool", "joining tool", "deletion", "auto.offset.reset", "seek back")
+	if s.isSubtle {
+		s.accident = pick(s, "command", "admin tool", "unknown tool", "joining tool")
+	}
 	isBack := s.accident == "seek back" || s.accident != "auto.offset.reset" && s.IntN(3) == 0
 	to := map[int32]int64{}
 	s.before = map[int32]int64{}
@@ -258,6 +277,9 @@ func (s *story) haveAccident() {
 		s.ends[p] += 1000 * s.pace // the backlog that makes an operator act
 		if to[int32(p)] = s.ends[p]; isBack {
 			to[int32(p)] = 0
+		}
+		if s.isSubtle {
+			to[int32(p)] = s.before[int32(p)] + map[bool]int64{false: 1, true: -1}[isBack]*(1+s.Int64N(s.pace))
 		}
 	}
 	s.noteOthers()

@@ -20,7 +20,7 @@
 //	is a consumer                                        goes back                                  Rewind
 //	                                                     jumps over the start of the log            Jump
 //	                                                     goes much further than before and after    Jump, doubtful
-//	                                                     is the only one after a pause, and large   SingleCommit, possible
+//	                                                     is its process's only one, and stands out  SingleCommit, possible
 //	                                                     any other                                  no event
 //
 // Undo reverses the latest change only if no other one can be meant: see history.Doubt.

@@ -56,7 +56,7 @@ func Judge(events []history.Event, current []history.Change, starts LogStarts) (
 
 	for i, e := range events {
 		switch ms := verdict(moves[i]); {
-		case e.Kind == history.OffsetsExpired: // nobody has asked for it, so an earlier accident may be meant
+		case e.Kind == history.OffsetsExpired: // no operator has caused it, so the operator may mean an earlier accident
 			e.Doubt = history.Likely
 		case !e.IsCommit:
 		case ms.any(isConsumer):
@@ -138,7 +138,7 @@ func (v verdict) ofVisitor(e history.Event) history.Event {
 		e.Kind = history.Committed
 	case isOutsider, isFar:
 		e.Doubt, e.Detail = history.Likely, cameOnce
-	case e.By.IsMember() && v.any(func(m *move) bool { return m.followsReset || m.isRereading }):
+	case e.By.IsMember() && v.any(func(m *move) bool { return m.followsTool || m.isRereading }):
 		e.Kind = history.Committed
 	default:
 		e.Kind, e.Doubt = history.SingleCommit, history.Possible

@@ -23,9 +23,10 @@ type move struct {
 	expected int64 // like pace, but with the backlog after a pause
 	// Steps are naturally large while a consumer reads records again, and in its first commit after a reset.
 	isRereading, followsReset bool
+	followsTool               bool // like followsReset, but the previous sender did not look like a consumer even then
 	followsMember             bool // the partition's latest consumer was a member, or is unknown
 	isJump                    bool // it goes much further than before and after
-	isLone                    bool // a pause explains how far it goes, but its sender has come once
+	isLone                    bool // it has a consumer's client id, but its sender has come once
 	isMinor                   bool // the consumers have since read more records than it has passed
 	crossesStart              bool // its offset was before the present start of the log, and is now after it
 }
@@ -170,6 +171,7 @@ func (t track) measure(isConsumer func(*move) bool) {
 	for i, m := range t {
 		if i > 0 {
 			m.followsReset = !isConsumer(t[i-1]) && t[i-1].event.Kind != history.Taken && t[i-1].After.Offset == m.Before.Offset
+			m.followsTool = m.followsReset && t[i-1].event.Kind != history.Committed
 		}
 		usual = cmp.Or(m.Usual.Records(), usual)
 		m.usual, m.expected, m.followsMember, m.isRereading = usual, usual, followsMember, m.Before.Offset < highest
@@ -192,8 +194,7 @@ func (t track) measure(isConsumer func(*move) bool) {
 		}
 		if m.isForward() && !m.isRereading && !m.followsReset && m.step() > history.MinJump {
 			m.isJump = m.expected > 0 && m.step()/history.JumpFactor > m.expected
-			m.isLone = m.step()/history.JumpFactor > m.usual && !m.wentOn && m.Committer != history.SameCommitter && !isTransaction(m.event) &&
-				(i+1 == len(t) || !m.leadsTo(t[i+1]))
+			m.isLone = m.step()/history.JumpFactor > m.usual && m.Committer != history.SameCommitter && !isTransaction(m.event) && !t.hasSuccessor(i)
 		}
 		followsMember = m.event.By.IsMember()
 		if m.backlog(time.Hour) > 0 {
@@ -207,6 +208,26 @@ func (t track) measure(isConsumer func(*move) bool) {
 		}
 	}
 	t.excuseBursts()
+	t.findStrangers()
+}
+
+// hasSuccessor reports whether the sender of a move has committed the partition again.
+func (t track) hasSuccessor(i int) bool { return t[i].wentOn || i+1 < len(t) && t[i].leadsTo(t[i+1]) }
+
+// findStrangers finds a tool that shares the client id of a consumer without a member, however small its step is. Unlike the
+// process before it, it commits only once.
+func (t track) findStrangers() {
+	for i := 1; i < len(t); i++ {
+		m, previous := t[i], t[i-1]
+		if !m.isForward() || m.followsReset || m.event.By.IsMember() || isTransaction(m.event) || t.hasSuccessor(i) {
+			continue
+		}
+		// After a restart of kcoord, only the hosts can be compared.
+		isOther := m.Committer > history.SameCommitter || m.Committer == history.UnknownCommitter && m.event.By.Host != previous.event.By.Host
+		wasSteady := previous.wentOn || previous.Committer == history.SameCommitter ||
+			previous.Committer == history.UnknownCommitter && i > 1 && t.hasSuccessor(i-2)
+		m.isLone = m.isLone || isOther && wasSteady
+	}
 }
 
 // leadsTo reports whether next is the very next commit of the same sender. A restart of kcoord may lie between them.
