@@ -50,12 +50,12 @@ func (h *historyService) ListGroupEvents(ctx context.Context, req *adminpb.ListG
 	if req.GetUntilMs() != 0 {
 		q.Until = time.UnixMilli(req.GetUntilMs())
 	}
-	events, err := h.readEvents(ctx, req.GetGroup(), q)
+	events, warnings, err := h.readEvents(ctx, req.GetGroup(), q)
 	if err != nil {
 		return nil, err
 	}
 	resp := listEvents(selectPartitions(events, req.GetPartitions()), limit)
-	resp.HistoryOff = h.isOff()
+	resp.HistoryOff, resp.Warnings = h.isOff(), warnings
 	return resp, nil
 }
 

@@ -57,8 +57,11 @@ func planRestore(req *adminpb.PlanRestoreRequest, f restoreFacts) (*adminpb.Plan
 		tp := restore.Partition{Topic: o.Topic, Number: o.Partition}
 		p.current[tp], offsets[tp] = o, o.Offset
 	}
+	err := p.checkWanted()
+	if err != nil {
+		return nil, err
+	}
 	var r restore.Result
-	var err error
 	switch target := req.GetTarget().(type) {
 	case *adminpb.PlanRestoreRequest_Undo:
 		r = restore.Undo(selectPartitions(f.Events, p.wanted), offsets)
@@ -84,6 +87,34 @@ func planRestore(req *adminpb.PlanRestoreRequest, f restoreFacts) (*adminpb.Plan
 		p.warn("history.enable is false, so the history lacks later changes, and this change cannot be undone from it")
 	}
 	return p.resp, p.addChanges(r.Targets)
+}
+
+// checkWanted refuses a topic or partition that the group has never had. A plan for the others would hide the typo.
+func (p *restorePlanner) checkWanted() error {
+	if len(p.wanted) == 0 || len(p.Events) == 0 {
+		return nil
+	}
+	topics, partitions := map[string]bool{}, map[restore.Partition]bool{}
+	for tp := range p.current {
+		topics[tp.Topic], partitions[tp] = true, true
+	}
+	for _, e := range p.Events {
+		for _, c := range e.Changes {
+			topics[c.Topic], partitions[restore.Partition{Topic: c.Topic, Number: c.Partition}] = true, true
+		}
+	}
+	const unknown = "group %q has no offset for %s, and its history has none: correct --topic"
+	for _, t := range p.wanted {
+		if !topics[t.GetTopic()] {
+			return status.Errorf(codes.NotFound, unknown, p.group, fmt.Sprintf("topic %q", t.GetTopic()))
+		}
+		for _, n := range t.GetPartitions() {
+			if tp := (restore.Partition{Topic: t.GetTopic(), Number: n}); !partitions[tp] {
+				return status.Errorf(codes.NotFound, unknown, p.group, partitionNames([]restore.Partition{tp}))
+			}
+		}
+	}
+	return nil
 }
 
 func (p *restorePlanner) warn(format string, args ...any) {
@@ -134,17 +165,8 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	if committed := slices.DeleteFunc(r.Continued, func(tp restore.Partition) bool { return p.current[tp] == nil }); len(committed) > 0 {
 		p.warn("the group has committed %s since the change, and the plan replaces these offsets", partitionNames(committed))
 	}
-	var caughtUp, created []restore.Partition
-	for _, c := range r.Reverses.Changes {
-		tp := restore.Partition{Topic: c.Topic, Number: c.Partition}
-		if _, isTarget := r.Targets[tp]; !isTarget && c.Before.Offset < 0 {
-			created = append(created, tp)
-		} else if !isTarget {
-			caughtUp = append(caughtUp, tp)
-		}
-	}
-	p.warnOf(caughtUp, "the plan leaves out %s, because the consumers are now ahead of the position before the change")
-	p.warnOf(created, "the plan leaves out %s, which had no offset before the change: if its consumers have skipped records, use `kcoord offsets reset --to-earliest`")
+	p.warnOf(r.CaughtUp, "the plan leaves out %s, because the consumers are now ahead of the position before the change")
+	p.warnOf(r.Created, "the plan leaves out %s, which had no offset before the change: if its consumers have skipped records, use `kcoord offsets reset --to-earliest`")
 	p.resp.Plan.Reason = proto.String(history.Undone)
 	return nil
 }
@@ -188,7 +210,7 @@ func (p *restorePlanner) at(at time.Time, offsets map[restore.Partition]int64) (
 	r := restore.At(p.Events, at, offsets)
 	isUnwanted := func(tp restore.Partition) bool { return !isWanted(p.wanted, tp.Topic, tp.Number) }
 	maps.DeleteFunc(r.Targets, func(tp restore.Partition, _ restore.Target) bool { return isUnwanted(tp) })
-	unknown := slices.DeleteFunc(r.Kept, isUnwanted)
+	unknown := slices.DeleteFunc(r.Unknown, isUnwanted)
 	lostSince, lostUntil := restore.LostTime(p.Events, at)
 	switch now := time.Now(); {
 	case at.After(now.Add(maxClockSkew)):

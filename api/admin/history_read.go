@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -45,26 +46,27 @@ func around(at time.Time, q history.Query) []history.Query {
 const listPatience = time.Second
 
 // readEvents returns the events of a group as users see them.
-func (h *historyService) readEvents(ctx context.Context, id string, q history.Query) ([]history.Event, error) {
+func (h *historyService) readEvents(ctx context.Context, id string, q history.Query) (events []history.Event, warnings []string, err error) {
 	asked := q
 	q.Kinds = slices.DeleteFunc(slices.Clone(q.Kinds), func(k history.Kind) bool { return slices.Contains(restore.Evidence, k) })
 	if len(q.Kinds) == len(asked.Kinds) {
-		return readHistory(ctx, h.node(), id, q)
+		events, err = readHistory(ctx, h.node(), id, q)
+		return events, nil, err
 	}
-	events, _, err := h.judge(ctx, id, asked.Until, listPatience)
+	events, warnings, err = h.judge(ctx, id, asked.Until, listPatience)
 	events = slices.DeleteFunc(events, func(e history.Event) bool { return !asked.HasKind(e.Kind) || !asked.Overlaps(e.At, e.At) })
 	if err != nil || len(q.Kinds) == 0 {
-		return events, err
+		return events, warnings, err
 	}
 	others, err := readHistory(ctx, h.node(), id, q)
 	events = append(others, events...)
 	slices.SortStableFunc(events, func(a, b history.Event) int { return a.At.Compare(b.At) })
-	return events, err
+	return events, warnings, err
 }
 
 // judge returns all events that concern the offsets of a group, except its samples. If they are too many, it prefers those
-// up to the time until, which may be zero. The result unchecked is set if the brokers have left a question unanswered.
-func (h *historyService) judge(ctx context.Context, id string, until time.Time, patience time.Duration) (_ []history.Event, unchecked, _ error) {
+// up to the time until, which may be zero.
+func (h *historyService) judge(ctx context.Context, id string, until time.Time, patience time.Duration) (_ []history.Event, warnings []string, _ error) {
 	queries := []history.Query{{Kinds: restore.Evidence, WithCurrent: true}}
 	if !until.IsZero() {
 		queries = around(until.Add(time.Millisecond), queries[0])
@@ -84,8 +86,10 @@ func (h *historyService) judge(ctx context.Context, id string, until time.Time, 
 				starts[restore.Partition{Topic: topic, Number: n}] = history.Position{Offset: log.Start, TopicID: log.TopicID}
 			}
 		}
-		unchecked = err
+		if err != nil {
+			warnings = []string{fmt.Sprintf("kcoord could not check all partitions for a jump over deleted records: %v", err)}
+		}
 		return starts
 	})
-	return events, unchecked, nil
+	return events, warnings, nil
 }

@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -67,10 +66,7 @@ func (h *historyService) addEvents(ctx context.Context, req *adminpb.PlanRestore
 	case *adminpb.PlanRestoreRequest_UndoEventMs:
 		until = time.UnixMilli(target.UndoEventMs)
 	}
-	var unchecked error
-	if f.Events, unchecked, err = h.judge(ctx, req.GetGroup(), until, h.broker.timeout); unchecked != nil {
-		f.Warnings = append(f.Warnings, fmt.Sprintf("kcoord could not check all partitions for a jump over deleted records: %v", unchecked))
-	}
+	f.Events, f.Warnings, err = h.judge(ctx, req.GetGroup(), until, h.broker.timeout)
 	return err
 }
 

@@ -105,6 +105,18 @@ func commitAs(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
+// commitAsMember is like commitAs, but joins the group first, and leaves it afterwards.
+func commitAsMember(ts *testscript.TestScript, _ bool, args []string) {
+	topic, p, _ := strings.Cut(args[2], ":")
+	startConsumer(ts, []string{args[1], topic}, kgo.ClientID(args[0]))
+	defer leaveGroup(ts, false, nil)
+	all := consumersOf(ts)
+	for _, offset := range args[3:] {
+		last := &kgo.Record{Topic: topic, Partition: int32(parseNumber(ts, p)), Offset: parseNumber(ts, offset) - 1, LeaderEpoch: -1}
+		ts.Check(all[len(all)-1].CommitRecords(context.Background(), last))
+	}
+}
+
 // deleteRecords has the arguments TOPIC:PARTITION START.
 func deleteRecords(ts *testscript.TestScript, _ bool, args []string) {
 	c := scriptClient(ts)
@@ -124,9 +136,11 @@ func joinGroup(ts *testscript.TestScript, _ bool, args []string) { startConsumer
 
 func startConsumer(ts *testscript.TestScript, args []string, opts ...kgo.Opt) {
 	assigned := make(chan struct{}, 1)
-	c := scriptClient(ts, append(opts, kgo.ConsumerGroup(args[0]), kgo.ConsumeTopics(args[1]), kgo.ClientID("reader"), kgo.DisableAutoCommit(),
+	c := scriptClient(ts, append([]kgo.Opt{
+		kgo.ConsumerGroup(args[0]), kgo.ConsumeTopics(args[1]), kgo.ClientID("reader"), kgo.DisableAutoCommit(),
 		kgo.Balancers(kgo.RangeBalancer()), kgo.HeartbeatInterval(100*time.Millisecond),
-		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { notify(assigned) }))...)
+		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { notify(assigned) }),
+	}, opts...)...)
 	running.Store(consumersKey(ts), append(consumersOf(ts), c))
 	ts.Defer(func() {
 		for _, c := range consumersOf(ts) {

@@ -84,7 +84,7 @@ func TestScripts(t *testing.T) {
 			"topic": createTopic, "produce": produce, "offsets": commitOffsets, "member": joinGroup, "leave": leaveGroup, "broker": startBroker,
 			"begin": beginTxn, "pending": pendingOffset, "takeover": takeOver, "terminal": runOnTerminal, "docs": runDocumented,
 			"request": sendRequest, "eventually": eventually, "consumer": joinConsumerGroup, "heartbeat": sendHeartbeats,
-			"hide-days": hideDays, "commits": commitAs, "delete-records": deleteRecords,
+			"hide-days": hideDays, "commits": commitAs, "member-commits": commitAsMember, "delete-records": deleteRecords,
 		},
 	}
 	maps.Copy(params.Cmds, segmentCommands(sets))

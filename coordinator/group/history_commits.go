@@ -41,7 +41,7 @@ type txnSender struct {
 	group string
 }
 
-// follow gives the records of a commit their habits. It returns what is unusual about the commit.
+// follow gives the records of a commit their habits. It returns the causes for an event.
 func (m *Machine) follow(e *entry, c history.Commit, recs []state.Record) (causes history.Cause) {
 	g := m.hard.Group(e.id)
 	c.At = m.now

@@ -107,7 +107,7 @@ const (
 	needsContext // the whole commit is recorded, but no counter grows
 )
 
-// Follow returns the habit after a commit has changed the offset, and what is unusual about that. The argument committed
+// Follow returns the habit after a commit has changed the offset, and the causes for an event. The argument committed
 // is the time of the previous offset. If any partition of the commit has a cause, the caller must call Note for all.
 func (h Habit) Follow(c *Commit, from, to int64, committed time.Time) (Habit, Cause) {
 	if h.handovers|h.jumps != 0 && h.flags&hasClientTime == 0 {

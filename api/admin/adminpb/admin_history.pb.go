@@ -124,7 +124,9 @@ type ListGroupEventsResponse struct {
 	// Events were left out because of the limit or their size.
 	Truncated bool `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	// kcoord records no history now.
-	HistoryOff    bool `protobuf:"varint,3,opt,name=history_off,json=historyOff,proto3" json:"history_off,omitempty"`
+	HistoryOff bool `protobuf:"varint,3,opt,name=history_off,json=historyOff,proto3" json:"history_off,omitempty"`
+	// Reasons why the list may lack events, as sentences.
+	Warnings      []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -180,12 +182,19 @@ func (x *ListGroupEventsResponse) GetHistoryOff() bool {
 	return false
 }
 
+func (x *ListGroupEventsResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 type GroupEvent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	AtMs  int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	// progress, reset, rewind, jump, single-commit, offsets-deleted, offsets-expired, group-deleted, group-expired, taken,
 	// given-back, restored, rebalanced or commit-refused. Only progress is sampled. The kind of a recent commit can change,
-	// because kcoord judges it by what has followed.
+	// because kcoord also considers later commits.
 	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	// Absent if kcoord itself has acted, or if the client is unknown.
 	By *Actor `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`
@@ -991,12 +1000,13 @@ const file_admin_history_proto_rawDesc = "" +
 	"partitions\x18\x05 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\n" +
 	"partitions\x12\x14\n" +
 	"\x05limit\x18\x06 \x01(\x05R\x05limit\x12%\n" +
-	"\x0eoptional_kinds\x18\a \x03(\tR\roptionalKinds\"\x8d\x01\n" +
+	"\x0eoptional_kinds\x18\a \x03(\tR\roptionalKinds\"\xa9\x01\n" +
 	"\x17ListGroupEventsResponse\x123\n" +
 	"\x06events\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.GroupEventR\x06events\x12\x1c\n" +
 	"\ttruncated\x18\x02 \x01(\bR\ttruncated\x12\x1f\n" +
 	"\vhistory_off\x18\x03 \x01(\bR\n" +
-	"historyOff\"\x80\x02\n" +
+	"historyOff\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\x80\x02\n" +
 	"\n" +
 	"GroupEvent\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +

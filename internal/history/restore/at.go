@@ -37,7 +37,7 @@ func At(events []history.Event, at time.Time, current map[Partition]int64) Resul
 		case isKnown && t.Offset >= 0:
 		case fallen[p] || !isKnown && listedAt.IsZero() || !hadOffsets:
 			if hasOffset {
-				r.Kept = append(r.Kept, p)
+				r.Unknown = append(r.Unknown, p)
 			}
 		case hasOffset || topics[p.Topic]:
 			r.Targets[p] = Target{Position: history.Position{LeaderEpoch: -1}, IsStart: true}

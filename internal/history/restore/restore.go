@@ -40,9 +40,10 @@ type Result struct {
 	Reverses history.Event
 	// Continued has the targets whose offset is no longer the one that the change has left.
 	Continued []Partition
-	// Kept has the partitions that get no target: for Undo, because the consumers have made up for the change, and for At,
-	// because their position is unknown.
-	Kept []Partition
+	// These partitions get no target.
+	CaughtUp []Partition // the change moved them back, and the consumers have read those records again
+	Created  []Partition // the change gave them their first offset, and the consumers have gone on
+	Unknown  []Partition // At does not know their positions
 	// Candidates has the changes that may be meant, oldest first, if Undo cannot tell. The other fields are zero then.
 	Candidates []history.Event
 	// Nearby is a change of other partitions shortly before Reverses, or zero.

@@ -81,7 +81,7 @@ func format(r Result) string {
 	for _, p := range r.Continued {
 		words = append(words, "continued:"+p.Topic)
 	}
-	for _, p := range r.Kept {
+	for _, p := range slices.Concat(r.CaughtUp, r.Created, r.Unknown) {
 		words = append(words, "kept:"+p.Topic)
 	}
 	return strings.Join(words, " ")

@@ -15,13 +15,13 @@ const (
 	maxStagger = 15 * time.Minute
 	// maxOpen is how many changes can have their requests mixed.
 	maxOpen = 8
-	// MaxCandidates limits Result.Candidates.
-	MaxCandidates = 20
+	// maxCandidates limits Result.Candidates.
+	maxCandidates = 20
 )
 
 // Undo returns the positions before the latest change. It needs the result of Judge, and the group's offsets now.
 //
-// A doubtful change may be ordinary work, so the one before it can be meant, too. Then the result has only Candidates.
+// If the latest change may be ordinary work, the operator may mean an earlier one. The result then has only Candidates.
 func Undo(events []history.Event, current map[Partition]int64) Result {
 	all := changesIn(events)
 	var open []int // the changes that have left something to undo
@@ -29,7 +29,7 @@ func Undo(events []history.Event, current map[Partition]int64) Result {
 		if len(c.reverse(current).Targets) > 0 {
 			open = append(open, i)
 		}
-		if c.Doubt == history.Certain && (i+1 == len(all) || !c.undoesPartOf(all[i+1])) || len(open) == MaxCandidates {
+		if c.Doubt == history.Certain && (i+1 == len(all) || !c.undoesPartOf(all[i+1])) || len(open) == maxCandidates {
 			break
 		}
 	}
@@ -186,8 +186,11 @@ func (c *change) reverse(current map[Partition]int64) Result {
 		}
 		switch {
 		case now == after:
-		case has && before < 0, 0 <= after && after < before && before <= now:
-			r.Kept = append(r.Kept, p)
+		case has && before < 0:
+			r.Created = append(r.Created, p)
+			continue
+		case 0 <= after && after < before && before <= now:
+			r.CaughtUp = append(r.CaughtUp, p)
 			continue
 		default:
 			r.Continued = append(r.Continued, p)

@@ -67,7 +67,7 @@ func (f *eventFlags) list(ctx context.Context, a *cli.AdminFlags, req *adminpb.L
 		if resp.GetTruncated() {
 			err = errors.Join(err, a.PrintNote("Some events are left out. To see them, raise --limit, or use --since and --until."))
 		}
-		return errors.Join(err, warnIfOff(resp.GetHistoryOff()))
+		return errors.Join(err, warn(resp.GetWarnings()...), warnIfOff(resp.GetHistoryOff()))
 	})
 }
 
@@ -102,9 +102,13 @@ func warnIfOff(isOff bool) error {
 	return warn("history.enable is false, so kcoord records no events now")
 }
 
-func warn(text string) error {
-	_, err := fmt.Fprintf(os.Stderr, "Warning: %s.\n", table.Plain(text))
-	return err
+func warn(texts ...string) error {
+	for _, text := range texts {
+		if _, err := fmt.Fprintf(os.Stderr, "Warning: %s.\n", table.Plain(text)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Offsets is kcoord offsets history.

@@ -85,10 +85,8 @@ func (f *restoreFlags) restore(ctx context.Context, a *cli.AdminFlags, req *admi
 	if err := cli.PrintPlan(a, resp.GetPlan()); err != nil {
 		return err
 	}
-	for _, warning := range resp.GetWarnings() {
-		if err := warn(warning); err != nil {
-			return err
-		}
+	if err := warn(resp.GetWarnings()...); err != nil {
+		return err
 	}
 	return cli.ApplyIfConfirmed(ctx, a, &f.ChangeFlags, resp.GetPlan())
 }

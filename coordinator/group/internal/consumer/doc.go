@@ -19,7 +19,7 @@
 // has both. So the shard knows which groups it must load without reading their members.
 //
 // No field of Kafka's records says since when a group is empty. But the last member that leaves raises the group epoch,
-// so the timestamp of that record tells the time. A later copy of the record only keeps the offsets longer.
+// so the timestamp of that record tells the time. A move or a downgrade may write the record again, which only delays the expiry.
 //
 // # Costs
 //
