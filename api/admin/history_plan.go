@@ -103,7 +103,7 @@ func (p *restorePlanner) checkWanted() error {
 			topics[c.Topic], partitions[restore.Partition{Topic: c.Topic, Number: c.Partition}] = true, true
 		}
 	}
-	const unknown = "group %q has no offset for %s, and its history has none: correct --topic"
+	const unknown = "neither group %q nor its history has an offset for %s: check the value of --topic"
 	for _, t := range p.wanted {
 		if !topics[t.GetTopic()] {
 			return status.Errorf(codes.NotFound, unknown, p.group, fmt.Sprintf("topic %q", t.GetTopic()))
@@ -144,10 +144,13 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 		return status.Errorf(codes.FailedPrecondition, "the consumers of group %q have gone on since the change at %s, so nothing is left to undo: to go back, use `%s`",
 			p.group, formatEventTime(r.Reverses.At), shell.Command("kcoord offsets restore %s --at TIME", p.group))
 	case r.Reverses.Detail == history.Undone:
-		p.warn("the latest change is itself an undo, so this plan repeats the change that it has reversed: to go further back, use `%s`",
+		p.warn("the latest change is itself an undo, so this plan brings the original change back: to go further back, use `%s`",
 			shell.Command("kcoord offsets restore %s --at TIME", p.group))
 	case r.Reverses.Kind == history.Jump && r.Reverses.Doubt != history.Certain:
 		p.warn("kcoord cannot tell whether the consumers have skipped these records or read them")
+	}
+	if r.Reverses.Kind == history.Jump {
+		p.warnOf(p.siblingsOf(r.Reverses.Changes), "kcoord has seen no jump in %s, but a small one looks like ordinary progress")
 	}
 	hasFollowed := func(kind history.Kind) bool {
 		return slices.ContainsFunc(p.Events, func(e history.Event) bool { return e.Kind == kind && e.At.After(r.Reverses.At) })
@@ -171,6 +174,21 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	return nil
 }
 
+// siblingsOf returns the selected partitions that some changes lack, although they concern their topics.
+func (p *restorePlanner) siblingsOf(changes []history.Change) (siblings []restore.Partition) {
+	topics, changed := map[string]bool{}, map[restore.Partition]bool{}
+	for _, c := range changes {
+		topics[c.Topic], changed[restore.Partition{Topic: c.Topic, Number: c.Partition}] = true, true
+	}
+	for tp := range p.current {
+		if topics[tp.Topic] && !changed[tp] && isWanted(p.wanted, tp.Topic, tp.Number) {
+			siblings = append(siblings, tp)
+		}
+	}
+	slices.SortFunc(siblings, restore.Partition.Compare)
+	return siblings
+}
+
 // candidatesError refuses to choose among changes.
 func (p *restorePlanner) candidatesError(candidates []history.Event, advice string) error {
 	// Details travel in a header, which has little room.
@@ -182,7 +200,7 @@ func (p *restorePlanner) candidatesError(candidates []history.Event, advice stri
 	}
 	message := fmt.Sprintf("several changes of group %q may be meant: %s", p.group, advice)
 	if len(candidates) == 1 {
-		message = fmt.Sprintf("the only change of group %q may be a consumer's ordinary commit: to reverse it, add --event %s", p.group, formatEventTime(candidates[0].At))
+		message = fmt.Sprintf("the latest change of group %q may be a consumer's ordinary commit: to reverse it, add --event %s", p.group, formatEventTime(candidates[0].At))
 	}
 	return withDetail(status.New(codes.FailedPrecondition, message), detail)
 }

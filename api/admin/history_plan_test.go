@@ -113,6 +113,20 @@ func TestUndoWarnings(t *testing.T) {
 	}
 }
 
+func TestUndoOfAJumpNamesTheOtherPartitions(t *testing.T) {
+	jump := history.Change{Topic: "a", Before: history.Position{Offset: 5}, After: history.Position{Offset: 15}}
+	resp, err := planRestore(&adminpb.PlanRestoreRequest{Group: "g", Target: &adminpb.PlanRestoreRequest_Undo{Undo: true}}, restoreFacts{
+		Events:    []history.Event{{At: time.Unix(2, 0), Kind: history.Jump, Changes: []history.Change{jump}}},
+		Committed: []*adminpb.PartitionOffset{{Topic: "a", Offset: 15}, {Topic: "a", Partition: 1, Offset: 9}, {Topic: "b", Offset: 9}},
+		Topics: func([]string) (map[string]restoreTopic, error) {
+			return map[string]restoreTopic{"a": {Partitions: 2, Logs: map[int32]lag.Range{0: {End: 20}}}}, nil
+		},
+	})
+	if got := strings.Join(resp.GetWarnings(), "; "); err != nil || !strings.HasPrefix(got, "kcoord has seen no jump in a-1, but") {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
 // TestRestoreSkipsNothing restores the second 50. Only the partitions 0 and 1 have leaders, and their logs start at 10.
 func TestRestoreSkipsNothing(t *testing.T) {
 	event := func(second int64, kind history.Kind, offsets map[int32]int64) history.Event {

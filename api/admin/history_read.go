@@ -76,7 +76,7 @@ func (h *historyService) judge(ctx context.Context, id string, until time.Time, 
 		return nil, nil, err
 	}
 	events, current := events[:len(events)-1], events[len(events)-1]
-	events = restore.Judge(events, current.Changes, func(topics []string) map[restore.Partition]history.Position {
+	events = restore.Judge(events, current, func(topics []string) map[restore.Partition]history.Position {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		logs, err := h.broker.logRanges(ctx, topics)

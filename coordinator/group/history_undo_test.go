@@ -80,14 +80,20 @@ type task struct {
 
 func pick[T any](s *story, from ...T) T { return from[s.IntN(len(from))] }
 
-func playStory(fail func(string, ...any), seed uint64, isSubtle bool) *story {
-	s := &story{Rand: rand.New(rand.NewPCG(seed, 0)), isSubtle: isSubtle}
+func newStory(fail func(string, ...any), seed uint64) *story {
+	s := &story{Rand: rand.New(rand.NewPCG(seed, 0))}
 	s.fail = func(format string, args ...any) {
 		fail("seed %d: %s\n%s", seed, fmt.Sprintf(format, args...), strings.Join(s.told, "\n"))
 	}
 	s.h = newHarness(s.fail)
 	s.h.cfg.History, s.h.cfg.LegacyTxnCommit = true, AllowLegacy
 	s.h.open()
+	return s
+}
+
+func playStory(fail func(string, ...any), seed uint64, isSubtle bool) *story {
+	s := newStory(fail, seed)
+	s.isSubtle = isSubtle
 	s.style, s.naming = pick(s, "members", "transactions", "assign", "tasks"), pick(s, "fixed", "default", "fresh")
 	if s.style == "tasks" && s.IntN(3) == 0 {
 		s.naming = "admin"
@@ -102,10 +108,11 @@ func playStory(fail func(string, ...any), seed uint64, isSubtle bool) *story {
 
 	s.run(5 + s.IntN(10))
 	if isSubtle && s.IntN(2) == 0 {
-		s.tell("an operator skips the backlog on purpose")
+		s.tell("an operator skips the backlog, or replays the log, on purpose")
 		s.pause()
-		s.ask(SetOffsets{Group: "g", By: history.Actor{User: "alice"}, Changes: []OffsetChange{{Topic: "t", Expected: s.stored(0), New: s.ends[0]}}})
+		s.ask(SetOffsets{Group: "g", By: history.Actor{User: "alice"}, Changes: []OffsetChange{{Topic: "t", Expected: s.stored(0), New: pick(s, s.ends[0], 0)}}})
 		s.run(2 + s.IntN(10))
+		s.wait(3 * time.Hour)
 	}
 	for range s.IntN(3) {
 		s.pause()
@@ -367,7 +374,7 @@ func (s *story) events() []history.Event {
 	}
 	s.h.Need("g")
 	current, _ := s.h.Machine.Sample("g", nil)
-	return restore.Judge(events, current, func([]string) map[restore.Partition]history.Position {
+	return restore.Judge(events, history.Event{At: s.h.Now, Changes: current}, func([]string) map[restore.Partition]history.Position {
 		starts := map[restore.Partition]history.Position{}
 		for p, start := range s.starts {
 			starts[restore.Partition{Topic: "t", Number: int32(p)}] = history.Position{Offset: start}

@@ -73,9 +73,9 @@ const (
 	hasClientTime
 	hasMoved // the latest commit has moved the offset
 	isNoted  // the latest commit has an event
-	// The commit after an event shows whether its sender has gone on, and at which pace. So it has an event despite the limits.
-	awaitsHandover // if it has another committer
-	awaitsAny
+	// The commit after an event shows whether the sender keeps committing, and at which pace. So the limits do not apply to it.
+	awaitsHandover // record the next commit if it has another committer
+	awaitsAny      // record the next commit in any case
 )
 
 const period = 30 * time.Minute

@@ -15,12 +15,12 @@
 //	has never gone on in any partition                   follows those of members, or goes back     Reset
 //	                                                     jumps over the start of the log            Jump
 //	                                                     goes further than usual                    Reset, likely
-//	                                                     is a member's, and goes on from a reset    no event
+//	                                                     goes on from a reset                       no event
 //	                                                     any other                                  SingleCommit, possible
 //	is a consumer                                        goes back                                  Rewind
 //	                                                     jumps over the start of the log            Jump
 //	                                                     goes much further than before and after    Jump, doubtful
-//	                                                     is its process's only one, and stands out  SingleCommit, possible
+//	                                                     is the only one of its process             SingleCommit, possible
 //	                                                     any other                                  no event
 //
 // Undo reverses the latest change only if no other one can be meant: see history.Doubt.

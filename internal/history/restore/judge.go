@@ -16,14 +16,15 @@ const (
 	mayBeWork   = "an application may commit with this client id"
 	pastDeleted = "the broker had deleted the next records"
 	muchFurther = "much further than usual"
+	smallStep   = "a step of the usual size"
 )
 
 // LogStarts returns the first position in the partitions of some topics. It leaves out those that are unknown.
 type LogStarts func(topics []string) map[Partition]history.Position
 
 // Judge gives the commits among the events their final kinds and doubts, and removes those that are ordinary work.
-// The argument current has the group's offsets as the positions After. Judge calls starts at most once.
-func Judge(events []history.Event, current []history.Change, starts LogStarts) (judged []history.Event) {
+// The argument current is a sample of the group's offsets now. Judge calls starts at most once.
+func Judge(events []history.Event, current history.Event, starts LogStarts) (judged []history.Event) {
 	moves, tracks := make([][]move, len(events)), map[Partition]track{}
 	for i := range events {
 		if e := &events[i]; e.Kind != history.Progress {
@@ -35,11 +36,13 @@ func Judge(events []history.Event, current []history.Change, starts LogStarts) (
 		}
 	}
 	now, consumers := map[Partition]*history.Position{}, map[client]bool{}
-	for i, c := range current {
-		now[partitionOf(c)] = &current[i].After
+	for i, c := range current.Changes {
+		now[partitionOf(c)] = &current.Changes[i].After
 	}
 	for p, t := range tracks {
 		t.link(now[p])
+		t.findFresh(current.At)
+		t.findOutsiders()
 		t.findConsumers(consumers)
 	}
 	isConsumer := func(m *move) bool {
@@ -56,7 +59,7 @@ func Judge(events []history.Event, current []history.Change, starts LogStarts) (
 
 	for i, e := range events {
 		switch ms := verdict(moves[i]); {
-		case e.Kind == history.OffsetsExpired: // no operator has caused it, so the operator may mean an earlier accident
+		case e.Kind == history.OffsetsExpired: // an expiry is routine, so the operator may mean an earlier accident
 			e.Doubt = history.Likely
 		case !e.IsCommit:
 		case ms.any(isConsumer):
@@ -126,7 +129,7 @@ func (v verdict) ofTool(e history.Event) history.Event {
 
 // ofVisitor judges a client with an unknown id that has never gone on.
 func (v verdict) ofVisitor(e history.Event) history.Event {
-	isOutsider := e.Kind == history.Reset && v.any(func(m *move) bool { return m.followsMember })
+	isOutsider := v.any(func(m *move) bool { return m.isOutsider && m.followsMember })
 	isFar := v.any(func(m *move) bool { return m.isBack() || m.isForward() && !m.isRereading && m.step()/2 > m.expected })
 	onlyCreates := !v.any(func(m *move) bool { return !m.isFirst() })
 	e.Kind = history.Reset
@@ -138,7 +141,7 @@ func (v verdict) ofVisitor(e history.Event) history.Event {
 		e.Kind = history.Committed
 	case isOutsider, isFar:
 		e.Doubt, e.Detail = history.Likely, cameOnce
-	case e.By.IsMember() && v.any(func(m *move) bool { return m.followsTool || m.isRereading }):
+	case v.any(func(m *move) bool { return m.followsTool && (e.By.IsMember() || m.step()/2 <= m.expected) }):
 		e.Kind = history.Committed
 	default:
 		e.Kind, e.Doubt = history.SingleCommit, history.Possible
@@ -162,22 +165,26 @@ func (v verdict) ofConsumer(e history.Event) history.Event {
 		e.Changes = v.changes(func(m *move) bool { return m.crossesStart })
 	case v.any(func(m *move) bool { return m.isJump }):
 		e.Kind, e.Doubt, e.Detail = history.Jump, history.Likely, muchFurther
-		if !v.any(func(m *move) bool { return m.isJump && !m.isMinor }) {
+		if !v.any(func(m *move) bool { return m.isJump && !m.isMinor && !m.isRereading }) {
 			e.Doubt = history.Possible
 		}
 		e.Changes = v.changes((*move).isForward) // a smaller skip cannot be told from progress
 	case v.any(func(m *move) bool { return m.isLone }):
 		e.Kind, e.Doubt = history.SingleCommit, history.Possible
+	case v.any(func(m *move) bool { return m.isStranger }):
+		e.Kind, e.Doubt, e.Detail = history.SingleCommit, history.Possible, smallStep
 	default:
 		e.Kind = history.Committed
 	}
 	return e
 }
 
-// pastDeleted makes an event a jump over deleted records. After a reset, the consumer may have read them before their deletion.
+// pastDeleted makes an event a jump over deleted records. It is doubtful if the consumer may have read them before their deletion.
 func (v verdict) pastDeleted(e history.Event) history.Event {
 	e.Kind, e.Detail = history.Jump, pastDeleted
-	if v.any(func(m *move) bool { return m.isPastDeleted() && (m.isRereading || m.followsReset) }) {
+	if !v.any(func(m *move) bool {
+		return m.crossesStart && m.isLarge() && m.isFresh && !m.isRereading && !m.followsReset
+	}) {
 		e.Doubt = history.Likely
 	}
 	return e

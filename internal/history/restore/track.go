@@ -15,18 +15,21 @@ type move struct {
 	// next is the position before the partition's next change, or else its current one.
 	next history.Position
 
-	wentOn  bool // its sender has committed again, as the same member or on the same connection
-	toolRun *toolRun
+	wentOn     bool // its sender has committed again, as the same member or on the same connection
+	isOutsider bool // its sender is no member of a group that has had members, and has made only a few commits
+	isFresh    bool // it is too recent for retention to have reached the records that it has read
+	toolRun    *toolRun
 
 	usual    int64 // the records in an ordinary commit; 0: unknown
 	pace     int64 // like usual, but at least the steps directly before and after this one
 	expected int64 // like pace, but with the backlog after a pause
 	// Steps are naturally large while a consumer reads records again, and in its first commit after a reset.
 	isRereading, followsReset bool
-	followsTool               bool // like followsReset, but the previous sender did not look like a consumer even then
+	followsTool               bool // like followsReset, but the state machine has already recorded a Reset or a deletion
 	followsMember             bool // the partition's latest consumer was a member, or is unknown
 	isJump                    bool // it goes much further than before and after
 	isLone                    bool // it has a consumer's client id, but its sender has come once
+	isStranger                bool // like isLone, but its step is ordinary
 	isMinor                   bool // the consumers have since read more records than it has passed
 	crossesStart              bool // its offset was before the present start of the log, and is now after it
 }
@@ -67,6 +70,28 @@ func (t track) link(current *history.Position) {
 		}
 		// Any other committer would have had an event. But trimming keeps a Reset longer than the events after it.
 		m.wentOn = m.wentOn || m.event.Kind != history.Reset && (m.next.Offset > m.After.Offset || m.event.Count > 1)
+	}
+}
+
+// findOutsiders finds the tools that take over from members. A script or a web page may keep its connection for several
+// resets, so a second or third commit does not make it a consumer.
+func (t track) findOutsiders() {
+	const mostCommits = 3
+	for i, m := range t {
+		if !m.event.IsCommit || m.event.Kind != history.Reset {
+			continue
+		}
+		m.isOutsider = !m.wentOn
+		if i > 0 && !t[i-1].event.By.IsMember() {
+			continue
+		}
+		last := i
+		for last+1 < len(t) && t[last].wentOn && t[last].leadsTo(t[last+1]) {
+			last++
+		}
+		for j := i; j <= last && last-i < mostCommits && !t[last].wentOn; j++ {
+			t[j].isOutsider, t[j].wentOn = true, false
+		}
 	}
 }
 
@@ -127,7 +152,7 @@ func (t track) findConsumers(consumers map[client]bool) {
 		if m.wentOn || isTransaction(m.event) {
 			consumers[c], hasOne = true, true
 		}
-		if m.wentOn || m.isBack() || m.event.Kind == history.Reset {
+		if m.wentOn || m.isBack() || m.isOutsider {
 			inRow = 0
 			continue
 		}
@@ -186,15 +211,18 @@ func (t track) measure(isConsumer func(*move) bool) {
 				m.expected = max(m.expected, steady.backlog(pause))
 			}
 		}
-		if highest = max(highest, m.Before.Offset); isTopicDeletion(*m.event) {
+		if isTopicDeletion(*m.event) {
 			highest = 0
+		} else if !m.followsReset { // nobody has read up to the offset of a reset
+			highest = max(highest, m.Before.Offset)
 		}
 		if !isConsumer(m) {
 			continue
 		}
-		if m.isForward() && !m.isRereading && !m.followsReset && m.step() > history.MinJump {
+		if m.isForward() && !m.followsReset && m.step() > history.MinJump {
 			m.isJump = m.expected > 0 && m.step()/history.JumpFactor > m.expected
-			m.isLone = m.step()/history.JumpFactor > m.usual && m.Committer != history.SameCommitter && !isTransaction(m.event) && !t.hasSuccessor(i)
+			m.isLone = m.step()/history.JumpFactor > m.usual && !m.isRereading &&
+				m.Committer != history.SameCommitter && !isTransaction(m.event) && !t.hasSuccessor(i)
 		}
 		followsMember = m.event.By.IsMember()
 		if m.backlog(time.Hour) > 0 {
@@ -214,19 +242,18 @@ func (t track) measure(isConsumer func(*move) bool) {
 // hasSuccessor reports whether the sender of a move has committed the partition again.
 func (t track) hasSuccessor(i int) bool { return t[i].wentOn || i+1 < len(t) && t[i].leadsTo(t[i+1]) }
 
-// findStrangers finds a tool that shares the client id of a consumer without a member, however small its step is. Unlike the
-// process before it, it commits only once.
+// findStrangers finds tools that have the consumer's client id. The consumer has kept committing, but a tool commits only once.
 func (t track) findStrangers() {
 	for i := 1; i < len(t); i++ {
 		m, previous := t[i], t[i-1]
-		if !m.isForward() || m.followsReset || m.event.By.IsMember() || isTransaction(m.event) || t.hasSuccessor(i) {
+		if !m.isForward() || m.followsReset || isTransaction(m.event) || t.hasSuccessor(i) {
 			continue
 		}
 		// After a restart of kcoord, only the hosts can be compared.
 		isOther := m.Committer > history.SameCommitter || m.Committer == history.UnknownCommitter && m.event.By.Host != previous.event.By.Host
 		wasSteady := previous.wentOn || previous.Committer == history.SameCommitter ||
 			previous.Committer == history.UnknownCommitter && i > 1 && t.hasSuccessor(i-2)
-		m.isLone = m.isLone || isOther && wasSteady
+		m.isStranger = isOther && wasSteady
 	}
 }
 
@@ -236,8 +263,8 @@ func (m *move) leadsTo(next *move) bool {
 		clientOf(m.event) == clientOf(next.event) && next.Committer != history.NewSession
 }
 
-// stepAfter returns the step of the next commit by the same sender, or 0. If nothing else is known, all its later progress
-// stands for that step.
+// stepAfter returns the step of the next commit by the same sender, or 0. If the usual step is unknown too, it
+// returns the sender's whole progress after this commit.
 func (t track) stepAfter(i int) int64 {
 	m := t[i]
 	if i+1 < len(t) && m.leadsTo(t[i+1]) && t[i+1].isForward() {
@@ -275,5 +302,18 @@ func (m *move) isPastDeleted() bool { return m.crossesStart && m.mayBePastDelete
 // mayBePastDeleted reports whether the start of the log can tell anything about a move. Retention later passes through
 // every ordinary step.
 func (m *move) mayBePastDeleted() bool {
-	return m.event.IsCommit && m.isForward() && m.step()/2 > m.pace
+	return m.event.IsCommit && m.isForward() && (m.isLarge() || m.isFresh && !m.isRereading)
+}
+
+func (m *move) isLarge() bool { return m.step()/2 > m.pace }
+
+// minRetention is the time for which topics are assumed to keep their records.
+const minRetention = time.Hour
+
+// findFresh compares the age of each move with the pause before it. If retention has overtaken a consumer in that pause,
+// the retention time is shorter than the pause.
+func (t track) findFresh(now time.Time) {
+	for _, m := range t {
+		m.isFresh = now.Sub(m.event.At) < max(m.event.At.Sub(m.Before.Committed), minRetention)
+	}
 }

@@ -13,6 +13,8 @@ const (
 	maxPause = 10 * time.Second
 	// maxStagger is the longest time between the jumps of two members, which may start one after the other.
 	maxStagger = 15 * time.Minute
+	// maxIncident is how long before or after an accident a single commit of the usual size counts as the consumer's.
+	maxIncident = time.Hour
 	// maxOpen is how many changes can have their requests mixed.
 	maxOpen = 8
 	// maxCandidates limits Result.Candidates.
@@ -26,13 +28,19 @@ func Undo(events []history.Event, current map[Partition]int64) Result {
 	all := changesIn(events)
 	var open []int // the changes that have left something to undo
 	for i, c := range all {
-		if len(c.reverse(current).Targets) > 0 {
+		isRedo := c.Detail == history.Undone && i > 0 // after a later change, nobody means to bring the accident back
+		if !isRedo && len(c.reverse(current).Targets) > 0 {
 			open = append(open, i)
 		}
 		if c.Doubt == history.Certain && (i+1 == len(all) || !c.undoesPartOf(all[i+1])) || len(open) == maxCandidates {
 			break
 		}
 	}
+	open = slices.DeleteFunc(slices.Clone(open), func(i int) bool {
+		return all[i].Detail == smallStep && slices.ContainsFunc(open, func(j int) bool {
+			return all[j].Doubt != history.Possible && all[j].At.Sub(all[i].At).Abs() < maxIncident
+		})
+	})
 	switch {
 	case len(all) == 0:
 		return Result{}
@@ -162,7 +170,7 @@ func (c *change) includes(e *change) bool {
 	}
 	switch pause := c.first().Sub(e.At); {
 	case bothAre(history.Jump):
-		return pause <= maxStagger && c.Doubt == e.Doubt
+		return pause <= maxStagger && (c.Doubt == e.Doubt || c.Detail == pastDeleted && e.Detail == pastDeleted)
 	case pause > maxPause:
 		return false
 	case bothAre(history.Rewind):

@@ -1,0 +1,86 @@
+package group
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// TestUndoCases has accidents in one partition that the random stories lack. Each step begins with a word:
+//
+//	member CLIENT OFFSET...  a process joins, commits and leaves
+//	assign CLIENT OFFSET...  a process commits without joining
+//	reset, undo OFFSET       an operator's command
+//	start OFFSET             the log starts here
+//	wait HOURS
+func TestUndoCases(t *testing.T) {
+	const exact, lists = false, true
+	for name, c := range map[string]struct {
+		steps   string
+		before  int64
+		refuses bool
+	}{
+		"a tool joins during a replay":         {"member app 980 990 1000; reset 0; member app 10 20 30; member sarama 800", 30, lists},
+		"a consumer seeks during a replay":     {"assign app 1880 1890 1900; reset 0; assign app 10 20 30 900 910 920", 30, lists},
+		"a second accident after an undo":      {"member app 80 90 100; reset 1900; undo 100; member app 110 120 130; member console 900", 130, exact},
+		"two resets on one connection":         {"member app 10 20; reset 50; member app 100 101 102; assign rdkafka 900 1900", 900, lists},
+		"back and forward on one connection":   {"member app 980 990 1000; assign sarama 0 500", 0, lists},
+		"a small skip with the members' id":    {"member sarama 10 20; reset 90; member sarama 100 101 102; wait 2; member sarama 115", 102, lists},
+		"a reconnection before the accident":   {"assign job 100 101; assign job 102; assign rdkafka 1900", 102, exact},
+		"a reconnection after the accident":    {"assign job 100 101 102; reset 900; assign job 901 902; assign job 903", 102, exact},
+		"one commit with a new client id":      {"assign job-1 100 101 102; assign adminclient-1 900; assign job-2 901", 102, exact},
+		"a modest jump over deleted records":   {"member app 100 200 300; start 350; member app 480 580", 300, exact},
+		"a jump after the first commit":        {"member app 100; start 500; member app 1000 1500", 100, exact},
+		"retention passes through a burst":     {"assign app 100 101 102; reset 900; assign app 901 902 1100 1101; wait 72; start 1000", 102, lists},
+		"retention passes through a usual one": {"assign app 100 200 300; reset 900; assign app 1000 1100; assign app 1200 1300; wait 72; start 1150", 300, exact},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStory(t.Fatalf, 0)
+			s.ends, s.starts, s.before = []int64{0}, []int64{0}, map[int32]int64{0: c.before}
+			for step := range strings.SplitSeq(c.steps, "; ") {
+				s.play(strings.Fields(step))
+			}
+			if s.check(); s.wasRefused != c.refuses {
+				s.fail("undo has refused: %t", s.wasRefused)
+			}
+		})
+	}
+}
+
+func (s *story) play(words []string) {
+	number := func(word string) int64 {
+		n, err := strconv.ParseInt(word, 10, 64)
+		if err != nil {
+			s.fail("%v", err)
+		}
+		return n
+	}
+	s.h.Advance(time.Second)
+	switch words[0] {
+	case "member", "assign":
+		t := &task{client: words[1], connection: s.connect()}
+		if s.tasks = []*task{t}; words[0] == "member" {
+			s.join(t)
+			defer s.leave(t)
+		}
+		for _, offset := range words[2:] {
+			s.h.Advance(time.Second)
+			s.commit(t, map[int32]int64{0: number(offset)}, false)
+		}
+	case "reset", "undo":
+		r := SetOffsets{Group: "g", By: history.Actor{User: "bob"}, Changes: []OffsetChange{{Topic: "t", Expected: s.stored(0), New: number(words[1])}}}
+		if words[0] == "undo" {
+			r.Detail = history.Undone
+		}
+		s.ask(r)
+	case "start":
+		s.starts[0] = number(words[1])
+	case "wait":
+		s.h.Advance(time.Duration(number(words[1])) * time.Hour)
+	default:
+		s.fail("unknown step %q", words[0])
+	}
+}
