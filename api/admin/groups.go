@@ -90,8 +90,9 @@ func (g *groups) addEnds(ctx context.Context, described []*adminpb.DescribedGrou
 	for _, d := range described {
 		all = append(append(all, d.Offsets...), d.Uncommitted...)
 	}
-	unknown := addLogRanges(ctx, g.broker, all)
+	logs, unknown := addLags(ctx, g.broker, all)
 	for _, d := range described {
+		d.Uncommitted = append(d.Uncommitted, otherPartitions(logs, slices.Concat(d.Offsets, d.Uncommitted))...)
 		if slices.ContainsFunc(slices.Concat(d.Offsets, d.Uncommitted), func(o *adminpb.PartitionOffset) bool { return o.EndOffset == nil }) {
 			d.EndsUnknown = unknown
 		}

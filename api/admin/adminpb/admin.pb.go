@@ -378,8 +378,8 @@ type ListedGroup struct {
 	Members int32 `protobuf:"varint,5,opt,name=members,proto3" json:"members,omitempty"`
 	// The sum of the lags of all partitions, if requested. Absent: the group has no offsets, or their lag is unknown.
 	Lag *int64 `protobuf:"varint,6,opt,name=lag,proto3,oneof" json:"lag,omitempty"`
-	// The number of partitions that members read without a committed offset, if requested. Their lag is unknown and not
-	// included above. Partitions without records are not counted.
+	// The number of partitions with records but without a committed offset, in the topics that the group reads, if
+	// requested. Their lag is unknown and not included above.
 	UncommittedPartitions int32 `protobuf:"varint,7,opt,name=uncommitted_partitions,json=uncommittedPartitions,proto3" json:"uncommitted_partitions,omitempty"`
 	// "kcoord" or "broker". Empty from releases that own all groups.
 	Owner string `protobuf:"bytes,8,opt,name=owner,proto3" json:"owner,omitempty"`
@@ -398,7 +398,8 @@ type ListedGroup struct {
 	LagChange *int64 `protobuf:"varint,13,opt,name=lag_change,json=lagChange,proto3,oneof" json:"lag_change,omitempty"`
 	// The sum of "lost_records" of all partitions, if the lag is requested. Absent: none are known.
 	LostRecords *int64 `protobuf:"varint,14,opt,name=lost_records,json=lostRecords,proto3,oneof" json:"lost_records,omitempty"`
-	// The number of partitions whose end is unknown, or in which records of an unknown age wait. Absent: none.
+	// The number of partitions whose end is unknown or below the offset, or in which records of an unknown age wait.
+	// Absent: none.
 	UnknownPartitions *int32 `protobuf:"varint,15,opt,name=unknown_partitions,json=unknownPartitions,proto3,oneof" json:"unknown_partitions,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -662,8 +663,8 @@ type DescribedGroup struct {
 	Offsets []*PartitionOffset `protobuf:"bytes,9,rep,name=offsets,proto3" json:"offsets,omitempty"`
 	// Why the ends of some partitions are unknown. Empty: all are known.
 	EndsUnknown string `protobuf:"bytes,10,opt,name=ends_unknown,json=endsUnknown,proto3" json:"ends_unknown,omitempty"`
-	// Partitions that are assigned to a member but have no committed offset, if offsets are requested. Their offset is -1,
-	// and they have no lag.
+	// Partitions without a committed offset, if offsets are requested: those that are assigned to a member, and those with
+	// records in the topics that the group reads. Their offset is -1, and they have no lag.
 	Uncommitted []*PartitionOffset `protobuf:"bytes,11,rep,name=uncommitted,proto3" json:"uncommitted,omitempty"`
 	// The latest rebalance. One before kcoord's start comes from the history, if the request names at most 100 groups.
 	Rebalance *Rebalance `protobuf:"bytes,12,opt,name=rebalance,proto3" json:"rebalance,omitempty"`
@@ -1824,8 +1825,8 @@ type PartitionOffset struct {
 	Lag *int64 `protobuf:"varint,8,opt,name=lag,proto3,oneof" json:"lag,omitempty"`
 	// The age of the first record that waits for the group. 0: there is none. Absent if unknown.
 	LagSeconds *float64 `protobuf:"fixed64,9,opt,name=lag_seconds,json=lagSeconds,proto3,oneof" json:"lag_seconds,omitempty"`
-	// start_offset - offset: the records that were deleted before the group committed them. Markers among them count too.
-	// Absent: none are known.
+	// start_offset - offset: the records that were deleted before the group committed them. Markers count too, unless kcoord
+	// has read them or only one offset is missing. Absent: none are known.
 	LostRecords *int64 `protobuf:"varint,10,opt,name=lost_records,json=lostRecords,proto3,oneof" json:"lost_records,omitempty"`
 	// The group has members, and none of them subscribes to the topic. Absent: false.
 	Unsubscribed *bool `protobuf:"varint,11,opt,name=unsubscribed,proto3,oneof" json:"unsubscribed,omitempty"`

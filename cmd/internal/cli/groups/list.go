@@ -103,14 +103,19 @@ func printGroups(a *cli.AdminFlags, resp *adminpb.ListGroupsResponse, empty stri
 // hasNoLag reports whether a group certainly has neither lag nor lost records. If a partition has no committed offset,
 // the group may lag: its consumer may be stuck at the first record.
 func hasNoLag(g *adminpb.ListedGroup) bool {
-	return g.GetLag() == 0 && g.GetUncommittedPartitions() == 0 && !cli.HasLost(g)
+	return g.GetLag() == 0 && !isPartial(g) && !cli.HasLost(g)
+}
+
+// isPartial reports whether the lag of some partitions is unknown.
+func isPartial(g *adminpb.ListedGroup) bool {
+	return g.GetUncommittedPartitions()+g.GetUnknownPartitions() > 0
 }
 
 // compareLag sorts the highest lag first. Groups whose lag is unknown, for example because they have never committed,
 // come before those without lag.
 func compareLag(a, b *adminpb.ListedGroup) int {
 	rank := func(g *adminpb.ListedGroup) int {
-		if g.GetLag() == 0 && (g.Lag == nil || g.GetUncommittedPartitions() > 0) {
+		if g.GetLag() == 0 && (g.Lag == nil || isPartial(g)) {
 			return 0
 		}
 		return 1
@@ -123,11 +128,10 @@ func compareLag(a, b *adminpb.ListedGroup) int {
 	return strings.Compare(a.GetGroup(), b.GetGroup())
 }
 
-// formatLag returns the lag of a group. It adds a plus sign if the lag of some partitions is unknown, because they have
-// no committed offset.
+// formatLag returns the lag of a group. It adds a plus sign if the lag of some partitions is unknown.
 func formatLag(g *adminpb.ListedGroup) string {
 	text := cli.FormatOptional(g.Lag)
-	if g.Lag != nil && g.GetUncommittedPartitions() > 0 {
+	if g.Lag != nil && isPartial(g) {
 		text += "+"
 	}
 	return text
