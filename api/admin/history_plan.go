@@ -290,11 +290,11 @@ func (p *restorePlanner) addChanges(targets map[restore.Partition]restore.Target
 			started, c.New, c.Note = append(started, tp), &log.Start, "it had no offset"
 		case t.Offset < log.Start: // with this offset, a consumer might jump to the end
 			before = append(before, tp)
-			c.New, c.Metadata, c.Note = &log.Start, validText(t.Metadata), fmt.Sprintf("%d is before the log", t.Offset)
+			c.New, c.Metadata, c.Note = &log.Start, validText(t.Metadata), fmt.Sprintf("offset %d is before the log", t.Offset)
 		default:
 			setPosition(c, t, now)
 			if t.Offset > log.End {
-				after, c.Note = append(after, tp), fmt.Sprintf("%d is after the log", t.Offset)
+				after, c.Note = append(after, tp), fmt.Sprintf("offset %d is after the log", t.Offset)
 			}
 		}
 		if topic.ID != [16]byte{} {

@@ -33,6 +33,9 @@ func changesOf(g *state.Group, recs []state.Record) []history.Change {
 				c.Before, c.Context = positionOf(&o), o.Habit.Context(r.Offset.Habit)
 			}
 		}
+		if all == nil {
+			all = make([]history.Change, 0, i+1)
+		}
 		all = append(all, c)
 	}
 	slices.SortStableFunc(all, compareChanges)
