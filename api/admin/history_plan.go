@@ -174,7 +174,7 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	return nil
 }
 
-// siblingsOf returns the selected partitions that some changes lack, although they concern their topics.
+// siblingsOf returns the selected partitions that did not change, in the topics that did.
 func (p *restorePlanner) siblingsOf(changes []history.Change) (siblings []restore.Partition) {
 	topics, changed := map[string]bool{}, map[restore.Partition]bool{}
 	for _, c := range changes {

@@ -32,8 +32,8 @@ func TestUndoCases(t *testing.T) {
 		"a reconnection before the accident":   {"assign job 100 101; assign job 102; assign rdkafka 1900", 102, exact},
 		"a reconnection after the accident":    {"assign job 100 101 102; reset 900; assign job 901 902; assign job 903", 102, exact},
 		"one commit with a new client id":      {"assign job-1 100 101 102; assign adminclient-1 900; assign job-2 901", 102, exact},
-		"a modest jump over deleted records":   {"member app 100 200 300; start 350; member app 480 580", 300, exact},
-		"a jump after the first commit":        {"member app 100; start 500; member app 1000 1500", 100, exact},
+		"a modest jump over deleted records":   {"member app 100 200 300; start 350; member app 480 580", 300, lists},
+		"a jump after the first commit":        {"member app 100; start 500; member app 1000 1500", 100, lists},
 		"retention passes through a burst":     {"assign app 100 101 102; reset 900; assign app 901 902 1100 1101; wait 72; start 1000", 102, lists},
 		"retention passes through a usual one": {"assign app 100 200 300; reset 900; assign app 1000 1100; assign app 1200 1300; wait 72; start 1150", 300, exact},
 	} {

@@ -12,11 +12,12 @@ var Evidence = append([]history.Kind{history.Committed, history.Taken, history.G
 
 // The details of the events that Judge has found.
 const (
-	cameOnce    = "the client came only once"
-	mayBeWork   = "an application may commit with this client id"
-	pastDeleted = "the broker had deleted the next records"
-	muchFurther = "much further than usual"
-	smallStep   = "a step of the usual size"
+	cameOnce     = "the client came only once"
+	mayBeWork    = "an application may commit with this client id"
+	pastDeleted  = "the broker had deleted the next records"
+	mayBeDeleted = "the broker may have deleted the next records"
+	muchFurther  = "much further than usual"
+	smallStep    = "a step of the usual size"
 )
 
 // LogStarts returns the first position in the partitions of some topics. It leaves out those that are unknown.
@@ -182,9 +183,11 @@ func (v verdict) ofConsumer(e history.Event) history.Event {
 // pastDeleted makes an event a jump over deleted records. It is doubtful if the consumer may have read them before their deletion.
 func (v verdict) pastDeleted(e history.Event) history.Event {
 	e.Kind, e.Detail = history.Jump, pastDeleted
-	if !v.any(func(m *move) bool {
-		return m.crossesStart && m.isLarge() && m.isFresh && !m.isRereading && !m.followsReset
-	}) {
+	isLarge := func(m *move) bool { return m.crossesStart && m.isLarge() }
+	switch {
+	case !v.any(isLarge):
+		e.Doubt, e.Detail = history.Possible, mayBeDeleted
+	case !v.any(func(m *move) bool { return isLarge(m) && m.isFresh && !m.isRereading && !m.followsReset }):
 		e.Doubt = history.Likely
 	}
 	return e

@@ -310,8 +310,8 @@ func (m *move) isLarge() bool { return m.step()/2 > m.pace }
 // minRetention is the time for which topics are assumed to keep their records.
 const minRetention = time.Hour
 
-// findFresh compares the age of each move with the pause before it. If retention has overtaken a consumer in that pause,
-// the retention time is shorter than the pause.
+// findFresh marks the moves that are younger than minRetention, or than the pause before them. Retention can overtake a
+// consumer only in a pause that exceeds the retention time.
 func (t track) findFresh(now time.Time) {
 	for _, m := range t {
 		m.isFresh = now.Sub(m.event.At) < max(m.event.At.Sub(m.Before.Committed), minRetention)

@@ -13,7 +13,7 @@ const (
 	maxPause = 10 * time.Second
 	// maxStagger is the longest time between the jumps of two members, which may start one after the other.
 	maxStagger = 15 * time.Minute
-	// maxIncident is how long before or after an accident a single commit of the usual size counts as the consumer's.
+	// Undo ignores a small single commit within maxIncident of a clearer change.
 	maxIncident = time.Hour
 	// maxOpen is how many changes can have their requests mixed.
 	maxOpen = 8
@@ -170,7 +170,7 @@ func (c *change) includes(e *change) bool {
 	}
 	switch pause := c.first().Sub(e.At); {
 	case bothAre(history.Jump):
-		return pause <= maxStagger && (c.Doubt == e.Doubt || c.Detail == pastDeleted && e.Detail == pastDeleted)
+		return pause <= maxStagger && (c.Doubt == e.Doubt || c.Detail != muchFurther && e.Detail != muchFurther)
 	case pause > maxPause:
 		return false
 	case bothAre(history.Rewind):
