@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -18,6 +19,8 @@ import (
 const (
 	// groupsAtOnce lets the groups share the syncs of the target.
 	groupsAtOnce = 32
+	// changesAtOnce limits the target's memory, and the time of each call.
+	changesAtOnce = 50_000
 	// maxUnavailable ends a copy whose target is gone. Single groups can be unavailable too.
 	maxUnavailable = 100
 )
@@ -33,8 +36,12 @@ func applyCopies(ctx context.Context, a *cli.AdminFlags, stage string, copies []
 	results := make([]error, len(copies))
 	var calls errgroup.Group
 	calls.SetLimit(groupsAtOnce)
+	inFlight := semaphore.NewWeighted(changesAtOnce)
 	for i, c := range copies {
+		changes := int64(min(len(c.plan.GetChanges()), changesAtOnce))
+		_ = inFlight.Acquire(context.WithoutCancel(ctx), changes) // cannot fail, and the calls end with ctx
 		calls.Go(func() error {
+			defer inFlight.Release(changes)
 			mu.Lock()
 			isOver := unavailable >= maxUnavailable || ctx.Err() != nil
 			mu.Unlock()
