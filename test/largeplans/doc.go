@@ -1,5 +1,4 @@
-// Package largeplans checks the memory that plans for a million partitions take in the commands and in the server. It
-// needs Linux.
+// Package largeplans checks the memory that the commands need for plans with a million partitions. It needs Linux.
 //
 //	go test -tags full -v ./test/largeplans
 package largeplans

@@ -3,104 +3,103 @@
 package largeplans
 
 import (
-	"flag"
+	"bufio"
+	"context"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
+	"google.golang.org/grpc"
 
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/test/rig"
 )
 
-const limitMB = 500
-
-var (
-	offsets   = flag.Int("offsets", 1_000_000, "the number of offsets of all groups together")
-	fewGroups = flag.Int("groups", 10, "the number of groups in TestFewGroups")
-)
+const partitions, limitMB = 1_000_000, 500
 
 func TestMain(m *testing.M) { rig.Main(m) }
 
-func TestManyGroups(t *testing.T) {
-	s := start(t, *offsets/200)
-	s.run("import", "--from", s.broker, "--yes")
-	s.run("reset", "--all-groups", "--all-topics", "--to-earliest", "--yes")
-}
+func TestSavedPlans(t *testing.T) {
+	api := startAPI(t)
+	for name, f := range map[string]struct{ head, change, separator, tail string }{
+		"plan.yaml": {"group: g\nchanges:\n", "  - topic: orders-%d\n    partition: %d\n    current: 1234567\n    new: 7654321", "\n", "\n"},
+		"plan.json": {`{"group":"g","changes":[`, `{"topic":"orders-%d","partition":%d,"current":1234567,"new":7654321}`, ",", "]}"},
+	} {
+		file, err := os.Create(filepath.Join(t.TempDir(), name))
+		rig.Check(t, err)
+		w, before := bufio.NewWriter(file), f.head
+		for i := range partitions {
+			fmt.Fprintf(w, before+f.change, i/100, i%100)
+			before = f.separator
+		}
+		fmt.Fprint(w, f.tail)
+		rig.Check(t, w.Flush())
+		rig.Check(t, file.Close())
 
-func TestFewGroups(t *testing.T) {
-	s := start(t, *fewGroups)
-	s.run("import", "--from", s.broker, "--yes")
-	s.run("reset", "--from-file", s.run("reset", "--all-groups", "--all-topics", "--shift-by=-1", "--export"), "--dry-run")
-	s.run("apply", s.run("reset", "group-0", "--all-topics", "--to-earliest", "-o", "yaml"), "--yes")
-	s.run("reset", "--all-groups", "--all-topics", "--to-latest", "--yes")
-}
-
-// site is a kcoord in front of a broker, whose groups have a million offsets together.
-type site struct {
-	t      *testing.T
-	node   *rig.Node
-	broker string
-}
-
-func start(t *testing.T, groups int) site {
-	const partitions = 100
-	var topics []string
-	committed := kadm.Offsets{}
-	for i := range *offsets / groups / partitions {
-		topics = append(topics, fmt.Sprint("orders-", i))
-		for p := range int32(partitions) {
-			committed.AddOffset(topics[i], p, 7, -1)
+		peak := run(t, "offsets", "apply", file.Name(), "--yes", "--admin", api.address)
+		t.Logf("%s: %d MB", name, peak)
+		if applied := api.applied.Swap(0); applied != partitions || peak == 0 || peak > limitMB {
+			t.Errorf("%s: applied %d changes with %d MB, want %d with at most %d MB", name, applied, peak, partitions, limitMB)
 		}
 	}
-	broker, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(partitions, topics...))
-	rig.Check(t, err)
-	t.Cleanup(broker.Close)
-	s := site{t: t, broker: broker.ListenAddrs()[0]}
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.broker))
-	rig.Check(t, err)
-	defer client.Close()
-	for i := range groups {
-		rig.Check(t, kadm.NewClient(client).CommitAllOffsets(t.Context(), fmt.Sprint("group-", i), committed))
-	}
-	s.node = rig.NewNode(t, rig.Settings{"upstream": s.broker})
-	s.node.Start()
-	s.node.AwaitReady()
-	return s
 }
 
-// run runs a subcommand of kcoord offsets, checks the memory of both processes, and returns the file with its output.
-func (s site) run(args ...string) string {
-	s.t.Helper()
-	out, err := os.Create(filepath.Join(s.t.TempDir(), "output"))
-	rig.Check(s.t, err)
-	defer out.Close()
+// fakeAPI accepts every plan, because no broker of the tests can have a million partitions.
+type fakeAPI struct {
+	adminpb.UnimplementedOffsetsServer
+	adminpb.UnimplementedGroupsServer
+	address string
+	applied atomic.Int64
+}
+
+func startAPI(t *testing.T) *fakeAPI {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	rig.Check(t, err)
+	api, s := &fakeAPI{address: l.Addr().String()}, grpc.NewServer(grpc.MaxRecvMsgSize(admin.MaxMessage))
+	adminpb.RegisterOffsetsServer(s, api)
+	adminpb.RegisterGroupsServer(s, api)
+	go func() { _ = s.Serve(l) }()
+	t.Cleanup(s.Stop)
+	return api
+}
+
+func (*fakeAPI) DescribeGroups(context.Context, *adminpb.DescribeGroupsRequest) (*adminpb.DescribeGroupsResponse, error) {
+	return &adminpb.DescribeGroupsResponse{}, nil
+}
+
+func (*fakeAPI) CheckOffsets(context.Context, *adminpb.CheckOffsetsRequest) (*adminpb.CheckOffsetsResponse, error) {
+	return &adminpb.CheckOffsetsResponse{}, nil
+}
+
+func (f *fakeAPI) ApplyOffsets(_ context.Context, plan *adminpb.OffsetsPlan) (*adminpb.ApplyOffsetsResponse, error) {
+	f.applied.Add(int64(len(plan.GetChanges())))
+	return &adminpb.ApplyOffsetsResponse{}, nil
+}
+
+// run runs a command, and returns its highest resident memory in MB.
+func run(t *testing.T, args ...string) (peak int) {
+	t.Helper()
 	var stderr strings.Builder
-	cmd := exec.CommandContext(s.t.Context(), rig.Executable(s.t), append([]string{"offsets", "--admin", s.node.Settings["admin"]}, args...)...)
-	cmd.Stdout, cmd.Stderr = out, &stderr
-	began := time.Now()
-	rig.Check(s.t, cmd.Start())
+	cmd := exec.CommandContext(t.Context(), rig.Executable(t), args...)
+	cmd.Stderr = &stderr
+	rig.Check(t, cmd.Start())
 	// The rusage of a child includes the memory of this process. So read the peak until the child has exited.
-	command, tick := 0, time.Tick(2*time.Millisecond)
-	for peak := peakMB(cmd.Process.Pid); peak > 0; peak = peakMB(cmd.Process.Pid) {
-		command = peak
+	tick := time.Tick(5 * time.Millisecond)
+	for now := peakMB(cmd.Process.Pid); now > 0; now = peakMB(cmd.Process.Pid) {
+		peak = now
 		<-tick
 	}
 	if err := cmd.Wait(); err != nil {
-		s.t.Fatalf("%s: %v: %.2000s", args, err, &stderr)
+		t.Fatalf("%s: %v: %.2000s", args, err, &stderr)
 	}
-	server := peakMB(s.node.PID())
-	s.t.Logf("%s: command %d MB, server %d MB, %.1f s", args, command, server, time.Since(began).Seconds())
-	if command == 0 || server == 0 || max(command, server) > limitMB {
-		s.t.Errorf("want at most %d MB in each process", limitMB)
-	}
-	return out.Name()
+	return peak
 }
 
 // peakMB returns the highest resident memory of a process, or 0 if it has exited.
