@@ -55,7 +55,7 @@ func TestLiveUpdate(t *testing.T) {
 	b.press("x")
 	b.eval(`scrollTo(0, 200)`)
 	d.commit("newcomer", 0)
-	b.see("tbody tr", "^newcomer Empty kcoord 0 100 ")
+	b.see("tbody tr", `^newcomer Empty kcoord 0 100\+ `)
 	b.expect(`[document.activeElement.id, $("#search").value, scrollY >= 200]`, "search,x,true")
 
 	// The focus stays on a row that moves.

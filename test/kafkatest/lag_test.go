@@ -43,7 +43,8 @@ func TestLagInSeconds(t *testing.T) {
 	for _, age := range []time.Duration{-30 * time.Minute, 20 * time.Minute} {
 		rig.Check(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Partition: 2, Timestamp: began.Add(-age)}).FirstErr())
 	}
-	awaitStableOffsets(t, client, topic, map[int32]int64{0: 100, 1: 6, 2: 2})
+	ends := map[int32]int64{0: 100, 1: 6, 2: 2}
+	awaitStableOffsets(t, client, topic, ends)
 
 	groups := map[string]struct {
 		partition int32
@@ -56,7 +57,12 @@ func TestLagInSeconds(t *testing.T) {
 	}
 	for id, g := range groups {
 		offsets := kadm.Offsets{}
-		offsets.AddOffset(topic, g.partition, g.offset, -1)
+		for p, offset := range ends {
+			if p == g.partition {
+				offset = g.offset
+			}
+			offsets.AddOffset(topic, p, offset, -1)
+		}
 		rig.Check(t, kadm.NewClient(client).CommitAllOffsets(t.Context(), "lag-"+id, offsets))
 	}
 	s.crashAndRestart()
@@ -72,7 +78,10 @@ func TestLagInSeconds(t *testing.T) {
 				out := must(s.Admin(append(command, "lag-"+id, "-o", "json")...))
 				most := (g.age + time.Since(began)).Seconds()
 				rig.Check(t, json.Unmarshal([]byte(out), &listed))
-				got := append(listed.Groups, listed.Offsets...)[0].LagSeconds
+				if listed.Offsets != nil {
+					listed.Groups = listed.Offsets[g.partition:]
+				}
+				got := listed.Groups[0].LagSeconds
 				switch tolerance := precision * (most + 10); {
 				case got != nil && g.age == 0 && *got == 0:
 				case got != nil && g.age > 0 && *got >= least-tolerance && *got <= most+tolerance:

@@ -206,7 +206,7 @@ func (c *chart) measure(p point) *adminpb.LagPoint {
 			continue
 		}
 		end, isKnown := c.endAt(i, p.at, offset)
-		if !isKnown { // a partial sum would look like a drop
+		if !isKnown || offset > q.Log.End { // a partial sum would look like a drop
 			return m
 		}
 		total.Add(lag.Of(min(offset, end), lag.Range{Start: q.Log.Start, End: end}, c.lines[i], p.at))
