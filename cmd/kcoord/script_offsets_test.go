@@ -138,7 +138,7 @@ func startConsumer(ts *testscript.TestScript, args []string, opts ...kgo.Opt) {
 	assigned := make(chan struct{}, 1)
 	c := scriptClient(ts, append([]kgo.Opt{
 		kgo.ConsumerGroup(args[0]), kgo.ConsumeTopics(args[1]), kgo.ClientID("reader"), kgo.DisableAutoCommit(),
-		kgo.Balancers(kgo.RangeBalancer()), kgo.HeartbeatInterval(100*time.Millisecond),
+		kgo.Balancers(kgo.RangeBalancer()), kgo.HeartbeatInterval(100 * time.Millisecond),
 		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { notify(assigned) }),
 	}, opts...)...)
 	running.Store(consumersKey(ts), append(consumersOf(ts), c))
