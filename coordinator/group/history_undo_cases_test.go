@@ -43,7 +43,8 @@ func TestUndoCases(t *testing.T) {
 			for step := range strings.SplitSeq(c.steps, "; ") {
 				s.play(strings.Fields(step))
 			}
-			if s.check(); s.wasRefused != c.refuses {
+			s.check()
+			if s.wasRefused != c.refuses {
 				s.fail("undo has refused: %t", s.wasRefused)
 			}
 		})

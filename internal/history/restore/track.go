@@ -213,7 +213,7 @@ func (t track) measure(isConsumer func(*move) bool) {
 		}
 		if isTopicDeletion(*m.event) {
 			highest = 0
-		} else if !m.followsReset { // nobody has read up to the offset of a reset
+		} else if !m.followsReset { // the offset of a reset does not show how far the group has read
 			highest = max(highest, m.Before.Offset)
 		}
 		if !isConsumer(m) {
@@ -244,6 +244,9 @@ func (t track) hasSuccessor(i int) bool { return t[i].wentOn || i+1 < len(t) && 
 
 // findStrangers finds tools that have the consumer's client id. The consumer has kept committing, but a tool commits only once.
 func (t track) findStrangers() {
+	if t.oftenCommitsOnce() {
+		return
+	}
 	for i := 1; i < len(t); i++ {
 		m, previous := t[i], t[i-1]
 		if !m.isForward() || m.followsReset || isTransaction(m.event) || t.hasSuccessor(i) {
@@ -255,6 +258,21 @@ func (t track) findStrangers() {
 			previous.Committer == history.UnknownCommitter && i > 1 && t.hasSuccessor(i-2)
 		m.isStranger = isOther && wasSteady
 	}
+}
+
+// oftenCommitsOnce reports whether more than a quarter of the partition's senders, and more than a few, have committed only once.
+func (t track) oftenCommitsOnce() bool {
+	const few = 4
+	senders, once := 0, 0
+	for i, m := range t {
+		if m.event.Kind != history.Committed || m.Committer == history.SameCommitter {
+			continue
+		}
+		if senders++; !t.hasSuccessor(i) {
+			once++
+		}
+	}
+	return once > max(few, senders/4)
 }
 
 // leadsTo reports whether next is the very next commit of the same sender. A restart of kcoord may lie between them.

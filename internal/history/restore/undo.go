@@ -28,7 +28,7 @@ func Undo(events []history.Event, current map[Partition]int64) Result {
 	all := changesIn(events)
 	var open []int // the changes that have left something to undo
 	for i, c := range all {
-		isRedo := c.Detail == history.Undone && i > 0 // after a later change, nobody means to bring the accident back
+		isRedo := c.Detail == history.Undone && i > 0 // an undo is a candidate only while it is the latest change
 		if !isRedo && len(c.reverse(current).Targets) > 0 {
 			open = append(open, i)
 		}
