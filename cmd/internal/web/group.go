@@ -56,6 +56,7 @@ type groupView struct {
 	IsLagPartial, IsReadDenied bool
 	Charts                     charts
 
+	HistoryWarnings         []string // why the history may lack events
 	HistoryOff, IsTruncated bool
 	HasPast                 bool // the group has a history, or will get one
 }
@@ -102,7 +103,7 @@ func loadGroup(ctx context.Context, v *view) any {
 		g.Group = described[0]
 	}
 	exact, isTruncated := eventsSince(since, changes, members)
-	g.HistoryOff, g.IsTruncated = changes.GetHistoryOff(), isTruncated
+	g.HistoryWarnings, g.HistoryOff, g.IsTruncated = changes.GetWarnings(), changes.GetHistoryOff(), isTruncated
 	g.Events = pageOf(v, "events", newestFirst(exact), 10)
 	samples := progress.GetEvents()
 	change := slices.DeleteFunc(newestFirst(changes.GetEvents()), func(e event) bool { return !e.IsUndoable() })

@@ -209,6 +209,14 @@ func TestGroupAsksForChangesOnce(t *testing.T) {
 	})
 }
 
+func TestGroupWarnsOfMissingEvents(t *testing.T) {
+	h := newHarness(t, onLoopback)
+	h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Stable"})
+	h.get("/group?id=a&wait=true").expect(200, "!may lack")
+	h.answers["ListGroupEvents"] = with(&pb.ListGroupEventsResponse{Warnings: []string{"no <leader>"}})
+	h.get("/group?id=a&wait=true").expect(200, "The history may lack events: no <leader>.")
+}
+
 func TestLinesBeginBeforeTheRange(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Empty", Offsets: []*pb.PartitionOffset{{Topic: "orders", Offset: 7}}})
