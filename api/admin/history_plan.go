@@ -89,31 +89,33 @@ func planRestore(req *adminpb.PlanRestoreRequest, f restoreFacts) (*adminpb.Plan
 	return p.resp, p.addChanges(r.Targets)
 }
 
-// checkWanted refuses a topic or partition that the group has never had. A plan for the others would hide the typo.
+// checkWanted refuses a topic that the group has never had, because a plan for the other topics would hide the typo. A
+// range such as orders:0-5 may well include partitions without offsets, so these only get a warning.
 func (p *restorePlanner) checkWanted() error {
 	if len(p.wanted) == 0 || len(p.Events) == 0 {
 		return nil
 	}
-	topics, partitions := map[string]bool{}, map[restore.Partition]bool{}
+	known := partitionSet{}
 	for tp := range p.current {
-		topics[tp.Topic], partitions[tp] = true, true
+		known.add(tp.Topic, tp.Number)
 	}
 	for _, e := range p.Events {
 		for _, c := range e.Changes {
-			topics[c.Topic], partitions[restore.Partition{Topic: c.Topic, Number: c.Partition}] = true, true
+			known.add(c.Topic, c.Partition)
 		}
 	}
-	const unknown = "neither group %q nor its history has an offset for %s: check the value of --topic"
+	var unknown []restore.Partition
 	for _, t := range p.wanted {
-		if !topics[t.GetTopic()] {
-			return status.Errorf(codes.NotFound, unknown, p.group, fmt.Sprintf("topic %q", t.GetTopic()))
+		if known[t.GetTopic()] == nil {
+			return status.Errorf(codes.NotFound, "neither group %q nor its history has an offset for topic %q: check the value of --topic", p.group, t.GetTopic())
 		}
 		for _, n := range t.GetPartitions() {
-			if tp := (restore.Partition{Topic: t.GetTopic(), Number: n}); !partitions[tp] {
-				return status.Errorf(codes.NotFound, unknown, p.group, partitionNames([]restore.Partition{tp}))
+			if !known[t.GetTopic()][n] {
+				unknown = append(unknown, restore.Partition{Topic: t.GetTopic(), Number: n})
 			}
 		}
 	}
+	p.warnOf(unknown, "the plan leaves out %s, for which neither the group nor its history has an offset")
 	return nil
 }
 
@@ -176,12 +178,12 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 
 // siblingsOf returns the selected partitions that did not change, in the topics that did.
 func (p *restorePlanner) siblingsOf(changes []history.Change) (siblings []restore.Partition) {
-	topics, changed := map[string]bool{}, map[restore.Partition]bool{}
+	changed := partitionSet{}
 	for _, c := range changes {
-		topics[c.Topic], changed[restore.Partition{Topic: c.Topic, Number: c.Partition}] = true, true
+		changed.add(c.Topic, c.Partition)
 	}
 	for tp := range p.current {
-		if topics[tp.Topic] && !changed[tp] && isWanted(p.wanted, tp.Topic, tp.Number) {
+		if changed[tp.Topic] != nil && !changed[tp.Topic][tp.Number] && isWanted(p.wanted, tp.Topic, tp.Number) {
 			siblings = append(siblings, tp)
 		}
 	}

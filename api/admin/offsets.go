@@ -33,6 +33,16 @@ func (p topicPartition) compare(o topicPartition) int {
 	return cmp.Or(cmp.Compare(p.topic, o.topic), cmp.Compare(p.partition, o.partition))
 }
 
+// partitionSet contains partitions by topic.
+type partitionSet map[string]map[int32]bool
+
+func (s partitionSet) add(topic string, partition int32) {
+	if s[topic] == nil {
+		s[topic] = map[int32]bool{}
+	}
+	s[topic][partition] = true
+}
+
 // ListOffsets returns the committed offsets of a group, or the partitions of topics.
 func (o *offsets) ListOffsets(ctx context.Context, req *adminpb.ListOffsetsRequest) (*adminpb.ListOffsetsResponse, error) {
 	if req.GetWithoutGroup() {

@@ -102,15 +102,15 @@ func addLags(ctx context.Context, b *Broker, offsets []*adminpb.PartitionOffset)
 
 // otherPartitions returns the partitions with records that the offsets of a group lack, in the topics that it reads.
 func otherPartitions(logs lag.Ranges, offsets []*adminpb.PartitionOffset) (others []*adminpb.PartitionOffset) {
-	seen, topics := map[topicPartition]bool{}, map[string]bool{}
+	read := partitionSet{}
 	for _, o := range offsets {
-		if seen[topicPartition{o.Topic, o.Partition}] = true; !o.GetUnsubscribed() {
-			topics[o.Topic] = true
+		if !o.GetUnsubscribed() { // this holds for all partitions of a topic, or for none
+			read.add(o.Topic, o.Partition)
 		}
 	}
-	for _, topic := range slices.Sorted(maps.Keys(topics)) {
+	for _, topic := range slices.Sorted(maps.Keys(read)) {
 		for _, n := range slices.Sorted(maps.Keys(logs[topic])) {
-			if log := logs[topic][n]; log.End > log.Start && !seen[topicPartition{topic, n}] {
+			if log := logs[topic][n]; log.End > log.Start && !read[topic][n] {
 				others = append(others, &adminpb.PartitionOffset{Topic: topic, Partition: n, Offset: -1, LeaderEpoch: -1, StartOffset: &log.Start, EndOffset: &log.End})
 			}
 		}
