@@ -39,12 +39,17 @@ func (a API) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest, opt
 	return all, nil
 }
 
+// IsPartial reports whether the lag or its age is unknown in some partitions of a group.
+func IsPartial(g *adminpb.ListedGroup) bool {
+	return g.GetUncommittedPartitions()+g.GetUnknownPartitions() > 0
+}
+
 // WarnOfLag explains the column LOST of a list, and names a group whose lag is not fully known.
 func WarnOfLag(groups []*adminpb.ListedGroup) {
 	if slices.ContainsFunc(groups, HasLost) {
 		fmt.Fprintln(os.Stderr, lostNote)
 	}
-	unknown := slices.DeleteFunc(slices.Clone(groups), func(g *adminpb.ListedGroup) bool { return g.GetUnknownPartitions() == 0 })
+	unknown := slices.DeleteFunc(slices.Clone(groups), func(g *adminpb.ListedGroup) bool { return !IsPartial(g) })
 	if len(unknown) > 0 {
 		fmt.Fprintf(os.Stderr, "Warning: the lag or its age is unknown in some partitions of %s, such as %q. kcoord groups describe shows them.\n",
 			table.Count(int64(len(unknown)), "group"), unknown[0].GetGroup())

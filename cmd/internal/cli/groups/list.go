@@ -103,19 +103,14 @@ func printGroups(a *cli.AdminFlags, resp *adminpb.ListGroupsResponse, empty stri
 // hasNoLag reports whether a group certainly has neither lag nor lost records. If a partition has no committed offset,
 // the group may lag: its consumer may be stuck at the first record.
 func hasNoLag(g *adminpb.ListedGroup) bool {
-	return g.GetLag() == 0 && !isPartial(g) && !cli.HasLost(g)
-}
-
-// isPartial reports whether the lag of some partitions is unknown.
-func isPartial(g *adminpb.ListedGroup) bool {
-	return g.GetUncommittedPartitions()+g.GetUnknownPartitions() > 0
+	return g.GetLag() == 0 && !cli.IsPartial(g) && !cli.HasLost(g)
 }
 
 // compareLag sorts the highest lag first. Groups whose lag is unknown, for example because they have never committed,
 // come before those without lag.
 func compareLag(a, b *adminpb.ListedGroup) int {
 	rank := func(g *adminpb.ListedGroup) int {
-		if g.GetLag() == 0 && (g.Lag == nil || isPartial(g)) {
+		if g.GetLag() == 0 && (g.Lag == nil || cli.IsPartial(g)) {
 			return 0
 		}
 		return 1
@@ -131,7 +126,7 @@ func compareLag(a, b *adminpb.ListedGroup) int {
 // formatLag returns the lag of a group. It adds a plus sign if the lag of some partitions is unknown.
 func formatLag(g *adminpb.ListedGroup) string {
 	text := cli.FormatOptional(g.Lag)
-	if g.Lag != nil && isPartial(g) {
+	if g.Lag != nil && cli.IsPartial(g) {
 		text += "+"
 	}
 	return text
