@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -13,6 +15,27 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 )
+
+func TestCopyLimitsTheChangesInFlight(t *testing.T) {
+	for changes, want := range map[int]int32{1: groupsAtOnce, changesAtOnce / 3: 3, changesAtOnce + 1: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			copies := slices.Repeat([]groupCopy{{plan: &adminpb.OffsetsPlan{Changes: make([]*adminpb.OffsetChange, changes)}}}, 2*groupsAtOnce)
+			var calls atomic.Int32
+			answer := make(chan error)
+			go applyCopies(t.Context(), &cli.AdminFlags{}, "copying", copies, func(*adminpb.OffsetsPlan) error {
+				calls.Add(1)
+				return <-answer
+			})
+			if synctest.Wait(); calls.Load() != want {
+				t.Errorf("%d groups with %d changes are in flight, want %d", calls.Load(), changes, want)
+			}
+			close(answer)
+			if synctest.Wait(); int(calls.Load()) != len(copies) {
+				t.Errorf("%d of %d groups with %d changes were copied", calls.Load(), len(copies), changes)
+			}
+		})
+	}
+}
 
 func TestCopyEndsOnlyIfItCannotGoOn(t *testing.T) {
 	const groups = 1000
