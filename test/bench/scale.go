@@ -91,13 +91,14 @@ func (b *bench) scrape(results *table, column int, s *server, clients offsetClie
 }
 
 // list measures Kafka's request and kcoord's command for all groups or transactional ids. The lists must be complete.
+// Only rows count, because a warning may name a group too.
 func (b *bench) list(results *table, column int, s *server, k kind, clients offsetClients) {
 	measure := func(label string, list func() (string, error)) {
 		began := time.Now()
 		text, err := list()
 		results.add(label+" (s)", column, time.Since(began).Seconds())
 		b.checkServer(s, err)
-		if listed := strings.Count(text, clients.prefix()); listed != clients.size() {
+		if listed := strings.Count("\n"+text, "\n"+clients.prefix()); listed != clients.size() {
 			b.t.Fatalf("%s: %s has %d of %d %s", s.name, label, listed, clients.size(), k.plural)
 		}
 	}
