@@ -89,7 +89,7 @@ func compute(source Source, previous *Snapshot, workers int, keepPartitions, has
 	c := computation{Snapshot: &Snapshot{Began: time.Now(), shards: make([]shard, source.Shards()), HasPartitions: keepPartitions, HasAges: hasAges}, indexes: map[string]int64{}}
 	if err := panics.Try(func() error { return c.run(source, previous, workers) }); err != nil {
 		clear(c.shards) // they may contain offsets instead of lags
-		c.GroupsUnknown, c.EndsUnknown = err, err
+		c.GroupsUnknown, c.EndsUnknown, c.UnreadShards = err, err, len(c.shards)
 	}
 	return c.Snapshot
 }
@@ -215,6 +215,7 @@ func (c *computation) scan(source Source, i int, spare shard) shard {
 	c.work += work
 	if err != nil {
 		c.GroupsUnknown = cmp.Or(c.GroupsUnknown, fmt.Errorf("shard %d: %w", i, err))
+		c.UnreadShards++
 	}
 	return shard{groups: groups, data: data}
 }

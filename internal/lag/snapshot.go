@@ -13,6 +13,7 @@ type Snapshot struct {
 	Began         time.Time // the offsets and the ends are at least this new
 	EndsUnknown   error     // why the ends of some partitions are unknown
 	GroupsUnknown error     // why the offsets of some groups are unknown
+	UnreadShards  int       // the number of shards with such groups
 	HasPartitions bool      // Cache.KeepPartitions was set
 	HasAges       bool      // Cache.SkipAges was not set
 	HasLost       bool      // some group has lost records, or may have

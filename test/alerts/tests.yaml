@@ -43,6 +43,9 @@ tests:
       - {series: 'kcoord_lag_complete{instance="TwoCauses"}', values: 0+0x60}
       - {series: 'kcoord_group_lag_unknown_partitions{instance="TwoCauses",consumergroup="g",reason="no_commit"}', values: 1+0x60}
       - {series: 'kcoord_group_lag_unknown_partitions{instance="TwoCauses",consumergroup="g",reason="no_age"}', values: 1+0x60}
+      - {series: 'kcoord_lag_complete{instance="UnreadShard"}', values: 0+0x60}
+      - {series: 'kcoord_lag_unread_shards{instance="UnreadShard"}', values: 1+0x60}
+      - {series: 'kcoord_group_lag_unknown_partitions{instance="UnreadShard",consumergroup="g",reason="no_commit"}', values: 1+0x60}
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 20m
@@ -76,6 +79,8 @@ tests:
           - {labels: '{alertname="KcoordQuorumSettingsDiffer",instance="QuorumSettingsDiffer"}', value: 1}
           - {labels: '{alertname="KcoordGroupDoesNotCommit",instance="TwoCauses"}', value: 1}
           - {labels: '{alertname="KcoordLagIncomplete",instance="TwoCauses"}', value: 1}
+          - {labels: '{alertname="KcoordGroupDoesNotCommit",instance="UnreadShard"}', value: 1}
+          - {labels: '{alertname="KcoordLagIncomplete",instance="UnreadShard"}', value: 1}
 
   # After a failover, the first sample of the new leader is bad. No alert ever fires.
   - interval: 30s
@@ -96,6 +101,7 @@ tests:
       - {series: 'kcoord_lag_complete{instance="GroupDoesNotCommit"}', values: _x10 0 1+0x49}
       - {series: 'kcoord_group_lag_unknown_partitions{instance="GroupBeyondEnd",consumergroup="g",reason="beyond_end"}', values: _x10 1 stale}
       - {series: 'kcoord_lag_complete{instance="LagIncomplete"}', values: _x10 0 1+0x49}
+      - {series: 'kcoord_lag_unread_shards{instance="LagIncomplete"}', values: _x10 1 0+0x49}
       - {series: 'kafka_coordinator_group_groups{instance="GroupKeepsRebalancing",protocol="classic",state="PreparingRebalance"}', values: _x10 9 0+0x49}
       - {series: 'kcoord_group_revocation_wait_seconds{instance="RebalanceStuck"}', values: _x10 300 0+0x49}
       - {series: 'kcoord_group_evicted_members_total{instance="MembersLost"}', values: _x10 50+0x50}

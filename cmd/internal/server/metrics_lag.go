@@ -24,6 +24,7 @@ var (
 	gaugeMaybeLost        = lagGauge{"kcoord_group_maybe_lost_records", "consumergroup,topic", "Single deleted offsets that a group had not committed. They are usually transaction markers. Absent if there are none."}
 	gaugeUnknown          = lagGauge{"kcoord_group_lag_unknown_partitions", "consumergroup,reason", "Partitions of a group whose lag is unknown, by reason: no_commit, beyond_end, no_end or no_age. Absent if there are none."}
 	gaugeDenied           = lagGauge{"kcoord_lag_read_denied_partitions", "", "Partitions with lag that kcoord's account may not read. Their markers and aborted records count as lag."}
+	gaugeUnread           = lagGauge{"kcoord_lag_unread_shards", "", "Shards with groups whose offsets could not be read. The other metrics of the lag lack these groups."}
 	gaugeLagAge           = lagGauge{"kcoord_lag_age_seconds", "", "Age of the data from which the lag of groups was computed. Absent until the lag is computed."}
 	gaugeLagComplete      = lagGauge{"kcoord_lag_complete", "", "1 if the lag of all groups is known. 0 if it is not computed yet, if offsets could not be read, or if the lag of a partition is unknown."}
 )
@@ -75,9 +76,10 @@ func writeLag(w *bufio.Writer, s *lag.Snapshot) {
 	})
 }
 
-// writeProblems writes the lost records, and the partitions whose lag is unknown or inexact.
+// writeProblems writes the lost records, and the shards and partitions whose lag is unknown or inexact.
 func writeProblems(w *bufio.Writer, s *lag.Snapshot) {
 	fmt.Fprintf(w, "%s%s %d\n", gaugeDenied.header(), gaugeDenied.name, s.Denied)
+	fmt.Fprintf(w, "%s%s %d\n", gaugeUnread.header(), gaugeUnread.name, s.UnreadShards)
 	if s.HasLost {
 		writeLosses(w, s, gaugeLost, lag.Topic.Lost)
 		writeLosses(w, s, gaugeMaybeLost, lag.Topic.MaybeLost)

@@ -21,6 +21,7 @@ import (
 // oddGroups is a lag.Source with names that need care in labels.
 type oddGroups struct {
 	brokerErr error
+	shardErr  error
 	lacksAges bool
 	others    map[string][]lag.Offset
 }
@@ -38,7 +39,7 @@ func (g oddGroups) Scan(_ int, visit func(lag.Scanned)) error {
 	for id, offsets := range g.others {
 		visit(lag.Scanned{ID: id, Offsets: offsets})
 	}
-	return nil
+	return g.shardErr
 }
 
 func (g oddGroups) Ranges([]string) (lag.Ranges, error) {
@@ -69,7 +70,7 @@ func (g oddGroups) compute(t *testing.T, keepPartitions bool) (s *lag.Snapshot) 
 // TestLagMetrics checks which lags are exported, and that one unusual group does not affect the others.
 func TestLagMetrics(t *testing.T) {
 	const sum, seconds, odd = "kafka_consumergroup_lag_sum ", "kcoord_group_lag_seconds ", "a\"\\\n日"
-	const unknown = "kcoord_group_lag_unknown_partitions "
+	const unknown, unread = "kcoord_group_lag_unknown_partitions ", "kcoord_lag_unread_shards"
 	for name, tc := range map[string]struct {
 		snapshot   *lag.Snapshot
 		isFollower bool
@@ -111,6 +112,10 @@ func TestLagMetrics(t *testing.T) {
 				sum + "moved-on orders": 0, seconds + "moved-on": 0,
 			},
 		},
+		"an unreadable group": {
+			snapshot: oddGroups{shardErr: errors.New("unreadable")}.compute(t, false),
+			want:     map[string]float64{"kcoord_lag_complete": 0, sum + odd + " orders": 5, seconds + odd: 3600, unread: 1},
+		},
 		"not computed yet": {want: map[string]float64{"kcoord_lag_complete": 0}},
 		"follower":         {isFollower: true},
 	} {
@@ -120,7 +125,9 @@ func TestLagMetrics(t *testing.T) {
 			if _, hasAge := got["kcoord_lag_age_seconds"]; hasAge != (tc.snapshot != nil) {
 				t.Errorf("%s: has an age: %t", name, hasAge)
 			}
-			delete(got, "kcoord_lag_read_denied_partitions")
+			if delete(got, "kcoord_lag_read_denied_partitions"); got[unread] == 0 {
+				delete(got, unread)
+			}
 			if delete(got, "kcoord_lag_age_seconds"); !maps.Equal(got, tc.want) {
 				t.Errorf("%s: %v, not %v", name, got, tc.want)
 			}
