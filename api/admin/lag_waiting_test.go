@@ -195,15 +195,33 @@ func TestLagOfTopicThatWasLeft(t *testing.T) {
 	if d := w.expectLag("g", "0 records, 0 lost, 0 min"); !d.Offsets[0].GetUnsubscribed() || d.Offsets[1].GetUnsubscribed() {
 		t.Error(d.Offsets)
 	}
-	chart, err := adminpb.NewLagsClient(dial(t, New(Options{Coordinator: w.node, Broker: w.apiBroker}))).ListGroupLag(t.Context(), &adminpb.ListGroupLagRequest{Group: "g"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if now := chart.Points[len(chart.Points)-1]; now.GetLag() != 0 || now.Lag != nil && now.LagSeconds == nil {
-		t.Errorf("the chart ends with %v", now)
+	if now, note := w.endOfChart("g"); now.GetLag() != 0 || now.Lag == nil || now.LagSeconds == nil || note != "" {
+		t.Errorf("the chart ends with %v: %s", now, note)
 	}
 	w.leave("g", member)
 	w.expectLag("g", "5 records, 0 lost, 60 min")
+}
+
+func TestChartOfPartitionWithoutOffset(t *testing.T) {
+	w := newHarness(t)
+	w.commit("g", 0, 10)
+	if now, note := w.endOfChart("g"); now.Lag != nil || note == "" {
+		t.Errorf("without lag in the other partition, the chart ends with %v: %s", now, note)
+	}
+	w.commit("g", 0, 7)
+	if now, note := w.endOfChart("g"); now.GetLag() != 3 || note == "" {
+		t.Errorf("with lag in the other partition, the chart ends with %v: %s", now, note)
+	}
+}
+
+func (w *harness) endOfChart(group string) (now *adminpb.LagPoint, note string) {
+	w.t.Helper()
+	server := dial(w.t, New(Options{Coordinator: w.node, Broker: w.apiBroker}))
+	chart, err := adminpb.NewLagsClient(server).ListGroupLag(w.t.Context(), &adminpb.ListGroupLagRequest{Group: group})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return chart.Points[len(chart.Points)-1], chart.GetEndsUnknown()
 }
 
 func TestSubscription(t *testing.T) {

@@ -62,6 +62,9 @@ func (s *Server) ListGroupLag(ctx context.Context, req *adminpb.ListGroupLagRequ
 	return resp, nil
 }
 
+// unsubscribed stands for the offset in a topic that the group has left. No record waits behind it.
+const unsubscribed = math.MaxInt64
+
 // clearUnsubscribed ends the lag in the topics that the group has left. The history has no subscriptions, so a partition counts
 // until its offset has reached the current one.
 func clearUnsubscribed(points []point, current []*adminpb.PartitionOffset) {
@@ -75,7 +78,7 @@ func clearUnsubscribed(points []point, current []*adminpb.PartitionOffset) {
 		points[i].offsets = maps.Clone(points[i].offsets)
 		for p, offset := range left {
 			if o, has := points[i].offsets[p]; has && o.offset == offset {
-				points[i].offsets[p] = position{math.MaxInt64, o.topicID} // beyond any end
+				points[i].offsets[p] = position{unsubscribed, o.topicID}
 			}
 		}
 	}
@@ -113,6 +116,7 @@ func (s *Server) measure(ctx context.Context, points []point, now int64) (measur
 	defer cancel()
 	logs, err := s.Backend.Ranges(rangesCtx, c.topics())
 	c.askForEnds(logs)
+	c.findUncommitted(logs)
 	linesCtx, cancel := context.WithTimeout(ctx, linesTimeout)
 	defer cancel()
 	c.lines = s.Backend.Lines(linesCtx, c.queries)
@@ -128,6 +132,9 @@ func (s *Server) measure(ctx context.Context, points []point, now int64) (measur
 		}
 		measured = append(measured, m)
 	}
+	if unknown == "" && len(c.uncommitted) > 0 {
+		unknown = "the lag leaves out partitions in which the group has no offset"
+	}
 	return measured, unknown
 }
 
@@ -138,6 +145,8 @@ type chart struct {
 	hasAges bool
 	queries []timeline.Query // one for each partition whose range is known
 	lines   []*timeline.Line // one for each query
+	// uncommitted are the partitions that have records, but no offset at the last point.
+	uncommitted []timeline.Partition
 }
 
 func (c *chart) topics() []string {
@@ -166,6 +175,28 @@ func (c *chart) askForEnds(logs lag.Ranges) {
 			}
 		}
 	}
+}
+
+func (c *chart) findUncommitted(logs lag.Ranges) {
+	if len(c.points) == 0 {
+		return
+	}
+	last, isRead := c.points[len(c.points)-1], map[string]bool{}
+	for partition, o := range last.offsets {
+		isRead[partition.Topic] = isRead[partition.Topic] || o.offset != unsubscribed
+	}
+	for topic, partitions := range logs {
+		for number, log := range partitions {
+			if partition := (timeline.Partition{Topic: topic, Number: number}); isRead[topic] && log.Start < log.End && last.lacks(partition) {
+				c.uncommitted = append(c.uncommitted, partition)
+			}
+		}
+	}
+}
+
+func (p point) lacks(partition timeline.Partition) bool {
+	_, has := p.offsets[partition]
+	return !has
 }
 
 func (c *chart) askForAges() {
@@ -206,12 +237,12 @@ func (c *chart) measure(p point) *adminpb.LagPoint {
 			continue
 		}
 		end, isKnown := c.endAt(i, p.at, offset)
-		if !isKnown || offset > q.Log.End { // a partial sum would look like a drop
+		if !isKnown || offset > q.Log.End && offset != unsubscribed { // a partial sum would look like a drop
 			return m
 		}
 		total.Add(lag.Of(min(offset, end), lag.Range{Start: q.Log.Start, End: end}, c.lines[i], p.at))
 	}
-	if records, isKnown := total.Lag(); isKnown {
+	if records, isKnown := total.Lag(); isKnown && (records > 0 || !slices.ContainsFunc(c.uncommitted, p.lacks)) {
 		if m.Lag = &records; c.hasAges || records == 0 {
 			m.LagSeconds = total.Seconds()
 		}
