@@ -9,7 +9,8 @@ import (
 	"github.com/kcoord/kcoord/internal/history"
 )
 
-// TestUndoCases has accidents in one partition that the random stories lack. Each step begins with a word:
+// TestUndoCases has accidents that the random stories lack. Offsets of several partitions are written as 10/20. Each step
+// begins with a word:
 //
 //	member CLIENT OFFSET...  a process joins, commits and leaves
 //	assign CLIENT OFFSET...  a process commits without joining
@@ -20,26 +21,30 @@ func TestUndoCases(t *testing.T) {
 	const exact, lists = false, true
 	for name, c := range map[string]struct {
 		steps   string
-		before  int64
+		before  string
 		refuses bool
 	}{
-		"a tool joins during a replay":         {"member app 980 990 1000; reset 0; member app 10 20 30; member sarama 800", 30, lists},
-		"a consumer seeks during a replay":     {"assign app 1880 1890 1900; reset 0; assign app 10 20 30 900 910 920", 30, lists},
-		"a second accident after an undo":      {"member app 80 90 100; reset 1900; undo 100; member app 110 120 130; member console 900", 130, exact},
-		"two resets on one connection":         {"member app 10 20; reset 50; member app 100 101 102; assign rdkafka 900 1900", 900, lists},
-		"back and forward on one connection":   {"member app 980 990 1000; assign sarama 0 500", 0, lists},
-		"a small skip with the members' id":    {"member sarama 10 20; reset 90; member sarama 100 101 102; wait 2; member sarama 115", 102, lists},
-		"a reconnection before the accident":   {"assign job 100 101; assign job 102; assign rdkafka 1900", 102, exact},
-		"a reconnection after the accident":    {"assign job 100 101 102; reset 900; assign job 901 902; assign job 903", 102, exact},
-		"one commit with a new client id":      {"assign job-1 100 101 102; assign adminclient-1 900; assign job-2 901", 102, exact},
-		"a modest jump over deleted records":   {"member app 100 200 300; start 350; member app 480 580", 300, lists},
-		"a jump after the first commit":        {"member app 100; start 500; member app 1000 1500", 100, lists},
-		"retention passes through a burst":     {"assign app 100 101 102; reset 900; assign app 901 902 1100 1101; wait 72; start 1000", 102, lists},
-		"retention passes through a usual one": {"assign app 100 200 300; reset 900; assign app 1000 1100; assign app 1200 1300; wait 72; start 1150", 300, exact},
+		"a tool joins during a replay":         {"member app 980 990 1000; reset 0; member app 10 20 30; member sarama 800", "30", lists},
+		"a consumer seeks during a replay":     {"assign app 1880 1890 1900; reset 0; assign app 10 20 30 900 910 920", "30", lists},
+		"a second accident after an undo":      {"member app 80 90 100; reset 1900; undo 100; member app 110 120 130; member console 900", "130", exact},
+		"two resets on one connection":         {"member app 10 20; reset 50; member app 100 101 102; assign rdkafka 900 1900", "900", lists},
+		"back and forward on one connection":   {"member app 980 990 1000; assign sarama 0 500", "0", lists},
+		"a small skip with the members' id":    {"member sarama 10 20; reset 90; member sarama 100 101 102; wait 2; member sarama 115", "102", lists},
+		"a reconnection before the accident":   {"assign job 100 101; assign job 102; assign rdkafka 1900", "102", exact},
+		"a reconnection after the accident":    {"assign job 100 101 102; reset 900; assign job 901 902; assign job 903", "102", exact},
+		"one commit with a new client id":      {"assign job-1 100 101 102; assign adminclient-1 900; assign job-2 901", "102", exact},
+		"a modest jump over deleted records":   {"member app 100 200 300; start 350; member app 480 580", "300", lists},
+		"a jump after the first commit":        {"member app 100; start 500; member app 1000 1500", "100", lists},
+		"retention passes through a burst":     {"assign app 100 101 102; reset 900; assign app 901 902 1100 1101; wait 72; start 1000", "102", lists},
+		"retention passes through a usual one": {"assign app 100 200 300; reset 900; assign app 1000 1100; assign app 1200 1300; wait 72; start 1150", "300", exact},
+		"a jump with one deleted head":         {"member app 100/100 200/200 300/300 400/400 4800/4800 4900/4900; start 450/0", "400/400", exact},
+		"a jump beside retention":              {"member app 100/100 200/200 300/300 400/400 500/4800 600/4900; start 450/0", "400/400", exact},
+		"only one partition is overtaken":      {"member app 100/100 200/200 300/300 4800/400 4900/500; start 450/0", "300", exact},
+		"each process commits once":            {"member app 10 20; reset 900; member app 910 920; wait 2" + strings.Repeat("; member app +10 +10; member app +10; wait 1", 6), "20", exact},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStory(t.Fatalf, 0)
-			s.ends, s.starts, s.before = []int64{0}, []int64{0}, map[int32]int64{0: c.before}
+			s.ends, s.starts, s.before = make([]int64, 2), make([]int64, 2), s.offsets(c.before)
 			for step := range strings.SplitSeq(c.steps, "; ") {
 				s.play(strings.Fields(step))
 			}
@@ -51,14 +56,23 @@ func TestUndoCases(t *testing.T) {
 	}
 }
 
-func (s *story) play(words []string) {
-	number := func(word string) int64 {
-		n, err := strconv.ParseInt(word, 10, 64)
+// offsets reads a number for each partition. With a plus sign, it is added to the partition's offset.
+func (s *story) offsets(word string) map[int32]int64 {
+	offsets := map[int32]int64{}
+	for p, text := range strings.Split(word, "/") {
+		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {
 			s.fail("%v", err)
 		}
-		return n
+		if text[0] == '+' {
+			n += s.stored(int32(p))
+		}
+		offsets[int32(p)] = n
 	}
+	return offsets
+}
+
+func (s *story) play(words []string) {
 	s.h.Advance(time.Second)
 	switch words[0] {
 	case "member", "assign":
@@ -69,18 +83,20 @@ func (s *story) play(words []string) {
 		}
 		for _, offset := range words[2:] {
 			s.h.Advance(time.Second)
-			s.commit(t, map[int32]int64{0: number(offset)}, false)
+			s.commit(t, s.offsets(offset), false)
 		}
 	case "reset", "undo":
-		r := SetOffsets{Group: "g", By: history.Actor{User: "bob"}, Changes: []OffsetChange{{Topic: "t", Expected: s.stored(0), New: number(words[1])}}}
+		r := SetOffsets{Group: "g", By: history.Actor{User: "bob"}, Changes: []OffsetChange{{Topic: "t", Expected: s.stored(0), New: s.offsets(words[1])[0]}}}
 		if words[0] == "undo" {
 			r.Detail = history.Undone
 		}
 		s.ask(r)
 	case "start":
-		s.starts[0] = number(words[1])
+		for p, start := range s.offsets(words[1]) {
+			s.starts[p] = start
+		}
 	case "wait":
-		s.h.Advance(time.Duration(number(words[1])) * time.Hour)
+		s.h.Advance(time.Duration(s.offsets(words[1])[0]) * time.Hour)
 	default:
 		s.fail("unknown step %q", words[0])
 	}

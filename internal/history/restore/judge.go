@@ -161,9 +161,12 @@ func (v verdict) ofConsumer(e history.Event) history.Event {
 		// A tool may share the consumer's client id, and move other partitions forward.
 		mayBeTool := !wentOn && (isFar || v.any(func(m *move) bool { return m.Committer != history.SameCommitter }))
 		e.Changes = v.changes(func(m *move) bool { return m.isBack() || m.isJump || m.isPastDeleted() || mayBeTool && m.isForward() })
-	case v.any((*move).isPastDeleted):
+	case v.any((*move).isPastDeleted) && !v.any(func(m *move) bool { return m.isJump && !m.crossesStart }):
 		e = v.pastDeleted(e)
-		e.Changes = v.changes(func(m *move) bool { return m.crossesStart })
+		e.Changes = v.changes(func(m *move) bool { return m.crossesStart || m.isLone })
+		if v.any(func(m *move) bool { return m.isLone && !m.crossesStart }) { // a tool, or a backlog
+			e.Doubt = max(e.Doubt, history.Likely)
+		}
 	case v.any(func(m *move) bool { return m.isJump }):
 		e.Kind, e.Doubt, e.Detail = history.Jump, history.Likely, muchFurther
 		if !v.any(func(m *move) bool { return m.isJump && !m.isMinor && !m.isRereading }) {

@@ -260,7 +260,7 @@ func (t track) findStrangers() {
 	}
 }
 
-// oftenCommitsOnce reports whether more than a quarter of the partition's senders, and more than a few, have committed only once.
+// oftenCommitsOnce reports whether it is normal in this partition that a sender commits only once.
 func (t track) oftenCommitsOnce() bool {
 	const few = 4
 	senders, once := 0, 0
