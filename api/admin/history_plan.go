@@ -89,8 +89,8 @@ func planRestore(req *adminpb.PlanRestoreRequest, f restoreFacts) (*adminpb.Plan
 	return p.resp, p.addChanges(r.Targets)
 }
 
-// checkWanted refuses a topic that the group has never had, because a plan for the other topics would hide the typo. A
-// range such as orders:0-5 may well include partitions without offsets, so these only get a warning.
+// checkWanted refuses a topic that the group has never had, and a partition that does not exist. A plan for the others
+// would hide the typo. A range such as orders:0-5 may well include partitions without offsets, so these only get a warning.
 func (p *restorePlanner) checkWanted() error {
 	if len(p.wanted) == 0 || len(p.Events) == 0 {
 		return nil
@@ -113,6 +113,19 @@ func (p *restorePlanner) checkWanted() error {
 			if !known[t.GetTopic()][n] {
 				unknown = append(unknown, restore.Partition{Topic: t.GetTopic(), Number: n})
 			}
+		}
+	}
+	if len(unknown) == 0 {
+		return nil
+	}
+	slices.SortFunc(unknown, restore.Partition.Compare)
+	topics, err := p.Topics(topicsOf(unknown))
+	if err != nil {
+		return err
+	}
+	for _, tp := range unknown {
+		if tp.Number >= topics[tp.Topic].Partitions {
+			return status.Errorf(codes.NotFound, "the broker has no partition %s-%d: check the value of --topic", validText(tp.Topic), tp.Number)
 		}
 	}
 	p.warnOf(unknown, "the plan leaves out %s, for which neither the group nor its history has an offset")
