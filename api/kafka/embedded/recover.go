@@ -282,6 +282,12 @@ func (p *partition) writeSnapshot() error {
 	s.Version, s.Segments, s.AbortedTxns = layoutVersion, p.segments, p.aborted
 	if !p.hasBatches { // retention or DeleteRecords may have emptied the log
 		s.LastStableOffset = s.HighWatermark
+		if len(s.Segments) == 0 && s.HighWatermark > 0 { // kfake ignores the snapshot of a log without segments
+			s.Segments = []segmentInfo{{BaseOffset: s.HighWatermark}}
+			if err := os.WriteFile(filepath.Join(p.dir, fmt.Sprint(s.HighWatermark, ".dat")), nil, 0o600); err != nil {
+				return err
+			}
+		}
 		return writeJSON(file, s)
 	}
 	s.HighWatermark, s.Epoch = p.end, max(p.epoch, s.Epoch)

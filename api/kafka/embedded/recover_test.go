@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"context"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
@@ -199,5 +201,24 @@ func addPartialBatch(t *testing.T, file string) {
 	}
 	if err := os.WriteFile(file, append(b, b[:len(b)/2]...), 0o600); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// TestEmptiedLogKeepsItsEnd deletes all records before restarts. If the log began at 0 again, consumers would skip records.
+func TestEmptiedLogKeepsItsEnd(t *testing.T) {
+	dir := t.TempDir()
+	for want := range int64(3) {
+		b := startIn(t, dir)
+		cl := b.open(t, kgo.AllowAutoTopicCreation(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite())
+		r, err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).First()
+		if err != nil || r.Offset != want {
+			t.Fatalf("the record has offset %d, want %d: %v", r.Offset, want, err)
+		}
+		deleted, err := kadm.NewClient(cl).DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: want + 1}}})
+		if err = errors.Join(err, deleted.Error()); err != nil {
+			t.Fatal(err)
+		}
+		b.Close()
+		startIn(t, dir).Close()
 	}
 }
