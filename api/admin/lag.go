@@ -124,8 +124,9 @@ func (b lagsBackend) Offsets(ctx context.Context, id string) ([]*adminpb.Partiti
 	if err != nil {
 		return nil, err
 	}
-	subscriptionOf(described(o), o.Members).mark(offsets)
-	return offsets, nil
+	d := described(o)
+	subscriptionOf(d, o.Members).mark(offsets)
+	return append(offsets, uncommitted(d.Members, offsets)...), nil
 }
 
 func (b lagsBackend) Ranges(ctx context.Context, topics []string) (lag.Ranges, error) {

@@ -212,6 +212,13 @@ func TestChartOfPartitionWithoutOffset(t *testing.T) {
 	if now, note := w.endOfChart("g"); now.GetLag() != 3 || note == "" {
 		t.Errorf("with lag in the other partition, the chart ends with %v: %s", now, note)
 	}
+	w.newTopic("other", batch{5, time.Hour, ""})
+	w.commit("g", 0, 10)
+	w.commit("g", 1, 10)
+	w.joinWith("g", kmsg.ConsumerMemberAssignmentTopic{Topic: "other", Partitions: []int32{0}})
+	if now, note := w.endOfChart("g"); now.Lag != nil || note == "" {
+		t.Errorf("with an assigned topic that has no offsets, the chart ends with %v: %s", now, note)
+	}
 }
 
 func (w *harness) endOfChart(group string) (now *adminpb.LagPoint, note string) {

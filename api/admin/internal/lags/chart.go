@@ -58,7 +58,7 @@ func (s *Server) ListGroupLag(ctx context.Context, req *adminpb.ListGroupLagRequ
 	p.step = stepFor(until-max(since, events[0].At.UnixMilli()), int64(min(max(maxEnds/max(partitions, 1), minSteps), maxSteps)))
 	points := p.choose(events)
 	clearUnsubscribed(points, offsets)
-	resp.Points, resp.EndsUnknown = s.measure(ctx, points, now)
+	resp.Points, resp.EndsUnknown = s.measure(ctx, points, offsets, now)
 	return resp, nil
 }
 
@@ -110,8 +110,8 @@ func (s *Server) events(ctx context.Context, node *coordinator.Node, id string, 
 }
 
 // measure returns the lag at some points, and the reason if some are unknown.
-func (s *Server) measure(ctx context.Context, points []point, now int64) (measured []*adminpb.LagPoint, unknown string) {
-	c := chart{points: points, now: now, hasAges: s.Backend.HasAges()}
+func (s *Server) measure(ctx context.Context, points []point, current []*adminpb.PartitionOffset, now int64) (measured []*adminpb.LagPoint, unknown string) {
+	c := chart{points: points, read: readTopics(current), now: now, hasAges: s.Backend.HasAges()}
 	rangesCtx, cancel := context.WithTimeout(ctx, rangesTimeout)
 	defer cancel()
 	logs, err := s.Backend.Ranges(rangesCtx, c.topics())
@@ -141,6 +141,7 @@ func (s *Server) measure(ctx context.Context, points []point, now int64) (measur
 // chart has the questions to the brokers for some points, and their answers.
 type chart struct {
 	points  []point
+	read    map[string]bool // the topics that the group reads now
 	now     int64
 	hasAges bool
 	queries []timeline.Query // one for each partition whose range is known
@@ -149,8 +150,18 @@ type chart struct {
 	uncommitted []timeline.Partition
 }
 
+func readTopics(current []*adminpb.PartitionOffset) map[string]bool {
+	read := map[string]bool{}
+	for _, o := range current {
+		if !o.GetUnsubscribed() {
+			read[o.Topic] = true
+		}
+	}
+	return read
+}
+
 func (c *chart) topics() []string {
-	topics := map[string]bool{}
+	topics := maps.Clone(c.read)
 	for _, p := range c.points {
 		for partition := range p.offsets {
 			topics[partition.Topic] = true
@@ -181,13 +192,10 @@ func (c *chart) findUncommitted(logs lag.Ranges) {
 	if len(c.points) == 0 {
 		return
 	}
-	last, isRead := c.points[len(c.points)-1], map[string]bool{}
-	for partition, o := range last.offsets {
-		isRead[partition.Topic] = isRead[partition.Topic] || o.offset != unsubscribed
-	}
-	for topic, partitions := range logs {
-		for number, log := range partitions {
-			if partition := (timeline.Partition{Topic: topic, Number: number}); isRead[topic] && log.Start < log.End && last.lacks(partition) {
+	last := c.points[len(c.points)-1]
+	for topic := range c.read {
+		for number, log := range logs[topic] {
+			if partition := (timeline.Partition{Topic: topic, Number: number}); log.Start < log.End && last.lacks(partition) {
 				c.uncommitted = append(c.uncommitted, partition)
 			}
 		}

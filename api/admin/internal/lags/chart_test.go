@@ -52,7 +52,7 @@ func TestMeasure(t *testing.T) {
 		at(10, 5, 1),  // the records of that time are deleted
 		at(30, 25, 2), // the topic was created again
 		at(40, 40, 1), at(50, 40, 0), at(100, 40, 1), at(110, 40, 1), at(120, 40, 1),
-	}, now)
+	}, nil, now)
 	var got []string
 	for _, p := range points {
 		if p.Lag == nil {

@@ -23,7 +23,8 @@ type Backend interface {
 	AddOwners(*adminpb.ListGroupsResponse)
 	// BrokerGroups lists the broker's groups with their lag.
 	BrokerGroups(context.Context) *adminpb.ListGroupsResponse
-	// Offsets returns the committed offsets of a group. A group of the broker has none.
+	// Offsets returns the committed offsets of a group, and -1 for the other partitions of its members. A group of the
+	// broker has none.
 	Offsets(ctx context.Context, id string) ([]*adminpb.PartitionOffset, error)
 	// Ranges and Lines are as in lag.Source.
 	Ranges(ctx context.Context, topics []string) (lag.Ranges, error)
