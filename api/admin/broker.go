@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -94,6 +95,20 @@ func (b *Broker) topics(ctx context.Context, names []string) (kadm.TopicDetails,
 	defer cancel()
 	found, err := b.client.ListTopicsWithInternal(ctx, names...)
 	return found, brokerError(err)
+}
+
+// currentTopics is like topics, but does not trust the client's cache.
+func (b *Broker) currentTopics(ctx context.Context, names []string) (kadm.TopicDetails, error) {
+	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	defer cancel()
+	req := kmsg.NewPtrMetadataRequest()
+	for _, name := range names {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	if _, err := b.raw.RequestCachedMetadata(ctx, req, time.Nanosecond); err != nil {
+		return nil, brokerError(err)
+	}
+	return b.topics(ctx, names)
 }
 
 // checkPartition returns an error if a partition does not exist, or if the broker could not describe its topic.

@@ -1,11 +1,9 @@
 package admin
 
 import (
-	"encoding/base64"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -15,20 +13,9 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
-	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/table"
 )
-
-// restoreTopic is a topic as the broker has it now.
-type restoreTopic struct {
-	ID         [16]byte
-	Partitions int32
-	Logs       map[int32]lag.Range // it lacks the partitions whose leaders do not answer
-}
-
-// formatTopicID formats a topic id as Kafka's tools do.
-func formatTopicID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
 // restoreFacts are the inputs of a plan.
 type restoreFacts struct {
@@ -45,6 +32,7 @@ type restorePlanner struct {
 	group   string
 	wanted  []*adminpb.TopicPartitions // empty: all
 	current map[restore.Partition]*adminpb.PartitionOffset
+	topics  map[string]restoreTopic // known once the targets are chosen
 	resp    *adminpb.PlanRestoreResponse
 }
 
@@ -86,7 +74,7 @@ func planRestore(req *adminpb.PlanRestoreRequest, f restoreFacts) (*adminpb.Plan
 	if f.IsOff {
 		p.warn("history.enable is false, so the history lacks later changes, and this change cannot be undone from it")
 	}
-	return p.resp, p.addChanges(r.Targets)
+	return p.resp, p.fitToTopics(r, req.GetAtMs() != 0)
 }
 
 // checkWanted refuses a topic that the group has never had, and a partition that does not exist. A plan for the others
@@ -164,9 +152,6 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	case r.Reverses.Kind == history.Jump && r.Reverses.Doubt != history.Certain:
 		p.warn("kcoord cannot tell whether the consumers have skipped these records or read them")
 	}
-	if r.Reverses.Kind == history.Jump {
-		p.warnOf(p.siblingsOf(r.Reverses.Changes), "kcoord has seen no jump in %s, but a small one looks like ordinary progress")
-	}
 	hasFollowed := func(kind history.Kind) bool {
 		return slices.ContainsFunc(p.Events, func(e history.Event) bool { return e.Kind == kind && e.At.After(r.Reverses.At) })
 	}
@@ -187,21 +172,6 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	p.warnOf(r.Created, "the plan leaves out %s, which had no offset before the change: if its consumers have skipped records, use `kcoord offsets reset --to-earliest`")
 	p.resp.Plan.Reason = proto.String(history.Undone)
 	return nil
-}
-
-// siblingsOf returns the selected partitions that did not change, in the topics that did.
-func (p *restorePlanner) siblingsOf(changes []history.Change) (siblings []restore.Partition) {
-	changed := partitionSet{}
-	for _, c := range changes {
-		changed.add(c.Topic, c.Partition)
-	}
-	for tp := range p.current {
-		if changed[tp.Topic] != nil && !changed[tp.Topic][tp.Number] && isWanted(p.wanted, tp.Topic, tp.Number) {
-			siblings = append(siblings, tp)
-		}
-	}
-	slices.SortFunc(siblings, restore.Partition.Compare)
-	return siblings
 }
 
 // candidatesError refuses to choose among changes.
@@ -266,106 +236,10 @@ func (p *restorePlanner) at(at time.Time, offsets map[restore.Partition]int64) (
 	return r, nil
 }
 
-// addChanges checks the targets against the broker's topics, and adds them to the plan.
-func (p *restorePlanner) addChanges(targets map[restore.Partition]restore.Target) error {
-	partitions := slices.SortedFunc(maps.Keys(targets), restore.Partition.Compare)
-	topics, err := p.Topics(topicsOf(partitions))
-	if err != nil {
-		return err
-	}
-	deletedAt := restore.TopicDeletions(p.Events)
-	var missing, recreated, usable, before, after, deleted, started, unchecked, startless []restore.Partition
-	differs := false
-	for _, tp := range partitions {
-		t, now := targets[tp], p.current[tp]
-		topic, hasTopic := topics[tp.Topic]
-		log, isOnline := topic.Logs[tp.Number]
-		c := &adminpb.OffsetChange{Topic: tp.Topic, Partition: tp.Number}
-		if now != nil {
-			c.Current = &now.Offset
-		}
-		switch {
-		case t.Offset < 0 && now == nil:
-			continue
-		case hasTopic && !t.IsStart && (!deletedAt[tp.Topic].Before(t.KnownAt) || restore.IsOtherTopic(t.TopicID, topic.ID)):
-			recreated = append(recreated, tp)
-			continue
-		case t.Offset < 0:
-			deleted = append(deleted, tp)
-		case tp.Number >= topic.Partitions:
-			missing = append(missing, tp)
-			continue
-		case !isOnline && t.IsStart:
-			startless = append(startless, tp)
-			continue
-		case !isOnline:
-			setPosition(c, t, now)
-			unchecked = append(unchecked, tp)
-		case t.IsStart:
-			started, c.New, c.Note = append(started, tp), &log.Start, "it had no offset"
-		case t.Offset < log.Start: // with this offset, a consumer might jump to the end
-			before = append(before, tp)
-			c.New, c.Metadata, c.Note = &log.Start, validText(t.Metadata), fmt.Sprintf("offset %d is before the log", t.Offset)
-		default:
-			setPosition(c, t, now)
-			if t.Offset > log.End {
-				after, c.Note = append(after, tp), fmt.Sprintf("offset %d is after the log", t.Offset)
-			}
-		}
-		if topic.ID != [16]byte{} {
-			c.TopicId = proto.String(formatTopicID(topic.ID))
-		}
-		differs = differs || now == nil || c.New == nil || *c.New != now.Offset
-		usable, p.resp.Plan.Changes = append(usable, tp), append(p.resp.Plan.Changes, c)
-	}
-	switch {
-	case recreated != nil:
-		return p.recreatedError(topicsOf(recreated), topicsOf(usable))
-	case !differs && startless != nil:
-		return status.Errorf(codes.Unavailable, "the start of %s is unknown, because its leader does not answer: try again later", partitionNames(startless))
-	case usable == nil && missing != nil:
-		return status.Errorf(codes.NotFound, "the broker no longer has %s, so group %q has nothing to restore", partitionNames(missing), p.group)
-	case !differs:
-		return status.Errorf(codes.NotFound, "group %q already has these offsets: nothing was changed", p.group)
-	}
-	p.warnOf(missing, "the plan leaves out %s, which the broker no longer has")
-	p.warnOf(before, "the broker has deleted records of %s that the group had not read: the plan uses the start of the log")
-	p.warnOf(after, "the log of %s ends before the restored offset: consumers will start where auto.offset.reset says")
-	p.warnOf(deleted, "the group had no offset for %s: consumers will start where auto.offset.reset says")
-	p.warnOf(started, "the group had no offset for %s at that time: the plan uses the start of the log, so that no record is skipped")
-	p.warnOf(unchecked, "the leader of %s does not answer, so kcoord has not checked that the log still has the offset")
-	p.warnOf(startless, "the plan leaves out %s, whose leader does not answer: repeat the command when it is back, before you start the consumers")
-	return nil
-}
-
 func (p *restorePlanner) warnOf(partitions []restore.Partition, format string) {
 	if partitions != nil {
 		p.warn(format, partitionNames(partitions))
 	}
-}
-
-// setPosition sets the new offset of a change. A sample may lack the metadata, so an offset that stays keeps its own.
-func setPosition(c *adminpb.OffsetChange, t restore.Target, now *adminpb.PartitionOffset) {
-	if now != nil && now.Offset == t.Offset && t.Metadata == "" {
-		t.LeaderEpoch, t.Metadata = now.LeaderEpoch, now.Metadata
-	}
-	c.New, c.Metadata = &t.Offset, validText(t.Metadata)
-	if t.LeaderEpoch >= 0 {
-		c.LeaderEpoch = &t.LeaderEpoch
-	}
-	if t.IsSample {
-		c.Note = "as of " + formatEventTime(t.KnownAt)
-	}
-}
-
-func (p *restorePlanner) recreatedError(recreated, others []string) error {
-	others = slices.DeleteFunc(others, func(t string) bool { return slices.Contains(recreated, t) })
-	advice := "choose new offsets with `kcoord offsets reset`"
-	if len(others) > 0 {
-		advice = "to restore only the other topics, add --topic " + strings.Join(others, " --topic ") // the broker's names need no quotes
-	}
-	return status.Errorf(codes.FailedPrecondition, "the old offsets of group %q do not fit %s, which was deleted and created again: %s",
-		p.group, "topic "+strings.Join(recreated, " and topic "), advice)
 }
 
 // topicsOf returns the topics of sorted partitions.

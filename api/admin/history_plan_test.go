@@ -145,6 +145,7 @@ func TestRestoreSkipsNothing(t *testing.T) {
 	}{
 		"an offline partition":     {[]history.Event{sample}, []int32{0, 2}, 0, "0=15 2=16 the leader of t-2 does not answer"},
 		"an added partition":       {[]history.Event{sample}, []int32{0, 1}, 0, "0=15 1=10 2=16 the group had no offset for t-1"},
+		"one without any offset":   {[]history.Event{sample}, []int32{0}, 0, "the group has no offset for t-1, so its consumers may skip"},
 		"an added, offline one":    {[]history.Event{sample}, []int32{0, 3}, 0, "so kcoord has not checked that the log still has the offset the plan leaves out t-3"},
 		"an unknown partition":     {[]history.Event{event(40, history.Reset, map[int32]int64{0: 15})}, []int32{0, 1}, 0, "FailedPrecondition kcoord does not know"},
 		"a time that is lost":      {[]history.Event{sample, restored}, []int32{0}, 45, "FailedPrecondition kcoord was restored"},

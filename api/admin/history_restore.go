@@ -75,7 +75,7 @@ func (h *historyService) topics(ctx context.Context, names []string) (map[string
 	if names = slices.DeleteFunc(names, func(name string) bool { return !isTopicName(name) }); len(names) == 0 {
 		return nil, nil
 	}
-	details, err := h.broker.topics(ctx, names)
+	details, err := h.broker.currentTopics(ctx, names)
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}

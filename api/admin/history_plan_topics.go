@@ -1,0 +1,187 @@
+package admin
+
+import (
+	"encoding/base64"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/lag"
+)
+
+// restoreTopic is a topic as the broker has it now.
+type restoreTopic struct {
+	ID         [16]byte
+	Partitions int32
+	Logs       map[int32]lag.Range // it lacks the partitions whose leaders do not answer
+}
+
+// formatTopicID formats a topic id as Kafka's tools do.
+func formatTopicID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
+
+// fitToTopics compares the targets with the broker's topics, and completes the plan.
+func (p *restorePlanner) fitToTopics(r restore.Result, isForTime bool) (err error) {
+	isJump := r.Reverses.Kind == history.Jump
+	partitions := slices.Collect(maps.Keys(r.Targets))
+	if isJump {
+		partitions = slices.AppendSeq(partitions, maps.Keys(p.current))
+	}
+	slices.SortFunc(partitions, restore.Partition.Compare)
+	if p.topics, err = p.Topics(topicsOf(partitions)); err != nil {
+		return err
+	}
+	if isJump {
+		p.addOvertaken(r.Targets)
+		p.warnOf(p.siblingsOf(r.Targets, r.Reverses.Changes), "kcoord has seen no jump in %s, but a small one looks like ordinary progress")
+	}
+	if err := p.addChanges(r.Targets); err != nil {
+		return err
+	}
+	if isJump || isForTime {
+		p.warnOf(p.neverCommitted(r.Targets),
+			"the group has no offset for %s, so its consumers may skip the records there: to prevent that, use `kcoord offsets reset --to-earliest`")
+	}
+	return nil
+}
+
+// addOvertaken adds the offsets that are still before their logs. Their consumers have jumped too, but have had no record
+// to commit since. They would jump again at their next start.
+func (p *restorePlanner) addOvertaken(targets map[restore.Partition]restore.Target) {
+	for tp, o := range p.current {
+		_, isPlanned := targets[tp]
+		if !isPlanned && 0 <= o.Offset && o.Offset < p.topics[tp.Topic].Logs[tp.Number].Start && isWanted(p.wanted, tp.Topic, tp.Number) {
+			targets[tp] = restore.Target{Position: history.Position{Offset: o.Offset, LeaderEpoch: -1, Metadata: o.Metadata}, KnownAt: time.Now()}
+		}
+	}
+}
+
+// neverCommitted returns the selected partitions that have records, but neither an offset nor a target. The plan gives them no
+// offset, because the group may read only the others on purpose.
+func (p *restorePlanner) neverCommitted(targets map[restore.Partition]restore.Target) (found []restore.Partition) {
+	for name, topic := range p.topics {
+		for n, log := range topic.Logs {
+			tp := restore.Partition{Topic: name, Number: n}
+			if _, isPlanned := targets[tp]; !isPlanned && p.current[tp] == nil && log.Start < log.End && isWanted(p.wanted, name, n) {
+				found = append(found, tp)
+			}
+		}
+	}
+	slices.SortFunc(found, restore.Partition.Compare)
+	return found
+}
+
+// siblingsOf returns the selected partitions that did not change and have no target, in the topics that did change.
+func (p *restorePlanner) siblingsOf(targets map[restore.Partition]restore.Target, changes []history.Change) (siblings []restore.Partition) {
+	changed := partitionSet{}
+	for _, c := range changes {
+		changed.add(c.Topic, c.Partition)
+	}
+	for tp := range p.current {
+		if _, isPlanned := targets[tp]; !isPlanned && changed[tp.Topic] != nil && !changed[tp.Topic][tp.Number] && isWanted(p.wanted, tp.Topic, tp.Number) {
+			siblings = append(siblings, tp)
+		}
+	}
+	slices.SortFunc(siblings, restore.Partition.Compare)
+	return siblings
+}
+
+// addChanges checks the targets against the broker's topics, and adds them to the plan.
+func (p *restorePlanner) addChanges(targets map[restore.Partition]restore.Target) error {
+	partitions := slices.SortedFunc(maps.Keys(targets), restore.Partition.Compare)
+	deletedAt := restore.TopicDeletions(p.Events)
+	var missing, recreated, usable, before, after, deleted, started, unchecked, startless []restore.Partition
+	differs := false
+	for _, tp := range partitions {
+		t, now := targets[tp], p.current[tp]
+		topic, hasTopic := p.topics[tp.Topic]
+		log, isOnline := topic.Logs[tp.Number]
+		c := &adminpb.OffsetChange{Topic: tp.Topic, Partition: tp.Number}
+		if now != nil {
+			c.Current = &now.Offset
+		}
+		switch {
+		case t.Offset < 0 && now == nil:
+			continue
+		case hasTopic && !t.IsStart && (!deletedAt[tp.Topic].Before(t.KnownAt) || restore.IsOtherTopic(t.TopicID, topic.ID)):
+			recreated = append(recreated, tp)
+			continue
+		case t.Offset < 0:
+			deleted = append(deleted, tp)
+		case tp.Number >= topic.Partitions:
+			missing = append(missing, tp)
+			continue
+		case !isOnline && t.IsStart:
+			startless = append(startless, tp)
+			continue
+		case !isOnline:
+			setPosition(c, t, now)
+			unchecked = append(unchecked, tp)
+		case t.IsStart:
+			started, c.New, c.Note = append(started, tp), &log.Start, "it had no offset"
+		case t.Offset < log.Start: // with this offset, a consumer might jump to the end
+			before = append(before, tp)
+			c.New, c.Metadata, c.Note = &log.Start, validText(t.Metadata), fmt.Sprintf("offset %d is before the log", t.Offset)
+		default:
+			setPosition(c, t, now)
+			if t.Offset > log.End {
+				after, c.Note = append(after, tp), fmt.Sprintf("offset %d is after the log", t.Offset)
+			}
+		}
+		if topic.ID != [16]byte{} {
+			c.TopicId = proto.String(formatTopicID(topic.ID))
+		}
+		differs = differs || now == nil || c.New == nil || *c.New != now.Offset
+		usable, p.resp.Plan.Changes = append(usable, tp), append(p.resp.Plan.Changes, c)
+	}
+	switch {
+	case recreated != nil:
+		return p.recreatedError(topicsOf(recreated), topicsOf(usable))
+	case !differs && startless != nil:
+		return status.Errorf(codes.Unavailable, "the start of %s is unknown, because its leader does not answer: try again later", partitionNames(startless))
+	case usable == nil && missing != nil:
+		return status.Errorf(codes.NotFound, "the broker no longer has %s, so group %q has nothing to restore", partitionNames(missing), p.group)
+	case !differs:
+		return status.Errorf(codes.NotFound, "group %q already has these offsets: nothing was changed", p.group)
+	}
+	p.warnOf(missing, "the plan leaves out %s, which the broker no longer has")
+	p.warnOf(before, "the broker has deleted records of %s that the group had not read: the plan uses the start of the log")
+	p.warnOf(after, "the log of %s ends before the restored offset: consumers will start where auto.offset.reset says")
+	p.warnOf(deleted, "the group had no offset for %s: consumers will start where auto.offset.reset says")
+	p.warnOf(started, "the group had no offset for %s at that time: the plan uses the start of the log, so that no record is skipped")
+	p.warnOf(unchecked, "the leader of %s does not answer, so kcoord has not checked that the log still has the offset")
+	p.warnOf(startless, "the plan leaves out %s, whose leader does not answer: repeat the command when it is back, before you start the consumers")
+	return nil
+}
+
+// setPosition sets the new offset of a change. A sample may lack the metadata, so an offset that stays keeps its own.
+func setPosition(c *adminpb.OffsetChange, t restore.Target, now *adminpb.PartitionOffset) {
+	if now != nil && now.Offset == t.Offset && t.Metadata == "" {
+		t.LeaderEpoch, t.Metadata = now.LeaderEpoch, now.Metadata
+	}
+	c.New, c.Metadata = &t.Offset, validText(t.Metadata)
+	if t.LeaderEpoch >= 0 {
+		c.LeaderEpoch = &t.LeaderEpoch
+	}
+	if t.IsSample {
+		c.Note = "as of " + formatEventTime(t.KnownAt)
+	}
+}
+
+func (p *restorePlanner) recreatedError(recreated, others []string) error {
+	others = slices.DeleteFunc(others, func(t string) bool { return slices.Contains(recreated, t) })
+	advice := "choose new offsets with `kcoord offsets reset`"
+	if len(others) > 0 {
+		advice = "to restore only the other topics, add --topic " + strings.Join(others, " --topic ") // the broker's names need no quotes
+	}
+	return status.Errorf(codes.FailedPrecondition, "the old offsets of group %q do not fit %s, which was deleted and created again: %s",
+		p.group, "topic "+strings.Join(recreated, " and topic "), advice)
+}
