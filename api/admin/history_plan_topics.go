@@ -48,7 +48,7 @@ func (p *restorePlanner) fitToTopics(r restore.Result, isForTime bool) (err erro
 	}
 	if isJump || isForTime {
 		p.warnOf(p.neverCommitted(r.Targets),
-			"the group has no offset for %s, so its consumers may skip the records there: to prevent that, use `kcoord offsets reset --to-earliest`")
+			"the group has no offset for %s, so its consumers may skip the records there: to prevent that, reset only these partitions with --to-earliest")
 	}
 	return nil
 }
