@@ -96,11 +96,12 @@ with_helm() (
 )
 
 # go_test ARGS... runs go test, and hides the output of tests that pass. It shows their retries. A skipped test is a
-# failure, and so is a flag -run that selects nothing. go vet has its own step.
+# failure, and so is a flag -run that selects nothing. go vet has its own step. No result comes from Go's cache, which
+# does not notice changes in the programs that a test builds.
 go_test() {
   local selects=0
   [[ " $* " != *' -run '* ]] || selects=1
-  go test -v -vet=off "$@" 2>&1 | awk -v selects=$selects '
+  go test -v -vet=off -count 1 "$@" 2>&1 | awk -v selects=$selects '
     function release(i) { for (i = 0; i < n; i++) if (!(owner[i] in passed)) print held[i]; forget() }
     function forget() { n = 0; test = ""; split("", passed); fflush() }
     BEGIN { forget() }
