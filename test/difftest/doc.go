@@ -61,6 +61,8 @@
 //     But by then kcoord has already added the partition to the transaction.
 //   - Kafka never answers some joins and syncs, so requests behind them on the same connection wait forever. kcoord
 //     answers and continues.
+//   - A classic member may join its consumer group again with ConsumerGroupHeartbeat and the same member id. Kafka then
+//     still removes it for a missing SyncGroup or JoinGroup. kcoord drops that deadline with the member's next assignment.
 //   - A failed Produce with acks=0 closes the connection. kcoord closes it when its broker does, and may have processed
 //     further requests by then.
 //   - For up to a second after a topic was recreated directly at the broker, kcoord may not know the new topic yet. If

@@ -21,6 +21,8 @@ type history struct {
 	// hasEarlyRegex contains the groups in which kcoord has resolved matchesNothing before Kafka. That raises no epoch,
 	// so it shows only at the next change of a regular expression.
 	hasEarlyRegex map[string]bool
+	// hasOldDeadline means that a classic member has changed its protocol, and Kafka may still wait for its join or sync.
+	hasOldDeadline bool
 }
 
 // mayDiffer must be called after each op or burst. It reports whether a difference is intended.
@@ -44,6 +46,7 @@ func (s *sequence) mayDiffer(ops []op) (bool, error) {
 		if has("consumerJoin") || has("consumerHeartbeat") {
 			differs = m.resolvedEarlier(g, kafka, kcoord) || differs
 		}
+		m.hasOldDeadline = m.hasOldDeadline || leftClassicProtocol(g, kafka) || has("join") && has("consumerJoin")
 		isClassicNow := slices.ContainsFunc(classic.Groups, func(c kmsg.DescribeGroupsResponseGroup) bool { return c.Group == g.Group && len(c.Members) > 0 })
 		hasOnlyClassics := len(g.Members) > 0
 		for _, member := range g.Members {
@@ -57,7 +60,19 @@ func (s *sequence) mayDiffer(ops []op) (bool, error) {
 		m.hasDiverged = m.hasDiverged || g.State == "Empty" && has("join") && !isClassicNow
 	}
 	m.classic, m.consumer = classic.Groups, both[0].Groups
+	m.hasDiverged = m.hasDiverged || m.hasOldDeadline && has("wait")
 	return differs || m.hasDiverged, nil
+}
+
+// leftClassicProtocol reports whether a classic member of a consumer group has joined again with ConsumerGroupHeartbeat.
+func leftClassicProtocol(before, after kmsg.ConsumerGroupDescribeResponseGroup) bool {
+	wasClassic := map[string]bool{}
+	for _, m := range before.Members {
+		wasClassic[m.MemberID] = m.MemberType == 0
+	}
+	return slices.ContainsFunc(after.Members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
+		return wasClassic[m.MemberID] && m.MemberType != 0
+	})
 }
 
 // repeatedStaticJoin reports whether only Kafka has refused the join of op n because the member itself has the instance id.
