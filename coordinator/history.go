@@ -38,12 +38,22 @@ func (n *Node) SampleSpacing(age time.Duration) time.Duration { return n.history
 // memory of a result is limited: too many samples are thinned evenly, without losing the latest one, and too many exact
 // events move the start of the result forward.
 func (n *Node) GroupHistory(ctx context.Context, id string, q history.Query) ([]history.Event, error) {
-	return n.history.Group(ctx, int(n.groups.Partition(id)), id, q)
+	var current []history.Event
+	if q.WithCurrent && !n.HasGroup(id) {
+		current = n.watcher.Current(id)
+		q.WithCurrent = current == nil
+	}
+	events, err := n.history.Group(ctx, int(n.groups.Partition(id)), id, q)
+	return append(events, current...), err
 }
 
 // DeletedGroups visits the groups that were deleted or have expired, and do not exist now. The events have no Changes.
 func (n *Node) DeletedGroups(ctx context.Context, visit func(id string, e history.Event)) error {
-	return n.history.Deleted(ctx, visit)
+	return n.history.Deleted(ctx, func(id string, e history.Event) {
+		if _, exists := n.watcher.Find(id); !exists {
+			visit(id, e)
+		}
+	})
 }
 
 // TxnHistory is like GroupHistory, for a transactional id.

@@ -29,7 +29,7 @@ var ErrBypassed = mirror.ErrBypassed
 
 // ConfigureMirror changes the settings of the mirror.
 func (n *Node) ConfigureMirror(c MirrorConfig) {
-	c.Enabled = c.Enabled && n.o.Cluster != nil
+	c.Enabled = c.Enabled && n.o.Cluster != nil && !n.o.WatchOnly
 	n.mirror.Configure(c)
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/internal/topicids"
+	"github.com/kcoord/kcoord/coordinator/internal/watcher"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
@@ -73,6 +74,11 @@ type Options struct {
 	Cluster func() (s cluster.Sender, disconnect func())
 	// BrokerGroups and BrokerTxns match the new names that are left to the broker. They may be nil.
 	BrokerGroups, BrokerTxns *regexp.Regexp
+	// Watch gives the broker's groups a history and a lag, too. It needs Cluster.
+	Watch bool
+	// WatchOnly implies Watch. It leaves all names to the broker, and turns the mirror off. Open then refuses a log that has
+	// groups or transactional ids.
+	WatchOnly bool
 
 	// Space is the disk of the Backend. While it is full, commits get ErrLoading. It may be nil.
 	Space *diskspace.Disk
@@ -99,7 +105,7 @@ type Node struct {
 	groups       shards.Groups
 	groupTallies []groupTally
 	groupCodecs  []*state.Codec
-	watched      []watchers
+	watched      []listeners
 	groupConfig  atomic.Pointer[group.Config]
 
 	topics *topicids.Checker
@@ -129,6 +135,7 @@ type Node struct {
 	assignments assignments
 	mirror      *mirror.Mirror
 	history     *historystore.Keeper
+	watcher     *watcher.Watcher // may be nil
 	groupMover  *moves.Groups
 	opened      chan struct{}   // gets a signal after a shard was opened
 	ctx         context.Context // ends in Close
@@ -150,6 +157,11 @@ func Open(o Options) (*Node, error) {
 	if o.TxnShards == 0 {
 		o.TxnShards = defaultTxnShards
 	}
+	if o.WatchOnly {
+		if err := checkNoNames(o); err != nil {
+			return nil, err
+		}
+	}
 	n := &Node{
 		o: o, clock: newClock(o.Shards + o.TxnShards), groups: make(shards.Groups, o.Shards), memory: shard.NewMemory(o.IdleMemory),
 		opened: make(chan struct{}, 1), checks: checks{added: make(chan struct{}, 1)},
@@ -157,7 +169,7 @@ func Open(o Options) (*Node, error) {
 		assignments: assignments{byGroup: map[string]group.Assign{}, added: make(chan struct{}, 1)},
 	}
 	n.ctx, n.stop = context.WithCancel(context.Background())
-	n.watched, n.groupTallies, n.groupCodecs = make([]watchers, o.Shards), make([]groupTally, o.Shards), make([]*state.Codec, o.Shards)
+	n.watched, n.groupTallies, n.groupCodecs = make([]listeners, o.Shards), make([]groupTally, o.Shards), make([]*state.Codec, o.Shards)
 	n.groupConfig.Store(&o.Group)
 	n.txnConfig.Store(&o.Txn)
 	n.unreadableGroups.log, n.unreadableGroups.entity = o.Log, "group"
@@ -211,6 +223,7 @@ func Open(o Options) (*Node, error) {
 	}
 	n.done.Go(func() { n.clock.run(n.ctx.Done(), n.fire) })
 	n.Versions.Start(n.upgradable())
+	n.startWatcher()
 	n.groupMover = n.newGroupMover()
 	n.owners.Start(n.withRestores(owners.Moves{Groups: n.groupMover, Txns: n.startTxnMover(), NeedsLevel: n.hasBrokerOffsets}))
 	n.done.Go(runMirror)
@@ -252,6 +265,7 @@ func (n *Node) fire(i int) {
 // Close stops the timers and ends all pending requests with ErrNotCoordinator. The caller closes the backend
 // afterwards.
 func (n *Node) Close() {
+	n.watcher.Close()
 	n.Versions.Close()
 	n.owners.Close()
 	n.stop()

@@ -10,12 +10,13 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 func (n *Node) openOwners() {
 	n.owners = owners.New(owners.Options{Shards: ownedShards{n}, Level: n.Versions, Connect: n.o.Cluster, Log: n.o.Log})
-	n.owners.Leave(n.o.BrokerGroups, n.o.BrokerTxns)
+	n.LeaveToBroker(n.o.BrokerGroups, n.o.BrokerTxns)
 }
 
 // awaitOwner sends a request again that a shard has put off.
@@ -50,7 +51,14 @@ func (n *Node) preferIfHeld(name entity.Name, why error) {
 }
 
 // LeaveToBroker changes Options.BrokerGroups and BrokerTxns. Names that are in use keep their owner.
-func (n *Node) LeaveToBroker(groups, txns *regexp.Regexp) { n.owners.Leave(groups, txns) }
+func (n *Node) LeaveToBroker(groups, txns *regexp.Regexp) {
+	if n.o.WatchOnly {
+		groups, txns = anyName, anyName
+	}
+	n.owners.Leave(groups, txns)
+}
+
+var anyName = regexp.MustCompile("")
 
 // CheckOwners returns nil if the broker can own names, and otherwise why the node owns all.
 func (n *Node) CheckOwners() error { return n.owners.Check() }
@@ -76,7 +84,13 @@ func (n *Node) Owner(ctx context.Context, q ownership.Question) (ownership.Answe
 
 // Owners is Owner for several names at the same time. Instead of an error, the owner is ownership.Nobody.
 func (n *Node) Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer {
-	return n.owners.Owners(ctx, questions)
+	answers := n.owners.Owners(ctx, questions)
+	for i, q := range questions {
+		if q.Passage != nil && (answers[i].Owner == ownership.Broker || q.Passage.Outcome != history.InFlight) {
+			n.watcher.Announce(q.ID, q.Passage)
+		}
+	}
+	return answers
 }
 
 // Inspect returns what the node knows about the owner of a name. It asks no broker, and waits for no move.

@@ -8,16 +8,16 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// watchers are signaled when a group's state or members change. Without watchers, each step of a shard costs only one
+// listeners are signaled when a group's state or members change. Without listeners, each step of a shard costs only one
 // atomic load.
-type watchers struct {
+type listeners struct {
 	count   atomic.Int32
 	mu      sync.Mutex
-	byGroup map[string]map[*watcher]struct{}
+	byGroup map[string]map[*listener]struct{}
 }
 
-// watcher holds at most one signal. A slow receiver gets one signal for several changes, and does not block the shard.
-type watcher struct {
+// listener holds at most one signal. A slow receiver gets one signal for several changes, and does not block the shard.
+type listener struct {
 	changed chan struct{}
 	last    group.Revision
 }
@@ -25,15 +25,15 @@ type watcher struct {
 // Watch returns a channel that gets a signal when a group's state or members may have changed since the last signal.
 // The receiver then calls Node.Group to get the durable state. The caller must call stop.
 func (n *Node) Watch(id string) (changed <-chan struct{}, stop func()) {
-	w := &watcher{changed: make(chan struct{}, 1)}
+	w := &listener{changed: make(chan struct{}, 1)}
 	ws := &n.watched[n.groups.Partition(id)]
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	if ws.byGroup == nil {
-		ws.byGroup = map[string]map[*watcher]struct{}{}
+		ws.byGroup = map[string]map[*listener]struct{}{}
 	}
 	if ws.byGroup[id] == nil {
-		ws.byGroup[id] = map[*watcher]struct{}{}
+		ws.byGroup[id] = map[*listener]struct{}{}
 	}
 	ws.byGroup[id][w] = struct{}{}
 	ws.count.Add(1)
@@ -52,7 +52,7 @@ func (n *Node) Watch(id string) (changed <-chan struct{}, stop func()) {
 }
 
 // stepped is called by a shard after each step, under its lock. m is nil if the shard has dropped its machine.
-func (ws *watchers) stepped(m *group.Machine) {
+func (ws *listeners) stepped(m *group.Machine) {
 	if ws.count.Load() == 0 {
 		return
 	}

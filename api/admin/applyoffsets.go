@@ -17,15 +17,23 @@ import (
 // ApplyOffsets makes the changes of a plan. It checks all of them again, because the plan may be old or edited.
 func (o *offsets) ApplyOffsets(ctx context.Context, plan *adminpb.OffsetsPlan) (*adminpb.ApplyOffsetsResponse, error) {
 	s, err := o.submit(ctx, plan, false)
-	if err != nil {
-		return nil, err
-	}
 	message := "changed offsets"
-	if s.IsImport {
+	switch {
+	case status.Code(err) == codes.Aborted:
+		audit.Offsets(o.log, auditCaller(ctx), s.Group, s.Changes, "may have changed offsets at the broker")
+		return nil, err
+	case err != nil:
+		return nil, err
+	case s.atBroker != nil:
+		message = "changed offsets at the broker"
+	case s.IsImport:
 		message = "imported a group of the broker"
 	}
 	audit.Offsets(o.log, auditCaller(ctx), s.Group, s.Changes, message)
 	resp := &adminpb.ApplyOffsetsResponse{}
+	if s.atBroker != nil {
+		return resp, nil
+	}
 	if s.IsImport && !s.isUnchecked || slices.ContainsFunc(s.Changes, func(c group.OffsetChange) bool { return c.New < c.Expected }) {
 		resp.MirrorProblem = o.owners.awaitMirror(ctx, s.Group)
 	}
@@ -36,7 +44,8 @@ func (o *offsets) ApplyOffsets(ctx context.Context, plan *adminpb.OffsetsPlan) (
 type submission struct {
 	group.SetOffsets
 	group.OffsetsSet
-	isUnchecked bool // the group is hidden from the account, so the broker could not be asked about it
+	isUnchecked bool     // the group is hidden from the account, so the broker could not be asked about it
+	atBroker    *planned // nil unless the plan goes to the broker
 }
 
 // submit checks a plan. Unless dryRun is set, it also makes the changes. The group compares all offsets with the plan
@@ -52,12 +61,18 @@ func (o *offsets) submit(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun 
 	if !dryRun {
 		plan.Changes = nil // frees their memory before the group needs its own
 	}
+	if plan.GetAtBroker() {
+		if isAtBroker, err := o.submitAtBroker(ctx, &s); isAtBroker {
+			return s, err
+		}
+	}
 	s.OffsetsSet, err = askGroup[group.OffsetsSet](context.WithoutCancel(ctx), o.coordinator, s.SetOffsets)
 	// An import has read the broker's offsets with its own user, so it also works for a group that is hidden from the account.
 	s.isUnchecked = isHidden(err)
 	if (isAtBroker(err) || s.isUnchecked) && plan.Reason == nil {
-		err = nil
-		if !s.isUnchecked {
+		if err = nil; o.watchesOnly {
+			err = errWatchesOnly
+		} else if !s.isUnchecked {
 			err = o.owners.checkImport(ctx, s.Group, s.Changes)
 		}
 		if err == nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -104,13 +103,6 @@ func offsetsAtBroker(ctx context.Context, b cluster.Brokers, id string) ([]*admi
 	g := &cluster.Group{ListGroupsResponseGroup: kmsg.ListGroupsResponseGroup{Group: id}}
 	if err := cluster.AddOffsets(ctx, b, []*cluster.Group{g}); err != nil {
 		return nil, err
-	}
-	for _, t := range g.Offsets {
-		for _, p := range t.Partitions {
-			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				return nil, fmt.Errorf("the offset of %s-%d: %w", t.Topic, p.Partition, err)
-			}
-		}
 	}
 	offsets := brokerOffsets(g)
 	slices.SortFunc(offsets, func(a, b *adminpb.PartitionOffset) int {

@@ -24,8 +24,11 @@ func (o *offsets) CheckOffsets(ctx context.Context, req *adminpb.CheckOffsetsReq
 			err = s.outdated()
 		}
 	}
-	d, observeErr := askGroup[group.Observed](ctx, o.coordinator, group.Observe{Group: plan.GetGroup()})
-	resp.IsNew = observeErr == nil && isMissing(d)
+	if s.atBroker != nil {
+		resp.IsNew = isMissing(s.atBroker.Observed)
+	} else if d, err := askGroup[group.Observed](ctx, o.coordinator, group.Observe{Group: plan.GetGroup()}); err == nil {
+		resp.IsNew = isMissing(d)
+	}
 	switch differences, isOutdated := detailOf[*adminpb.OffsetsDiffer](err); {
 	case isOutdated && resp.IsNew:
 		return nil, withDetail(status.Newf(codes.FailedPrecondition, "there is no group %q, but the plan expects its offsets: correct the name, or make a new plan",

@@ -19,6 +19,7 @@ import (
 type historyService struct {
 	adminpb.UnimplementedHistoryServer
 	coordinator Coordinator
+	owners      owners
 	node        func() *coordinator.Node // may return nil
 	broker      *Broker
 }
@@ -50,12 +51,16 @@ func (h *historyService) ListGroupEvents(ctx context.Context, req *adminpb.ListG
 	if req.GetUntilMs() != 0 {
 		q.Until = time.UnixMilli(req.GetUntilMs())
 	}
+	var late []string
+	if n := h.node(); n != nil && !n.HasGroup(req.GetGroup()) {
+		late = groupWarnings(ctx, n, req.GetGroup())
+	}
 	events, warnings, err := h.readEvents(ctx, req.GetGroup(), q)
 	if err != nil {
 		return nil, err
 	}
 	resp := listEvents(selectPartitions(events, req.GetPartitions()), limit)
-	resp.HistoryOff, resp.Warnings = h.isOff(), warnings
+	resp.HistoryOff, resp.Warnings = h.isOff(), append(late, warnings...)
 	return resp, nil
 }
 
@@ -72,7 +77,9 @@ func (h *historyService) ListDeletedGroups(ctx context.Context, req *adminpb.Lis
 		return nil, err
 	}
 	latest := latestDeleted{Limit: limit}
+	var warnings []string
 	if n := h.node(); n != nil {
+		warnings = watchWarnings(ctx, n, n.Watcher().SyncAll)
 		add := func(id string, e history.Event) {
 			if pattern == nil || pattern.MatchString(id) {
 				latest.Add(id, e)
@@ -85,7 +92,7 @@ func (h *historyService) ListDeletedGroups(ctx context.Context, req *adminpb.Lis
 		err = cmp.Or(err, panicked)
 	}
 	resp := latest.Response()
-	resp.HistoryOff = h.isOff()
+	resp.HistoryOff, resp.Warnings = h.isOff(), warnings
 	return resp, historyStatus(ctx, err)
 }
 

@@ -17,8 +17,10 @@ var eventKindNames = []string{
 	history.OffsetsDeleted: "offsets-deleted", history.OffsetsExpired: "offsets-expired",
 	history.GroupDeleted: "group-deleted", history.GroupExpired: "group-expired",
 	history.Taken: "taken", history.GivenBack: "given-back", history.Rebalanced: "rebalanced", history.CommitRefused: "commit-refused",
-	history.Restored: "restored", history.Jump: "jump", history.SingleCommit: "single-commit",
+	history.Restored: "restored", history.Jump: "jump", history.SingleCommit: "single-commit", history.Gap: "gap",
 }
+
+var sourceNames = map[history.Source]string{history.BrokerLog: "log", history.BrokerPoll: "poll"}
 
 // eventKinds parses the names of kinds. No names stand for all kinds.
 func eventKinds(names, optional []string) (kinds []history.Kind, err error) {
@@ -100,8 +102,14 @@ func groupEvent(e history.Event) *adminpb.GroupEvent {
 	if int(e.Kind) < len(eventKindNames) {
 		out.Kind = eventKindNames[e.Kind]
 	}
-	if e.Kind == history.Restored && !e.Since.IsZero() {
+	if e.EndsLostTime() && !e.Since.IsZero() {
 		out.Detail = "the history lacks the time since " + formatEventTime(e.Since)
+	}
+	if source, isWatched := sourceNames[e.Source]; isWatched {
+		out.Source = &source
+	}
+	if e.Presumed.MemberID != "" && e.Presumed.MemberID != history.AnyMember {
+		out.Member = eventActor(e.Presumed)
 	}
 	for _, c := range e.Changes {
 		move := &adminpb.OffsetMove{Topic: validText(c.Topic), Partition: c.Partition, After: eventOffset(c.After.Offset)}

@@ -22,7 +22,9 @@ type restoreFacts struct {
 	Events    []history.Event // judged, unless the plan is for a time
 	Committed []*adminpb.PartitionOffset
 	IsOff     bool // kcoord records no history now
-	Warnings  []string
+	// IsWatching means that the history also covers the times at which the broker owns the group.
+	IsWatching bool
+	Warnings   []string
 	// Topics returns those of the topics that exist.
 	Topics func(names []string) (map[string]restoreTopic, error)
 }
@@ -155,7 +157,10 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	hasFollowed := func(kind history.Kind) bool {
 		return slices.ContainsFunc(p.Events, func(e history.Event) bool { return e.Kind == kind && e.At.After(r.Reverses.At) })
 	}
-	if hasFollowed(history.Taken) {
+	if hasFollowed(history.Gap) {
+		p.warn("the history has a gap since the change, so it may lack later changes")
+	}
+	if !p.IsWatching && (hasFollowed(history.Taken) || hasFollowed(history.GivenBack)) {
 		p.warn("the broker has owned the group since the change, so the history may lack later changes")
 	}
 	if hasFollowed(history.Restored) {
@@ -209,18 +214,22 @@ const maxClockSkew = time.Second
 
 const byRecordTime = "go by the time of the records with `kcoord offsets reset --to-datetime`"
 
+var lostCauses = map[history.Kind]string{
+	history.Restored: "kcoord was restored, and", history.Gap: "the broker has compacted commits before kcoord read them, so kcoord",
+}
+
 func (p *restorePlanner) at(at time.Time, offsets map[restore.Partition]int64) (restore.Result, error) {
 	r := restore.At(p.Events, at, offsets)
 	isUnwanted := func(tp restore.Partition) bool { return !isWanted(p.wanted, tp.Topic, tp.Number) }
 	maps.DeleteFunc(r.Targets, func(tp restore.Partition, _ restore.Target) bool { return isUnwanted(tp) })
 	unknown := slices.DeleteFunc(r.Unknown, isUnwanted)
-	lostSince, lostUntil := restore.LostTime(p.Events, at)
+	lost := restore.LostTime(p.Events, at)
 	switch now := time.Now(); {
 	case at.After(now.Add(maxClockSkew)):
 		return r, status.Errorf(codes.InvalidArgument, "%s is in the future: it is %s now, and times without a zone are in UTC", formatEventTime(at), formatEventTime(now))
-	case !lostUntil.IsZero():
-		return r, status.Errorf(codes.FailedPrecondition, "kcoord was restored, and does not know the offsets of group %q between %s and %s: choose another time, or %s",
-			p.group, formatEventTime(lostSince), formatEventTime(lostUntil), byRecordTime)
+	case lost.Kind != 0:
+		return r, status.Errorf(codes.FailedPrecondition, "%s does not know the offsets of group %q between %s and %s: choose another time, or %s",
+			lostCauses[lost.Kind], p.group, formatEventTime(lost.Since), formatEventTime(lost.At), byRecordTime)
 	case len(r.Targets) == 0 && len(p.Events) > 0 && !p.Events[0].At.Before(at):
 		return r, p.notFound("offsets from before %s, because it begins at %s", formatEventTime(at), formatEventTime(p.Events[0].At))
 	case len(r.Targets) == 0:
@@ -229,7 +238,7 @@ func (p *restorePlanner) at(at time.Time, offsets map[restore.Partition]int64) (
 		return r, status.Errorf(codes.FailedPrecondition, "kcoord does not know the offsets of group %q for %s at %s: name the other partitions with --topic, or %s",
 			p.group, partitionNames(unknown), formatEventTime(at), byRecordTime)
 	}
-	if restore.WasAtBroker(p.Events, at) {
+	if !p.IsWatching && restore.WasUnwatched(p.Events, at) {
 		p.warn("the broker owned the group at that time, so the plan has the offsets from before the move")
 	}
 	p.resp.Plan.Reason = proto.String("restore to " + formatEventTime(at))

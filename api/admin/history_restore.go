@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
@@ -22,35 +21,65 @@ import (
 // between, the plan expects offsets that are gone, and ApplyOffsets refuses it.
 func (h *historyService) PlanRestore(ctx context.Context, req *adminpb.PlanRestoreRequest) (*adminpb.PlanRestoreResponse, error) {
 	id := req.GetGroup()
-	d, err := askGroup[group.Observed](ctx, h.coordinator, group.Observe{Group: id})
-	if n := h.node(); isAtBroker(err) && n != nil { // the operator may just have followed the advice below
-		n.Owners(ctx, []ownership.Question{{Name: entity.Name{Kind: entity.Group, ID: id}, Recheck: true, NoWait: true}})
-		d, err = askGroup[group.Observed](ctx, h.coordinator, group.Observe{Group: id})
-	}
-	if isAtBroker(err) { // a deleted group cannot be taken
-		return nil, status.Errorf(codes.NotFound, "%v; if the group was deleted, exclude it from broker.groups instead, and send SIGHUP to each kcoord", err)
-	} else if err != nil {
+	g, err := h.readGroup(ctx, id, req.GetBroker())
+	if err != nil {
 		return nil, err
 	}
-	f := restoreFacts{IsOff: h.isOff(), Topics: func(names []string) (map[string]restoreTopic, error) { return h.topics(ctx, names) }}
-	if err := checkUnused(d); err != nil && !req.GetAllowMembers() {
+	if err := checkUnused(g.Observed); err != nil && !req.GetAllowMembers() {
 		return nil, err
 	}
-	if f.Committed, err = committedOffsets(ctx, h.coordinator, id, nil); err != nil {
-		return nil, err
+	f := restoreFacts{Committed: g.offsets, IsOff: h.isOff(), Topics: func(names []string) (map[string]restoreTopic, error) { return h.topics(ctx, names) }}
+	n := h.node()
+	if err := syncWatcher(ctx, n, id, planPatience); err != nil {
+		return nil, status.Errorf(codes.Unavailable, "the history may lack the latest changes of group %q, so try again later: %v", id, err)
 	}
 	if err := h.addEvents(ctx, req, &f); err != nil {
 		return nil, err
 	}
-	if d.ErrorCode != 0 && len(f.Events) == 0 && !f.IsOff {
-		return nil, groupStatus(d.ErrorCode, id)
+	f.IsWatching = n != nil && n.Watcher().Status().IsOn
+	switch {
+	case len(f.Events) > 0, f.IsOff:
+	case g.isAtBroker && !f.IsWatching:
+		return nil, status.Errorf(codes.NotFound, "the broker owns group %q, which has no history: set watch.enable=true, and restart kcoord", id)
+	case g.ErrorCode != 0:
+		return nil, groupStatus(g.ErrorCode, id)
+	}
+	// A deleted group returns to its last owner.
+	if isMissing(g.Observed) && req.GetBroker() && len(f.Events) > 0 && !g.isAtBroker {
+		g.isAtBroker = hasEndedAtBroker(f.Events)
+	}
+	if g.isAtBroker {
+		f.Warnings = append(f.Warnings, sampledWarning(n)...)
 	}
 	resp, err := planRestore(req, f)
 	if err != nil {
 		return nil, err
 	}
-	resp.Plan.State = d.State
+	if resp.Plan.State = g.State; g.isAtBroker {
+		markAtBroker(resp.Plan)
+	}
 	return resp, nil
+}
+
+func (h *historyService) readGroup(ctx context.Context, id string, mayAskBroker bool) (planned, error) {
+	g, err := readPlanned(ctx, h.coordinator, h.owners, id, mayAskBroker)
+	if n := h.node(); isAtBroker(err) && n != nil { // the operator may just have followed the advice below
+		n.Owners(ctx, []ownership.Question{{Name: entity.Name{Kind: entity.Group, ID: id}, Recheck: true, NoWait: true}})
+		g, err = readPlanned(ctx, h.coordinator, h.owners, id, mayAskBroker)
+	}
+	if isAtBroker(err) { // a deleted group cannot be taken
+		err = status.Errorf(codes.NotFound, "%v; if the group was deleted, exclude it from broker.groups instead, and send SIGHUP to each kcoord", err)
+	}
+	return g, err
+}
+
+func hasEndedAtBroker(events []history.Event) bool {
+	for _, e := range slices.Backward(events) {
+		if e.Kind != history.Progress {
+			return e.Source != history.Coordinated
+		}
+	}
+	return false
 }
 
 // addEvents reads the events that a plan needs.

@@ -22,10 +22,13 @@ import (
 
 type moves struct {
 	adminpb.UnimplementedMovesServer
-	node     owners // nil: the calls are not implemented
-	log      zerolog.Logger
-	draining <-chan struct{}
+	node        owners // nil: the calls are not implemented
+	log         zerolog.Logger
+	draining    <-chan struct{}
+	watchesOnly bool
 }
+
+var errWatchesOnly = status.Error(codes.FailedPrecondition, "kcoord watch coordinates nothing, so all names stay with the broker: to move them, run kcoord serve")
 
 type moveStream = grpc.ServerStreamingServer[adminpb.MovesResponse]
 
@@ -44,6 +47,8 @@ func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) e
 	switch {
 	case m.node == nil:
 		return m.UnimplementedMovesServer.PlanMoves(req, stream)
+	case m.watchesOnly:
+		return errWatchesOnly
 	case !kind.ToBroker && req.GetTo() != OwnerKcoord:
 		return status.Errorf(codes.InvalidArgument, "%q is not an owner: use %s or %s", req.GetTo(), OwnerKcoord, OwnerBroker)
 	case kind.IsTxn && len(req.GetGroups()) > 0:

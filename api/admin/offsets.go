@@ -22,6 +22,7 @@ type offsets struct {
 	owners      owners
 	broker      *Broker
 	log         zerolog.Logger
+	watchesOnly bool
 }
 
 type topicPartition struct {

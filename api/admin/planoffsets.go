@@ -39,14 +39,15 @@ type offsetsPlanner struct {
 // PlanOffsets returns the changes that a request would make. It fails if the group has members that prevent them,
 // unless the request allows that.
 func (o *offsets) PlanOffsets(ctx context.Context, req *adminpb.PlanOffsetsRequest) (*adminpb.OffsetsPlan, error) {
-	d, err := askGroup[group.Observed](ctx, o.coordinator, group.Observe{Group: req.GetGroup()})
+	g, err := readPlanned(ctx, o.coordinator, o.owners, req.GetGroup(), req.GetBroker())
 	if err != nil {
 		return nil, err
 	}
+	d := g.Observed
 	if err := checkUnused(d); err != nil && !isDeletion(req) && !req.GetAllowMembers() {
 		return nil, err
 	}
-	p, err := o.newPlanner(ctx, req)
+	p, err := o.newPlanner(ctx, req, g.offsets)
 	if err != nil {
 		return nil, err
 	}
@@ -63,6 +64,9 @@ func (o *offsets) PlanOffsets(ctx context.Context, req *adminpb.PlanOffsetsReque
 	plan := &adminpb.OffsetsPlan{Group: req.GetGroup(), State: d.State}
 	if isMissing(d) && len(p.committed) == 0 {
 		plan.CreatesGroup = new(true)
+	}
+	if g.isAtBroker {
+		markAtBroker(plan)
 	}
 	for _, tp := range partitions {
 		if p.offline[tp] && p.set == nil {
@@ -99,28 +103,17 @@ func isDeletion(req *adminpb.PlanOffsetsRequest) bool {
 	return ok
 }
 
-// committed returns the offsets of a group.
-func (o *offsets) committed(ctx context.Context, id string) (map[topicPartition]int64, error) {
-	fetched, err := fetchOffsets(ctx, o.coordinator, id)
-	if err != nil {
-		return nil, err
+func offsetsByPartition(offsets []*adminpb.PartitionOffset) map[topicPartition]int64 {
+	byPartition := make(map[topicPartition]int64, len(offsets))
+	for _, o := range offsets {
+		byPartition[topicPartition{o.Topic, o.Partition}] = o.Offset
 	}
-	committed := map[topicPartition]int64{}
-	for _, t := range fetched.Topics {
-		for _, c := range t.Partitions {
-			committed[topicPartition{t.Topic, c.Partition}] = c.Offset
-		}
-	}
-	return committed, nil
+	return byPartition
 }
 
-// newPlanner collects the facts for a plan from the coordinator and the broker.
-func (o *offsets) newPlanner(ctx context.Context, req *adminpb.PlanOffsetsRequest) (*offsetsPlanner, error) {
-	committed, err := o.committed(ctx, req.GetGroup())
-	if err != nil {
-		return nil, err
-	}
-	p := &offsetsPlanner{req: req, committed: committed}
+// newPlanner collects the facts for a plan from the broker.
+func (o *offsets) newPlanner(ctx context.Context, req *adminpb.PlanOffsetsRequest, committed []*adminpb.PartitionOffset) (_ *offsetsPlanner, err error) {
+	p := &offsetsPlanner{req: req, committed: offsetsByPartition(committed)}
 	topics := p.topics()
 	if slices.Contains(topics, "") {
 		return nil, status.Error(codes.InvalidArgument, "the name of a topic is empty")

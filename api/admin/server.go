@@ -101,13 +101,13 @@ func New(o Options) *Server {
 		adminpb.RegisterGroupsServer(g, &groups{
 			coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, lags: lags, broker: o.Broker, log: o.Log, draining: s.draining, watching: watching,
 		})
-		adminpb.RegisterOffsetsServer(g, &offsets{coordinator: o.Coordinator, owners: o.CurrentNode, broker: o.Broker, log: o.Log})
+		adminpb.RegisterOffsetsServer(g, &offsets{coordinator: o.Coordinator, owners: o.CurrentNode, broker: o.Broker, log: o.Log, watchesOnly: o.Node.GetWatchesOnly()})
 		txns := &transactions{coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, broker: o.Broker, log: o.Log}
 		adminpb.RegisterTransactionsServer(g, txns)
 		adminpb.RegisterProducersServer(g, txns)
-		adminpb.RegisterHistoryServer(g, &historyService{coordinator: o.Coordinator, node: o.node, broker: o.Broker})
+		adminpb.RegisterHistoryServer(g, &historyService{coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, broker: o.Broker})
 		adminpb.RegisterLagsServer(g, lagService)
-		adminpb.RegisterMovesServer(g, &moves{node: o.CurrentNode, log: o.Log, draining: s.draining})
+		adminpb.RegisterMovesServer(g, &moves{node: o.CurrentNode, log: o.Log, draining: s.draining, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, clusterVersion: o.ClusterVersion, draining: s.draining})
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})
 		adminpb.RegisterQuorumServer(g, &quorumService{replica: o.Quorum, log: o.Log})

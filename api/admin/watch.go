@@ -11,6 +11,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // maxWatching limits how many WatchGroup streams may be open at the same time.
@@ -35,7 +36,12 @@ func (g *groups) WatchGroup(req *adminpb.WatchGroupRequest, stream grpc.ServerSt
 	var last *adminpb.DescribedGroup
 	for {
 		o, err := askGroup[group.Observed](stream.Context(), g.coordinator, group.Observe{Group: req.GetGroup()})
-		if err != nil {
+		if b := g.owners.brokers(); isAtBroker(err) && b != nil && req.GetBroker() {
+			if last, err = g.watchAtBroker(stream, b, req.GetGroup(), last); err != nil {
+				return err
+			}
+			continue
+		} else if err != nil {
 			return err
 		}
 		now := described(o)
@@ -61,6 +67,22 @@ func (g *groups) WatchGroup(req *adminpb.WatchGroupRequest, stream grpc.ServerSt
 			return err
 		}
 	}
+}
+
+// watchAtBroker sends a group of the broker if it has changed, and then waits for the next question. A failure ends only a stream
+// that has sent nothing yet, because a coordinator may be moving.
+func (g *groups) watchAtBroker(stream grpc.ServerStreamingServer[adminpb.DescribedGroup], b cluster.Brokers, id string, last *adminpb.DescribedGroup) (*adminpb.DescribedGroup, error) {
+	ctx := stream.Context()
+	now := describeAtBroker(ctx, b, id, false)
+	isKnown := now.ErrorCode == 0 || !now.AtBroker
+	if last == nil || isKnown && !proto.Equal(now, last) {
+		_ = syncWatcher(ctx, g.node(), id, listPatience) // the reader looks up the rebalance next
+		if err := stream.Send(now); err != nil {
+			return nil, err
+		}
+		last = now
+	}
+	return last, waitFor(ctx, g.draining, time.After(time.Second))
 }
 
 // waitFor waits for an event. It fails if the call ends or kcoord shuts down first.

@@ -65,6 +65,9 @@ func (c *conn) Sender() *group.Sender {
 	return c.sender
 }
 
+// Number implements call.Client.
+func (c *conn) Number() uint64 { return c.number }
+
 func (c *conn) brokerServes(key kmsg.Key) bool {
 	return cluster.MaxVersion(c.brokerVersions(), key) >= 0
 }

@@ -17,7 +17,7 @@ var helpSections = []struct {
 		"groups list", "groups describe", "groups watch", "groups history",
 		"offsets list", "offsets reset", "offsets history", "offsets undo", "offsets restore",
 	}},
-	{"Run kcoord:", []string{"demo", "dev", "check", "serve", "config", "token"}},
+	{"Run kcoord:", []string{"demo", "watch", "dev", "check", "serve", "config", "token"}},
 	{"Move in and out:", []string{
 		"groups take", "groups give-back", "groups resume-mirror", "txns take", "txns give-back", "offsets import", "offsets export",
 	}},

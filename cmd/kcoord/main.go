@@ -28,6 +28,7 @@ import (
 
 // commands defines the commands and flags of the command line.
 type commands struct {
+	Watch     watchCommand              `cmd:"" help:"Give the groups of any Kafka a history, undo and a page. It changes nothing there."`
 	Serve     serveCommand              `cmd:"" help:"Coordinate groups and transactions in front of a broker."`
 	Dev       devCommand                `cmd:"" help:"Run kcoord with an embedded broker, for development."`
 	Demo      demoCommand               `cmd:"" help:"Show in a few seconds that offsets survive a crash of kcoord."`
@@ -78,7 +79,7 @@ func run(args []string) int {
 	call.BindTo(ctx, (*context.Context)(nil))
 	warnOfPatterns(call)
 	err = call.Run()
-	if command := call.Command(); err != nil && (command == "serve" || command == "dev") {
+	if command := call.Command(); err != nil && (command == "serve" || command == "dev" || command == "watch") {
 		return printServerError(err)
 	}
 	return cli.PrintError(err)

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,6 +15,8 @@ type Group struct {
 	kmsg.ListGroupsResponseGroup
 	Members []string                             // their ids; set by AddMembers
 	Offsets []kmsg.OffsetFetchResponseGroupTopic // set by AddOffsets
+	// OffsetsErr is nil once AddOffsets has read all offsets of the group.
+	OffsetsErr error
 	// Description is set by AddMembers, unless the group is empty.
 	Description Description
 
@@ -52,6 +55,11 @@ func AddMembers(ctx context.Context, b Brokers, groups []*Group) error {
 
 // AddOffsets sets the committed offsets of groups. After an error, the other groups may have theirs.
 func AddOffsets(ctx context.Context, b Brokers, groups []*Group) (failed error) {
+	for _, g := range groups {
+		if g.GroupType != "share" {
+			g.OffsetsErr = errNotAsked
+		}
+	}
 	for _, batch := range batches(groups) {
 		for len(batch) > 0 && batch[0].GroupType != "share" {
 			found, err := offsets(ctx, b, idsOf(batch))
@@ -60,15 +68,29 @@ func AddOffsets(ctx context.Context, b Brokers, groups []*Group) (failed error) 
 			}
 			n := min(max(len(found), 1), len(batch)) // old brokers only answer for the first group
 			for _, g := range batch[:n] {
-				if code := found[g.Group].ErrorCode; code != kerr.GroupIDNotFound.Code {
-					failed = cmp.Or(failed, kerr.ErrorForCode(code))
-				}
-				g.Offsets = found[g.Group].Topics
+				g.Offsets, g.OffsetsErr = found[g.Group].Topics, offsetsError(found[g.Group])
+				failed = cmp.Or(failed, g.OffsetsErr)
 			}
 			batch = batch[n:]
 		}
 	}
 	return failed
+}
+
+var errNotAsked = errors.New("an earlier request for offsets has failed")
+
+func offsetsError(g kmsg.OffsetFetchResponseGroup) error {
+	if g.ErrorCode != 0 && g.ErrorCode != kerr.GroupIDNotFound.Code {
+		return kerr.ErrorForCode(g.ErrorCode)
+	}
+	for _, t := range g.Topics {
+		for _, p := range t.Partitions {
+			if err := partitionError(t.Topic, p.Partition, p.ErrorCode); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // batches splits groups so that each part fits one request: its groups have the same coordinator and type.

@@ -12,6 +12,12 @@ const TopicDeleted = "the topic was deleted"
 // Undone is the Detail of the change that an undo makes.
 const Undone = "undo"
 
+// LostAtBroker is the Detail of the change that a truncation of __consumer_offsets makes.
+const LostAtBroker = "the brokers have lost the latest commits"
+
+// AnyMember is the MemberID of Event.Presumed if the group had members, but none is known to have had the partitions.
+const AnyMember = "?"
+
 type actorKey struct{}
 
 // WithActor returns a context that names the operator behind a call.

@@ -30,6 +30,8 @@ const (
 	fieldContexts  // see appendContexts; it follows fieldChanges
 	fieldIsCommit
 	fieldSince
+	fieldSource
+	fieldPresumed // has the fields of an actor
 
 	fieldTxn protowire.Number = 20 // see appendTxn
 )
@@ -55,13 +57,7 @@ func AppendEvent(b []byte, e Event) []byte {
 	b = append(b, eventVersion)
 	b = appendInt(b, fieldAt, millis(e.At))
 	b = appendInt(b, fieldKind, int64(e.Kind))
-	b = appendText(b, fieldPrincipal, e.By.Principal)
-	b = appendText(b, fieldUser, e.By.User)
-	b = appendText(b, fieldClientID, e.By.ClientID)
-	b = appendText(b, fieldHost, e.By.Host)
-	b = appendText(b, fieldMemberID, e.By.MemberID)
-	b = appendInt(b, fieldGeneration, int64(e.By.Generation))
-	b = appendText(b, fieldTransactionalID, e.By.TransactionalID)
+	b = appendActor(b, &e.By)
 	b = appendText(b, fieldDetail, e.Detail)
 	b = appendInt(b, fieldCount, int64(e.Count))
 	if len(e.Changes) > 0 {
@@ -77,6 +73,10 @@ func AppendEvent(b []byte, e Event) []byte {
 		b = appendInt(b, fieldIsCommit, 1)
 	}
 	b = appendInt(b, fieldSince, millis(e.Since))
+	b = appendInt(b, fieldSource, int64(e.Source))
+	if e.Presumed != (Actor{}) {
+		b = appendBytes(b, fieldPresumed, appendActor(nil, &e.Presumed))
+	}
 	if e.Txn != nil {
 		b = appendBytes(b, fieldTxn, appendTxn(nil, e.Txn))
 	}
@@ -96,20 +96,6 @@ func DecodeEvent(b []byte) (Event, bool) {
 			e.At = instant(n)
 		case fieldKind:
 			e.Kind = Kind(n)
-		case fieldPrincipal:
-			e.By.Principal = string(text)
-		case fieldUser:
-			e.By.User = string(text)
-		case fieldClientID:
-			e.By.ClientID = string(text)
-		case fieldHost:
-			e.By.Host = string(text)
-		case fieldMemberID:
-			e.By.MemberID = string(text)
-		case fieldGeneration:
-			e.By.Generation = int32(n)
-		case fieldTransactionalID:
-			e.By.TransactionalID = string(text)
 		case fieldDetail:
 			e.Detail = string(text)
 		case fieldCount:
@@ -129,6 +115,12 @@ func DecodeEvent(b []byte) (Event, bool) {
 		case fieldTxn:
 			e.Txn, ok = decodeTxn(text)
 			return ok
+		case fieldSource:
+			e.Source = Source(n)
+		case fieldPresumed:
+			return eachField(text, e.Presumed.decodeField)
+		default:
+			return e.By.decodeField(field, n, text)
 		}
 		return true
 	})
@@ -136,6 +128,37 @@ func DecodeEvent(b []byte) (Event, bool) {
 		return Event{}, false
 	}
 	return e, true
+}
+
+func appendActor(b []byte, a *Actor) []byte {
+	b = appendText(b, fieldPrincipal, a.Principal)
+	b = appendText(b, fieldUser, a.User)
+	b = appendText(b, fieldClientID, a.ClientID)
+	b = appendText(b, fieldHost, a.Host)
+	b = appendText(b, fieldMemberID, a.MemberID)
+	b = appendInt(b, fieldGeneration, int64(a.Generation))
+	b = appendText(b, fieldTransactionalID, a.TransactionalID)
+	return b
+}
+
+func (a *Actor) decodeField(field protowire.Number, n int64, text []byte) bool {
+	switch field {
+	case fieldPrincipal:
+		a.Principal = string(text)
+	case fieldUser:
+		a.User = string(text)
+	case fieldClientID:
+		a.ClientID = string(text)
+	case fieldHost:
+		a.Host = string(text)
+	case fieldMemberID:
+		a.MemberID = string(text)
+	case fieldGeneration:
+		a.Generation = int32(n)
+	case fieldTransactionalID:
+		a.TransactionalID = string(text)
+	}
+	return true
 }
 
 func appendRebalance(b []byte, r *Rebalance) []byte {

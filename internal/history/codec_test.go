@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 var (
@@ -80,10 +79,10 @@ func TestLargeEventKeepsItsOffsets(t *testing.T) {
 	}
 }
 
-func TestKeysArePrivateButNotLoaded(t *testing.T) {
+func TestKeysHaveThePrefixOfTheirName(t *testing.T) {
 	name := entity.Name{Kind: entity.Txn, ID: "a"}
 	key := Key{Events, name, codecTime, 7}.Bytes()
-	if _, _, isLoaded := ownership.ParseKey(key); isLoaded || !ownership.IsPrivate(key) || !bytes.HasPrefix(key, Events.PrefixOf(name)) {
+	if !bytes.HasPrefix(key, Events.PrefixOf(name)) {
 		t.Errorf("key %q", key)
 	}
 	if other := (Key{Events, entity.Name{Kind: entity.Txn, ID: "ab"}, codecTime, 7}).Bytes(); bytes.HasPrefix(other, Events.PrefixOf(name)) {

@@ -30,6 +30,8 @@ const (
 	// Jump and SingleCommit are never stored. They are results of restore.Judge.
 	Jump
 	SingleCommit
+	// Gap ends a time whose commits compaction had removed from the broker's log before kcoord read them.
+	Gap
 )
 
 // The events of a transactional id. Txn.Rule tells them apart further.
@@ -56,11 +58,35 @@ type Event struct {
 	Txn       *Txn       // only for the events of a transactional id
 	// IsCommit means that the event is a client's commit, and that its kind is only a first impression.
 	IsCommit bool
-	// Since is the start of the lost time, for the kind Restored. Zero means unknown.
-	Since time.Time
+	// Since is the start of the lost time, for the kinds Restored and Gap. Zero means unknown.
+	Since  time.Time
+	Source Source
+	// Presumed stands in for By in an event of the broker, whose log names no senders. It is the member that had the
+	// partitions, or the one that came or went. For other commits it only tells senders apart. Never show it as the author.
+	Presumed Actor
 	// Doubt is never stored. It is a result of restore.Judge.
 	Doubt Doubt
 }
+
+// Source says how kcoord has learned of an event. The values are stored, so they never change.
+type Source uint8
+
+const (
+	Coordinated Source = iota // kcoord has coordinated the name
+	BrokerLog                 // it has read __consumer_offsets
+	BrokerPoll                // it has compared two answers of the broker, so the event may stand for several
+)
+
+// Sender returns the actor by which a commit is judged.
+func (e *Event) Sender() *Actor {
+	if e.Source != Coordinated && e.IsCommit {
+		return &e.Presumed
+	}
+	return &e.By
+}
+
+// EndsLostTime reports whether the history lacks the time before the event.
+func (e *Event) EndsLostTime() bool { return e.Kind == Restored || e.Kind == Gap }
 
 // Doubt says how well an event can be told from the ordinary work of consumers.
 type Doubt uint8
@@ -71,7 +97,8 @@ const (
 	Possible       // it may just as well be that work
 )
 
-// Actor is the client or operator behind an event. Unknown fields are empty. kcoord itself is the zero value.
+// Actor is the client or operator behind an event. Unknown fields are empty. The zero value is kcoord itself, or
+// an unknown client in an event of the broker.
 type Actor struct {
 	Principal       string
 	User            string // the name that kcoord's own commands send; not verified

@@ -54,7 +54,8 @@ type Commit struct {
 // Habit says who commits a partition, and how far. It selects the commits that get an event: those that move the offset
 // back, come from another committer than before, or move much further than before. It judges nothing: see restore.Judge.
 //
-// A Habit is soft state. The zero value means unknown, so the first commit after a restart has an event.
+// In kcoord's own groups, a Habit is soft state. The zero value means unknown, so the first commit after a restart
+// has an event.
 //
 // Two counters limit the events, and each goes down by one in every period. They have several limits, so that a common
 // cause cannot hide a rare one.
@@ -64,6 +65,19 @@ type Habit struct {
 	handovers, jumps uint8
 	flags            habitFlags
 }
+
+// Bits returns the habit as a number. Watched groups store it, so the layout never changes.
+func (h Habit) Bits() uint64 {
+	return uint64(h.client) | uint64(h.session)<<16 | uint64(h.step)<<32 | uint64(h.handovers)<<40 | uint64(h.jumps)<<48 | uint64(h.flags)<<56
+}
+
+// HabitOf is the reverse of Habit.Bits.
+func HabitOf(b uint64) Habit {
+	return Habit{uint16(b), uint16(b >> 16), Step(b >> 32), uint8(b >> 40), uint8(b >> 48), habitFlags(b >> 56)}
+}
+
+// IsJump reports whether a step is much larger than the usual one.
+func (h Habit) IsJump(step int64) bool { return step > MinJump && step/JumpFactor > h.step.Records() }
 
 type habitFlags uint8
 

@@ -23,6 +23,10 @@ const (
 	Deletions Stream = 'd'
 )
 
+// Watched has the state of the broker's groups, from which their next events follow. Its keys are no Key, and the limits
+// of the history do not apply to it.
+const Watched Stream = 'w'
+
 // Key is the key of a history record. The records of a name in a stream sort by At, and then by Sequence.
 type Key struct {
 	Stream Stream

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
 // Owner is the coordinator that serves a name.
@@ -48,6 +49,8 @@ type Question struct {
 	Found Owner
 	// Fenced is a member that the broker has refused with FENCED_INSTANCE_ID, or nil.
 	Fenced *StaticMember
+	// Passage names the author of a request that changes a group at the broker, or is nil.
+	Passage *history.Passage
 }
 
 // Answer names the owner.
@@ -69,6 +72,9 @@ var (
 	ErrUnknown  = errors.New("the broker has not said whether it has this group or transactional id")
 	ErrHeld     = errors.New("this group or transactional id is being moved, or compared with the broker after a restore")
 )
+
+// ErrOwnsNames means that a log is unfit for a node that only watches.
+var ErrOwnsNames = errors.New("kcoord coordinates names in this folder")
 
 // ErrHidden means that only a client's own connection can find out whether the broker has a name.
 var ErrHidden = errors.New("kcoord's account lacks the right Describe on it: run kcoord check, which shows how to grant the right")

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
 func TestKeysOfNamesDoNotOverlap(t *testing.T) {
@@ -57,5 +60,14 @@ func TestUnreadableMoveHoldsItsName(t *testing.T) {
 	s.Apply(Prefixes("g")[0], []byte("{"))
 	if err := s.Admit(time.Unix(1, 0), true); err != ErrHeld { //nolint:errorlint // it is not wrapped
 		t.Fatalf("got %v", err)
+	}
+}
+
+func TestKeysOfTheHistoryArePrivateButNotLoaded(t *testing.T) {
+	event := history.Key{Stream: history.Events, Name: entity.Name{Kind: entity.Txn, ID: "a"}}.Bytes()
+	for _, key := range [][]byte{event, history.Watched.Prefix()} {
+		if _, _, isLoaded := ParseKey(key); isLoaded || !IsPrivate(key) {
+			t.Errorf("key %q", key)
+		}
 	}
 }

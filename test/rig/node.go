@@ -36,7 +36,7 @@ type Node struct {
 	QuorumTLS *tls.Config // for the rig's requests to the quorum port
 
 	t       T
-	verb    string // serve or dev
+	verb    string // serve, watch or dev
 	process *launch.Process
 	log     transcript
 	logFrom int // where the log of the latest process begins
@@ -47,6 +47,18 @@ func NewDev(t T, settings Settings) *Node { return newNode(t, "dev", settings) }
 
 // NewNode returns a `kcoord serve` that is not started. The settings must name its upstream.
 func NewNode(t T, settings Settings) *Node { return newNode(t, "serve", settings) }
+
+// NewWatch returns a `kcoord watch` that is not started. It has no Address for clients.
+func NewWatch(b *Broker, settings Settings) *Node {
+	var upstream []string
+	for _, member := range b.cluster {
+		upstream = append(upstream, member.Client.Advertised)
+	}
+	n := newNode(b.t, "watch", Settings{"upstream": strings.Join(upstream, ",")}, settings)
+	delete(n.Settings, "listen")
+	n.Address = ""
+	return n
+}
 
 // NewSidecar returns a sidecar that is not started. It listens on the broker's advertised address. If that is still the
 // broker's own, NewSidecar changes it, so the broker must start later.

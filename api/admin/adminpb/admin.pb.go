@@ -70,7 +70,9 @@ type DescribeNodeResponse struct {
 	Upstream string `protobuf:"bytes,4,opt,name=upstream,proto3" json:"upstream,omitempty"`
 	// A random id of this process. kcoord's Kafka listeners return it to kcoord's own commands, which can thus detect that
 	// an address belongs to kcoord and not to a broker.
-	Instance      string `protobuf:"bytes,5,opt,name=instance,proto3" json:"instance,omitempty"`
+	Instance string `protobuf:"bytes,5,opt,name=instance,proto3" json:"instance,omitempty"`
+	// The process is "kcoord watch": it has no port for Kafka clients, and owns no group.
+	WatchesOnly   bool `protobuf:"varint,6,opt,name=watches_only,json=watchesOnly,proto3" json:"watches_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -138,6 +140,13 @@ func (x *DescribeNodeResponse) GetInstance() string {
 		return x.Instance
 	}
 	return ""
+}
+
+func (x *DescribeNodeResponse) GetWatchesOnly() bool {
+	if x != nil {
+		return x.WatchesOnly
+	}
+	return false
 }
 
 type ListGroupsRequest struct {
@@ -401,8 +410,10 @@ type ListedGroup struct {
 	// The number of partitions whose end is unknown or below the offset, or in which records of an unknown age wait.
 	// Absent: none.
 	UnknownPartitions *int32 `protobuf:"varint,15,opt,name=unknown_partitions,json=unknownPartitions,proto3,oneof" json:"unknown_partitions,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// What needs attention, the most serious first, if the lag is requested.
+	Findings      []*Finding `protobuf:"bytes,16,rep,name=findings,proto3" json:"findings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListedGroup) Reset() {
@@ -540,6 +551,96 @@ func (x *ListedGroup) GetUnknownPartitions() int32 {
 	return 0
 }
 
+func (x *ListedGroup) GetFindings() []*Finding {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
+// Finding is something about a group that needs attention. All services and the metric kcoord_group_findings share them.
+type Finding struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "lost-records", "stuck", "no-members", "falling-behind", "long-rebalance", "repeated-rebalances", "reset",
+	// "records-expire-soon", "offsets-expire-soon", "not-mirrored" or "not-judged". Later releases may add kinds.
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// Records are lost, or wait for a consumer that does not read them. Otherwise the finding is a warning.
+	Severe bool `protobuf:"varint,2,opt,name=severe,proto3" json:"severe,omitempty"`
+	// What is wrong and why, as the rest of a sentence that begins with the group's name. It ends with a period.
+	Text string `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	// When it began, in milliseconds since 1970. It may have begun earlier. Absent if unknown.
+	SinceMs *int64 `protobuf:"varint,4,opt,name=since_ms,json=sinceMs,proto3,oneof" json:"since_ms,omitempty"`
+	// The command to run next, without flags for the admin API. It may be empty.
+	Command       string `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Finding) Reset() {
+	*x = Finding{}
+	mi := &file_admin_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Finding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Finding) ProtoMessage() {}
+
+func (x *Finding) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Finding.ProtoReflect.Descriptor instead.
+func (*Finding) Descriptor() ([]byte, []int) {
+	return file_admin_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Finding) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Finding) GetSevere() bool {
+	if x != nil {
+		return x.Severe
+	}
+	return false
+}
+
+func (x *Finding) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Finding) GetSinceMs() int64 {
+	if x != nil && x.SinceMs != nil {
+		return *x.SinceMs
+	}
+	return 0
+}
+
+func (x *Finding) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
+}
+
 type DescribeGroupsRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Groups []string               `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
@@ -553,7 +654,7 @@ type DescribeGroupsRequest struct {
 
 func (x *DescribeGroupsRequest) Reset() {
 	*x = DescribeGroupsRequest{}
-	mi := &file_admin_proto_msgTypes[5]
+	mi := &file_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -565,7 +666,7 @@ func (x *DescribeGroupsRequest) String() string {
 func (*DescribeGroupsRequest) ProtoMessage() {}
 
 func (x *DescribeGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[5]
+	mi := &file_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -578,7 +679,7 @@ func (x *DescribeGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{5}
+	return file_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DescribeGroupsRequest) GetGroups() []string {
@@ -611,7 +712,7 @@ type DescribeGroupsResponse struct {
 
 func (x *DescribeGroupsResponse) Reset() {
 	*x = DescribeGroupsResponse{}
-	mi := &file_admin_proto_msgTypes[6]
+	mi := &file_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -623,7 +724,7 @@ func (x *DescribeGroupsResponse) String() string {
 func (*DescribeGroupsResponse) ProtoMessage() {}
 
 func (x *DescribeGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[6]
+	mi := &file_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -636,7 +737,7 @@ func (x *DescribeGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{6}
+	return file_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DescribeGroupsResponse) GetGroups() []*DescribedGroup {
@@ -680,15 +781,17 @@ type DescribedGroup struct {
 	// The broker owns the group. Unless the request sets "broker", the error is GROUP_ID_NOT_FOUND.
 	AtBroker bool `protobuf:"varint,17,opt,name=at_broker,json=atBroker,proto3" json:"at_broker,omitempty"`
 	// The time of the latest commit or reset among the offsets, in milliseconds since 1970, if offsets are requested.
-	// Absent if the group has none, or if the broker owns it.
-	LastCommitMs  *int64 `protobuf:"varint,18,opt,name=last_commit_ms,json=lastCommitMs,proto3,oneof" json:"last_commit_ms,omitempty"`
+	// Absent if the group has none, or if the time is unknown.
+	LastCommitMs *int64 `protobuf:"varint,18,opt,name=last_commit_ms,json=lastCommitMs,proto3,oneof" json:"last_commit_ms,omitempty"`
+	// What needs attention, the most serious first, if offsets are requested.
+	Findings      []*Finding `protobuf:"bytes,19,rep,name=findings,proto3" json:"findings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribedGroup) Reset() {
 	*x = DescribedGroup{}
-	mi := &file_admin_proto_msgTypes[7]
+	mi := &file_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -700,7 +803,7 @@ func (x *DescribedGroup) String() string {
 func (*DescribedGroup) ProtoMessage() {}
 
 func (x *DescribedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[7]
+	mi := &file_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -713,7 +816,7 @@ func (x *DescribedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribedGroup.ProtoReflect.Descriptor instead.
 func (*DescribedGroup) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{7}
+	return file_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DescribedGroup) GetGroup() string {
@@ -842,6 +945,13 @@ func (x *DescribedGroup) GetLastCommitMs() int64 {
 	return 0
 }
 
+func (x *DescribedGroup) GetFindings() []*Finding {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
 // BlockingTransaction is the first open transaction in some partitions. read_committed consumers wait until it ends.
 type BlockingTransaction struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -862,7 +972,7 @@ type BlockingTransaction struct {
 
 func (x *BlockingTransaction) Reset() {
 	*x = BlockingTransaction{}
-	mi := &file_admin_proto_msgTypes[8]
+	mi := &file_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -874,7 +984,7 @@ func (x *BlockingTransaction) String() string {
 func (*BlockingTransaction) ProtoMessage() {}
 
 func (x *BlockingTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[8]
+	mi := &file_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -887,7 +997,7 @@ func (x *BlockingTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockingTransaction.ProtoReflect.Descriptor instead.
 func (*BlockingTransaction) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{8}
+	return file_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BlockingTransaction) GetTransactionalId() string {
@@ -951,7 +1061,7 @@ type Rebalance struct {
 	// The client's own explanation, if it sent one.
 	Reason  string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	BeganMs int64  `protobuf:"varint,5,opt,name=began_ms,json=beganMs,proto3" json:"began_ms,omitempty"`
-	// Absent while the rebalance runs.
+	// Absent while the rebalance runs. For a group of the broker it is 0, and "began_ms" is the end.
 	DurationMs *int64 `protobuf:"varint,6,opt,name=duration_ms,json=durationMs,proto3,oneof" json:"duration_ms,omitempty"`
 	// The number of members that were removed because they did not join in time.
 	LateMembers   int32 `protobuf:"varint,7,opt,name=late_members,json=lateMembers,proto3" json:"late_members,omitempty"`
@@ -961,7 +1071,7 @@ type Rebalance struct {
 
 func (x *Rebalance) Reset() {
 	*x = Rebalance{}
-	mi := &file_admin_proto_msgTypes[9]
+	mi := &file_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1083,7 @@ func (x *Rebalance) String() string {
 func (*Rebalance) ProtoMessage() {}
 
 func (x *Rebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[9]
+	mi := &file_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1096,7 @@ func (x *Rebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rebalance.ProtoReflect.Descriptor instead.
 func (*Rebalance) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{9}
+	return file_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Rebalance) GetCause() string {
@@ -1057,7 +1167,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_admin_proto_msgTypes[10]
+	mi := &file_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1069,7 +1179,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[10]
+	mi := &file_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1082,7 +1192,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{10}
+	return file_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Member) GetMemberId() string {
@@ -1154,7 +1264,7 @@ type ConsumerMember struct {
 
 func (x *ConsumerMember) Reset() {
 	*x = ConsumerMember{}
-	mi := &file_admin_proto_msgTypes[11]
+	mi := &file_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1276,7 @@ func (x *ConsumerMember) String() string {
 func (*ConsumerMember) ProtoMessage() {}
 
 func (x *ConsumerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[11]
+	mi := &file_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1289,7 @@ func (x *ConsumerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerMember.ProtoReflect.Descriptor instead.
 func (*ConsumerMember) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{11}
+	return file_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ConsumerMember) GetEpoch() int32 {
@@ -1246,7 +1356,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_admin_proto_msgTypes[12]
+	mi := &file_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +1368,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[12]
+	mi := &file_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +1381,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{12}
+	return file_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Revocation) GetPartitions() []*TopicPartitions {
@@ -1305,7 +1415,7 @@ type TopicPartitions struct {
 
 func (x *TopicPartitions) Reset() {
 	*x = TopicPartitions{}
-	mi := &file_admin_proto_msgTypes[13]
+	mi := &file_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1317,7 +1427,7 @@ func (x *TopicPartitions) String() string {
 func (*TopicPartitions) ProtoMessage() {}
 
 func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[13]
+	mi := &file_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1330,7 +1440,7 @@ func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicPartitions.ProtoReflect.Descriptor instead.
 func (*TopicPartitions) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{13}
+	return file_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TopicPartitions) GetTopic() string {
@@ -1355,7 +1465,7 @@ type ListQuarantinedRequest struct {
 
 func (x *ListQuarantinedRequest) Reset() {
 	*x = ListQuarantinedRequest{}
-	mi := &file_admin_proto_msgTypes[14]
+	mi := &file_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1367,7 +1477,7 @@ func (x *ListQuarantinedRequest) String() string {
 func (*ListQuarantinedRequest) ProtoMessage() {}
 
 func (x *ListQuarantinedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[14]
+	mi := &file_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1380,7 +1490,7 @@ func (x *ListQuarantinedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuarantinedRequest.ProtoReflect.Descriptor instead.
 func (*ListQuarantinedRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{14}
+	return file_admin_proto_rawDescGZIP(), []int{15}
 }
 
 type ListQuarantinedResponse struct {
@@ -1392,7 +1502,7 @@ type ListQuarantinedResponse struct {
 
 func (x *ListQuarantinedResponse) Reset() {
 	*x = ListQuarantinedResponse{}
-	mi := &file_admin_proto_msgTypes[15]
+	mi := &file_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1404,7 +1514,7 @@ func (x *ListQuarantinedResponse) String() string {
 func (*ListQuarantinedResponse) ProtoMessage() {}
 
 func (x *ListQuarantinedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[15]
+	mi := &file_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1417,7 +1527,7 @@ func (x *ListQuarantinedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuarantinedResponse.ProtoReflect.Descriptor instead.
 func (*ListQuarantinedResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{15}
+	return file_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListQuarantinedResponse) GetGroups() []*QuarantinedGroup {
@@ -1438,7 +1548,7 @@ type QuarantinedGroup struct {
 
 func (x *QuarantinedGroup) Reset() {
 	*x = QuarantinedGroup{}
-	mi := &file_admin_proto_msgTypes[16]
+	mi := &file_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1450,7 +1560,7 @@ func (x *QuarantinedGroup) String() string {
 func (*QuarantinedGroup) ProtoMessage() {}
 
 func (x *QuarantinedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[16]
+	mi := &file_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1463,7 +1573,7 @@ func (x *QuarantinedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantinedGroup.ProtoReflect.Descriptor instead.
 func (*QuarantinedGroup) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{16}
+	return file_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *QuarantinedGroup) GetGroup() string {
@@ -1495,7 +1605,7 @@ type UnreadableRecord struct {
 
 func (x *UnreadableRecord) Reset() {
 	*x = UnreadableRecord{}
-	mi := &file_admin_proto_msgTypes[17]
+	mi := &file_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1507,7 +1617,7 @@ func (x *UnreadableRecord) String() string {
 func (*UnreadableRecord) ProtoMessage() {}
 
 func (x *UnreadableRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[17]
+	mi := &file_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1520,7 +1630,7 @@ func (x *UnreadableRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadableRecord.ProtoReflect.Descriptor instead.
 func (*UnreadableRecord) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{17}
+	return file_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UnreadableRecord) GetType() string {
@@ -1560,7 +1670,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_admin_proto_msgTypes[18]
+	mi := &file_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1572,7 +1682,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[18]
+	mi := &file_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1585,7 +1695,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{18}
+	return file_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DeleteGroupRequest) GetGroup() string {
@@ -1605,7 +1715,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_admin_proto_msgTypes[19]
+	mi := &file_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1617,7 +1727,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[19]
+	mi := &file_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1630,7 +1740,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{19}
+	return file_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DeleteGroupResponse) GetMirrorProblem() string {
@@ -1641,15 +1751,17 @@ func (x *DeleteGroupResponse) GetMirrorProblem() string {
 }
 
 type WatchGroupRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// Ask the broker each second if it owns the group.
+	Broker        bool `protobuf:"varint,2,opt,name=broker,proto3" json:"broker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchGroupRequest) Reset() {
 	*x = WatchGroupRequest{}
-	mi := &file_admin_proto_msgTypes[20]
+	mi := &file_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1661,7 +1773,7 @@ func (x *WatchGroupRequest) String() string {
 func (*WatchGroupRequest) ProtoMessage() {}
 
 func (x *WatchGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[20]
+	mi := &file_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1674,7 +1786,7 @@ func (x *WatchGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchGroupRequest.ProtoReflect.Descriptor instead.
 func (*WatchGroupRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{20}
+	return file_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *WatchGroupRequest) GetGroup() string {
@@ -1682,6 +1794,13 @@ func (x *WatchGroupRequest) GetGroup() string {
 		return x.Group
 	}
 	return ""
+}
+
+func (x *WatchGroupRequest) GetBroker() bool {
+	if x != nil {
+		return x.Broker
+	}
+	return false
 }
 
 type ListOffsetsRequest struct {
@@ -1699,7 +1818,7 @@ type ListOffsetsRequest struct {
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_admin_proto_msgTypes[21]
+	mi := &file_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1711,7 +1830,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[21]
+	mi := &file_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1724,7 +1843,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{21}
+	return file_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListOffsetsRequest) GetGroup() string {
@@ -1766,7 +1885,7 @@ type ListOffsetsResponse struct {
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_admin_proto_msgTypes[22]
+	mi := &file_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1778,7 +1897,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[22]
+	mi := &file_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1791,7 +1910,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{22}
+	return file_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListOffsetsResponse) GetOffsets() []*PartitionOffset {
@@ -1838,7 +1957,7 @@ type PartitionOffset struct {
 
 func (x *PartitionOffset) Reset() {
 	*x = PartitionOffset{}
-	mi := &file_admin_proto_msgTypes[23]
+	mi := &file_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1850,7 +1969,7 @@ func (x *PartitionOffset) String() string {
 func (*PartitionOffset) ProtoMessage() {}
 
 func (x *PartitionOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[23]
+	mi := &file_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1863,7 +1982,7 @@ func (x *PartitionOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionOffset.ProtoReflect.Descriptor instead.
 func (*PartitionOffset) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{23}
+	return file_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PartitionOffset) GetTopic() string {
@@ -1971,14 +2090,16 @@ type PlanOffsetsRequest struct {
 	// Return a plan even if the logs of some partitions are unknown. These are in "left_out". With "set", they get a note instead.
 	AllowOffline bool `protobuf:"varint,11,opt,name=allow_offline,json=allowOffline,proto3" json:"allow_offline,omitempty"`
 	// Refuse a "timestamp" in the future with INVALID_ARGUMENT.
-	RefuseFuture  bool `protobuf:"varint,12,opt,name=refuse_future,json=refuseFuture,proto3" json:"refuse_future,omitempty"`
+	RefuseFuture bool `protobuf:"varint,12,opt,name=refuse_future,json=refuseFuture,proto3" json:"refuse_future,omitempty"`
+	// Return a plan with "at_broker" if the broker owns the group.
+	Broker        bool `protobuf:"varint,13,opt,name=broker,proto3" json:"broker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PlanOffsetsRequest) Reset() {
 	*x = PlanOffsetsRequest{}
-	mi := &file_admin_proto_msgTypes[24]
+	mi := &file_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1990,7 +2111,7 @@ func (x *PlanOffsetsRequest) String() string {
 func (*PlanOffsetsRequest) ProtoMessage() {}
 
 func (x *PlanOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[24]
+	mi := &file_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2124,7 @@ func (x *PlanOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*PlanOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{24}
+	return file_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PlanOffsetsRequest) GetGroup() string {
@@ -2111,6 +2232,13 @@ func (x *PlanOffsetsRequest) GetRefuseFuture() bool {
 	return false
 }
 
+func (x *PlanOffsetsRequest) GetBroker() bool {
+	if x != nil {
+		return x.Broker
+	}
+	return false
+}
+
 type isPlanOffsetsRequest_Target interface {
 	isPlanOffsetsRequest_Target()
 }
@@ -2172,7 +2300,7 @@ type OffsetsToSet struct {
 
 func (x *OffsetsToSet) Reset() {
 	*x = OffsetsToSet{}
-	mi := &file_admin_proto_msgTypes[25]
+	mi := &file_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2184,7 +2312,7 @@ func (x *OffsetsToSet) String() string {
 func (*OffsetsToSet) ProtoMessage() {}
 
 func (x *OffsetsToSet) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[25]
+	mi := &file_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2197,7 +2325,7 @@ func (x *OffsetsToSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsToSet.ProtoReflect.Descriptor instead.
 func (*OffsetsToSet) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{25}
+	return file_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *OffsetsToSet) GetOffsets() []*OffsetToSet {
@@ -2221,7 +2349,7 @@ type OffsetToSet struct {
 
 func (x *OffsetToSet) Reset() {
 	*x = OffsetToSet{}
-	mi := &file_admin_proto_msgTypes[26]
+	mi := &file_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2233,7 +2361,7 @@ func (x *OffsetToSet) String() string {
 func (*OffsetToSet) ProtoMessage() {}
 
 func (x *OffsetToSet) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[26]
+	mi := &file_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2246,7 +2374,7 @@ func (x *OffsetToSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetToSet.ProtoReflect.Descriptor instead.
 func (*OffsetToSet) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{26}
+	return file_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *OffsetToSet) GetTopic() string {
@@ -2297,14 +2425,16 @@ type OffsetsPlan struct {
 	// Only with "allow_offline". ApplyOffsets ignores it.
 	LeftOut *OfflinePartitions `protobuf:"bytes,5,opt,name=left_out,json=leftOut,proto3,oneof" json:"left_out,omitempty"`
 	// The group does not exist, so the plan creates it. Absent: false. ApplyOffsets ignores it.
-	CreatesGroup  *bool `protobuf:"varint,6,opt,name=creates_group,json=createsGroup,proto3,oneof" json:"creates_group,omitempty"`
+	CreatesGroup *bool `protobuf:"varint,6,opt,name=creates_group,json=createsGroup,proto3,oneof" json:"creates_group,omitempty"`
+	// Unless kcoord has the group, commit the changes at the broker. Such a plan always has a "reason", which may be empty.
+	AtBroker      *bool `protobuf:"varint,7,opt,name=at_broker,json=atBroker,proto3,oneof" json:"at_broker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OffsetsPlan) Reset() {
 	*x = OffsetsPlan{}
-	mi := &file_admin_proto_msgTypes[27]
+	mi := &file_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2316,7 +2446,7 @@ func (x *OffsetsPlan) String() string {
 func (*OffsetsPlan) ProtoMessage() {}
 
 func (x *OffsetsPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[27]
+	mi := &file_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2329,7 +2459,7 @@ func (x *OffsetsPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsPlan.ProtoReflect.Descriptor instead.
 func (*OffsetsPlan) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{27}
+	return file_admin_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *OffsetsPlan) GetGroup() string {
@@ -2374,6 +2504,13 @@ func (x *OffsetsPlan) GetCreatesGroup() bool {
 	return false
 }
 
+func (x *OffsetsPlan) GetAtBroker() bool {
+	if x != nil && x.AtBroker != nil {
+		return *x.AtBroker
+	}
+	return false
+}
+
 type OfflinePartitions struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Partitions []*TopicPartitions     `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
@@ -2385,7 +2522,7 @@ type OfflinePartitions struct {
 
 func (x *OfflinePartitions) Reset() {
 	*x = OfflinePartitions{}
-	mi := &file_admin_proto_msgTypes[28]
+	mi := &file_admin_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2397,7 +2534,7 @@ func (x *OfflinePartitions) String() string {
 func (*OfflinePartitions) ProtoMessage() {}
 
 func (x *OfflinePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[28]
+	mi := &file_admin_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2410,7 +2547,7 @@ func (x *OfflinePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfflinePartitions.ProtoReflect.Descriptor instead.
 func (*OfflinePartitions) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{28}
+	return file_admin_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *OfflinePartitions) GetPartitions() []*TopicPartitions {
@@ -2442,7 +2579,7 @@ type CheckOffsetsRequest struct {
 
 func (x *CheckOffsetsRequest) Reset() {
 	*x = CheckOffsetsRequest{}
-	mi := &file_admin_proto_msgTypes[29]
+	mi := &file_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2454,7 +2591,7 @@ func (x *CheckOffsetsRequest) String() string {
 func (*CheckOffsetsRequest) ProtoMessage() {}
 
 func (x *CheckOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[29]
+	mi := &file_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2467,7 +2604,7 @@ func (x *CheckOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CheckOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{29}
+	return file_admin_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CheckOffsetsRequest) GetPlan() *OffsetsPlan {
@@ -2511,7 +2648,7 @@ type CheckOffsetsResponse struct {
 
 func (x *CheckOffsetsResponse) Reset() {
 	*x = CheckOffsetsResponse{}
-	mi := &file_admin_proto_msgTypes[30]
+	mi := &file_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +2660,7 @@ func (x *CheckOffsetsResponse) String() string {
 func (*CheckOffsetsResponse) ProtoMessage() {}
 
 func (x *CheckOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[30]
+	mi := &file_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +2673,7 @@ func (x *CheckOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CheckOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{30}
+	return file_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CheckOffsetsResponse) GetWarnings() []string {
@@ -2581,7 +2718,7 @@ type OffsetChange struct {
 
 func (x *OffsetChange) Reset() {
 	*x = OffsetChange{}
-	mi := &file_admin_proto_msgTypes[31]
+	mi := &file_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2593,7 +2730,7 @@ func (x *OffsetChange) String() string {
 func (*OffsetChange) ProtoMessage() {}
 
 func (x *OffsetChange) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[31]
+	mi := &file_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2606,7 +2743,7 @@ func (x *OffsetChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetChange.ProtoReflect.Descriptor instead.
 func (*OffsetChange) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{31}
+	return file_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *OffsetChange) GetTopic() string {
@@ -2676,7 +2813,7 @@ type ApplyOffsetsResponse struct {
 
 func (x *ApplyOffsetsResponse) Reset() {
 	*x = ApplyOffsetsResponse{}
-	mi := &file_admin_proto_msgTypes[32]
+	mi := &file_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2688,7 +2825,7 @@ func (x *ApplyOffsetsResponse) String() string {
 func (*ApplyOffsetsResponse) ProtoMessage() {}
 
 func (x *ApplyOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[32]
+	mi := &file_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2701,7 +2838,7 @@ func (x *ApplyOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ApplyOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{32}
+	return file_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ApplyOffsetsResponse) GetMirrorProblem() string {
@@ -2723,7 +2860,7 @@ type GroupInUse struct {
 
 func (x *GroupInUse) Reset() {
 	*x = GroupInUse{}
-	mi := &file_admin_proto_msgTypes[33]
+	mi := &file_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2735,7 +2872,7 @@ func (x *GroupInUse) String() string {
 func (*GroupInUse) ProtoMessage() {}
 
 func (x *GroupInUse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[33]
+	mi := &file_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2748,7 +2885,7 @@ func (x *GroupInUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInUse.ProtoReflect.Descriptor instead.
 func (*GroupInUse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{33}
+	return file_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GroupInUse) GetGroup() string {
@@ -2783,7 +2920,7 @@ type OffsetsDiffer struct {
 
 func (x *OffsetsDiffer) Reset() {
 	*x = OffsetsDiffer{}
-	mi := &file_admin_proto_msgTypes[34]
+	mi := &file_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2795,7 +2932,7 @@ func (x *OffsetsDiffer) String() string {
 func (*OffsetsDiffer) ProtoMessage() {}
 
 func (x *OffsetsDiffer) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[34]
+	mi := &file_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2808,7 +2945,7 @@ func (x *OffsetsDiffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsDiffer.ProtoReflect.Descriptor instead.
 func (*OffsetsDiffer) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{34}
+	return file_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *OffsetsDiffer) GetGroup() string {
@@ -2837,7 +2974,7 @@ type OffsetDifference struct {
 
 func (x *OffsetDifference) Reset() {
 	*x = OffsetDifference{}
-	mi := &file_admin_proto_msgTypes[35]
+	mi := &file_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2849,7 +2986,7 @@ func (x *OffsetDifference) String() string {
 func (*OffsetDifference) ProtoMessage() {}
 
 func (x *OffsetDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[35]
+	mi := &file_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2862,7 +2999,7 @@ func (x *OffsetDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetDifference.ProtoReflect.Descriptor instead.
 func (*OffsetDifference) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{35}
+	return file_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *OffsetDifference) GetTopic() string {
@@ -2898,7 +3035,7 @@ var File_admin_proto protoreflect.FileDescriptor
 const file_admin_proto_rawDesc = "" +
 	"\n" +
 	"\vadmin.proto\x12\x0fkcoord.admin.v1\"\x15\n" +
-	"\x13DescribeNodeRequest\"\xa0\x01\n" +
+	"\x13DescribeNodeRequest\"\xc3\x01\n" +
 	"\x14DescribeNodeResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06listen\x18\x02 \x01(\tR\x06listen\x12\x1e\n" +
@@ -2906,7 +3043,8 @@ const file_admin_proto_rawDesc = "" +
 	"advertised\x18\x03 \x01(\tR\n" +
 	"advertised\x12\x1a\n" +
 	"\bupstream\x18\x04 \x01(\tR\bupstream\x12\x1a\n" +
-	"\binstance\x18\x05 \x01(\tR\binstance\"\xce\x01\n" +
+	"\binstance\x18\x05 \x01(\tR\binstance\x12!\n" +
+	"\fwatches_only\x18\x06 \x01(\bR\vwatchesOnly\"\xce\x01\n" +
 	"\x11ListGroupsRequest\x12\x16\n" +
 	"\x06states\x18\x01 \x03(\tR\x06states\x12\x14\n" +
 	"\x05types\x18\x02 \x03(\tR\x05types\x12\x18\n" +
@@ -2931,7 +3069,7 @@ const file_admin_proto_rawDesc = "" +
 	"\x0edeleted_groups\x18\t \x03(\tR\rdeletedGroupsB\f\n" +
 	"\n" +
 	"_next_pageB\r\n" +
-	"\v_lag_age_ms\"\xc1\x04\n" +
+	"\v_lag_age_ms\"\xf7\x04\n" +
 	"\vListedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
@@ -2950,18 +3088,26 @@ const file_admin_proto_rawDesc = "" +
 	"\n" +
 	"lag_change\x18\r \x01(\x03H\x02R\tlagChange\x88\x01\x01\x12&\n" +
 	"\flost_records\x18\x0e \x01(\x03H\x03R\vlostRecords\x88\x01\x01\x122\n" +
-	"\x12unknown_partitions\x18\x0f \x01(\x05H\x04R\x11unknownPartitions\x88\x01\x01B\x06\n" +
+	"\x12unknown_partitions\x18\x0f \x01(\x05H\x04R\x11unknownPartitions\x88\x01\x01\x124\n" +
+	"\bfindings\x18\x10 \x03(\v2\x18.kcoord.admin.v1.FindingR\bfindingsB\x06\n" +
 	"\x04_lagB\x0e\n" +
 	"\f_lag_secondsB\r\n" +
 	"\v_lag_changeB\x0f\n" +
 	"\r_lost_recordsB\x15\n" +
-	"\x13_unknown_partitions\"a\n" +
+	"\x13_unknown_partitions\"\x90\x01\n" +
+	"\aFinding\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
+	"\x06severe\x18\x02 \x01(\bR\x06severe\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\x12\x1e\n" +
+	"\bsince_ms\x18\x04 \x01(\x03H\x00R\asinceMs\x88\x01\x01\x12\x18\n" +
+	"\acommand\x18\x05 \x01(\tR\acommandB\v\n" +
+	"\t_since_ms\"a\n" +
 	"\x15DescribeGroupsRequest\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\tR\x06groups\x12\x18\n" +
 	"\aoffsets\x18\x02 \x01(\bR\aoffsets\x12\x16\n" +
 	"\x06broker\x18\x03 \x01(\bR\x06broker\"Q\n" +
 	"\x16DescribeGroupsResponse\x127\n" +
-	"\x06groups\x18\x01 \x03(\v2\x1f.kcoord.admin.v1.DescribedGroupR\x06groups\"\x83\x06\n" +
+	"\x06groups\x18\x01 \x03(\v2\x1f.kcoord.admin.v1.DescribedGroupR\x06groups\"\xb9\x06\n" +
 	"\x0eDescribedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1d\n" +
 	"\n" +
@@ -2984,7 +3130,8 @@ const file_admin_proto_rawDesc = "" +
 	"\x04type\x18\x0f \x01(\tR\x04type\x12.\n" +
 	"\x10assignment_epoch\x18\x10 \x01(\x05H\x00R\x0fassignmentEpoch\x88\x01\x01\x12\x1b\n" +
 	"\tat_broker\x18\x11 \x01(\bR\batBroker\x12)\n" +
-	"\x0elast_commit_ms\x18\x12 \x01(\x03H\x01R\flastCommitMs\x88\x01\x01B\x13\n" +
+	"\x0elast_commit_ms\x18\x12 \x01(\x03H\x01R\flastCommitMs\x88\x01\x01\x124\n" +
+	"\bfindings\x18\x13 \x03(\v2\x18.kcoord.admin.v1.FindingR\bfindingsB\x13\n" +
 	"\x11_assignment_epochB\x11\n" +
 	"\x0f_last_commit_ms\"\xb1\x02\n" +
 	"\x13BlockingTransaction\x12)\n" +
@@ -3062,9 +3209,10 @@ const file_admin_proto_rawDesc = "" +
 	"\x12DeleteGroupRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\"<\n" +
 	"\x13DeleteGroupResponse\x12%\n" +
-	"\x0emirror_problem\x18\x01 \x01(\tR\rmirrorProblem\")\n" +
+	"\x0emirror_problem\x18\x01 \x01(\tR\rmirrorProblem\"A\n" +
 	"\x11WatchGroupRequest\x12\x14\n" +
-	"\x05group\x18\x01 \x01(\tR\x05group\"\xa9\x01\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
+	"\x06broker\x18\x02 \x01(\bR\x06broker\"\xa9\x01\n" +
 	"\x12ListOffsetsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12@\n" +
 	"\n" +
@@ -3098,7 +3246,7 @@ const file_admin_proto_rawDesc = "" +
 	"\f_lag_secondsB\x0f\n" +
 	"\r_lost_recordsB\x0f\n" +
 	"\r_unsubscribedB\x0e\n" +
-	"\f_read_denied\"\xc1\x03\n" +
+	"\f_read_denied\"\xd9\x03\n" +
 	"\x12PlanOffsetsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12@\n" +
 	"\n" +
@@ -3114,7 +3262,8 @@ const file_admin_proto_rawDesc = "" +
 	"\rallow_members\x18\n" +
 	" \x01(\bR\fallowMembers\x12#\n" +
 	"\rallow_offline\x18\v \x01(\bR\fallowOffline\x12#\n" +
-	"\rrefuse_future\x18\f \x01(\bR\frefuseFutureB\b\n" +
+	"\rrefuse_future\x18\f \x01(\bR\frefuseFuture\x12\x16\n" +
+	"\x06broker\x18\r \x01(\bR\x06brokerB\b\n" +
 	"\x06target\"F\n" +
 	"\fOffsetsToSet\x126\n" +
 	"\aoffsets\x18\x01 \x03(\v2\x1c.kcoord.admin.v1.OffsetToSetR\aoffsets\"\xae\x01\n" +
@@ -3124,17 +3273,20 @@ const file_admin_proto_rawDesc = "" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12&\n" +
 	"\fleader_epoch\x18\x04 \x01(\x05H\x00R\vleaderEpoch\x88\x01\x01\x12\x1a\n" +
 	"\bmetadata\x18\x05 \x01(\tR\bmetadataB\x0f\n" +
-	"\r_leader_epoch\"\xa7\x02\n" +
+	"\r_leader_epoch\"\xd7\x02\n" +
 	"\vOffsetsPlan\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x127\n" +
 	"\achanges\x18\x03 \x03(\v2\x1d.kcoord.admin.v1.OffsetChangeR\achanges\x12\x1b\n" +
 	"\x06reason\x18\x04 \x01(\tH\x00R\x06reason\x88\x01\x01\x12B\n" +
 	"\bleft_out\x18\x05 \x01(\v2\".kcoord.admin.v1.OfflinePartitionsH\x01R\aleftOut\x88\x01\x01\x12(\n" +
-	"\rcreates_group\x18\x06 \x01(\bH\x02R\fcreatesGroup\x88\x01\x01B\t\n" +
+	"\rcreates_group\x18\x06 \x01(\bH\x02R\fcreatesGroup\x88\x01\x01\x12 \n" +
+	"\tat_broker\x18\a \x01(\bH\x03R\batBroker\x88\x01\x01B\t\n" +
 	"\a_reasonB\v\n" +
 	"\t_left_outB\x10\n" +
-	"\x0e_creates_group\"k\n" +
+	"\x0e_creates_groupB\f\n" +
+	"\n" +
+	"_at_broker\"k\n" +
 	"\x11OfflinePartitions\x12@\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\n" +
@@ -3213,100 +3365,103 @@ func file_admin_proto_rawDescGZIP() []byte {
 	return file_admin_proto_rawDescData
 }
 
-var file_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_admin_proto_goTypes = []any{
 	(*DescribeNodeRequest)(nil),     // 0: kcoord.admin.v1.DescribeNodeRequest
 	(*DescribeNodeResponse)(nil),    // 1: kcoord.admin.v1.DescribeNodeResponse
 	(*ListGroupsRequest)(nil),       // 2: kcoord.admin.v1.ListGroupsRequest
 	(*ListGroupsResponse)(nil),      // 3: kcoord.admin.v1.ListGroupsResponse
 	(*ListedGroup)(nil),             // 4: kcoord.admin.v1.ListedGroup
-	(*DescribeGroupsRequest)(nil),   // 5: kcoord.admin.v1.DescribeGroupsRequest
-	(*DescribeGroupsResponse)(nil),  // 6: kcoord.admin.v1.DescribeGroupsResponse
-	(*DescribedGroup)(nil),          // 7: kcoord.admin.v1.DescribedGroup
-	(*BlockingTransaction)(nil),     // 8: kcoord.admin.v1.BlockingTransaction
-	(*Rebalance)(nil),               // 9: kcoord.admin.v1.Rebalance
-	(*Member)(nil),                  // 10: kcoord.admin.v1.Member
-	(*ConsumerMember)(nil),          // 11: kcoord.admin.v1.ConsumerMember
-	(*Revocation)(nil),              // 12: kcoord.admin.v1.Revocation
-	(*TopicPartitions)(nil),         // 13: kcoord.admin.v1.TopicPartitions
-	(*ListQuarantinedRequest)(nil),  // 14: kcoord.admin.v1.ListQuarantinedRequest
-	(*ListQuarantinedResponse)(nil), // 15: kcoord.admin.v1.ListQuarantinedResponse
-	(*QuarantinedGroup)(nil),        // 16: kcoord.admin.v1.QuarantinedGroup
-	(*UnreadableRecord)(nil),        // 17: kcoord.admin.v1.UnreadableRecord
-	(*DeleteGroupRequest)(nil),      // 18: kcoord.admin.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),     // 19: kcoord.admin.v1.DeleteGroupResponse
-	(*WatchGroupRequest)(nil),       // 20: kcoord.admin.v1.WatchGroupRequest
-	(*ListOffsetsRequest)(nil),      // 21: kcoord.admin.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),     // 22: kcoord.admin.v1.ListOffsetsResponse
-	(*PartitionOffset)(nil),         // 23: kcoord.admin.v1.PartitionOffset
-	(*PlanOffsetsRequest)(nil),      // 24: kcoord.admin.v1.PlanOffsetsRequest
-	(*OffsetsToSet)(nil),            // 25: kcoord.admin.v1.OffsetsToSet
-	(*OffsetToSet)(nil),             // 26: kcoord.admin.v1.OffsetToSet
-	(*OffsetsPlan)(nil),             // 27: kcoord.admin.v1.OffsetsPlan
-	(*OfflinePartitions)(nil),       // 28: kcoord.admin.v1.OfflinePartitions
-	(*CheckOffsetsRequest)(nil),     // 29: kcoord.admin.v1.CheckOffsetsRequest
-	(*CheckOffsetsResponse)(nil),    // 30: kcoord.admin.v1.CheckOffsetsResponse
-	(*OffsetChange)(nil),            // 31: kcoord.admin.v1.OffsetChange
-	(*ApplyOffsetsResponse)(nil),    // 32: kcoord.admin.v1.ApplyOffsetsResponse
-	(*GroupInUse)(nil),              // 33: kcoord.admin.v1.GroupInUse
-	(*OffsetsDiffer)(nil),           // 34: kcoord.admin.v1.OffsetsDiffer
-	(*OffsetDifference)(nil),        // 35: kcoord.admin.v1.OffsetDifference
-	nil,                             // 36: kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
+	(*Finding)(nil),                 // 5: kcoord.admin.v1.Finding
+	(*DescribeGroupsRequest)(nil),   // 6: kcoord.admin.v1.DescribeGroupsRequest
+	(*DescribeGroupsResponse)(nil),  // 7: kcoord.admin.v1.DescribeGroupsResponse
+	(*DescribedGroup)(nil),          // 8: kcoord.admin.v1.DescribedGroup
+	(*BlockingTransaction)(nil),     // 9: kcoord.admin.v1.BlockingTransaction
+	(*Rebalance)(nil),               // 10: kcoord.admin.v1.Rebalance
+	(*Member)(nil),                  // 11: kcoord.admin.v1.Member
+	(*ConsumerMember)(nil),          // 12: kcoord.admin.v1.ConsumerMember
+	(*Revocation)(nil),              // 13: kcoord.admin.v1.Revocation
+	(*TopicPartitions)(nil),         // 14: kcoord.admin.v1.TopicPartitions
+	(*ListQuarantinedRequest)(nil),  // 15: kcoord.admin.v1.ListQuarantinedRequest
+	(*ListQuarantinedResponse)(nil), // 16: kcoord.admin.v1.ListQuarantinedResponse
+	(*QuarantinedGroup)(nil),        // 17: kcoord.admin.v1.QuarantinedGroup
+	(*UnreadableRecord)(nil),        // 18: kcoord.admin.v1.UnreadableRecord
+	(*DeleteGroupRequest)(nil),      // 19: kcoord.admin.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),     // 20: kcoord.admin.v1.DeleteGroupResponse
+	(*WatchGroupRequest)(nil),       // 21: kcoord.admin.v1.WatchGroupRequest
+	(*ListOffsetsRequest)(nil),      // 22: kcoord.admin.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),     // 23: kcoord.admin.v1.ListOffsetsResponse
+	(*PartitionOffset)(nil),         // 24: kcoord.admin.v1.PartitionOffset
+	(*PlanOffsetsRequest)(nil),      // 25: kcoord.admin.v1.PlanOffsetsRequest
+	(*OffsetsToSet)(nil),            // 26: kcoord.admin.v1.OffsetsToSet
+	(*OffsetToSet)(nil),             // 27: kcoord.admin.v1.OffsetToSet
+	(*OffsetsPlan)(nil),             // 28: kcoord.admin.v1.OffsetsPlan
+	(*OfflinePartitions)(nil),       // 29: kcoord.admin.v1.OfflinePartitions
+	(*CheckOffsetsRequest)(nil),     // 30: kcoord.admin.v1.CheckOffsetsRequest
+	(*CheckOffsetsResponse)(nil),    // 31: kcoord.admin.v1.CheckOffsetsResponse
+	(*OffsetChange)(nil),            // 32: kcoord.admin.v1.OffsetChange
+	(*ApplyOffsetsResponse)(nil),    // 33: kcoord.admin.v1.ApplyOffsetsResponse
+	(*GroupInUse)(nil),              // 34: kcoord.admin.v1.GroupInUse
+	(*OffsetsDiffer)(nil),           // 35: kcoord.admin.v1.OffsetsDiffer
+	(*OffsetDifference)(nil),        // 36: kcoord.admin.v1.OffsetDifference
+	nil,                             // 37: kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
 }
 var file_admin_proto_depIdxs = []int32{
 	4,  // 0: kcoord.admin.v1.ListGroupsResponse.groups:type_name -> kcoord.admin.v1.ListedGroup
 	4,  // 1: kcoord.admin.v1.ListGroupsResponse.broker_groups:type_name -> kcoord.admin.v1.ListedGroup
-	7,  // 2: kcoord.admin.v1.DescribeGroupsResponse.groups:type_name -> kcoord.admin.v1.DescribedGroup
-	10, // 3: kcoord.admin.v1.DescribedGroup.members:type_name -> kcoord.admin.v1.Member
-	23, // 4: kcoord.admin.v1.DescribedGroup.offsets:type_name -> kcoord.admin.v1.PartitionOffset
-	23, // 5: kcoord.admin.v1.DescribedGroup.uncommitted:type_name -> kcoord.admin.v1.PartitionOffset
-	9,  // 6: kcoord.admin.v1.DescribedGroup.rebalance:type_name -> kcoord.admin.v1.Rebalance
-	8,  // 7: kcoord.admin.v1.DescribedGroup.blocking:type_name -> kcoord.admin.v1.BlockingTransaction
-	13, // 8: kcoord.admin.v1.BlockingTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	13, // 9: kcoord.admin.v1.Member.assignment:type_name -> kcoord.admin.v1.TopicPartitions
-	11, // 10: kcoord.admin.v1.Member.consumer:type_name -> kcoord.admin.v1.ConsumerMember
-	13, // 11: kcoord.admin.v1.ConsumerMember.target_assignment:type_name -> kcoord.admin.v1.TopicPartitions
-	12, // 12: kcoord.admin.v1.ConsumerMember.revocation:type_name -> kcoord.admin.v1.Revocation
-	13, // 13: kcoord.admin.v1.Revocation.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	16, // 14: kcoord.admin.v1.ListQuarantinedResponse.groups:type_name -> kcoord.admin.v1.QuarantinedGroup
-	17, // 15: kcoord.admin.v1.QuarantinedGroup.records:type_name -> kcoord.admin.v1.UnreadableRecord
-	13, // 16: kcoord.admin.v1.ListOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	23, // 17: kcoord.admin.v1.ListOffsetsResponse.offsets:type_name -> kcoord.admin.v1.PartitionOffset
-	13, // 18: kcoord.admin.v1.PlanOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	25, // 19: kcoord.admin.v1.PlanOffsetsRequest.set:type_name -> kcoord.admin.v1.OffsetsToSet
-	26, // 20: kcoord.admin.v1.OffsetsToSet.offsets:type_name -> kcoord.admin.v1.OffsetToSet
-	31, // 21: kcoord.admin.v1.OffsetsPlan.changes:type_name -> kcoord.admin.v1.OffsetChange
-	28, // 22: kcoord.admin.v1.OffsetsPlan.left_out:type_name -> kcoord.admin.v1.OfflinePartitions
-	13, // 23: kcoord.admin.v1.OfflinePartitions.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	27, // 24: kcoord.admin.v1.CheckOffsetsRequest.plan:type_name -> kcoord.admin.v1.OffsetsPlan
-	36, // 25: kcoord.admin.v1.CheckOffsetsResponse.notes:type_name -> kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
-	10, // 26: kcoord.admin.v1.GroupInUse.members:type_name -> kcoord.admin.v1.Member
-	35, // 27: kcoord.admin.v1.OffsetsDiffer.differences:type_name -> kcoord.admin.v1.OffsetDifference
-	0,  // 28: kcoord.admin.v1.Node.DescribeNode:input_type -> kcoord.admin.v1.DescribeNodeRequest
-	2,  // 29: kcoord.admin.v1.Groups.ListGroups:input_type -> kcoord.admin.v1.ListGroupsRequest
-	5,  // 30: kcoord.admin.v1.Groups.DescribeGroups:input_type -> kcoord.admin.v1.DescribeGroupsRequest
-	18, // 31: kcoord.admin.v1.Groups.DeleteGroup:input_type -> kcoord.admin.v1.DeleteGroupRequest
-	20, // 32: kcoord.admin.v1.Groups.WatchGroup:input_type -> kcoord.admin.v1.WatchGroupRequest
-	14, // 33: kcoord.admin.v1.Groups.ListQuarantined:input_type -> kcoord.admin.v1.ListQuarantinedRequest
-	21, // 34: kcoord.admin.v1.Offsets.ListOffsets:input_type -> kcoord.admin.v1.ListOffsetsRequest
-	24, // 35: kcoord.admin.v1.Offsets.PlanOffsets:input_type -> kcoord.admin.v1.PlanOffsetsRequest
-	27, // 36: kcoord.admin.v1.Offsets.ApplyOffsets:input_type -> kcoord.admin.v1.OffsetsPlan
-	29, // 37: kcoord.admin.v1.Offsets.CheckOffsets:input_type -> kcoord.admin.v1.CheckOffsetsRequest
-	1,  // 38: kcoord.admin.v1.Node.DescribeNode:output_type -> kcoord.admin.v1.DescribeNodeResponse
-	3,  // 39: kcoord.admin.v1.Groups.ListGroups:output_type -> kcoord.admin.v1.ListGroupsResponse
-	6,  // 40: kcoord.admin.v1.Groups.DescribeGroups:output_type -> kcoord.admin.v1.DescribeGroupsResponse
-	19, // 41: kcoord.admin.v1.Groups.DeleteGroup:output_type -> kcoord.admin.v1.DeleteGroupResponse
-	7,  // 42: kcoord.admin.v1.Groups.WatchGroup:output_type -> kcoord.admin.v1.DescribedGroup
-	15, // 43: kcoord.admin.v1.Groups.ListQuarantined:output_type -> kcoord.admin.v1.ListQuarantinedResponse
-	22, // 44: kcoord.admin.v1.Offsets.ListOffsets:output_type -> kcoord.admin.v1.ListOffsetsResponse
-	27, // 45: kcoord.admin.v1.Offsets.PlanOffsets:output_type -> kcoord.admin.v1.OffsetsPlan
-	32, // 46: kcoord.admin.v1.Offsets.ApplyOffsets:output_type -> kcoord.admin.v1.ApplyOffsetsResponse
-	30, // 47: kcoord.admin.v1.Offsets.CheckOffsets:output_type -> kcoord.admin.v1.CheckOffsetsResponse
-	38, // [38:48] is the sub-list for method output_type
-	28, // [28:38] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	5,  // 2: kcoord.admin.v1.ListedGroup.findings:type_name -> kcoord.admin.v1.Finding
+	8,  // 3: kcoord.admin.v1.DescribeGroupsResponse.groups:type_name -> kcoord.admin.v1.DescribedGroup
+	11, // 4: kcoord.admin.v1.DescribedGroup.members:type_name -> kcoord.admin.v1.Member
+	24, // 5: kcoord.admin.v1.DescribedGroup.offsets:type_name -> kcoord.admin.v1.PartitionOffset
+	24, // 6: kcoord.admin.v1.DescribedGroup.uncommitted:type_name -> kcoord.admin.v1.PartitionOffset
+	10, // 7: kcoord.admin.v1.DescribedGroup.rebalance:type_name -> kcoord.admin.v1.Rebalance
+	9,  // 8: kcoord.admin.v1.DescribedGroup.blocking:type_name -> kcoord.admin.v1.BlockingTransaction
+	5,  // 9: kcoord.admin.v1.DescribedGroup.findings:type_name -> kcoord.admin.v1.Finding
+	14, // 10: kcoord.admin.v1.BlockingTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	14, // 11: kcoord.admin.v1.Member.assignment:type_name -> kcoord.admin.v1.TopicPartitions
+	12, // 12: kcoord.admin.v1.Member.consumer:type_name -> kcoord.admin.v1.ConsumerMember
+	14, // 13: kcoord.admin.v1.ConsumerMember.target_assignment:type_name -> kcoord.admin.v1.TopicPartitions
+	13, // 14: kcoord.admin.v1.ConsumerMember.revocation:type_name -> kcoord.admin.v1.Revocation
+	14, // 15: kcoord.admin.v1.Revocation.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	17, // 16: kcoord.admin.v1.ListQuarantinedResponse.groups:type_name -> kcoord.admin.v1.QuarantinedGroup
+	18, // 17: kcoord.admin.v1.QuarantinedGroup.records:type_name -> kcoord.admin.v1.UnreadableRecord
+	14, // 18: kcoord.admin.v1.ListOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	24, // 19: kcoord.admin.v1.ListOffsetsResponse.offsets:type_name -> kcoord.admin.v1.PartitionOffset
+	14, // 20: kcoord.admin.v1.PlanOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	26, // 21: kcoord.admin.v1.PlanOffsetsRequest.set:type_name -> kcoord.admin.v1.OffsetsToSet
+	27, // 22: kcoord.admin.v1.OffsetsToSet.offsets:type_name -> kcoord.admin.v1.OffsetToSet
+	32, // 23: kcoord.admin.v1.OffsetsPlan.changes:type_name -> kcoord.admin.v1.OffsetChange
+	29, // 24: kcoord.admin.v1.OffsetsPlan.left_out:type_name -> kcoord.admin.v1.OfflinePartitions
+	14, // 25: kcoord.admin.v1.OfflinePartitions.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	28, // 26: kcoord.admin.v1.CheckOffsetsRequest.plan:type_name -> kcoord.admin.v1.OffsetsPlan
+	37, // 27: kcoord.admin.v1.CheckOffsetsResponse.notes:type_name -> kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
+	11, // 28: kcoord.admin.v1.GroupInUse.members:type_name -> kcoord.admin.v1.Member
+	36, // 29: kcoord.admin.v1.OffsetsDiffer.differences:type_name -> kcoord.admin.v1.OffsetDifference
+	0,  // 30: kcoord.admin.v1.Node.DescribeNode:input_type -> kcoord.admin.v1.DescribeNodeRequest
+	2,  // 31: kcoord.admin.v1.Groups.ListGroups:input_type -> kcoord.admin.v1.ListGroupsRequest
+	6,  // 32: kcoord.admin.v1.Groups.DescribeGroups:input_type -> kcoord.admin.v1.DescribeGroupsRequest
+	19, // 33: kcoord.admin.v1.Groups.DeleteGroup:input_type -> kcoord.admin.v1.DeleteGroupRequest
+	21, // 34: kcoord.admin.v1.Groups.WatchGroup:input_type -> kcoord.admin.v1.WatchGroupRequest
+	15, // 35: kcoord.admin.v1.Groups.ListQuarantined:input_type -> kcoord.admin.v1.ListQuarantinedRequest
+	22, // 36: kcoord.admin.v1.Offsets.ListOffsets:input_type -> kcoord.admin.v1.ListOffsetsRequest
+	25, // 37: kcoord.admin.v1.Offsets.PlanOffsets:input_type -> kcoord.admin.v1.PlanOffsetsRequest
+	28, // 38: kcoord.admin.v1.Offsets.ApplyOffsets:input_type -> kcoord.admin.v1.OffsetsPlan
+	30, // 39: kcoord.admin.v1.Offsets.CheckOffsets:input_type -> kcoord.admin.v1.CheckOffsetsRequest
+	1,  // 40: kcoord.admin.v1.Node.DescribeNode:output_type -> kcoord.admin.v1.DescribeNodeResponse
+	3,  // 41: kcoord.admin.v1.Groups.ListGroups:output_type -> kcoord.admin.v1.ListGroupsResponse
+	7,  // 42: kcoord.admin.v1.Groups.DescribeGroups:output_type -> kcoord.admin.v1.DescribeGroupsResponse
+	20, // 43: kcoord.admin.v1.Groups.DeleteGroup:output_type -> kcoord.admin.v1.DeleteGroupResponse
+	8,  // 44: kcoord.admin.v1.Groups.WatchGroup:output_type -> kcoord.admin.v1.DescribedGroup
+	16, // 45: kcoord.admin.v1.Groups.ListQuarantined:output_type -> kcoord.admin.v1.ListQuarantinedResponse
+	23, // 46: kcoord.admin.v1.Offsets.ListOffsets:output_type -> kcoord.admin.v1.ListOffsetsResponse
+	28, // 47: kcoord.admin.v1.Offsets.PlanOffsets:output_type -> kcoord.admin.v1.OffsetsPlan
+	33, // 48: kcoord.admin.v1.Offsets.ApplyOffsets:output_type -> kcoord.admin.v1.ApplyOffsetsResponse
+	31, // 49: kcoord.admin.v1.Offsets.CheckOffsets:output_type -> kcoord.admin.v1.CheckOffsetsResponse
+	40, // [40:50] is the sub-list for method output_type
+	30, // [30:40] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_admin_proto_init() }
@@ -3316,12 +3471,13 @@ func file_admin_proto_init() {
 	}
 	file_admin_proto_msgTypes[3].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[4].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[7].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[5].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[8].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[9].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[12].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[23].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[24].OneofWrappers = []any{
+	file_admin_proto_msgTypes[10].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[13].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[24].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[25].OneofWrappers = []any{
 		(*PlanOffsetsRequest_Earliest)(nil),
 		(*PlanOffsetsRequest_Latest)(nil),
 		(*PlanOffsetsRequest_Offset)(nil),
@@ -3330,17 +3486,17 @@ func file_admin_proto_init() {
 		(*PlanOffsetsRequest_Delete)(nil),
 		(*PlanOffsetsRequest_Set)(nil),
 	}
-	file_admin_proto_msgTypes[26].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[27].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[31].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[35].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[28].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[32].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[36].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_proto_rawDesc), len(file_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -442,8 +442,12 @@ type OffsetsClient interface {
 	//	                     topics that they do not subscribe to (KIP-496).
 	//	FAILED_PRECONDITION  an offset has changed since the plan was made (details: OffsetsDiffer)
 	//
-	// A plan for a group of the broker is an import, and makes kcoord the owner. It is refused with FAILED_PRECONDITION
-	// unless it sets all partitions for which the broker has offsets, and no member passes through kcoord.
+	// A plan with "at_broker" is checked, committed at the broker, and read back. The broker cannot make that atomic:
+	//
+	//	ABORTED              the broker has only some of the changes, or kcoord cannot tell
+	//
+	// Any other plan for a group of the broker is an import, and makes kcoord the owner. It is refused with
+	// FAILED_PRECONDITION unless it sets all partitions for which the broker has offsets, and no member passes through kcoord.
 	ApplyOffsets(ctx context.Context, in *OffsetsPlan, opts ...grpc.CallOption) (*ApplyOffsetsResponse, error)
 	// CheckOffsets makes the checks of ApplyOffsets and returns its errors, but changes nothing.
 	CheckOffsets(ctx context.Context, in *CheckOffsetsRequest, opts ...grpc.CallOption) (*CheckOffsetsResponse, error)
@@ -522,8 +526,12 @@ type OffsetsServer interface {
 	//	                     topics that they do not subscribe to (KIP-496).
 	//	FAILED_PRECONDITION  an offset has changed since the plan was made (details: OffsetsDiffer)
 	//
-	// A plan for a group of the broker is an import, and makes kcoord the owner. It is refused with FAILED_PRECONDITION
-	// unless it sets all partitions for which the broker has offsets, and no member passes through kcoord.
+	// A plan with "at_broker" is checked, committed at the broker, and read back. The broker cannot make that atomic:
+	//
+	//	ABORTED              the broker has only some of the changes, or kcoord cannot tell
+	//
+	// Any other plan for a group of the broker is an import, and makes kcoord the owner. It is refused with
+	// FAILED_PRECONDITION unless it sets all partitions for which the broker has offsets, and no member passes through kcoord.
 	ApplyOffsets(context.Context, *OffsetsPlan) (*ApplyOffsetsResponse, error)
 	// CheckOffsets makes the checks of ApplyOffsets and returns its errors, but changes nothing.
 	CheckOffsets(context.Context, *CheckOffsetsRequest) (*CheckOffsetsResponse, error)

@@ -193,7 +193,7 @@ type GroupEvent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	AtMs  int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	// progress, reset, rewind, jump, single-commit, offsets-deleted, offsets-expired, group-deleted, group-expired, taken,
-	// given-back, restored, rebalanced or commit-refused. Only progress is sampled. The kind of a recent commit can change,
+	// given-back, restored, gap, rebalanced or commit-refused. Only progress is sampled. The kind of a recent commit can change,
 	// because kcoord also considers later commits.
 	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	// Absent if kcoord itself has acted, or if the client is unknown.
@@ -204,7 +204,14 @@ type GroupEvent struct {
 	Count   int32         `protobuf:"varint,5,opt,name=count,proto3" json:"count,omitempty"`
 	Changes []*OffsetMove `protobuf:"bytes,6,rep,name=changes,proto3" json:"changes,omitempty"`
 	// Only for the kind "rebalanced".
-	Rebalance     *PastRebalance `protobuf:"bytes,7,opt,name=rebalance,proto3" json:"rebalance,omitempty"`
+	Rebalance *PastRebalance `protobuf:"bytes,7,opt,name=rebalance,proto3" json:"rebalance,omitempty"`
+	// For an event at the broker: "log" if kcoord has read it in __consumer_offsets, or "poll" if it has compared two answers
+	// of the broker. Such an event has "by" only if its request came from kcoord or passed through it. The duration of its
+	// rebalance is unknown. Absent: kcoord has coordinated the group.
+	Source *string `protobuf:"bytes,8,opt,name=source,proto3,oneof" json:"source,omitempty"`
+	// For an event at the broker: the member that had the partitions of a commit, or one that came or went in a rebalance. It
+	// is not known to be the author.
+	Member        *Actor `protobuf:"bytes,9,opt,name=member,proto3,oneof" json:"member,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -284,6 +291,20 @@ func (x *GroupEvent) GetChanges() []*OffsetMove {
 func (x *GroupEvent) GetRebalance() *PastRebalance {
 	if x != nil {
 		return x.Rebalance
+	}
+	return nil
+}
+
+func (x *GroupEvent) GetSource() string {
+	if x != nil && x.Source != nil {
+		return *x.Source
+	}
+	return ""
+}
+
+func (x *GroupEvent) GetMember() *Actor {
+	if x != nil {
+		return x.Member
 	}
 	return nil
 }
@@ -600,7 +621,9 @@ type ListDeletedGroupsResponse struct {
 	// The number of matching groups, without the limit.
 	Total int32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
 	// kcoord records no history now.
-	HistoryOff    bool `protobuf:"varint,3,opt,name=history_off,json=historyOff,proto3" json:"history_off,omitempty"`
+	HistoryOff bool `protobuf:"varint,3,opt,name=history_off,json=historyOff,proto3" json:"history_off,omitempty"`
+	// Reasons why the list may lack groups, as sentences.
+	Warnings      []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -654,6 +677,13 @@ func (x *ListDeletedGroupsResponse) GetHistoryOff() bool {
 		return x.HistoryOff
 	}
 	return false
+}
+
+func (x *ListDeletedGroupsResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type DeletedGroup struct {
@@ -738,7 +768,9 @@ type PlanRestoreRequest struct {
 	//	*PlanRestoreRequest_UndoEventMs
 	Target isPlanRestoreRequest_Target `protobuf_oneof:"target"`
 	// Make the plan even if the group has members. ApplyOffsets refuses it until they have left.
-	AllowMembers  bool `protobuf:"varint,7,opt,name=allow_members,json=allowMembers,proto3" json:"allow_members,omitempty"`
+	AllowMembers bool `protobuf:"varint,7,opt,name=allow_members,json=allowMembers,proto3" json:"allow_members,omitempty"`
+	// Return a plan with "at_broker" if the broker owns the group, or if the group has ended there.
+	Broker        bool `protobuf:"varint,8,opt,name=broker,proto3" json:"broker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -833,6 +865,13 @@ func (x *PlanRestoreRequest) GetUndoEventMs() int64 {
 func (x *PlanRestoreRequest) GetAllowMembers() bool {
 	if x != nil {
 		return x.AllowMembers
+	}
+	return false
+}
+
+func (x *PlanRestoreRequest) GetBroker() bool {
+	if x != nil {
+		return x.Broker
 	}
 	return false
 }
@@ -1006,7 +1045,7 @@ const file_admin_history_proto_rawDesc = "" +
 	"\ttruncated\x18\x02 \x01(\bR\ttruncated\x12\x1f\n" +
 	"\vhistory_off\x18\x03 \x01(\bR\n" +
 	"historyOff\x12\x1a\n" +
-	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\x80\x02\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\xe8\x02\n" +
 	"\n" +
 	"GroupEvent\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
@@ -1015,7 +1054,11 @@ const file_admin_history_proto_rawDesc = "" +
 	"\x06detail\x18\x04 \x01(\tR\x06detail\x12\x14\n" +
 	"\x05count\x18\x05 \x01(\x05R\x05count\x125\n" +
 	"\achanges\x18\x06 \x03(\v2\x1b.kcoord.admin.v1.OffsetMoveR\achanges\x12<\n" +
-	"\trebalance\x18\a \x01(\v2\x1e.kcoord.admin.v1.PastRebalanceR\trebalance\"\xf3\x01\n" +
+	"\trebalance\x18\a \x01(\v2\x1e.kcoord.admin.v1.PastRebalanceR\trebalance\x12\x1b\n" +
+	"\x06source\x18\b \x01(\tH\x00R\x06source\x88\x01\x01\x123\n" +
+	"\x06member\x18\t \x01(\v2\x16.kcoord.admin.v1.ActorH\x01R\x06member\x88\x01\x01B\t\n" +
+	"\a_sourceB\t\n" +
+	"\a_member\"\xf3\x01\n" +
 	"\x05Actor\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1b\n" +
@@ -1047,17 +1090,18 @@ const file_admin_history_proto_rawDesc = "" +
 	"\x04left\x18\x06 \x03(\tR\x04left\"J\n" +
 	"\x18ListDeletedGroupsRequest\x12\x18\n" +
 	"\apattern\x18\x01 \x01(\tR\apattern\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\x89\x01\n" +
+	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\xa5\x01\n" +
 	"\x19ListDeletedGroupsResponse\x125\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1d.kcoord.admin.v1.DeletedGroupR\x06groups\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x05R\x05total\x12\x1f\n" +
 	"\vhistory_off\x18\x03 \x01(\bR\n" +
-	"historyOff\"{\n" +
+	"historyOff\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"{\n" +
 	"\fDeletedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x18\n" +
 	"\aexpired\x18\x03 \x01(\bR\aexpired\x12&\n" +
-	"\x02by\x18\x04 \x01(\v2\x16.kcoord.admin.v1.ActorR\x02by\"\x8a\x02\n" +
+	"\x02by\x18\x04 \x01(\v2\x16.kcoord.admin.v1.ActorR\x02by\"\xa2\x02\n" +
 	"\x12PlanRestoreRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12@\n" +
 	"\n" +
@@ -1067,7 +1111,8 @@ const file_admin_history_proto_rawDesc = "" +
 	"\x05at_ms\x18\x04 \x01(\x03H\x00R\x04atMs\x12\x1a\n" +
 	"\adeleted\x18\x05 \x01(\bH\x00R\adeleted\x12$\n" +
 	"\rundo_event_ms\x18\x06 \x01(\x03H\x00R\vundoEventMs\x12#\n" +
-	"\rallow_members\x18\a \x01(\bR\fallowMembersB\b\n" +
+	"\rallow_members\x18\a \x01(\bR\fallowMembers\x12\x16\n" +
+	"\x06broker\x18\b \x01(\bR\x06brokerB\b\n" +
 	"\x06target\"e\n" +
 	"\x0eUndoCandidates\x123\n" +
 	"\x06events\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.GroupEventR\x06events\x12\x1e\n" +
@@ -1119,24 +1164,25 @@ var file_admin_history_proto_depIdxs = []int32{
 	3,  // 2: kcoord.admin.v1.GroupEvent.by:type_name -> kcoord.admin.v1.Actor
 	4,  // 3: kcoord.admin.v1.GroupEvent.changes:type_name -> kcoord.admin.v1.OffsetMove
 	5,  // 4: kcoord.admin.v1.GroupEvent.rebalance:type_name -> kcoord.admin.v1.PastRebalance
-	13, // 5: kcoord.admin.v1.PastRebalance.rebalance:type_name -> kcoord.admin.v1.Rebalance
-	8,  // 6: kcoord.admin.v1.ListDeletedGroupsResponse.groups:type_name -> kcoord.admin.v1.DeletedGroup
-	3,  // 7: kcoord.admin.v1.DeletedGroup.by:type_name -> kcoord.admin.v1.Actor
-	12, // 8: kcoord.admin.v1.PlanRestoreRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	2,  // 9: kcoord.admin.v1.UndoCandidates.events:type_name -> kcoord.admin.v1.GroupEvent
-	14, // 10: kcoord.admin.v1.PlanRestoreResponse.plan:type_name -> kcoord.admin.v1.OffsetsPlan
-	2,  // 11: kcoord.admin.v1.PlanRestoreResponse.reverses:type_name -> kcoord.admin.v1.GroupEvent
-	0,  // 12: kcoord.admin.v1.History.ListGroupEvents:input_type -> kcoord.admin.v1.ListGroupEventsRequest
-	6,  // 13: kcoord.admin.v1.History.ListDeletedGroups:input_type -> kcoord.admin.v1.ListDeletedGroupsRequest
-	9,  // 14: kcoord.admin.v1.History.PlanRestore:input_type -> kcoord.admin.v1.PlanRestoreRequest
-	1,  // 15: kcoord.admin.v1.History.ListGroupEvents:output_type -> kcoord.admin.v1.ListGroupEventsResponse
-	7,  // 16: kcoord.admin.v1.History.ListDeletedGroups:output_type -> kcoord.admin.v1.ListDeletedGroupsResponse
-	11, // 17: kcoord.admin.v1.History.PlanRestore:output_type -> kcoord.admin.v1.PlanRestoreResponse
-	15, // [15:18] is the sub-list for method output_type
-	12, // [12:15] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	3,  // 5: kcoord.admin.v1.GroupEvent.member:type_name -> kcoord.admin.v1.Actor
+	13, // 6: kcoord.admin.v1.PastRebalance.rebalance:type_name -> kcoord.admin.v1.Rebalance
+	8,  // 7: kcoord.admin.v1.ListDeletedGroupsResponse.groups:type_name -> kcoord.admin.v1.DeletedGroup
+	3,  // 8: kcoord.admin.v1.DeletedGroup.by:type_name -> kcoord.admin.v1.Actor
+	12, // 9: kcoord.admin.v1.PlanRestoreRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	2,  // 10: kcoord.admin.v1.UndoCandidates.events:type_name -> kcoord.admin.v1.GroupEvent
+	14, // 11: kcoord.admin.v1.PlanRestoreResponse.plan:type_name -> kcoord.admin.v1.OffsetsPlan
+	2,  // 12: kcoord.admin.v1.PlanRestoreResponse.reverses:type_name -> kcoord.admin.v1.GroupEvent
+	0,  // 13: kcoord.admin.v1.History.ListGroupEvents:input_type -> kcoord.admin.v1.ListGroupEventsRequest
+	6,  // 14: kcoord.admin.v1.History.ListDeletedGroups:input_type -> kcoord.admin.v1.ListDeletedGroupsRequest
+	9,  // 15: kcoord.admin.v1.History.PlanRestore:input_type -> kcoord.admin.v1.PlanRestoreRequest
+	1,  // 16: kcoord.admin.v1.History.ListGroupEvents:output_type -> kcoord.admin.v1.ListGroupEventsResponse
+	7,  // 17: kcoord.admin.v1.History.ListDeletedGroups:output_type -> kcoord.admin.v1.ListDeletedGroupsResponse
+	11, // 18: kcoord.admin.v1.History.PlanRestore:output_type -> kcoord.admin.v1.PlanRestoreResponse
+	16, // [16:19] is the sub-list for method output_type
+	13, // [13:16] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_admin_history_proto_init() }
@@ -1145,6 +1191,7 @@ func file_admin_history_proto_init() {
 		return
 	}
 	file_admin_proto_init()
+	file_admin_history_proto_msgTypes[2].OneofWrappers = []any{}
 	file_admin_history_proto_msgTypes[3].OneofWrappers = []any{}
 	file_admin_history_proto_msgTypes[4].OneofWrappers = []any{}
 	file_admin_history_proto_msgTypes[9].OneofWrappers = []any{

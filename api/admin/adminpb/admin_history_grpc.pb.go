@@ -39,7 +39,8 @@ type HistoryClient interface {
 	//
 	//	NOT_FOUND            the history has no such state
 	//	UNAVAILABLE          the broker does not answer
-	//	FAILED_PRECONDITION  the group has members (details: GroupInUse), or a topic was created again
+	//	FAILED_PRECONDITION  the group has members (details: GroupInUse), kcoord cannot tell which change to undo (details:
+	//	                     UndoCandidates), the offsets at the time are unknown, or a topic was created again
 	PlanRestore(ctx context.Context, in *PlanRestoreRequest, opts ...grpc.CallOption) (*PlanRestoreResponse, error)
 }
 
@@ -96,7 +97,8 @@ type HistoryServer interface {
 	//
 	//	NOT_FOUND            the history has no such state
 	//	UNAVAILABLE          the broker does not answer
-	//	FAILED_PRECONDITION  the group has members (details: GroupInUse), or a topic was created again
+	//	FAILED_PRECONDITION  the group has members (details: GroupInUse), kcoord cannot tell which change to undo (details:
+	//	                     UndoCandidates), the offsets at the time are unknown, or a topic was created again
 	PlanRestore(context.Context, *PlanRestoreRequest) (*PlanRestoreResponse, error)
 	mustEmbedUnimplementedHistoryServer()
 }

@@ -32,7 +32,12 @@ type SurveyGroupsRequest struct {
 	// Return at most this many groups, up to 1,000. 0: 50.
 	Limit int32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
 	// The topics for "readers", up to 1,000.
-	Topics        []string `protobuf:"bytes,5,rep,name=topics,proto3" json:"topics,omitempty"`
+	Topics []string `protobuf:"bytes,5,rep,name=topics,proto3" json:"topics,omitempty"`
+	// Return only groups in this state (the case does not matter), of this owner ("kcoord" or "broker"), and with offsets in
+	// this topic. Empty: all.
+	State         string `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`
+	Owner         string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
+	Topic         string `protobuf:"bytes,8,opt,name=topic,proto3" json:"topic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -102,6 +107,27 @@ func (x *SurveyGroupsRequest) GetTopics() []string {
 	return nil
 }
 
+func (x *SurveyGroupsRequest) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *SurveyGroupsRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *SurveyGroupsRequest) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
 type SurveyGroupsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The page. It has the groups of kcoord and of the broker.
@@ -135,7 +161,13 @@ type SurveyGroupsResponse struct {
 	// Groups with "lost_records", the most first.
 	Lost *GroupFindings `protobuf:"bytes,16,opt,name=lost,proto3" json:"lost,omitempty"`
 	// Groups with "uncommitted_partitions", or with records of an unknown age, by name.
-	Unknown       *GroupFindings `protobuf:"bytes,17,opt,name=unknown,proto3" json:"unknown,omitempty"`
+	Unknown *GroupFindings `protobuf:"bytes,17,opt,name=unknown,proto3" json:"unknown,omitempty"`
+	// The groups that have "findings", the most serious first, at most 20 of them. The fields above are older forms of this one.
+	Attention *GroupFindings `protobuf:"bytes,18,opt,name=attention,proto3" json:"attention,omitempty"`
+	// The topics with the most lag among the groups that match, at most 50 of them.
+	TopicTotals []*TopicTotals `protobuf:"bytes,19,rep,name=topic_totals,json=topicTotals,proto3" json:"topic_totals,omitempty"`
+	// Why the history of the broker's groups is sampled. Empty: it is exact, or there is none.
+	Sampled       string `protobuf:"bytes,20,opt,name=sampled,proto3" json:"sampled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -289,6 +321,105 @@ func (x *SurveyGroupsResponse) GetUnknown() *GroupFindings {
 	return nil
 }
 
+func (x *SurveyGroupsResponse) GetAttention() *GroupFindings {
+	if x != nil {
+		return x.Attention
+	}
+	return nil
+}
+
+func (x *SurveyGroupsResponse) GetTopicTotals() []*TopicTotals {
+	if x != nil {
+		return x.TopicTotals
+	}
+	return nil
+}
+
+func (x *SurveyGroupsResponse) GetSampled() string {
+	if x != nil {
+		return x.Sampled
+	}
+	return ""
+}
+
+type TopicTotals struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Topic  string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Groups int32                  `protobuf:"varint,2,opt,name=groups,proto3" json:"groups,omitempty"`
+	// The sum of the known lags, and the highest known age.
+	Lag        int64    `protobuf:"varint,3,opt,name=lag,proto3" json:"lag,omitempty"`
+	LagSeconds *float64 `protobuf:"fixed64,4,opt,name=lag_seconds,json=lagSeconds,proto3,oneof" json:"lag_seconds,omitempty"`
+	// The lag of some of its partitions is unknown.
+	Partial       bool `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopicTotals) Reset() {
+	*x = TopicTotals{}
+	mi := &file_admin_lag_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicTotals) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicTotals) ProtoMessage() {}
+
+func (x *TopicTotals) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_lag_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicTotals.ProtoReflect.Descriptor instead.
+func (*TopicTotals) Descriptor() ([]byte, []int) {
+	return file_admin_lag_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *TopicTotals) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *TopicTotals) GetGroups() int32 {
+	if x != nil {
+		return x.Groups
+	}
+	return 0
+}
+
+func (x *TopicTotals) GetLag() int64 {
+	if x != nil {
+		return x.Lag
+	}
+	return 0
+}
+
+func (x *TopicTotals) GetLagSeconds() float64 {
+	if x != nil && x.LagSeconds != nil {
+		return *x.LagSeconds
+	}
+	return 0
+}
+
+func (x *TopicTotals) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 type GroupTotals struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Groups int32                  `protobuf:"varint,1,opt,name=groups,proto3" json:"groups,omitempty"`
@@ -298,14 +429,18 @@ type GroupTotals struct {
 	GroupsWithLag     int32 `protobuf:"varint,4,opt,name=groups_with_lag,json=groupsWithLag,proto3" json:"groups_with_lag,omitempty"`
 	Members           int64 `protobuf:"varint,5,opt,name=members,proto3" json:"members,omitempty"`
 	// The sum of the known lags.
-	Lag           int64 `protobuf:"varint,6,opt,name=lag,proto3" json:"lag,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Lag int64 `protobuf:"varint,6,opt,name=lag,proto3" json:"lag,omitempty"`
+	// The groups that are a minute or more behind.
+	LateGroups int32 `protobuf:"varint,7,opt,name=late_groups,json=lateGroups,proto3" json:"late_groups,omitempty"`
+	// The groups with the finding "not-judged".
+	UnjudgedGroups int32 `protobuf:"varint,8,opt,name=unjudged_groups,json=unjudgedGroups,proto3" json:"unjudged_groups,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *GroupTotals) Reset() {
 	*x = GroupTotals{}
-	mi := &file_admin_lag_proto_msgTypes[2]
+	mi := &file_admin_lag_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -317,7 +452,7 @@ func (x *GroupTotals) String() string {
 func (*GroupTotals) ProtoMessage() {}
 
 func (x *GroupTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_lag_proto_msgTypes[2]
+	mi := &file_admin_lag_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -330,7 +465,7 @@ func (x *GroupTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTotals.ProtoReflect.Descriptor instead.
 func (*GroupTotals) Descriptor() ([]byte, []int) {
-	return file_admin_lag_proto_rawDescGZIP(), []int{2}
+	return file_admin_lag_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *GroupTotals) GetGroups() int32 {
@@ -375,11 +510,25 @@ func (x *GroupTotals) GetLag() int64 {
 	return 0
 }
 
+func (x *GroupTotals) GetLateGroups() int32 {
+	if x != nil {
+		return x.LateGroups
+	}
+	return 0
+}
+
+func (x *GroupTotals) GetUnjudgedGroups() int32 {
+	if x != nil {
+		return x.UnjudgedGroups
+	}
+	return 0
+}
+
 type GroupFindings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The number of such groups.
 	Count int32 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
-	// At most five of them.
+	// The first few of them.
 	Worst         []*GroupFinding `protobuf:"bytes,2,rep,name=worst,proto3" json:"worst,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -387,7 +536,7 @@ type GroupFindings struct {
 
 func (x *GroupFindings) Reset() {
 	*x = GroupFindings{}
-	mi := &file_admin_lag_proto_msgTypes[3]
+	mi := &file_admin_lag_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -399,7 +548,7 @@ func (x *GroupFindings) String() string {
 func (*GroupFindings) ProtoMessage() {}
 
 func (x *GroupFindings) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_lag_proto_msgTypes[3]
+	mi := &file_admin_lag_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -412,7 +561,7 @@ func (x *GroupFindings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFindings.ProtoReflect.Descriptor instead.
 func (*GroupFindings) Descriptor() ([]byte, []int) {
-	return file_admin_lag_proto_rawDescGZIP(), []int{3}
+	return file_admin_lag_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GroupFindings) GetCount() int32 {
@@ -440,7 +589,7 @@ type GroupFinding struct {
 
 func (x *GroupFinding) Reset() {
 	*x = GroupFinding{}
-	mi := &file_admin_lag_proto_msgTypes[4]
+	mi := &file_admin_lag_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -452,7 +601,7 @@ func (x *GroupFinding) String() string {
 func (*GroupFinding) ProtoMessage() {}
 
 func (x *GroupFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_lag_proto_msgTypes[4]
+	mi := &file_admin_lag_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -465,7 +614,7 @@ func (x *GroupFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFinding.ProtoReflect.Descriptor instead.
 func (*GroupFinding) Descriptor() ([]byte, []int) {
-	return file_admin_lag_proto_rawDescGZIP(), []int{4}
+	return file_admin_lag_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GroupFinding) GetGroup() *ListedGroup {
@@ -494,7 +643,7 @@ type ListGroupLagRequest struct {
 
 func (x *ListGroupLagRequest) Reset() {
 	*x = ListGroupLagRequest{}
-	mi := &file_admin_lag_proto_msgTypes[5]
+	mi := &file_admin_lag_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -506,7 +655,7 @@ func (x *ListGroupLagRequest) String() string {
 func (*ListGroupLagRequest) ProtoMessage() {}
 
 func (x *ListGroupLagRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_lag_proto_msgTypes[5]
+	mi := &file_admin_lag_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -519,7 +668,7 @@ func (x *ListGroupLagRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupLagRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupLagRequest) Descriptor() ([]byte, []int) {
-	return file_admin_lag_proto_rawDescGZIP(), []int{5}
+	return file_admin_lag_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListGroupLagRequest) GetGroup() string {
@@ -557,7 +706,7 @@ type ListGroupLagResponse struct {
 
 func (x *ListGroupLagResponse) Reset() {
 	*x = ListGroupLagResponse{}
-	mi := &file_admin_lag_proto_msgTypes[6]
+	mi := &file_admin_lag_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -569,7 +718,7 @@ func (x *ListGroupLagResponse) String() string {
 func (*ListGroupLagResponse) ProtoMessage() {}
 
 func (x *ListGroupLagResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_lag_proto_msgTypes[6]
+	mi := &file_admin_lag_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -582,7 +731,7 @@ func (x *ListGroupLagResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupLagResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupLagResponse) Descriptor() ([]byte, []int) {
-	return file_admin_lag_proto_rawDescGZIP(), []int{6}
+	return file_admin_lag_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListGroupLagResponse) GetPoints() []*LagPoint {
@@ -619,7 +768,7 @@ type LagPoint struct {
 
 func (x *LagPoint) Reset() {
 	*x = LagPoint{}
-	mi := &file_admin_lag_proto_msgTypes[7]
+	mi := &file_admin_lag_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -631,7 +780,7 @@ func (x *LagPoint) String() string {
 func (*LagPoint) ProtoMessage() {}
 
 func (x *LagPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_lag_proto_msgTypes[7]
+	mi := &file_admin_lag_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -644,7 +793,7 @@ func (x *LagPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LagPoint.ProtoReflect.Descriptor instead.
 func (*LagPoint) Descriptor() ([]byte, []int) {
-	return file_admin_lag_proto_rawDescGZIP(), []int{7}
+	return file_admin_lag_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LagPoint) GetAtMs() int64 {
@@ -672,13 +821,16 @@ var File_admin_lag_proto protoreflect.FileDescriptor
 
 const file_admin_lag_proto_rawDesc = "" +
 	"\n" +
-	"\x0fadmin_lag.proto\x12\x0fkcoord.admin.v1\x1a\vadmin.proto\"\x83\x01\n" +
+	"\x0fadmin_lag.proto\x12\x0fkcoord.admin.v1\x1a\vadmin.proto\"\xc5\x01\n" +
 	"\x13SurveyGroupsRequest\x12\x16\n" +
 	"\x06search\x18\x01 \x01(\tR\x06search\x12\x12\n" +
 	"\x04sort\x18\x02 \x01(\tR\x04sort\x12\x12\n" +
 	"\x04skip\x18\x03 \x01(\x05R\x04skip\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x05R\x05limit\x12\x16\n" +
-	"\x06topics\x18\x05 \x03(\tR\x06topics\"\xa2\a\n" +
+	"\x06topics\x18\x05 \x03(\tR\x06topics\x12\x14\n" +
+	"\x05state\x18\x06 \x01(\tR\x05state\x12\x14\n" +
+	"\x05owner\x18\a \x01(\tR\x05owner\x12\x14\n" +
+	"\x05topic\x18\b \x01(\tR\x05topic\"\xbb\b\n" +
 	"\x14SurveyGroupsResponse\x124\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1c.kcoord.admin.v1.ListedGroupR\x06groups\x12\x18\n" +
 	"\amatches\x18\x02 \x01(\x05R\amatches\x124\n" +
@@ -702,17 +854,31 @@ const file_admin_lag_proto_rawDesc = "" +
 	"\x0ebroker_pending\x18\x0e \x01(\bR\rbrokerPending\x12L\n" +
 	"\areaders\x18\x0f \x03(\v22.kcoord.admin.v1.SurveyGroupsResponse.ReadersEntryR\areaders\x122\n" +
 	"\x04lost\x18\x10 \x01(\v2\x1e.kcoord.admin.v1.GroupFindingsR\x04lost\x128\n" +
-	"\aunknown\x18\x11 \x01(\v2\x1e.kcoord.admin.v1.GroupFindingsR\aunknown\x1aZ\n" +
+	"\aunknown\x18\x11 \x01(\v2\x1e.kcoord.admin.v1.GroupFindingsR\aunknown\x12<\n" +
+	"\tattention\x18\x12 \x01(\v2\x1e.kcoord.admin.v1.GroupFindingsR\tattention\x12?\n" +
+	"\ftopic_totals\x18\x13 \x03(\v2\x1c.kcoord.admin.v1.TopicTotalsR\vtopicTotals\x12\x18\n" +
+	"\asampled\x18\x14 \x01(\tR\asampled\x1aZ\n" +
 	"\fReadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x124\n" +
-	"\x05value\x18\x02 \x01(\v2\x1e.kcoord.admin.v1.GroupFindingsR\x05value:\x028\x01\"\xce\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x1e.kcoord.admin.v1.GroupFindingsR\x05value:\x028\x01\"\x9d\x01\n" +
+	"\vTopicTotals\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x16\n" +
+	"\x06groups\x18\x02 \x01(\x05R\x06groups\x12\x10\n" +
+	"\x03lag\x18\x03 \x01(\x03R\x03lag\x12$\n" +
+	"\vlag_seconds\x18\x04 \x01(\x01H\x00R\n" +
+	"lagSeconds\x88\x01\x01\x12\x18\n" +
+	"\apartial\x18\x05 \x01(\bR\apartialB\x0e\n" +
+	"\f_lag_seconds\"\x98\x02\n" +
 	"\vGroupTotals\x12\x16\n" +
 	"\x06groups\x18\x01 \x01(\x05R\x06groups\x12#\n" +
 	"\rbroker_groups\x18\x02 \x01(\x05R\fbrokerGroups\x12.\n" +
 	"\x13groups_with_members\x18\x03 \x01(\x05R\x11groupsWithMembers\x12&\n" +
 	"\x0fgroups_with_lag\x18\x04 \x01(\x05R\rgroupsWithLag\x12\x18\n" +
 	"\amembers\x18\x05 \x01(\x03R\amembers\x12\x10\n" +
-	"\x03lag\x18\x06 \x01(\x03R\x03lag\"Z\n" +
+	"\x03lag\x18\x06 \x01(\x03R\x03lag\x12\x1f\n" +
+	"\vlate_groups\x18\a \x01(\x05R\n" +
+	"lateGroups\x12'\n" +
+	"\x0funjudged_groups\x18\b \x01(\x05R\x0eunjudgedGroups\"Z\n" +
 	"\rGroupFindings\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x05R\x05count\x123\n" +
 	"\x05worst\x18\x02 \x03(\v2\x1d.kcoord.admin.v1.GroupFindingR\x05worst\"o\n" +
@@ -752,42 +918,45 @@ func file_admin_lag_proto_rawDescGZIP() []byte {
 	return file_admin_lag_proto_rawDescData
 }
 
-var file_admin_lag_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_admin_lag_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_admin_lag_proto_goTypes = []any{
 	(*SurveyGroupsRequest)(nil),  // 0: kcoord.admin.v1.SurveyGroupsRequest
 	(*SurveyGroupsResponse)(nil), // 1: kcoord.admin.v1.SurveyGroupsResponse
-	(*GroupTotals)(nil),          // 2: kcoord.admin.v1.GroupTotals
-	(*GroupFindings)(nil),        // 3: kcoord.admin.v1.GroupFindings
-	(*GroupFinding)(nil),         // 4: kcoord.admin.v1.GroupFinding
-	(*ListGroupLagRequest)(nil),  // 5: kcoord.admin.v1.ListGroupLagRequest
-	(*ListGroupLagResponse)(nil), // 6: kcoord.admin.v1.ListGroupLagResponse
-	(*LagPoint)(nil),             // 7: kcoord.admin.v1.LagPoint
-	nil,                          // 8: kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry
-	(*ListedGroup)(nil),          // 9: kcoord.admin.v1.ListedGroup
+	(*TopicTotals)(nil),          // 2: kcoord.admin.v1.TopicTotals
+	(*GroupTotals)(nil),          // 3: kcoord.admin.v1.GroupTotals
+	(*GroupFindings)(nil),        // 4: kcoord.admin.v1.GroupFindings
+	(*GroupFinding)(nil),         // 5: kcoord.admin.v1.GroupFinding
+	(*ListGroupLagRequest)(nil),  // 6: kcoord.admin.v1.ListGroupLagRequest
+	(*ListGroupLagResponse)(nil), // 7: kcoord.admin.v1.ListGroupLagResponse
+	(*LagPoint)(nil),             // 8: kcoord.admin.v1.LagPoint
+	nil,                          // 9: kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry
+	(*ListedGroup)(nil),          // 10: kcoord.admin.v1.ListedGroup
 }
 var file_admin_lag_proto_depIdxs = []int32{
-	9,  // 0: kcoord.admin.v1.SurveyGroupsResponse.groups:type_name -> kcoord.admin.v1.ListedGroup
-	2,  // 1: kcoord.admin.v1.SurveyGroupsResponse.totals:type_name -> kcoord.admin.v1.GroupTotals
-	3,  // 2: kcoord.admin.v1.SurveyGroupsResponse.stalled:type_name -> kcoord.admin.v1.GroupFindings
-	3,  // 3: kcoord.admin.v1.SurveyGroupsResponse.growing:type_name -> kcoord.admin.v1.GroupFindings
-	3,  // 4: kcoord.admin.v1.SurveyGroupsResponse.rebalancing:type_name -> kcoord.admin.v1.GroupFindings
-	3,  // 5: kcoord.admin.v1.SurveyGroupsResponse.unmirrored:type_name -> kcoord.admin.v1.GroupFindings
-	8,  // 6: kcoord.admin.v1.SurveyGroupsResponse.readers:type_name -> kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry
-	3,  // 7: kcoord.admin.v1.SurveyGroupsResponse.lost:type_name -> kcoord.admin.v1.GroupFindings
-	3,  // 8: kcoord.admin.v1.SurveyGroupsResponse.unknown:type_name -> kcoord.admin.v1.GroupFindings
-	4,  // 9: kcoord.admin.v1.GroupFindings.worst:type_name -> kcoord.admin.v1.GroupFinding
-	9,  // 10: kcoord.admin.v1.GroupFinding.group:type_name -> kcoord.admin.v1.ListedGroup
-	7,  // 11: kcoord.admin.v1.ListGroupLagResponse.points:type_name -> kcoord.admin.v1.LagPoint
-	3,  // 12: kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry.value:type_name -> kcoord.admin.v1.GroupFindings
-	0,  // 13: kcoord.admin.v1.Lags.SurveyGroups:input_type -> kcoord.admin.v1.SurveyGroupsRequest
-	5,  // 14: kcoord.admin.v1.Lags.ListGroupLag:input_type -> kcoord.admin.v1.ListGroupLagRequest
-	1,  // 15: kcoord.admin.v1.Lags.SurveyGroups:output_type -> kcoord.admin.v1.SurveyGroupsResponse
-	6,  // 16: kcoord.admin.v1.Lags.ListGroupLag:output_type -> kcoord.admin.v1.ListGroupLagResponse
-	15, // [15:17] is the sub-list for method output_type
-	13, // [13:15] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	10, // 0: kcoord.admin.v1.SurveyGroupsResponse.groups:type_name -> kcoord.admin.v1.ListedGroup
+	3,  // 1: kcoord.admin.v1.SurveyGroupsResponse.totals:type_name -> kcoord.admin.v1.GroupTotals
+	4,  // 2: kcoord.admin.v1.SurveyGroupsResponse.stalled:type_name -> kcoord.admin.v1.GroupFindings
+	4,  // 3: kcoord.admin.v1.SurveyGroupsResponse.growing:type_name -> kcoord.admin.v1.GroupFindings
+	4,  // 4: kcoord.admin.v1.SurveyGroupsResponse.rebalancing:type_name -> kcoord.admin.v1.GroupFindings
+	4,  // 5: kcoord.admin.v1.SurveyGroupsResponse.unmirrored:type_name -> kcoord.admin.v1.GroupFindings
+	9,  // 6: kcoord.admin.v1.SurveyGroupsResponse.readers:type_name -> kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry
+	4,  // 7: kcoord.admin.v1.SurveyGroupsResponse.lost:type_name -> kcoord.admin.v1.GroupFindings
+	4,  // 8: kcoord.admin.v1.SurveyGroupsResponse.unknown:type_name -> kcoord.admin.v1.GroupFindings
+	4,  // 9: kcoord.admin.v1.SurveyGroupsResponse.attention:type_name -> kcoord.admin.v1.GroupFindings
+	2,  // 10: kcoord.admin.v1.SurveyGroupsResponse.topic_totals:type_name -> kcoord.admin.v1.TopicTotals
+	5,  // 11: kcoord.admin.v1.GroupFindings.worst:type_name -> kcoord.admin.v1.GroupFinding
+	10, // 12: kcoord.admin.v1.GroupFinding.group:type_name -> kcoord.admin.v1.ListedGroup
+	8,  // 13: kcoord.admin.v1.ListGroupLagResponse.points:type_name -> kcoord.admin.v1.LagPoint
+	4,  // 14: kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry.value:type_name -> kcoord.admin.v1.GroupFindings
+	0,  // 15: kcoord.admin.v1.Lags.SurveyGroups:input_type -> kcoord.admin.v1.SurveyGroupsRequest
+	6,  // 16: kcoord.admin.v1.Lags.ListGroupLag:input_type -> kcoord.admin.v1.ListGroupLagRequest
+	1,  // 17: kcoord.admin.v1.Lags.SurveyGroups:output_type -> kcoord.admin.v1.SurveyGroupsResponse
+	7,  // 18: kcoord.admin.v1.Lags.ListGroupLag:output_type -> kcoord.admin.v1.ListGroupLagResponse
+	17, // [17:19] is the sub-list for method output_type
+	15, // [15:17] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_admin_lag_proto_init() }
@@ -796,15 +965,16 @@ func file_admin_lag_proto_init() {
 		return
 	}
 	file_admin_proto_init()
-	file_admin_lag_proto_msgTypes[4].OneofWrappers = []any{}
-	file_admin_lag_proto_msgTypes[7].OneofWrappers = []any{}
+	file_admin_lag_proto_msgTypes[2].OneofWrappers = []any{}
+	file_admin_lag_proto_msgTypes[5].OneofWrappers = []any{}
+	file_admin_lag_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_lag_proto_rawDesc), len(file_admin_lag_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -185,7 +185,11 @@ func PrintPlan(a *AdminFlags, plan *adminpb.OffsetsPlan) error {
 	if plan.GetCreatesGroup() {
 		fmt.Printf("Group %s does not exist. The plan creates it.\n", table.Plain(plan.GetGroup()))
 	}
-	fmt.Printf("Plan for group %s:\n", table.Plain(plan.GetGroup()))
+	place := ""
+	if plan.GetAtBroker() {
+		place = " at the broker"
+	}
+	fmt.Printf("Plan for group %s%s:\n", table.Plain(plan.GetGroup()), place)
 	hasNotes := false
 	for _, c := range plan.GetChanges() {
 		hasNotes = hasNotes || c.GetNote() != ""

@@ -28,7 +28,17 @@ type ServerFlags struct {
 // Load returns the configuration from the flags, the environment and the files. The settings in defaults replace
 // kcoord's own defaults.
 func (f *ServerFlags) Load(defaults []config.Setting, more ...config.Setting) (config.Config, error) {
-	sources := config.Sources{Env: os.Environ(), YAML: f.Config, Properties: f.Properties, Defaults: defaults}
+	return f.load(config.Sources{Defaults: defaults}, more)
+}
+
+// LoadForWatch is Load for kcoord watch. The file with the account may be empty.
+func (f *ServerFlags) LoadForWatch(commandConfig string, more ...config.Setting) (config.Config, error) {
+	defaults := []config.Setting{{Key: "admin", Value: DefaultAdmin}}
+	return f.load(config.Sources{Defaults: defaults, CommandConfig: commandConfig, WatchesOnly: true}, more)
+}
+
+func (f *ServerFlags) load(sources config.Sources, more []config.Setting) (config.Config, error) {
+	sources.Env, sources.YAML, sources.Properties = os.Environ(), f.Config, f.Properties
 	for _, s := range f.Set {
 		key, value, ok := strings.Cut(s, "=")
 		if !ok {

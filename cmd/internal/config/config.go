@@ -28,7 +28,7 @@ type Config struct {
 	GatewayListen    Ports // a port for each broker of the cluster; empty for a sidecar
 	GatewayAdvertise Ports // addresses that clients get for the brokers; by default those of GatewayListen
 
-	// Listeners is never empty. Listen, Advertise and the gateway's ports above are those of the first one.
+	// Listeners is empty only with WatchesOnly. Listen, Advertise and the gateway's ports above are those of the first one.
 	Listeners []Listener
 	Account   Upstream // the keys upstream.* without a listener's prefix
 
@@ -70,6 +70,8 @@ type Config struct {
 	AutoCreateTopics bool // the embedded broker creates topics when clients use them
 
 	BrokerGroups, BrokerTxns *regexp.Regexp // new names that are left to the broker
+	WatchesBroker            bool
+	WatchesOnly              bool // see Sources
 	Mirror                   Mirror
 	History                  History
 
@@ -117,6 +119,10 @@ type Sources struct {
 	YAML       string    // path of a YAML file, or ""
 	Properties string    // path of a properties file, or ""
 	Defaults   []Setting // settings that replace the defaults of some keys; their Source is ""
+	// CommandConfig is the path of a Kafka client's properties file, or "". It sets the account, and only flags override it.
+	CommandConfig string
+	// WatchesOnly means that kcoord has no clients. The settings of their listeners then have no effect.
+	WatchesOnly bool
 }
 
 // Load reads all settings and checks them.
@@ -150,7 +156,7 @@ func Load(sources Sources) (Config, error) {
 		}
 		settings[name] = s
 	}
-	c, err := newConfig(settings)
+	c, err := newConfig(settings, sources.WatchesOnly)
 	if err != nil {
 		return Config{}, err
 	}
@@ -165,8 +171,8 @@ func Load(sources Sources) (Config, error) {
 }
 
 // newConfig returns a Config with the given settings, and with the defaults of all other keys.
-func newConfig(settings map[string]Setting) (Config, error) {
-	c := Config{settings: settings}
+func newConfig(settings map[string]Setting, watchesOnly bool) (Config, error) {
+	c := Config{settings: settings, WatchesOnly: watchesOnly}
 	for i := range table {
 		k := &table[i]
 		if err := k.apply(&c, effective(settings, k.Name)); err != nil {
@@ -174,6 +180,9 @@ func newConfig(settings map[string]Setting) (Config, error) {
 		}
 	}
 	c.setPrefixes()
+	if watchesOnly {
+		return c, cmp.Or(c.checkPorts(), c.checkAdminSSL())
+	}
 	if err := cmp.Or(c.checkOrder(), c.resolveListeners()); err != nil {
 		return Config{}, err
 	}
@@ -197,8 +206,12 @@ func (sources Sources) settings() ([]Setting, error) {
 	if err != nil {
 		return nil, err
 	}
+	client, err := readFirst(readCommandConfig, Setting{Key: "command-config", Value: sources.CommandConfig, Source: "as --command-config"})
+	if err != nil {
+		return nil, err
+	}
 	var all []Setting
-	for precedence, source := range [][]Setting{sources.Defaults, properties, yaml, env, sources.Flags} {
+	for precedence, source := range [][]Setting{sources.Defaults, properties, yaml, env, client, sources.Flags} {
 		for _, s := range source {
 			s.precedence = precedence
 			all = append(all, expandHome(s))

@@ -241,7 +241,7 @@ func (l Listener) checkSecurity() error {
 // warnOfIgnoredListeners warns if a properties file seems to be written for kcoord, because it names the upstream.
 // Its author may expect TLS on a port that has none.
 func (c *Config) warnOfIgnoredListeners() {
-	if c.listeners == nil && c.settings["upstream.bootstrap.servers"].properties && slices.Contains(c.Ignored, "listeners") {
+	if !c.WatchesOnly && c.listeners == nil && c.settings["upstream.bootstrap.servers"].properties && slices.Contains(c.Ignored, "listeners") {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("the settings listeners and ssl.* in a properties file are the broker's, so kcoord listens on %s://%s: "+
 			"if they are meant for kcoord, move them to a YAML file (--config)", c.Listeners[0].Protocol, c.Listen))
 	}

@@ -69,6 +69,23 @@ func isReadFromProperties(key string) bool {
 // ReadClientProperties reads the security settings from the properties file of a Kafka client. Like Kafka's tools, it
 // ignores unknown keys, and those that the security protocol does not use. It also returns warnings.
 func ReadClientProperties(file string) (_ Upstream, warnings []string, _ error) {
+	account, used, err := readClientProperties(file)
+	for _, s := range used {
+		warnings = append(warnings, s.warnings(byName["upstream."+s.Key])...)
+	}
+	return account, warnings, err
+}
+
+// readCommandConfig returns the security settings of a Kafka client as those of kcoord's account.
+func readCommandConfig(file string) ([]Setting, error) {
+	_, used, err := readClientProperties(file)
+	for i := range used {
+		used[i].Key, used[i].properties = "upstream."+used[i].Key, false
+	}
+	return used, err
+}
+
+func readClientProperties(file string) (_ Upstream, used []Setting, _ error) {
 	isKnown := func(key string) bool { return byName["upstream."+key] != nil }
 	settings, err := readProperties(file, os.Environ(), isKnown)
 	if err != nil {
@@ -95,8 +112,8 @@ func ReadClientProperties(file string) (_ Upstream, warnings []string, _ error) 
 			if err := byName["upstream."+s.Key].apply(&c, expandHome(s)); err != nil {
 				return Upstream{}, nil, err
 			}
-			warnings = append(warnings, s.warnings(byName["upstream."+s.Key])...)
+			used = append(used, s)
 		}
 	}
-	return c.Account, warnings, nil
+	return c.Account, used, nil
 }

@@ -50,7 +50,7 @@ func (c Config) Reload(next Config) (Config, []Change) {
 			merged[key] = s
 		}
 	}
-	running, err := newConfig(merged)
+	running, err := newConfig(merged, c.WatchesOnly)
 	if err != nil {
 		panic(fmt.Sprintf("config: the reloaded settings are invalid: %v", err))
 	}

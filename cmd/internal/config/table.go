@@ -96,17 +96,17 @@ func ownKeys() []Key {
 		address("advertise", "", func(c *Config) *string { return &c.Advertise },
 			"The address that kcoord gives to clients. Empty: the value of `listen`."),
 		address("admin", "", func(c *Config) *string { return &c.Admin },
-			"The address of the gRPC admin API. Beyond loopback, it needs `admin.ssl.*` or `admin.tokens.file`. Empty: off. The default for `dev` is `127.0.0.1:9094`."),
+			"The address of the gRPC admin API. Beyond loopback, it needs `admin.ssl.*` or `admin.tokens.file`. Empty: off. The default for `dev` and `watch` is `127.0.0.1:9094`."),
 		address("http", "", func(c *Config) *string { return &c.HTTP },
-			"The address of [the page](page.md), `/metrics`, `/livez`, `/readyz` and `/debug/pprof/`. Empty: off. If it is not set, `dev` serves only the page, on a free loopback port."),
+			"The address of [the page](page.md), `/metrics`, `/livez`, `/readyz` and `/debug/pprof/`. Empty: off. If it is not set, `dev` and `watch` serve only the page, on a free loopback port."),
 		boolean("http.page.enable", true, func(c *Config) *bool { return &c.HasPage },
 			"Serve the page. It needs `admin`, and has the access rules of the admin API."),
 		text("data", "a path", func(c *Config) *string { return &c.Data },
-			"The data folder. `serve` requires it. `dev` uses a temporary folder if it is empty."),
+			"The data folder. `serve` and `watch` require it. `dev` uses a temporary folder if it is empty."),
 		text("cluster.id", "an id or empty", func(c *Config) *string { return &c.ClusterID },
 			"The id of the Kafka cluster that the data folder belongs to. Empty: the first cluster that kcoord serves from this folder. kcoord refuses to serve "+
 				"any other cluster. To keep the offsets for a new cluster, set its id here."),
-		upstream("The broker that `kcoord serve` forwards requests to. In gateway mode: one or more brokers of the cluster. `dev` has its own broker. The short form of this key is `upstream`."),
+		upstream("The broker that `kcoord serve` forwards requests to. In gateway mode and for `watch`: one or more brokers of the cluster. `dev` has its own broker. The short form of this key is `upstream`."),
 		ports("gateway.listen", func(c *Config) *Ports { return &c.GatewayListen },
 			"Turns on gateway mode: one address for each broker, by node id, such as `1=0.0.0.0:9101,2=0.0.0.0:9102`. "+
 				"`*=0.0.0.0:9200` covers all other brokers: broker 7 gets port 9207. "+
@@ -140,6 +140,8 @@ func ownKeys() []Key {
 				"and groups that only the broker has always stay there. `dev` owns all groups."),
 		pattern("broker.transactional.ids", func(c *Config) **regexp.Regexp { return &c.BrokerTxns },
 			"Like `broker.groups`, for new transactional ids. A transaction of the broker can only commit offsets to groups of the broker."),
+		boolean("watch.enable", true, func(c *Config) *bool { return &c.WatchesBroker },
+			"Lets `serve` [watch](watch.md) the groups that the broker owns, so that they have a history, lag metrics and findings. `watch` always does that."),
 		boolean("offsets.mirror.enable", true, func(c *Config) *bool { return &c.Mirror.Enabled },
 			"Copies the committed offsets of kcoord's groups to the broker, in the background. Tools that read `__consumer_offsets` need the copy, and so does "+
 				"a kcoord that replaces a lost one. With false, the copy becomes stale. `dev` has no mirror."),

@@ -73,7 +73,8 @@ func limitAdmin(l net.Listener, connections int, a *admin.Access) net.Listener {
 // serveAdmin starts the admin API. Even without a port of its own, it serves the calls that other nodes forward.
 func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string) *admin.Server {
 	o := admin.Options{Coordinator: &s.nodes, Versions: &s.nodes, Broker: broker, Listener: s.kafka, Log: s.log, Node: &adminpb.DescribeNodeResponse{
-		Version: s.version, Listen: l.kafka.Addr().String(), Advertised: advertised, Upstream: s.config.Upstream, Instance: s.instance,
+		Version: s.version, Listen: addressOf(l.kafka, ""), Advertised: advertised, Upstream: s.config.Upstream, Instance: s.instance,
+		WatchesOnly: s.config.WatchesOnly,
 	}}
 	if q := s.quorum; q != nil {
 		o.Router, o.Quorum = q.roles.route, q.replica

@@ -135,7 +135,13 @@ func (s *server) reachWarning() string {
 			return fmt.Sprintf("clients cannot see brokers %v, because gateway.listen has no port for them (see the log)", hidden)
 		}
 	}
-	return s.upstream.MissingRights()
+	if problem := s.upstream.MissingRights(); problem != "" || !s.config.WatchesOnly {
+		return problem
+	}
+	if err := s.nodes.watcherStatus().Problem; err != nil {
+		return err.Error()
+	}
+	return ""
 }
 
 // isAlive reports whether the coordinator still works. It takes the lock of every shard, so it does not return if a

@@ -10,8 +10,8 @@ import (
 	"github.com/kcoord/kcoord/internal/accept"
 )
 
-// listeners are the open ports. kafka belongs to the first client listener; the others may be nil. kcoord dev opens page
-// if the setting http is absent.
+// listeners are the open ports. All may be nil. kafka belongs to the first client listener. kcoord dev and kcoord watch
+// open page if the setting http is absent.
 type listeners struct{ kafka, admin, http, page net.Listener }
 
 func (s *server) openListeners() (l listeners, err error) {
@@ -20,9 +20,11 @@ func (s *server) openListeners() (l listeners, err error) {
 			return l, err
 		}
 	}
-	l.kafka = s.clientListeners[0].socket
+	if !s.config.WatchesOnly {
+		l.kafka = s.clientListeners[0].socket
+	}
 	page := ""
-	if s.isEmbedded && s.config.HasPage && s.config.Admin != "" && s.config.IsDefault("http") {
+	if s.printsPage() && s.config.HasPage && s.config.Admin != "" && s.config.IsDefault("http") {
 		page = "127.0.0.1:0" // a fixed port could take one that the user needs
 	}
 	for _, one := range []struct {
@@ -34,7 +36,7 @@ func (s *server) openListeners() (l listeners, err error) {
 			continue
 		}
 		opened, err := listen(one.address, one.flag)
-		if err != nil && one.listener == &l.admin && s.config.IsDefault("admin") {
+		if err != nil && one.listener == &l.admin && s.config.IsDefault("admin") && s.isEmbedded {
 			s.log.Warn().Err(err).Msg("the admin API is off")
 			continue
 		}
@@ -50,6 +52,17 @@ func (s *server) openListeners() (l listeners, err error) {
 		s.onClose(func(context.Context) error { opened.Close(); return nil }) // needed if the start fails before the listener is served
 	}
 	return l, nil
+}
+
+// printsPage reports whether the page is on by default.
+func (s *server) printsPage() bool { return s.isEmbedded || s.config.WatchesOnly }
+
+// addressOf returns the address of a port, or the text off if it is nil.
+func addressOf(l net.Listener, off string) string {
+	if l == nil {
+		return off
+	}
+	return l.Addr().String()
 }
 
 // listen opens a port. If that fails, the error names the flag with which the user can choose another address.

@@ -32,7 +32,10 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	}
 	c := s.currentConfig()
 	o.Shards, o.TxnShards, o.Group, o.Txn = s.config.Shards, s.config.TxnShards, c.Group, c.Txn
-	o.ProducerIDs, o.Brokers, o.Downgrades, o.Log = s.producerIDs, s.markers, s.path(datafolder.DowngradesFolder), s.log
+	o.Downgrades, o.Log, o.Watch, o.WatchOnly = s.path(datafolder.DowngradesFolder), s.log, c.WatchesBroker, c.WatchesOnly
+	if !c.WatchesOnly {
+		o.ProducerIDs, o.Brokers = s.producerIDs, s.markers
+	}
 	o.Topics, o.Catalog = s.upstream.Topics(), s.upstream.Topics().Catalog
 	o.IdleMemory, o.History, o.Space = s.idleMemory, s.historyConfig(c), s.space
 	if !s.isEmbedded {
@@ -76,6 +79,13 @@ func (n *nodes) historyStats() coordinator.HistoryStats {
 		return node.HistoryStats()
 	}
 	return coordinator.HistoryStats{}
+}
+
+func (n *nodes) watcherStatus() coordinator.WatcherStatus {
+	if node := n.open.Load(); node != nil {
+		return node.Watcher().Status()
+	}
+	return coordinator.WatcherStatus{}
 }
 
 func (n *nodes) stats() coordinator.Stats {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/quorumsetup"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
@@ -28,7 +30,10 @@ func (s *server) open(ctx context.Context, startBroker BrokerStarter) error {
 			return err
 		}
 	}
-	advertised := s.clientListeners[0].address()
+	var advertised string
+	if l.kafka != nil {
+		advertised = s.clientListeners[0].address()
+	}
 	// Only a signal during the start fails the writes that wait for space. Later, clients must be drained first.
 	waiting, endWaiting := context.WithCancel(context.Background())
 	defer context.AfterFunc(ctx, endWaiting)()
@@ -50,10 +55,10 @@ func (s *server) open(ctx context.Context, startBroker BrokerStarter) error {
 	}
 	s.coreClosers = len(s.closers)
 	s.metrics.MustRegister(&coordinatorMetrics{s.nodes.stats, s.logStats}, &txnMetrics{s.nodes.txnStats, time.Now}, &ownerMetrics{s.nodes.ownerStats, time.Now})
-	s.metrics.MustRegister(historyMetrics(s.nodes.historyStats))
+	s.metrics.MustRegister(historyMetrics(s.nodes.historyStats), watchMetrics(s.nodes.watcherStatus))
 	if s.isEmbedded {
 		s.awaitEmbedded()
-	} else {
+	} else if !s.config.WatchesOnly {
 		s.awaitBrokerSettings()
 	}
 	if err := s.serveClients(l, advertised); err != nil {
@@ -74,6 +79,9 @@ func (s *server) openStorage(ctx context.Context) error {
 	}
 	if s.isEmbedded && (m != nil || s.config.Quorum.Listen != "") {
 		return usererror.Errorf("kcoord dev has an embedded broker and cannot be a node of a quorum: run kcoord serve")
+	}
+	if s.config.WatchesOnly && (m != nil || s.config.Quorum.Listen != "") {
+		return usererror.Errorf("kcoord watch cannot be a node of a quorum: use a data folder of its own, and remove the settings quorum.*")
 	}
 	if err := quorumsetup.Check(s.config, m); err != nil {
 		return err
@@ -138,6 +146,9 @@ func (s *server) coordinateAlone() error {
 		Backend: s.backend, Checkpoint: s.backend.Checkpoint, PreviousEpoch: datafolder.StoredEpoch(s.config.Data),
 		RaiseEpoch: func() (int32, error) { return datafolder.NextEpoch(s.config.Data, time.Now()) },
 	})
+	if errors.Is(err, ownership.ErrOwnsNames) {
+		return usererror.Errorf("%s: %w: run kcoord serve with it, or give kcoord watch a folder of its own", s.config.Data, err)
+	}
 	if err == nil {
 		s.onClose(func(context.Context) error { closeNode(); return nil })
 		s.noteFeaturesScope(node.Versions.Finalized())

@@ -108,7 +108,9 @@ func (s *server) followBrokers(b config.Brokers) {
 // logDifferences logs the differences from the brokers' settings that have begun, changed or ended.
 func (s *server) logDifferences() {
 	before := s.differences
-	s.differences = s.current.Differences(s.brokers)
+	if !s.config.WatchesOnly { // the limits concern only clients
+		s.differences = s.current.Differences(s.brokers)
+	}
 	for _, d := range s.differences {
 		switch {
 		case slices.Contains(before, d):

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/signal"
@@ -178,15 +177,12 @@ func (s *server) fail(err error) {
 
 // logStarted logs the addresses of kcoord. Scripts read them from this line.
 func (s *server) logStarted(l listeners, advertised string) {
-	address := func(l net.Listener) string {
-		if l == nil {
-			return "off"
-		}
-		return l.Addr().String()
+	e := s.log.Info()
+	if l.kafka != nil {
+		e = e.Stringer("kafka", l.kafka.Addr()).Str("advertised", advertised)
 	}
-	e := s.log.Info().Str("kafka", l.kafka.Addr().String()).Str("advertised", advertised).Str("admin", address(l.admin)).
-		Str("http", address(l.http)).Str("data", s.config.Data)
-	if !s.config.IsDefault("listeners") {
+	e = e.Str("admin", addressOf(l.admin, "off")).Str("http", addressOf(l.http, "off")).Str("data", s.config.Data)
+	if l.kafka != nil && !s.config.IsDefault("listeners") {
 		var all []string
 		for _, l := range s.clientListeners {
 			all = append(all, l.Name+"://"+l.socket.Addr().String())
@@ -204,7 +200,7 @@ func (s *server) logStarted(l listeners, advertised string) {
 		e = e.Str("page", page)
 	}
 	e.Msg("kcoord has started")
-	if page != "" && s.isEmbedded {
+	if page != "" && s.printsPage() {
 		s.log.Info().Msgf("see your groups and transactions at %s", page)
 	}
 }

@@ -53,6 +53,9 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 	s.upstream = upstream.Open(o)
 	s.upstream.ConfigureGroups(s.config.Group.Consumer.Settings, s.config.MinConsumerSettings, s.config.MaxConsumerSettings)
 	s.onClose(func(context.Context) error { s.upstream.Close(); return nil })
+	if s.config.WatchesOnly {
+		return nil
+	}
 	// These connections outlive a term, so that a new leader does not compete with its clients for them.
 	s.producerIDs, s.markers = s.upstream.ProducerIDs(s.isEmbedded), s.upstream.Markers()
 	s.onClose(func(context.Context) error { s.producerIDs.Close(); s.markers.Close(); return nil })
@@ -76,7 +79,7 @@ func (s *server) upstreamOptions() (o upstream.Options, err error) {
 	if o.Account, err = s.openAccount(c.Account); err != nil {
 		return o, err
 	}
-	if s.isGateway() {
+	if s.isGateway() || c.WatchesOnly {
 		o.Seeds, o.OnBrokers = c.Upstreams, s.seeBrokers
 		return o, nil
 	}

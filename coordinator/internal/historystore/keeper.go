@@ -82,7 +82,7 @@ func (k *Keeper) Run(ctx context.Context) {
 
 // Spacing returns the usual time between two samples of an age, for a group that keeps committing.
 func (k *Keeper) Spacing(age time.Duration) time.Duration {
-	return max(time.Duration(spacingAt(age.Milliseconds()))*time.Millisecond, k.config.Load().SampleInterval, time.Duration(k.latestRound.Load()))
+	return max(k.MinSpacing(age), time.Duration(k.latestRound.Load()))
 }
 
 // Written counts an event that a machine has written. It does not block.

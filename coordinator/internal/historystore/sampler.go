@@ -3,14 +3,12 @@ package historystore
 import (
 	"bytes"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/internal/diskspace"
-	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/wait"
 )
@@ -53,9 +51,9 @@ func (k *Keeper) sampleShard(ctx context.Context, i int) error {
 	for len(s.ids) > 0 {
 		var pause time.Duration
 		err := s.store.locked(ctx, func() error {
-			var samples map[string]sample
-			samples, pause = s.take()
-			return s.write(ctx, samples)
+			batch := new(Batch)
+			pause = s.take(batch)
+			return s.write(ctx, batch)
 		})
 		if err != nil {
 			return err
@@ -78,8 +76,7 @@ type sampler struct {
 }
 
 // take takes the samples of the next few groups.
-func (s *sampler) take() (samples map[string]sample, pause time.Duration) {
-	samples = make(map[string]sample, min(len(s.ids), int(stepPause/pausePerGroup)))
+func (s *sampler) take(batch *Batch) (pause time.Duration) {
 	for ; len(s.ids) > 0 && pause < stepPause; s.ids = s.ids[1:] {
 		id := s.ids[0]
 		var at time.Time
@@ -92,15 +89,15 @@ func (s *sampler) take() (samples map[string]sample, pause time.Duration) {
 			pause += pausePerLoad
 		}
 		if err == nil && len(s.changes) > 0 && len(id) <= history.MaxID {
-			samples[id] = newSample(at, s.changes)
+			batch.AddSample(id, at, s.changes)
 			pause += time.Duration(len(s.changes)) * pausePerOffset
 		}
 	}
-	return samples, pause
+	return pause
 }
 
 // write adds samples to the histories of their groups.
-func (s *sampler) write(ctx context.Context, samples map[string]sample) error {
+func (s *sampler) write(ctx context.Context, batch *Batch) error {
 	// The samples may contain commits that a failure of the shard undoes.
 	if err := awaitDurable(ctx, s.store); err != nil {
 		return err
@@ -110,41 +107,7 @@ func (s *sampler) write(ctx context.Context, samples map[string]sample) error {
 	if !isSame {
 		return shard.ErrFailed
 	}
-	prefixes := make([][]byte, 0, len(samples))
-	for id := range samples {
-		prefixes = append(prefixes, recentSamples.PrefixOf(entity.Name{Kind: entity.Group, ID: id}))
-	}
-	slices.SortFunc(prefixes, bytes.Compare)
-	writes := make([]history.Record, 0, len(samples))
-	var count, growth int64
-	add := func(recent record, next sample) {
-		records := s.k.extend(recent, &next)
-		for i := range records {
-			writes = append(writes, history.Record{Key: records[i].Bytes(), Value: records[i].value})
-		}
-		if growth += sizeOf(records); len(records) > 0 && recent.value != nil {
-			growth -= recent.size()
-		}
-		count += int64(min(len(records), 1))
-	}
-	err := s.store.loadPrefixes(prefixes, func(recent record) {
-		if next, ok := samples[recent.ID]; ok {
-			add(recent, next)
-			delete(samples, recent.ID)
-		}
-	})
-	if err != nil {
-		return err
-	}
-	for id, next := range samples {
-		add(record{Key: recentKey(entity.Name{Kind: entity.Group, ID: id})}, next)
-	}
-	if err := s.store.put(ctx, writes); err != nil {
-		return err
-	}
-	s.k.samples.Add(count)
-	s.k.grown.Add(growth)
-	return nil
+	return s.k.writeLocked(ctx, s.store, batch)
 }
 
 // extend returns the records that add a sample to the recent ones.

@@ -107,7 +107,7 @@ func (k *Keeper) measure(ctx context.Context, s *store, names *census) error {
 			arrivals, sizes = append(arrivals, arrivalOf(u)), append(sizes, u.size)
 		}
 	}
-	b := batch{k: k, s: s, done: func(_, after *usage) { count(after) }}
+	b := rewrites{k: k, s: s, done: func(_, after *usage) { count(after) }}
 	err := k.eachUsage(ctx, s, func(u *usage) error {
 		if u.needsRewrite(k.limits(maxShare)) {
 			return b.add(ctx, u, maxShare)
@@ -141,7 +141,7 @@ func (k *Keeper) trim(ctx context.Context, s *store, shares shares) error {
 		return err
 	}
 	slices.Sort(arrivals)
-	b := batch{k: k, s: s, done: func(before, after *usage) { k.measured.Add(after.size - before.size) }}
+	b := rewrites{k: k, s: s, done: func(before, after *usage) { k.measured.Add(after.size - before.size) }}
 	err = k.eachUsage(ctx, s, func(u *usage) error {
 		share := shares.of(0)
 		if !u.isEstablished() {
@@ -163,8 +163,8 @@ func (k *Keeper) limits(share int64) limits {
 	return limits{now: now.UnixMilli(), expiry: now.Add(-k.config.Load().Retention).UnixMilli(), share: share}
 }
 
-// batch collects names of a shard, and rewrites them in one step.
-type batch struct {
+// rewrites collects names of a shard, and rewrites them in one step.
+type rewrites struct {
 	k    *Keeper
 	s    *store
 	done func(before, after *usage)
@@ -174,7 +174,7 @@ type batch struct {
 	size   int64
 }
 
-func (b *batch) add(ctx context.Context, u *usage, share int64) error {
+func (b *rewrites) add(ctx context.Context, u *usage, share int64) error {
 	b.names, b.shares, b.size = append(b.names, *u), append(b.shares, share), b.size+u.size
 	if len(b.names) < 256 && b.size < pageSize {
 		return nil
@@ -182,7 +182,7 @@ func (b *batch) add(ctx context.Context, u *usage, share int64) error {
 	return b.flush(ctx)
 }
 
-func (b *batch) flush(ctx context.Context) error {
+func (b *rewrites) flush(ctx context.Context) error {
 	pause := time.Duration(len(b.names))*rewritePausePerName + time.Duration(b.size)*rewritePausePerByte
 	for len(b.names) > 0 {
 		if err := b.s.locked(ctx, func() error { return b.step(ctx) }); err != nil {
@@ -193,8 +193,8 @@ func (b *batch) flush(ctx context.Context) error {
 	return b.k.pauseWalk(ctx, pause)
 }
 
-// step rewrites the names. If a name has too many records for one step, it stays in the batch.
-func (b *batch) step(ctx context.Context) error {
+// step rewrites the names. If a name has too many records for one step, it stays in the list.
+func (b *rewrites) step(ctx context.Context) error {
 	var writes []history.Record
 	unfinished, dropped := 0, 0
 	for i := range b.names {

@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
+	"github.com/kcoord/kcoord/coordinator/internal/watcher"
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
@@ -44,6 +45,8 @@ var steps = map[ownership.Phase]string{
 type GroupOptions struct {
 	Owners *owners.Owners
 	Mirror *mirror.Mirror
+	// Watcher may be nil. A move waits briefly for it, so that it can tell the records of clients from those of kcoord.
+	Watcher *watcher.Watcher
 	// Ask sends a request to the shard of its group, even if the broker owns the group. It waits for the response.
 	Ask func(group.Request) (group.Response, error)
 	// Writes returns the versions in which kcoord writes records.
@@ -113,6 +116,13 @@ func (m *Groups) Step(ctx context.Context, id string, move ownership.Move) (owne
 		return ownership.Move{Phase: ownership.Done, Serves: ownership.Broker, Problem: move.Problem, Data: move.Data}, err
 	}
 	return move, fmt.Errorf("this release does not know the phase %q: upgrade kcoord", move.Phase)
+}
+
+// awaitWatcher calls a method of the watcher. A move goes on without it, and the history then relies on the clocks.
+func awaitWatcher(ctx context.Context, method func(context.Context, string) error, id string, patience time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	_ = method(ctx, id)
 }
 
 func groupName(id string) entity.Name { return entity.Name{Kind: entity.Group, ID: id} }

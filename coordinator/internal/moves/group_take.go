@@ -28,6 +28,8 @@ const (
 	patience = 20 * time.Second
 	// While requests wait, a take waits maxPending for transactions, and maxCopy for the broker.
 	maxPending, maxCopy = 750 * time.Millisecond, 2 * time.Second
+	// A move waits maxFirstRead for the watcher before it begins, and maxWatch while requests wait.
+	maxFirstRead, maxWatch = 10 * time.Second, 250 * time.Millisecond
 	// maxAttempts limits how often one command makes the requests of a group wait.
 	maxAttempts = 3
 	// maxRelease limits the attempts to remove the members at the broker. By then most sessions have ended anyway.
@@ -96,6 +98,9 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 		t.send(Report{Name: id}, Running, "reading "+txn.OffsetsTopic)
 	}
 	err := t.source.catchUp(ctx)
+	if err == nil && !t.dryRun {
+		awaitWatcher(ctx, t.Watcher.Sync, ids[0], maxFirstRead)
+	}
 	attempts := map[string]int{}
 	deadline, older := time.Now().Add(patience), t.source.reader.Next()
 	backoff := wait.Backoff{Pause: 50 * time.Millisecond, Max: time.Second}
@@ -215,6 +220,7 @@ func (m *Groups) store(ctx context.Context, id string, s *source) error {
 	if err != nil {
 		return err
 	}
+	awaitWatcher(ctx, m.Watcher.Sync, id, maxWatch)
 	if taken, err = askGroup[group.Taken](m, group.Take{Group: id, Records: records, By: m.actor(id)}); err != nil || taken.Obstacle != "" {
 		return cmp.Or(err, errors.New(taken.Obstacle))
 	}

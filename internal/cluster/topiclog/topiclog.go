@@ -5,12 +5,15 @@
 // with their markers: the caller decides what they mean, as Kafka's coordinator does.
 //
 // A Reader follows elections. It fails if the new leader lacks records that it has already consumed.
+//
+// [Topic.Tail] is for callers that follow all partitions for a long time. It asks one broker for many of them at once.
 package topiclog
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -49,6 +52,7 @@ type Topic struct {
 	name    string
 	brokers Brokers
 	id      [16]byte
+	leaders []Leader // by partition
 }
 
 // Open asks the brokers for a topic.
@@ -57,7 +61,13 @@ func Open(ctx context.Context, brokers Brokers, name string) (Topic, error) {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return Topic{}, nil
 	}
-	return Topic{len(t.Partitions), name, brokers, t.TopicID}, explain(name, err)
+	leaders := slices.Repeat([]Leader{{Node: -1}}, len(t.Partitions))
+	for _, p := range t.Partitions {
+		if 0 <= p.Partition && int(p.Partition) < len(leaders) {
+			leaders[p.Partition] = Leader{p.Leader, p.LeaderEpoch}
+		}
+	}
+	return Topic{len(t.Partitions), name, brokers, t.TopicID, leaders}, explain(name, err)
 }
 
 var errMissing = errors.New("the broker's response does not contain it")
@@ -192,14 +202,9 @@ func (r *Reader) fetch(ctx context.Context, consume Consume) error {
 	if r.next < 0 {
 		return r.skipToStart(ctx)
 	}
-	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = r.partition, r.next, fetchBytes
-	req.MaxBytes, req.SessionEpoch = fetchBytes, -1
-	if r.topic.id == [16]byte{} {
-		req.Version = LastFetchByName // for kcoord's sender, this is the highest version to use
-	}
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.topic.name, TopicID: r.topic.id, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	resp, err := r.ask(ctx, req)
+	resp, err := r.ask(ctx, r.topic.fetchRequest(p))
 	if err != nil {
 		return err
 	}
@@ -213,6 +218,16 @@ func (r *Reader) fetch(ctx context.Context, consume Consume) error {
 		}
 	}
 	return errMissing
+}
+
+func (t Topic) fetchRequest(partitions ...kmsg.FetchRequestTopicPartition) *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.MaxBytes, req.SessionEpoch = fetchBytes, -1
+	if t.id == [16]byte{} {
+		req.Version = LastFetchByName // for kcoord's sender, this is the highest version to use
+	}
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.name, TopicID: t.id, Partitions: partitions}}
+	return req
 }
 
 func (r *Reader) handle(ctx context.Context, p *kmsg.FetchResponseTopicPartition, consume Consume) (err error) {

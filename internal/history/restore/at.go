@@ -121,30 +121,34 @@ func inHindsight(e history.Event, c history.Change, at time.Time, known Target, 
 	return next, c.IsDated && next.Committed.Before(at)
 }
 
-// WasAtBroker reports whether the broker owned the group at a time.
-func WasAtBroker(events []history.Event, at time.Time) (was bool) {
+// WasUnwatched reports whether the broker owned the group at a time, and kcoord has recorded nothing there until then.
+func WasUnwatched(events []history.Event, at time.Time) (was bool) {
 	for _, e := range events {
-		if e.At.Before(at) && (e.Kind == history.Taken || e.Kind == history.GivenBack) {
-			was = e.Kind == history.GivenBack
+		switch {
+		case !e.At.Before(at):
+		case e.Kind == history.GivenBack:
+			was = true
+		case e.Kind == history.Taken, e.Kind == history.Progress, e.Source != history.Coordinated:
+			was = false
 		}
 	}
 	return was
 }
 
-// LostTime returns the range around a time about which the history knows nothing, because the log was restored. The results
-// are zero if there is none.
-func LostTime(events []history.Event, at time.Time) (since, until time.Time) {
+// LostTime returns the event that ends a time about which the history knows nothing, if that time includes the given one.
+// Its field Since is always set. The event is zero if there is none.
+func LostTime(events []history.Event, at time.Time) history.Event {
 	var latest time.Time
 	for _, e := range events {
-		if e.Kind == history.Restored && !at.After(e.At) {
-			if since = e.Since; since.IsZero() {
-				since = latest
+		if e.EndsLostTime() && !at.After(e.At) {
+			if e.Since.IsZero() {
+				e.Since = latest
 			}
-			if at.After(since) {
-				return since, e.At
+			if at.After(e.Since) {
+				return e
 			}
 		}
 		latest = e.At
 	}
-	return time.Time{}, time.Time{}
+	return history.Event{}
 }

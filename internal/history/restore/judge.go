@@ -8,7 +8,7 @@ import (
 )
 
 // Evidence are the kinds of stored events that Judge needs.
-var Evidence = append([]history.Kind{history.Committed, history.Taken, history.GivenBack, history.Restored}, Changes...)
+var Evidence = append([]history.Kind{history.Committed, history.Taken, history.GivenBack, history.Restored, history.Gap}, Changes...)
 
 // The details of the events that Judge has found.
 const (
@@ -18,6 +18,7 @@ const (
 	mayBeDeleted = "the broker may have deleted the next records"
 	muchFurther  = "much further than usual"
 	smallStep    = "a step of the usual size"
+	betweenPolls = "a consumer may have read these records between two polls"
 )
 
 // LogStarts returns the first position in the partitions of some topics. It leaves out those that are unknown.
@@ -65,10 +66,13 @@ func Judge(events []history.Event, current history.Event, starts LogStarts) (jud
 		case !e.IsCommit:
 		case ms.any(isConsumer):
 			e = ms.ofConsumer(e)
-		case e.By.HasToolID():
+		case e.Sender().HasToolID():
 			e = ms.ofTool(e)
 		default:
 			e = ms.ofVisitor(e)
+		}
+		if e.Source == history.BrokerPoll && e.IsCommit && e.Kind != history.Committed && !verdict(moves[i]).any((*move).isBack) {
+			e.Doubt, e.Detail = history.Possible, betweenPolls
 		}
 		if e.Kind != history.Committed {
 			judged = append(judged, e)
@@ -142,7 +146,7 @@ func (v verdict) ofVisitor(e history.Event) history.Event {
 		e.Kind = history.Committed
 	case isOutsider, isFar:
 		e.Doubt, e.Detail = history.Likely, cameOnce
-	case v.any(func(m *move) bool { return m.followsTool && (e.By.IsMember() || m.step()/2 <= m.expected) }):
+	case v.any(func(m *move) bool { return m.followsTool && (e.Sender().IsMember() || m.step()/2 <= m.expected) }):
 		e.Kind = history.Committed
 	default:
 		e.Kind, e.Doubt = history.SingleCommit, history.Possible

@@ -50,9 +50,11 @@ type client struct {
 	isMember      bool
 }
 
-func clientOf(e *history.Event) client { return client{e.By.Principal, e.By.ClientID, e.By.IsMember()} }
+func clientOf(e *history.Event) client {
+	return client{e.Sender().Principal, e.Sender().ClientID, e.Sender().IsMember()}
+}
 
-func isTransaction(e *history.Event) bool { return e.By.TransactionalID != "" || e.Detail != "" }
+func isTransaction(e *history.Event) bool { return e.Sender().TransactionalID != "" || e.Detail != "" }
 
 // track has the moves of one partition, oldest first.
 type track []*move
@@ -63,7 +65,7 @@ func (t track) link(current *history.Position) {
 		m.next = m.After
 		if i+1 < len(t) {
 			next := t[i+1]
-			isSame := m.leadsTo(next) && (m.event.By.IsMember() || next.isBack()) && m.event.By.MemberID == next.event.By.MemberID // despite a restart
+			isSame := m.leadsTo(next) && (m.event.Sender().IsMember() || next.isBack()) && m.event.Sender().MemberID == next.event.Sender().MemberID // despite a restart
 			m.next, m.wentOn = next.Before, isSame || next.event.IsCommit && next.Committer == history.SameCommitter
 		} else if current != nil && !current.Committed.Before(m.After.Committed) {
 			m.next = *current
@@ -82,7 +84,7 @@ func (t track) findOutsiders() {
 			continue
 		}
 		m.isOutsider = !m.wentOn
-		if i > 0 && !t[i-1].event.By.IsMember() {
+		if i > 0 && !t[i-1].event.Sender().IsMember() {
 			continue
 		}
 		last := i
@@ -104,7 +106,7 @@ func (r *toolRun) isConsumer() bool { return r.repeats >= 4 || r.commits >= 16 }
 // isShort reports whether the commits are certainly an operator's.
 func (r *toolRun) isShort() bool { return r.commits <= 2 }
 
-func hasToolID(e *history.Event) bool { return e.By.HasToolID() && !isTransaction(e) }
+func hasToolID(e *history.Event) bool { return e.Sender().HasToolID() && !isTransaction(e) }
 
 func (t track) countToolRuns(consumers map[client]bool) {
 	type tool struct {
@@ -113,7 +115,7 @@ func (t track) countToolRuns(consumers map[client]bool) {
 	}
 	runs := map[tool]*toolRun{}
 	for _, m := range t {
-		switch key := (tool{clientOf(m.event), m.event.By.Host}); {
+		switch key := (tool{clientOf(m.event), m.event.Sender().Host}); {
 		case !m.event.IsCommit:
 		case consumers[key.client]:
 			clear(runs)
@@ -224,7 +226,7 @@ func (t track) measure(isConsumer func(*move) bool) {
 			m.isLone = m.step()/history.JumpFactor > m.usual && !m.isRereading &&
 				m.Committer != history.SameCommitter && !isTransaction(m.event) && !t.hasSuccessor(i)
 		}
-		followsMember = m.event.By.IsMember()
+		followsMember = m.event.Sender().IsMember()
 		if m.backlog(time.Hour) > 0 {
 			steady = m
 		}
@@ -253,7 +255,7 @@ func (t track) findStrangers() {
 			continue
 		}
 		// After a restart of kcoord, only the hosts can be compared.
-		isOther := m.Committer > history.SameCommitter || m.Committer == history.UnknownCommitter && m.event.By.Host != previous.event.By.Host
+		isOther := m.Committer > history.SameCommitter || m.Committer == history.UnknownCommitter && m.event.Sender().Host != previous.event.Sender().Host
 		wasSteady := previous.wentOn || previous.Committer == history.SameCommitter ||
 			previous.Committer == history.UnknownCommitter && i > 1 && t.hasSuccessor(i-2)
 		m.isStranger = isOther && wasSteady
@@ -277,7 +279,7 @@ func (t track) oftenCommitsOnce() bool {
 
 // leadsTo reports whether next is the very next commit of the same sender. A restart of kcoord may lie between them.
 func (m *move) leadsTo(next *move) bool {
-	return m.event.IsCommit && next.event.IsCommit && m.After.Offset == next.Before.Offset && m.event.By.Host == next.event.By.Host &&
+	return m.event.IsCommit && next.event.IsCommit && m.After.Offset == next.Before.Offset && m.event.Sender().Host == next.event.Sender().Host &&
 		clientOf(m.event) == clientOf(next.event) && next.Committer != history.NewSession
 }
 

@@ -176,7 +176,9 @@ func (c *change) includes(e *change) bool {
 	case bothAre(history.Rewind):
 		return true
 	case bothAre(history.Reset, history.SingleCommit, history.Jump) && c.IsCommit && e.IsCommit:
-		return clientOf(&c.Event) == clientOf(&e.Event) && c.By.Host == e.By.Host
+		return clientOf(&c.Event) == clientOf(&e.Event) && c.Sender().Host == e.Sender().Host
+	case bothAre(history.Reset, history.OffsetsDeleted) && c.Source != history.Coordinated && !c.IsCommit && !e.IsCommit: // a plan takes several requests there
+		return c.Detail == e.Detail && c.By == e.By
 	case bothAre(history.Reset, history.OffsetsDeleted) && c.By.ClientID == "": // kcoord's commands send one request for a group
 		return false
 	}

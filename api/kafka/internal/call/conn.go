@@ -46,6 +46,8 @@ type Client interface {
 	Caller() (audit.Caller, error)
 	// Sender returns the client as the history names it. It may wait for the broker.
 	Sender() *group.Sender
+	// Number tells the connections of a process apart.
+	Number() uint64
 	GroupClient() group.Client
 	TxnClient() txn.Client
 	// TxnSender is like TxnClient, but may wait for the broker to learn the principal.

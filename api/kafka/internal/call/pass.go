@@ -2,12 +2,14 @@ package call
 
 import (
 	"errors"
+	"math/rand/v2"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -24,6 +26,16 @@ func OfGroup(id, member string) Question {
 
 // OfTxn returns the question for a transactional id.
 func OfTxn(id string) Question { return Question{Name: entity.Name{Kind: entity.Txn, ID: id}} }
+
+// Announce returns the question for a request that changes a group, so that the history can name its sender. The member may be
+// empty. The caller adds the marks of a commit.
+func (k *Call) Announce(group, member string, generation int32) Question {
+	q, p := OfGroup(group, member), &history.Passage{ID: rand.Uint64(), By: k.Conn.Sender().Actor}
+	if q.Passage, p.Connection = p, k.Conn.Number(); member != "" {
+		p.By.MemberID, p.By.Generation = member, generation
+	}
+	return q
+}
 
 // PassThrough sends a request to the broker if the broker owns the name. It reports whether it has completed the call.
 // The broker's response goes to the client unchanged. If there is none, fail builds the response from the error.
@@ -54,6 +66,9 @@ func (k *Call) Pass(q Question, forward func() (kmsg.Response, error)) (p Part, 
 	err, isPassed := k.passAll([]Question{q}, func(_ []string, again []Question, before []ownership.Answer) (err error) {
 		if resp, err = forward(); err == nil && VerdictOf(resp) == Accepted {
 			again[0].Asker = member
+		}
+		if q.Passage != nil {
+			again[0].Passage = q.Passage.Answered(err == nil && VerdictOf(resp) == Accepted)
 		}
 		isClaimed = before[0].IsClaimed
 		return err
@@ -98,7 +113,7 @@ func (k *Call) passAll(questions []Question, forward func(names []string, again 
 		case v.Owner == ownership.Nobody:
 			passed[q.ID] = coordinator.ErrNotCoordinator // the only error after which all clients retry
 		case v.Owner == ownership.Broker:
-			passed[q.ID], q.Claim = nil, false // a second claim would hide a move
+			passed[q.ID], q.Claim, q.Passage = nil, false, nil // a second claim would hide a move
 			atBroker, before, names = append(atBroker, q), append(before, v), append(names, q.ID)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Verdict says what the broker has done with a request that comes from a member, or that can create a group.
+// Verdict says what the broker has done with a request that comes from a member, or that can create or change a group.
 type Verdict int8
 
 // The verdicts.
@@ -45,6 +45,15 @@ func VerdictOf(resp any) Verdict {
 			}
 		}
 	case *kmsg.TxnOffsetCommitResponse:
+		for _, t := range r.Topics {
+			for _, p := range t.Partitions {
+				codes = append(codes, p.ErrorCode)
+			}
+		}
+	case *kmsg.OffsetDeleteResponse:
+		if r.ErrorCode != 0 {
+			return verdictOfCodes(r.ErrorCode)
+		}
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
 				codes = append(codes, p.ErrorCode)

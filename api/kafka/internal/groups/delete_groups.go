@@ -21,11 +21,7 @@ func deleteGroups(k *call.Call, req *kmsg.DeleteGroupsRequest) error {
 		return again
 	})
 	passed := call.PassBatch(k, entity.Group, groups, func(ids []string) ([]kmsg.DeleteGroupsResponseGroup, error) {
-		resp, err := k.Forward(&kmsg.DeleteGroupsRequest{Groups: ids})
-		if err != nil {
-			return nil, err
-		}
-		return resp.(*kmsg.DeleteGroupsResponse).Groups, nil
+		return forwardDeletion(k, ids)
 	}, func(g *kmsg.DeleteGroupsResponseGroup) string { return g.Group })
 	forgetDeleted(k, passed)
 	var by audit.Caller
@@ -56,6 +52,28 @@ func deleteGroups(k *call.Call, req *kmsg.DeleteGroupsRequest) error {
 		return &kmsg.DeleteGroupsResponse{Groups: append(allowed, denied...)}
 	})
 	return nil
+}
+
+// forwardDeletion deletes groups at the broker, and tells the history who has done that.
+func forwardDeletion(k *call.Call, ids []string) (results []kmsg.DeleteGroupsResponseGroup, _ error) {
+	questions := make([]call.Question, len(ids))
+	for i, id := range ids {
+		questions[i] = k.Announce(id, "", 0)
+	}
+	k.Conn.Owners(questions)
+	resp, err := k.Forward(&kmsg.DeleteGroupsRequest{Groups: ids})
+	isDeleted := map[string]bool{}
+	if err == nil {
+		results = resp.(*kmsg.DeleteGroupsResponse).Groups
+	}
+	for _, g := range results {
+		isDeleted[g.Group] = g.ErrorCode == 0
+	}
+	for i, q := range questions {
+		questions[i].Passage = q.Passage.Answered(isDeleted[q.ID])
+	}
+	k.Conn.Owners(questions)
+	return results, err
 }
 
 // forgetDeleted makes the groups that the broker has deleted new names again.

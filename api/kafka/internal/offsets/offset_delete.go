@@ -16,7 +16,7 @@ import (
 // asked even if all partitions were refused. If the group returns an error, the response contains only this error, and
 // no errors for single partitions.
 func offsetDelete(k *call.Call, req *kmsg.OffsetDeleteRequest) error {
-	if k.PassThrough(call.OfGroup(req.Group, ""), req, offsetDeleteError) || !k.Authorize(access.GroupDelete, req.Group, offsetDeleteError) {
+	if k.PassThrough(k.Announce(req.Group, "", 0), req, offsetDeleteError) || !k.Authorize(access.GroupDelete, req.Group, offsetDeleteError) {
 		return nil
 	}
 	by, err := k.Conn.Caller()

@@ -10,6 +10,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -43,7 +44,16 @@ func (k *offsetCall) isHiddenAtBroker(group string) bool {
 // passCommit passes a commit through if the broker owns its group. It reports whether it has completed the call.
 func (k *offsetCall) passCommit() bool {
 	req := &k.commit.request
-	p, isPassed := k.Pass(call.OfGroup(req.Group, req.MemberID), func() (kmsg.Response, error) {
+	if k.Conn.Owns(call.OfGroup(req.Group, "").Name) {
+		return false
+	}
+	q := k.Announce(req.Group, req.MemberID, req.Generation)
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			q.Passage.Marks = append(q.Passage.Marks, history.Mark(p.Partition, p.Offset))
+		}
+	}
+	p, isPassed := k.Pass(q, func() (kmsg.Response, error) {
 		if k.Version >= firstWithIDs && k.BrokerVersion() < firstWithIDs {
 			if err := k.nameCommitTopics(); err != nil {
 				return nil, err

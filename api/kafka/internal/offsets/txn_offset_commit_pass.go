@@ -11,6 +11,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -47,7 +48,14 @@ func passTxnCommit(k *call.Call, req *kmsg.TxnOffsetCommitRequest, ofID ownershi
 		Client: k.Conn.TxnClient(), TransactionalID: req.TransactionalID, Group: req.Group, Control: k.Conn.Controls(req.TransactionalID),
 		Producer: txn.Producer{ID: txn.ProducerID(req.ProducerID), Epoch: txn.Epoch(req.ProducerEpoch)},
 	}}
-	p, isPassed := k.Pass(call.OfGroup(req.Group, req.MemberID), func() (kmsg.Response, error) {
+	q := k.Announce(req.Group, req.MemberID, req.Generation)
+	q.Passage.By.TransactionalID = req.TransactionalID
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			q.Passage.Marks = append(q.Passage.Marks, history.Mark(p.Partition, p.Offset))
+		}
+	}
+	p, isPassed := k.Pass(q, func() (kmsg.Response, error) {
 		if ofID == ownership.Kcoord {
 			return forwardInOwnTxn(k, req, begin)
 		}

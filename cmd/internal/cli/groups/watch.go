@@ -64,7 +64,7 @@ func (s *watchStream) receive(ctx context.Context) (g *adminpb.DescribedGroup, e
 	for giveUp := (time.Time{}); ; time.Sleep(electionPause) {
 		wasOpen := s.stream != nil
 		if !wasOpen {
-			s.stream, err = s.api.WatchGroup(ctx, &adminpb.WatchGroupRequest{Group: s.group})
+			s.stream, err = s.api.WatchGroup(ctx, &adminpb.WatchGroupRequest{Group: s.group, Broker: true})
 		}
 		if s.stream != nil {
 			g, err = s.stream.Recv()

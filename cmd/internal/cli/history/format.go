@@ -7,6 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -15,7 +16,7 @@ func FormatEvent(e *adminpb.GroupEvent) string {
 	at := cli.FormatTime(e.GetAtMs())
 	past := e.GetRebalance()
 	if past == nil {
-		text := at + "  " + table.Plain(formatKind(e)+formatBy(e.GetBy())) + "\n"
+		text := at + "  " + table.Plain(formatKind(e)+formatBy(e)) + "\n"
 		if len(e.GetChanges()) > 0 {
 			text += "  " + table.Plain(formatPartitions(e.GetChanges())) + "\n"
 		}
@@ -25,7 +26,12 @@ func FormatEvent(e *adminpb.GroupEvent) string {
 	if past.GetInterrupted() {
 		outcome = "interrupted"
 	}
-	text := fmt.Sprintf("%s  %s after %s%s: %s\n", at, outcome, FormatMillis(r.GetDurationMs()), formatCount(e), FormatCause(r))
+	if e.Source == nil {
+		outcome += " after " + FormatMillis(r.GetDurationMs())
+	} else if past.GetGeneration() < 0 {
+		outcome = "rebalanced"
+	}
+	text := fmt.Sprintf("%s  %s%s: %s\n", at, outcome, formatCount(e), FormatCause(r))
 	for _, id := range past.GetLeft() {
 		text += "  left     " + table.Plain(id) + "\n"
 	}
@@ -51,11 +57,24 @@ func formatCount(e *adminpb.GroupEvent) string {
 	return ""
 }
 
-func formatBy(a *adminpb.Actor) string {
-	if a == nil {
+func formatBy(e *adminpb.GroupEvent) string {
+	if author := formatAuthor(e); author != "" {
+		return " by " + author
+	}
+	return ""
+}
+
+// formatAuthor says what is known about the sender of an event. The broker's log names none.
+func formatAuthor(e *adminpb.GroupEvent) string {
+	switch {
+	case e.GetBy() != nil || e.Source == nil:
+		return formatActor(e.GetBy())
+	case e.GetMember() != nil:
+		return fmt.Sprintf("an unknown client, while %s had the partitions", formatActor(e.GetMember()))
+	case strings.HasSuffix(e.GetKind(), "-expired"), e.GetKind() == "gap", e.GetDetail() == history.TopicDeleted, e.GetDetail() == history.LostAtBroker:
 		return ""
 	}
-	return " by " + formatActor(a)
+	return "an unknown client"
 }
 
 // formatActor names a client or an operator, the verified name first.

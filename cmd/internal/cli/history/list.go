@@ -31,7 +31,7 @@ type eventFlags struct {
 var offsetKinds = []string{"reset", "rewind", "offsets-deleted", "offsets-expired", "group-deleted", "group-expired", "taken", "given-back"}
 
 // optionalKinds are those that the leader of a quorum may lack during an upgrade.
-var optionalKinds = []string{"jump", "single-commit", "restored"}
+var optionalKinds = []string{"jump", "single-commit", "restored", "gap"}
 
 // list prints the selected events as data, or with the function show.
 func (f *eventFlags) list(ctx context.Context, a *cli.AdminFlags, req *adminpb.ListGroupEventsRequest, show func([]*adminpb.GroupEvent) error) error {
@@ -51,14 +51,14 @@ func (f *eventFlags) list(ctx context.Context, a *cli.AdminFlags, req *adminpb.L
 	req.Group, req.Limit, req.OptionalKinds = f.Group, f.Limit, optionalKinds
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.ListGroupEvents(ctx, req)
-		if err == nil && len(resp.GetEvents()) == 0 && !resp.GetHistoryOff() {
+		if err == nil && len(resp.GetEvents())+len(resp.GetWarnings()) == 0 && !resp.GetHistoryOff() {
 			err = checkKnown(ctx, api, f.Group)
 		}
 		switch {
 		case err != nil:
 			return err
 		case a.IsData():
-			return a.PrintData(resp)
+			return errors.Join(a.PrintData(resp), warn(resp.GetWarnings()...))
 		case len(resp.GetEvents()) == 0:
 			err = a.PrintNote("no events")
 		default:
@@ -78,15 +78,15 @@ func checkLimit(limit int32) error {
 	return nil
 }
 
-// checkKnown returns an error if kcoord has neither a group nor any history of it.
+// checkKnown returns an error if a group neither exists nor has any history.
 func checkKnown(ctx context.Context, api cli.API, group string) error {
 	resp, err := api.ListGroupEvents(ctx, &adminpb.ListGroupEventsRequest{Group: group, Limit: 1})
 	if err != nil || len(resp.GetEvents()) > 0 {
 		return err
 	}
-	described, err := api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: []string{group}})
+	described, err := api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: []string{group}, Broker: true})
 	for _, g := range described.GetGroups() {
-		if g.GetAtBroker() {
+		if g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code) && g.GetAtBroker() { // an older release
 			return usererror.Mark(errors.New(admin.AtBroker(group, false)))
 		} else if g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code) {
 			return usererror.Errorf("there is no group %q", group)
@@ -142,7 +142,7 @@ func newEventTable() *table.Table {
 
 // addRows adds a row for each partition of an event.
 func addRows(t *table.Table, e *adminpb.GroupEvent) {
-	at, kind, by := cli.FormatTime(e.GetAtMs()), formatKind(e), formatActor(e.GetBy())
+	at, kind, by := cli.FormatTime(e.GetAtMs()), formatKind(e), formatAuthor(e)
 	if len(e.GetChanges()) == 0 {
 		t.Row(at, kind, "", "", "", "", by)
 	}
@@ -195,6 +195,6 @@ func (d *Deleted) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if int(resp.GetTotal()) > t.Len() {
 			err = errors.Join(err, a.PrintNote(fmt.Sprintf("These are the latest %d of %d groups. To see more, raise --limit, or use --pattern.", t.Len(), resp.GetTotal())))
 		}
-		return errors.Join(err, warnIfOff(resp.GetHistoryOff()))
+		return errors.Join(err, warn(resp.GetWarnings()...), warnIfOff(resp.GetHistoryOff()))
 	})
 }

@@ -65,7 +65,7 @@ func (r *RestoreGroup) Run(ctx context.Context, a *cli.AdminFlags) error {
 // restore prints a plan with its warnings, and applies it if that is confirmed. As data, it prints only the plan, so that
 // kcoord offsets apply can read it.
 func (f *restoreFlags) restore(ctx context.Context, a *cli.AdminFlags, req *adminpb.PlanRestoreRequest) (err error) {
-	req.Group, req.AllowMembers = f.Group, f.DryRun
+	req.Group, req.AllowMembers, req.Broker = f.Group, f.DryRun, true
 	if req.Partitions, err = cli.ParseTopics(f.Topic); err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func printCandidates(a *cli.AdminFlags, refusal error) error {
 		}
 		t := newEventTable()
 		for i, e := range candidates.GetEvents() {
-			addRows(t, &adminpb.GroupEvent{AtMs: e.GetAtMs(), Kind: e.GetKind(), Detail: e.GetDetail(), By: e.GetBy(), Changes: e.GetChanges()})
+			addRows(t, &adminpb.GroupEvent{AtMs: e.GetAtMs(), Kind: e.GetKind(), Detail: e.GetDetail(), By: e.GetBy(), Source: e.Source, Member: e.GetMember(), Changes: e.GetChanges()})
 			if more := int(candidates.GetPartitions()[i]) - len(e.GetChanges()); more > 0 {
 				t.Row("", "", fmt.Sprintf("and %d more", more), "", "", "", "")
 			}
@@ -111,7 +111,7 @@ func printCandidates(a *cli.AdminFlags, refusal error) error {
 }
 
 func formatReversed(e *adminpb.GroupEvent) string {
-	text := formatKind(&adminpb.GroupEvent{Kind: e.GetKind(), Detail: e.GetDetail()}) + formatBy(e.GetBy())
+	text := formatKind(&adminpb.GroupEvent{Kind: e.GetKind(), Detail: e.GetDetail()}) + formatBy(e)
 	if e.GetDetail() == history.NewerAtBroker && e.GetBy() == nil {
 		text = "kcoord continued from the broker's newer offsets after a restore"
 	}

@@ -5,10 +5,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
 type applyCommand struct {
@@ -26,18 +24,18 @@ func (f *applyCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	if err != nil {
 		return err
 	}
-	if err := checkOwner(ctx, a, plan.GetGroup()); err != nil {
+	if err := markOwner(ctx, a, plan); err != nil {
 		return err
 	}
 	return cli.ApplySaved(ctx, a, &f.ChangeFlags, plan)
 }
 
-// checkOwner refuses a group of the broker, because kcoord would take the plan for an import.
-func checkOwner(ctx context.Context, a *cli.AdminFlags, group string) error {
+// markOwner sends a plan to the broker if that owns the group now. Otherwise kcoord would take the plan for an import.
+func markOwner(ctx context.Context, a *cli.AdminFlags, plan *adminpb.OffsetsPlan) error {
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
-		resp, err := api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: []string{group}})
-		if slices.ContainsFunc(resp.GetGroups(), (*adminpb.DescribedGroup).GetAtBroker) {
-			return usererror.Errorf("%s", admin.AtBroker(group, false))
+		resp, err := api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: []string{plan.GetGroup()}})
+		if slices.ContainsFunc(resp.GetGroups(), (*adminpb.DescribedGroup).GetAtBroker) || plan.GetAtBroker() {
+			plan.AtBroker, plan.Reason = new(true), new(plan.GetReason())
 		}
 		return err
 	})
@@ -46,7 +44,7 @@ func checkOwner(ctx context.Context, a *cli.AdminFlags, group string) error {
 func askPlan(ctx context.Context, api cli.API, req *adminpb.PlanOffsetsRequest) (*adminpb.OffsetsPlan, error) {
 	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
 	defer cancel()
-	req.AllowOffline, req.RefuseFuture = true, true
+	req.AllowOffline, req.RefuseFuture, req.Broker = true, true, true
 	plan, err := api.PlanOffsets(ctx, req)
 	if plan.GetState() == "Dead" && plan.CreatesGroup == nil { // older releases lack the field
 		plan.CreatesGroup = new(true)

@@ -48,6 +48,13 @@ func parsePlan(text io.Reader) (*adminpb.OffsetsPlan, error) {
 		"reason": optionalTextField(&plan.Reason),
 
 		"creates_group": textField(new(string)), // the check of the plan finds out whether that is still true
+		"at_broker": func(key string, value *yaml.Node) error {
+			if value.Value != "true" && value.Value != "false" {
+				return fmt.Errorf("line %d: %s must be true or false", value.Line, key)
+			}
+			plan.AtBroker = new(value.Value == "true")
+			return nil
+		},
 		"changes": func(_ string, list *yaml.Node) error {
 			if list.Kind != yaml.SequenceNode {
 				return fmt.Errorf("line %d: changes must be a list", list.Line)
@@ -111,7 +118,7 @@ func (l *changeList) checkRepeats() error {
 type fields map[string]func(key string, value *yaml.Node) error
 
 // grpcKeys has the keys that gRPC tools spell differently.
-var grpcKeys = map[string]string{"leaderEpoch": "leader_epoch", "topicId": "topic_id", "createsGroup": "creates_group"}
+var grpcKeys = map[string]string{"leaderEpoch": "leader_epoch", "topicId": "topic_id", "createsGroup": "creates_group", "atBroker": "at_broker"}
 
 func readFields(n *yaml.Node, known fields, required ...string) error {
 	keys := func() string { return strings.Join(slices.Sorted(maps.Keys(known)), ", ") }

@@ -22,7 +22,7 @@ import (
 
 type resetCommand struct {
 	Groups    []string `arg:"" optional:"" name:"group" help:"Group ids."`
-	AllGroups bool     `help:"Reset all groups that have offsets. With --from-file, reset all groups in the file, and create missing ones."`
+	AllGroups bool     `help:"Reset all of kcoord's groups that have offsets, or all of the broker's with kcoord watch. With --from-file, reset all groups in the file, and create missing ones."`
 	topicFlags
 	ToEarliest bool           `xor:"target" help:"Reset to the beginning of each partition."`
 	ToLatest   bool           `xor:"target" help:"Reset to the end of each partition."`
@@ -172,18 +172,26 @@ func namePartitions(plan *adminpb.OffsetsPlan, topic string, partitions []int32)
 	return fmt.Sprintf("%s:%s of group %q", topic, cli.FormatRanges(partitions), plan.GetGroup())
 }
 
-// groupsWithOffsets returns the groups that have offsets in partitions that may exist.
+// groupsWithOffsets returns the groups that have offsets in partitions that may exist. Those of the broker count only for
+// kcoord watch, because scripts rely on kcoord serve to leave them alone.
 func groupsWithOffsets(ctx context.Context, api cli.API) (groups []string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
 	defer cancel()
-	resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Lag: true})
+	node, err := api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{})
 	if err != nil {
 		return nil, err
 	}
-	for _, g := range resp.GetGroups() {
+	resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Lag: true, Broker: node.GetWatchesOnly()})
+	if err != nil {
+		return nil, err
+	}
+	if reason := resp.GetBrokerUnknown(); reason != "" {
+		return nil, fmt.Errorf("the list of the broker's groups may be incomplete: %s", reason)
+	}
+	for _, g := range slices.Concat(resp.GetGroups(), resp.GetBrokerGroups()) {
 		hasOffsets := g.Lag != nil
 		if !hasOffsets { // its partitions may be offline
-			listed, err := api.ListOffsets(ctx, &adminpb.ListOffsetsRequest{Group: g.GetGroup()})
+			listed, err := api.ListOffsets(ctx, &adminpb.ListOffsetsRequest{Group: g.GetGroup(), Broker: node.GetWatchesOnly()})
 			if err != nil && status.Code(err) != codes.NotFound {
 				return nil, err
 			}

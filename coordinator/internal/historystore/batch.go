@@ -1,0 +1,93 @@
+package historystore
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// Batch is what one step adds to the history of a shard's groups. The zero value is empty.
+type Batch struct {
+	records []history.Record
+	written []history.Written
+	samples map[string][]sample // by group, oldest first
+}
+
+// Put adds a record that does not count towards the size of the history.
+func (b *Batch) Put(r history.Record) { b.records = append(b.records, r) }
+
+// AddEvent adds the results of a history.Journal.
+func (b *Batch) AddEvent(r history.Record, w history.Written) {
+	b.written = append(b.written, w)
+	if last := len(b.records) - 1; last >= 0 && bytes.Equal(b.records[last].Key, r.Key) { // a repetition
+		b.records = b.records[:last]
+	}
+	b.Put(r)
+}
+
+// AddSample adds the positions After as a sample. It keeps no reference to them.
+func (b *Batch) AddSample(id string, at time.Time, changes []history.Change) {
+	if b.samples == nil {
+		b.samples = map[string][]sample{}
+	}
+	b.samples[id] = append(b.samples[id], newSample(at, changes))
+}
+
+// Write writes a batch to a shard of groups, and waits until it is durable.
+func (k *Keeper) Write(ctx context.Context, shard int, b *Batch) error {
+	s := k.stores[shard]
+	if len(b.samples) == 0 { // nothing is read, so a walk need not wait
+		return k.writeLocked(ctx, s, b)
+	}
+	return s.locked(ctx, func() error { return k.writeLocked(ctx, s, b) })
+}
+
+func (k *Keeper) writeLocked(ctx context.Context, s *store, b *Batch) error {
+	prefixes := make([][]byte, 0, len(b.samples))
+	for id := range b.samples {
+		prefixes = append(prefixes, recentSamples.PrefixOf(entity.Name{Kind: entity.Group, ID: id}))
+	}
+	slices.SortFunc(prefixes, bytes.Compare)
+	var count, growth int64
+	add := func(recent record) {
+		var full []record
+		before := recent
+		for i := range b.samples[recent.ID] {
+			if records := k.extend(recent, &b.samples[recent.ID][i]); len(records) > 0 {
+				full, recent, count = append(full, records[:len(records)-1]...), records[len(records)-1], count+1
+			}
+		}
+		delete(b.samples, recent.ID)
+		if bytes.Equal(recent.value, before.value) {
+			return
+		}
+		for _, r := range append(full, recent) {
+			b.Put(history.Record{Key: r.Bytes(), Value: r.value})
+			growth += r.size()
+		}
+		if before.value != nil {
+			growth -= before.size()
+		}
+	}
+	if len(prefixes) > 0 {
+		if err := s.loadPrefixes(prefixes, add); err != nil {
+			return err
+		}
+	}
+	for id := range b.samples {
+		add(record{Key: recentKey(entity.Name{Kind: entity.Group, ID: id})})
+	}
+	if err := s.put(ctx, b.records); err != nil {
+		return err
+	}
+	k.samples.Add(count)
+	k.grown.Add(growth)
+	for _, w := range b.written {
+		k.Written(w)
+	}
+	return nil
+}

@@ -1,0 +1,36 @@
+package historystore
+
+import (
+	"context"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// ScanWatched visits the records of the stream history.Watched in a shard of groups, including those of all earlier
+// batches. The bytes are valid only during visit.
+func (k *Keeper) ScanWatched(ctx context.Context, shard int, visit func(key, value []byte) error) error {
+	if err := awaitDurable(ctx, k.stores[shard]); err != nil {
+		return err
+	}
+	return k.stores[shard].scan(history.Watched.Prefix(), history.Watched.Prefix(), visit)
+}
+
+// LastEnd returns the latest durable event with which a group has ended in kcoord, or the zero event.
+func (k *Keeper) LastEnd(shard int, id string) (last history.Event, _ error) {
+	err := k.stores[shard].load(entity.Name{Kind: entity.Group, ID: id}, []history.Stream{history.Deletions}, func(r record) {
+		if e, ok := history.DecodeEvent(r.value); ok && e.Source == history.Coordinated {
+			last = e
+		}
+	})
+	return last, err
+}
+
+// Settings returns the settings in effect, without zero numbers.
+func (k *Keeper) Settings() Config { return *k.config.Load() }
+
+// MinSpacing returns how far apart the samples of an age are at least.
+func (k *Keeper) MinSpacing(age time.Duration) time.Duration {
+	return max(time.Duration(spacingAt(age.Milliseconds()))*time.Millisecond, k.config.Load().SampleInterval)
+}

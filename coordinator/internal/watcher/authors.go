@@ -1,0 +1,119 @@
+package watcher
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+const (
+	// maxNotes and maxNoteAge limit the notes while the watcher is behind. The age also allows for the broker's clock.
+	maxNotes   = 1 << 16
+	maxNoteAge = time.Minute
+	// maxOutcomeWait is how long events wait for the answers to their requests.
+	maxOutcomeWait = 2 * time.Second
+)
+
+// note is an announced request whose records have not been read yet.
+type note struct {
+	history.Passage
+	at, answered time.Time
+}
+
+// authors finds the announced requests of records. It is safe for concurrent use.
+type authors struct {
+	count   atomic.Int32
+	mu      sync.Mutex
+	byGroup map[string][]*note // oldest first
+	open    map[uint64]*note   // those without an outcome, by id
+}
+
+func (a *authors) announce(group string, p *history.Passage) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch n := a.open[p.ID]; {
+	case n != nil && p.Outcome != history.InFlight:
+		n.Outcome, n.answered = p.Outcome, time.Now()
+		delete(a.open, p.ID)
+		if p.Outcome == history.NotAccepted {
+			a.remove(group, func(other *note) bool { return other == n })
+		}
+	case n == nil && p.Outcome == history.InFlight && (max(int(a.count.Load()), len(a.open)) < maxNotes || p.IsPlan):
+		if a.open == nil {
+			a.byGroup, a.open = map[string][]*note{}, map[uint64]*note{}
+		}
+		n = &note{Passage: p.Sorted(), at: time.Now()}
+		a.byGroup[group], a.open[p.ID] = append(a.byGroup[group], n), n
+		a.count.Add(1)
+	}
+}
+
+// REQUIRES: mu held.
+func (a *authors) remove(group string, isDone func(*note) bool) {
+	notes := a.byGroup[group]
+	left := slices.DeleteFunc(notes, isDone)
+	if a.count.Add(int32(len(left) - len(notes))); len(left) == 0 {
+		delete(a.byGroup, group)
+	} else {
+		a.byGroup[group] = left
+	}
+}
+
+// take removes and returns the oldest request that has all the entries, or nil. No entries stand for a deletion. It prefers an
+// accepted request, so that a refused one cannot take its place.
+func (a *authors) take(group string, at millis, entries []entry) (found *note) {
+	if a == nil || a.count.Load() == 0 {
+		return nil
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, n := range a.byGroup[group] {
+		lacks := func(e entry) bool {
+			_, has := slices.BinarySearch(n.Marks, history.Mark(e.partition, e.offset.offset))
+			return !has
+		}
+		isMatch := (len(n.Marks) == 0) == (len(entries) == 0) && at.time().Sub(n.at).Abs() < maxNoteAge && !slices.ContainsFunc(entries, lacks)
+		if isMatch && (found == nil || found.Outcome == history.InFlight && n.Outcome == history.Accepted) {
+			found = n
+		}
+	}
+	if found != nil {
+		a.remove(group, func(n *note) bool { return n == found })
+	}
+	return found
+}
+
+// prune removes the requests that were answered before the watcher was last current, and those that are too old.
+func (a *authors) prune(current time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	oldest := time.Now().Add(-maxNoteAge)
+	for group := range a.byGroup {
+		a.remove(group, func(n *note) bool {
+			return n.at.Before(oldest) || n.Outcome != history.InFlight && n.answered.Before(current)
+		})
+	}
+	for id, n := range a.open {
+		if n.at.Before(oldest) {
+			delete(a.open, id)
+		}
+	}
+}
+
+// isAccepted waits for the outcome of a request until a deadline. The note may be nil.
+func (a *authors) isAccepted(ctx context.Context, n *note, deadline time.Time) bool {
+	for n != nil {
+		a.mu.Lock()
+		outcome := n.Outcome
+		a.mu.Unlock()
+		if outcome != history.InFlight || !time.Now().Before(deadline) || wait.Sleep(ctx, 2*time.Millisecond) != nil {
+			return outcome == history.Accepted
+		}
+	}
+	return false
+}

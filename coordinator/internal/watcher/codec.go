@@ -1,0 +1,203 @@
+package watcher
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// The key of a record is the prefix of history.Watched, and one of these bytes. The id follows in that of a group. Shard 0 has
+// the progress.
+const groupTag, progressTag = 'g', 'p'
+
+// A value is this version, followed by varints and sized strings. A release that cannot read a record starts anew.
+const codecVersion = 1
+
+var errUnreadable = errors.New("a stored record is damaged, or was written by a later release")
+
+func groupKey(id string) []byte { return append(append(history.Watched.Prefix(), groupTag), id...) }
+func progressKey() []byte       { return append(history.Watched.Prefix(), progressTag) }
+
+// codec writes or reads a value, so that one function describes both directions.
+type codec struct {
+	b         []byte
+	isReading bool
+	isDamaged bool
+	intern    func([]byte) string
+}
+
+func newWriter() *codec { return &codec{b: append(make([]byte, 0, 256), codecVersion)} }
+
+func newReader(b []byte, intern func([]byte) string) *codec {
+	if len(b) == 0 || b[0] != codecVersion {
+		return &codec{isReading: true, isDamaged: true, intern: intern}
+	}
+	return &codec{b: b[1:], isReading: true, intern: intern}
+}
+
+func (c *codec) err() error {
+	if c.isDamaged || len(c.b) > 0 {
+		return errUnreadable
+	}
+	return nil
+}
+
+func number[N ~int | ~int32 | ~int64 | ~uint8 | ~uint64](c *codec, all ...*N) {
+	for _, n := range all {
+		if !c.isReading {
+			c.b = binary.AppendVarint(c.b, int64(*n))
+		} else if v, size := binary.Varint(c.b); size > 0 {
+			*n, c.b = N(v), c.b[size:]
+		} else {
+			c.b, c.isDamaged = nil, true
+		}
+	}
+}
+
+// relative handles a number that is close to base.
+func relative[N ~int64](c *codec, n *N, base N) {
+	by := *n - base
+	if number(c, &by); c.isReading {
+		*n = base + by
+	}
+}
+
+func (c *codec) flags(all ...*bool) {
+	bits := 0
+	for i, f := range all {
+		if *f {
+			bits |= 1 << i
+		}
+	}
+	number(c, &bits)
+	for i := 0; i < len(all) && c.isReading; i++ {
+		*all[i] = bits&(1<<i) != 0
+	}
+}
+
+// count handles the number of the items that follow. Each of them takes at least one byte.
+func (c *codec) count(n int) int {
+	if number(c, &n); c.isReading && (n < 0 || n > len(c.b) || c.isDamaged) {
+		c.b, c.isDamaged = nil, true
+		return 0
+	}
+	return n
+}
+
+func (c *codec) take(n int) (b []byte) {
+	b, c.b = c.b[:n], c.b[n:]
+	return b
+}
+
+func (c *codec) text(all ...*string) {
+	for _, s := range all {
+		if n := c.count(len(*s)); c.isReading {
+			*s = string(c.take(n))
+		} else {
+			c.b = append(c.b, *s...)
+		}
+	}
+}
+
+// name is like text, for strings that many groups share.
+func (c *codec) name(s *string) {
+	if c.isReading {
+		*s = c.intern(c.take(c.count(0)))
+	} else {
+		c.text(s)
+	}
+}
+
+func (c *codec) uuid(id *[16]byte) {
+	switch {
+	case c.isReading:
+		copy(id[:], c.take(c.count(0)))
+	case *id == [16]byte{}:
+		c.count(0)
+	default:
+		c.count(len(id))
+		c.b = append(c.b, id[:]...)
+	}
+}
+
+func list[T any](c *codec, items *[]T, each func(*T)) {
+	if n := c.count(len(*items)); c.isReading && n > 0 {
+		*items = make([]T, n)
+	}
+	for i := range *items {
+		each(&(*items)[i])
+	}
+}
+
+func (c *codec) group(g *group) {
+	number(c, &g.partition, &g.through.Epoch, &g.generation)
+	number(c, &g.through.Offset)
+	number(c, &g.latest, &g.sampled, &g.quietUntil, &g.lostSince, &g.lostUntil, &g.rebalanced)
+	number(c, &g.kind)
+	number(c, &g.sessions)
+	c.flags(&g.wasOwn, &g.isCopy)
+	c.name(&g.protocolType)
+	list(c, &g.members, c.member)
+	previous := &offset{}
+	list(c, &g.topics, func(t *topicOffsets) {
+		c.name(&t.name)
+		c.uuid(&t.id)
+		list(c, &t.offsets, func(o *offset) { previous = c.offset(o, previous) })
+	})
+	list(c, &g.pending, func(p *pendingOffsets) {
+		number(c, &p.producer)
+		list(c, &p.entries, func(e *entry) {
+			c.name(&e.topic)
+			c.uuid(&e.topicID)
+			previous = c.offset(&e.offset, previous)
+		})
+	})
+}
+
+// offset handles the differences from the previous offset, and returns o.
+func (c *codec) offset(o, previous *offset) *offset {
+	number(c, &o.partition, &o.leaderEpoch)
+	relative(c, &o.offset, previous.offset)
+	relative(c, &o.committed, previous.committed)
+	relative(c, &o.at, previous.at)
+	number(c, &o.session)
+	habit, hasOwnMetadata := o.habit.Bits()^previous.habit.Bits(), o.metadata != previous.metadata
+	number(c, &habit)
+	if c.flags(&o.isDoubted, &hasOwnMetadata); c.isReading {
+		o.habit, o.metadata = history.HabitOf(habit^previous.habit.Bits()), previous.metadata
+	}
+	if hasOwnMetadata {
+		c.text(&o.metadata)
+	}
+	return o
+}
+
+func (c *codec) member(p **member) {
+	m := *p
+	if c.isReading {
+		m = new(member)
+	}
+	if c.text(&m.id, &m.clientID, &m.host); c.isReading {
+		m = newMember(m.id, m.clientID, m.host)
+		*p = m
+	}
+	c.flags(&m.mayReadOthers)
+	list(c, &m.topics, c.name)
+	list(c, &m.assigned, func(a *assignment) {
+		c.name(&a.topic)
+		c.uuid(&a.topicID)
+		list(c, &a.partitions, func(n *int32) { number(c, n) })
+	})
+}
+
+func (c *codec) progress(p *progress) {
+	number(c, &p.source)
+	c.uuid(&p.topicID)
+	number(c, &p.polledFrom, &p.polledUntil)
+	list(c, &p.positions, func(p *position) {
+		number(c, &p.Offset)
+		number(c, &p.Epoch)
+		number(c, &p.at)
+	})
+}

@@ -1,0 +1,131 @@
+package watcher
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+const (
+	// factTimeout limits a question that only explains an event.
+	factTimeout = 2 * time.Second
+	// minRetention is assumed if the brokers do not show their retention time.
+	minRetention = time.Hour
+)
+
+// facts caches the brokers' answers that explain deletions.
+type facts struct {
+	retention   time.Duration // 0: unknown
+	retentionAt time.Time
+	topicIDs    map[string]topicFact
+}
+
+type topicFact struct {
+	id        [16]byte
+	isMissing bool
+	at        time.Time
+}
+
+// explain gives a draft its author, and tells the causes of a deletion apart. The log has the same tombstones for all of them.
+func (s *session) explain(ctx context.Context, d *draft, hasAuthor bool) {
+	isDeletion := d.Kind == history.OffsetsDeleted || d.Kind == history.GroupDeleted
+	switch {
+	case hasAuthor && d.note.IsPlan:
+		if d.By, d.Detail, d.IsCommit, d.Presumed = d.note.By, d.note.Detail, false, (history.Actor{}); isDeletion {
+			d.Kind = history.OffsetsDeleted
+		}
+	case hasAuthor:
+		if d.By = d.note.By; d.By.TransactionalID != "" {
+			d.Detail = ""
+		}
+	case !isDeletion:
+	case len(d.Changes) == 0: // the broker removes such groups by itself
+		d.Kind, d.Detail = history.GroupExpired, "or deleted: it had no offsets"
+	case !slices.ContainsFunc(d.Changes, func(c history.Change) bool { return !s.isTopicDeleted(ctx, c, d.At) }):
+		d.Kind, d.Detail = history.OffsetsDeleted, history.TopicDeleted
+		return
+	case d.idleSince <= 0:
+	default:
+		s.explainExpiry(ctx, d)
+	}
+	s.addTopicIDs(d.Changes, d.At)
+}
+
+func (s *session) explainExpiry(ctx context.Context, d *draft) {
+	const slack = time.Second // between the times of a change and its record
+	idle := d.At.Sub(d.idleSince.time()) + slack
+	if idle < time.Minute {
+		return
+	}
+	switch retention := s.findRetention(ctx); {
+	case retention == 0 && idle >= minRetention:
+		d.Detail = "or expired"
+	case retention == 0 || idle < retention:
+	case d.Kind == history.GroupDeleted:
+		d.Kind = history.GroupExpired
+	default:
+		d.Kind = history.OffsetsExpired
+	}
+}
+
+// isTopicDeleted reports whether the topic of an offset that was deleted at a time is certainly gone.
+func (s *session) isTopicDeleted(ctx context.Context, c history.Change, at time.Time) bool {
+	const mostTopics = 1 << 12
+	fact := s.topicIDs[c.Topic]
+	if !fact.at.After(at) {
+		ctx, cancel := context.WithTimeout(ctx, factTimeout)
+		defer cancel()
+		t, _, err := s.o.Brokers.Topic(ctx, c.Topic)
+		if s.topicIDs == nil || len(s.topicIDs) >= mostTopics {
+			s.topicIDs = map[string]topicFact{}
+		}
+		fact = topicFact{t.TopicID, errors.Is(err, kerr.UnknownTopicOrPartition), time.Now().Add(time.Millisecond)}
+		s.topicIDs[c.Topic] = fact
+	}
+	var none [16]byte
+	return fact.isMissing || fact.id != none && c.Before.TopicID != none && fact.id != c.Before.TopicID
+}
+
+// findRetention returns offsets.retention.minutes of a broker, or 0.
+func (s *session) findRetention(ctx context.Context) time.Duration {
+	const name, askAgain = "offsets.retention.minutes", 10 * time.Minute
+	if !s.retentionAt.IsZero() && time.Since(s.retentionAt) < askAgain {
+		return s.retention
+	}
+	ctx, cancel := context.WithTimeout(ctx, factTimeout)
+	defer cancel()
+	s.retentionAt = time.Now()
+	if _, live, _ := s.o.Brokers.Topic(ctx, entity.Topic(entity.Group)); len(live) > 0 {
+		values, _ := cluster.Settings(ctx, s.o.Brokers, live[0], name)
+		minutes, _ := strconv.Atoi(values[name])
+		s.retention = cmp.Or(time.Duration(min(minutes, 100*365*24*60))*time.Minute, s.retention)
+	}
+	return s.retention
+}
+
+// addTopicIDs completes recent positions, so that a restore can recognize a topic that was created again. Brokers before Kafka
+// 4.2 store no ids.
+func (s *session) addTopicIDs(changes []history.Change, at time.Time) {
+	const recent = 2 * time.Minute
+	if time.Since(at) > recent {
+		return
+	}
+	topics := s.o.Catalog()
+	for i := range changes {
+		t, _ := topics.ByName(changes[i].Topic)
+		for _, p := range [...]*history.Position{&changes[i].Before, &changes[i].After} {
+			if p.Offset != history.None {
+				p.TopicID = cmp.Or(p.TopicID, t.ID)
+			}
+		}
+	}
+}

@@ -1,0 +1,278 @@
+package watcher
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/storage/recordbatch"
+)
+
+const (
+	// maxFetches limits the responses in memory. Each leader has at most one.
+	maxFetches     = 8
+	requestTimeout = 10 * time.Second
+)
+
+// follower is the part of a session that reads the log.
+type follower struct {
+	topic      topiclog.Topic
+	partitions []*partition
+	refreshAt  time.Time
+	scanner    recordbatch.Scanner
+	now        millis // while records are applied
+
+	results chan fetched
+	busy    map[int32]bool // the leaders that owe a response
+	turn    int            // rotates the partitions of a request
+
+	// These fields describe the first read of the session, until all partitions were current once.
+	began, reportedAt time.Time
+	wasCurrent        bool
+}
+
+// position is the offset after a batch, with its leader epoch and its time.
+type position struct {
+	topiclog.Position
+	at millis
+}
+
+// partition is a partition of __consumer_offsets.
+type partition struct {
+	number int32
+	position
+	// furthest may be ahead of the position after a load, because groups with events are stored at once.
+	furthest topiclog.Position
+	verified int32 // the latest leader epoch whose log is known to continue furthest
+	from     int64 // the position at which the first read began, or the start of the log
+	end      int64 // -1: unknown
+	pending  map[int64][]*group
+	gap      *gap // may be nil
+
+	isBusy    bool
+	dueAt     time.Time
+	err       error
+	ticket    uint64    // all was read for the waiters up to this one
+	currentAt time.Time // all was read that the broker had acknowledged before this time
+}
+
+func newPartition(number int, at position) *partition {
+	return &partition{number: int32(number), position: at, furthest: at.Position, verified: -2, from: at.Offset, end: -1, pending: map[int64][]*group{}}
+}
+
+func (p *partition) addPending(producer int64, g *group) {
+	if !slices.Contains(p.pending[producer], g) {
+		p.pending[producer] = append(p.pending[producer], g)
+	}
+}
+
+// fetched is the result of one request to a leader.
+type fetched struct {
+	topic      topiclog.Topic
+	leader     int32
+	partitions []*partition
+	parts      []*topiclog.Part
+	began      time.Time
+	ticket     uint64
+}
+
+func (s *session) partitionOf(group string) *partition {
+	return s.partitions[entity.Partition(group, len(s.partitions))]
+}
+
+var errNoLeader = errors.New("a partition of __consumer_offsets has no leader")
+
+// dispatch sends a request to each idle leader that has a partition that is due. The partitions of waiters come first.
+func (s *session) dispatch(ctx context.Context, fetches *sync.WaitGroup) {
+	waiters, ticket := s.waiting()
+	isWanted, began := map[*partition]bool{}, time.Now()
+	for _, one := range waiters {
+		if p := s.partitionOf(one.group); !one.isForAll && p.ticket < one.ticket {
+			isWanted[p] = true
+		}
+	}
+	byLeader, isDue := map[int32][]*partition{}, map[int32]bool{}
+	var leaders []int32
+	for i := range s.partitions {
+		p := s.partitions[(i+s.turn)%len(s.partitions)]
+		switch leader := s.topic.Leader(p.number).Node; {
+		case leader < 0:
+			s.locked(func() { s.fail(p, errNoLeader) })
+		case p.isBusy || s.busy[leader]:
+		default:
+			if byLeader[leader] == nil {
+				leaders = append(leaders, leader)
+			}
+			if isWanted[p] {
+				byLeader[leader] = slices.Insert(byLeader[leader], 0, p)
+			} else {
+				byLeader[leader] = append(byLeader[leader], p)
+			}
+			isDue[leader] = isDue[leader] || !began.Before(p.dueAt) || p.err == nil && p.ticket < ticket && p.Offset >= p.end
+		}
+	}
+	for _, leader := range leaders {
+		if isDue[leader] && len(s.busy) < maxFetches {
+			f := s.newFetch(leader, byLeader[leader], ticket)
+			fetches.Go(func() { s.results <- s.fetch(ctx, f) })
+		}
+	}
+}
+
+func (s *session) newFetch(leader int32, partitions []*partition, ticket uint64) fetched {
+	f := fetched{topic: s.topic, leader: leader, partitions: partitions, began: time.Now(), ticket: ticket}
+	for _, p := range partitions {
+		part := &topiclog.Part{Partition: p.number, From: p.Offset}
+		if p.isBusy = true; p.verified != s.topic.Leader(p.number).Epoch {
+			part.Verify = p.furthest
+		}
+		f.parts = append(f.parts, part)
+	}
+	s.busy[leader] = true
+	s.turn++
+	return f
+}
+
+// fetch runs on its own goroutine.
+func (w *Watcher) fetch(ctx context.Context, f fetched) fetched {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := panics.Catch(func() { f.topic.Tail(ctx, w.o.Brokers, f.parts) }); err != nil {
+		for _, part := range f.parts {
+			part.Err = err
+		}
+	}
+	return f
+}
+
+// fail notes why a partition could not be read.
+//
+// REQUIRES: mu held.
+func (s *session) fail(p *partition, err error) {
+	p.err, p.dueAt = err, time.Now().Add(tick/2)
+	if p.dueAt.Before(s.refreshAt) {
+		s.refreshAt = p.dueAt
+	}
+}
+
+// receive applies a response, and makes its events durable.
+func (s *session) receive(ctx context.Context, f fetched) error {
+	delete(s.busy, f.leader)
+	var current []*partition
+	for i, part := range f.parts {
+		p := f.partitions[i]
+		if p.isBusy = false; int(p.number) >= len(s.partitions) || s.partitions[p.number] != p || f.topic.ID() != s.topic.ID() || s.isBlocked {
+			continue // the source has changed meanwhile
+		}
+		before, err := p.Offset, part.Err
+		if err == nil {
+			err = s.consume(ctx, p, part)
+		}
+		if s.fatal != nil {
+			return s.fatal
+		}
+		s.locked(func() {
+			if err != nil {
+				s.fail(p, err)
+				return
+			}
+			p.err, p.verified, p.dueAt = nil, f.topic.Leader(p.number).Epoch, f.began.Add(tick/2)
+			if part.IsTruncated || p.Offset < p.end && p.Offset > before {
+				p.dueAt = time.Time{}
+			} else if p.Offset >= p.end {
+				current = append(current, p)
+			}
+		})
+	}
+	if err := s.flush(ctx); err != nil {
+		return err
+	}
+	s.locked(func() {
+		for _, p := range current {
+			p.ticket, p.currentAt = f.ticket, f.began
+		}
+	})
+	s.reportProgress()
+	if s.progress.source != sourceLog {
+		return nil
+	}
+	return s.release(ctx, func(one *waiter) bool {
+		isBehind := func(p *partition) bool { return p.ticket < one.ticket }
+		return one.isForAll && !slices.ContainsFunc(s.partitions, isBehind) || !one.isForAll && !isBehind(s.partitionOf(one.group))
+	})
+}
+
+var errHole = errors.New("compaction has removed records")
+
+// consume applies the batches of a partition.
+func (s *session) consume(ctx context.Context, p *partition, part *topiclog.Part) (err error) {
+	if part.IsTruncated {
+		return s.reread(ctx, p, min(part.End, p.furthest.Offset), true)
+	}
+	apply := s.scanner.Fetches(func(b *recordbatch.Scanned) error {
+		if b.Next-p.Offset != int64(len(b.Records)) {
+			if p.gap == nil && p.furthest.Offset > 0 {
+				return errHole
+			}
+			p.addHole(b)
+		}
+		s.decoder.batch(p, b)
+		p.advance(b)
+		return s.fatal
+	})
+	s.decoder.begin = func(id []byte, r *recordbatch.Record) step { return s.beginRecord(p, id, r) }
+	s.locked(func() {
+		s.now, p.from, p.end = now(), max(p.from, part.Start), part.End
+		_, err = apply(part.Batches, p.Offset)
+		if err == nil && p.Offset < part.Start { // the log is empty
+			if err = errHole; p.gap != nil || p.furthest.Offset == 0 {
+				p.Offset, p.gap, err = part.Start, cmp.Or(p.gap, new(gap)), nil
+			}
+		}
+		if err == nil && p.gap != nil && p.Offset >= p.end {
+			s.endGap(p)
+		}
+	})
+	if errors.Is(err, errHole) {
+		if err = s.reread(ctx, p, p.Offset, false); err == nil {
+			return s.consume(ctx, p, part)
+		}
+	}
+	return err
+}
+
+func (p *partition) advance(b *recordbatch.Scanned) {
+	p.Offset, p.Epoch = b.Next, -1
+	if b.Frame().Magic == 2 {
+		p.Epoch = b.LeaderEpoch
+	}
+	if n := len(b.Records); n > 0 {
+		p.at = max(p.at, millis(b.Records[n-1].Timestamp))
+	}
+	if p.Offset >= p.furthest.Offset {
+		p.furthest = p.Position
+	}
+}
+
+// reportProgress logs the progress of a first read that takes long, and its end.
+func (s *session) reportProgress() {
+	const every = 3 * time.Second
+	if s.wasCurrent {
+		return
+	}
+	if !s.currentAt().IsZero() {
+		s.locked(func() { s.wasCurrent = true })
+		s.round.dueAt = time.Time{}
+		s.o.Log.Info().Int("groups", s.Status().Groups).Stringer("took", time.Since(s.began).Round(time.Millisecond)).
+			Msg("kcoord has read __consumer_offsets, and watches the broker's groups")
+	} else if time.Since(s.reportedAt) >= every {
+		s.reportedAt = time.Now()
+		s.o.Log.Info().Msg(s.Status().Problem.Error())
+	}
+}

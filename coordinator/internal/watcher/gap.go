@@ -1,0 +1,188 @@
+package watcher
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/storage/recordbatch"
+)
+
+// gap lasts from a hole in a partition until the reader has reached the end of the log.
+type gap struct {
+	until    millis // the time of the record after the latest hole
+	isPassed bool   // the reader has left the compacted part
+}
+
+func (p *partition) addHole(b *recordbatch.Scanned) {
+	p.gap = &gap{until: max(millis(b.Frame().Timestamp), p.at)}
+}
+
+func (s *session) groupsOf(p *partition) (all []*group) {
+	for _, shard := range s.groups {
+		for _, g := range shard {
+			if g.partition == p.number {
+				all = append(all, g)
+			}
+		}
+	}
+	return all
+}
+
+var errEnough = errors.New("the reader has reached its position")
+
+// reread compares the groups of a partition with the records that the log still has, and begins a gap. After a truncation, the
+// partition continues at the cut.
+func (s *session) reread(ctx context.Context, p *partition, cut int64, isTruncated bool) error {
+	until := p.furthest.Offset
+	if isTruncated {
+		until = cut
+	}
+	limit := func(id string) int64 {
+		if g := s.find(id); g != nil && !isTruncated {
+			return max(g.through.Offset, cut)
+		}
+		return cut
+	}
+	survivors, end, err := s.readSurvivors(ctx, p.number, until, limit)
+	if err != nil {
+		return err
+	}
+	s.locked(func() {
+		s.now, p.gap, p.pending = now(), &gap{until: p.at}, map[int64][]*group{}
+		if isTruncated {
+			s.o.Log.Warn().Int32("partition", p.number).Int64("records", p.furthest.Offset-cut).
+				Msg("the brokers have lost the latest records of a partition of __consumer_offsets, so some offsets have gone back")
+			p.furthest = topiclog.Position{Offset: cut, Epoch: end.Epoch}
+			if p.Offset >= cut {
+				p.Position = p.furthest
+			}
+			for id := range survivors { // the log may have lost their deletions
+				s.begin(id, s.find(id), p.number, p.at)
+			}
+		}
+		for _, g := range s.groupsOf(p) {
+			if isTruncated && (g.through.Offset > cut || p.Offset == cut) {
+				g.through = p.furthest
+			}
+			s.compare(p, g, survivors[g.id], isTruncated && g.through.Offset == cut)
+		}
+	})
+	if s.fatal == nil {
+		s.fatal = s.checkpoint(ctx, p)
+	}
+	return s.fatal
+}
+
+// readSurvivors returns the groups as the log has them now, each up to its limit. It also returns the position at which it ends.
+func (s *session) readSurvivors(ctx context.Context, number int32, until int64, limit func(id string) int64) (map[string]*group, position, error) {
+	groups, p := map[string]*group{}, newPartition(int(number), position{Position: topiclog.Position{Epoch: -1}})
+	d := decoder{finish: func(*step) {}, begin: func(id []byte, r *recordbatch.Record) step {
+		name := string(id)
+		if isOwn, isMoving, _ := s.o.Owner(name); r.Offset >= limit(name) || isOwn && !isMoving {
+			return step{}
+		}
+		if groups[name] == nil {
+			groups[name] = &group{id: name, partition: number}
+		}
+		return step{g: groups[name], at: millis(r.Timestamp), topics: s.o.Catalog(), isQuiet: true}
+	}}
+	var scanner recordbatch.Scanner
+	err := s.topic.Reader(number).CatchUp(ctx, scanner.Fetches(func(b *recordbatch.Scanned) error {
+		if b.Next > until {
+			return errEnough
+		}
+		d.batch(p, b)
+		p.advance(b)
+		return nil
+	}))
+	if errors.Is(err, errEnough) {
+		err = nil
+	}
+	return groups, p.position, err
+}
+
+// compare doubts the offsets of a group whose records are gone. If the group has lost records in a truncation, it goes back to
+// the survivor instead. The survivor may be nil.
+func (s *session) compare(p *partition, g, survivor *group, hasLost bool) {
+	if survivor == nil {
+		survivor = new(group)
+	}
+	s.sample(g)
+	g.isDirty = true
+	if hasLost {
+		s.goBack(p, g, survivor)
+	}
+	for t, o := range g.all {
+		if _, kept := survivor.find(t.name, o.partition); kept == nil || kept.at != o.at {
+			if o.isDoubted = true; g.lostSince == 0 {
+				g.lostSince = max(g.latest, p.at)
+			}
+		}
+	}
+	g.membership, g.pending = survivor.membership, survivor.pending
+	g.isStale = true
+	for _, pending := range g.pending {
+		p.addPending(pending.producer, g)
+	}
+}
+
+// goBack gives a group the offsets of its survivor, and an event for those that differ.
+func (s *session) goBack(p *partition, g, survivor *group) {
+	var changes []history.Change
+	for t, kept := range survivor.all {
+		own, o := g.find(t.name, kept.partition)
+		if o == nil {
+			own, o = g.add(t.name, kept.partition, 0)
+		} else if o.at == kept.at {
+			continue
+		}
+		changes = append(changes, history.Change{Topic: t.name, Partition: o.partition, Before: o.position(own.id), After: kept.position(t.id)})
+		*o, own.id = *kept, t.id
+	}
+	e := history.Event{Kind: history.Reset, Detail: history.LostAtBroker, Changes: merged(changes)}
+	if len(e.Changes) == 0 {
+		return
+	}
+	if !slices.ContainsFunc(e.Changes, func(c history.Change) bool { return c.After.Offset > c.Before.Offset }) {
+		e.Kind = history.Rewind
+	}
+	if st := s.begin(g.id, g, p.number, max(g.latest, p.at)+1); st.g != nil {
+		st.emit(e)
+		st.apply()
+		s.finish(&st)
+	}
+}
+
+// endGap writes the events of a gap. The offsets that are still doubted were deleted, and so were their tombstones.
+//
+// REQUIRES: mu held.
+func (s *session) endGap(p *partition) {
+	for _, g := range s.groupsOf(p) {
+		if g.lostSince == 0 {
+			continue
+		}
+		st := s.begin(g.id, g, p.number, max(p.gap.until, g.lostSince+1))
+		if st.g == nil {
+			continue
+		}
+		var gone []entry
+		for t, o := range g.all {
+			if o.isDoubted {
+				gone = append(gone, entry{topic: t.name, offset: *o})
+			}
+		}
+		for _, e := range gone {
+			st.remove(e.topic, e.partition)
+		}
+		if g.lostUntil > 0 {
+			st.emit(history.Event{Kind: history.Gap, Since: g.lostSince.time()}).At = g.lostUntil.time()
+		}
+		g.lostSince, g.lostUntil = 0, 0
+		st.apply()
+		s.finish(&st)
+	}
+	p.gap = nil
+}

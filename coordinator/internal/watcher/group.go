@@ -1,0 +1,174 @@
+package watcher
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// millis is a time in milliseconds since 1970. 0 means unknown.
+type millis int64
+
+func now() millis { return millis(time.Now().UnixMilli()) }
+
+func (m millis) time() time.Time {
+	if m <= 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(int64(m)).UTC()
+}
+
+func (m millis) since(earlier millis) time.Duration {
+	return time.Duration(m-earlier) * time.Millisecond
+}
+
+func (m millis) add(d time.Duration) millis { return m + millis(d.Milliseconds()) }
+
+// polled is the partition of a group whose state comes from polls.
+const polled = -1
+
+// group is the state of a group at the broker. A group that no longer exists stays until a round has passed its records.
+type group struct {
+	id string
+	membership
+	topics  []topicOffsets // sorted by name
+	pending []pendingOffsets
+
+	partition int32             // of __consumer_offsets
+	through   topiclog.Position // the stored state has all records before it
+
+	latest, sampled millis // the times of the latest change and the latest sample
+	quietUntil      millis // records up to this time are the mirror's
+	// The history lacks this range. It has an end once a doubted offset has got its next record.
+	lostSince, lostUntil millis
+	sessions             uint8 // counts the senders that are no members
+
+	wasOwn   bool // kcoord had the group at its latest record
+	isCopy   bool // all its records are the mirror's, and kcoord has deleted the group
+	isDirty  bool
+	isStored bool
+}
+
+type topicOffsets struct {
+	name    string
+	id      [16]byte // of the latest record; zero: unknown
+	offsets []offset // sorted by partition
+}
+
+// offset is a committed offset.
+type offset struct {
+	partition, leaderEpoch int32
+	offset                 int64
+	committed              millis
+	at                     int64 // the offset of its record
+	metadata               string
+	habit                  history.Habit
+	reader                 *member // nil: unknown; see findReaders
+	session                uint8
+	isDoubted              bool
+}
+
+// pendingOffsets are those of an open transaction.
+type pendingOffsets struct {
+	producer int64
+	entries  []entry
+	note     *note // may be nil; not stored
+}
+
+// entry is an offset on its way into a group.
+type entry struct {
+	topic   string
+	topicID [16]byte
+	offset
+}
+
+func (g *group) exists() bool { return g.kind != noKind || len(g.topics) > 0 || len(g.pending) > 0 }
+
+// forget removes the group's contents without an event.
+func (g *group) forget() {
+	g.membership, g.topics, g.pending = membership{}, nil, nil
+	g.lostSince, g.lostUntil, g.isCopy, g.isDirty = 0, 0, false, true
+}
+
+func (g *group) searchTopic(name string) (int, bool) {
+	if len(g.topics) == 1 && g.topics[0].name == name {
+		return 0, true
+	}
+	return slices.BinarySearchFunc(g.topics, name, func(t topicOffsets, name string) int { return strings.Compare(t.name, name) })
+}
+
+func (t *topicOffsets) search(partition int32) (int, bool) {
+	if i := int(partition); 0 <= i && i < len(t.offsets) && t.offsets[i].partition == partition {
+		return i, true
+	}
+	return slices.BinarySearchFunc(t.offsets, partition, func(o offset, partition int32) int { return cmp.Compare(o.partition, partition) })
+}
+
+// find returns nil if the partition has no offset. The results are valid until an offset is added or removed.
+func (g *group) find(topic string, partition int32) (*topicOffsets, *offset) {
+	if i, has := g.searchTopic(topic); has {
+		t := &g.topics[i]
+		if j, has := t.search(partition); has {
+			return t, &t.offsets[j]
+		}
+	}
+	return nil, nil
+}
+
+// add adds a partition without an offset. The argument room is the number of further ones to expect.
+func (g *group) add(topic string, partition int32, room int) (*topicOffsets, *offset) {
+	i, has := g.searchTopic(topic)
+	if !has {
+		g.topics = slices.Insert(g.topics, i, topicOffsets{name: topic})
+	}
+	t := &g.topics[i]
+	if n := len(t.offsets); n == cap(t.offsets) { // append would double the memory of many small groups
+		t.offsets = append(make([]offset, 0, n+1+max(room, n/4)), t.offsets...)
+	}
+	j, _ := t.search(partition)
+	t.offsets = slices.Insert(t.offsets, j, offset{partition: partition, leaderEpoch: -1, offset: history.None, at: -1})
+	return t, &t.offsets[j]
+}
+
+// remove deletes an offset, and the pending ones of its partition. It returns the change if there was an offset.
+func (g *group) remove(topic string, partition int32) (c history.Change, had bool) {
+	for i := range g.pending {
+		g.pending[i].entries = slices.DeleteFunc(g.pending[i].entries, func(e entry) bool { return e.topic == topic && e.partition == partition })
+	}
+	t, o := g.find(topic, partition)
+	if o == nil {
+		return c, false
+	}
+	c = history.Change{Topic: t.name, Partition: partition, Before: o.position(t.id), After: noPosition, Context: o.habit.Context(history.Habit{})}
+	j, _ := t.search(partition)
+	if t.offsets = slices.Delete(t.offsets, j, j+1); len(t.offsets) == 0 {
+		i, _ := g.searchTopic(topic)
+		g.topics = slices.Delete(g.topics, i, i+1)
+	}
+	return c, true
+}
+
+// all iterates over the committed offsets in their order.
+func (g *group) all(yield func(*topicOffsets, *offset) bool) {
+	for i := range g.topics {
+		t := &g.topics[i]
+		for j := range t.offsets {
+			if !yield(t, &t.offsets[j]) {
+				return
+			}
+		}
+	}
+}
+
+var noPosition = history.Position{Offset: history.None, LeaderEpoch: -1}
+
+func (o *offset) position(topicID [16]byte) history.Position {
+	if o.offset == history.None && o.committed == 0 {
+		return noPosition
+	}
+	return history.Position{Offset: o.offset, Committed: o.committed.time(), LeaderEpoch: o.leaderEpoch, Metadata: o.metadata, TopicID: topicID}
+}

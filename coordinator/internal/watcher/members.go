@@ -1,0 +1,213 @@
+package watcher
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	kgroup "github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/group/classic"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// kind is the type of a group. The values are stored, so they never change.
+type kind uint8
+
+const (
+	noKind kind = iota // the group has only offsets, or none of its other records is known
+	classicKind
+	consumerKind
+	streamsKind
+)
+
+const (
+	consumerProtocol  = "consumer"
+	unknownGeneration = -1
+)
+
+// membership is the part of a group that rebalances change.
+type membership struct {
+	kind         kind
+	isStale      bool // the readers of the offsets must be found again
+	generation   int32
+	protocolType string    // empty if the group has never had members
+	members      []*member // sorted by id
+	rebalanced   millis    // for a group without members, this is when the last one left
+}
+
+type member struct {
+	id, clientID, host string
+	topics             []string // that it subscribes to
+	// mayReadOthers means that it has a regular expression, or a subscription that cannot be read.
+	mayReadOthers bool
+	assigned      []assignment
+	committer     history.Committer
+}
+
+// assignment has the name of its topic, or else the id.
+type assignment struct {
+	topic      string
+	topicID    [16]byte
+	partitions []int32
+}
+
+func (a *assignment) name(topics *kgroup.Catalog) string {
+	if a.topic != "" {
+		return a.topic
+	}
+	t, _ := topics.ByID(a.topicID)
+	return t.Name
+}
+
+// anyMember stands for a member that has committed a partition without a known reader.
+var anyMember = newMember("?", "", "")
+
+func newMember(id, clientID, host string) *member {
+	m := &member{id: id, clientID: clientID, host: host}
+	m.committer = history.NewCommitter(&history.Actor{ClientID: clientID}, 0).AsMember(id)
+	return m
+}
+
+func (m *member) actor(generation int32) history.Actor {
+	if m == anyMember {
+		return history.Actor{MemberID: history.AnyMember}
+	}
+	return history.Actor{ClientID: m.clientID, Host: m.host, MemberID: m.id, Generation: max(generation, 0)}
+}
+
+// newClassicMember decodes the bytes of Kafka's consumers. Members of other protocols have no topics.
+func newClassicMember(id, clientID, host, protocolType string, subscription, assigned []byte) *member {
+	m := newMember(id, clientID, host)
+	var topics kmsg.ConsumerMemberMetadata
+	var partitions kmsg.ConsumerMemberAssignment
+	m.mayReadOthers = protocolType != consumerProtocol || topics.ReadFrom(subscription) != nil
+	if m.topics = topics.Topics; protocolType == consumerProtocol && partitions.ReadFrom(assigned) == nil {
+		for _, t := range partitions.Topics {
+			m.assigned = append(m.assigned, assignment{topic: t.Topic, partitions: t.Partitions})
+		}
+	}
+	return m
+}
+
+func (g *membership) searchMember(id string) (int, bool) {
+	return slices.BinarySearchFunc(g.members, id, func(m *member, id string) int { return strings.Compare(m.id, id) })
+}
+
+// findReaders links the offsets to the members that have their partitions. A member commits a partition just after it has
+// lost it, so a partition without a member keeps its reader.
+func (g *group) findReaders(topics *kgroup.Catalog) {
+	g.isStale = false
+	for _, o := range g.all {
+		if o.reader == nil {
+			continue
+		}
+		i, isMember := g.searchMember(o.reader.id)
+		if o.reader = nil; isMember {
+			o.reader = g.members[i]
+		}
+	}
+	for _, m := range g.members {
+		for i := range m.assigned {
+			name := m.assigned[i].name(topics)
+			g.isStale = g.isStale || name == "" && topics == nil
+			for _, partition := range m.assigned[i].partitions {
+				if _, o := g.find(name, partition); o != nil {
+					o.reader = m
+				}
+			}
+		}
+	}
+}
+
+// turnover collects the changes of a group's members in one step.
+type turnover struct {
+	isChanged    bool
+	before       membership // without members
+	joined, left []*member
+}
+
+func (t *turnover) begin(g *group) {
+	if g.isStale = true; !t.isChanged {
+		t.isChanged, t.before = true, g.membership
+		t.before.members = nil
+	}
+}
+
+// setKind prepares a group for a record of a kind. A group that changes its kind gets all its members anew.
+func (t *turnover) setKind(g *group, k kind) {
+	if t.begin(g); g.kind == k {
+		return
+	}
+	t.setMembers(g, nil)
+	g.kind, g.generation, g.protocolType = k, unknownGeneration, map[kind]string{consumerKind: consumerProtocol, streamsKind: "streams"}[k]
+}
+
+// setMembers replaces all members.
+func (t *turnover) setMembers(g *group, members []*member) {
+	slices.SortFunc(members, func(a, b *member) int { return strings.Compare(a.id, b.id) })
+	old := membership{members: g.members}
+	g.members = slices.CompactFunc(members, func(a, b *member) bool { return a.id == b.id })
+	for _, m := range old.members {
+		if _, stays := g.searchMember(m.id); !stays {
+			t.left = append(t.left, m)
+		}
+	}
+	for _, m := range g.members {
+		if _, was := old.searchMember(m.id); !was {
+			t.joined = append(t.joined, m)
+		}
+	}
+}
+
+// member returns a member, which it adds if necessary.
+func (t *turnover) member(g *group, id string) *member {
+	i, has := g.searchMember(id)
+	if !has {
+		g.members = slices.Insert(g.members, i, newMember(id, "", ""))
+		t.joined = append(t.joined, g.members[i])
+	}
+	return g.members[i]
+}
+
+func (t *turnover) remove(g *group, id string) {
+	if i, has := g.searchMember(id); has {
+		t.begin(g)
+		t.left = append(t.left, g.members[i])
+		g.members = slices.Delete(g.members, i, i+1)
+	}
+}
+
+// isRebalance reports whether the changes have begun a new generation. Polls do not show that of a classic group.
+func (t *turnover) isRebalance(g *group) bool {
+	switch {
+	case !t.isChanged || g.kind == noKind:
+		return false
+	case g.generation == unknownGeneration:
+		return g.partition == polled && len(t.joined)+len(t.left) > 0
+	}
+	return g.generation > 0 && (g.generation != t.before.generation || g.kind != t.before.kind)
+}
+
+// event returns the event of a rebalance. The broker stores neither its cause nor its duration.
+func (t *turnover) event(g *group) history.Event {
+	const mostIDs = 200
+	r := &history.Rebalance{Generation: g.generation, MemberCount: len(g.members)}
+	e, times := history.Event{Kind: history.Rebalanced, Rebalance: r}, map[string]int{}
+	for _, m := range slices.Concat(t.joined, t.left) {
+		times[m.id]++ // twice if the group has changed its kind
+	}
+	ids := func(members []*member, cause classic.Cause) (ids []string) {
+		members = slices.DeleteFunc(members, func(m *member) bool { return times[m.id] > 1 })
+		if len(members) > 0 {
+			r.Cause, e.Presumed = string(cause), members[0].actor(g.generation)
+		}
+		for _, m := range members[:min(len(members), mostIDs)] {
+			ids = append(ids, m.id)
+		}
+		return ids
+	}
+	r.Cause = "the same members got a new assignment"
+	r.Left, r.Joined = ids(t.left, "a member left or timed out"), ids(t.joined, classic.MemberJoined)
+	return e
+}

@@ -1,0 +1,235 @@
+package watcher
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+const (
+	// A poll follows the previous one after pollInterval, or after pollFactor times as long as that one took.
+	pollInterval = 10 * time.Second
+	pollFactor   = 10
+	// A waiter for all groups causes a poll if the latest one took less than cheapPoll.
+	cheapPoll = 200 * time.Millisecond
+	// groupsPerPoll limits the answers in memory.
+	groupsPerPoll = 1000
+)
+
+// poller is the part of a session that asks the coordinators.
+type poller struct {
+	pollAt   time.Time
+	polledAt time.Time // the start of the latest poll that has listed all groups
+	pollTook time.Duration
+	answered uint64 // the waiters up to this ticket have had their poll
+}
+
+// pollIfDue polls all groups if that is due, and otherwise those of waiters.
+func (s *session) pollIfDue(ctx context.Context) error {
+	waiters, ticket := s.waiting()
+	isForAll := func(one *waiter) bool { return one.isForAll && one.ticket > s.answered }
+	isDue := !time.Now().Before(s.pollAt) || s.pollTook < cheapPoll && slices.ContainsFunc(waiters, isForAll)
+	if !isDue && len(waiters) == 0 {
+		return nil
+	}
+	if !isLasting(s.reason) || errors.Is(s.reason, errNoRecords) { // the log may have come, and has the exact events
+		if err := s.refresh(ctx); err != nil || s.progress.source == sourceLog {
+			wait.Signal(s.wake)
+			return err
+		}
+	}
+	if s.answered = ticket; isDue {
+		if err := s.pollAll(ctx); err != nil {
+			return err
+		}
+	}
+	return s.pollWaiters(ctx, ticket)
+}
+
+// pollWaiters polls the groups of the waiters up to a ticket.
+func (s *session) pollWaiters(ctx context.Context, ticket uint64) error {
+	waiters, _ := s.waiting()
+	isDone := map[*waiter]bool{}
+	for _, one := range waiters {
+		if one.ticket <= ticket && !s.polledAt.IsZero() {
+			isDone[one] = one.isForAll || s.pollOne(ctx, one.group) == nil
+		}
+	}
+	return s.release(ctx, func(one *waiter) bool { return isDone[one] })
+}
+
+func (s *session) pollAll(ctx context.Context) error {
+	began := time.Now()
+	listing, cancel := context.WithTimeout(ctx, requestTimeout)
+	listed, listErr := cluster.ListGroups(listing, s.o.Brokers)
+	cancel()
+	isListed := make(map[string]bool, len(listed))
+	listed = slices.DeleteFunc(listed, func(g *cluster.Group) bool {
+		isOwn, isMoving, err := s.o.Owner(g.Group)
+		isSkipped := isOwn && !isMoving || g.GroupType == "share" || isListed[g.Group]
+		s.fatal, isListed[g.Group] = cmp.Or(s.fatal, err), true
+		return isSkipped
+	})
+	failure := listErr
+	for some := range slices.Chunk(listed, groupsPerPoll) {
+		failure = cmp.Or(failure, s.pollListed(ctx, some))
+		if err := cmp.Or(s.fatal, s.flush(ctx), ctx.Err()); err != nil {
+			return err
+		}
+	}
+	for _, shard := range s.groups {
+		for id, g := range shard {
+			if listErr == nil && !isListed[id] && g.exists() { // a list can miss a group whose coordinator moves
+				failure = cmp.Or(failure, s.pollOne(ctx, id))
+			}
+		}
+	}
+	if err := cmp.Or(s.fatal, s.flush(ctx)); err != nil {
+		return err
+	}
+	s.locked(func() {
+		if s.failure = nil; failure != nil {
+			s.failure = fmt.Errorf("polling the broker's groups: %w", failure)
+		}
+		if s.pollTook, s.pollAt = time.Since(began), time.Now().Add(time.Second); listErr == nil {
+			s.polledAt, s.pollAt = began, time.Now().Add(max(pollInterval, pollFactor*s.pollTook))
+		}
+	})
+	return nil
+}
+
+func (s *session) pollListed(ctx context.Context, groups []*cluster.Group) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*requestTimeout)
+	defer cancel()
+	if err := cluster.AddMembers(ctx, s.o.Brokers, groups); err != nil {
+		return err
+	}
+	err := cluster.AddOffsets(ctx, s.o.Brokers, groups)
+	s.locked(func() {
+		for _, g := range groups {
+			if g.OffsetsErr == nil {
+				s.applyPoll(g, true)
+			}
+		}
+	})
+	return err
+}
+
+func (s *session) pollOne(ctx context.Context, id string) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	d, err := cluster.DescribeGroup(ctx, s.o.Brokers, id)
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) || d.Type == "share" {
+		return err
+	}
+	g := &cluster.Group{ListGroupsResponseGroup: kmsg.ListGroupsResponseGroup{Group: id, GroupType: d.Type, GroupState: "Empty"}, Description: d}
+	if err := cluster.AddOffsets(ctx, s.o.Brokers, []*cluster.Group{g}); err != nil {
+		return err
+	}
+	s.locked(func() { s.applyPoll(g, d.Type != "") })
+	return nil
+}
+
+// applyPoll changes a group to the broker's answer.
+//
+// REQUIRES: mu held.
+func (s *session) applyPoll(answer *cluster.Group, exists bool) {
+	g := s.find(answer.Group)
+	if g == nil && !exists {
+		return
+	}
+	s.now = now()
+	if s.progress.polledUntil == 0 && s.progress.polledFrom == 0 {
+		s.progress.polledFrom = s.now
+	}
+	isFirstSight := (g == nil || !g.exists()) && s.polledAt.IsZero()
+	hadMembers := g != nil && len(g.members) > 0
+	st := s.begin(answer.Group, g, polled, s.now)
+	if st.g == nil {
+		return
+	}
+	g, st.mayLackPast = st.g, isFirstSight
+	latest, wasDirty := g.latest, g.isDirty
+	st.setDescription(answer, exists)
+	st.isQuiet = st.isQuiet || isFirstSight
+	st.mayBeMember = hadMembers && len(g.members) == 0
+	has := map[string]map[int32]bool{}
+	for _, t := range answer.Offsets {
+		has[t.Topic] = map[int32]bool{}
+		for _, p := range t.Partitions {
+			e := entry{topic: s.decoder.intern([]byte(t.Topic)), offset: offset{partition: p.Partition, offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: *cmp.Or(p.Metadata, new(""))}}
+			if has[t.Topic][p.Partition] = true; !isFirstSight {
+				e.committed = st.at
+			}
+			if _, o := g.find(t.Topic, p.Partition); o == nil || o.offset != p.Offset {
+				st.entries = append(st.entries, e)
+			}
+		}
+	}
+	var gone []entry
+	for t, o := range g.all {
+		if !has[t.name][o.partition] {
+			gone = append(gone, entry{topic: t.name, offset: *o})
+		}
+	}
+	for _, e := range gone {
+		st.remove(e.topic, e.partition)
+	}
+	isSame := len(st.entries)+len(gone)+len(st.joined)+len(st.left) == 0 && st.before.kind == g.kind && st.before.generation == g.generation
+	if st.apply(); isSame {
+		g.latest, g.isDirty = latest, wasDirty
+	}
+	if s.finish(&st); len(st.events) > 0 {
+		s.progress.polledUntil, s.out.hasProgress = s.now, true
+	}
+}
+
+// setDescription applies the kind and the members of a polled group.
+func (s *step) setDescription(answer *cluster.Group, exists bool) {
+	g := s.g
+	k := map[string]kind{"consumer": consumerKind, "streams": streamsKind}[answer.GroupType]
+	if exists {
+		k = cmp.Or(k, classicKind)
+	}
+	s.setKind(g, k)
+	var members []*member
+	switch d := answer.Description.Group.(type) {
+	case nil:
+		if answer.GroupState != "Empty" { // the description has failed
+			return
+		}
+		g.protocolType = cmp.Or(answer.ProtocolType, g.protocolType)
+	case *kmsg.DescribeGroupsResponseGroup:
+		if g.protocolType = d.ProtocolType; d.State != "Stable" && len(d.Members) > 0 && len(g.members) > 0 {
+			return // it shows no assignments
+		}
+		for _, m := range d.Members {
+			members = append(members, newClassicMember(m.MemberID, m.ClientID, m.ClientHost, d.ProtocolType, m.ProtocolMetadata, m.MemberAssignment))
+		}
+	case *kmsg.ConsumerGroupDescribeResponseGroup:
+		for _, from := range d.Members {
+			m := newMember(from.MemberID, from.ClientID, from.ClientHost)
+			m.topics, m.mayReadOthers = from.SubscribedTopics, *cmp.Or(from.SubscribedTopicRegex, new("")) != ""
+			for _, t := range from.Assignment.TopicPartitions {
+				m.assigned = append(m.assigned, assignment{topic: t.Topic, partitions: t.Partitions})
+			}
+			members = append(members, m)
+		}
+	case *kmsg.StreamsGroupDescribeResponseGroup:
+		for _, from := range d.Members {
+			members = append(members, newMember(from.MemberID, from.ClientID, from.ClientHost))
+			members[len(members)-1].mayReadOthers = true
+		}
+	}
+	g.generation = unknownGeneration // an empty group is not described, so its epoch would come and go
+	s.setMembers(g, members)
+}

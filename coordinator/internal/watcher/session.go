@@ -1,0 +1,187 @@
+package watcher
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/storage/recordbatch"
+)
+
+const (
+	// tick is the time between two reads of the log, unless somebody waits.
+	tick = 500 * time.Millisecond
+	// maxClose limits the last round.
+	maxClose = 3 * time.Second
+	// mirrorDelay is how long after a deletion in kcoord a commit of the mirror may still arrive, with the clocks' difference.
+	mirrorDelay = 10 * time.Second
+)
+
+// session is the watcher's state from a load until a failure.
+type session struct {
+	*Watcher
+	groups   []map[string]*group // by shard
+	progress progress            // as it is stored
+	// isDecided means that this session has chosen its source. Until then, progress has that of the previous one.
+	isDecided bool
+	reason    error // why the source is not the log
+	failure   error // of the latest attempt to find the source, or of the latest poll
+	isBlocked bool  // by a full disk
+
+	decoder decoder
+	out     outbox
+	round   round
+	follower
+	poller
+	facts
+
+	fatal error // ends the session
+}
+
+var errDiskFull = errors.New("kcoord's disk is full, so it does not watch the broker's groups: free some space there")
+
+func (w *Watcher) runSession(ctx context.Context) error {
+	s := &session{Watcher: w, groups: make([]map[string]*group, w.o.Shards), out: outbox{budget: sampleBudget}}
+	s.decoder.finish, s.results, s.busy = s.finish, make(chan fetched, maxFetches), map[int32]bool{}
+	if err := s.load(ctx); err != nil {
+		return err
+	}
+	w.locked(func() { w.session = s })
+	fetching, cancel := context.WithCancel(ctx)
+	var fetches sync.WaitGroup
+	defer fetches.Wait()
+	defer cancel()
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+	for {
+		err := s.work(fetching, &fetches)
+		if err == nil {
+			select {
+			case f := <-s.results:
+				err = s.receive(ctx, f)
+			case <-w.wake:
+			case <-ticker.C:
+				s.authors.prune(s.currentAt())
+				err = s.stepRound(ctx)
+			case <-ctx.Done():
+				return s.lastRound(ctx)
+			}
+		}
+		if err = cmp.Or(err, s.fatal); err != nil {
+			return err
+		}
+	}
+}
+
+// work starts the reads that are due.
+func (s *session) work(ctx context.Context, fetches *sync.WaitGroup) error {
+	if isFull := s.o.Space.Level() >= diskspace.Full; isFull || s.isBlocked {
+		if s.locked(func() { s.isBlocked = isFull }); isFull {
+			return nil
+		}
+	}
+	if !time.Now().Before(s.refreshAt) {
+		if err := s.refresh(ctx); err != nil {
+			return err
+		}
+	}
+	switch {
+	case !s.isDecided:
+		return nil
+	case s.progress.source == history.BrokerPoll:
+		return s.pollIfDue(ctx)
+	}
+	s.dispatch(ctx, fetches)
+	return nil
+}
+
+func (s *session) find(id string) *group { return s.groups[s.shardOf(id)][id] }
+
+// beginRecord is decoder.begin for a partition.
+//
+// REQUIRES: mu held.
+func (s *session) beginRecord(p *partition, id []byte, r *recordbatch.Record) step {
+	name := string(id)
+	g := s.find(name)
+	if g != nil && g.partition == p.number && r.Offset < g.through.Offset || g == nil && r.Value == nil {
+		return step{}
+	}
+	st := s.begin(name, g, p.number, millis(r.Timestamp))
+	st.mayLackPast = p.gap != nil && !p.gap.isPassed
+	if at := millis(r.Timestamp); s.progress.polledFrom <= at && at <= s.progress.polledUntil {
+		st.isQuiet = true
+	}
+	if st.g != nil && !st.mayLackPast {
+		s.sampleBacklog(st.g, st.at)
+	}
+	return st
+}
+
+// begin returns the step for a change of a group at a time, or the zero step if kcoord owns the group. g may be nil.
+//
+// REQUIRES: mu held.
+func (s *session) begin(id string, g *group, partition int32, at millis) step {
+	isOwn, isMoving, err := s.o.Owner(id)
+	if err != nil || isOwn && !isMoving {
+		if s.fatal = cmp.Or(s.fatal, err); g != nil && g.exists() && err == nil {
+			g.forget()
+			g.wasOwn = true
+		}
+		return step{}
+	}
+	if g == nil {
+		g = &group{id: id, partition: partition, wasOwn: true}
+		s.groups[s.shardOf(id)][id] = g
+	}
+	if g.partition != partition {
+		g.partition, g.through = partition, topiclog.Position{}
+	}
+	if g.wasOwn && !isOwn {
+		s.findLastEnd(g)
+	}
+	g.wasOwn = isOwn
+	isMirrors := at <= g.quietUntil
+	if !isMirrors && !g.exists() {
+		g.isCopy = false
+	}
+	return step{
+		g: g, at: max(min(at, s.now), g.latest), topics: s.o.Catalog(), authors: &s.authors,
+		isQuiet: isOwn || isMirrors || !s.o.History.Settings().Enabled,
+	}
+}
+
+// findLastEnd finds out until when the records of a group are the mirror's.
+func (s *session) findLastEnd(g *group) {
+	end, err := s.o.History.LastEnd(s.shardOf(g.id), g.id)
+	if s.fatal = cmp.Or(s.fatal, err); end.Kind == 0 {
+		return
+	}
+	g.quietUntil = millis(end.At.UnixMilli())
+	g.latest = max(g.latest, g.quietUntil+1)
+	g.sampled = g.latest
+	if g.isCopy = end.Kind != history.GivenBack; g.isCopy {
+		g.quietUntil = g.quietUntil.add(mirrorDelay)
+	}
+}
+
+// finish is decoder.finish.
+func (s *session) finish(st *step) {
+	g := st.g
+	if st.hasReplaced && g.partition != polled && s.partitions[g.partition].gap != nil {
+		s.partitions[g.partition].gap.isPassed = true
+	}
+	if !st.isQuiet && (len(st.entries) > 0 || len(g.members) > 0) { // a client uses the name again
+		g.isCopy = false
+	}
+	if g.wasOwn || g.isCopy || st.at <= max(g.quietUntil, s.progress.polledUntil) && g.partition != polled {
+		g.sampled = g.latest
+	}
+	if s.out.budget += len(st.entries); !g.isCopy {
+		s.out.add(st.events)
+	}
+}

@@ -1,0 +1,165 @@
+package watcher
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+const (
+	sourceLog, sourcePoll = history.BrokerLog, history.BrokerPoll
+
+	// refreshInterval is the time between two questions for the leaders. A deposed one gives no error.
+	refreshInterval = 10 * time.Second
+	// maxUndecided is how long a watcher that has never read the log tries that before it polls.
+	maxUndecided = 10 * time.Second
+)
+
+// errNoRecords is no fault in a new cluster. But some services keep their offsets elsewhere.
+var errNoRecords = errors.New("the brokers have no records in __consumer_offsets")
+
+// isLasting reports whether the brokers refuse to serve the log.
+func isLasting(err error) bool {
+	e, isKafkas := errors.AsType[*kerr.Error](err)
+	return isKafkas && !e.Retriable && e != kerr.OffsetOutOfRange && e != kerr.UnknownServerError ||
+		errors.Is(err, topiclog.ErrDenied) || errors.Is(err, cluster.ErrUnsupported) || errors.Is(err, errNoRecords)
+}
+
+// refresh finds the leaders, and chooses the source.
+func (s *session) refresh(ctx context.Context) error {
+	topic, err := s.open(ctx)
+	s.began = cmp.Or(s.began, time.Now())
+	s.refreshAt = time.Now().Add(refreshInterval)
+	switch hasRead := s.progress.source == sourceLog; {
+	case err == nil:
+		return s.useLog(ctx, topic)
+	case isLasting(err) && !(hasRead && errors.Is(err, errNoRecords)), !hasRead && time.Since(s.began) >= maxUndecided, s.progress.source == sourcePoll:
+		return s.usePolls(ctx, err)
+	}
+	s.refreshAt = time.Now().Add(tick)
+	s.locked(func() { s.failure = err })
+	return nil
+}
+
+// open returns the topic if it can be read.
+func (s *session) open(ctx context.Context) (topiclog.Topic, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	topic, err := topiclog.Open(ctx, s.o.Brokers, entity.Topic(entity.Group))
+	isRefused := slices.ContainsFunc(s.partitions, func(p *partition) bool { return isLasting(p.err) })
+	if err != nil || topic.Partitions > 0 && s.progress.source == sourceLog && !isRefused {
+		return topic, err
+	}
+	byLeader := map[int32][]*topiclog.Part{}
+	for p := range int32(topic.Partitions) {
+		if leader := topic.Leader(p).Node; leader < 0 {
+			err = errNoLeader
+		} else {
+			byLeader[leader] = append(byLeader[leader], &topiclog.Part{Partition: p})
+		}
+	}
+	for _, parts := range byLeader {
+		topic.Tail(ctx, s.o.Brokers, parts)
+		for _, part := range parts {
+			switch {
+			case isLasting(part.Err):
+				return topic, part.Err
+			case part.Err == nil && part.End > 0:
+				return topic, nil
+			}
+			err = cmp.Or(err, part.Err)
+		}
+	}
+	return topic, cmp.Or(err, errNoRecords)
+}
+
+func (s *session) useLog(ctx context.Context, topic topiclog.Topic) error {
+	was := s.progress
+	s.locked(func() {
+		s.topic, s.isDecided, s.reason, s.failure = topic, true, nil, nil
+		if s.progress.source, s.progress.topicID = sourceLog, topic.ID(); was.source != sourceLog {
+			s.began, s.wasCurrent = time.Now(), false
+			s.forgetPolled()
+		}
+		s.reportedAt = cmp.Or(s.reportedAt, time.Now())
+		for len(s.partitions) < topic.Partitions {
+			at := position{Position: topiclog.Position{Epoch: -1}}
+			s.partitions, s.progress.positions = append(s.partitions, newPartition(len(s.partitions), at)), append(s.progress.positions, at)
+		}
+	})
+	var none [16]byte
+	if was.topicID != topic.ID() && was.topicID != none && topic.ID() != none || len(s.partitions) > topic.Partitions {
+		s.o.Log.Warn().Msg("__consumer_offsets is another topic than before, so kcoord reads it from its start")
+		s.locked(func() { s.leaveLog() })
+		return cmp.Or(s.storeProgress(ctx), s.useLog(ctx, topic))
+	}
+	if was.source == sourceLog && len(was.positions) == topic.Partitions {
+		return nil
+	}
+	return s.storeProgress(ctx)
+}
+
+// forgetPolled drops the groups that have not come from the log.
+func (s *session) forgetPolled() {
+	for _, shard := range s.groups {
+		for _, g := range shard {
+			if g.partition == polled {
+				g.forget()
+				g.latest, g.wasOwn = 0, true
+			}
+		}
+	}
+}
+
+// leaveLog forgets the positions. A later read of the log must not repeat the events up to now.
+//
+// REQUIRES: mu held.
+func (s *session) leaveLog() {
+	for _, p := range s.partitions {
+		s.progress.polledFrom, s.progress.polledUntil = 0, max(s.progress.polledUntil, p.at)
+	}
+	s.progress.source, s.progress.topicID, s.progress.positions, s.partitions, s.round = sourcePoll, [16]byte{}, nil, nil, round{}
+	for _, shard := range s.groups {
+		for _, g := range shard {
+			s.progress.polledUntil = max(s.progress.polledUntil, g.latest)
+			g.leaveLog()
+		}
+	}
+}
+
+func (g *group) leaveLog() {
+	g.partition, g.through, g.pending, g.lostSince, g.lostUntil, g.isDirty = polled, topiclog.Position{}, nil, 0, 0, true
+	for _, o := range g.all {
+		o.isDoubted = false
+	}
+}
+
+func (s *session) usePolls(ctx context.Context, reason error) error {
+	was := s.progress.source
+	if (!s.isDecided || was != sourcePoll || errors.Is(s.reason, errNoRecords)) && !errors.Is(reason, errNoRecords) {
+		s.o.Log.Warn().Msgf("kcoord polls the broker's groups, so their history is sampled: %v", reason)
+	}
+	s.locked(func() {
+		s.isDecided, s.reason, s.progress.source = true, reason, sourcePoll
+		if was == sourceLog {
+			s.leaveLog()
+		}
+	})
+	if was != sourceLog {
+		return nil
+	}
+	if err := s.storeProgress(ctx); err != nil {
+		return fmt.Errorf("changing to polls: %w", err)
+	}
+	return nil
+}

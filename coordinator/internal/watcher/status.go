@@ -1,0 +1,110 @@
+package watcher
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// maxAge is the age from which the watcher's offsets no longer count as current.
+const maxAge = 30 * time.Second
+
+// Status describes a watcher.
+type Status struct {
+	IsOn bool
+	// Sampled says why the history comes from polls. It is nil if it comes from the log, or if the brokers have no groups.
+	Sampled error
+	// Problem says why some groups are unknown or out of date, or is nil.
+	Problem error
+	// Progress is the part of the log that the first read has passed, from 0 to 1.
+	Progress float64
+	// CurrentAt is the time up to which all changes were read. It is zero until the first read has ended.
+	CurrentAt  time.Time
+	Groups     int
+	Unreadable int64 // records that were skipped
+}
+
+// Status does not wait for the brokers.
+func (w *Watcher) Status() Status {
+	if w == nil {
+		return Status{}
+	}
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	s := w.session
+	if s == nil {
+		return Status{IsOn: true, Problem: w.problem}
+	}
+	status := Status{IsOn: true, Problem: s.problemOf(s.partitions), Progress: s.readPart(), CurrentAt: s.currentAt(), Unreadable: s.decoder.unreadable}
+	for _, shard := range s.groups {
+		for _, g := range shard {
+			if g.isListed() {
+				status.Groups++
+			}
+		}
+	}
+	if status.Groups > 0 || !errors.Is(s.reason, errNoRecords) {
+		status.Sampled = s.reason
+	}
+	return status
+}
+
+func (s *session) currentAt() time.Time {
+	if len(s.partitions) == 0 {
+		return s.polledAt
+	}
+	at := s.partitions[0].currentAt
+	for _, p := range s.partitions {
+		if p.currentAt.Before(at) {
+			at = p.currentAt
+		}
+	}
+	return at
+}
+
+func (s *session) readPart() float64 {
+	if !s.currentAt().IsZero() {
+		return 1
+	}
+	var done, all int64
+	for _, p := range s.partitions {
+		done, all = done+max(p.Offset-p.from, 0), all+max(p.end-p.from, 0)
+	}
+	return min(float64(done)/float64(max(all, 1)), 0.99)
+}
+
+func (p *partition) isCurrent() bool {
+	return !p.currentAt.IsZero() && time.Since(p.currentAt) < maxAge
+}
+
+// problemOf says why the groups in some partitions may be unknown or out of date.
+//
+// REQUIRES: mu held.
+func (s *session) problemOf(partitions []*partition) error {
+	var failure error
+	isBehind := false
+	for _, p := range partitions {
+		if !p.isCurrent() {
+			failure, isBehind = cmp.Or(failure, p.err, s.failure), true
+		}
+	}
+	switch {
+	case s.isBlocked:
+		return errDiskFull
+	case !s.isDecided || len(s.partitions) == 0 && (s.failure != nil || s.polledAt.IsZero()):
+		if s.failure == nil {
+			return errStarting
+		}
+		return fmt.Errorf("kcoord cannot watch the broker's groups: %w", s.failure)
+	case failure != nil:
+		return fmt.Errorf("kcoord cannot watch some groups of the broker: %w", failure)
+	case isBehind && !s.wasCurrent:
+		return fmt.Errorf("kcoord is reading __consumer_offsets: %.0f %% are done", 100*s.readPart())
+	case isBehind:
+		return fmt.Errorf("kcoord is %s behind in __consumer_offsets", time.Since(s.currentAt()).Round(time.Second))
+	case s.decoder.unreadable > 0 && s.currentAt().Sub(s.decoder.problemAt) < time.Hour:
+		return fmt.Errorf("kcoord has skipped records of __consumer_offsets that it cannot read: %w", s.decoder.problem)
+	}
+	return nil
+}

@@ -1,0 +1,269 @@
+package watcher
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	kgroup "github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// step is one change of a group: a commit, or else deletions and changes of its members.
+type step struct {
+	g       *group
+	at      millis
+	topics  *kgroup.Catalog
+	authors *authors // may be nil
+	// isQuiet means that the step has no events.
+	isQuiet bool
+	// mayLackPast means that earlier records of the group may be missing. So an unknown offset may not be new.
+	mayLackPast bool
+	// mayBeMember means that a member may have sent the commit, although the group has none now.
+	mayBeMember bool
+
+	entries            []entry
+	producer           int64
+	isPending, isOfTxn bool // the entries are added to a transaction, or their transaction commits
+	note               *note
+	deleted            []history.Change
+	turnover
+
+	// These are the results of apply.
+	events      []draft
+	hasReplaced bool // it has replaced an offset whose record was in the log
+}
+
+// draft is an event that may lack facts from the brokers or from its sender.
+type draft struct {
+	history.Event
+	g    *group
+	note *note // may be nil
+	// idleSince is the time from which the broker has counted the retention of deleted offsets.
+	idleSince millis
+}
+
+func (s *step) emit(e history.Event) *draft {
+	if s.isQuiet {
+		return new(draft)
+	}
+	if e.At, e.Source = s.at.time(), history.BrokerLog; s.g.partition == polled {
+		e.Source = history.BrokerPoll
+	}
+	s.events = append(s.events, draft{Event: e, g: s.g, note: s.note})
+	return &s.events[len(s.events)-1]
+}
+
+// remove applies the tombstone of an offset.
+func (s *step) remove(topic string, partition int32) {
+	if _, o := s.g.find(topic, partition); o != nil && o.isDoubted {
+		s.g.lostUntil = s.at
+	}
+	if c, had := s.g.remove(topic, partition); had {
+		s.deleted = append(s.deleted, c)
+	}
+}
+
+// apply completes the step.
+func (s *step) apply() {
+	g := s.g
+	g.latest, g.isDirty = s.at, true
+	if len(s.entries) > 0 && !s.isOfTxn {
+		s.note = s.authors.take(g.id, s.at, s.entries)
+	}
+	if s.isPending {
+		s.addPending()
+		return
+	}
+	if s.isRebalance(g) {
+		g.rebalanced = s.at
+		if isKnown := s.before.kind != noKind && s.before.generation != unknownGeneration || g.partition == polled; isKnown || !s.mayLackPast {
+			s.emit(s.event(g)).note = nil
+		}
+	}
+	if len(s.entries) > 0 {
+		s.commit()
+	}
+	if len(s.deleted) > 0 || s.isChanged && s.before.kind != noKind && !g.exists() {
+		s.deletion()
+	}
+}
+
+func (s *step) addPending() {
+	g := s.g
+	i := slices.IndexFunc(g.pending, func(p pendingOffsets) bool { return p.producer == s.producer })
+	if i < 0 {
+		i, g.pending = len(g.pending), append(g.pending, pendingOffsets{producer: s.producer})
+	}
+	p := &g.pending[i]
+	p.entries, p.note = append(p.entries, s.entries...), s.note
+	slices.Reverse(p.entries) // the latest record of a partition counts
+	slices.SortStableFunc(p.entries, compareEntries)
+	p.entries = slices.CompactFunc(p.entries, func(a, b entry) bool { return compareEntries(a, b) == 0 })
+}
+
+func compareEntries(a, b entry) int {
+	return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+}
+
+// deletion emits the event of deleted offsets, or of a deleted group. See session.explain for its final kind.
+func (s *step) deletion() {
+	g, before := s.g, s.g.membership
+	if s.isChanged {
+		before = s.before
+	}
+	e := history.Event{Kind: history.OffsetsDeleted, Changes: merged(s.deleted)}
+	if !g.exists() {
+		e.Kind = history.GroupDeleted
+	}
+	s.note = s.authors.take(g.id, s.at, nil)
+	d := s.emit(e)
+	for _, c := range e.Changes {
+		d.idleSince = max(d.idleSince, millis(c.Before.Committed.UnixMilli()))
+	}
+	if before.kind == classicKind && before.protocolType != "" && len(g.members) == 0 {
+		d.idleSince = before.rebalanced
+	}
+}
+
+// commit applies the entries. A batch of the broker can mix the commits of several members, so it divides them by reader.
+func (s *step) commit() {
+	g, entries := s.g, s.entries
+	for i := range entries {
+		if _, o := g.find(entries[i].topic, entries[i].partition); o == nil {
+			room := slices.IndexFunc(entries[i:], func(e entry) bool { return e.topic != entries[i].topic })
+			if room < 0 {
+				room = len(entries) - i
+			}
+			g.add(entries[i].topic, entries[i].partition, room-1)
+			g.isStale = true
+		}
+	}
+	if len(g.members) == 0 && !s.mayBeMember {
+		s.commitOutside(entries)
+		return
+	}
+	if g.isStale && !s.mayBeMember {
+		g.findReaders(s.topics)
+	}
+	readerOf := func(e *entry) *member {
+		_, o := g.find(e.topic, e.partition)
+		return cmp.Or(o.reader, anyMember)
+	}
+	for len(entries) > 0 {
+		m, n := readerOf(&entries[0]), 1
+		for n < len(entries) && readerOf(&entries[n]) == m {
+			n++
+		}
+		s.follow(entries[:n], history.Commit{By: m.committer}, m.actor(g.generation), 0)
+		entries = entries[n:]
+	}
+}
+
+// The client ids of presumed senders. Consumers commit the leader epoch of their records, and most tools do not.
+const withEpochs, withoutEpochs, inTransaction = "with leader epochs", "without leader epochs", "in a transaction"
+
+// commitOutside applies a commit to a group without members.
+func (s *step) commitOutside(entries []entry) {
+	by, session := history.Actor{ClientID: withoutEpochs}, s.session(entries)
+	connection := uint64(session)
+	switch {
+	case s.isOfTxn:
+		by.ClientID, connection = inTransaction, uint64(s.producer)
+	case s.note != nil:
+		by, connection = s.note.By, s.note.Connection
+		by.MemberID = ""
+	case slices.ContainsFunc(entries, func(e entry) bool { return e.leaderEpoch >= 0 }):
+		by.ClientID = withEpochs
+	}
+	s.follow(entries, history.Commit{By: history.NewCommitter(&by, connection), HadMembers: s.g.protocolType != ""}, by, session)
+}
+
+// maxPause is the longest time between two commits of a running consumer. It is Flink's default timeout for a checkpoint.
+const maxPause = 10 * time.Minute
+
+// session stands in for the connection of a commit. A commit begins a new one unless it goes on like a running consumer.
+func (s *step) session(entries []entry) (session uint8) {
+	for i := range entries {
+		_, o := s.g.find(entries[i].topic, entries[i].partition)
+		if step := entries[i].offset.offset - o.offset; step != 0 && (step < 0 || o.habit.IsJump(step) || s.at.since(o.committed) > maxPause) {
+			s.g.sessions++
+			return s.g.sessions
+		}
+		if i == 0 {
+			session = o.session
+		}
+	}
+	return session
+}
+
+// follow applies the commit of one sender, and emits an event if it is unusual.
+func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor, session uint8) {
+	c.At, c.IsPending = s.at.time(), s.isOfTxn
+	isPlan := s.note != nil && s.note.IsPlan
+	var causes history.Cause
+	for i := range entries { // afterwards, each entry has the previous offset
+		e := &entries[i]
+		t, o := s.g.find(e.topic, e.partition)
+		next := e.offset
+		next.reader, next.session = o.reader, session
+		isNew := o.at < 0 && o.offset == history.None
+		c.HasClientTime = !s.isOfTxn && s.at.since(e.committed).Abs() > time.Minute
+		habit, cause := o.habit.Follow(&c, o.offset, next.offset, o.committed.time())
+		switch {
+		case isPlan:
+			next.habit = history.Habit{}
+		case s.isQuiet, isNew && s.mayLackPast:
+			*o = next // no change, and no habit
+		case o.isDoubted: // the step may stand for many commits
+			s.g.lostUntil = s.at
+			causes |= cause & (history.GoesBack | history.LooksLikeTool)
+		default:
+			next.habit, causes, s.hasReplaced = habit, causes|cause, s.hasReplaced || !isNew
+		}
+		e.offset, *o = *o, next
+		e.topicID, t.id = t.id, e.topicID
+	}
+	if causes == 0 && !isPlan {
+		return
+	}
+	e := history.Event{Kind: history.Committed, IsCommit: true, Presumed: presumed, Changes: s.changes(entries, causes)}
+	switch {
+	case len(e.Changes) == 0:
+		return
+	case isPlan, causes&history.LooksLikeTool != 0:
+		e.Kind = history.Reset
+	case slices.ContainsFunc(e.Changes, func(c history.Change) bool { return c.After.Offset < c.Before.Offset }):
+		e.Kind = history.Rewind
+	}
+	if s.isOfTxn {
+		e.Detail = fmt.Sprintf("a transaction of producer %d", s.producer)
+	}
+	s.emit(e)
+}
+
+// changes returns the changes of a commit that has an event. The entries have the previous offsets.
+func (s *step) changes(entries []entry, causes history.Cause) (all []history.Change) {
+	for i := range entries {
+		before := &entries[i]
+		t, o := s.g.find(before.topic, before.partition)
+		o.habit.Note(causes)
+		if causes != history.GoesBack || o.offset < before.offset.offset {
+			all = append(all, history.Change{
+				Topic: t.name, Partition: o.partition, Before: before.position(before.topicID), After: o.position(t.id), Context: before.habit.Context(o.habit),
+			})
+		}
+	}
+	return merged(all)
+}
+
+// merged sorts changes, keeps the first one of each partition, and removes those that move nothing.
+func merged(all []history.Change) []history.Change {
+	compare := func(a, b history.Change) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	}
+	slices.SortStableFunc(all, compare)
+	all = slices.CompactFunc(all, func(a, b history.Change) bool { return compare(a, b) == 0 })
+	return slices.DeleteFunc(all, func(c history.Change) bool { return c.Before.Offset == c.After.Offset })
+}

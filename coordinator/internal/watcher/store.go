@@ -1,0 +1,337 @@
+package watcher
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/kcoord/kcoord/coordinator/internal/historystore"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+const (
+	// A sample of old records costs sampleCost times as much as reading their offsets, so a large log gets fewer samples. The
+	// first sampleBudget offsets are free.
+	sampleCost   = 64
+	sampleBudget = 200_000 * sampleCost
+)
+
+// progress is the stored state of the watcher itself.
+type progress struct {
+	source    history.Source
+	topicID   [16]byte
+	positions []position // the stored groups have all earlier records
+	// The history already has the events of this range, so the log's records get none.
+	polledFrom, polledUntil millis
+}
+
+// outbox collects the writes of the next flush.
+type outbox struct {
+	drafts      []draft
+	groups      map[*group]struct{}
+	batches     map[int]*historystore.Batch // by shard
+	hasProgress bool
+
+	budget   int // see sampleCost
+	sequence int64
+	changes  []history.Change
+}
+
+func (o *outbox) add(drafts []draft) {
+	for i := range drafts {
+		o.save(drafts[i].g)
+	}
+	o.drafts = append(o.drafts, drafts...)
+}
+
+func (o *outbox) save(g *group) {
+	if o.groups == nil {
+		o.groups = map[*group]struct{}{}
+	}
+	o.groups[g] = struct{}{}
+}
+
+func (o *outbox) batch(shard int) *historystore.Batch {
+	if o.batches == nil {
+		o.batches = map[int]*historystore.Batch{}
+	}
+	if o.batches[shard] == nil {
+		o.batches[shard] = new(historystore.Batch)
+	}
+	return o.batches[shard]
+}
+
+// sampleBacklog takes a sample before a change at a time, if no round could have taken it.
+func (s *session) sampleBacklog(g *group, at millis) {
+	const recent = 10 * time.Second
+	if age := s.now.since(at); age > recent && s.out.budget > 0 && at.since(g.sampled) >= s.o.History.MinSpacing(age) && at > g.latest+1 {
+		s.out.budget -= sampleCost * s.sample(g)
+	}
+}
+
+// sample adds a sample of a group unless it has one, or its offsets are doubted. It returns the number of offsets.
+func (s *session) sample(g *group) int {
+	if g.sampled >= g.latest || g.lostSince > 0 {
+		return 0
+	}
+	g.latest++ // at equal times, a sample would come before the event that has led to it
+	g.sampled = g.latest
+	if c := s.o.History.Settings(); !c.Enabled || len(g.topics) == 0 || len(g.id) > history.MaxID || s.now.since(g.latest) > c.Retention {
+		return 0
+	}
+	changes := g.appendPositions(s.out.changes[:0])
+	s.addTopicIDs(changes, g.latest.time())
+	s.out.batch(s.shardOf(g.id)).AddSample(g.id, g.latest.time(), changes)
+	s.out.save(g)
+	s.out.changes = changes
+	return len(changes)
+}
+
+// flush makes the outbox durable. Call it only between two batches of a partition.
+func (s *session) flush(ctx context.Context) error {
+	o := &s.out
+	s.addEvents(ctx)
+	if err := cmp.Or(s.fatal, ctx.Err()); err != nil && len(o.groups) > 0 { // the events may lack facts
+		return err
+	}
+	for g := range o.groups {
+		s.addState(g)
+	}
+	if o.hasProgress { // first, so that a later read of the log cannot repeat an event of a poll
+		if err := s.storeProgress(ctx); err != nil {
+			return err
+		}
+	}
+	var writes errgroup.Group
+	for shard, b := range o.batches {
+		writes.Go(func() error { return s.o.History.Write(ctx, shard, b) })
+	}
+	o.drafts, o.groups, o.batches = nil, nil, nil
+	return writes.Wait()
+}
+
+// addEvents completes the drafts, and adds them to the batches.
+func (s *session) addEvents(ctx context.Context) {
+	o := &s.out
+	if len(o.drafts) == 0 {
+		return
+	}
+	var journal history.Journal // it counts repetitions only within this flush, because the times may be old
+	o.sequence = max(o.sequence, time.Now().UnixNano())
+	journal.Begin(o.sequence)
+	o.sequence += int64(len(o.drafts))
+	expiry, deadline := time.Now().Add(-s.o.History.Settings().Retention), time.Now().Add(maxOutcomeWait)
+	for i := range o.drafts {
+		d := &o.drafts[i]
+		if d.At.Before(expiry) || len(d.g.id) > history.MaxID {
+			continue
+		}
+		s.explain(ctx, d, s.authors.isAccepted(ctx, d.note, deadline))
+		add := journal.Add
+		if d.Kind == history.Rewind && d.IsCommit {
+			add = journal.Repeat
+		}
+		o.batch(s.shardOf(d.g.id)).AddEvent(add(entity.Name{Kind: entity.Group, ID: d.g.id}, d.Event))
+	}
+}
+
+func (s *session) addState(g *group) {
+	if g.partition != polled {
+		if p := s.partitions[g.partition]; p.Offset > g.through.Offset {
+			g.through = p.Position
+		}
+	}
+	c := newWriter()
+	c.group(g)
+	s.out.batch(s.shardOf(g.id)).Put(history.Record{Key: groupKey(g.id), Value: c.b})
+	g.isDirty, g.isStored = false, true
+}
+
+func (s *session) storeProgress(ctx context.Context) error {
+	c, b := newWriter(), new(historystore.Batch)
+	c.progress(&s.progress)
+	b.Put(history.Record{Key: progressKey(), Value: c.b})
+	s.out.hasProgress = false
+	return s.o.History.Write(ctx, 0, b)
+}
+
+// checkpoint stores all groups of a partition, and then its position.
+func (s *session) checkpoint(ctx context.Context, p *partition) error {
+	for _, g := range s.groupsOf(p) {
+		s.out.save(g)
+	}
+	if err := s.flush(ctx); err != nil {
+		return err
+	}
+	s.progress.positions[p.number] = p.position
+	if int(p.number) < len(s.round.positions) {
+		s.round.positions[p.number] = p.position
+	}
+	return s.storeProgress(ctx)
+}
+
+// load reads the stored state. If a record is unreadable, the watcher reads the log again, without events up to now.
+func (s *session) load(ctx context.Context) error {
+	var damage error
+	for i := range s.groups {
+		s.groups[i] = map[string]*group{}
+		err := s.o.History.ScanWatched(ctx, i, func(key, value []byte) error {
+			c, key := newReader(value, s.decoder.intern), key[len(history.Watched.Prefix()):]
+			switch {
+			case len(key) > 0 && key[0] == groupTag:
+				g := &group{id: string(key[1:]), isStored: true}
+				c.group(g)
+				g.isStale, s.groups[i][g.id] = true, g
+			case string(key) == string(rune(progressTag)):
+				c.progress(&s.progress)
+			default:
+				return nil // of a later release
+			}
+			damage = cmp.Or(damage, c.err())
+			return ctx.Err()
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if damage != nil {
+		s.o.Log.Warn().Err(damage).Msg("kcoord reads the broker's groups anew, so their history may lack recent events")
+		s.progress = progress{polledUntil: now()}
+	}
+	for i, at := range s.progress.positions {
+		s.partitions = append(s.partitions, newPartition(i, at))
+	}
+	for _, shard := range s.groups {
+		for _, g := range shard {
+			if s.attach(g); damage != nil {
+				g.forget()
+			}
+		}
+	}
+	if s.progress.source == sourceLog {
+		s.forgetPolled()
+	}
+	return nil
+}
+
+// attach adds a loaded group to its partition.
+func (s *session) attach(g *group) {
+	if g.partition < 0 || int(g.partition) >= len(s.partitions) {
+		if g.partition != polled {
+			g.leaveLog()
+		}
+		return
+	}
+	p := s.partitions[g.partition]
+	if g.through.Offset > p.furthest.Offset {
+		p.furthest = g.through
+	}
+	for _, pending := range g.pending {
+		p.addPending(pending.producer, g)
+	}
+	if g.lostSince > 0 {
+		p.gap = &gap{until: p.at}
+	}
+}
+
+// groupsPerSecond limits the CPU time of the rounds.
+const groupsPerSecond = 400
+
+// round stores the changed groups with a sample, and then the positions at its start.
+type round struct {
+	isRunning bool
+	groups    []*group
+	positions []position
+	dueAt     time.Time
+}
+
+// stepRound does the part of a round that belongs to one tick.
+func (s *session) stepRound(ctx context.Context) error {
+	if s.isBlocked || !s.isDecided || !s.round.isRunning && time.Now().Before(s.round.dueAt) {
+		return nil
+	}
+	if !s.round.isRunning {
+		s.beginRound()
+	}
+	return s.continueRound(ctx, int(groupsPerSecond*tick/time.Second), true)
+}
+
+func (s *session) beginRound() {
+	s.round = round{isRunning: true, dueAt: time.Now().Add(s.o.History.Settings().SampleInterval)}
+	if s.currentAt().IsZero() && len(s.partitions) == 0 { // the first poll has not ended
+		s.round.dueAt = time.Time{}
+	}
+	for _, p := range s.partitions {
+		s.round.positions = append(s.round.positions, p.position)
+	}
+	for _, shard := range s.groups {
+		for _, g := range shard {
+			if isOwn, isMoving, _ := s.o.Owner(g.id); isOwn && !isMoving && g.exists() {
+				s.locked(func() { g.forget(); g.wasOwn = true })
+			}
+			if g.isDirty || g.sampled < g.latest || !g.exists() {
+				s.round.groups = append(s.round.groups, g)
+			}
+		}
+	}
+}
+
+// continueRound stores some groups, and ends the round after the last one.
+func (s *session) continueRound(ctx context.Context, most int, withSamples bool) error {
+	r := &s.round
+	s.now = now()
+	for ; most > 0 && len(r.groups) > 0; most, r.groups = most-1, r.groups[1:] {
+		g := r.groups[0]
+		if !g.exists() && s.isSettled(g) {
+			s.locked(func() { delete(s.groups[s.shardOf(g.id)], g.id) })
+			if g.isStored {
+				s.out.batch(s.shardOf(g.id)).Put(history.Record{Key: groupKey(g.id)})
+			}
+			continue
+		}
+		if withSamples && (g.partition == polled || s.partitions[g.partition].gap == nil) {
+			s.sample(g)
+		}
+		if g.isDirty {
+			s.out.save(g)
+		}
+	}
+	if err := s.flush(ctx); err != nil || len(r.groups) > 0 {
+		return err
+	}
+	r.isRunning, r.groups = false, nil
+	if slices.Equal(r.positions, s.progress.positions[:len(r.positions)]) {
+		return nil
+	}
+	copy(s.progress.positions, r.positions)
+	return s.storeProgress(ctx)
+}
+
+// isSettled reports whether no start would read the records of a group's events again.
+func (s *session) isSettled(g *group) bool {
+	if g.partition == polled || !g.isStored && g.through == (topiclog.Position{}) {
+		return true
+	}
+	return !g.isDirty && g.lostSince == 0 && g.through.Offset <= s.progress.positions[g.partition].Offset
+}
+
+// lastRound stores the changed groups without pauses, as far as the time allows.
+func (s *session) lastRound(ctx context.Context) error {
+	const groupsPerStep = 5000
+	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxClose)
+	defer cancel()
+	if s.isBlocked || !s.isDecided {
+		return ctx.Err()
+	}
+	var err error
+	for s.beginRound(); s.round.isRunning && err == nil; {
+		err = s.continueRound(limited, groupsPerStep, len(s.round.groups) < groupsPerStep)
+	}
+	return errors.Join(ctx.Err(), err)
+}

@@ -1,0 +1,169 @@
+package watcher
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	kgroup "github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/lag"
+)
+
+// Group is a copy of a group of the broker.
+type Group struct {
+	ID      string
+	Members int
+	// Offsets has the marks lag.Uncommitted and lag.Unsubscribed, and no other negative offsets. Find leaves it nil.
+	Offsets []lag.Offset
+	// Committed is the time of the latest commit, and Rebalanced that of the latest change of the members. Zero means unknown.
+	Committed, Rebalanced time.Time
+}
+
+// isListed reports whether a group is the broker's, as far as its records show that.
+func (g *group) isListed() bool { return g.exists() && !g.isCopy && !g.wasOwn }
+
+func (g *group) summary() Group {
+	var committed millis
+	for _, o := range g.all {
+		committed = max(committed, o.committed)
+	}
+	return Group{ID: g.id, Members: len(g.members), Committed: committed.time(), Rebalanced: g.rebalanced.time()}
+}
+
+// Find returns a group as the watcher last saw it. kcoord may have taken it since.
+func (w *Watcher) Find(id string) (found Group, exists bool) {
+	w.read(id, func(g *group) { found, exists = g.summary(), true })
+	return found, exists
+}
+
+// read calls see under the lock if the watcher has a group.
+func (w *Watcher) read(id string, see func(*group)) {
+	if w == nil {
+		return
+	}
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	if w.session != nil {
+		if g := w.session.find(id); g != nil && g.isListed() {
+			see(g)
+		}
+	}
+}
+
+// Current returns a sample of a group's offsets, or nothing if the watcher does not have the group.
+func (w *Watcher) Current(id string) (sample []history.Event) {
+	w.read(id, func(g *group) {
+		sample = []history.Event{{At: time.Now(), Kind: history.Progress, Changes: g.appendPositions(nil)}}
+	})
+	return sample
+}
+
+func (g *group) appendPositions(all []history.Change) []history.Change {
+	for t, o := range g.all {
+		all = append(all, history.Change{Topic: t.name, Partition: o.partition, After: o.position(t.id)})
+	}
+	return all
+}
+
+// Scan visits the broker's groups in one of kcoord's shards. It leaves out those whose offsets are out of date, and then returns
+// an error. The offsets are valid only during visit, which runs without the watcher's lock.
+func (w *Watcher) Scan(shard int, visit func(Group)) (err error) {
+	if w == nil {
+		return nil
+	}
+	const groupsPerLock = 256
+	s, groups, err := w.groupsIn(shard)
+	var copies []Group
+	var offsets []lag.Offset
+	for some := range slices.Chunk(groups, groupsPerLock) {
+		copies, offsets = copies[:0], offsets[:0]
+		topics := w.o.Catalog()
+		w.mu.RLock()
+		for _, g := range some {
+			if g.isListed() && (g.partition == polled || s.partitions[g.partition].isCurrent()) {
+				first, c := len(offsets), g.summary()
+				offsets = g.appendOffsets(offsets, topics)
+				c.Offsets = offsets[first:len(offsets):len(offsets)]
+				copies = append(copies, c)
+			}
+		}
+		w.mu.RUnlock()
+		for _, c := range copies {
+			if isOwn, _, _ := w.o.Owner(c.ID); !isOwn {
+				visit(c)
+			}
+		}
+	}
+	return err
+}
+
+func (w *Watcher) groupsIn(shard int) (*session, []*group, error) {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	s := w.session
+	if s == nil {
+		return nil, nil, w.problem
+	}
+	partitions := s.partitions
+	if len(partitions) == w.o.Shards {
+		partitions = partitions[shard : shard+1]
+	}
+	problem := s.problemOf(partitions)
+	if len(partitions) == 0 && (s.polledAt.IsZero() || time.Since(s.polledAt) > maxAge+(pollFactor+2)*s.pollTook) {
+		return nil, nil, cmp.Or(problem, errStarting)
+	}
+	return s, slices.Collect(maps.Values(s.groups[shard])), problem
+}
+
+// appendOffsets appends the offsets from which the lag follows. Those of a topic are adjacent.
+func (g *group) appendOffsets(all []lag.Offset, topics *kgroup.Catalog) []lag.Offset {
+	first := len(all)
+	for i := range g.topics {
+		t := &g.topics[i]
+		hasLeft := len(g.members) > 0 && !slices.ContainsFunc(g.members, func(m *member) bool { return m.mayRead(t.name, topics) })
+		for _, o := range t.offsets {
+			if o.offset >= 0 && hasLeft {
+				all = append(all, lag.Offset{Topic: t.name, Partition: o.partition, Offset: lag.Unsubscribed})
+			} else if o.offset >= 0 {
+				all = append(all, lag.Offset{Topic: t.name, Partition: o.partition, Offset: o.offset})
+			}
+		}
+	}
+	committed := len(all)
+	for _, m := range g.members {
+		for i := range m.assigned {
+			name := m.assigned[i].name(topics)
+			if _, exists := topics.ByName(name); !exists {
+				continue
+			}
+			for _, partition := range m.assigned[i].partitions {
+				if _, o := g.find(name, partition); o == nil || o.offset < 0 {
+					all = append(all, lag.Offset{Topic: name, Partition: partition, Offset: lag.Uncommitted})
+				}
+			}
+		}
+	}
+	if len(all) == committed {
+		return all
+	}
+	slices.SortFunc(all[first:], func(a, b lag.Offset) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return all[:first+len(slices.Compact(all[first:]))] // two members can have a partition
+}
+
+// mayRead errs towards reading, because a topic that the group has left has no lag. A regular expression counts for the
+// assigned topics, once it has matched any.
+func (m *member) mayRead(topic string, topics *kgroup.Catalog) bool {
+	hasMatch := false
+	for i := range m.assigned {
+		name := m.assigned[i].name(topics)
+		if name == topic || name == "" {
+			return true
+		}
+		hasMatch = hasMatch || !slices.Contains(m.topics, name)
+	}
+	return slices.Contains(m.topics, topic) || m.mayReadOthers && !hasMatch || len(m.topics)+len(m.assigned) == 0
+}

@@ -1,0 +1,196 @@
+package watcher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	kgroup "github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/historystore"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+// Brokers is a *cluster.Client.
+type Brokers interface {
+	cluster.Brokers
+	topiclog.Brokers
+}
+
+// Options are the parts of the node that a Watcher uses.
+type Options struct {
+	Brokers Brokers
+	History *historystore.Keeper
+	Shards  int
+	// Owner reports whether kcoord has a group, and whether that group is being moved.
+	Owner func(id string) (isOwn, isMoving bool, err error)
+	// Check returns an error while the broker cannot own groups.
+	Check   func() error
+	Catalog func() *kgroup.Catalog
+	Space   *diskspace.Disk // may be nil
+	Log     zerolog.Logger
+}
+
+// Watcher follows the broker's groups. Its methods are safe for concurrent use. A nil Watcher is turned off.
+type Watcher struct {
+	o       Options
+	authors authors
+	wake    chan struct{}
+	stop    context.CancelFunc
+	done    chan struct{}
+
+	// Only the watcher's own goroutine changes the session, so it reads it without the lock.
+	mu      sync.RWMutex
+	session *session // nil while the state is loaded
+	problem error    // why there is no session
+	ticket  uint64   // grows with each wait
+	waiters map[*waiter]struct{}
+}
+
+// waiter waits until the watcher has read all that the broker had acknowledged when the ticket was drawn.
+type waiter struct {
+	group      string
+	isForAll   bool
+	isHandover bool
+	ticket     uint64
+	done       chan struct{}
+}
+
+// Start starts a watcher.
+func Start(o Options) *Watcher {
+	ctx, stop := context.WithCancel(context.Background())
+	w := &Watcher{o: o, wake: make(chan struct{}, 1), stop: stop, done: make(chan struct{}), waiters: map[*waiter]struct{}{}, problem: errStarting}
+	go w.run(ctx)
+	return w
+}
+
+var errStarting = errors.New("kcoord has not read the broker's groups yet")
+
+// Close stores the state for a short time, so that the next start has little to read again. Call it before the shards close.
+func (w *Watcher) Close() {
+	if w != nil {
+		w.stop()
+		<-w.done
+	}
+}
+
+func (w *Watcher) run(ctx context.Context) {
+	defer close(w.done)
+	for backoff := (wait.Backoff{Pause: time.Second, Max: time.Minute}); ; {
+		began, err := time.Now(), w.o.Check()
+		if err == nil {
+			err = panics.Try(func() error { return w.runSession(ctx) })
+			if ctx.Err() == nil {
+				w.o.Log.Warn().Err(err).Msg("watching the broker's groups has failed; kcoord continues from the stored position")
+			}
+		} else {
+			backoff.Pause = time.Second
+		}
+		w.locked(func() {
+			w.session, w.problem = nil, fmt.Errorf("kcoord does not watch the broker's groups at the moment: %w", err)
+		})
+		if time.Since(began) > backoff.Max {
+			backoff.Pause = time.Second
+		}
+		if backoff.Sleep(ctx) != nil {
+			return
+		}
+	}
+}
+
+func (w *Watcher) locked(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+}
+
+func (w *Watcher) shardOf(id string) int { return int(entity.Partition(id, w.o.Shards)) }
+
+// Announce notes a request that changes a group at the broker. It does not wait.
+func (w *Watcher) Announce(group string, p *history.Passage) {
+	if w != nil && p != nil {
+		w.authors.announce(group, p)
+	}
+}
+
+// Sync waits until the history of a group has all that the broker had acknowledged before the call. If the context ends first,
+// the error says what the watcher is doing.
+func (w *Watcher) Sync(ctx context.Context, group string) error {
+	return w.await(ctx, &waiter{group: group})
+}
+
+// SyncAll is Sync for all groups. It does not wait for a poll of many groups.
+func (w *Watcher) SyncAll(ctx context.Context) error { return w.await(ctx, &waiter{isForAll: true}) }
+
+// Handover is Sync for a group that kcoord has just written to the broker for the last time. All later records are those of clients.
+func (w *Watcher) Handover(ctx context.Context, group string) error {
+	return w.await(ctx, &waiter{group: group, isHandover: true})
+}
+
+func (w *Watcher) await(ctx context.Context, wanted *waiter) error {
+	if w == nil {
+		return nil
+	}
+	w.locked(func() {
+		w.ticket++
+		wanted.ticket, wanted.done, w.waiters[wanted] = w.ticket, make(chan struct{}), struct{}{}
+	})
+	defer w.locked(func() { delete(w.waiters, wanted) })
+	wait.Signal(w.wake)
+	select {
+	case <-wanted.done:
+		return nil
+	case <-w.done:
+	case <-ctx.Done():
+	}
+	if err := w.Status().Problem; err != nil {
+		return err
+	}
+	return errors.New("kcoord has not read the broker's latest commits yet")
+}
+
+// waiting returns the waiters, and the latest ticket.
+func (w *Watcher) waiting() (all []*waiter, ticket uint64) {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	for one := range w.waiters {
+		all = append(all, one)
+	}
+	return all, w.ticket
+}
+
+// release ends the waits for which isDone reports true. It first makes the changes of the session durable.
+func (s *session) release(ctx context.Context, isDone func(*waiter) bool) error {
+	waiters, _ := s.waiting()
+	var done []*waiter
+	for _, one := range waiters {
+		if !isDone(one) {
+			continue
+		}
+		done = append(done, one)
+		if g := s.find(one.group); g != nil && one.isHandover {
+			s.locked(func() { g.wasOwn, g.isCopy, g.quietUntil, g.latest = false, false, 0, now() })
+			g.sampled = g.latest
+			s.out.save(g)
+		}
+	}
+	if err := s.flush(ctx); err != nil {
+		return err
+	}
+	s.locked(func() {
+		for _, one := range done {
+			delete(s.waiters, one)
+			close(one.done)
+		}
+	})
+	return nil
+}

@@ -1,0 +1,74 @@
+package coordinator
+
+import (
+	"fmt"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
+	"github.com/kcoord/kcoord/coordinator/internal/watcher"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/storage"
+)
+
+type (
+	// WatchedGroup is a copy of a group of the broker.
+	WatchedGroup = watcher.Group
+	// WatcherStatus says how current the node's knowledge of the broker's groups is.
+	WatcherStatus = watcher.Status
+)
+
+// Watcher returns the part that follows the broker's groups. It is nil without Options.Watch, and its methods accept that.
+func (n *Node) Watcher() *watcher.Watcher { return n.watcher }
+
+func (n *Node) startWatcher() {
+	if !n.o.Watch && !n.o.WatchOnly || n.o.Cluster == nil {
+		return
+	}
+	sender, disconnect := n.o.Cluster() // its own connections, so that clients' lookups do not queue behind its fetches
+	n.watcher = watcher.Start(watcher.Options{
+		Brokers: cluster.New(sender), History: n.history, Shards: len(n.groups), Owner: n.groupOwner, Check: n.owners.Check,
+		Catalog: n.o.Catalog, Space: n.o.Space, Log: n.o.Log,
+	})
+	n.done.Go(func() {
+		<-n.ctx.Done()
+		disconnect()
+	})
+}
+
+func (n *Node) groupOwner(id string) (isOwn, isMoving bool, err error) {
+	err = shards.Look(n.groups.Of(id), func(m *group.Machine) {
+		isOwn = m.Exists(id)
+		isMoving = isOwn && !m.Owns(id)
+	})
+	return isOwn, isMoving, err
+}
+
+// checkNoNames fails if a log has groups, transactional ids or their private records. A node that only watches could not serve
+// their clients, and would end their transactions without markers.
+func checkNoNames(o Options) error {
+	for i := range o.Shards + o.TxnShards {
+		id := storage.ShardID(i)
+		if i >= o.Shards {
+			id = TxnShards + storage.ShardID(i-o.Shards)
+		}
+		log, err := o.Backend.Open(id, func(storage.Offset, error) {})
+		if err != nil {
+			return fmt.Errorf("coordinator: %w", err)
+		}
+		found := func(name string) error { return fmt.Errorf("%w, such as %q", ownership.ErrOwnsNames, name) }
+		err = log.Entities(func(name []byte, _ []storage.Located, _ bool) error { return found(string(name)) })
+		if orphans, ok := log.(storage.OrphanLoader); ok && err == nil {
+			err = orphans.LoadOrphans([][]byte{[]byte(ownership.MovePrefix), []byte(ownership.RecordPrefix)}, func(_ storage.Offset, r storage.Record) error {
+				if name, label, _ := ownership.ParseKey(r.Key); label != ownership.Handover {
+					return found(name)
+				}
+				return nil
+			})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

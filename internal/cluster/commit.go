@@ -1,0 +1,76 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/entity"
+)
+
+// Offset is an offset to commit or delete.
+type Offset struct {
+	Topic                  string
+	Partition, LeaderEpoch int32
+	Offset                 int64
+	Metadata               string
+}
+
+// CommitOffsets commits offsets without a member, in one request. It returns the first error; the broker may have accepted the
+// other offsets.
+func CommitOffsets(ctx context.Context, b Brokers, group string, offsets []Offset) error {
+	req := kmsg.NewPtrOffsetCommitRequest()
+	req.Version, req.Group = 9, group // the last version with the names of topics
+	for i, o := range offsets {
+		if i == 0 || o.Topic != offsets[i-1].Topic {
+			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: o.Topic})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{
+			Partition: o.Partition, Offset: o.Offset, Timestamp: -1, LeaderEpoch: o.LeaderEpoch, Metadata: &o.Metadata,
+		})
+	}
+	resp, err := req.RequestWith(ctx, CoordinatorOf(b, entity.Name{Kind: entity.Group, ID: group}))
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			err = cmp.Or(err, partitionError(t.Topic, p.Partition, p.ErrorCode))
+		}
+	}
+	return err
+}
+
+// DeleteOffsets is like CommitOffsets, but deletes the offsets.
+func DeleteOffsets(ctx context.Context, b Brokers, group string, offsets []Offset) error {
+	req := &kmsg.OffsetDeleteRequest{Group: group}
+	for i, o := range offsets {
+		if i == 0 || o.Topic != offsets[i-1].Topic {
+			req.Topics = append(req.Topics, kmsg.OffsetDeleteRequestTopic{Topic: o.Topic})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: o.Partition})
+	}
+	resp, err := req.RequestWith(ctx, CoordinatorOf(b, entity.Name{Kind: entity.Group, ID: group}))
+	if err != nil {
+		return err
+	}
+	err = kerr.ErrorForCode(resp.ErrorCode)
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			err = cmp.Or(err, partitionError(t.Topic, p.Partition, p.ErrorCode))
+		}
+	}
+	return err
+}
+
+func partitionError(topic string, partition int32, code int16) error {
+	if code == 0 {
+		return nil
+	}
+	return fmt.Errorf("the offset of %s-%d: %w", topic, partition, kerr.ErrorForCode(code))
+}

@@ -1,0 +1,48 @@
+package history
+
+import "slices"
+
+// Passage announces a request that changes a group at the broker, so that its event can name the author. The sender
+// announces it twice with the same ID: before the broker gets it, and with its Outcome. Nodes of a quorum exchange it, so
+// its fields never change.
+type Passage struct {
+	ID         uint64
+	Outcome    Outcome
+	By         Actor
+	Connection uint64
+	// Marks has the Mark of each committed offset, in any order. It is empty for a deletion.
+	Marks []uint64
+	// IsPlan means that the request is part of an operator's plan, which has the reason Detail.
+	IsPlan bool
+	Detail string
+}
+
+// Outcome is the broker's answer to a Passage.
+type Outcome uint8
+
+const (
+	InFlight Outcome = iota
+	Accepted
+	NotAccepted // also if the answer is unknown
+)
+
+// Mark identifies a committed offset well enough to find its request. It lacks the topic, which a request may name by its id.
+func Mark(partition int32, offset int64) uint64 {
+	return uint64(offset) ^ uint64(partition)*0x9e3779b97f4a7c15
+}
+
+// Answered returns the second announcement of a passage.
+func (p *Passage) Answered(isAccepted bool) *Passage {
+	if isAccepted {
+		return &Passage{ID: p.ID, Outcome: Accepted}
+	}
+	return &Passage{ID: p.ID, Outcome: NotAccepted}
+}
+
+// Sorted returns a copy with sorted marks.
+func (p *Passage) Sorted() Passage {
+	sorted := *p
+	sorted.Marks = slices.Clone(p.Marks)
+	slices.Sort(sorted.Marks)
+	return sorted
+}
