@@ -964,7 +964,7 @@ type BlockingTransaction struct {
 	// When the transaction started, in milliseconds since 1970.
 	StartedMs  *int64             `protobuf:"varint,5,opt,name=started_ms,json=startedMs,proto3,oneof" json:"started_ms,omitempty"`
 	Partitions []*TopicPartitions `protobuf:"bytes,6,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// The broker owns the transactional id. Then the client and the start are unknown.
+	// The broker owns the transactional id. Then the client is unknown.
 	AtBroker      bool `protobuf:"varint,7,opt,name=at_broker,json=atBroker,proto3" json:"at_broker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -156,7 +156,7 @@ type SurveyGroupsResponse struct {
 	MirrorOff      bool   `protobuf:"varint,13,opt,name=mirror_off,json=mirrorOff,proto3" json:"mirror_off,omitempty"`
 	// kcoord is still listing the broker's groups, so they are missing.
 	BrokerPending bool `protobuf:"varint,14,opt,name=broker_pending,json=brokerPending,proto3" json:"broker_pending,omitempty"`
-	// For each requested topic, kcoord's groups with members that have not committed all of its records, by name.
+	// For each requested topic, the groups with members that have not committed all of its records, by name.
 	Readers map[string]*GroupFindings `protobuf:"bytes,15,rep,name=readers,proto3" json:"readers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Groups with "lost_records", the most first.
 	Lost *GroupFindings `protobuf:"bytes,16,opt,name=lost,proto3" json:"lost,omitempty"`

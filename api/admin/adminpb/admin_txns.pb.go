@@ -523,7 +523,7 @@ type DescribedTransaction struct {
 	OffsetsPartitions []int32 `protobuf:"varint,16,rep,packed,name=offsets_partitions,json=offsetsPartitions,proto3" json:"offsets_partitions,omitempty"`
 	// What the transaction waits for, as text. Empty: nothing.
 	Pending string `protobuf:"bytes,17,opt,name=pending,proto3" json:"pending,omitempty"`
-	// The broker owns the id, so kcoord cannot describe it, and "exists" is false.
+	// The broker owns the id, so kcoord cannot describe it, and "exists" is false. ListOpenTransactions asks the broker.
 	AtBroker bool `protobuf:"varint,18,opt,name=at_broker,json=atBroker,proto3" json:"at_broker,omitempty"`
 	// The principal of the client in "owner_client_id". Empty: unknown.
 	OwnerPrincipal string `protobuf:"bytes,19,opt,name=owner_principal,json=ownerPrincipal,proto3" json:"owner_principal,omitempty"`
@@ -1457,8 +1457,10 @@ func (x *ListFencesResponse) GetHistoryOff() bool {
 
 type ListOpenTransactionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Return at most this many transactions. 0: 100. The maximum is 1,000.
-	Limit         int32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Return at most this many transactions of each owner. 0: 100. The maximum is 1,000.
+	Limit int32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Return the transactions of the ids that the broker owns too, in "broker_transactions".
+	Broker        bool `protobuf:"varint,2,opt,name=broker,proto3" json:"broker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1500,11 +1502,25 @@ func (x *ListOpenTransactionsRequest) GetLimit() int32 {
 	return 0
 }
 
+func (x *ListOpenTransactionsRequest) GetBroker() bool {
+	if x != nil {
+		return x.Broker
+	}
+	return false
+}
+
 type ListOpenTransactionsResponse struct {
 	state        protoimpl.MessageState  `protogen:"open.v1"`
 	Transactions []*DescribedTransaction `protobuf:"bytes,1,rep,name=transactions,proto3" json:"transactions,omitempty"`
-	// The number of open transactions, without the limit.
-	Total         int32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	// The number of kcoord's open transactions, without the limit.
+	Total int32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	// The broker's open transactions, the oldest first, if requested. They have "at_broker" and "exists", the state, the
+	// producer, the start, the timeout, the deadline and the partitions. The broker names neither clients nor groups.
+	BrokerTransactions []*DescribedTransaction `protobuf:"bytes,3,rep,name=broker_transactions,json=brokerTransactions,proto3" json:"broker_transactions,omitempty"`
+	// Their number, without the limit. With "broker_unknown" there may be more.
+	BrokerTotal int32 `protobuf:"varint,4,opt,name=broker_total,json=brokerTotal,proto3" json:"broker_total,omitempty"`
+	// Why "broker_transactions" may be incomplete, for example because Kafka 2.8 cannot list them. Empty: it is complete.
+	BrokerUnknown string `protobuf:"bytes,5,opt,name=broker_unknown,json=brokerUnknown,proto3" json:"broker_unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1551,6 +1567,27 @@ func (x *ListOpenTransactionsResponse) GetTotal() int32 {
 		return x.Total
 	}
 	return 0
+}
+
+func (x *ListOpenTransactionsResponse) GetBrokerTransactions() []*DescribedTransaction {
+	if x != nil {
+		return x.BrokerTransactions
+	}
+	return nil
+}
+
+func (x *ListOpenTransactionsResponse) GetBrokerTotal() int32 {
+	if x != nil {
+		return x.BrokerTotal
+	}
+	return 0
+}
+
+func (x *ListOpenTransactionsResponse) GetBrokerUnknown() string {
+	if x != nil {
+		return x.BrokerUnknown
+	}
+	return ""
 }
 
 type TransactionEvent struct {
@@ -2123,12 +2160,16 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x12ListFencesResponse\x129\n" +
 	"\x06events\x18\x01 \x03(\v2!.kcoord.admin.v1.TransactionEventR\x06events\x12\x1f\n" +
 	"\vhistory_off\x18\x02 \x01(\bR\n" +
-	"historyOff\"3\n" +
+	"historyOff\"K\n" +
 	"\x1bListOpenTransactionsRequest\x12\x14\n" +
-	"\x05limit\x18\x01 \x01(\x05R\x05limit\"\x7f\n" +
+	"\x05limit\x18\x01 \x01(\x05R\x05limit\x12\x16\n" +
+	"\x06broker\x18\x02 \x01(\bR\x06broker\"\xa1\x02\n" +
 	"\x1cListOpenTransactionsResponse\x12I\n" +
 	"\ftransactions\x18\x01 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\ftransactions\x12\x14\n" +
-	"\x05total\x18\x02 \x01(\x05R\x05total\"\xd9\x04\n" +
+	"\x05total\x18\x02 \x01(\x05R\x05total\x12V\n" +
+	"\x13broker_transactions\x18\x03 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\x12brokerTransactions\x12!\n" +
+	"\fbroker_total\x18\x04 \x01(\x05R\vbrokerTotal\x12%\n" +
+	"\x0ebroker_unknown\x18\x05 \x01(\tR\rbrokerUnknown\"\xd9\x04\n" +
 	"\x10TransactionEvent\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
 	"\x04rule\x18\x02 \x01(\tR\x04rule\x12\x1b\n" +
@@ -2252,35 +2293,36 @@ var file_admin_txns_proto_depIdxs = []int32{
 	23, // 11: kcoord.admin.v1.ExplainTransactionResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
 	23, // 12: kcoord.admin.v1.ListFencesResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
 	8,  // 13: kcoord.admin.v1.ListOpenTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
-	25, // 14: kcoord.admin.v1.SendOffsetsToTransactionRequest.group:type_name -> kcoord.admin.v1.ConsumerGroupMetadata
-	30, // 15: kcoord.admin.v1.SendOffsetsToTransactionRequest.offsets:type_name -> kcoord.admin.v1.OffsetToSet
-	3,  // 16: kcoord.admin.v1.Transactions.ListTransactions:input_type -> kcoord.admin.v1.ListTransactionsRequest
-	6,  // 17: kcoord.admin.v1.Transactions.DescribeTransactions:input_type -> kcoord.admin.v1.DescribeTransactionsRequest
-	9,  // 18: kcoord.admin.v1.Transactions.PlanAbort:input_type -> kcoord.admin.v1.PlanAbortRequest
-	10, // 19: kcoord.admin.v1.Transactions.ApplyAbort:input_type -> kcoord.admin.v1.AbortPlan
-	12, // 20: kcoord.admin.v1.Transactions.CommitHanging:input_type -> kcoord.admin.v1.CommitHangingRequest
-	14, // 21: kcoord.admin.v1.Transactions.FindHanging:input_type -> kcoord.admin.v1.FindHangingRequest
-	17, // 22: kcoord.admin.v1.Transactions.ExplainTransaction:input_type -> kcoord.admin.v1.ExplainTransactionRequest
-	0,  // 23: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:input_type -> kcoord.admin.v1.ListQuarantinedTransactionsRequest
-	24, // 24: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:input_type -> kcoord.admin.v1.SendOffsetsToTransactionRequest
-	19, // 25: kcoord.admin.v1.Producers.ListFences:input_type -> kcoord.admin.v1.ListFencesRequest
-	21, // 26: kcoord.admin.v1.Producers.ListOpenTransactions:input_type -> kcoord.admin.v1.ListOpenTransactionsRequest
-	4,  // 27: kcoord.admin.v1.Transactions.ListTransactions:output_type -> kcoord.admin.v1.ListTransactionsResponse
-	7,  // 28: kcoord.admin.v1.Transactions.DescribeTransactions:output_type -> kcoord.admin.v1.DescribeTransactionsResponse
-	10, // 29: kcoord.admin.v1.Transactions.PlanAbort:output_type -> kcoord.admin.v1.AbortPlan
-	11, // 30: kcoord.admin.v1.Transactions.ApplyAbort:output_type -> kcoord.admin.v1.ApplyAbortResponse
-	13, // 31: kcoord.admin.v1.Transactions.CommitHanging:output_type -> kcoord.admin.v1.CommitHangingResponse
-	15, // 32: kcoord.admin.v1.Transactions.FindHanging:output_type -> kcoord.admin.v1.FindHangingResponse
-	18, // 33: kcoord.admin.v1.Transactions.ExplainTransaction:output_type -> kcoord.admin.v1.ExplainTransactionResponse
-	1,  // 34: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:output_type -> kcoord.admin.v1.ListQuarantinedTransactionsResponse
-	26, // 35: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:output_type -> kcoord.admin.v1.SendOffsetsToTransactionResponse
-	20, // 36: kcoord.admin.v1.Producers.ListFences:output_type -> kcoord.admin.v1.ListFencesResponse
-	22, // 37: kcoord.admin.v1.Producers.ListOpenTransactions:output_type -> kcoord.admin.v1.ListOpenTransactionsResponse
-	27, // [27:38] is the sub-list for method output_type
-	16, // [16:27] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	8,  // 14: kcoord.admin.v1.ListOpenTransactionsResponse.broker_transactions:type_name -> kcoord.admin.v1.DescribedTransaction
+	25, // 15: kcoord.admin.v1.SendOffsetsToTransactionRequest.group:type_name -> kcoord.admin.v1.ConsumerGroupMetadata
+	30, // 16: kcoord.admin.v1.SendOffsetsToTransactionRequest.offsets:type_name -> kcoord.admin.v1.OffsetToSet
+	3,  // 17: kcoord.admin.v1.Transactions.ListTransactions:input_type -> kcoord.admin.v1.ListTransactionsRequest
+	6,  // 18: kcoord.admin.v1.Transactions.DescribeTransactions:input_type -> kcoord.admin.v1.DescribeTransactionsRequest
+	9,  // 19: kcoord.admin.v1.Transactions.PlanAbort:input_type -> kcoord.admin.v1.PlanAbortRequest
+	10, // 20: kcoord.admin.v1.Transactions.ApplyAbort:input_type -> kcoord.admin.v1.AbortPlan
+	12, // 21: kcoord.admin.v1.Transactions.CommitHanging:input_type -> kcoord.admin.v1.CommitHangingRequest
+	14, // 22: kcoord.admin.v1.Transactions.FindHanging:input_type -> kcoord.admin.v1.FindHangingRequest
+	17, // 23: kcoord.admin.v1.Transactions.ExplainTransaction:input_type -> kcoord.admin.v1.ExplainTransactionRequest
+	0,  // 24: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:input_type -> kcoord.admin.v1.ListQuarantinedTransactionsRequest
+	24, // 25: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:input_type -> kcoord.admin.v1.SendOffsetsToTransactionRequest
+	19, // 26: kcoord.admin.v1.Producers.ListFences:input_type -> kcoord.admin.v1.ListFencesRequest
+	21, // 27: kcoord.admin.v1.Producers.ListOpenTransactions:input_type -> kcoord.admin.v1.ListOpenTransactionsRequest
+	4,  // 28: kcoord.admin.v1.Transactions.ListTransactions:output_type -> kcoord.admin.v1.ListTransactionsResponse
+	7,  // 29: kcoord.admin.v1.Transactions.DescribeTransactions:output_type -> kcoord.admin.v1.DescribeTransactionsResponse
+	10, // 30: kcoord.admin.v1.Transactions.PlanAbort:output_type -> kcoord.admin.v1.AbortPlan
+	11, // 31: kcoord.admin.v1.Transactions.ApplyAbort:output_type -> kcoord.admin.v1.ApplyAbortResponse
+	13, // 32: kcoord.admin.v1.Transactions.CommitHanging:output_type -> kcoord.admin.v1.CommitHangingResponse
+	15, // 33: kcoord.admin.v1.Transactions.FindHanging:output_type -> kcoord.admin.v1.FindHangingResponse
+	18, // 34: kcoord.admin.v1.Transactions.ExplainTransaction:output_type -> kcoord.admin.v1.ExplainTransactionResponse
+	1,  // 35: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:output_type -> kcoord.admin.v1.ListQuarantinedTransactionsResponse
+	26, // 36: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:output_type -> kcoord.admin.v1.SendOffsetsToTransactionResponse
+	20, // 37: kcoord.admin.v1.Producers.ListFences:output_type -> kcoord.admin.v1.ListFencesResponse
+	22, // 38: kcoord.admin.v1.Producers.ListOpenTransactions:output_type -> kcoord.admin.v1.ListOpenTransactionsResponse
+	28, // [28:39] is the sub-list for method output_type
+	17, // [17:28] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_admin_txns_proto_init() }
