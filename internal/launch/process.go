@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// Process is a running `kcoord dev` or `kcoord serve`.
+// Process is a running `kcoord dev`, `kcoord serve` or `kcoord watch`.
 type Process struct {
-	Kafka, Admin, HTTP string          // addresses; "off" without a listener
+	Kafka, Admin, HTTP string          // addresses; "off" without a listener, but Kafka is empty for a watch
 	Exited             <-chan struct{} // closed after the process has exited and its whole log was read
 
 	cmd    *exec.Cmd
@@ -59,7 +59,7 @@ func (p *Process) follow(stderr io.Reader, log func([]byte), started chan<- stru
 			log(lines.Bytes())
 		}
 		var line struct{ Kafka, Admin, HTTP string }
-		if p.Kafka == "" && json.Unmarshal(lines.Bytes(), &line) == nil && line.Kafka != "" {
+		if p.Admin == "" && json.Unmarshal(lines.Bytes(), &line) == nil && line.Admin != "" {
 			p.Kafka, p.Admin, p.HTTP = line.Kafka, line.Admin, line.HTTP
 			close(started)
 		}
