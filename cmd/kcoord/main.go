@@ -31,7 +31,7 @@ type commands struct {
 	Watch     watchCommand              `cmd:"" help:"Give the groups of any Kafka a history, undo and a page. It changes nothing there."`
 	Serve     serveCommand              `cmd:"" help:"Coordinate groups and transactions in front of a broker."`
 	Dev       devCommand                `cmd:"" help:"Run kcoord with an embedded broker, for development."`
-	Demo      demoCommand               `cmd:"" help:"Show in a few seconds that offsets survive a crash of kcoord."`
+	Demo      demoCommand               `cmd:"" help:"Show in a few seconds how kcoord undoes a reset, and that offsets survive a crash."`
 	Groups    groups.Command            `cmd:"" help:"List, describe, watch, move and delete groups."`
 	Offsets   offsets.Command           `cmd:"" help:"List, change, import and export committed offsets."`
 	Txns      txns.Command              `cmd:"" help:"List, explain, move and abort transactions."`

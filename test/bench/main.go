@@ -45,6 +45,7 @@ var modes = slices.Concat(scaleModes, []mode{
 	{"backup", "save and restore, and commits during a save", (*bench).backup, false},
 	{"mirror", "OffsetCommit without and with the mirror", (*bench).mirror, false},
 	{"history", "OffsetCommit, start and disk space with the history, and the views of the page", (*bench).history, false},
+	{"watch", "the first read, CPU time and memory of kcoord watch, and its views", (*bench).watch, false},
 	{"security", "OffsetCommit with PLAINTEXT, SASL and TLS", (*bench).security, false},
 	{"dump", "kcoord log dump and kafka-dump-log with a segment of __consumer_offsets", (*bench).dump, false},
 })
@@ -113,7 +114,7 @@ func parseOptions(args []string) (options, error) {
 	}
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
 	flags.IntVar(&o.groups, "groups", 1000, "groups that commit or fetch, except in the mode scale")
-	flags.Var(&o.sizes, "sizes", "ascending `numbers` of groups that commit in the modes node and quorum; the mode history uses the first and the last")
+	flags.Var(&o.sizes, "sizes", "ascending `numbers` of groups that commit in the modes node and quorum; the mode history uses the first and the last, and watch the last")
 	flags.Var(&o.storedGroups, "stored-groups", "`numbers` of groups in the mode capped")
 	flags.Var(&o.storedIDs, "stored-ids", "`numbers` of transactional ids in the mode capped")
 	flags.IntVar(&o.cappedPartitions, "stored-partitions", 1, "offsets of each group in the mode capped")
@@ -122,7 +123,7 @@ func parseOptions(args []string) (options, error) {
 	flags.IntVar(&o.connections, "connections", 64, "connections to each server; each has one request in flight")
 	flags.IntVar(&o.offsets, "offsets", 1_000_000, "stored offsets for start, failover and backup")
 	flags.IntVar(&o.members, "members", 100_000, "stored members in the mode consumers; a thousandth converge, and a hundredth are assigned")
-	flags.IntVar(&o.segmentMB, "segment", 1000, "size of the segment in the mode dump, in `MB`")
+	flags.IntVar(&o.segmentMB, "segment", 1000, "size of the segment in the mode dump, and of the log in the mode watch, in `MB`")
 	flags.Var(&o.partitions, "partitions", "`numbers` of partitions in a request; only the mode commits uses more than the first number")
 	flags.IntVar(&o.rounds, "rounds", 7, "rounds of each load")
 	flags.IntVar(&o.repeats, "repeats", 3, "restarts, saves, dumps, later scrapes, and failovers in the mode capped")

@@ -36,7 +36,7 @@ func Run(ctx context.Context, kcoord string, out io.Writer) (err error) {
 	defer d.close()
 
 	for _, step := range []func(context.Context) error{
-		d.start, d.fill, d.join, d.consume, d.crash, d.restart, d.compare, d.resume, d.show, d.undo, d.exactlyOnce, d.downgrade,
+		d.watch, d.start, d.fill, d.join, d.consume, d.crash, d.restart, d.compare, d.resume, d.show, d.undo, d.exactlyOnce, d.downgrade,
 	} {
 		if err := step(ctx); err != nil {
 			if ctx.Err() != nil {
@@ -76,7 +76,7 @@ func (d *demo) detail(format string, args ...any) {
 }
 
 func (d *demo) start(ctx context.Context) error {
-	d.print("A consumer group commits offsets while its coordinator is killed.\n")
+	d.print("\nCoordinate: a consumer group commits offsets while its coordinator is killed.\n")
 	d.title("Start kcoord with its embedded broker (kcoord dev).")
 	took, err := d.server.start(ctx)
 	if err != nil {

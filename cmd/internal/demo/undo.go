@@ -14,7 +14,7 @@ const culprit = "replay-script"
 
 // undo resets the group by mistake, finds out who did it, and undoes it.
 func (d *demo) undo(ctx context.Context) error {
-	d.print("\nUndo: a script resets the wrong group.\n")
+	d.print("\nAs the coordinator, kcoord also knows who has reset a group.\n")
 	before, err := d.committed(ctx)
 	if err != nil {
 		return err
@@ -36,14 +36,9 @@ func (d *demo) undo(ctx context.Context) error {
 	return nil
 }
 
-// resetByMistake sends the same request as kafka-consumer-groups --reset-offsets --to-earliest.
-func (d *demo) resetByMistake(ctx context.Context) error {
-	d.title("The members stop. A script resets %s to the beginning.", group)
-	for _, m := range d.members {
-		m.stop()
-	}
-	d.members = nil
-	script, err := kadm.NewOptClient(kgo.SeedBrokers(d.server.address), kgo.ClientID(culprit))
+// resetToEarliest sends the same request as kafka-consumer-groups --reset-offsets --to-earliest.
+func resetToEarliest(ctx context.Context, address string) error {
+	script, err := kadm.NewOptClient(kgo.SeedBrokers(address), kgo.ClientID(culprit))
 	if err != nil {
 		return fmt.Errorf("demo: %w", err)
 	}
@@ -54,6 +49,18 @@ func (d *demo) resetByMistake(ctx context.Context) error {
 	}
 	if err := script.CommitAllOffsets(ctx, group, earliest); err != nil {
 		return fmt.Errorf("demo: resetting the group: %w", err)
+	}
+	return nil
+}
+
+func (d *demo) resetByMistake(ctx context.Context) error {
+	d.title("The members stop. A script resets %s to the beginning.", group)
+	for _, m := range d.members {
+		m.stop()
+	}
+	d.members = nil
+	if err := resetToEarliest(ctx, d.server.address); err != nil {
+		return err
 	}
 	d.detail("The group would now bill all %d orders again.", d.written)
 	return nil

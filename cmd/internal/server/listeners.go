@@ -36,7 +36,7 @@ func (s *server) openListeners() (l listeners, err error) {
 			continue
 		}
 		opened, err := listen(one.address, one.flag)
-		if err != nil && one.listener == &l.admin && s.config.IsDefault("admin") && s.isEmbedded {
+		if err != nil && one.listener == &l.admin && s.config.IsDefault("admin") && !s.config.WatchesOnly {
 			s.log.Warn().Err(err).Msg("the admin API is off")
 			continue
 		}

@@ -213,7 +213,7 @@ var errHole = errors.New("compaction has removed records")
 // consume applies the batches of a partition.
 func (s *session) consume(ctx context.Context, p *partition, part *topiclog.Part) (err error) {
 	if part.IsTruncated {
-		return s.reread(ctx, p, min(part.End, p.furthest.Offset), true)
+		return s.reread(ctx, p, part.End)
 	}
 	apply := s.scanner.Fetches(func(b *recordbatch.Scanned) error {
 		if b.Next-p.Offset != int64(len(b.Records)) {
@@ -240,7 +240,7 @@ func (s *session) consume(ctx context.Context, p *partition, part *topiclog.Part
 		}
 	})
 	if errors.Is(err, errHole) {
-		if err = s.reread(ctx, p, p.Offset, false); err == nil {
+		if err = s.reread(ctx, p, p.furthest.Offset); err == nil {
 			return s.consume(ctx, p, part)
 		}
 	}

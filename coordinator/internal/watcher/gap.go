@@ -33,20 +33,17 @@ func (s *session) groupsOf(p *partition) (all []*group) {
 
 var errEnough = errors.New("the reader has reached its position")
 
-// reread compares the groups of a partition with the records that the log still has, and begins a gap. After a truncation, the
-// partition continues at the cut.
-func (s *session) reread(ctx context.Context, p *partition, cut int64, isTruncated bool) error {
-	until := p.furthest.Offset
-	if isTruncated {
-		until = cut
-	}
+// reread compares the groups of a partition with the records that the log still has, and begins a gap. The cut is the
+// furthest position, or an earlier offset at which the log was truncated.
+func (s *session) reread(ctx context.Context, p *partition, cut int64) error {
+	isTruncated := cut < p.furthest.Offset
 	limit := func(id string) int64 {
-		if g := s.find(id); g != nil && !isTruncated {
-			return max(g.through.Offset, cut)
+		if g := s.find(id); g != nil {
+			return min(max(g.through.Offset, p.Offset), cut)
 		}
-		return cut
+		return min(p.Offset, cut)
 	}
-	survivors, end, err := s.readSurvivors(ctx, p.number, until, limit)
+	survivors, end, err := s.readSurvivors(ctx, p.number, cut, limit)
 	if err != nil {
 		return err
 	}
@@ -119,6 +116,9 @@ func (s *session) compare(p *partition, g, survivor *group, hasLost bool) {
 		if _, kept := survivor.find(t.name, o.partition); kept == nil || kept.at != o.at {
 			if o.isDoubted = true; g.lostSince == 0 {
 				g.lostSince = max(g.latest, p.at)
+			}
+			if o.at >= p.furthest.Offset { // it must not win over a transaction that the log still has
+				o.at = -1
 			}
 		}
 	}

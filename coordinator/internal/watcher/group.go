@@ -134,11 +134,14 @@ func (g *group) add(topic string, partition int32, room int) (*topicOffsets, *of
 	return t, &t.offsets[j]
 }
 
-// remove deletes an offset, and the pending ones of its partition. It returns the change if there was an offset.
-func (g *group) remove(topic string, partition int32) (c history.Change, had bool) {
+func (g *group) removePending(topic string, partition int32) {
 	for i := range g.pending {
 		g.pending[i].entries = slices.DeleteFunc(g.pending[i].entries, func(e entry) bool { return e.topic == topic && e.partition == partition })
 	}
+}
+
+// remove deletes an offset. It returns the change if there was one.
+func (g *group) remove(topic string, partition int32) (c history.Change, had bool) {
 	t, o := g.find(topic, partition)
 	if o == nil {
 		return c, false

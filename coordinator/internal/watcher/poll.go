@@ -41,14 +41,22 @@ func (s *session) pollIfDue(ctx context.Context) error {
 	if !isDue && len(waiters) == 0 {
 		return nil
 	}
-	if !isLasting(s.reason) || errors.Is(s.reason, errNoRecords) { // the log may have come, and has the exact events
+	var listed []*cluster.Group
+	var listErr error
+	began := time.Now()
+	if s.answered = ticket; isDue {
+		listing, cancel := context.WithTimeout(ctx, requestTimeout)
+		listed, listErr = cluster.ListGroups(listing, s.o.Brokers)
+		cancel()
+	}
+	if !isLasting(s.reason) || errors.Is(s.reason, errNoRecords) { // the log may have come with the first group, and has exact events
 		if err := s.refresh(ctx); err != nil || s.progress.source == sourceLog {
 			wait.Signal(s.wake)
 			return err
 		}
 	}
-	if s.answered = ticket; isDue {
-		if err := s.pollAll(ctx); err != nil {
+	if isDue {
+		if err := s.pollAll(ctx, began, listed, listErr); err != nil {
 			return err
 		}
 	}
@@ -61,17 +69,13 @@ func (s *session) pollWaiters(ctx context.Context, ticket uint64) error {
 	isDone := map[*waiter]bool{}
 	for _, one := range waiters {
 		if one.ticket <= ticket && !s.polledAt.IsZero() {
-			isDone[one] = one.isForAll || s.pollOne(ctx, one.group) == nil
+			isDone[one] = one.isForAll && s.failure == nil || !one.isForAll && s.pollOne(ctx, one.group) == nil
 		}
 	}
 	return s.release(ctx, func(one *waiter) bool { return isDone[one] })
 }
 
-func (s *session) pollAll(ctx context.Context) error {
-	began := time.Now()
-	listing, cancel := context.WithTimeout(ctx, requestTimeout)
-	listed, listErr := cluster.ListGroups(listing, s.o.Brokers)
-	cancel()
+func (s *session) pollAll(ctx context.Context, began time.Time, listed []*cluster.Group, listErr error) error {
 	isListed := make(map[string]bool, len(listed))
 	listed = slices.DeleteFunc(listed, func(g *cluster.Group) bool {
 		isOwn, isMoving, err := s.o.Owner(g.Group)

@@ -79,6 +79,7 @@ func (d *decoder) record(p *partition, txn storage.Txn, r *recordbatch.Record) e
 	case err != nil:
 		return err
 	case !isCommit:
+		d.step.g.removePending(e.topic, e.partition)
 		d.step.remove(e.topic, e.partition)
 		return nil
 	case len(d.entries) > 0 && e.committed != d.entries[0].committed: // a batch can have several requests

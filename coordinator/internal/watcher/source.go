@@ -40,10 +40,15 @@ func (s *session) refresh(ctx context.Context) error {
 	topic, err := s.open(ctx)
 	s.began = cmp.Or(s.began, time.Now())
 	s.refreshAt = time.Now().Add(refreshInterval)
+	_, isAnswer := errors.AsType[*kerr.Error](err)
+	isHopeless := (isAnswer || topic.Partitions > 0) && time.Since(s.began) >= maxUndecided
+	if !isAnswer && topic.Partitions == 0 && err != nil && !s.isDecided {
+		s.began = time.Time{} // the brokers are down
+	}
 	switch hasRead := s.progress.source == sourceLog; {
 	case err == nil:
 		return s.useLog(ctx, topic)
-	case isLasting(err) && !(hasRead && errors.Is(err, errNoRecords)), !hasRead && time.Since(s.began) >= maxUndecided, s.progress.source == sourcePoll:
+	case isLasting(err) && !(hasRead && errors.Is(err, errNoRecords)), !hasRead && isHopeless, s.progress.source == sourcePoll:
 		return s.usePolls(ctx, err)
 	}
 	s.refreshAt = time.Now().Add(tick)
@@ -146,11 +151,14 @@ func (g *group) leaveLog() {
 
 func (s *session) usePolls(ctx context.Context, reason error) error {
 	was := s.progress.source
-	if (!s.isDecided || was != sourcePoll || errors.Is(s.reason, errNoRecords)) && !errors.Is(reason, errNoRecords) {
+	if (!s.isDecided || was != sourcePoll) && !errors.Is(reason, errNoRecords) || errors.Is(s.reason, errNoRecords) && errors.Is(reason, topiclog.ErrDenied) {
 		s.o.Log.Warn().Msgf("kcoord polls the broker's groups, so their history is sampled: %v", reason)
 	}
 	s.locked(func() {
-		s.isDecided, s.reason, s.progress.source = true, reason, sourcePoll
+		if s.reason == nil || isLasting(reason) { // an outage does not replace the reason
+			s.reason = reason
+		}
+		s.isDecided, s.progress.source = true, sourcePoll
 		if was == sourceLog {
 			s.leaveLog()
 		}

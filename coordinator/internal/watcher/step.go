@@ -55,7 +55,7 @@ func (s *step) emit(e history.Event) *draft {
 	return &s.events[len(s.events)-1]
 }
 
-// remove applies the tombstone of an offset.
+// remove deletes an offset.
 func (s *step) remove(topic string, partition int32) {
 	if _, o := s.g.find(topic, partition); o != nil && o.isDoubted {
 		s.g.lostUntil = s.at

@@ -141,7 +141,8 @@ const (
 )
 
 // findConsumers adds the clients that have gone on, or have come again and again. The client that has created the offset
-// counts too, unless another one has turned out to be the consumer.
+// counts too, unless another one has turned out to be the consumer. So does the first one in the broker's log, which may lack
+// the earlier commits.
 func (t track) findConsumers(consumers map[client]bool) {
 	var visitors []client
 	var latest client
@@ -173,7 +174,7 @@ func (t track) findConsumers(consumers map[client]bool) {
 	for i := 0; usualRuns >= runsOfAnyClient && i < len(visitors); i++ {
 		consumers[visitors[i]] = true
 	}
-	if first := t[0]; !hasOne && first.isFirst() && first.event.Kind == history.Committed {
+	if first := t[0]; !hasOne && (first.isFirst() || first.event.Source != history.Coordinated) && first.event.Kind == history.Committed {
 		consumers[clientOf(first.event)] = true
 	}
 }
