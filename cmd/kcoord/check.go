@@ -8,22 +8,26 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/check"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
-// checkCommand takes the same settings as kcoord serve.
+// checkCommand takes the same settings as kcoord serve, or as kcoord watch.
 type checkCommand struct {
 	cli.ServerFlags
 	Upstream *string `placeholder:"HOST:PORT" help:"Address of the broker's own listener."`
+
+	Watch         bool   `help:"Check only what kcoord watch needs, and show its rights."`
+	CommandConfig string `placeholder:"FILE" help:"With --watch: properties file of a Kafka client, with its SASL and TLS settings."`
 }
 
 var levelColors = map[check.Level]table.Color{check.OK: table.Green, check.Warn: table.Yellow, check.Fail: table.Red}
 
 // Run prints what would not work. It changes nothing.
 func (c *checkCommand) Run(ctx context.Context) error {
-	planned, err := c.Load(nil, cli.FlagSetting("upstream", c.Upstream)...)
+	planned, err := c.load()
 	if err != nil {
 		return err
 	}
@@ -34,7 +38,11 @@ func (c *checkCommand) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	found := check.All(ctx, planned, cluster)
+	checks := check.All
+	if c.Watch {
+		checks = check.Watch
+	}
+	found := checks(ctx, planned, cluster)
 	style := table.StyleFor(os.Stdout)
 	fails := 0
 	for _, f := range found {
@@ -51,4 +59,15 @@ func (c *checkCommand) Run(ctx context.Context) error {
 		return fmt.Errorf("%d of %d checks failed", fails, len(found))
 	}
 	return nil
+}
+
+func (c *checkCommand) load() (config.Config, error) {
+	upstream := cli.FlagSetting("upstream", c.Upstream)
+	if c.Watch {
+		return c.LoadForWatch(c.CommandConfig, upstream...)
+	}
+	if c.CommandConfig != "" {
+		return config.Config{}, usererror.Errorf("--command-config needs --watch: kcoord serve takes its account from the upstream.* settings")
+	}
+	return c.Load(nil, upstream...)
 }

@@ -41,7 +41,7 @@ type commands struct {
 	Backup    backups.Command           `cmd:"" help:"Save, verify and restore backups."`
 	Downgrade versions.DowngradeCommand `cmd:"" help:"Downgrade kcoord's own records, or check a rollback of Kafka."`
 	Upgrade   versions.UpgradeCommand   `cmd:"" help:"Upgrade kcoord's own records. Shows the plan first."`
-	Check     checkCommand              `cmd:"" help:"Check a broker's settings before putting kcoord in front of it."`
+	Check     checkCommand              `cmd:"" help:"Check a broker's settings and kcoord's rights before the first start."`
 	Config    configCommand             `cmd:"" help:"Explain the settings of kcoord."`
 	Token     tokenCommand              `cmd:"" help:"Create tokens for the admin API."`
 	Record    recordCommand             `cmd:"" help:"Decode Kafka's coordinator records."`

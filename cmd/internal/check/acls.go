@@ -27,6 +27,9 @@ var (
 	DescribeGroups = Scope{"groups", access.GroupDescribe, access.GroupDelete, kmsg.ACLResourceTypeGroup, kmsg.ACLOperationDescribe}
 	DescribeTopics = Scope{"topics", access.TopicDescribe, access.TopicWrite, kmsg.ACLResourceTypeTopic, kmsg.ACLOperationDescribe}
 	readTopics     = Scope{"topics", access.TopicRead, access.TopicWrite, kmsg.ACLResourceTypeTopic, kmsg.ACLOperationRead}
+	readGroups     = Scope{"groups", access.GroupRead, access.TopicWrite, kmsg.ACLResourceTypeGroup, kmsg.ACLOperationRead}
+	deleteGroups   = Scope{"groups", access.GroupDelete, access.TopicWrite, kmsg.ACLResourceTypeGroup, kmsg.ACLOperationDelete}
+	describeTxns   = Scope{"transactional ids", access.TxnDescribe, access.TopicWrite, kmsg.ACLResourceTypeTransactionalId, kmsg.ACLOperationDescribe}
 )
 
 // Coverage shows on which names of a scope a principal has the right. The broker hides the others without an error.
@@ -75,7 +78,16 @@ func randomName() string { return rand.Text() + "-kcoord-check" }
 
 // Cover finds out where a connection has a right. The ACLs only supply the names to test, and the broker decides. So
 // Cover also works with super users and custom authorizers.
-func Cover(b access.Broker, s Scope) (c Coverage, err error) {
+func Cover(b access.Broker, s Scope) (Coverage, error) {
+	c, err := s.cover(b)
+	if c.HidesACLs {
+		c.IsOpen, err = s.looksOpen(b)
+	}
+	return c, err
+}
+
+// cover is like Cover, but leaves IsOpen false if the ACLs are hidden.
+func (s Scope) cover(b access.Broker) (c Coverage, err error) {
 	if c.HasDefault, err = access.Allowed(b, s.right, randomName()); err != nil || !c.HasDefault {
 		return c, err
 	}
@@ -92,7 +104,6 @@ func Cover(b access.Broker, s Scope) (c Coverage, err error) {
 		c.Exceptions, err = s.exceptions(b, acls.Resources)
 	case kerr.ClusterAuthorizationFailed.Code:
 		c.HidesACLs = true
-		c.IsOpen, err = s.looksOpen(b)
 	}
 	return c, err
 }

@@ -42,6 +42,7 @@ type checker struct {
 	found   []Finding
 	started time.Time
 
+	account       upstream.Account
 	conn          *upstream.Conn // logged in with kcoord's account
 	admin         *kadm.Client
 	node          int32  // the broker whose settings are checked
@@ -83,12 +84,16 @@ func All(ctx context.Context, planned config.Config, cluster string) []Finding {
 	for _, l := range planned.Listeners {
 		c.listener(ctx, l)
 	}
-	for _, run := range []func(context.Context){c.nodeID, c.settings, c.limits, c.rights, c.owners, c.groupSettings, c.groups, c.authorizer, c.clock} {
+	c.run(ctx, c.nodeID, c.settings, c.limits, c.rights, c.owners, c.polls, c.groupSettings, c.groups, c.authorizer, c.clock)
+	return c.found
+}
+
+func (c *checker) run(ctx context.Context, checks ...func(context.Context)) {
+	for _, check := range checks {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
-		run(ctx)
+		check(ctx)
 		cancel()
 	}
-	return c.found
 }
 
 // timeout limits each check.

@@ -25,6 +25,7 @@ func (c *checker) connect(ctx context.Context) bool {
 	if c.conn, a = c.logIn(ctx, c.config.Account, Fail); c.conn == nil {
 		return false
 	}
+	c.account = a
 	if err := c.openAdmin(a); err != nil {
 		c.conn.Close()
 		c.add(Fail, "%v.", err)
@@ -64,7 +65,11 @@ func (c *checker) logIn(ctx context.Context, u config.Upstream, refusal Level) (
 			return conn, a
 		}
 		if login, ok := errors.AsType[*upstream.LoginError](err); ok {
-			c.add(refusal, "kcoord cannot log in on %s with its upstream.* settings: %v.%s", addr, login, note)
+			settings := "its upstream.* settings"
+			if c.config.WatchesOnly {
+				settings = "the settings of --command-config"
+			}
+			c.add(refusal, "kcoord cannot log in on %s with %s: %v.%s", addr, settings, login, note)
 			break
 		}
 		level := Fail

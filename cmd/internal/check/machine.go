@@ -20,20 +20,9 @@ func (c *checker) folder() {
 		c.add(Warn, "The data folder was not checked. Set it with --data DIR.")
 		return
 	}
-	at, made := existingParent(c.config.Data)
-	syncs, err := syncTimes(at)
-	if diskspace.IsNoSpace(err) {
-		c.add(Fail, "The disk of %s is full, so kcoord accepts no commits. Free some space there (https://github.com/kcoord/kcoord/blob/main/docs/full-disk.md).", at)
+	syncs := c.writableFolder()
+	if syncs == nil {
 		return
-	}
-	if err != nil {
-		c.add(Fail, "%s cannot be written: %v.", at, err)
-		return
-	}
-	if made {
-		c.add(OK, "%s can be written.", c.config.Data)
-	} else {
-		c.add(OK, "%s does not exist yet, but kcoord can create it.", c.config.Data)
 	}
 	median := syncs[len(syncs)/2]
 	text := fmt.Sprintf("Its disk needs %s for a sync (median of %d; the slowest took %s). Each commit waits for one sync.",
@@ -44,6 +33,26 @@ func (c *checker) folder() {
 	default:
 		c.add(OK, "%s", text)
 	}
+}
+
+// writableFolder returns the sorted times of some syncs, or nil if the data folder is not writable.
+func (c *checker) writableFolder() []time.Duration {
+	at, made := existingParent(c.config.Data)
+	syncs, err := syncTimes(at)
+	if diskspace.IsNoSpace(err) {
+		c.add(Fail, "The disk of %s is full, so kcoord accepts no commits. Free some space there (https://github.com/kcoord/kcoord/blob/main/docs/full-disk.md).", at)
+		return nil
+	}
+	if err != nil {
+		c.add(Fail, "%s cannot be written: %v.", at, err)
+		return nil
+	}
+	if made {
+		c.add(OK, "%s can be written.", c.config.Data)
+	} else {
+		c.add(OK, "%s does not exist yet, but kcoord can create it.", c.config.Data)
+	}
+	return syncs
 }
 
 // existingParent returns the folder itself if it exists, or else its nearest parent that exists.

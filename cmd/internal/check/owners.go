@@ -17,11 +17,11 @@ var ownerRights = []struct {
 	without string
 }{
 	{
-		Scope{"groups", access.GroupRead, access.TopicWrite, kmsg.ACLResourceTypeGroup, kmsg.ACLOperationRead}, "--group",
+		readGroups, "--group",
 		"kcoord can neither move nor mirror them. Without Describe, which Read includes, it treats the broker's groups as new, and their consumers lose their offsets",
 	},
 	{
-		Scope{"groups", access.GroupDelete, access.TopicWrite, kmsg.ACLResourceTypeGroup, kmsg.ACLOperationDelete}, "--group",
+		deleteGroups, "--group",
 		"the mirror cannot delete their offsets at the broker",
 	},
 	{

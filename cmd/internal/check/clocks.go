@@ -1,0 +1,77 @@
+package check
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+const (
+	// maxSkew is the largest difference between clocks that gets no warning.
+	maxSkew = 5 * time.Second
+	// commitPatience is how long the check waits for a group to commit.
+	commitPatience = 2 * time.Second
+)
+
+// brokerClocks compares this machine's clock with the timestamps in __consumer_offsets. No request returns a broker's clock.
+func (c *checker) brokerClocks(ctx context.Context) {
+	const effect = "The history has the brokers' times, so a restore to a time may choose the wrong offsets. Synchronize the clocks."
+	switch ahead, isBehind, err := c.compareClocks(ctx); {
+	case err != nil:
+		c.add(OK, "The clock shows %s. The brokers' clocks should show the same. To compare them, this check needs Describe on %s, and a group that commits.",
+			time.Now().UTC().Format(time.RFC3339), offsetsTopic)
+	case ahead > 0:
+		c.add(Warn, "A broker's clock is at least %s ahead of this machine's, or it was earlier. %s", ahead.Truncate(time.Second), effect)
+	case isBehind:
+		c.add(Warn, "A broker's clock is more than %s behind this machine's. %s", maxSkew, effect)
+	default:
+		c.add(OK, "The times of the latest commits agree with this machine's clock.")
+	}
+}
+
+var errNoCommit = errors.New("no group has committed")
+
+// compareClocks looks for a record from the future, and then for a new record with an old time.
+func (c *checker) compareClocks(ctx context.Context) (ahead time.Duration, isBehind bool, _ error) {
+	began := time.Now()
+	before, err := listed(c.admin.ListEndOffsets(ctx, offsetsTopic))
+	if err != nil {
+		return 0, false, err
+	}
+	future, err := listed(c.admin.ListOffsetsAfterMilli(ctx, time.Now().Add(maxSkew).UnixMilli(), offsetsTopic))
+	for _, o := range future {
+		if by := time.Until(time.UnixMilli(o.Timestamp)); by >= maxSkew {
+			ahead = max(ahead, by)
+		}
+	}
+	if err != nil || ahead > 0 {
+		return ahead, false, err
+	}
+	for deadline := time.Now().Add(commitPatience); time.Now().Before(deadline) && wait.Sleep(ctx, commitPatience/10) == nil; {
+		ends, endsErr := listed(c.admin.ListEndOffsets(ctx, offsetsTopic))
+		recent, err := listed(c.admin.ListOffsetsAfterMilli(ctx, began.Add(-maxSkew).UnixMilli(), offsetsTopic))
+		if err = cmp.Or(endsErr, err); err != nil {
+			return 0, false, err
+		}
+		hasGrown := false
+		for p, end := range ends {
+			if end.Offset > before[p].Offset {
+				hasGrown, isBehind = true, isBehind || recent[p].Timestamp <= 0
+			}
+		}
+		if hasGrown {
+			return 0, isBehind, nil
+		}
+	}
+	return 0, false, errNoCommit
+}
+
+// listed returns the partitions of __consumer_offsets.
+func listed(all kadm.ListedOffsets, err error) (map[int32]kadm.ListedOffset, error) {
+	return all[offsetsTopic], cmp.Or(err, all.Error())
+}

@@ -1,0 +1,130 @@
+package check
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/internal/cluster"
+)
+
+// watchRight is a right that kcoord watch can use.
+type watchRight struct {
+	operation string
+	on        string // such as "all topics"
+	flags     string // that select the resource in kafka-acls.sh
+	purpose   string // continues "to"
+	cover     func() (Coverage, error)
+}
+
+// watchRights checks each right of a watch. A missing one fails only if kcoord can neither read the log nor poll.
+func (c *checker) watchRights(ctx context.Context) {
+	b := anyVersion{c.conn}
+	scope := func(s Scope) func() (Coverage, error) { return func() (Coverage, error) { return s.cover(b) } }
+	groups, groupsErr := DescribeGroups.cover(b)
+	topics, topicsErr := DescribeTopics.cover(b)
+	c.exactHistory(ctx, groups.HasDefault && topics.HasDefault)
+	const allGroups, allTopics = "--group '*'", "--topic '*'"
+	rights := []watchRight{
+		{"Describe", "all groups", allGroups, "list, describe and poll groups, and to make plans", func() (Coverage, error) { return groups, groupsErr }},
+		{"Describe", "all topics", allTopics, "show and poll offsets, to compute the lag, and to make plans", func() (Coverage, error) { return topics, topicsErr }},
+		{"Read", "all topics", allTopics, "show the lag in seconds and without transaction markers, and to apply plans", scope(readTopics)},
+		{"DescribeConfigs", "the cluster", onCluster, "tell an expiry from a deletion, and to warn before offsets expire", c.coverConfigs(kmsg.ConfigResourceTypeBroker)},
+		{"DescribeConfigs", "all topics", allTopics, "warn before retention deletes unread records", c.coverConfigs(kmsg.ConfigResourceTypeTopic)},
+		{"Describe", "all transactional ids", "--transactional-id '*'", "show the broker's open transactions", scope(describeTxns)},
+		{"Read", "all groups", allGroups, "apply plans that set offsets, such as an undo", scope(readGroups)},
+		{"Delete", "all groups", allGroups, "apply plans that delete offsets", scope(deleteGroups)},
+	}
+	for _, r := range rights {
+		switch has, err := r.cover(); {
+		case errors.Is(err, cluster.ErrUnsupported):
+			c.add(Warn, "The broker is too old for kcoord to %s. That needs Kafka 3.0.", r.purpose)
+		case err != nil:
+			c.add(Warn, "The broker does not show whether kcoord's account has %s on %s: %s.", r.operation, r.on, ShortError(err))
+		case !has.HasDefault:
+			c.add(Warn, "kcoord's account lacks %s on %s. It needs this right to %s.", r.operation, r.on, r.purpose)
+			c.addGrant(r.operation, r.flags)
+		case has.Exceptions != nil:
+			c.add(Warn, "kcoord's account has %s on %s except %s. It needs this right to %s. Grant it on just these, and remove ACLs that deny it.",
+				r.operation, r.on, NameExceptions(has.Exceptions), r.purpose)
+		default:
+			c.add(OK, "%s on %s lets kcoord %s.", r.operation, r.on, r.purpose)
+		}
+	}
+}
+
+// exactHistory checks that kcoord can read __consumer_offsets.
+func (c *checker) exactHistory(ctx context.Context, mayPoll bool) {
+	level, result := Warn, "So kcoord polls the groups, and their history is sampled."
+	if !mayPoll {
+		level, result = Fail, "kcoord cannot poll all groups either, because that needs Describe on all groups and topics."
+	}
+	switch err := c.fetchOffsetsTopic(); {
+	case err == nil:
+		c.add(OK, "Read on %s lets kcoord keep an exact history, also of the time before its first start.", offsetsTopic)
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		c.add(level, "kcoord's account lacks Read on %s. It needs this right to keep an exact history. %s", offsetsTopic, result)
+		c.addGrant("Read", "--topic "+offsetsTopic)
+	case errors.Is(err, kerr.UnknownTopicOrPartition) && c.hasNoGroups(ctx):
+		c.add(OK, "Read on %s lets kcoord keep an exact history. The brokers create this topic with their first group.", offsetsTopic)
+	default:
+		c.add(level, "The broker does not serve %s: %s. %s", offsetsTopic, ShortError(err), result)
+	}
+}
+
+func (c *checker) hasNoGroups(ctx context.Context) bool {
+	listed, err := c.admin.ListGroups(ctx)
+	return err == nil && len(listed) == 0
+}
+
+// coverConfigs tests DescribeConfigs on the cluster, or on a topic that does not exist.
+func (c *checker) coverConfigs(resource kmsg.ConfigResourceType) func() (Coverage, error) {
+	name := randomName()
+	if resource == kmsg.ConfigResourceTypeBroker {
+		name = "" // the defaults of all brokers
+	}
+	return func() (Coverage, error) {
+		resp, err := c.conn.Ask(&kmsg.DescribeConfigsRequest{Version: 1, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: resource, ResourceName: name}}})
+		if err != nil {
+			return Coverage{}, err
+		}
+		for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
+			switch r.ErrorCode {
+			case 0, kerr.UnknownTopicOrPartition.Code:
+				return Coverage{HasDefault: true}, nil
+			case kerr.ClusterAuthorizationFailed.Code, kerr.TopicAuthorizationFailed.Code:
+				return Coverage{}, nil
+			}
+			err = kerr.ErrorForCode(r.ErrorCode)
+		}
+		return Coverage{}, cmp.Or(err, access.ErrUndecided)
+	}
+}
+
+// anyVersion lets the test requests of package access work with Kafka 2.8, which closes the connection after a request
+// that it does not know.
+type anyVersion struct{ *upstream.Conn }
+
+func (b anyVersion) Ask(req kmsg.Request) (kmsg.Response, error) {
+	if req.GetVersion() <= cluster.MaxVersion(b.Versions, kmsg.Key(req.Key())) {
+		return b.Conn.Ask(req)
+	}
+	fetch, ok := req.(*kmsg.OffsetFetchRequest)
+	if !ok {
+		return nil, cluster.ErrUnsupported
+	}
+	all := new(kmsg.OffsetFetchResponse)
+	for _, g := range fetch.Groups {
+		resp, err := b.Conn.Ask(&kmsg.OffsetFetchRequest{Version: 2, Group: g.Group, Topics: []kmsg.OffsetFetchRequestTopic{}})
+		if err != nil {
+			return nil, err
+		}
+		all.Groups = append(all.Groups, kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: resp.(*kmsg.OffsetFetchResponse).ErrorCode})
+	}
+	return all, nil
+}
