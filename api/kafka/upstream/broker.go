@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/internal/groupconfig"
@@ -69,6 +70,9 @@ func Open(o Options) *Broker {
 	}
 	b.topics.init(b)
 	b.denials.log, b.denials.latest = o.Log, map[Right]denial{}
+	if o.HasNoClients {
+		b.denials.log = zerolog.Nop()
+	}
 	b.nodes.Store(&nodes{})
 	b.groupSettings = groupconfig.New(groupConfigs{b, b.link()}, o.Log)
 	if o.WatchAuthorizer && b.gateway() {

@@ -46,6 +46,8 @@ type Options struct {
 	NodeID *int32
 	// WithoutTopics means that only the brokers' addresses are needed. The view of the topics stays empty.
 	WithoutTopics bool
+	// HasNoClients means that kcoord only watches. Denied rights are not reported, because their effects concern clients.
+	HasNoClients bool
 	// WatchAuthorizer lets kcoord ask the brokers whether they have an authorizer. See Broker.MayHaveAuthorizer.
 	WatchAuthorizer bool
 	// HadNoAuthorizer is the answer from before the start. It applies only if no broker responds.

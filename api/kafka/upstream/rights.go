@@ -52,6 +52,9 @@ func (d denial) isCurrent(r Right) bool { return !r.OnTopics || time.Since(d.at)
 
 // MissingRights describes the rights that brokers have denied to kcoord's account, or returns "". It names no topics.
 func (b *Broker) MissingRights() string {
+	if b.o.HasNoClients {
+		return ""
+	}
 	b.denials.mu.Lock()
 	defer b.denials.mu.Unlock()
 	var missing []string

@@ -135,8 +135,8 @@ func (s *server) reachWarning() string {
 			return fmt.Sprintf("clients cannot see brokers %v, because gateway.listen has no port for them (see the log)", hidden)
 		}
 	}
-	if problem := s.upstream.MissingRights(); problem != "" || !s.config.WatchesOnly {
-		return problem
+	if !s.config.WatchesOnly {
+		return s.upstream.MissingRights()
 	}
 	if err := s.nodes.watcherStatus().Problem; err != nil {
 		return err.Error()
