@@ -64,7 +64,7 @@ func featuresEpoch(t *testing.T, n *rig.Node) int64 {
 
 // TestConsumerGroupsInMixedQuorum upgrades a quorum, lets the older release return, and then goes back to it.
 func TestConsumerGroupsInMixedQuorum(t *testing.T) {
-	release := buildRelease(t, releaseWithoutConsumerGroups)
+	release := rig.BuildRelease(t, releaseWithoutConsumerGroups)
 	b := rig.Dev(t)
 	m := &consumer{topic: b.NewTopic()}
 	c := rig.NewQuorum(b, rig.Settings{"quorum.fetch.timeout.ms": "1000"})
@@ -150,7 +150,7 @@ func TestConsumerGroupsInMixedQuorum(t *testing.T) {
 
 // TestConsumerGroupsInBackup restores a backup with a consumer group. The older release opens it only after a downgrade.
 func TestConsumerGroupsInBackup(t *testing.T) {
-	release := buildRelease(t, releaseWithoutConsumerGroups)
+	release := rig.BuildRelease(t, releaseWithoutConsumerGroups)
 	b := rig.Dev(t)
 	m := &consumer{topic: b.NewTopic()}
 	c := rig.StartAlone(b)

@@ -5,9 +5,6 @@ package compat
 import (
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,7 +26,7 @@ const (
 // Its offsets go back, so the leader writes history records if its build has them. The other build must keep these.
 func TestMixedQuorum(t *testing.T) {
 	for _, commit := range []string{latestRelease, releaseWithoutHistory} {
-		t.Run(commit, func(t *testing.T) { upgradeQuorum(t, buildRelease(t, commit), commit != releaseWithoutHistory) })
+		t.Run(commit, func(t *testing.T) { upgradeQuorum(t, rig.BuildRelease(t, commit), commit != releaseWithoutHistory) })
 	}
 }
 
@@ -157,22 +154,4 @@ func commitInBackground(t *testing.T, c *rig.Cluster, topic string) (stop func()
 		close(done)
 		running.Wait()
 	}
-}
-
-// buildRelease uses -trimpath, so that builds in different folders share Go's cache.
-func buildRelease(t *testing.T, commit string) string {
-	dir := t.TempDir()
-	source := filepath.Join(dir, "source.tar")
-	for _, args := range [][]string{
-		{"git", "-C", "../..", "archive", "--output", source, commit},
-		{"tar", "-xf", source, "-C", dir},
-		{"go", "build", "-C", dir, "-trimpath", "-ldflags=-w", "-o", "kcoord", "./cmd/kcoord"},
-	} {
-		cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // as in a release
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("building %s (in a shallow clone, run git fetch --unshallow): %v: %s", commit, err, out)
-		}
-	}
-	return filepath.Join(dir, "kcoord")
 }

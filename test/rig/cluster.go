@@ -28,6 +28,9 @@ type Cluster struct {
 // Alone returns the cluster of a single kcoord.
 func Alone(n *Node) *Cluster { return &Cluster{Nodes: []*Node{n}, t: n.t} }
 
+// WithoutKcoord returns a cluster whose clients connect to the broker itself. Its node is no process.
+func WithoutKcoord(b *Broker) *Cluster { return Alone(&Node{Address: b.Direct, t: b.t}) }
+
 // StartAlone starts a single gateway.
 func StartAlone(b *Broker) *Cluster {
 	b.t.Helper()

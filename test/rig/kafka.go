@@ -104,7 +104,7 @@ func (b *Broker) Start() { Brokers{b}.Start() }
 func (b *Broker) Launch() {
 	b.t.Helper()
 	file := b.PropertiesFile()
-	if _, err := os.Stat(filepath.Join(b.Settings["log.dirs"], "meta.properties")); err != nil {
+	if _, err := os.Stat(filepath.Join(b.Settings["log.dirs"], "meta.properties")); err != nil && b.Settings["zookeeper.connect"] == "" {
 		b.format(file)
 	}
 	// The test's context ends before its cleanups, which may need the broker.

@@ -200,6 +200,9 @@ func (n *Node) Probe(path string) error {
 	return err
 }
 
+// Readiness returns the text of /readyz, which may have a warning after "ok".
+func (n *Node) Readiness() (string, error) { return n.get("/readyz") }
+
 // Metrics returns the page /metrics.
 func (n *Node) Metrics() (string, error) { return n.get("/metrics") }
 
