@@ -32,6 +32,7 @@ type facts struct {
 type topicFact struct {
 	id        [16]byte
 	isMissing bool
+	isDenied  bool
 	at        time.Time
 }
 
@@ -79,20 +80,26 @@ func (s *session) explainExpiry(ctx context.Context, d *draft) {
 
 // isTopicDeleted reports whether the topic of an offset that was deleted at a time is certainly gone.
 func (s *session) isTopicDeleted(ctx context.Context, c history.Change, at time.Time) bool {
+	var none [16]byte
+	fact := s.findTopic(ctx, c.Topic, at)
+	return fact.isMissing || fact.id != none && c.Before.TopicID != none && fact.id != c.Before.TopicID
+}
+
+// findTopic returns an answer about a topic that is later than a time.
+func (s *session) findTopic(ctx context.Context, name string, at time.Time) topicFact {
 	const mostTopics = 1 << 12
-	fact := s.topicIDs[c.Topic]
+	fact := s.topicIDs[name]
 	if !fact.at.After(at) {
 		ctx, cancel := context.WithTimeout(ctx, factTimeout)
 		defer cancel()
-		t, _, err := s.o.Brokers.Topic(ctx, c.Topic)
+		t, _, err := s.o.Brokers.Topic(ctx, name)
 		if s.topicIDs == nil || len(s.topicIDs) >= mostTopics {
 			s.topicIDs = map[string]topicFact{}
 		}
-		fact = topicFact{t.TopicID, errors.Is(err, kerr.UnknownTopicOrPartition), time.Now().Add(time.Millisecond)}
-		s.topicIDs[c.Topic] = fact
+		fact = topicFact{t.TopicID, errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.TopicAuthorizationFailed), time.Now().Add(time.Millisecond)}
+		s.topicIDs[name] = fact
 	}
-	var none [16]byte
-	return fact.isMissing || fact.id != none && c.Before.TopicID != none && fact.id != c.Before.TopicID
+	return fact
 }
 
 // findRetention returns offsets.retention.minutes of a broker, or 0.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
@@ -79,11 +80,17 @@ func (s *session) pollAll(ctx context.Context, began time.Time, listed []*cluste
 	isListed := make(map[string]bool, len(listed))
 	listed = slices.DeleteFunc(listed, func(g *cluster.Group) bool {
 		isOwn, isMoving, err := s.o.Owner(g.Group)
+		if known := s.find(g.Group); known != nil && isOwn && !isMoving && known.exists() {
+			s.locked(func() { known.forget(); known.wasOwn = true })
+		}
 		isSkipped := isOwn && !isMoving || g.GroupType == "share" || isListed[g.Group]
 		s.fatal, isListed[g.Group] = cmp.Or(s.fatal, err), true
 		return isSkipped
 	})
 	failure := listErr
+	if failure == nil && len(isListed) == 0 && errors.Is(s.reason, topiclog.ErrDenied) {
+		failure = s.checkSeesGroups(ctx)
+	}
 	for some := range slices.Chunk(listed, groupsPerPoll) {
 		failure = cmp.Or(failure, s.pollListed(ctx, some))
 		if err := cmp.Or(s.fatal, s.flush(ctx), ctx.Err()); err != nil {
@@ -117,7 +124,14 @@ func (s *session) pollListed(ctx context.Context, groups []*cluster.Group) error
 	if err := cluster.AddMembers(ctx, s.o.Brokers, groups); err != nil {
 		return err
 	}
+	began := time.Now()
 	err := cluster.AddOffsets(ctx, s.o.Brokers, groups)
+	for _, g := range groups {
+		if g.OffsetsErr == nil {
+			g.OffsetsErr = s.checkNoneHidden(ctx, g, began)
+			err = cmp.Or(err, g.OffsetsErr)
+		}
+	}
 	s.locked(func() {
 		for _, g := range groups {
 			if g.OffsetsErr == nil {
@@ -139,7 +153,35 @@ func (s *session) pollOne(ctx context.Context, id string) error {
 	if err := cluster.AddOffsets(ctx, s.o.Brokers, []*cluster.Group{g}); err != nil {
 		return err
 	}
+	if err := s.checkNoneHidden(ctx, g, time.Now()); err != nil && d.Type != "" {
+		return err
+	}
 	s.locked(func() { s.applyPoll(g, d.Type != "") })
+	return nil
+}
+
+// checkNoneHidden fails if an answer lacks a topic that the account may no longer describe. The broker hides such offsets
+// without an error, as if they were deleted.
+func (s *session) checkNoneHidden(ctx context.Context, answer *cluster.Group, asked time.Time) error {
+	for _, known := range cmp.Or(s.find(answer.Group), new(group)).topics {
+		isShown := slices.ContainsFunc(answer.Offsets, func(t kmsg.OffsetFetchResponseGroupTopic) bool { return t.Topic == known.name })
+		if !isShown && s.findTopic(ctx, known.name, asked).isDenied {
+			return fmt.Errorf("the account may not describe the topic %s: give it the right Describe", known.name)
+		}
+	}
+	return nil
+}
+
+var errSeesNoGroups = errors.New("the account may not read __consumer_offsets, and may describe no group: run kcoord check --watch")
+
+// checkSeesGroups explains an empty list. The broker leaves out the groups that the account may not describe.
+func (s *session) checkSeesGroups(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	resp, err := (&kmsg.DescribeGroupsRequest{Groups: []string{"kcoord-access-test"}}).RequestWith(ctx, cluster.Broker(s.o.Brokers, cluster.AnyBroker))
+	if err == nil && len(resp.Groups) > 0 && resp.Groups[0].ErrorCode == kerr.GroupAuthorizationFailed.Code {
+		return errSeesNoGroups
+	}
 	return nil
 }
 
