@@ -72,11 +72,21 @@ func planRestore(req *adminpb.PlanRestoreRequest, f restoreFacts) (*adminpb.Plan
 	}
 	if r.Reverses.Kind != 0 {
 		p.resp.Reverses = groupEvent(r.Reverses)
+		p.warnIfInGap(r.Reverses.At)
 	}
 	if f.IsOff {
 		p.warn("history.enable is false, so the history lacks later changes, and this change cannot be undone from it")
 	}
 	return p.resp, p.fitToTopics(r, req.GetAtMs() != 0)
+}
+
+// warnIfInGap warns if the offsets before a change are only the last ones that kcoord has read.
+func (p *restorePlanner) warnIfInGap(at time.Time) {
+	isAround := func(e history.Event) bool { return e.Kind == history.Gap && e.Since.Before(at) && !e.At.Before(at) }
+	if i := slices.IndexFunc(p.Events, isAround); i >= 0 {
+		p.warn("the broker has compacted the commits before the change, so the plan has the offsets of %s, and consumers may read records again",
+			formatEventTime(p.Events[i].Since))
+	}
 }
 
 // checkWanted refuses a topic that the group has never had, and a partition that does not exist. A plan for the others

@@ -105,7 +105,9 @@ func (h *historyService) topics(ctx context.Context, names []string) (map[string
 		return nil, nil
 	}
 	details, err := h.broker.currentTopics(ctx, names)
-	if err != nil {
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return nil, status.Error(codes.PermissionDenied, "kcoord's account may not describe a topic of the group: give it the right Describe on the topics")
+	} else if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
 	logs, _ := h.broker.logRanges(ctx, names) // the plan warns of each partition that is missing here
