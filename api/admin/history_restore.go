@@ -63,7 +63,7 @@ func (h *historyService) PlanRestore(ctx context.Context, req *adminpb.PlanResto
 
 func (h *historyService) readGroup(ctx context.Context, id string, mayAskBroker bool) (planned, error) {
 	g, err := readPlanned(ctx, h.coordinator, h.owners, id, mayAskBroker)
-	if n := h.node(); isAtBroker(err) && n != nil { // the operator may just have followed the advice below
+	if n := h.node(); (isAtBroker(err) || g.isAtBroker && isMissing(g.Observed)) && n != nil { // broker.groups may just have changed
 		n.Owners(ctx, []ownership.Question{{Name: entity.Name{Kind: entity.Group, ID: id}, Recheck: true, NoWait: true}})
 		g, err = readPlanned(ctx, h.coordinator, h.owners, id, mayAskBroker)
 	}

@@ -124,7 +124,7 @@ func (s *site) showPast() map[string]any {
 		s.Do(command, func(n *rig.Node) error {
 			out, err := n.Admin(strings.Fields(command + " -o json")...)
 			var document struct{ Events, Groups []any }
-			err = errors.Join(err, json.Unmarshal([]byte(out), &document))
+			err = errors.Join(err, json.NewDecoder(strings.NewReader(out)).Decode(&document)) // warnings follow it
 			shown[command] = append(document.Events, document.Groups...)
 			return err
 		})

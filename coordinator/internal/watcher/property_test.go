@@ -125,7 +125,10 @@ func TestOffsetsFollowTheBroker(t *testing.T) {
 				case 0, 1, 2:
 					disturb(t, w)
 				case 3:
-					w.broker.compact(rapid.Bool().Draw(t, "drops tombstones"))
+					if w.broker.compact(false); rapid.Bool().Draw(t, "drops tombstones") {
+						time.Sleep(time.Second) // delete.retention.ms lets a running read end
+						w.broker.compact(true)
+					}
 				case 4:
 					w.broker.elect(rapid.SampledFrom(groupIDs).Draw(t, "group"), rapid.IntRange(1, 3).Draw(t, "lost"))
 				}

@@ -143,7 +143,7 @@ func (s *session) begin(id string, g *group, partition int32, at millis) step {
 		g.partition, g.through = partition, topiclog.Position{}
 	}
 	if g.wasOwn && !isOwn {
-		s.findLastEnd(g)
+		g.setEnd(s.lastEnd(g))
 	}
 	g.wasOwn = isOwn
 	isMirrors := at <= g.quietUntil
@@ -151,15 +151,20 @@ func (s *session) begin(id string, g *group, partition int32, at millis) step {
 		g.isCopy = false
 	}
 	return step{
-		g: g, at: max(min(at, s.now), g.latest), topics: s.o.Catalog(), authors: &s.authors,
+		g: g, at: max(min(at, s.now), g.latest), previous: g.latest, topics: s.o.Catalog(), authors: &s.authors,
 		isQuiet: isOwn || isMirrors || !s.o.History.Settings().Enabled,
 	}
 }
 
-// findLastEnd finds out until when the records of a group are the mirror's.
-func (s *session) findLastEnd(g *group) {
+func (s *session) lastEnd(g *group) history.Event {
 	end, err := s.o.History.LastEnd(s.shardOf(g.id), g.id)
-	if s.fatal = cmp.Or(s.fatal, err); end.Kind == 0 {
+	s.fatal = cmp.Or(s.fatal, err)
+	return end
+}
+
+// setEnd notes until when the records of a group are the mirror's. The event is the group's last end in kcoord, or zero.
+func (g *group) setEnd(end history.Event) {
+	if end.Kind == 0 {
 		return
 	}
 	g.quietUntil = millis(end.At.UnixMilli())
@@ -190,6 +195,12 @@ func (s *session) finish(st *step) {
 	}
 	if st.hasReplaced && g.partition != polled && s.partitions[g.partition].gap != nil {
 		s.partitions[g.partition].gap.isPassed = true
+	}
+	if len(st.events) > 0 && st.previous > 0 { // kcoord may have imported and deleted the group since its previous change
+		if end := s.lastEnd(g); end.Kind != history.GivenBack && !end.At.Before(st.previous.time()) {
+			g.setEnd(end)
+			st.isQuiet = st.at <= g.quietUntil
+		}
 	}
 	if !st.isQuiet && (len(st.entries) > 0 || len(g.members) > 0) { // a client uses the name again
 		g.isCopy = false

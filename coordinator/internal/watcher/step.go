@@ -12,10 +12,12 @@ import (
 
 // step is one change of a group: a commit, or else deletions and changes of its members.
 type step struct {
-	g       *group
-	at      millis
-	topics  *kgroup.Catalog
-	authors *authors // may be nil
+	g  *group
+	at millis
+	// previous is the time of the group's change before this one.
+	previous millis
+	topics   *kgroup.Catalog
+	authors  *authors // may be nil
 	// isQuiet means that the step has no events.
 	isQuiet bool
 	// mayLackPast means that earlier records of the group may be missing. So an unknown offset may not be new.
