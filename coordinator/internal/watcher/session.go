@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -175,24 +174,9 @@ func (g *group) setEnd(end history.Event) {
 	}
 }
 
-// isLateCopy reports whether the events of a step are the mirror's, because kcoord has taken and deleted the group since the
-// watcher last looked at its owner.
-func (s *session) isLateCopy(st *step) bool {
-	if !slices.ContainsFunc(st.events, func(d draft) bool { return len(d.Changes) > 0 }) {
-		return false
-	}
-	end, err := s.o.History.LastEnd(s.shardOf(st.g.id), st.g.id)
-	s.fatal = cmp.Or(s.fatal, err)
-	return end.Kind != 0 && end.Kind != history.GivenBack && st.at <= millis(end.At.UnixMilli()).add(mirrorDelay)
-}
-
 // finish is decoder.finish.
 func (s *session) finish(st *step) {
 	g := st.g
-	if s.isLateCopy(st) {
-		s.findLastEnd(g)
-		st.isQuiet = true
-	}
 	if st.hasReplaced && g.partition != polled && s.partitions[g.partition].gap != nil {
 		s.partitions[g.partition].gap.isPassed = true
 	}
