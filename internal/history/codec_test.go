@@ -57,6 +57,14 @@ func TestContextsRoundTrip(t *testing.T) {
 	}
 }
 
+func TestEventOfTheBrokerRoundTrips(t *testing.T) {
+	const stored = "\x01\x10\x04x\x02\x88\x01\x02\x92\x01\f*\x01c2\x02/h:\x01m@\x06"
+	e := Event{Kind: Reset, IsCommit: true, Source: BrokerLog, Presumed: Actor{ClientID: "c", Host: "/h", MemberID: "m", Generation: 3}}
+	if got, ok := DecodeEvent([]byte(stored)); !ok || !reflect.DeepEqual(got, e) || string(AppendEvent(nil, e)) != stored {
+		t.Errorf("read as %+v, %t, and written as %q", got, ok, AppendEvent(nil, e))
+	}
+}
+
 func TestStepsRoundDown(t *testing.T) {
 	for _, n := range []int64{1, 7, 8, 9, 15, 16, 1000, 1 << 40, math.MaxInt64} {
 		if got := StepOf(n).Records(); got > n || got < n-n/5 {
