@@ -3,9 +3,11 @@ package coordinator
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/binary"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
@@ -52,6 +54,12 @@ func (n *Node) ScanGroups(shard int, visit func(group.Scanned)) error {
 	return nil
 }
 
+// OffsetsRetention returns the setting offsets.retention.minutes.
+func (n *Node) OffsetsRetention() time.Duration { return n.groupConfig.Load().Retention }
+
+// UnusualGroups returns the groups of both owners whose history may have a recent reset, or many recent rebalances.
+func (n *Node) UnusualGroups(ctx context.Context) ([]string, error) { return n.history.Unusual(ctx) }
+
 // storedScan collects the offsets of one stored group after the other. These groups have no members.
 type storedScan struct {
 	ids   []string
@@ -72,7 +80,7 @@ func (s *storedScan) add(i int, at storage.Offset, r storage.Record) {
 		var v groupmeta.OffsetCommitValue
 		_, err := v.Decode(r.Value)
 		s.isUnreadable = s.isUnreadable || err != nil
-		s.put(at, s.offsets[len(s.offsets)-1].Topic, int32(binary.BigEndian.Uint32(r.Key[n:])), v.Offset)
+		s.put(at, s.offsets[len(s.offsets)-1].Topic, int32(binary.BigEndian.Uint32(r.Key[n:])), v.Offset, v.CommitTimestamp)
 		return
 	}
 	s.topicKey = s.topicKey[:0]
@@ -80,15 +88,15 @@ func (s *storedScan) add(i int, at storage.Offset, r storage.Record) {
 	case state.KindUnreadable:
 		s.isUnreadable = true
 	case state.KindOffset:
-		s.put(at, rec.Topic, rec.Partition, rec.Offset.Offset)
+		s.put(at, rec.Topic, rec.Partition, rec.Offset.Offset, rec.Offset.Committed.UnixMilli())
 		if s.hasLegacy = s.hasLegacy || rec.LegacyKey; !rec.LegacyKey {
 			s.topicKey = append(s.topicKey, r.Key[:len(r.Key)-4]...)
 		}
 	}
 }
 
-func (s *storedScan) put(at storage.Offset, topic string, partition int32, offset int64) {
-	s.offsets, s.at = append(s.offsets, lag.Offset{Topic: topic, Partition: partition, Offset: offset}), append(s.at, at)
+func (s *storedScan) put(at storage.Offset, topic string, partition int32, offset, committed int64) {
+	s.offsets, s.at = append(s.offsets, lag.Offset{Topic: topic, Partition: partition, Offset: offset, Committed: max(committed, 0)}), append(s.at, at)
 }
 
 // advance visits the groups before an index.

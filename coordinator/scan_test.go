@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -25,11 +26,11 @@ func TestScanEqualsFetch(t *testing.T) {
 	defer disk.Close()
 	for _, b := range []storage.Backend{disk, newDisk(t)} {
 		offset := func(id, topic string, partition int32, offset int64) state.Record {
-			return state.Record{Kind: state.KindOffset, Group: id, Topic: topic, Partition: partition, Offset: state.Offset{Offset: offset}}
+			return state.Record{Kind: state.KindOffset, Group: id, Topic: topic, Partition: partition, Offset: state.Offset{Offset: offset, Committed: time.UnixMilli(offset)}}
 		}
 		legacy := func(partition int32, offset int64) state.Record {
 			key := fmt.Appendf(nil, "\x00\x00\x00\x06legacy\x00\x01t\x00\x00\x00%c", partition)
-			return state.Exactly(key, fmt.Appendf(make([]byte, 9), "%c%s", offset, make([]byte, 10)))
+			return state.Exactly(key, fmt.Appendf(make([]byte, 9), "%c%s%[1]c", offset, make([]byte, 9)))
 		}
 		deleted := offset("a", "t", 1, 0)
 		deleted.Tombstone = true
@@ -56,7 +57,7 @@ func TestScanEqualsFetch(t *testing.T) {
 			var want []lag.Offset
 			for _, topic := range fetched.Topics {
 				for _, p := range topic.Partitions {
-					want = append(want, lag.Offset{Topic: topic.Topic, Partition: p.Partition, Offset: p.Offset})
+					want = append(want, lag.Offset{Topic: topic.Topic, Partition: p.Partition, Offset: p.Offset, Committed: p.Offset})
 				}
 			}
 			if got.IsUnreadable != (id == "damaged") || !got.IsUnreadable && !slices.Equal(got.Offsets, want) {

@@ -78,6 +78,12 @@ func (g *groups) nameBrokersTxns(ctx context.Context, described []*adminpb.Descr
 			}
 		}
 	}
+	open, _ := g.broker.describeOpen(ctx, listed) // after an error, only the start is missing
+	for _, x := range open {
+		for _, b := range unknown[x.ProducerId] {
+			b.StartedMs = x.StartedMs
+		}
+	}
 	return err
 }
 

@@ -11,11 +11,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/lags"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/recordbin"
 )
 
@@ -40,7 +43,12 @@ const maxRecalled = 100
 
 // DescribeGroups describes each group.
 func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroupsRequest) (*adminpb.DescribeGroupsResponse, error) {
-	resp := &adminpb.DescribeGroupsResponse{}
+	resp, addFindings := &adminpb.DescribeGroupsResponse{}, func([]*adminpb.DescribedGroup) {}
+	if req.GetOffsets() && g.node() != nil {
+		ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+		defer cancel()
+		addFindings = g.startJudging(ctx)
+	}
 	for _, id := range req.GetGroups() {
 		o, err := askGroup[group.Observed](ctx, g.coordinator, group.Observe{Group: id})
 		if isAtBroker(err) {
@@ -71,17 +79,71 @@ func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroups
 			}
 		}
 	}
+	addFindings(resp.Groups)
 	return resp, nil
+}
+
+// startJudging gets the shared snapshot in the background. The result waits for it, and sets the findings of groups.
+func (g *groups) startJudging(ctx context.Context) func([]*adminpb.DescribedGroup) {
+	judge, done := lags.Judge{Node: g.node()}, make(chan struct{})
+	go func() {
+		defer close(done)
+		_ = panics.Catch(func() { judge.Snapshot = g.lags.Quick(ctx, LagSource(judge.Node, g.broker)) }) // the groups are then not judged
+	}()
+	return func(described []*adminpb.DescribedGroup) {
+		for _, d := range described {
+			if d.ErrorCode != 0 {
+				continue
+			}
+			<-done
+			l := &adminpb.ListedGroup{Group: d.Group, Type: d.Type, Owner: OwnerBroker}
+			if !d.AtBroker {
+				l.Owner = OwnerKcoord
+				g.owners.addOwners(&adminpb.ListGroupsResponse{Groups: []*adminpb.ListedGroup{l}})
+			}
+			for _, o := range d.Offsets {
+				l.LostRecords = lags.IfAny(l.GetLostRecords() + o.GetLostRecords())
+			}
+			judge.Complete(l)
+			d.Findings = l.Findings
+		}
+	}
 }
 
 // brokersGroup describes a group that the broker owns, as far as the request asks for that.
 func (g *groups) brokersGroup(ctx context.Context, id string, req *adminpb.DescribeGroupsRequest) *adminpb.DescribedGroup {
 	if b := g.owners.brokers(); b != nil && req.GetBroker() {
-		return describeAtBroker(ctx, b, id, req.GetOffsets())
+		d := describeAtBroker(ctx, b, id, req.GetOffsets())
+		if n := g.node(); d.ErrorCode == 0 && isWatching(n) {
+			addWatched(ctx, n, d, req)
+		}
+		return d
 	}
 	d := undescribed(id, kerr.GroupIDNotFound)
 	d.AtBroker = true
 	return d
+}
+
+// addWatched adds the times of the latest commit and rebalance, which the broker does not report. It leaves them out if the
+// watcher is behind.
+func addWatched(ctx context.Context, n *coordinator.Node, d *adminpb.DescribedGroup, req *adminpb.DescribeGroupsRequest) {
+	if len(req.GetGroups()) == 1 {
+		_ = syncWatcher(ctx, n, d.Group, syncTimeout)
+	}
+	found, exists := n.Watcher().Find(d.Group)
+	if !exists || !n.Watcher().IsCurrent(d.Group) {
+		return
+	}
+	if req.GetOffsets() {
+		d.LastCommitMs = millis(found.Committed)
+	}
+	if len(req.GetGroups()) > maxRecalled {
+		return
+	}
+	events, _ := readHistory(ctx, n, d.Group, history.Query{Kinds: []history.Kind{history.Rebalanced}, Last: 1})
+	if len(events) > 0 && !events[0].At.Before(found.Rebalanced) {
+		d.Rebalance = groupEvent(events[0]).GetRebalance().GetRebalance()
+	}
 }
 
 // addEnds sets the log ranges and lags of all groups with one request to the broker.

@@ -80,16 +80,10 @@ func (h *historyService) judge(ctx context.Context, id string, until time.Time, 
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		logs, err := h.broker.logRanges(ctx, topics)
-		starts := map[restore.Partition]history.Position{}
-		for topic, partitions := range logs {
-			for n, log := range partitions {
-				starts[restore.Partition{Topic: topic, Number: n}] = history.Position{Offset: log.Start, TopicID: log.TopicID}
-			}
-		}
 		if err != nil {
 			warnings = []string{fmt.Sprintf("kcoord could not check all partitions for a jump over deleted records: %v", err)}
 		}
-		return starts
+		return logStarts(logs, topics)
 	})
 	return events, warnings, nil
 }

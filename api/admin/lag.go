@@ -30,8 +30,12 @@ type lagSource struct {
 
 // Together, these limits are shorter than the wait of a scrape, so that it gets the lag of the other brokers if one hangs.
 const (
-	rangesTimeout = 4 * time.Second
+	syncTimeout   = 300 * time.Millisecond
+	rangesTimeout = 3600 * time.Millisecond
 	agesTimeout   = 800 * time.Millisecond // the searches continue in the background
+	// The evidence gets the rest of computeTimeout, within these limits.
+	minEvidenceTimeout, maxEvidenceTimeout = 100 * time.Millisecond, 2 * time.Second
+	computeTimeout                         = 4800 * time.Millisecond
 )
 
 func (s lagSource) Shards() int { return int(s.node.Partitions()) }
@@ -48,33 +52,58 @@ func (s lagSource) Lines(queries []timeline.Query) []*timeline.Line {
 	return s.broker.allAges.Find(ctx, queries)
 }
 
+// isWatching is false while the broker cannot own groups.
+func isWatching(n *coordinator.Node) bool {
+	return n != nil && n.Watcher() != nil && n.CheckOwners() == nil
+}
+
+// Prepare waits briefly for the broker's latest commits. Scan reports a watcher that is further behind.
+func (s lagSource) Prepare() {
+	if isWatching(s.node) {
+		ctx, cancel := context.WithTimeout(context.Background(), syncTimeout)
+		defer cancel()
+		_ = s.node.Watcher().SyncAll(ctx)
+	}
+}
+
+// Scan visits the broker's groups last, because their offsets are complete if a group moves meanwhile.
 func (s lagSource) Scan(shard int, visit func(lag.Scanned)) error {
-	var unreadable, panicked error
-	add := func(g group.Scanned) {
+	var unreadable, panicked, watchErr error
+	err := s.node.ScanGroups(shard, func(g group.Scanned) {
 		if g.IsUnreadable {
 			unreadable = fmt.Errorf("group %q has an unreadable record", g.ID)
-			return
-		}
-		if g.Members == nil {
-			visit(lag.Scanned{ID: g.ID, Offsets: slices.DeleteFunc(g.Offsets, isNegative)})
-			return
-		}
-		r := g.Members.Rebalance
-		scanned := lag.Scanned{
-			ID: g.ID, Offsets: offsetsToRead(g.Offsets, *g.Members),
-			Active: slices.MaxFunc([]time.Time{g.Committed, r.Began, r.Ended}, time.Time.Compare),
-		}
-		if r.Running() {
-			scanned.RebalancingSince = r.Began
-		}
-		visit(scanned)
-	}
-	err := s.node.ScanGroups(shard, func(g group.Scanned) {
-		if panicked == nil {
-			panicked = panics.Catch(func() { add(g) })
+		} else if panicked == nil {
+			panicked = panics.Catch(func() { visit(scanned(g)) })
 		}
 	})
-	return cmp.Or(panicked, err, unreadable)
+	if isWatching(s.node) && panicked == nil {
+		watchErr = s.node.Watcher().Scan(shard, func(g coordinator.WatchedGroup) {
+			visit(lag.Scanned{
+				ID: g.ID, IsAtBroker: true, Members: g.Members, Offsets: g.Offsets, Committed: g.Committed, Rebalanced: g.Rebalanced, RetainedSince: g.RetainedSince,
+			})
+		})
+	}
+	return cmp.Or(panicked, err, unreadable, lag.NewBrokerError(watchErr))
+}
+
+// scanned converts a group of kcoord.
+func scanned(g group.Scanned) lag.Scanned {
+	s := lag.Scanned{ID: g.ID, Rebalanced: g.Emptied}
+	var first, last int64
+	for _, o := range g.Offsets {
+		first, last = min(cmp.Or(first, o.Committed), o.Committed), max(last, o.Committed)
+	}
+	s.Committed, s.RetainedSince = time.UnixMilli(last), time.UnixMilli(max(first, g.Emptied.UnixMilli()))
+	if g.Members == nil {
+		s.Offsets = slices.DeleteFunc(g.Offsets, isNegative)
+		return s
+	}
+	r := g.Members.Rebalance
+	s.Members, s.Offsets, s.Rebalanced = max(len(g.Members.Members), 1), offsetsToRead(g.Offsets, *g.Members), r.Ended
+	if r.Running() {
+		s.Rebalanced, s.RebalancingSince = r.Began, r.Began
+	}
+	return s
 }
 
 // newLags returns the service Lags.
@@ -107,15 +136,25 @@ func (b lagsBackend) Lag(ctx context.Context, n *coordinator.Node) *lag.Snapshot
 
 func (b lagsBackend) AddOwners(resp *adminpb.ListGroupsResponse) { b.groups.owners.addOwners(resp) }
 
-func (b lagsBackend) BrokerGroups(ctx context.Context) *adminpb.ListGroupsResponse {
+func (b lagsBackend) BrokerGroups(ctx context.Context) *lags.BrokerList {
 	req, resp := &adminpb.ListGroupsRequest{Broker: true, Lag: true}, &adminpb.ListGroupsResponse{}
-	b.groups.addBrokerLag(ctx, resp, b.groups.owners.addBrokerGroups(ctx, req, nil, resp))
-	return resp
+	list := b.groups.addBrokerLag(ctx, resp, b.groups.owners.addBrokerGroups(ctx, req, nil, resp))
+	if n := b.options.node(); isWatching(n) {
+		list.Sampled = errorText(n.Watcher().Status().Sampled)
+	}
+	return list
 }
 
 func (b lagsBackend) Offsets(ctx context.Context, id string) ([]*adminpb.PartitionOffset, error) {
 	offsets, err := committedOffsets(ctx, b.options.Coordinator, id, nil)
-	if isAtBroker(err) || isHidden(err) {
+	if brokers := b.groups.owners.brokers(); isAtBroker(err) && brokers != nil && isWatching(b.options.node()) {
+		_ = syncWatcher(ctx, b.options.node(), id, syncTimeout) // otherwise the chart lacks the latest events
+		d := describeAtBroker(ctx, brokers, id, true)
+		if d.AtBroker && d.ErrorCode != 0 {
+			return nil, status.Errorf(codes.Unavailable, "the broker owns group %q, and %s", id, d.Error)
+		}
+		return append(d.Offsets, d.Uncommitted...), nil
+	} else if isAtBroker(err) || isHidden(err) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,13 +20,17 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
 
+func withoutFindings(response string) string {
+	return regexp.MustCompile(`,"findings":\[.*?}]`).ReplaceAllString(response, "")
+}
+
 func TestListGroupsWithLag(t *testing.T) {
 	w := newHarness(t)
 	w.commit("late", 0, 4)
 	w.commit("late", 1, 5)
 	w.commit("beyond", 0, 15)
 	w.commit("beyond", 1, 9)
-	got := w.call("Groups/ListGroups", `{"lag":true}`)
+	got := withoutFindings(w.call("Groups/ListGroups", `{"lag":true}`))
 	if want := `{"groups":[{"group":"beyond","state":"Empty","type":"classic","lag":"1","unknown_partitions":1},{"group":"late","state":"Empty","type":"classic","lag":"11"}]}`; got != want {
 		t.Errorf("%s, not %s", got, want)
 	}
@@ -40,7 +45,7 @@ func TestListGroupsWithLag(t *testing.T) {
 	// Without a broker, the groups are listed nevertheless.
 	w.cluster.Close()
 	w.apiBroker.timeout = 200 * time.Millisecond
-	got = w.call("Groups/ListGroups", `{"lag":true,"pattern":"late"}`)
+	got = withoutFindings(w.call("Groups/ListGroups", `{"lag":true,"pattern":"late"}`))
 	if want := `{"groups":[{"group":"late","state":"Empty","type":"classic","unknown_partitions":2}],"ends_unknown":"the `; !strings.HasPrefix(got, want) {
 		t.Errorf("%s does not begin with %s", got, want)
 	}
@@ -141,28 +146,34 @@ func TestSurveyGroups(t *testing.T) {
 		}
 	}
 	for req, want := range map[*adminpb.SurveyGroupsRequest]string{
-		{}:                               "4: Many current few many-deleted",
-		{Sort: "lag"}:                    "4: Many few current many-deleted",
-		{Sort: "seconds", Skip: 2}:       "4: current many-deleted",
-		{Sort: "lag", Skip: 1, Limit: 1}: "4: few",
-		{Search: "mAN"}:                  "2: Many many-deleted",
-		{Skip: math.MaxInt32}:            "4:",
+		{}:                                 "4: Many current few many-deleted",
+		{Sort: "lag"}:                      "4: Many few current many-deleted",
+		{Sort: "seconds", Skip: 2}:         "4: current many-deleted",
+		{Sort: "lag", Skip: 1, Limit: 1}:   "4: few",
+		{Search: "mAN"}:                    "2: Many many-deleted",
+		{State: "stable"}:                  "1: few",
+		{Owner: "broker"}:                  "0:",
+		{Owner: "kcoord", Topic: "orders"}: "3: Many current few",
+		{Skip: math.MaxInt32}:              "4:",
 	} {
 		resp := survey(req)
 		got := fmt.Sprint(resp.Matches, ":")
 		for _, g := range resp.Groups {
 			got += " " + g.Group
 		}
-		totals := &adminpb.GroupTotals{Groups: 4, GroupsWithMembers: 1, Members: 1, GroupsWithLag: 2, Lag: 13}
+		totals := &adminpb.GroupTotals{Groups: 4, GroupsWithMembers: 1, Members: 1, GroupsWithLag: 2, Lag: 13, LateGroups: 2, UnjudgedGroups: 3}
 		if got != want || !proto.Equal(resp.Totals, totals) || resp.Stalled.Count > 0 { // few has just begun
 			t.Errorf("%v: %s, not %s; %v", req, got, want, resp)
 		}
+	}
+	if all := survey(&adminpb.SurveyGroupsRequest{State: "Empty"}).TopicTotals; len(all) != 1 || all[0].Groups != 2 || all[0].Lag != 12 || !all[0].Partial {
+		t.Errorf("the totals of the topics: %v", all)
 	}
 	got, want := survey(&adminpb.SurveyGroupsRequest{}).Groups[0].GetLagSeconds(), time.Since(recordsFrom).Seconds()
 	if math.Abs(got-want) > 0.05*want {
 		t.Errorf("%f seconds, not %f", got, want)
 	}
-	for req, call := range map[string]string{`{"sort":"age"}`: "SurveyGroups", `{"skip":-1}`: "SurveyGroups", `{"limit":1001}`: "SurveyGroups", `{"since_ms":5,"until_ms":5}`: "ListGroupLag"} {
+	for req, call := range map[string]string{`{"sort":"age"}`: "SurveyGroups", `{"skip":-1}`: "SurveyGroups", `{"owner":"me"}`: "SurveyGroups", `{"limit":1001}`: "SurveyGroups", `{"since_ms":5,"until_ms":5}`: "ListGroupLag"} {
 		if st, _ := w.mustFail("Lags/"+call, req); st.Code() != codes.InvalidArgument {
 			t.Errorf("%s: %v", req, st)
 		}

@@ -53,6 +53,12 @@ func (tickingLogs) Read(context.Context, map[timeline.Partition]timeline.Span) m
 	return nil
 }
 
+// Investigate reads only the history.
+func (l tickingLogs) Investigate(s *lag.Snapshot, logs lag.Ranges, previous lag.Evidence) (e lag.Evidence) {
+	e.Pasts, e.Failure = l.readPasts(context.Background(), s, logs, l.findSuspects(s).late, previous.Pasts)
+	return e
+}
+
 type tickingBackend struct {
 	lagsBackend
 	logs tickingLogs
@@ -72,8 +78,8 @@ func (b tickingBackend) Lines(_ context.Context, queries []timeline.Query) []*ti
 
 func (tickingBackend) HasAges() bool { return true }
 
-func (tickingBackend) BrokerGroups(context.Context) *adminpb.ListGroupsResponse {
-	return &adminpb.ListGroupsResponse{}
+func (tickingBackend) BrokerGroups(context.Context) *lags.BrokerList {
+	return &lags.BrokerList{ListGroupsResponse: &adminpb.ListGroupsResponse{}}
 }
 
 // withFakeTime runs a test with a real node and its service Lags.

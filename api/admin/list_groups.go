@@ -13,7 +13,6 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/admin/internal/lags"
-	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/lag"
 )
@@ -39,15 +38,21 @@ func (g *groups) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest)
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(resp.Groups, func(a, b *adminpb.ListedGroup) int { return cmp.Compare(a.Group, b.Group) })
+	slices.SortFunc(resp.Groups, compareGroups)
 	g.owners.addOwners(resp)
+	judge := lags.Judge{Node: g.node()}
 	if req.GetLag() {
-		if err := g.addLag(ctx, req, resp, began); err != nil {
+		if judge.Snapshot, err = g.awaitLag(ctx, req, resp, began); err != nil {
 			return nil, err
 		}
 	}
 	if resp.NextPage == nil {
 		g.addBrokerLag(ctx, resp, g.owners.addBrokerGroups(ctx, req, pattern, resp))
+	}
+	if req.GetLag() && judge.Node != nil {
+		for _, l := range slices.Concat(resp.Groups, resp.BrokerGroups) {
+			judge.Complete(l)
+		}
 	}
 	return resp, nil
 }
@@ -91,33 +96,29 @@ func (g *groups) listPage(ctx context.Context, req *adminpb.ListGroupsRequest, l
 	return resp, nil
 }
 
-// addLag sets the lag of kcoord's groups. A group has none while it moves, because its offsets may be incomplete.
-func (g *groups) addLag(ctx context.Context, req *adminpb.ListGroupsRequest, resp *adminpb.ListGroupsResponse, began time.Time) error {
+// awaitLag returns the lag of all groups, or nil. It sets the fields of the response that say what the lag lacks.
+func (g *groups) awaitLag(ctx context.Context, req *adminpb.ListGroupsRequest, resp *adminpb.ListGroupsResponse, began time.Time) (*lag.Snapshot, error) {
 	node := g.node()
 	if node == nil {
 		resp.OffsetsUnknown = "this server cannot scan its groups"
-		return nil
+		return nil, nil
 	}
 	snapshot := g.lag(ctx, req, LagSource(node, g.broker))
 	if err := ctx.Err(); err != nil {
-		return status.FromContextError(err).Err()
+		return nil, status.FromContextError(err).Err()
 	}
 	if snapshot == nil {
 		resp.EndsUnknown = "kcoord is still computing the lag: try again"
-		return nil
+		return nil, nil
 	}
 	resp.EndsUnknown, resp.OffsetsUnknown = errorText(snapshot.EndsUnknown), errorText(snapshot.GroupsUnknown)
+	if req.GetBroker() {
+		resp.OffsetsUnknown = cmp.Or(resp.OffsetsUnknown, errorText(snapshot.BrokerUnknown))
+	}
 	if snapshot.Began.Before(began) {
 		resp.LagAgeMs = new(time.Since(snapshot.Began).Milliseconds())
 	}
-	for _, l := range resp.Groups {
-		found, ok := snapshot.Find(int(coordinator.ShardOf(l.Group, int(node.Partitions()))), l.Group)
-		if !ok || l.MovingTo != "" {
-			continue
-		}
-		lags.SetLag(l, &found)
-	}
-	return nil
+	return snapshot, nil
 }
 
 // recentLagTimeout is shorter than the time limit of kcoord's commands, so that they list the groups in any case.
@@ -139,16 +140,18 @@ func (g *groups) lag(ctx context.Context, req *adminpb.ListGroupsRequest, source
 	return get(ctx, source)
 }
 
-// addBrokerLag sets the lag of the broker's groups from their offsets.
-func (g *groups) addBrokerLag(ctx context.Context, resp *adminpb.ListGroupsResponse, offsets map[string][]*adminpb.PartitionOffset) {
-	all := slices.Concat(slices.Collect(maps.Values(offsets))...)
+// addBrokerLag sets the lag of those groups of the broker whose offsets were fetched.
+func (g *groups) addBrokerLag(ctx context.Context, resp *adminpb.ListGroupsResponse, offsets map[string][]*adminpb.PartitionOffset) *lags.BrokerList {
+	list, all := &lags.BrokerList{ListGroupsResponse: resp}, slices.Concat(slices.Collect(maps.Values(offsets))...)
 	if len(all) == 0 {
-		return
+		return list
 	}
 	logs, unknown := addLags(ctx, g.broker, all)
 	resp.EndsUnknown = cmp.Or(resp.EndsUnknown, unknown)
 	for _, l := range resp.BrokerGroups {
-		own := offsets[l.Group]
-		lags.SumLag(l, slices.Concat(own, otherPartitions(logs, own)), unknown != "", !g.broker.SkipAges)
+		if own := offsets[l.Group]; len(own) > 0 {
+			list.SetLag(l, slices.Concat(own, otherPartitions(logs, own)), unknown != "", !g.broker.SkipAges)
+		}
 	}
+	return list
 }

@@ -20,7 +20,7 @@ func TestOddAssignments(t *testing.T) {
 		topics = append(topics, kmsg.ConsumerMemberAssignmentTopic{Topic: name, Partitions: []int32{0, 0, -1, math.MinInt32, math.MaxInt32}})
 	}
 	w.joinWith("odd", topics...)
-	listed := w.call("Groups/ListGroups", `{"lag":true}`)
+	listed := withoutFindings(w.call("Groups/ListGroups", `{"lag":true}`))
 	if !strings.Contains(listed, `"lag":"3"`) || !strings.HasSuffix(listed, `"lag":"6"}]}`) {
 		t.Errorf("the list is %s", listed)
 	}
@@ -58,7 +58,7 @@ func TestForbiddenTopic(t *testing.T) {
 		}
 		return &resp, nil, true
 	})
-	if got := w.call("Groups/ListGroups", `{"lag":true}`); !strings.Contains(got, `"lag":"6"}],"ends_unknown":"secret: TOPIC_AUTHORIZATION_FAILED`) {
+	if got := withoutFindings(w.call("Groups/ListGroups", `{"lag":true}`)); !strings.Contains(got, `"lag":"6"}],"ends_unknown":"secret: TOPIC_AUTHORIZATION_FAILED`) {
 		t.Errorf("the list is %s", got)
 	}
 }

@@ -164,7 +164,8 @@ func (o owners) addTxnOwners(listed []*adminpb.ListedTransaction) {
 	}
 }
 
-// addBrokerGroups lists the broker's groups. If the request asks for lag, it returns their offsets.
+// addBrokerGroups lists the broker's groups. If the request asks for lag, it returns the offsets of those that the
+// watcher does not know.
 func (o owners) addBrokerGroups(ctx context.Context, req *adminpb.ListGroupsRequest, pattern *regexp.Regexp, resp *adminpb.ListGroupsResponse) map[string][]*adminpb.PartitionOffset {
 	b := o.brokers()
 	if b == nil || !req.GetBroker() {
@@ -178,22 +179,48 @@ func (o owners) addBrokerGroups(ctx context.Context, req *adminpb.ListGroupsRequ
 	})
 	ctx, cancel = context.WithTimeout(ctx, 3*brokerTimeout)
 	defer cancel()
+	moving, offsets := o.moving(entity.Group), map[string][]*adminpb.PartitionOffset{}
+	add := func(g *cluster.Group, members int) {
+		l := &adminpb.ListedGroup{
+			Group: validText(g.Group), State: g.GroupState, Type: g.GroupType, ProtocolType: validText(g.ProtocolType), Owner: OwnerBroker, MovingTo: moving[g.Group],
+		}
+		if resp.BrokerGroups = append(resp.BrokerGroups, l); req.GetLag() {
+			l.Members = int32(members)
+		}
+	}
+	if n := o(); isWatching(n) && n.Watcher().Status().Problem == nil {
+		all = slices.DeleteFunc(all, func(g *cluster.Group) bool {
+			if pattern != nil && !pattern.MatchString(g.Group) {
+				return true
+			}
+			found, isWatched := n.Watcher().Find(g.Group)
+			if isWatched && !n.HasGroup(g.Group) {
+				add(g, found.Members)
+			}
+			return isWatched
+		})
+	}
 	all, deleted, err := keepBrokers(ctx, o, entity.Group, all, func(g *cluster.Group) string { return g.Group }, pattern, o().HasGroup)
 	resp.DeletedGroups = slices.DeleteFunc(deleted, o().HasGroup) // a take may have ended since
 	if req.GetLag() {
 		err = cmp.Or(err, brokerError(cluster.AddMembers(ctx, b, all)), brokerError(cluster.AddOffsets(ctx, b, all)))
 	}
 	resp.BrokerUnknown = errorText(cmp.Or(brokerError(listErr), err))
-	moving, offsets := o.moving(entity.Group), map[string][]*adminpb.PartitionOffset{}
 	for _, g := range all {
-		l := &adminpb.ListedGroup{
-			Group: validText(g.Group), State: g.GroupState, Type: g.GroupType, ProtocolType: validText(g.ProtocolType), Members: int32(len(g.Members)),
-			Owner: OwnerBroker, MovingTo: moving[g.Group],
-		}
-		resp.BrokerGroups, offsets[l.Group] = append(resp.BrokerGroups, l), brokerOffsetsToRead(g)
+		add(g, len(g.Members))
+		offsets[validText(g.Group)] = brokerOffsetsToRead(g)
 	}
+	// Two brokers can list a group while its coordinator moves, and the page of kcoord's groups has one that was given back since.
+	slices.SortFunc(resp.BrokerGroups, compareGroups)
+	resp.BrokerGroups = slices.CompactFunc(resp.BrokerGroups, func(a, b *adminpb.ListedGroup) bool { return a.Group == b.Group })
+	resp.Groups = slices.DeleteFunc(resp.Groups, func(l *adminpb.ListedGroup) bool {
+		_, isGivenBack := slices.BinarySearchFunc(resp.BrokerGroups, l, compareGroups)
+		return isGivenBack
+	})
 	return offsets
 }
+
+func compareGroups(a, b *adminpb.ListedGroup) int { return strings.Compare(a.Group, b.Group) }
 
 func isSelected(filter []string, value string) bool {
 	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(strings.TrimSpace(f), value) })

@@ -378,6 +378,9 @@ func (t *transactions) ListOpenTransactions(ctx context.Context, req *adminpb.Li
 			})
 		})
 	}
+	if req.GetBroker() {
+		t.addOpenAtBroker(ctx, resp, limit)
+	}
 	if err := all.Wait(); err != nil {
 		return nil, err
 	}

@@ -100,5 +100,5 @@ func (j *Journal) nextKey(name entity.Name, e Event) Key {
 
 func written(k Key, e Event, replacedBytes int) (Record, Written) {
 	rec := Record{k.Bytes(), AppendEvent(nil, e)}
-	return rec, Written{k, rec.size() - replacedBytes}
+	return rec, Written{k, rec.size() - replacedBytes, HintOf(&e)}
 }

@@ -1,6 +1,10 @@
 package history
 
-import "github.com/kcoord/kcoord/internal/entity"
+import (
+	"slices"
+
+	"github.com/kcoord/kcoord/internal/entity"
+)
 
 // Record is a history record. A nil Value deletes it.
 type Record struct{ Key, Value []byte }
@@ -20,4 +24,30 @@ func (p Put) Entity() (id string, one bool) { return p.ID, false }
 type Written struct {
 	Key
 	Bytes int // of the key and the value; for a repeated event, by how much they have grown
+	Hint  Hint
+}
+
+// Hint says why a diagnosis may have to read the history of a group.
+type Hint uint8
+
+const (
+	NoHint Hint = iota
+	// MayBeReset means that restore.Judge may find a reset in the event.
+	MayBeReset
+	IsRebalance
+)
+
+// HintOf returns the hint for an event. It has none for the first commit after a restart, because all groups have one.
+func HintOf(e *Event) Hint {
+	isJump := func(c Change) bool {
+		step := c.After.Offset - c.Before.Offset
+		return c.Before.Offset >= 0 && c.Committer != UnknownCommitter && step > MinJump && step/JumpFactor > c.Usual.Records()
+	}
+	switch {
+	case e.Kind == Rebalanced:
+		return IsRebalance
+	case e.Kind == Reset, e.Kind == Rewind, e.Kind == Committed && !e.Sender().IsMember() && slices.ContainsFunc(e.Changes, isJump):
+		return MayBeReset
+	}
+	return NoHint
 }

@@ -18,8 +18,8 @@ import (
 // term.
 type Source interface {
 	Shards() int
-	// Scan visits each readable group of a shard once. Several shards may be scanned at once. After an error,
-	// the visited groups count nevertheless.
+	// Scan visits each readable group of a shard. If it visits a moving group twice, the second visit counts. Several
+	// shards may be scanned at once. After an error, the visited groups count nevertheless.
 	Scan(shard int, visit func(Scanned)) error
 	// Ranges returns the ranges of the partitions of those topics that exist. After an error, the returned ones count
 	// nevertheless.
@@ -30,10 +30,27 @@ type Source interface {
 
 // Scanned is a group as a Source provides it.
 type Scanned struct {
-	ID               string
-	Offsets          []Offset  // those of a topic are adjacent
-	Active           time.Time // of the latest commit or rebalance; zero: the group has no members
+	ID         string
+	IsAtBroker bool
+	Members    int
+	Offsets    []Offset // those of a topic are adjacent
+
+	// A zero time is unknown.
+	Committed        time.Time // of the latest commit
+	Rebalanced       time.Time // without members, this is when the last one left
 	RebalancingSince time.Time // zero: no rebalance runs
+	RetainedSince    time.Time // without members, the retention time of the oldest offset counts from here
+}
+
+// BrokerError is an error of Scan that concerns only the broker's groups.
+type BrokerError struct{ error }
+
+// NewBrokerError returns nil for nil.
+func NewBrokerError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return BrokerError{err}
 }
 
 // Offset is a group's position in a partition.
@@ -41,6 +58,7 @@ type Offset struct {
 	Topic     string
 	Partition int32
 	Offset    int64
+	Committed int64 // in milliseconds since 1970; 0: unknown
 }
 
 // These values replace the offset of a partition.
@@ -56,8 +74,8 @@ type Range = timeline.Log
 type Ranges = map[string]map[int32]Range
 
 // computation builds a Snapshot. Until the ranges are known, the data of its shards contains offsets instead of lags.
-// A group begins with the times Active and RebalancingSince. Then follow for each topic its index, pairs of
-// partition and offset, and the value end; then the value end.
+// A group begins with its activity. Then follow for each topic its index, the number, offset and commit time of each
+// partition, and the value end; then the value end.
 type computation struct {
 	*Snapshot
 
@@ -95,6 +113,10 @@ func compute(source Source, previous *Snapshot, workers int, keepPartitions, has
 }
 
 func (c *computation) run(source Source, previous *Snapshot, workers int) error {
+	investigator, _ := source.(Investigator)
+	if investigator != nil {
+		investigator.Prepare()
+	}
 	spare := make([]shard, workers)
 	if err := divide(len(c.shards), workers, func(worker, i int) { spare[worker] = c.scan(source, i, spare[worker]) }); err != nil {
 		return err
@@ -117,13 +139,14 @@ func (c *computation) run(source Source, previous *Snapshot, workers int) error 
 	if err := c.findLines(source, workers); err != nil {
 		return err
 	}
-	return divide(len(c.shards), workers, func(_, i int) {
-		var old shard
-		if previous != nil {
-			old = previous.shards[i]
-		}
-		c.subtract(&c.shards[i], old)
-	})
+	if previous == nil {
+		previous = &Snapshot{shards: make([]shard, len(c.shards))}
+	}
+	err := divide(len(c.shards), workers, func(_, i int) { c.subtract(&c.shards[i], previous.shards[i]) })
+	if err == nil && investigator != nil {
+		c.evidence = investigator.Investigate(c.Snapshot, byName, previous.evidence)
+	}
+	return err
 }
 
 // divide calls do for the numbers below n. Each worker is a goroutine. It fails if do panics.
@@ -148,10 +171,10 @@ func (c *computation) findLines(source Source, workers int) error {
 	}
 	for _, s := range c.shards {
 		for r := varints(s.data); len(r) > 0; {
-			_, _ = r.next(), r.next()
+			readActivity(&r, 0)
 			for topic := r.next(); topic != end; topic = r.next() {
 				for partition := r.next(); partition != end; partition = r.next() {
-					if l, offset := c.log(topic, partition), r.next(); l != nil && offset >= 0 && offset < l.End {
+					if l, offset, _ := c.log(topic, partition), r.next(), r.next(); l != nil && offset >= 0 && offset < l.End {
 						l.behind = append(l.behind, offset)
 					}
 				}
@@ -191,13 +214,14 @@ func (c *computation) scan(source Source, i int, spare shard) shard {
 	err := source.Scan(i, func(g Scanned) {
 		groups = append(groups, position{g.ID, len(data)})
 		work += 1 + len(g.Offsets)
-		data.add(millis(g.Active), millis(g.RebalancingSince))
+		a := activityOf(&g)
+		a.appendTo(&data, millis(c.Began))
 		for offsets := g.Offsets; len(offsets) > 0; {
 			topic := offsets[0].Topic
 			data.add(c.index(topic))
 			for ; len(offsets) > 0 && offsets[0].Topic == topic; offsets = offsets[1:] {
 				if o := offsets[0]; o.Partition >= 0 {
-					data.add(int64(o.Partition), o.Offset)
+					data.add(int64(o.Partition), o.Offset, a.committed-o.Committed)
 				}
 			}
 			data.add(end)
@@ -207,13 +231,21 @@ func (c *computation) scan(source Source, i int, spare shard) shard {
 	if errors.Is(err, panics.ErrRecovered) { // the last group may lack its end, and readers would never stop
 		groups, data = nil, nil
 	}
-	slices.SortFunc(groups, func(a, b position) int { return strings.Compare(a.id, b.id) })
+	slices.SortFunc(groups, func(a, b position) int {
+		if c := strings.Compare(a.id, b.id); c != 0 {
+			return c
+		}
+		return b.at - a.at
+	})
+	groups = slices.CompactFunc(groups, func(a, b position) bool { return a.id == b.id })
 	c.shards[i] = shard{groups: slices.Clone(groups), data: bytes.Clone(data)} // without spare capacity
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.work += work
-	if err != nil {
+	if errors.As(err, &BrokerError{}) {
+		c.BrokerUnknown, c.shards[i].watchProblem = cmp.Or(c.BrokerUnknown, err), err
+	} else if err != nil {
 		c.GroupsUnknown = cmp.Or(c.GroupsUnknown, fmt.Errorf("shard %d: %w", i, err))
 		c.UnreadShards++
 	}
@@ -239,14 +271,15 @@ func (c *computation) subtract(s *shard, old shard) {
 	)
 	for i, p := range s.groups {
 		r := varints(s.data[p.at:])
-		active, g := r.next(), Group{now: c.now}
-		g.rebalancingSince, topics = r.next(), topics[:0]
+		g := Group{activity: readActivity(&r, millis(c.Began)), now: c.now}
+		topics = topics[:0]
 		for topic := r.next(); topic != end; topic = r.next() {
 			var sum Total
 			uncommitted := c.filled[topic] // also those without a member, because a stuck consumer may have left
+			unknown := g.unknown()
 			partitions = partitions[:0]
 			for partition := r.next(); partition != end; partition = r.next() {
-				offset, l := r.next(), c.log(topic, partition)
+				offset, committed, l := r.next(), g.committed-r.next(), c.log(topic, partition)
 				if offset == Unsubscribed {
 					uncommitted = 0
 				} else if offset >= 0 && l != nil && l.End > l.Start {
@@ -256,8 +289,8 @@ func (c *computation) subtract(s *shard, old shard) {
 				if one.partitions == 0 {
 					continue
 				}
-				if g.partitions == 0 || one.isOlder(g.Total) {
-					g.oldest = fingerprint(partition, offset)
+				if one.age > 0 {
+					g.consider(slowest{topic, partition, offset, one.records, one.age, committed})
 				}
 				sum.Add(one)
 				g.Add(one)
@@ -265,17 +298,18 @@ func (c *computation) subtract(s *shard, old shard) {
 					partitions.add(partition, one.records, one.age)
 				}
 			}
-			if g.Uncommitted += uncommitted; sum.partitions > 0 || uncommitted > 0 {
+			g.Uncommitted += uncommitted
+			if unknown = g.unknown() - unknown; sum.partitions > 0 || unknown > 0 {
 				topics.add(topic)
 				sum.appendTo(&topics)
-				topics.add(int64(uncommitted), int64(len(partitions)))
+				topics.add(int64(uncommitted), int64(unknown), int64(len(partitions)))
 				topics = append(topics, partitions...)
 			}
 		}
-		if g.age == 0 && g.hasUnknown() {
+		if g.age == 0 && g.unknown() > 0 {
 			g.age = unknownAge
 		}
-		hasUnknown, hasLost = hasUnknown || g.hasUnknown(), hasLost || g.lost+g.maybeLost > 0
+		hasUnknown, hasLost = hasUnknown || g.unknown() > 0, hasLost || g.lost+g.maybeLost > 0
 		for len(old.groups) > 0 && old.groups[0].id < p.id {
 			old.groups = old.groups[1:]
 		}
@@ -283,7 +317,7 @@ func (c *computation) subtract(s *shard, old shard) {
 		if len(old.groups) > 0 && old.groups[0].id == p.id {
 			previous = old.group(old.groups[0], nil)
 		}
-		g.follow(previous, active)
+		g.follow(&previous)
 		s.groups[i].at = len(data)
 		g.appendTo(&data)
 		data = append(data, topics...)
@@ -315,9 +349,6 @@ func (c *computation) lagOf(offset int64, l *log, g *Group) (one Total) {
 	}
 	return one
 }
-
-// fingerprint identifies a position well enough to notice that it moves.
-func fingerprint(partition, offset int64) int64 { return offset ^ partition<<20 }
 
 // millis returns 0 for the zero time.
 func millis(t time.Time) int64 { return max(t.UnixMilli(), 0) }

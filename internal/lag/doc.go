@@ -10,6 +10,9 @@
 // The lag in seconds comes from package timeline. Trends and stalls come from a comparison with the previous
 // computation, so they are only known while readers keep asking.
 //
+// A Snapshot also has the facts for package diagnosis. An Investigator adds those that only a few groups need, such as
+// their history.
+//
 // Only a reader starts a computation, and one runs at a time. With few groups, each reader gets a result that is newer
 // than its call. With many, a result is used for nine times as long as it took, so computing takes about a tenth
 // of a core at most. Only Cache.Fresh ignores this limit.

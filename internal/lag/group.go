@@ -3,6 +3,8 @@ package lag
 import (
 	"iter"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 )
 
 const (
@@ -17,6 +19,7 @@ const (
 type Group struct {
 	ID string
 	Total
+	activity
 	// These fields count the partitions whose lag is not fully known.
 	Uncommitted int // they have records and the group reads their topic, but they have no committed offset
 	BeyondEnd   int // the committed offset is higher than their end
@@ -24,29 +27,52 @@ type Group struct {
 	WithoutAge  int // records wait, but their age is unknown
 
 	// Times are in milliseconds since 1970.
-	now              int64
-	rebalancingSince int64 // 0: no rebalance runs
-	oldest           int64 // the fingerprint of the offset with the highest age
-	stillSince       int64 // when that offset last moved, or later
-	old, older       sample
+	now          int64
+	slowest      slowest
+	quiet        int64 // the number of late partitions without a recent commit
+	stillSince   int64 // when the slowest offset last moved or the group got members, or later
+	watchProblem error // why the broker's groups in its shard may be out of date
+	old, older   sample
 
-	// For each topic: its index in names, its Total, the number of uncommitted partitions, the size of its partitions in
-	// bytes, and the partitions. Then the value end.
+	// For each topic: its index in names, its Total, the numbers of uncommitted and of all unknown partitions, the size
+	// of its partitions in bytes, and the partitions. Then the value end.
 	topics varints
 	names  []string
 }
 
-func (g *Group) hasUnknown() bool { return g.Uncommitted+g.BeyondEnd+g.WithoutEnd+g.WithoutAge > 0 }
+func (g *Group) unknown() int { return g.Uncommitted + g.BeyondEnd + g.WithoutEnd + g.WithoutAge }
+
+// slowest is the partition that is most likely stuck. Its age is 0 if no record waits.
+type slowest struct{ topic, partition, offset, records, age, committed int64 }
+
+// quietFor returns how long a record has waited without a commit, or 0 if that is not long.
+func (p *slowest) quietFor(now int64) int64 {
+	if d := min(p.age, now-p.committed); p.committed > 0 && d >= diagnosis.Late.Milliseconds() {
+		return d
+	}
+	return 0
+}
+
+// consider prefers a partition without recent commits, because the one with the oldest record may well advance.
+func (g *Group) consider(p slowest) {
+	quiet, longest := p.quietFor(g.now), g.slowest.quietFor(g.now)
+	if quiet > 0 {
+		g.quiet++
+	}
+	if quiet > longest || quiet == longest && p.age > g.slowest.age {
+		g.slowest = p
+	}
+}
 
 // sample is an earlier lag.
 type sample struct{ at, records int64 }
 
-// follow continues the trend of the previous computation. The argument active is Scanned.Active, or 0.
-func (g *Group) follow(previous Group, active int64) {
+// follow continues the trend of the previous computation.
+func (g *Group) follow(previous *Group) {
 	current := sample{g.now, g.records}
 	g.old, g.older, g.stillSince = current, current, g.now
-	if active > 0 {
-		g.stillSince = min(active, g.now)
+	if g.slowest.committed > 0 {
+		g.stillSince = min(max(g.slowest.committed, g.rebalanced), g.now)
 	}
 	if previous.partitions != g.partitions || previous.now == 0 { // a change of the sum would be no trend
 		return
@@ -54,7 +80,8 @@ func (g *Group) follow(previous Group, active int64) {
 	if g.old, g.older = previous.old, previous.older; g.now-g.old.at >= trendStep {
 		g.old, g.older = current, g.old
 	}
-	if active > 0 && previous.oldest == g.oldest && previous.records > 0 {
+	a, b := &g.slowest, &previous.slowest // the indexes of their topics are not comparable
+	if b.age > 0 && a.partition == b.partition && a.offset == b.offset && (g.Members > 0) == (previous.Members > 0) {
 		g.stillSince = min(g.stillSince, previous.stillSince)
 	}
 }
@@ -62,17 +89,25 @@ func (g *Group) follow(previous Group, active int64) {
 // appendTo appends the numbers that shard.group reads.
 func (g *Group) appendTo(v *varints) {
 	g.Total.appendTo(v)
-	v.add(int64(g.Uncommitted), int64(g.BeyondEnd), int64(g.WithoutEnd), int64(g.WithoutAge), g.rebalancingSince,
-		g.oldest, g.now-g.stillSince, g.now-g.old.at, g.old.records-g.records, g.now-g.older.at, g.older.records-g.records)
+	g.activity.appendTo(v, g.now)
+	v.add(int64(g.Uncommitted), int64(g.BeyondEnd), int64(g.WithoutEnd), int64(g.WithoutAge),
+		g.now-g.old.at, g.old.records-g.records, g.now-g.older.at, g.older.records-g.records, g.slowest.age)
+	if p := &g.slowest; p.age > 0 {
+		v.add(p.topic, p.partition, p.offset, p.records, g.committed-p.committed, g.quiet, g.now-g.stillSince)
+	}
 }
 
 func (s shard) group(p position, names []string) Group {
-	r, g := varints(s.data[p.at:]), Group{ID: p.id, now: s.now, names: names}
+	r, g := varints(s.data[p.at:]), Group{ID: p.id, now: s.now, names: names, watchProblem: s.watchProblem}
 	g.Total = readTotal(&r)
+	g.activity = readActivity(&r, s.now)
 	g.Uncommitted, g.BeyondEnd, g.WithoutEnd, g.WithoutAge = int(r.next()), int(r.next()), int(r.next()), int(r.next())
-	g.rebalancingSince, g.oldest, g.stillSince = r.next(), r.next(), s.now-r.next()
 	g.old = sample{s.now - r.next(), g.records + r.next()}
 	g.older = sample{s.now - r.next(), g.records + r.next()}
+	if age := r.next(); age > 0 {
+		g.slowest = slowest{r.next(), r.next(), r.next(), r.next(), age, g.committed - r.next()}
+		g.quiet, g.stillSince = r.next(), s.now-r.next()
+	}
 	g.topics = r
 	return g
 }
@@ -86,18 +121,16 @@ func (g *Group) Change() (perMinute int64, isKnown bool) {
 	return int64(float64(g.records-g.older.records) * 60_000 / float64(span)), true
 }
 
-// Stalled returns how long the group's oldest offset has certainly not moved although it had members, and a record
-// was waiting.
-func (g *Group) Stalled() time.Duration {
-	return time.Duration(max(min(g.now-g.stillSince, g.age), 0)) * time.Millisecond
-}
-
-// Rebalancing returns how long the group's rebalance has run, or 0.
-func (g *Group) Rebalancing() time.Duration {
-	if g.rebalancingSince == 0 {
-		return 0
+// Slowest returns the partition that is most likely stuck, or the zero value if no record of a known age waits.
+func (g *Group) Slowest() diagnosis.Partition {
+	p := &g.slowest
+	if p.age == 0 {
+		return diagnosis.Partition{}
 	}
-	return time.Duration(g.now-g.rebalancingSince) * time.Millisecond
+	return diagnosis.Partition{
+		Topic: g.names[p.topic], Number: int32(p.partition), Offset: p.offset, Records: p.records, Age: duration(p.age),
+		Committed: timeOf(p.committed), StillSince: timeOf(g.stillSince), Others: int(max(g.quiet-1, 0)),
+	}
 }
 
 // At returns the time at which the durations end.
@@ -114,21 +147,13 @@ func (g *Group) Topics() iter.Seq[Topic] {
 	}
 }
 
-// Unread returns the topics in which the group lags, or has a partition with records but no offset.
-func (g *Group) Unread() iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for t := range g.allTopics {
-			if (t.records > 0 || t.uncommitted > 0) && !yield(t.Name) {
-				return
-			}
-		}
-	}
-}
+// AllTopics is like Topics, but also returns those in which the lag of all partitions is unknown.
+func (g *Group) AllTopics() iter.Seq[Topic] { return g.allTopics }
 
 func (g *Group) allTopics(yield func(Topic) bool) {
 	r := g.topics
 	for i := r.next(); i != end; i = r.next() {
-		t := Topic{Name: g.names[i], Total: readTotal(&r), uncommitted: r.next()}
+		t := Topic{Name: g.names[i], Total: readTotal(&r), uncommitted: r.next(), unknown: r.next()}
 		size := r.next()
 		t.data, r = r[:size], r[size:]
 		if !yield(t) {
@@ -142,9 +167,15 @@ type Topic struct {
 	Name string
 	Total
 
-	uncommitted int64
-	data        varints // for each partition its number, lag and age
+	uncommitted, unknown int64
+	data                 varints // for each partition its number, lag and age
 }
+
+// IsUnread reports whether the group lags in the topic, or has a partition with records but no offset.
+func (t Topic) IsUnread() bool { return t.records > 0 || t.uncommitted > 0 }
+
+// IsPartial reports whether the lag or its age is unknown in some partitions.
+func (t Topic) IsPartial() bool { return t.unknown > 0 }
 
 // Partitions returns the number and the lag of each partition, without its lost records. It returns none without
 // Cache.KeepPartitions.

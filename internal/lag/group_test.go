@@ -1,6 +1,7 @@
 package lag
 
 import (
+	"cmp"
 	"context"
 	"testing"
 	"testing/synctest"
@@ -60,22 +61,24 @@ func TestTrendAndStall(t *testing.T) {
 			{first: 3000, change: none, age: 600, stalled: 1},
 			{first: 3000, change: 60, age: 620, stalled: 21}, // commits in the other partition do not hide the stall
 			{first: 3000, change: 60, age: 640, stalled: 41},
-			{first: 3000, change: 60, age: 660, isEmpty: true},
+			{first: 3000, change: 60, age: 660, stalled: 1, isEmpty: true},
 			{first: 3140, change: -150, age: 540, stalled: 1},
 			{first: 3140, change: none, lacksFirst: true}, // a failed broker is no trend
 			{first: 3140, change: none, age: 580, stalled: 1},
 		} {
-			s.lacksFirst, s.group = step.lacksFirst, Scanned{ID: "g", Offsets: []Offset{{"t", 0, step.first}, {"t", 1, s.end()}}}
+			committed := time.Now().Add(-time.Second).UnixMilli()
+			s.lacksFirst, s.group = step.lacksFirst, Scanned{ID: "g", Offsets: []Offset{{"t", 0, step.first, committed}, {"t", 1, s.end(), committed}}}
 			if !step.isEmpty {
-				s.group.Active = time.Now().Add(-time.Second)
+				s.group.Members = 1
 			}
 			g, _ := c.Fresh(t.Context(), s).Find(0, "g")
 			change, isKnown := g.Change()
 			if !isKnown {
 				change = none
 			}
-			if age, _ := g.Age(); change != step.change || age != int64(step.age)*1000 || g.Stalled() != step.stalled*time.Second {
-				t.Errorf("step %d: change %d, age %d ms, stalled for %v", i, change, age, g.Stalled())
+			stalled := time.Since(cmp.Or(g.Slowest().StillSince, time.Now()))
+			if age, _ := g.Age(); change != step.change || age != int64(step.age)*1000 || stalled != step.stalled*time.Second {
+				t.Errorf("step %d: change %d, age %d ms, stalled for %v", i, change, age, stalled)
 			}
 			time.Sleep(20 * time.Second)
 		}
@@ -87,7 +90,7 @@ type busySource struct{ steadySource }
 
 func (s *busySource) Scan(_ int, visit func(Scanned)) error {
 	time.Sleep(time.Minute)
-	visit(Scanned{ID: "g", Offsets: []Offset{{"t", 0, s.end()}, {"t", 1, s.end()}}})
+	visit(Scanned{ID: "g", Offsets: []Offset{{"t", 0, s.end(), 0}, {"t", 1, s.end(), 0}}})
 	return nil
 }
 

@@ -14,15 +14,17 @@ type Snapshot struct {
 	EndsUnknown   error     // why the ends of some partitions are unknown
 	GroupsUnknown error     // why the offsets of some groups are unknown
 	UnreadShards  int       // the number of shards with such groups
+	BrokerUnknown error     // why some groups of the broker are missing or out of date
 	HasPartitions bool      // Cache.KeepPartitions was set
 	HasAges       bool      // Cache.SkipAges was not set
 	HasLost       bool      // some group has lost records, or may have
 	HasUnknown    bool      // the lag of some partition is not fully known
 	Denied        int       // the number of partitions with lag that the account may not read
 
-	shards []shard
-	topics []string
-	work   int // the number of groups, offsets and partitions
+	evidence Evidence
+	shards   []shard
+	topics   []string
+	work     int // the number of groups, offsets and partitions
 }
 
 // shard contains groups as varints, because a million groups would take hundreds of megabytes as structs.
@@ -30,6 +32,8 @@ type shard struct {
 	groups []position // sorted by id
 	data   []byte
 	now    int64 // the times in data are relative to this one
+
+	watchProblem error // a BrokerError, or nil
 }
 
 type position struct {
@@ -40,7 +44,9 @@ type position struct {
 // IsComplete reports whether all groups were read, and the lag of all their partitions is known.
 func (s *Snapshot) IsComplete() bool { return !s.hasFailures() && !s.HasUnknown }
 
-func (s *Snapshot) hasFailures() bool { return s.EndsUnknown != nil || s.GroupsUnknown != nil }
+func (s *Snapshot) hasFailures() bool {
+	return s.EndsUnknown != nil || s.GroupsUnknown != nil || s.BrokerUnknown != nil
+}
 
 // Groups returns all readable groups, shard by shard.
 func (s *Snapshot) Groups() iter.Seq[Group] {

@@ -1,6 +1,9 @@
 package lag
 
-import "github.com/kcoord/kcoord/internal/lag/timeline"
+import (
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/lag/timeline"
+)
 
 // Total is the lag in some partitions. The zero value has no partitions.
 type Total struct {
@@ -75,6 +78,9 @@ func (t Total) MaybeLost() int64 { return t.maybeLost }
 func (t Total) Age() (millis int64, isKnown bool) {
 	return t.age, t.partitions > 0 && t.age != unknownAge
 }
+
+// IsLate reports whether a record has waited for diagnosis.Late.
+func (t Total) IsLate() bool { return t.age >= diagnosis.Late.Milliseconds() }
 
 // Seconds is like Age, but returns nil if the age is unknown.
 func (t Total) Seconds() *float64 {

@@ -275,7 +275,7 @@ type ListGroupsResponse struct {
 	NextPage *int32 `protobuf:"varint,6,opt,name=next_page,json=nextPage,proto3,oneof" json:"next_page,omitempty"`
 	// How long ago the computation of the lag of kcoord's groups began. Absent: it began during this call.
 	LagAgeMs *int64 `protobuf:"varint,7,opt,name=lag_age_ms,json=lagAgeMs,proto3,oneof" json:"lag_age_ms,omitempty"`
-	// Why the offsets of some groups of kcoord could not be read. Their lag is absent. Empty: all were read.
+	// Why the offsets of some groups could not be read or watched. They have the finding "not-judged". Empty: all were read.
 	OffsetsUnknown string `protobuf:"bytes,8,opt,name=offsets_unknown,json=offsetsUnknown,proto3" json:"offsets_unknown,omitempty"`
 	// The groups that kcoord has deleted, and whose copy the broker still has. They are listed with "broker_groups". A
 	// give-back deletes the copy.

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 )
 
 // lagGauge describes a metric that writeLag writes.
@@ -23,10 +24,11 @@ var (
 	gaugeLost             = lagGauge{"kcoord_group_lost_records", "consumergroup,topic", "Records in a topic that were deleted before a group committed them. Absent if there are none."}
 	gaugeMaybeLost        = lagGauge{"kcoord_group_maybe_lost_records", "consumergroup,topic", "Single deleted offsets that a group had not committed. They are usually transaction markers. Absent if there are none."}
 	gaugeUnknown          = lagGauge{"kcoord_group_lag_unknown_partitions", "consumergroup,reason", "Partitions of a group whose lag is unknown, by reason: no_commit, beyond_end, no_end or no_age. Absent if there are none."}
+	gaugeFindings         = lagGauge{"kcoord_group_findings", "consumergroup,kind", "1 for each finding of a group. Absent for a healthy group."}
 	gaugeDenied           = lagGauge{"kcoord_lag_read_denied_partitions", "", "Partitions with lag that kcoord's account may not read. Their markers and aborted records count as lag."}
 	gaugeUnread           = lagGauge{"kcoord_lag_unread_shards", "", "Shards with groups whose offsets could not be read. The other metrics of the lag lack these groups."}
 	gaugeLagAge           = lagGauge{"kcoord_lag_age_seconds", "", "Age of the data from which the lag of groups was computed. Absent until the lag is computed."}
-	gaugeLagComplete      = lagGauge{"kcoord_lag_complete", "", "1 if the lag of all groups is known. 0 if it is not computed yet, if offsets could not be read, or if the lag of a partition is unknown."}
+	gaugeLagComplete      = lagGauge{"kcoord_lag_complete", "", "1 if the lag of all groups is known. 0 if it is not computed yet, if offsets could not be read or watched, or if the lag of a partition is unknown."}
 )
 
 func (g lagGauge) header() string {
@@ -47,6 +49,13 @@ func writeLag(w *bufio.Writer, s *lag.Snapshot) {
 		return lines
 	})
 	writeProblems(w, s)
+	writeGroups(w, s, gaugeFindings, func(lines, prefix []byte, g *lag.Group) []byte {
+		facts := s.Facts(g)
+		for _, f := range diagnosis.Diagnose(&facts, g.At()) {
+			lines = appendNumber(append(append(append(lines, prefix...), `",kind="`...), f.Kind...), 1)
+		}
+		return lines
+	})
 	writeGroups(w, s, gaugeGroupSeconds, func(lines, prefix []byte, g *lag.Group) []byte {
 		if _, isKnown := g.Age(); !isKnown || !s.HasAges {
 			return lines

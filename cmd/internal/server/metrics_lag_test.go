@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -116,6 +117,10 @@ func TestLagMetrics(t *testing.T) {
 			snapshot: oddGroups{shardErr: errors.New("unreadable")}.compute(t, false),
 			want:     map[string]float64{"kcoord_lag_complete": 0, sum + odd + " orders": 5, seconds + odd: 3600, unread: 1},
 		},
+		"the watcher is behind": {
+			snapshot: oddGroups{shardErr: lag.NewBrokerError(errors.New("behind"))}.compute(t, false),
+			want:     map[string]float64{"kcoord_lag_complete": 0, sum + odd + " orders": 5, seconds + odd: 3600},
+		},
 		"not computed yet": {want: map[string]float64{"kcoord_lag_complete": 0}},
 		"follower":         {isFollower: true},
 	} {
@@ -125,6 +130,7 @@ func TestLagMetrics(t *testing.T) {
 			if _, hasAge := got["kcoord_lag_age_seconds"]; hasAge != (tc.snapshot != nil) {
 				t.Errorf("%s: has an age: %t", name, hasAge)
 			}
+			maps.DeleteFunc(got, func(name string, _ float64) bool { return strings.HasPrefix(name, gaugeFindings.name) })
 			if delete(got, "kcoord_lag_read_denied_partitions"); got[unread] == 0 {
 				delete(got, unread)
 			}
@@ -132,6 +138,20 @@ func TestLagMetrics(t *testing.T) {
 				t.Errorf("%s: %v, not %v", name, got, tc.want)
 			}
 		}
+	}
+}
+
+func TestFindingsMetric(t *testing.T) {
+	s := oddGroups{others: map[string][]lag.Offset{
+		"overtaken": {{Topic: "emptied", Offset: 3}}, "current": {{Topic: "emptied", Offset: 10}}, "beyond": {{Topic: "emptied", Offset: 11}},
+	}}.compute(t, false)
+	got := scrapeGauges(t, metricsHandler{prometheus.NewRegistry(), func(context.Context) (*lag.Snapshot, bool) { return s, true }}, false)
+	maps.DeleteFunc(got, func(name string, _ float64) bool { return !strings.HasPrefix(name, gaugeFindings.name) })
+	want := map[string]float64{
+		"kcoord_group_findings overtaken lost-records": 1, "kcoord_group_findings beyond not-judged": 1, "kcoord_group_findings a\"\\\n日 not-judged": 1,
+	}
+	if !maps.Equal(got, want) {
+		t.Errorf("%v, not %v", got, want)
 	}
 }
 

@@ -45,6 +45,7 @@ type Keeper struct {
 	samples, dropped atomic.Int64
 	latestRound      atomic.Int64 // how long it took, in nanoseconds
 	mustWalk         atomic.Bool
+	hints            hints
 
 	// Only the walking goroutine uses these fields.
 	grownBeforeWalk int64
@@ -85,8 +86,11 @@ func (k *Keeper) Spacing(age time.Duration) time.Duration {
 	return max(k.MinSpacing(age), time.Duration(k.latestRound.Load()))
 }
 
-// Written counts an event that a machine has written. It does not block.
-func (k *Keeper) Written(w history.Written) { k.grown.Add(diskSize(w.Bytes)) }
+// Written counts an event that a machine has written. It does not wait for the disk.
+func (k *Keeper) Written(w history.Written) {
+	k.grown.Add(diskSize(w.Bytes))
+	k.hints.add(w.ID, w.Hint, w.At)
+}
 
 // Stats returns the state of the history. It does not wait.
 func (k *Keeper) Stats() Stats {

@@ -19,23 +19,60 @@ type Group struct {
 	Offsets []lag.Offset
 	// Committed is the time of the latest commit, and Rebalanced that of the latest change of the members. Zero means unknown.
 	Committed, Rebalanced time.Time
+	// RetainedSince is the time from which the broker counts the retention of the oldest offset, if the group has no members.
+	RetainedSince time.Time
 }
 
 // isListed reports whether a group is the broker's, as far as its records show that.
 func (g *group) isListed() bool { return g.exists() && !g.isCopy && !g.wasOwn }
 
 func (g *group) summary() Group {
-	var committed millis
+	var committed, retained millis
 	for _, o := range g.all {
-		committed = max(committed, o.committed)
+		committed, retained = max(committed, o.committed), min(cmp.Or(retained, o.committed), o.committed)
 	}
-	return Group{ID: g.id, Members: len(g.members), Committed: committed.time(), Rebalanced: g.rebalanced.time()}
+	if g.kind == classicKind && g.protocolType != "" {
+		retained = g.rebalanced
+	}
+	return Group{ID: g.id, Members: len(g.members), Committed: committed.time(), Rebalanced: g.rebalanced.time(), RetainedSince: retained.time()}
 }
 
 // Find returns a group as the watcher last saw it. kcoord may have taken it since.
 func (w *Watcher) Find(id string) (found Group, exists bool) {
 	w.read(id, func(g *group) { found, exists = g.summary(), true })
 	return found, exists
+}
+
+// IsCurrent reports whether the watcher has a group, and has read its changes lately.
+func (w *Watcher) IsCurrent(id string) (is bool) {
+	w.read(id, func(g *group) {
+		if s := w.session; g.partition == polled {
+			is = s.failure == nil && s.isPollCurrent()
+		} else {
+			is = s.partitions[g.partition].isCurrent()
+		}
+	})
+	return is
+}
+
+func (s *session) isPollCurrent() bool {
+	return !s.polledAt.IsZero() && time.Since(s.polledAt) <= maxAge+(pollFactor+2)*s.pollTook
+}
+
+// Reader returns the client of the member that has a partition, or empty strings.
+func (w *Watcher) Reader(id, topic string, partition int32) (clientID, host string) {
+	if w == nil {
+		return "", ""
+	}
+	topics := w.o.Catalog()
+	w.read(id, func(g *group) {
+		for _, m := range g.members {
+			if slices.ContainsFunc(m.assigned, func(a assignment) bool { return a.name(topics) == topic && slices.Contains(a.partitions, partition) }) {
+				clientID, host = m.clientID, m.host
+			}
+		}
+	})
+	return clientID, host
 }
 
 // read calls see under the lock if the watcher has a group.
@@ -111,7 +148,7 @@ func (w *Watcher) groupsIn(shard int) (*session, []*group, error) {
 		partitions = partitions[shard : shard+1]
 	}
 	problem := s.problemOf(partitions)
-	if len(partitions) == 0 && (s.polledAt.IsZero() || time.Since(s.polledAt) > maxAge+(pollFactor+2)*s.pollTook) {
+	if len(partitions) == 0 && !s.isPollCurrent() {
 		return nil, nil, cmp.Or(problem, errStarting)
 	}
 	return s, slices.Collect(maps.Values(s.groups[shard])), problem
@@ -127,7 +164,7 @@ func (g *group) appendOffsets(all []lag.Offset, topics *kgroup.Catalog) []lag.Of
 			if o.offset >= 0 && hasLeft {
 				all = append(all, lag.Offset{Topic: t.name, Partition: o.partition, Offset: lag.Unsubscribed})
 			} else if o.offset >= 0 {
-				all = append(all, lag.Offset{Topic: t.name, Partition: o.partition, Offset: o.offset})
+				all = append(all, lag.Offset{Topic: t.name, Partition: o.partition, Offset: o.offset, Committed: int64(o.committed)})
 			}
 		}
 	}

@@ -18,16 +18,37 @@ const (
 	maxStale = time.Minute
 )
 
+// BrokerList has the broker's groups.
+type BrokerList struct {
+	*adminpb.ListGroupsResponse
+	Sampled string // as in SurveyGroupsResponse
+
+	topics map[string][]topicLag // of the groups that SetLag has got
+}
+
+func failedList(err error) *BrokerList {
+	return &BrokerList{ListGroupsResponse: &adminpb.ListGroupsResponse{BrokerUnknown: errorText(err)}}
+}
+
+// SetLag sets the lag of a group from that of its partitions.
+func (b *BrokerList) SetLag(l *adminpb.ListedGroup, offsets []*adminpb.PartitionOffset, lacksEnds, hasAges bool) {
+	if b.topics == nil {
+		b.topics = map[string][]topicLag{}
+	}
+	sumLag(l, offsets, lacksEnds, hasAges)
+	b.topics[l.Group] = topicsOf(offsets, lacksEnds, hasAges)
+}
+
 // brokerGroups shares the list of the broker's groups between calls.
 type brokerGroups struct {
 	mu         sync.Mutex
-	latest     *adminpb.ListGroupsResponse // never changes
+	latest     *BrokerList // never changes
 	reuseUntil time.Time
 	running    chan struct{} // closed when the next list is ready; nil if none is requested
 }
 
 // get returns a recent list, or nil if ctx ends before there is one.
-func (b *brokerGroups) get(ctx context.Context, backend Backend) *adminpb.ListGroupsResponse {
+func (b *brokerGroups) get(ctx context.Context, backend Backend) *BrokerList {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if time.Now().Before(b.reuseUntil) {
@@ -52,10 +73,10 @@ func (b *brokerGroups) get(ctx context.Context, backend Backend) *adminpb.ListGr
 
 func (b *brokerGroups) list(backend Backend) {
 	began := time.Now()
-	var resp *adminpb.ListGroupsResponse
+	var resp *BrokerList
 	list := func() { resp = backend.BrokerGroups(context.Background()) } // each of its steps has a time limit
 	if err := panics.Catch(list); err != nil {
-		resp = &adminpb.ListGroupsResponse{BrokerUnknown: err.Error()}
+		resp = failedList(err)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

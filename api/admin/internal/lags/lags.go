@@ -17,14 +17,14 @@ type Backend interface {
 	Node() (*coordinator.Node, error)
 	// Overview sends group.Overview to the shards with from <= number < to.
 	Overview(ctx context.Context, n *coordinator.Node, from, to int) ([]group.Response, error)
-	// Lag returns the lag of kcoord's groups, or nil if ctx ends before there is any.
+	// Lag returns the lag of kcoord's groups and the watched ones, or nil if ctx ends before there is any.
 	Lag(context.Context, *coordinator.Node) *lag.Snapshot
 	// AddOwners sets the owner, the move and the mirror's state of kcoord's groups.
 	AddOwners(*adminpb.ListGroupsResponse)
-	// BrokerGroups lists the broker's groups with their lag.
-	BrokerGroups(context.Context) *adminpb.ListGroupsResponse
+	// BrokerGroups lists the broker's groups with their members. Those that the watcher does not know have their lag.
+	BrokerGroups(context.Context) *BrokerList
 	// Offsets returns the committed offsets of a group, and -1 for the other partitions of its members. A group of the
-	// broker has none.
+	// broker has none without a watcher.
 	Offsets(ctx context.Context, id string) ([]*adminpb.PartitionOffset, error)
 	// Ranges and Lines are as in lag.Source.
 	Ranges(ctx context.Context, topics []string) (lag.Ranges, error)
@@ -43,20 +43,8 @@ type Server struct {
 	brokerGroups brokerGroups
 }
 
-// SetLag copies the lag of a group to its message.
-func SetLag(l *adminpb.ListedGroup, g *lag.Group) {
-	if records, isKnown := g.Lag(); isKnown {
-		l.Lag = &records
-	}
-	if change, isKnown := g.Change(); isKnown {
-		l.LagChange = &change
-	}
-	l.LagSeconds, l.UncommittedPartitions = g.Seconds(), int32(g.Uncommitted)
-	l.LostRecords, l.UnknownPartitions = IfAny(g.Lost()), IfAny(int32(g.BeyondEnd+g.WithoutEnd+g.WithoutAge))
-}
-
-// SumLag sets the lag of a group from that of its partitions, by the rules of package lag.
-func SumLag(l *adminpb.ListedGroup, offsets []*adminpb.PartitionOffset, lacksEnds, hasAges bool) {
+// sumLag sets the lag of a group from that of its partitions, by the rules of package lag.
+func sumLag(l *adminpb.ListedGroup, offsets []*adminpb.PartitionOffset, lacksEnds, hasAges bool) {
 	var (
 		lost         int64
 		unknown      int32

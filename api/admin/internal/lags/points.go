@@ -38,6 +38,8 @@ type plot struct {
 
 	points  []point
 	current point // the state after the latest event
+	// isIdle means that no consumer has run since the latest reset.
+	isIdle bool
 }
 
 // choose returns the points for some events, which may begin before the range and end after it.
@@ -48,9 +50,18 @@ func (p *plot) choose(events []history.Event) []point {
 			sampled = append(sampled, e.At.UnixMilli())
 		}
 	}
-	jumps := len(events) - len(sampled)
+	jumps := -len(sampled)
+	for _, e := range events {
+		if !isAboutConsumers(e) {
+			jumps++
+		}
+	}
 	for _, e := range events {
 		at := e.At.UnixMilli()
+		if isAboutConsumers(e) {
+			p.followConsumers(e, jumps < maxJumps)
+			continue
+		}
 		before, after := apply(p.current.offsets, e)
 		if spacing := max(p.spacing(p.current.at), nearbyGap(sampled, at)); maps.EqualFunc(before, p.current.offsets, isSameOffset) {
 			p.fill(at)
@@ -67,10 +78,28 @@ func (p *plot) choose(events []history.Event) []point {
 		case n == 0, at/p.step > p.points[n-1].at/p.step, at == p.until:
 			p.add(point{at, after})
 		}
-		p.current = point{at, after}
+		isStill := p.isIdle && maps.EqualFunc(after, p.current.offsets, isSameOffset)
+		p.current, p.isIdle = point{at, after}, e.Kind == history.Reset || isStill
 	}
 	p.fill(p.until + 1)
 	return p.points
+}
+
+func isAboutConsumers(e history.Event) bool {
+	return e.Kind == history.Rebalanced || e.Kind == history.Committed
+}
+
+// followConsumers holds the offsets of a reset until the first consumer joins or commits. Otherwise the chart would show a lag that
+// falls from the reset to the next sample.
+func (p *plot) followConsumers(e history.Event, needsPoint bool) {
+	if !p.isIdle || e.Rebalance != nil && e.Rebalance.MemberCount == 0 {
+		return
+	}
+	at := e.At.UnixMilli()
+	if p.fill(at); needsPoint {
+		p.add(point{at - 1, p.current.offsets})
+	}
+	p.current.at, p.isIdle = max(at-1, p.current.at), false
 }
 
 // nearbyGap returns the distance between the last two samples before a time, or else between the next two. Samples are
@@ -105,10 +134,10 @@ func (p *plot) add(next point) {
 	}
 }
 
-// offsetKinds are the kinds of events that contain offsets.
+// offsetKinds are the kinds of events that contain offsets, or show when consumers have started.
 var offsetKinds = []history.Kind{
 	history.Progress, history.Reset, history.Rewind, history.OffsetsDeleted, history.OffsetsExpired, history.GroupDeleted,
-	history.GroupExpired, history.Taken, history.GivenBack,
+	history.GroupExpired, history.Taken, history.GivenBack, history.Rebalanced, history.Committed,
 }
 
 // apply returns the offsets directly before and after an event.

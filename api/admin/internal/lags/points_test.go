@@ -18,6 +18,10 @@ func event(at int64, kind history.Kind, before, after int64) history.Event {
 
 func sample(at, offset int64) history.Event { return event(at, history.Progress, history.None, offset) }
 
+func rebalance(at int64, members int) history.Event {
+	return history.Event{At: time.UnixMilli(at), Kind: history.Rebalanced, Rebalance: &history.Rebalance{MemberCount: members}}
+}
+
 // TestPoints plots the range from 100 to 200 in steps of 20.
 func TestPoints(t *testing.T) {
 	for name, tc := range map[string]struct {
@@ -25,14 +29,17 @@ func TestPoints(t *testing.T) {
 		events  []history.Event
 		want    string // time=offset
 	}{
-		"stalled since before the range": {10, []history.Event{sample(5, 1)}, "100=1 120=1 140=1 160=1 180=1 200=1"},
-		"one sample for each step":       {5, []history.Event{sample(170, 1), sample(175, 2), sample(181, 3), sample(186, 4), sample(200, 5)}, "170=1 181=3 200=5"},
-		"thinned samples are no stall":   {50, []history.Event{sample(90, 1), sample(140, 2), sample(190, 3), sample(240, 4)}, "140=2 190=3"},
-		"trimmed samples are no stall":   {5, []history.Event{sample(90, 1), sample(140, 2), sample(190, 3), sample(195, 4), sample(200, 5)}, "140=2 190=3 200=5"},
-		"a stall ends":                   {10, []history.Event{sample(110, 1), sample(185, 2), sample(200, 3)}, "110=1 120=1 140=1 160=1 185=2 200=3"},
-		"a reset":                        {10, []history.Event{sample(165, 8), event(170, history.Reset, 9, 0)}, "165=8 169=9 170=0 180=0 200=0"},
-		"a deletion":                     {10, []history.Event{sample(110, 8), event(130, history.GroupDeleted, 8, history.None)}, "110=8 120=8 129=8 130=-"},
-		"taken from the broker":          {10, []history.Event{event(170, history.Taken, history.None, 3)}, "170=3 180=3 200=3"},
+		"stalled since before the range":    {10, []history.Event{sample(5, 1)}, "100=1 120=1 140=1 160=1 180=1 200=1"},
+		"one sample for each step":          {5, []history.Event{sample(170, 1), sample(175, 2), sample(181, 3), sample(186, 4), sample(200, 5)}, "170=1 181=3 200=5"},
+		"thinned samples are no stall":      {50, []history.Event{sample(90, 1), sample(140, 2), sample(190, 3), sample(240, 4)}, "140=2 190=3"},
+		"trimmed samples are no stall":      {5, []history.Event{sample(90, 1), sample(140, 2), sample(190, 3), sample(195, 4), sample(200, 5)}, "140=2 190=3 200=5"},
+		"a stall ends":                      {10, []history.Event{sample(110, 1), sample(185, 2), sample(200, 3)}, "110=1 120=1 140=1 160=1 185=2 200=3"},
+		"a reset":                           {10, []history.Event{sample(165, 8), event(170, history.Reset, 9, 0)}, "165=8 169=9 170=0 180=0 200=0"},
+		"a consumer joins after a reset":    {60, []history.Event{event(110, history.Reset, 9, 0), rebalance(150, 1), rebalance(155, 2), sample(170, 9)}, "109=9 110=0 120=0 140=0 149=0 170=9 180=9 200=9"},
+		"an outsider commits after a reset": {60, []history.Event{event(110, history.Reset, 9, 0), event(130, history.Committed, 0, 4), sample(170, 9)}, "109=9 110=0 120=0 129=0 170=9 180=9 200=9"},
+		"a rebalance of a busy group":       {60, []history.Event{sample(110, 1), rebalance(150, 1), sample(170, 9)}, "110=1 170=9 180=9 200=9"},
+		"a deletion":                        {10, []history.Event{sample(110, 8), event(130, history.GroupDeleted, 8, history.None)}, "110=8 120=8 129=8 130=-"},
+		"taken from the broker":             {10, []history.Event{event(170, history.Taken, history.None, 3)}, "170=3 180=3 200=3"},
 	} {
 		p := plot{since: 100, until: 200, step: 20, spacing: func(int64) int64 { return tc.spacing }}
 		var got []string

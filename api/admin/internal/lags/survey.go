@@ -9,11 +9,12 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/recordbin"
 )
@@ -22,13 +23,11 @@ const (
 	defaultLimit = 50
 	maxLimit     = 1000
 	maxWorst     = 5
+	maxAttention = 20
 	// patience is how long a survey waits for the lag and for the broker's groups.
 	patience = 150 * time.Millisecond
 	// steps is the number of parts in which the shards are listed. It bounds the memory of a survey.
 	steps = 5
-
-	longLag       = time.Minute
-	longRebalance = 30 * time.Second
 )
 
 // row is a group in a survey. Messages are only made for the few rows that are returned.
@@ -38,6 +37,7 @@ type row struct {
 	records, age int64                // -1: unknown; the age is in milliseconds
 	lost         int64
 	since        int64 // for GroupFinding.since_ms; 0: none
+	rank         int   // of its most serious finding
 }
 
 func byName(a, b *row) int { return strings.Compare(a.ID, b.ID) }
@@ -56,7 +56,14 @@ var (
 	byAge   = byRank(func(r *row) int64 { return -r.age })
 	bySince = byRank(func(r *row) int64 { return r.since })
 	byLost  = byRank(func(r *row) int64 { return -r.lost })
-	orders  = map[string]func(a, b *row) int{"": byName, "name": byName, "seconds": byAge, "lag": byRank(func(r *row) int64 { return -r.records })}
+	// byUrgency sorts by the most serious finding, and then by the seconds of lag.
+	byUrgency = func(a, b *row) int {
+		if a.rank != b.rank {
+			return a.rank - b.rank
+		}
+		return byAge(a, b)
+	}
+	orders = map[string]func(a, b *row) int{"": byName, "name": byName, "seconds": byAge, "lag": byRank(func(r *row) int64 { return -r.records })}
 )
 
 // top counts rows, and keeps the first few of them in an order.
@@ -85,13 +92,17 @@ func (t *top) sorted() []*row {
 
 // survey is the state of a call.
 type survey struct {
-	node     *coordinator.Node
-	snapshot *lag.Snapshot // may be nil
-	search   string        // in lower case
-	totals   adminpb.GroupTotals
+	Judge
+	req    *adminpb.SurveyGroupsRequest
+	search string            // in lower case
+	moving map[string]string // the targets of running moves
 
-	page, stalled, growing, rebalancing, unmirrored, lost, unknown top
-	readers                                                        map[string]*top // by topic
+	totals      adminpb.GroupTotals
+	topicTotals topicTotals
+	topics      []topicLag // of the current group
+
+	page, attention, stalled, growing, rebalancing, unmirrored, lost, unknown top
+	readers                                                                   map[string]*top // by topic
 }
 
 // SurveyGroups visits each group once. Its state and members are current, and its lag is from the shared snapshot.
@@ -104,6 +115,8 @@ func (s *Server) SurveyGroups(ctx context.Context, req *adminpb.SurveyGroupsRequ
 		return nil, status.Errorf(codes.InvalidArgument, "skip is %d: use 0 or more", skip)
 	case limit < 0 || limit > maxLimit:
 		return nil, status.Errorf(codes.InvalidArgument, "limit is %d: use at most %d, and no negative number", limit, maxLimit)
+	case !slices.Contains([]string{"", ownerKcoord, ownerBroker}, req.GetOwner()):
+		return nil, status.Errorf(codes.InvalidArgument, "there is no owner %.40q: use kcoord or broker", req.GetOwner())
 	case len(req.GetTopics()) > maxLimit:
 		return nil, status.Errorf(codes.InvalidArgument, "the request has %d topics: use at most %d", len(req.GetTopics()), maxLimit)
 	}
@@ -113,14 +126,15 @@ func (s *Server) SurveyGroups(ctx context.Context, req *adminpb.SurveyGroupsRequ
 	}
 	waiting, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	listed := make(chan *adminpb.ListGroupsResponse, 1)
+	listed := make(chan *BrokerList, 1)
 	go func() {
 		if err := panics.Catch(func() { listed <- s.brokerGroups.get(waiting, s.Backend) }); err != nil {
-			listed <- &adminpb.ListGroupsResponse{BrokerUnknown: err.Error()}
+			listed <- failedList(err)
 		}
 	}()
 	v := &survey{
-		node: node, snapshot: s.Backend.Lag(waiting, node), search: strings.ToLower(req.GetSearch()), page: top{size: skip + limit, order: order},
+		Judge: Judge{node, s.Backend.Lag(waiting, node)}, req: req, search: strings.ToLower(req.GetSearch()), moving: map[string]string{},
+		topicTotals: topicTotals{}, page: top{size: skip + limit, order: order}, attention: top{size: maxAttention, order: byUrgency},
 		stalled: top{size: maxWorst, order: byAge}, growing: top{size: maxWorst, order: byAge},
 		rebalancing: top{size: maxWorst, order: bySince}, unmirrored: top{size: maxWorst, order: byName},
 		lost: top{size: maxWorst, order: byLost}, unknown: top{size: maxWorst, order: byName}, readers: map[string]*top{},
@@ -128,105 +142,125 @@ func (s *Server) SurveyGroups(ctx context.Context, req *adminpb.SurveyGroupsRequ
 	for _, topic := range req.GetTopics() {
 		v.readers[topic] = &top{size: maxWorst, order: byName}
 	}
+	for _, m := range node.Moves() {
+		if m.Kind == entity.Group {
+			v.moving[m.ID] = m.To.String()
+		}
+	}
+	atBroker := <-listed
+	counted := v.addBrokerGroups(atBroker)
 	for from, shards := 0, int(node.Partitions()); from < shards; from += shards/steps + 1 {
 		found, err := s.Backend.Overview(ctx, node, from, min(from+shards/steps+1, shards))
 		if err != nil {
 			return nil, err
 		}
-		for i, groups := range found {
-			v.addShard(from+i, groups.([]group.Listed))
+		for _, groups := range found {
+			v.addShard(groups.([]group.Listed), counted)
 		}
 	}
-	atBroker := <-listed
-	v.addBrokerGroups(atBroker)
 
 	resp := v.response(skip, s.Backend)
-	resp.BrokerPending, resp.BrokerUnknown = atBroker == nil, atBroker.GetBrokerUnknown()
-	resp.EndsUnknown = cmp.Or(resp.EndsUnknown, atBroker.GetEndsUnknown())
+	if resp.BrokerPending = atBroker == nil; atBroker != nil {
+		resp.BrokerUnknown, resp.Sampled, resp.EndsUnknown = atBroker.BrokerUnknown, atBroker.Sampled, cmp.Or(resp.EndsUnknown, atBroker.EndsUnknown)
+	}
 	return resp, nil
 }
 
-func (v *survey) addShard(shard int, groups []group.Listed) {
+// addBrokerGroups returns the sorted groups that it has counted. The list may be nil.
+func (v *survey) addBrokerGroups(list *BrokerList) (counted []string) {
+	if list == nil {
+		return nil
+	}
+	counted = make([]string, 0, len(list.BrokerGroups))
 	var r row
-	for _, l := range groups {
-		r = row{Listed: l, records: -1, age: -1}
-		if g, ok := v.find(shard, l.ID); ok {
-			if records, isKnown := g.Lag(); isKnown {
-				r.records = records
-			}
-			if age, isKnown := g.Age(); isKnown {
-				r.age = age
-			}
-			v.addLossAndUnknown(&r, g.Lost(), g.Uncommitted+g.BeyondEnd+g.WithoutAge > 0)
-			v.judge(&r, &g)
-		}
-		if r.since = 0; v.node.MirrorStatus(l.ID).Problem != "" {
-			v.unmirrored.add(&r)
-		}
-		v.add(&r)
-	}
-}
-
-func (v *survey) find(shard int, id string) (lag.Group, bool) {
-	if v.snapshot == nil {
-		return lag.Group{}, false
-	}
-	return v.snapshot.Find(shard, id)
-}
-
-// addLossAndUnknown adds a group to the findings that need no members.
-func (v *survey) addLossAndUnknown(r *row, lost int64, isUnknown bool) {
-	if r.lost = lost; lost > 0 {
-		v.lost.add(r)
-	}
-	if isUnknown {
-		v.unknown.add(r)
-	}
-}
-
-// judge adds a group to the findings about its consumers.
-func (v *survey) judge(r *row, g *lag.Group) {
-	if r.Members == 0 {
-		return
-	}
-	if len(v.readers) > 0 {
-		for topic := range g.Unread() {
-			if readers := v.readers[topic]; readers != nil {
-				readers.add(r)
-			}
-		}
-	}
-	if change, _ := g.Change(); g.Stalled() >= longLag {
-		r.since = g.At().Add(-g.Stalled()).UnixMilli()
-		v.stalled.add(r)
-	} else if change > 0 && r.age >= longLag.Milliseconds() {
-		v.growing.add(r)
-	}
-	if g.Rebalancing() >= longRebalance && r.State != "Stable" {
-		r.since = g.At().Add(-g.Rebalancing()).UnixMilli()
-		v.rebalancing.add(r)
-	}
-}
-
-func (v *survey) addBrokerGroups(listed *adminpb.ListGroupsResponse) {
-	for _, l := range listed.GetBrokerGroups() {
-		if v.node.HasGroup(l.Group) { // kcoord has taken it since the list was made
+	for _, l := range list.BrokerGroups {
+		if v.Node.HasGroup(l.Group) { // kcoord has taken it since the list was made
 			continue
 		}
-		r := row{Listed: group.Listed{ID: l.Group, Members: int(l.Members)}, atBroker: l, records: -1, age: -1}
+		r = row{Listed: group.Listed{ID: l.Group, State: l.State, Members: int(l.Members)}, atBroker: l, records: -1, age: millisOf(l.LagSeconds)}
 		if l.Lag != nil {
 			r.records = *l.Lag
 		}
-		if l.LagSeconds != nil {
-			r.age = int64(*l.LagSeconds * 1000)
-		}
-		v.addLossAndUnknown(&r, l.GetLostRecords(), l.UncommittedPartitions > 0 || l.UnknownPartitions != nil && listed.EndsUnknown == "")
 		v.totals.BrokerGroups++
-		v.add(&r)
+		v.topics, counted = append(v.topics[:0], list.topics[l.Group]...), append(counted, l.Group)
+		s := subjectOf(l)
+		s.movingTo = v.moving[l.Group]
+		v.add(&r, &s, l.UncommittedPartitions > 0 || l.UnknownPartitions != nil && list.EndsUnknown == "")
+	}
+	return counted
+}
+
+// addShard skips the groups that kcoord has taken after they were counted as the broker's.
+func (v *survey) addShard(groups []group.Listed, counted []string) {
+	var r row
+	for _, l := range groups {
+		if _, isCounted := slices.BinarySearch(counted, l.ID); !isCounted {
+			r, v.topics = row{Listed: l, records: -1, age: -1}, v.topics[:0]
+			v.add(&r, &subject{id: l.ID, movingTo: v.moving[l.ID], mirrorProblem: v.Node.MirrorStatus(l.ID).Problem}, false)
+		}
 	}
 }
 
-func (v *survey) add(r *row) {
+// add counts a group. If the snapshot has the group, it replaces the lag in the row, v.topics and isUnknown.
+func (v *survey) add(r *row, s *subject, isUnknown bool) {
+	g, isFound := v.find(s)
+	if isFound {
+		r.records, r.age, isUnknown = -1, -1, g.Uncommitted+g.BeyondEnd+g.WithoutAge > 0
+		if records, isKnown := g.Lag(); isKnown {
+			r.records = records
+		}
+		if age, isKnown := g.Age(); isKnown {
+			r.age = age
+		}
+		if v.topics = appendTopics(v.topics[:0], &g); s.isAtBroker { // the list may be older
+			r.Members = g.Members
+		}
+	}
+	f, at := v.facts(s, &g, isFound)
+	r.lost = f.Lost
+	v.addFindings(r, diagnosis.Diagnose(&f, at))
+	if isUnknown {
+		v.unknown.add(r)
+	}
+	v.addTotals(r)
+	for _, t := range v.topics {
+		if readers := v.readers[t.name]; readers != nil && t.isUnread && r.Members > 0 {
+			readers.add(r)
+		}
+	}
+	if v.matches(r) {
+		v.page.add(r)
+		v.topicTotals.add(v.topics)
+	}
+}
+
+// addFindings adds a group to "attention", and to the older forms of that field.
+func (v *survey) addFindings(r *row, findings []diagnosis.Finding) {
+	for i, f := range findings {
+		if r.since = max(f.Since.UnixMilli(), 0); i == 0 {
+			r.rank = f.Kind.Rank()
+			v.attention.add(r)
+		}
+		switch {
+		case f.Kind == diagnosis.Stuck && r.Members > 0:
+			v.stalled.add(r)
+		case f.Kind == diagnosis.LongRebalance:
+			v.rebalancing.add(r)
+		}
+		switch r.since = 0; {
+		case f.Kind == diagnosis.FallingBehind && r.Members > 0:
+			v.growing.add(r)
+		case f.Kind == diagnosis.LostRecords:
+			v.lost.add(r)
+		case f.Kind == diagnosis.NotMirrored:
+			v.unmirrored.add(r)
+		case f.Kind == diagnosis.NotJudged:
+			v.totals.UnjudgedGroups++
+		}
+	}
+}
+
+func (v *survey) addTotals(r *row) {
 	v.totals.Groups++
 	if r.Members > 0 {
 		v.totals.GroupsWithMembers++
@@ -236,16 +270,27 @@ func (v *survey) add(r *row) {
 		v.totals.GroupsWithLag++
 		v.totals.Lag += r.records
 	}
-	if v.search == "" || strings.Contains(strings.ToLower(r.ID), v.search) {
-		v.page.add(r)
+	if r.age >= diagnosis.Late.Milliseconds() {
+		v.totals.LateGroups++
 	}
+}
+
+func (v *survey) matches(r *row) bool {
+	state, owner, topic := v.req.GetState(), v.req.GetOwner(), v.req.GetTopic()
+	return (state == "" || strings.EqualFold(state, r.State)) &&
+		(owner == "" || (owner == ownerBroker) == (r.atBroker != nil)) &&
+		(topic == "" || slices.ContainsFunc(v.topics, func(t topicLag) bool { return t.name == topic })) &&
+		(v.search == "" || strings.Contains(strings.ToLower(r.ID), v.search))
 }
 
 func (v *survey) response(skip int, backend Backend) *adminpb.SurveyGroupsResponse {
 	own := &adminpb.ListGroupsResponse{}
 	message := func(r *row) *adminpb.ListedGroup {
 		if r.atBroker != nil {
-			return r.atBroker
+			l := proto.CloneOf(r.atBroker)
+			l.Members, l.MovingTo = int32(r.Members), v.moving[r.ID]
+			v.Complete(l)
+			return l
 		}
 		l := &adminpb.ListedGroup{Group: r.ID, State: r.State, Type: r.Type, ProtocolType: r.ProtocolType, Members: int32(r.Members)}
 		own.Groups = append(own.Groups, l)
@@ -263,7 +308,7 @@ func (v *survey) response(skip int, backend Backend) *adminpb.SurveyGroupsRespon
 		return all
 	}
 	resp := &adminpb.SurveyGroupsResponse{
-		Matches: v.page.count, Totals: &v.totals, LagPending: v.snapshot == nil,
+		Matches: v.page.count, Totals: &v.totals, LagPending: v.Snapshot == nil, Attention: findings(&v.attention), TopicTotals: v.topicTotals.messages(),
 		Stalled: findings(&v.stalled), Growing: findings(&v.growing), Rebalancing: findings(&v.rebalancing), Unmirrored: findings(&v.unmirrored),
 		Lost: findings(&v.lost), Unknown: findings(&v.unknown), Readers: map[string]*adminpb.GroupFindings{},
 	}
@@ -277,20 +322,21 @@ func (v *survey) response(skip int, backend Backend) *adminpb.SurveyGroupsRespon
 	backend.AddOwners(own)
 	resp.MirrorOff = own.MirrorOff
 	for _, l := range own.Groups {
-		// A group has no lag while it moves, because its offsets may be incomplete.
-		if g, ok := v.find(int(coordinator.ShardOf(l.Group, int(v.node.Partitions()))), l.Group); ok && l.MovingTo == "" {
-			SetLag(l, &g)
-		}
+		v.Complete(l)
 	}
-	if s := v.snapshot; s != nil {
-		resp.LagAgeMs, resp.EndsUnknown, resp.OffsetsUnknown = time.Since(s.Began).Milliseconds(), errorText(s.EndsUnknown), errorText(s.GroupsUnknown)
+	if s := v.Snapshot; s != nil {
+		resp.LagAgeMs, resp.EndsUnknown = time.Since(s.Began).Milliseconds(), errorText(s.EndsUnknown)
+		resp.OffsetsUnknown = errorText(cmp.Or(s.GroupsUnknown, s.BrokerUnknown))
 	}
 	return resp
 }
+
+// validText makes a text fit for protobuf, which only accepts UTF-8.
+func validText(s string) string { return recordbin.JavaString([]byte(s)) }
 
 func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
-	return recordbin.JavaString([]byte(err.Error()))
+	return validText(err.Error())
 }

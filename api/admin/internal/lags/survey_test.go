@@ -1,6 +1,7 @@
 package lags
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -34,9 +35,9 @@ type slowBroker struct {
 	calls atomic.Int32
 }
 
-func (b *slowBroker) BrokerGroups(context.Context) *adminpb.ListGroupsResponse {
+func (b *slowBroker) BrokerGroups(context.Context) *BrokerList {
 	time.Sleep(time.Second)
-	return &adminpb.ListGroupsResponse{BrokerGroups: make([]*adminpb.ListedGroup, b.calls.Add(1))}
+	return &BrokerList{ListGroupsResponse: &adminpb.ListGroupsResponse{BrokerGroups: make([]*adminpb.ListedGroup, b.calls.Add(1))}}
 }
 
 func TestSlowBrokerDelaysNoSurvey(t *testing.T) {
@@ -48,7 +49,7 @@ func TestSlowBrokerDelaysNoSurvey(t *testing.T) {
 		}{{0, 0}, {0, 0}, {time.Second, 1}, {10 * time.Second, 1}, {20 * time.Second, 1}, {time.Second, 2}, {time.Hour, 0}, {time.Second, 3}} {
 			time.Sleep(step.pause)
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
-			if got := len(list.get(ctx, broker).GetBrokerGroups()); got != step.want {
+			if got := len(cmp.Or(list.get(ctx, broker), &BrokerList{}).GetBrokerGroups()); got != step.want {
 				t.Errorf("step %d has list %d, not %d", i, got, step.want)
 			}
 			cancel()

@@ -27,6 +27,9 @@ func formatBlocking(g *adminpb.DescribedGroup) string {
 		switch {
 		case b.GetAtBroker():
 			line("transaction", b.GetTransactionalId()+", which the broker owns")
+			if b.StartedMs != nil {
+				line("open since", cli.FormatTime(b.GetStartedMs()))
+			}
 		case b.GetTransactionalId() == "":
 			line("transaction", fmt.Sprintf("of producer %d, unknown to kcoord (see kcoord txns find-hanging)", b.GetProducerId()))
 		default:

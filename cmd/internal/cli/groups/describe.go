@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -59,6 +60,7 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			if err := describeGroup(a, g); err != nil {
 				return err
 			}
+			fmt.Print(formatFindings(g, table.StyleFor(os.Stdout).Width))
 			if deletion != nil {
 				fmt.Print("\n", history.FormatEvent(deletion))
 			}
@@ -172,7 +174,7 @@ func formatDetails(g *adminpb.DescribedGroup, now time.Time) string {
 		text += property("last commit", "none")
 	}
 	if r := g.GetRebalance(); r != nil {
-		text += formatRebalance(r)
+		text += formatRebalance(r, g.GetAtBroker())
 	}
 	if waits := formatRevoking(g, now); waits != "" {
 		text += "\n" + waits

@@ -16,10 +16,11 @@ import (
 )
 
 type listCommand struct {
-	State       []string `placeholder:"STATE" help:"List only groups in these states."`
-	Type        []string `placeholder:"TYPE" help:"List only groups of these types (classic, consumer, share, streams)."`
-	Pattern     string   `placeholder:"REGEXP" help:"List only groups whose id matches this regular expression (RE2) completely."`
-	OnlyWithLag bool     `help:"List only groups that lag, or whose consumers have not committed offsets yet."`
+	State            []string `placeholder:"STATE" help:"List only groups in these states."`
+	Type             []string `placeholder:"TYPE" help:"List only groups of these types (classic, consumer, share, streams)."`
+	Pattern          string   `placeholder:"REGEXP" help:"List only groups whose id matches this regular expression (RE2) completely."`
+	OnlyWithLag      bool     `help:"List only groups that lag, or whose consumers have not committed offsets yet."`
+	OnlyWithFindings bool     `help:"List only groups that need attention, or that kcoord could not judge."`
 	cli.OwnerFlag
 }
 
@@ -49,6 +50,10 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			empty = "no group lags"
 			resp.Groups, resp.BrokerGroups = slices.DeleteFunc(resp.Groups, hasNoLag), slices.DeleteFunc(resp.BrokerGroups, hasNoLag)
 		}
+		if l.OnlyWithFindings {
+			empty = "no listed group has a finding"
+			resp.Groups, resp.BrokerGroups = slices.DeleteFunc(resp.Groups, hasNoFinding), slices.DeleteFunc(resp.BrokerGroups, hasNoFinding)
+		}
 		if err := printGroups(a, resp, empty); err != nil {
 			return err
 		}
@@ -60,6 +65,8 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		switch {
 		case l.OnlyWithLag && resp.GetEndsUnknown() != "":
 			return fmt.Errorf("groups may be missing, because the end offsets of some partitions are unknown: %s", resp.GetEndsUnknown())
+		case l.OnlyWithFindings && l.WantsBroker() && resp.GetBrokerUnknown() != "":
+			return fmt.Errorf("groups may be missing, because the broker's groups are unknown: %s", resp.GetBrokerUnknown())
 		case a.IsData():
 			return nil
 		}
@@ -144,6 +151,10 @@ func groupTable(a *cli.AdminFlags, groups []*adminpb.ListedGroup) *table.Table {
 	if slices.ContainsFunc(groups, cli.HasLost) {
 		last = []string{"OWNER", ">LAG-TIME", ">LOST"}
 	}
+	columns := len(header) + len(last)
+	if slices.ContainsFunc(groups, func(g *adminpb.ListedGroup) bool { return !hasNoFinding(g) }) {
+		last = append(last, "FINDINGS")
+	}
 	t := table.New(slices.Concat(header, last)...)
 	for _, g := range groups {
 		row := []string{g.GetGroup(), g.GetState(), strconv.Itoa(int(g.GetMembers())), formatLag(g), g.GetType(), g.GetProtocolType()}
@@ -151,7 +162,8 @@ func groupTable(a *cli.AdminFlags, groups []*adminpb.ListedGroup) *table.Table {
 		if g.GetBypass() != "" {
 			owner += ", bypassed"
 		}
-		t.Row(append(row[:len(header)], owner, cli.FormatLagTime(g.LagSeconds), cli.FormatOptional(g.LostRecords))...)
+		row = append(row[:len(header)], owner, cli.FormatLagTime(g.LagSeconds), cli.FormatOptional(g.LostRecords))
+		t.Row(append(row[:columns], formatKinds(g.GetFindings()))...)
 	}
 	return t
 }

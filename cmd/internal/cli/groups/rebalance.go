@@ -10,13 +10,17 @@ import (
 
 func isRunning(r *adminpb.Rebalance) bool { return r != nil && r.DurationMs == nil }
 
-// formatRebalance describes a rebalance that is running or has ended, with a line for each property.
-func formatRebalance(r *adminpb.Rebalance) string {
+// formatRebalance describes a rebalance that is running or has ended, with a line for each property. The broker
+// does not store durations.
+func formatRebalance(r *adminpb.Rebalance, isAtBroker bool) string {
 	var text string
 	line := func(name, value string) { text += property(name, value) }
-	if isRunning(r) {
+	switch {
+	case isRunning(r):
 		line("rebalances since", cli.FormatTime(r.GetBeganMs()))
-	} else {
+	case isAtBroker && r.GetDurationMs() == 0:
+		line("last rebalance", cli.FormatTime(r.GetBeganMs()))
+	default:
 		line("last rebalance", fmt.Sprintf("%s, took %s", cli.FormatTime(r.GetBeganMs()), history.FormatMillis(r.GetDurationMs())))
 	}
 	line("cause", r.GetCause())

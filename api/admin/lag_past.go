@@ -1,0 +1,247 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/panics"
+)
+
+const (
+	// maxPasts is the number of groups whose history one computation reads. The others keep their previous result.
+	maxPasts = 200
+	// pastReaders run at once, because each read waits for the sync of its shard.
+	pastReaders = 8
+	// maxPastEvents limits the rebalances and the samples of one read.
+	maxPastEvents = 200
+)
+
+// readPasts reads the history of the late groups, and of those with recent resets or rebalances. If they are many, it begins
+// with those that it has not read for the longest time.
+func (s lagSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, logs lag.Ranges, late []string, previous map[string]*lag.Past) (map[string]*lag.Past, error) {
+	type candidate struct {
+		id        string
+		readAt    int64
+		isUnusual bool
+		past      *lag.Past
+	}
+	unusual, err := s.node.UnusualGroups(context.WithoutCancel(ctx)) // only the first call takes time, and no result is right without it
+	pasts, isUnusual := map[string]*lag.Past{}, make(map[string]bool, len(unusual))
+	var candidates []candidate
+	for i, id := range slices.Concat(unusual, late) {
+		if isUnusual[id] {
+			continue
+		}
+		c := candidate{id: id, isUnusual: i < len(unusual), past: previous[id]}
+		if c.isUnusual {
+			if _, exists := s.find(snapshot, id); !exists {
+				continue
+			}
+			if isUnusual[id] = true; c.past == nil || !c.past.HasResets {
+				c.past, c.readAt = &lag.Past{}, -1
+			}
+		}
+		if c.past != nil {
+			pasts[id], c.readAt = c.past, cmp.Or(c.readAt, max(c.past.ReadAt.UnixMilli(), 0))
+		}
+		candidates = append(candidates, c)
+	}
+	if len(candidates) > maxPasts {
+		slices.SortFunc(candidates, func(a, b candidate) int { return cmp.Compare(a.readAt, b.readAt) })
+		candidates = candidates[:maxPasts]
+	}
+	var readers errgroup.Group
+	readers.SetLimit(pastReaders)
+	for i := range candidates {
+		c := &candidates[i]
+		readers.Go(func() error {
+			return panics.Catch(func() {
+				g, _ := s.find(snapshot, c.id)
+				c.past, _ = s.readPast(ctx, &g, logs, c.isUnusual) // after an error, the previous result stays
+			})
+		})
+	}
+	err = cmp.Or(readers.Wait(), err)
+	for _, c := range candidates {
+		if c.past != nil {
+			pasts[c.id] = c.past
+		}
+	}
+	return pasts, err
+}
+
+// readPast returns nil after an error.
+func (s lagSource) readPast(ctx context.Context, g *lag.Group, logs lag.Ranges, withResets bool) (*lag.Past, error) {
+	slowest := g.Slowest()
+	past := &lag.Past{ReadAt: time.Now(), HasResets: withResets, Position: lag.PositionOf(&slowest), Rebalanced: g.Rebalanced()}
+	rebalances, err := s.node.GroupHistory(ctx, g.ID, history.Query{Kinds: []history.Kind{history.Rebalanced}, Last: maxPastEvents})
+	if err != nil {
+		return nil, err
+	}
+	past.Rebalances = recentRebalances(rebalances, g.At())
+	if n := len(rebalances); n > 0 && rebalances[n-1].Rebalance != nil && rebalances[n-1].Rebalance.MemberCount == 0 {
+		past.Emptied = rebalances[n-1].At
+	}
+	if g.IsLate() {
+		samples, err := s.node.GroupHistory(ctx, g.ID, history.Query{Kinds: []history.Kind{history.Progress}, Last: maxPastEvents})
+		if err != nil {
+			return nil, err
+		}
+		past.Progress = progressOf(samples, &slowest, g.At())
+		past.MembersSince, past.Reader = membersSince(rebalances, g.At()), s.readerOf(ctx, g, &slowest)
+	}
+	if withResets {
+		events, err := s.node.GroupHistory(ctx, g.ID, history.Query{Kinds: restore.Evidence, WithCurrent: true})
+		if err != nil || len(events) == 0 {
+			return nil, err
+		}
+		last := len(events) - 1
+		judged := restore.Judge(events[:last], events[last], func(topics []string) map[restore.Partition]history.Position { return logStarts(logs, topics) })
+		past.Reset, past.ToolCommit = latestReset(judged, events[last])
+	}
+	return past, nil
+}
+
+func logStarts(logs lag.Ranges, topics []string) map[restore.Partition]history.Position {
+	starts := map[restore.Partition]history.Position{}
+	for _, topic := range topics {
+		for n, log := range logs[topic] {
+			starts[restore.Partition{Topic: topic, Number: n}] = history.Position{Offset: log.Start, TopicID: log.TopicID}
+		}
+	}
+	return starts
+}
+
+// readerOf returns the member that has a partition, if it is known.
+func (s lagSource) readerOf(ctx context.Context, g *lag.Group, p *diagnosis.Partition) (c diagnosis.Client) {
+	if g.IsAtBroker {
+		c.ID, c.Host = s.node.Watcher().Reader(g.ID, p.Topic, p.Number)
+		return c
+	}
+	if g.Members == 0 { // a request would load the group
+		return c
+	}
+	o, err := askGroup[group.Observed](ctx, s.node, group.Observe{Group: g.ID})
+	if err != nil {
+		return c
+	}
+	for _, m := range described(o).Members {
+		for _, t := range m.Assignment {
+			if t.Topic == p.Topic && slices.Contains(t.Partitions, p.Number) {
+				c = diagnosis.Client{ID: m.ClientId, Host: m.ClientHost}
+			}
+		}
+	}
+	return c
+}
+
+func recentRebalances(events []history.Event, now time.Time) (recent []diagnosis.Rebalance) {
+	for _, e := range events {
+		if e.Rebalance == nil || now.Sub(e.At) >= diagnosis.RebalanceWindow {
+			continue
+		}
+		by := e.By
+		if e.Source != history.Coordinated { // the member that came or went
+			by = e.Presumed
+		}
+		recent = append(recent, diagnosis.Rebalance{
+			At: e.At, Count: max(e.Count, 1), By: diagnosis.Client{ID: by.ClientID, Host: by.Host}, Cause: e.Rebalance.Cause, Members: e.Rebalance.MemberCount,
+		})
+	}
+	return recent
+}
+
+// membersSince returns the time since which a group has certainly had members, or zero if the history has no rebalance.
+func membersSince(rebalances []history.Event, now time.Time) (since time.Time) {
+	for _, e := range slices.Backward(rebalances) {
+		if e.Rebalance == nil || e.Rebalance.MemberCount == 0 {
+			if since.IsZero() { // the first member is still joining
+				return now
+			}
+			break
+		}
+		since = e.At
+	}
+	return since
+}
+
+// progressOf compares the offset of a partition with its samples.
+func progressOf(samples []history.Event, p *diagnosis.Partition, now time.Time) (progress diagnosis.Progress) {
+	// A pace needs a span with several commits, but must be recent.
+	const minSpan, maxSpan = 30 * time.Second, 15 * time.Minute
+	isStill := true
+	for _, e := range slices.Backward(samples) {
+		i := slices.IndexFunc(e.Changes, func(c history.Change) bool { return c.Partition == p.Number && c.Topic == p.Topic })
+		if i < 0 || e.Changes[i].After.Offset > p.Offset { // the offset was reset, or is older than the sample
+			break
+		}
+		offset := e.Changes[i].After.Offset
+		if isStill = isStill && offset == p.Offset; isStill {
+			progress.StillSince = e.At
+		}
+		if age := now.Sub(e.At); progress.Earlier.IsZero() && minSpan <= age && age <= maxSpan {
+			progress.Earlier, progress.EarlierOffset = e.At, offset
+		}
+	}
+	return progress
+}
+
+// latestReset returns the change that an undo would reverse, if it is a reset. It also returns the time of the latest commit
+// that came from no consumer. The events are judged.
+func latestReset(events []history.Event, current history.Event) (reset diagnosis.Reset, toolCommit time.Time) {
+	isReset := func(e history.Event) bool {
+		return e.Kind == history.Reset && e.Doubt != history.Possible || e.Kind == history.Rewind && e.Doubt == history.Certain
+	}
+	for _, e := range events {
+		if e.Kind == history.Reset && isReset(e) {
+			toolCommit = e.At
+		}
+	}
+	offsets := map[restore.Partition]int64{}
+	for _, c := range current.Changes {
+		offsets[restore.Partition{Topic: c.Topic, Number: c.Partition}] = c.After.Offset
+	}
+	undo := restore.Undo(events, offsets)
+	change := undo.Reverses
+	for _, e := range undo.Candidates { // the operator must choose from the history
+		if isReset(e) {
+			change = e
+		}
+	}
+	if !isReset(change) || change.Detail == history.Undone {
+		return reset, toolCommit
+	}
+	for _, c := range change.Changes {
+		if c.Before.Offset >= 0 && c.After.Offset >= 0 {
+			step := c.After.Offset - c.Before.Offset
+			reset.Forward, reset.Back = reset.Forward+max(step, 0), reset.Back+max(-step, 0)
+		}
+	}
+	if reset.Forward+reset.Back > 0 { // otherwise it has only given the group its first offsets
+		reset.At, reset.By, reset.CanUndo = change.At, authorOf(change.By), len(undo.Targets) > 0
+	}
+	return reset, toolCommit
+}
+
+// authorOf names an actor in a sentence, or returns "" if it is unknown.
+func authorOf(a history.Actor) string {
+	switch {
+	case a.Principal != "" && a.Principal != "User:ANONYMOUS":
+		return a.Principal
+	case a.User != "":
+		return fmt.Sprintf("user %q", a.User)
+	case a.ClientID != "":
+		return diagnosis.Client{ID: a.ClientID, Host: a.Host}.String()
+	}
+	return ""
+}

@@ -1,0 +1,52 @@
+package groups
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+func hasNoFinding(g *adminpb.ListedGroup) bool { return len(g.GetFindings()) == 0 }
+
+// formatKinds names the most serious finding, and counts the others.
+func formatKinds(findings []*adminpb.Finding) string {
+	switch len(findings) {
+	case 0:
+		return ""
+	case 1:
+		return findings[0].GetKind()
+	}
+	return fmt.Sprintf("%s,+%d", findings[0].GetKind(), len(findings)-1)
+}
+
+// formatFindings returns a paragraph for each finding of a group. The width 0 means no limit.
+func formatFindings(g *adminpb.DescribedGroup, width int) string {
+	var text strings.Builder
+	for _, f := range g.GetFindings() {
+		fmt.Fprintf(&text, "\n%s\n  %-12s %s\n", wrap("The group "+table.Plain(f.GetText()), width), "finding", table.Plain(f.GetKind()))
+		if f.SinceMs != nil {
+			fmt.Fprintf(&text, "  %-12s %s\n", "since", cli.FormatTime(f.GetSinceMs()))
+		}
+		if command := f.GetCommand(); command != "" && command != shell.Command("kcoord groups describe %s", g.GetGroup()) {
+			fmt.Fprintf(&text, "  %-12s %s\n", "next", table.Plain(command))
+		}
+	}
+	return text.String()
+}
+
+// wrap breaks a text between its words.
+func wrap(text string, width int) string {
+	var lines []string
+	for width > 0 && len(text) > width {
+		i := strings.LastIndexByte(text[:width+1], ' ')
+		if i <= 0 {
+			break
+		}
+		lines, text = append(lines, text[:i]), text[i+1:]
+	}
+	return strings.Join(append(lines, text), "\n")
+}

@@ -1,0 +1,272 @@
+package diagnosis
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// Late is the age of a waiting record from which its group is late.
+	Late = time.Minute
+	// MaxPause is the longest time between two commits of a consumer that is no member. It is Flink's default timeout for a checkpoint.
+	MaxPause = 10 * time.Minute
+	// abandoned is how long a group without members is reported after its last commit or member.
+	abandoned     = 24 * time.Hour
+	longRebalance = 30 * time.Second
+	// ResetWindow is how long a reset is reported.
+	ResetWindow = time.Hour
+
+	// Rebalances count as repeated if one client has caused MinRebalances within RebalanceWindow, or all clients together
+	// manyRebalances. A restart of one client causes up to four.
+	RebalanceWindow = 10 * time.Minute
+	MinRebalances   = 6
+	manyRebalances  = 30
+)
+
+// Kind is the kind of a finding. The values are part of the admin API and of a metric, so they never change.
+type Kind string
+
+// The kinds, the most serious first.
+const (
+	LostRecords        Kind = "lost-records"
+	Stuck              Kind = "stuck"
+	NoMembers          Kind = "no-members"
+	RecordsExpireSoon  Kind = "records-expire-soon"
+	OffsetsExpireSoon  Kind = "offsets-expire-soon"
+	WasReset           Kind = "reset"
+	FallingBehind      Kind = "falling-behind"
+	RepeatedRebalances Kind = "repeated-rebalances"
+	LongRebalance      Kind = "long-rebalance"
+	NotMirrored        Kind = "not-mirrored"
+	NotJudged          Kind = "not-judged"
+)
+
+var kinds = []Kind{
+	LostRecords, Stuck, NoMembers, RecordsExpireSoon, OffsetsExpireSoon, WasReset, FallingBehind, RepeatedRebalances, LongRebalance, NotMirrored, NotJudged,
+}
+
+// Rank is lower for more serious kinds.
+func (k Kind) Rank() int { return slices.Index(kinds, k) }
+
+// IsSevere reports whether records are lost, or wait for a consumer that does not read them.
+func (k Kind) IsSevere() bool { return k == LostRecords || k == Stuck || k == NoMembers }
+
+// Finding is something that needs attention. Explain returns its text, because most findings are only counted.
+type Finding struct {
+	Kind  Kind
+	Since time.Time // it may have begun earlier; zero: unknown
+}
+
+// Diagnose returns the findings of a group at a time, the most serious first.
+func Diagnose(f *Facts, now time.Time) (all []Finding) {
+	add := func(k Kind, since time.Time) { all = append(all, Finding{k, since}) }
+	if f.Lost > 0 {
+		add(LostRecords, time.Time{})
+	}
+	stuck, isStuck := f.stuckSince(now)
+	if isStuck {
+		add(Stuck, stuck)
+	}
+	if since, is := f.desertedSince(now); is {
+		add(NoMembers, since)
+	}
+	if f.Age >= Late && f.Lost == 0 && f.RecordRetention.EndsSoon(now) {
+		add(RecordsExpireSoon, f.RecordRetention.soonFrom())
+	}
+	if f.Age >= Late && f.Members == 0 && f.OffsetRetention.EndsSoon(now) {
+		add(OffsetsExpireSoon, f.OffsetRetention.soonFrom())
+	}
+	if at := f.Past.Reset.At; !at.IsZero() && now.Sub(at) < ResetWindow {
+		add(WasReset, at)
+	}
+	if isBehind, _ := f.fallsBehind(now); isBehind && !isStuck {
+		add(FallingBehind, later(now.Add(-f.Age), f.Rebalanced, f.Past.Reset.At))
+	}
+	if s := f.storm(now); s.total > 0 {
+		add(RepeatedRebalances, s.since)
+	}
+	if !f.RebalancingSince.IsZero() && now.Sub(f.RebalancingSince) >= longRebalance {
+		add(LongRebalance, f.RebalancingSince)
+	}
+	if f.MirrorProblem != "" {
+		add(NotMirrored, time.Time{})
+	}
+	if f.doubt(now) != noDoubt {
+		add(NotJudged, time.Time{})
+	}
+	return all
+}
+
+func later(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
+
+// earlier ignores a zero time.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// hasConsumers reports whether the group has members, or consumers that assign their partitions themselves and keep committing.
+func (f *Facts) hasConsumers(now time.Time) bool {
+	return f.Members > 0 || f.hasOutsiderCommitted() && now.Sub(f.Committed) < MaxPause
+}
+
+// hasOutsiderCommitted reports whether the latest commit to a group without members came from a consumer that was no member.
+func (f *Facts) hasOutsiderCommitted() bool {
+	const slack = time.Second // between the times of a commit and its event
+	return f.Committed.After(later(f.Rebalanced, f.Past.ToolCommit.Add(slack)))
+}
+
+// stuckSince returns the time since which a record has waited in the slowest partition, while its offset has not moved.
+func (f *Facts) stuckSince(now time.Time) (since time.Time, isStuck bool) {
+	p := &f.Slowest
+	if p.Age < Late || !f.hasConsumers(now) {
+		return since, false
+	}
+	arrived := now.Add(-p.Age)
+	if f.isBlocked(now) {
+		return later(arrived, f.Blocker.Started), true
+	}
+	// A consumer may commit the same offset again and again, so the history can know an earlier time than the commit.
+	since = earlier(p.Committed, f.Past.StillSince)
+	if f.Members == 0 {
+		since = later(arrived, earlier(since, p.StillSince))
+		return since, f.Committed.Sub(since) >= MaxPause
+	}
+	if since.IsZero() {
+		since = now
+	} else if f.Past.MembersSince.IsZero() {
+		since = later(since, f.Rebalanced)
+	}
+	since = later(arrived, earlier(later(since, f.Past.MembersSince), p.StillSince))
+	return since, now.Sub(since) >= Late
+}
+
+// isBlocked ignores a transaction that has just begun, because its records may have old timestamps.
+func (f *Facts) isBlocked(now time.Time) bool {
+	return f.Blocker != nil && now.Sub(f.Blocker.Started) >= Late
+}
+
+// desertedSince returns the time since which nobody has read the records that wait.
+func (f *Facts) desertedSince(now time.Time) (since time.Time, isDeserted bool) {
+	if f.Age < Late || f.hasConsumers(now) || now.Sub(later(f.Committed, f.Rebalanced)) >= abandoned {
+		return since, false
+	}
+	if since = f.Committed; f.haveMembersLeft() {
+		since = f.Rebalanced
+	}
+	return since, now.Sub(since) >= Late
+}
+
+// haveMembersLeft reports whether members were the last consumers of a group that has none now.
+func (f *Facts) haveMembersLeft() bool { return !f.Rebalanced.IsZero() && !f.hasOutsiderCommitted() }
+
+// EndsSoon reports whether less than a quarter of the retention time is left, and less than a day.
+func (r *Retention) EndsSoon(now time.Time) bool {
+	return r.Time > 0 && !r.Since.IsZero() && !r.soonFrom().After(now)
+}
+
+func (r *Retention) soonFrom() time.Time { return r.Since.Add(r.Time - min(r.Time/4, 24*time.Hour)) }
+
+// fallsBehind reports whether consumers read, are late, and do not catch up.
+func (f *Facts) fallsBehind(now time.Time) (does, isKnown bool) {
+	p := &f.Slowest
+	switch {
+	case f.Age < Late, !f.hasConsumers(now), f.Members == 0 && now.Sub(f.Committed) >= Late: // the lag always grows between two commits
+		return false, true
+	case f.HasTrend:
+		return f.Trend > 0, true
+	case f.Past.Earlier.IsZero() || p.Age < Late:
+		return false, false
+	}
+	// The waiting records have arrived within their age. That is the pace that the consumer needs.
+	const tolerance = 0.9
+	pace := float64(p.Offset-f.Past.EarlierOffset) / now.Sub(f.Past.Earlier).Seconds()
+	return pace < tolerance*float64(p.Records)/p.Age.Seconds(), true
+}
+
+// storm describes repeated rebalances. The zero value means that there are none.
+type storm struct {
+	since    time.Time
+	total    int
+	by       Client // the client that has caused the most
+	byClient int
+	cause    string // of that client's latest one
+}
+
+func (f *Facts) storm(now time.Time) (s storm) {
+	all := f.Past.Rebalances
+	if len(all) == 0 || now.Sub(all[len(all)-1].At) >= RebalanceWindow/2 {
+		return s
+	}
+	counts, withoutGrowth := map[Client]int{}, 0
+	for i, r := range all {
+		if now.Sub(r.At) >= RebalanceWindow {
+			continue
+		}
+		if i > 0 && r.Members <= all[i-1].Members {
+			withoutGrowth += r.Count
+		}
+		s.since, s.total = earlier(s.since, r.At), s.total+r.Count
+		if counts[r.By] += r.Count; counts[r.By] >= s.byClient {
+			s.by, s.byClient, s.cause = r.By, counts[r.By], r.Cause
+		}
+	}
+	if withoutGrowth < MinRebalances/2 || s.byClient < MinRebalances && s.total < manyRebalances { // members that start one by one are no fault
+		return storm{}
+	}
+	return s
+}
+
+// doubt is a reason for the finding NotJudged.
+type doubt int
+
+const (
+	noDoubt doubt = iota
+	lacksFacts
+	lacksEnds
+	isBeyondEnd
+	lacksCommits
+	lacksAges
+	lacksPast
+	lacksTimes
+	lacksTrend
+	lacksRecordRetention
+	lacksOffsetRetention
+)
+
+// doubt returns the most important reason why findings may be missing.
+func (f *Facts) doubt(now time.Time) doubt {
+	switch {
+	case f.Unjudged != "":
+		return lacksFacts
+	case f.WithoutEnd > 0:
+		return lacksEnds
+	case f.BeyondEnd > 0:
+		return isBeyondEnd
+	case f.Uncommitted > 0:
+		return lacksCommits
+	case f.WithoutAge > 0, f.LacksAges && f.Records > 0:
+		return lacksAges
+	case f.IsPastUnread:
+		return lacksPast
+	case f.Age < Late:
+		return noDoubt
+	}
+	_, isStuck := f.stuckSince(now)
+	_, isDeserted := f.desertedSince(now)
+	switch _, hasTrend := f.fallsBehind(now); {
+	case isStuck, isDeserted: // the operator must act in any case
+		return noDoubt
+	case f.Members == 0 && f.Committed.IsZero() && f.Rebalanced.IsZero():
+		return lacksTimes
+	case !hasTrend:
+		return lacksTrend
+	case f.RecordRetention.Unknown != "":
+		return lacksRecordRetention
+	case f.OffsetRetention.Unknown != "" && !f.hasConsumers(now):
+		return lacksOffsetRetention
+	}
+	return noDoubt
+}

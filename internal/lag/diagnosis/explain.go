@@ -1,0 +1,163 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+// Explain returns the text and the next command for a result of Diagnose. The text continues a sentence that begins with the
+// group's name.
+func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
+	const describe, events, offsets = "kcoord groups describe %s", "kcoord groups history %s", "kcoord offsets list %s"
+	command = describe
+	switch kind {
+	case LostRecords:
+		text, command = "has lost "+records(f.Lost)+", which the broker deleted before the group read them", offsets
+	case Stuck:
+		if f.isBlocked(now) {
+			return f.explainBlocked()
+		}
+		text = f.explainStuck()
+	case NoMembers:
+		if text, command = "has no members", events; f.hasOutsiderCommitted() {
+			text = "has no members and no longer commits"
+		}
+		text += fmt.Sprintf(", and is %s and %s behind", records(f.Records), span(f.Age))
+	case RecordsExpireSoon:
+		r := &f.RecordRetention
+		text, command = fmt.Sprintf("has unread records in topic %s that the broker can delete %s, because retention.ms is %s", r.Topic, r.end(now), span(r.Time)), offsets
+	case OffsetsExpireSoon:
+		r := &f.OffsetRetention
+		text, command = fmt.Sprintf("is %s behind, and its offsets can expire %s, because offsets.retention.minutes is %s", records(f.Records), r.end(now), span(r.Time)), offsets
+	case WasReset:
+		if text, command = f.Past.Reset.explain(), "kcoord offsets history %s"; f.Past.Reset.CanUndo {
+			command = "kcoord offsets undo %s"
+		}
+	case FallingBehind:
+		if text = "is " + span(f.Age) + " behind, and reads more slowly than the records have arrived"; f.HasTrend {
+			text = fmt.Sprintf("is %s behind, and its lag grows by %s a minute", span(f.Age), records(f.Trend))
+		}
+	case RepeatedRebalances:
+		text, command = f.storm(now).explain(now), events
+	case LongRebalance:
+		text = "has been rebalancing for " + span(now.Sub(f.RebalancingSince))
+	case NotMirrored:
+		text = "is not mirrored to the broker: " + f.MirrorProblem
+	case NotJudged:
+		text = "could not be judged: " + f.explainDoubt(now)
+	}
+	return strings.TrimSuffix(text, ".") + ".", shell.Command(command, f.Group)
+}
+
+func records(n int64) string { return table.Count(n, "record") }
+
+// span rounds a duration down to its usual unit.
+func span(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d >= 2*day:
+		return table.Count(int64(d/day), "day")
+	case d >= 2*time.Hour:
+		return table.Count(int64(d/time.Hour), "hour")
+	case d >= time.Minute:
+		return table.Count(int64(d/time.Minute), "minute")
+	}
+	return table.Count(int64(d/time.Second), "second")
+}
+
+func (c Client) String() string {
+	if c.Host == "" {
+		return fmt.Sprintf("client %q", c.ID)
+	}
+	return fmt.Sprintf("client %q at %s", c.ID, c.Host)
+}
+
+func (r *Retention) end(now time.Time) string {
+	if left := r.Since.Add(r.Time).Sub(now); left >= time.Second {
+		return "in " + span(left)
+	}
+	return "at any time"
+}
+
+func (p *Partition) explain() string {
+	return fmt.Sprintf("is stuck at offset %d of %s-%d, with a lag of %s", p.Offset, p.Topic, p.Number, records(p.Records))
+}
+
+func (f *Facts) explainStuck() string {
+	text := f.Slowest.explain()
+	if f.Past.Reader != (Client{}) {
+		text += ". The partition belongs to " + f.Past.Reader.String()
+	}
+	if n := f.Slowest.Others; n > 0 {
+		text += ". Commits have also stopped in " + table.Count(int64(n), "other partition")
+	}
+	return text
+}
+
+func (f *Facts) explainBlocked() (text, command string) {
+	text = f.Slowest.explain() + ". Consumers with isolation.level=read_committed wait there for "
+	switch b := f.Blocker; {
+	case b.IsAtBroker:
+		return text + fmt.Sprintf("the open transaction %q, which the broker owns.", b.TransactionalID), shell.Command("kcoord groups describe %s", f.Group)
+	case b.TransactionalID != "":
+		return text + fmt.Sprintf("the open transaction %q.", b.TransactionalID), shell.Command("kcoord txns describe %s", b.TransactionalID)
+	case b.ProducerID >= 0:
+		return text + fmt.Sprintf("an open transaction of producer %d.", b.ProducerID), "kcoord txns find-hanging"
+	}
+	return text + "an open transaction.", "kcoord txns find-hanging"
+}
+
+func (r *Reset) explain() string {
+	text := "was reset"
+	if r.By != "" {
+		text += " by " + r.By
+	}
+	switch {
+	case r.Back > 0 && r.Forward > 0:
+		return fmt.Sprintf("%s, which skipped %s and went back by %s", text, records(r.Forward), records(r.Back))
+	case r.Forward > 0:
+		return text + ", which skipped " + records(r.Forward)
+	}
+	return text + ", which went back by " + records(r.Back)
+}
+
+func (s storm) explain(now time.Time) string {
+	text := fmt.Sprintf("has rebalanced %d times in %s", s.total, span(now.Sub(s.since)))
+	if s.by != (Client{}) {
+		text += fmt.Sprintf(", and %s has caused %d of these rebalances", s.by, s.byClient)
+	}
+	return text + ". The latest cause: " + cmp.Or(s.cause, "unknown")
+}
+
+func (f *Facts) explainDoubt(now time.Time) string {
+	partitions := func(n int) string { return table.Count(int64(n), "partition") }
+	switch f.doubt(now) {
+	case lacksEnds:
+		return "the brokers have not reported the end of " + partitions(f.WithoutEnd)
+	case isBeyondEnd:
+		return "its offset is beyond the end of the log in " + partitions(f.BeyondEnd)
+	case lacksCommits:
+		return "it has no committed offset in " + partitions(f.Uncommitted) + " with records"
+	case lacksAges:
+		if f.LacksAges {
+			return "records wait, and lag.seconds.enable is false"
+		}
+		return "the age of its waiting records is unknown in " + partitions(f.WithoutAge)
+	case lacksPast:
+		return "kcoord has not read its recent resets and rebalances yet"
+	case lacksTimes:
+		return "it is " + span(f.Age) + " behind, and kcoord does not know when it last had consumers"
+	case lacksTrend:
+		return "it is " + span(f.Age) + " behind, and kcoord has not seen yet whether it catches up"
+	case lacksRecordRetention:
+		return fmt.Sprintf("it is %s behind, and the retention time of topic %s is unknown: %s", span(f.Age), f.RecordRetention.Topic, f.RecordRetention.Unknown)
+	case lacksOffsetRetention:
+		return fmt.Sprintf("it is %s behind, and the broker's offsets.retention.minutes is unknown: %s", span(f.Age), f.OffsetRetention.Unknown)
+	}
+	return f.Unjudged
+}

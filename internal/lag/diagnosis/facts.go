@@ -1,0 +1,109 @@
+// Package diagnosis finds what needs attention in a group. The page, the commands and the metrics all use it, so they agree.
+//
+// It reads nothing and has no clock. A fact that is unknown never makes a group healthy: it leads to the finding NotJudged.
+package diagnosis
+
+import "time"
+
+// Facts describe a group. A zero time is unknown.
+type Facts struct {
+	Group   string
+	Members int
+	// Unjudged says why the other facts may be missing or out of date, or is empty.
+	Unjudged      string
+	MirrorProblem string
+
+	Committed        time.Time // of the latest commit or reset
+	Rebalanced       time.Time // without members, this is when the last one left
+	RebalancingSince time.Time // zero: no rebalance runs
+
+	Records, Lost int64
+	Age           time.Duration // of the oldest record that waits, as far as ages are known
+	LacksAges     bool          // kcoord does not look for ages
+	// These fields count the partitions whose lag is not fully known.
+	Uncommitted, BeyondEnd, WithoutEnd, WithoutAge int
+
+	Trend    int64 // in records per minute
+	HasTrend bool
+	Slowest  Partition
+	Blocker  *Blocker // of the partition Slowest; may be nil
+
+	// RecordRetention is that of the topic whose waiting records are closest to their deletion.
+	RecordRetention Retention
+	// OffsetRetention is that of the oldest offset of a group without members.
+	OffsetRetention Retention
+
+	Past Past
+	// IsPastUnread means that the history has recent resets or rebalances, and that Past lacks them.
+	IsPastUnread bool
+}
+
+// Partition is the partition of a group that is most likely stuck.
+type Partition struct {
+	Topic           string
+	Number          int32
+	Offset, Records int64
+	Age             time.Duration // of its first waiting record
+	Committed       time.Time
+	// StillSince is a time since which neither the offset has moved, nor the group has gained its first member.
+	StillSince time.Time
+	// Others counts the other late partitions without a recent commit.
+	Others int
+}
+
+// Blocker is an open transaction at a group's offset.
+type Blocker struct {
+	TransactionalID string // empty: unknown
+	ProducerID      int64  // -1: unknown
+	IsAtBroker      bool
+	Started         time.Time
+}
+
+// Retention says when records or offsets are deleted.
+type Retention struct {
+	Topic string // only for records
+	// Since is the time from which the retention counts.
+	Since time.Time
+	Time  time.Duration // 0: no limit, or unknown
+	// Unknown says why the retention time is unknown, or is empty.
+	Unknown string
+}
+
+// Client is a member of a group.
+type Client struct{ ID, Host string }
+
+// Past is what the history adds to the facts. The zero value adds nothing.
+type Past struct {
+	Progress
+	Reset Reset
+	// ToolCommit is the time of the latest commit that came from no consumer.
+	ToolCommit time.Time
+	Rebalances []Rebalance // the recent ones, oldest first
+}
+
+// Progress describes the partition Facts.Slowest.
+type Progress struct {
+	Reader       Client    // the member that has it
+	StillSince   time.Time // it has had its current offset since then, or longer
+	MembersSince time.Time // the group has had members since then, or longer
+	// It had the offset EarlierOffset at the time Earlier.
+	Earlier       time.Time
+	EarlierOffset int64
+}
+
+// Reset is the latest change of the offsets that was not the work of consumers.
+type Reset struct {
+	At            time.Time
+	By            string // empty: unknown
+	Back, Forward int64  // in records
+	CanUndo       bool   // `kcoord offsets undo` would reverse it, and something is left to reverse
+}
+
+// Rebalance is a rebalance, or several equal ones.
+type Rebalance struct {
+	At      time.Time
+	Count   int
+	By      Client
+	Cause   string
+	Members int // afterwards
+}

@@ -1,0 +1,135 @@
+package lag
+
+import (
+	"time"
+
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/lag/timeline"
+)
+
+// Investigator is a Source that also provides the other facts for a diagnosis.
+type Investigator interface {
+	// Prepare runs once before the scans of a computation.
+	Prepare()
+	// Investigate runs when the lag is known. The argument previous is the result of the previous computation, and must not change.
+	Investigate(s *Snapshot, logs Ranges, previous Evidence) Evidence
+}
+
+// Evidence has the facts that do not follow from offsets. The maps have only the few groups and topics that need them.
+type Evidence struct {
+	RecordRetention               map[string]Setting // by topic
+	OwnRetention, BrokerRetention Setting            // of offsets
+	Blockers                      map[Position]*diagnosis.Blocker
+	// The keys of these maps are groups.
+	Pasts          map[string]*Past
+	MirrorProblems map[string]string
+	Rebalancing    map[string]Rebalancing // only the broker's groups
+	// Failure says why these facts may be incomplete for any group, or is nil.
+	Failure error
+}
+
+// Setting is a retention time.
+type Setting struct {
+	Time    time.Duration // 0: no limit, or unknown
+	Unknown string        // why the time is unknown
+	ReadAt  time.Time
+}
+
+// Position is an offset in a partition.
+type Position struct {
+	timeline.Partition
+	Offset int64
+}
+
+// PositionOf returns the position of a group in a partition.
+func PositionOf(p *diagnosis.Partition) Position {
+	return Position{timeline.Partition{Topic: p.Topic, Number: p.Number}, p.Offset}
+}
+
+// Past is the result of a read of a group's history.
+type Past struct {
+	diagnosis.Past
+	ReadAt time.Time // zero: the history has recent resets or rebalances, but was not read
+	// HasResets means that the read has also looked for resets.
+	HasResets bool
+	// Emptied is when the last member left, or zero. The scan does not know that of a group that is not in memory.
+	Emptied time.Time
+	// Progress is valid while the group keeps this position and these members.
+	Position   Position
+	Rebalanced time.Time
+}
+
+// Rebalancing is a running rebalance of the broker, whose log has only the ends of rebalances.
+type Rebalancing struct {
+	Since    time.Time // when kcoord first saw it
+	Previous time.Time // the end of the previous one
+}
+
+// Facts returns the facts of a group at the time g.At.
+func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
+	e := &s.evidence
+	f := diagnosis.Facts{
+		Group: g.ID, Members: g.Members, MirrorProblem: e.MirrorProblems[g.ID],
+		Committed: g.Committed(), Rebalanced: g.Rebalanced(), RebalancingSince: timeOf(g.rebalancingSince),
+		Records: g.records, Lost: g.lost, Age: duration(g.age), LacksAges: !s.HasAges, Slowest: g.Slowest(),
+		Uncommitted: g.Uncommitted, BeyondEnd: g.BeyondEnd, WithoutEnd: g.WithoutEnd, WithoutAge: g.WithoutAge,
+	}
+	if g.IsAtBroker && g.watchProblem != nil {
+		f.Unjudged = g.watchProblem.Error()
+	} else if e.Failure != nil {
+		f.Unjudged = e.Failure.Error()
+	}
+	f.Trend, f.HasTrend = g.Change()
+	offsets, retained, position := e.OwnRetention, g.retainedSince, PositionOf(&f.Slowest)
+	if g.IsAtBroker {
+		offsets, f.RebalancingSince = e.BrokerRetention, e.Rebalancing[g.ID].Since
+	}
+	if past := e.Pasts[g.ID]; past != nil {
+		if f.Past, f.IsPastUnread = past.Past, past.ReadAt.IsZero(); past.Position != position || !past.Rebalanced.Equal(f.Rebalanced) {
+			f.Past.Progress = diagnosis.Progress{}
+		}
+		if g.Members == 0 && g.rebalanced == 0 {
+			f.Rebalanced, retained = past.Emptied, max(retained, millis(past.Emptied))
+		}
+	}
+	if f.Age >= diagnosis.Late {
+		f.Blocker, f.RecordRetention = e.Blockers[position], e.firstToExpire(g)
+		f.OffsetRetention = diagnosis.Retention{Since: timeOf(retained), Time: offsets.Time, Unknown: offsets.Unknown}
+	}
+	return f
+}
+
+// firstToExpire returns the retention of the late topic whose waiting records are deleted first.
+func (e *Evidence) firstToExpire(g *Group) (first diagnosis.Retention) {
+	var unknown diagnosis.Retention
+	for t := range g.allTopics {
+		if !t.IsLate() {
+			continue
+		}
+		setting := e.RecordRetention[t.Name]
+		r := diagnosis.Retention{Topic: t.Name, Since: timeOf(g.now - t.age), Time: setting.Time, Unknown: setting.Unknown}
+		if r.Unknown != "" {
+			unknown = r
+		} else if r.Time > 0 && (first.Time == 0 || r.Since.Add(r.Time).Before(first.Since.Add(first.Time))) {
+			first = r
+		}
+	}
+	if unknown.Unknown != "" && !first.EndsSoon(g.At()) {
+		return unknown
+	}
+	return first
+}
+
+// timeOf is the reverse of millis.
+func timeOf(millis int64) time.Time {
+	if millis <= 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(millis)
+}
+
+// duration returns 0 for an unknown age.
+func duration(millis int64) time.Duration {
+	const century = 100 * 365 * 24 * 3_600_000 // a Duration ends after three
+	return time.Duration(min(max(millis, 0), century)) * time.Millisecond
+}
