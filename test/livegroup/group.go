@@ -30,6 +30,7 @@ type Group struct {
 	Subscription  string // a topic, or a regular expression that begins with ^
 	IsCooperative bool   // for classic members; otherwise they use the range assignor
 	IsStatic      bool
+	IsSteady      bool   // members commit one record at a time, also after a stall
 	User          string // for SASL/PLAIN, and also the password; "": no authentication
 
 	t        *testing.T

@@ -54,6 +54,9 @@ func (g *Group) Leave(p rig.Protocol, libraries ...string) {
 
 func (g *Group) startJava(name string, p rig.Protocol) func() {
 	settings := []string{"enable.metrics.push=false"}
+	if g.IsSteady {
+		settings = append(settings, "max.poll.records=1")
+	}
 	if g.IsCooperative && p == rig.Classic {
 		settings = append(settings, "partition.assignment.strategy=org.apache.kafka.clients.consumer.CooperativeStickyAssignor")
 	}
@@ -125,10 +128,14 @@ func (g *Group) startFranz(name string, p rig.Protocol) func() {
 	client := g.kcoord.Franz(g.t, append(g.franzOptions(name, p),
 		kgo.OnPartitionsAssigned(listener("assigned")), kgo.OnPartitionsRevoked(listener("revoked")), kgo.OnPartitionsLost(listener("lost")))...)
 	ctx, stop := context.WithCancel(g.t.Context())
+	most := 0 // no limit
+	if g.IsSteady {
+		most = 1
+	}
 	var polling sync.WaitGroup
 	polling.Go(func() {
 		for ; ctx.Err() == nil; client.AllowRebalance() {
-			records := client.PollFetches(ctx).Records()
+			records := client.PollRecords(ctx, most).Records()
 			for _, r := range records {
 				note("read", r.Topic, r.Partition, r.Offset)
 			}

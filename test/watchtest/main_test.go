@@ -1,0 +1,32 @@
+//go:build kafka
+
+package watchtest
+
+import (
+	"maps"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+func TestMain(m *testing.M) { rig.Main(m) }
+
+// brokerSettings returns settings with which groups form quickly, followed by more.
+func brokerSettings(more rig.Settings) rig.Settings {
+	settings := rig.Settings{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3"}.WithHeartbeats(200 * time.Millisecond)
+	maps.Copy(settings, more)
+	return settings
+}
+
+var shared = sync.OnceValue(func() *rig.Broker { return rig.StartBrokers(rig.Shared(), 1, brokerSettings(nil))[0] })
+
+// sharedBroker returns a broker that parallel tests use at once. So each kcoord also sees the groups of other tests.
+func sharedBroker(t *testing.T) *rig.Broker { return shared().For(t) }
+
+func startWatch(b *rig.Broker) *rig.Node {
+	n := rig.NewWatch(b, nil)
+	n.Start()
+	return n
+}
