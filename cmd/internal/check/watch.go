@@ -3,7 +3,6 @@ package check
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"net"
 	"time"
@@ -80,16 +79,16 @@ func (c *checker) fetchOffsetsTopic() error {
 	if err != nil {
 		return err
 	}
-	for _, t := range resp.(*kmsg.FetchResponse).Topics {
-		for _, p := range t.Partitions {
-			switch p.ErrorCode {
-			case kerr.OffsetOutOfRange.Code, kerr.NotLeaderForPartition.Code, kerr.ReplicaNotAvailable.Code:
-				return nil
-			}
-			return kerr.ErrorForCode(p.ErrorCode)
-		}
+	topics := resp.(*kmsg.FetchResponse).Topics
+	if len(topics) == 0 || len(topics[0].Partitions) == 0 {
+		return errors.New("its response is empty, perhaps because of a quota")
 	}
-	return fmt.Errorf("the response lacks %s, perhaps because of a quota", offsetsTopic)
+	switch code := topics[0].Partitions[0].ErrorCode; code {
+	case kerr.OffsetOutOfRange.Code, kerr.NotLeaderForPartition.Code, kerr.ReplicaNotAvailable.Code:
+		return nil
+	default:
+		return kerr.ErrorForCode(code)
+	}
 }
 
 // polls says whether kcoord serve must poll the broker's groups.
