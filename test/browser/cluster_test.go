@@ -28,6 +28,11 @@ func startDev(t *testing.T) dev {
 	t.Parallel()
 	node := rig.NewDev(t, rig.Settings{"history.sample.interval.ms": "1000"})
 	node.Start()
+	return withOrders(t, node)
+}
+
+// withOrders creates the topic in a kcoord dev that is started.
+func withOrders(t *testing.T, node *rig.Node) dev {
 	node.AwaitReady()
 	d := dev{node, t, node.Franz(t)}
 	_, err := kadm.NewClient(d.client).CreateTopic(t.Context(), partitions, 1, nil, "orders")

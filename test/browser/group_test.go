@@ -42,8 +42,10 @@ func TestGroup(t *testing.T) {
 	b.see("#groups tbody", "^billing ")
 	b.follow("#groups tbody a")
 	d.consume(rounds, 35*rounds, third)
-	b.see("#undo", `^Offsets were reset \d+ s ago by alice at 127\.0\.0\.1\. 3 partitions: [\d,]+ records back\..* Stop the group's consumers`)
-	b.await(`$$("#lanes li > span").map(e => e.textContent)`, `^billing-3-\S+,billing-[12]-\S+ left,billing-[12]-\S+ left$`)
+	b.see("#attention", `The group was reset by .*alice.* Since .* kcoord offsets undo billing .* Stop the group's consumers`)
+	b.see("#summary", "^StateStable reset ")
+	b.see("#history", `reset 3 partitions: [\d,]+ records back\..* alice at 127\.0\.0\.1`)
+	b.await(`$$("#lanes li > span").map(e => e.textContent)`, `^billing-3 1 member,billing-[12] left,billing-[12] left$`)
 	b.see("#lanes .over", "A member joined")
 	b.see("#history", "rebalanced .* Generation 2 has 2 members")
 	b.await(`[$$("#lag .line").length, $$("#offsets .line").length, $("#offsets .mark .label").textContent]`, "^1,3,reset$")
@@ -56,8 +58,8 @@ func TestGroup(t *testing.T) {
 	b.see("#offsets .legend", "^orders 0$")
 
 	third.Close()
-	b.eval(`$("#undo .copy").click()`)
-	b.see("#undo .copy", "^Copied$")
+	b.eval(`$("#attention .copy").click()`)
+	b.see("#attention .copy", "^Copied$")
 	command := b.eval(`navigator.clipboard.readText()`)
 	if !strings.HasPrefix(command, "kcoord offsets undo billing ") {
 		t.Fatalf("the clipboard has %q", command)
@@ -66,7 +68,8 @@ func TestGroup(t *testing.T) {
 	if after := d.offset("billing"); after != before {
 		t.Errorf("the offset is %d after the undo, want %d", after, before)
 	}
-	b.see("#undo", "Cause: undo")
+	b.see("#undo", "^A change of offsets was undone")
+	b.expect(`$$("#undo .command, #attention .command").length`, "0")
 }
 
 func (d dev) committed() kadm.OffsetResponses {

@@ -55,7 +55,7 @@ func TestLiveUpdate(t *testing.T) {
 	b.press("x")
 	b.eval(`scrollTo(0, 200)`)
 	d.commit("newcomer", 0)
-	b.see("tbody tr", `^newcomer Empty kcoord 0 100\+ `)
+	b.see("tbody tr", `^newcomer Empty.* kcoord 0 100\+ `)
 	b.expect(`[document.activeElement.id, $("#search").value, scrollY >= 200]`, "search,x,true")
 
 	// The focus stays on a row that moves.
@@ -72,7 +72,7 @@ func TestLiveUpdate(t *testing.T) {
 
 	b.expected = regexp.MustCompile(`ERR_CONNECTION_|ERR_EMPTY_RESPONSE`)
 	d.Stop()
-	b.see("#stale:not([hidden])", `^kcoord does not answer\. This view is from \d\d:`)
+	b.see("#stale:not([hidden])", `^kcoord does not answer\. This view is from \w+ \d+ \d\d:\d\d:\d\d UTC`)
 	b.see("tbody tr", "^group-9 ")
 	b.inspect("now-stale")
 	d.Start()
@@ -108,16 +108,58 @@ func TestKeyboard(t *testing.T) {
 	b.await(`document.activeElement.id`, "^search$")
 }
 
+// TestFilters also checks that an update keeps a choice that is not yet submitted.
+func TestFilters(t *testing.T) {
+	d := startDev(t)
+	d.commit("idle", 0)
+	d.commit("busy", 0)
+	d.join("busy", "reader")
+	b := newTab(t, d.Node)
+	b.open("/")
+	b.eval(`$("[name=state]").value = "Empty"`)
+	asOf := b.eval(`$("#as-of time").dateTime`)
+	b.await(fmt.Sprintf(`$("#as-of time").dateTime != %q`, asOf), "true")
+	b.follow("#groups button")
+	b.await(`$$("#groups tbody a").map(a => a.textContent)`, "^idle$")
+	b.follow("#matches a")
+	b.see("#topics tbody", "^orders 2 ")
+	b.follow("#topics tbody a")
+	b.expect(`[$("[name=topic]").value, $("[name=state]").value]`, "orders,")
+	b.see("#matches", "^2 of 2 groups")
+}
+
+// TestLocalTimes gives a time from the page to a command.
+func TestLocalTimes(t *testing.T) {
+	d := startDev(t)
+	d.produce(d.client, 10)
+	d.commit("billing", 7)
+	b := newTab(t, d.Node)
+	b.setZone("America/St_Johns")
+	b.open("/group?id=billing")
+	b.see("#as-of", ` UTC-[23]:30$`)
+	committed := b.eval(`$("#as-of").textContent`)
+	b.await(fmt.Sprintf(`$("#as-of").textContent != %q`, committed), "true") // the page shows whole seconds
+	d.admin("offsets", "reset", "billing", "--all-topics", "--to-earliest", "--yes")
+	b.see("#history time", ` UTC-[23]:30$`)
+	b.see("#history code", `--at \S+Z `)
+	d.admin("offsets", "restore", "billing", "--at", b.eval(`$("#history time").textContent`), "--yes")
+	if offset := d.offset("billing"); offset != 7 {
+		t.Errorf("the offset is %d, want 7", offset)
+	}
+}
+
 func TestWithoutScript(t *testing.T) {
 	d := startDev(t)
 	d.commit("billing", 0)
 	b := newTab(t, d.Node)
+	b.setZone("Asia/Kathmandu")
 	b.call("Emulation.setScriptExecutionDisabled", params{"value": true}, nil)
-	b.open("/?q=bill")
+	b.open("/?q=bill&wait=true")
 	b.follow("#groups tbody a")
-	b.see("#summary", "^StateEmpty ")
+	b.see("h1", "^Groups billing$")
 	b.open("/group?id=billing&wait=true")
-	b.see("#partitions tbody", "^orders 0 0 0 0 ")
+	b.see("#partitions tbody", "^orders 1 partition, lag 0, 0 s behind 0 0 0 0 ")
+	b.see("#as-of", " UTC$")
 	b.open("/transactions")
 	b.expect(`$$("button").filter(e => e.checkVisibility()).map(e => e.textContent)`, "Show")
 }
@@ -172,6 +214,7 @@ func TestHostileNames(t *testing.T) {
 		if shown[name] = true; name == names[8] {
 			check("group-deleted")
 		}
+		b.see("#undo code", "^kcoord groups restore ")
 		d.paste(b.eval(`$("#undo code").textContent`))
 	}
 	for _, name := range names {

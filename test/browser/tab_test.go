@@ -18,6 +18,11 @@ import (
 
 var screenshots = flag.String("screenshots", "", "save screenshots of the views in this folder")
 
+// overlappingLabels finds the labels in charts that touch another one.
+const overlappingLabels = `$$(".chart .label, .chart .tick.x, .lanes li > span").map(e => [e.textContent, e.getBoundingClientRect()])
+	.filter(([, a], i, all) => all.some(([, b], j) => i != j && a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom))
+	.map(([text]) => text)`
+
 // tab is a window with the page of one kcoord.
 type tab struct {
 	t       *testing.T
@@ -168,6 +173,10 @@ func (b *tab) setScheme(scheme string) {
 	b.call("Emulation.setEmulatedMedia", params{"features": []params{{"name": "prefers-color-scheme", "value": scheme}}}, nil)
 }
 
+func (b *tab) setZone(name string) {
+	b.call("Emulation.setTimezoneOverride", params{"timezoneId": name}, nil)
+}
+
 // inspect checks that a view is complete, has one main heading, and fits wide and narrow windows.
 func (b *tab) inspect(name string) {
 	b.t.Helper()
@@ -178,6 +187,7 @@ func (b *tab) inspect(name string) {
 		b.resize(width, 800)
 		b.expect(`document.documentElement.scrollWidth`, fmt.Sprint(width))
 		b.expect(`$$(".stacked").every(e => e.parentElement.scrollWidth == e.parentElement.clientWidth)`, "true")
+		b.expect(overlappingLabels, "")
 		if *screenshots != "" {
 			for _, scheme := range []string{"dark", "light"} {
 				b.setScheme(scheme)

@@ -3,33 +3,27 @@ package web
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
 
-// finding is a sentence about a problem. If it has a link, it reads: Noun Name Text.
-type finding struct {
-	Tone             string
-	Noun, Name, Link string
-	Text             string
-	Command          string // may be empty
+// Findings returns what needs attention, and what kcoord could not judge.
+func (n *nowView) Findings() []finding {
+	return slices.Concat(n.nodeFindings(), n.groupFindings(), n.transactionFindings(), n.unjudged())
 }
 
-// Findings returns what needs attention, the most serious problems first.
-func (n *nowView) Findings() (all []finding) {
-	add := func(tone, command, format string, args ...any) {
-		all = append(all, finding{Tone: tone, Text: sentence(fmt.Sprintf(format, args...)), Command: command})
-	}
-	addGroups := func(tone string, found *adminpb.GroupFindings, others string, describe func(*adminpb.ListedGroup, int64) string) {
-		for _, f := range found.GetWorst() {
-			id := f.GetGroup().GetGroup()
-			all = append(all, finding{Tone: tone, Noun: "Group", Name: id, Link: groupLink(id), Text: describe(f.GetGroup(), f.GetSinceMs())})
-		}
-		if more := int(found.GetCount()) - len(found.GetWorst()); more > 0 {
-			add(tone, "", "The same applies to %s: %s", count(more, "more group"), others)
-		}
-	}
+func plainFinding(tone, command, format string, args ...any) finding {
+	return finding{Tone: tone, Text: sentence(fmt.Sprintf(format, args...)), Command: command}
+}
 
+// nodeFindings returns the problems of kcoord itself.
+func (n *nowView) nodeFindings() (all []finding) {
+	add := func(tone, command, format string, args ...any) {
+		all = append(all, plainFinding(tone, command, format, args...))
+	}
 	if n.Quorum != nil && n.Quorum.GetLeaderId() < 0 {
 		add("bad", n.Command("kcoord quorum describe"), "The quorum has no leader. Check that a majority of the voters is running")
 	}
@@ -47,48 +41,83 @@ func (n *nowView) Findings() (all []finding) {
 	if ids := len(n.QuarantinedTxns.GetTransactions()); ids > 0 {
 		add("bad", n.Command("kcoord txns quarantined"), "kcoord cannot read the records of %s", count(ids, "transactional id"))
 	}
-	addGroups("bad", n.Survey.GetLost(), "lost records", func(g *adminpb.ListedGroup, _ int64) string {
-		return fmt.Sprintf("has lost %s: the broker has deleted records that the group had not committed.", count(g.GetLostRecords(), "record"))
-	})
-	addGroups("bad", n.Survey.GetStalled(), "members and lag, but no progress", func(g *adminpb.ListedGroup, since int64) string {
-		return fmt.Sprintf("has made no progress for %s, and is %s behind.", n.Ago(since), behind(g))
-	})
-	addGroups("warn", n.Survey.GetRebalancing(), "a long rebalance", func(_ *adminpb.ListedGroup, since int64) string {
-		return fmt.Sprintf("has been rebalancing for %s.", n.Ago(since))
-	})
-	addGroups("warn", n.Survey.GetGrowing(), "growing lag", func(g *adminpb.ListedGroup, _ int64) string {
-		return fmt.Sprintf("is %s behind, and its lag grows by %s a minute.", behind(g), count(g.GetLagChange(), "record"))
-	})
-	for _, t := range n.LongOpen() {
-		id := t.GetTransactionalId()
-		all = append(all, finding{Tone: "warn", Noun: "Transaction", Name: id, Link: txnLink(id), Text: fmt.Sprintf(
-			"has been open for %s. Consumers with read_committed wait for it.", n.Ago(cmp.Or(t.GetStartedMs(), t.GetUpdatedMs())))})
-	}
-	addGroups("warn", n.Survey.GetUnmirrored(), "no mirror at the broker", func(g *adminpb.ListedGroup, _ int64) string {
-		return "is not mirrored: " + text(cmp.Or(g.GetMirrorProblem(), "a client uses it directly at the broker")) + "."
-	})
 	if r := n.Versions.GetRewrite(); r.GetUnderWay() && r.GetProblem() != "" {
 		add("warn", n.Command("kcoord downgrade status"), "The downgrade to %s makes no progress: %s", r.GetTo(), r.GetProblem())
-	}
-	addGroups("warn", n.Survey.GetUnknown(), "an unknown lag", func(g *adminpb.ListedGroup, _ int64) string {
-		if n := g.GetUncommittedPartitions(); n > 0 {
-			return fmt.Sprintf("has no committed offset in %s with records, so its lag is unknown.", count(n, "partition"))
-		}
-		return fmt.Sprintf("has an unknown lag in %s.", count(g.GetUnknownPartitions(), "partition"))
-	})
-	if reason := cmp.Or(n.Survey.GetEndsUnknown(), n.Survey.GetOffsetsUnknown()); reason != "" {
-		add("warn", "", "The lag of some groups is unknown: %s", reason)
-	}
-	if reason := n.Survey.GetBrokerUnknown(); reason != "" {
-		add("warn", "", "Groups of the broker may be missing: %s", reason)
 	}
 	return all
 }
 
-// behind returns a group's lag in records and, if that is known, in time.
-func behind(g *adminpb.ListedGroup) string {
-	if g.LagSeconds == nil {
-		return count(g.GetLag(), "record")
+// groupFindings returns the findings of the groups with the most serious ones.
+func (n *nowView) groupFindings() (all []finding) {
+	attention := n.Survey.GetAttention()
+	for _, worst := range attention.GetWorst() {
+		for _, f := range worst.GetGroup().GetFindings() {
+			if f.GetKind() != notJudged {
+				all = append(all, n.groupFinding(worst.GetGroup().GetGroup(), f))
+			}
+		}
 	}
-	return fmt.Sprintf("%s (%s)", count(g.GetLag(), "record"), seconds(g.LagSeconds))
+	// The groups that were only not judged come last, and unjudged counts them.
+	listed := attention.GetWorst()
+	if more := int(attention.GetCount()) - len(listed); more > 0 && (len(listed) == 0 || !isOnlyUnjudged(listed[len(listed)-1].GetGroup())) {
+		all = append(all, plainFinding("warn", n.Command("kcoord groups list"), "This list leaves out %s with findings", count(more, "more group")))
+	}
+	return all
+}
+
+func isOnlyUnjudged(g *adminpb.ListedGroup) bool {
+	return !slices.ContainsFunc(g.GetFindings(), func(f *adminpb.Finding) bool { return f.GetKind() != notJudged })
+}
+
+func (n *nowView) transactionFindings() (all []finding) {
+	for _, t := range oldestFirst(n.Open) {
+		if id, since := t.GetTransactionalId(), openSince(t); since > 0 && n.Now.Sub(time.UnixMilli(since)) >= longOpen && len(all) < maxExamples {
+			all = append(all, finding{Tone: "warn", Noun: "Transaction", Name: id, Link: txnLink(id), Text: fmt.Sprintf(
+				"has been open for %s. Consumers with read_committed wait for it.", n.Ago(since))})
+		}
+	}
+	return all
+}
+
+// unjudged says how many groups were not judged, and why.
+func (n *nowView) unjudged() (all []finding) {
+	s := n.Survey
+	add := func(isTrue bool, tone, format string, args ...any) {
+		if isTrue {
+			all = append(all, plainFinding(tone, "", format, args...))
+		}
+	}
+	switch groups := s.GetTotals().GetUnjudgedGroups(); {
+	case n.IsOlderRelease():
+		add(true, "warn", "kcoord has not judged %s: the quorum's leader runs an older release", count(s.GetTotals().GetGroups(), "group"))
+	case s.GetLagPending():
+		add(true, "info", "kcoord has not judged the groups yet: it is still computing their lag")
+	case groups > 0:
+		f := plainFinding("warn", "", "kcoord could not judge %s", count(groups, "group"))
+		if f.Examples = n.unjudgedExamples(); len(f.Examples) < int(groups) {
+			f.Command = n.Command("kcoord groups list")
+		}
+		all = append(all, f)
+	}
+	reason := cmp.Or(s.GetEndsUnknown(), s.GetOffsetsUnknown())
+	add(reason != "", "warn", "The lag of some groups is unknown: %s", reason)
+	add(s.GetBrokerPending(), "info", "kcoord has not judged the broker's groups yet: it is still listing them")
+	add(s.GetBrokerUnknown() != "", "warn", "Groups of the broker may be missing: %s", s.GetBrokerUnknown())
+	for _, warning := range n.Deleted.GetWarnings() {
+		add(s.GetSampled() == "" || !strings.Contains(warning, s.GetSampled()), "warn", "%s", warning) // Sampled has its own notice
+	}
+	return all
+}
+
+// unjudgedExamples returns one group for each reason.
+func (n *nowView) unjudgedExamples() (examples []finding) {
+	for _, worst := range n.Survey.GetAttention().GetWorst() {
+		for _, f := range worst.GetGroup().GetFindings() {
+			example := n.groupFinding(worst.GetGroup().GetGroup(), f)
+			if f.GetKind() == notJudged && len(examples) < maxExamples && !slices.ContainsFunc(examples, func(e finding) bool { return e.Text == example.Text }) {
+				examples = append(examples, example)
+			}
+		}
+	}
+	return examples
 }

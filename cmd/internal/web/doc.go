@@ -4,7 +4,10 @@
 // access.go adds the rules that the admin API gets from its address and its TLS. The only state is a cache of downgrade
 // plans, which all visitors share, because everyone who may read sees everything.
 //
-// Each view is complete HTML. The script fetches the same URL again and applies the differences.
+// The page does not judge groups. It shows the findings of the admin API, so that it agrees with the commands and the metrics.
+//
+// Each view is complete HTML. The script fetches the same URL again and applies the differences. It also puts the
+// browser's time zone into a cookie, because the server formats all times.
 //
 // Clients choose most names. Templates pass them through the template "name" or the function text, and commands come
 // from package shell. A name is never a part of a URL's path, because browsers would resolve "..".

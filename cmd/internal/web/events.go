@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
 var (
@@ -15,7 +16,7 @@ var (
 	memberKinds   = []string{"rebalanced", "commit-refused"}
 	// The leader of a quorum may lack these kinds during an upgrade.
 	optionalUndoableKinds = []string{"jump"}
-	optionalOffsetKinds   = append([]string{"single-commit", "restored"}, optionalUndoableKinds...)
+	optionalOffsetKinds   = append([]string{"single-commit", "restored", "gap"}, optionalUndoableKinds...)
 )
 
 // event is an event of a group, with the words that describe it.
@@ -37,25 +38,53 @@ func (e event) IsUndoable() bool {
 func (e event) EndsGroup() bool { return strings.HasPrefix(e.GetKind(), "group-") }
 
 // Label returns the kind in one or two words.
-func (e event) Label() string { return strings.ReplaceAll(e.GetKind(), "-", " ") }
+func (e event) Label() string {
+	if e.GetDetail() == history.Undone {
+		return "undo"
+	}
+	return strings.ReplaceAll(e.GetKind(), "-", " ")
+}
 
 // Headline returns the beginning of a sentence about an event that can be undone.
 func (e event) Headline() string {
+	if e.GetDetail() == history.Undone {
+		return "A change of offsets was undone"
+	}
 	return map[string]string{
 		"reset": "Offsets were reset", "rewind": "Offsets were moved back", "jump": "Offsets jumped forward", "offsets-deleted": "Offsets were deleted",
 		"offsets-expired": "Offsets expired", "group-deleted": "The group was deleted", "group-expired": "The group expired",
 	}[e.GetKind()]
 }
 
-// Who describes the client or operator behind the event. It returns "" if there is none.
-func (e event) Who() string { return actor(e.GetBy()) }
+// Who describes the client or operator behind the event. It returns "" if there is none. The broker's log names no senders.
+func (e event) Who() string {
+	switch {
+	case e.GetBy() != nil || e.Source == nil:
+		return actor(e.GetBy())
+	case e.GetRebalance() != nil, strings.HasSuffix(e.GetKind(), "-expired"), e.GetKind() == "gap",
+		e.GetDetail() == history.TopicDeleted, e.GetDetail() == history.LostAtBroker:
+		return ""
+	}
+	return "an unknown client"
+}
 
 func actor(a *adminpb.Actor) string {
 	return client(a.GetPrincipal(), cmp.Or(a.GetUser(), a.GetClientId()), a.GetClientHost())
 }
 
-// Member names the member and the transaction behind the event. It returns "" if there are none.
-func (e event) Member() string {
+// Context names the member and the transaction behind the event. It returns "" if there are none. The member of an event
+// at the broker is not known to be its author.
+func (e event) Context() string {
+	if m := e.GetMember(); m != nil && e.GetBy() == nil {
+		name := cmp.Or(actor(m), short(m.GetMemberId()))
+		switch past := e.GetRebalance(); {
+		case past == nil:
+			return "while " + name + " had the partitions"
+		case slices.Contains(past.GetJoined(), m.GetMemberId()):
+			return name + " joined"
+		}
+		return name + " left"
+	}
 	var parts []string
 	if by := e.GetBy(); by.GetMemberId() != "" {
 		parts = append(parts, "member "+short(by.GetMemberId()))
@@ -80,13 +109,29 @@ func (e event) What() string {
 	if past := e.GetRebalance(); past != nil {
 		r := past.GetRebalance()
 		add(r.GetCause() != "", "%s", r.GetCause())
-		add(!past.GetInterrupted(), "Generation %d has %s after %s", past.GetGeneration(), count(past.GetMembers(), "member"), millis(r.GetDurationMs()))
-		add(past.GetInterrupted(), "The next rebalance interrupted it after %s", millis(r.GetDurationMs()))
+		subject, after := fmt.Sprint("Generation ", past.GetGeneration()), " after "+millis(r.GetDurationMs())
+		if past.GetGeneration() < 0 {
+			subject = "The group"
+		}
+		if e.Source != nil { // the broker does not store the duration
+			after = ""
+		}
+		add(!past.GetInterrupted(), "%s has %s%s", subject, count(past.GetMembers(), "member"), after)
+		add(past.GetInterrupted(), "The next rebalance interrupted it%s", after)
 		add(r.GetLateMembers() > 0, "%s did not join in time", count(r.GetLateMembers(), "member"))
 		add(r.GetReason() != "", "The client says: %s", cut(r.GetReason(), 200))
 	}
 	add(len(e.GetChanges()) > 0, "%s", summarize(e.GetChanges()))
-	add(e.GetDetail() != "", "Cause: %s", e.GetDetail())
+	switch e.GetKind() {
+	case "gap":
+		add(true, "The broker compacted commits before kcoord read them")
+		fallthrough
+	case "restored":
+		add(e.GetDetail() != "", "%s", e.GetDetail())
+	default:
+		add(e.GetDetail() != "" && e.GetDetail() != history.Undone, "Cause: %s", e.GetDetail())
+	}
+	add(e.GetSource() == "poll" && e.GetKind() != "gap", "kcoord saw this in a poll, so it may have happened earlier")
 	add(e.GetCount() > 1, "This happened %s", count(e.GetCount(), "time"))
 	return strings.Join(parts, " ")
 }
@@ -117,7 +162,19 @@ func summarize(moves []*adminpb.OffsetMove) string {
 	return count(len(moves), "partition") + ": " + cmp.Or(enumerate(parts), "no change")
 }
 
-// FirstChanges returns as many changes as a table shows.
-func (e event) FirstChanges() []*adminpb.OffsetMove {
-	return e.GetChanges()[:min(len(e.GetChanges()), 12)]
+// maxChanges limits the table of an event's changes.
+const maxChanges = 12
+
+// FirstChanges returns as many changes as a table shows, by topic.
+func (e event) FirstChanges() (topics [][]*adminpb.OffsetMove) {
+	for i, m := range e.GetChanges()[:min(len(e.GetChanges()), maxChanges)] {
+		if i == 0 || m.GetTopic() != e.GetChanges()[i-1].GetTopic() {
+			topics = append(topics, nil)
+		}
+		topics[len(topics)-1] = append(topics[len(topics)-1], m)
+	}
+	return topics
 }
+
+// HasMoreChanges reports whether FirstChanges leaves out some changes.
+func (e event) HasMoreChanges() bool { return len(e.GetChanges()) > maxChanges }

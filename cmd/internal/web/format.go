@@ -17,8 +17,8 @@ import (
 
 var functions = template.FuncMap{
 	"text": text, "short": short, "sentence": sentence, "number": number, "count": count, "seconds": seconds, "millis": millis,
-	"time": formatTime, "exactTime": cli.FormatTime, "partitions": partitions, "owner": cli.FormatOwner, "client": client, "actor": actor, "fenceHeadline": fenceHeadline,
-	"tone": tone, "groupLink": groupLink, "txnLink": txnLink,
+	"atLeast": atLeast, "exactTime": cli.FormatTime, "partitions": partitions, "owner": cli.FormatOwner, "client": client, "actor": actor, "fenceHeadline": fenceHeadline,
+	"tone": tone, "findingTone": findingTone, "findingLabel": findingLabel, "isLagProblem": isLagProblem, "groupLink": groupLink, "txnLink": txnLink,
 }
 
 // unknown stands for a number that is absent.
@@ -59,6 +59,18 @@ func number(n any) string {
 	return chart.Digits(value.Int())
 }
 
+// atLeast formats a sum that may lack some of its terms. Such a sum is unknown if it is 0.
+func atLeast(n any, isPartial bool) string {
+	switch digits := number(n); {
+	case !isPartial:
+		return digits
+	case digits == "0", digits == unknown:
+		return unknown
+	default:
+		return digits + "+"
+	}
+}
+
 // count returns an integer with its noun, such as "1,200 groups".
 func count(n any, noun string) string {
 	if number(n) != "1" {
@@ -86,8 +98,6 @@ func millis(ms int64) string {
 
 func duration(d time.Duration) string { return chart.Seconds(int64(d / time.Second)) }
 
-func formatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format("Jan 2 15:04:05") }
-
 // enumerate returns "a, b and c".
 func enumerate(words []string) string {
 	if last := len(words) - 1; last > 0 {
@@ -101,7 +111,7 @@ func partitions(topics []*adminpb.TopicPartitions) string {
 	const most = 5
 	var parts []string
 	for _, t := range topics[:min(len(topics), most)] {
-		parts = append(parts, short(t.GetTopic())+" "+cut(cli.FormatRanges(t.GetPartitions()), 60))
+		parts = append(parts, text(cut(t.GetTopic(), 40))+" "+cut(cli.FormatRanges(t.GetPartitions()), 60))
 	}
 	if len(topics) > most {
 		parts = append(parts, count(len(topics)-most, "more topic"))
@@ -121,12 +131,13 @@ func client(principal, id, host string) string {
 	return cmp.Or(who, "a client") + " at " + short(strings.TrimPrefix(host, "/"))
 }
 
-// tone returns the class that gives a state, a kind of event or a rule its color.
+// tone returns the class that gives a state, a kind of event or a rule its color. "Stable" has none, because a stuck
+// group has that state too.
 func tone(word string) string {
 	switch word {
-	case "Stable", "CompleteCommit":
+	case "CompleteCommit":
 		return "good"
-	case "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "rebalanced", "PrepareCommit", "PrepareAbort", "init", "timeout":
+	case "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "rebalanced", "gap", "PrepareCommit", "PrepareAbort", "init", "timeout":
 		return "warn"
 	case "Dead", "reset", "rewind", "jump", "offsets-deleted", "offsets-expired", "group-deleted", "group-expired", "commit-refused",
 		"init-aborts", "admin", "refused", "stale", "retired", "offsets-refused":

@@ -40,36 +40,19 @@ func rangeSince(age time.Duration) timeRange {
 // groupView shows one group, which may have been deleted.
 type groupView struct {
 	*view
-	ID    string
-	Range timeRange
-	Group *adminpb.DescribedGroup // nil if it could not be read
-	// Change is the latest change of offsets that can be undone, or nil.
-	Change     *event
-	Events     paged[event]
-	Members    paged[*adminpb.Member]
-	Partitions paged[partition]
-	Lag        *int64
-	LagSeconds *float64
-	Lost       int64
-	BeyondEnd  int // the number of partitions whose offset is higher than their end
-	// IsLagPartial is set if the lag of some partitions is unknown, and IsReadDenied if markers count as lag.
-	IsLagPartial, IsReadDenied bool
-	Charts                     charts
+	ID      string
+	Range   timeRange
+	Group   *adminpb.DescribedGroup // nil if it could not be read
+	Undo    *undo                   // nil if the range has no change of offsets
+	Events  paged[event]
+	Members paged[*adminpb.Member]
+	Offsets *offsetTables
+	Charts  charts
 
 	HistoryWarnings         []string // why the history may lack events
 	HistoryOff, IsTruncated bool
+	HasHistory              bool // the history has answered
 	HasPast                 bool // the group has a history, or will get one
-}
-
-// partition is a row of the table of offsets.
-type partition struct {
-	*adminpb.PartitionOffset
-	Member *adminpb.Member // nil if it is not assigned
-}
-
-type partitionID struct {
-	topic  string
-	number int32
 }
 
 func loadGroup(ctx context.Context, v *view) any {
@@ -86,9 +69,9 @@ func loadGroup(ctx context.Context, v *view) any {
 		lag               *adminpb.ListGroupLagResponse
 	)
 	// The call with offsets waits for the broker, which may be down.
-	fetch(ctx, v, "the group", &quick, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}})
-	fetchOrDefer(ctx, v, "the offsets", &full, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Offsets: true})
-	fetchOrDefer(ctx, v, "the lag", &lag, v.api.ListGroupLag, &adminpb.ListGroupLagRequest{Group: g.ID, SinceMs: since})
+	fetch(ctx, v, "the group", &quick, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Broker: true})
+	fetch(ctx, v, "the offsets", &full, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Broker: true, Offsets: true})
+	fetch(ctx, v, "the lag", &lag, v.api.ListGroupLag, &adminpb.ListGroupLagRequest{Group: g.ID, SinceMs: since})
 	// Each call for changes of offsets judges the group's whole history, so there is only one.
 	fetch(ctx, v, "the history", &changes, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{
 		Group: g.ID, Kinds: offsetKinds, OptionalKinds: optionalOffsetKinds, Limit: maxEvents,
@@ -108,17 +91,19 @@ func loadGroup(ctx context.Context, v *view) any {
 	samples := progress.GetEvents()
 	change := slices.DeleteFunc(newestFirst(changes.GetEvents()), func(e event) bool { return !e.IsUndoable() })
 	if len(change) > 0 && (change[0].GetAtMs() >= since || g.IsGone()) {
-		g.Change = &change[0]
+		g.Undo = g.loadUndo(ctx, change[0])
 	}
 	// The lines begin with the last sample before the range, unless a change has superseded it.
 	if start := earlier.GetEvents(); len(start) > 0 && (len(change) == 0 || change[0].GetAtMs() < start[0].GetAtMs() || change[0].GetAtMs() >= since) {
 		samples = append(start, samples...)
 	}
-	if g.IsGone() && len(v.failures) == 0 && len(change)+len(samples)+g.Events.Total == 0 {
+	if g.IsGone() && v.IsComplete() && len(g.HistoryWarnings)+len(change)+len(samples)+g.Events.Total == 0 {
 		v.status = http.StatusNotFound
 	}
-	g.HasPast = len(samples)+g.Events.Total > 0 || !g.HistoryOff && !g.Group.GetAtBroker()
-	g.addTables()
+	g.HasPast = len(samples)+g.Events.Total > 0 || !g.HistoryOff
+	g.HasHistory = changes != nil && members != nil
+	sorted := slices.SortedFunc(slices.Values(g.Group.GetMembers()), func(a, b *adminpb.Member) int { return cmp.Compare(a.GetMemberId(), b.GetMemberId()) })
+	g.Members, g.Offsets = pageOf(v, "members", sorted, rowsPerPage), g.offsetTables()
 	g.Charts = g.draw(lag, exact, samples)
 	return g
 }
@@ -150,44 +135,20 @@ func (g *groupView) chosenPartition() []*adminpb.TopicPartitions {
 	return []*adminpb.TopicPartitions{{Topic: g.Param("topic"), Partitions: []int32{int32(n)}}}
 }
 
-// addTables sets the members, the partitions and their total lag.
-func (g *groupView) addTables() {
-	members := slices.SortedFunc(slices.Values(g.Group.GetMembers()), func(a, b *adminpb.Member) int { return cmp.Compare(a.GetMemberId(), b.GetMemberId()) })
-	readers := map[partitionID]*adminpb.Member{}
-	for _, m := range members {
-		for _, t := range m.GetAssignment() {
-			for _, p := range t.GetPartitions() {
-				readers[partitionID{t.GetTopic(), p}] = m
-			}
+// Findings returns what needs attention.
+func (g *groupView) Findings() (all []finding) {
+	for _, f := range g.Group.GetFindings() {
+		shown := g.groupFinding(g.ID, f)
+		shown.Noun, shown.Text = "", "The group "+shown.Text
+		switch isUndo := shown.Command == g.undoCommand(); {
+		case shown.Command == g.Command("kcoord groups describe %s", g.ID): // this view shows the same
+			shown.Command = ""
+		case isUndo && g.Undo != nil && g.Undo.Refusal != "": // the plan is more exact than the finding
+			shown.Command = ""
+		case isUndo:
+			shown.Note = g.UndoNote()
 		}
+		all = append(all, shown)
 	}
-	var rows []partition
-	isAgeUnknown := false
-	for _, o := range slices.Concat(g.Group.GetOffsets(), g.Group.GetUncommitted()) {
-		row := partition{o, readers[partitionID{o.GetTopic(), o.GetPartition()}]}
-		rows = append(rows, row)
-		g.Lost, g.IsReadDenied = g.Lost+o.GetLostRecords(), g.IsReadDenied || o.GetReadDenied()
-		if o.GetLag() < 0 {
-			g.BeyondEnd++
-		}
-		isUnknown := o.GetLag() < 0 || o.Lag == nil && o.GetEndOffset() > o.GetStartOffset() || o.EndOffset == nil && g.Group.GetEndsUnknown() != ""
-		g.IsLagPartial = g.IsLagPartial || isUnknown && !o.GetUnsubscribed()
-		isAgeUnknown = isAgeUnknown || o.Lag != nil && o.LagSeconds == nil
-		if o.Lag != nil {
-			g.Lag = new(*cmp.Or(g.Lag, new(int64)) + max(o.GetLag(), 0))
-		}
-		if o.LagSeconds != nil && (g.LagSeconds == nil || *o.LagSeconds > *g.LagSeconds) {
-			g.LagSeconds = o.LagSeconds
-		}
-	}
-	if g.LagSeconds != nil && *g.LagSeconds == 0 && (isAgeUnknown || g.IsLagPartial) {
-		g.LagSeconds = nil
-	}
-	slices.SortFunc(rows, func(a, b partition) int {
-		if len(rows) > rowsPerPage && a.GetLag() != b.GetLag() { // the first page gets the partitions that matter
-			return cmp.Compare(b.GetLag(), a.GetLag())
-		}
-		return cmp.Or(cmp.Compare(a.GetTopic(), b.GetTopic()), cmp.Compare(a.GetPartition(), b.GetPartition()))
-	})
-	g.Members, g.Partitions = pageOf(g.view, "members", members, rowsPerPage), pageOf(g.view, "partitions", rows, rowsPerPage)
+	return all
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -14,9 +15,11 @@ import (
 // charts are the charts of a group. They share their axis of time.
 type charts struct {
 	Lag, Offsets chart.Plot
-	LagUnknown   string // why the lag has gaps
-	InSeconds    bool   // the unit of Lag
-	Chosen       string // the only partition in Offsets, or ""
+	LagUnknown   string   // why the lag has gaps
+	InSeconds    bool     // the unit of Lag
+	Chosen       string   // the only partition in Offsets, or ""
+	Legend       []string // for each line of Offsets
+	Zone         string   // of the ticks
 	Ticks        []chart.Tick
 	Lanes        paged[lane]
 	Rebalances   []chart.Mark
@@ -28,23 +31,25 @@ func (g *groupView) draw(lag *adminpb.ListGroupLagResponse, exact, samples []*ad
 	axis := g.axis(lag.GetPoints(), events)
 	var changes, rebalances []chart.Event
 	if r := g.Group.GetRebalance(); r != nil && r.DurationMs == nil {
-		rebalances = append(rebalances, chart.Event{Since: r.GetBeganMs(), At: axis.To, Label: short(r.GetCause()), Title: "This rebalance is running."})
+		rebalances = append(rebalances, chart.Event{Since: r.GetBeganMs(), At: axis.To, Title: "This rebalance is running. " + sentence(r.GetCause())})
 	}
 	for _, e := range newestFirst(exact) {
-		mark := chart.Event{At: e.GetAtMs(), Label: e.Label(), Title: formatTime(e.GetAtMs()) + " " + e.Label() + ". " + e.What()}
+		mark := chart.Event{At: e.GetAtMs(), Label: e.Label(), Title: g.Time(e.GetAtMs()).Local + " " + e.Label() + ". " + e.What()}
 		if r := e.GetRebalance().GetRebalance(); r != nil {
-			mark.Label, mark.Since = short(r.GetCause()), e.GetAtMs()-r.GetDurationMs()
+			mark.Label, mark.Since = "", e.GetAtMs()-r.GetDurationMs() // rebalances come in bursts, which leave no room for labels
 			rebalances = append(rebalances, mark)
-		} else if e.IsUndoable() {
+		} else if e.IsUndoable() || e.GetKind() == "gap" {
 			changes = append(changes, mark)
 		}
 	}
 	c := charts{
-		LagUnknown: lag.GetEndsUnknown(), InSeconds: g.Param("unit") == "seconds", Chosen: partitions(g.chosenPartition()), Ticks: axis.Ticks(),
+		LagUnknown: lag.GetEndsUnknown(), InSeconds: g.Param("unit") == "seconds", Chosen: partitions(g.chosenPartition()),
+		Zone: axis.ZoneName(), Ticks: axis.Ticks(),
 		Lanes: pageOf(g.view, "lanes", g.lanes(axis, exact), 12), Rebalances: axis.Marks(rebalances),
 	}
 	c.Lag = chart.Area(axis, lagLine(lag.GetPoints(), c.InSeconds), c.InSeconds)
-	c.Offsets = chart.Steps(axis, g.offsetLines(axis, events))
+	lines := g.offsetLines(axis, events)
+	c.Offsets, c.Legend = chart.Steps(axis, lines), legend(lines)
 	c.Lag.Marks = axis.Marks(changes)
 	c.Offsets.Marks = c.Lag.Marks
 	return c
@@ -53,7 +58,7 @@ func (g *groupView) draw(lag *adminpb.ListGroupLagResponse, exact, samples []*ad
 // axis returns the chosen range of time. If the visitor has chosen none, a short history gets the whole width.
 func (g *groupView) axis(lag []*adminpb.LagPoint, events []*adminpb.GroupEvent) chart.Axis {
 	now := g.Now.UnixMilli()
-	axis := chart.Axis{From: now - g.Range.Length.Milliseconds(), To: now}
+	axis := chart.Axis{From: now - g.Range.Length.Milliseconds(), To: now, Zone: g.Zone}
 	if g.Param("range") != "" || len(events) == 0 {
 		return axis
 	}
@@ -135,6 +140,20 @@ func (g *groupView) offsetLines(axis chart.Axis, events []*adminpb.GroupEvent) [
 		apply(e, func(m *adminpb.OffsetMove) *int64 { return m.After })
 	}
 	return lines
+}
+
+// legend returns the names of lines. Of several partitions of a topic, only the first has the topic's name.
+func legend(lines []chart.Line) (names []string) {
+	previous := ""
+	for _, line := range lines {
+		split := strings.LastIndex(line.Name, " ") + 1
+		name := line.Name
+		if name[:split] == previous {
+			name = name[split:]
+		}
+		names, previous = append(names, name), line.Name[:split]
+	}
+	return names
 }
 
 // assignLines returns at most maxLines empty lines, and the index of the line of each partition.

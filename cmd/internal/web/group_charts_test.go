@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	pb "github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/web/chart"
@@ -46,9 +47,17 @@ func TestOffsetLines(t *testing.T) {
 	}
 }
 
+const uuid = "-0a1b2c3d-0000-4000-8000-0123456789ab"
+
 func TestLanes(t *testing.T) {
+	ids := func(clients string) (members []string) {
+		for client := range strings.FieldsSeq(clients) {
+			members = append(members, client+uuid)
+		}
+		return members
+	}
 	rebalance := func(at int64, generation, members int32, joined, left string) *pb.GroupEvent {
-		return &pb.GroupEvent{AtMs: at, Rebalance: &pb.PastRebalance{Generation: generation, Members: members, Joined: strings.Fields(joined), Left: strings.Fields(left)}}
+		return &pb.GroupEvent{AtMs: at, Rebalance: &pb.PastRebalance{Generation: generation, Members: members, Joined: ids(joined), Left: ids(left)}}
 	}
 	for _, c := range []struct {
 		name, members string
@@ -57,18 +66,19 @@ func TestLanes(t *testing.T) {
 	}{
 		{"no rebalance", "a", nil, "a 0-100"},
 		{"one replaces another", "a c", []*pb.GroupEvent{rebalance(30, 5, 3, "c", ""), rebalance(60, 6, 2, "", "b")}, "a 0-100 c 30-100 b 0-60"},
-		{"a member returns", "a", []*pb.GroupEvent{rebalance(30, 5, 0, "", "a"), rebalance(60, 6, 1, "a", "")}, "a 60-100 0-30"},
+		{"a member returns", "a", []*pb.GroupEvent{rebalance(30, 5, 0, "", "a"), rebalance(60, 6, 1, "a", "")}, "a 0-30 60-100"},
 		{"a cut list", "a b", []*pb.GroupEvent{rebalance(30, 5, 0, "", ""), rebalance(60, 6, 2, "a", "")}, "a 60-100 b 60-100"},
 		{"a running rebalance", "a b", []*pb.GroupEvent{rebalance(30, 2, 1, "a", "")}, "a 30-100 b 80-100"},
+		{"an unknown generation", "a b", []*pb.GroupEvent{rebalance(60, -1, 2, "a", "")}, "a 60-100 b 0-100"},
 		{"a cut list in a new group", "a b", []*pb.GroupEvent{rebalance(60, 1, 2, "a", "")}, "a 60-100 b 60-100"},
 	} {
 		g := &groupView{Group: &pb.DescribedGroup{Rebalance: &pb.Rebalance{BeganMs: 80}}}
 		for id := range strings.FieldsSeq(c.members) {
-			g.Group.Members = append(g.Group.Members, &pb.Member{MemberId: id})
+			g.Group.Members = append(g.Group.Members, &pb.Member{MemberId: id + uuid})
 		}
 		var got []string
 		for _, l := range g.lanes(hundred, c.events) {
-			got = append(got, l.Member)
+			got = append(got, l.Client)
 			for _, b := range l.Bars {
 				got = append(got, fmt.Sprintf("%.0f-%.0f", b.X, b.X+b.Width))
 			}
@@ -77,4 +87,28 @@ func TestLanes(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", c.name, got, c.want)
 		}
 	}
+}
+
+func TestOneLaneForEachClient(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		id := func(prefix string, n int) string { return fmt.Sprintf("%s%s%02d", prefix, uuid[:len(uuid)-2], n) }
+		all := []*pb.GroupEvent{{
+			AtMs: ago(time.Hour / 2), Kind: "rebalanced", Member: &pb.Actor{MemberId: "random", ClientId: "modern"},
+			Rebalance: &pb.PastRebalance{Generation: 9, Members: 9, Left: []string{"random", "nameless", id("instance", 0)}},
+		}}
+		for i := range 31 {
+			all = append(all, &pb.GroupEvent{AtMs: ago(time.Duration(31-i) * 10 * time.Second), Kind: "rebalanced", Rebalance: &pb.PastRebalance{
+				Rebalance: &pb.Rebalance{Cause: "a member joined"}, Generation: 10, Members: 9, Joined: []string{id("flaky", i+1)}, Left: []string{id("flaky", i)},
+			}})
+		}
+		h.answers["ListGroupEvents"] = events(all...)
+		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Stable", Members: []*pb.Member{
+			{MemberId: id("flaky", 31), ClientId: "flaky"}, {MemberId: id("instance", 1), ClientId: "static"}, {MemberId: "x", ClientId: "static"},
+		}})
+		r := h.get("/group?id=a")
+		r.expect(200, "flaky 1 member, joined 31 times", "static 2 members", "modern left", "unknown client id left")
+		if lanes, labels := strings.Count(r.html, `aria-label="In the group`), strings.Count(r.html, `class="label`); lanes != 4 || labels != 0 {
+			h.t.Errorf("%d lanes and %d labels, want 4 and 0", lanes, labels)
+		}
+	})
 }

@@ -28,6 +28,10 @@ func with(resp proto.Message) answer {
 	return func(context.Context, any) (proto.Message, error) { return resp, nil }
 }
 
+func failure(code codes.Code, message string) answer {
+	return func(context.Context, any) (proto.Message, error) { return nil, status.Error(code, message) }
+}
+
 func never(ctx context.Context, _ any) (proto.Message, error) {
 	<-ctx.Done()
 	return nil, status.FromContextError(ctx.Err()).Err()
@@ -35,11 +39,12 @@ func never(ctx context.Context, _ any) (proto.Message, error) {
 
 // harness is a page in front of fake answers. A real admin.Server authenticates each call.
 type harness struct {
-	t       *testing.T
-	mux     *http.ServeMux
-	guard   grpc.ClientConnInterface
-	answers map[string]answer // by the name of the method; other methods have empty responses
-	health  string
+	t           *testing.T
+	mux         *http.ServeMux
+	guard       grpc.ClientConnInterface
+	answers     map[string]answer // by the name of the method; other methods have empty responses
+	health      string
+	watchesOnly bool
 }
 
 var onLoopback = Access{Address: netip.MustParseAddrPort("127.0.0.1:9094"), Host: "127.0.0.1"}
@@ -47,9 +52,8 @@ var onLoopback = Access{Address: netip.MustParseAddrPort("127.0.0.1:9094"), Host
 func newHarness(t *testing.T, a Access) *harness {
 	server := admin.New(admin.Options{Access: a.Access, Node: &adminpb.DescribeNodeResponse{Advertised: "secret-host:9092"}})
 	h := &harness{t: t, mux: http.NewServeMux(), guard: server.InProcess(), answers: map[string]answer{
-		"DescribeQuorum": func(context.Context, any) (proto.Message, error) {
-			return nil, status.Error(codes.FailedPrecondition, "alone")
-		},
+		"DescribeQuorum": failure(codes.FailedPrecondition, "alone"),
+		"SurveyGroups":   with(&adminpb.SurveyGroupsResponse{Attention: &adminpb.GroupFindings{}}),
 	}}
 	page := New(Options{Admin: h, Access: a, Health: func() string { return h.health }})
 	page.Register(h.mux)
@@ -59,7 +63,9 @@ func newHarness(t *testing.T, a Access) *harness {
 
 func (h *harness) Invoke(ctx context.Context, method string, req, resp any, _ ...grpc.CallOption) error {
 	if method == adminpb.Node_DescribeNode_FullMethodName {
-		return h.guard.Invoke(ctx, method, req, resp)
+		err := h.guard.Invoke(ctx, method, req, resp)
+		resp.(*adminpb.DescribeNodeResponse).WatchesOnly = h.watchesOnly
+		return err
 	}
 	if err := h.guard.Invoke(ctx, adminpb.Node_DescribeNode_FullMethodName, &adminpb.DescribeNodeRequest{}, &adminpb.DescribeNodeResponse{}); err != nil {
 		return err
@@ -117,7 +123,7 @@ func (h *harness) serve(r *http.Request) response {
 func (h *harness) get(target string) response { return h.serve(request(target)) }
 
 var (
-	inlineTag = regexp.MustCompile(`</?(a|bdi|span|strong|code)\b[^>]*>`)
+	inlineTag = regexp.MustCompile(`</?(a|bdi|span|strong|code|time)\b[^>]*>`)
 	anyTag    = regexp.MustCompile(`<[^>]*>`)
 )
 

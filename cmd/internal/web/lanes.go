@@ -2,38 +2,103 @@ package web
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/web/chart"
 )
 
-// lane shows when a member was in its group.
+// lane shows when the members with one client id were in their group.
 type lane struct {
-	Member    string
-	IsCurrent bool
-	Bars      []chart.Bar // the latest first
-	left      int64       // the end of the latest bar
+	Client  string // "" if the client id is empty or unknown
+	Members int    // now
+	Joins   int    // in the range
+	Bars    []laneBar
+	left    int64 // the end of the latest bar
 }
 
-// lanes returns a lane for each member: first the current ones, and then those that left last. It goes back in time
-// from the current members, because the history may lack the first rebalances.
+type laneBar struct {
+	chart.Bar
+	IsCurrent bool
+}
+
+// stay is a time that a member has spent in its group.
+type stay struct {
+	member      string
+	from, until int64
+}
+
+// lanes returns a lane for each client id: first those with members, and then those that left last.
+func (g *groupView) lanes(axis chart.Axis, events []*adminpb.GroupEvent) (lanes []lane) {
+	clientOf, stays := g.clientIDs(events), map[string][]stay{}
+	for _, s := range g.stays(axis, events) {
+		stays[clientOf(s.member)] = append(stays[clientOf(s.member)], s)
+	}
+	for client, all := range stays {
+		l := lane{Client: client}
+		slices.SortFunc(all, func(a, b stay) int { return cmp.Compare(a.from, b.from) })
+		var merged []stay
+		for _, s := range all {
+			if s.until == axis.To {
+				l.Members++
+			}
+			if s.from > axis.From {
+				l.Joins++
+			}
+			if l.left = max(l.left, s.until); len(merged) == 0 || s.from >= merged[len(merged)-1].until {
+				merged = append(merged, s)
+			}
+			merged[len(merged)-1].until = l.left
+		}
+		for _, s := range merged {
+			l.Bars = append(l.Bars, laneBar{axis.Bar(s.from, s.until), s.until == axis.To})
+		}
+		lanes = append(lanes, l)
+	}
+	slices.SortFunc(lanes, func(a, b lane) int { return cmp.Or(cmp.Compare(b.left, a.left), cmp.Compare(a.Client, b.Client)) })
+	return lanes
+}
+
+// classicMemberID matches the id of a member of a classic group: its client id or its instance id, and a UUID.
+var classicMemberID = regexp.MustCompile(`(?s)^(.*)-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+
+// clientIDs returns a function that finds the client id of a member, or "". A rebalance names the client of only one member.
+func (g *groupView) clientIDs(events []*adminpb.GroupEvent) func(member string) string {
+	prefix := func(member string) string {
+		if m := classicMemberID.FindStringSubmatch(member); m != nil {
+			return m[1]
+		}
+		return ""
+	}
+	byMember, byPrefix := map[string]string{}, map[string]string{}
+	learn := func(member, client string) {
+		if member != "" && client != "" {
+			byMember[member], byPrefix[prefix(member)] = client, client
+		}
+	}
+	for _, e := range events {
+		learn(e.GetBy().GetMemberId(), e.GetBy().GetClientId())
+		learn(e.GetMember().GetMemberId(), e.GetMember().GetClientId())
+	}
+	for _, m := range g.Group.GetMembers() {
+		learn(m.GetMemberId(), m.GetClientId())
+	}
+	delete(byPrefix, "")
+	return func(member string) string { return cmp.Or(byMember[member], byPrefix[prefix(member)], prefix(member)) }
+}
+
+// stays goes back in time from the current members, because the history may lack the first rebalances.
 //
-// A join is missing if a rebalance's list was cut, or if the rebalance still runs. The member's bar then begins where
+// A join is missing if a rebalance's list was cut, or if the rebalance still runs. The member's stay then begins where
 // the number of members proves that it was there.
-func (g *groupView) lanes(axis chart.Axis, events []*adminpb.GroupEvent) []lane {
-	lanes := map[string]*lane{}
+func (g *groupView) stays(axis chart.Axis, events []*adminpb.GroupEvent) (stays []stay) {
 	until := map[string]int64{} // the members at the time that the loop has reached, and when they leave
 	begin := func(member string, at int64) {
-		end, isMember := until[member]
-		if !isMember { // the list of those that left was cut
-			return
+		if end, isMember := until[member]; isMember { // otherwise the list of those that left was cut
+			stays = append(stays, stay{member, at, end})
+			delete(until, member)
 		}
-		if lanes[member] == nil {
-			lanes[member] = &lane{Member: member, IsCurrent: end == axis.To, left: end}
-		}
-		lanes[member].Bars = append(lanes[member].Bars, axis.Bar(at, end))
-		delete(until, member)
 	}
 	for _, m := range g.Group.GetMembers() {
 		until[m.GetMemberId()] = axis.To
@@ -65,7 +130,7 @@ func (g *groupView) lanes(axis chart.Axis, events []*adminpb.GroupEvent) []lane 
 		for _, member := range past.GetLeft() {
 			until[member] = cmp.Or(until[member], next)
 		}
-		if past.GetGeneration() <= 1 {
+		if generation := past.GetGeneration(); generation == 0 || generation == 1 { // -1 is unknown
 			for member := range until {
 				begin(member, next)
 			}
@@ -77,10 +142,5 @@ func (g *groupView) lanes(axis chart.Axis, events []*adminpb.GroupEvent) []lane 
 	for member := range until {
 		begin(member, next)
 	}
-	var sorted []lane
-	for _, l := range lanes {
-		sorted = append(sorted, *l)
-	}
-	slices.SortFunc(sorted, func(a, b lane) int { return cmp.Or(cmp.Compare(b.left, a.left), cmp.Compare(a.Member, b.Member)) })
-	return sorted
+	return stays
 }

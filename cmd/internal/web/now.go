@@ -1,21 +1,20 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
 
 const (
-	// maxFindings limits the sentences about each kind of problem.
-	maxFindings = 5
+	// maxExamples limits the long transactions, and the reasons why groups were not judged.
+	maxExamples = 5
 	// longOpen is the age from which a transaction needs attention.
 	longOpen = time.Minute
 	// longSilent is the time without a response from which a node of the quorum needs attention.
@@ -25,16 +24,18 @@ const (
 // nowView shows what needs attention, the groups and the quorum.
 type nowView struct {
 	*view
-	Search, Sort    string
-	Survey          *adminpb.SurveyGroupsResponse
-	Pager           pager
-	Deleted         *adminpb.ListDeletedGroupsResponse
-	Open            *adminpb.ListOpenTransactionsResponse
-	Quarantined     *adminpb.ListQuarantinedResponse
-	QuarantinedTxns *adminpb.ListQuarantinedTransactionsResponse
-	Versions        *adminpb.DescribeVersionsResponse
-	Quorum          *adminpb.DescribeQuorumResponse
-	IsAlone         bool
+	Search, Sort        string
+	State, Owner, Topic string // filters
+	Survey              *adminpb.SurveyGroupsResponse
+	Pager               pager
+	Topics              paged[*adminpb.TopicTotals]
+	Deleted             *adminpb.ListDeletedGroupsResponse
+	Open                *adminpb.ListOpenTransactionsResponse
+	Quarantined         *adminpb.ListQuarantinedResponse
+	QuarantinedTxns     *adminpb.ListQuarantinedTransactionsResponse
+	Versions            *adminpb.DescribeVersionsResponse
+	Quorum              *adminpb.DescribeQuorumResponse
+	IsAlone             bool
 }
 
 func loadNow(ctx context.Context, v *view) any {
@@ -43,23 +44,25 @@ func loadNow(ctx context.Context, v *view) any {
 	if sort := v.Param("sort"); sort == "name" || sort == "seconds" {
 		n.Sort = sort
 	}
-	survey := &adminpb.SurveyGroupsRequest{Search: n.Search, Sort: n.Sort, Skip: int32((v.pageNumber("page") - 1) * rowsPerPage), Limit: rowsPerPage}
+	n.State, n.Owner, n.Topic = oneOf(n.States(), v.Param("state")), oneOf(n.Owners(), v.Param("owner")), cut(strings.TrimSpace(v.Param("topic")), 1000)
+	survey := &adminpb.SurveyGroupsRequest{
+		Search: n.Search, State: n.State, Owner: n.Owner, Topic: n.Topic,
+		Sort: n.Sort, Skip: int32((v.pageNumber("page") - 1) * rowsPerPage), Limit: rowsPerPage,
+	}
 	deleted := &adminpb.ListDeletedGroupsRequest{Limit: 10}
 	if n.Search != "" {
 		deleted.Pattern = "(?is).*" + regexp.QuoteMeta(n.Search) + ".*"
 	}
 	fetch(ctx, v, "the groups", &n.Survey, v.api.SurveyGroups, survey)
 	fetch(ctx, v, "deleted groups", &n.Deleted, v.api.ListDeletedGroups, deleted)
-	fetch(ctx, v, "open transactions", &n.Open, v.api.ListOpenTransactions, &adminpb.ListOpenTransactionsRequest{Limit: maxFindings})
+	fetch(ctx, v, "open transactions", &n.Open, v.api.ListOpenTransactions, &adminpb.ListOpenTransactionsRequest{Limit: maxExamples, Broker: true})
 	fetch(ctx, v, "unreadable records", &n.Quarantined, v.api.ListQuarantined, &adminpb.ListQuarantinedRequest{})
 	fetch(ctx, v, "unreadable records", &n.QuarantinedTxns, v.api.ListQuarantinedTransactions, &adminpb.ListQuarantinedTransactionsRequest{})
 	fetch(ctx, v, "the version", &n.Versions, v.api.DescribeVersions, &adminpb.DescribeVersionsRequest{})
-	var err error
-	n.Quorum, err = v.api.DescribeQuorum(ctx, &adminpb.DescribeQuorumRequest{})
-	if n.IsAlone = status.Code(err) == codes.FailedPrecondition; err != nil && !n.IsAlone {
-		v.fail("the quorum", err)
-	}
+	var alone string
+	fetch(ctx, v, "the quorum", &n.Quorum, accept(codes.FailedPrecondition, &alone, v.api.DescribeQuorum), &adminpb.DescribeQuorumRequest{})
 	v.calls.Wait()
+	n.IsAlone = alone != ""
 
 	n.Pager = v.pager("page", int(n.Survey.GetMatches()), rowsPerPage)
 	if skip := int32(n.Pager.First - 1); n.Survey != nil && skip != survey.Skip { // the requested page does not exist
@@ -67,14 +70,46 @@ func loadNow(ctx context.Context, v *view) any {
 		fetch(ctx, v, "the groups", &n.Survey, v.api.SurveyGroups, survey)
 		v.calls.Wait()
 	}
+	n.Topics = pageOf(v, "topics", n.Survey.GetTopicTotals(), topicsPerPage)
 	return n
 }
 
-// LongOpen returns the oldest transactions that need attention.
-func (n *nowView) LongOpen() []*adminpb.DescribedTransaction {
-	return slices.DeleteFunc(slices.Clone(n.Open.GetTransactions()), func(t *adminpb.DescribedTransaction) bool {
-		return n.Now.Sub(time.UnixMilli(cmp.Or(t.GetStartedMs(), t.GetUpdatedMs()))) < longOpen
-	})
+// States returns the values of the filter by state.
+func (*nowView) States() []string {
+	return []string{"Stable", "Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "NotReady"}
+}
+
+// Owners returns the values of the filter by owner.
+func (*nowView) Owners() []string { return []string{"kcoord", "broker"} }
+
+// oneOf returns the choice that a visitor means, or "".
+func oneOf(choices []string, value string) string {
+	if i := slices.IndexFunc(choices, func(c string) bool { return strings.EqualFold(c, value) }); i >= 0 {
+		return choices[i]
+	}
+	return ""
+}
+
+// IsFiltered reports whether the visitor has chosen a state, an owner or a topic.
+func (n *nowView) IsFiltered() bool { return n.State+n.Owner+n.Topic != "" }
+
+// IsOlderRelease reports whether the survey comes from a release without findings and filters.
+func (n *nowView) IsOlderRelease() bool { return n.Survey != nil && n.Survey.GetAttention() == nil }
+
+// LacksGroups reports whether the survey may lack groups of the broker.
+func (n *nowView) LacksGroups() bool {
+	return n.Survey.GetBrokerPending() || n.Survey.GetBrokerUnknown() != ""
+}
+
+// LacksLag reports whether the totals lack the lag of some groups.
+func (n *nowView) LacksLag() bool {
+	s := n.Survey
+	return n.LacksGroups() || s.GetLagPending() || s.GetTotals().GetUnjudgedGroups() > 0 || s.GetEndsUnknown()+s.GetOffsetsUnknown() != ""
+}
+
+// OpenCount returns the number of open transactions.
+func (n *nowView) OpenCount() string {
+	return atLeast(n.Open.GetTotal()+n.Open.GetBrokerTotal(), n.Open == nil || n.Open.GetBrokerUnknown() != "" || n.IsOlderRelease())
 }
 
 // quorumNode is a row of the quorum's table.

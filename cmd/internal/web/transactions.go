@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
@@ -24,12 +23,13 @@ const (
 // transactionsView shows the open transactions and the latest fences, of all transactional ids or of one.
 type transactionsView struct {
 	*view
-	One        *adminpb.DescribedTransaction // the chosen id, or nil
-	Unknown    string                        // why the chosen id was not found
-	Total      int32                         // of open transactions
-	Open       paged[*transaction]
-	Events     paged[*adminpb.TransactionEvent] // the latest first
-	HistoryOff bool
+	One           *adminpb.DescribedTransaction // the chosen id, or nil
+	Unknown       string                        // why the chosen id was not found
+	Total         int32                         // of open transactions
+	BrokerUnknown string                        // why transactions of the broker may be missing
+	Open          paged[*transaction]
+	Events        paged[*adminpb.TransactionEvent] // the latest first
+	HistoryOff    bool
 }
 
 // transaction is an open transaction.
@@ -49,28 +49,19 @@ func loadTransactions(ctx context.Context, v *view) any {
 	)
 	if id := v.Param("id"); id != "" {
 		v.Title = "Transactional id " + short(id)
-		resp, err := v.api.ExplainTransaction(ctx, &adminpb.ExplainTransactionRequest{TransactionalId: id})
-		t.One, t.HistoryOff, events = resp.GetTransaction(), resp.GetHistoryOff(), resp.GetEvents()
-		if status.Code(err) == codes.NotFound {
-			t.Unknown, v.status = status.Convert(err).Message(), http.StatusNotFound
-		} else if err != nil {
-			v.fail("the transactional id", err)
-		}
-		slices.Reverse(events)
-		if slices.Contains([]string{"Ongoing", "PrepareCommit", "PrepareAbort"}, t.One.GetState()) {
-			open, t.Total = append(open, t.One), 1
-		}
+		open, events = t.loadOne(ctx, id)
 	} else {
 		var (
 			listed *adminpb.ListOpenTransactionsResponse
 			fences *adminpb.ListFencesResponse
 		)
 		fetch(ctx, v, "open transactions", &listed, v.api.ListOpenTransactions, &adminpb.ListOpenTransactionsRequest{
-			Limit: int32(min(v.pageNumber("open")*rowsPerPage+1, maxTransactions)),
+			Limit: int32(min(v.pageNumber("open")*rowsPerPage+1, maxTransactions)), Broker: true,
 		})
 		fetch(ctx, v, "fences", &fences, v.api.ListFences, &adminpb.ListFencesRequest{})
 		v.calls.Wait()
-		open, t.Total, events, t.HistoryOff = listed.GetTransactions(), listed.GetTotal(), fences.GetEvents(), fences.GetHistoryOff()
+		open, t.Total, t.BrokerUnknown = oldestFirst(listed), listed.GetTotal()+listed.GetBrokerTotal(), listed.GetBrokerUnknown()
+		events, t.HistoryOff = fences.GetEvents(), fences.GetHistoryOff()
 	}
 	var rows []*transaction
 	for _, d := range open {
@@ -81,6 +72,44 @@ func loadTransactions(ctx context.Context, v *view) any {
 	t.Open.Total = int(t.Total)
 	t.addWaiting(ctx)
 	return t
+}
+
+// loadOne returns the open transaction of an id, if it has one, and its events.
+func (t *transactionsView) loadOne(ctx context.Context, id string) (open []*adminpb.DescribedTransaction, events []*adminpb.TransactionEvent) {
+	var resp *adminpb.ExplainTransactionResponse
+	fetch(ctx, t.view, "the transactional id", &resp, accept(codes.NotFound, &t.Unknown, t.api.ExplainTransaction), &adminpb.ExplainTransactionRequest{TransactionalId: id})
+	t.calls.Wait()
+	t.One, t.HistoryOff, events = resp.GetTransaction(), resp.GetHistoryOff(), resp.GetEvents()
+	slices.Reverse(events)
+	if t.Unknown != "" || t.One.GetAtBroker() { // of the broker's ids, kcoord can only describe those with an open transaction
+		var listed *adminpb.ListOpenTransactionsResponse
+		fetch(ctx, t.view, "open transactions", &listed, t.api.ListOpenTransactions, &adminpb.ListOpenTransactionsRequest{Limit: maxTransactions, Broker: true})
+		t.calls.Wait()
+		atBroker := listed.GetBrokerTransactions()
+		if i := slices.IndexFunc(atBroker, func(d *adminpb.DescribedTransaction) bool { return d.GetTransactionalId() == id }); i >= 0 {
+			t.One, t.Unknown = atBroker[i], ""
+		} else if t.BrokerUnknown = listed.GetBrokerUnknown(); int(listed.GetBrokerTotal()) > len(atBroker) {
+			t.BrokerUnknown = "the page reads only the oldest " + number(maxTransactions)
+		}
+	}
+	if t.Unknown != "" && t.IsComplete() && t.BrokerUnknown == "" {
+		t.status = http.StatusNotFound
+	}
+	if slices.Contains([]string{"Ongoing", "PrepareCommit", "PrepareAbort", "PrepareEpochFence"}, t.One.GetState()) {
+		open, t.Total = append(open, t.One), 1
+	}
+	return open, events
+}
+
+// oldestFirst returns the open transactions of kcoord and of the broker.
+func oldestFirst(listed *adminpb.ListOpenTransactionsResponse) []*adminpb.DescribedTransaction {
+	all := slices.Concat(listed.GetTransactions(), listed.GetBrokerTransactions())
+	slices.SortStableFunc(all, func(a, b *adminpb.DescribedTransaction) int { return cmp.Compare(openSince(a), openSince(b)) })
+	return all
+}
+
+func openSince(t *adminpb.DescribedTransaction) int64 {
+	return cmp.Or(t.GetStartedMs(), t.GetUpdatedMs())
 }
 
 // addWaiting finds the groups that lag in the topics of the visible transactions.
@@ -97,7 +126,7 @@ func (t *transactionsView) addWaiting(ctx context.Context) {
 		return
 	}
 	var survey *adminpb.SurveyGroupsResponse
-	fetchOrDefer(ctx, t.view, "the groups that lag", &survey, t.api.SurveyGroups, req)
+	fetch(ctx, t.view, "the groups that lag", &survey, t.api.SurveyGroups, req)
 	t.calls.Wait()
 	for _, x := range t.Open.Items {
 		for _, p := range x.GetPartitions() {

@@ -27,6 +27,9 @@ type versionsView struct {
 func (p *Page) loadVersions(ctx context.Context, v *view) any {
 	v.Title = "Versions"
 	s := &versionsView{view: v, To: strings.TrimSpace(v.Param("to"))}
+	if v.Node.GetWatchesOnly() { // it has no records of groups to downgrade
+		return s
+	}
 	fetch(ctx, v, "the version", &s.Versions, v.api.DescribeVersions, &adminpb.DescribeVersionsRequest{})
 	v.calls.Wait()
 	current, err := metadataversion.Parse(s.Versions.GetMetadataVersion())

@@ -28,6 +28,7 @@ type view struct {
 	Name, Title string
 	Node        *adminpb.DescribeNodeResponse
 	Now         time.Time
+	Zone        *time.Location
 	Health      string
 	NeedsToken  bool // commands need KCOORD_TOKEN
 
@@ -46,57 +47,38 @@ type view struct {
 
 func (p *Page) newView(r *http.Request, name string, node *adminpb.DescribeNodeResponse) *view {
 	return &view{
-		Name: name, Node: node, Now: time.Now(), Health: p.Health(), NeedsToken: p.Access.Tokens != nil,
+		Name: name, Node: node, Now: time.Now(), Zone: zoneOf(r), Health: p.Health(), NeedsToken: p.Access.Tokens != nil,
 		api: p.api, query: r.URL.Query(), canWait: r.Header.Get("Kcoord-Update") != "" || r.URL.Query().Has("wait"),
 		admin: p.Access.addressFor(r), hasTLS: p.Access.TLS != nil, status: http.StatusOK, failures: map[string][]string{},
 	}
 }
 
-// patience is how long a visitor waits for the broker before the view opens.
-const patience = 400 * time.Millisecond
+const (
+	// patience is how long a visitor waits for data before the view opens. The first update adds the rest.
+	patience = 400 * time.Millisecond
+	// updateTimeout is long enough for the admin API to time out first and give the reason.
+	updateTimeout = 8 * time.Second
+)
 
 // timeout returns how long the view waits for its data. It leaves out the parts that take longer.
 func (v *view) timeout() time.Duration {
-	switch {
-	case v.canWait: // the admin API can time out first and give the reason
-		return 8 * time.Second
-	case v.Health != "":
-		return patience
+	if v.canWait {
+		return updateTimeout
 	}
-	return 2 * time.Second
+	return patience
 }
 
-// load loads a part of the view in the background. After a panic, the part is missing.
-func (v *view) load(part string, work func()) {
-	v.calls.Go(func() {
-		if err := panics.Catch(work); err != nil && part != "" {
-			v.fail(part, err)
-		}
-	})
-}
-
-// fetch calls the admin API in the background. After v.calls.Wait, *resp is the response. If the call has failed, it is
-// nil, and the view names the missing part. An empty part is optional.
+// fetch calls the admin API in the background. After v.calls.Wait, *resp is the response. If the call is slow, fails or
+// panics, *resp is unchanged, and the view names the missing part.
 func fetch[Req, Resp any](ctx context.Context, v *view, part string, resp **Resp, call func(context.Context, *Req, ...grpc.CallOption) (*Resp, error), req *Req) {
-	v.load(part, func() {
-		var err error
-		if *resp, err = call(ctx, req); err != nil && part != "" {
-			v.fail(part, err)
-		}
-	})
-}
-
-// fetchOrDefer is like fetch, but leaves a slow part to the first update.
-func fetchOrDefer[Req, Resp any](ctx context.Context, v *view, part string, resp **Resp, call func(context.Context, *Req, ...grpc.CallOption) (*Resp, error), req *Req) {
-	if v.canWait || v.Health != "" {
-		fetch(ctx, v, part, resp, call, req)
-		return
-	}
-	v.load(part, func() {
-		ctx, cancel := context.WithDeadline(ctx, v.Now.Add(patience))
-		defer cancel()
-		switch answer, err := call(ctx, req); {
-		case time.Since(v.Now) >= patience: // an answer may blame the broker for the deadline
+	v.calls.Go(func() {
+		var answer *Resp
+		err := panics.Try(func() (err error) {
+			answer, err = call(ctx, req)
+			return err
+		})
+		switch {
+		case !v.canWait && time.Since(v.Now) >= patience: // an answer may blame the broker for the deadline
 			v.mu.Lock()
 			defer v.mu.Unlock()
 			v.deferred = append(v.deferred, part)
@@ -108,12 +90,26 @@ func fetchOrDefer[Req, Resp any](ctx context.Context, v *view, part string, resp
 	})
 }
 
+// accept turns the errors with one code into a nil response, and stores their message.
+func accept[Req, Resp any](code codes.Code, message *string, call func(context.Context, *Req, ...grpc.CallOption) (*Resp, error)) func(context.Context, *Req, ...grpc.CallOption) (*Resp, error) {
+	return func(ctx context.Context, req *Req, _ ...grpc.CallOption) (*Resp, error) {
+		resp, err := call(ctx, req)
+		if status.Code(err) == code {
+			*message, err = status.Convert(err).Message(), nil
+		}
+		return resp, err
+	}
+}
+
+// IsComplete reports whether the view has all of its parts.
+func (v *view) IsComplete() bool { return len(v.deferred)+len(v.failures) == 0 }
+
 // Deferred names the parts that the first update adds, or returns "".
 func (v *view) Deferred() string {
 	if len(v.deferred) == 0 {
 		return ""
 	}
-	return enumerate(slices.Sorted(slices.Values(v.deferred)))
+	return enumerate(slices.Compact(slices.Sorted(slices.Values(v.deferred))))
 }
 
 func (v *view) fail(part string, err error) {
@@ -161,13 +157,18 @@ func (v *view) Ago(ms int64) string { return duration(max(v.Now.Sub(time.UnixMil
 
 // Command returns a command for this kcoord. The format and the values are those of shell.Command.
 func (v *view) Command(format string, values ...any) string {
+	return shell.Command(format, values...) + v.adminFlags()
+}
+
+// adminFlags returns the end of a command for this kcoord, with a space in front.
+func (v *view) adminFlags() string {
 	switch {
 	case v.hasTLS:
-		return shell.Command(format+" --admin %s --tls", append(values, v.admin)...)
+		return shell.Command(" --admin %s --tls", v.admin)
 	case v.admin != cli.DefaultAdmin:
-		return shell.Command(format+" --admin %s", append(values, v.admin)...)
+		return shell.Command(" --admin %s", v.admin)
 	}
-	return shell.Command(format, values...)
+	return ""
 }
 
 // addressFor returns the address at which the sender of a request reaches the admin API.
@@ -179,13 +180,19 @@ func (a Access) addressFor(r *http.Request) string {
 	return net.JoinHostPort(host, strconv.Itoa(int(a.Address.Port())))
 }
 
-const rowsPerPage = 25
+const (
+	rowsPerPage   = 25
+	topicsPerPage = 10
+)
 
 // pager divides a list into pages.
 type pager struct {
 	First, Last, Total int    // the first item is 1
 	Previous, Next     string // links; "" if there is no such page
 }
+
+// anchors has the places of the lists that may begin far down in their view, by their parameter.
+var anchors = map[string]string{"page": "#groups", "topics": "#topics", "partitions": "#partitions", "members": "#members"}
 
 // pageNumber returns the requested page of a list. The first one is 1.
 func (v *view) pageNumber(param string) int {
@@ -199,10 +206,10 @@ func (v *view) pager(param string, total, size int) pager {
 	n := min(v.pageNumber(param), pages)
 	p := pager{First: (n-1)*size + 1, Last: min(n*size, total), Total: total}
 	if n > 1 {
-		p.Previous = v.With(param, n-1)
+		p.Previous = v.With(param, n-1) + anchors[param]
 	}
 	if n < pages {
-		p.Next = v.With(param, n+1)
+		p.Next = v.With(param, n+1) + anchors[param]
 	}
 	return p
 }

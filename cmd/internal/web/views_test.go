@@ -29,62 +29,16 @@ func inBubble(t *testing.T, test func(*harness)) {
 
 func ago(d time.Duration) int64 { return time.Now().Add(-d).UnixMilli() }
 
-func TestNowExplainsProblems(t *testing.T) {
-	inBubble(t, func(h *harness) {
-		h.get("/").expect(200, "Nothing needs attention", "This kcoord runs alone", "bootstrap.servers=secret-host:9092")
-		g := &pb.ListedGroup{Group: "billing", State: "Stable", Owner: "kcoord", Members: 2, Lag: new(int64(12345)), LagSeconds: new(130.0), LagChange: new(int64(-40))}
-		growing := &pb.ListedGroup{Group: "search", Owner: "broker", Lag: new(int64(9)), LagChange: new(int64(3))}
-		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{
-			Groups: []*pb.ListedGroup{g, growing}, Matches: 2, LagAgeMs: 25_000, EndsUnknown: "no leader",
-			Stalled: &pb.GroupFindings{Count: 8, Worst: []*pb.GroupFinding{{Group: g, SinceMs: new(ago(3 * time.Minute))}}},
-			Growing: &pb.GroupFindings{Count: 1, Worst: []*pb.GroupFinding{{Group: growing}}},
-		})
-		h.answers["ListOpenTransactions"] = with(&pb.ListOpenTransactionsResponse{Transactions: []*pb.DescribedTransaction{
-			{TransactionalId: "slow", StartedMs: new(ago(time.Hour))}, {TransactionalId: "quick", StartedMs: new(ago(time.Second))},
-		}})
-		h.answers["DescribeQuorum"] = with(&pb.DescribeQuorumResponse{
-			LeaderId: 1, LeaderEpoch: 4, Voters: []*pb.QuorumMember{{NodeId: 1, SilentMs: -1}, {NodeId: 2, SilentMs: 80}, {NodeId: 3, SilentMs: 9000}},
-		})
-		h.get("/").expect(200, "!Nothing needs attention",
-			"Node 3 does not respond", "!Node 1 does not", "!Node 2 does not", "Node 1 leads in epoch 4",
-			"Group billing has made no progress for 3 min, and is 12,345 records (2 min 10 s) behind.", "7 more groups",
-			"Group search is 9 records behind, and its lag grows by 3 records a minute.",
-			"Transaction slow has been open for 1 h", "!quick", "The lag of some groups is unknown: no leader.", "The lag is 25 s old",
-			"billing Stable kcoord 2 12,345 2 min 10 s -40/min", "broker 0 9 – +3/min")
-	})
-}
-
-func TestLostAndUnknownLag(t *testing.T) {
-	h := newHarness(t, onLoopback)
-	lost, stuck := &pb.ListedGroup{Group: "audit", Lag: new(int64), LostRecords: new(int64(1200))}, &pb.ListedGroup{Group: "new", UncommittedPartitions: 2}
-	h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{
-		Groups: []*pb.ListedGroup{lost}, Matches: 1,
-		Lost:    &pb.GroupFindings{Count: 1, Worst: []*pb.GroupFinding{{Group: lost}}},
-		Unknown: &pb.GroupFindings{Count: 1, Worst: []*pb.GroupFinding{{Group: stuck}}},
-	})
-	h.get("/").expect(200, "Group audit has lost 1,200 records", "0 1,200 lost", "Group new has no committed offset in 2 partitions")
-	h.answers["DescribeGroups"] = with(&pb.DescribeGroupsResponse{Groups: []*pb.DescribedGroup{{State: "Stable", Offsets: []*pb.PartitionOffset{
-		{Topic: "a", Lag: new(int64), LagSeconds: new(float64), LostRecords: new(int64(7))},
-		{Topic: "b", Lag: new(int64(3)), ReadDenied: new(true)},
-		{Topic: "c", Lag: new(int64), LagSeconds: new(float64), Unsubscribed: new(true)},
-	}}}})
-	h.get("/group?id=a&wait=true").expect(200, "Lag 3 Time behind –", "has lost 7 records", "may not read", "not subscribed", "!beyond")
-	h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Empty", Offsets: []*pb.PartitionOffset{
-		{Topic: "a", Lag: new(int64), LagSeconds: new(float64)}, {Topic: "b", Lag: new(int64(-3))},
-	}})
-	h.get("/group?id=a&wait=true").expect(200, "Lag 0 + Time behind –", "beyond the end of the log in 1 partition,")
-}
-
 func TestNowAsksForOnePage(t *testing.T) {
 	h := newHarness(t, onLoopback)
 	h.answers["SurveyGroups"] = func(_ context.Context, req any) (proto.Message, error) {
 		r := req.(*pb.SurveyGroupsRequest)
 		return &pb.SurveyGroupsResponse{Matches: 100_001, Groups: []*pb.ListedGroup{{Group: fmt.Sprintf("[%s %s %d %d]", r.Search, r.Sort, r.Skip, r.Limit)}}}, nil
 	}
-	h.get("/?page=-1&sort=nonsense").expect(200, "[ lag 0 25]", "1 to 25 of 100,001")
-	h.get("/?page=99999999999").expect(200, "[ lag 100000 25]", "100,001 to 100,001 of")
-	r := h.get("/?page=3&sort=name&q=a%26b")
-	if r.expect(200, "[a&b name 50 25]"); !strings.Contains(r.html, `rel="next" href="?page=4&amp;q=a%26b&amp;sort=name"`) {
+	h.get("/?wait&page=-1&sort=nonsense").expect(200, "[ lag 0 25]", "1 to 25 of 100,001")
+	h.get("/?wait&page=99999999999").expect(200, "[ lag 100000 25]", "100,001 to 100,001 of")
+	r := h.get("/?wait=true&page=3&sort=name&q=a%26b")
+	if r.expect(200, "[a&b name 50 25]"); !strings.Contains(r.html, `rel="next" href="?page=4&amp;q=a%26b&amp;sort=name&amp;wait=true#groups"`) {
 		t.Errorf("the link to the next page lacks the search: %s", r.html)
 	}
 }
@@ -101,10 +55,11 @@ func TestMissingParts(t *testing.T) {
 		}
 		timeout, cancel := context.WithTimeout(context.Background(), time.Second/2)
 		defer cancel()
-		h.get("/group?id=a").expect(200, "Cannot show the lag and the offsets: the broker does not respond.", "State Stable")
+		h.get("/group?id=a").expect(200, "The broker does not respond. Loading the lag and the offsets…", "State Stable")
 		if timeout.Err() != nil {
 			h.t.Error("the view has waited for the broker")
 		}
+		h.get("/group?id=a&wait=true").expect(200, "Cannot show the lag and the offsets: the broker does not respond.", "State Stable")
 
 		h.health = ""
 		h.answers["ListGroupLag"] = nil
@@ -125,7 +80,7 @@ func TestMissingParts(t *testing.T) {
 		if timeout.Err() != nil {
 			h.t.Error("the view has waited for a slow broker")
 		}
-		h.get("/group?id=a&wait=true").expect(200, "orders 0", "!Loading")
+		h.get("/group?id=a&wait=true").expect(200, "orders 1 partition", "!Loading")
 
 		for _, method := range []string{"SurveyGroups", "DescribeGroups", "ListGroupEvents", "ListGroupLag", "ListOpenTransactions", "ListFences", "DescribeVersions"} {
 			h.answers[method] = func(context.Context, any) (proto.Message, error) {
@@ -138,11 +93,35 @@ func TestMissingParts(t *testing.T) {
 	})
 }
 
+// TestViewsOpenWithoutAnswers lets one call after another hang.
+func TestViewsOpenWithoutAnswers(t *testing.T) {
+	for path, methods := range map[string][]string{
+		"/":                  {"SurveyGroups", "ListDeletedGroups", "ListOpenTransactions", "ListQuarantined", "DescribeVersions", "DescribeQuorum"},
+		"/group?id=a":        {"DescribeGroups", "ListGroupLag", "ListGroupEvents", "PlanRestore"},
+		"/transactions":      {"ListOpenTransactions", "ListFences"},
+		"/transactions?id=a": {"ExplainTransaction"},
+		"/versions":          {"DescribeVersions"},
+	} {
+		for _, method := range methods {
+			inBubble(t, func(h *harness) {
+				h.answers["ListGroupEvents"] = events(&pb.GroupEvent{AtMs: ago(time.Minute), Kind: "reset"})
+				h.answers[method] = never
+				timeout, cancel := context.WithTimeout(context.Background(), time.Second/2)
+				defer cancel()
+				h.get(path).expect(200, "Loading ", "!Cannot show", "!Nothing needs attention", "!kcoord offsets undo")
+				if timeout.Err() != nil {
+					h.t.Errorf("%s has waited for %s", path, method)
+				}
+			})
+		}
+	}
+}
+
 func TestRendersAreBounded(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		h.answers["SurveyGroups"] = never
 		for range maxRenders {
-			go h.get("/")
+			go h.get("/?wait")
 		}
 		synctest.Wait()
 		h.get("/versions").expect(http.StatusServiceUnavailable, "try again")
@@ -157,34 +136,13 @@ func events(all ...*pb.GroupEvent) answer {
 	return func(_ context.Context, req any) (proto.Message, error) {
 		r := req.(*pb.ListGroupEventsRequest)
 		return &pb.ListGroupEventsResponse{Events: slices.DeleteFunc(slices.Clone(all), func(e *pb.GroupEvent) bool {
-			return e.AtMs < r.SinceMs || r.UntilMs != 0 && e.AtMs > r.UntilMs || !slices.Contains(r.Kinds, e.Kind)
+			return e.AtMs < r.SinceMs || r.UntilMs != 0 && e.AtMs > r.UntilMs || !slices.Contains(slices.Concat(r.Kinds, r.OptionalKinds), e.Kind)
 		})}, nil
 	}
 }
 
 func described(g *pb.DescribedGroup) answer {
 	return with(&pb.DescribeGroupsResponse{Groups: []*pb.DescribedGroup{g}})
-}
-
-func TestGroupOffersTheRightCommand(t *testing.T) {
-	inBubble(t, func(h *harness) {
-		moves := []*pb.OffsetMove{{Topic: "orders", Before: new(int64(1500)), After: new(int64(0))}, {Topic: "orders", Partition: 1, Before: new(int64(1)), After: new(int64(8))}}
-		by := &pb.Actor{Principal: "User:bob", ClientId: "tool", ClientHost: "/10.0.0.7"}
-		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Empty"})
-		h.answers["ListGroupEvents"] = events(&pb.GroupEvent{AtMs: ago(2 * time.Hour), Kind: "reset", By: by, Changes: moves})
-		h.get("/group?id=a").expect(200, "!kcoord offsets")
-		h.get("/group?id=-a&range=6h").expect(200,
-			"Offsets were reset 2 h ago by tool (User:bob) at 10.0.0.7. 2 partitions: 1,500 records back and 7 records skipped.",
-			"kcoord offsets undo %2Da --percent-encoded", "kcoord offsets restore %2Da --at 1999-12-31T22:00:00.000Z --percent-encoded")
-
-		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Dead"})
-		h.answers["ListGroupEvents"] = events(&pb.GroupEvent{AtMs: ago(9 * day), Kind: "group-expired"})
-		h.get("/group?id=").expect(200, "(empty name)", "The group expired 9 d ago.", "kcoord groups restore ''")
-		h.answers["ListGroupEvents"] = events()
-		h.get("/group?id=a").expect(http.StatusNotFound, "There is no such group")
-		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Dead", AtBroker: true, ErrorCode: 69})
-		h.get("/group?id=a").expect(200, "The broker owns this group", "kcoord groups take a")
-	})
 }
 
 // TestGroupAsksForChangesOnce counts the calls for which the admin API judges the whole history.
@@ -212,9 +170,9 @@ func TestGroupAsksForChangesOnce(t *testing.T) {
 func TestGroupWarnsOfMissingEvents(t *testing.T) {
 	h := newHarness(t, onLoopback)
 	h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Stable"})
-	h.get("/group?id=a&wait=true").expect(200, "!may lack")
-	h.answers["ListGroupEvents"] = with(&pb.ListGroupEventsResponse{Warnings: []string{"no <leader>"}})
-	h.get("/group?id=a&wait=true").expect(200, "The history may lack events: no <leader>.")
+	h.get("/group?id=a&wait=true").expect(200, "!first read")
+	h.answers["ListGroupEvents"] = with(&pb.ListGroupEventsResponse{Warnings: []string{"the first read is at 40 % of <log>"}})
+	h.get("/group?id=a&wait=true").expect(200, "The first read is at 40 % of <log>.")
 }
 
 func TestLinesBeginBeforeTheRange(t *testing.T) {
@@ -225,7 +183,7 @@ func TestLinesBeginBeforeTheRange(t *testing.T) {
 			h.t.Errorf("an idle group has no flat line: %s", r.html)
 		}
 		h.answers["ListGroupEvents"] = with(&pb.ListGroupEventsResponse{HistoryOff: true})
-		h.get("/group?id=idle").expect(200, "history.enable=true", "orders 0 7", "!Over time")
+		h.get("/group?id=idle").expect(200, "history.enable=true", "orders 1 partition, lag – 0 7", "!Over time")
 	})
 }
 
@@ -240,7 +198,7 @@ func TestLargeGroup(t *testing.T) {
 		}
 		h.answers["DescribeGroups"] = described(g)
 		r := h.get("/group?id=a&members=20")
-		r.expect(200, "Lag 499,500", "orders, sum of 1,000 partitions", "Client orders 999 5 – 999 – c499", "1 to 25 of 1,000", "1 to 12 of 500", "m499 c499 orders 998-999 476 to 500 of 500")
+		r.expect(200, "Lag 499,500", "orders, sum of 1,000 partitions", "Client orders 1,000 partitions, lag 499,500 999 5 – 999 – c499", "1 to 25 of 1,000", "1 to 12 of 500", "m499 c499 orders 998-999 476 to 500 of 500")
 		if len(r.html) > 50_000 {
 			h.t.Errorf("the view has %d bytes", len(r.html))
 		}
@@ -290,12 +248,15 @@ func TestNamesStayText(t *testing.T) {
 		&pb.SurveyGroupsResponse{}, &pb.ListDeletedGroupsResponse{}, &pb.ListOpenTransactionsResponse{}, &pb.ListQuarantinedResponse{},
 		&pb.ListQuarantinedTransactionsResponse{}, &pb.DescribeVersionsResponse{}, &pb.DescribeQuorumResponse{}, &pb.DescribeGroupsResponse{},
 		&pb.ListGroupLagResponse{}, &pb.ListGroupEventsResponse{}, &pb.ListFencesResponse{}, &pb.ExplainTransactionResponse{}, &pb.PlanDowngradeResponse{},
+		&pb.PlanRestoreResponse{},
 	} {
 		h.answers[strings.TrimSuffix(string(proto.MessageName(resp).Name()), "Response")] = with(fill(resp.ProtoReflect(), hostile))
 	}
 	name := url.QueryEscape(hostile + "\xff")
 	for _, path := range []string{"/", "/?q=" + name, "/group?id=" + name, "/group?partition=1&topic=" + name, "/transactions", "/transactions?id=" + name, "/versions?to=3.0", "/versions?to=" + name} {
-		r := h.get(path)
+		request := request(path)
+		request.Header.Set("Kcoord-Update", "true")
+		r := h.serve(request)
 		isOdd := func(r rune) bool { return r != '\n' && !strconv.IsPrint(r) }
 		if i := max(strings.Index(r.html, "<x-tag"), strings.IndexFunc(r.html, isOdd), strings.Index(r.html, "ZgotmplZ")); i >= 0 {
 			t.Errorf("%s contains %q", path, r.html[max(i-80, 0):i+10])
@@ -345,26 +306,5 @@ func TestPlansRunInTheBackground(t *testing.T) {
 
 		h.answers["DescribeVersions"] = with(&pb.DescribeVersionsResponse{MetadataVersion: "3.9-IV0", Epoch: 1})
 		h.get("/versions?to=3.0").expect(200, "reading") // Close ends this plan
-	})
-}
-
-func TestTransactionsNameWaitingGroups(t *testing.T) {
-	inBubble(t, func(h *harness) {
-		open := func(id string, topics ...string) *pb.DescribedTransaction {
-			x := &pb.DescribedTransaction{TransactionalId: id, State: "Ongoing", StartedMs: new(ago(time.Minute))}
-			for _, topic := range topics {
-				x.Partitions = append(x.Partitions, &pb.TopicPartitions{Topic: topic, Partitions: []int32{0}})
-			}
-			return x
-		}
-		h.answers["ListOpenTransactions"] = with(&pb.ListOpenTransactionsResponse{Total: 2, Transactions: []*pb.DescribedTransaction{open("x", "a", "bb"), open("y", "ccc")}})
-		h.answers["SurveyGroups"] = func(_ context.Context, req any) (proto.Message, error) {
-			readers := map[string]*pb.GroupFindings{}
-			for _, topic := range req.(*pb.SurveyGroupsRequest).Topics {
-				readers[topic] = &pb.GroupFindings{Count: int32(len(topic)), Worst: []*pb.GroupFinding{{Group: &pb.ListedGroup{Group: "all"}}, {Group: &pb.ListedGroup{Group: "only-" + topic}}}}
-			}
-			return &pb.SurveyGroupsResponse{Readers: readers}, nil
-		}
-		h.get("/transactions").expect(200, "topics: all, only-a, only-bb Abort", "topics: all, only-ccc and others Abort")
 	})
 }

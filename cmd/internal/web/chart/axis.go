@@ -5,6 +5,7 @@
 package chart
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"time"
@@ -16,7 +17,17 @@ type Percent float64
 func (p Percent) String() string { return strconv.FormatFloat(float64(p), 'f', 2, 64) + "%" }
 
 // Axis is a range of time, from left to right.
-type Axis struct{ From, To int64 }
+type Axis struct {
+	From, To int64
+	Zone     *time.Location // of its labels; nil means UTC
+}
+
+func (a Axis) local(at int64) time.Time { return time.UnixMilli(at).In(cmp.Or(a.Zone, time.UTC)) }
+
+func (a Axis) format(at int64) string { return Time(at, a.local(a.To)) }
+
+// ZoneName names the zone of the ticks, such as "UTC+1".
+func (a Axis) ZoneName() string { return offsetName(a.local(a.To)) }
 
 // X returns the position of a time. Times outside the range are at its edges.
 func (a Axis) X(at int64) Percent {
@@ -36,7 +47,7 @@ var timeSteps = []time.Duration{
 	30 * time.Minute, time.Hour, 2 * time.Hour, 4 * time.Hour, 12 * time.Hour, day, 2 * day, 5 * day, 15 * day, 60 * day,
 }
 
-// Ticks returns labels for round times, in UTC.
+// Ticks returns labels for round times. All of them have the offset that the zone has at the end of the range.
 func (a Axis) Ticks() (ticks []Tick) {
 	var step time.Duration
 	for _, step = range timeSteps {
@@ -44,15 +55,17 @@ func (a Axis) Ticks() (ticks []Tick) {
 			break
 		}
 	}
-	for at := a.From - a.From%step.Milliseconds(); at <= a.To; at += step.Milliseconds() {
+	_, seconds := a.local(a.To).Zone()
+	offset := int64(seconds) * 1000
+	for at := a.From - (a.From+offset)%step.Milliseconds(); at <= a.To; at += step.Milliseconds() {
 		layout := "15:04"
 		if step < time.Minute {
 			layout = "15:04:05"
-		} else if at%day.Milliseconds() == 0 {
+		} else if (at+offset)%day.Milliseconds() == 0 {
 			layout = "Jan 2"
 		}
 		if x := a.X(at); x > 1 && x < 98 { // a label at the edge would be cut
-			ticks = append(ticks, Tick{x, time.UnixMilli(at).UTC().Format(layout)})
+			ticks = append(ticks, Tick{x, time.UnixMilli(at + offset).UTC().Format(layout)})
 		}
 	}
 	return ticks
@@ -68,10 +81,8 @@ type Bar struct {
 func (a Axis) Bar(from, to int64) Bar {
 	const minWidth = 0.2
 	x := min(a.X(from), 100-minWidth)
-	return Bar{X: x, Width: max(a.X(to)-x, minWidth), Title: formatTime(from) + " to " + formatTime(to)}
+	return Bar{X: x, Width: max(a.X(to)-x, minWidth), Title: a.format(from) + " to " + a.format(to)}
 }
-
-func formatTime(at int64) string { return time.UnixMilli(at).UTC().Format("Jan 2 15:04:05") }
 
 // Event is something to mark in a chart.
 type Event struct {
@@ -89,7 +100,7 @@ type Mark struct {
 // Marks returns a mark for each event. If labels would overlap, the earlier element keeps its label. Of several marks
 // at one position, only the first remains.
 func (a Axis) Marks(events []Event) (marks []Mark) {
-	const percentPerCharacter = 0.7 // in a window of ordinary width
+	const percentPerCharacter = 1.3 // in the narrowest window that shows all labels
 	var labels [][2]Percent
 	taken := map[int]bool{}
 	for _, e := range events {

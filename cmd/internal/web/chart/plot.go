@@ -62,7 +62,7 @@ func Area(a Axis, line Line, inSeconds bool) Plot {
 		fmt.Fprintf(&area, "M%.2f 100%sL%.2f 100Z", a.X(first.At), &path, a.X(last.At))
 		for i, point := range run {
 			bar := a.Bar((run[max(i-1, 0)].At+point.At)/2, (point.At+run[min(i+1, len(run)-1)].At)/2)
-			bar.Title = formatTime(point.At) + ": " + format(point.Value)
+			bar.Title = a.format(point.At) + ": " + format(point.Value)
 			p.Values = append(p.Values, bar)
 		}
 	}

@@ -1,4 +1,4 @@
-// Adds live updates, copy buttons and the key "/" to a page that works without them.
+// Adds live updates, local times, copy buttons and the key "/" to a page that works without them.
 
 /** The pause between two updates, in milliseconds. */
 const interval = 2000;
@@ -13,7 +13,6 @@ const pauseButton = byId("pause");
 let isPaused = false;
 let isLoading = false;
 let timer = 0;
-let updatedAt = new Date();
 
 /**
  * Returns what identifies a node among its siblings. Nodes with equal keys are matched in their order.
@@ -116,14 +115,13 @@ function show(fresh) {
   const focused = document.activeElement;
   morph(main, fresh);
   if (focused instanceof HTMLElement && focused !== document.activeElement) focused.focus({ preventScroll: true });
-  updatedAt = new Date();
   byId("stale").hidden = true;
   showStatus("Live", "good");
 }
 
 /** @param {unknown} reason */
 function showStale(reason) {
-  const text = `${reason}. This view is from ${updatedAt.toISOString().slice(11, 19)} UTC. The page keeps trying.`;
+  const text = `${reason}. This view is from ${byId("as-of").textContent}. The page keeps trying.`;
   const stale = byId("stale");
   if (stale.textContent !== text) stale.textContent = text;
   stale.hidden = false;
@@ -165,6 +163,17 @@ async function copy(button) {
   setTimeout(() => button.replaceChildren("Copy"), interval);
 }
 
+/**
+ * Tells kcoord the browser's time zone, in which it then renders all times.
+ * @returns {boolean} whether this view has another zone
+ */
+function announceZone() {
+  const zone = new Intl.DateTimeFormat().resolvedOptions().timeZone;
+  // biome-ignore lint/suspicious/noDocumentCookie: cookieStore needs HTTPS or a loopback address
+  document.cookie = `kcoord-zone=${zone}; SameSite=Lax`;
+  return byId("footer").dataset.zone !== zone;
+}
+
 document.addEventListener("click", ({ target }) => {
   if (target instanceof Element && target.matches(".copy")) copy(target);
 });
@@ -188,4 +197,4 @@ document.addEventListener("visibilitychange", update);
 document.body.classList.add("scripted");
 pauseButton.hidden = false;
 showStatus("Live", "good");
-timer = setTimeout(update, main.querySelector("[data-incomplete], #planning") ? 0 : interval);
+timer = setTimeout(update, announceZone() || main.querySelector("[data-incomplete], #planning") ? 0 : interval);

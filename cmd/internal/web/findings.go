@@ -1,0 +1,53 @@
+package web
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+// notJudged is the kind of finding that says why the admin API could not judge a group.
+const notJudged = "not-judged"
+
+// finding is a sentence about a problem. If it has a noun, it reads: Noun Name Text.
+type finding struct {
+	Tone             string
+	Noun, Name, Link string
+	Text             string
+	Since            *shownTime // nil if unknown
+	Age              string     // the time since then
+	Command          string     // may be empty
+	Note             string     // about the command; may be empty
+	Examples         []finding
+}
+
+// groupFinding converts a finding of the admin API. The page does not judge groups itself.
+func (v *view) groupFinding(id string, f *adminpb.Finding) finding {
+	shown := finding{Tone: findingTone(f), Noun: "Group", Name: id, Link: groupLink(id), Text: text(f.GetText()), Command: table.Plain(f.GetCommand())}
+	if f.SinceMs != nil {
+		shown.Since, shown.Age = new(v.Time(f.GetSinceMs())), v.Ago(f.GetSinceMs())
+	}
+	if strings.HasPrefix(shown.Command, "kcoord ") {
+		shown.Command += v.adminFlags()
+	}
+	return shown
+}
+
+func findingTone(f *adminpb.Finding) string {
+	if f.GetSevere() {
+		return "bad"
+	}
+	return "warn"
+}
+
+// findingLabel returns the kind of a finding in a few words.
+func findingLabel(f *adminpb.Finding) string { return short(strings.ReplaceAll(f.GetKind(), "-", " ")) }
+
+// isLagProblem reports whether one of the findings is about the lag. The lag of a healthy group also rises and falls.
+func isLagProblem(findings []*adminpb.Finding) bool {
+	return slices.ContainsFunc(findings, func(f *adminpb.Finding) bool {
+		return slices.Contains([]string{"stuck", "no-members", "falling-behind"}, f.GetKind())
+	})
+}

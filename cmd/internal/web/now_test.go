@@ -1,0 +1,128 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "github.com/kcoord/kcoord/api/admin/adminpb"
+)
+
+func attention(count int32, groups ...*pb.ListedGroup) *pb.GroupFindings {
+	all := &pb.GroupFindings{Count: count}
+	for _, g := range groups {
+		all.Worst = append(all.Worst, &pb.GroupFinding{Group: g})
+	}
+	return all
+}
+
+func stuck() *pb.Finding {
+	return &pb.Finding{Kind: "stuck", Severe: true, Text: "is stuck in orders-3.", SinceMs: new(ago(3 * time.Minute)), Command: "kcoord txns explain %2Dx --percent-encoded"}
+}
+
+func TestNowExplainsProblems(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.get("/").expect(200, "Nothing needs attention", "This kcoord runs alone", "bootstrap.servers=secret-host:9092")
+		sick := &pb.ListedGroup{
+			Group: "billing", State: "Stable", Owner: "broker", Members: 2, Lag: new(int64(12345)), LagSeconds: new(130.0), LagChange: new(int64(40)),
+			Findings: []*pb.Finding{stuck(), {Kind: "from-the-future", Text: "has a new problem."}},
+		}
+		healthy := &pb.ListedGroup{Group: "search", State: "Stable", Lag: new(int64(9)), LagChange: new(int64(3))}
+		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{
+			Groups: []*pb.ListedGroup{sick, healthy}, Matches: 2, LagAgeMs: 25_000, Attention: attention(8, sick), Stalled: attention(1, healthy),
+			Totals:      &pb.GroupTotals{Groups: 14, GroupsWithLag: 14, LateGroups: 1, Lag: 12354},
+			TopicTotals: []*pb.TopicTotals{{Topic: "orders", Groups: 2, Lag: 1200, LagSeconds: new(130.0), Partial: true}, {Topic: "dark", Groups: 1, Partial: true}},
+		})
+		h.answers["ListOpenTransactions"] = openTransactions(&pb.ListOpenTransactionsResponse{
+			Total: 1, Transactions: []*pb.DescribedTransaction{{TransactionalId: "quick", StartedMs: new(ago(time.Second))}},
+			BrokerTotal: 6, BrokerTransactions: []*pb.DescribedTransaction{{TransactionalId: "slow", StartedMs: new(ago(time.Hour))}},
+		})
+		h.answers["DescribeQuorum"] = with(&pb.DescribeQuorumResponse{
+			LeaderId: 1, LeaderEpoch: 4, Voters: []*pb.QuorumMember{{NodeId: 1, SilentMs: -1}, {NodeId: 2, SilentMs: 80}, {NodeId: 3, SilentMs: 9000}},
+		})
+		r := h.get("/")
+		r.expect(200, "!Nothing needs attention",
+			"Node 3 does not respond", "!Node 1 does not", "!Node 2 does not", "Node 1 leads in epoch 4",
+			"Group billing is stuck in orders-3. Since Dec 31 23:57:00 UTC, 3 min ago. kcoord txns explain %2Dx --percent-encoded Copy",
+			"Group billing has a new problem.", "leaves out 7 more groups", "!Group search",
+			"Late groups 1 Total lag 12,354 Open transactions 7", "Transaction slow has been open for 1 h", "!quick", "The lag is 25 s old",
+			"billing Stable stuck from the future broker 2 12,345 2 min 10 s +40/min", "search Stable kcoord 0 9 – +3/min",
+			"orders 2 1,200+ 2 min 10 s dark 1 – –")
+		if strings.Count(r.html, `class="alarm"`) != 1 || !strings.Contains(r.html, `class="alarm">+40`) || strings.Contains(r.html, `good">Stable`) {
+			h.t.Errorf("want only one red trend, and no green state: %s", r.html)
+		}
+	})
+}
+
+func TestNowIsOnlyCalmIfAllGroupsWereJudged(t *testing.T) {
+	hidden := func(id, reason string) *pb.ListedGroup {
+		return &pb.ListedGroup{Group: id, Findings: []*pb.Finding{{Kind: "not-judged", Text: reason}}}
+	}
+	none := attention(0)
+	for _, c := range []struct {
+		survey *pb.SurveyGroupsResponse
+		want   []string
+	}{
+		{&pb.SurveyGroupsResponse{Totals: &pb.GroupTotals{Groups: 14}}, []string{"has not judged 14 groups: the quorum's leader runs an older release.", "Late groups –", "ignores the filters"}},
+		{&pb.SurveyGroupsResponse{Attention: none, LagPending: true}, []string{"still computing", "Late groups – Total lag –"}},
+		{&pb.SurveyGroupsResponse{Attention: none, BrokerPending: true}, []string{"still listing", "Groups – With members –", "!no groups yet"}},
+		{&pb.SurveyGroupsResponse{Attention: none, BrokerUnknown: "no broker", Totals: &pb.GroupTotals{Groups: 2}}, []string{"may be missing: no broker.", "Groups 2+"}},
+		{&pb.SurveyGroupsResponse{Attention: none, EndsUnknown: "no leader"}, []string{"The lag of some groups is unknown: no leader.", "Total lag –"}},
+		{
+			&pb.SurveyGroupsResponse{Totals: &pb.GroupTotals{UnjudgedGroups: 30, LateGroups: 2}, Attention: attention(30, hidden("a", "is dark."), hidden("b", "is dark."), hidden("c", "is odd."))},
+			[]string{"kcoord could not judge 30 groups. Group a is dark. Group c is odd. kcoord groups list", "Late groups 2+", "!leaves out"},
+		},
+	} {
+		inBubble(t, func(h *harness) {
+			h.answers["SurveyGroups"] = with(c.survey)
+			h.get("/?state=Empty").expect(200, append(c.want, "!Nothing needs attention")...)
+		})
+	}
+}
+
+func TestNowSaysWhatTheHistoryLacks(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{Attention: attention(0), Sampled: "no right to read"})
+		h.answers["ListDeletedGroups"] = with(&pb.ListDeletedGroupsResponse{Warnings: []string{"sampled again: no right to read"}})
+		h.get("/").expect(200, "Nothing needs attention", "is sampled, so it lacks changes between two polls: no right to read.", "!again")
+		h.answers["ListDeletedGroups"] = with(&pb.ListDeletedGroupsResponse{Warnings: []string{"the first read is at 40 %"}})
+		h.get("/").expect(200, "!Nothing needs attention", "The first read is at 40 %.")
+	})
+}
+
+func TestNowFilters(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.answers["SurveyGroups"] = func(_ context.Context, req any) (proto.Message, error) {
+			r := req.(*pb.SurveyGroupsRequest)
+			return &pb.SurveyGroupsResponse{
+				Attention: attention(0), Matches: 30, Totals: &pb.GroupTotals{Groups: 99}, Groups: []*pb.ListedGroup{{Group: fmt.Sprintf("[%s,%s,%s]", r.State, r.Owner, r.Topic)}},
+			}, nil
+		}
+		h.get("/?state=nonsense&owner=nobody").expect(200, "[,,]", "!Show all")
+		r := h.get("/?state=empty&owner=broker&topic=+orders")
+		r.expect(200, "[Empty,broker,orders]", "30 of 99 groups. Show all")
+		for _, want := range []string{"<option selected>Empty", "<option selected>broker", `value="orders"`, `href="?owner=broker&amp;page=2&amp;state=empty`} {
+			if !strings.Contains(r.html, want) {
+				h.t.Errorf("want %s in %s", want, r.html)
+			}
+		}
+	})
+}
+
+func TestWatchOffersOnlyWhatItHas(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.watchesOnly = true
+		h.answers["PlanDowngrade"] = never
+		h.answers["DescribeVersions"] = with(&pb.DescribeVersionsResponse{MetadataVersion: "4.0-IV0"})
+		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Stable", AtBroker: true})
+		for path, want := range map[string]string{
+			"/": "The broker has no groups.", "/group?id=a": "Over time", "/transactions": "No transaction is open", "/versions?to=3.0": "This kcoord only watches.",
+		} {
+			h.get(path).expect(200, want, "!take", "!secret-host", "!bootstrap", "!Quorum", "!Owner", "!owner", "!fenced", "!metadata.version", "!downgrade --to 3.0")
+		}
+	})
+}

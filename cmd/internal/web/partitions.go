@@ -1,0 +1,114 @@
+package web
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+)
+
+// partition is a row of the table of offsets.
+type partition struct {
+	*adminpb.PartitionOffset
+	Member *adminpb.Member // nil if it is not assigned
+}
+
+type partitionID struct {
+	topic  string
+	number int32
+}
+
+// lagSum is the lag of several partitions.
+type lagSum struct {
+	Partitions int
+	Lag        *int64 // nil if no partition has a known lag
+	IsPartial  bool   // the lag of some partitions is unknown
+
+	seconds      *float64
+	isAgeUnknown bool
+}
+
+// add adds a partition. The flag says whether the ends of some partitions are unknown.
+func (s *lagSum) add(o *adminpb.PartitionOffset, areEndsUnknown bool) {
+	s.Partitions++
+	isUnknown := o.GetLag() < 0 || o.Lag == nil && o.GetEndOffset() > o.GetStartOffset() || o.EndOffset == nil && areEndsUnknown
+	s.IsPartial = s.IsPartial || isUnknown && !o.GetUnsubscribed()
+	s.isAgeUnknown = s.isAgeUnknown || o.Lag != nil && o.LagSeconds == nil
+	if o.Lag != nil {
+		s.Lag = new(s.records() + max(o.GetLag(), 0))
+	}
+	if o.LagSeconds != nil && (s.seconds == nil || *o.LagSeconds > *s.seconds) {
+		s.seconds = o.LagSeconds
+	}
+}
+
+func (s *lagSum) records() int64 { return *cmp.Or(s.Lag, new(int64)) }
+
+// Seconds returns the highest known age. It returns nil instead of 0 if some ages are unknown.
+func (s *lagSum) Seconds() *float64 {
+	if s.seconds != nil && *s.seconds == 0 && (s.isAgeUnknown || s.IsPartial) {
+		return nil
+	}
+	return s.seconds
+}
+
+// topic has the totals of all partitions of a topic, and the rows of those on the current page.
+type topic struct {
+	lagSum
+	Name string
+	Rows []partition
+}
+
+// offsetTables shows the offsets of a group.
+type offsetTables struct {
+	Total        lagSum
+	Topics       paged[*topic]
+	Shown        []*topic // the topics with rows
+	Pager        pager    // of the rows
+	IsReadDenied bool     // markers count as lag
+}
+
+func (g *groupView) offsetTables() *offsetTables {
+	readers := map[partitionID]*adminpb.Member{}
+	for _, m := range g.Group.GetMembers() {
+		for _, t := range m.GetAssignment() {
+			for _, p := range t.GetPartitions() {
+				readers[partitionID{t.GetTopic(), p}] = m
+			}
+		}
+	}
+	var (
+		tables offsetTables
+		rows   []partition
+		topics []*topic
+		byName = map[string]*topic{}
+	)
+	for _, o := range slices.Concat(g.Group.GetOffsets(), g.Group.GetUncommitted()) {
+		rows = append(rows, partition{o, readers[partitionID{o.GetTopic(), o.GetPartition()}]})
+		if byName[o.GetTopic()] == nil {
+			byName[o.GetTopic()] = &topic{Name: o.GetTopic()}
+			topics = append(topics, byName[o.GetTopic()])
+		}
+		byName[o.GetTopic()].add(o, g.Group.GetEndsUnknown() != "")
+		tables.Total.add(o, g.Group.GetEndsUnknown() != "")
+		tables.IsReadDenied = tables.IsReadDenied || o.GetReadDenied()
+	}
+	slices.SortFunc(rows, func(a, b partition) int {
+		if len(rows) > rowsPerPage && a.GetLag() != b.GetLag() { // the first page gets the partitions that matter
+			return cmp.Compare(b.GetLag(), a.GetLag())
+		}
+		return cmp.Or(cmp.Compare(a.GetTopic(), b.GetTopic()), cmp.Compare(a.GetPartition(), b.GetPartition()))
+	})
+	page := pageOf(g.view, "partitions", rows, rowsPerPage)
+	for _, row := range page.Items {
+		t := byName[row.GetTopic()]
+		if t.Rows = append(t.Rows, row); len(t.Rows) == 1 {
+			tables.Shown = append(tables.Shown, t)
+		}
+	}
+	slices.SortFunc(topics, func(a, b *topic) int {
+		return cmp.Or(cmp.Compare(b.records(), a.records()), cmp.Compare(a.Name, b.Name))
+	})
+	tables.Topics, tables.Pager = pageOf(g.view, "topics", topics, topicsPerPage), page.pager
+	return &tables
+}

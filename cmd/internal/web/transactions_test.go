@@ -1,0 +1,72 @@
+package web
+
+import (
+	"context"
+	"net/http"
+	"regexp"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
+
+	pb "github.com/kcoord/kcoord/api/admin/adminpb"
+)
+
+// openTransactions answers ListOpenTransactions, with the broker's part only on request.
+func openTransactions(all *pb.ListOpenTransactionsResponse) answer {
+	return func(_ context.Context, req any) (proto.Message, error) {
+		if req.(*pb.ListOpenTransactionsRequest).Broker {
+			return all, nil
+		}
+		return &pb.ListOpenTransactionsResponse{Transactions: all.Transactions, Total: all.Total}, nil
+	}
+}
+
+func TestTransactionsOfTheBroker(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.answers["ListOpenTransactions"] = openTransactions(&pb.ListOpenTransactionsResponse{
+			Total: 1, Transactions: []*pb.DescribedTransaction{{TransactionalId: "young", State: "Ongoing", StartedMs: new(ago(time.Second))}},
+			BrokerTotal: 1, BrokerTransactions: []*pb.DescribedTransaction{{
+				TransactionalId: "old", State: "Ongoing", StartedMs: new(ago(time.Hour)), AtBroker: true, Exists: true, ProducerId: 42,
+				Partitions: []*pb.TopicPartitions{{Topic: "orders", Partitions: []int32{3}}},
+			}},
+		})
+		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{Readers: map[string]*pb.GroupFindings{"orders": attention(1, &pb.ListedGroup{Group: "ledger"})}})
+		r := h.get("/transactions")
+		r.expect(200, "Open transactions 2", "old at the broker Ongoing 1 h", "in orders 3 Groups that lag in these topics: ledger", "txns abort young", "!txns abort old")
+		if !regexp.MustCompile(`old at .* young`).MatchString(r.text()) {
+			h.t.Errorf("the oldest transaction is not the first: %s", r.text())
+		}
+		h.answers["ExplainTransaction"] = failure(codes.NotFound, "no such id")
+		h.get("/transactions?id=old").expect(200, "State Ongoing Producer id 42", "ledger", "!No such id")
+		h.get("/transactions?id=other").expect(http.StatusNotFound, "No such id")
+
+		h.answers["ListOpenTransactions"] = openTransactions(&pb.ListOpenTransactionsResponse{BrokerUnknown: "it is too old"})
+		for _, path := range []string{"/transactions", "/transactions?id=old"} {
+			h.get(path).expect(200, "Transactions of the broker may be missing: it is too old.", "!No transaction is open")
+		}
+		h.get("/").expect(200, "Open transactions –")
+	})
+}
+
+func TestTransactionsNameWaitingGroups(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		open := func(id string, topics ...string) *pb.DescribedTransaction {
+			x := &pb.DescribedTransaction{TransactionalId: id, State: "Ongoing", StartedMs: new(ago(time.Minute))}
+			for _, topic := range topics {
+				x.Partitions = append(x.Partitions, &pb.TopicPartitions{Topic: topic, Partitions: []int32{0}})
+			}
+			return x
+		}
+		h.answers["ListOpenTransactions"] = with(&pb.ListOpenTransactionsResponse{Total: 2, Transactions: []*pb.DescribedTransaction{open("x", "a", "bb"), open("y", "ccc")}})
+		h.answers["SurveyGroups"] = func(_ context.Context, req any) (proto.Message, error) {
+			readers := map[string]*pb.GroupFindings{}
+			for _, topic := range req.(*pb.SurveyGroupsRequest).Topics {
+				readers[topic] = &pb.GroupFindings{Count: int32(len(topic)), Worst: []*pb.GroupFinding{{Group: &pb.ListedGroup{Group: "all"}}, {Group: &pb.ListedGroup{Group: "only-" + topic}}}}
+			}
+			return &pb.SurveyGroupsResponse{Readers: readers}, nil
+		}
+		h.get("/transactions").expect(200, "topics: all, only-a, only-bb Abort", "topics: all, only-ccc and others Abort")
+	})
+}
