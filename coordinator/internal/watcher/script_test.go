@@ -27,6 +27,7 @@ import (
 //	end G commit|abort     the marker of that transaction
 //	members G ID...        a rebalance of a classic group; consumers is one of a consumer group
 //	delete G [P...]        tombstones
+//	crowd N                commits of N other groups
 //	compact [tombstones], elect G LOST, damage G, broker FLAG..., sleep DURATION
 //
 //	start [watch-only|no-history], stop, kill, sync
@@ -125,6 +126,11 @@ func (s *script) changeBroker(command string, args []string) (isKnown bool) {
 		b.append(args[0], storage.Txn{}, offsetRecords(args[0], parseOffsets(args[1:]), 0)...)
 	case "tool":
 		b.append(args[0], storage.Txn{}, offsetRecords(args[0], parseOffsets(args[1:]), -1)...)
+	case "crowd":
+		for i := range must(strconv.Atoi(args[0])) {
+			id := fmt.Sprint("crowd-", i)
+			b.append(id, storage.Txn{}, offsetRecords(id, map[int32]int64{0: 1}, 0)...)
+		}
 	case "pending":
 		b.append(args[0], storage.Txn{Producer: producer, Kind: storage.Pending}, offsetRecords(args[0], parseOffsets(args[1:]), 0)...)
 	case "end":
