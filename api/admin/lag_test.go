@@ -161,7 +161,7 @@ func TestSurveyGroups(t *testing.T) {
 		for _, g := range resp.Groups {
 			got += " " + g.Group
 		}
-		totals := &adminpb.GroupTotals{Groups: 4, GroupsWithMembers: 1, Members: 1, GroupsWithLag: 2, Lag: 13, LateGroups: 2, UnjudgedGroups: 3}
+		totals := &adminpb.GroupTotals{Groups: 4, GroupsWithMembers: 1, Members: 1, GroupsWithLag: 2, Lag: 13, LateGroups: 2, UnjudgedGroups: 2}
 		if got != want || !proto.Equal(resp.Totals, totals) || resp.Stalled.Count > 0 { // few has just begun
 			t.Errorf("%v: %s, not %s; %v", req, got, want, resp)
 		}

@@ -135,6 +135,79 @@ func TestSurveyFindsProblems(t *testing.T) {
 	})
 }
 
+// findingsOf returns the findings of all groups, as a server without an earlier computation gives them.
+func findingsOf(w *harness, s *lags.Server) string {
+	backend := s.Backend.(tickingBackend)
+	backend.cache = &lag.Cache{}
+	resp, err := (&lags.Server{Backend: backend}).SurveyGroups(w.t.Context(), &adminpb.SurveyGroupsRequest{})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	var lines []string
+	for _, g := range resp.Attention.Worst {
+		for _, f := range g.Group.Findings {
+			lines = append(lines, fmt.Sprintf("%v: %s %s %s", time.Since(time.UnixMilli(f.GetSinceMs())).Truncate(time.Minute), g.Group.Group, f.Text, f.Command))
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (w *harness) commitAsMember(id, member string, offset int64) {
+	generation := ask[group.Observed](w.t, w.node, group.Observe{Group: id}).Generation
+	ask[any](w.t, w.node, group.Heartbeat{HeartbeatRequest: &kmsg.HeartbeatRequest{Group: id, MemberID: member, Generation: generation}})
+	ask[any](w.t, w.node, group.Commit{OffsetCommitRequest: &kmsg.OffsetCommitRequest{
+		Group: id, MemberID: member, Generation: generation, RetentionTimeMillis: -1,
+		Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset}}}},
+	}})
+}
+
+// TestFindingsAtFirstSight has no reader before the end, so all times come from commits, records and the history.
+func TestFindingsAtFirstSight(t *testing.T) {
+	withFakeTime(t, func(w *harness, s *lags.Server) {
+		members := map[string]string{}
+		for _, id := range []string{"healthy", "slow", "stuck", "left", "wrong one"} {
+			members[id] = w.join(id)
+		}
+		for second := int64(10); second <= 490; second += 10 {
+			<-time.After(10 * time.Second)
+			for id, offset := range map[string]int64{"healthy": second - 1, "slow": second / 2, "stuck": 5, "left": second, "wrong one": second} {
+				if members[id] != "" {
+					w.commitAsMember(id, members[id], offset)
+				}
+			}
+			w.commit("assigns", 0, second-1)
+			switch {
+			case second == 360:
+				w.leave("left", members["left"])
+				members["left"] = ""
+			case second == 470:
+				w.leave("wrong one", members["wrong one"])
+				members["wrong one"] = ""
+				<-time.After(time.Second)
+				w.commit("wrong one", 0, 0)
+			case second >= 440:
+				w.leave("flaps", w.join("flaps"))
+			}
+		}
+		want := `7m0s: stuck is stuck at offset 5 of orders-0, with a lag of 486 records. The partition belongs to client "c" at /10.0.0.7. kcoord groups describe stuck
+2m0s: left has no members, and is 131 records and 2 minutes behind. kcoord groups history left
+0s: wrong one was reset, which went back by 470 records. kcoord offsets undo 'wrong one'
+4m0s: slow is 4 minutes behind, and reads more slowly than the records have arrived. kcoord groups describe slow
+0s: flaps has rebalanced 10 times in 51 seconds, and client "c" at /10.0.0.7 has caused 10 of these rebalances. The latest cause: a member left. kcoord groups history flaps`
+		if got := findingsOf(w, s); got != want {
+			w.t.Errorf("%s\nand not\n%s", got, want)
+		}
+		member := w.join("wrong one")
+		for offset := int64(40); offset <= 480; offset += 40 { // it reads the records again
+			<-time.After(time.Second)
+			w.commitAsMember("wrong one", member, offset)
+		}
+		if got := findingsOf(w, s); !strings.Contains(got, "470 records. kcoord offsets history") {
+			w.t.Errorf("nothing is left to undo:\n%s", got)
+		}
+	})
+}
+
 // TestLagOverTime follows a group that stays 5 records behind, stops for ten minutes, and is reset.
 func TestLagOverTime(t *testing.T) {
 	withFakeTime(t, func(w *harness, s *lags.Server) {

@@ -32,7 +32,7 @@ import (
 //	                                  a free port for kcoord, or with "direct" its own address
 //	hide-days                         replace each LAG-TIME of several days in stdout with "days"
 
-var lagDays = regexp.MustCompile(`(?m)\d+d\d\dh$`)
+var lagDays = regexp.MustCompile(`(?m)\d+d\d\dh\b`)
 
 func hideDays(ts *testscript.TestScript, _ bool, _ []string) {
 	fmt.Fprint(ts.Stdout(), lagDays.ReplaceAllStringFunc(ts.ReadFile("stdout"), func(s string) string { return fmt.Sprintf("%*s", len(s), "days") }))

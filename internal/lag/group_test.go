@@ -3,6 +3,8 @@ package lag
 import (
 	"cmp"
 	"context"
+	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -118,5 +120,39 @@ func TestUnknownAges(t *testing.T) {
 				t.Errorf("%v has the age %d, not %d", order, sum.age, tc.want)
 			}
 		}
+	}
+}
+
+// TestSlowestPartition has a partition that replays old records, and one with newer records whose commits have stopped.
+func TestSlowestPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &steadySource{began: time.Now(), group: Scanned{ID: "g", Members: 1, Offsets: []Offset{
+			{"t", 0, 100, time.Now().UnixMilli()}, {"t", 1, 3000, time.Now().Add(-8 * time.Minute).UnixMilli()},
+		}}}
+		g, _ := new(Cache).Fresh(t.Context(), s).Find(0, "g")
+		if p := g.Slowest(); p.Number != 1 || time.Since(p.StillSince) != 8*time.Minute || p.Others != 0 {
+			t.Errorf("%+v", p)
+		}
+	})
+}
+
+// movingSource visits its group once for each owner, and reports a watcher that fails.
+type movingSource struct{ steadySource }
+
+func (*movingSource) Scan(_ int, visit func(Scanned)) error {
+	visit(Scanned{ID: "g"})
+	visit(Scanned{ID: "g", IsAtBroker: true})
+	visit(Scanned{ID: "own"})
+	return NewBrokerError(errors.New("behind"))
+}
+
+func TestGroupsOfBothOwners(t *testing.T) {
+	s := new(Cache).Fresh(t.Context(), &movingSource{})
+	var got []string
+	for g := range s.Groups() {
+		got = append(got, g.ID+":"+s.Facts(&g).Unjudged)
+	}
+	if !slices.Equal(got, []string{"g:behind", "own:"}) || s.IsComplete() || s.UnreadShards != 0 {
+		t.Errorf("%v; complete: %t, unread shards: %d", got, s.IsComplete(), s.UnreadShards)
 	}
 }

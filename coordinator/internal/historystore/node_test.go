@@ -278,6 +278,28 @@ func TestTurnedOff(t *testing.T) {
 	})
 }
 
+func TestUnusualGroupsSurviveACrash(t *testing.T) {
+	run(t, options(coordinator.HistoryConfig{Enabled: true}), func(w *world) {
+		want := func(ids ...string) {
+			w.Helper()
+			if got, err := w.UnusualGroups(w.Context()); err != nil || !slices.Equal(got, ids) {
+				w.Errorf("%v and %v, not %v", got, err, ids)
+			}
+		}
+		w.commit("ordinary", 5)
+		w.commit("reset", 5)
+		want()
+		w.reset("reset", 5, 1)
+		want("reset")
+		age()
+		w.crash()
+		w.commit("ordinary", 500) // the first commit after a start has an event
+		want("reset")
+		time.Sleep(time.Hour)
+		want()
+	})
+}
+
 func TestDeletedGroups(t *testing.T) {
 	run(t, options(coordinator.HistoryConfig{}), func(w *world) {
 		for _, id := range []string{"gone", "back", "moved", "twice", "twice"} {

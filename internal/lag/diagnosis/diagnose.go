@@ -257,7 +257,7 @@ func (f *Facts) doubt(now time.Time) doubt {
 	_, isStuck := f.stuckSince(now)
 	_, isDeserted := f.desertedSince(now)
 	switch _, hasTrend := f.fallsBehind(now); {
-	case isStuck, isDeserted: // the operator must act in any case
+	case isStuck, isDeserted, f.RecordRetention.EndsSoon(now): // the operator must act in any case
 		return noDoubt
 	case f.Members == 0 && f.Committed.IsZero() && f.Rebalanced.IsZero():
 		return lacksTimes

@@ -92,6 +92,24 @@ groups:
           summary: "{{ $value | humanize }} records of topic {{ $labels.topic }} were deleted before group {{ $labels.consumergroup }} committed them."
           description: "`kcoord groups describe {{ $labels.consumergroup }}` shows the partitions. Raise the topic's retention, and start or speed up the consumers. If nobody needs the group, delete it."
 
+      - alert: KcoordGroupIsNotConsuming # exclude groups that run only now and then; KcoordGroupLostRecords has the third severe finding
+        expr: kcoord_group_findings{kind=~"stuck|no-members"} == 1
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Records wait for group {{ $labels.consumergroup }}, and nobody reads them: {{ $labels.kind }}."
+          description: "`kcoord groups describe {{ $labels.consumergroup }}` names the cause, when it began, and the next command."
+
+      - alert: KcoordWatchIncomplete
+        expr: kcoord_watch_complete == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} does not know the current offsets of all groups of the broker, so their lag and history may have gaps."
+          description: "`kcoord groups list` names the cause: a broker that does not answer, a missing right, a full disk, or the first read of a large __consumer_offsets."
+
       - alert: KcoordGroupBeyondEnd
         expr: kcoord_group_lag_unknown_partitions{reason="beyond_end"} > 0
         for: 2m

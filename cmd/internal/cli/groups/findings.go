@@ -12,15 +12,12 @@ import (
 
 func hasNoFinding(g *adminpb.ListedGroup) bool { return len(g.GetFindings()) == 0 }
 
-// formatKinds names the most serious finding, and counts the others.
-func formatKinds(findings []*adminpb.Finding) string {
-	switch len(findings) {
-	case 0:
+// worstKind returns the kind of the most serious finding, or "".
+func worstKind(g *adminpb.ListedGroup) string {
+	if hasNoFinding(g) {
 		return ""
-	case 1:
-		return findings[0].GetKind()
 	}
-	return fmt.Sprintf("%s,+%d", findings[0].GetKind(), len(findings)-1)
+	return g.GetFindings()[0].GetKind()
 }
 
 // formatFindings returns a paragraph for each finding of a group. The width 0 means no limit.

@@ -153,7 +153,7 @@ func groupTable(a *cli.AdminFlags, groups []*adminpb.ListedGroup) *table.Table {
 	}
 	columns := len(header) + len(last)
 	if slices.ContainsFunc(groups, func(g *adminpb.ListedGroup) bool { return !hasNoFinding(g) }) {
-		last = append(last, "FINDINGS")
+		last = append(last, "FINDING")
 	}
 	t := table.New(slices.Concat(header, last)...)
 	for _, g := range groups {
@@ -163,7 +163,7 @@ func groupTable(a *cli.AdminFlags, groups []*adminpb.ListedGroup) *table.Table {
 			owner += ", bypassed"
 		}
 		row = append(row[:len(header)], owner, cli.FormatLagTime(g.LagSeconds), cli.FormatOptional(g.LostRecords))
-		t.Row(append(row[:columns], formatKinds(g.GetFindings()))...)
+		t.Row(append(row[:columns], worstKind(g))...)
 	}
 	return t
 }

@@ -1,0 +1,117 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+var now = time.UnixMilli(1_800_000_000_000)
+
+const second, minute, hour, day = time.Second, time.Minute, time.Hour, 24 * time.Hour
+
+func ago(d time.Duration) time.Time { return now.Add(-d) }
+
+// late returns a group with a member that commits, and is ten minutes behind without a trend.
+func late() *Facts {
+	return &Facts{
+		Group: "a b", Members: 1, Committed: ago(second), Rebalanced: ago(hour), Records: 600, Age: 10 * minute, HasTrend: true,
+		Slowest: Partition{Topic: "t", Number: 2, Offset: 1000, Records: 600, Age: 10 * minute, Committed: ago(second), StillSince: ago(second)},
+	}
+}
+
+func (f *Facts) lastCommit(d time.Duration) {
+	f.Committed, f.Slowest.Committed, f.Slowest.StillSince = ago(d), ago(d), ago(d)
+}
+
+// rebalances returns one rebalance every ten seconds, up to now.
+func rebalances(n int, client func(i int) string, members func(i int) int) (all []Rebalance) {
+	for i := range n {
+		all = append(all, Rebalance{At: ago(time.Duration(n-i) * 10 * second), Count: 1, By: Client{ID: client(i)}, Cause: "a member left", Members: members(i)})
+	}
+	return all
+}
+
+func TestDiagnose(t *testing.T) {
+	one, each := func(int) string { return "c" }, func(i int) string { return fmt.Sprint(i / 2) }
+	flapping, growing := func(i int) int { return 1 + i%2 }, func(i int) int { return i }
+	for name, tc := range map[string]struct {
+		change     func(*Facts)
+		want, text string // the kinds with their durations, and a part of the first text and its command
+	}{
+		"late, but steady":   {func(*Facts) {}, "", ""},
+		"a second behind":    {func(f *Facts) { f.Age, f.Slowest.Age, f.Trend = second, second, 99; f.lastCommit(hour) }, "", ""},
+		"no commit":          {func(f *Facts) { f.lastCommit(8 * minute); f.Past.Reader = Client{"c", "/h"} }, "stuck 8m0s", `t-2, with a lag of 600 records. The partition belongs to client "c" at /h.`},
+		"idle until lately":  {func(f *Facts) { f.lastCommit(day) }, "stuck 10m0s", "kcoord groups describe 'a b'"},
+		"repeats its offset": {func(f *Facts) { f.Past.StillSince, f.Trend = ago(7*minute), 60 }, "stuck 7m0s", ""},
+		"has just started": {func(f *Facts) {
+			f.Rebalanced, f.Past.StillSince, f.Past.MembersSince = ago(second), ago(hour), ago(second)
+		}, "", ""},
+		"stuck through a rebalance": {func(f *Facts) {
+			f.Rebalanced, f.Past.StillSince, f.Past.MembersSince = ago(second), ago(5*minute), ago(hour)
+		}, "stuck 5m0s", ""},
+		"blocked":               {func(f *Facts) { f.Blocker = &Blocker{TransactionalID: "x y", Started: ago(8 * minute)} }, "stuck 8m0s", "kcoord txns describe 'x y'"},
+		"blocked at the broker": {func(f *Facts) { f.Blocker = &Blocker{TransactionalID: "x", IsAtBroker: true} }, "stuck 10m0s", "owns. kcoord groups describe"},
+		"blocked by a stranger": {func(f *Facts) { f.Blocker = &Blocker{ProducerID: 7} }, "stuck 10m0s", "producer 7. kcoord txns find-hanging"},
+		"a new transaction":     {func(f *Facts) { f.Blocker = &Blocker{Started: ago(second)} }, "", ""},
+
+		"members have left":      {func(f *Facts) { f.Members, f.Rebalanced = 0, ago(2*minute); f.lastCommit(3 * minute) }, "no-members 2m0s", "has no members, and"},
+		"members have just left": {func(f *Facts) { f.Members, f.Rebalanced = 0, now }, "", ""},
+		"abandoned":              {func(f *Facts) { f.Members, f.Rebalanced = 0, ago(day); f.lastCommit(day) }, "", ""},
+		"assigns itself":         {func(f *Facts) { f.Members, f.Trend = 0, 60; f.lastCommit(5 * minute) }, "", ""},
+		"assigns, and has ended": {func(f *Facts) { f.Members = 0; f.lastCommit(11 * minute) }, "no-members 11m0s", "no longer commits"},
+		"assigns, and is stuck":  {func(f *Facts) { f.Members, f.Slowest.Age, f.Past.StillSince = 0, hour, ago(20*minute) }, "stuck 20m0s", ""},
+		"a tool is no consumer":  {func(f *Facts) { f.Members, f.Past.ToolCommit = 0, f.Committed }, "no-members 1h0m0s", ""},
+
+		"the lag grows":     {func(f *Facts) { f.Trend = 60 }, "falling-behind 10m0s", "grows by 60 records a minute"},
+		"slow, by a sample": {func(f *Facts) { f.HasTrend, f.Past.Earlier, f.Past.EarlierOffset = false, ago(minute), 970 }, "falling-behind 10m0s", "more slowly"},
+		"fast, by a sample": {func(f *Facts) { f.HasTrend, f.Past.Earlier, f.Past.EarlierOffset = false, ago(minute), 900 }, "", ""},
+
+		"lost":           {func(f *Facts) { f.Lost, f.RecordRetention = 3, Retention{Since: ago(hour), Time: hour} }, "lost-records", "3 records"},
+		"records expire": {func(f *Facts) { f.RecordRetention = Retention{Topic: "t", Since: ago(50 * minute), Time: hour} }, "records-expire-soon 5m0s", "in 10 minutes"},
+		"records stay":   {func(f *Facts) { f.RecordRetention = Retention{Since: ago(28 * day), Time: 30 * day} }, "", ""},
+		"offsets expire": {func(f *Facts) {
+			f.Members, f.Rebalanced, f.OffsetRetention = 0, ago(150*hour), Retention{Since: ago(150 * hour), Time: 7 * day}
+			f.lastCommit(150 * hour)
+		}, "offsets-expire-soon 6h0m0s", "in 18 hours"},
+		"members keep offsets": {func(f *Facts) { f.OffsetRetention = Retention{Since: ago(9 * day), Time: 7 * day} }, "", ""},
+
+		"reset":        {func(f *Facts) { f.Past.Reset = Reset{At: ago(minute), Forward: 5, CanUndo: true} }, "reset 1m0s", "skipped 5 records. kcoord offsets undo 'a b'"},
+		"caught up":    {func(f *Facts) { f.Past.Reset = Reset{At: ago(minute), Back: 5} }, "reset 1m0s", "kcoord offsets history"},
+		"an old reset": {func(f *Facts) { f.Past.Reset = Reset{At: ago(hour), Back: 5} }, "", ""},
+
+		"a client flaps":     {func(f *Facts) { f.Past.Rebalances = rebalances(8, one, flapping) }, "repeated-rebalances 1m20s", `client "c" has caused 8`},
+		"a rolling restart":  {func(f *Facts) { f.Past.Rebalances = rebalances(20, each, flapping) }, "", ""},
+		"many clients flap":  {func(f *Facts) { f.Past.Rebalances = rebalances(31, each, flapping) }, "repeated-rebalances 5m10s", "31 times in 5 minutes"},
+		"members start":      {func(f *Facts) { f.Past.Rebalances = rebalances(8, one, growing) }, "", ""},
+		"the storm is over":  {func(f *Facts) { f.Past.Rebalances = rebalances(50, one, flapping)[:15] }, "", ""},
+		"a long rebalance":   {func(f *Facts) { f.RebalancingSince = ago(40 * second) }, "long-rebalance 40s", ""},
+		"a short rebalance":  {func(f *Facts) { f.RebalancingSince = ago(second) }, "", ""},
+		"the worst is first": {func(f *Facts) { f.MirrorProblem, f.Lost, f.WithoutEnd = "down", 1, 1 }, "lost-records, not-mirrored, not-judged", ""},
+
+		"unwatched":         {func(f *Facts) { *f = Facts{Unjudged: "it is off"} }, "not-judged", "could not be judged: it is off."},
+		"no offset":         {func(f *Facts) { *f = Facts{Uncommitted: 2} }, "not-judged", "2 partitions"},
+		"beyond the end":    {func(f *Facts) { *f = Facts{BeyondEnd: 1} }, "not-judged", "beyond"},
+		"no age":            {func(f *Facts) { *f = Facts{WithoutAge: 1} }, "not-judged", "age"},
+		"ages are off":      {func(f *Facts) { *f = Facts{LacksAges: true, Records: 1} }, "not-judged", "lag.seconds.enable"},
+		"no history yet":    {func(f *Facts) { f.IsPastUnread = true }, "not-judged", "resets"},
+		"no trend":          {func(f *Facts) { f.HasTrend = false }, "not-judged", "catches up"},
+		"no times":          {func(f *Facts) { *f = Facts{Age: hour} }, "not-judged", "last had consumers"},
+		"unknown retention": {func(f *Facts) { f.RecordRetention.Unknown = "denied" }, "not-judged", "unknown: denied."},
+	} {
+		f := late()
+		tc.change(f)
+		var got, texts []string
+		for _, found := range Diagnose(f, now) {
+			if got = append(got, string(found.Kind)); !found.Since.IsZero() {
+				got[len(got)-1] += fmt.Sprint(" ", now.Sub(found.Since))
+			}
+			text, command := Explain(f, found.Kind, now)
+			texts = append(texts, text+" "+command)
+		}
+		if strings.Join(got, ", ") != tc.want || len(texts) > 0 && !strings.Contains(texts[0], tc.text) {
+			t.Errorf("%s: %q and %q, not %q and %q", name, got, texts, tc.want, tc.text)
+		}
+	}
+}
