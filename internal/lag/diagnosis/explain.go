@@ -119,11 +119,11 @@ func (r *Reset) explain() string {
 	}
 	switch {
 	case r.Back > 0 && r.Forward > 0:
-		return fmt.Sprintf("%s, which skipped %s and went back by %s", text, records(r.Forward), records(r.Back))
+		return fmt.Sprintf("%s. Its offsets skipped %s, and went back by %s", text, records(r.Forward), records(r.Back))
 	case r.Forward > 0:
-		return text + ", which skipped " + records(r.Forward)
+		return text + ". Its offsets skipped " + records(r.Forward)
 	}
-	return text + ", which went back by " + records(r.Back)
+	return text + ". Its offsets went back by " + records(r.Back)
 }
 
 func (s storm) explain(now time.Time) string {
