@@ -25,6 +25,7 @@ func (m *Machine) Residents() (resident, stored []string) {
 type Scanned struct {
 	ID           string
 	Offsets      []lag.Offset // the committed ones; those of a topic are adjacent
+	Committed    time.Time    // of the latest commit; zero if the group is not in memory
 	Emptied      time.Time    // when the last member left; zero if the group has members, has never had any, or is not in memory
 	Members      *Observed    // nil if there are none
 	IsUnreadable bool
@@ -55,6 +56,9 @@ func (m *Machine) Scan(ids []string, b *ScanBatch) (rest []string) {
 		if g := m.hard.Group(e.id); g != nil {
 			g.EachOffset(func(topic string, partition int32, o state.Offset) {
 				b.offsets = append(b.offsets, lag.Offset{Topic: topic, Partition: partition, Offset: o.Offset, Committed: max(o.Committed.UnixMilli(), 0)})
+				if o.Committed.After(s.Committed) {
+					s.Committed = o.Committed
+				}
 			})
 			s.Offsets = b.offsets[first:len(b.offsets):len(b.offsets)]
 		}

@@ -11,6 +11,9 @@ type activity struct {
 }
 
 func activityOf(g *Scanned) activity {
+	if !g.Active.IsZero() {
+		g.Members, g.Rebalanced = max(g.Members, 1), g.Active
+	}
 	return activity{g.IsAtBroker, g.Members, millis(g.Committed), millis(g.Rebalanced), millis(g.RebalancingSince), millis(g.RetainedSince)}
 }
 

@@ -133,6 +133,23 @@ func (g *Group) Slowest() diagnosis.Partition {
 	}
 }
 
+// Stalled returns how long the group's slowest offset has certainly not moved although it had members, and a record
+// was waiting.
+func (g *Group) Stalled() time.Duration {
+	if g.Members == 0 {
+		return 0
+	}
+	return duration(min(g.now-g.stillSince, g.slowest.age))
+}
+
+// Rebalancing returns how long the rebalance of a group of kcoord has run, or 0.
+func (g *Group) Rebalancing() time.Duration {
+	if g.rebalancingSince == 0 {
+		return 0
+	}
+	return duration(g.now - g.rebalancingSince)
+}
+
 // At returns the time at which the durations end.
 func (g *Group) At() time.Time { return time.UnixMilli(g.now) }
 
@@ -141,6 +158,17 @@ func (g *Group) Topics() iter.Seq[Topic] {
 	return func(yield func(Topic) bool) {
 		for t := range g.allTopics {
 			if t.partitions > 0 && !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+// Unread returns the topics for which Topic.IsUnread holds.
+func (g *Group) Unread() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for t := range g.allTopics {
+			if t.IsUnread() && !yield(t.Name) {
 				return
 			}
 		}

@@ -1,7 +1,6 @@
 package lag
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -63,7 +62,7 @@ func TestTrendAndStall(t *testing.T) {
 			{first: 3000, change: none, age: 600, stalled: 1},
 			{first: 3000, change: 60, age: 620, stalled: 21}, // commits in the other partition do not hide the stall
 			{first: 3000, change: 60, age: 640, stalled: 41},
-			{first: 3000, change: 60, age: 660, stalled: 1, isEmpty: true},
+			{first: 3000, change: 60, age: 660, isEmpty: true},
 			{first: 3140, change: -150, age: 540, stalled: 1},
 			{first: 3140, change: none, lacksFirst: true}, // a failed broker is no trend
 			{first: 3140, change: none, age: 580, stalled: 1},
@@ -78,7 +77,7 @@ func TestTrendAndStall(t *testing.T) {
 			if !isKnown {
 				change = none
 			}
-			stalled := time.Since(cmp.Or(g.Slowest().StillSince, time.Now()))
+			stalled := g.Stalled()
 			if age, _ := g.Age(); change != step.change || age != int64(step.age)*1000 || stalled != step.stalled*time.Second {
 				t.Errorf("step %d: change %d, age %d ms, stalled for %v", i, change, age, stalled)
 			}
