@@ -3,12 +3,14 @@
 package watchtest
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -129,6 +131,36 @@ func TestFewestRights(t *testing.T) {
 	secured().Grant(t, user, rig.OnTransaction("*", describe))
 	rig.Expect(t, run(t, n, "txns", "list"), id)
 	expectQuiet(t, n)
+}
+
+// TestRightsForLag checks what the optional rights on topics add to the description of a group.
+func TestRightsForLag(t *testing.T) {
+	t.Parallel()
+	const user = "alice"
+	n, g := newSecuredWatch(t, user, rig.OnTopic(offsetsTopic, read), rig.OnGroup("*", describe))
+	g.consume(records)
+	almostAWeekAgo := time.Now().Add(time.Hour - 7*24*time.Hour) // Kafka's default retention time
+	rig.Check(t, g.client().ProduceSync(t.Context(), &kgo.Record{Topic: g.id, Timestamp: almostAWeekAgo}).FirstErr())
+	for _, step := range []struct {
+		operation kmsg.ACLOperation
+		shown     string
+	}{
+		{describe, `(?s)1000 +1001 +1 .*may not read`},
+		{read, "DescribeConfigs on the topic"},
+		{kmsg.ACLOperationDescribeConfigs, "because retention.ms is"},
+	} {
+		secured().Grant(t, user, rig.OnTopic("*", step.operation))
+		n.Start() // kcoord caches the broker's answers
+		rig.Retry(t, "the effect of "+step.operation.String(), func() error {
+			out, err := n.Admin("groups", "describe", g.id)
+			if err == nil && !regexp.MustCompile(step.shown).MatchString(out) {
+				return errors.New(out)
+			}
+			return err
+		})
+		expectQuiet(t, n)
+		n.Stop()
+	}
 }
 
 // TestPolls changes from polls to the log and back.

@@ -23,7 +23,7 @@ func (c *checker) brokerClocks(ctx context.Context) {
 	const effect = "The history has the brokers' times, so a restore to a time may choose the wrong offsets. Synchronize the clocks."
 	switch ahead, isBehind, err := c.compareClocks(ctx); {
 	case err != nil:
-		c.add(OK, "The clock shows %s. The brokers' clocks should show the same. To compare them, this check needs Describe on %s, and a group that commits.",
+		c.add(OK, "The clock shows %s. The brokers' clocks were not compared with it. To compare them, this check needs Describe on %s, and a group that commits.",
 			time.Now().UTC().Format(time.RFC3339), offsetsTopic)
 	case ahead > 0:
 		c.add(Warn, "A broker's clock is at least %s ahead of this machine's, or it was earlier. %s", ahead.Truncate(time.Second), effect)

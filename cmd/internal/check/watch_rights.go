@@ -31,10 +31,10 @@ func (c *checker) watchRights(ctx context.Context) {
 	c.exactHistory(ctx, groups.HasDefault && topics.HasDefault)
 	const allGroups, allTopics = "--group '*'", "--topic '*'"
 	rights := []watchRight{
-		{"Describe", "all groups", allGroups, "list, describe and poll groups, and to make plans", func() (Coverage, error) { return groups, groupsErr }},
-		{"Describe", "all topics", allTopics, "show and poll offsets, to compute the lag, and to make plans", func() (Coverage, error) { return topics, topicsErr }},
-		{"Read", "all topics", allTopics, "show the lag in seconds and without transaction markers, and to apply plans", scope(readTopics)},
-		{"DescribeConfigs", "the cluster", onCluster, "tell an expiry from a deletion, and to warn before offsets expire", c.coverConfigs(kmsg.ConfigResourceTypeBroker)},
+		{"Describe", "all groups", allGroups, "list, describe and poll groups, and make plans", func() (Coverage, error) { return groups, groupsErr }},
+		{"Describe", "all topics", allTopics, "show and poll offsets, compute the lag, and make plans", func() (Coverage, error) { return topics, topicsErr }},
+		{"Read", "all topics", allTopics, "measure the lag in seconds and without transaction markers, see what transactions block, and apply plans", scope(readTopics)},
+		{"DescribeConfigs", "the cluster", onCluster, "tell an expiry from a deletion, and warn before offsets expire", c.coverConfigs(kmsg.ConfigResourceTypeBroker)},
 		{"DescribeConfigs", "all topics", allTopics, "warn before retention deletes unread records", c.coverConfigs(kmsg.ConfigResourceTypeTopic)},
 		{"Describe", "all transactional ids", "--transactional-id '*'", "show the broker's open transactions", scope(describeTxns)},
 		{"Read", "all groups", allGroups, "apply plans that set offsets, such as an undo", scope(readGroups)},
