@@ -40,6 +40,7 @@ type run struct {
 
 	// These fields are valid when done is closed.
 	result     *Snapshot
+	took       time.Duration
 	reuseUntil time.Time
 }
 
@@ -79,8 +80,15 @@ func (c *Cache) Quick(ctx context.Context, source Source) *Snapshot {
 	return c.Recent(ctx, source)
 }
 
-// Best is like Recent, but returns any older result if ctx ends first.
+// Best is like Recent, but returns any older result if ctx ends first. It does not wait if that result was large, and
+// took longer than ctx has left.
 func (c *Cache) Best(ctx context.Context, source Source) *Snapshot {
+	deadline, hasDeadline := ctx.Deadline()
+	if old := c.latestOf(source); hasDeadline && old != nil && !old.result.isSmall() && old.took > time.Until(deadline) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		cancel()
+	}
 	s := c.Recent(ctx, source)
 	if old := c.latestOf(source); s == nil && old != nil {
 		return old.result
@@ -150,7 +158,8 @@ func (c *Cache) finish(r *run) {
 		workers = 2 // scrapes wait for this result
 	}
 	r.result = compute(r.source, previous, workers, c.KeepPartitions, !c.SkipAges)
-	reuse := reuseFactor * time.Since(r.result.Began)
+	r.took = time.Since(r.result.Began)
+	reuse := reuseFactor * r.took
 	r.reuseUntil = time.Now().Add(reuse)
 
 	c.mu.Lock()

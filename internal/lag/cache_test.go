@@ -57,6 +57,21 @@ func expectRun(t *testing.T, s *Snapshot, want int64) {
 	}
 }
 
+func TestBestDoesNotWaitInVain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := &Cache{}, &fakeSource{groups: maxFreshWork, takes: time.Second}
+		c.Fresh(t.Context(), s)
+		time.Sleep(time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), s.takes/2)
+		defer cancel()
+		if expectRun(t, c.Best(ctx, s), 1); ctx.Err() != nil {
+			t.Error("it has waited")
+		}
+		time.Sleep(2 * s.takes)
+		expectRun(t, c.Latest(t.Context(), s), 2)
+	})
+}
+
 func TestSmallResultsAreAlwaysFresh(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := &Cache{}, &fakeSource{groups: 1, takes: time.Second}

@@ -84,6 +84,10 @@ func (v *varints) add(numbers ...int64) {
 }
 
 func (v *varints) next() int64 {
+	if b := *v; len(b) > 0 && b[0] < 0x80 { // most numbers have one byte
+		*v = b[1:]
+		return int64(b[0]>>1) ^ -int64(b[0]&1)
+	}
 	n, size := binary.Varint(*v)
 	*v = (*v)[size:]
 	return n

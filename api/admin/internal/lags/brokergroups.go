@@ -43,6 +43,7 @@ func (b *BrokerList) SetLag(l *adminpb.ListedGroup, offsets []*adminpb.Partition
 type brokerGroups struct {
 	mu         sync.Mutex
 	latest     *BrokerList // never changes
+	took       time.Duration
 	reuseUntil time.Time
 	running    chan struct{} // closed when the next list is ready; nil if none is requested
 }
@@ -60,6 +61,9 @@ func (b *brokerGroups) get(ctx context.Context, backend Backend) *BrokerList {
 	if b.running == nil {
 		b.running = make(chan struct{})
 		go b.list(backend)
+	}
+	if b.latest != nil && b.took > patience { // waiting would be in vain
+		return b.latest
 	}
 	done := b.running
 	b.mu.Unlock()
@@ -81,6 +85,6 @@ func (b *brokerGroups) list(backend Backend) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	close(b.running)
-	b.latest, b.running = resp, nil
-	b.reuseUntil = time.Now().Add(min(max(minReuse, reuseFactor*time.Since(began)), maxStale))
+	b.latest, b.running, b.took = resp, nil, time.Since(began)
+	b.reuseUntil = time.Now().Add(min(max(minReuse, reuseFactor*b.took), maxStale))
 }

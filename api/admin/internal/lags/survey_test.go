@@ -46,7 +46,7 @@ func TestSlowBrokerDelaysNoSurvey(t *testing.T) {
 		for i, step := range []struct {
 			pause time.Duration
 			want  int
-		}{{0, 0}, {0, 0}, {time.Second, 1}, {10 * time.Second, 1}, {20 * time.Second, 1}, {time.Second, 2}, {time.Hour, 0}, {time.Second, 3}} {
+		}{{0, 0}, {0, 0}, {time.Second, 1}, {10 * time.Second, 1}, {20 * time.Second, 1}, {2 * time.Second, 2}, {time.Hour, 0}, {time.Second, 3}} {
 			time.Sleep(step.pause)
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			if got := len(cmp.Or(list.get(ctx, broker), &BrokerList{}).GetBrokerGroups()); got != step.want {
