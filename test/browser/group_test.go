@@ -118,7 +118,7 @@ func (d dev) consume(rounds, records int, member *kgo.Client) {
 func (b *tab) saveReadme() {
 	const file = "../../docs/page.png"
 	b.setScheme("light")
-	b.resize(1280, 968)
+	b.resize(1280, 1030)
 	b.save(file, false)
 	if info, err := os.Stat(file); err != nil || info.Size() >= 200_000 {
 		b.t.Errorf("%s must be smaller than 200 kB: %v", file, err)
