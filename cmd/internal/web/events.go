@@ -121,7 +121,7 @@ func (e event) What() string {
 		add(r.GetLateMembers() > 0, "%s did not join in time", count(r.GetLateMembers(), "member"))
 		add(r.GetReason() != "", "The client says: %s", cut(r.GetReason(), 200))
 	}
-	add(len(e.GetChanges()) > 0, "%s", summarize(e.GetChanges()))
+	add(len(e.GetChanges()) > 0, "%s", summarize(e.GetChanges(), e.GetDetail() == history.Undone))
 	switch e.GetKind() {
 	case "gap":
 		add(true, "The broker compacted commits before kcoord read them")
@@ -136,8 +136,8 @@ func (e event) What() string {
 	return strings.Join(parts, " ")
 }
 
-// summarize says how far some offsets have moved.
-func summarize(moves []*adminpb.OffsetMove) string {
+// summarize says how far some offsets have moved. An undo skips no records, because they were read before.
+func summarize(moves []*adminpb.OffsetMove, isUndo bool) string {
 	var back, forward, deleted, set int64
 	for _, m := range moves {
 		switch {
@@ -156,7 +156,11 @@ func summarize(moves []*adminpb.OffsetMove) string {
 		}
 	}
 	add(back, "record", "back")
-	add(forward, "record", "skipped")
+	if isUndo {
+		add(forward, "record", "forward")
+	} else {
+		add(forward, "record", "skipped")
+	}
 	add(deleted, "offset", "removed")
 	add(set, "offset", "added")
 	return count(len(moves), "partition") + ": " + cmp.Or(enumerate(parts), "no change")

@@ -65,8 +65,8 @@ func TestUndoNeedsAPlan(t *testing.T) {
 		h.get("/group?id=a").expect(200, command)
 
 		h.answers["PlanRestore"] = plan
-		h.answers["ListGroupEvents"] = events(&pb.GroupEvent{AtMs: ago(time.Minute), Kind: "reset", Detail: "undo"})
-		h.get("/group?id=a").expect(200, "was undone 1 min ago", "!"+command)
+		h.answers["ListGroupEvents"] = events(&pb.GroupEvent{AtMs: ago(time.Minute), Kind: "reset", Detail: "undo", Changes: []*pb.OffsetMove{{Before: new(int64), After: new(int64(5))}}})
+		h.get("/group?id=a").expect(200, "was undone 1 min ago. 1 partition: 5 records forward.", "!"+command)
 	})
 }
 

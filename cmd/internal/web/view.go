@@ -55,7 +55,7 @@ func (p *Page) newView(r *http.Request, name string, node *adminpb.DescribeNodeR
 
 const (
 	// patience is how long a visitor waits for data before the view opens. The first update adds the rest.
-	patience = 400 * time.Millisecond
+	patience = 300 * time.Millisecond
 	// updateTimeout is long enough for the admin API to time out first and give the reason.
 	updateTimeout = 8 * time.Second
 )
