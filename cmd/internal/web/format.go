@@ -30,6 +30,9 @@ func text(s string) string { return table.Plain(cut(s, 2000)) }
 // short is like text, for a name in a list.
 func short(s string) string { return table.Plain(cut(s, 100)) }
 
+// shortTopic is like short, for a topic in a sentence or a legend.
+func shortTopic(s string) string { return table.Plain(cut(s, 40)) }
+
 // cut leaves out the middle of a long text, because ids often differ at their ends.
 func cut(s string, limit int) string {
 	if len(s) <= limit {
@@ -111,7 +114,7 @@ func partitions(topics []*adminpb.TopicPartitions) string {
 	const most = 5
 	var parts []string
 	for _, t := range topics[:min(len(topics), most)] {
-		parts = append(parts, text(cut(t.GetTopic(), 40))+" "+cut(cli.FormatRanges(t.GetPartitions()), 60))
+		parts = append(parts, shortTopic(t.GetTopic())+" "+cut(cli.FormatRanges(t.GetPartitions()), 60))
 	}
 	if len(topics) > most {
 		parts = append(parts, count(len(topics)-most, "more topic"))

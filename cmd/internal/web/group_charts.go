@@ -169,9 +169,9 @@ func assignLines(ids []partitionID) (lines []chart.Line, lineOf map[partitionID]
 	for i, id := range ids {
 		switch isNewTopic := i == 0 || id.topic != ids[i-1].topic; {
 		case len(ids) <= maxLines:
-			lines = append(lines, chart.Line{Name: fmt.Sprint(short(id.topic), " ", id.number)})
+			lines = append(lines, chart.Line{Name: fmt.Sprint(shortTopic(id.topic), " ", id.number)})
 		case len(sizes) <= maxLines && isNewTopic:
-			lines = append(lines, chart.Line{Name: short(id.topic) + ", sum of " + count(sizes[id.topic], "partition")})
+			lines = append(lines, chart.Line{Name: shortTopic(id.topic) + ", sum of " + count(sizes[id.topic], "partition")})
 		case i == 0:
 			lines = append(lines, chart.Line{Name: "sum of " + count(len(ids), "partition") + " in " + count(len(sizes), "topic")})
 		}
