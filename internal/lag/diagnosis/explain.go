@@ -47,7 +47,7 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 	case LongRebalance:
 		text = "has been rebalancing for " + span(now.Sub(f.RebalancingSince))
 	case NotMirrored:
-		text = "is not mirrored to the broker: " + f.MirrorProblem
+		text = "is not mirrored: " + f.MirrorProblem
 	case NotJudged:
 		text = "could not be judged: " + f.explainDoubt(now)
 	}
