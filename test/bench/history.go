@@ -67,7 +67,7 @@ func (b *bench) openViews(n *rig.Node, clients offsetClients) {
 	results := &table{title: "View, " + formatCount(clients.size()) + " groups", columns: []string{"first (s)", "later (s)"}}
 	id := clients[0].groups[0].name
 	for _, view := range [][2]string{
-		{"Now", "/"}, {"Now, with a search", "/?q=" + id[:len(id)-1]}, {"Group", "/group?wait=true&range=30d&id=" + id},
+		{"Now", "/?wait=true"}, {"Now, with a search", "/?wait=true&q=" + id[:len(id)-1]}, {"Group", "/group?wait=true&range=30d&id=" + id},
 		{"Transactions", "/transactions?wait=true"}, {"Versions", "/versions?to=3.9"},
 	} {
 		url := "http://" + n.Settings["http"] + view[1]
