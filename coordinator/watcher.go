@@ -11,13 +11,6 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-type (
-	// WatchedGroup is a copy of a group of the broker.
-	WatchedGroup = watcher.Group
-	// WatcherStatus says how current the node's knowledge of the broker's groups is.
-	WatcherStatus = watcher.Status
-)
-
 // Watcher returns the part that follows the broker's groups. It is nil without Options.Watch, and its methods accept that.
 func (n *Node) Watcher() *watcher.Watcher { return n.watcher }
 

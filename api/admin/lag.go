@@ -77,11 +77,7 @@ func (s lagSource) Scan(shard int, visit func(lag.Scanned)) error {
 		}
 	})
 	if isWatching(s.node) && panicked == nil {
-		watchErr = s.node.Watcher().Scan(shard, func(g coordinator.WatchedGroup) {
-			visit(lag.Scanned{
-				ID: g.ID, IsAtBroker: true, Members: g.Members, Offsets: g.Offsets, Committed: g.Committed, Rebalanced: g.Rebalanced, RetainedSince: g.RetainedSince,
-			})
-		})
+		watchErr = s.node.Watcher().Scan(shard, visit)
 	}
 	return cmp.Or(panicked, err, unreadable, lag.NewBrokerError(watchErr))
 }

@@ -2,6 +2,7 @@
 package exchange
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -72,11 +73,12 @@ func readResponse(nc net.Conn, o Options) ([]byte, error) {
 	if id := int32(binary.BigEndian.Uint32(head[4:])); id != o.CorrelationID {
 		return nil, fmt.Errorf("the response has correlation id %d instead of %d", id, o.CorrelationID)
 	}
-	body, err := io.ReadAll(io.LimitReader(nc, int64(size)-4))
-	if err == nil && len(body) < int(size)-4 {
+	const mostInAdvance = 8 << 20 // the size may be wrong
+	body := bytes.NewBuffer(make([]byte, 0, min(size, mostInAdvance)+bytes.MinRead))
+	if _, err = io.CopyN(body, nc, int64(size)-4); errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
-	return body, err
+	return body.Bytes(), err
 }
 
 // WasClosed reports whether the other side has closed the connection.

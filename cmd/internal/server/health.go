@@ -138,8 +138,10 @@ func (s *server) reachWarning() string {
 	if !s.config.WatchesOnly {
 		return s.upstream.MissingRights()
 	}
-	if err := s.nodes.watcherStatus().Problem; err != nil {
-		return err.Error()
+	if node := s.nodes.open.Load(); node != nil {
+		if err := node.Watcher().Status().Problem; err != nil {
+			return err.Error()
+		}
 	}
 	return ""
 }

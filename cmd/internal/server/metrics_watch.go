@@ -9,10 +9,10 @@ import (
 )
 
 // watchMetrics collects the metrics about the broker's groups. A follower has none.
-type watchMetrics func() coordinator.WatcherStatus
+type watchMetrics func() *coordinator.Node
 
 var (
-	descWatchGroups     = desc("kcoord_watch_groups", "Groups of the broker that kcoord watches.")
+	descWatchGroups     = desc("kcoord_watch_groups", "Groups of the broker that kcoord watches. Absent until the first read has ended.")
 	descWatchComplete   = desc("kcoord_watch_complete", "1 if kcoord knows the current offsets of all groups of the broker. 0 during the first read, or after a failure.")
 	descWatchAge        = desc("kcoord_watch_age_seconds", "Time since kcoord last had all changes of the broker's groups. Absent until the first read has ended.")
 	descWatchSampled    = desc("kcoord_watch_sampled", "1 if kcoord polls the broker's groups, because it cannot read __consumer_offsets.")
@@ -28,15 +28,16 @@ func (watchMetrics) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (m watchMetrics) Collect(ch chan<- prometheus.Metric) {
-	s := m()
-	if !s.IsOn {
+	node := m()
+	if node == nil || node.Watcher() == nil || node.CheckOwners() != nil {
 		return
 	}
-	ch <- prometheus.MustNewConstMetric(descWatchGroups, prometheus.GaugeValue, float64(s.Groups))
+	s := node.Watcher().Status()
+	if !s.CurrentAt.IsZero() {
+		ch <- prometheus.MustNewConstMetric(descWatchGroups, prometheus.GaugeValue, float64(node.Watcher().Groups()))
+		ch <- prometheus.MustNewConstMetric(descWatchAge, prometheus.GaugeValue, time.Since(s.CurrentAt).Seconds())
+	}
 	ch <- prometheus.MustNewConstMetric(descWatchComplete, prometheus.GaugeValue, oneIf(s.Problem == nil))
 	ch <- prometheus.MustNewConstMetric(descWatchSampled, prometheus.GaugeValue, oneIf(s.Sampled != nil))
 	ch <- prometheus.MustNewConstMetric(descWatchUnreadable, prometheus.CounterValue, float64(s.Unreadable))
-	if !s.CurrentAt.IsZero() {
-		ch <- prometheus.MustNewConstMetric(descWatchAge, prometheus.GaugeValue, time.Since(s.CurrentAt).Seconds())
-	}
 }

@@ -81,13 +81,6 @@ func (n *nodes) historyStats() coordinator.HistoryStats {
 	return coordinator.HistoryStats{}
 }
 
-func (n *nodes) watcherStatus() coordinator.WatcherStatus {
-	if node := n.open.Load(); node != nil {
-		return node.Watcher().Status()
-	}
-	return coordinator.WatcherStatus{}
-}
-
 func (n *nodes) stats() coordinator.Stats {
 	if node := n.open.Load(); node != nil {
 		return node.Stats()

@@ -269,7 +269,7 @@ func (s *session) reportProgress() {
 	if !s.currentAt().IsZero() {
 		s.locked(func() { s.wasCurrent = true })
 		s.round.dueAt = time.Time{}
-		s.o.Log.Info().Int("groups", s.Status().Groups).Stringer("took", time.Since(s.began).Round(time.Millisecond)).
+		s.o.Log.Info().Int("groups", s.Groups()).Stringer("took", time.Since(s.began).Round(time.Millisecond)).
 			Msg("kcoord has read __consumer_offsets, and watches the broker's groups")
 	} else if time.Since(s.reportedAt) >= every {
 		s.reportedAt = time.Now()

@@ -215,7 +215,7 @@ func (s *script) read(command string, args []string) (out string) {
 		return out
 	case "status":
 		status := s.Watcher().Status()
-		return fmt.Sprintf("groups=%d unreadable=%d sampled=%v problem=%v\n", status.Groups, status.Unreadable, status.Sampled, status.Problem)
+		return fmt.Sprintf("groups=%d unreadable=%d sampled=%v problem=%v\n", s.Watcher().Groups(), status.Unreadable, status.Sampled, status.Problem)
 	}
 	s.fatalf("unknown command %q", command)
 	return ""

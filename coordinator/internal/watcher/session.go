@@ -51,6 +51,11 @@ func (w *Watcher) runSession(ctx context.Context) error {
 	if err := s.load(ctx); err != nil {
 		return err
 	}
+	if s.progress.source == history.Coordinated { // the first read writes many events, which a later call would have to load
+		if _, err := w.o.History.Unusual(ctx); err != nil {
+			return err
+		}
+	}
 	w.locked(func() { w.session = s })
 	fetching, cancel := context.WithCancel(ctx)
 	var fetches sync.WaitGroup

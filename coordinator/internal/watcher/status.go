@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 )
 
@@ -21,7 +22,6 @@ type Status struct {
 	Progress float64
 	// CurrentAt is the time up to which all changes were read. It is zero until the first read has ended.
 	CurrentAt  time.Time
-	Groups     int
 	Unreadable int64 // records that were skipped
 }
 
@@ -37,17 +37,33 @@ func (w *Watcher) Status() Status {
 		return Status{IsOn: true, Problem: w.problem}
 	}
 	status := Status{IsOn: true, Problem: s.problemOf(s.partitions), Progress: s.readPart(), CurrentAt: s.currentAt(), Unreadable: s.decoder.unreadable}
-	for _, shard := range s.groups {
-		for _, g := range shard {
-			if g.isListed() {
-				status.Groups++
-			}
-		}
-	}
-	if status.Groups > 0 || !errors.Is(s.reason, errNoRecords) {
+	if !errors.Is(s.reason, errNoRecords) || s.countGroups(1) > 0 {
 		status.Sampled = s.reason
 	}
 	return status
+}
+
+// Groups counts the broker's groups.
+func (w *Watcher) Groups() int {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	if w.session == nil {
+		return 0
+	}
+	return w.session.countGroups(math.MaxInt)
+}
+
+func (s *session) countGroups(most int) (n int) {
+	for _, shard := range s.groups {
+		for _, g := range shard {
+			if n == most {
+				return n
+			} else if g.isListed() {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 func (s *session) currentAt() time.Time {

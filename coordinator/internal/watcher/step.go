@@ -246,7 +246,8 @@ func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor,
 }
 
 // changes returns the changes of a commit that has an event. The entries have the previous offsets.
-func (s *step) changes(entries []entry, causes history.Cause) (all []history.Change) {
+func (s *step) changes(entries []entry, causes history.Cause) []history.Change {
+	all := make([]history.Change, 0, len(entries))
 	for i := range entries {
 		before := &entries[i]
 		t, o := s.g.find(before.topic, before.partition)

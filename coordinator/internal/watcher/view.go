@@ -11,22 +11,10 @@ import (
 	"github.com/kcoord/kcoord/internal/lag"
 )
 
-// Group is a copy of a group of the broker.
-type Group struct {
-	ID      string
-	Members int
-	// Offsets has the marks lag.Uncommitted and lag.Unsubscribed, and no other negative offsets. Find leaves it nil.
-	Offsets []lag.Offset
-	// Committed is the time of the latest commit, and Rebalanced that of the latest change of the members. Zero means unknown.
-	Committed, Rebalanced time.Time
-	// RetainedSince is the time from which the broker counts the retention of the oldest offset, if the group has no members.
-	RetainedSince time.Time
-}
-
 // isListed reports whether a group is the broker's, as far as its records show that.
 func (g *group) isListed() bool { return g.exists() && !g.isCopy && !g.wasOwn }
 
-func (g *group) summary() Group {
+func (g *group) summary() lag.Scanned {
 	var committed, retained millis
 	for _, o := range g.all {
 		committed, retained = max(committed, o.committed), min(cmp.Or(retained, o.committed), o.committed)
@@ -34,11 +22,11 @@ func (g *group) summary() Group {
 	if g.kind == classicKind && g.protocolType != "" {
 		retained = g.rebalanced
 	}
-	return Group{ID: g.id, Members: len(g.members), Committed: committed.time(), Rebalanced: g.rebalanced.time(), RetainedSince: retained.time()}
+	return lag.Scanned{ID: g.id, IsAtBroker: true, Members: len(g.members), Committed: committed.time(), Rebalanced: g.rebalanced.time(), RetainedSince: retained.time()}
 }
 
-// Find returns a group as the watcher last saw it. kcoord may have taken it since.
-func (w *Watcher) Find(id string) (found Group, exists bool) {
+// Find returns a group as the watcher last saw it, without its offsets. kcoord may have taken it since.
+func (w *Watcher) Find(id string) (found lag.Scanned, exists bool) {
 	w.read(id, func(g *group) { found, exists = g.summary(), true })
 	return found, exists
 }
@@ -106,13 +94,13 @@ func (g *group) appendPositions(all []history.Change) []history.Change {
 
 // Scan visits the broker's groups in one of kcoord's shards. It leaves out those whose offsets are out of date, and then returns
 // an error. The offsets are valid only during visit, which runs without the watcher's lock.
-func (w *Watcher) Scan(shard int, visit func(Group)) (err error) {
+func (w *Watcher) Scan(shard int, visit func(lag.Scanned)) (err error) {
 	if w == nil {
 		return nil
 	}
 	const groupsPerLock = 256
 	s, groups, err := w.groupsIn(shard)
-	var copies []Group
+	var copies []lag.Scanned
 	var offsets []lag.Offset
 	for some := range slices.Chunk(groups, groupsPerLock) {
 		copies, offsets = copies[:0], offsets[:0]

@@ -18,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
@@ -112,7 +113,7 @@ func (w *world) judged(id string) ([]history.Event, map[restore.Partition]int64)
 func (w *world) offsets() (all map[string]map[int32]int64, problem error) {
 	all = map[string]map[int32]int64{}
 	for shard := range shards {
-		err := w.Watcher().Scan(shard, func(g coordinator.WatchedGroup) {
+		err := w.Watcher().Scan(shard, func(g lag.Scanned) {
 			all[g.ID] = map[int32]int64{}
 			for _, o := range g.Offsets {
 				all[g.ID][o.Partition] = o.Offset
