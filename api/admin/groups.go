@@ -114,6 +114,9 @@ func (g *groups) startJudging(ctx context.Context) func([]*adminpb.DescribedGrou
 func (g *groups) brokersGroup(ctx context.Context, id string, req *adminpb.DescribeGroupsRequest) *adminpb.DescribedGroup {
 	if b := g.owners.brokers(); b != nil && req.GetBroker() {
 		d := describeAtBroker(ctx, b, id, req.GetOffsets())
+		if req.GetOffsets() {
+			d = g.owners.explainHiddenOffsets(ctx, d)
+		}
 		if n := g.node(); d.ErrorCode == 0 && isWatching(n) {
 			addWatched(ctx, n, d, req)
 		}

@@ -97,7 +97,7 @@ func (o *offsets) listCommitted(ctx context.Context, req *adminpb.ListOffsetsReq
 
 func (o *offsets) listAtBroker(ctx context.Context, b cluster.Brokers, req *adminpb.ListOffsetsRequest) (*adminpb.ListOffsetsResponse, error) {
 	id := req.GetGroup()
-	d := describeAtBroker(ctx, b, id, true)
+	d := o.owners.explainHiddenOffsets(ctx, describeAtBroker(ctx, b, id, true))
 	switch {
 	case !d.AtBroker:
 		return nil, groupStatus(int16(d.ErrorCode), id)

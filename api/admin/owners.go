@@ -174,6 +174,9 @@ func (o owners) addBrokerGroups(ctx context.Context, req *adminpb.ListGroupsRequ
 	listCtx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	all, listErr := cluster.ListGroups(listCtx, b)
+	if listErr = brokerError(listErr); listErr == nil {
+		listErr = o.checkNoHiddenGroups(listCtx, b, all)
+	}
 	all = slices.DeleteFunc(all, func(g *cluster.Group) bool {
 		return !isSelected(req.GetStates(), g.GroupState) || !isSelected(req.GetTypes(), g.GroupType)
 	})
@@ -205,7 +208,7 @@ func (o owners) addBrokerGroups(ctx context.Context, req *adminpb.ListGroupsRequ
 	if req.GetLag() {
 		err = cmp.Or(err, brokerError(cluster.AddMembers(ctx, b, all)), brokerError(cluster.AddOffsets(ctx, b, all)))
 	}
-	resp.BrokerUnknown = errorText(cmp.Or(brokerError(listErr), err))
+	resp.BrokerUnknown = errorText(cmp.Or(listErr, err))
 	for _, g := range all {
 		add(g, len(g.Members))
 		offsets[validText(g.Group)] = brokerOffsetsToRead(g)

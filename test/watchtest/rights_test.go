@@ -104,6 +104,7 @@ func TestFewestRights(t *testing.T) {
 	rig.Check(t, err)
 	n.Start()
 	g.expectChanges(n, "reset 100>20")
+	rig.Expect(t, run(t, n, "groups", "list"), "may be incomplete: .*Describe on all groups")
 	for _, step := range []struct {
 		missing string
 		right   rig.Right
@@ -113,6 +114,10 @@ func TestFewestRights(t *testing.T) {
 		{"nothing was changed: .*Read on the group to set", rig.OnGroup("*", read)},
 		{"nothing was changed: .*Read on the group's topics", rig.OnTopic("*", read)},
 	} {
+		if step.missing == "Describe on the topic" { // the broker answers as if the group had no offsets
+			rig.Expect(t, refusal(t, n, "groups", "describe", g.id), step.missing)
+			rig.Expect(t, refusal(t, n, "offsets", "list", g.id), step.missing)
+		}
 		rig.Expect(t, refusal(t, n, "offsets", "undo", g.id, "--yes"), step.missing)
 		g.expectOffset(20)
 		expectQuiet(t, n)

@@ -31,6 +31,20 @@ func (w *Watcher) Find(id string) (found lag.Scanned, exists bool) {
 	return found, exists
 }
 
+// FindOther returns any group that is not in a set.
+func (w *Watcher) FindOther(known map[string]bool) (id string, isFound bool) {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	for i := 0; w.session != nil && i < w.o.Shards; i++ {
+		for id, g := range w.session.groups[i] {
+			if !known[id] && g.isListed() {
+				return id, true
+			}
+		}
+	}
+	return "", false
+}
+
 // IsCurrent reports whether the watcher has a group, and has read its changes lately.
 func (w *Watcher) IsCurrent(id string) (is bool) {
 	w.read(id, func(g *group) {
