@@ -50,7 +50,9 @@ func (n *Node) GroupHistory(ctx context.Context, id string, q history.Query) ([]
 // DeletedGroups visits the groups that were deleted or have expired, and do not exist now. The events have no Changes.
 func (n *Node) DeletedGroups(ctx context.Context, visit func(id string, e history.Event)) error {
 	return n.history.Deleted(ctx, func(id string, e history.Event) {
-		if _, exists := n.watcher.Find(id); !exists {
+		// The broker can still have a copy of a group that was deleted here.
+		g, exists := n.watcher.Find(id)
+		if !exists || e.Source == history.Coordinated && e.At.After(g.Committed) && e.At.After(g.Rebalanced) && g.Members == 0 {
 			visit(id, e)
 		}
 	})

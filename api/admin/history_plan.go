@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,9 +23,7 @@ type restoreFacts struct {
 	Events    []history.Event // judged, unless the plan is for a time
 	Committed []*adminpb.PartitionOffset
 	IsOff     bool // kcoord records no history now
-	// IsWatching means that the history also covers the times at which the broker owns the group.
-	IsWatching bool
-	Warnings   []string
+	Warnings  []string
 	// Topics returns those of the topics that exist.
 	Topics func(names []string) (map[string]restoreTopic, error)
 }
@@ -170,7 +169,7 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	if hasFollowed(history.Gap) {
 		p.warn("the history has a gap since the change, so it may lack later changes")
 	}
-	if !p.IsWatching && (hasFollowed(history.Taken) || hasFollowed(history.GivenBack)) {
+	if r.Reverses.Source == history.Coordinated && (hasFollowed(history.Taken) || hasFollowed(history.GivenBack)) {
 		p.warn("the broker has owned the group since the change, so the history may lack later changes")
 	}
 	if hasFollowed(history.Restored) {
@@ -239,7 +238,7 @@ func (p *restorePlanner) at(at time.Time, offsets map[restore.Partition]int64) (
 		return r, status.Errorf(codes.InvalidArgument, "%s is in the future: it is %s now, and times without a zone are in UTC", formatEventTime(at), formatEventTime(now))
 	case lost.Kind != 0:
 		return r, status.Errorf(codes.FailedPrecondition, "%s does not know the offsets of group %q between %s and %s: choose another time, or %s",
-			lostCauses[lost.Kind], p.group, formatEventTime(lost.Since), formatEventTime(lost.At), byRecordTime)
+			cmp.Or(lostCauses[lost.Kind], "the offsets went back between two polls, so kcoord"), p.group, formatEventTime(lost.Since), formatEventTime(lost.At), byRecordTime)
 	case len(r.Targets) == 0 && len(p.Events) > 0 && !p.Events[0].At.Before(at):
 		return r, p.notFound("offsets from before %s, because it begins at %s", formatEventTime(at), formatEventTime(p.Events[0].At))
 	case len(r.Targets) == 0:
@@ -248,7 +247,7 @@ func (p *restorePlanner) at(at time.Time, offsets map[restore.Partition]int64) (
 		return r, status.Errorf(codes.FailedPrecondition, "kcoord does not know the offsets of group %q for %s at %s: name the other partitions with --topic, or %s",
 			p.group, partitionNames(unknown), formatEventTime(at), byRecordTime)
 	}
-	if !p.IsWatching && restore.WasUnwatched(p.Events, at) {
+	if restore.WasUnwatched(p.Events, at) {
 		p.warn("the broker owned the group at that time, so the plan has the offsets from before the move")
 	}
 	p.resp.Plan.Reason = proto.String("restore to " + formatEventTime(at))

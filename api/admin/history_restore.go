@@ -30,16 +30,21 @@ func (h *historyService) PlanRestore(ctx context.Context, req *adminpb.PlanResto
 	}
 	f := restoreFacts{Committed: g.offsets, IsOff: h.isOff(), Topics: func(names []string) (map[string]restoreTopic, error) { return h.topics(ctx, names) }}
 	n := h.node()
-	if err := syncWatcher(ctx, n, id, planPatience); err != nil {
-		return nil, status.Errorf(codes.Unavailable, "the history may lack the latest changes of group %q, so try again later: %v", id, err)
+	patience := listPatience // a group that was deleted in kcoord does not need the broker's log
+	if g.isAtBroker {
+		patience = planPatience
 	}
+	syncErr := syncWatcher(ctx, n, id, patience)
 	if err := h.addEvents(ctx, req, &f); err != nil {
 		return nil, err
 	}
-	f.IsWatching = n != nil && n.Watcher().Status().IsOn
 	switch {
+	case syncErr != nil && (g.isAtBroker || len(f.Events) == 0 || hasEndedAtBroker(f.Events)):
+		return nil, status.Errorf(codes.Unavailable, "the history may lack the latest changes of group %q, so try again later: %v", id, syncErr)
+	case syncErr != nil:
+		f.Warnings = append(f.Warnings, validText("the history may lack changes at the broker: "+syncErr.Error()))
 	case len(f.Events) > 0, f.IsOff:
-	case g.isAtBroker && !f.IsWatching:
+	case g.isAtBroker && !isWatching(n):
 		return nil, status.Errorf(codes.NotFound, "the broker owns group %q, which has no history: set watch.enable=true, and restart kcoord", id)
 	case g.ErrorCode != 0:
 		return nil, groupStatus(g.ErrorCode, id)

@@ -14,7 +14,7 @@ const planPatience = 20 * time.Second
 
 // syncWatcher waits until the history has the broker's latest changes of a group. It does nothing for kcoord's groups. n may be nil.
 func syncWatcher(ctx context.Context, n *coordinator.Node, id string, patience time.Duration) error {
-	if n == nil || n.HasGroup(id) {
+	if !isWatching(n) || n.HasGroup(id) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -25,6 +25,9 @@ func syncWatcher(ctx context.Context, n *coordinator.Node, id string, patience t
 // watchWarnings waits briefly for the broker's latest changes, and says why the history may lack some. The function sync is a
 // method of the watcher.
 func watchWarnings(ctx context.Context, n *coordinator.Node, sync func(context.Context) error) (warnings []string) {
+	if !isWatching(n) {
+		return nil
+	}
 	patience, s := listPatience, n.Watcher().Status()
 	if s.Problem != nil && !s.CurrentAt.IsZero() { // the brokers are probably down
 		patience /= 10

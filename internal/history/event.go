@@ -1,6 +1,9 @@
 package history
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Kind is the kind of an Event. The values are stored, so they never change.
 type Kind uint8
@@ -58,7 +61,8 @@ type Event struct {
 	Txn       *Txn       // only for the events of a transactional id
 	// IsCommit means that the event is a client's commit, and that its kind is only a first impression.
 	IsCommit bool
-	// Since is the start of the lost time, for the kinds Restored and Gap. Zero means unknown.
+	// Since is the start of the lost time, for the kinds Restored and Gap. For a poll, it is the time of the previous one.
+	// Zero means unknown.
 	Since  time.Time
 	Source Source
 	// Presumed stands in for By in an event of the broker, whose log names no senders. It is the member that had the
@@ -83,6 +87,11 @@ func (e *Event) Sender() *Actor {
 		return &e.Presumed
 	}
 	return &e.By
+}
+
+// GoesBack reports whether the event moves an offset to an earlier one.
+func (e *Event) GoesBack() bool {
+	return slices.ContainsFunc(e.Changes, func(c Change) bool { return 0 <= c.After.Offset && c.After.Offset < c.Before.Offset })
 }
 
 // EndsLostTime reports whether the history lacks the time before the event.

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// maxNotes and maxNoteAge limit the notes while the watcher is behind. The age also allows for the broker's clock.
-	maxNotes   = 1 << 16
+	// These constants limit the notes while the watcher is behind. The age also allows for the broker's clock.
+	maxWeight  = 1 << 16
+	maxOfGroup = 1 << 10
 	maxNoteAge = time.Minute
 	// maxOutcomeWait is how long events wait for the answers to their requests.
 	maxOutcomeWait = 2 * time.Second
@@ -25,9 +26,12 @@ type note struct {
 	at, answered time.Time
 }
 
+// weight is 1 for a small request, and grows with its memory.
+func (n *note) weight() int32 { return int32(1 + len(n.Marks)/32) }
+
 // authors finds the announced requests of records. It is safe for concurrent use.
 type authors struct {
-	count   atomic.Int32
+	weight  atomic.Int32 // of byGroup
 	mu      sync.Mutex
 	byGroup map[string][]*note // oldest first
 	open    map[uint64]*note   // those without an outcome, by id
@@ -36,6 +40,7 @@ type authors struct {
 func (a *authors) announce(group string, p *history.Passage) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	hasRoom := max(int(a.weight.Load()), len(a.open)) < maxWeight && len(a.byGroup[group]) < maxOfGroup
 	switch n := a.open[p.ID]; {
 	case n != nil && p.Outcome != history.InFlight:
 		n.Outcome, n.answered = p.Outcome, time.Now()
@@ -43,21 +48,26 @@ func (a *authors) announce(group string, p *history.Passage) {
 		if p.Outcome == history.NotAccepted {
 			a.remove(group, func(other *note) bool { return other == n })
 		}
-	case n == nil && p.Outcome == history.InFlight && (max(int(a.count.Load()), len(a.open)) < maxNotes || p.IsPlan):
+	case n == nil && p.Outcome == history.InFlight && (hasRoom || p.IsPlan):
 		if a.open == nil {
 			a.byGroup, a.open = map[string][]*note{}, map[uint64]*note{}
 		}
 		n = &note{Passage: p.Sorted(), at: time.Now()}
 		a.byGroup[group], a.open[p.ID] = append(a.byGroup[group], n), n
-		a.count.Add(1)
+		a.weight.Add(n.weight())
 	}
 }
 
 // REQUIRES: mu held.
 func (a *authors) remove(group string, isDone func(*note) bool) {
-	notes := a.byGroup[group]
-	left := slices.DeleteFunc(notes, isDone)
-	if a.count.Add(int32(len(left) - len(notes))); len(left) == 0 {
+	left := slices.DeleteFunc(a.byGroup[group], func(n *note) bool {
+		is := isDone(n)
+		if is {
+			a.weight.Add(-n.weight())
+		}
+		return is
+	})
+	if len(left) == 0 {
 		delete(a.byGroup, group)
 	} else {
 		a.byGroup[group] = left
@@ -67,7 +77,7 @@ func (a *authors) remove(group string, isDone func(*note) bool) {
 // take removes and returns the oldest request that has all the entries, or nil. No entries stand for a deletion. It prefers an
 // accepted request, so that a refused one cannot take its place.
 func (a *authors) take(group string, at millis, entries []entry) (found *note) {
-	if a == nil || a.count.Load() == 0 {
+	if a == nil || a.weight.Load() == 0 {
 		return nil
 	}
 	a.mu.Lock()
@@ -79,7 +89,9 @@ func (a *authors) take(group string, at millis, entries []entry) (found *note) {
 		}
 		isMatch := (len(n.Marks) == 0) == (len(entries) == 0) && at.time().Sub(n.at).Abs() < maxNoteAge && !slices.ContainsFunc(entries, lacks)
 		if isMatch && (found == nil || found.Outcome == history.InFlight && n.Outcome == history.Accepted) {
-			found = n
+			if found = n; n.Outcome == history.Accepted {
+				break
+			}
 		}
 	}
 	if found != nil {

@@ -39,7 +39,9 @@ type broker struct {
 	maxBatches int
 	latency    time.Duration
 
-	isDown, isDenied, hidesSettings, lacksTopic bool
+	recreations byte // of the topic
+
+	isDown, isDenied, hidesSettings, hidesGroups, lacksTopic, lacksEpochs bool
 }
 
 type batch struct {
@@ -249,6 +251,9 @@ func (b *broker) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Respon
 			if i := slices.IndexFunc(b.logs[p.Partition], func(one batch) bool { return one.epoch > p.LeaderEpoch }); i >= 0 {
 				end = b.logs[p.Partition][i].base
 			}
+			if b.lacksEpochs {
+				end = -1
+			}
 			t.Partitions = append(t.Partitions, kmsg.OffsetForLeaderEpochResponseTopicPartition{Partition: p.Partition, EndOffset: end})
 		}
 		return &kmsg.OffsetForLeaderEpochResponse{Topics: []kmsg.OffsetForLeaderEpochResponseTopic{t}}, nil
@@ -268,6 +273,9 @@ func (b *broker) metadata(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 		t := kmsg.MetadataResponseTopic{Topic: asked.Topic, TopicID: topicID}
 		for p := range int32(partitions) {
 			t.Partitions = append(t.Partitions, kmsg.MetadataResponseTopicPartition{Partition: p, Leader: 1, LeaderEpoch: b.epoch})
+		}
+		if *asked.Topic == topic {
+			t.TopicID[1] = b.recreations
 		}
 		if *asked.Topic == topic && b.lacksTopic {
 			t = kmsg.MetadataResponseTopic{Topic: asked.Topic, ErrorCode: kerr.UnknownTopicOrPartition.Code}
@@ -316,6 +324,9 @@ func (b batch) appendTo(dst []byte) []byte {
 // coordinate answers the requests of polls.
 func (b *broker) coordinate(req kmsg.Request) (kmsg.Response, error) {
 	groups := b.groups()
+	if b.hidesGroups {
+		groups = nil
+	}
 	state := func(g brokerGroup) string {
 		if !g.exists() {
 			return "Dead"

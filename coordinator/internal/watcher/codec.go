@@ -194,7 +194,7 @@ func (c *codec) member(p **member) {
 func (c *codec) progress(p *progress) {
 	number(c, &p.source)
 	c.uuid(&p.topicID)
-	number(c, &p.polledFrom, &p.polledUntil)
+	number(c, &p.readUntil, &p.polledUntil)
 	list(c, &p.positions, func(p *position) {
 		number(c, &p.Offset)
 		number(c, &p.Epoch)

@@ -9,6 +9,8 @@
 // The log names no senders. A commit to a group with members is presumed to come from the member that has the partition.
 // Other commits are told apart by their rhythm: see session. Only a history.Passage gives an event an author.
 //
+// After polls, the log adds the events that they have missed: see wasPolled.
+//
 // Events and samples have the time of the broker's record, but never a time in the future, or before the group's previous one.
 //
 // # No event is lost or repeated

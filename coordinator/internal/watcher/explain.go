@@ -53,12 +53,10 @@ func (s *session) explain(ctx context.Context, d *draft, hasAuthor bool) {
 		d.Kind, d.Detail = history.GroupExpired, "or deleted: it had no offsets"
 	case !slices.ContainsFunc(d.Changes, func(c history.Change) bool { return !s.isTopicDeleted(ctx, c, d.At) }):
 		d.Kind, d.Detail = history.OffsetsDeleted, history.TopicDeleted
-		return
 	case d.idleSince <= 0:
 	default:
 		s.explainExpiry(ctx, d)
 	}
-	s.addTopicIDs(d.Changes, d.At)
 }
 
 func (s *session) explainExpiry(ctx context.Context, d *draft) {
@@ -117,22 +115,4 @@ func (s *session) findRetention(ctx context.Context) time.Duration {
 		s.retention = cmp.Or(time.Duration(min(minutes, 100*365*24*60))*time.Minute, s.retention)
 	}
 	return s.retention
-}
-
-// addTopicIDs completes recent positions, so that a restore can recognize a topic that was created again. Brokers before Kafka
-// 4.2 store no ids.
-func (s *session) addTopicIDs(changes []history.Change, at time.Time) {
-	const recent = 2 * time.Minute
-	if time.Since(at) > recent {
-		return
-	}
-	topics := s.o.Catalog()
-	for i := range changes {
-		t, _ := topics.ByName(changes[i].Topic)
-		for _, p := range [...]*history.Position{&changes[i].Before, &changes[i].After} {
-			if p.Offset != history.None {
-				p.TopicID = cmp.Or(p.TopicID, t.ID)
-			}
-		}
-	}
 }

@@ -1,6 +1,7 @@
 package watcher
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -140,7 +141,7 @@ func (s *session) goBack(p *partition, g, survivor *group) {
 			continue
 		}
 		changes = append(changes, history.Change{Topic: t.name, Partition: o.partition, Before: o.position(own.id), After: kept.position(t.id)})
-		*o, own.id = *kept, t.id
+		*o, own.id = *kept, cmp.Or(t.id, own.id)
 	}
 	e := history.Event{Kind: history.Reset, Detail: history.LostAtBroker, Changes: merged(changes)}
 	if len(e.Changes) == 0 {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	kgroup "github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/history"
 )
@@ -47,15 +48,17 @@ type group struct {
 	lostSince, lostUntil millis
 	sessions             uint8 // counts the senders that are no members
 
-	wasOwn   bool // kcoord had the group at its latest record
-	isCopy   bool // all its records are the mirror's, and kcoord has deleted the group
-	isDirty  bool
-	isStored bool
+	wasOwn bool // kcoord had the group at its latest record
+	isCopy bool // all its records are the mirror's, and kcoord has deleted the group
+	// isHandedOver means that the watcher has read the mirror's last record in time. It is not stored.
+	isHandedOver bool
+	isDirty      bool
+	isStored     bool
 }
 
 type topicOffsets struct {
 	name    string
-	id      [16]byte // of the latest record; zero: unknown
+	id      [16]byte // zero: unknown
 	offsets []offset // sorted by partition
 }
 
@@ -91,7 +94,7 @@ func (g *group) exists() bool { return g.kind != noKind || len(g.topics) > 0 || 
 // forget removes the group's contents without an event.
 func (g *group) forget() {
 	g.membership, g.topics, g.pending = membership{}, nil, nil
-	g.lostSince, g.lostUntil, g.isCopy, g.isDirty = 0, 0, false, true
+	g.lostSince, g.lostUntil, g.isCopy, g.isHandedOver, g.isDirty = 0, 0, false, false, true
 }
 
 func (g *group) searchTopic(name string) (int, bool) {
@@ -153,6 +156,17 @@ func (g *group) remove(topic string, partition int32) (c history.Change, had boo
 		g.topics = slices.Delete(g.topics, i, i+1)
 	}
 	return c, true
+}
+
+// addTopicIDs completes the ids of a group that is current. The broker deletes the offsets of a deleted topic, so they belong
+// to the topics that exist now.
+func (g *group) addTopicIDs(topics *kgroup.Catalog) {
+	for i := range g.topics {
+		if t := &g.topics[i]; t.id == [16]byte{} {
+			known, _ := topics.ByName(t.name)
+			t.id, g.isDirty = known.ID, g.isDirty || known.ID != t.id
+		}
+	}
 }
 
 // all iterates over the committed offsets in their order.

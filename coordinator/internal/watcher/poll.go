@@ -13,6 +13,8 @@ import (
 
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
@@ -194,16 +196,13 @@ func (s *session) applyPoll(answer *cluster.Group, exists bool) {
 		return
 	}
 	s.now = now()
-	if s.progress.polledUntil == 0 && s.progress.polledFrom == 0 {
-		s.progress.polledFrom = s.now
-	}
 	isFirstSight := (g == nil || !g.exists()) && s.polledAt.IsZero()
 	hadMembers := g != nil && len(g.members) > 0
 	st := s.begin(answer.Group, g, polled, s.now)
 	if st.g == nil {
 		return
 	}
-	g, st.mayLackPast = st.g, isFirstSight
+	g, st.mayLackPast = st.g, true // an offset also appears if the account gets a right
 	latest, wasDirty := g.latest, g.isDirty
 	st.setDescription(answer, exists)
 	st.isQuiet = st.isQuiet || isFirstSight
@@ -234,9 +233,31 @@ func (s *session) applyPoll(answer *cluster.Group, exists bool) {
 	if st.apply(); isSame {
 		g.latest, g.isDirty = latest, wasDirty
 	}
+	for i := range st.events {
+		st.events[i].Since = max(st.previous, millis(s.polledAt.UnixMilli())).time()
+	}
 	if s.finish(&st); len(st.events) > 0 {
 		s.progress.polledUntil, s.out.hasProgress = s.now, true
 	}
+}
+
+// wasPolled reports whether a poll has already recorded an event of the log. A poll that has missed a step back has not.
+func (s *session) wasPolled(ctx context.Context, d *draft) bool {
+	const slack = 100 * time.Millisecond // a commit has its time before it is visible
+	if d.Source != sourceLog || d.At.After(s.progress.polledUntil.time()) {
+		return false
+	}
+	events, err := s.o.History.Group(ctx, s.shardOf(d.g.id), d.g.id, history.Query{
+		Since: d.At, Until: s.progress.polledUntil.time(), Kinds: append([]history.Kind{history.Rebalanced}, restore.Evidence...),
+	})
+	s.fatal = cmp.Or(s.fatal, err)
+	deletes := func(e *history.Event) bool {
+		return slices.ContainsFunc(e.Changes, func(c history.Change) bool { return c.After.Offset == history.None })
+	}
+	return slices.ContainsFunc(events, func(p history.Event) bool {
+		isSameKind := (p.Kind == history.Rebalanced) == (d.Kind == history.Rebalanced) && deletes(&p) == deletes(&d.Event)
+		return p.Source == sourcePoll && p.Since.Sub(d.At) < slack && isSameKind && (p.GoesBack() || !d.GoesBack())
+	})
 }
 
 // setDescription applies the kind and the members of a polled group.

@@ -70,6 +70,9 @@ func (d *decoder) record(p *partition, txn storage.Txn, r *recordbatch.Record) e
 	}
 	switch {
 	case d.step.g == nil:
+		if r.Value == nil { // the next record may create the group
+			d.id = nil
+		}
 		return nil
 	case !isOffset:
 		return d.step.memberRecord(t, r)

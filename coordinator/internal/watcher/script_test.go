@@ -27,10 +27,12 @@ import (
 //	end G commit|abort     the marker of that transaction
 //	members G ID...        a rebalance of a classic group; consumers is one of a consumer group
 //	delete G [P...]        tombstones
+//	convert G P=OFFSET...  a batch that begins with a tombstone
+//	recreate               the topic gets a new id
 //	crowd N                commits of N other groups
 //	compact [tombstones], elect G LOST, damage G, broker FLAG..., sleep DURATION
 //
-//	start [watch-only|no-history], stop, kill, sync
+//	start [watch-only|no-history|no-watch], stop, kill, sync
 //	own G P=OFFSET...      a change in kcoord; own-delete and give-back end the group there
 //	announce G CLIENT accepted|refused|plan P=OFFSET...
 //	history G, samples G, undo G, at G TIME, deleted, offsets, status
@@ -75,6 +77,7 @@ func (s *script) run(args []string) string {
 		time.Sleep(must(time.ParseDuration(args[1])))
 	case "start":
 		s.options.WatchOnly, s.options.History.Enabled = slices.Contains(args, "watch-only"), !slices.Contains(args, "no-history")
+		s.options.Watch = !slices.Contains(args, "no-watch")
 		if err := s.start(); err != nil {
 			return err.Error() + "\n"
 		}
@@ -145,6 +148,11 @@ func (s *script) changeBroker(command string, args []string) (isKnown bool) {
 			some = append(some, int32(must(strconv.Atoi(arg))))
 		}
 		b.delete(args[0], some...)
+	case "convert":
+		b.append(args[0], storage.Txn{}, append([]recordbatch.Record{record(&groupmeta.GroupMetadataKey{Group: args[0]}, nil, 0)},
+			offsetRecords(args[0], parseOffsets(args[1:]), 0)...)...)
+	case "recreate":
+		b.set(func() { b.recreations++ })
 	case "compact":
 		b.compact(len(args) > 0)
 	case "elect":
@@ -155,6 +163,7 @@ func (s *script) changeBroker(command string, args []string) (isKnown bool) {
 	case "broker":
 		b.set(func() {
 			b.isDown, b.isDenied = slices.Contains(args, "down"), slices.Contains(args, "denies")
+			b.hidesGroups, b.lacksEpochs = slices.Contains(args, "hides-groups"), slices.Contains(args, "lacks-epochs")
 			b.hidesSettings, b.lacksTopic = slices.Contains(args, "hides-settings"), slices.Contains(args, "lacks-topic")
 		})
 	default:

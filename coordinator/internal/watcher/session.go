@@ -20,6 +20,8 @@ const (
 	maxClose = 3 * time.Second
 	// mirrorDelay is how long after a deletion in kcoord a commit of the mirror may still arrive, with the clocks' difference.
 	mirrorDelay = 10 * time.Second
+	// recent is the age up to which a record counts as read in time.
+	recent = 10 * time.Second
 )
 
 // session is the watcher's state from a load until a failure.
@@ -118,9 +120,7 @@ func (s *session) beginRecord(p *partition, id []byte, r *recordbatch.Record) st
 	}
 	st := s.begin(name, g, p.number, millis(r.Timestamp))
 	st.mayLackPast = p.gap != nil && !p.gap.isPassed
-	if at := millis(r.Timestamp); s.progress.polledFrom <= at && at <= s.progress.polledUntil {
-		st.isQuiet = true
-	}
+	st.isQuiet = st.isQuiet || millis(r.Timestamp) <= s.progress.readUntil
 	if st.g != nil && !st.mayLackPast {
 		s.sampleBacklog(st.g, st.at)
 	}
@@ -156,7 +156,7 @@ func (s *session) begin(id string, g *group, partition int32, at millis) step {
 	}
 	return step{
 		g: g, at: max(min(at, s.now), g.latest), previous: g.latest, topics: s.o.Catalog(), authors: &s.authors,
-		isQuiet: isOwn || isMirrors || !s.o.History.Settings().Enabled,
+		isRecent: s.now.since(at) < recent, isQuiet: isOwn || isMirrors || !s.o.History.Settings().Enabled,
 	}
 }
 
@@ -185,8 +185,8 @@ func (s *session) finish(st *step) {
 	if st.hasReplaced && g.partition != polled && s.partitions[g.partition].gap != nil {
 		s.partitions[g.partition].gap.isPassed = true
 	}
-	if len(st.events) > 0 && st.previous > 0 { // kcoord may have imported and deleted the group since its previous change
-		if end := s.lastEnd(g); end.Kind != history.GivenBack && !end.At.Before(st.previous.time()) {
+	if len(st.events) > 0 && st.previous > 0 { // kcoord may have had the group since its previous change
+		if end := s.lastEnd(g); !end.At.Before(st.previous.time()) && !(g.isHandedOver && end.Kind == history.GivenBack) {
 			g.setEnd(end)
 			st.isQuiet = st.at <= g.quietUntil
 		}
@@ -194,10 +194,10 @@ func (s *session) finish(st *step) {
 	if !st.isQuiet && (len(st.entries) > 0 || len(g.members) > 0) { // a client uses the name again
 		g.isCopy = false
 	}
-	if g.wasOwn || g.isCopy || st.at <= max(g.quietUntil, s.progress.polledUntil) && g.partition != polled {
+	if g.wasOwn || g.isCopy || st.at <= max(g.quietUntil, s.progress.readUntil, s.progress.polledUntil) && g.partition != polled {
 		g.sampled = g.latest
 	}
-	if s.out.budget += len(st.entries); !g.isCopy {
+	if s.out.budget += len(st.entries); !g.isCopy && !st.isQuiet {
 		s.out.add(st.events)
 	}
 }

@@ -131,12 +131,12 @@ func (s *session) forgetPolled() {
 // REQUIRES: mu held.
 func (s *session) leaveLog() {
 	for _, p := range s.partitions {
-		s.progress.polledFrom, s.progress.polledUntil = 0, max(s.progress.polledUntil, p.at)
+		s.progress.readUntil = max(s.progress.readUntil, p.at)
 	}
 	s.progress.source, s.progress.topicID, s.progress.positions, s.partitions, s.round = sourcePoll, [16]byte{}, nil, nil, round{}
 	for _, shard := range s.groups {
 		for _, g := range shard {
-			s.progress.polledUntil = max(s.progress.polledUntil, g.latest)
+			s.progress.readUntil = max(s.progress.readUntil, g.latest)
 			g.leaveLog()
 		}
 	}

@@ -18,8 +18,6 @@ type Status struct {
 	Sampled error
 	// Problem says why some groups are unknown or out of date, or is nil.
 	Problem error
-	// Progress is the part of the log that the first read has passed, from 0 to 1.
-	Progress float64
 	// CurrentAt is the time up to which all changes were read. It is zero until the first read has ended.
 	CurrentAt  time.Time
 	Unreadable int64 // records that were skipped
@@ -36,7 +34,7 @@ func (w *Watcher) Status() Status {
 	if s == nil {
 		return Status{IsOn: true, Problem: w.problem}
 	}
-	status := Status{IsOn: true, Problem: s.problemOf(s.partitions), Progress: s.readPart(), CurrentAt: s.currentAt(), Unreadable: s.decoder.unreadable}
+	status := Status{IsOn: true, Problem: s.problemOf(s.partitions), CurrentAt: s.currentAt(), Unreadable: s.decoder.unreadable}
 	if !errors.Is(s.reason, errNoRecords) || s.countGroups(1) > 0 {
 		status.Sampled = s.reason
 	}
@@ -80,9 +78,6 @@ func (s *session) currentAt() time.Time {
 }
 
 func (s *session) readPart() float64 {
-	if !s.currentAt().IsZero() {
-		return 1
-	}
 	var done, all int64
 	for _, p := range s.partitions {
 		done, all = done+max(p.Offset-p.from, 0), all+max(p.end-p.from, 0)

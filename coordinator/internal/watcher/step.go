@@ -18,6 +18,8 @@ type step struct {
 	previous millis
 	topics   *kgroup.Catalog
 	authors  *authors // may be nil
+	// isRecent means that the topics are still those of the step's time.
+	isRecent bool
 	// isQuiet means that the step has no events.
 	isQuiet bool
 	// mayLackPast means that earlier records of the group may be missing. So an unknown offset may not be new.
@@ -142,6 +144,7 @@ func (s *step) commit() {
 			g.isStale = true
 		}
 	}
+	s.addTopicIDs()
 	if len(g.members) == 0 && !s.mayBeMember {
 		s.commitOutside(entries)
 		return
@@ -160,6 +163,25 @@ func (s *step) commit() {
 		}
 		s.follow(entries[:n], history.Commit{By: m.committer}, m.actor(g.generation), 0)
 		entries = entries[n:]
+	}
+}
+
+// addTopicIDs completes the entries, so that a restore can recognize a topic that was created again. Brokers before Kafka 4.2
+// store no ids.
+func (s *step) addTopicIDs() {
+	for i := range s.entries {
+		switch e := &s.entries[i]; {
+		case e.topicID != [16]byte{}:
+		case i > 0 && s.entries[i-1].topic == e.topic:
+			e.topicID = s.entries[i-1].topicID
+		default:
+			t, _ := s.g.find(e.topic, e.partition)
+			if s.isRecent {
+				known, _ := s.topics.ByName(e.topic)
+				e.topicID = known.ID
+			}
+			e.topicID, t.id = cmp.Or(e.topicID, t.id), cmp.Or(t.id, e.topicID)
+		}
 	}
 }
 
@@ -204,6 +226,7 @@ func (s *step) session(entries []entry) (session uint8) {
 func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor, session uint8) {
 	c.At, c.IsPending = s.at.time(), s.isOfTxn
 	isPlan := s.note != nil && s.note.IsPlan
+	isExact := s.g.partition != polled // otherwise the change may include those of other senders
 	var causes history.Cause
 	for i := range entries { // afterwards, each entry has the previous offset
 		e := &entries[i]
@@ -219,7 +242,7 @@ func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor,
 		case s.isQuiet, isNew && s.mayLackPast:
 			*o = next // no change, and no habit
 		case o.isDoubted: // the step may stand for many commits
-			s.g.lostUntil = s.at
+			s.g.lostUntil, isExact = s.at, false
 			causes |= cause & (history.GoesBack | history.LooksLikeTool)
 		default:
 			next.habit, causes, s.hasReplaced = habit, causes|cause, s.hasReplaced || !isNew
@@ -242,7 +265,9 @@ func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor,
 	if s.isOfTxn {
 		e.Detail = fmt.Sprintf("a transaction of producer %d", s.producer)
 	}
-	s.emit(e)
+	if d := s.emit(e); !isExact && !isPlan {
+		d.note = nil
+	}
 }
 
 // changes returns the changes of a commit that has an event. The entries have the previous offsets.

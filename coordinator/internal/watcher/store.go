@@ -27,8 +27,8 @@ type progress struct {
 	source    history.Source
 	topicID   [16]byte
 	positions []position // the stored groups have all earlier records
-	// The history already has the events of this range, so the log's records get none.
-	polledFrom, polledUntil millis
+	// An earlier read of the log has written the events up to readUntil. The latest event of a poll has the time polledUntil.
+	readUntil, polledUntil millis
 }
 
 // outbox collects the writes of the next flush.
@@ -69,7 +69,6 @@ func (o *outbox) batch(shard int) *historystore.Batch {
 
 // sampleBacklog takes a sample before a change at a time, if no round could have taken it.
 func (s *session) sampleBacklog(g *group, at millis) {
-	const recent = 10 * time.Second
 	if age := s.now.since(at); age > recent && s.out.budget > 0 && at.since(g.sampled) >= s.o.History.MinSpacing(age) && at > g.latest+1 {
 		s.out.budget -= sampleCost * s.sample(g)
 	}
@@ -86,7 +85,6 @@ func (s *session) sample(g *group) int {
 		return 0
 	}
 	changes := g.appendPositions(s.out.changes[:0])
-	s.addTopicIDs(changes, g.latest.time())
 	s.out.batch(s.shardOf(g.id)).AddSample(g.id, g.latest.time(), changes)
 	s.out.save(g)
 	s.out.changes = changes
@@ -129,7 +127,7 @@ func (s *session) addEvents(ctx context.Context) {
 	expiry, deadline := time.Now().Add(-s.o.History.Settings().Retention), time.Now().Add(maxOutcomeWait)
 	for i := range o.drafts {
 		d := &o.drafts[i]
-		if d.At.Before(expiry) || len(d.g.id) > history.MaxID {
+		if d.At.Before(expiry) || len(d.g.id) > history.MaxID || s.wasPolled(ctx, d) {
 			continue
 		}
 		s.explain(ctx, d, s.authors.isAccepted(ctx, d.note, deadline))
@@ -202,7 +200,7 @@ func (s *session) load(ctx context.Context) error {
 	}
 	if damage != nil {
 		s.o.Log.Warn().Err(damage).Msg("kcoord reads the broker's groups anew, so their history may lack recent events")
-		s.progress = progress{polledUntil: now()}
+		s.progress = progress{readUntil: now()}
 	}
 	for i, at := range s.progress.positions {
 		s.partitions = append(s.partitions, newPartition(i, at))
@@ -294,6 +292,9 @@ func (s *session) continueRound(ctx context.Context, most int, withSamples bool)
 				s.out.batch(s.shardOf(g.id)).Put(history.Record{Key: groupKey(g.id)})
 			}
 			continue
+		}
+		if g.partition == polled || s.partitions[g.partition].isCurrent() {
+			s.locked(func() { g.addTopicIDs(s.o.Catalog()) })
 		}
 		if withSamples && (g.partition == polled || s.partitions[g.partition].gap == nil) {
 			s.sample(g)

@@ -179,7 +179,7 @@ func (s *session) release(ctx context.Context, isDone func(*waiter) bool) error 
 		done = append(done, one)
 		if g := s.find(one.group); g != nil && one.isHandover {
 			s.locked(func() { g.wasOwn, g.isCopy, g.quietUntil, g.latest = false, false, 0, now() })
-			g.sampled = g.latest
+			g.sampled, g.isHandedOver = g.latest, true
 			s.out.save(g)
 		}
 	}

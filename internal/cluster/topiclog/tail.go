@@ -79,6 +79,8 @@ func take(unanswered map[int32]*Part, partition int32) *Part {
 	return cmp.Or(unanswered[partition], new(Part))
 }
 
+var errOldLeader = errors.New("its leader epoch is lower than before: if the brokers were replaced, start kcoord with a new data folder")
+
 // verify asks how much the leader has of the earlier leaders' logs (KIP-320).
 func (t Topic) verify(ctx context.Context, leader kmsg.Requestor, unanswered map[int32]*Part, parts []*Part) error {
 	req, topic := kmsg.NewPtrOffsetForLeaderEpochRequest(), kmsg.OffsetForLeaderEpochRequestTopic{Topic: t.name}
@@ -95,8 +97,10 @@ func (t Topic) verify(ctx context.Context, leader kmsg.Requestor, unanswered map
 	for _, topic := range resp.Topics {
 		for _, answer := range topic.Partitions {
 			p := take(unanswered, answer.Partition)
-			p.Err, p.End = kerr.ErrorForCode(answer.ErrorCode), max(answer.EndOffset, 0)
-			p.IsTruncated = p.Err == nil && p.End < p.Verify.Offset
+			if p.Err, p.End = kerr.ErrorForCode(answer.ErrorCode), answer.EndOffset; p.Err == nil && t.leaders[p.Partition].Epoch < p.Verify.Epoch {
+				p.Err = errOldLeader
+			}
+			p.IsTruncated = p.Err == nil && 0 <= p.End && p.End < p.Verify.Offset // -1: the leader does not know
 		}
 	}
 	return nil

@@ -118,7 +118,7 @@ func inHindsight(e history.Event, c history.Change, at time.Time, known Target, 
 	case isKnown && next.Offset == known.Offset, e.At.Equal(at):
 		return next, true
 	}
-	return next, c.IsDated && next.Committed.Before(at)
+	return next, c.IsDated && next.Committed.Before(at) && e.Source != history.BrokerPoll
 }
 
 // WasUnwatched reports whether the broker owned the group at a time, and kcoord has recorded nothing there until then.
@@ -140,7 +140,8 @@ func WasUnwatched(events []history.Event, at time.Time) (was bool) {
 func LostTime(events []history.Event, at time.Time) history.Event {
 	var latest time.Time
 	for _, e := range events {
-		if e.EndsLostTime() && !at.After(e.At) {
+		isAfterPoll := e.Source == history.BrokerPoll && at.Before(e.At) && e.GoesBack() // it may have gone back before the time
+		if e.EndsLostTime() && !at.After(e.At) || isAfterPoll {
 			if e.Since.IsZero() {
 				e.Since = latest
 			}
