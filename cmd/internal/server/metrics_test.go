@@ -84,7 +84,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	head, kafkaNames := "", map[string]string{}
 	for line := range strings.Lines(string(raw)) {
 		cells := strings.Split(line, "|")
-		if !strings.HasPrefix(line, "| `") {
+		if !strings.HasPrefix(line, "| `kcoord_") {
 			head += line
 			continue
 		}
