@@ -84,7 +84,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	head, kafkaNames := "", map[string]string{}
 	for line := range strings.Lines(string(raw)) {
 		cells := strings.Split(line, "|")
-		if !strings.HasPrefix(line, "| `kcoord_") {
+		if !strings.HasPrefix(line, "| `kcoord_") && !strings.HasPrefix(line, "| `kafka_") {
 			head += line
 			continue
 		}
