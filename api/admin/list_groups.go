@@ -54,6 +54,9 @@ func (g *groups) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest)
 			judge.Complete(l)
 		}
 	}
+	if judge.Snapshot != nil && slices.ContainsFunc(resp.BrokerGroups, func(l *adminpb.ListedGroup) bool { return l.GetUnknownPartitions() > 0 }) {
+		resp.EndsUnknown = cmp.Or(resp.EndsUnknown, errorText(judge.Snapshot.BrokerEndsUnknown))
+	}
 	return resp, nil
 }
 

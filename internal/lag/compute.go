@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -22,7 +23,7 @@ type Source interface {
 	// shards may be scanned at once. After an error, the visited groups count nevertheless.
 	Scan(shard int, visit func(Scanned)) error
 	// Ranges returns the ranges of the partitions of those topics that exist. After an error, the returned ones count
-	// nevertheless.
+	// nevertheless. Two calls may run at once.
 	Ranges(topics []string) (Ranges, error)
 	// Lines answers queries about the timestamps of records, like timeline.Finder.
 	Lines([]timeline.Query) []*timeline.Line
@@ -84,8 +85,9 @@ type Ranges = map[string]map[int32]Range
 type computation struct {
 	*Snapshot
 
-	mu      sync.Mutex       // guards indexes and the Snapshot while workers run
+	mu      sync.Mutex       // guards indexes, isOwn and the Snapshot while workers run
 	indexes map[string]int64 // of Snapshot.topics
+	isOwn   []bool           // a group of kcoord has the topic, by its index
 
 	logs   [][]*log // by the index of the topic, and the partition
 	filled []int    // the number of logs with records, by the index of the topic
@@ -126,8 +128,10 @@ func (c *computation) run(source Source, previous *Snapshot, workers int) error 
 	if err := divide(len(c.shards), workers, func(worker, i int) { spare[worker] = c.scan(source, i, spare[worker]) }); err != nil {
 		return err
 	}
-	var byName Ranges
-	byName, c.EndsUnknown = source.Ranges(c.topics)
+	byName, err := c.findRanges(source)
+	if err != nil {
+		return err
+	}
 	c.now, c.logs, c.filled = time.Now().UnixMilli(), make([][]*log, len(c.topics)), make([]int, len(c.topics))
 	for i, name := range c.topics {
 		for partition, r := range byName[name] {
@@ -147,11 +151,47 @@ func (c *computation) run(source Source, previous *Snapshot, workers int) error 
 	if previous == nil {
 		previous = &Snapshot{shards: make([]shard, len(c.shards))}
 	}
-	err := divide(len(c.shards), workers, func(_, i int) { c.subtract(&c.shards[i], previous.shards[i]) })
+	err = divide(len(c.shards), workers, func(_, i int) { c.subtract(&c.shards[i], previous.shards[i]) })
 	if err == nil && investigator != nil {
 		c.evidence = investigator.Investigate(c.Snapshot, byName, previous.evidence)
 	}
 	return err
+}
+
+// findRanges asks separately for the topics that only the broker's groups read, so that their failures do not affect
+// kcoord's groups. It fails only after a panic.
+func (c *computation) findRanges(source Source) (Ranges, error) {
+	var (
+		own, others    []string
+		all, ownRanges Ranges
+	)
+	for i, name := range c.topics {
+		if c.isOwn[i] {
+			own = append(own, name)
+		} else {
+			others = append(others, name)
+		}
+	}
+	err := divide(2, 2, func(_, i int) {
+		if i == 0 {
+			ownRanges, c.EndsUnknown = source.Ranges(own)
+		} else if len(others) > 0 {
+			all, c.BrokerEndsUnknown = source.Ranges(others)
+		}
+	})
+	if all == nil {
+		return ownRanges, err
+	}
+	maps.Copy(all, ownRanges)
+	return all, err
+}
+
+// lacksEnds reports whether a partition of a topic may exist although it has no range.
+func (c *computation) lacksEnds(topic int64) bool {
+	if c.isOwn[topic] {
+		return c.EndsUnknown != nil
+	}
+	return c.BrokerEndsUnknown != nil
 }
 
 // divide calls do for the numbers below n. Each worker is a goroutine. It fails if do panics.
@@ -223,7 +263,7 @@ func (c *computation) scan(source Source, i int, spare shard) shard {
 		a.appendTo(&data, millis(c.Began))
 		for offsets := g.Offsets; len(offsets) > 0; {
 			topic := offsets[0].Topic
-			data.add(c.index(topic))
+			data.add(c.index(topic, !g.IsAtBroker))
 			for ; len(offsets) > 0 && offsets[0].Topic == topic; offsets = offsets[1:] {
 				if o := offsets[0]; o.Partition >= 0 {
 					data.add(int64(o.Partition), o.Offset, a.committed-o.Committed)
@@ -257,14 +297,15 @@ func (c *computation) scan(source Source, i int, spare shard) shard {
 	return shard{groups: groups, data: data}
 }
 
-func (c *computation) index(topic string) int64 {
+func (c *computation) index(topic string, isOwn bool) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	i, isKnown := c.indexes[topic]
 	if !isKnown {
 		i = int64(len(c.topics))
-		c.indexes[topic], c.topics = i, append(c.topics, topic)
+		c.indexes[topic], c.topics, c.isOwn = i, append(c.topics, topic), append(c.isOwn, false)
 	}
+	c.isOwn[i] = c.isOwn[i] || isOwn
 	return i
 }
 
@@ -290,7 +331,7 @@ func (c *computation) subtract(s *shard, old shard) {
 				} else if offset >= 0 && l != nil && l.End > l.Start {
 					uncommitted--
 				}
-				one := c.lagOf(offset, l, &g)
+				one := c.lagOf(topic, offset, l, &g)
 				if one.partitions == 0 {
 					continue
 				}
@@ -337,10 +378,10 @@ func (c *computation) subtract(s *shard, old shard) {
 
 // lagOf returns the lag of an offset, and counts it in the group if its end or age is unknown. The result has no
 // partitions if the number of records is unknown. The log is nil if the partition has no range.
-func (c *computation) lagOf(offset int64, l *log, g *Group) (one Total) {
+func (c *computation) lagOf(topic, offset int64, l *log, g *Group) (one Total) {
 	switch {
 	case l == nil:
-		if c.EndsUnknown != nil && offset != Unsubscribed { // without an error, the partition does not exist
+		if c.lacksEnds(topic) && offset != Unsubscribed {
 			g.WithoutEnd++
 		}
 	case offset == Unsubscribed:

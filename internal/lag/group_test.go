@@ -155,3 +155,41 @@ func TestGroupsOfBothOwners(t *testing.T) {
 		t.Errorf("%v; complete: %t, unread shards: %d", got, s.IsComplete(), s.UnreadShards)
 	}
 }
+
+// hiddenSource has a group of each owner. The topic "hidden" fails, and the topic "deleted" does not exist.
+type hiddenSource struct {
+	steadySource
+	own string // the second topic of kcoord's group
+}
+
+func (s *hiddenSource) Scan(_ int, visit func(Scanned)) error {
+	visit(Scanned{ID: "own", Offsets: []Offset{{"t", 0, s.end(), 0}, {"t", 1, s.end(), 0}, {s.own, 0, 1, 0}}})
+	visit(Scanned{ID: "other", IsAtBroker: true, Offsets: []Offset{{"hidden", 0, 1, 0}}})
+	return nil
+}
+
+func (s *hiddenSource) Ranges(topics []string) (ranges Ranges, err error) {
+	if slices.Contains(topics, "t") {
+		ranges, _ = s.steadySource.Ranges(topics)
+	}
+	if slices.Contains(topics, "hidden") {
+		err = errors.New("hidden")
+	}
+	return ranges, err
+}
+
+func TestFailedTopicOfTheBroker(t *testing.T) {
+	for topic, isAffected := range map[string]bool{"deleted": false, "hidden": true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := new(Cache).Fresh(t.Context(), &hiddenSource{steadySource{began: time.Now()}, topic})
+			own, _ := s.Find(0, "own")
+			other, _ := s.Find(0, "other")
+			if _, hasAge := own.Age(); hasAge == isAffected || (s.EndsUnknown != nil) != isAffected || (s.BrokerEndsUnknown != nil) == isAffected {
+				t.Errorf("%s: kcoord's group has an age: %t; errors: %v, %v", topic, hasAge, s.EndsUnknown, s.BrokerEndsUnknown)
+			}
+			if other.WithoutEnd != 1 || s.IsComplete() {
+				t.Errorf("%s: the broker's group lacks %d ends; complete: %t", topic, other.WithoutEnd, s.IsComplete())
+			}
+		})
+	}
+}

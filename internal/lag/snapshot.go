@@ -11,7 +11,7 @@ import (
 // Snapshot is the lag of all groups. It never changes.
 type Snapshot struct {
 	Began         time.Time // the offsets and the ends are at least this new
-	EndsUnknown   error     // why the ends of some partitions are unknown
+	EndsUnknown   error     // why the ends of some partitions are unknown, in the topics of kcoord's groups
 	GroupsUnknown error     // why the offsets of some groups are unknown
 	UnreadShards  int       // the number of shards with such groups
 	BrokerUnknown error     // why some groups of the broker are missing or out of date
@@ -20,6 +20,9 @@ type Snapshot struct {
 	HasLost       bool      // some group has lost records, or may have
 	HasUnknown    bool      // the lag of some partition is not fully known
 	Denied        int       // the number of partitions with lag that the account may not read
+
+	// BrokerEndsUnknown is like EndsUnknown, for the topics that only the broker's groups read.
+	BrokerEndsUnknown error
 
 	evidence Evidence
 	shards   []shard
@@ -45,7 +48,7 @@ type position struct {
 func (s *Snapshot) IsComplete() bool { return !s.hasFailures() && !s.HasUnknown }
 
 func (s *Snapshot) hasFailures() bool {
-	return s.EndsUnknown != nil || s.GroupsUnknown != nil || s.BrokerUnknown != nil
+	return s.EndsUnknown != nil || s.BrokerEndsUnknown != nil || s.GroupsUnknown != nil || s.BrokerUnknown != nil
 }
 
 // Groups returns all readable groups, shard by shard.

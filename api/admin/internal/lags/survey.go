@@ -325,7 +325,7 @@ func (v *survey) response(skip int, backend Backend) *adminpb.SurveyGroupsRespon
 		v.Complete(l)
 	}
 	if s := v.Snapshot; s != nil {
-		resp.LagAgeMs, resp.EndsUnknown = time.Since(s.Began).Milliseconds(), errorText(s.EndsUnknown)
+		resp.LagAgeMs, resp.EndsUnknown = time.Since(s.Began).Milliseconds(), errorText(cmp.Or(s.EndsUnknown, s.BrokerEndsUnknown))
 		resp.OffsetsUnknown = errorText(cmp.Or(s.GroupsUnknown, s.BrokerUnknown))
 	}
 	return resp
