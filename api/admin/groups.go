@@ -44,7 +44,7 @@ const maxRecalled = 100
 // DescribeGroups describes each group.
 func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroupsRequest) (*adminpb.DescribeGroupsResponse, error) {
 	resp, addFindings := &adminpb.DescribeGroupsResponse{}, func([]*adminpb.DescribedGroup) {}
-	if req.GetOffsets() && g.node() != nil {
+	if req.GetFindings() && g.node() != nil {
 		ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 		defer cancel()
 		addFindings = g.startJudging(ctx)

@@ -219,3 +219,13 @@ func TestAgesWhileOneBrokerFails(t *testing.T) {
 		t.Errorf("after the failure: %v", offsets)
 	}
 }
+
+func TestDescribeJudgesOnlyOnRequest(t *testing.T) {
+	w := newHarness(t)
+	w.commit("beyond", 0, 15)
+	for request, want := range map[string]bool{`{"groups":["beyond"],"offsets":true}`: false, `{"groups":["beyond"],"offsets":true,"findings":true}`: true} {
+		if got := w.call("Groups/DescribeGroups", request); strings.Contains(got, `"findings"`) != want {
+			t.Errorf("%s: %s", request, got)
+		}
+	}
+}

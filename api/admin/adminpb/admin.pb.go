@@ -562,7 +562,7 @@ func (x *ListedGroup) GetFindings() []*Finding {
 type Finding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "lost-records", "stuck", "no-members", "falling-behind", "long-rebalance", "repeated-rebalances", "reset",
-	// "records-expire-soon", "offsets-expire-soon", "not-mirrored" or "not-judged". Later releases may add kinds.
+	// "records-expire-soon", "offsets-expire-soon", "not-mirrored", "abandoned" or "not-judged". Later releases may add kinds.
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// Records are lost, or wait for a consumer that does not read them. Otherwise the finding is a warning.
 	Severe bool `protobuf:"varint,2,opt,name=severe,proto3" json:"severe,omitempty"`
@@ -647,7 +647,9 @@ type DescribeGroupsRequest struct {
 	// Return the offsets of the groups too.
 	Offsets bool `protobuf:"varint,2,opt,name=offsets,proto3" json:"offsets,omitempty"`
 	// Ask the broker about the groups that it owns.
-	Broker        bool `protobuf:"varint,3,opt,name=broker,proto3" json:"broker,omitempty"`
+	Broker bool `protobuf:"varint,3,opt,name=broker,proto3" json:"broker,omitempty"`
+	// Return the findings of the groups too. This waits for the lag of all groups.
+	Findings      bool `protobuf:"varint,4,opt,name=findings,proto3" json:"findings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -699,6 +701,13 @@ func (x *DescribeGroupsRequest) GetOffsets() bool {
 func (x *DescribeGroupsRequest) GetBroker() bool {
 	if x != nil {
 		return x.Broker
+	}
+	return false
+}
+
+func (x *DescribeGroupsRequest) GetFindings() bool {
+	if x != nil {
+		return x.Findings
 	}
 	return false
 }
@@ -783,7 +792,7 @@ type DescribedGroup struct {
 	// The time of the latest commit or reset among the offsets, in milliseconds since 1970, if offsets are requested.
 	// Absent if the group has none, or if the time is unknown.
 	LastCommitMs *int64 `protobuf:"varint,18,opt,name=last_commit_ms,json=lastCommitMs,proto3,oneof" json:"last_commit_ms,omitempty"`
-	// What needs attention, the most serious first, if offsets are requested.
+	// What needs attention, the most serious first, if findings are requested.
 	Findings      []*Finding `protobuf:"bytes,19,rep,name=findings,proto3" json:"findings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3101,11 +3110,12 @@ const file_admin_proto_rawDesc = "" +
 	"\x04text\x18\x03 \x01(\tR\x04text\x12\x1e\n" +
 	"\bsince_ms\x18\x04 \x01(\x03H\x00R\asinceMs\x88\x01\x01\x12\x18\n" +
 	"\acommand\x18\x05 \x01(\tR\acommandB\v\n" +
-	"\t_since_ms\"a\n" +
+	"\t_since_ms\"}\n" +
 	"\x15DescribeGroupsRequest\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\tR\x06groups\x12\x18\n" +
 	"\aoffsets\x18\x02 \x01(\bR\aoffsets\x12\x16\n" +
-	"\x06broker\x18\x03 \x01(\bR\x06broker\"Q\n" +
+	"\x06broker\x18\x03 \x01(\bR\x06broker\x12\x1a\n" +
+	"\bfindings\x18\x04 \x01(\bR\bfindings\"Q\n" +
 	"\x16DescribeGroupsResponse\x127\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1f.kcoord.admin.v1.DescribedGroupR\x06groups\"\xb9\x06\n" +
 	"\x0eDescribedGroup\x12\x14\n" +

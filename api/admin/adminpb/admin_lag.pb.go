@@ -162,7 +162,7 @@ type SurveyGroupsResponse struct {
 	Lost *GroupFindings `protobuf:"bytes,16,opt,name=lost,proto3" json:"lost,omitempty"`
 	// Groups with "uncommitted_partitions", or with records of an unknown age, by name.
 	Unknown *GroupFindings `protobuf:"bytes,17,opt,name=unknown,proto3" json:"unknown,omitempty"`
-	// The groups that have "findings", the most serious first, at most 20 of them. The fields above are older forms of this one.
+	// The groups that have "findings", the most urgent first, at most 20 of them. The fields above are older forms of this one.
 	Attention *GroupFindings `protobuf:"bytes,18,opt,name=attention,proto3" json:"attention,omitempty"`
 	// The topics with the most lag among the groups that match, at most 50 of them.
 	TopicTotals []*TopicTotals `protobuf:"bytes,19,rep,name=topic_totals,json=topicTotals,proto3" json:"topic_totals,omitempty"`

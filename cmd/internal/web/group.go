@@ -70,7 +70,7 @@ func loadGroup(ctx context.Context, v *view) any {
 	)
 	// The call with offsets waits for the broker, which may be down.
 	fetch(ctx, v, "the group", &quick, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Broker: true})
-	fetch(ctx, v, "the offsets", &full, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Broker: true, Offsets: true})
+	fetch(ctx, v, "the offsets", &full, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Broker: true, Offsets: true, Findings: true})
 	fetch(ctx, v, "the lag", &lag, v.api.ListGroupLag, &adminpb.ListGroupLagRequest{Group: g.ID, SinceMs: since})
 	// Each call for changes of offsets judges the group's whole history, so there is only one.
 	fetch(ctx, v, "the history", &changes, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{

@@ -90,7 +90,7 @@ func (d *describeCommand) describe(ctx context.Context, api cli.API) (*adminpb.D
 	all := &adminpb.DescribeGroupsResponse{}
 	for _, ids := range slices.AppendSeq([][]string{own}, slices.Chunk(brokers, brokerGroupsAtOnce)) {
 		callCtx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
-		resp, err := api.DescribeGroups(callCtx, &adminpb.DescribeGroupsRequest{Groups: ids, Offsets: true, Broker: true})
+		resp, err := api.DescribeGroups(callCtx, &adminpb.DescribeGroupsRequest{Groups: ids, Offsets: true, Broker: true, Findings: true})
 		cancel()
 		if err != nil {
 			return nil, err
