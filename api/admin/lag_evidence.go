@@ -24,7 +24,7 @@ import (
 // suspects are the parts of a snapshot that need more facts.
 type suspects struct {
 	lateTopics map[string]bool
-	// late has the late groups whose history matters. positions has the slowest partitions of those that may have consumers.
+	// late has the late groups whose history matters. positions has the late partitions of those that may have consumers.
 	late      []string
 	positions map[lag.Position]bool
 
@@ -50,8 +50,13 @@ func (s lagSource) findSuspects(snapshot *lag.Snapshot) *suspects {
 				found.lateTopics[t.Name] = true
 			}
 		}
-		if g.Members > 0 || g.At().Sub(g.Committed()) < diagnosis.MaxPause {
-			found.late, found.positions[lag.PositionOf(new(g.Slowest()))] = append(found.late, g.ID), true
+		if g.MayHaveConsumers() {
+			found.late = append(found.late, g.ID)
+			for p := range g.Late() {
+				found.positions[lag.PositionOf(&p)] = true
+			}
+		} else if g.At().Sub(g.Rebalanced()) < diagnosis.Late {
+			found.late = append(found.late, g.ID) // its consumer may crash again and again
 		} else if !g.IsAtBroker && g.Rebalanced().IsZero() && (&diagnosis.Retention{Since: g.RetainedSince(), Time: retention}).EndsSoon(g.At()) {
 			found.late = append(found.late, g.ID) // it may have had members long after its last commit
 		}

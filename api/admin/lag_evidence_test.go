@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
 
@@ -51,6 +54,23 @@ func TestFindBlockers(t *testing.T) {
 	got := lagSource{w.node, w.apiBroker}.findBlockers(t.Context(), map[lag.Position]bool{at(1, 10): true, at(1, 3): true, at(0, 9): true}, logs)
 	if b := got[at(1, 10)]; err != nil || len(got) != 1 || b == nil || b.TransactionalID != "ours" || b.Started.IsZero() {
 		t.Error(got, err)
+	}
+}
+
+func TestFindStanding(t *testing.T) {
+	now := time.UnixMilli(1_800_000_000_000)
+	var samples []history.Event
+	for minutes := int64(3); minutes > 0; minutes-- {
+		samples = append(samples, history.Event{At: now.Add(-time.Duration(minutes) * time.Minute), Changes: []history.Change{
+			{Topic: "t", After: history.Position{Offset: 10 - minutes}}, {Topic: "t", Partition: 1, After: history.Position{Offset: 500}},
+		}})
+	}
+	for offset, want := range map[int64]int32{500: 1, 501: 0} {
+		late := []diagnosis.Partition{{Topic: "t", Offset: 10, Committed: now}, {Topic: "t", Number: 1, Offset: offset, Committed: now}}
+		p, progress := findStanding(samples, late[0], slices.Values(late), now)
+		if p.Number != want || progress.StillSince.Equal(samples[0].At) != (want == 1) {
+			t.Errorf("at offset %d: %+v, %+v", offset, p, progress)
+		}
 	}
 }
 

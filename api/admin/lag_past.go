@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"time"
 
@@ -97,7 +98,8 @@ func (s lagSource) readPast(ctx context.Context, g *lag.Group, logs lag.Ranges, 
 		if err != nil {
 			return nil, err
 		}
-		past.Progress = progressOf(samples, &slowest, g.At())
+		slowest, past.Progress = findStanding(samples, slowest, g.Late(), g.At())
+		past.Position = lag.PositionOf(&slowest)
 		past.MembersSince, past.Reader = membersSince(rebalances, g.At()), s.readerOf(ctx, g, &slowest)
 	}
 	if withResets {
@@ -175,6 +177,22 @@ func membersSince(rebalances []history.Event, now time.Time) (since time.Time) {
 	return since
 }
 
+// findStanding returns a late partition whose offset has not moved for diagnosis.Late, and its progress. It prefers the
+// slowest partition, and also returns that one if all offsets move.
+func findStanding(samples []history.Event, slowest diagnosis.Partition, late iter.Seq[diagnosis.Partition], now time.Time) (diagnosis.Partition, diagnosis.Progress) {
+	isOld := func(t time.Time) bool { return !t.IsZero() && now.Sub(t) >= diagnosis.Late }
+	progress := progressOf(samples, &slowest, now)
+	if isOld(slowest.Committed) || isOld(progress.StillSince) {
+		return slowest, progress
+	}
+	for p := range late {
+		if other := progressOf(samples, &p, now); isOld(other.StillSince) {
+			return p, other
+		}
+	}
+	return slowest, progress
+}
+
 // progressOf compares the offset of a partition with its samples.
 func progressOf(samples []history.Event, p *diagnosis.Partition, now time.Time) (progress diagnosis.Progress) {
 	// A pace needs a span with several commits, but must be recent.
@@ -191,6 +209,9 @@ func progressOf(samples []history.Event, p *diagnosis.Partition, now time.Time) 
 		}
 		if age := now.Sub(e.At); progress.Earlier.IsZero() && minSpan <= age && age <= maxSpan {
 			progress.Earlier, progress.EarlierOffset = e.At, offset
+		}
+		if !isStill && now.Sub(e.At) >= minSpan {
+			break
 		}
 	}
 	return progress

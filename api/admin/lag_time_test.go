@@ -189,10 +189,10 @@ func TestFindingsAtFirstSight(t *testing.T) {
 				w.leave("flaps", w.join("flaps"))
 			}
 		}
-		want := `7m0s: stuck is stuck at offset 5 of orders-0, with a lag of 486 records. The partition belongs to client "c" at /10.0.0.7. kcoord groups describe stuck
+		want := `7m0s: stuck is stuck at offset 5 of orders-0, with a lag of 486 records. The partition belongs to client "c" at /10.0.0.7. kcoord groups history stuck
 2m0s: left has no members, and is 131 records and 2 minutes behind. kcoord groups history left
 0s: wrong one was reset. Its offsets went back by 470 records. kcoord offsets undo 'wrong one'
-4m0s: slow is 4 minutes behind, and reads more slowly than the records have arrived. kcoord groups describe slow
+4m0s: slow is 4 minutes behind, and reads more slowly than the records have arrived. kcoord offsets history slow
 0s: flaps has rebalanced 10 times in 51 seconds, and client "c" at /10.0.0.7 has caused 10 of these rebalances. The latest cause: a member left. kcoord groups history flaps`
 		if got := findingsOf(w, s); got != want {
 			w.t.Errorf("%s\nand not\n%s", got, want)

@@ -293,6 +293,24 @@ func TestLagWithoutRead(t *testing.T) {
 	}
 }
 
+func TestMarkerWithoutRead(t *testing.T) {
+	w := newHarness(t)
+	w.refuseReads()
+	w.newTopic("tx", batch{1, time.Hour, "commit"})
+	w.newTopic("plain", batch{2, time.Hour, ""})
+	w.commitTo("g", "plain", 0, 1)
+	w.commitTo("h", "tx", 0, 0)
+	for id, want := range map[string]int{"g": 1, "h": 0} {
+		w.expectLag(id, fmt.Sprint(2-want, " records, 0 lost, 60 min"))
+		source := lagSource{w.node, w.apiBroker}
+		s := new(lag.Cache).Fresh(t.Context(), source)
+		g, _ := source.find(s, id)
+		if f := s.Facts(&g); f.Unreadable != want || g.IsLate() != (want == 0) || (f.Age > 0) != (want == 0) {
+			t.Errorf("%s: %+v", id, f)
+		}
+	}
+}
+
 func TestLagWithoutSeconds(t *testing.T) {
 	w := newHarness(t)
 	w.apiBroker.SkipAges = true

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
 	"github.com/kcoord/kcoord/internal/panics"
 )
@@ -151,7 +152,7 @@ func (c *computation) run(source Source, previous *Snapshot, workers int) error 
 	if previous == nil {
 		previous = &Snapshot{shards: make([]shard, len(c.shards))}
 	}
-	err = divide(len(c.shards), workers, func(_, i int) { c.subtract(&c.shards[i], previous.shards[i]) })
+	err = divide(len(c.shards), workers, func(_, i int) { c.subtract(&c.shards[i], previous.shards[i], previous.topics) })
 	if err == nil && investigator != nil {
 		c.evidence = investigator.Investigate(c.Snapshot, byName, previous.evidence)
 	}
@@ -309,15 +310,23 @@ func (c *computation) index(topic string, isOwn bool) int64 {
 	return i
 }
 
-// subtract replaces the offsets of a shard with their lags. The argument old is the shard in the previous snapshot.
-func (c *computation) subtract(s *shard, old shard) {
+// subtract replaces the offsets of a shard with their lags. The arguments old and oldTopics are from the previous snapshot.
+func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
 	var (
-		data, topics, partitions varints
-		hasUnknown, hasLost      bool
+		data, topics, partitions, late varints
+		hasUnknown, hasLost            bool
 	)
 	for i, p := range s.groups {
 		r := varints(s.data[p.at:])
-		g := Group{activity: readActivity(&r, millis(c.Began)), now: c.now}
+		g := Group{activity: readActivity(&r, millis(c.Began)), now: c.now, names: c.topics, late: late[:0]}
+		for len(old.groups) > 0 && old.groups[0].id < p.id {
+			old.groups = old.groups[1:]
+		}
+		var previous Group
+		if len(old.groups) > 0 && old.groups[0].id == p.id {
+			previous = old.group(old.groups[0], oldTopics)
+		}
+		firstCommits := previous.firstCommits()
 		topics = topics[:0]
 		for topic := r.next(); topic != end; topic = r.next() {
 			var sum Total
@@ -335,8 +344,14 @@ func (c *computation) subtract(s *shard, old shard) {
 				if one.partitions == 0 {
 					continue
 				}
-				if one.age > 0 {
-					g.consider(slowest{topic, partition, offset, one.records, one.age, committed})
+				if one.recordAge > 0 {
+					waiting := slowest{topic, partition, offset, one.records, one.age, committed}
+					if first, isKnown := firstCommits[waiting.position(c.topics)]; isKnown {
+						waiting.committed = min(committed, first)
+					}
+					g.consider(waiting)
+				} else if one.age >= diagnosis.Late.Milliseconds() {
+					g.unreadable++
 				}
 				sum.Add(one)
 				g.Add(one)
@@ -356,15 +371,8 @@ func (c *computation) subtract(s *shard, old shard) {
 			g.age = unknownAge
 		}
 		hasUnknown, hasLost = hasUnknown || g.unknown() > 0, hasLost || g.lost+g.maybeLost > 0
-		for len(old.groups) > 0 && old.groups[0].id < p.id {
-			old.groups = old.groups[1:]
-		}
-		var previous Group
-		if len(old.groups) > 0 && old.groups[0].id == p.id {
-			previous = old.group(old.groups[0], nil)
-		}
 		g.follow(&previous)
-		s.groups[i].at = len(data)
+		s.groups[i].at, late = len(data), g.late
 		g.appendTo(&data)
 		data = append(data, topics...)
 		data.add(end)

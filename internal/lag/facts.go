@@ -71,21 +71,30 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 	f := diagnosis.Facts{
 		Group: g.ID, Members: g.Members, MirrorProblem: e.MirrorProblems[g.ID],
 		Committed: g.Committed(), Rebalanced: g.Rebalanced(), RebalancingSince: timeOf(g.rebalancingSince),
-		Records: g.records, Lost: g.lost, Age: duration(g.age), LacksAges: !s.HasAges, Slowest: g.Slowest(),
-		Uncommitted: g.Uncommitted, BeyondEnd: g.BeyondEnd, WithoutEnd: g.WithoutEnd, WithoutAge: g.WithoutAge,
+		Records: g.records, Lost: g.lost, Age: duration(g.recordAge), WaitingSince: timeOf(g.waitingSince), LacksAges: !s.HasAges, Slowest: g.Slowest(),
+		Uncommitted: g.Uncommitted, BeyondEnd: g.BeyondEnd, WithoutEnd: g.WithoutEnd, WithoutAge: g.WithoutAge, Unreadable: int(g.unreadable),
 	}
 	if g.IsAtBroker && g.watchProblem != nil {
 		f.Unjudged = g.watchProblem.Error()
 	} else if e.Failure != nil {
 		f.Unjudged = e.Failure.Error()
 	}
-	f.Trend, f.HasTrend = g.Change()
-	offsets, retained, position := e.OwnRetention, g.retainedSince, PositionOf(&f.Slowest)
+	if f.Trend, f.HasTrend = g.Change(); f.HasTrend {
+		f.TrendPause = float64(g.sample().pause-g.older.pause) / float64(g.now-g.older.at)
+	}
+	offsets, retained := e.OwnRetention, g.retainedSince
 	if g.IsAtBroker {
 		offsets, f.RebalancingSince = e.BrokerRetention, e.Rebalancing[g.ID].Since
 	}
 	if past := e.Pasts[g.ID]; past != nil {
-		if f.Past, f.IsPastUnread = past.Past, past.ReadAt.IsZero(); past.Position != position || !past.Rebalanced.Equal(f.Rebalanced) {
+		if past.Position != PositionOf(&f.Slowest) && g.slowest.quietFor(g.now) == 0 && !past.StillSince.IsZero() { // the history knows better
+			for p := range g.Late() {
+				if PositionOf(&p) == past.Position {
+					f.Slowest = p
+				}
+			}
+		}
+		if f.Past, f.IsPastUnread = past.Past, past.ReadAt.IsZero(); past.Position != PositionOf(&f.Slowest) || !past.Rebalanced.Equal(f.Rebalanced) {
 			f.Past.Progress = diagnosis.Progress{}
 		}
 		if g.Members == 0 && g.rebalanced == 0 {
@@ -93,7 +102,7 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 		}
 	}
 	if f.Age >= diagnosis.Late {
-		f.Blocker, f.RecordRetention = e.Blockers[position], e.firstToExpire(g)
+		f.Blocker, f.RecordRetention = e.Blockers[PositionOf(&f.Slowest)], e.firstToExpire(g)
 		f.OffsetRetention = diagnosis.Retention{Since: timeOf(retained), Time: offsets.Time, Unknown: offsets.Unknown}
 	}
 	return f
@@ -107,7 +116,7 @@ func (e *Evidence) firstToExpire(g *Group) (first diagnosis.Retention) {
 			continue
 		}
 		setting := e.RecordRetention[t.Name]
-		r := diagnosis.Retention{Topic: t.Name, Since: timeOf(g.now - t.age), Time: setting.Time, Unknown: setting.Unknown}
+		r := diagnosis.Retention{Topic: t.Name, Since: timeOf(g.now - t.recordAge), Time: setting.Time, Unknown: setting.Unknown}
 		if r.Unknown != "" {
 			unknown = r
 		} else if r.Time > 0 && (first.Time == 0 || r.Since.Add(r.Time).Before(first.Since.Add(first.Time))) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
 
 const (
@@ -26,14 +27,20 @@ type Group struct {
 	WithoutEnd  int // a broker has not reported their range
 	WithoutAge  int // records wait, but their age is unknown
 
+	unreadable int64 // the number of partitions with a single old offset that kcoord may not read
+
 	// Times are in milliseconds since 1970.
 	now          int64
 	slowest      slowest
-	quiet        int64 // the number of late partitions without a recent commit
+	quiet        int64 // the number of late partitions whose offset stands
 	stillSince   int64 // when the slowest offset last moved or the group got members, or later
+	triedSince   int64 // for diagnosis.Partition.TriedSince; 0: none
+	waitingSince int64 // no waiting record has arrived earlier, whatever its timestamp says; 0: unknown
 	watchProblem error // why the broker's groups in its shard may be out of date
 	old, older   sample
 
+	// late has a value of type slowest for each late partition, if the group may have consumers.
+	late varints
 	// For each topic: its index in names, its Total, the numbers of uncommitted and of all unknown partitions, the size
 	// of its partitions in bytes, and the partitions. Then the value end.
 	topics varints
@@ -42,10 +49,23 @@ type Group struct {
 
 func (g *Group) unknown() int { return g.Uncommitted + g.BeyondEnd + g.WithoutEnd + g.WithoutAge }
 
-// slowest is the partition that is most likely stuck. Its age is 0 if no record waits.
+// slowest is a partition that may be stuck. Its age is 0 if no record waits. The time is that of the earliest known commit of its offset.
 type slowest struct{ topic, partition, offset, records, age, committed int64 }
 
-// quietFor returns how long a record has waited without a commit, or 0 if that is not long.
+// appendTo appends the numbers that readSlowest reads. The commit time is relative to base.
+func (p *slowest) appendTo(v *varints, base int64) {
+	v.add(p.topic, p.partition, p.offset, p.records, p.age, base-p.committed)
+}
+
+func readSlowest(v *varints, base int64) slowest {
+	return slowest{v.next(), v.next(), v.next(), v.next(), v.next(), base - v.next()}
+}
+
+func (p *slowest) position(names []string) Position {
+	return Position{timeline.Partition{Topic: names[p.topic], Number: int32(p.partition)}, p.offset}
+}
+
+// quietFor returns how long a record has waited while the offset stood, or 0 if that is not long.
 func (p *slowest) quietFor(now int64) int64 {
 	if d := min(p.age, now-p.committed); p.committed > 0 && d >= diagnosis.Late.Milliseconds() {
 		return d
@@ -53,7 +73,7 @@ func (p *slowest) quietFor(now int64) int64 {
 	return 0
 }
 
-// consider prefers a partition without recent commits, because the one with the oldest record may well advance.
+// consider prefers a partition whose offset stands, because the one with the oldest record may well advance.
 func (g *Group) consider(p slowest) {
 	quiet, longest := p.quietFor(g.now), g.slowest.quietFor(g.now)
 	if quiet > 0 {
@@ -62,27 +82,84 @@ func (g *Group) consider(p slowest) {
 	if quiet > longest || quiet == longest && p.age > g.slowest.age {
 		g.slowest = p
 	}
+	if p.age >= diagnosis.Late.Milliseconds() && g.MayHaveConsumers() {
+		p.appendTo(&g.late, g.committed)
+	}
+}
+
+// MayHaveConsumers reports whether the group has members, or has committed lately.
+func (g *Group) MayHaveConsumers() bool {
+	return g.Members > 0 || g.now-g.committed < diagnosis.MaxPause.Milliseconds()
+}
+
+func (g *Group) latePartitions(yield func(slowest) bool) {
+	for r := g.late; len(r) > 0; {
+		if !yield(readSlowest(&r, g.committed)) {
+			return
+		}
+	}
+}
+
+// firstCommits returns the earliest known commit of each late offset. A consumer may commit the same offset again and again.
+func (g *Group) firstCommits() map[Position]int64 {
+	if len(g.late) == 0 {
+		return nil
+	}
+	commits := map[Position]int64{}
+	for p := range g.latePartitions {
+		commits[p.position(g.names)] = p.committed
+	}
+	return commits
 }
 
 // sample is an earlier lag.
-type sample struct{ at, records int64 }
+type sample struct {
+	at, records int64
+	pause       int64 // the time since the group's latest commit; 0 if unknown
+}
 
-// follow continues the trend of the previous computation.
+func (g *Group) sample() sample {
+	s := sample{at: g.now, records: g.records}
+	if g.committed > 0 {
+		s.pause = g.now - g.committed
+	}
+	return s
+}
+
+// follow continues the trend and the clocks of the previous computation.
 func (g *Group) follow(previous *Group) {
-	current := sample{g.now, g.records}
+	current := g.sample()
 	g.old, g.older, g.stillSince = current, current, g.now
 	if g.slowest.committed > 0 {
 		g.stillSince = min(max(g.slowest.committed, g.rebalanced), g.now)
 	}
+	if g.WithoutAge+g.BeyondEnd == 0 {
+		g.waitingSince = g.now - g.recordAge
+	}
 	if previous.partitions != g.partitions || previous.now == 0 { // a change of the sum would be no trend
 		return
 	}
+	g.waitingSince = max(g.waitingSince, previous.waitingSince)
 	if g.old, g.older = previous.old, previous.older; g.now-g.old.at >= trendStep {
 		g.old, g.older = current, g.old
 	}
-	a, b := &g.slowest, &previous.slowest // the indexes of their topics are not comparable
-	if b.age > 0 && a.partition == b.partition && a.offset == b.offset && (g.Members > 0) == (previous.Members > 0) {
+	a, b := &g.slowest, &previous.slowest
+	if a.age == 0 || b.age == 0 {
+		return
+	}
+	isStill := a.position(g.names) == b.position(previous.names)
+	if isStill && (g.Members > 0) == (previous.Members > 0) {
 		g.stillSince = min(g.stillSince, previous.stillSince)
+	}
+	// A member may also have come and gone between the two computations.
+	hasJoined := previous.Members == 0 && (g.Members > 0 || previous.rebalanced > 0 && g.rebalanced > previous.rebalanced)
+	switch {
+	case previous.triedSince > 0 && (isStill || a.committed > 0 && a.committed <= previous.triedSince):
+		g.triedSince = previous.triedSince
+	case isStill && previous.Stalled() >= diagnosis.Late:
+		g.triedSince = previous.stillSince
+	case isStill && hasJoined:
+		g.triedSince = max(g.rebalanced, previous.now)
 	}
 }
 
@@ -90,10 +167,14 @@ func (g *Group) follow(previous *Group) {
 func (g *Group) appendTo(v *varints) {
 	g.Total.appendTo(v)
 	g.activity.appendTo(v, g.now)
-	v.add(int64(g.Uncommitted), int64(g.BeyondEnd), int64(g.WithoutEnd), int64(g.WithoutAge),
-		g.now-g.old.at, g.old.records-g.records, g.now-g.older.at, g.older.records-g.records, g.slowest.age)
-	if p := &g.slowest; p.age > 0 {
-		v.add(p.topic, p.partition, p.offset, p.records, g.committed-p.committed, g.quiet, g.now-g.stillSince)
+	v.add(int64(g.Uncommitted), int64(g.BeyondEnd), int64(g.WithoutEnd), int64(g.WithoutAge), g.unreadable, g.now-g.waitingSince)
+	for _, s := range [...]sample{g.old, g.older} {
+		v.add(g.now-s.at, s.records-g.records, s.pause)
+	}
+	if g.recordAge > 0 {
+		g.slowest.appendTo(v, g.committed)
+		v.add(g.quiet, g.now-g.stillSince, g.triedSince, int64(len(g.late)))
+		*v = append(*v, g.late...)
 	}
 }
 
@@ -102,11 +183,14 @@ func (s shard) group(p position, names []string) Group {
 	g.Total = readTotal(&r)
 	g.activity = readActivity(&r, s.now)
 	g.Uncommitted, g.BeyondEnd, g.WithoutEnd, g.WithoutAge = int(r.next()), int(r.next()), int(r.next()), int(r.next())
-	g.old = sample{s.now - r.next(), g.records + r.next()}
-	g.older = sample{s.now - r.next(), g.records + r.next()}
-	if age := r.next(); age > 0 {
-		g.slowest = slowest{r.next(), r.next(), r.next(), r.next(), age, g.committed - r.next()}
-		g.quiet, g.stillSince = r.next(), s.now-r.next()
+	g.unreadable, g.waitingSince = r.next(), s.now-r.next()
+	g.old = sample{s.now - r.next(), g.records + r.next(), r.next()}
+	g.older = sample{s.now - r.next(), g.records + r.next(), r.next()}
+	if g.recordAge > 0 {
+		g.slowest = readSlowest(&r, g.committed)
+		g.quiet, g.stillSince, g.triedSince = r.next(), s.now-r.next(), r.next()
+		size := r.next()
+		g.late, r = r[:size], r[size:]
 	}
 	g.topics = r
 	return g
@@ -127,9 +211,25 @@ func (g *Group) Slowest() diagnosis.Partition {
 	if p.age == 0 {
 		return diagnosis.Partition{}
 	}
+	found := g.partition(p)
+	found.StillSince, found.TriedSince, found.Others = timeOf(g.stillSince), timeOf(g.triedSince), int(max(g.quiet-1, 0))
+	return found
+}
+
+// Late returns the late partitions if the group may have consumers. They lack the fields that only Slowest sets.
+func (g *Group) Late() iter.Seq[diagnosis.Partition] {
+	return func(yield func(diagnosis.Partition) bool) {
+		for p := range g.latePartitions {
+			if !yield(g.partition(&p)) {
+				return
+			}
+		}
+	}
+}
+
+func (g *Group) partition(p *slowest) diagnosis.Partition {
 	return diagnosis.Partition{
-		Topic: g.names[p.topic], Number: int32(p.partition), Offset: p.offset, Records: p.records, Age: duration(p.age),
-		Committed: timeOf(p.committed), StillSince: timeOf(g.stillSince), Others: int(max(g.quiet-1, 0)),
+		Topic: g.names[p.topic], Number: int32(p.partition), Offset: p.offset, Records: p.records, Age: duration(p.age), Committed: timeOf(p.committed),
 	}
 }
 

@@ -12,6 +12,8 @@ type Total struct {
 	age        int64 // the highest known one, in milliseconds; unknownAge only if no known one is above 0
 	lost       int64 // the sum
 	maybeLost  int64 // the sum
+	// recordAge is like age, but leaves out the partitions in which only a marker may wait. It is 0 if unknown.
+	recordAge int64
 }
 
 const unknownAge = -1
@@ -37,6 +39,9 @@ func Of(offset int64, log Range, line *timeline.Line, at int64) Total {
 	if line != nil {
 		if age, isKnown := line.Age(offset, at); isKnown {
 			t.age = age
+			if t.records > 1 || !line.IsDenied() { // only a read can tell a last record from a marker
+				t.recordAge = age
+			}
 		}
 	}
 	return t
@@ -49,12 +54,19 @@ func (t *Total) Add(other Total) {
 	}
 	t.partitions, t.records = t.partitions+other.partitions, t.records+other.records
 	t.lost, t.maybeLost = t.lost+other.lost, t.maybeLost+other.maybeLost
+	t.recordAge = max(t.recordAge, other.recordAge)
 }
 
 // appendTo appends the numbers that readTotal reads.
-func (t Total) appendTo(v *varints) { v.add(t.partitions, t.records, t.age, t.lost, t.maybeLost) }
+func (t Total) appendTo(v *varints) {
+	v.add(t.partitions, t.records, t.age, t.lost, t.maybeLost, t.age-t.recordAge)
+}
 
-func readTotal(v *varints) Total { return Total{v.next(), v.next(), v.next(), v.next(), v.next()} }
+func readTotal(v *varints) Total {
+	t := Total{partitions: v.next(), records: v.next(), age: v.next(), lost: v.next(), maybeLost: v.next()}
+	t.recordAge = t.age - v.next()
+	return t
+}
 
 // isOlder compares ages. An unknown age is higher than 0, but lower than all others.
 func (t Total) isOlder(other Total) bool {
@@ -80,7 +92,7 @@ func (t Total) Age() (millis int64, isKnown bool) {
 }
 
 // IsLate reports whether a record has waited for diagnosis.Late.
-func (t Total) IsLate() bool { return t.age >= diagnosis.Late.Milliseconds() }
+func (t Total) IsLate() bool { return t.recordAge >= diagnosis.Late.Milliseconds() }
 
 // Seconds is like Age, but returns nil if the age is unknown.
 func (t Total) Seconds() *float64 {

@@ -10,9 +10,11 @@ const (
 	Late = time.Minute
 	// MaxPause is the longest time between two commits of a consumer that is no member. It is Flink's default timeout for a checkpoint.
 	MaxPause = 10 * time.Minute
-	// abandoned is how long a group without members is reported after its last commit or member.
-	abandoned     = 24 * time.Hour
+	// maxAbsence is the time after its last commit or member from which a group counts as abandoned.
+	maxAbsence    = 24 * time.Hour
 	longRebalance = 30 * time.Second
+	// tolerance is the share of the arriving records by which a consumer may seem too slow.
+	tolerance = 0.1
 	// ResetWindow is how long a reset is reported.
 	ResetWindow = time.Hour
 
@@ -38,11 +40,13 @@ const (
 	RepeatedRebalances Kind = "repeated-rebalances"
 	LongRebalance      Kind = "long-rebalance"
 	NotMirrored        Kind = "not-mirrored"
+	Abandoned          Kind = "abandoned"
 	NotJudged          Kind = "not-judged"
 )
 
 var kinds = []Kind{
-	LostRecords, Stuck, NoMembers, RecordsExpireSoon, OffsetsExpireSoon, WasReset, FallingBehind, RepeatedRebalances, LongRebalance, NotMirrored, NotJudged,
+	LostRecords, Stuck, NoMembers, RecordsExpireSoon, OffsetsExpireSoon, WasReset, FallingBehind, RepeatedRebalances, LongRebalance, NotMirrored,
+	Abandoned, NotJudged,
 }
 
 // Rank is lower for more serious kinds.
@@ -55,6 +59,22 @@ func (k Kind) IsSevere() bool { return k == LostRecords || k == Stuck || k == No
 type Finding struct {
 	Kind  Kind
 	Since time.Time // it may have begun earlier; zero: unknown
+}
+
+// Urgency is lower for a group that needs attention sooner. Groups with consumers come first, because a dead group may keep its
+// findings for a long time. The findings are a result of Diagnose, and not empty.
+func Urgency(f *Facts, findings []Finding) int {
+	has := func(k Kind) bool { return slices.ContainsFunc(findings, func(f Finding) bool { return f.Kind == k }) }
+	worst, isRead, class := findings[0].Kind, f.Members > 0 || has(Stuck) || has(FallingBehind), 3
+	switch {
+	case isRead && worst.IsSevere():
+		class = 0
+	case has(NoMembers):
+		class = 1
+	case isRead && worst != NotJudged, worst == WasReset: // consumers are stopped for a reset
+		class = 2
+	}
+	return class*len(kinds) + worst.Rank()
 }
 
 // Diagnose returns the findings of a group at a time, the most serious first.
@@ -80,7 +100,7 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 		add(WasReset, at)
 	}
 	if isBehind, _ := f.fallsBehind(now); isBehind && !isStuck {
-		add(FallingBehind, later(now.Add(-f.Age), f.Rebalanced, f.Past.Reset.At))
+		add(FallingBehind, later(f.arrival(f.Age, now), f.Rebalanced, f.Past.Reset.At))
 	}
 	if s := f.storm(now); s.total > 0 {
 		add(RepeatedRebalances, s.since)
@@ -90,6 +110,9 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	}
 	if f.MirrorProblem != "" {
 		add(NotMirrored, time.Time{})
+	}
+	if since, is := f.abandonedSince(now); is {
+		add(Abandoned, since)
 	}
 	if f.doubt(now) != noDoubt {
 		add(NotJudged, time.Time{})
@@ -107,6 +130,16 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
+// arrival returns the time since which a record of some age has waited.
+func (f *Facts) arrival(age time.Duration, now time.Time) time.Time {
+	return later(now.Add(-age), f.WaitingSince)
+}
+
+// isLate reports whether a record of some age has waited for the time Late.
+func (f *Facts) isLate(age time.Duration, now time.Time) bool {
+	return now.Sub(f.arrival(age, now)) >= Late
+}
+
 // hasConsumers reports whether the group has members, or consumers that assign their partitions themselves and keep committing.
 func (f *Facts) hasConsumers(now time.Time) bool {
 	return f.Members > 0 || f.hasOutsiderCommitted() && now.Sub(f.Committed) < MaxPause
@@ -121,10 +154,10 @@ func (f *Facts) hasOutsiderCommitted() bool {
 // stuckSince returns the time since which a record has waited in the slowest partition, while its offset has not moved.
 func (f *Facts) stuckSince(now time.Time) (since time.Time, isStuck bool) {
 	p := &f.Slowest
-	if p.Age < Late || !f.hasConsumers(now) {
+	if !f.isLate(p.Age, now) || !f.hasConsumers(now) {
 		return since, false
 	}
-	arrived := now.Add(-p.Age)
+	arrived := f.arrival(p.Age, now)
 	if f.isBlocked(now) {
 		return later(arrived, f.Blocker.Started), true
 	}
@@ -139,24 +172,49 @@ func (f *Facts) stuckSince(now time.Time) (since time.Time, isStuck bool) {
 	} else if f.Past.MembersSince.IsZero() {
 		since = later(since, f.Rebalanced)
 	}
-	since = later(arrived, earlier(later(since, f.Past.MembersSince), p.StillSince))
+	since = earlier(later(since, f.Past.MembersSince), p.StillSince)
+	since = later(arrived, earlier(since, f.triedSince(now)))
 	return since, now.Sub(since) >= Late
 }
 
-// isBlocked ignores a transaction that has just begun, because its records may have old timestamps.
+// triedSince returns the time since which members have failed to move the slowest offset, or zero. Later joins and leaves do not
+// change it, so that a consumer in a crash loop gets no new grace with each of them.
+func (f *Facts) triedSince(now time.Time) (since time.Time) {
+	p, rebalances := &f.Slowest, f.Past.Rebalances
+	arrived := f.arrival(p.Age, now)
+	if stands := earlier(p.Committed, f.Past.StillSince); !stands.IsZero() {
+		late := later(stands, arrived).Add(Late)
+		i := slices.IndexFunc(rebalances, func(r Rebalance) bool { return r.Members > 0 && !r.At.Before(late) })
+		if i >= 0 && slices.ContainsFunc(rebalances[i:], func(r Rebalance) bool { return r.Members == 0 }) {
+			since = rebalances[i].At
+		}
+	}
+	if since = earlier(since, p.TriedSince); since.IsZero() {
+		return since
+	}
+	return later(since, arrived)
+}
+
+// isBlocked ignores a transaction that may have just begun, because its records may have old timestamps.
 func (f *Facts) isBlocked(now time.Time) bool {
-	return f.Blocker != nil && now.Sub(f.Blocker.Started) >= Late
+	return f.Blocker != nil && !f.Blocker.Started.IsZero() && now.Sub(f.Blocker.Started) >= Late
 }
 
 // desertedSince returns the time since which nobody has read the records that wait.
 func (f *Facts) desertedSince(now time.Time) (since time.Time, isDeserted bool) {
-	if f.Age < Late || f.hasConsumers(now) || now.Sub(later(f.Committed, f.Rebalanced)) >= abandoned {
+	if !f.isLate(f.Age, now) || f.hasConsumers(now) || now.Sub(later(f.Committed, f.Rebalanced)) >= maxAbsence {
 		return since, false
 	}
 	if since = f.Committed; f.haveMembersLeft() {
 		since = f.Rebalanced
 	}
-	return since, now.Sub(since) >= Late
+	return since, now.Sub(earlier(since, f.triedSince(now))) >= Late
+}
+
+// abandonedSince returns the time of the last commit or member of a late group, if that is long ago.
+func (f *Facts) abandonedSince(now time.Time) (since time.Time, isAbandoned bool) {
+	since = later(f.Committed, f.Rebalanced)
+	return since, f.isLate(f.Age, now) && f.Members == 0 && !since.IsZero() && now.Sub(since) >= maxAbsence
 }
 
 // haveMembersLeft reports whether members were the last consumers of a group that has none now.
@@ -173,17 +231,17 @@ func (r *Retention) soonFrom() time.Time { return r.Since.Add(r.Time - min(r.Tim
 func (f *Facts) fallsBehind(now time.Time) (does, isKnown bool) {
 	p := &f.Slowest
 	switch {
-	case f.Age < Late, !f.hasConsumers(now), f.Members == 0 && now.Sub(f.Committed) >= Late: // the lag always grows between two commits
+	case !f.isLate(f.Age, now), !f.hasConsumers(now), f.Members == 0 && now.Sub(f.Committed) >= Late: // the lag always grows between two commits
 		return false, true
 	case f.HasTrend:
-		return f.Trend > 0, true
+		arriving := float64(f.Records) / f.Age.Minutes()
+		return f.Trend > 0 && float64(f.Trend) > (tolerance+f.TrendPause)*arriving, true
 	case f.Past.Earlier.IsZero() || p.Age < Late:
 		return false, false
 	}
 	// The waiting records have arrived within their age. That is the pace that the consumer needs.
-	const tolerance = 0.9
 	pace := float64(p.Offset-f.Past.EarlierOffset) / now.Sub(f.Past.Earlier).Seconds()
-	return pace < tolerance*float64(p.Records)/p.Age.Seconds(), true
+	return pace < (1-tolerance)*float64(p.Records)/p.Age.Seconds(), true
 }
 
 // storm describes repeated rebalances. The zero value means that there are none.
@@ -229,6 +287,7 @@ const (
 	isBeyondEnd
 	lacksCommits
 	lacksAges
+	lacksRead
 	lacksPast
 	lacksTimes
 	lacksTrend
@@ -249,9 +308,11 @@ func (f *Facts) doubt(now time.Time) doubt {
 		return lacksCommits
 	case f.WithoutAge > 0, f.LacksAges && f.Records > 0:
 		return lacksAges
+	case f.Unreadable > 0:
+		return lacksRead
 	case f.IsPastUnread:
 		return lacksPast
-	case f.Age < Late:
+	case !f.isLate(f.Age, now):
 		return noDoubt
 	}
 	_, isStuck := f.stuckSince(now)

@@ -25,6 +25,16 @@ func (f *Facts) lastCommit(d time.Duration) {
 	f.Committed, f.Slowest.Committed, f.Slowest.StillSince = ago(d), ago(d), ago(d)
 }
 
+// crashLoop gives the group an old offset, and one rebalance a minute up to now. The arguments are the numbers of members.
+func (f *Facts) crashLoop(members ...int) {
+	f.lastCommit(30 * minute)
+	for i, n := range members {
+		f.Past.Rebalances = append(f.Past.Rebalances, Rebalance{At: ago(time.Duration(len(members)-1-i) * minute), Count: 1, Members: n})
+		f.Members = n
+	}
+	f.Rebalanced, f.Past.MembersSince, f.Slowest.StillSince = now, now, now
+}
+
 // rebalances returns one rebalance every ten seconds, up to now.
 func rebalances(n int, client func(i int) string, members func(i int) int) (all []Rebalance) {
 	for i := range n {
@@ -43,7 +53,7 @@ func TestDiagnose(t *testing.T) {
 		"late, but steady":   {func(*Facts) {}, "", ""},
 		"a second behind":    {func(f *Facts) { f.Age, f.Slowest.Age, f.Trend = second, second, 99; f.lastCommit(hour) }, "", ""},
 		"no commit":          {func(f *Facts) { f.lastCommit(8 * minute); f.Past.Reader = Client{"c", "/h"} }, "stuck 8m0s", `t-2, with a lag of 600 records. The partition belongs to client "c" at /h.`},
-		"idle until lately":  {func(f *Facts) { f.lastCommit(day) }, "stuck 10m0s", "kcoord groups describe 'a b'"},
+		"idle until lately":  {func(f *Facts) { f.lastCommit(day) }, "stuck 10m0s", "kcoord groups history 'a b'"},
 		"repeats its offset": {func(f *Facts) { f.Past.StillSince, f.Trend = ago(7*minute), 60 }, "stuck 7m0s", ""},
 		"has just started": {func(f *Facts) {
 			f.Rebalanced, f.Past.StillSince, f.Past.MembersSince = ago(second), ago(hour), ago(second)
@@ -51,20 +61,29 @@ func TestDiagnose(t *testing.T) {
 		"stuck through a rebalance": {func(f *Facts) {
 			f.Rebalanced, f.Past.StillSince, f.Past.MembersSince = ago(second), ago(5*minute), ago(hour)
 		}, "stuck 5m0s", ""},
-		"blocked":               {func(f *Facts) { f.Blocker = &Blocker{TransactionalID: "x y", Started: ago(8 * minute)} }, "stuck 8m0s", "kcoord txns describe 'x y'"},
-		"blocked at the broker": {func(f *Facts) { f.Blocker = &Blocker{TransactionalID: "x", IsAtBroker: true} }, "stuck 10m0s", "owns. kcoord groups describe"},
-		"blocked by a stranger": {func(f *Facts) { f.Blocker = &Blocker{ProducerID: 7} }, "stuck 10m0s", "producer 7. kcoord txns find-hanging"},
-		"a new transaction":     {func(f *Facts) { f.Blocker = &Blocker{Started: ago(second)} }, "", ""},
+		"blocked":                {func(f *Facts) { f.Blocker = &Blocker{TransactionalID: "x y", Started: ago(8 * minute)} }, "stuck 8m0s", "kcoord txns describe 'x y'"},
+		"blocked at the broker":  {func(f *Facts) { f.Blocker = &Blocker{TransactionalID: "x", IsAtBroker: true, Started: ago(hour)} }, "stuck 10m0s", "owns. kcoord groups describe"},
+		"blocked by a stranger":  {func(f *Facts) { f.Blocker = &Blocker{ProducerID: 7}; f.lastCommit(3 * minute) }, "stuck 3m0s", "producer 7. kcoord txns find-hanging"},
+		"a new transaction":      {func(f *Facts) { f.Blocker = &Blocker{Started: ago(second)} }, "", ""},
+		"an unknown start":       {func(f *Facts) { f.Blocker = &Blocker{ProducerID: 7} }, "", ""},
+		"an old timestamp":       {func(f *Facts) { f.WaitingSince, f.Trend = ago(15*second), 60; f.lastCommit(hour) }, "", ""},
+		"an old timestamp waits": {func(f *Facts) { f.WaitingSince = ago(2 * minute); f.lastCommit(hour) }, "stuck 2m0s", ""},
+
+		"a crash loop, up":   {func(f *Facts) { f.crashLoop(1, 0, 1) }, "stuck 2m0s", ""},
+		"a crash loop, down": {func(f *Facts) { f.crashLoop(1, 0, 1, 0) }, "no-members 0s", ""},
+		"the first start":    {func(f *Facts) { f.crashLoop(0, 1) }, "", ""},
 
 		"members have left":      {func(f *Facts) { f.Members, f.Rebalanced = 0, ago(2*minute); f.lastCommit(3 * minute) }, "no-members 2m0s", "has no members, and"},
 		"members have just left": {func(f *Facts) { f.Members, f.Rebalanced = 0, now }, "", ""},
-		"abandoned":              {func(f *Facts) { f.Members, f.Rebalanced = 0, ago(day); f.lastCommit(day) }, "", ""},
+		"abandoned":              {func(f *Facts) { f.Members, f.Rebalanced = 0, ago(day); f.lastCommit(day) }, "abandoned 24h0m0s", "no consumers for 24 hours, and is 600 records behind"},
 		"assigns itself":         {func(f *Facts) { f.Members, f.Trend = 0, 60; f.lastCommit(5 * minute) }, "", ""},
 		"assigns, and has ended": {func(f *Facts) { f.Members = 0; f.lastCommit(11 * minute) }, "no-members 11m0s", "no longer commits"},
 		"assigns, and is stuck":  {func(f *Facts) { f.Members, f.Slowest.Age, f.Past.StillSince = 0, hour, ago(20*minute) }, "stuck 20m0s", ""},
 		"a tool is no consumer":  {func(f *Facts) { f.Members, f.Past.ToolCommit = 0, f.Committed }, "no-members 1h0m0s", ""},
 
-		"the lag grows":     {func(f *Facts) { f.Trend = 60 }, "falling-behind 10m0s", "grows by 60 records a minute"},
+		"the lag grows":     {func(f *Facts) { f.Trend = 60 }, "falling-behind 10m0s", "grows by 60 records a minute. kcoord offsets history"},
+		"the lag varies":    {func(f *Facts) { f.Trend = 5 }, "", ""},
+		"before a commit":   {func(f *Facts) { f.Trend, f.TrendPause = 30, 0.5 }, "", ""},
 		"slow, by a sample": {func(f *Facts) { f.HasTrend, f.Past.Earlier, f.Past.EarlierOffset = false, ago(minute), 970 }, "falling-behind 10m0s", "more slowly"},
 		"fast, by a sample": {func(f *Facts) { f.HasTrend, f.Past.Earlier, f.Past.EarlierOffset = false, ago(minute), 900 }, "", ""},
 
@@ -74,7 +93,7 @@ func TestDiagnose(t *testing.T) {
 		"offsets expire": {func(f *Facts) {
 			f.Members, f.Rebalanced, f.OffsetRetention = 0, ago(150*hour), Retention{Since: ago(150 * hour), Time: 7 * day}
 			f.lastCommit(150 * hour)
-		}, "offsets-expire-soon 6h0m0s", "in 18 hours"},
+		}, "offsets-expire-soon 6h0m0s, abandoned 150h0m0s", "in 18 hours"},
 		"members keep offsets": {func(f *Facts) { f.OffsetRetention = Retention{Since: ago(9 * day), Time: 7 * day} }, "", ""},
 
 		"reset":        {func(f *Facts) { f.Past.Reset = Reset{At: ago(minute), Forward: 5, CanUndo: true} }, "reset 1m0s", "skipped 5 records. kcoord offsets undo 'a b'"},
@@ -86,7 +105,7 @@ func TestDiagnose(t *testing.T) {
 		"many clients flap":  {func(f *Facts) { f.Past.Rebalances = rebalances(31, each, flapping) }, "repeated-rebalances 5m10s", "31 times in 5 minutes"},
 		"members start":      {func(f *Facts) { f.Past.Rebalances = rebalances(8, one, growing) }, "", ""},
 		"the storm is over":  {func(f *Facts) { f.Past.Rebalances = rebalances(50, one, flapping)[:15] }, "", ""},
-		"a long rebalance":   {func(f *Facts) { f.RebalancingSince = ago(40 * second) }, "long-rebalance 40s", ""},
+		"a long rebalance":   {func(f *Facts) { f.RebalancingSince = ago(40 * second) }, "long-rebalance 40s", "kcoord groups history"},
 		"a short rebalance":  {func(f *Facts) { f.RebalancingSince = ago(second) }, "", ""},
 		"the worst is first": {func(f *Facts) { f.MirrorProblem, f.Lost, f.WithoutEnd = "down", 1, 1 }, "lost-records, not-mirrored, not-judged", ""},
 
@@ -94,6 +113,7 @@ func TestDiagnose(t *testing.T) {
 		"no offset":         {func(f *Facts) { *f = Facts{Uncommitted: 2} }, "not-judged", "2 partitions"},
 		"beyond the end":    {func(f *Facts) { *f = Facts{BeyondEnd: 1} }, "not-judged", "beyond"},
 		"no age":            {func(f *Facts) { *f = Facts{WithoutAge: 1} }, "not-judged", "age"},
+		"perhaps a marker":  {func(f *Facts) { *f = Facts{Unreadable: 1, Records: 1} }, "not-judged", "the right Read"},
 		"ages are off":      {func(f *Facts) { *f = Facts{LacksAges: true, Records: 1} }, "not-judged", "lag.seconds.enable"},
 		"no history yet":    {func(f *Facts) { f.IsPastUnread = true }, "not-judged", "resets"},
 		"no trend":          {func(f *Facts) { f.HasTrend = false }, "not-judged", "catches up"},
@@ -113,5 +133,19 @@ func TestDiagnose(t *testing.T) {
 		if strings.Join(got, ", ") != tc.want || len(texts) > 0 && !strings.Contains(texts[0], tc.text) {
 			t.Errorf("%s: %q and %q, not %q and %q", name, got, texts, tc.want, tc.text)
 		}
+	}
+}
+
+func TestUrgency(t *testing.T) {
+	previous := -1
+	for _, tc := range []struct {
+		members int
+		kind    Kind
+	}{{1, LostRecords}, {0, Stuck}, {0, NoMembers}, {0, WasReset}, {1, LongRebalance}, {0, LostRecords}, {0, Abandoned}, {1, NotJudged}} {
+		got := Urgency(&Facts{Members: tc.members}, []Finding{{Kind: tc.kind}})
+		if got <= previous {
+			t.Errorf("%v is not less urgent than the case before it", tc)
+		}
+		previous = got
 	}
 }

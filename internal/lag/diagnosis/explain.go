@@ -13,16 +13,16 @@ import (
 // Explain returns the text and the next command for a result of Diagnose. The text continues a sentence that begins with the
 // group's name.
 func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
-	const describe, events, offsets = "kcoord groups describe %s", "kcoord groups history %s", "kcoord offsets list %s"
+	const describe, events, offsets, commits = "kcoord groups describe %s", "kcoord groups history %s", "kcoord offsets list %s", "kcoord offsets history %s"
 	command = describe
 	switch kind {
 	case LostRecords:
 		text, command = "has lost "+records(f.Lost)+", which the broker deleted before the group read them", offsets
 	case Stuck:
-		if f.isBlocked(now) {
+		if f.isBlocked(now) || f.Blocker != nil && f.Blocker.Started.IsZero() {
 			return f.explainBlocked()
 		}
-		text = f.explainStuck()
+		text, command = f.explainStuck(), events
 	case NoMembers:
 		if text, command = "has no members", events; f.hasOutsiderCommitted() {
 			text = "has no members and no longer commits"
@@ -35,19 +35,22 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 		r := &f.OffsetRetention
 		text, command = fmt.Sprintf("is %s behind, and its offsets can expire %s, because offsets.retention.minutes is %s", records(f.Records), r.end(now), span(r.Time)), offsets
 	case WasReset:
-		if text, command = f.Past.Reset.explain(), "kcoord offsets history %s"; f.Past.Reset.CanUndo {
+		if text, command = f.Past.Reset.explain(), commits; f.Past.Reset.CanUndo {
 			command = "kcoord offsets undo %s"
 		}
 	case FallingBehind:
-		if text = "is " + span(f.Age) + " behind, and reads more slowly than the records have arrived"; f.HasTrend {
+		if text, command = "is "+span(f.Age)+" behind, and reads more slowly than the records have arrived", commits; f.HasTrend {
 			text = fmt.Sprintf("is %s behind, and its lag grows by %s a minute", span(f.Age), records(f.Trend))
 		}
 	case RepeatedRebalances:
 		text, command = f.storm(now).explain(now), events
 	case LongRebalance:
-		text = "has been rebalancing for " + span(now.Sub(f.RebalancingSince))
+		text, command = "has been rebalancing for "+span(now.Sub(f.RebalancingSince)), events
 	case NotMirrored:
 		text = "is not mirrored: " + f.MirrorProblem
+	case Abandoned:
+		since, _ := f.abandonedSince(now)
+		text, command = fmt.Sprintf("has had no consumers for %s, and is %s behind. Delete it if nobody needs it", span(now.Sub(since)), records(f.Records)), events
 	case NotJudged:
 		text = "could not be judged: " + f.explainDoubt(now)
 	}
@@ -94,7 +97,7 @@ func (f *Facts) explainStuck() string {
 		text += ". The partition belongs to " + f.Past.Reader.String()
 	}
 	if n := f.Slowest.Others; n > 0 {
-		text += ". Commits have also stopped in " + table.Count(int64(n), "other partition")
+		text += ". The offset also stands in " + table.Count(int64(n), "other partition")
 	}
 	return text
 }
@@ -148,6 +151,8 @@ func (f *Facts) explainDoubt(now time.Time) string {
 			return "records wait, and lag.seconds.enable is false"
 		}
 		return "the age of its waiting records is unknown in " + partitions(f.WithoutAge)
+	case lacksRead:
+		return "one offset waits in " + partitions(f.Unreadable) + ", and it may be a transaction marker. kcoord's account lacks the right Read on the topic"
 	case lacksPast:
 		return "kcoord has not read its recent resets and rebalances yet"
 	case lacksTimes:

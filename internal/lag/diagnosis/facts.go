@@ -20,13 +20,20 @@ type Facts struct {
 	Records, Lost int64
 	Age           time.Duration // of the oldest record that waits, as far as ages are known
 	LacksAges     bool          // kcoord does not look for ages
+	// WaitingSince is a time before which no waiting record has arrived. A timestamp may be older than the arrival.
+	WaitingSince time.Time
 	// These fields count the partitions whose lag is not fully known.
 	Uncommitted, BeyondEnd, WithoutEnd, WithoutAge int
+	// Unreadable counts the partitions with a single old offset that kcoord may not read. It may be a marker, so Age ignores it.
+	Unreadable int
 
 	Trend    int64 // in records per minute
 	HasTrend bool
-	Slowest  Partition
-	Blocker  *Blocker // of the partition Slowest; may be nil
+	// TrendPause is the growth of the time since the latest commit, as a share of the trend's span.
+	TrendPause float64
+
+	Slowest Partition
+	Blocker *Blocker // of the partition Slowest; may be nil
 
 	// RecordRetention is that of the topic whose waiting records are closest to their deletion.
 	RecordRetention Retention
@@ -44,10 +51,13 @@ type Partition struct {
 	Number          int32
 	Offset, Records int64
 	Age             time.Duration // of its first waiting record
-	Committed       time.Time
+	Committed       time.Time     // the earliest known commit of this offset
 	// StillSince is a time since which neither the offset has moved, nor the group has gained its first member.
 	StillSince time.Time
-	// Others counts the other late partitions without a recent commit.
+	// TriedSince is a time at which the group had members, and since which the offset has not moved although a record waited.
+	// Unlike StillSince, it outlasts those members.
+	TriedSince time.Time
+	// Others counts the other late partitions whose offset stands.
 	Others int
 }
 
@@ -56,7 +66,7 @@ type Blocker struct {
 	TransactionalID string // empty: unknown
 	ProducerID      int64  // -1: unknown
 	IsAtBroker      bool
-	Started         time.Time
+	Started         time.Time // zero: unknown
 }
 
 // Retention says when records or offsets are deleted.

@@ -37,7 +37,7 @@ type row struct {
 	records, age int64                // -1: unknown; the age is in milliseconds
 	lost         int64
 	since        int64 // for GroupFinding.since_ms; 0: none
-	rank         int   // of its most serious finding
+	rank         int   // the result of diagnosis.Urgency
 }
 
 func byName(a, b *row) int { return strings.Compare(a.ID, b.ID) }
@@ -56,7 +56,7 @@ var (
 	byAge   = byRank(func(r *row) int64 { return -r.age })
 	bySince = byRank(func(r *row) int64 { return r.since })
 	byLost  = byRank(func(r *row) int64 { return -r.lost })
-	// byUrgency sorts by the most serious finding, and then by the seconds of lag.
+	// byUrgency sorts by the findings, and then by the seconds of lag.
 	byUrgency = func(a, b *row) int {
 		if a.rank != b.rank {
 			return a.rank - b.rank
@@ -218,11 +218,17 @@ func (v *survey) add(r *row, s *subject, isUnknown bool) {
 	}
 	f, at := v.facts(s, &g, isFound)
 	r.lost = f.Lost
-	v.addFindings(r, diagnosis.Diagnose(&f, at))
+	if findings := diagnosis.Diagnose(&f, at); len(findings) > 0 {
+		r.rank = diagnosis.Urgency(&f, findings)
+		v.addFindings(r, findings)
+	}
 	if isUnknown {
 		v.unknown.add(r)
 	}
 	v.addTotals(r)
+	if isFound && g.IsLate() || !isFound && r.age >= diagnosis.Late.Milliseconds() {
+		v.totals.LateGroups++
+	}
 	for _, t := range v.topics {
 		if readers := v.readers[t.name]; readers != nil && t.isUnread && r.Members > 0 {
 			readers.add(r)
@@ -238,7 +244,6 @@ func (v *survey) add(r *row, s *subject, isUnknown bool) {
 func (v *survey) addFindings(r *row, findings []diagnosis.Finding) {
 	for i, f := range findings {
 		if r.since = max(f.Since.UnixMilli(), 0); i == 0 {
-			r.rank = f.Kind.Rank()
 			v.attention.add(r)
 		}
 		switch {
@@ -269,9 +274,6 @@ func (v *survey) addTotals(r *row) {
 	if r.records > 0 {
 		v.totals.GroupsWithLag++
 		v.totals.Lag += r.records
-	}
-	if r.age >= diagnosis.Late.Milliseconds() {
-		v.totals.LateGroups++
 	}
 }
 
