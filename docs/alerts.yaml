@@ -93,12 +93,12 @@ groups:
           description: "`kcoord groups describe {{ $labels.consumergroup }}` shows the partitions. Raise the topic's retention, and start or speed up the consumers. If nobody needs the group, delete it."
 
       - alert: KcoordGroupIsNotConsuming # exclude groups that run only now and then; KcoordGroupLostRecords has the third severe finding
-        expr: kcoord_group_findings{kind=~"stuck|no-members"} == 1
+        expr: max without (kind) (kcoord_group_findings{kind=~"stuck|no-members"}) == 1
         for: 10m
         labels:
           severity: critical
         annotations:
-          summary: "Records wait for group {{ $labels.consumergroup }}, and nobody reads them: {{ $labels.kind }}."
+          summary: "Records wait for group {{ $labels.consumergroup }}, and nobody reads them."
           description: "`kcoord groups describe {{ $labels.consumergroup }}` names the cause, when it began, and the next command."
 
       - alert: KcoordWatchIncomplete

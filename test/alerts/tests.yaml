@@ -133,3 +133,13 @@ tests:
       - expr: count_over_time(ALERTS{alertstate="firing"}[30m])
         eval_time: 30m
         exp_samples: []
+
+  # A consumer in a crash loop alternates between two findings.
+  - interval: 1m
+    input_series:
+      - {series: 'kcoord_group_findings{instance="a",consumergroup="g",kind="stuck"}', values: 1x3 stale _x2 1x3 stale}
+      - {series: 'kcoord_group_findings{instance="a",consumergroup="g",kind="no-members"}', values: _x4 1x2 stale _x3 1x3}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="KcoordGroupIsNotConsuming",alertstate="firing"})
+        eval_time: 12m
+        exp_samples: [{labels: '{}', value: 1}]
