@@ -90,7 +90,9 @@ func TestNowSaysWhatTheHistoryLacks(t *testing.T) {
 		h.answers["ListDeletedGroups"] = with(&pb.ListDeletedGroupsResponse{Warnings: []string{"sampled again: no right to read"}})
 		h.get("/").expect(200, "Nothing needs attention", "is sampled, so it lacks changes between two polls: no right to read.", "!again")
 		h.answers["ListDeletedGroups"] = with(&pb.ListDeletedGroupsResponse{Warnings: []string{"the first read is at 40 %"}})
-		h.get("/").expect(200, "!Nothing needs attention", "The first read is at 40 %.")
+		h.get("/").expect(200, "!Nothing needs attention", "The first read is at 40 %.", "!records no history")
+		h.answers["ListDeletedGroups"] = with(&pb.ListDeletedGroupsResponse{HistoryOff: true})
+		h.get("/").expect(200, "does not check for resets and repeated rebalances")
 	})
 }
 
