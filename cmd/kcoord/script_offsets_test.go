@@ -69,17 +69,19 @@ func createTopic(ts *testscript.TestScript, isDeletion bool, args []string) {
 	produce(ts, false, args)
 }
 
+// produce has the arguments TOPIC PARTITIONS RECORDS [recent]. Without the last one, the timestamps are fixed.
 func produce(ts *testscript.TestScript, _ bool, args []string) {
 	c := scriptClient(ts)
 	defer c.Close()
 	partitions := int32(parseNumber(ts, args[1]))
 	var records []*kgo.Record
 	for i := range parseNumber(ts, args[2]) {
+		at := time.Date(2026, 9, 1, 0, 0, int(i), 0, time.UTC)
+		if args[len(args)-1] == "recent" {
+			at = time.Now().Add(-3 * time.Second)
+		}
 		for p := range partitions {
-			records = append(records, &kgo.Record{
-				Topic: args[0], Partition: p, Value: []byte("v"),
-				Timestamp: time.Date(2026, 9, 1, 0, 0, int(i), 0, time.UTC),
-			})
+			records = append(records, &kgo.Record{Topic: args[0], Partition: p, Value: []byte("v"), Timestamp: at})
 		}
 	}
 	ts.Check(c.ProduceSync(context.Background(), records...).FirstErr())
