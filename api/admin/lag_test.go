@@ -21,7 +21,7 @@ import (
 )
 
 func withoutFindings(response string) string {
-	return regexp.MustCompile(`,"findings":\[.*?}]`).ReplaceAllString(response, "")
+	return regexp.MustCompile(`,"findings":\[.*?}]|,"judged":true`).ReplaceAllString(response, "")
 }
 
 func TestListGroupsWithLag(t *testing.T) {

@@ -50,6 +50,7 @@ func (g *groups) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest)
 		g.addBrokerLag(ctx, resp, g.owners.addBrokerGroups(ctx, req, pattern, resp))
 	}
 	if req.GetLag() && judge.Node != nil {
+		resp.Judged = new(true)
 		for _, l := range slices.Concat(resp.Groups, resp.BrokerGroups) {
 			judge.Complete(l)
 		}

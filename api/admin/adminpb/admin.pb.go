@@ -280,6 +280,8 @@ type ListGroupsResponse struct {
 	// The groups that kcoord has deleted, and whose copy the broker still has. They are listed with "broker_groups". A
 	// give-back deletes the copy.
 	DeletedGroups []string `protobuf:"bytes,9,rep,name=deleted_groups,json=deletedGroups,proto3" json:"deleted_groups,omitempty"`
+	// The groups have their "findings". Absent if the lag is not requested, and in releases without findings.
+	Judged        *bool `protobuf:"varint,10,opt,name=judged,proto3,oneof" json:"judged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -375,6 +377,13 @@ func (x *ListGroupsResponse) GetDeletedGroups() []string {
 		return x.DeletedGroups
 	}
 	return nil
+}
+
+func (x *ListGroupsResponse) GetJudged() bool {
+	if x != nil && x.Judged != nil {
+		return *x.Judged
+	}
+	return false
 }
 
 type ListedGroup struct {
@@ -3063,7 +3072,7 @@ const file_admin_proto_rawDesc = "" +
 	"\n" +
 	"recent_lag\x18\x06 \x01(\bR\trecentLag\x12\x14\n" +
 	"\x05paged\x18\a \x01(\bR\x05paged\x12\x12\n" +
-	"\x04page\x18\b \x01(\x05R\x04page\"\xa8\x03\n" +
+	"\x04page\x18\b \x01(\x05R\x04page\"\xd0\x03\n" +
 	"\x12ListGroupsResponse\x124\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1c.kcoord.admin.v1.ListedGroupR\x06groups\x12!\n" +
 	"\fends_unknown\x18\x02 \x01(\tR\vendsUnknown\x12A\n" +
@@ -3075,10 +3084,13 @@ const file_admin_proto_rawDesc = "" +
 	"\n" +
 	"lag_age_ms\x18\a \x01(\x03H\x01R\blagAgeMs\x88\x01\x01\x12'\n" +
 	"\x0foffsets_unknown\x18\b \x01(\tR\x0eoffsetsUnknown\x12%\n" +
-	"\x0edeleted_groups\x18\t \x03(\tR\rdeletedGroupsB\f\n" +
+	"\x0edeleted_groups\x18\t \x03(\tR\rdeletedGroups\x12\x1b\n" +
+	"\x06judged\x18\n" +
+	" \x01(\bH\x02R\x06judged\x88\x01\x01B\f\n" +
 	"\n" +
 	"_next_pageB\r\n" +
-	"\v_lag_age_ms\"\xf7\x04\n" +
+	"\v_lag_age_msB\t\n" +
+	"\a_judged\"\xf7\x04\n" +
 	"\vListedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +

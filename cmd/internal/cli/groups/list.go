@@ -3,6 +3,7 @@ package groups
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -31,7 +32,10 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if err != nil {
 			return err
 		}
-		if !l.WantsKcoord() {
+		if l.OnlyWithFindings && !resp.GetJudged() {
+			return errors.New("the server runs an older release, which has no findings: upgrade it, or use --only-with-lag")
+		}
+		if resp.Judged = nil; !l.WantsKcoord() { // the output does not need that field
 			resp.Groups = nil
 		}
 		// An empty list tells an operator who moves out that kcoord can go.

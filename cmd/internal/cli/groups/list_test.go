@@ -1,0 +1,64 @@
+package groups
+
+import (
+	"context"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+)
+
+type fixedList struct {
+	adminpb.UnimplementedGroupsServer
+	resp *adminpb.ListGroupsResponse
+}
+
+func (f fixedList) ListGroups(context.Context, *adminpb.ListGroupsRequest) (*adminpb.ListGroupsResponse, error) {
+	return f.resp, nil
+}
+
+// runList returns what the command writes to stderr, and its error.
+func runList(t *testing.T, command *listCommand, resp *adminpb.ListGroupsResponse) (string, error) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := grpc.NewServer()
+	adminpb.RegisterGroupsServer(server, fixedList{resp: resp})
+	go server.Serve(l)
+	defer server.Stop()
+	defer func(was *os.File) { os.Stderr = was }(os.Stderr)
+	if os.Stderr, err = os.Create(filepath.Join(t.TempDir(), "stderr")); err != nil {
+		t.Fatal(err)
+	}
+	defer os.Stderr.Close()
+	runErr := command.Run(t.Context(), &cli.AdminFlags{Admin: l.Addr().String(), Output: "table"})
+	written, err := os.ReadFile(os.Stderr.Name())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(written), runErr
+}
+
+func TestListNeedsFindingsOfTheServer(t *testing.T) {
+	for _, judged := range []*bool{nil, new(true)} {
+		_, err := runList(t, &listCommand{OnlyWithFindings: true}, &adminpb.ListGroupsResponse{Judged: judged})
+		if isRefused := err != nil && strings.Contains(err.Error(), "older release"); isRefused != (judged == nil) || judged != nil && err != nil {
+			t.Errorf("the server has findings: %t; error: %v", judged != nil, err)
+		}
+	}
+}
+
+func TestListNamesTheProblemOfTheWatcher(t *testing.T) {
+	const problem = "kcoord is 40s behind in __consumer_offsets"
+	if stderr, err := runList(t, &listCommand{}, &adminpb.ListGroupsResponse{OffsetsUnknown: problem}); err != nil || strings.Count(stderr, problem) != 1 {
+		t.Errorf("%q, %v", stderr, err)
+	}
+}
