@@ -27,6 +27,18 @@ const (
 // of the history do not apply to it.
 const Watched Stream = 'w'
 
+// WatchedGroups returns the prefix of the keys that end with the id of a watched group.
+func WatchedGroups() []byte { return append(Watched.Prefix(), 'g') }
+
+// GroupOfKey returns the group of a record in any stream. That decides its shard.
+func GroupOfKey(key []byte) (id string, ok bool) {
+	if id, isWatched := bytes.CutPrefix(key, WatchedGroups()); isWatched {
+		return string(id), true
+	}
+	k, ok := ParseKey(key)
+	return k.ID, ok && k.Kind == entity.Group
+}
+
 // Key is the key of a history record. The records of a name in a stream sort by At, and then by Sequence.
 type Key struct {
 	Stream Stream

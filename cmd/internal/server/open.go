@@ -87,6 +87,11 @@ func (s *server) openStorage(ctx context.Context) error {
 		return err
 	}
 	isNew := !datafolder.IsUsed(s.config.Data)
+	if m == nil {
+		if err := datafolder.Reshard(s.config.Data, s.config.Shards, s.config.TxnShards, s.logOptions()); err != nil {
+			return err
+		}
+	}
 	if err := datafolder.ClaimShards(s.config.Data, datafolder.ShardsFile, s.config.Shards); err != nil {
 		return err
 	}
@@ -149,11 +154,12 @@ func (s *server) coordinateAlone() error {
 	if errors.Is(err, ownership.ErrOwnsNames) {
 		return usererror.Errorf("%s: %w: run kcoord serve with it, or give kcoord watch a folder of its own", s.config.Data, err)
 	}
-	if err == nil {
-		s.onClose(func(context.Context) error { closeNode(); return nil })
-		s.noteFeaturesScope(node.Versions.Finalized())
+	if err != nil {
+		return err
 	}
-	return err
+	s.onClose(func(context.Context) error { closeNode(); return nil })
+	s.noteFeaturesScope(node.Versions.Finalized())
+	return datafolder.RememberWatchOnly(s.config.Data, s.config.WatchesOnly)
 }
 
 // serveClients starts to serve all listeners.

@@ -7,17 +7,15 @@ import (
 	"github.com/kcoord/kcoord/internal/history"
 )
 
-// The key of a record is the prefix of history.Watched, and one of these bytes. The id follows in that of a group. Shard 0 has
-// the progress.
-const groupTag, progressTag = 'g', 'p'
-
 // A value is this version, followed by varints and sized strings. A release that cannot read a record starts anew.
 const codecVersion = 1
 
 var errUnreadable = errors.New("a stored record is damaged, or was written by a later release")
 
-func groupKey(id string) []byte { return append(append(history.Watched.Prefix(), groupTag), id...) }
-func progressKey() []byte       { return append(history.Watched.Prefix(), progressTag) }
+func groupKey(id string) []byte { return append(history.WatchedGroups(), id...) }
+
+// progressKey is a key in shard 0.
+func progressKey() []byte { return append(history.Watched.Prefix(), 'p') }
 
 // codec writes or reads a value, so that one function describes both directions.
 type codec struct {

@@ -1,6 +1,7 @@
 package watcher
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -180,13 +181,13 @@ func (s *session) load(ctx context.Context) error {
 	for i := range s.groups {
 		s.groups[i] = map[string]*group{}
 		err := s.o.History.ScanWatched(ctx, i, func(key, value []byte) error {
-			c, key := newReader(value, s.decoder.intern), key[len(history.Watched.Prefix()):]
-			switch {
-			case len(key) > 0 && key[0] == groupTag:
-				g := &group{id: string(key[1:]), isStored: true}
+			c := newReader(value, s.decoder.intern)
+			switch id, isGroup := bytes.CutPrefix(key, history.WatchedGroups()); {
+			case isGroup:
+				g := &group{id: string(id), isStored: true}
 				c.group(g)
 				g.isStale, s.groups[i][g.id] = true, g
-			case string(key) == string(rune(progressTag)):
+			case bytes.Equal(key, progressKey()):
 				c.progress(&s.progress)
 			default:
 				return nil // of a later release
