@@ -58,7 +58,7 @@ func planRestore(req *adminpb.PlanRestoreRequest, f restoreFacts) (*adminpb.Plan
 	case *adminpb.PlanRestoreRequest_UndoEventMs:
 		at := time.UnixMilli(target.UndoEventMs)
 		r = restore.UndoAt(selectPartitions(f.Events, p.wanted), at, offsets)
-		err = p.undo(r, "change of offsets at exactly "+formatEventTime(at), "choose its partitions with --topic")
+		err = p.undo(r, "change of offsets at exactly "+formatEventTime(at), "give its exact time, or choose its partitions with --topic")
 	case *adminpb.PlanRestoreRequest_AtMs:
 		r, err = p.at(time.UnixMilli(target.AtMs), offsets)
 	case *adminpb.PlanRestoreRequest_Deleted:

@@ -98,7 +98,7 @@ func (h *historyService) addEvents(ctx context.Context, req *adminpb.PlanRestore
 		f.Events, err = readHistory(ctx, h.node(), req.GetGroup(), history.Query{Kinds: restore.Evidence})
 		return err
 	case *adminpb.PlanRestoreRequest_UndoEventMs:
-		until = time.UnixMilli(target.UndoEventMs)
+		until = time.UnixMilli(target.UndoEventMs).Add(time.Second) // see restore.UndoAt
 	}
 	f.Events, f.Warnings, err = h.judge(ctx, req.GetGroup(), until, h.broker.timeout)
 	return err

@@ -44,16 +44,15 @@ type group struct {
 
 	latest, sampled millis // the times of the latest change and the latest sample
 	quietUntil      millis // records up to this time are the mirror's
+	handedOver      millis // when the watcher has read the mirror's last record during a give-back; not stored
 	// The history lacks this range. It has an end once a doubted offset has got its next record.
 	lostSince, lostUntil millis
 	sessions             uint8 // counts the senders that are no members
 
-	wasOwn bool // kcoord had the group at its latest record
-	isCopy bool // all its records are the mirror's, and kcoord has deleted the group
-	// isHandedOver means that the watcher has read the mirror's last record in time. It is not stored.
-	isHandedOver bool
-	isDirty      bool
-	isStored     bool
+	wasOwn   bool // kcoord had the group at its latest record
+	isCopy   bool // all its records are the mirror's, and kcoord has deleted the group
+	isDirty  bool
+	isStored bool
 }
 
 type topicOffsets struct {
@@ -94,7 +93,7 @@ func (g *group) exists() bool { return g.kind != noKind || len(g.topics) > 0 || 
 // forget removes the group's contents without an event.
 func (g *group) forget() {
 	g.membership, g.topics, g.pending = membership{}, nil, nil
-	g.lostSince, g.lostUntil, g.isCopy, g.isHandedOver, g.isDirty = 0, 0, false, false, true
+	g.lostSince, g.lostUntil, g.isCopy, g.handedOver, g.isDirty = 0, 0, false, 0, true
 }
 
 func (g *group) searchTopic(name string) (int, bool) {

@@ -186,7 +186,7 @@ func (s *session) finish(st *step) {
 		s.partitions[g.partition].gap.isPassed = true
 	}
 	if len(st.events) > 0 && st.previous > 0 { // kcoord may have had the group since its previous change
-		if end := s.lastEnd(g); !end.At.Before(st.previous.time()) && !(g.isHandedOver && end.Kind == history.GivenBack) {
+		if end := s.lastEnd(g); !end.At.Before(st.previous.time()) && !(g.handedOver > 0 && end.Kind == history.GivenBack) {
 			g.setEnd(end)
 			st.isQuiet = st.at <= g.quietUntil
 		}

@@ -22,7 +22,11 @@ func (g *group) summary() lag.Scanned {
 	if g.kind == classicKind && g.protocolType != "" {
 		retained = g.rebalanced
 	}
-	return lag.Scanned{ID: g.id, IsAtBroker: true, Members: len(g.members), Committed: committed.time(), Rebalanced: g.rebalanced.time(), RetainedSince: retained.time()}
+	rebalanced := g.rebalanced
+	if len(g.members) == 0 { // the commits of a give-back must not look like those of a consumer without membership
+		rebalanced = max(rebalanced, g.handedOver, g.quietUntil)
+	}
+	return lag.Scanned{ID: g.id, IsAtBroker: true, Members: len(g.members), Committed: committed.time(), Rebalanced: rebalanced.time(), RetainedSince: retained.time()}
 }
 
 // Find returns a group as the watcher last saw it, without its offsets. kcoord may have taken it since.

@@ -178,8 +178,8 @@ func (s *session) release(ctx context.Context, isDone func(*waiter) bool) error 
 		}
 		done = append(done, one)
 		if g := s.find(one.group); g != nil && one.isHandover {
-			s.locked(func() { g.wasOwn, g.isCopy, g.quietUntil, g.latest = false, false, 0, now() })
-			g.sampled, g.isHandedOver = g.latest, true
+			s.locked(func() { g.wasOwn, g.isCopy, g.quietUntil, g.latest, g.handedOver = false, false, 0, now(), now() })
+			g.sampled = g.latest
 			s.out.save(g)
 		}
 	}

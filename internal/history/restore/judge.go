@@ -13,6 +13,7 @@ var Evidence = append([]history.Kind{history.Committed, history.Taken, history.G
 // The details of the events that Judge has found.
 const (
 	cameOnce     = "the client came only once"
+	maybeTool    = "probably a tool, because the group had no members"
 	mayBeWork    = "an application may commit with this client id"
 	pastDeleted  = "the broker had deleted the next records"
 	mayBeDeleted = "the broker may have deleted the next records"
@@ -137,6 +138,10 @@ func (v verdict) ofVisitor(e history.Event) history.Event {
 	isOutsider := v.any(func(m *move) bool { return m.isOutsider && m.followsMember })
 	isFar := v.any(func(m *move) bool { return m.isBack() || m.isForward() && !m.isRereading && m.step()/2 > m.expected })
 	onlyCreates := !v.any(func(m *move) bool { return !m.isFirst() })
+	// The broker's log has no client ids. But a commit that looks like the reset before it is probably another one.
+	isSameTool := func(m *move) bool {
+		return m.followsTool && m.followsMember && m.Committer == history.NewSession && !e.Sender().IsMember()
+	}
 	e.Kind = history.Reset
 	switch {
 	case isOutsider && (isFar || onlyCreates), v.any((*move).isFarBack):
@@ -144,6 +149,8 @@ func (v verdict) ofVisitor(e history.Event) history.Event {
 		e = v.pastDeleted(e)
 	case onlyCreates:
 		e.Kind = history.Committed
+	case e.Source != history.Coordinated && !e.Sender().IsMember() && (isOutsider || isFar || v.any(isSameTool)):
+		e.Doubt, e.Detail = history.Likely, maybeTool
 	case isOutsider, isFar:
 		e.Doubt, e.Detail = history.Likely, cameOnce
 	case v.any(func(m *move) bool { return m.followsTool && (e.Sender().IsMember() || m.step()/2 <= m.expected) }):

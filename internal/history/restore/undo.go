@@ -55,11 +55,17 @@ func Undo(events []history.Event, current map[Partition]int64) Result {
 // UndoAt is like Undo, for the change that has an event at a time.
 func UndoAt(events []history.Event, at time.Time, current map[Partition]int64) Result {
 	all := changesIn(events)
-	var found []int
-	for i, c := range all {
-		if slices.ContainsFunc(c.times, at.Equal) {
-			found = append(found, i)
+	find := func(isMeant func(time.Time) bool) (found []int) {
+		for i, c := range all {
+			if slices.ContainsFunc(c.times, isMeant) {
+				found = append(found, i)
+			}
 		}
+		return found
+	}
+	found := find(at.Equal)
+	if found == nil { // the page shows whole seconds
+		found = find(func(t time.Time) bool { return t.Truncate(time.Second).Equal(at) })
 	}
 	if len(found) == 1 {
 		return reverseOne(all, found[0], current)
