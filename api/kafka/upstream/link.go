@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -184,11 +185,21 @@ func (l *link) open(ctx context.Context) error {
 	}
 	if l.await != nil {
 		if err := l.await(ctx); err != nil {
-			return fmt.Errorf("upstream: connect to the broker: %w", err)
+			return connectError{err}
 		}
 	}
 	return l.backOff(l.connect(ctx))
 }
+
+// connectError is a failure to connect. Its cause may be the connectError of another link.
+type connectError struct{ cause error }
+
+func (e connectError) Error() string {
+	const pkg, action = "upstream: ", "connect to the broker: "
+	return pkg + action + strings.TrimPrefix(strings.TrimPrefix(e.cause.Error(), pkg), action)
+}
+
+func (e connectError) Unwrap() error { return e.cause }
 
 // renew refreshes the session and the broker's versions when they are due. The session comes first, because a broker
 // accepts only a login after it has expired.
@@ -210,7 +221,7 @@ func (l *link) connect(ctx context.Context) error {
 	}
 	nc, err := l.dial(ctx)
 	if err != nil {
-		return fmt.Errorf("upstream: connect to the broker: %w", err)
+		return connectError{err}
 	}
 	l.nc, l.isNew, l.throttle = nc, true, 0
 	if err := l.requestVersions(ctx); err != nil {
