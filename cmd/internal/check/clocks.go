@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/internal/wait"
 )
@@ -23,8 +24,7 @@ func (c *checker) brokerClocks(ctx context.Context) {
 	const effect = "The history has the brokers' times, so a restore to a time may choose the wrong offsets. Synchronize the clocks."
 	switch ahead, isBehind, err := c.compareClocks(ctx); {
 	case err != nil:
-		c.add(OK, "The clock shows %s. The brokers' clocks were not compared with it. To compare them, this check needs Describe on %s, and a group that commits.",
-			time.Now().UTC().Format(time.RFC3339), offsetsTopic)
+		c.add(OK, "The clock shows %s. The brokers' clocks were not compared with it. %s", time.Now().UTC().Format(time.RFC3339), whyNotCompared(err))
 	case ahead > 0:
 		c.add(Warn, "A broker's clock is at least %s ahead of this machine's, or it was earlier. %s", ahead.Truncate(time.Second), effect)
 	case isBehind:
@@ -35,6 +35,17 @@ func (c *checker) brokerClocks(ctx context.Context) {
 }
 
 var errNoCommit = errors.New("no group has committed")
+
+// whyNotCompared explains an error of compareClocks.
+func whyNotCompared(err error) string {
+	switch {
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		return "To compare them, this check needs Describe on " + offsetsTopic + "."
+	case errors.Is(err, errNoCommit), errors.Is(err, kerr.UnknownTopicOrPartition):
+		return "No group has committed during this check. To compare them, run it again while a group commits."
+	}
+	return "The broker did not list the offsets of " + offsetsTopic + ": " + ShortError(err) + "."
+}
 
 // compareClocks looks for a record from the future, and then for a new record with an old time.
 func (c *checker) compareClocks(ctx context.Context) (ahead time.Duration, isBehind bool, _ error) {

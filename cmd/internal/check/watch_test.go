@@ -50,7 +50,23 @@ func TestBrokerClocks(t *testing.T) {
 
 func TestIdleClusterHasNoClocksToCompare(t *testing.T) {
 	t.Parallel()
-	expect(t, runWatch(t, startBroker(t, kfake.SeedTopics(1, offsetsTopic))), OK, "To compare them, this check needs")
+	expect(t, runWatch(t, startBroker(t, kfake.SeedTopics(1, offsetsTopic))), OK, "No group has committed during this check")
+	expect(t, runWatch(t, startBroker(t)), OK, "No group has committed during this check")
+}
+
+func TestClocksNeedDescribe(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, kfake.SeedTopics(1, offsetsTopic))
+	b.ControlKey(kmsg.ListOffsets.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		b.KeepControl()
+		if r.(*kmsg.ListOffsetsRequest).Topics[0].Topic != offsetsTopic {
+			return nil, nil, false
+		}
+		resp := r.ResponseKind().(*kmsg.ListOffsetsResponse)
+		resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: offsetsTopic, Partitions: []kmsg.ListOffsetsResponseTopicPartition{{ErrorCode: kerr.TopicAuthorizationFailed.Code}}}}
+		return resp, nil, true
+	})
+	expect(t, runWatch(t, b), OK, "this check needs Describe on __consumer_offsets.")
 }
 
 func TestOffsetsTopicIsRefused(t *testing.T) {
