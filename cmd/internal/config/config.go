@@ -6,6 +6,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/api/ssl"
@@ -159,6 +160,11 @@ func Load(sources Sources) (Config, error) {
 	c, err := newConfig(settings, sources.WatchesOnly)
 	if err != nil {
 		return Config{}, err
+	}
+	if file := sources.CommandConfig; file != "" && strings.HasPrefix(settings["upstream.security.protocol"].Source, "in "+file+" line ") {
+		if err := checkClientLogin(c.Account, file); err != nil { // only now, because other sources may add to the file
+			return Config{}, err
+		}
 	}
 	c.Ignored, c.Unsupported = slices.Sorted(slices.Values(rest.ignored)), slices.Compact(slices.Sorted(slices.Values(unsupported)))
 	c.Warnings = append(c.Warnings, rest.warnings...)
