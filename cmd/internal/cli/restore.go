@@ -55,13 +55,13 @@ const AfterStart = "Then restart transactional producers that are still running,
 	"Consumers may keep running. They continue from the broker's offsets if those are newer.\n"
 
 // NextSteps says how to put a restored folder into service. m is nil for a single kcoord.
-func NextSteps(m *datafolder.Membership, wasStatic bool) string {
+func NextSteps(m *datafolder.Membership, wasStatic bool, afterStart string) string {
 	if m == nil {
-		return "Stop the old kcoord if it still runs, and start kcoord with this folder.\n" + AfterStart
+		return "Stop the old kcoord if it still runs, and start kcoord with this folder.\n" + afterStart
 	}
 	text := fmt.Sprintf("Node %d is the only voter of the new quorum %s.\n", m.NodeID, m.ClusterID)
 	if wasStatic {
 		text += "The new quorum is dynamic: replace quorum.voters with quorum.bootstrap.servers on all nodes.\n"
 	}
-	return text + "Start it when all old nodes are stopped.\n" + AfterStart + RejoinAdvice(m.ClusterID)
+	return text + "Start it when all old nodes are stopped.\n" + afterStart + RejoinAdvice(m.ClusterID)
 }

@@ -125,6 +125,10 @@ func (c *Comparison) RetireProducers(reason string) error {
 		return err
 	}
 	c.noted.Store(true)
+	if !c.hasRestore() {
+		c.o.Log.Info().Str("audit", "restore").Str("found", reason).Msg("the restored log has no transactional ids")
+		return nil
+	}
 	c.o.Log.Warn().Str("audit", "restore").Str("found", reason).
 		Msg("the log does not match the brokers' partitions: all existing transactional producers are fenced")
 	return nil

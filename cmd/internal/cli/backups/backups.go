@@ -3,6 +3,7 @@
 package backups
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -14,7 +15,9 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/backup"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
 // Command is kcoord backup.
@@ -87,9 +90,37 @@ func (r *readProgress) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (b *backupInput) verify(ctx context.Context) (d backup.Description, err error) {
+// summary describes an intact backup.
+type summary struct {
+	backup.Description
+	hasHistory bool
+}
+
+// summarize reads and verifies a whole backup.
+func summarize(in io.Reader) (s summary, err error) {
+	s.Description, err = backup.Read(in, func(key, value []byte) error {
+		if s.hasHistory {
+			return nil
+		}
+		e, err := pebblelog.DecodeExported(key, value)
+		s.hasHistory = e.Latest.Value != nil && bytes.HasPrefix(e.Latest.Key, []byte(history.KeyPrefix))
+		return err
+	})
+	return s, err
+}
+
+// contentsText names the history if there are no groups, because the backup would look empty otherwise.
+func (s summary) contentsText() string {
+	text := cli.ContentsText(s.Contents)
+	if s.hasHistory && s.Groups == 0 {
+		text += cli.FactLine("History", "included; the numbers above leave out the broker's groups")
+	}
+	return text
+}
+
+func (b *backupInput) verify(ctx context.Context) (d summary, err error) {
 	err = b.read(ctx, "verifying", func(in io.Reader) (err error) {
-		d, err = backup.Verify(in)
+		d, err = summarize(in)
 		return err
 	})
 	return d, err
@@ -103,15 +134,15 @@ func (v *verifyCommand) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return cli.PrintResult(os.Stdout, v.Output, d, v.name()+" is intact.\n"+backupText(d))
+	return cli.PrintResult(os.Stdout, v.Output, d.Description, v.name()+" is intact.\n"+backupText(d))
 }
 
-func backupText(d backup.Description) string {
+func backupText(d summary) string {
 	source := "a single kcoord"
 	if d.Quorum != "" {
 		source = "quorum " + d.Quorum
 	}
 	return cli.FactLine("Saved", "%s from %s", cli.UTCTime(d.Saved), source) + cli.FactLine("Kafka cluster", "%s", cmp.Or(d.KafkaCluster, "not known yet")) +
-		cli.ContentsText(d.Contents) + cli.FactLine("Shards", "%d for groups, %d for transactions", d.Shards, d.TxnShards) +
+		d.contentsText() + cli.FactLine("Shards", "%d for groups, %d for transactions", d.Shards, d.TxnShards) +
 		cli.FactLine("Size", "%s", cli.FormatBytes(d.Bytes)) + cli.FactLine("SHA-256", "%s", d.SHA256)
 }

@@ -32,28 +32,36 @@ func (r *restoreCommand) Run(ctx context.Context) error {
 	if err := datafolder.CheckUnused(c.Data); err != nil {
 		return err
 	}
+	var d summary
 	if r.size() > 0 { // a stream is verified while it is staged
-		if _, err := r.verify(ctx); err != nil {
+		if d, err = r.verify(ctx); err != nil {
 			return err
 		}
 	}
-	var d backup.Description
 	var m *datafolder.Membership
 	err = r.read(ctx, "restoring", func(in io.Reader) (err error) {
-		d, m, err = datafolder.RestoreBackup(c.Data, in, node)
+		d.Description, m, err = datafolder.RestoreBackup(c.Data, in, node)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	text := fmt.Sprintf("Restored the backup of %s into %s.\n%s", cli.UTCTime(d.Saved), table.Plain(c.Data), cli.ContentsText(d.Contents))
+	text := fmt.Sprintf("Restored the backup of %s into %s.\n%s", cli.UTCTime(d.Saved), table.Plain(c.Data), d.contentsText())
 	if d.Shards != c.Shards || d.TxnShards != c.TxnShards {
 		text += fmt.Sprintf("The folder needs the settings %s=%d and %s=%d.\n", datafolder.ShardsFile, d.Shards, datafolder.TxnShardsFile, d.TxnShards)
 	}
 	return cli.PrintResult(os.Stdout, r.Output, struct {
 		Backup    backup.Description `yaml:"backup"`
 		NewQuorum *cli.NewQuorum     `yaml:"new_quorum"`
-	}{d, cli.NewQuorumOf(m)}, text+cli.NextSteps(m, len(c.Quorum.Voters) > 0))
+	}{d.Description, cli.NewQuorumOf(m)}, text+cli.NextSteps(m, len(c.Quorum.Voters) > 0, afterStart(d.Contents)))
+}
+
+// afterStart returns the advice for clients. A backup without names, such as that of a watch, needs none.
+func afterStart(c backup.Contents) string {
+	if c.Groups == 0 && c.TransactionalIDs == 0 {
+		return ""
+	}
+	return cli.AfterStart
 }
 
 // restoredNode returns the id of the new quorum's first node, or -1 if the settings are those of a single kcoord.

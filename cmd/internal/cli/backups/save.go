@@ -15,7 +15,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/cmd/internal/backup"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
@@ -28,7 +27,7 @@ type saveCommand struct {
 
 // Run saves a backup and describes it. If the backup goes to stdout, the description goes to stderr.
 func (s *saveCommand) Run(ctx context.Context) (err error) {
-	var d backup.Description
+	var d summary
 	save := func(w io.Writer) (err error) {
 		d, err = s.download(ctx, w)
 		return err
@@ -48,11 +47,11 @@ func (s *saveCommand) Run(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("no backup was saved: %w", err)
 	}
-	return cli.PrintResult(report, s.Output, d, "Saved a backup to "+name+".\n"+backupText(d))
+	return cli.PrintResult(report, s.Output, d.Description, "Saved a backup to "+name+".\n"+backupText(d))
 }
 
 // download writes a backup and verifies it meanwhile.
-func (s *saveCommand) download(ctx context.Context, w io.Writer) (d backup.Description, err error) {
+func (s *saveCommand) download(ctx context.Context, w io.Writer) (d summary, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	in := &backupStream{bar: cli.NewProgressBar(os.Stderr), silence: time.AfterFunc(cli.CallTimeout, func() {
@@ -62,7 +61,7 @@ func (s *saveCommand) download(ctx context.Context, w io.Writer) (d backup.Descr
 	defer in.silence.Stop()
 	err = s.StreamAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 		if in.responses, err = api.SaveBackup(ctx, &adminpb.SaveBackupRequest{}); err == nil {
-			d, err = backup.Verify(io.TeeReader(in, w))
+			d, err = summarize(io.TeeReader(in, w))
 		}
 		switch {
 		case err != nil && ctx.Err() != nil:

@@ -70,7 +70,7 @@ func (r *recoverCommand) Run(ctx context.Context, a *cli.AdminFlags) (err error)
 		return err
 	}
 	plan.NewQuorum = cli.NewQuorumOf(m)
-	return cli.PrintResult(os.Stdout, a.Output, plan, "\nRecovered. "+cli.NextSteps(m, old.Static || len(c.Quorum.Voters) > 0))
+	return cli.PrintResult(os.Stdout, a.Output, plan, "\nRecovered. "+cli.NextSteps(m, old.Static || len(c.Quorum.Voters) > 0, cli.AfterStart))
 }
 
 func (p *recoveryPlan) text() string {
