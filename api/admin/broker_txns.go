@@ -3,13 +3,34 @@ package admin
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
+	"fmt"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 )
+
+// errHiddenTxns has Kafka's name for the error, by which kcoord txns take tells it from a failed request.
+var errHiddenTxns = fmt.Errorf("kcoord's account may not see all transactional ids (%s): give it the right Describe on all transactional ids",
+	kerr.TransactionalIDAuthorizationFailed.Message)
+
+// checkNoHiddenTxns returns errHiddenTxns unless the account may describe an id that has no ACLs of its own. The broker
+// leaves hidden ids out of its lists without an error.
+func checkNoHiddenTxns(ctx context.Context, b cluster.Brokers) error {
+	// Any broker checks the right. A search for the coordinator would create __transaction_state.
+	id := rand.Text() + "-kcoord-check"
+	found, err := cluster.LookUp(ctx, cluster.Broker(b, cluster.AnyBroker), entity.Txn, []string{id})
+	if found[id].IsDenied() {
+		return errHiddenTxns
+	}
+	return brokerError(err)
+}
 
 // addOpenAtBroker adds the oldest open transactions of the ids that the broker owns.
 func (t *transactions) addOpenAtBroker(ctx context.Context, resp *adminpb.ListOpenTransactionsResponse, limit int) {

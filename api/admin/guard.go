@@ -30,6 +30,7 @@ type guard struct {
 	router       Router                       // nil if kcoord runs alone
 	log          zerolog.Logger
 	refusals     zerolog.Logger // sampled, because anyone can cause these lines
+	watchesOnly  bool
 }
 
 // RegisterService registers all methods as streams. A unary call is a stream with one message in each direction.
@@ -63,6 +64,10 @@ func (g guard) handler(method string, serve func(grpc.ServerStream) error) grpc.
 		err := panics.Try(func() error { return g.run(call, serve) })
 		if errors.Is(err, panics.ErrRecovered) {
 			err = status.Error(codes.Internal, err.Error())
+		}
+		if e, is := errors.AsType[atBrokerError](err); is && g.watchesOnly {
+			e.cannotMove = true
+			err = e
 		}
 		switch s := status.Convert(err); s.Code() {
 		case codes.Unauthenticated, codes.PermissionDenied:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -41,6 +42,11 @@ func (t *transactions) hanging(ctx context.Context, partitions []*adminpb.TopicP
 	ids, err := t.removeKnown(ctx, open)
 	if err == nil && len(open) > 0 {
 		err = t.removeBrokers(ctx, open)
+	}
+	if err == nil && len(open) > 0 {
+		var undecided []string
+		undecided, err = t.removeHidden(ctx, open, ids)
+		failed = append(failed, undecided...)
 	}
 	if err != nil || len(open) == 0 {
 		return nil, failed, err
@@ -143,6 +149,38 @@ func (t *transactions) removeBrokers(ctx context.Context, open map[openTxn]kadm.
 		}
 	}
 	return nil
+}
+
+// removeHidden deletes from the map open the transactions that may belong to an id that the broker hides from kcoord's
+// account, and says why. The argument ids has the producers of kcoord's own ids.
+func (t *transactions) removeHidden(ctx context.Context, open map[openTxn]kadm.DescribedProducer, ids map[int64]string) (undecided []string, _ error) {
+	b := t.owners.brokers()
+	if b == nil {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.broker.timeout)
+	defer cancel()
+	if err := checkNoHiddenTxns(ctx, b); err == nil {
+		return nil, nil
+	} else if !errors.Is(err, errHiddenTxns) {
+		return nil, status.Errorf(codes.Unavailable, "the broker's own transactions cannot be listed: %v", err)
+	}
+	var partitions []string
+	for o := range open {
+		if ids[o.producer] == "" {
+			delete(open, o)
+			partitions = append(partitions, fmt.Sprintf("%s-%d", o.topic, o.partition))
+		}
+	}
+	slices.Sort(partitions)
+	if partitions = slices.Compact(partitions); len(partitions) == 0 {
+		return nil, nil
+	}
+	where := partitions[0]
+	if len(partitions) > 1 {
+		where += fmt.Sprintf(" and %d more", len(partitions)-1)
+	}
+	return []string{fmt.Sprintf("%s: the broker may still end the open transactions there, but %v", where, errHiddenTxns)}, nil
 }
 
 // isOpen reports whether a transaction in this state can still be open in a partition.

@@ -40,13 +40,19 @@ func AtBroker(id string, isTxn bool) string {
 
 // atBrokerError has the code NOT_FOUND, which releases without owners gave for the broker's names.
 type atBrokerError struct {
-	id        string
-	isTxn     bool
-	isWaiting bool // for its take
+	id         string
+	isTxn      bool
+	isWaiting  bool // for its take
+	cannotMove bool // kcoord only watches
 }
 
 func (e atBrokerError) Error() string {
-	if e.isWaiting {
+	switch {
+	case e.cannotMove && e.isTxn:
+		return fmt.Sprintf("the broker owns transactional id %q: use Kafka's tool kafka-transactions on it", e.id)
+	case e.cannotMove:
+		return fmt.Sprintf("the broker owns group %q: use Kafka's tool kafka-consumer-groups on it", e.id)
+	case e.isWaiting:
 		return fmt.Sprintf("the broker still owns transactional id %q, which waits to move to kcoord: use Kafka's tools on it until it has moved", e.id)
 	}
 	return AtBroker(e.id, e.isTxn)
@@ -243,6 +249,9 @@ func (o owners) brokerTxns(ctx context.Context, req *adminpb.ListTransactionsReq
 	listCtx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	all, listErr := cluster.ListTransactions(listCtx, b, list)
+	if listErr = brokerError(listErr); listErr == nil && !hasProducers(all, req.GetProducerIds()) {
+		listErr = checkNoHiddenTxns(listCtx, b)
+	}
 	if req.LongerThanMs != nil { // the broker also lists ended transactions that began long ago
 		all = slices.DeleteFunc(all, func(t kmsg.ListTransactionsResponseTransactionState) bool { return !isOpen(t.TransactionState) })
 	}
@@ -258,7 +267,16 @@ func (o owners) brokerTxns(ctx context.Context, req *adminpb.ListTransactionsReq
 			TransactionalId: validText(t.TransactionalID), State: t.TransactionState, ProducerId: t.ProducerID, Owner: OwnerBroker, MovingTo: moving[t.TransactionalID],
 		})
 	}
-	return found, cmp.Or(brokerError(listErr), err)
+	return found, cmp.Or(listErr, err)
+}
+
+// hasProducers reports whether a filter names producers, and a list has all of them.
+func hasProducers(listed []kmsg.ListTransactionsResponseTransactionState, filter []int64) bool {
+	isListed := map[int64]bool{}
+	for _, t := range listed {
+		isListed[t.ProducerID] = true
+	}
+	return len(filter) > 0 && !slices.ContainsFunc(filter, func(id int64) bool { return !isListed[id] })
 }
 
 // checkImport returns an error unless changes may take a group from the broker. They must not leave offsets behind,

@@ -97,7 +97,7 @@ func New(o Options) *Server {
 		{Server: s.Server, inProcess: s.inProcess, authenticate: o.Access.authenticate, onReceive: o.Access.OnReceive},
 		{Server: s.followers, authenticate: trustFollower},
 	} {
-		g.router, g.log, g.refusals = o.Router, o.Log, refusals
+		g.router, g.log, g.refusals, g.watchesOnly = o.Router, o.Log, refusals, o.Node.GetWatchesOnly()
 		adminpb.RegisterGroupsServer(g, &groups{
 			coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, lags: lags, broker: o.Broker, log: o.Log, draining: s.draining, watching: watching,
 		})
@@ -108,7 +108,7 @@ func New(o Options) *Server {
 		adminpb.RegisterHistoryServer(g, &historyService{coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, broker: o.Broker})
 		adminpb.RegisterLagsServer(g, lagService)
 		adminpb.RegisterMovesServer(g, &moves{node: o.CurrentNode, log: o.Log, draining: s.draining, watchesOnly: o.Node.GetWatchesOnly()})
-		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, clusterVersion: o.ClusterVersion, draining: s.draining})
+		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, clusterVersion: o.ClusterVersion, draining: s.draining, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})
 		adminpb.RegisterQuorumServer(g, &quorumService{replica: o.Quorum, log: o.Log})
 		adminpb.RegisterBackupsServer(g, &backups{source: o.Backups, coordinator: o.Coordinator, log: o.Log, draining: s.draining, saving: saving})

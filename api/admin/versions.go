@@ -30,7 +30,11 @@ type versions struct {
 	versions       Versions
 	clusterVersion func() string // may be nil
 	draining       chan struct{}
+	watchesOnly    bool
 }
+
+var errNoRecords = status.Error(codes.FailedPrecondition,
+	"kcoord watch coordinates nothing, so it has no records to upgrade or downgrade: to check a downgrade of Kafka, run kcoord downgrade with --source HOST:PORT")
 
 // progressInterval is the time between two messages about progress.
 const progressInterval = 200 * time.Millisecond
@@ -61,6 +65,9 @@ func parseTarget(text string) (metadataversion.Target, error) {
 // downgradeTarget returns the version and the features after a downgrade. Features above the defaults of that version
 // are lowered to these defaults.
 func (v *versions) downgradeTarget(to string) (metadataversion.Target, error) {
+	if v.watchesOnly {
+		return metadataversion.Target{}, errNoRecords
+	}
 	t, err := parseTarget(to)
 	if err != nil {
 		return t, status.Error(codes.InvalidArgument, err.Error())
@@ -157,6 +164,9 @@ func (v *versions) sendRewrite(stream grpc.ServerStreamingServer[adminpb.Downgra
 
 // Upgrade raises the version, and raises the features to the defaults of that version.
 func (v *versions) Upgrade(ctx context.Context, req *adminpb.UpgradeRequest) (*adminpb.UpgradeResponse, error) {
+	if v.watchesOnly {
+		return nil, errNoRecords
+	}
 	t, err := parseTarget(req.GetTo())
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())

@@ -13,8 +13,10 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/test/freeport"
 )
@@ -29,7 +31,8 @@ import (
 //	member GROUP TOPIC                join a consumer to the group, until the script ends or calls leave
 //	leave                             stop the latest of these consumers
 //	broker [CLUSTER [direct]]         start a broker with its own coordinator at $BROKER. It advertises $FRONT,
-//	                                  a free port for kcoord, or with "direct" its own address
+//	                                  a free port for kcoord, or with "direct" its own address. With "hide-txns", it
+//	                                  denies Describe on transactional ids
 //	hide-days                         replace each LAG-TIME of several days in stdout with "days"
 
 var lagDays = regexp.MustCompile(`(?m)\d+d\d\dh\b`)
@@ -191,6 +194,26 @@ func startBroker(ts *testscript.TestScript, _ bool, args []string) {
 	}))
 	ts.Check(err)
 	ts.Defer(b.Close)
+	if slices.Contains(args, "hide-txns") {
+		hideTxns(b)
+	}
+}
+
+// hideTxns makes a broker answer as if nobody had Describe on transactional ids.
+func hideTxns(b *kfake.Cluster) {
+	b.ControlKey(kmsg.ListTransactions.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		b.KeepControl()
+		return r.ResponseKind(), nil, true
+	})
+	b.ControlKey(kmsg.DescribeTransactions.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		b.KeepControl()
+		resp := r.ResponseKind().(*kmsg.DescribeTransactionsResponse)
+		for _, id := range r.(*kmsg.DescribeTransactionsRequest).TransactionalIDs {
+			resp.TransactionStates = append(resp.TransactionStates,
+				kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: kerr.TransactionalIDAuthorizationFailed.Code})
+		}
+		return resp, nil, true
+	})
 }
 
 // advertisedListener is a listener that reports the address addr instead of its own.

@@ -128,13 +128,19 @@ func TestFewestRights(t *testing.T) {
 	g.expectChanges(n, "reset 100>20", "reset 20>100 by kcoord")
 
 	id := "writer-" + g.id
-	_, _, err = g.client(kgo.TransactionalID(id)).ProducerID(t.Context())
+	writer := g.client(kgo.TransactionalID(id), kgo.TransactionTimeout(5*time.Minute))
+	rig.Check(t, writer.BeginTransaction())
+	rig.Check(t, writer.ProduceSync(t.Context(), &kgo.Record{Topic: g.id}).FirstErr())
+	producer, epoch, err := writer.ProducerID(t.Context())
 	rig.Check(t, err)
-	if out := run(t, n, "txns", "list"); strings.Contains(out, id) {
-		t.Errorf("kcoord needs no right to list transactional ids:\n%s", out)
+	abort := []string{"txns", "abort", "--topic", g.id, "--partition", "0", "--producer-id", fmt.Sprint(producer), "--producer-epoch", fmt.Sprint(epoch), "--yes"}
+	for _, command := range [][]string{{"txns", "list"}, {"txns", "find-hanging", "--topic", g.id}, abort} {
+		rig.Expect(t, refusal(t, n, command...), "Describe on all transactional ids")
 	}
 	secured().Grant(t, user, rig.OnTransaction("*", describe))
-	rig.Expect(t, run(t, n, "txns", "list"), id)
+	rig.Expect(t, run(t, n, "txns", "list"), id+" +Ongoing")
+	rig.Expect(t, run(t, n, "txns", "find-hanging", "--topic", g.id), "^no hanging transactions\n")
+	rig.Check(t, writer.EndTransaction(t.Context(), kgo.TryCommit))
 	expectQuiet(t, n)
 }
 

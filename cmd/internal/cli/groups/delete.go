@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -31,13 +32,19 @@ func (d *deleteCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	}
 	t := table.New("GROUP", "STATE", ">OFFSETS")
 	for _, g := range resp.GetGroups() {
-		t.Row(g.GetGroup(), formatState(g), strconv.Itoa(len(g.GetOffsets())))
+		offsets := strconv.Itoa(len(g.GetOffsets()))
+		if g.GetAtBroker() { // kcoord has not asked the broker
+			offsets = "-"
+		}
+		t.Row(g.GetGroup(), formatState(g), offsets)
 	}
 	if err := a.Print(resp, t, ""); err != nil {
 		return err
 	}
-	if err := checkDeletable(resp.GetGroups()); err != nil && !d.Yes {
-		return err
+	if !d.Yes {
+		if err := checkDeletable(ctx, a, resp.GetGroups()); err != nil {
+			return err
+		}
 	}
 	if ok, err := d.Confirm(ctx, a, "delete "+table.Count(int64(len(d.Groups)), "group")); !ok {
 		return err
@@ -94,9 +101,23 @@ func (d *deleteCommand) delete(ctx context.Context, a *cli.AdminFlags) error {
 }
 
 // checkDeletable returns an error that names the groups that cannot be deleted, or nil.
-func checkDeletable(groups []*adminpb.DescribedGroup) error {
+func checkDeletable(ctx context.Context, a *cli.AdminFlags, groups []*adminpb.DescribedGroup) error {
+	var node *adminpb.DescribeNodeResponse
+	if slices.ContainsFunc(groups, (*adminpb.DescribedGroup).GetAtBroker) {
+		err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+			node, err = api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{})
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
 	var errs []error
 	for _, g := range groups {
+		if g.GetAtBroker() && node.GetWatchesOnly() {
+			errs = append(errs, usererror.Errorf("the broker owns group %q: use Kafka's tool kafka-consumer-groups on it", g.GetGroup()))
+			continue
+		}
 		if len(g.GetMembers()) > 0 {
 			errs = append(errs, cli.Refuse(errors.New(admin.InUse(g.GetGroup(), g.GetState(), g.GetMembers()))))
 		}

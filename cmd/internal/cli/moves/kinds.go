@@ -3,6 +3,9 @@ package moves
 import (
 	"context"
 	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 	"strconv"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -41,6 +44,11 @@ func (Txns) list(ctx context.Context, api cli.API, pattern string) (names []stri
 	resp, err := api.ListTransactions(ctx, &adminpb.ListTransactionsRequest{Pattern: pattern, Broker: true})
 	for _, x := range slices.Concat(resp.GetTransactions(), resp.GetBrokerTransactions()) {
 		names = append(names, x.GetTransactionalId())
+	}
+	// An account with rights on only some ids can move those.
+	if reason := resp.GetBrokerUnknown(); strings.Contains(reason, kerr.TransactionalIDAuthorizationFailed.Message) {
+		cli.PrintWarnings([]string{"the list of the broker's transactional ids may be incomplete: " + reason})
+		return names, "", err
 	}
 	return names, resp.GetBrokerUnknown(), err
 }

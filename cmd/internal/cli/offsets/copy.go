@@ -40,6 +40,9 @@ type importCommand struct {
 	Partitions  int  `placeholder:"N" help:"With folders: the cluster's offsets.topic.num.partitions (default: derived from the groups' names)."`
 }
 
+// errImportToWatch has the code with which the server refuses such a plan.
+var errImportToWatch = status.Error(codes.FailedPrecondition, "kcoord watch coordinates nothing, so it cannot import offsets: to import them, run kcoord serve")
+
 // Run copies offsets from the broker's own coordinator to kcoord.
 func (i *importCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	sources := slices.Concat(i.From, i.More)
@@ -49,6 +52,16 @@ func (i *importCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	}
 	if address == "" {
 		return i.importFolders(ctx, a, sources)
+	}
+	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+		node, err := api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{})
+		if node.GetWatchesOnly() {
+			return errImportToWatch
+		}
+		return err
+	})
+	if err != nil {
+		return err
 	}
 	return copyOffsets(ctx, a, address, i.copyFlags, func(ctx context.Context, api cli.API, b *brokerClient) ([]groupCopy, error) {
 		if err := i.checkVisible(b); err != nil {

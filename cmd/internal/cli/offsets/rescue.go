@@ -26,7 +26,10 @@ func (i *importCommand) importFolders(ctx context.Context, a *cli.AdminFlags, pa
 		return err
 	}
 	return a.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
-		_, err := api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{})
+		node, err := api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{})
+		if node.GetWatchesOnly() && !i.DryRun {
+			return errImportToWatch
+		}
 		isOffline := i.DryRun && status.Code(err) == codes.Unavailable
 		if isOffline {
 			cli.PrintWarnings([]string{fmt.Sprintf("no kcoord responds on %s, so the plan assumes that it has no offsets", a.Admin)})

@@ -62,8 +62,24 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		for _, x := range all {
 			t.Row(x.GetTransactionalId(), x.GetState(), strconv.FormatInt(x.GetProducerId(), 10), formatOwner(x))
 		}
-		return cmp.Or(a.Print(resp, t, "no transactions"), warnOfFailedMoves(all), l.WarnOfBroker("transactional ids", resp.GetBrokerUnknown()))
+		empty, reason := "no transactions", resp.GetBrokerUnknown()
+		if len(all) == 0 && reason != "" {
+			if !l.WantsKcoord() || watchesOnly(ctx, api) { // only the broker could have had any
+				if a.IsData() {
+					err = a.PrintData(resp)
+				}
+				return cmp.Or(err, fmt.Errorf("the list of the broker's transactional ids may be incomplete: %s", reason))
+			}
+			empty = "no transactions at kcoord, and those of the broker are unknown"
+		}
+		return cmp.Or(a.Print(resp, t, empty), warnOfFailedMoves(all), l.WarnOfBroker("transactional ids", reason))
 	})
+}
+
+// watchesOnly reports whether the server is known to be a kcoord watch.
+func watchesOnly(ctx context.Context, api cli.API) bool {
+	node, _ := api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{})
+	return node.GetWatchesOnly()
 }
 
 // warnOfFailedMoves prints each reason once, because many ids may share it.
