@@ -18,6 +18,9 @@ func (o owners) checkNoHiddenGroups(ctx context.Context, b cluster.Brokers, list
 	if !isWatching(o()) {
 		return nil
 	}
+	if s := o().Watcher().Status(); len(listed) == 0 && s.Sampled != nil { // the polls check an empty list
+		return s.Problem
+	}
 	isListed := make(map[string]bool, len(listed))
 	for _, g := range listed {
 		isListed[g.Group] = true

@@ -78,6 +78,7 @@ func TestPrintedCommands(t *testing.T) {
 		"DescribeConfigs on the cluster", "DescribeConfigs on all topics", "Describe on all transactional ids", "Read on all groups", "Delete on all groups")
 	n.Start()
 	rig.Retry(t, "the warning of /readyz", func() error { return readiness(n, "^ok, but .*kcoord check --watch") })
+	rig.Expect(t, refusal(t, n, "groups", "list"), "groups are unknown: .*kcoord check --watch")
 
 	asAdmin := strings.NewReplacer("admin.properties", commandConfig(t, "admin"), "'", "")
 	for _, command := range regexp.MustCompile(`kafka-acls\.sh (.*)`).FindAllStringSubmatch(out, -1) {
@@ -104,7 +105,7 @@ func TestFewestRights(t *testing.T) {
 	rig.Check(t, err)
 	n.Start()
 	g.expectChanges(n, "reset 100>20")
-	rig.Expect(t, run(t, n, "groups", "list"), "may be incomplete: .*Describe on all groups")
+	rig.Expect(t, refusal(t, n, "groups", "list"), "groups are unknown: .*Describe on all groups")
 	for _, step := range []struct {
 		missing string
 		right   rig.Right

@@ -12,7 +12,7 @@ import (
 
 // Findings returns what needs attention, and what kcoord could not judge.
 func (n *nowView) Findings() []finding {
-	return slices.Concat(n.nodeFindings(), n.groupFindings(), n.transactionFindings(), n.unjudged())
+	return slices.Concat(n.nodeFindings(), n.transactionFindings(), n.groupFindings(), n.unjudged())
 }
 
 func plainFinding(tone, command, format string, args ...any) finding {
@@ -60,7 +60,7 @@ func (n *nowView) groupFindings() (all []finding) {
 	// The groups that were only not judged come last, and unjudged counts them.
 	listed := attention.GetWorst()
 	if more := int(attention.GetCount()) - len(listed); more > 0 && (len(listed) == 0 || !isOnlyUnjudged(listed[len(listed)-1].GetGroup())) {
-		all = append(all, plainFinding("warn", n.Command("kcoord groups list"), "This list leaves out %s with findings", count(more, "more group")))
+		all = append(all, plainFinding("warn", n.Command("kcoord groups list --only-with-findings"), "This list leaves out %s with findings", count(more, "more group")))
 	}
 	return all
 }
