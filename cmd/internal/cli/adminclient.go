@@ -57,6 +57,12 @@ type API struct {
 	adminpb.HistoryClient
 }
 
+// WatchesOnly reports whether the server is known to be a kcoord watch.
+func (a API) WatchesOnly(ctx context.Context) bool {
+	node, _ := a.DescribeNode(ctx, &adminpb.DescribeNodeRequest{})
+	return node.GetWatchesOnly()
+}
+
 // CallAPI runs f with a client of the admin API. f must return within CallTimeout.
 func (a *AdminFlags) CallAPI(ctx context.Context, f func(context.Context, API) error) error {
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)

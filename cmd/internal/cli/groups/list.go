@@ -58,7 +58,7 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			empty = "no listed group has a finding"
 			resp.Groups, resp.BrokerGroups = slices.DeleteFunc(resp.Groups, hasNoFinding), slices.DeleteFunc(resp.BrokerGroups, hasNoFinding)
 		}
-		if reason := resp.GetBrokerUnknown(); reason != "" && l.WantsBroker() && len(resp.BrokerGroups) == 0 && watchesOnly(ctx, api) {
+		if reason := resp.GetBrokerUnknown(); reason != "" && l.WantsBroker() && len(resp.BrokerGroups) == 0 && api.WatchesOnly(ctx) {
 			return fmt.Errorf("the broker's groups are unknown: %s", reason)
 		}
 		if err := printGroups(a, resp, empty); err != nil {
@@ -79,12 +79,6 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		}
 		return a.PrintEndsUnknown(resp.GetEndsUnknown())
 	})
-}
-
-// watchesOnly is false if that is unknown.
-func watchesOnly(ctx context.Context, api cli.API) bool {
-	node, _ := api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{})
-	return node.GetWatchesOnly()
 }
 
 // warnOfCopies names the deleted groups that would come back without kcoord.

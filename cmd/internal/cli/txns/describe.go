@@ -31,7 +31,7 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		for i, x := range resp.GetTransactions() {
 			if x.GetAtBroker() && x.GetWaitingFor() != "" {
 				errs = append(errs, usererror.Errorf("the broker still owns transactional id %q: until it has moved, use Kafka's tools on it", x.GetTransactionalId()))
-			} else if x.GetAtBroker() && watchesOnly(ctx, api) {
+			} else if x.GetAtBroker() && api.WatchesOnly(ctx) {
 				errs = append(errs, usererror.Errorf("the broker owns transactional id %q: use Kafka's tool kafka-transactions on it", x.GetTransactionalId()))
 			} else if x.GetAtBroker() {
 				errs = append(errs, usererror.Errorf("%s", admin.AtBroker(x.GetTransactionalId(), true)))

@@ -64,7 +64,7 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		}
 		empty, reason := "no transactions", resp.GetBrokerUnknown()
 		if len(all) == 0 && reason != "" {
-			if !l.WantsKcoord() || watchesOnly(ctx, api) { // only the broker could have had any
+			if !l.WantsKcoord() || api.WatchesOnly(ctx) { // only the broker could have had any
 				if a.IsData() {
 					err = a.PrintData(resp)
 				}
@@ -74,12 +74,6 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		}
 		return cmp.Or(a.Print(resp, t, empty), warnOfFailedMoves(all), l.WarnOfBroker("transactional ids", reason))
 	})
-}
-
-// watchesOnly reports whether the server is known to be a kcoord watch.
-func watchesOnly(ctx context.Context, api cli.API) bool {
-	node, _ := api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{})
-	return node.GetWatchesOnly()
 }
 
 // warnOfFailedMoves prints each reason once, because many ids may share it.
