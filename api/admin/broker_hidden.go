@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -13,8 +14,8 @@ import (
 
 // The broker leaves groups and offsets out of its answers if the account may not describe them. The watcher has them from the log.
 
-// checkNoHiddenGroups fails if the broker's list lacks watched groups because of a missing right.
-func (o owners) checkNoHiddenGroups(ctx context.Context, b cluster.Brokers, listed []*cluster.Group) error {
+// checkNoHiddenGroups fails if the broker's list lacks watched groups because of a missing right. The pattern may be nil.
+func (o owners) checkNoHiddenGroups(ctx context.Context, b cluster.Brokers, listed []*cluster.Group, pattern *regexp.Regexp) error {
 	if !isWatching(o()) {
 		return nil
 	}
@@ -25,7 +26,7 @@ func (o owners) checkNoHiddenGroups(ctx context.Context, b cluster.Brokers, list
 	for _, g := range listed {
 		isListed[g.Group] = true
 	}
-	id, isFound := o().Watcher().FindOther(isListed)
+	id, isFound := o().Watcher().FindAny(func(id string) bool { return !isListed[id] && (pattern == nil || pattern.MatchString(id)) })
 	if !isFound {
 		return nil
 	}

@@ -180,8 +180,8 @@ func (o owners) addBrokerGroups(ctx context.Context, req *adminpb.ListGroupsRequ
 	listCtx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	all, listErr := cluster.ListGroups(listCtx, b)
-	if listErr = brokerError(listErr); listErr == nil {
-		listErr = o.checkNoHiddenGroups(listCtx, b, all)
+	if listErr = brokerError(listErr); listErr == nil && req.GetLag() { // a move needs rights only on its own groups
+		listErr = o.checkNoHiddenGroups(listCtx, b, all, pattern)
 	}
 	all = slices.DeleteFunc(all, func(g *cluster.Group) bool {
 		return !isSelected(req.GetStates(), g.GroupState) || !isSelected(req.GetTypes(), g.GroupType)

@@ -35,13 +35,13 @@ func (w *Watcher) Find(id string) (found lag.Scanned, exists bool) {
 	return found, exists
 }
 
-// FindOther returns any group that is not in a set.
-func (w *Watcher) FindOther(known map[string]bool) (id string, isFound bool) {
+// FindAny returns any group that is wanted. It calls isWanted under the watcher's lock.
+func (w *Watcher) FindAny(isWanted func(id string) bool) (id string, isFound bool) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	for i := 0; w.session != nil && i < w.o.Shards; i++ {
 		for id, g := range w.session.groups[i] {
-			if !known[id] && g.isListed() {
+			if g.isListed() && isWanted(id) {
 				return id, true
 			}
 		}
