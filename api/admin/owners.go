@@ -197,7 +197,8 @@ func (o owners) addBrokerGroups(ctx context.Context, req *adminpb.ListGroupsRequ
 			l.Members = int32(members)
 		}
 	}
-	if n := o(); isWatching(n) && n.Watcher().Status().Problem == nil {
+	// Moves list without the lag, and need the exact owners. The watcher may not know yet that kcoord has taken and deleted a group.
+	if n := o(); req.GetLag() && isWatching(n) && n.Watcher().Status().Problem == nil {
 		all = slices.DeleteFunc(all, func(g *cluster.Group) bool {
 			if pattern != nil && !pattern.MatchString(g.Group) {
 				return true

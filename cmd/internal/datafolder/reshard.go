@@ -37,7 +37,7 @@ func RememberWatchOnly(folder string, is bool) error {
 
 // Reshard gives the folder of a watch other numbers of shards. A watch works with any, but a coordinator needs the brokers'.
 // It leaves other folders to ClaimShards. After a crash, the next call completes the work, also with other numbers.
-func Reshard(folder string, shards, txnShards int, o pebblelog.Options) error {
+func Reshard(folder string, shards, txnShards int, o pebblelog.Options) (err error) {
 	read := func(name string) int {
 		text, _ := textfile.Read(filepath.Join(folder, name))
 		n, _ := strconv.Atoi(strings.TrimSpace(text))
@@ -53,7 +53,7 @@ func Reshard(folder string, shards, txnShards int, o pebblelog.Options) error {
 	if err != nil {
 		return OpenLogError(err)
 	}
-	defer b.Close() // appendAll has waited for all records
+	defer func() { err = errors.Join(err, b.Close()) }()
 	for _, step := range []func() error{
 		func() error { return checkNoEntities(b, used, oldTxn) },
 		func() error { return write(watchFile, used) },
