@@ -130,6 +130,15 @@ func column(r rune) int {
 	return 1
 }
 
+// Digits formats a number with commas between its thousands.
+func Digits(n int64) string {
+	s := strconv.FormatInt(n, 10)
+	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}
+
 // Count returns a number with its noun, for example "1 record" or "2 records".
 func Count(n int64, what string) string {
 	if n == 1 {

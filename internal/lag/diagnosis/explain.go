@@ -57,20 +57,28 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 	return strings.TrimSuffix(text, ".") + ".", shell.Command(command, f.Group)
 }
 
-func records(n int64) string { return table.Count(n, "record") }
+// count is like table.Count, but separates the thousands. Offsets have no separators, because operators copy them into commands.
+func count(n int64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return table.Digits(n) + " " + noun
+}
+
+func records(n int64) string { return count(n, "record") }
 
 // span rounds a duration down to its usual unit.
 func span(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {
 	case d >= 2*day:
-		return table.Count(int64(d/day), "day")
+		return count(int64(d/day), "day")
 	case d >= 2*time.Hour:
-		return table.Count(int64(d/time.Hour), "hour")
+		return count(int64(d/time.Hour), "hour")
 	case d >= time.Minute:
-		return table.Count(int64(d/time.Minute), "minute")
+		return count(int64(d/time.Minute), "minute")
 	}
-	return table.Count(int64(d/time.Second), "second")
+	return count(int64(d/time.Second), "second")
 }
 
 func (c Client) String() string {
@@ -97,7 +105,7 @@ func (f *Facts) explainStuck() string {
 		text += ". The partition belongs to " + f.Past.Reader.String()
 	}
 	if n := f.Slowest.Others; n > 0 {
-		text += ". The offset also stands in " + table.Count(int64(n), "other partition")
+		text += ". The offset also stands in " + count(int64(n), "other partition")
 	}
 	return text
 }
@@ -130,15 +138,15 @@ func (r *Reset) explain() string {
 }
 
 func (s storm) explain(now time.Time) string {
-	text := fmt.Sprintf("has rebalanced %d times in %s", s.total, span(now.Sub(s.since)))
+	text := fmt.Sprintf("has rebalanced %s in %s", count(int64(s.total), "time"), span(now.Sub(s.since)))
 	if s.by != (Client{}) {
-		text += fmt.Sprintf(", and %s has caused %d of these rebalances", s.by, s.byClient)
+		text += fmt.Sprintf(", and %s has caused %s of these rebalances", s.by, table.Digits(int64(s.byClient)))
 	}
 	return text + ". The latest cause: " + cmp.Or(s.cause, "unknown")
 }
 
 func (f *Facts) explainDoubt(now time.Time) string {
-	partitions := func(n int) string { return table.Count(int64(n), "partition") }
+	partitions := func(n int) string { return count(int64(n), "partition") }
 	switch f.doubt(now) {
 	case lacksEnds:
 		return "the brokers have not reported the end of " + partitions(f.WithoutEnd)
