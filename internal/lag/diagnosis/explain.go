@@ -114,7 +114,8 @@ func (f *Facts) explainBlocked() (text, command string) {
 	text = f.Slowest.explain() + ". Consumers with isolation.level=read_committed wait there for "
 	switch b := f.Blocker; {
 	case b.IsAtBroker:
-		return text + fmt.Sprintf("the open transaction %q, which the broker owns.", b.TransactionalID), shell.Command("kcoord groups describe %s", f.Group)
+		text += fmt.Sprintf("the open transaction %q, which the broker owns. The broker aborts it when its producer starts again, or when it times out.", b.TransactionalID)
+		return text, shell.Command("kcoord txns list --producer-id %s", b.ProducerID) // the other commands refuse the broker's ids
 	case b.TransactionalID != "":
 		return text + fmt.Sprintf("the open transaction %q.", b.TransactionalID), shell.Command("kcoord txns describe %s", b.TransactionalID)
 	case b.ProducerID >= 0:
