@@ -71,7 +71,8 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 	f := diagnosis.Facts{
 		Group: g.ID, Members: g.Members, MirrorProblem: e.MirrorProblems[g.ID],
 		Committed: g.Committed(), Rebalanced: g.Rebalanced(), RebalancingSince: timeOf(g.rebalancingSince),
-		Records: g.records, Lost: g.lost, Age: duration(g.recordAge), WaitingSince: timeOf(g.waitingSince), LacksAges: !s.HasAges, Slowest: g.Slowest(),
+		Records: g.records, Lost: g.lost, LostSince: timeOf(g.lostSince),
+		Age: duration(g.recordAge), WaitingSince: timeOf(g.waitingSince), LacksAges: !s.HasAges, Slowest: g.Slowest(),
 		Uncommitted: g.Uncommitted, BeyondEnd: g.BeyondEnd, WithoutEnd: g.WithoutEnd, WithoutAge: g.WithoutAge, Unreadable: int(g.unreadable),
 	}
 	if g.IsAtBroker && g.watchProblem != nil {

@@ -1,6 +1,7 @@
 package lag
 
 import (
+	"cmp"
 	"iter"
 	"time"
 
@@ -36,6 +37,7 @@ type Group struct {
 	stillSince   int64 // when the slowest offset last moved or the group got members, or later
 	triedSince   int64 // for diagnosis.Partition.TriedSince; 0: none
 	waitingSince int64 // no waiting record has arrived earlier, whatever its timestamp says; 0: unknown
+	lostSince    int64 // the first computation that found lost records; 0: none, or there was no earlier one
 	watchProblem error // why the broker's groups in its shard may be out of date
 	old, older   sample
 
@@ -136,6 +138,11 @@ func (g *Group) follow(previous *Group) {
 	if g.WithoutAge+g.BeyondEnd == 0 {
 		g.waitingSince = g.now - g.recordAge
 	}
+	if g.lost > 0 && previous.lost > 0 {
+		g.lostSince = cmp.Or(previous.lostSince, previous.now)
+	} else if g.lost > 0 && previous.now > 0 {
+		g.lostSince = g.now
+	}
 	if previous.partitions != g.partitions || previous.now == 0 { // a change of the sum would be no trend
 		return
 	}
@@ -167,7 +174,7 @@ func (g *Group) follow(previous *Group) {
 func (g *Group) appendTo(v *varints) {
 	g.Total.appendTo(v)
 	g.activity.appendTo(v, g.now)
-	v.add(int64(g.Uncommitted), int64(g.BeyondEnd), int64(g.WithoutEnd), int64(g.WithoutAge), g.unreadable, g.now-g.waitingSince)
+	v.add(int64(g.Uncommitted), int64(g.BeyondEnd), int64(g.WithoutEnd), int64(g.WithoutAge), g.unreadable, g.now-g.waitingSince, g.lostSince)
 	for _, s := range [...]sample{g.old, g.older} {
 		v.add(g.now-s.at, s.records-g.records, s.pause)
 	}
@@ -183,7 +190,7 @@ func (s shard) group(p position, names []string) Group {
 	g.Total = readTotal(&r)
 	g.activity = readActivity(&r, s.now)
 	g.Uncommitted, g.BeyondEnd, g.WithoutEnd, g.WithoutAge = int(r.next()), int(r.next()), int(r.next()), int(r.next())
-	g.unreadable, g.waitingSince = r.next(), s.now-r.next()
+	g.unreadable, g.waitingSince, g.lostSince = r.next(), s.now-r.next(), r.next()
 	g.old = sample{s.now - r.next(), g.records + r.next(), r.next()}
 	g.older = sample{s.now - r.next(), g.records + r.next(), r.next()}
 	if g.recordAge > 0 {

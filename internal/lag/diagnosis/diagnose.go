@@ -81,7 +81,7 @@ func Urgency(f *Facts, findings []Finding) int {
 func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	add := func(k Kind, since time.Time) { all = append(all, Finding{k, since}) }
 	if f.Lost > 0 {
-		add(LostRecords, time.Time{})
+		add(LostRecords, f.LostSince)
 	}
 	stuck, isStuck := f.stuckSince(now)
 	if isStuck {

@@ -18,6 +18,7 @@ type Facts struct {
 	RebalancingSince time.Time // zero: no rebalance runs
 
 	Records, Lost int64
+	LostSince     time.Time     // the group has had lost records since then, or longer
 	Age           time.Duration // of the oldest record that waits, as far as ages are known
 	LacksAges     bool          // kcoord does not look for ages
 	// WaitingSince is a time before which no waiting record has arrived. A timestamp may be older than the arrival.
