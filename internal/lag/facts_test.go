@@ -37,15 +37,22 @@ func TestFindingsOverTime(t *testing.T) {
 		"steadily behind":                 {everyFew(7, func(at int64) int64 { return 3300 + at }), "?" + strings.Repeat(".", 40)},
 		"steadily behind, rare commits":   {everyFew(40, func(at int64) int64 { return 3300 + at }), "?" + strings.Repeat(".", 40)},
 		"a third too slow":                {everyFew(7, func(at int64) int64 { return 3300 + at*2/3 }), "?" + strings.Repeat("f", 40)},
-		"a crash loop":                    {crashLoop(60, 0), "?.......snnnsnnnsnnn"},
-		"a slow crash loop":               {crashLoop(150, 0), "?....nnnnn....nnnnnnsnnnnnnnnns"},
-		"a crash loop between two checks": {crashLoop(60, 12), "........nnnnnnnn"},
+		"a crash loop":                    {crashLoop(60, 0), "????????snnnsnnnsnnn"},
+		"a slow crash loop":               {crashLoop(150, 0), "?????nnnnn????nnnnnnsnnnnnnnnns"},
+		"a crash loop between two checks": {crashLoop(60, 12), "????????nnnnnnnn"},
 		"old timestamps arrive": {func(now int64) state {
 			if now == 0 {
 				return state{1, longAgo, longAgo, 3600, 3600}
 			}
 			return state{1, longAgo, longAgo, 1800, 3600 + now}
-		}, "....ssss"},
+		}, "....?sss"},
+		"stuck before the first look": {func(int64) state { return state{1, longAgo, longAgo, 1800, 1800} }, "????ssss"},
+		"old timestamps arrive before the first look": {func(now int64) state {
+			if now < 45 {
+				return state{1, longAgo, longAgo, 1800, 3600 + now}
+			}
+			return state{1, longAgo, now, 3600 + now, 3600 + now}
+		}, "???....."},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c, s, got := &Cache{}, &steadySource{began: time.Now()}, ""
@@ -74,4 +81,47 @@ func TestFindingsOverTime(t *testing.T) {
 			}
 		})
 	}
+}
+
+// findingOf computes the lag, and returns the worst finding of the group.
+func findingOf(t *testing.T, c *Cache, s Source) diagnosis.Finding {
+	snapshot := c.Fresh(t.Context(), s)
+	g, _ := snapshot.Find(0, "g")
+	return append(diagnosis.Diagnose(new(snapshot.Facts(&g)), g.At()), diagnosis.Finding{})[0]
+}
+
+// TestStuckAtRareLooks leaves so much time between the readers that each result expires.
+func TestStuckAtRareLooks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := &Cache{}, &steadySource{began: time.Now()}
+		committed := s.began.Add(-time.Hour)
+		for i, step := range []struct {
+			offset int64
+			want   diagnosis.Kind
+		}{{1800, diagnosis.NotJudged}, {1800, diagnosis.Stuck}, {1800, diagnosis.Stuck}, {1900, diagnosis.NotJudged}} {
+			s.group = Scanned{ID: "g", Members: 1, Committed: committed, Offsets: []Offset{{"t", 0, step.offset, committed.UnixMilli()}}}
+			if got := findingOf(t, c, s); got.Kind != step.want {
+				t.Errorf("look %d: %v, not %s", i, got, step.want)
+			}
+			time.Sleep(time.Hour)
+		}
+	})
+}
+
+func TestLostSince(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const unknown = -1
+		c, s := &Cache{}, &steadySource{began: time.Now(), start: 2000}
+		for minute, step := range []struct{ offset, since int64 }{{1000, unknown}, {1000, 0}, {1000, 0}, {3000, unknown}, {1000, 4}, {1500, 4}} {
+			s.group = Scanned{ID: "g", Offsets: []Offset{{"t", 0, step.offset, 0}}}
+			got, since := findingOf(t, c, s), int64(unknown)
+			if !got.Since.IsZero() {
+				since = int64(got.Since.Sub(s.began).Minutes())
+			}
+			if (got.Kind == diagnosis.LostRecords) != (step.offset < s.start) || since != step.since {
+				t.Errorf("minute %d: %v, and not since minute %d", minute, got, step.since)
+			}
+			time.Sleep(time.Minute)
+		}
+	})
 }

@@ -15,7 +15,8 @@ import (
 type steadySource struct {
 	began      time.Time
 	group      Scanned
-	lacksFirst bool // the end of partition 0 is unknown
+	start      int64 // of partition 0
+	lacksFirst bool  // the end of partition 0 is unknown
 }
 
 func (*steadySource) Shards() int { return 1 }
@@ -25,7 +26,7 @@ func (s *steadySource) Scan(_ int, visit func(Scanned)) error { visit(s.group); 
 func (s *steadySource) end() int64 { return 3600 + int64(time.Since(s.began).Seconds()) }
 
 func (s *steadySource) Ranges([]string) (Ranges, error) {
-	ranges := Ranges{"t": {0: {End: s.end()}, 1: {End: s.end()}}}
+	ranges := Ranges{"t": {0: {Start: s.start, End: s.end()}, 1: {End: s.end()}}}
 	if s.lacksFirst {
 		delete(ranges["t"], 0)
 	}

@@ -83,8 +83,8 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	if f.Lost > 0 {
 		add(LostRecords, f.LostSince)
 	}
-	stuck, isStuck := f.stuckSince(now)
-	if isStuck {
+	stuck, seemsStuck := f.stuckSince(now)
+	if seemsStuck && f.hasCertainlyWaited(now) {
 		add(Stuck, stuck)
 	}
 	if since, is := f.desertedSince(now); is {
@@ -99,7 +99,7 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	if at := f.Past.Reset.At; !at.IsZero() && now.Sub(at) < ResetWindow {
 		add(WasReset, at)
 	}
-	if isBehind, _ := f.fallsBehind(now); isBehind && !isStuck {
+	if isBehind, _ := f.fallsBehind(now); isBehind && !seemsStuck {
 		add(FallingBehind, later(f.arrival(f.Age, now), f.Rebalanced, f.Past.Reset.At))
 	}
 	if s := f.storm(now); s.total > 0 {
@@ -152,7 +152,8 @@ func (f *Facts) hasOutsiderCommitted() bool {
 }
 
 // stuckSince returns the time since which a record has waited in the slowest partition, while its offset has not moved.
-func (f *Facts) stuckSince(now time.Time) (since time.Time, isStuck bool) {
+// It trusts the record's timestamp: see hasCertainlyWaited.
+func (f *Facts) stuckSince(now time.Time) (since time.Time, seemsStuck bool) {
 	p := &f.Slowest
 	if !f.isLate(p.Age, now) || !f.hasConsumers(now) {
 		return since, false
@@ -175,6 +176,18 @@ func (f *Facts) stuckSince(now time.Time) (since time.Time, isStuck bool) {
 	since = earlier(later(since, f.Past.MembersSince), p.StillSince)
 	since = later(arrived, earlier(since, f.triedSince(now)))
 	return since, now.Sub(since) >= Late
+}
+
+// hasCertainlyWaited reports whether more than a timestamp shows that the slowest partition is late.
+func (f *Facts) hasCertainlyWaited(now time.Time) bool {
+	return !f.MayHaveJustArrived || f.isBlocked(now)
+}
+
+// isStanding reports whether the slowest partition is late, and its offset has not moved for as long. Unlike stuckSince, it gives
+// no grace to members that have just come or gone.
+func (f *Facts) isStanding(now time.Time) bool {
+	since := earlier(f.Slowest.Committed, f.Past.StillSince)
+	return f.isLate(f.Slowest.Age, now) && !since.IsZero() && now.Sub(since) >= Late
 }
 
 // triedSince returns the time since which members have failed to move the slowest offset, or zero. Later joins and leaves do not
@@ -289,6 +302,8 @@ const (
 	lacksAges
 	lacksRead
 	lacksPast
+	lacksArrival
+	lacksProgress
 	lacksTimes
 	lacksTrend
 	lacksRecordRetention
@@ -315,11 +330,16 @@ func (f *Facts) doubt(now time.Time) doubt {
 	case !f.isLate(f.Age, now):
 		return noDoubt
 	}
-	_, isStuck := f.stuckSince(now)
+	_, seemsStuck := f.stuckSince(now)
 	_, isDeserted := f.desertedSince(now)
+	_, isAbandoned := f.abandonedSince(now)
 	switch _, hasTrend := f.fallsBehind(now); {
-	case isStuck, isDeserted, f.RecordRetention.EndsSoon(now): // the operator must act in any case
+	case seemsStuck && !f.hasCertainlyWaited(now):
+		return lacksArrival
+	case seemsStuck, isDeserted, f.RecordRetention.EndsSoon(now): // the operator must act in any case
 		return noDoubt
+	case f.isStanding(now) && (f.Members > 0 || f.haveMembersLeft() && !isAbandoned):
+		return lacksProgress
 	case f.Members == 0 && f.Committed.IsZero() && f.Rebalanced.IsZero():
 		return lacksTimes
 	case !hasTrend:

@@ -57,12 +57,14 @@ func TestDiagnose(t *testing.T) {
 		"repeats its offset": {func(f *Facts) { f.Past.StillSince, f.Trend = ago(7*minute), 60 }, "stuck 7m0s", ""},
 		"has just started": {func(f *Facts) {
 			f.Rebalanced, f.Past.StillSince, f.Past.MembersSince = ago(second), ago(hour), ago(second)
-		}, "", ""},
+		}, "not-judged", "have not moved offset 1000 of t-2 yet"},
 		"stuck through a rebalance": {func(f *Facts) {
 			f.Rebalanced, f.Past.StillSince, f.Past.MembersSince = ago(second), ago(5*minute), ago(hour)
 		}, "stuck 5m0s", ""},
-		"blocked":                {func(f *Facts) { f.Blocker = &Blocker{TransactionalID: "x y", Started: ago(8 * minute)} }, "stuck 8m0s", "kcoord txns describe 'x y'"},
-		"blocked at the broker":  {func(f *Facts) { f.Blocker = &Blocker{TransactionalID: "x", IsAtBroker: true, Started: ago(hour)} }, "stuck 10m0s", "owns. kcoord groups describe"},
+		"blocked": {func(f *Facts) { f.Blocker = &Blocker{TransactionalID: "x y", Started: ago(8 * minute)} }, "stuck 8m0s", "kcoord txns describe 'x y'"},
+		"blocked at the broker": {func(f *Facts) {
+			f.Blocker = &Blocker{TransactionalID: "x", ProducerID: 7, IsAtBroker: true, Started: ago(hour)}
+		}, "stuck 10m0s", "times out. kcoord txns list --producer-id 7"},
 		"blocked by a stranger":  {func(f *Facts) { f.Blocker = &Blocker{ProducerID: 7}; f.lastCommit(3 * minute) }, "stuck 3m0s", "producer 7. kcoord txns find-hanging"},
 		"a new transaction":      {func(f *Facts) { f.Blocker = &Blocker{Started: ago(second)} }, "", ""},
 		"an unknown start":       {func(f *Facts) { f.Blocker = &Blocker{ProducerID: 7} }, "", ""},
@@ -71,7 +73,8 @@ func TestDiagnose(t *testing.T) {
 
 		"a crash loop, up":   {func(f *Facts) { f.crashLoop(1, 0, 1) }, "stuck 2m0s", ""},
 		"a crash loop, down": {func(f *Facts) { f.crashLoop(1, 0, 1, 0) }, "no-members 0s", ""},
-		"the first start":    {func(f *Facts) { f.crashLoop(0, 1) }, "", ""},
+		"the first start":    {func(f *Facts) { f.crashLoop(0, 1) }, "not-judged", "have not moved"},
+		"the first crash":    {func(f *Facts) { f.crashLoop(1, 0); f.Past.Rebalances = nil }, "not-judged", "have not moved"},
 
 		"members have left":      {func(f *Facts) { f.Members, f.Rebalanced = 0, ago(2*minute); f.lastCommit(3 * minute) }, "no-members 2m0s", "has no members, and"},
 		"members have just left": {func(f *Facts) { f.Members, f.Rebalanced = 0, now }, "", ""},
@@ -88,6 +91,7 @@ func TestDiagnose(t *testing.T) {
 		"fast, by a sample": {func(f *Facts) { f.HasTrend, f.Past.Earlier, f.Past.EarlierOffset = false, ago(minute), 900 }, "", ""},
 
 		"lost":           {func(f *Facts) { f.Lost, f.RecordRetention = 3, Retention{Since: ago(hour), Time: hour} }, "lost-records", "3 records"},
+		"many are lost":  {func(f *Facts) { f.Lost = 1234567 }, "lost-records", "1,234,567 records"},
 		"records expire": {func(f *Facts) { f.RecordRetention = Retention{Topic: "t", Since: ago(50 * minute), Time: hour} }, "records-expire-soon 5m0s", "in 10 minutes"},
 		"records stay":   {func(f *Facts) { f.RecordRetention = Retention{Since: ago(28 * day), Time: 30 * day} }, "", ""},
 		"offsets expire": {func(f *Facts) {
