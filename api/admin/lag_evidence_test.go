@@ -12,6 +12,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
@@ -98,5 +99,17 @@ func TestDescribeOpenAtBroker(t *testing.T) {
 	}
 	if open, err := w.apiBroker.describeOpen(t.Context(), listed); err != nil || len(open) != 0 {
 		t.Errorf("after the commit: %v, %v", open, err)
+	}
+}
+
+func TestMistakesInDeletedTopics(t *testing.T) {
+	w := newHarness(t)
+	var mistakes []restore.Mistake
+	for _, c := range []history.Change{{Topic: "orders"}, {Topic: "gone"}, {Topic: "empty", Before: history.Position{TopicID: [16]byte{1}}}} {
+		mistakes = append(mistakes, restore.Mistake{Result: restore.Result{Reverses: history.Event{Changes: []history.Change{c}}}})
+	}
+	got := lagSource{w.node, w.apiBroker}.withoutDeletedTopics(t.Context(), mistakes, nil)
+	if len(got) != 1 || got[0].Reverses.Changes[0].Topic != "orders" {
+		t.Error(got)
 	}
 }

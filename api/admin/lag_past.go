@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"time"
 
@@ -109,7 +110,12 @@ func (s lagSource) readPast(ctx context.Context, g *lag.Group, logs lag.Ranges, 
 		}
 		last := len(events) - 1
 		judged := restore.Judge(events[:last], events[last], func(topics []string) map[restore.Partition]history.Position { return logStarts(logs, topics) })
-		past.Reset, past.ToolCommit = latestReset(judged, events[last])
+		offsets := map[restore.Partition]int64{}
+		for _, c := range events[last].Changes {
+			offsets[restore.Partition{Topic: c.Topic, Number: c.Partition}] = c.After.Offset
+		}
+		mistakes := s.withoutDeletedTopics(ctx, restore.Mistakes(judged, g.At().Add(-diagnosis.ResetWindow), offsets), logs)
+		past.Reset, past.ToolCommit = latestReset(mistakes, offsets), latestToolCommit(judged)
 	}
 	return past, nil
 }
@@ -217,41 +223,86 @@ func progressOf(samples []history.Event, p *diagnosis.Partition, now time.Time) 
 	return progress
 }
 
-// latestReset returns the change that an undo would reverse, if it is a reset. It also returns the time of the latest commit
-// that came from no consumer. The events are judged.
-func latestReset(events []history.Event, current history.Event) (reset diagnosis.Reset, toolCommit time.Time) {
-	isReset := func(e history.Event) bool {
-		return e.Kind == history.Reset && e.Doubt != history.Possible || e.Kind == history.Rewind && e.Doubt == history.Certain
-	}
-	for _, e := range events {
-		if e.Kind == history.Reset && isReset(e) {
-			toolCommit = e.At
+// withoutDeletedTopics drops the mistakes whose topics are all gone, or were created again. No undo can reverse them.
+func (s lagSource) withoutDeletedTopics(ctx context.Context, mistakes []restore.Mistake, logs lag.Ranges) []restore.Mistake {
+	unread := map[string]bool{} // no group has offsets in these topics, so the computation lacks them
+	for _, m := range mistakes {
+		for _, c := range m.Reverses.Changes {
+			if logs[c.Topic] == nil {
+				unread[c.Topic] = true
+			}
 		}
 	}
-	offsets := map[restore.Partition]int64{}
-	for _, c := range current.Changes {
-		offsets[restore.Partition{Topic: c.Topic, Number: c.Partition}] = c.After.Offset
+	var (
+		others lag.Ranges
+		err    error
+	)
+	if len(unread) > 0 {
+		others, err = s.broker.logRanges(ctx, slices.Collect(maps.Keys(unread)))
 	}
-	undo := restore.Undo(events, offsets)
-	change := undo.Reverses
-	for _, e := range undo.Candidates { // the operator must choose from the history
-		if isReset(e) {
-			change = e
+	mayExist := func(c history.Change) bool {
+		log, isKnown := logs[c.Topic][c.Partition]
+		if unread[c.Topic] {
+			log, isKnown = others[c.Topic][c.Partition]
+		}
+		if !isKnown {
+			return err != nil || !unread[c.Topic]
+		}
+		return !restore.IsOtherTopic(c.Before.TopicID, log.TopicID)
+	}
+	return slices.DeleteFunc(mistakes, func(m restore.Mistake) bool { return !slices.ContainsFunc(m.Reverses.Changes, mayExist) })
+}
+
+// latestReset describes the latest mistake that an undo can reverse, or else the latest one.
+func latestReset(mistakes []restore.Mistake, current map[restore.Partition]int64) diagnosis.Reset {
+	for i := range mistakes {
+		if reset := resetOf(mistakes[i:], current); reset.CanUndo {
+			return reset
 		}
 	}
-	if !isReset(change) || change.Detail == history.Undone {
-		return reset, toolCommit
+	if len(mistakes) == 0 {
+		return diagnosis.Reset{}
 	}
-	for _, c := range change.Changes {
-		if c.Before.Offset >= 0 && c.After.Offset >= 0 {
-			step := c.After.Offset - c.Before.Offset
+	return resetOf(mistakes, current)
+}
+
+// resetOf describes the first of some mistakes. The others are the earlier ones.
+func resetOf(mistakes []restore.Mistake, current map[restore.Partition]int64) diagnosis.Reset {
+	m := &mistakes[0]
+	reset := diagnosis.Reset{
+		At: m.Reverses.At, By: authorOf(m.Reverses.By), IsGroupDeletion: m.Reverses.Kind == history.GroupDeleted, Earlier: len(mistakes) - 1,
+	}
+	changes := slices.DeleteFunc(slices.Clone(m.Reverses.Changes), func(c history.Change) bool { return c.Before.Offset < 0 })
+	undone := slices.DeleteFunc(slices.Clone(changes), func(c history.Change) bool {
+		p := restore.Partition{Topic: c.Topic, Number: c.Partition}
+		_, isTarget := m.Targets[p]
+		offset, hasOffset := current[p]
+		return !isTarget || hasOffset && offset == c.Before.Offset
+	})
+	if reset.CanUndo = len(undone) > 0 && (m.IsDefault || m.HasUniqueTime); reset.CanUndo {
+		changes = undone
+	}
+	if !m.IsDefault {
+		reset.Event = formatEventTime(reset.At)
+	}
+	for _, c := range changes {
+		if step := c.After.Offset - c.Before.Offset; c.After.Offset < 0 {
+			reset.Deleted++
+		} else {
 			reset.Forward, reset.Back = reset.Forward+max(step, 0), reset.Back+max(-step, 0)
 		}
 	}
-	if reset.Forward+reset.Back > 0 { // otherwise it has only given the group its first offsets
-		reset.At, reset.By, reset.CanUndo = change.At, authorOf(change.By), len(undo.Targets) > 0
+	return reset
+}
+
+// latestToolCommit returns the time of the latest commit that came from no consumer. The events are judged.
+func latestToolCommit(events []history.Event) time.Time {
+	for _, e := range slices.Backward(events) {
+		if e.Kind == history.Reset && e.Doubt != history.Possible {
+			return e.At
+		}
 	}
-	return reset, toolCommit
+	return time.Time{}
 }
 
 // authorOf names an actor in a sentence, or returns "" if it is unknown.

@@ -32,7 +32,7 @@ type Hint uint8
 
 const (
 	NoHint Hint = iota
-	// MayBeReset means that restore.Judge may find a reset in the event.
+	// MayBeReset means that restore.Judge may find a reset in the event, or that the event deletes offsets.
 	MayBeReset
 	IsRebalance
 )
@@ -46,6 +46,8 @@ func HintOf(e *Event) Hint {
 	switch {
 	case e.Kind == Rebalanced:
 		return IsRebalance
+	case (e.Kind == OffsetsDeleted || e.Kind == GroupDeleted) && e.Detail != TopicDeleted && len(e.Changes) > 0:
+		return MayBeReset
 	case e.Kind == Reset, e.Kind == Rewind, e.Kind == Committed && !e.Sender().IsMember() && slices.ContainsFunc(e.Changes, isJump):
 		return MayBeReset
 	}

@@ -15,7 +15,7 @@ const (
 	longRebalance = 30 * time.Second
 	// tolerance is the share of the arriving records by which a consumer may seem too slow.
 	tolerance = 0.1
-	// ResetWindow is how long a reset is reported.
+	// ResetWindow is how long a reset or a deletion of offsets is reported.
 	ResetWindow = time.Hour
 
 	// Rebalances count as repeated if one client has caused MinRebalances within RebalanceWindow, or all clients together

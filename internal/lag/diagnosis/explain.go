@@ -35,7 +35,10 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 		r := &f.OffsetRetention
 		text, command = fmt.Sprintf("is %s behind, and its offsets can expire %s, because offsets.retention.minutes is %s", records(f.Records), r.end(now), span(r.Time)), offsets
 	case WasReset:
-		if text, command = f.Past.Reset.explain(), commits; f.Past.Reset.CanUndo {
+		r := &f.Past.Reset
+		if text, command = r.explain(), commits; r.CanUndo && r.Event != "" {
+			return text + ".", shell.Command("kcoord offsets undo %s --event %s", f.Group, r.Event)
+		} else if r.CanUndo {
 			command = "kcoord offsets undo %s"
 		}
 	case FallingBehind:
@@ -66,6 +69,8 @@ func count(n int64, noun string) string {
 }
 
 func records(n int64) string { return count(n, "record") }
+
+func partitions(n int) string { return count(int64(n), "partition") }
 
 // span rounds a duration down to its usual unit.
 func span(d time.Duration) string {
@@ -124,18 +129,35 @@ func (f *Facts) explainBlocked() (text, command string) {
 	return text + "an open transaction.", "kcoord txns find-hanging"
 }
 
-func (r *Reset) explain() string {
-	text := "was reset"
+func (r *Reset) explain() (text string) {
+	by := ""
 	if r.By != "" {
-		text += " by " + r.By
+		by = " by " + r.By
 	}
 	switch {
+	case r.IsGroupDeletion:
+		text = fmt.Sprintf("was deleted%s with its offsets of %s, and exists again", by, partitions(r.Deleted))
 	case r.Back > 0 && r.Forward > 0:
-		return fmt.Sprintf("%s. Its offsets skipped %s, and went back by %s", text, records(r.Forward), records(r.Back))
+		text = fmt.Sprintf("was reset%s. Its offsets skipped %s, and went back by %s", by, records(r.Forward), records(r.Back))
 	case r.Forward > 0:
-		return text + ". Its offsets skipped " + records(r.Forward)
+		text = fmt.Sprintf("was reset%s. Its offsets skipped %s", by, records(r.Forward))
+	case r.Back > 0:
+		text = fmt.Sprintf("was reset%s. Its offsets went back by %s", by, records(r.Back))
+	default:
+		text = fmt.Sprintf("had its offsets of %s deleted%s", partitions(r.Deleted), by)
 	}
-	return text + ". Its offsets went back by " + records(r.Back)
+	if r.Deleted > 0 && r.Back+r.Forward > 0 {
+		text += ". The reset also deleted its offsets of " + partitions(r.Deleted)
+	}
+	if r.Deleted > 0 {
+		text += ". Without an offset, consumers start where auto.offset.reset says"
+	}
+	if earlier := count(int64(r.Earlier), "earlier change"); r.Earlier > 0 && r.CanUndo {
+		text += ". The undo does not reverse " + earlier
+	} else if r.Earlier > 0 {
+		text += ". The history has " + earlier
+	}
+	return text
 }
 
 func (s storm) explain(now time.Time) string {
@@ -147,7 +169,6 @@ func (s storm) explain(now time.Time) string {
 }
 
 func (f *Facts) explainDoubt(now time.Time) string {
-	partitions := func(n int) string { return count(int64(n), "partition") }
 	switch f.doubt(now) {
 	case lacksEnds:
 		return "the brokers have not reported the end of " + partitions(f.WithoutEnd)

@@ -1,0 +1,53 @@
+package restore
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// TestMistakes lists the second of each mistake. An asterisk marks the one that Undo chooses.
+func TestMistakes(t *testing.T) {
+	const twice = "100 reset@op a:90>30; 200 reset@op a:30>10"
+	for text, want := range map[string]string{
+		twice:                           "200* 100",
+		twice + "; 300 undo@op a:10>30": "100",
+		twice + "; 300 undo@op a:10>90": "",
+		twice + "; 300 undo@op a:10>30; 400 undo@op a:30>90":             "",
+		"100 reset@op a:90>30; 200 undo@op a:30>90; 300 undo@op a:90>30": "100",
+		"100 reset@op a:90>30 b:90>30; 200 undo@op a:30>90":              "100",
+		"100 reset@op a:90>30; 200 undo@op a:30>95":                      "", // the log begins at 95
+		"100 reset@op a:90>30; 200 single a:30>40":                       "100",
+		"100 reset@op a:90>30; 100 reset@op b:90>30":                     "100* 100",
+		"5 reset@op a:90>30":                                             "",
+		"100 reset@op a:->30; 200 undo@op a:30>-":                        "",
+		"100 delete@op a:90>-":                                           "100*",
+		"100 deleted@op a:90>-":                                          "100*",
+		"100 deleted@op a:90>-; 200 reset@op a:->50":                     "",
+		"100 drop a:90>-; 200 expire b:90>-; 300 expired c:90>-":         "",
+	} {
+		events, current := parse(text), map[Partition]int64{}
+		for _, e := range events {
+			for _, c := range e.Changes {
+				if current[partitionOf(c)] = c.After.Offset; c.After.Offset == history.None {
+					delete(current, partitionOf(c))
+				}
+			}
+		}
+		var got []string
+		for _, m := range Mistakes(events, time.Unix(10, 0), current) {
+			if got = append(got, fmt.Sprint(m.Reverses.At.Unix())); m.IsDefault {
+				got[len(got)-1] += "*"
+			}
+			if isFound := format(UndoAt(events, m.Reverses.At, current)) == format(m.Result); isFound != m.HasUniqueTime {
+				t.Errorf("%s: UndoAt finds %v: %t", text, m, isFound)
+			}
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: %q, not %q", text, got, want)
+		}
+	}
+}
