@@ -12,12 +12,17 @@ import (
 
 func hasNoFinding(g *adminpb.ListedGroup) bool { return len(g.GetFindings()) == 0 }
 
-// worstKind returns the kind of the most serious finding, or "".
-func worstKind(g *adminpb.ListedGroup) string {
-	if hasNoFinding(g) {
-		return ""
+// formatKinds returns the kind of the most serious finding and the number of the others, such as "stuck +1". A wide table has
+// all kinds.
+func formatKinds(g *adminpb.ListedGroup, isWide bool) string {
+	var kinds []string
+	for _, f := range g.GetFindings() {
+		kinds = append(kinds, f.GetKind())
 	}
-	return g.GetFindings()[0].GetKind()
+	if len(kinds) > 1 && !isWide {
+		return fmt.Sprintf("%s +%d", kinds[0], len(kinds)-1)
+	}
+	return strings.Join(kinds, ",")
 }
 
 // formatFindings returns a paragraph for each finding of a group. The width 0 means no limit.

@@ -170,7 +170,7 @@ func groupTable(a *cli.AdminFlags, groups []*adminpb.ListedGroup) *table.Table {
 			owner += ", bypassed"
 		}
 		row = append(row[:len(header)], owner, cli.FormatLagTime(g.LagSeconds), cli.FormatOptional(g.LostRecords))
-		t.Row(append(row[:columns], worstKind(g))...)
+		t.Row(append(row[:columns], formatKinds(g, a.Output == "wide"))...)
 	}
 	return t
 }
