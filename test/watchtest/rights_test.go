@@ -106,6 +106,7 @@ func TestFewestRights(t *testing.T) {
 	n.Start()
 	g.expectChanges(n, "reset 100>20")
 	rig.Expect(t, refusal(t, n, "groups", "list"), "groups are unknown: .*Describe on all groups")
+	rig.Expect(t, refusal(t, n, "groups", "describe", "--all"), "groups are unknown: .*Describe on all groups")
 	for _, step := range []struct {
 		missing string
 		right   rig.Right

@@ -78,8 +78,12 @@ func (d *describeCommand) describe(ctx context.Context, api cli.API) (*adminpb.D
 	if d.All {
 		listCtx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
 		defer cancel()
-		listed, err := api.ListGroups(listCtx, &adminpb.ListGroupsRequest{Broker: true})
+		// The server looks for groups that ACLs hide only in a list with the lag.
+		listed, err := api.ListGroups(listCtx, &adminpb.ListGroupsRequest{Broker: true, Lag: true, RecentLag: true})
 		if err != nil {
+			return nil, err
+		}
+		if err := checkWatchedList(listCtx, api, listed); err != nil {
 			return nil, err
 		}
 		if err := (cli.OwnerFlag{}).WarnOfBroker("groups", listed.GetBrokerUnknown()); err != nil {

@@ -58,8 +58,10 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			empty = "no listed group has a finding"
 			resp.Groups, resp.BrokerGroups = slices.DeleteFunc(resp.Groups, hasNoFinding), slices.DeleteFunc(resp.BrokerGroups, hasNoFinding)
 		}
-		if reason := resp.GetBrokerUnknown(); reason != "" && l.WantsBroker() && len(resp.BrokerGroups) == 0 && api.WatchesOnly(ctx) {
-			return fmt.Errorf("the broker's groups are unknown: %s", reason)
+		if l.WantsBroker() {
+			if err := checkWatchedList(ctx, api, resp); err != nil {
+				return err
+			}
 		}
 		if err := printGroups(a, resp, empty); err != nil {
 			return err
@@ -79,6 +81,14 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		}
 		return a.PrintEndsUnknown(resp.GetEndsUnknown())
 	})
+}
+
+// checkWatchedList fails if the list of a watch is empty and incomplete. A watch has no groups of its own.
+func checkWatchedList(ctx context.Context, api cli.API, resp *adminpb.ListGroupsResponse) error {
+	if reason := resp.GetBrokerUnknown(); reason != "" && len(resp.GetBrokerGroups()) == 0 && api.WatchesOnly(ctx) {
+		return fmt.Errorf("the broker's groups are unknown: %s", reason)
+	}
+	return nil
 }
 
 // warnOfCopies names the deleted groups that would come back without kcoord.

@@ -19,12 +19,24 @@ type fixedList struct {
 	resp *adminpb.ListGroupsResponse
 }
 
-func (f fixedList) ListGroups(context.Context, *adminpb.ListGroupsRequest) (*adminpb.ListGroupsResponse, error) {
+// ListGroups looks for hidden groups only together with the lag, as the server does.
+func (f fixedList) ListGroups(_ context.Context, req *adminpb.ListGroupsRequest) (*adminpb.ListGroupsResponse, error) {
+	if !req.GetLag() {
+		return &adminpb.ListGroupsResponse{}, nil
+	}
 	return f.resp, nil
 }
 
+func (fixedList) DescribeGroups(context.Context, *adminpb.DescribeGroupsRequest) (*adminpb.DescribeGroupsResponse, error) {
+	return &adminpb.DescribeGroupsResponse{}, nil
+}
+
+type runner interface {
+	Run(context.Context, *cli.AdminFlags) error
+}
+
 // runList returns what the command writes to stderr, and its error.
-func runList(t *testing.T, command *listCommand, resp *adminpb.ListGroupsResponse) (string, error) {
+func runList(t *testing.T, command runner, resp *adminpb.ListGroupsResponse) (string, error) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -60,5 +72,14 @@ func TestListNamesTheProblemOfTheWatcher(t *testing.T) {
 	const problem = "kcoord is 40s behind in __consumer_offsets"
 	if stderr, err := runList(t, &listCommand{}, &adminpb.ListGroupsResponse{OffsetsUnknown: problem}); err != nil || strings.Count(stderr, problem) != 1 {
 		t.Errorf("%q, %v", stderr, err)
+	}
+}
+
+func TestWarningOfHiddenGroups(t *testing.T) {
+	const problem = "kcoord's account may not describe some groups"
+	for _, command := range []runner{&listCommand{}, &describeCommand{All: true}} {
+		if stderr, err := runList(t, command, &adminpb.ListGroupsResponse{BrokerUnknown: problem}); err != nil || strings.Count(stderr, problem) != 1 {
+			t.Errorf("%T: %q, %v", command, stderr, err)
+		}
 	}
 }
