@@ -38,7 +38,7 @@ func (g *groups) addBlocking(ctx context.Context, described []*adminpb.Described
 		for _, o := range lagging(d) {
 			p := topicPartition{o.Topic, o.Partition}
 			producer, ok := first[p]
-			if !ok {
+			if !ok || nextOffset(o) > stable[p] { // only read_uncommitted consumers get past the stable offset
 				continue
 			}
 			x, since := known[producer.ProducerID], time.UnixMilli(producer.LastTimestamp)

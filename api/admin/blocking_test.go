@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -29,7 +30,16 @@ func TestBlockingTransaction(t *testing.T) {
 	if got := describe("waits"); !strings.Contains(got, `"blocking":[{"transactional_id":"ours"`) || !strings.Contains(got, `"client_id":"`+payer.ID+`"`) || !strings.Contains(got, `"started_ms":`) {
 		t.Errorf("a transaction that kcoord knows: %s", got)
 	}
-	for _, group := range []string{"reads", "other"} {
+	client, err := kgo.NewClient(kgo.SeedBrokers(w.cluster.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: 1}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	w.commit("uncommitted", 1, 11) // it has read the transaction's record, and lags by the next one
+	for _, group := range []string{"reads", "other", "uncommitted"} {
 		if got := describe(group); strings.Contains(got, "blocking") {
 			t.Errorf("%s does not wait for the transaction: %s", group, got)
 		}
