@@ -18,6 +18,8 @@ const (
 	maxTopics = 1000
 	// waitingAge is the age of a transaction from which the view names these readers.
 	waitingAge = time.Second
+	// maxReaders is the number of these readers that a view describes, to see whether they wait.
+	maxReaders = 25
 )
 
 // transactionsView shows the open transactions and the latest fences, of all transactional ids or of one.
@@ -35,9 +37,9 @@ type transactionsView struct {
 // transaction is an open transaction.
 type transaction struct {
 	*adminpb.DescribedTransaction
-	Used           int64    // the percentage of its timeout that has passed
-	Waiting        []string // groups that lag in its topics
-	HasMoreWaiting bool
+	Used         int64    // the percentage of its timeout that has passed
+	Waiting      []string // groups that it blocks, if they read with read_committed
+	HasUnchecked bool     // it may block other groups too
 }
 
 func loadTransactions(ctx context.Context, v *view) any {
@@ -112,32 +114,71 @@ func openSince(t *adminpb.DescribedTransaction) int64 {
 	return cmp.Or(t.GetStartedMs(), t.GetUpdatedMs())
 }
 
-// addWaiting finds the groups that lag in the topics of the visible transactions.
+// addWaiting finds the groups that the visible transactions block. Lag in a topic does not prove that: a group may lag in
+// another partition, or read with read_uncommitted.
 func (t *transactionsView) addWaiting(ctx context.Context) {
-	req := &adminpb.SurveyGroupsRequest{Limit: 1}
+	var topics []string
 	for _, x := range t.Open.Items {
 		for _, p := range x.GetPartitions() {
-			if t.Now.Sub(time.UnixMilli(x.GetStartedMs())) >= waitingAge && len(req.Topics) < maxTopics && !slices.Contains(req.Topics, p.GetTopic()) {
-				req.Topics = append(req.Topics, p.GetTopic())
+			if t.Now.Sub(time.UnixMilli(x.GetStartedMs())) >= waitingAge && len(topics) < maxTopics && !slices.Contains(topics, p.GetTopic()) {
+				topics = append(topics, p.GetTopic())
 			}
 		}
 	}
-	if len(req.Topics) == 0 {
+	if len(topics) == 0 {
 		return
 	}
 	var survey *adminpb.SurveyGroupsResponse
-	fetch(ctx, t.view, "the groups that lag", &survey, t.api.SurveyGroups, req)
+	fetch(ctx, t.view, "the groups that wait", &survey, t.api.SurveyGroups, &adminpb.SurveyGroupsRequest{Limit: 1, Topics: topics})
 	t.calls.Wait()
+	blocking := t.loadBlocking(ctx, topics, survey.GetReaders())
 	for _, x := range t.Open.Items {
 		for _, p := range x.GetPartitions() {
-			readers := survey.GetReaders()[p.GetTopic()]
+			readers, checked := survey.GetReaders()[p.GetTopic()], 0
 			for _, f := range readers.GetWorst() {
-				x.Waiting = append(x.Waiting, f.GetGroup().GetGroup())
+				id := f.GetGroup().GetGroup()
+				blockers, isKnown := blocking[id]
+				if isKnown {
+					checked++
+				}
+				if slices.ContainsFunc(blockers, x.is) {
+					x.Waiting = append(x.Waiting, id)
+				}
 			}
-			x.HasMoreWaiting = x.HasMoreWaiting || int(readers.GetCount()) > len(readers.GetWorst())
+			x.HasUnchecked = x.HasUnchecked || checked < int(readers.GetCount()) || survey.GetLagPending() || survey.GetBrokerPending() ||
+				survey.GetBrokerUnknown()+survey.GetEndsUnknown()+survey.GetOffsetsUnknown() != ""
 		}
 		x.Waiting = slices.Compact(slices.Sorted(slices.Values(x.Waiting)))
 	}
+}
+
+// loadBlocking returns the transactions that block the readers of some topics, by group. It leaves out a group if they are unknown.
+func (t *transactionsView) loadBlocking(ctx context.Context, topics []string, readers map[string]*adminpb.GroupFindings) map[string][]*adminpb.BlockingTransaction {
+	req := &adminpb.DescribeGroupsRequest{Broker: true, Offsets: true}
+	for _, topic := range topics {
+		for _, f := range readers[topic].GetWorst() {
+			if id := f.GetGroup().GetGroup(); len(req.Groups) < maxReaders && !slices.Contains(req.Groups, id) {
+				req.Groups = append(req.Groups, id)
+			}
+		}
+	}
+	if len(req.Groups) == 0 {
+		return nil
+	}
+	var described *adminpb.DescribeGroupsResponse
+	fetch(ctx, t.view, "the groups that wait", &described, t.api.DescribeGroups, req)
+	t.calls.Wait()
+	blocking := map[string][]*adminpb.BlockingTransaction{}
+	for _, g := range described.GetGroups() {
+		if len(g.GetBlocking()) > 0 || g.GetErrorCode() == 0 && g.GetBlockingUnknown()+g.GetEndsUnknown() == "" {
+			blocking[g.GetGroup()] = g.GetBlocking()
+		}
+	}
+	return blocking
+}
+
+func (x *transaction) is(b *adminpb.BlockingTransaction) bool {
+	return b.GetTransactionalId() == x.GetTransactionalId()
 }
 
 // fenceHeadline names both sides of an event. It returns "" if the other side is unknown.

@@ -33,8 +33,9 @@ func TestTransactionsOfTheBroker(t *testing.T) {
 			}},
 		})
 		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{Readers: map[string]*pb.GroupFindings{"orders": attention(1, &pb.ListedGroup{Group: "ledger"})}})
+		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{Group: "ledger", Blocking: []*pb.BlockingTransaction{{TransactionalId: "old"}}})
 		r := h.get("/transactions")
-		r.expect(200, "Open transactions 2", "old at the broker Ongoing 1 h", "in orders 3 Groups that lag in these topics: ledger", "txns abort young", "!txns abort old")
+		r.expect(200, "Open transactions 2", "old at the broker Ongoing 1 h", "in orders 3 These groups, if they use read_committed: ledger", "txns abort young", "!txns abort old")
 		if !regexp.MustCompile(`old at .* young`).MatchString(r.text()) {
 			h.t.Errorf("the oldest transaction is not the first: %s", r.text())
 		}
@@ -67,6 +68,14 @@ func TestTransactionsNameWaitingGroups(t *testing.T) {
 			}
 			return &pb.SurveyGroupsResponse{Readers: readers}, nil
 		}
-		h.get("/transactions").expect(200, "topics: all, only-a, only-bb Abort", "topics: all, only-ccc and others Abort")
+		x, y := &pb.BlockingTransaction{TransactionalId: "x"}, &pb.BlockingTransaction{TransactionalId: "y"}
+		h.answers["DescribeGroups"] = with(&pb.DescribeGroupsResponse{Groups: []*pb.DescribedGroup{
+			{Group: "all", Blocking: []*pb.BlockingTransaction{x, y}}, {Group: "only-a", Blocking: []*pb.BlockingTransaction{x}},
+			{Group: "only-bb"}, // it lags, but has read past the transaction
+			{Group: "only-ccc", Blocking: []*pb.BlockingTransaction{y}},
+		}})
+		h.get("/transactions").expect(200, "read_committed: all, only-a Abort", "read_committed: all, only-ccc and perhaps others Abort")
+		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{Group: "all", BlockingUnknown: "no leader"})
+		h.get("/transactions").expect(200, "bb 0 kcoord has not checked all groups", "!These groups")
 	})
 }
