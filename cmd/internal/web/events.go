@@ -121,7 +121,7 @@ func (e event) What() string {
 		add(r.GetLateMembers() > 0, "%s did not join in time", count(r.GetLateMembers(), "member"))
 		add(r.GetReason() != "", "The client says: %s", cut(r.GetReason(), 200))
 	}
-	add(len(e.GetChanges()) > 0, "%s", summarize(e.GetChanges(), e.GetDetail() == history.Undone))
+	add(len(e.GetChanges()) > 0, "%s", e.effect())
 	switch e.GetKind() {
 	case "gap":
 		add(true, "The broker compacted commits before kcoord read them")
@@ -134,6 +134,20 @@ func (e event) What() string {
 	add(e.GetSource() == "poll" && e.GetKind() != "gap", "kcoord saw this in a poll, so it may have happened earlier")
 	add(e.GetCount() > 1, "This happened %s", count(e.GetCount(), "time"))
 	return strings.Join(parts, " ")
+}
+
+// effect says what has happened to the offsets. A move keeps them, although its changes lack the broker's side.
+func (e event) effect() string {
+	offsets := count(len(e.GetChanges()), "offset")
+	switch kind := e.GetKind(); {
+	case kind == "taken":
+		return "kcoord took the group from the broker, with its " + offsets
+	case kind == "given-back" && e.GetDetail() == "":
+		return "kcoord gave the group back to the broker, with its " + offsets
+	case kind == "given-back":
+		return "The group stays at the broker, with the offsets that it has there"
+	}
+	return summarize(e.GetChanges(), e.GetDetail() == history.Undone)
 }
 
 // summarize says how far some offsets have moved. An undo skips no records, because they were read before.

@@ -91,7 +91,7 @@ func (g *groupView) offsetLines(axis chart.Axis, events []*adminpb.GroupEvent) [
 	for _, o := range g.Group.GetOffsets() {
 		now.Changes = append(now.Changes, &adminpb.OffsetMove{Topic: o.GetTopic(), Partition: o.GetPartition(), After: new(o.GetOffset())})
 	}
-	events = append(events, now)
+	events = append(movesAsSamples(events), now)
 
 	// A partition begins with its first known offset. Otherwise a sum would jump at the first sample of each partition.
 	offsets, chosen := map[partitionID]*int64{}, g.chosenPartition()
@@ -140,6 +140,20 @@ func (g *groupView) offsetLines(axis chart.Axis, events []*adminpb.GroupEvent) [
 		apply(e, func(m *adminpb.OffsetMove) *int64 { return m.After })
 	}
 	return lines
+}
+
+// movesAsSamples replaces each take and give-back with a sample of its offsets. Otherwise the lines would have a gap.
+func movesAsSamples(events []*adminpb.GroupEvent) []*adminpb.GroupEvent {
+	events = slices.Clone(events)
+	for i, e := range events {
+		if e.GetKind() == "taken" || e.GetKind() == "given-back" {
+			events[i] = &adminpb.GroupEvent{AtMs: e.GetAtMs(), Kind: "progress"}
+			for _, m := range e.GetChanges() {
+				events[i].Changes = append(events[i].Changes, &adminpb.OffsetMove{Topic: m.GetTopic(), Partition: m.GetPartition(), After: cmp.Or(m.After, m.Before)})
+			}
+		}
+	}
+	return events
 }
 
 // legend returns the names of lines. Of several partitions of a topic, only the first has the topic's name.

@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -146,6 +147,25 @@ func TestTopicAppearsOnce(t *testing.T) {
 		r.expect(200, "Committed offsets long.topic 0 1 2 3")
 		if _, table, _ := strings.Cut(r.text(), "Partitions"); strings.Count(table, "long.topic") != 1 {
 			h.t.Errorf("the table repeats the topic: %s", table)
+		}
+	})
+}
+
+func TestMovesKeepTheOffsets(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		before, after := []*pb.OffsetMove{{Topic: "orders", Before: new(int64(11))}}, []*pb.OffsetMove{{Topic: "orders", After: new(int64(11))}}
+		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Empty", Offsets: []*pb.PartitionOffset{{Topic: "orders", Offset: 11}}})
+		h.answers["ListGroupEvents"] = events(
+			&pb.GroupEvent{AtMs: ago(4 * time.Minute), Kind: "taken", Changes: after},
+			&pb.GroupEvent{AtMs: ago(3 * time.Minute), Kind: "given-back", Changes: before, Detail: "the take was undone"},
+			&pb.GroupEvent{AtMs: ago(2 * time.Minute), Kind: "taken", Changes: after},
+			&pb.GroupEvent{AtMs: ago(time.Minute), Kind: "given-back", Changes: before},
+		)
+		r := h.get("/group?id=a")
+		r.expect(200, "took the group from the broker, with its 1 offset.", "gave the group back to the broker, with its 1 offset.",
+			"with the offsets that it has there. Cause: the take was undone.", "!removed", "!added")
+		if line := regexp.MustCompile(`class="line[^>]* d="([^"]*)"`).FindStringSubmatch(r.html); line == nil || strings.Count(line[1], "M") != 1 {
+			h.t.Errorf("want a line without a gap, got %q", line)
 		}
 	})
 }
