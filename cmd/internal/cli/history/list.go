@@ -147,8 +147,23 @@ func addRows(t *table.Table, e *adminpb.GroupEvent) {
 		t.Row(at, kind, "", "", "", "", by)
 	}
 	for _, c := range e.GetChanges() {
-		t.Row(at, kind, c.GetTopic(), strconv.Itoa(int(c.GetPartition())), cli.FormatOptional(c.Before), cli.FormatOptional(c.After), by)
+		before, after := formatOffsets(e, c)
+		t.Row(at, kind, c.GetTopic(), strconv.Itoa(int(c.GetPartition())), before, after, by)
 	}
+}
+
+// formatOffsets formats both sides of a change. A move keeps the offset, although its change lacks the broker's side.
+func formatOffsets(e *adminpb.GroupEvent, c *adminpb.OffsetMove) (before, after string) {
+	before, after = cli.FormatOptional(c.Before), cli.FormatOptional(c.After)
+	switch kind := e.GetKind(); {
+	case kind == "taken":
+		return after, after
+	case kind == "given-back" && e.GetDetail() == "":
+		return before, before
+	case kind == "given-back": // kcoord has discarded its copy, and the broker keeps its own offsets
+		return before, "unknown"
+	}
+	return before, after
 }
 
 // Group is kcoord groups history.
