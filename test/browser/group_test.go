@@ -64,6 +64,9 @@ func TestGroup(t *testing.T) {
 	if !strings.HasPrefix(command, "kcoord offsets undo billing ") {
 		t.Fatalf("the clipboard has %q", command)
 	}
+	b.resize(380, 800)
+	b.expect(`(getSelection().selectAllChildren($("#attention code")), getSelection())`, command)
+	b.eval(`getSelection().removeAllRanges()`)
 	d.paste(command)
 	if after := d.offset("billing"); after != before {
 		t.Errorf("the offset is %d after the undo, want %d", after, before)

@@ -23,6 +23,19 @@ const overlappingLabels = `$$(".chart .label, .chart .tick.x, .lanes li > span")
 	.filter(([, a], i, all) => all.some(([, b], j) => i != j && a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom))
 	.map(([text]) => text)`
 
+// splitWords finds the words of commands that wrap although they would fit on a line.
+const splitWords = `$$(".command code").flatMap(code => {
+	const texts = document.createTreeWalker(code, NodeFilter.SHOW_TEXT), split = [];
+	while (texts.nextNode()) for (const word of texts.currentNode.data.matchAll(/\S+/g)) {
+		const range = new Range();
+		range.setStart(texts.currentNode, word.index);
+		range.setEnd(texts.currentNode, word.index + word[0].length);
+		const lines = [...range.getClientRects()];
+		if (lines.some(r => r.top >= lines[0].bottom) && lines.reduce((sum, r) => sum + r.width, 0) < code.clientWidth - 1) split.push(word[0]);
+	}
+	return split;
+})`
+
 // tab is a window with the page of one kcoord.
 type tab struct {
 	t       *testing.T
@@ -188,6 +201,7 @@ func (b *tab) inspect(name string) {
 		b.expect(`document.documentElement.scrollWidth`, fmt.Sprint(width))
 		b.expect(`$$(".stacked").every(e => e.parentElement.scrollWidth == e.parentElement.clientWidth)`, "true")
 		b.expect(overlappingLabels, "")
+		b.expect(splitWords, "")
 		if *screenshots != "" {
 			for _, scheme := range []string{"dark", "light"} {
 				b.setScheme(scheme)
