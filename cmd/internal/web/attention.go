@@ -10,9 +10,24 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
 
+// maxUnfolded is the number of findings about groups and transactions that stay visible in a long list.
+const maxUnfolded = 3
+
 // Findings returns what needs attention, and what kcoord could not judge.
 func (n *nowView) Findings() []finding {
-	return slices.Concat(n.nodeFindings(), n.transactionFindings(), n.groupFindings(), n.unjudged())
+	return slices.Concat(n.nodeFindings(), fold(slices.Concat(n.groupFindings(), n.transactionFindings())), n.unjudged())
+}
+
+// fold hides the end of a long list behind one line, so that the table of groups stays in sight.
+func fold(all []finding) []finding {
+	if len(all) <= maxUnfolded+1 {
+		return all
+	}
+	rest := finding{Tone: "warn", Folded: all[maxUnfolded:]}
+	if slices.ContainsFunc(rest.Folded, func(f finding) bool { return f.Tone == "bad" }) {
+		rest.Tone = "bad"
+	}
+	return append(all[:maxUnfolded:maxUnfolded], rest)
 }
 
 func plainFinding(tone, command, format string, args ...any) finding {
@@ -47,22 +62,48 @@ func (n *nowView) nodeFindings() (all []finding) {
 	return all
 }
 
-// groupFindings returns the findings of the groups with the most serious ones.
-func (n *nowView) groupFindings() (all []finding) {
+// groupFindings returns the findings of the groups with the most serious ones, or of those that the visitor has searched for.
+func (n *nowView) groupFindings() []finding {
 	attention := n.Survey.GetAttention()
+	if n.Search != "" || n.IsFiltered() {
+		return n.tableFindings()
+	}
+	var listed []*adminpb.ListedGroup
 	for _, worst := range attention.GetWorst() {
-		for _, f := range worst.GetGroup().GetFindings() {
+		listed = append(listed, worst.GetGroup())
+	}
+	all := n.findingsOf(listed)
+	// The groups that were only not judged come last, and unjudged counts them.
+	if more := int(attention.GetCount()) - len(listed); more > 0 && (len(listed) == 0 || !isOnlyUnjudged(listed[len(listed)-1])) {
+		all = append(all, n.leftOut("This list leaves out %s with findings", count(more, "more group")))
+	}
+	return all
+}
+
+// tableFindings returns the findings of the groups in the table, the severe ones first. It counts the other groups with findings.
+func (n *nowView) tableFindings() []finding {
+	listed := slices.DeleteFunc(slices.Clone(n.Survey.GetGroups()), func(g *adminpb.ListedGroup) bool { return len(g.GetFindings()) == 0 })
+	all := n.findingsOf(listed)
+	slices.SortStableFunc(all, func(a, b finding) int { return cmp.Compare(a.Tone, b.Tone) }) // "bad" before "warn"
+	if more := int(n.Survey.GetAttention().GetCount()) - len(listed); more > 0 {
+		all = append(all, n.leftOut("This list covers the groups in the table below. It leaves out %s with findings", count(more, "other group")))
+	}
+	return all
+}
+
+func (n *nowView) findingsOf(groups []*adminpb.ListedGroup) (all []finding) {
+	for _, g := range groups {
+		for _, f := range g.GetFindings() {
 			if f.GetKind() != notJudged {
-				all = append(all, n.groupFinding(worst.GetGroup().GetGroup(), f))
+				all = append(all, n.groupFinding(g.GetGroup(), f))
 			}
 		}
 	}
-	// The groups that were only not judged come last, and unjudged counts them.
-	listed := attention.GetWorst()
-	if more := int(attention.GetCount()) - len(listed); more > 0 && (len(listed) == 0 || !isOnlyUnjudged(listed[len(listed)-1].GetGroup())) {
-		all = append(all, plainFinding("warn", n.Command("kcoord groups list --only-with-findings"), "This list leaves out %s with findings", count(more, "more group")))
-	}
 	return all
+}
+
+func (n *nowView) leftOut(format, groups string) finding {
+	return plainFinding("warn", n.Command("kcoord groups list --only-with-findings"), format, groups)
 }
 
 func isOnlyUnjudged(g *adminpb.ListedGroup) bool {

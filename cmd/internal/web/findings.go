@@ -21,6 +21,7 @@ type finding struct {
 	Command          string     // may be empty
 	Note             string     // about the command; may be empty
 	Examples         []finding
+	Folded           []finding // if there are any, the finding is only a line that opens them
 }
 
 // groupFinding converts a finding of the admin API. The page does not judge groups itself.

@@ -67,7 +67,7 @@ func TestNowIsOnlyCalmIfAllGroupsWereJudged(t *testing.T) {
 		survey *pb.SurveyGroupsResponse
 		want   []string
 	}{
-		{&pb.SurveyGroupsResponse{Totals: &pb.GroupTotals{Groups: 14}}, []string{"has not judged 14 groups: the quorum's leader runs an older release.", "Late groups –", "ignores the filters"}},
+		{&pb.SurveyGroupsResponse{Totals: &pb.GroupTotals{Groups: 14}}, []string{"has not judged 14 groups: the quorum's leader runs an older release.", "Late groups –"}},
 		{&pb.SurveyGroupsResponse{Attention: none, LagPending: true}, []string{"still computing", "Late groups – Total lag –"}},
 		{&pb.SurveyGroupsResponse{Attention: none, BrokerPending: true}, []string{"still listing", "Groups – With members –", "!no groups yet"}},
 		{&pb.SurveyGroupsResponse{Attention: none, BrokerUnknown: "no broker", Totals: &pb.GroupTotals{Groups: 2}}, []string{"may be missing: no broker.", "Groups 2+"}},
@@ -79,7 +79,12 @@ func TestNowIsOnlyCalmIfAllGroupsWereJudged(t *testing.T) {
 	} {
 		inBubble(t, func(h *harness) {
 			h.answers["SurveyGroups"] = with(c.survey)
-			h.get("/?state=Empty").expect(200, append(c.want, "!Nothing needs attention")...)
+			h.get("/").expect(200, append(c.want, "!Nothing needs attention")...)
+			if filtered := h.get("/?state=Empty"); c.survey.Attention == nil {
+				filtered.expect(200, "ignores the filters")
+			} else {
+				filtered.expect(200, c.want[0], "!Nothing needs attention")
+			}
 		})
 	}
 }
@@ -126,5 +131,35 @@ func TestWatchOffersOnlyWhatItHas(t *testing.T) {
 		} {
 			h.get(path).expect(200, want, "!take", "!secret-host", "!bootstrap", "!Quorum", "!Owner", "!owner", "!fenced", "!metadata.version", "!downgrade --to 3.0")
 		}
+	})
+}
+
+func TestNowFoldsManyFindings(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		var groups []*pb.ListedGroup
+		for i := range 20 {
+			groups = append(groups, &pb.ListedGroup{Group: fmt.Sprint("g", i), Findings: []*pb.Finding{{Kind: "reset", Text: "was reset."}}})
+		}
+		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{Attention: attention(20, groups...), EndsUnknown: "no leader"})
+		r := h.get("/")
+		r.expect(200, "Group g2 was reset. 17 more findings Group g3 was reset.", "Group g19 was reset.")
+		if _, after, _ := strings.Cut(r.html, "</details>"); !strings.Contains(after, "no leader") {
+			h.t.Errorf("the fold hides what is unknown: %s", r.html)
+		}
+	})
+}
+
+func TestFindingsFollowTheFilters(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		other := &pb.ListedGroup{Group: "other", Findings: []*pb.Finding{stuck()}}
+		survey := &pb.SurveyGroupsResponse{Attention: attention(30, other), Groups: []*pb.ListedGroup{
+			{Group: "mild", Findings: []*pb.Finding{{Text: "is slow."}}}, {Group: "healthy"}, {Group: "severe", Findings: []*pb.Finding{stuck()}},
+		}}
+		h.answers["SurveyGroups"] = with(survey)
+		for _, query := range []string{"q=e", "state=Stable", "owner=broker", "topic=orders"} {
+			h.get("/?"+query).expect(200, "Needs attention Group severe is stuck", "Group mild is slow.", "leaves out 28 other groups", "!Group other")
+		}
+		survey.Groups = nil
+		h.get("/?q=none").expect(200, "leaves out 30 other groups", "!Nothing needs attention")
 	})
 }
