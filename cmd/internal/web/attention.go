@@ -131,6 +131,8 @@ func (n *nowView) unjudged() (all []finding) {
 	switch groups := s.GetTotals().GetUnjudgedGroups(); {
 	case n.IsOlderRelease():
 		add(true, "warn", "kcoord has not judged %s: the quorum's leader runs an older release", count(s.GetTotals().GetGroups(), "group"))
+	case s.GetLagPending() && n.brokerProblem != nil:
+		add(true, "warn", "kcoord cannot judge the groups: %s", n.brokerProblem)
 	case s.GetLagPending():
 		add(true, "info", "kcoord has not judged the groups yet: it is still computing their lag")
 	case groups > 0:
@@ -142,7 +144,11 @@ func (n *nowView) unjudged() (all []finding) {
 	}
 	reason := cmp.Or(s.GetEndsUnknown(), s.GetOffsetsUnknown())
 	add(reason != "", "warn", "The lag of some groups is unknown: %s", reason)
-	add(s.GetBrokerPending(), "info", "kcoord has not judged the broker's groups yet: it is still listing them")
+	if n.brokerProblem != nil {
+		add(s.GetBrokerPending(), "warn", "kcoord cannot list the broker's groups: %s", n.brokerProblem)
+	} else {
+		add(s.GetBrokerPending(), "info", "kcoord has not judged the broker's groups yet: it is waiting for the broker to list them")
+	}
 	add(s.GetBrokerUnknown() != "", "warn", "Groups of the broker may be missing: %s", s.GetBrokerUnknown())
 	for _, warning := range n.Deleted.GetWarnings() {
 		add(s.GetSampled() == "" || !strings.Contains(warning, s.GetSampled()), "warn", "%s", warning) // Sampled has its own notice

@@ -44,6 +44,7 @@ type harness struct {
 	guard       grpc.ClientConnInterface
 	answers     map[string]answer // by the name of the method; other methods have empty responses
 	health      string
+	brokerError error
 	watchesOnly bool
 }
 
@@ -55,7 +56,7 @@ func newHarness(t *testing.T, a Access) *harness {
 		"DescribeQuorum": failure(codes.FailedPrecondition, "alone"),
 		"SurveyGroups":   with(&adminpb.SurveyGroupsResponse{Attention: &adminpb.GroupFindings{}}),
 	}}
-	page := New(Options{Admin: h, Access: a, Health: func() string { return h.health }})
+	page := New(Options{Admin: h, Access: a, Health: func() string { return h.health }, CheckBroker: func() error { return h.brokerError }})
 	page.Register(h.mux)
 	t.Cleanup(func() { page.Close(); server.Drain(context.Background()) })
 	return h

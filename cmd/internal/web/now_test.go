@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -69,7 +70,7 @@ func TestNowIsOnlyCalmIfAllGroupsWereJudged(t *testing.T) {
 	}{
 		{&pb.SurveyGroupsResponse{Totals: &pb.GroupTotals{Groups: 14}}, []string{"has not judged 14 groups: the quorum's leader runs an older release.", "Late groups –"}},
 		{&pb.SurveyGroupsResponse{Attention: none, LagPending: true}, []string{"still computing", "Late groups – Total lag –"}},
-		{&pb.SurveyGroupsResponse{Attention: none, BrokerPending: true}, []string{"still listing", "Groups – With members –", "!no groups yet"}},
+		{&pb.SurveyGroupsResponse{Attention: none, BrokerPending: true}, []string{"waiting for the broker", "Groups – With members –", "!no groups yet"}},
 		{&pb.SurveyGroupsResponse{Attention: none, BrokerUnknown: "no broker", Totals: &pb.GroupTotals{Groups: 2}}, []string{"may be missing: no broker.", "Groups 2+"}},
 		{&pb.SurveyGroupsResponse{Attention: none, EndsUnknown: "no leader"}, []string{"The lag of some groups is unknown: no leader.", "Total lag –"}},
 		{
@@ -161,5 +162,13 @@ func TestFindingsFollowTheFilters(t *testing.T) {
 		}
 		survey.Groups = nil
 		h.get("/?q=none").expect(200, "leaves out 30 other groups", "!Nothing needs attention")
+	})
+}
+
+func TestNowSaysThatTheBrokerIsDown(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.brokerError = errors.New("the broker does not respond")
+		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{Attention: attention(0), LagPending: true, BrokerPending: true})
+		h.get("/").expect(200, "cannot judge the groups: the broker does not respond.", "cannot list the broker's groups: the broker does not respond.", "!still", "!waiting")
 	})
 }

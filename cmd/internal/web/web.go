@@ -30,6 +30,8 @@ type Options struct {
 	Access Access
 	// Health returns what /readyz reports about this node, or "" if all is well.
 	Health func() string
+	// CheckBroker returns why this node cannot use the broker, or nil. It must not wait.
+	CheckBroker func() error
 }
 
 // Page serves the views and their files.
