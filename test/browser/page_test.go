@@ -128,6 +128,32 @@ func TestFilters(t *testing.T) {
 	b.see("#matches", "^2 of 2 groups")
 }
 
+// TestManyFindings also checks that an update leaves the opened list open.
+func TestManyFindings(t *testing.T) {
+	d := startDev(t)
+	d.produce(d.client, 10)
+	for i := range 8 {
+		group := fmt.Sprint("group-", i)
+		d.commit(group, 7)
+		d.admin("offsets", "reset", group, "--all-topics", "--to-earliest", "--yes")
+	}
+	const visible = `$$("#attention p:not(.muted) a").filter(a => a.checkVisibility()).length`
+	b := newTab(t, d.Node)
+	b.open("/")
+	b.await(`new Set($$("#attention a").map(a => a.href)).size`, "^8$")
+	b.inspect("now-findings")
+	b.expect(visible, "3")
+	b.expect(`$("#groups tbody tr").getBoundingClientRect().bottom < innerHeight`, "true")
+	b.eval(`$("#folded summary").click()`)
+	asOf := b.eval(`$("#as-of time").dateTime`)
+	b.await(fmt.Sprintf(`$("#as-of time").dateTime != %q`, asOf), "true")
+	b.expect(visible+" >= 8", "true")
+	b.inspect("now-findings-open")
+	b.open("/?q=group-5")
+	b.see("#attention", "^Needs attention Group group-5 .* leaves out 7 other groups")
+	b.inspect("now-findings-search")
+}
+
 // TestLocalTimes gives a time from the page to a command.
 func TestLocalTimes(t *testing.T) {
 	d := startDev(t)
@@ -233,7 +259,7 @@ func percentEncode(s string) (encoded string) {
 
 func TestTransactions(t *testing.T) {
 	d := startDev(t)
-	d.commit("ledger", 0)
+	d.commit("ledger", 2) // where the second transaction begins
 	d.join("ledger", "reader")
 	zombie := d.begin("payments-0", "old-pod")
 	d.begin("payments-0", "new-pod")

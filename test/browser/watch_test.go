@@ -20,7 +20,7 @@ func TestWatch(t *testing.T) {
 	rig.Check(t, d.CreateTopic(topic))
 	d.produce(d.client, 10)
 	d.commit("billing", 7)
-	d.commit("ledger", 1)
+	d.commit("ledger", 10) // where the transaction begins
 	rig.Check(t, d.Commit("ledger", topic, 0))
 	d.join("ledger", "reader")
 	d.begin("payments-0", "writer")
@@ -60,4 +60,9 @@ func TestWatch(t *testing.T) {
 	if offset := d.offset("billing"); offset != 7 {
 		t.Errorf("the offset is %d, want 7", offset)
 	}
+
+	broker.Dev.Kill()
+	b.open("/")
+	b.see("#health", "^The broker does not respond")
+	b.expect(`/still listing|waiting for the broker|Nothing needs attention/.test(document.body.innerText)`, "false")
 }
