@@ -268,7 +268,7 @@ func TestTransactions(t *testing.T) {
 	}
 	b := newTab(t, d.Node)
 	b.open("/transactions")
-	b.see("#open tbody", `^payments-0new-pod at 127\.0\.0\.1 Ongoing .* of 2 min .* in orders 0-2 These groups, if they use read_committed: ledger `)
+	b.see("#open tbody", `^payments-0new-pod at 127\.0\.0\.1 Ongoing .* of 2 min .* in orders 0-2 Blocks these groups if they use read_committed: ledger `)
 	b.see("#fences tbody", `payments-0 init-aborts new-pod at 127\.0\.0\.1 fenced old-pod at 127\.0\.0\.1`)
 	b.eval(`$("#open summary").click()`)
 	age := b.eval(`$("#open .nowrap").firstChild.data`)

@@ -42,7 +42,7 @@ func TestWatch(t *testing.T) {
 	b.see("#partitions", topic+" 1 partition, .* orders 3 partitions, ")
 	check("watch-group")
 	b.open("/transactions")
-	b.see("#open tbody", "^payments-0 Ongoing .* in orders 0-2 These groups, if they use read_committed: ledger ")
+	b.see("#open tbody", "^payments-0 Ongoing .* in orders 0-2 Blocks these groups if they use read_committed: ledger ")
 	check("watch-transactions")
 	b.follow("#open tbody a")
 	b.see("#summary", "^StateOngoing ")

@@ -35,7 +35,7 @@ func TestTransactionsOfTheBroker(t *testing.T) {
 		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{Readers: map[string]*pb.GroupFindings{"orders": attention(1, &pb.ListedGroup{Group: "ledger"})}})
 		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{Group: "ledger", Blocking: []*pb.BlockingTransaction{{TransactionalId: "old"}}})
 		r := h.get("/transactions")
-		r.expect(200, "Open transactions 2", "old at the broker Ongoing 1 h", "in orders 3 These groups, if they use read_committed: ledger", "txns abort young", "!txns abort old")
+		r.expect(200, "Open transactions 2", "old at the broker Ongoing 1 h", "in orders 3 Blocks these groups if they use read_committed: ledger", "txns abort young", "!txns abort old")
 		if !regexp.MustCompile(`old at .* young`).MatchString(r.text()) {
 			h.t.Errorf("the oldest transaction is not the first: %s", r.text())
 		}
@@ -76,6 +76,6 @@ func TestTransactionsNameWaitingGroups(t *testing.T) {
 		}})
 		h.get("/transactions").expect(200, "read_committed: all, only-a Abort", "read_committed: all, only-ccc and perhaps others Abort")
 		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{Group: "all", BlockingUnknown: "no leader"})
-		h.get("/transactions").expect(200, "bb 0 kcoord has not checked all groups", "!These groups")
+		h.get("/transactions").expect(200, "bb 0 kcoord has not checked all groups", "!these groups")
 	})
 }
