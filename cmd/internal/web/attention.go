@@ -62,34 +62,37 @@ func (n *nowView) nodeFindings() (all []finding) {
 	return all
 }
 
-// groupFindings returns the findings of the groups with the most serious ones, or of those that the visitor has searched for.
+// groupFindings returns the findings of groupsWithFindings, and counts the other groups that have some.
 func (n *nowView) groupFindings() []finding {
-	attention := n.Survey.GetAttention()
-	if n.Search != "" || n.IsFiltered() {
-		return n.tableFindings()
-	}
-	var listed []*adminpb.ListedGroup
-	for _, worst := range attention.GetWorst() {
-		listed = append(listed, worst.GetGroup())
-	}
+	listed := n.groupsWithFindings()
+	more := int(n.Survey.GetAttention().GetCount()) - len(listed)
 	all := n.findingsOf(listed)
+	if n.isNarrowed() {
+		slices.SortStableFunc(all, func(a, b finding) int { return cmp.Compare(a.Tone, b.Tone) }) // "bad" before "warn"
+		if more > 0 {
+			all = append(all, n.leftOut("This list covers the groups in the table below. It leaves out %s with findings", count(more, "other group")))
+		}
+		return all
+	}
 	// The groups that were only not judged come last, and unjudged counts them.
-	if more := int(attention.GetCount()) - len(listed); more > 0 && (len(listed) == 0 || !isOnlyUnjudged(listed[len(listed)-1])) {
+	if more > 0 && (len(listed) == 0 || !isOnlyUnjudged(listed[len(listed)-1])) {
 		all = append(all, n.leftOut("This list leaves out %s with findings", count(more, "more group")))
 	}
 	return all
 }
 
-// tableFindings returns the findings of the groups in the table, the severe ones first. It counts the other groups with findings.
-func (n *nowView) tableFindings() []finding {
-	listed := slices.DeleteFunc(slices.Clone(n.Survey.GetGroups()), func(g *adminpb.ListedGroup) bool { return len(g.GetFindings()) == 0 })
-	all := n.findingsOf(listed)
-	slices.SortStableFunc(all, func(a, b finding) int { return cmp.Compare(a.Tone, b.Tone) }) // "bad" before "warn"
-	if more := int(n.Survey.GetAttention().GetCount()) - len(listed); more > 0 {
-		all = append(all, n.leftOut("This list covers the groups in the table below. It leaves out %s with findings", count(more, "other group")))
+// groupsWithFindings returns the most urgent groups. After a search or with a filter, it returns those in the table.
+func (n *nowView) groupsWithFindings() (groups []*adminpb.ListedGroup) {
+	if n.isNarrowed() {
+		return slices.DeleteFunc(slices.Clone(n.Survey.GetGroups()), func(g *adminpb.ListedGroup) bool { return len(g.GetFindings()) == 0 })
 	}
-	return all
+	for _, worst := range n.Survey.GetAttention().GetWorst() {
+		groups = append(groups, worst.GetGroup())
+	}
+	return groups
 }
+
+func (n *nowView) isNarrowed() bool { return n.Search != "" || n.IsFiltered() }
 
 func (n *nowView) findingsOf(groups []*adminpb.ListedGroup) (all []finding) {
 	for _, g := range groups {
@@ -158,9 +161,9 @@ func (n *nowView) unjudged() (all []finding) {
 
 // unjudgedExamples returns one group for each reason.
 func (n *nowView) unjudgedExamples() (examples []finding) {
-	for _, worst := range n.Survey.GetAttention().GetWorst() {
-		for _, f := range worst.GetGroup().GetFindings() {
-			example := n.groupFinding(worst.GetGroup().GetGroup(), f)
+	for _, g := range n.groupsWithFindings() {
+		for _, f := range g.GetFindings() {
+			example := n.groupFinding(g.GetGroup(), f)
 			if f.GetKind() == notJudged && len(examples) < maxExamples && !slices.ContainsFunc(examples, func(e finding) bool { return e.Text == example.Text }) {
 				examples = append(examples, example)
 			}

@@ -84,7 +84,7 @@ func TestNowIsOnlyCalmIfAllGroupsWereJudged(t *testing.T) {
 			if filtered := h.get("/?state=Empty"); c.survey.Attention == nil {
 				filtered.expect(200, "ignores the filters")
 			} else {
-				filtered.expect(200, c.want[0], "!Nothing needs attention")
+				filtered.expect(200, "Needs attention", "!Group a is dark")
 			}
 		})
 	}
