@@ -16,4 +16,22 @@
 // A transaction can be decided after its offsets were verified, but before they have reached the group's shard. If the
 // marker arrived first, the offsets would stay pending forever. So a marker waits for earlier offsets. A commit that
 // begins after the decision is refused, so it does not delay the marker.
+//
+// # Transactions and the broker
+//
+// The brokers do not know kcoord's transactions. So a transactional Produce is forwarded in version 11 or earlier, because
+// with later versions brokers ask their own coordinator.
+//
+// A transaction of kcoord can commit offsets to a group of the broker. It then includes the broker's partition under the
+// name __consumer_offsets@broker. A commit marks that partition last, so that a loss of kcoord cannot commit the offsets
+// without the records. In the opposite case the group goes back to the broker, because the broker's marker would never
+// reach kcoord. The group checks the member first, so that an outsider cannot move it.
+//
+// Each start and each new leader compares the log with the brokers, and fences the producers that differ. So kcoord notices
+// a restored log. Transactions wait for this comparison; groups do not.
+//
+// # Clocks
+//
+// If the wall clock jumps, the timers of sessions, rebalances and transactions move with it, because they measure elapsed
+// time. Retention times depend on the date, and do not move.
 package coordinator

@@ -10,7 +10,7 @@
 // Callers must know three things:
 //
 //   - Stored records may differ from what Kafka would write. Trailing bytes, explicit defaults, over-long varints and
-//     malformed UTF-8 are accepted and then normalised (docs/records.md has the list). Keep and compare the stored bytes,
+//     malformed UTF-8 are accepted and then normalised (see below). Keep and compare the stored bytes,
 //     especially those of keys. Do not replace them by decoding and encoding.
 //   - A value does not contain its version: Decode returns the version, and AppendTo takes it. An unknown version is
 //     decoded with the highest known layout if that layout explains every byte. It is encoded again under its own number.
@@ -19,4 +19,14 @@
 //
 // internal/recordgen generates the structs, their codecs and their JSON from records.schema. Create values with the New
 // functions, because Go's zero value is not always Kafka's default (OffsetCommitValue.LeaderEpoch is -1).
+//
+// # Unusual records
+//
+// Like Kafka, the decoders ignore trailing bytes, a wrong size of a known tagged field, and the bits of a varint above the
+// 32nd. Of repeated known tagged fields, the last one counts. Malformed UTF-8 becomes U+FFFD, and any negative length of a
+// nullable field means null. A null value is a tombstone. An empty value, null in a required field, and a length beyond
+// the end are errors.
+//
+// Unlike Kafka, they can write unknown tagged fields again that are out of order or repeated, and they check a count before
+// they allocate. Type 0 gets no new versions, so a value version above 0 is an error there.
 package groupmeta

@@ -22,4 +22,8 @@
 // for correct results, such as a transaction's next producer id, are removed and counted as lost. If they stayed, they
 // would become outdated, and Kafka would use the outdated values after the next upgrade. For the same reason, groups
 // with record types that the target does not know are deleted.
+//
+// kcoord writes a field only from the version of the release that added it, while Kafka 4 writes all fields that it knows.
+// The exceptions are the tagged fields of consumer groups, which Kafka 4.0 ignores. An offset with an expiry time always
+// uses version 1 of its value, the only one with this field.
 package metadataversion

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Builds a release into a new folder: binaries, their SBOMs, packages, image, chart and checksums. See docs/releases.md.
+# Builds a release into a new folder: binaries, their SBOMs, packages, image, chart and checksums. See CONTRIBUTING.md.
 #
 #   scripts/release.sh VERSION FOLDER
 #
 # PLATFORMS  GOOS/GOARCH pairs, separated by spaces; by default linux and darwin, each with amd64 and arm64
-# VULNDB     URL of the vulnerability database, or "module" for the copy that the Go module proxy has
+# VULNDB     URL of the vulnerability database, or "module" for the copy that the Go module proxy has. That copy
+#            can be weeks old, so do not use it for a release that you publish
 set -euo pipefail
 toolchain=go1.26.12
 govulncheck=golang.org/x/vuln/cmd/govulncheck@v1.11.0

@@ -17,4 +17,17 @@
 //
 // The conditions for changes of the voters are in package quorum. This package only translates its errors to Kafka's
 // codes.
+//
+// # Rights of tools
+//
+// DescribeQuorum needs DESCRIBE on the cluster, and UpdateRaftVoter CLUSTER_ACTION. The other requests need ALTER. A tool
+// with SASL logs in as on the first SASL listener, and its certificate gives it no rights. Otherwise the broker sees the
+// subject of its certificate, as on the first listener with mutual TLS.
+//
+// # Differences from Kafka
+//
+//   - During an election, DescribeCluster names the node that answers, because Kafka's tool gives up after -1.
+//   - RemoveRaftVoter gets INVALID_REQUEST if no majority of the remaining voters works. Kafka loses its leader.
+//   - UpdateRaftVoter may name the leader. In Kafka, that ends the leader's process.
+//   - UnregisterController is not served, because silent observers expire after five minutes.
 package controller

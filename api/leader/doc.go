@@ -10,4 +10,17 @@
 //
 // Messages are encoded with gob, which matches fields by name. Builds of two releases talk to each other during an
 // upgrade, so fields can be added, but not renamed. This includes the types of other packages in the messages.
+//
+// # What a follower does
+//
+//	a request for a group or transactional id   asks for the owner, then passes it through or answers NOT_COORDINATOR
+//	FindCoordinator                             names the leader, unless the broker owns the name
+//	Produce of a transaction                    asks the leader, then forwards it
+//	OffsetCommit 0, OffsetFetch 0               relays it, because clients send it to any broker
+//	ListGroups, ListTransactions                relays it, unless the client also asks the leader; adds its broker's names
+//	WriteTxnMarkers                             forwards it, and passes the markers for groups to the leader
+//	UpdateFeatures                              forwards it, and calls the leader before and after that
+//	changes of topics or a group's settings     forwards them, and tells the leader
+//
+// A request belongs to the term in which it arrived, because its client may since have committed newer offsets elsewhere.
 package leader

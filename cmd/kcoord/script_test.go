@@ -30,7 +30,7 @@ import (
 	"github.com/kcoord/kcoord/test/freeport"
 )
 
-var update = flag.Bool("update", false, "update the expected output in the scripts, docs/cli.md and docs/metrics.md")
+var update = flag.Bool("update", false, "update the expected output in the scripts and in the pages that they run")
 
 func TestMain(m *testing.M) { testscript.Main(m, map[string]func(){"kcoord": main}) }
 

@@ -44,5 +44,14 @@
 // event (package history). So an event is durable together with its change. Machine never reads these records. Ordinary
 // commits add none: the caller samples them.
 //
-// docs/differences.md lists the differences from Kafka, with the reasons.
+// # Differences from Kafka
+//
+// docs/differences.md lists those that applications notice. These are intended too:
+//
+//   - A group exists only if it has records, so a first commit whose offsets are all refused creates none.
+//   - The deletion of a group without a group record writes no tombstone for that record.
+//   - An offset whose retention time overflows never expires. In Kafka it expires at once.
+//   - A stored group of an unsupported type is listed and serves its offsets. It cannot be described or deleted, because it
+//     may have members.
+//   - An older producer epoch is refused only while the group has pending offsets of that producer.
 package group

@@ -31,4 +31,22 @@
 // tested. One of the checks is whether the previous transaction is still being completed. It comes before the check of
 // the epoch when partitions are added, and for an EndTxn of transaction version 2 (KAFKA-18464). For an EndTxn of
 // version 1 it comes after the check of the epoch.
+//
+// # Differences from Kafka
+//
+// docs/differences.md lists those that applications notice. These are intended too:
+//
+//   - An abort ends the epoch if the transaction has used Produce 12 or later and EndTxn 4 or earlier, because the next
+//     transaction could commit its late records. That is impossible if the first such Produce arrives after the abort.
+//   - If an abort ends the epoch, versions 0 and 1 of EndTxn get UNKNOWN_PRODUCER_ID themselves. At transaction.version 0,
+//     a restart or an election fences a producer that has not got its next epoch yet.
+//   - A repeated abort or InitProducerId at the last epoch gets PRODUCER_FENCED or the previous response. Kafka returns
+//     epoch 32767 or UNKNOWN_SERVER_ERROR.
+//   - The InitProducerId that replaced an exhausted producer id can be repeated any number of times, also after a restart.
+//   - Duplicate ids in a broker's AddPartitionsToTxn are processed separately, and each request gets the error codes of
+//     its own version.
+//   - Each Produce and TxnOffsetCommit is verified, because there is no state for each partition.
+//   - A transactional Produce with null records for a partition closes its connection, because the transaction must know
+//     whether its records were written.
+//   - Version 2 is served even if the brokers are older than Kafka 4 or have transaction.version 0. It is not announced.
 package txn

@@ -30,4 +30,21 @@
 // releases. A downgrade that turns the feature off lowers the level when its rewrite ends.
 //
 // The level Owners is stored only for as long as older releases would get the data wrong (SetMoving).
+//
+// # Following the cluster
+//
+// UpdateFeatures changes the cluster's levels and kcoord's own, which cannot happen in one step. The cluster validates the
+// request, kcoord checks all records and stores the request, the cluster changes, and kcoord follows. After a crash or a
+// failover, the leader follows a stored request as soon as a broker shows its levels. It drops the request if the brokers
+// show other levels for 90 seconds, and after a restore.
+//
+// # Differences from Kafka
+//
+//   - If Kafka 3 refuses one of several features, none changes, as in Kafka 4.
+//   - The epoch of the features is the sum of the controller's and kcoord's, so that clients notice a change of either.
+//   - With features.scope=kcoord, only a request that names nothing but share.version or streams.version reaches the cluster.
+//   - Below 4.0-IV2, a producer is fenced if its transaction times out or if it aborts with InitProducerId, as in Kafka at
+//     that version. DescribeTransactions shows the next epoch as soon as an abort has ended one.
+//   - Below 2.3-IV0, static members are dynamic ones after a crash. Below 2.1-IV1, OffsetFetch returns no leader epoch.
+//     Below 0.11.0-IV0, all transactional requests get UNSUPPORTED_VERSION.
 package upgrade

@@ -19,6 +19,9 @@ var (
 	heading     = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	punctuation = regexp.MustCompile(`[^\pL\pN _-]`)
 	plainPath   = regexp.MustCompile(`^[\w.-]+(/[\w.-]+)+/?$`)
+
+	// pageReference matches a page's optional site, its path, and its optional anchor.
+	pageReference = regexp.MustCompile(`(https://github.com/kcoord/kcoord/blob/main/)?(docs/[\w-]+\.md)(?:#([\w-]+))?`)
 )
 
 func TestLinksLeadSomewhere(t *testing.T) {
@@ -63,8 +66,7 @@ func TestQuotedPathsExist(t *testing.T) {
 
 // The packages and the image have no docs folder, so a message must name a page by its URL.
 func TestMessagesLinkToPages(t *testing.T) {
-	const site = "https://github.com/kcoord/kcoord/blob/main/"
-	reference, all := regexp.MustCompile(`(`+site+`)?(docs/[\w-]+\.md)(?:#([\w-]+))?`), pages(t)
+	all := pages(t)
 	for _, p := range list(t) {
 		folder := strings.TrimPrefix(p.ImportPath, module)
 		files, _ := filepath.Glob(filepath.Join(repository, folder, "*.go"))
@@ -78,12 +80,70 @@ func TestMessagesLinkToPages(t *testing.T) {
 			}
 			for line := range strings.Lines(string(text)) {
 				code, _, _ := strings.Cut(line, "// ")
-				for _, m := range reference.FindAllStringSubmatch(code, -1) {
+				for _, m := range pageReference.FindAllStringSubmatch(code, -1) {
 					if m[1] == "" || all[m[2]] == "" || m[3] != "" && !slices.Contains(anchors(all[m[2]]), m[3]) {
 						t.Errorf("%s names %s: use the URL of an existing page and heading", file, m[0])
 					}
 				}
 			}
+		}
+	}
+}
+
+// TestOtherFilesNamePages checks the pages that comments, alerts, scripts and packaging name. Alerts and the chart are
+// installed without the docs folder, so they need URLs.
+func TestOtherFilesNamePages(t *testing.T) {
+	all, root := pages(t), os.DirFS(repository)
+	isText := regexp.MustCompile(`^\.ci/|\.(go|proto|ya?ml|tpl|txt|txtar|sh|service|py|html)$`)
+	err := fs.WalkDir(root, ".", func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && (entry.Name() == ".git" || entry.Name() == "node_modules"):
+			return fs.SkipDir
+		case entry.IsDir(), !isText.MatchString(path), strings.HasPrefix(path, "test/compat/testdata/"):
+			return nil
+		}
+		text, err := fs.ReadFile(root, path)
+		needsURL := path == "docs/alerts.yaml" || strings.HasPrefix(path, "packaging/helm/kcoord/") ||
+			strings.HasPrefix(path, "packaging/linux/") || path == "packaging/kcoord.service"
+		for _, m := range pageReference.FindAllStringSubmatch(string(text), -1) {
+			if all[m[2]] == "" || m[3] != "" && !slices.Contains(anchors(all[m[2]]), m[3]) {
+				t.Errorf("%s names %s, which does not exist", path, m[0])
+			} else if needsURL && m[1] == "" {
+				t.Errorf("%s names %s: use the page's URL", path, m[0])
+			}
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestEachExampleIsRun checks that a script runs each page that shows a command with its output.
+func TestEachExampleIsRun(t *testing.T) {
+	var scripts []byte
+	files, _ := filepath.Glob(filepath.Join(repository, "cmd/kcoord/testdata/script/docs*.txtar"))
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		scripts = append(scripts, text...)
+	}
+	for page, text := range pages(t) {
+		if strings.Contains(text, "\n    $ ") && !strings.Contains(string(scripts), "\ndocs $DOCS/"+strings.TrimPrefix(page, "docs/")+"\n") {
+			t.Errorf("no script in cmd/kcoord/testdata/script runs the examples of %s", page)
+		}
+	}
+}
+
+func TestReadmeListsAllPages(t *testing.T) {
+	all := pages(t)
+	for page := range all {
+		if filepath.Dir(page) == "docs" && !strings.Contains(all["README.md"], "]("+page+")") {
+			t.Errorf("README.md does not link to %s", page)
 		}
 	}
 }

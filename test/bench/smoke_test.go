@@ -28,7 +28,7 @@ func runTiny(t *testing.T, args ...string) (string, error) {
 	return out.String(), err
 }
 
-// TestAllModes also checks that docs/performance.md has each row that the command prints.
+// TestAllModes also checks that docs/performance.md has only rows that the command prints.
 func TestAllModes(t *testing.T) {
 	plot := t.TempDir() + "/plot.svg"
 	out, err := runTiny(t, "-plot", plot, "all")
@@ -45,9 +45,9 @@ func TestAllModes(t *testing.T) {
 	published, err := os.ReadFile("../../" + page)
 	rig.Check(t, err)
 	sizes := regexp.MustCompile(`\d[\d,]*( groups| to)`)
-	for _, label := range regexp.MustCompile(`(?m)^\| [^|]+ \|`).FindAllString(out, -1) {
-		if !strings.Contains(sizes.ReplaceAllString(string(published), "N"), sizes.ReplaceAllString(label, "N")) {
-			t.Errorf("%s lacks the row %s", page, label)
+	for _, label := range regexp.MustCompile(`(?m)^\| [^|]+ \|`).FindAllString(string(published), -1) {
+		if !strings.Contains(sizes.ReplaceAllString(out, "N"), sizes.ReplaceAllString(label, "N")) {
+			t.Errorf("%s has the row %s, which no mode prints", page, label)
 		}
 	}
 }

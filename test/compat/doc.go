@@ -10,6 +10,8 @@
 // If a promise is broken, restore the name or leave an alias. Never edit a release's files. Additions pass, but
 // testdata/unreleased.txt must list each exported Go name that no release has. Review that list before a release.
 //
+// The folders are named after commits. CHANGELOG.md has their release numbers.
+//
 // To add a release, run this at its commit, and commit the new files:
 //
 //	go test ./test/compat ./api/leader -run Release -record NAME
@@ -18,5 +20,5 @@
 // and full.
 //
 // Releases before e65fcdbe have no moves, history or backups. Release f91a498 has even fewer files. It has no quorum,
-// and CHANGELOG.md lists how 3e8f25a differs from it.
+// and docs/upgrade.md lists how 3e8f25a differs from it.
 package compat

@@ -28,7 +28,7 @@ type job struct {
 }
 
 // tolerates reports whether an error comes from a killed node of a quorum. Applications keep consuming after such
-// errors, as docs/gateway.md describes.
+// errors, as docs/clients.md describes.
 func (j job) tolerates(err error) bool {
 	_, isNetwork := errors.AsType[*net.OpError](err)
 	return j.hasFailover && (isNetwork || errors.Is(err, io.EOF))

@@ -21,4 +21,14 @@
 // A response keeps its memory until the client has read it. Fetch responses get smaller as more of them are in flight,
 // so stalled consumers leave room for others. Only large messages can still fill the memory, because they cannot be
 // split. Then a waiting translation closes the connections of the slowest clients.
+//
+// # Differences from Kafka 3.9
+//
+//   - A message that exceeds the consumer's limit is truncated (Fetch 0-2), so that the consumer reports an error or raises
+//     its limit. With Kafka 3.9 it waits forever. A compressed batch that exceeds the limit is split.
+//   - Transaction markers never stall a consumer or cause duplicates.
+//   - ListOffsets 0 returns at most two offsets: that of the requested time, and the start of the log. A search by time
+//     may skip messages of format 0 that follow records with timestamps.
+//   - OffsetCommit 0 shares the offsets of the other versions. It names no member, so it is refused while the group has
+//     members. The commit time of OffsetCommit 1 is ignored if it is 0, negative or in the future.
 package legacy

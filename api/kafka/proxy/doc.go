@@ -15,4 +15,14 @@
 // The coordinator knows which transactional Produce requests are in flight. When the broker has answered one, or its
 // connection has broken, the shard of the transaction must be told before the client gets the response
 // (Produce.TakeEnded). Otherwise an abort could end the transaction while records may still arrive.
+//
+// # What the clients of a gateway see
+//
+// Brokers without a port are hidden, because clients would find another coordinator at their real address. The port of a
+// dead broker refuses connections, so that producers wait for a new leader without using up their retries. Each new
+// connection to a broker is checked for its cluster id and node id, because another broker may have taken the address.
+//
+// All ports name the same coordinator for a key, and each group is listed at one port. In a quorum, Metadata lists the
+// leader as a broker, because many clients look up the coordinator's address there. Some clients never return to their
+// bootstrap servers, so Metadata lists all running voters for them.
 package proxy

@@ -11,7 +11,7 @@ import (
 func Document(w io.Writer) error {
 	d := document{w: w}
 	d.line("<!-- Generated from the table in cmd/internal/config/table.go: go test ./cmd/internal/config -update -->")
-	d.line("# Configuration")
+	d.line("# Settings")
 	d.line("")
 	d.line("kcoord reads settings from these places. If a setting is in several of them, the first one wins:")
 	d.line("")
@@ -23,23 +23,11 @@ func Document(w io.Writer) error {
 	d.line("4. A file in Kafka's format, named by `--properties` or `KCOORD_PROPERTIES`: `group.max.size=20`. You can use the broker's own")
 	d.line("   `server.properties`. kcoord ignores settings that only concern the broker or its plugins, and logs their names.")
 	d.line("")
-	d.line("`kcoord config explain KEY` shows the value of a setting and where it comes from; without KEY, it shows all settings.")
+	d.line("`kcoord config explain KEY` shows the value of a setting, its source, and the allowed values. Without KEY, it shows all settings.")
 	d.line("")
-	d.line("kcoord does not start if a value is not allowed. An unknown key is treated according to its source:")
-	d.line("")
-	d.line("| Source | Unknown key | Key that looks misspelt |")
-	d.line("|---|---|---|")
-	d.line("| The command line, YAML, or a properties file only for kcoord | Error | Error |")
-	d.line("| A `KCOORD_` variable | Warning | Error |")
-	d.line("| The broker's properties file | Ignored | Warning; an error if the file also has settings that only kcoord knows |")
-	d.line("")
-	d.line("Files can be UTF-8, UTF-16 or Latin-1, with any line ends. A path can begin with `~/`, but not with a variable.")
-	d.line("kcoord warns of values such as `$HOSTNAME`, and of `a,b` or `connect-*` where it expects a regular expression.")
-	d.line("In YAML, paths are relative to the file's folder.")
-	d.line("")
-	d.line("Properties files, including those of `--command-config`, can use Kafka's config providers: `${env:NAME}`, `${file:PATH:KEY}` and")
-	d.line("`${dir:PATH:FILE}`. Declare them in `config.providers`, as for Kafka. A placeholder without a value stays as it is, and kcoord warns.")
-	d.line("kcoord cannot run other providers, so the settings that it reads must not use them.")
+	d.line("kcoord does not start if a value is not allowed, or if a key is unknown. An unknown key in the environment or in the broker's file is")
+	d.line("an error only if it looks misspelt. In YAML, paths are relative to the file's folder. kcoord does not expand variables, but")
+	d.line("properties files can use Kafka's config providers `env`, `file` and `dir`.")
 	d.line("")
 	d.line("Marks in the tables:")
 	d.line("")
@@ -63,6 +51,7 @@ func Document(w io.Writer) error {
 	d.line("")
 	d.line("Names, defaults and limits are the same as in Apache Kafka 4.4.0.")
 	d.line("There are at most 16384 shards of each kind. A duration of more than 100 years counts as 100 years.")
+	d.line("As in Kafka, a *consumer group* here means one with `group.protocol=consumer`.")
 	d.section(kafkaKeys())
 	d.line("")
 	d.line("## Settings of single groups")
@@ -71,12 +60,8 @@ func Document(w io.Writer) error {
 	d.line("`consumer.assignment.interval.ms`. Set them with `kafka-configs.sh --entity-type groups`. The brokers store them, and need Kafka 4.0")
 	d.line("or later for that. kcoord reads them with [its account](security.md#grant-its-rights).")
 	d.line("")
-	d.line("- A change through kcoord applies from the group's next heartbeat on.")
-	d.line("- A change directly at a broker applies within 10 s and two heartbeats, plus 1 s for each 1,000 active consumer groups.")
-	d.line("- Only values that were set for the group count. Otherwise kcoord's `group.consumer.*` settings apply.")
-	d.line("- The brokers refuse values beyond their own limits. kcoord replaces values beyond its `group.consumer.min.*` and")
-	d.line("  `group.consumer.max.*` by these limits. That happens only if you set them, or if kcoord cannot read the brokers' limits.")
-	d.line("- If the heartbeat interval is not shorter than the session timeout, kcoord uses a third of the session timeout.")
+	d.line("A change through kcoord applies from the group's next heartbeat on. A change directly at a broker takes about 10 s, and longer with")
+	d.line("thousands of groups. kcoord keeps the values within its own `group.consumer.min.*` and `group.consumer.max.*`.")
 	return d.err
 }
 
@@ -100,14 +85,8 @@ func (d *document) limits() {
 	d.line("`kcoord check` and the log name each setting that differs from a broker's, with the value in effect and its source. They warn if")
 	d.line("kcoord is stricter. `kcoord config explain` does not ask the brokers.")
 	d.line("")
-	d.line("| Situation | What kcoord does |")
-	d.line("|---|---|")
-	d.line("| A broker restarts with another value | Follows within 10 s. A shorter retention time also applies to stored offsets and ids |")
-	d.line("| A broker leaves the cluster | Counts its values for another hour, or until kcoord restarts |")
-	d.line("| No broker has answered since the start | Accepts any transaction timeout, session timeout of a classic group, and size of offset metadata |")
-	d.line("| A live broker has not answered since the start | Keeps offsets and transactional ids as long as any broker could |")
-	d.line("| Its account lacks DescribeConfigs on the cluster | Uses the defaults, and warns that it cannot tell. It asks again every 5 minutes, and after SIGHUP |")
-	d.line("| It is a node of a quorum | Asks all brokers itself, so a new leader has the same values |")
+	d.line("kcoord follows a change within 10 s, and a shorter retention time also applies to stored offsets. Until the brokers have answered,")
+	d.line("it accepts any timeout, and no default expires anything. Without DescribeConfigs on the cluster, it uses its defaults.")
 	d.line("")
 }
 
@@ -141,8 +120,8 @@ func (d *document) security() {
 // section writes a table of keys.
 func (d *document) section(keys []Key) {
 	d.line("")
-	d.line("| Key | Default | Allowed | Description |")
-	d.line("|---|---|---|---|")
+	d.line("| Key | Default | Description |")
+	d.line("|---|---|---|")
 	for _, key := range keys {
 		k := byName[key.Name]
 		name, def := "`"+k.Name+"`", ""
@@ -161,6 +140,16 @@ func (d *document) section(keys []Key) {
 		if k.Default != "" {
 			def = "`" + k.Default + "`"
 		}
-		d.line("| " + strings.Join([]string{name, def, k.Allowed, k.Doc}, " | ") + " |")
+		d.line("| " + strings.Join([]string{name, def, k.Doc + choices(k)}, " | ") + " |")
 	}
+}
+
+// choices returns a sentence with the allowed words of a key, unless its description names all except the default.
+func choices(k *Key) string {
+	list, ok := strings.CutPrefix(k.Allowed, "one of ")
+	isNew := func(word string) bool { return word != k.Default && !strings.Contains(k.Doc, "`"+word+"`") }
+	if !ok || !slices.ContainsFunc(strings.Split(list, ", "), isNew) {
+		return ""
+	}
+	return " Values: " + list + "."
 }

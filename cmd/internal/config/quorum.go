@@ -71,7 +71,7 @@ func quorumKeys() []Key {
 		},
 		{
 			Name: "quorum.voters", Allowed: "a comma-separated list of ID@HOST:PORT without duplicates, or empty", parse: parseVoters,
-			Doc: "All voters of a static quorum. Empty: the quorum is dynamic, so voters can be added and removed.",
+			Doc: "All voters of a static quorum, as ID@HOST:PORT. Empty: the quorum is dynamic, so voters can be added and removed.",
 		},
 		boolean("quorum.auto.join.enable", false, func(c *Config) *bool { return &c.Quorum.AutoJoin },
 			"The node makes itself a voter once it has caught up. It first removes a voter that has the same node id and another directory id."),

@@ -98,7 +98,7 @@ func ownKeys() []Key {
 		address("admin", "", func(c *Config) *string { return &c.Admin },
 			"The address of the gRPC admin API. Beyond loopback, it needs `admin.ssl.*` or `admin.tokens.file`. Empty: off. The default for `dev` and `watch` is `127.0.0.1:9094`."),
 		address("http", "", func(c *Config) *string { return &c.HTTP },
-			"The address of [the page](page.md), `/metrics`, `/livez`, `/readyz` and `/debug/pprof/`. Empty: off. If it is not set, `dev` and `watch` serve only the page, on a free loopback port."),
+			"The address of the page, `/metrics`, `/livez`, `/readyz` and `/debug/pprof/`. Empty: off. If it is not set, `dev` and `watch` serve only the page, on a free loopback port."),
 		boolean("http.page.enable", true, func(c *Config) *bool { return &c.HasPage },
 			"Serve the page. It needs `admin`, and has the access rules of the admin API."),
 		text("data", "a path", func(c *Config) *string { return &c.Data },
@@ -119,10 +119,9 @@ func ownKeys() []Key {
 		choice("log.format", func(c *Config) *string { return &c.LogFormat },
 			"The format of log lines. `auto` is `console` if stderr is a terminal, and `json` otherwise.", "auto", "console", "json"),
 		choice("metrics.group.lag", func(c *Config) *string { return &c.GroupLag },
-			"The metrics for the lag of groups: by topic, also by partition, or none. `topics` gives one series for each topic of each group. "+
-				"[metrics.md](metrics.md) says how current the lag is.", "topics", "partitions", "off"),
+			"The metrics for the lag of groups: by topic, also by partition, or none. `topics` gives one series for each topic of each group.", "topics", "partitions", "off"),
 		boolean("lag.seconds.enable", true, func(c *Config) *bool { return &c.HasLagSeconds },
-			"Finds the [lag in seconds](metrics.md#lag-in-seconds) for the metrics, the commands and the page. With false, they show only the lag in records, "+
+			"Finds the lag in seconds for the metrics, the commands and the page. With false, they show only the lag in records, "+
 				"and kcoord reads no old records for them."),
 		duration("shutdown.timeout.ms", 10_000, 0, maxInt32, func(c *Config) *time.Duration { return &c.ShutdownTimeout },
 			"How long kcoord waits for requests in flight after SIGTERM or SIGINT. A second signal ends the process at once."),
@@ -141,7 +140,7 @@ func ownKeys() []Key {
 		pattern("broker.transactional.ids", func(c *Config) **regexp.Regexp { return &c.BrokerTxns },
 			"Like `broker.groups`, for new transactional ids. A transaction of the broker can only commit offsets to groups of the broker."),
 		boolean("watch.enable", true, func(c *Config) *bool { return &c.WatchesBroker },
-			"Lets `serve` [watch](watch.md) the groups that the broker owns, so that they have a history, lag metrics and findings. `watch` always does that."),
+			"Lets `serve` watch the groups that the broker owns, so that they have a history, lag metrics and findings. `watch` always does that."),
 		boolean("offsets.mirror.enable", true, func(c *Config) *bool { return &c.Mirror.Enabled },
 			"Copies the committed offsets of kcoord's groups to the broker, in the background. Tools that read `__consumer_offsets` need the copy, and so does "+
 				"a kcoord that replaces a lost one. With false, the copy becomes stale. `dev` has no mirror."),
@@ -150,7 +149,7 @@ func ownKeys() []Key {
 		integer("offsets.mirror.groups.per.second", 250, 1, maxInt32, func(c *Config) *int { return &c.Mirror.Rate },
 			"The most groups that the mirror writes in a second. A large group counts once for each 100 offsets. If more groups change, they take turns, and the copy gets older."),
 		boolean("history.enable", true, func(c *Config) *bool { return &c.History.Enabled },
-			"Records the [history](history.md) of offsets, rebalances and fences. With false, kcoord adds nothing, and the existing history expires."),
+			"Records the history of offsets, rebalances and fences. With false, kcoord adds nothing, and the existing history expires."),
 		duration("history.retention.ms", 2_592_000_000, 1_000, 100*365*86_400_000, func(c *Config) *time.Duration { return &c.History.Retention },
 			"How long the history keeps an entry."),
 		integer("history.max.bytes", 1<<30, 64<<10, math.MaxInt, func(c *Config) *int { return &c.History.MaxBytes },

@@ -9,5 +9,15 @@
 //
 // When a group migrates, [Group.Roster] passes its members on, and [Adopt] takes them over.
 //
-// docs/differences.md lists the differences from Kafka, with the reasons.
+// # Differences from Kafka
+//
+// docs/differences.md lists those that applications notice. These are intended too:
+//
+//   - The retention check keeps an empty group that has just given out a member id, because the member is about to join.
+//   - A static member that replaces one that has not synced yet syncs in its place, without another rebalance.
+//   - A replaced static member's new subscription counts at once, so the result is the same with and without a restart.
+//   - A parked JoinGroup or SyncGroup is answered if its member repeats it or leaves. Kafka never answers it.
+//   - Only members that join during the initial delay extend it.
+//   - If JoinGroup names a protocol twice, the first entry counts. Kafka's rebalance never ends.
+//   - A group id that no record can hold gets INVALID_GROUP_ID, instead of UNKNOWN_SERVER_ERROR.
 package classic

@@ -128,7 +128,7 @@ const (
 
 // Want returns kcoord's expected result for the line: the outcome, the JSON, and the bytes after encoding.
 //
-// This is Kafka's own result, except where kcoord differs on purpose. docs/records.md must list the same differences.
+// This is Kafka's own result, except where kcoord differs on purpose. The comment of package groupmeta must list the same differences.
 func (l *Line) Want() (outcome string, wantJSON json.RawMessage, rewrite string) {
 	outcome, wantJSON = l.Kafka.Outcome, l.JSON
 	if l.Kafka.TransactionLogRead.Outcome == Ignored && strings.HasPrefix(l.Type, "UnknownTransactionLog") {

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/metrics.md explains how to use them.
+# Alert rules for Prometheus. See https://github.com/kcoord/kcoord/blob/main/docs/monitor.md#metrics-and-alerts
 groups:
   - name: kcoord
     rules:
@@ -180,7 +180,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B left for commits."
-          description: Free some space on the disk with the data folder, or enlarge it. See docs/full-disk.md.
+          description: Free some space on the disk with the data folder, or enlarge it. See https://github.com/kcoord/kcoord/blob/main/docs/full-disk.md
 
       - alert: KcoordDiskFull
         expr: kcoord_disk_full == 1
@@ -189,7 +189,7 @@ groups:
           severity: critical
         annotations:
           summary: "The disk of {{ $labels.instance }} is full."
-          description: A single kcoord refuses commits, and a quorum has one voter fewer. Free some space, or delete groups. See docs/full-disk.md.
+          description: A single kcoord refuses commits, and a quorum has one voter fewer. Free some space, or delete groups. See https://github.com/kcoord/kcoord/blob/main/docs/full-disk.md
 
       - alert: KcoordDiskStalled
         expr: kcoord_disk_wait_seconds > 10 unless kcoord_disk_full == 1

@@ -1,10 +1,11 @@
-# docs/kubernetes.md explains how to install and operate the chart. All Secrets must be in the release's namespace.
+# How to install and operate the chart: https://github.com/kcoord/kcoord/blob/main/docs/kubernetes.md
+# All Secrets must be in the release's namespace.
 
 # Required: the brokers' bootstrap servers, as HOST:PORT,HOST:PORT. With --set, write each comma as \,
 upstream: ""
 
 # The number of voters: 1, 3, 5 or 7. Three survive the loss of one, and five the loss of two.
-# Before you lower it, read "Shrink" in docs/kubernetes.md.
+# Before you lower it, read https://github.com/kcoord/kcoord/blob/main/docs/kubernetes.md#shrink
 replicas: 3
 
 # The chart refuses to restart the pods while one is not ready. To upgrade anyway, set this to the revision that the
@@ -18,7 +19,8 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: [] # names of Secrets
 
-# Further settings from docs/configuration.md, such as `offsets.retention.minutes: 20160`. They go into a ConfigMap,
+# All settings: https://github.com/kcoord/kcoord/blob/main/docs/configuration.md
+# Further settings, such as `offsets.retention.minutes: 20160`. They go into a ConfigMap,
 # so the chart refuses passwords and keys here. Pass those with extraEnv.
 # The chart raises quorum.fetch.timeout.ms to 1000, because pods share their nodes. A failover then takes about a second.
 settings: {}

@@ -51,7 +51,7 @@ def consume(consumers, first, until):
 
 
 def create_topic():
-    """In a quorum, the broker's address may change during the request, and librdkafka does not retry (docs/gateway.md)."""
+    """In a quorum, the broker's address may change during the request, and librdkafka does not retry (docs/clients.md)."""
     for is_retry in (False, True):
         try:
             return admin.create_topics([NewTopic(name, 4, 1)])[name].result(60)

@@ -18,4 +18,11 @@
 // The broker gets them whoever owns the name, because it checks the client's rights and the fields. But it may not be
 // the coordinator of a name that kcoord owns. The client would then be sent to kcoord again and again, so it gets the
 // answer for a missing group instead.
+//
+// # Differences from Kafka
+//
+//   - A name stays with the broker for 15 s after a streams or share group has used it, even for a classic group.
+//   - An empty streams group that becomes classic again stays at the broker until it is taken.
+//   - A long ShareFetch response through a gateway may lack a new leader's address, because it keeps its length.
+//   - New members get UNSUPPORTED_VERSION while a node of the quorum runs a release without these groups.
 package brokergroups

@@ -25,4 +25,24 @@
 //
 // A heartbeat costs time in proportion to its member's partitions. Only an assignment, a description and a migration
 // visit all members. A large assignment runs outside the shard's lock, as a [Job].
+//
+// # Differences from Kafka
+//
+// docs/differences.md lists those that applications notice. The following keep each partition with exactly one owner:
+//
+//   - A regular expression that matches no topic leads to a new assignment, which frees the member's old topics.
+//   - An assignment uses each member's own subscription, even if a change has not raised the group epoch.
+//   - A dynamic member that joins again with a new instance id keeps its partitions.
+//   - An upgrade always computes a new assignment, and waits until classic members have given up their partitions.
+//   - A downgrade stores the partitions that members own, not their targets. It always rebalances, also after a restart.
+//   - A group with only classic members also computes a due assignment at a Heartbeat.
+//
+// These are intended too:
+//
+//   - Ties follow the order of member ids, topic ids and group.consumer.assignors, so that the machine is deterministic.
+//   - A replaced regular expression is resolved at once. A JoinGroup resolves none. One that takes more than 0.1 s is
+//     resolved separately, so that it does not delay the others.
+//   - Changes of racks do not raise the group epoch, because the assignors do not use racks.
+//   - An upgrade uses a member's first protocol if the member lacks the group's.
+//   - A refused upgrade or JoinGroup changes nothing: parked requests stay parked, and an empty group stays.
 package consumer

@@ -23,7 +23,7 @@
 {{- if gt $running (int .Values.replicas) }}
 {{- $config := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "kcoord.yaml" "" | fromYaml }}
 {{- if eq (get $config "quorum.auto.join.enable" | toString) "true" }}
-{{- fail (printf "replicas would drop from %d to %v, and the quorum could lose its majority: keep replicas=%d, or follow \"Shrink\" in docs/kubernetes.md" $running .Values.replicas $running) }}
+{{- fail (printf "replicas would drop from %d to %v, and the quorum could lose its majority: keep replicas=%d, or follow https://github.com/kcoord/kcoord/blob/main/docs/kubernetes.md#shrink" $running .Values.replicas $running) }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -55,7 +55,7 @@ once: it waits only for pods with higher numbers, and ignores the disruption bud
 {{- end }}
 {{- end }}
 {{- if and $hasPods $unready }}
-{{- fail (printf "this upgrade restarts the pods, and the quorum could lose its majority, because these pods are not ready: %s. Wait for them, or repair them first. If this upgrade is the repair, add --set allowUnreadyInRevision=%d (see \"Repair an upgrade\" in docs/kubernetes.md)" (join ", " $unready) $release.Revision) }}
+{{- fail (printf "this upgrade restarts the pods, and the quorum could lose its majority, because these pods are not ready: %s. Wait for them, or repair them first. If this upgrade is the repair, add --set allowUnreadyInRevision=%d (see https://github.com/kcoord/kcoord/blob/main/docs/kubernetes.md#repair-an-upgrade)" (join ", " $unready) $release.Revision) }}
 {{- end }}
 {{- end }}
 {{- end }}
