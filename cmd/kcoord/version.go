@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -15,16 +16,24 @@ func init() {
 	version = chooseVersion(version, info)
 }
 
+// developmentVersion names the builds of a checkout that lead to the next release.
+const developmentVersion = "0.4.0-dev"
+
+// pseudoVersion matches the version that Go gives to a commit without a tag.
+var pseudoVersion = regexp.MustCompile(`\d{14}-[0-9a-f]{12}(\+dirty)?$`)
+
 // chooseVersion returns the version that the linker has set, or else that of the module. Go knows the module's version
 // after `go install PACKAGE@VERSION`, and derives one from Git in a checkout. info may be nil.
 func chooseVersion(linked string, info *debug.BuildInfo) string {
 	switch {
 	case linked != "":
 		return linked
-	case info != nil && strings.HasPrefix(info.Main.Version, "v"): // not "(devel)"
-		return info.Main.Version[1:]
+	case info == nil, !strings.HasPrefix(info.Main.Version, "v"): // "(devel)"
+		return developmentVersion
+	case info.Main.Sum == "" && pseudoVersion.MatchString(info.Main.Version): // only a downloaded module has a sum
+		return developmentVersion
 	}
-	return "0.1.0-dev"
+	return info.Main.Version[1:]
 }
 
 type versionCommand struct{}
