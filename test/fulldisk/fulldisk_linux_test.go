@@ -3,15 +3,21 @@
 package fulldisk
 
 import (
+	"crypto/rand"
+	"encoding/base64"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/test/rawclient"
 	"github.com/kcoord/kcoord/test/rig"
 )
 
@@ -104,6 +110,44 @@ func TestOwnDataFillsTheDisk(t *testing.T) {
 		}
 		s.expectGroups()
 	})
+}
+
+func TestGroupsOfTheBrokerLeaveRoom(t *testing.T) {
+	const disk, groupSize = 64 << 20, partitions * 4000
+	s := &site{t: t, broker: rig.Kafka(t), topic: rand.Text()}
+	s.broker.CreateTopic(s.topic, partitions, 1)
+	direct := s.broker.Direct.Franz(t)
+	defer direct.Close()
+	for i := range disk / groupSize {
+		req := rawclient.CommitRequest(s.name(i), "", -1, s.topic, 0, partitions, 7, nil)
+		for p := range req.Topics[0].Partitions {
+			random := make([]byte, groupSize/partitions/4*3)
+			rand.Read(random)
+			req.Topics[0].Partitions[p].Metadata = new(base64.StdEncoding.EncodeToString(random))
+		}
+		rig.Retry(t, "a large commit", func() error {
+			resp, err := req.RequestWith(t.Context(), direct)
+			if err != nil {
+				return err
+			}
+			return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+		})
+		s.groups = append(s.groups, s.name(i))
+	}
+	s.Cluster = rig.Alone(rig.NewGateway(s.broker, nil))
+	n := s.Nodes[0]
+	n.MountDisk(disk)
+	s.Start()
+	rig.Await(t, "the pause of the watcher", func() bool {
+		out, _ := n.Admin("groups", "history", s.groups[0])
+		return strings.Contains(out, "disk is almost full")
+	})
+	s.Commit(s.name("own"), s.topic, 1)
+	if strings.Contains(n.Log(), "accepts no commits") {
+		t.Errorf("commits were refused:\n%s", n.Log())
+	}
+	_, err := (&kmsg.DeleteGroupsRequest{Groups: s.groups}).RequestWith(t.Context(), direct)
+	rig.Check(t, err)
 }
 
 func TestDeleteToMakeRoom(t *testing.T) {

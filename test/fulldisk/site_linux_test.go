@@ -37,7 +37,10 @@ type site struct {
 func start(t *testing.T, isQuorum bool) *site {
 	s := &site{t: t, broker: rig.Kafka(t), topic: rand.Text()}
 	s.broker.CreateTopic(s.topic, partitions, 1)
-	settings := rig.Settings{"offsets.mirror.enable": fmt.Sprint(*diskMiB <= 256)} // more would not fit into the broker's heap
+	settings := rig.Settings{
+		"offsets.mirror.enable": fmt.Sprint(*diskMiB <= 256), // more would not fit into the broker's heap
+		"watch.enable":          "false",                     // the broker has the large groups of other tests
+	}
 	if isQuorum {
 		s.Cluster = rig.NewQuorum(s.broker, settings)
 	} else {

@@ -5,6 +5,7 @@ package watchtest
 import (
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/kcoord/kcoord/test/rig"
@@ -37,6 +38,18 @@ func TestMoves(t *testing.T) {
 			return c.Others(c.Leader())[0]
 		})
 	})
+}
+
+// Without the mirror, the broker writes no record of an idle group during its take, and keeps the group after its deletion.
+func TestDeletionAfterTake(t *testing.T) {
+	t.Parallel()
+	b := sharedBroker(t)
+	g, n := newGroup(t, b, "taken"), rig.NewGateway(b, rig.Settings{"offsets.mirror.enable": "false"})
+	n.Start()
+	g.consume(100)
+	run(t, n, "groups", "take", g.id, "--yes")
+	run(t, n, "groups", "delete", g.id, "--yes")
+	rig.Await(t, "a list without the group", func() bool { return !strings.Contains(run(t, n, "groups", "list"), g.id) })
 }
 
 // testMoves calls crash between its steps, which returns the node to use from then on.

@@ -245,6 +245,7 @@ func (m *Groups) release(ctx context.Context, id string, move ownership.Move) (o
 	if err != nil {
 		m.Log.Warn().Err(err).Str("group", id).Msg("the members of a taken group stay at the broker until their sessions end, and delay its mirror")
 	}
+	awaitWatcher(ctx, m.Watcher.Taken, id, maxWatch)
 	return ownership.Move{Phase: ownership.Done, Serves: ownership.Kcoord}, nil
 }
 

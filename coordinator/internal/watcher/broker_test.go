@@ -41,7 +41,7 @@ type broker struct {
 
 	recreations byte // of the topic
 
-	isDown, isDenied, hidesSettings, hidesGroups, lacksTopic, lacksEpochs bool
+	isDown, isDenied, hidesSettings, hidesGroups, timesOut, lacksTopic, lacksEpochs bool
 }
 
 type batch struct {
@@ -361,6 +361,9 @@ func (b *broker) coordinate(req kmsg.Request) (kmsg.Response, error) {
 		}
 		return resp, nil
 	case *kmsg.OffsetFetchRequest:
+		if b.timesOut {
+			return nil, kerr.RequestTimedOut
+		}
 		resp := new(kmsg.OffsetFetchResponse)
 		for _, asked := range req.Groups {
 			t := kmsg.OffsetFetchResponseGroupTopic{Topic: topic}

@@ -45,6 +45,7 @@ type group struct {
 	latest, sampled millis // the times of the latest change and the latest sample
 	quietUntil      millis // records up to this time are the mirror's
 	handedOver      millis // when the watcher has read the mirror's last record during a give-back; not stored
+	askedAt         millis // the start of the latest poll that has got its offsets; not stored
 	// The history lacks this range. It has an end once a doubted offset has got its next record.
 	lostSince, lostUntil millis
 	sessions             uint8 // counts the senders that are no members
@@ -59,6 +60,8 @@ type topicOffsets struct {
 	name    string
 	id      [16]byte // zero: unknown
 	offsets []offset // sorted by partition
+	// isGuessed means that the id is from the catalog, which may not have known yet that the topic was created again. It is not stored.
+	isGuessed bool
 }
 
 // offset is a committed offset.
@@ -94,6 +97,12 @@ func (g *group) exists() bool { return g.kind != noKind || len(g.topics) > 0 || 
 func (g *group) forget() {
 	g.membership, g.topics, g.pending = membership{}, nil, nil
 	g.lostSince, g.lostUntil, g.isCopy, g.handedOver, g.isDirty = 0, 0, false, 0, true
+}
+
+// leaveToKcoord forgets a group that kcoord has.
+func (g *group) leaveToKcoord() {
+	g.forget()
+	g.wasOwn = true
 }
 
 func (g *group) searchTopic(name string) (int, bool) {
@@ -164,6 +173,22 @@ func (g *group) addTopicIDs(topics *kgroup.Catalog) {
 		if t := &g.topics[i]; t.id == [16]byte{} {
 			known, _ := topics.ByName(t.name)
 			t.id, g.isDirty = known.ID, g.isDirty || known.ID != t.id
+		}
+	}
+}
+
+// correctTopicIDs replaces guessed ids. The group must have all records up to well after the time of the earlier catalog. Its
+// offsets would be gone by then if they belonged to a deleted topic.
+func (g *group) correctTopicIDs(earlier, current *kgroup.Catalog) {
+	for i := range g.topics {
+		t := &g.topics[i]
+		if !t.isGuessed {
+			continue
+		}
+		if was, _ := earlier.ByName(t.name); was.ID != t.id && was.ID != [16]byte{} {
+			if is, _ := current.ByName(t.name); is.ID == was.ID {
+				t.id, g.isDirty, g.sampled = is.ID, true, min(g.sampled, g.latest-1)
+			}
 		}
 	}
 }

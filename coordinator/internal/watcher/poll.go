@@ -83,7 +83,7 @@ func (s *session) pollAll(ctx context.Context, began time.Time, listed []*cluste
 	listed = slices.DeleteFunc(listed, func(g *cluster.Group) bool {
 		isOwn, isMoving, err := s.o.Owner(g.Group)
 		if known := s.find(g.Group); known != nil && isOwn && !isMoving && known.exists() {
-			s.locked(func() { known.forget(); known.wasOwn = true })
+			s.locked(known.leaveToKcoord)
 		}
 		isSkipped := isOwn && !isMoving || g.GroupType == "share" || isListed[g.Group]
 		s.fatal, isListed[g.Group] = cmp.Or(s.fatal, err), true
@@ -123,10 +123,10 @@ func (s *session) pollAll(ctx context.Context, began time.Time, listed []*cluste
 func (s *session) pollListed(ctx context.Context, groups []*cluster.Group) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*requestTimeout)
 	defer cancel()
+	began := time.Now()
 	if err := cluster.AddMembers(ctx, s.o.Brokers, groups); err != nil {
 		return err
 	}
-	began := time.Now()
 	err := cluster.AddOffsets(ctx, s.o.Brokers, groups)
 	for _, g := range groups {
 		if g.OffsetsErr == nil {
@@ -137,7 +137,7 @@ func (s *session) pollListed(ctx context.Context, groups []*cluster.Group) error
 	s.locked(func() {
 		for _, g := range groups {
 			if g.OffsetsErr == nil {
-				s.applyPoll(g, true)
+				s.applyPoll(g, true, began)
 			}
 		}
 	})
@@ -147,6 +147,7 @@ func (s *session) pollListed(ctx context.Context, groups []*cluster.Group) error
 func (s *session) pollOne(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+	began := time.Now()
 	d, err := cluster.DescribeGroup(ctx, s.o.Brokers, id)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) || d.Type == "share" {
 		return err
@@ -158,7 +159,7 @@ func (s *session) pollOne(ctx context.Context, id string) error {
 	if err := s.checkNoneHidden(ctx, g, time.Now()); err != nil && d.Type != "" {
 		return err
 	}
-	s.locked(func() { s.applyPoll(g, d.Type != "") })
+	s.locked(func() { s.applyPoll(g, d.Type != "", began) })
 	return nil
 }
 
@@ -187,10 +188,10 @@ func (s *session) checkSeesGroups(ctx context.Context) error {
 	return nil
 }
 
-// applyPoll changes a group to the broker's answer.
+// applyPoll changes a group to the broker's answer to a question at a time.
 //
 // REQUIRES: mu held.
-func (s *session) applyPoll(answer *cluster.Group, exists bool) {
+func (s *session) applyPoll(answer *cluster.Group, exists bool, asked time.Time) {
 	g := s.find(answer.Group)
 	if g == nil && !exists {
 		return
@@ -198,11 +199,16 @@ func (s *session) applyPoll(answer *cluster.Group, exists bool) {
 	s.now = now()
 	isFirstSight := (g == nil || !g.exists()) && s.polledAt.IsZero()
 	hadMembers := g != nil && len(g.members) > 0
+	since := millis(s.polledAt.UnixMilli())
+	if g != nil && g.exists() { // a poll can list a group, and fail to get its offsets
+		since = g.askedAt
+	}
 	st := s.begin(answer.Group, g, polled, s.now)
 	if st.g == nil {
 		return
 	}
 	g, st.mayLackPast = st.g, true // an offset also appears if the account gets a right
+	g.askedAt = millis(asked.UnixMilli())
 	latest, wasDirty := g.latest, g.isDirty
 	st.setDescription(answer, exists)
 	st.isQuiet = st.isQuiet || isFirstSight
@@ -234,14 +240,14 @@ func (s *session) applyPoll(answer *cluster.Group, exists bool) {
 		g.latest, g.isDirty = latest, wasDirty
 	}
 	for i := range st.events {
-		st.events[i].Since = max(st.previous, millis(s.polledAt.UnixMilli())).time()
+		st.events[i].Since = max(st.previous, since).time()
 	}
 	if s.finish(&st); len(st.events) > 0 {
 		s.progress.polledUntil, s.out.hasProgress = s.now, true
 	}
 }
 
-// wasPolled reports whether a poll has already recorded an event of the log. A poll that has missed a step back has not.
+// wasPolled reports whether a poll has already recorded an event of the log, including each of its steps back.
 func (s *session) wasPolled(ctx context.Context, d *draft) bool {
 	const slack = 100 * time.Millisecond // a commit has its time before it is visible
 	if d.Source != sourceLog || d.At.After(s.progress.polledUntil.time()) {
@@ -256,7 +262,16 @@ func (s *session) wasPolled(ctx context.Context, d *draft) bool {
 	}
 	return slices.ContainsFunc(events, func(p history.Event) bool {
 		isSameKind := (p.Kind == history.Rebalanced) == (d.Kind == history.Rebalanced) && deletes(&p) == deletes(&d.Event)
-		return p.Source == sourcePoll && p.Since.Sub(d.At) < slack && isSameKind && (p.GoesBack() || !d.GoesBack())
+		return p.Source == sourcePoll && p.Since.Sub(d.At) < slack && isSameKind && hasStepsBack(p.Changes, d.Changes)
+	})
+}
+
+// hasStepsBack reports whether each partition that goes back in wanted also goes back in all. Both lists are sorted.
+func hasStepsBack(all, wanted []history.Change) bool {
+	goesBack := func(c history.Change) bool { return 0 <= c.After.Offset && c.After.Offset < c.Before.Offset }
+	return !slices.ContainsFunc(wanted, func(c history.Change) bool {
+		i, has := slices.BinarySearchFunc(all, c, compareChanges)
+		return goesBack(c) && (!has || !goesBack(all[i]))
 	})
 }
 

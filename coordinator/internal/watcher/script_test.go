@@ -15,6 +15,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/storage"
@@ -28,12 +29,12 @@ import (
 //	members G ID...        a rebalance of a classic group; consumers is one of a consumer group
 //	delete G [P...]        tombstones
 //	convert G P=OFFSET...  a batch that begins with a tombstone
-//	recreate               the topic gets a new id
+//	recreate               the topic gets a new id; refresh tells the catalog
 //	crowd N                commits of N other groups
-//	compact [tombstones], elect G LOST, damage G, broker FLAG..., sleep DURATION
+//	compact [tombstones], elect G LOST, damage G, broker FLAG..., disk short|ample, sleep DURATION
 //
 //	start [watch-only|no-history|no-watch], stop, kill, sync
-//	own G P=OFFSET...      a change in kcoord; own-delete and give-back end the group there
+//	own G P=OFFSET...      a change in kcoord; own-delete and give-back end the group there, and taken ends its take
 //	announce G CLIENT accepted|refused|plan P=OFFSET...
 //	history G, samples G, undo G, at G TIME, deleted, offsets, status
 func TestScripts(t *testing.T) {
@@ -101,6 +102,15 @@ func (s *script) run(args []string) string {
 			r.Changes = append(r.Changes, group.OffsetChange{Topic: topic, Partition: p, Expected: expected, New: offset, LeaderEpoch: -1})
 		}
 		s.do(r)
+	case "disk":
+		s.disk.Fill(map[string]diskspace.Level{"short": diskspace.Short, "ample": diskspace.Ample}[args[1]])
+		time.Sleep(time.Second)
+	case "refresh":
+		id := topicID
+		id[1] = s.broker.recreations
+		s.catalog.Store(newCatalog(id))
+	case "taken":
+		s.check(s.Watcher().Taken(context.Background(), args[1]))
 	case "own-delete":
 		s.do(group.Delete{Group: args[1]})
 	case "give-back":
@@ -164,6 +174,7 @@ func (s *script) changeBroker(command string, args []string) (isKnown bool) {
 		b.set(func() {
 			b.isDown, b.isDenied = slices.Contains(args, "down"), slices.Contains(args, "denies")
 			b.hidesGroups, b.lacksEpochs = slices.Contains(args, "hides-groups"), slices.Contains(args, "lacks-epochs")
+			b.timesOut = slices.Contains(args, "times-out")
 			b.hidesSettings, b.lacksTopic = slices.Contains(args, "hides-settings"), slices.Contains(args, "lacks-topic")
 		})
 	default:

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
+	kgroup "github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/history"
@@ -33,11 +35,15 @@ type session struct {
 	isDecided bool
 	reason    error // why the source is not the log
 	failure   error // of the latest attempt to find the source, or of the latest poll
-	isBlocked bool  // by a full disk
+	isBlocked bool  // see lacksSpace
 
 	decoder decoder
 	out     outbox
 	round   round
+
+	earlierTopics   *kgroup.Catalog // see correctTopicIDs; nil at first
+	earlierTopicsAt time.Time
+
 	follower
 	poller
 	facts
@@ -45,7 +51,11 @@ type session struct {
 	fatal error // ends the session
 }
 
-var errDiskFull = errors.New("kcoord's disk is full, so it does not watch the broker's groups: free some space there")
+var errDiskFull = errors.New("kcoord's disk is almost full, so it does not watch the broker's groups: free some space there")
+
+// lacksSpace reports whether the watcher must pause. The broker's clients decide how large its state is, so it stops well
+// before kcoord's own commits do.
+func (w *Watcher) lacksSpace() bool { return w.o.Space.Level() >= diskspace.Short }
 
 func (w *Watcher) runSession(ctx context.Context) error {
 	s := &session{Watcher: w, groups: make([]map[string]*group, w.o.Shards), out: outbox{budget: sampleBudget}}
@@ -87,7 +97,7 @@ func (w *Watcher) runSession(ctx context.Context) error {
 
 // work starts the reads that are due.
 func (s *session) work(ctx context.Context, fetches *sync.WaitGroup) error {
-	if isFull := s.o.Space.Level() >= diskspace.Full; isFull || s.isBlocked {
+	if isFull := s.lacksSpace(); isFull || s.isBlocked {
 		if s.locked(func() { s.isBlocked = isFull }); isFull {
 			return nil
 		}
@@ -134,8 +144,7 @@ func (s *session) begin(id string, g *group, partition int32, at millis) step {
 	isOwn, isMoving, err := s.o.Owner(id)
 	if err != nil || isOwn && !isMoving {
 		if s.fatal = cmp.Or(s.fatal, err); g != nil && g.exists() && err == nil {
-			g.forget()
-			g.wasOwn = true
+			g.leaveToKcoord()
 		}
 		return step{}
 	}
@@ -179,6 +188,17 @@ func (g *group) setEnd(end history.Event) {
 	}
 }
 
+// continues reports whether the events of a step begin with the offsets that its group had at its end in kcoord. Otherwise a
+// poll has compared the mirror's writes with the offsets before the take.
+func (st *step) continues(end history.Event) bool {
+	slices.SortFunc(end.Changes, compareChanges)
+	differs := func(c history.Change) bool {
+		i, has := slices.BinarySearchFunc(end.Changes, c, compareChanges)
+		return has && end.Changes[i].Before.Offset != c.Before.Offset
+	}
+	return !slices.ContainsFunc(st.events, func(d draft) bool { return slices.ContainsFunc(d.Changes, differs) })
+}
+
 // finish is decoder.finish.
 func (s *session) finish(st *step) {
 	g := st.g
@@ -188,7 +208,7 @@ func (s *session) finish(st *step) {
 	if len(st.events) > 0 && st.previous > 0 { // kcoord may have had the group since its previous change
 		if end := s.lastEnd(g); !end.At.Before(st.previous.time()) && !(g.handedOver > 0 && end.Kind == history.GivenBack) {
 			g.setEnd(end)
-			st.isQuiet = st.at <= g.quietUntil
+			st.isQuiet = st.at <= g.quietUntil || g.partition == polled && !st.continues(end)
 		}
 	}
 	if !st.isQuiet && (len(st.entries) > 0 || len(g.members) > 0) { // a client uses the name again

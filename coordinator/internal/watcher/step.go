@@ -18,7 +18,7 @@ type step struct {
 	previous millis
 	topics   *kgroup.Catalog
 	authors  *authors // may be nil
-	// isRecent means that the topics are still those of the step's time.
+	// isRecent means that the step is new enough to get its topic ids from the catalog.
 	isRecent bool
 	// isQuiet means that the step has no events.
 	isQuiet bool
@@ -178,7 +178,7 @@ func (s *step) addTopicIDs() {
 			t, _ := s.g.find(e.topic, e.partition)
 			if s.isRecent {
 				known, _ := s.topics.ByName(e.topic)
-				e.topicID = known.ID
+				e.topicID, t.isGuessed = known.ID, true
 			}
 			e.topicID, t.id = cmp.Or(e.topicID, t.id), cmp.Or(t.id, e.topicID)
 		}
@@ -286,12 +286,13 @@ func (s *step) changes(entries []entry, causes history.Cause) []history.Change {
 	return merged(all)
 }
 
+func compareChanges(a, b history.Change) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
 // merged sorts changes, keeps the first one of each partition, and removes those that move nothing.
 func merged(all []history.Change) []history.Change {
-	compare := func(a, b history.Change) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	}
-	slices.SortStableFunc(all, compare)
-	all = slices.CompactFunc(all, func(a, b history.Change) bool { return compare(a, b) == 0 })
+	slices.SortStableFunc(all, compareChanges)
+	all = slices.CompactFunc(all, func(a, b history.Change) bool { return compareChanges(a, b) == 0 })
 	return slices.DeleteFunc(all, func(c history.Change) bool { return c.Before.Offset == c.After.Offset })
 }

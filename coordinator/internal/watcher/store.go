@@ -239,8 +239,20 @@ func (s *session) attach(g *group) {
 	}
 }
 
-// groupsPerSecond limits the CPU time of the rounds.
+// groupsPerSecond limits the CPU time of the rounds, and how fast they can fill the disk. See weight.
 const groupsPerSecond = 400
+
+// weight is 1 for a small group, and grows with its stored size.
+func (g *group) weight() int {
+	const smallGroup, perOffset = 4 << 10, 16
+	size, previous := 0, ""
+	for _, o := range g.all {
+		if size += perOffset; o.metadata != previous {
+			size, previous = size+len(o.metadata), o.metadata
+		}
+	}
+	return 1 + size/smallGroup
+}
 
 // round stores the changed groups with a sample, and then the positions at its start.
 type round struct {
@@ -269,10 +281,17 @@ func (s *session) beginRound() {
 	for _, p := range s.partitions {
 		s.round.positions = append(s.round.positions, p.position)
 	}
+	earlier, current := s.earlierTopics, s.o.Catalog()
+	isSettled := s.currentAt().Sub(s.earlierTopicsAt) >= recent
+	if isSettled {
+		s.earlierTopics, s.earlierTopicsAt = current, time.Now()
+	}
 	for _, shard := range s.groups {
 		for _, g := range shard {
 			if isOwn, isMoving, _ := s.o.Owner(g.id); isOwn && !isMoving && g.exists() {
-				s.locked(func() { g.forget(); g.wasOwn = true })
+				s.locked(g.leaveToKcoord)
+			} else if isSettled && earlier != nil {
+				s.locked(func() { g.correctTopicIDs(earlier, current) })
 			}
 			if g.isDirty || g.sampled < g.latest || !g.exists() {
 				s.round.groups = append(s.round.groups, g)
@@ -281,13 +300,13 @@ func (s *session) beginRound() {
 	}
 }
 
-// continueRound stores some groups, and ends the round after the last one.
+// continueRound stores groups up to a total weight, and ends the round after the last one.
 func (s *session) continueRound(ctx context.Context, most int, withSamples bool) error {
 	r := &s.round
 	s.now = now()
-	for ; most > 0 && len(r.groups) > 0; most, r.groups = most-1, r.groups[1:] {
+	for ; most > 0 && len(r.groups) > 0; r.groups = r.groups[1:] {
 		g := r.groups[0]
-		if !g.exists() && s.isSettled(g) {
+		if most -= g.weight(); !g.exists() && s.isSettled(g) {
 			s.locked(func() { delete(s.groups[s.shardOf(g.id)], g.id) })
 			if g.isStored {
 				s.out.batch(s.shardOf(g.id)).Put(history.Record{Key: groupKey(g.id)})
@@ -325,15 +344,15 @@ func (s *session) isSettled(g *group) bool {
 
 // lastRound stores the changed groups without pauses, as far as the time allows.
 func (s *session) lastRound(ctx context.Context) error {
-	const groupsPerStep = 5000
+	const weightPerStep, sampledGroups = 1000, 5000
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxClose)
 	defer cancel()
 	if s.isBlocked || !s.isDecided {
 		return ctx.Err()
 	}
 	var err error
-	for s.beginRound(); s.round.isRunning && err == nil; {
-		err = s.continueRound(limited, groupsPerStep, len(s.round.groups) < groupsPerStep)
+	for s.beginRound(); s.round.isRunning && err == nil && !s.lacksSpace(); {
+		err = s.continueRound(limited, weightPerStep, len(s.round.groups) < sampledGroups)
 	}
 	return errors.Join(ctx.Err(), err)
 }

@@ -61,6 +61,7 @@ type waiter struct {
 	group      string
 	isForAll   bool
 	isHandover bool
+	isTaken    bool
 	ticket     uint64
 	done       chan struct{}
 }
@@ -136,6 +137,11 @@ func (w *Watcher) Handover(ctx context.Context, group string) error {
 	return w.await(ctx, &waiter{group: group, isHandover: true})
 }
 
+// Taken is Sync for a group that kcoord now has for good. The watcher forgets it, even if the broker writes no further record.
+func (w *Watcher) Taken(ctx context.Context, group string) error {
+	return w.await(ctx, &waiter{group: group, isTaken: true})
+}
+
 func (w *Watcher) await(ctx context.Context, wanted *waiter) error {
 	if w == nil {
 		return nil
@@ -177,7 +183,11 @@ func (s *session) release(ctx context.Context, isDone func(*waiter) bool) error 
 			continue
 		}
 		done = append(done, one)
-		if g := s.find(one.group); g != nil && one.isHandover {
+		switch g := s.find(one.group); {
+		case g != nil && one.isTaken:
+			s.locked(g.leaveToKcoord)
+			s.out.save(g)
+		case g != nil && one.isHandover:
 			s.locked(func() { g.wasOwn, g.isCopy, g.quietUntil, g.latest, g.handedOver = false, false, 0, now(), now() })
 			g.sampled = g.latest
 			s.out.save(g)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/diskspace/diskspacetest"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/lag"
@@ -29,9 +31,11 @@ const shards = 2
 
 // world is a node with the real storage, in front of a broker. Time is fake.
 type world struct {
-	fatalf func(format string, args ...any)
-	began  time.Time
-	broker *broker
+	fatalf  func(format string, args ...any)
+	began   time.Time
+	broker  *broker
+	disk    *diskspacetest.Disk
+	catalog *atomic.Pointer[group.Catalog]
 
 	*coordinator.Node // nil while it does not run
 	fs                *vfs.MemFS
@@ -39,12 +43,18 @@ type world struct {
 	options           coordinator.Options
 }
 
+func newCatalog(id [16]byte) *group.Catalog {
+	return group.NewCatalog(1, []group.Topic{{Name: topic, ID: id, Partitions: 2}})
+}
+
 func newWorld(fatalf func(string, ...any), b *broker) *world {
-	catalog := group.NewCatalog(1, []group.Topic{{Name: topic, ID: topicID, Partitions: 2}})
-	return &world{fatalf: fatalf, began: time.Now(), broker: b, fs: vfs.NewCrashableMem(), options: coordinator.Options{
-		Shards: shards, TxnShards: 1, Log: zerolog.Nop(), History: coordinator.HistoryConfig{Enabled: true}, Watch: true,
+	catalog := new(atomic.Pointer[group.Catalog])
+	catalog.Store(newCatalog(topicID))
+	disk := diskspacetest.New(context.Background(), 1<<30)
+	return &world{fatalf: fatalf, began: time.Now(), broker: b, disk: disk, catalog: catalog, fs: vfs.NewCrashableMem(), options: coordinator.Options{
+		Shards: shards, TxnShards: 1, Log: zerolog.Nop(), History: coordinator.HistoryConfig{Enabled: true}, Watch: true, Space: disk.Disk,
 		Group:   group.Config{MetadataMaxChars: 4096, Retention: 365 * 24 * time.Hour, RetentionCheckInterval: 24 * time.Hour},
-		Cluster: func() (cluster.Sender, func()) { return b, func() {} }, Catalog: func() *group.Catalog { return catalog },
+		Cluster: func() (cluster.Sender, func()) { return b, func() {} }, Catalog: catalog.Load,
 	}}
 }
 
