@@ -2,12 +2,19 @@ package admin
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 )
 
 // CheckOffsets runs ApplyOffsets without its changes.
@@ -24,11 +31,13 @@ func (o *offsets) CheckOffsets(ctx context.Context, req *adminpb.CheckOffsetsReq
 			err = s.outdated()
 		}
 	}
+	var observed group.Observed
 	if s.atBroker != nil {
-		resp.IsNew = isMissing(s.atBroker.Observed)
-	} else if d, err := askGroup[group.Observed](ctx, o.coordinator, group.Observe{Group: plan.GetGroup()}); err == nil {
-		resp.IsNew = isMissing(d)
+		observed = s.atBroker.Observed
+	} else {
+		observed, _ = askGroup[group.Observed](ctx, o.coordinator, group.Observe{Group: plan.GetGroup()})
 	}
+	resp.IsNew = observed.DescribeGroupsResponseGroup != nil && isMissing(observed)
 	switch differences, isOutdated := detailOf[*adminpb.OffsetsDiffer](err); {
 	case isOutdated && resp.IsNew:
 		return nil, withDetail(status.Newf(codes.FailedPrecondition, "there is no group %q, but the plan expects its offsets: correct the name, or make a new plan",
@@ -38,10 +47,36 @@ func (o *offsets) CheckOffsets(ctx context.Context, req *adminpb.CheckOffsetsReq
 	case err != nil:
 		return nil, err
 	}
+	if observed.DescribeGroupsResponseGroup != nil && len(observed.Members) == 0 {
+		resp.Warnings = append(resp.Warnings, warnOfOutsider(ctx, o.owners(), plan.GetGroup(), observed.LastCommit)...)
+	}
 	if req.GetNotes() {
 		resp.Notes = o.notesOn(ctx, plan.GetChanges())
 	}
 	return resp, nil
+}
+
+// warnOfOutsider warns of a consumer that assigns its partitions itself, because the group has no member that shows it. Resets and
+// the leave of a member have events, so a recent commit without a later event is such a consumer's. The node may be nil.
+func warnOfOutsider(ctx context.Context, n *coordinator.Node, id string, committed time.Time) []string {
+	if n == nil || !n.HasHistory() {
+		return nil
+	}
+	if found, isWatched := n.Watcher().Find(id); isWatched && !n.HasGroup(id) {
+		committed = found.Committed
+	}
+	age := max(time.Since(committed), 0)
+	if age >= diagnosis.Late || syncWatcher(ctx, n, id, syncTimeout) != nil {
+		return nil
+	}
+	committed = committed.Truncate(time.Millisecond)                                        // as in the history
+	isLatest := func(c history.Change) bool { return !c.After.Committed.Before(committed) } // by the broker's clock, which may be ahead
+	events, err := readHistory(ctx, n, id, history.Query{Last: 1, Kinds: append([]history.Kind{history.Rebalanced}, restore.Evidence...)})
+	if err != nil || len(events) > 0 && (!events[0].At.Before(committed) || slices.ContainsFunc(events[0].Changes, isLatest)) {
+		return nil
+	}
+	return []string{fmt.Sprintf("a client that is no member has committed to group %q %s ago: stop it if it still runs, or it will overwrite the plan's offsets",
+		id, age.Round(time.Second))}
 }
 
 // detailOf returns the detail of an error's status, if it has this type.

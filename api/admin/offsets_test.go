@@ -12,6 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc/codes"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/coordinator"
 )
 
 // brokerIsDown matches a timeout and a refused connection. Either can come first.
@@ -359,5 +362,34 @@ func TestDeleteOffsetsOfUnreadTopics(t *testing.T) {
 	}
 	if st, details := w.mustFail("Offsets/PlanOffsets", `{"group":"g","delete":true}`); !strings.Contains(st.Message(), "and reads orders: "+member) {
 		t.Errorf("deleting all: %v %s", st, details)
+	}
+}
+
+func TestCheckWarnsOfConsumerWithoutMembership(t *testing.T) {
+	w := newHarness(t)
+	offsets := adminpb.NewOffsetsClient(dial(t, New(Options{Coordinator: w.node, CurrentNode: func() *coordinator.Node { return w.node }, Broker: w.apiBroker})))
+	plan := func(from, to int64) *adminpb.OffsetsPlan {
+		return &adminpb.OffsetsPlan{Group: "g", Changes: []*adminpb.OffsetChange{{Topic: "orders", Current: &from, New: &to}}}
+	}
+	warnings := func(p *adminpb.OffsetsPlan) string {
+		resp, err := offsets.CheckOffsets(t.Context(), &adminpb.CheckOffsetsRequest{Plan: p})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Join(resp.GetWarnings(), "\n")
+	}
+	w.commit("g", 0, 3)
+	w.commit("g", 0, 4)
+	w.commit("g", 0, 5)
+	time.Sleep(5 * time.Millisecond) // events have whole milliseconds
+	w.commit("g", 0, 6)
+	if got := warnings(plan(6, 2)); !strings.Contains(got, "is no member") {
+		t.Errorf("while a consumer commits, the warnings are %q", got)
+	}
+	if _, err := offsets.ApplyOffsets(t.Context(), plan(6, 2)); err != nil {
+		t.Fatal(err)
+	}
+	if got := warnings(plan(2, 6)); got != "" {
+		t.Errorf("after a reset, the warnings are %q", got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -87,7 +88,11 @@ func TestConsumersWithoutMembership(t *testing.T) {
 			consume(g, 0, 200)
 			consume(g, 200, 400)
 			g.expectChanges(n)
+			rig.Expect(t, run(t, n, "offsets", "set", g.id, g.id+":0=0", "--dry-run"), "Warning: a client that is no member has committed")
 			g.reset(20)
+			if out := run(t, n, "offsets", "undo", g.id, "--dry-run"); strings.Contains(out, "no member has committed") {
+				t.Errorf("a reset was taken for a consumer:\n%s", out)
+			}
 			change := "reset 400>20"
 			if name == "no-leader-epochs" { // the consumer itself may have sent it
 				change = "rewind 400>20"
