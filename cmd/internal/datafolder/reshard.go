@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/textfile"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
@@ -83,6 +84,10 @@ func checkNoEntities(b storage.Backend, shards, txnShards int) error {
 		if err == nil {
 			err = log.Entities(func([]byte, []storage.Located, bool) error { return errHasEntities })
 		}
+		if err == nil { // a deleted group can leave private records
+			private := [][]byte{[]byte(ownership.MovePrefix), []byte(ownership.RecordPrefix)}
+			err = log.(storage.OrphanLoader).LoadOrphans(private, func(storage.Offset, storage.Record) error { return errHasEntities })
+		}
 		if err != nil {
 			return err
 		}
@@ -90,7 +95,7 @@ func checkNoEntities(b storage.Backend, shards, txnShards int) error {
 	return nil
 }
 
-// moveHistory copies the records that are in the wrong shard to the right one, or else deletes them.
+// moveHistory copies the records that are in the wrong shard to the right one. With deletes, it deletes the originals instead.
 func moveHistory(b storage.Backend, used, shards int, deletes bool) error {
 	for from := range storage.ShardID(used) {
 		log, err := b.Open(from, func(storage.Offset, error) {})
