@@ -268,6 +268,9 @@ func (o owners) brokerTxns(ctx context.Context, req *adminpb.ListTransactionsReq
 			TransactionalId: validText(t.TransactionalID), State: t.TransactionState, ProducerId: t.ProducerID, Owner: OwnerBroker, MovingTo: moving[t.TransactionalID],
 		})
 	}
+	if errors.Is(listErr, errHiddenTxns) { // commands only warn of that, so it must not hide a failure
+		return found, cmp.Or(err, listErr)
+	}
 	return found, cmp.Or(listErr, err)
 }
 

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/internal/table"
@@ -30,6 +33,11 @@ func (f OwnerFlag) WarnOfBroker(nouns, reason string) error {
 		_, err = fmt.Fprintf(os.Stderr, "Warning: %s\n", table.Plain(err.Error()))
 	}
 	return err
+}
+
+// IsHidden reports whether a list lacks only the transactional ids that kcoord's account may not describe.
+func IsHidden(reason string) bool {
+	return strings.Contains(reason, kerr.TransactionalIDAuthorizationFailed.Message)
 }
 
 // FormatOwner formats an owner and the target of a running move. Releases that report no owner own everything.

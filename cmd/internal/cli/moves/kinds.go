@@ -3,9 +3,7 @@ package moves
 import (
 	"context"
 	"slices"
-	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"strconv"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -46,7 +44,7 @@ func (Txns) list(ctx context.Context, api cli.API, pattern string) (names []stri
 		names = append(names, x.GetTransactionalId())
 	}
 	// An account with rights on only some ids can move those.
-	if reason := resp.GetBrokerUnknown(); strings.Contains(reason, kerr.TransactionalIDAuthorizationFailed.Message) {
+	if reason := resp.GetBrokerUnknown(); cli.IsHidden(reason) {
 		cli.PrintWarnings([]string{"the list of the broker's transactional ids may be incomplete: " + reason})
 		return names, "", err
 	}

@@ -62,17 +62,22 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		for _, x := range all {
 			t.Row(x.GetTransactionalId(), x.GetState(), strconv.FormatInt(x.GetProducerId(), 10), formatOwner(x))
 		}
-		empty, reason := "no transactions", resp.GetBrokerUnknown()
+		empty, reason, wanted := "no transactions", resp.GetBrokerUnknown(), l.OwnerFlag
+		if cli.IsHidden(reason) { // an account may have rights on only some ids, so that gets a warning with any filter
+			wanted = cli.OwnerFlag{}
+		}
 		if len(all) == 0 && reason != "" {
-			if !l.WantsKcoord() || api.WatchesOnly(ctx) { // only the broker could have had any
+			if !wanted.WantsKcoord() || api.WatchesOnly(ctx) { // only the broker could have had any
 				if a.IsData() {
 					err = a.PrintData(resp)
 				}
 				return cmp.Or(err, fmt.Errorf("the list of the broker's transactional ids may be incomplete: %s", reason))
 			}
-			empty = "no transactions at kcoord, and those of the broker are unknown"
+			if empty = "no transactions at kcoord, and those of the broker are unknown"; !l.WantsKcoord() {
+				empty = "no transactions that kcoord's account may see"
+			}
 		}
-		return cmp.Or(a.Print(resp, t, empty), warnOfFailedMoves(all), l.WarnOfBroker("transactional ids", reason))
+		return cmp.Or(a.Print(resp, t, empty), warnOfFailedMoves(all), wanted.WarnOfBroker("transactional ids", reason))
 	})
 }
 
