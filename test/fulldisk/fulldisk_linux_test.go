@@ -113,12 +113,12 @@ func TestOwnDataFillsTheDisk(t *testing.T) {
 }
 
 func TestGroupsOfTheBrokerLeaveRoom(t *testing.T) {
-	const disk, groupSize = 64 << 20, partitions * 4000
+	const disk, groups, groupSize = 256 << 20, 1200, partitions * 4000
 	s := &site{t: t, broker: rig.Kafka(t), topic: rand.Text()}
 	s.broker.CreateTopic(s.topic, partitions, 1)
-	direct := s.broker.Direct.Franz(t)
-	defer direct.Close()
-	for i := range disk / groupSize {
+	_, err := rig.Ask[*kmsg.FindCoordinatorResponse](s.broker.Direct, &kmsg.FindCoordinatorRequest{CoordinatorKey: s.topic}) // creates __consumer_offsets
+	rig.Check(t, err)
+	for i := range groups {
 		req := rawclient.CommitRequest(s.name(i), "", -1, s.topic, 0, partitions, 7, nil)
 		for p := range req.Topics[0].Partitions {
 			random := make([]byte, groupSize/partitions/4*3)
@@ -126,7 +126,7 @@ func TestGroupsOfTheBrokerLeaveRoom(t *testing.T) {
 			req.Topics[0].Partitions[p].Metadata = new(base64.StdEncoding.EncodeToString(random))
 		}
 		rig.Retry(t, "a large commit", func() error {
-			resp, err := req.RequestWith(t.Context(), direct)
+			resp, err := rig.Ask[*kmsg.OffsetCommitResponse](s.broker.Direct, req)
 			if err != nil {
 				return err
 			}
@@ -146,7 +146,7 @@ func TestGroupsOfTheBrokerLeaveRoom(t *testing.T) {
 	if strings.Contains(n.Log(), "accepts no commits") {
 		t.Errorf("commits were refused:\n%s", n.Log())
 	}
-	_, err := (&kmsg.DeleteGroupsRequest{Groups: s.groups}).RequestWith(t.Context(), direct)
+	_, err = rig.Ask[*kmsg.DeleteGroupsResponse](s.broker.Direct, &kmsg.DeleteGroupsRequest{Groups: s.groups})
 	rig.Check(t, err)
 }
 
