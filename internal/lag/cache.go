@@ -15,8 +15,7 @@ const (
 	reuseFactor = 9
 	// patience is how long Quick waits for a computation if it has an older result.
 	patience = 600 * time.Millisecond
-	// keepFor is how long Quick may use a result after the time of its reuse. It exceeds the usual intervals of scrapes,
-	// and diagnosis.Late.
+	// keepFor is how long Quick may use a result after the time of its reuse. It exceeds the usual intervals of scrapes.
 	keepFor = 90 * time.Second
 )
 
@@ -31,9 +30,6 @@ type Cache struct {
 	running *run
 	started int // the number of runs so far
 	expiry  *time.Timer
-	// waited has the late positions of the result that expired last, until the next run. With them, a reader that comes
-	// rarely can tell a stuck group from a new record with an old timestamp.
-	waited map[Position]bool
 }
 
 // run is one computation.
@@ -161,26 +157,22 @@ func (c *Cache) finish(r *run) {
 	if previous == nil || previous.isSmall() {
 		workers = 2 // scrapes wait for this result
 	}
-	c.mu.Lock()
-	waited := c.waited
-	c.mu.Unlock()
-	r.result = compute(r.source, previous, waited, workers, c.KeepPartitions, !c.SkipAges)
+	r.result = compute(r.source, previous, workers, c.KeepPartitions, !c.SkipAges)
 	r.took = time.Since(r.result.Began)
 	reuse := reuseFactor * r.took
 	r.reuseUntil = time.Now().Add(reuse)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.latest, c.running, c.waited = r, nil, nil
+	c.latest, c.running = r, nil
 	if c.expiry != nil {
 		c.expiry.Stop()
 	}
 	c.expiry = time.AfterFunc(reuse+keepFor, func() {
-		waited := r.result.latePositions()
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if c.latest == r {
-			c.latest, c.waited = nil, waited
+			c.latest = nil
 		}
 	})
 }

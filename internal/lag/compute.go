@@ -93,8 +93,6 @@ type computation struct {
 	logs   [][]*log // by the index of the topic, and the partition
 	filled []int    // the number of logs with records, by the index of the topic
 	now    int64    // when the ends were known, in milliseconds since 1970
-
-	waited map[Position]bool // see Cache.waited
 }
 
 // log is a partition whose range is known.
@@ -113,9 +111,8 @@ func (c *computation) log(topic, partition int64) *log {
 
 // compute scans as many shards at a time as there are workers. The previous snapshot may be nil. After a panic, the
 // result has no groups, and says why.
-func compute(source Source, previous *Snapshot, waited map[Position]bool, workers int, keepPartitions, hasAges bool) *Snapshot {
+func compute(source Source, previous *Snapshot, workers int, keepPartitions, hasAges bool) *Snapshot {
 	c := computation{Snapshot: &Snapshot{Began: time.Now(), shards: make([]shard, source.Shards()), HasPartitions: keepPartitions, HasAges: hasAges}, indexes: map[string]int64{}}
-	c.waited = waited
 	if err := panics.Try(func() error { return c.run(source, previous, workers) }); err != nil {
 		clear(c.shards) // they may contain offsets instead of lags
 		c.GroupsUnknown, c.EndsUnknown, c.UnreadShards = err, err, len(c.shards)
@@ -375,7 +372,6 @@ func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
 		}
 		hasUnknown, hasLost = hasUnknown || g.unknown() > 0, hasLost || g.lost+g.maybeLost > 0
 		g.follow(&previous)
-		g.watch(&previous, c.waited)
 		s.groups[i].at, late = len(data), g.late
 		g.appendTo(&data)
 		data = append(data, topics...)

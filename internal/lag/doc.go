@@ -8,8 +8,7 @@
 // whose lag is unknown is counted, and never makes a group's age 0.
 //
 // The lag in seconds comes from package timeline. Trends and stalls come from a comparison with the previous
-// computation, so they are only known while readers keep asking. A timestamp may be older than its record's arrival, so
-// a stall is certain only after computations have followed the group for diagnosis.Late.
+// computation, so they are only known while readers keep asking.
 //
 // A Snapshot also has the facts for package diagnosis. An Investigator adds those that only a few groups need, such as
 // their history.

@@ -75,7 +75,6 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 		Age: duration(g.recordAge), WaitingSince: timeOf(g.waitingSince), LacksAges: !s.HasAges, Slowest: g.Slowest(),
 		Uncommitted: g.Uncommitted, BeyondEnd: g.BeyondEnd, WithoutEnd: g.WithoutEnd, WithoutAge: g.WithoutAge, Unreadable: int(g.unreadable),
 	}
-	f.MayHaveJustArrived = duration(g.now-g.watchedSince) < diagnosis.Late
 	if g.IsAtBroker && g.watchProblem != nil {
 		f.Unjudged = g.watchProblem.Error()
 	} else if e.Failure != nil {

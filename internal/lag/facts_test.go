@@ -45,14 +45,14 @@ func TestFindingsOverTime(t *testing.T) {
 				return state{1, longAgo, longAgo, 3600, 3600}
 			}
 			return state{1, longAgo, longAgo, 1800, 3600 + now}
-		}, "....?sss"},
-		"stuck before the first look": {func(int64) state { return state{1, longAgo, longAgo, 1800, 1800} }, "????ssss"},
+		}, "....ssss"},
+		"stuck before the first look": {func(int64) state { return state{1, longAgo, longAgo, 1800, 1800} }, "ssssssss"},
 		"old timestamps arrive before the first look": {func(now int64) state {
 			if now < 45 {
 				return state{1, longAgo, longAgo, 1800, 3600 + now}
 			}
 			return state{1, longAgo, now, 3600 + now, 3600 + now}
-		}, "???....."},
+		}, "sss....."},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c, s, got := &Cache{}, &steadySource{began: time.Now()}, ""
@@ -88,24 +88,6 @@ func findingOf(t *testing.T, c *Cache, s Source) diagnosis.Finding {
 	snapshot := c.Fresh(t.Context(), s)
 	g, _ := snapshot.Find(0, "g")
 	return append(diagnosis.Diagnose(new(snapshot.Facts(&g)), g.At()), diagnosis.Finding{})[0]
-}
-
-// TestStuckAtRareLooks leaves so much time between the readers that each result expires.
-func TestStuckAtRareLooks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, s := &Cache{}, &steadySource{began: time.Now()}
-		committed := s.began.Add(-time.Hour)
-		for i, step := range []struct {
-			offset int64
-			want   diagnosis.Kind
-		}{{1800, diagnosis.NotJudged}, {1800, diagnosis.Stuck}, {1800, diagnosis.Stuck}, {1900, diagnosis.NotJudged}} {
-			s.group = Scanned{ID: "g", Members: 1, Committed: committed, Offsets: []Offset{{"t", 0, step.offset, committed.UnixMilli()}}}
-			if got := findingOf(t, c, s); got.Kind != step.want {
-				t.Errorf("look %d: %v, not %s", i, got, step.want)
-			}
-			time.Sleep(time.Hour)
-		}
-	})
 }
 
 func TestLostSince(t *testing.T) {

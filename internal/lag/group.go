@@ -37,7 +37,6 @@ type Group struct {
 	stillSince   int64 // when the slowest offset last moved or the group got members, or later
 	triedSince   int64 // for diagnosis.Partition.TriedSince; 0: none
 	waitingSince int64 // no waiting record has arrived earlier, whatever its timestamp says; 0: unknown
-	watchedSince int64 // since then, computations would have noticed the arrival of a record with an old timestamp
 	lostSince    int64 // the first computation that found lost records; 0: none, or there was no earlier one
 	watchProblem error // why the broker's groups in its shard may be out of date
 	old, older   sample
@@ -171,28 +170,11 @@ func (g *Group) follow(previous *Group) {
 	}
 }
 
-// watch sets watchedSince. The argument waited has positions at which a record waited at least diagnosis.Late ago.
-func (g *Group) watch(previous *Group, waited map[Position]bool) {
-	late := diagnosis.Late.Milliseconds()
-	isStill := g.recordAge > 0 && previous.recordAge > 0 && g.slowest.position(g.names) == previous.slowest.position(previous.names)
-	// A record has an old timestamp if the previous computation should have found it late.
-	hasOldArrival := !previous.IsLate() && g.recordAge-(g.now-previous.now) >= late
-	switch {
-	case g.recordAge > 0 && waited[g.slowest.position(g.names)]:
-		g.watchedSince = g.now - late
-	case isStill, previous.now > 0 && previous.partitions == g.partitions && !hasOldArrival:
-		g.watchedSince = previous.watchedSince
-	default:
-		g.watchedSince = g.now
-	}
-}
-
 // appendTo appends the numbers that shard.group reads.
 func (g *Group) appendTo(v *varints) {
 	g.Total.appendTo(v)
 	g.activity.appendTo(v, g.now)
 	v.add(int64(g.Uncommitted), int64(g.BeyondEnd), int64(g.WithoutEnd), int64(g.WithoutAge), g.unreadable, g.now-g.waitingSince, g.lostSince)
-	v.add(min(g.now-g.watchedSince, diagnosis.Late.Milliseconds()))
 	for _, s := range [...]sample{g.old, g.older} {
 		v.add(g.now-s.at, s.records-g.records, s.pause)
 	}
@@ -209,7 +191,6 @@ func (s shard) group(p position, names []string) Group {
 	g.activity = readActivity(&r, s.now)
 	g.Uncommitted, g.BeyondEnd, g.WithoutEnd, g.WithoutAge = int(r.next()), int(r.next()), int(r.next()), int(r.next())
 	g.unreadable, g.waitingSince, g.lostSince = r.next(), s.now-r.next(), r.next()
-	g.watchedSince = s.now - r.next()
 	g.old = sample{s.now - r.next(), g.records + r.next(), r.next()}
 	g.older = sample{s.now - r.next(), g.records + r.next(), r.next()}
 	if g.recordAge > 0 {

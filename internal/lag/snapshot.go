@@ -64,17 +64,6 @@ func (s *Snapshot) Groups() iter.Seq[Group] {
 	}
 }
 
-// latePositions returns the late positions of the groups that may have consumers.
-func (s *Snapshot) latePositions() map[Position]bool {
-	positions := map[Position]bool{}
-	for g := range s.Groups() {
-		for p := range g.latePartitions {
-			positions[p.position(g.names)] = true
-		}
-	}
-	return positions
-}
-
 // Find returns a group of a shard. The result is false if the group is unreadable, or newer than the snapshot.
 func (s *Snapshot) Find(shard int, id string) (Group, bool) {
 	groups := s.shards[shard].groups

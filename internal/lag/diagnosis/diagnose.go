@@ -83,8 +83,8 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	if f.Lost > 0 {
 		add(LostRecords, f.LostSince)
 	}
-	stuck, seemsStuck := f.stuckSince(now)
-	if seemsStuck && f.hasCertainlyWaited(now) {
+	stuck, isStuck := f.stuckSince(now)
+	if isStuck {
 		add(Stuck, stuck)
 	}
 	if since, is := f.desertedSince(now); is {
@@ -99,7 +99,7 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	if at := f.Past.Reset.At; !at.IsZero() && now.Sub(at) < ResetWindow {
 		add(WasReset, at)
 	}
-	if isBehind, _ := f.fallsBehind(now); isBehind && !seemsStuck {
+	if isBehind, _ := f.fallsBehind(now); isBehind && !isStuck {
 		add(FallingBehind, later(f.arrival(f.Age, now), f.Rebalanced, f.Past.Reset.At))
 	}
 	if s := f.storm(now); s.total > 0 {
@@ -152,8 +152,9 @@ func (f *Facts) hasOutsiderCommitted() bool {
 }
 
 // stuckSince returns the time since which a record has waited in the slowest partition, while its offset has not moved.
-// It trusts the record's timestamp: see hasCertainlyWaited.
-func (f *Facts) stuckSince(now time.Time) (since time.Time, seemsStuck bool) {
+// Without an earlier computation it trusts the record's timestamp, because operators must get the finding at their first look.
+// If a record with an old timestamp has only just arrived, the consumer's next commit ends the finding.
+func (f *Facts) stuckSince(now time.Time) (since time.Time, isStuck bool) {
 	p := &f.Slowest
 	if !f.isLate(p.Age, now) || !f.hasConsumers(now) {
 		return since, false
@@ -176,11 +177,6 @@ func (f *Facts) stuckSince(now time.Time) (since time.Time, seemsStuck bool) {
 	since = earlier(later(since, f.Past.MembersSince), p.StillSince)
 	since = later(arrived, earlier(since, f.triedSince(now)))
 	return since, now.Sub(since) >= Late
-}
-
-// hasCertainlyWaited reports whether more than a timestamp shows that the slowest partition is late.
-func (f *Facts) hasCertainlyWaited(now time.Time) bool {
-	return !f.MayHaveJustArrived || f.isBlocked(now)
 }
 
 // isStanding reports whether the slowest partition is late, and its offset has not moved for as long. Unlike stuckSince, it gives
@@ -302,7 +298,6 @@ const (
 	lacksAges
 	lacksRead
 	lacksPast
-	lacksArrival
 	lacksProgress
 	lacksTimes
 	lacksTrend
@@ -330,13 +325,11 @@ func (f *Facts) doubt(now time.Time) doubt {
 	case !f.isLate(f.Age, now):
 		return noDoubt
 	}
-	_, seemsStuck := f.stuckSince(now)
+	_, isStuck := f.stuckSince(now)
 	_, isDeserted := f.desertedSince(now)
 	_, isAbandoned := f.abandonedSince(now)
 	switch _, hasTrend := f.fallsBehind(now); {
-	case seemsStuck && !f.hasCertainlyWaited(now):
-		return lacksArrival
-	case seemsStuck, isDeserted, f.RecordRetention.EndsSoon(now): // the operator must act in any case
+	case isStuck, isDeserted, f.RecordRetention.EndsSoon(now): // the operator must act in any case
 		return noDoubt
 	case f.isStanding(now) && (f.Members > 0 || f.haveMembersLeft() && !isAbandoned):
 		return lacksProgress

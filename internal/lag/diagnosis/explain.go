@@ -101,11 +101,11 @@ func (r *Retention) end(now time.Time) string {
 }
 
 func (p *Partition) explain() string {
-	return fmt.Sprintf("stuck at offset %d of %s-%d, with a lag of %s", p.Offset, p.Topic, p.Number, records(p.Records))
+	return fmt.Sprintf("is stuck at offset %d of %s-%d, with a lag of %s", p.Offset, p.Topic, p.Number, records(p.Records))
 }
 
 func (f *Facts) explainStuck() string {
-	text := "is " + f.Slowest.explain()
+	text := f.Slowest.explain()
 	if f.Past.Reader != (Client{}) {
 		text += ". The partition belongs to " + f.Past.Reader.String()
 	}
@@ -116,7 +116,7 @@ func (f *Facts) explainStuck() string {
 }
 
 func (f *Facts) explainBlocked() (text, command string) {
-	text = "is " + f.Slowest.explain() + ". Consumers with isolation.level=read_committed wait there for "
+	text = f.Slowest.explain() + ". Consumers with isolation.level=read_committed wait there for "
 	switch b := f.Blocker; {
 	case b.IsAtBroker:
 		text += fmt.Sprintf("the open transaction %q, which the broker owns. The broker aborts it when its producer starts again, or when it times out.", b.TransactionalID)
@@ -185,8 +185,6 @@ func (f *Facts) explainDoubt(now time.Time) string {
 		return "one offset waits in " + partitions(f.Unreadable) + ", and it may be a transaction marker. kcoord's account lacks the right Read on the topic"
 	case lacksPast:
 		return "kcoord has not read its recent resets and rebalances yet"
-	case lacksArrival:
-		return "it seems " + f.Slowest.explain() + ". But records with old timestamps may have just arrived, so look again in a minute"
 	case lacksProgress:
 		p := &f.Slowest
 		return fmt.Sprintf("it is %s behind, and its members have just changed. They have not moved offset %d of %s-%d yet", span(f.Age), p.Offset, p.Topic, p.Number)

@@ -23,8 +23,6 @@ type Facts struct {
 	LacksAges     bool          // kcoord does not look for ages
 	// WaitingSince is a time before which no waiting record has arrived. A timestamp may be older than the arrival.
 	WaitingSince time.Time
-	// MayHaveJustArrived means that only their timestamps say that the records have waited for the time Late.
-	MayHaveJustArrived bool
 	// These fields count the partitions whose lag is not fully known.
 	Uncommitted, BeyondEnd, WithoutEnd, WithoutAge int
 	// Unreadable counts the partitions with a single old offset that kcoord may not read. It may be a marker, so Age ignores it.
