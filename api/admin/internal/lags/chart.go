@@ -39,7 +39,7 @@ func (s *Server) ListGroupLag(ctx context.Context, req *adminpb.ListGroupLagRequ
 	if err != nil {
 		return nil, err
 	}
-	p := plot{since: since, until: until, spacing: func(at int64) int64 {
+	p := plot{since: since, until: until, isWatching: node.Watcher() != nil, spacing: func(at int64) int64 {
 		return node.SampleSpacing(time.Duration(now-at) * time.Millisecond).Milliseconds()
 	}}
 	offsets, err := s.Backend.Offsets(ctx, req.GetGroup())

@@ -35,6 +35,7 @@ type plot struct {
 	since, until int64
 	step         int64                // points between events are at its multiples, so that later calls ask for the same ones
 	spacing      func(at int64) int64 // the usual distance between the samples of a busy group
+	isWatching   bool                 // the history goes on after a give-back
 
 	points  []point
 	current point // the state after the latest event
@@ -63,6 +64,9 @@ func (p *plot) choose(events []history.Event) []point {
 			continue
 		}
 		before, after := apply(p.current.offsets, e)
+		if e.Kind == history.GivenBack && e.Detail == "" && p.isWatching { // with a detail, the broker has kept its own offsets
+			after = before
+		}
 		if spacing := max(p.spacing(p.current.at), nearbyGap(sampled, at)); maps.EqualFunc(before, p.current.offsets, isSameOffset) {
 			p.fill(at)
 		} else if at-p.current.at > max(3*spacing, p.step) {

@@ -39,9 +39,10 @@ func TestPoints(t *testing.T) {
 		"an outsider commits after a reset": {60, []history.Event{event(110, history.Reset, 9, 0), event(130, history.Committed, 0, 4), sample(170, 9)}, "109=9 110=0 120=0 129=0 170=9 180=9 200=9"},
 		"a rebalance of a busy group":       {60, []history.Event{sample(110, 1), rebalance(150, 1), sample(170, 9)}, "110=1 170=9 180=9 200=9"},
 		"a deletion":                        {10, []history.Event{sample(110, 8), event(130, history.GroupDeleted, 8, history.None)}, "110=8 120=8 129=8 130=-"},
+		"given back":                        {10, []history.Event{event(170, history.GivenBack, 3, history.None)}, "169=3 170=3 180=3 200=3"},
 		"taken from the broker":             {10, []history.Event{event(170, history.Taken, history.None, 3)}, "170=3 180=3 200=3"},
 	} {
-		p := plot{since: 100, until: 200, step: 20, spacing: func(int64) int64 { return tc.spacing }}
+		p := plot{since: 100, until: 200, step: 20, isWatching: true, spacing: func(int64) int64 { return tc.spacing }}
 		var got []string
 		for _, point := range p.choose(tc.events) {
 			text := "-"
