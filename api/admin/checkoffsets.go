@@ -48,7 +48,7 @@ func (o *offsets) CheckOffsets(ctx context.Context, req *adminpb.CheckOffsetsReq
 		return nil, err
 	}
 	if observed.DescribeGroupsResponseGroup != nil && len(observed.Members) == 0 {
-		resp.Warnings = append(resp.Warnings, warnOfOutsider(ctx, o.owners(), plan.GetGroup(), observed.LastCommit)...)
+		resp.Warnings = append(resp.Warnings, warnOfOutsider(ctx, o.node(), plan.GetGroup(), observed.LastCommit)...)
 	}
 	if req.GetNotes() {
 		resp.Notes = o.notesOn(ctx, plan.GetChanges())

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
 )
@@ -20,6 +21,7 @@ type offsets struct {
 	adminpb.UnimplementedOffsetsServer
 	coordinator Coordinator
 	owners      owners
+	node        func() *coordinator.Node
 	broker      *Broker
 	log         zerolog.Logger
 	watchesOnly bool

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/coordinator"
 )
 
 // brokerIsDown matches a timeout and a refused connection. Either can come first.
@@ -367,7 +366,7 @@ func TestDeleteOffsetsOfUnreadTopics(t *testing.T) {
 
 func TestCheckWarnsOfConsumerWithoutMembership(t *testing.T) {
 	w := newHarness(t)
-	offsets := adminpb.NewOffsetsClient(dial(t, New(Options{Coordinator: w.node, CurrentNode: func() *coordinator.Node { return w.node }, Broker: w.apiBroker})))
+	offsets := adminpb.NewOffsetsClient(dial(t, New(Options{Coordinator: w.node, Broker: w.apiBroker})))
 	plan := func(from, to int64) *adminpb.OffsetsPlan {
 		return &adminpb.OffsetsPlan{Group: "g", Changes: []*adminpb.OffsetChange{{Topic: "orders", Current: &from, New: &to}}}
 	}

@@ -101,7 +101,7 @@ func New(o Options) *Server {
 		adminpb.RegisterGroupsServer(g, &groups{
 			coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, lags: lags, broker: o.Broker, log: o.Log, draining: s.draining, watching: watching,
 		})
-		adminpb.RegisterOffsetsServer(g, &offsets{coordinator: o.Coordinator, owners: o.CurrentNode, broker: o.Broker, log: o.Log, watchesOnly: o.Node.GetWatchesOnly()})
+		adminpb.RegisterOffsetsServer(g, &offsets{coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, broker: o.Broker, log: o.Log, watchesOnly: o.Node.GetWatchesOnly()})
 		txns := &transactions{coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, broker: o.Broker, log: o.Log}
 		adminpb.RegisterTransactionsServer(g, txns)
 		adminpb.RegisterProducersServer(g, txns)
