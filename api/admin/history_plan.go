@@ -214,7 +214,7 @@ func (p *restorePlanner) deleted(offsets map[restore.Partition]int64) (restore.R
 	case r.Continued != nil:
 		p.warn("the group exists again, and the plan replaces its new offsets of %s", partitionNames(r.Continued))
 	}
-	p.resp.Plan.Reason = proto.String("restore of the group")
+	p.resp.Plan.Reason = proto.String(history.GroupRestored)
 	return r, nil
 }
 

@@ -184,7 +184,7 @@ func membersSince(rebalances []history.Event, now time.Time) (since time.Time) {
 }
 
 // findStanding returns a late partition whose offset has not moved for diagnosis.Late, and its progress. It prefers the
-// slowest partition, and also returns that one if all offsets move.
+// slowest partition. If all offsets move, the result is the slowest partition.
 func findStanding(samples []history.Event, slowest diagnosis.Partition, late iter.Seq[diagnosis.Partition], now time.Time) (diagnosis.Partition, diagnosis.Progress) {
 	isOld := func(t time.Time) bool { return !t.IsZero() && now.Sub(t) >= diagnosis.Late }
 	progress := progressOf(samples, &slowest, now)

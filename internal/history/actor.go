@@ -12,6 +12,12 @@ const TopicDeleted = "the topic was deleted"
 // Undone is the Detail of the change that an undo makes.
 const Undone = "undo"
 
+// GroupRestored is the Detail of the change that brings a deleted group back.
+const GroupRestored = "restore of the group"
+
+// MayHaveExpired is the Detail of a deletion at the broker that cannot be told from an expiry.
+const MayHaveExpired = "or expired"
+
 // LostAtBroker is the Detail of the change that a truncation of __consumer_offsets makes.
 const LostAtBroker = "the brokers have lost the latest commits"
 

@@ -60,7 +60,7 @@ func number(n any) string {
 	if !value.IsValid() {
 		return unknown
 	}
-	return chart.Digits(value.Int())
+	return table.Digits(value.Int())
 }
 
 // atLeast formats a sum that may lack some of its terms. Such a sum is unknown if it is 0.

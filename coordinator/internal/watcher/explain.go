@@ -67,7 +67,7 @@ func (s *session) explainExpiry(ctx context.Context, d *draft) {
 	}
 	switch retention := s.findRetention(ctx); {
 	case retention == 0 && idle >= minRetention:
-		d.Detail = "or expired"
+		d.Detail = history.MayHaveExpired
 	case retention == 0 || idle < retention:
 	case d.Kind == history.GroupDeleted:
 		d.Kind = history.GroupExpired

@@ -7,12 +7,6 @@ import (
 	"github.com/kcoord/kcoord/internal/history"
 )
 
-// These details are written by the admin API and by the watcher.
-const (
-	groupRestored  = "restore of the group"
-	mayHaveExpired = "or expired"
-)
-
 // Mistake is a reset or a deletion that no operator has reversed. Its Result is the one that an undo of it gets.
 type Mistake struct {
 	Result
@@ -64,7 +58,7 @@ func isSameMove(a, b history.Change) bool {
 
 // isRepairOf reports whether an operator has gone back, or has replaced a deleted offset.
 func (c *change) isRepairOf(m history.Change) bool {
-	return c.Detail == history.Undone || c.Detail == groupRestored || c.Kind == history.Reset && m.Before.Offset < 0
+	return c.Detail == history.Undone || c.Detail == history.GroupRestored || c.Kind == history.Reset && m.Before.Offset < 0
 }
 
 func (c *change) mayBeMistake() bool {
@@ -74,5 +68,5 @@ func (c *change) mayBeMistake() bool {
 	case history.Rewind:
 		return c.Doubt == history.Certain
 	}
-	return (c.Kind == history.OffsetsDeleted || c.Kind == history.GroupDeleted) && c.Detail != mayHaveExpired
+	return (c.Kind == history.OffsetsDeleted || c.Kind == history.GroupDeleted) && c.Detail != history.MayHaveExpired
 }

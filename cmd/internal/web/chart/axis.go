@@ -130,15 +130,6 @@ func (a Axis) Marks(events []Event) (marks []Mark) {
 	return marks
 }
 
-// Digits formats a number with commas between its thousands.
-func Digits(n int64) string {
-	s := strconv.FormatInt(n, 10)
-	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s
-}
-
 // Seconds formats a duration with at most two units, such as "2 h 5 min".
 func Seconds(s int64) string {
 	units := []struct {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kcoord/kcoord/internal/table"
 )
 
 // Point is a value at a time. At a gap, the line ends until the next value.
@@ -44,7 +46,7 @@ func Area(a Axis, line Line, inSeconds bool) Plot {
 	if !ok {
 		return Plot{}
 	}
-	s, format := newScale(0, high, decimalStep), Digits
+	s, format := newScale(0, high, decimalStep), table.Digits
 	p := Plot{X: a.Ticks(), Y: s.ticks(s.shortNumber)}
 	if inSeconds {
 		s, format = newScale(0, high, timeStep), Seconds
@@ -93,7 +95,7 @@ func Steps(a Axis, lines []Line) Plot {
 				fmt.Fprintf(&path, "V%.2f", s.y(point.Value))
 			}
 		}
-		p.Paths, summaries = append(p.Paths, Path{Name: line.Name, Line: path.String()}), append(summaries, summarize(line, Digits))
+		p.Paths, summaries = append(p.Paths, Path{Name: line.Name, Line: path.String()}), append(summaries, summarize(line, table.Digits))
 	}
 	p.Summary = strings.Join(summaries, " ")
 	return p
@@ -191,5 +193,5 @@ func (s scale) shortNumber(n int64) string {
 			return strconv.FormatFloat(float64(n)/unit, 'f', -1, 64) + string("TGMk"[i])
 		}
 	}
-	return Digits(n)
+	return table.Digits(n)
 }
