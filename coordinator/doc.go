@@ -11,6 +11,21 @@
 // internal/ownership has the rules. A request for a group waits for its owner on the caller's goroutine, which keeps the
 // order of a connection. A request for a transactional id waits on its own goroutine, because replies send such requests.
 //
+// # The stages of a transaction
+//
+//	TxnOffsetCommit   the transaction's shard verifies or adds the group, then the group's shard writes pending offsets
+//	EndTxn            the transaction's shard decides and replies, markers go to brokers and groups, and it completes
+//
+// # Late requests
+//
+// A marker ends whichever transaction is open in its partition. So nothing that arrives late may reach the producer's next
+// transaction. Each kind of late request has its own guard:
+//
+//	offsets                              the marker waits for them (see below)
+//	a record, or offsets at the broker   the marker has a newer producer epoch (txn/writes.go)
+//	a marker                             its retry has raised the coordinator epoch (package txn/marker)
+//	an EndTxn of transaction version 1   the producer has used a newer connection (package txn)
+//
 // # Markers wait for offsets in flight
 //
 // A transaction can be decided after its offsets were verified, but before they have reached the group's shard. If the

@@ -22,5 +22,8 @@
 //	UpdateFeatures                              forwards it, and calls the leader before and after that
 //	changes of topics or a group's settings     forwards them, and tells the leader
 //
+// During an election, FindCoordinator waits for the next leader. A gateway's own port closes a connection after repeated
+// NOT_COORDINATOR answers, so that the client resolves the leader's name again: this node may have the leader's old address.
+//
 // A request belongs to the term in which it arrived, because its client may since have committed newer offsets elsewhere.
 package leader

@@ -25,7 +25,8 @@
 //
 // A node asks for the owner before it forwards a request, and again before it relays the response. It relays the
 // response only if both answers have the same [Stamp]. So a move finds everything that the broker has acknowledged to a
-// client. A stamp can also change without a move, for example in a failover. The client then retries.
+// client. A stamp can also change without a move, for example in a failover. The client then retries. After a take,
+// kcoord handles a commit or a heartbeat itself instead. A follower keeps no answers, and asks the leader each time.
 //
 // # Private records
 //

@@ -1,6 +1,23 @@
 // Package moves moves groups and transactional ids between the broker and kcoord, while their clients run. Package owners
 // logs each phase before it runs, and repeats it after a crash or a failover.
 //
+// # Rules for moves and the mirror
+//
+//   - A move ends no application. It checks kcoord's rights and the new owner's limits before a client notices it
+//     (group_limits.go). The broker's copy of a group has the type that kcoord's members expect (package mirror).
+//   - The mirror is never ahead of the records that would survive the loss of kcoord (package mirror).
+//   - A give-back deletes kcoord's copy only after it has read back an equal one. Its flush writes by topic id, and never
+//     deletes the broker's group. Nothing expires during a move.
+//   - A late request of kcoord must not undo a move. The broker cannot fence these requests. So each one is logged until it
+//     is answered, and a give-back waits until an unanswered one is too old to arrive.
+//   - A move never relies on one broker, because a broker without a controller still claims to lead (package cluster).
+//   - A missing record proves nothing. A deleted group stays with kcoord until its copy is gone (package mirror), and a
+//     restored name is held until it is compared with the broker (package restored).
+//   - A refused request changes no owner. Only a request that the broker has accepted notes a member or keeps a claim.
+//   - A client id proves nothing. Nodes prove themselves to a sidecar with a key (package nodekey).
+//   - kcoord must not be stricter than the broker by accident. So a limit that is not set takes the most generous value of
+//     all brokers, and no default expires anything until they have answered.
+//
 // # The take of a group
 //
 // The group's records are read from the broker's __consumer_offsets and checked, while the broker still serves it. Then:
