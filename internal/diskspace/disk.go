@@ -84,6 +84,11 @@ func (d *Disk) Level() Level {
 	return max(d.usage.Load().Level, Level(d.quorum.Load()))
 }
 
+// WouldBeShort reports whether Level is at least Short, or would be so after some more bytes. The Disk may be nil.
+func (d *Disk) WouldBeShort(bytes int64) bool {
+	return d != nil && (d.Level() >= Short || d.Usage().Free-bytes < reserveUnits*d.unit)
+}
+
 // IsBlocked reports whether this node's own disk accepts no writes. The Disk may be nil.
 func (d *Disk) IsBlocked() bool { return d.Usage().Level >= Blocked }
 

@@ -113,7 +113,7 @@ func TestOwnDataFillsTheDisk(t *testing.T) {
 }
 
 func TestGroupsOfTheBrokerLeaveRoom(t *testing.T) {
-	const disk, groups, groupSize = 256 << 20, 1200, partitions * 4000
+	const disk, groups, groupSize = 256 << 20, 800, partitions * 4000
 	s := &site{t: t, broker: rig.Kafka(t), topic: rand.Text()}
 	s.broker.CreateTopic(s.topic, partitions, 1)
 	_, err := rig.Ask[*kmsg.FindCoordinatorResponse](s.broker.Direct, &kmsg.FindCoordinatorRequest{CoordinatorKey: s.topic}) // creates __consumer_offsets
@@ -138,14 +138,11 @@ func TestGroupsOfTheBrokerLeaveRoom(t *testing.T) {
 	n := s.Nodes[0]
 	n.MountDisk(disk)
 	s.Start()
-	rig.Await(t, "the pause of the watcher", func() bool {
+	rig.Await(t, "a pause of the watcher while commits have space", func() bool {
 		out, _ := n.Admin("groups", "history", s.groups[0])
-		return strings.Contains(out, "disk is almost full")
+		return strings.Contains(out, "disk is almost full") && hasMetric(n, "kcoord_disk_full 0") && hasMetric(n, "kcoord_disk_low 0")
 	})
 	s.Commit(s.name("own"), s.topic, 1)
-	if strings.Contains(n.Log(), "accepts no commits") {
-		t.Errorf("commits were refused:\n%s", n.Log())
-	}
 	_, err = rig.Ask[*kmsg.DeleteGroupsResponse](s.broker.Direct, &kmsg.DeleteGroupsRequest{Groups: s.groups})
 	rig.Check(t, err)
 }

@@ -20,6 +20,14 @@ type Batch struct {
 // Put adds a record that does not count towards the size of the history.
 func (b *Batch) Put(r history.Record) { b.records = append(b.records, r) }
 
+// Bytes returns the size of the records, without samples.
+func (b *Batch) Bytes() (n int) {
+	for _, r := range b.records {
+		n += len(r.Key) + len(r.Value)
+	}
+	return n
+}
+
 // AddEvent adds the results of a history.Journal.
 func (b *Batch) AddEvent(r history.Record, w history.Written) {
 	b.written = append(b.written, w)

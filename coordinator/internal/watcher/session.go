@@ -3,14 +3,12 @@ package watcher
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
 
 	kgroup "github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
-	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
@@ -40,6 +38,7 @@ type session struct {
 	decoder decoder
 	out     outbox
 	round   round
+	written recentWrites
 
 	earlierTopics   *kgroup.Catalog // see correctTopicIDs; nil at first
 	earlierTopicsAt time.Time
@@ -50,12 +49,6 @@ type session struct {
 
 	fatal error // ends the session
 }
-
-var errDiskFull = errors.New("kcoord's disk is almost full, so it does not watch the broker's groups: free some space there")
-
-// lacksSpace reports whether the watcher must pause. The broker's clients decide how large its state is, so it stops well
-// before kcoord's own commits do.
-func (w *Watcher) lacksSpace() bool { return w.o.Space.Level() >= diskspace.Short }
 
 func (w *Watcher) runSession(ctx context.Context) error {
 	s := &session{Watcher: w, groups: make([]map[string]*group, w.o.Shards), out: outbox{budget: sampleBudget}}

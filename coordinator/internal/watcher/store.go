@@ -109,6 +109,7 @@ func (s *session) flush(ctx context.Context) error {
 	}
 	var writes errgroup.Group
 	for shard, b := range o.batches {
+		s.written.add(b.Bytes())
 		writes.Go(func() error { return s.o.History.Write(ctx, shard, b) })
 	}
 	o.drafts, o.groups, o.batches = nil, nil, nil

@@ -1,0 +1,29 @@
+package watcher
+
+import (
+	"errors"
+	"math"
+	"time"
+)
+
+var errDiskFull = errors.New("kcoord's disk is almost full, so it does not watch the broker's groups: free some space there")
+
+// lacksSpace reports whether the watcher must pause. The broker's clients decide how much it writes, so it stops well before
+// kcoord's own commits do. It also leaves room for the folds and compactions that its recent writes will cause.
+func (s *session) lacksSpace() bool {
+	const copies = 3
+	return s.o.Space.WouldBeShort(copies * s.written.now())
+}
+
+// recentWrites is a number of bytes that fades with time.
+type recentWrites struct {
+	bytes int64
+	at    time.Time
+}
+
+func (r *recentWrites) now() int64 {
+	const halfLife = 10 * time.Second
+	return int64(float64(r.bytes) * math.Exp2(-time.Since(r.at).Seconds()/halfLife.Seconds()))
+}
+
+func (r *recentWrites) add(bytes int) { r.bytes, r.at = r.now()+int64(bytes), time.Now() }
