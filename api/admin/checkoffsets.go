@@ -56,8 +56,8 @@ func (o *offsets) CheckOffsets(ctx context.Context, req *adminpb.CheckOffsetsReq
 	return resp, nil
 }
 
-// warnOfOutsider warns of a consumer that assigns its partitions itself, because the group has no member that shows it. Resets and
-// the leave of a member have events, so a recent commit without a later event is such a consumer's. The node may be nil.
+// warnOfOutsider warns if a consumer that uses assign() seems to run. Such a consumer is no member, so only its commits show
+// it. The node may be nil.
 func warnOfOutsider(ctx context.Context, n *coordinator.Node, id string, committed time.Time) []string {
 	if n == nil || !n.HasHistory() {
 		return nil
@@ -69,14 +69,26 @@ func warnOfOutsider(ctx context.Context, n *coordinator.Node, id string, committ
 	if age >= diagnosis.Late || syncWatcher(ctx, n, id, syncTimeout) != nil {
 		return nil
 	}
-	committed = committed.Truncate(time.Millisecond)                                        // as in the history
-	isLatest := func(c history.Change) bool { return !c.After.Committed.Before(committed) } // by the broker's clock, which may be ahead
-	events, err := readHistory(ctx, n, id, history.Query{Last: 1, Kinds: append([]history.Kind{history.Rebalanced}, restore.Evidence...)})
-	if err != nil || len(events) > 0 && (!events[0].At.Before(committed) || slices.ContainsFunc(events[0].Changes, isLatest)) {
+	events, err := readHistory(ctx, n, id, history.Query{Kinds: append([]history.Kind{history.Rebalanced}, restore.Evidence...), WithCurrent: true})
+	if err != nil || len(events) == 0 || !isOutsiders(committed, events[:len(events)-1], events[len(events)-1]) {
 		return nil
 	}
-	return []string{fmt.Sprintf("a client that is no member has committed to group %q %s ago: stop it if it still runs, or it will overwrite the plan's offsets",
+	return []string{fmt.Sprintf("a consumer outside group %q seems to have committed %s ago: stop it if it still runs, or it will overwrite the plan's offsets",
 		id, age.Round(time.Second))}
+}
+
+// isOutsiders reports whether a group's latest commit came from neither a tool nor a member that has left since.
+func isOutsiders(committed time.Time, events []history.Event, current history.Event) bool {
+	committed = committed.Truncate(time.Millisecond) // as in the history
+	isSince := func(e history.Event) bool {
+		// The changes have the broker's own time, which may be ahead of the event's.
+		return !e.At.Before(committed) || slices.ContainsFunc(e.Changes, func(c history.Change) bool { return !c.After.Committed.Before(committed) })
+	}
+	isFirst := len(events) == 1 && isSince(events[0])
+	judged := restore.Judge(events, current, func([]string) map[restore.Partition]history.Position { return nil })
+	return !isFirst && !slices.ContainsFunc(judged, func(e history.Event) bool {
+		return isSince(e) && !slices.Contains([]history.Kind{history.Committed, history.Rewind, history.Jump}, e.Kind)
+	})
 }
 
 // detailOf returns the detail of an error's status, if it has this type.

@@ -24,6 +24,8 @@ type restoreFacts struct {
 	Committed []*adminpb.PartitionOffset
 	IsOff     bool // kcoord records no history now
 	Warnings  []string
+	// IsWatching means that the history covers the groups of the broker.
+	IsWatching bool
 	// Topics returns those of the topics that exist.
 	Topics func(names []string) (map[string]restoreTopic, error)
 }
@@ -169,7 +171,7 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	if hasFollowed(history.Gap) {
 		p.warn("the history has a gap since the change, so it may lack later changes")
 	}
-	if r.Reverses.Source == history.Coordinated && (hasFollowed(history.Taken) || hasFollowed(history.GivenBack)) {
+	if !p.IsWatching && r.Reverses.Source == history.Coordinated && (hasFollowed(history.Taken) || hasFollowed(history.GivenBack)) {
 		p.warn("the broker has owned the group since the change, so the history may lack later changes")
 	}
 	if hasFollowed(history.Restored) {
@@ -250,7 +252,7 @@ func (p *restorePlanner) at(at time.Time, offsets map[restore.Partition]int64) (
 	if restore.WasUnwatched(p.Events, at) {
 		p.warn("the broker owned the group at that time, so the plan has the offsets from before the move")
 	}
-	p.resp.Plan.Reason = proto.String("restore to " + formatEventTime(at))
+	p.resp.Plan.Reason = proto.String(history.RestoredTo + formatEventTime(at))
 	return r, nil
 }
 

@@ -30,6 +30,7 @@ func (h *historyService) PlanRestore(ctx context.Context, req *adminpb.PlanResto
 	}
 	f := restoreFacts{Committed: g.offsets, IsOff: h.isOff(), Topics: func(names []string) (map[string]restoreTopic, error) { return h.topics(ctx, names) }}
 	n := h.node()
+	f.IsWatching = isWatching(n)
 	patience := listPatience // a group that was deleted in kcoord does not need the broker's log
 	if g.isAtBroker {
 		patience = planPatience

@@ -279,7 +279,7 @@ func resetOf(mistakes []restore.Mistake, current map[restore.Partition]int64) di
 		offset, hasOffset := current[p]
 		return !isTarget || hasOffset && offset == c.Before.Offset
 	})
-	if reset.CanUndo = len(undone) > 0 && (m.IsDefault || m.HasUniqueTime); reset.CanUndo {
+	if reset.CanUndo = len(undone) > 0 && !m.MaySkip && (m.IsDefault || m.HasUniqueTime); reset.CanUndo {
 		changes = undone
 	}
 	if !m.IsDefault {

@@ -382,7 +382,7 @@ func TestCheckWarnsOfConsumerWithoutMembership(t *testing.T) {
 	w.commit("g", 0, 5)
 	time.Sleep(5 * time.Millisecond) // events have whole milliseconds
 	w.commit("g", 0, 6)
-	if got := warnings(plan(6, 2)); !strings.Contains(got, "is no member") {
+	if got := warnings(plan(6, 2)); !strings.Contains(got, "a consumer outside") {
 		t.Errorf("while a consumer commits, the warnings are %q", got)
 	}
 	if _, err := offsets.ApplyOffsets(t.Context(), plan(6, 2)); err != nil {
@@ -390,5 +390,11 @@ func TestCheckWarnsOfConsumerWithoutMembership(t *testing.T) {
 	}
 	if got := warnings(plan(2, 6)); got != "" {
 		t.Errorf("after a reset, the warnings are %q", got)
+	}
+	for offset := int64(7); offset < 10; offset++ {
+		time.Sleep(5 * time.Millisecond)
+		if w.commit("g", 0, offset); !strings.Contains(warnings(plan(offset, 2)), "a consumer outside") {
+			t.Errorf("no warning after the consumer has replaced the reset with %d", offset)
+		}
 	}
 }

@@ -15,6 +15,9 @@ const Undone = "undo"
 // GroupRestored is the Detail of the change that brings a deleted group back.
 const GroupRestored = "restore of the group"
 
+// RestoredTo, followed by a time, is the Detail of the change that brings back the offsets of that time.
+const RestoredTo = "restore to "
+
 // MayHaveExpired is the Detail of a deletion at the broker that cannot be told from an expiry.
 const MayHaveExpired = "or expired"
 

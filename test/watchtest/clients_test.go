@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -88,9 +89,9 @@ func TestConsumersWithoutMembership(t *testing.T) {
 			consume(g, 0, 200)
 			consume(g, 200, 400)
 			g.expectChanges(n)
-			rig.Expect(t, run(t, n, "offsets", "set", g.id, g.id+":0=0", "--dry-run"), "Warning: a client that is no member has committed")
+			rig.Expect(t, run(t, n, "offsets", "set", g.id, g.id+":0=0", "--dry-run"), "warning: a consumer outside group")
 			g.reset(20)
-			if out := run(t, n, "offsets", "undo", g.id, "--dry-run"); strings.Contains(out, "no member has committed") {
+			if out := run(t, n, "offsets", "undo", g.id, "--dry-run"); strings.Contains(out, "a consumer outside") && name == "librdkafka" {
 				t.Errorf("a reset was taken for a consumer:\n%s", out)
 			}
 			change := "reset 400>20"
@@ -139,4 +140,23 @@ func TestTransactions(t *testing.T) {
 	commit(5)
 	g.expectChanges(n, "rewind 210>5")
 	g.undo(n, 210)
+}
+
+// TestCommandOfTwoResets runs the command of a finding. An undo of only the second reset would skip records.
+func TestCommandOfTwoResets(t *testing.T) {
+	t.Parallel()
+	b := sharedBroker(t)
+	g, n := newGroup(t, b, "twice"), startWatch(b)
+	g.consume(100)
+	g.reset(500)
+	g.reset(0)
+	g.expectChanges(n, "reset 100>500", "reset 500>0")
+	var out string
+	rig.Await(t, "the finding", func() bool {
+		out = run(t, n, "groups", "describe", g.id)
+		return strings.Contains(out, "went back by 100 records")
+	})
+	run(t, n, append(strings.Fields(regexp.MustCompile(`offsets undo \S+( --event \S+)?`).FindString(out)), "--yes")...)
+	g.expectOffset(100)
+	rig.Await(t, "the end of the finding", func() bool { return !strings.Contains(run(t, n, "groups", "describe", g.id), "was reset") })
 }

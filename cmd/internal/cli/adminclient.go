@@ -28,7 +28,7 @@ const DefaultAdmin = "127.0.0.1:9094"
 
 // AdminFlags are the flags of all commands that call the admin API of a running kcoord.
 type AdminFlags struct {
-	Admin  string `placeholder:"HOST:PORT" env:"KCOORD_ADMIN" default:"${admin}" help:"Address of kcoord's admin API (default: ${default}). Set a token in KCOORD_TOKEN."`
+	Admin  string `placeholder:"HOST:PORT" env:"KCOORD_ADMIN" default:"${admin}" help:"Address of kcoord's admin API. If it needs a token, put that into KCOORD_TOKEN. Default address: ${default}."`
 	Output string `short:"o" enum:"table,wide,json,yaml" default:"table" help:"Output format: table (as wide as the terminal), wide, json or yaml."`
 	tlsFlags
 }

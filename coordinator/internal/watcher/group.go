@@ -177,8 +177,8 @@ func (g *group) addTopicIDs(topics *kgroup.Catalog) {
 	}
 }
 
-// correctTopicIDs replaces guessed ids. The group must have all records up to well after the time of the earlier catalog. Its
-// offsets would be gone by then if they belonged to a deleted topic.
+// correctTopicIDs replaces a guessed id if two catalogs have another one. The broker deletes the offsets of a deleted topic, so
+// offsets that outlast the earlier catalog belong to the new topic. The caller allows time for those tombstones.
 func (g *group) correctTopicIDs(earlier, current *kgroup.Catalog) {
 	for i := range g.topics {
 		t := &g.topics[i]

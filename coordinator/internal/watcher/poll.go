@@ -188,7 +188,7 @@ func (s *session) checkSeesGroups(ctx context.Context) error {
 	return nil
 }
 
-// applyPoll changes a group to the broker's answer to a question at a time.
+// applyPoll changes a group to the broker's answer. The argument asked is the start of the request.
 //
 // REQUIRES: mu held.
 func (s *session) applyPoll(answer *cluster.Group, exists bool, asked time.Time) {

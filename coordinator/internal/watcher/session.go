@@ -181,8 +181,8 @@ func (g *group) setEnd(end history.Event) {
 	}
 }
 
-// continues reports whether the events of a step begin with the offsets that its group had at its end in kcoord. Otherwise a
-// poll has compared the mirror's writes with the offsets before the take.
+// continues reports whether the events of a step begin with the offsets that its group had at its end in kcoord. If they do
+// not, they only show the mirror's writes.
 func (st *step) continues(end history.Event) bool {
 	slices.SortFunc(end.Changes, compareChanges)
 	differs := func(c history.Change) bool {

@@ -9,25 +9,36 @@ import (
 	"github.com/kcoord/kcoord/internal/history"
 )
 
-// TestMistakes lists the second of each mistake. An asterisk marks the one that Undo chooses.
+// TestMistakes lists the second of each mistake. An asterisk marks the one that Undo chooses, and an exclamation
+// mark one whose undo may skip records.
 func TestMistakes(t *testing.T) {
 	const twice = "100 reset@op a:90>30; 200 reset@op a:30>10"
 	for text, want := range map[string]string{
 		twice:                           "200* 100",
 		twice + "; 300 undo@op a:10>30": "100",
 		twice + "; 300 undo@op a:10>90": "",
-		twice + "; 300 undo@op a:10>30; 400 undo@op a:30>90":             "",
-		"100 reset@op a:90>30; 200 undo@op a:30>90; 300 undo@op a:90>30": "100",
-		"100 reset@op a:90>30 b:90>30; 200 undo@op a:30>90":              "100",
-		"100 reset@op a:90>30; 200 undo@op a:30>95":                      "", // the log begins at 95
-		"100 reset@op a:90>30; 200 single a:30>40":                       "100",
-		"100 reset@op a:90>30; 100 reset@op b:90>30":                     "100* 100",
-		"5 reset@op a:90>30":                                             "",
-		"100 reset@op a:->30; 200 undo@op a:30>-":                        "",
-		"100 delete@op a:90>-":                                           "100*",
-		"100 deleted@op a:90>-":                                          "100*",
-		"100 deleted@op a:90>-; 200 reset@op a:->50":                     "",
-		"100 drop a:90>-; 200 expire b:90>-; 300 expired c:90>-":         "",
+		twice + "; 300 undo@op a:10>30; 400 undo@op a:30>90":              "",
+		"100 reset@op a:90>30; 200 undo@op a:30>90; 300 undo@op a:90>30":  "",
+		"100 reset@op a:90>30 b:90>30; 200 undo@op a:30>90":               "100",
+		"100 reset@op a:90>30; 200 undo@op a:30>95":                       "", // the log begins at 95
+		"100 reset@op a:90>30; 200 single a:30>40":                        "100",
+		"100 reset@op a:90>30; 100 reset@op b:90>30":                      "100* 100",
+		"5 reset@op a:90>30":                                              "",
+		"100 reset@op a:->30; 200 undo@op a:30>-":                         "",
+		"100 delete@op a:90>-":                                            "100*",
+		"100 deleted@op a:90>-":                                           "100*",
+		"100 deleted@op a:90>-; 200 reset@op a:->50":                      "",
+		"100 deleted@op a:90>-; 200 reset@op a:->500":                     "100",
+		"100 reset@op a:90>900; 200 reset@op a:900>90":                    "",
+		"5 reset@op a:90>900; 200 reset@op a:950>90":                      "",
+		"5 reset@op a:0>900; 200 reset@op a:950>0":                        "200*",
+		"100 reset@op a:90>900; 200 restore@op a:950>80":                  "",
+		"100 reset@op a:90>500; 200 reset@op a:500>0":                     "100",
+		"100 reset@op a:90>500; 200 reset@op a:500>900":                   "100",
+		"100 reset@op a:90>500; 200 reset@op a:500>0; 300 undo@op a:0>90": "",
+		"100 reset@op a:90>500; 200 reset@op a:500>0 b:5>0":               "200*! 100",
+		"100 reset@op a:90>0; 200 reset@op a:20>500":                      "200* 100",
+		"100 drop a:90>-; 200 expire b:90>-; 300 expired c:90>-":          "",
 	} {
 		events, current := parse(text), map[Partition]int64{}
 		for _, e := range events {
@@ -42,7 +53,10 @@ func TestMistakes(t *testing.T) {
 			if got = append(got, fmt.Sprint(m.Reverses.At.Unix())); m.IsDefault {
 				got[len(got)-1] += "*"
 			}
-			if isFound := format(UndoAt(events, m.Reverses.At, current)) == format(m.Result); isFound != m.HasUniqueTime {
+			if m.MaySkip {
+				got[len(got)-1] += "!"
+			}
+			if isFound := UndoAt(events, m.Reverses.At, current).Reverses.At.Equal(m.Reverses.At); isFound != m.HasUniqueTime {
 				t.Errorf("%s: UndoAt finds %v: %t", text, m, isFound)
 			}
 		}

@@ -16,7 +16,7 @@ import (
 
 var kinds = map[string]history.Kind{
 	"sample": history.Progress, "reset": history.Reset, "rewind": history.Rewind, "delete": history.OffsetsDeleted, "drop": history.OffsetsDeleted,
-	"undo": history.Reset, "jump": history.Jump, "single": history.SingleCommit, "expire": history.OffsetsExpired, "deleted": history.GroupDeleted, "expired": history.GroupExpired, "taken": history.Taken, "given": history.GivenBack,
+	"undo": history.Reset, "restore": history.Reset, "jump": history.Jump, "single": history.SingleCommit, "expire": history.OffsetsExpired, "deleted": history.GroupDeleted, "expired": history.GroupExpired, "taken": history.Taken, "given": history.GivenBack,
 }
 
 func number(s string) int64 {
@@ -46,7 +46,7 @@ func parse(text string) (events []history.Event) {
 			e.Doubt = history.Possible
 		}
 		e.IsCommit = user != "op" && (kind == "reset" || kind == "single")
-		e.Detail = map[string]string{"drop": history.TopicDeleted, "undo": history.Undone}[kind]
+		e.Detail = map[string]string{"drop": history.TopicDeleted, "undo": history.Undone, "restore": history.RestoredTo + "a time"}[kind]
 		for _, word := range words[2:] {
 			topic, move, _ := strings.Cut(word, ":")
 			before, after, _ := strings.Cut(move, ">")

@@ -62,6 +62,8 @@ func (j Judge) whyMissing(s *subject) string {
 		return j.Snapshot.BrokerUnknown.Error()
 	case !s.isAtBroker && j.Snapshot.GroupsUnknown != nil:
 		return j.Snapshot.GroupsUnknown.Error()
+	case s.isAtBroker && !j.Node.Watcher().IsCurrent(s.id): // the broker lists a group for a while after its last offset has gone
+		return "kcoord sees neither offsets nor members of it. If its offsets were deleted, kcoord groups restore brings them back"
 	}
 	return "kcoord has not computed its lag yet"
 }
