@@ -77,7 +77,7 @@ func warnOfOutsider(ctx context.Context, n *coordinator.Node, id string, committ
 		id, age.Round(time.Second))}
 }
 
-// isOutsiders reports whether a group's latest commit came from neither a tool nor a member that has left since.
+// isOutsiders reports whether a consumer outside the group has made the latest commit.
 func isOutsiders(committed time.Time, events []history.Event, current history.Event) bool {
 	committed = committed.Truncate(time.Millisecond) // as in the history
 	isSince := func(e history.Event) bool {

@@ -8,13 +8,13 @@ import (
 	"github.com/kcoord/kcoord/internal/history"
 )
 
-// Mistake is a reset or a deletion that no operator has reversed. Its Result is the one that an undo of it gets. If it has
-// skipped records, it includes the later resets of these partitions, because only its own undo leads back to those records.
+// Mistake is a reset or a deletion that no operator has reversed. Its Result is the one that an undo of it gets. A skip
+// includes the later resets of its partitions, because only an undo of the skip recovers the records.
 type Mistake struct {
 	Result
 	// IsDefault means that Undo chooses it. HasUniqueTime means that UndoAt finds it by the time Reverses.At.
 	IsDefault, HasUniqueTime bool
-	// MaySkip means that an earlier mistake includes some of its partitions. Its own undo would skip records there.
+	// MaySkip means that its undo may skip unread records.
 	MaySkip bool
 }
 
@@ -30,9 +30,9 @@ func Mistakes(events []history.Event, since time.Time, current map[Partition]int
 		}
 		isDefault[c] = chosen.At.Equal(c.first()) && slices.EqualFunc(chosen.Changes, sorted(c.moves), isSameMove)
 		for p := range c.moves {
-			var isIncluded bool
-			open[p], isIncluded = open[p].add(c, p, since)
-			maySkip[c] = maySkip[c] || isIncluded
+			var may bool
+			open[p], may = open[p].add(c, p, since)
+			maySkip[c] = maySkip[c] || may
 		}
 	}
 	for _, c := range all {
@@ -44,51 +44,76 @@ func Mistakes(events []history.Event, since time.Time, current map[Partition]int
 }
 
 // openChanges are the latest changes of a partition that were not reversed, oldest first.
-type openChanges []*change
+type openChanges []*openChange
 
-// add adds the next change. If that reverses earlier ones, add deletes the partition from the moves of all of them. The result
-// isIncluded means that the move has become part of an earlier change.
-func (o openChanges) add(c *change, p Partition, since time.Time) (_ openChanges, isIncluded bool) {
+type openChange struct {
+	*change
+	included []int64 // the offsets before the later resets that it includes
+}
+
+// add records the move of c in a partition. It deletes the partition from the changes that c reverses, and from c itself unless
+// that stays open. The result maySkip means that an undo of c would pass records that an earlier change has skipped.
+func (o openChanges) add(c *change, p Partition, since time.Time) (_ openChanges, maySkip bool) {
 	m := c.moves[p]
-	from := o.reversedFrom(c, p, since)
-	if from < len(o) || c.isRepair() {
-		for _, earlier := range append(o[from:], c) {
+	if from := o.reversedFrom(c, p, since); from < len(o) {
+		for _, earlier := range o[from:] {
 			delete(earlier.moves, p)
 		}
-		return o[:from], from < len(o) && !c.isRepair()
+		delete(c.moves, p)
+		return o[:from], true
 	}
-	if len(o) > 0 && c.mayBeMistake() {
-		last := o[len(o)-1]
-		first := last.moves[p]
-		isDeletion := first.After.Offset < 0
-		if last.mayBeMistake() && last.first().After(since) && first.Before.Offset >= 0 && (isDeletion || first.Before.Offset < first.After.Offset) {
-			if !isDeletion {
-				first.After = m.After
-			}
-			last.moves[p] = first
-			delete(c.moves, p)
-			return o, true
-		}
+	if len(o) > 0 && o[len(o)-1].include(c, p, since) {
+		return o, true
 	}
-	return append(o[max(len(o)-maxOpen, 0):], c), false
+	if c.isRepair() && !isSkip(m) {
+		delete(c.moves, p)
+		return o, false
+	}
+	maySkip = !isSkip(m) && slices.ContainsFunc(o, func(earlier *openChange) bool {
+		e := earlier.moves[p]
+		isRelated := earlier.first().After(since) || e.After.Offset == m.Before.Offset
+		return isRelated && earlier.Doubt != history.Possible && (isDeletion(e) || isSkip(e) && m.After.Offset < e.After.Offset)
+	})
+	return append(o[max(len(o)-maxOpen, 0):], &openChange{change: c}), maySkip
+}
+
+func isSkip(m history.Change) bool { return 0 <= m.Before.Offset && m.Before.Offset < m.After.Offset }
+
+func isDeletion(m history.Change) bool { return m.After.Offset < 0 }
+
+// include merges the move of a later reset into a recent skip or deletion. An undo of that reset is merged too.
+func (o *openChange) include(c *change, p Partition, since time.Time) (isIncluded bool) {
+	own, m := o.moves[p], c.moves[p]
+	mayInclude := o.mayBeMistake() && o.first().After(since) && (isSkip(own) || isDeletion(own))
+	if !slices.Contains(o.included, m.After.Offset) && (!mayInclude || !c.mayBeMistake() || c.isRepair()) {
+		return false
+	}
+	if o.included = append(o.included, m.Before.Offset); !isDeletion(own) {
+		own.After = m.After
+	}
+	o.moves[p] = own
+	delete(c.moves, p)
+	return true
 }
 
 // reversedFrom returns the index of the first change that c reverses in a partition, or len(o).
 func (o openChanges) reversedFrom(c *change, p Partition, since time.Time) int {
-	to := c.moves[p].After.Offset
+	m := c.moves[p]
+	to := m.After.Offset
 	for i, earlier := range slices.Backward(o) {
 		// An offset of 0 proves little, because every reset to the start of a log has it.
 		if to >= 0 && to == earlier.moves[p].Before.Offset && (to > 0 || c.isRepair() || earlier.first().After(since)) {
 			return i
 		}
 	}
-	if len(o) == 0 {
-		return 0
+	if len(o) == 0 || slices.Contains(o[len(o)-1].included, to) {
+		return len(o)
 	}
 	last := o[len(o)-1].moves[p]
+	isClamped := (c.Detail == history.Undone || c.Detail == history.GroupRestored) && !(isSkip(m) && isSkip(last)) // to the log's range
 	skipsNothing := 0 <= to && to < last.Before.Offset
-	replacesDeleted := c.Kind == history.Reset && c.moves[p].Before.Offset < 0
-	if c.Detail == history.Undone || c.Detail == history.GroupRestored || skipsNothing && (c.isRepair() || replacesDeleted) {
+	replacesDeleted := c.Kind == history.Reset && m.Before.Offset < 0
+	if isClamped || skipsNothing && (c.isRepair() || replacesDeleted) {
 		return len(o) - 1
 	}
 	return len(o)
