@@ -393,7 +393,8 @@ func TestCheckWarnsOfConsumerWithoutMembership(t *testing.T) {
 	}
 	for offset := int64(7); offset < 10; offset++ {
 		time.Sleep(5 * time.Millisecond)
-		if w.commit("g", 0, offset); !strings.Contains(warnings(plan(offset, 2)), "a consumer outside") {
+		w.commit("g", 0, offset)
+		if !strings.Contains(warnings(plan(offset, 2)), "a consumer outside") {
 			t.Errorf("no warning after the consumer has replaced the reset with %d", offset)
 		}
 	}

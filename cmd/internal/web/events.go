@@ -136,7 +136,7 @@ func (e event) What() string {
 	return strings.Join(parts, " ")
 }
 
-// effect says what has happened to the offsets. A move keeps them, although its changes lack the broker's side.
+// effect describes the change of the offsets. A move keeps them, although its changes lack the broker's side.
 func (e event) effect() string {
 	offsets := count(len(e.GetChanges()), "offset")
 	switch kind := e.GetKind(); {
