@@ -15,7 +15,7 @@ const Undone = "undo"
 // GroupRestored is the Detail of the change that brings a deleted group back.
 const GroupRestored = "restore of the group"
 
-// RestoredTo, followed by a time, is the Detail of the change that brings back the offsets of that time.
+// RestoredTo begins the Detail of the change that brings back the offsets of a time. That time follows.
 const RestoredTo = "restore to "
 
 // MayHaveExpired is the Detail of a deletion at the broker that cannot be told from an expiry.

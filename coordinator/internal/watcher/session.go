@@ -183,13 +183,13 @@ func (g *group) setEnd(end history.Event) {
 
 // continues reports whether the events of a step begin with the offsets that its group had at its end in kcoord. If they do
 // not, they only show the mirror's writes.
-func (st *step) continues(end history.Event) bool {
+func (s *step) continues(end history.Event) bool {
 	slices.SortFunc(end.Changes, compareChanges)
 	differs := func(c history.Change) bool {
 		i, has := slices.BinarySearchFunc(end.Changes, c, compareChanges)
 		return has && end.Changes[i].Before.Offset != c.Before.Offset
 	}
-	return !slices.ContainsFunc(st.events, func(d draft) bool { return slices.ContainsFunc(d.Changes, differs) })
+	return !slices.ContainsFunc(s.events, func(d draft) bool { return slices.ContainsFunc(d.Changes, differs) })
 }
 
 // finish is decoder.finish.
