@@ -150,7 +150,7 @@ func (r *Reset) explain() (text string) {
 		text += ". The reset also deleted its offsets of " + partitions(r.Deleted)
 	}
 	if r.Deleted > 0 {
-		text += ". Consumers that found no offset have started where auto.offset.reset says"
+		text += ". A consumer that finds no offset starts where auto.offset.reset says"
 	}
 	if earlier := count(int64(r.Earlier), "earlier change"); r.Earlier > 0 && r.CanUndo {
 		text += ". The undo does not reverse " + earlier
