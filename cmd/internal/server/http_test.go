@@ -18,7 +18,7 @@ func TestPageOfAFollower(t *testing.T) {
 			commit(t, leader, 8, "billing", 0),
 			follower.serves("/", `href="group?id=billing"`), follower.serves("/", " leads in epoch "),
 			follower.serves("/group?id=billing", `id="partitions"`),
-			follower.serves("/transactions", "No transaction is open"), follower.serves("/transactions", "--admin "+follower.Admin),
+			follower.serves("/transactions", "No transaction is open"), follower.serves("/transactions", "--admin</span> "+follower.Admin),
 			follower.serves("/versions?to=3.9", `id="verdict"`))
 	})
 	leader.Kill()
