@@ -5,6 +5,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"syscall"
@@ -135,18 +136,27 @@ func (b *bench) replaceLeader(c *rig.Cluster, clients offsetClients, write group
 	// A node does not vote right after its start. The random part spreads the signals between the leader's heartbeats.
 	time.Sleep(400*time.Millisecond + rand.N(100*time.Millisecond))
 	leader := c.Leader()
-	followers := clients[:2]
+	followers, servers := clients[:2], map[*offsetClient]*server{}
 	for i, n := range c.Others(leader) {
-		b.check(followers[i : i+1].reconnect(&server{address: n.Address}))
+		servers[followers[i]] = &server{address: n.Address}
+		b.check(followers[i : i+1].reconnect(servers[followers[i]]))
 	}
 	began, committed := time.Now(), make(chan time.Duration, len(followers))
 	done := make(chan error, 1)
 	go func() {
 		done <- each(followers, func(f *offsetClient) error {
 			for g := f.nextGroup(); len(committed) == 0; time.Sleep(backoff) {
-				if err := write(f, g); err == nil {
+				switch err := write(f, g); {
+				case err == nil:
 					committed <- time.Since(began)
-				} else if !kerr.IsRetriable(err) || time.Since(began) > rawclient.ResponseTimeout {
+				case time.Since(began) > rawclient.ResponseTimeout:
+					return err
+				case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+					// A follower closes a connection that it has sent to the leader ten times.
+					if err := (offsetClients{f}).reconnect(servers[f]); err != nil {
+						return err
+					}
+				case !kerr.IsRetriable(err):
 					return err
 				}
 			}
