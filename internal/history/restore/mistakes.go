@@ -30,9 +30,12 @@ func Mistakes(events []history.Event, since time.Time, current map[Partition]int
 		}
 		isDefault[c] = chosen.At.Equal(c.first()) && slices.EqualFunc(chosen.Changes, sorted(c.moves), isSameMove)
 		for p := range c.moves {
-			var may bool
-			open[p], may = open[p].add(c, p, since)
-			maySkip[c] = maySkip[c] || may
+			var isMerged bool
+			open[p], isMerged = open[p].add(c, p, since)
+			maySkip[c] = maySkip[c] || isMerged
+			if o := open[p]; len(o) > 0 && o.latestMaySkip(p, since) { // it is c, or it may have included c
+				maySkip[o[len(o)-1].change] = true
+			}
 		}
 	}
 	for _, c := range all {
@@ -52,8 +55,8 @@ type openChange struct {
 }
 
 // add records the move of c in a partition. It deletes the partition from the changes that c reverses, and from c itself unless
-// that stays open. The result maySkip means that an undo of c would pass records that an earlier change has skipped.
-func (o openChanges) add(c *change, p Partition, since time.Time) (_ openChanges, maySkip bool) {
+// that stays open. The result isMerged means that c has reversed an earlier change, or has become part of one.
+func (o openChanges) add(c *change, p Partition, since time.Time) (_ openChanges, isMerged bool) {
 	m := c.moves[p]
 	if from := o.reversedFrom(c, p, since); from < len(o) {
 		for _, earlier := range o[from:] {
@@ -69,12 +72,17 @@ func (o openChanges) add(c *change, p Partition, since time.Time) (_ openChanges
 		delete(c.moves, p)
 		return o, false
 	}
-	maySkip = !isSkip(m) && slices.ContainsFunc(o, func(earlier *openChange) bool {
+	return append(o[max(len(o)-maxOpen, 0):], &openChange{change: c}), false
+}
+
+// latestMaySkip reports whether an undo of the latest change would pass records that an earlier one has skipped.
+func (o openChanges) latestMaySkip(p Partition, since time.Time) bool {
+	m := o[len(o)-1].moves[p]
+	return !isSkip(m) && slices.ContainsFunc(o[:len(o)-1], func(earlier *openChange) bool {
 		e := earlier.moves[p]
 		isRelated := earlier.first().After(since) || e.After.Offset == m.Before.Offset
 		return isRelated && earlier.Doubt != history.Possible && (isDeletion(e) || isSkip(e) && m.After.Offset < e.After.Offset)
 	})
-	return append(o[max(len(o)-maxOpen, 0):], &openChange{change: c}), maySkip
 }
 
 func isSkip(m history.Change) bool { return 0 <= m.Before.Offset && m.Before.Offset < m.After.Offset }
