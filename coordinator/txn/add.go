@@ -82,6 +82,9 @@ func (m *Machine) addPartitions(e *entry, r AddPartitions, out *output) Response
 		}
 	}
 	code := m.add(e, "AddPartitionsToTxn", r.Client, p, topicsOf(r.Topics), version, out)
+	if r.Broker && code == none { // as after addImplicit
+		e.usesVersion2, e.writes.uncounted = true, true
+	}
 	return AnswerPartitions(r.AddPartitionsToTxnRequestTransaction, func(string, int32) int16 { return code })
 }
 

@@ -102,7 +102,9 @@ func PassOf(req Request) Pass {
 	case Init:
 		p.Producer, p.Action = of(r.ProducerID, r.ProducerEpoch), ActInit
 	case AddPartitions:
-		if p.Producer, p.Action = of(r.ProducerID, r.ProducerEpoch), ActAddPartitions; r.Broker {
+		if p.Producer, p.Action = of(r.ProducerID, r.ProducerEpoch), ActAddPartitions; r.VerifyOnly {
+			p.Action = ActWrite
+		} else if r.Broker {
 			p.Action = ActAddImplicit
 		}
 	case AddOffsets:

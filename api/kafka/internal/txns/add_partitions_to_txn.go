@@ -57,7 +57,7 @@ func addPartitionsToTxn(k *call.Call, req *kmsg.AddPartitionsToTxnRequest) error
 		}
 	}
 	lookup.Ask(k.Conn.Context())
-	addPartitions(k, all, passBatch(k, req), lookup, denied)
+	addPartitions(k, all, passBatch(k, req, lookup), lookup, denied)
 	return nil
 }
 

@@ -1,9 +1,13 @@
 package txns
 
 import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -62,31 +66,68 @@ func passPartitions(k *call.Call, req *kmsg.AddPartitionsToTxnRequest, all []kms
 	})
 }
 
+type (
+	batchedTxn    = kmsg.AddPartitionsToTxnRequestTransaction
+	batchedResult = kmsg.AddPartitionsToTxnResponseTransaction
+)
+
 // passBatch passes the broker's transactions of an AddPartitionsToTxn from a broker through. Behind a sidecar, brokers
 // reach each other's coordinators through kcoord.
-func passBatch(k *call.Call, req *kmsg.AddPartitionsToTxnRequest) map[string]call.Part {
+func passBatch(k *call.Call, req *kmsg.AddPartitionsToTxnRequest, lookup *upstream.Lookup) map[string]call.Part {
 	var ids []string
 	for _, t := range req.Transactions {
 		ids = append(ids, t.TransactionalID)
 	}
-	return call.PassBatch(k, entity.Txn, ids, func(ids []string) ([]kmsg.AddPartitionsToTxnResponseTransaction, error) {
+	return call.PassBatch(k, entity.Txn, ids, func(ids []string) (results []batchedResult, _ error) {
 		isPassed := map[string]bool{}
 		for _, id := range ids {
 			isPassed[id] = true
 		}
 		part := kmsg.NewPtrAddPartitionsToTxnRequest()
-		for _, t := range req.Transactions {
-			if isPassed[t.TransactionalID] {
-				part.Transactions = append(part.Transactions, t)
+		for i := range req.Transactions {
+			t := &req.Transactions[i]
+			if !isPassed[t.TransactionalID] {
+				continue
 			}
+			if result := answerForMove(k, t, lookup); result != nil {
+				results = append(results, *result)
+			} else {
+				part.Transactions = append(part.Transactions, *t)
+			}
+		}
+		if part.Transactions == nil {
+			return results, nil
 		}
 		part.Version = max(k.BrokerVersion(), 4) // earlier versions have no batches
 		resp, err := k.ForwardAsIs(part)
 		if err != nil {
 			return nil, err
 		}
-		return resp.(*kmsg.AddPartitionsToTxnResponse).Transactions, nil
-	}, func(t *kmsg.AddPartitionsToTxnResponseTransaction) string { return t.TransactionalID })
+		return append(results, resp.(*kmsg.AddPartitionsToTxnResponse).Transactions...), nil
+	}, func(t *batchedResult) string { return t.TransactionalID })
+}
+
+// answerForMove returns the result for a transaction of the broker if a move of its id decides it, and otherwise nil. The
+// request stands for a Produce that kcoord has not seen.
+func answerForMove(k *call.Call, t *batchedTxn, lookup *upstream.Lookup) *batchedResult {
+	pass := txn.PassOf(txn.AddPartitions{AddPartitionsToTxnRequestTransaction: t, Broker: true})
+	if errors.Is(lookup.Err, kerr.TopicAuthorizationFailed) {
+		pass.Hidden = new([]txn.HiddenTopic)
+		for _, topic := range t.Topics {
+			if lookup.ByName[topic.Topic] == nil {
+				*pass.Hidden = append(*pass.Hidden, txn.HiddenTopic{Name: topic.Topic})
+			}
+		}
+	}
+	resp, err := k.AwaitTxn(pass)
+	passage, ok := resp.(txn.Passage)
+	switch {
+	case err != nil || !ok:
+		passage.Code = kerr.NotCoordinator.Code
+	case !passage.IsAnswered:
+		return nil
+	}
+	return txn.AnswerOnce(t, func(string, int32) int16 { return passage.Code })
 }
 
 // passDescribe passes the broker's part of a DescribeTransactions through.
