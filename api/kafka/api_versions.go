@@ -124,6 +124,9 @@ func (c *conn) isBroker(id, sidecarNode int32) bool {
 
 // ReachesBroker implements call.Broker. A gateway's own port may reach any broker.
 func (c *conn) ReachesBroker(id int32) bool {
+	if c.origin != nil {
+		return c.isBroker(id, c.origin.latest.Load().Broker)
+	}
 	up := c.srv.o.Upstream
 	if c.port.listener.Gateway != nil && c.port.node < 0 {
 		return slices.Equal(up.Live(), []int32{id})

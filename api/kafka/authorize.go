@@ -12,14 +12,26 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/relay"
 )
 
 // The functions in this file that may ask the broker require conn.reading, which the connection's reader holds.
 
 // Authorizes reports whether kcoord checks this client's rights.
 func (c *conn) Authorizes() bool {
+	if c.origin != nil {
+		return c.origin.latest.Load().Authorizes
+	}
 	l := c.port.listener
 	return l.Authorize || l.AuthorizeIfNeeded && c.srv.o.Upstream.MayHaveAuthorizer()
+}
+
+// ignoresACLs reports whether the operator has turned authorization off, even if the brokers have an authorizer.
+func (c *conn) ignoresACLs() bool {
+	if c.origin != nil {
+		return !c.Authorizes()
+	}
+	return !c.port.listener.Authorize && !c.port.listener.AuthorizeIfNeeded
 }
 
 // forgetRights empties the connection's cache of rights.
@@ -92,20 +104,29 @@ var errCannotAsk = errors.New("the client's connection cannot ask the broker now
 func (c *conn) DeniedBetweenRequests(r access.Right, names []string) (denied map[string]bool, err error) {
 	c.reading.Lock()
 	defer c.reading.Unlock()
-	err = errCannotAsk
-	ask := func() {
-		if denied, err = c.Denied(r, names); err != nil && c.endError() == nil {
-			c.close(err)
-		}
+	if c.origin != nil {
+		return c.rights.Denied(originBroker{c.origin, relay.Background}, c.freshness(time.Now()), r, names)
 	}
+	err = errCannotAsk
+	c.guard(func() {
+		c.betweenRequests(func() {
+			if denied, err = c.Denied(r, names); err != nil && c.endError() == nil {
+				c.close(err)
+			}
+		})
+	})
+	return denied, err
+}
+
+// betweenRequests calls ask if the broker accepts a request now that the client has not caused.
+func (c *conn) betweenRequests(ask func()) {
 	switch {
 	case c.broker == nil || c.endError() != nil:
 	case c.session != nil:
-		c.guard(func() { c.session.IfValid(ask) })
+		c.session.IfValid(ask)
 	default:
-		c.guard(ask)
+		ask()
 	}
-	return denied, err
 }
 
 // While the broker's own group coordinator starts, GroupOperations asks again after each pause, up to a limit.

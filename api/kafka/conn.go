@@ -69,7 +69,9 @@ type conn struct {
 
 	role          *Role       // the role for the current request; nil outside a quorum; used by the reader
 	predatesTerm  bool        // the connection was accepted in an earlier role; used by the reader
-	isRelayed     bool        // the connection carries one request from a follower
+	isRelayed     bool        // the client is connected to a follower
+	origin        *origin     // nil if the follower has authorized a single request itself, or if there is no follower
+	relaying      relaying    // on a follower
 	needsStandbys atomic.Bool // see the function needsStandbys
 	hasVersions   bool        // the client has sent ApiVersions; used by the reader
 	hasRedirect   atomic.Bool // a response has NOT_COORDINATOR, and countRedirect has not counted it yet
@@ -128,6 +130,8 @@ func (c *conn) Abort(err error) { c.close(err) }
 // serve reads requests until the connection ends.
 func (c *conn) serve() error {
 	c.srv.m.connected()
+	c.numberAtLeader()
+	defer c.relaying.close()
 	if err := c.secure(); err != nil {
 		return err
 	}
@@ -166,7 +170,7 @@ func (c *conn) readError(err error, size int) error {
 	if cause := c.endError(); cause != nil { // err is only a consequence of this cause
 		return cause
 	}
-	if errors.Is(err, proxy.ErrBroker) || errors.Is(err, wire.ErrMismatch) || errors.Is(err, errSockets) {
+	if errors.Is(err, proxy.ErrBroker) || errors.Is(err, wire.ErrMismatch) || errors.Is(err, errSockets) || errors.Is(err, errOtherSession) || errors.Is(err, errNotRelayed) {
 		return err
 	}
 	return errors.Join(errClientGone, err)
@@ -200,7 +204,9 @@ func (c *conn) request(n int) error {
 	case h.Version < a.Min || h.Version > a.Max:
 		return &unsupported{errVersion, h.Key, h.Version}
 	}
-	if a.IsOld(h.Version) || !c.isIdentified() {
+	if c.origin != nil { // the follower has identified and admitted the client
+		c.followOrigin()
+	} else if a.IsOld(h.Version) || !c.isIdentified() {
 		if err := c.identify(a, &h); err != nil {
 			return err
 		}
@@ -289,11 +295,11 @@ func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 	if err != nil {
 		return err
 	}
-	return c.handle(k, b[h.Size:], n, elements)
+	return c.handle(k, c.handlerOf(a, b[:n]), b[h.Size:], n, elements)
 }
 
 // handle runs the handler of a call. Its request has n bytes.
-func (c *conn) handle(k *slot, body []byte, n, elements int) error {
+func (c *conn) handle(k *slot, handler call.Handler, body []byte, n, elements int) error {
 	a := k.API
 	release, err := c.srv.memory.reserve(c.Context(), elements)
 	if release != nil {
@@ -301,7 +307,7 @@ func (c *conn) handle(k *slot, body []byte, n, elements int) error {
 	}
 	if err == nil {
 		c.srv.m.request(a.Key, k.Version, n)
-		err = a.Handle(&k.Call, body)
+		err = handler(&k.Call, body)
 	}
 	if err != nil {
 		c.withdraw(k)
@@ -357,6 +363,13 @@ func (c *conn) endError() error {
 		return cmp.Or(c.closeErr, errDrained)
 	}
 	return cmp.Or(c.closeErr, c.brokerErr)
+}
+
+// closeError returns why the connection was closed, or nil.
+func (c *conn) closeError() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.closeErr
 }
 
 // finish closes the connection after the requests in flight were answered. Kafka does the same, because it handles one

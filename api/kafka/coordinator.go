@@ -102,7 +102,7 @@ func (c *conn) Owners(questions []call.Question) []ownership.Answer {
 		return slices.Repeat([]ownership.Answer{{Owner: ownership.Kcoord}}, len(questions))
 	}
 	answers := source.Owners(c.Context(), questions)
-	if !c.isRelayed { // the follower has the client's connection, and has asked there
+	if !c.isRelayed || c.origin != nil { // otherwise the follower has asked on the client's connection
 		c.lookUpHidden(source, entity.Group, questions, answers)
 		c.lookUpHidden(source, entity.Txn, questions, answers)
 	}
@@ -138,7 +138,7 @@ func (c *conn) lookUpHidden(source ownerSource, kind entity.Kind, questions []ca
 	for _, i := range hidden {
 		switch q, f := questions[i], findings[questions[i].ID]; {
 		case f == cluster.Finding{} && answers[i].Owner == ownership.Kcoord: // an unconfirmed absence must not renew the cached owner
-		case f.Err == nil, f.IsDenied() && !c.port.listener.Authorize && !c.port.listener.AuthorizeIfNeeded: // the operator ignores ACLs
+		case f.Err == nil, f.IsDenied() && c.ignoresACLs():
 			if q.Recheck, q.Found = false, ownership.Kcoord; f.Has {
 				q.Found = ownership.Broker
 			}

@@ -49,6 +49,9 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 	own := slices.DeleteFunc(slices.Clone(req.CoordinatorKeys), func(key string) bool { return passed[key] != call.Part{} })
 	denied, denial := deniedKeys(k, req.CoordinatorType, own)
 	code, locate := c.locateCoordinators(req.CoordinatorType)
+	if code == 0 {
+		locate = c.agreeWithDataBrokers(k, req.CoordinatorType, slices.DeleteFunc(own, func(key string) bool { return denied[key] }), locate)
+	}
 	message := coordinatorMessage(k, req.CoordinatorType, code)
 	if k.Version >= 6 && req.CoordinatorType == shareCoordinator && !k.May(access.ClusterAction, access.Cluster) {
 		code, message = kerr.ClusterAuthorizationFailed.Code, access.ClusterAction.Denial().Message
@@ -209,6 +212,28 @@ func (c *conn) locateCoordinators(typ int8) (code int16, locate func(key string)
 		return kerr.CoordinatorNotAvailable.Code, nil
 	}
 	return 0, func(string) nodeAddress { return at }
+}
+
+// agreeWithDataBrokers changes locate to name the sidecars that brokers without a sidecar name. A producer that alternates
+// between two coordinators would be fenced. A key keeps its address if the brokers name none, or a broker without a sidecar.
+func (c *conn) agreeWithDataBrokers(k *call.Call, typ int8, keys []string, locate func(string) nodeAddress) func(string) nodeAddress {
+	brokers := c.srv.dataBrokers()
+	if brokers == nil || len(keys) == 0 {
+		return locate
+	}
+	named := map[string]nodeAddress{}
+	found, _ := c.findAtBroker(k, typ, keys) // after an error, no key is found
+	for _, f := range found {
+		if f.ErrorCode == 0 && brokers.HasSidecar(f.NodeID) {
+			named[f.Key] = nodeAddress{f.NodeID, f.Host, f.Port}
+		}
+	}
+	return func(key string) nodeAddress {
+		if at, ok := named[key]; ok {
+			return at
+		}
+		return locate(key)
+	}
 }
 
 // ownAddress returns the address of kcoord's own port, under the id of a broker.

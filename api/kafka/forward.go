@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/relay"
 )
 
 // maxRouteBytes limits how much of a request API.Route can read. The longest possible transactional id fits.
@@ -116,6 +117,9 @@ func (c *conn) forward(a *call.API, h *wire.Header, n int, silent bool, p *proxy
 
 // BrokerVersions implements call.Broker. It connects to the broker, because a gateway's own port may reach any of them.
 func (c *conn) BrokerVersions(key kmsg.Key) (first, last int16, err error) {
+	if c.origin != nil {
+		return c.origin.brokerVersions(key)
+	}
 	if err := c.ConnectToBroker(); err != nil {
 		return 0, 0, err
 	}
@@ -135,6 +139,9 @@ func (c *conn) BrokerVersions(key kmsg.Key) (first, last int16, err error) {
 // Forward implements call.Broker. As for other forwarded requests, only the limit for idle connections ends the wait.
 // A shutdown ends it if the broker may have parked the request.
 func (c *conn) Forward(req kmsg.Request) (kmsg.Response, error) {
+	if c.origin != nil {
+		return originBroker{c.origin, relay.Pass}.Ask(req)
+	}
 	if err := c.ConnectToBroker(); err != nil {
 		return nil, err
 	}
@@ -173,7 +180,12 @@ type ownRequests struct {
 }
 
 // AskBroker returns the client's own connection to the broker. Only the reader may use it.
-func (c *conn) AskBroker() access.Broker { return ownRequests{c, c.clientID} }
+func (c *conn) AskBroker() access.Broker {
+	if c.origin != nil {
+		return originBroker{c.origin, relay.Ask}
+	}
+	return ownRequests{c, c.clientID}
+}
 
 // Ask implements access.Broker. It first waits until the broker has answered all forwarded requests.
 func (o ownRequests) Ask(req kmsg.Request) (kmsg.Response, error) {

@@ -3,10 +3,6 @@ package kafka
 import (
 	"context"
 	"encoding/binary"
-	"fmt"
-	"io"
-	"net"
-	"net/netip"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -58,35 +54,16 @@ func (c *conn) RelayToLeader(k *call.Call, req kmsg.Request) bool {
 // Answer handles a request that a follower got from the client at host:port. The follower has authorized it. The
 // frames have no length prefix.
 func (s *Server) Answer(ctx context.Context, role *Role, client, principal string, frame []byte) ([]byte, error) {
-	from, err := netip.ParseAddrPort(client)
+	c, near, err := s.newRelayedConn(role, client)
 	if err != nil {
-		return nil, fmt.Errorf("kafka: the client of a relayed request: %w", err)
+		return nil, err
 	}
-	near, far := net.Pipe()
 	defer near.Close()
 	defer context.AfterFunc(ctx, func() { near.Close() })()
-	c := newConn(s, relayedConn{far, net.TCPAddrFromAddrPort(from)}, &port{listener: &Listener{}, node: -1})
-	c.role, c.isRelayed, c.principal = role, true, principal
+	c.principal = principal
 	s.start(c)
-	if _, err := near.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...)); err != nil {
-		return nil, err
-	}
-	var size uint32
-	if err := binary.Read(near, binary.BigEndian, &size); err != nil {
-		return nil, err
-	}
-	answer := make([]byte, size)
-	_, err = io.ReadFull(near, answer)
-	return answer, err
+	return roundTrip(near, append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...))
 }
-
-// relayedConn has the address of a follower's client, for the audit log.
-type relayedConn struct {
-	net.Conn
-	client net.Addr
-}
-
-func (r relayedConn) RemoteAddr() net.Addr { return r.client }
 
 // leavesListToLeader reports whether a follower answers the current ListGroups or ListTransactions without kcoord's names.
 // The follower omits them if the client's Metadata lists both this port and the leader, because clients ask every broker.

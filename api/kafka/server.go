@@ -84,6 +84,7 @@ type Server struct {
 	mu          sync.Mutex
 	listeners   map[net.Listener]struct{}
 	conns       map[*conn]struct{}
+	limited     int // the connections that count against the limits
 	perIP       map[string]int
 	perListener map[*Listener]int
 	draining    bool
@@ -186,6 +187,10 @@ func (s *Server) serve(p *port) error {
 // start begins to serve a connection, or closes it if there are too many connections.
 func (s *Server) start(c *conn) {
 	c.number = s.accepted.Add(1)
+	s.startNumbered(c)
+}
+
+func (s *Server) startNumbered(c *conn) {
 	if err := s.admit(c); err != nil {
 		c.nc.Close()
 		s.m.refused()
@@ -199,8 +204,23 @@ func (s *Server) start(c *conn) {
 func (s *Server) admit(c *conn) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.draining {
+		return errLimit
+	}
+	if c.origin == nil { // otherwise the follower has the socket, and has applied its limits
+		if err := s.takeSocket(c); err != nil {
+			return err
+		}
+	}
+	s.conns[c] = struct{}{}
+	s.running.Add(1)
+	return nil
+}
+
+// takeSocket counts a connection against the limits. REQUIRES mu.
+func (s *Server) takeSocket(c *conn) error {
 	limits := s.limits.Load()
-	if s.draining || len(s.conns) >= limits.MaxConnections || s.perIP[c.host] >= limits.ofAddress(c.remote) {
+	if s.limited >= limits.MaxConnections || s.perIP[c.host] >= limits.ofAddress(c.remote) {
 		return errLimit
 	}
 	if n, ok := limits.MaxConnectionsOfListener[c.port.listener.Name]; ok && s.perListener[c.port.listener] >= n {
@@ -209,11 +229,25 @@ func (s *Server) admit(c *conn) error {
 	if !s.sockets.take() {
 		return errSockets
 	}
-	s.conns[c] = struct{}{}
+	s.limited++
 	s.perIP[c.host]++
 	s.perListener[c.port.listener]++
-	s.running.Add(1)
 	return nil
+}
+
+// giveSockets undoes takeSocket, and releases the socket to the broker. REQUIRES mu.
+func (s *Server) giveSockets(c *conn) {
+	s.limited--
+	if s.perListener[c.port.listener]--; s.perListener[c.port.listener] <= 0 {
+		delete(s.perListener, c.port.listener)
+	}
+	if s.perIP[c.host]--; s.perIP[c.host] <= 0 {
+		delete(s.perIP, c.host)
+	}
+	s.sockets.give()
+	if c.broker != nil {
+		s.sockets.give()
+	}
 }
 
 // removeConn is called after a connection was closed.
@@ -221,15 +255,10 @@ func (s *Server) removeConn(c *conn, err error) {
 	defer s.running.Done()
 	s.mu.Lock()
 	delete(s.conns, c)
-	s.perListener[c.port.listener]--
-	if s.perIP[c.host]--; s.perIP[c.host] <= 0 {
-		delete(s.perIP, c.host)
+	if c.origin == nil {
+		s.giveSockets(c)
 	}
 	s.mu.Unlock()
-	s.sockets.give()
-	if c.broker != nil {
-		s.sockets.give()
-	}
 	s.m.disconnected(err)
 	if !errors.Is(err, errClientGone) && !errors.Is(err, errDrained) {
 		s.warn(c, err)
@@ -247,7 +276,7 @@ func (s *Server) sweep() {
 		case now := <-s.sweeps.C:
 			limits := s.limits.Load()
 			for _, c := range s.connections() {
-				if c.isIdle(now, limits.MaxIdle) {
+				if c.origin == nil && c.isIdle(now, limits.MaxIdle) {
 					c.close(errIdle)
 				}
 			}

@@ -69,7 +69,11 @@ func served() []call.API {
 		{Key: kmsg.RemoveRaftVoter, Max: 0},
 		{Key: kmsg.UnregisterController, Max: 0},
 	}
-	apis = slices.Concat(apis, groups.APIs, offsets.APIs, txns.APIs, brokergroups.APIs)
+	for _, a := range slices.Concat(groups.APIs, offsets.APIs, txns.APIs, brokergroups.APIs) {
+		isForEachBroker := a.Key == kmsg.ListGroups || a.Key == kmsg.ListTransactions || a.Key == kmsg.WriteTxnMarkers
+		a.IsForCoordinator = a.Handle != nil && !isForEachBroker
+		apis = append(apis, a)
+	}
 	slices.SortFunc(apis, func(a, b call.API) int { return cmp.Compare(a.Key, b.Key) })
 	for i := range apis {
 		apis[i].Flexible = flexibleSince(apis[i].Key, apis[i].Max)

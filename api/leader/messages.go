@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/internal/relay"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
@@ -36,6 +37,10 @@ type request struct {
 	BeginOffsets         *txn.BeginOffsets
 	Pass                 *txn.Pass
 	Features             *features.Call
+	NumberConn           bool
+	Relay                *relay.Request
+	CloseConn            uint64  // has no response
+	Answer               *answer // has no response
 }
 
 type marker struct {
@@ -64,6 +69,8 @@ type response struct {
 	// These fields answer Features. Only older releases set Failed for that call.
 	Refusal      string
 	HasNoVerdict bool
+	Conn         uint64    // answers NumberConn
+	Question     *question // makes the message a request of the leader, without an ID
 }
 
 // link sends and receives the messages of one connection.

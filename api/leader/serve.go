@@ -11,6 +11,7 @@ import (
 	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/internal/relay"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
@@ -29,28 +30,25 @@ type Term struct {
 	Owners               func(ctx context.Context, questions []ownership.Question) []ownership.Answer
 	Answer               func(ctx context.Context, client, principal string, frame []byte) ([]byte, error)
 	GuardFeatures        func(ctx context.Context, c features.Call) (refusal string, err error)
+	Relay                relay.Handler
 }
 
 // Serve serves a follower's session until ctx ends or the connection breaks. It closes the connection.
 func (t Term) Serve(ctx context.Context, nc net.Conn) {
-	f := &follower{term: t, link: newLink(ctx, nc), writes: map[writer]int{}}
+	f := &follower{term: t, link: newLink(ctx, nc), writes: map[writer]int{}, conns: map[uint64]relay.Conn{}}
 	for {
 		var req request
 		if f.link.receive(&req) != nil {
 			break
 		}
-		f.handling.Go(func() { // a shard may have to load a transactional id first
-			var resp response
-			if panics.Catch(func() { resp = f.handle(req) }) != nil {
-				// Followers take some failures for the answer of an older release. The end of the session is unambiguous.
-				f.link.close()
-				return
-			}
-			resp.ID = req.ID
-			f.link.send(resp)
-		})
+		if panics.Catch(func() { f.dispatch(req) }) != nil {
+			break
+		}
 	}
 	f.link.close()
+	for _, c := range f.conns {
+		c.Close()
+	}
 	f.handling.Wait()
 	for w, count := range f.writes {
 		for range count {
@@ -64,6 +62,8 @@ type follower struct {
 	term     Term
 	link     *link
 	handling sync.WaitGroup
+	conns    map[uint64]relay.Conn // by number; only Serve's goroutine uses it
+	answers  pending[relay.Answer]
 
 	mu     sync.Mutex
 	writes map[writer]int // the writes that shards count as in flight
@@ -72,6 +72,26 @@ type follower struct {
 type writer struct {
 	id       string
 	producer txn.Producer
+}
+
+func (f *follower) dispatch(req request) {
+	if !f.handleRelay(req) {
+		f.respond(req.ID, func() response { return f.handle(req) })
+	}
+}
+
+// respond runs handle on its own goroutine, because a shard may have to load an entity first.
+func (f *follower) respond(id uint64, handle func() response) {
+	f.handling.Go(func() {
+		var resp response
+		if panics.Catch(func() { resp = handle() }) != nil {
+			// Followers take some failures for the answer of an older release. The end of the session is unambiguous.
+			f.link.close()
+			return
+		}
+		resp.ID = id
+		f.link.send(resp)
+	})
 }
 
 func (f *follower) handle(req request) response {

@@ -13,21 +13,22 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/relay"
 )
 
 // Session is a follower's connection to the leader. Its methods wait for the leader's response. They fail with
 // coordinator.ErrNotCoordinator after the session has ended.
 type Session struct {
-	link *link
+	link      *link
+	responses pending[response]
 
 	mu      sync.Mutex
-	lastID  uint64
-	waiting map[uint64]chan<- response
+	brokers map[uint64]relay.Asker // by the number of a relayed connection
 }
 
 // Open starts a session that lasts until ctx ends or the connection breaks. It fails if the other node does not lead.
 func Open(ctx context.Context, nc net.Conn) (*Session, error) {
-	s := &Session{link: newLink(ctx, nc), waiting: map[uint64]chan<- response{}}
+	s := &Session{link: newLink(ctx, nc), brokers: map[uint64]relay.Asker{}}
 	go s.read()
 	if _, err := s.call(request{Ping: true}); err != nil {
 		s.link.close()
@@ -60,45 +61,28 @@ func (s *Session) read() {
 		if s.link.receive(&resp) != nil {
 			return
 		}
-		if caller := s.takeCaller(resp.ID); caller != nil {
-			caller <- resp
+		if resp.Question != nil {
+			go s.answerQuestion(resp.Question)
+		} else {
+			s.responses.deliver(resp.ID, resp)
 		}
 	}
-}
-
-func (s *Session) takeCaller(id uint64) chan<- response {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	caller := s.waiting[id]
-	delete(s.waiting, id)
-	return caller
 }
 
 func (s *Session) call(req request) (response, error) { return s.callUntil(nil, req) }
 
 // callUntil sends a request and waits until its response arrives, the session ends or the channel stop is closed.
 func (s *Session) callUntil(stop <-chan struct{}, req request) (response, error) {
-	arrived := make(chan response, 1)
-	s.mu.Lock()
-	s.lastID++
-	req.ID = s.lastID
-	s.waiting[req.ID] = arrived
-	s.mu.Unlock()
-	s.link.send(req)
-	select {
-	case resp := <-arrived:
-		if resp.IsAtBroker {
-			return resp, ownership.ErrAtBroker
-		}
-		if resp.Failed {
-			return response{Failed: true}, coordinator.ErrNotCoordinator
-		}
-		return resp, nil
-	case <-s.Done():
-	case <-stop:
+	resp, ok := s.responses.await(s.link, stop, func(id uint64) any { req.ID = id; return req })
+	switch {
+	case !ok:
+		return response{}, coordinator.ErrNotCoordinator
+	case resp.IsAtBroker:
+		return resp, ownership.ErrAtBroker
+	case resp.Failed:
+		return response{Failed: true}, coordinator.ErrNotCoordinator
 	}
-	s.takeCaller(req.ID)
-	return response{}, coordinator.ErrNotCoordinator
+	return resp, nil
 }
 
 // Txn passes the requests that a forwarded request needs to the leader, and refuses all others.

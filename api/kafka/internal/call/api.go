@@ -20,6 +20,8 @@ type API struct {
 	// SurvivesTake: if a take ends while the broker has the request, kcoord handles it too, instead of answering
 	// NOT_COORDINATOR. Clients back off after that error, and a stable classic group sends only such requests.
 	SurvivesTake bool
+	// IsForCoordinator: clients send the request to the coordinator of its group or transactional id.
+	IsForCoordinator bool
 	// Parks: the request may be parked. A shutdown does not wait for it.
 	Parks bool
 	// Polls: the broker may wait for records before it answers. A shutdown does not wait for the answer, because the

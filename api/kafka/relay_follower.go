@@ -1,0 +1,187 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/internal/relay"
+)
+
+// This file has the follower's side of package relay.
+
+var (
+	errOtherSession = errors.New("the client must connect again, because the leader of the quorum does not know this connection")
+	errNotRelayed   = errors.New("the leader of the quorum has not answered, or has closed the connection")
+)
+
+// layout is a Quorum of sidecars that knows the brokers of its cluster.
+type layout interface {
+	// HasDataBrokers reports whether some brokers have no sidecar. These send clients to followers.
+	HasDataBrokers() bool
+	HasSidecar(broker int32) bool
+}
+
+// relayingLeader is a Leader that handles the requests of a follower's clients.
+type relayingLeader interface{ Relay() relay.Leader }
+
+// relaying is the state of a connection that a follower may relay. The reader uses it.
+type relaying struct {
+	role   *Role // in which the leader has numbered the connection; nil: it has no number
+	leader relay.Leader
+	number uint64
+	logins int
+}
+
+// dataBrokers returns nil unless some brokers have no sidecar.
+func (s *Server) dataBrokers() layout {
+	if l, ok := s.o.Quorum.(layout); ok && l.HasDataBrokers() {
+		return l
+	}
+	return nil
+}
+
+// relayLeader returns nil unless this node relays requests for the coordinator.
+func (c *conn) relayLeader() relay.Leader {
+	if c.role == nil {
+		return nil
+	}
+	if leader, ok := c.role.Leader.(relayingLeader); ok && c.srv.dataBrokers() != nil {
+		return leader.Relay()
+	}
+	return nil
+}
+
+// numberAtLeader runs before the first request is read.
+func (c *conn) numberAtLeader() {
+	leader := c.relayLeader()
+	if leader == nil {
+		return
+	}
+	if number, err := leader.NumberConn(c.Context()); err == nil {
+		c.relaying = relaying{role: c.role, leader: leader, number: number}
+	}
+}
+
+func (r *relaying) close() {
+	if r.leader != nil {
+		r.leader.CloseConn(r.number)
+	}
+}
+
+// handlerOf returns the handler for a request. Its frame has no length prefix.
+func (c *conn) handlerOf(a *call.API, frame []byte) call.Handler {
+	if !a.IsForCoordinator || c.relayLeader() == nil {
+		return a.Handle
+	}
+	return func(k *call.Call, _ []byte) error { return c.relayRequest(k, frame) }
+}
+
+// relayRequest completes a call with the leader's response.
+func (c *conn) relayRequest(k *call.Call, frame []byte) error {
+	if c.relaying.role != c.role {
+		return errOtherSession
+	}
+	cluster, _ := c.srv.o.Upstream.Cluster()
+	r := relay.Request{
+		Conn: c.relaying.number, Client: c.remote, Principal: c.Sender().Principal, Authorizes: c.Authorizes(), Logins: c.relaying.logins,
+		Broker: cluster.NodeID, Frame: append(binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(frame)), uint32(len(frame))), frame...),
+	}
+	if err := c.closeError(); err != nil { // the principal may be unknown
+		return err
+	}
+	c.FillWindow()
+	c.scheduleKeepAlive()
+	response, err := c.awaitLeader(r, k.API.Parks)
+	if err != nil {
+		return err
+	}
+	k.CompleteWith(&encodedResponse{k.API.Key.Response(), response[4:]})
+	return nil
+}
+
+// awaitLeader releases conn.reading, so that the leader's questions can use the connection to the broker.
+func (c *conn) awaitLeader(r relay.Request, parks bool) ([]byte, error) {
+	stop := (<-chan struct{})(c.done)
+	if parks { // a shutdown does not wait for a parked request
+		ctx, cancel := context.WithCancel(context.Background())
+		defer cancel()
+		go func() {
+			defer cancel()
+			select {
+			case <-c.done:
+			case <-c.srv.stop:
+			case <-ctx.Done():
+			}
+		}()
+		stop = ctx.Done()
+	}
+	c.reading.Unlock()
+	defer c.reading.Lock()
+	response, err := c.relaying.leader.Relay(stop, r, c.answerLeader)
+	if err != nil || len(response) < 4 {
+		c.close(errNotRelayed) // also ends a question that the broker has parked
+		return nil, errNotRelayed
+	}
+	return response, nil
+}
+
+// answerLeader is a relay.Asker.
+func (c *conn) answerLeader(q relay.Question) relay.Answer {
+	c.reading.Lock()
+	defer c.reading.Unlock()
+	a := relay.Answer{Failed: true}
+	c.guard(func() {
+		if q.Purpose == relay.Background {
+			c.betweenRequests(func() { a = c.askForLeader(q) })
+		} else if c.handling != nil && c.closeError() == nil {
+			a = c.askForLeader(q)
+		}
+	})
+	return a
+}
+
+func (c *conn) askForLeader(q relay.Question) relay.Answer {
+	if q.Purpose == relay.Versions {
+		first, last, err := c.BrokerVersions(kmsg.Key(q.Key))
+		if errors.Is(err, kerr.UnsupportedVersion) {
+			return relay.Answer{Last: -1}
+		}
+		return relay.Answer{First: first, Last: last, Failed: err != nil}
+	}
+	req := kmsg.RequestForKey(q.Key)
+	if req == nil {
+		return relay.Answer{Failed: true}
+	}
+	if req.SetVersion(q.Version); req.ReadFrom(q.Body) != nil {
+		return relay.Answer{Failed: true}
+	}
+	send := c.AskBroker().Ask
+	if q.Purpose == relay.Pass {
+		send = c.Forward
+	}
+	resp, err := send(req)
+	if err != nil {
+		if q.Purpose != relay.Pass { // Forward decides this itself
+			c.close(cmp.Or(c.endError(), err))
+		}
+		return relay.Answer{Failed: true}
+	}
+	return relay.Answer{Body: resp.AppendTo(nil)}
+}
+
+// encodedResponse has the bytes of a response that follow its correlation id.
+type encodedResponse struct {
+	kmsg.Response
+	bytes []byte
+}
+
+// IsFlexible returns false, because the bytes include the tagged fields of the header.
+func (*encodedResponse) IsFlexible() bool { return false }
+
+func (r *encodedResponse) AppendTo(out []byte) []byte { return append(out, r.bytes...) }

@@ -1,0 +1,87 @@
+// Package relay has the messages with which a follower lets the leader of its quorum handle a client's requests.
+//
+// A broker without a sidecar names the leader of an internal topic's partition as the coordinator, whichever node leads
+// kcoord's quorum. So a follower must serve the clients that are sent to its broker. It keeps their sockets, their SASL
+// sessions and their connections to the broker. The leader runs the handlers, and sends a Question whenever a handler needs
+// the client's connection to the broker.
+//
+// # Late requests
+//
+// The guards of package coordinator/txn compare the numbers of connections. They stay valid because of three rules:
+//
+//   - A connection gets its number from the leader before its first response. So a producer's later connection has a
+//     higher number, whichever nodes it uses.
+//   - A connection is relayed only in the session that has numbered it. In any other session, the follower closes it.
+//   - If the leader's response is lost, the follower closes the connection. An error code would tell the client that its
+//     request is over, although it may still take effect.
+//
+// Package api/leader encodes the messages with gob. So fields can be added, but not renamed.
+package relay
+
+import "context"
+
+// Request is a client's request, with what the follower knows about its connection.
+type Request struct {
+	Conn       uint64 // from Leader.NumberConn
+	Client     string // host:port
+	Principal  string // empty if the client has not authenticated
+	Authorizes bool   // the client's rights must be checked
+	Logins     int    // changes when the client authenticates again, possibly with other rights
+	Broker     int32  // the broker behind the follower
+	Frame      []byte // with its length prefix
+}
+
+// Question is a request for the client's connection to the broker.
+type Question struct {
+	Conn         uint64
+	Purpose      Purpose
+	Key, Version int16
+	Body         []byte
+}
+
+// Purpose tells the follower how to handle a Question.
+type Purpose uint8
+
+// The purposes. Nodes exchange these numbers.
+const (
+	Versions   Purpose = iota + 1 // only return the broker's versions of the API
+	Pass                          // pass the client's request through; the broker may park it
+	Ask                           // send a request of kcoord, while the client waits
+	Background                    // like Ask, between the client's requests
+)
+
+// Answer is the broker's response to a Question.
+type Answer struct {
+	Body        []byte
+	First, Last int16 // for Versions; Last is negative if the broker lacks the API
+	Failed      bool
+}
+
+// Asker sends a Question, and waits for the Answer.
+type Asker func(Question) Answer
+
+// Leader is a follower's session with the leader.
+type Leader interface {
+	// NumberConn returns the number for a new connection.
+	NumberConn(ctx context.Context) (uint64, error)
+	// Relay returns the response to a request, from its correlation id on. It gives up when the channel stop is closed.
+	// The function broker answers the leader's questions until CloseConn.
+	Relay(stop <-chan struct{}, r Request, broker Asker) ([]byte, error)
+	// CloseConn releases a connection that Relay has used.
+	CloseConn(conn uint64)
+}
+
+// Handler is the leader's Kafka server during one term.
+type Handler interface {
+	NumberConn() uint64
+	// Open does not block.
+	Open(first Request, broker Asker) (Conn, error)
+}
+
+// Conn is the leader's end of a relayed connection.
+type Conn interface {
+	// Handle returns the response to a request. Calls must not overlap. After an error, the connection is closed.
+	Handle(Request) ([]byte, error)
+	// Close does not block.
+	Close()
+}
