@@ -74,6 +74,9 @@ type Options struct {
 	Cluster func() (s cluster.Sender, disconnect func())
 	// BrokerGroups and BrokerTxns match the new names that are left to the broker. They may be nil.
 	BrokerGroups, BrokerTxns *regexp.Regexp
+	// CheckVerification reports whether the brokers verify transactions with kcoord. It fails if they must, but cannot. It
+	// may be nil.
+	CheckVerification func() (isKcoords bool, err error)
 	// Watch gives the broker's groups a history and a lag, too. It needs Cluster.
 	Watch bool
 	// WatchOnly implies Watch. It leaves all names to the broker, and turns the mirror off. Open then refuses a log that has

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/wait"
 )
@@ -172,7 +173,7 @@ func (e responseError) Unwrap() error { return e.error }
 
 func ask(ctx context.Context, s cluster.Sender, node int32) (map[string]string, error) {
 	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)), ConfigNames: config.SharedKeys()},
+		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)), ConfigNames: append(config.SharedKeys(), sidecars.Keys...)},
 	}}
 	resp, err := req.RequestWith(ctx, cluster.Broker(s, node).WithTimeout(timeout))
 	if err != nil {

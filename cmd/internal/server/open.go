@@ -61,6 +61,7 @@ func (s *server) open(ctx context.Context, startBroker BrokerStarter) error {
 	} else if !s.config.WatchesOnly {
 		s.awaitBrokerSettings()
 	}
+	s.watchLayout()
 	if err := s.serveClients(l, advertised); err != nil {
 		return err
 	}

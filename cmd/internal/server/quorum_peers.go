@@ -35,6 +35,8 @@ type info struct {
 	Key nodekey.Fingerprint `json:"key,omitempty"`
 	// Silent has the node ids of the voters that do not answer this node, if it leads. It is nil in older releases.
 	Silent []int32 `json:"silent"`
+	// HasDataBrokers asks the followers to relay requests for the coordinator, if this node leads.
+	HasDataBrokers bool `json:"hasDataBrokers,omitempty"`
 }
 
 // parsedInfo saves parsing the leader's info for each request.
@@ -89,6 +91,7 @@ func (q *quorumNode) sharedInfo(silent ...int32) info {
 	i := q.ownInfo()
 	in := func(d, unit time.Duration) string { return strconv.FormatInt(int64(d/unit), 10) }
 	i.Level, i.Key, i.Silent = upgrade.OwnLevel, nodekey.Own(), append([]int32{}, silent...)
+	i.HasDataBrokers = q.s.layout.hasDataBrokers.Load()
 	isKnown, c := q.s.knowsBrokerSettings(), q.s.currentConfig()
 	i.Retention = map[string]string{
 		"offsets.retention.minutes":                                  in(c.Group.Retention, time.Minute),
@@ -105,13 +108,19 @@ func (q *quorumNode) Leader() (kafka.Peer, bool) {
 	if q.Role().Node != nil {
 		return q.ownInfo().peer(q.membership.NodeID), true
 	}
+	i, node, ok := q.leadersInfo()
+	return i.peer(node), ok && i.Port != 0
+}
+
+// leadersInfo returns false if no leader is known.
+func (q *quorumNode) leadersInfo() (_ *info, node int32, ok bool) {
 	m, _, ok := q.replica.Leader()
 	parsed := q.leaderInfo.Load()
 	if parsed == nil || !bytes.Equal(parsed.raw, m.Info) {
 		parsed = &parsedInfo{m.Info, infoOf(m)}
 		q.leaderInfo.Store(parsed)
 	}
-	return parsed.peer(m.Node), ok && parsed.Port != 0
+	return &parsed.info, m.Node, ok
 }
 
 // HasKey tells package kafka whether the leader or another voter has a key. So a client id is enough only while one of

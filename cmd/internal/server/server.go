@@ -47,6 +47,7 @@ type server struct {
 	fatal       func(error) // ends the process at once after storage has failed
 	metrics     registry
 	nodes       nodes
+	layout      layout
 	lags        lag.Cache
 	space       *diskspace.Disk
 	backend     *pebblelog.Backend // nil in a quorum

@@ -241,6 +241,11 @@ func (m *Txns) checkCluster(ctx context.Context) error {
 
 // checkVerification fails unless all brokers accept the records of kcoord's transactions.
 func (m *Txns) checkVerification(ctx context.Context) error {
+	if m.CheckVerification != nil {
+		if isKcoords, err := m.CheckVerification(); isKcoords || err != nil {
+			return err
+		}
+	}
 	const setting = "transaction.partition.verification.enable"
 	_, live, err := m.Owners.Cluster.Topic(ctx, txn.OffsetsTopic)
 	if live == nil {

@@ -49,6 +49,8 @@ type Txns struct {
 	Space      *diskspace.Disk      // may be nil
 	Started    time.Time            // when the node began to serve
 	Log        zerolog.Logger
+	// CheckVerification is that of coordinator.Options.
+	CheckVerification func() (isKcoords bool, err error)
 
 	checkedAt atomic.Pointer[time.Time] // when checkCluster last succeeded
 	failed    failures

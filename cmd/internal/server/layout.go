@@ -1,0 +1,159 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/cmd/internal/sidecars"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+// layout is a sidecar's view of which brokers have a sidecar. It stays empty in a gateway.
+type layout struct {
+	facts          atomic.Pointer[sidecars.Facts] // nil until the broker has answered
+	hasDataBrokers atomic.Bool
+}
+
+const (
+	layoutInterval = time.Second
+	// layoutPause replaces the interval while the account may not describe the internal topics, because brokers log each denial.
+	layoutPause = 30 * time.Second
+)
+
+// watchLayout keeps the layout up to date until the shutdown.
+func (s *server) watchLayout() {
+	if s.isEmbedded || s.isGateway() || s.config.WatchesOnly {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	sender, disconnect := s.upstream.Sender()
+	ended := make(chan struct{})
+	s.onClose(func(context.Context) error { cancel(); <-ended; disconnect(); return nil })
+	s.metrics.MustRegister(&s.layout)
+	go func() {
+		defer close(ended)
+		s.followLayout(ctx, cluster.Broker(sender, cluster.AnyBroker).WithTimeout(upstreamTimeout))
+	}()
+}
+
+func (s *server) followLayout(ctx context.Context, broker cluster.RequestorFunc) {
+	var detector sidecars.Detector
+	var placement sidecars.Placement
+	var warned []int32
+	for next := time.Now(); ; {
+		if !time.Now().Before(next) {
+			if p, err := sidecars.ReadPlacement(ctx, broker); err != nil {
+				placement.Err = err // followers keep relaying, but the metrics must not look current
+			} else if placement = p; errors.Is(p.Err, kerr.TopicAuthorizationFailed) {
+				next = time.Now().Add(layoutPause)
+			}
+		}
+		if placement.Live != nil {
+			f := &sidecars.Facts{Placement: placement, Sidecars: s.sidecarAddresses(), Settings: s.brokerValues()}
+			s.layout.facts.Store(f)
+			has := detector.HasDataBrokers(time.Now(), *f)
+			if s.layout.hasDataBrokers.Swap(has) != has && has {
+				s.log.Info().Ints32("coordinatorBrokers", slices.Sorted(maps.Keys(f.Sidecars))).Msg("some brokers have no sidecar, and their records do not pass through kcoord")
+			}
+			if without := f.ReplicasWithoutSidecar(); has && !slices.Equal(without, warned) {
+				if warned = without; len(without) > 0 {
+					s.log.Warn().Ints32("brokers", without).Msg("these brokers have a replica of an internal topic but no sidecar, so their clients may bypass kcoord: run kcoord check")
+				}
+			}
+		}
+		if wait.Sleep(ctx, layoutInterval) != nil {
+			return
+		}
+	}
+}
+
+// sidecarAddresses returns the addresses of the sidecars that have identified their broker.
+func (s *server) sidecarAddresses() map[int32][]string {
+	all := map[int32][]string{}
+	if s.quorum == nil {
+		if c, ok := s.upstream.Cluster(); ok && c.NodeID >= 0 {
+			for _, l := range s.clientListeners {
+				all[c.NodeID] = append(all[c.NodeID], l.address())
+			}
+		}
+		return all
+	}
+	status := s.quorum.replica.Status()
+	for _, m := range slices.Concat(status.Observers, status.Voters) {
+		if i := infoOf(m); i.Port != 0 && i.Broker >= 0 {
+			all[i.Broker] = nil
+			for _, at := range i.Listeners {
+				all[i.Broker] = append(all[i.Broker], net.JoinHostPort(at.Host, strconv.Itoa(at.Port)))
+			}
+		}
+	}
+	return all
+}
+
+func (s *server) brokerValues() map[int32]map[string]string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.brokers.Values
+}
+
+// HasDataBrokers tells package kafka whether followers relay. All nodes follow the leader's view, so that they name the same
+// coordinators. A leader of an older release cannot handle relayed requests.
+func (q *quorumNode) HasDataBrokers() bool {
+	if q.Role().Node != nil {
+		return q.s.layout.hasDataBrokers.Load()
+	}
+	i, _, ok := q.leadersInfo()
+	return ok && i.HasDataBrokers
+}
+
+// HasSidecar tells package kafka whether clients may be sent to a broker's address.
+func (q *quorumNode) HasSidecar(broker int32) bool {
+	f := q.s.layout.facts.Load()
+	return f != nil && f.HasSidecar(broker)
+}
+
+// checkVerification is coordinator.Options.CheckVerification.
+func (l *layout) checkVerification() (isKcoords bool, err error) {
+	f := l.facts.Load()
+	if f == nil {
+		return false, nil
+	}
+	if err = f.CheckVerification(); err != nil && !l.hasDataBrokers.Load() {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+var (
+	descReplicasWithoutSidecar = desc("kcoord_replicas_without_sidecar",
+		"Brokers that have a replica of __consumer_offsets or __transaction_state, but no sidecar. Only on a sidecar that can describe these topics.")
+	descDataBrokers = desc("kcoord_data_brokers", "Live brokers that have no sidecar. Only on a sidecar.")
+)
+
+// Describe implements prometheus.Collector.
+func (*layout) Describe(ch chan<- *prometheus.Desc) {
+	ch <- descReplicasWithoutSidecar
+	ch <- descDataBrokers
+}
+
+// Collect implements prometheus.Collector.
+func (l *layout) Collect(ch chan<- prometheus.Metric) {
+	f := l.facts.Load()
+	if f == nil {
+		return
+	}
+	ch <- prometheus.MustNewConstMetric(descDataBrokers, prometheus.GaugeValue, float64(len(slices.DeleteFunc(slices.Clone(f.Live), f.HasSidecar))))
+	if f.Err == nil {
+		ch <- prometheus.MustNewConstMetric(descReplicasWithoutSidecar, prometheus.GaugeValue, float64(len(f.ReplicasWithoutSidecar())))
+	}
+}

@@ -1,0 +1,78 @@
+package sidecars
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// Facts are what a running sidecar knows about its cluster.
+type Facts struct {
+	Placement
+	// Sidecars has the addresses of all listeners of each sidecar, by the id of its broker.
+	Sidecars map[int32][]string
+	// Settings has the Keys of the brokers that have answered, by id.
+	Settings map[int32]map[string]string
+}
+
+// HasSidecar reports whether a broker sends its clients to a sidecar. If the broker's settings are unknown, it is enough that
+// the sidecar exists.
+func (f Facts) HasSidecar(broker int32) bool {
+	addresses, exists := f.Sidecars[broker]
+	advertised := slices.Collect(maps.Values(ListenersOf(f.Settings[broker]).Advertised))
+	isMissing := func(address string) bool { return !slices.Contains(advertised, address) }
+	return exists && (len(advertised) == 0 || !slices.ContainsFunc(addresses, isMissing))
+}
+
+// ReplicasWithoutSidecar returns the brokers that could become a coordinator in kcoord's place.
+func (f Facts) ReplicasWithoutSidecar() []int32 {
+	return slices.DeleteFunc(f.Coordinators(), f.HasSidecar)
+}
+
+// CheckVerification fails unless the brokers' questions about transactions reach kcoord.
+func (f Facts) CheckVerification() error {
+	replicas := f.Replicas[TransactionsTopic]
+	if len(replicas) == 0 {
+		return fmt.Errorf("the replicas of %s are unknown: run kcoord check", TransactionsTopic)
+	}
+	for _, broker := range replicas {
+		switch l := ListenersOf(f.Settings[broker]); {
+		case !f.HasSidecar(broker):
+			return fmt.Errorf("broker %d has a replica of %s, but no sidecar: run kcoord check", broker, TransactionsTopic)
+		case len(l.Advertised) == 0:
+			return fmt.Errorf("the listeners of broker %d are unknown: start it, and grant kcoord's account DescribeConfigs on the cluster", broker)
+		case !slices.Contains(f.Sidecars[broker], l.Advertised[l.InterBroker]):
+			return fmt.Errorf("broker %d does not advertise its sidecar on the listener %s, on which the other brokers verify transactions: run kcoord check", broker, l.InterBroker)
+		}
+	}
+	return nil
+}
+
+// startDelay is how long a new sidecar may take to join its quorum and to identify its broker.
+const startDelay = 10 * time.Second
+
+// Detector notices data brokers. The zero value has seen none.
+type Detector struct {
+	since map[int32]time.Time // of the brokers without a sidecar
+}
+
+// HasDataBrokers reports whether a live broker has no sidecar. A broker that is or may become a replica of the two topics
+// counts only after a delay, because its sidecar may be starting.
+func (d *Detector) HasDataBrokers(now time.Time, f Facts) (has bool) {
+	before, coordinators := d.since, f.Coordinators()
+	d.since = map[int32]time.Time{}
+	for _, broker := range f.Live {
+		if _, exists := f.Sidecars[broker]; exists {
+			continue
+		}
+		since := cmp.Or(before[broker], now)
+		if len(coordinators) > 0 && !slices.Contains(coordinators, broker) {
+			since = now.Add(-startDelay) // a later reassignment must not start the delay again
+		}
+		d.since[broker] = since
+		has = has || now.Sub(since) >= startDelay
+	}
+	return has
+}
