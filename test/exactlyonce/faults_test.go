@@ -34,6 +34,7 @@ var faults = map[string]fault{
 	"late-marker":  late(1500*time.Millisecond, (*run).proxies, kmsg.WriteTxnMarkers),
 	"late-produce": late(4*time.Second, func(r *run) []*lateproxy.Proxy { return r.backs }, kmsg.Produce),
 	"late-request": late(4*time.Second, (*run).proxies, kmsg.Produce, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit, kmsg.EndTxn),
+	"late-control": late(4*time.Second, (*run).proxies, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit, kmsg.EndTxn),
 
 	// The connection stays open. kcoord waits 15 seconds for the response to a marker.
 	"slow-marker":  slow(15500*time.Millisecond, 22*time.Second, kmsg.WriteTxnMarkers),

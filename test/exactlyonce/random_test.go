@@ -105,10 +105,19 @@ type event struct {
 }
 
 func (r *run) copyDuringFaults(faultNames, clientNames []string) {
+	side := ""
+	if slices.Contains(faultNames, "recreate") {
+		side = sideTopic
+	}
+	r.copyDuring(clientNames, side, func() { r.injectFaults(faultNames) })
+}
+
+// copyDuring runs workers during some faults, and checks their output. The name of the side topic may be empty.
+func (r *run) copyDuring(clientNames []string, sideName string, faults func()) {
 	input, output := r.createTopic(inputTopic, partitions, len(r.brokers)), r.createTopic(outputTopic, partitions, len(r.brokers))
 	var side txnworker.Topic
-	if slices.Contains(faultNames, "recreate") {
-		side = r.createTopic(sideTopic, 1, len(r.brokers))
+	if sideName != "" {
+		side = r.createTopic(sideName, 1, len(r.brokers))
 	}
 	r.startWorkers(clientNames, side.Name)
 	defer r.explainFailure()
@@ -117,7 +126,7 @@ func (r *run) copyDuringFaults(faultNames, clientNames []string) {
 		rig.Await(r.t, "a transaction of "+w.String(), func() bool { return w.commits() > 0 })
 	}
 
-	r.injectFaults(faultNames)
+	faults()
 
 	count := stopFeeding()
 	r.kcoord.AwaitOffsets(workerGroup, inputTopic, partitions, count)
@@ -135,14 +144,10 @@ func (r *run) copyDuringFaults(faultNames, clientNames []string) {
 }
 
 func (r *run) startWorkers(clientNames []string, side string) {
-	var bootstrap []string
-	for _, front := range r.fronts {
-		bootstrap = append(bootstrap, front.Addr())
-	}
 	for i, name := range clientNames {
 		client, protocol, _ := strings.Cut(name, "/")
 		w := &worker{t: r.t, client: client, id: fmt.Sprint(client, "-", i)}
-		w.args = []string{strings.Join(bootstrap, ","), w.id, fmt.Sprint(r.random.Uint32()), side, cmp.Or(protocol, string(rig.Classic))}
+		w.args = []string{strings.Join(r.bootstrap, ","), w.id, fmt.Sprint(r.random.Uint32()), side, cmp.Or(protocol, string(rig.Classic))}
 		w.start()
 		r.workers = append(r.workers, w)
 	}

@@ -15,14 +15,18 @@ import (
 
 // newBrokers returns brokers that are not started. They advertise addresses on which a site's proxies listen.
 func newBrokers(t *testing.T, count int) rig.Brokers {
-	brokers := rig.NewBrokers(t, count, rig.Settings{
-		"min.insync.replicas": strconv.Itoa(min(count, 2)), "replica.lag.time.max.ms": "5000",
-		"broker.session.timeout.ms": "6000", "broker.heartbeat.interval.ms": "500", "auto.create.topics.enable": "false",
-	})
+	brokers := rig.NewBrokers(t, count, brokerSettings(count))
 	for _, b := range brokers {
 		b.Client.Advertised = freeport.Address()
 	}
 	return brokers
+}
+
+func brokerSettings(count int) rig.Settings {
+	return rig.Settings{
+		"min.insync.replicas": strconv.Itoa(min(count, 2)), "replica.lag.time.max.ms": "5000",
+		"broker.session.timeout.ms": "6000", "broker.heartbeat.interval.ms": "500", "auto.create.topics.enable": "false",
+	}
 }
 
 // site is kcoord in front of brokers, with proxies on both sides.
@@ -32,6 +36,8 @@ type site struct {
 	kcoord  *rig.Cluster
 	fronts  []*lateproxy.Proxy // from the clients to kcoord; the first one leads to broker 1
 	backs   []*lateproxy.Proxy // from kcoord to each broker
+
+	bootstrap []string
 }
 
 // layout returns a site's nodes, and starts its proxies.
@@ -42,8 +48,10 @@ func startSite(t *testing.T, brokers rig.Brokers, newNodes layout) *site {
 	s := &site{t: t, brokers: brokers}
 	nodes := newNodes(s)
 	for _, n := range nodes {
-		n.Settings = n.Settings.WithHeartbeats(time.Second / 2).WithSessions(6 * time.Second) // as the classic workers
-		n.Settings["group.initial.rebalance.delay.ms"] = "0"
+		matchWorkers(n)
+	}
+	for _, front := range s.fronts {
+		s.bootstrap = append(s.bootstrap, front.Addr())
 	}
 	if len(nodes) == 1 {
 		s.kcoord = rig.Alone(nodes[0])
@@ -53,6 +61,12 @@ func startSite(t *testing.T, brokers rig.Brokers, newNodes layout) *site {
 		s.kcoord.Form()
 	}
 	return s
+}
+
+// matchWorkers gives consumer groups the timeouts of the classic workers.
+func matchWorkers(n *rig.Node) {
+	n.Settings = n.Settings.WithHeartbeats(time.Second / 2).WithSessions(6 * time.Second)
+	n.Settings["group.initial.rebalance.delay.ms"] = "0"
 }
 
 // sidecars is the layout with a sidecar for each broker.

@@ -35,11 +35,12 @@ type Node struct {
 	Wrapper   []string    // a command such as nsenter that executes the node and its admin commands in its own process
 	QuorumTLS *tls.Config // for the rig's requests to the quorum port
 
-	t       T
-	verb    string // serve, watch or dev
-	process *launch.Process
-	log     transcript
-	logFrom int // where the log of the latest process begins
+	t        T
+	verb     string // serve, watch or dev
+	process  *launch.Process
+	log      transcript
+	mayRelay bool // a follower answers like the leader
+	logFrom  int  // where the log of the latest process begins
 }
 
 // NewDev returns a `kcoord dev` that is not started. The settings may be nil.
@@ -240,7 +241,8 @@ func (n *Node) AwaitReady() {
 // unknown group either, so the metrics decide.
 func (n *Node) Leads() bool {
 	_, err := n.Offset("nobody", "nothing")
-	if !errors.Is(err, kerr.NotCoordinator) || !strings.Contains(n.Log(), "the broker does not say whether") {
+	isUndecided := errors.Is(err, kerr.NotCoordinator) && strings.Contains(n.Log(), "the broker does not say whether")
+	if !isUndecided && (err != nil || !n.mayRelay) {
 		return err == nil
 	}
 	metrics, err := n.Metrics()

@@ -1,0 +1,148 @@
+//go:build kafka && full
+
+package exactlyonce
+
+import (
+	"context"
+	"math/rand/v2"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/test/freeport"
+	"github.com/kcoord/kcoord/test/lateproxy"
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+// startSplit starts two data brokers and three coordinator brokers. The site's brokers are the data brokers. Its fronts lead
+// to the sidecars, and its backs to the data brokers.
+func startSplit(t *testing.T) (*site, *rig.Split) {
+	split := rig.NewSplit(t, 2, 3, brokerSettings(2), nil)
+	s := &site{t: t, brokers: split.Data, kcoord: split.Kcoord}
+	for _, b := range split.Data {
+		b.Client.Advertised = freeport.Address()
+		s.backs = append(s.backs, lateproxy.StartAt(t, b.Client.Advertised, b.Client.Address))
+	}
+	for i, b := range split.Coordinators {
+		n := split.Kcoord.Nodes[i]
+		b.Client.Advertised = freeport.Address()
+		n.Settings["advertised.listeners"] = "PLAINTEXT://" + b.Client.Advertised
+		s.fronts = append(s.fronts, lateproxy.StartAt(t, b.Client.Advertised, string(n.Address)))
+		matchWorkers(n)
+	}
+	s.bootstrap = split.Bootstrap()
+	split.Start()
+	return s, split
+}
+
+func TestCoordinatorBrokers(t *testing.T) {
+	site, split := startSplit(t)
+	r := &run{site: site, random: rand.New(rand.NewPCG(*seed, 0)), isDamaged: map[any]bool{}}
+	nodes := split.Kcoord.Nodes
+	brokerOf := func(n *rig.Node) *rig.Broker { return split.Coordinators[n.ID-1] }
+	step := func(name string, do func()) {
+		began := time.Now()
+		do()
+		r.awaitCommits()
+		t.Logf("%s: all workers have committed after %s", name, time.Since(began).Round(time.Second))
+	}
+	r.copyDuring(strings.Split("java4,java3,franz,librdkafka", ","), "", func() {
+		plain := startPlainProducer(r)
+		for _, n := range nodes {
+			expectNoRecords(t, n)
+		}
+		step("the leader is killed, and restarts", func() {
+			n := split.Kcoord.Leader()
+			n.Kill()
+			n.Start()
+			n.AwaitReady()
+		})
+		follower := split.Kcoord.Others(split.Kcoord.Leader())[0]
+		step("a follower stays dead, and its broker is stopped", func() {
+			follower.Kill()
+			brokerOf(follower).Stop()
+		})
+		follower.Start()
+		split.Restart(brokerOf(follower))
+		leader := split.Kcoord.Leader()
+		step("the leader's broker is killed", brokerOf(leader).Kill)
+		split.Restart(brokerOf(leader))
+		for _, n := range nodes {
+			step("a rolling restart stops "+n.String()+" and its broker", func() {
+				brokerOf(n).Stop()
+				n.Stop()
+			})
+			n.Start()
+			split.Restart(brokerOf(n))
+		}
+		step("all sidecars are dead for a while", func() {
+			split.Kcoord.Kill()
+			plain.awaitRecords(300)
+			startPlainProducer(r).awaitRecords(10) // it needs a producer id
+			split.Kcoord.Start()
+		})
+		plain.awaitRecords(10)
+		r.injectFaults([]string{"late-control", "late-marker", "cut", "zombie"})
+		for _, n := range nodes {
+			n.ExpectNothingPassed(t)
+		}
+	})
+}
+
+// awaitCommits waits until each worker has committed a transaction that it has begun after the call.
+func (r *run) awaitCommits() {
+	var before []int
+	for _, w := range r.workers {
+		before = append(before, w.commits())
+	}
+	for i, w := range r.workers {
+		rig.Await(r.t, "two transactions of "+w.String(), func() bool { return w.commits() > before[i]+1 })
+	}
+}
+
+var produceRequests = regexp.MustCompile(`(?m)^kafka_network_requestmetrics_requests_total\{.*request="Produce".*\} [1-9].*`)
+
+func expectNoRecords(t *testing.T, n *rig.Node) {
+	metrics, err := n.Metrics()
+	rig.Check(t, err)
+	if !strings.Contains(metrics, "\nkafka_network_requestmetrics_requests_total{") {
+		t.Errorf("%s counts no requests", n)
+	}
+	if line := produceRequests.FindString(metrics); line != "" {
+		t.Errorf("records have passed through %s: %s", n, line)
+	}
+}
+
+// plainProducer writes without transactions until the test ends. Any error fails the test.
+type plainProducer struct {
+	t       *testing.T
+	written atomic.Int64
+}
+
+func startPlainProducer(r *run) *plainProducer {
+	topic := r.createTopic("plain", partitions, len(r.brokers))
+	client, err := kgo.NewClient(kgo.SeedBrokers(r.bootstrap...), kgo.DefaultProduceTopic(topic.Name))
+	rig.Check(r.t, err)
+	p, ended := &plainProducer{t: r.t}, make(chan struct{})
+	r.t.Cleanup(func() { <-ended; client.Close() })
+	go func(ctx context.Context) {
+		defer close(ended)
+		for ctx.Err() == nil {
+			if err := client.ProduceSync(ctx, kgo.StringRecord("plain")).FirstErr(); err != nil && ctx.Err() == nil {
+				r.t.Errorf("a plain producer: %v", err)
+			}
+			p.written.Add(1)
+			time.Sleep(20 * time.Millisecond)
+		}
+	}(r.t.Context())
+	return p
+}
+
+func (p *plainProducer) awaitRecords(count int64) {
+	want := p.written.Load() + count
+	rig.Await(p.t, "the records of a plain producer", func() bool { return p.written.Load() >= want })
+}

@@ -1,0 +1,172 @@
+package rig
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/freeport"
+)
+
+// Split is a cluster in which only the coordinator brokers have a sidecar. The data brokers have the first ids, so a
+// coordinator broker is never the controller.
+type Split struct {
+	Brokers            Brokers
+	Data, Coordinators Brokers
+	Kcoord             *Cluster // a node for each coordinator broker, in their order
+	// Replication has the listener between brokers, by broker. Broker.Direct does not lead through a sidecar.
+	Replication map[*Broker]*Listener
+}
+
+// NewSplit returns brokers and sidecars that are not started. The brokers verify the partitions of transactions. Both
+// settings may be nil.
+func NewSplit(t T, data, coordinators int, ofBrokers, ofKcoord Settings) *Split {
+	t.Helper()
+	replicas := strconv.Itoa(coordinators)
+	all := Settings{
+		"inter.broker.listener.name": "REPLICATION", "transaction.partition.verification.enable": "true",
+		"offsets.topic.replication.factor": replicas, "transaction.state.log.replication.factor": replicas,
+		"transaction.state.log.min.isr": strconv.Itoa(min(coordinators, 2)),
+	}
+	maps.Copy(all, ofBrokers)
+	s := &Split{Brokers: NewBrokers(t, data+coordinators, all), Replication: map[*Broker]*Listener{}}
+	s.Data, s.Coordinators = s.Brokers[:data], s.Brokers[data:]
+	for _, b := range s.Brokers {
+		s.Replication[b] = b.Listen("REPLICATION", "PLAINTEXT")
+	}
+	var nodes []*Node
+	for _, b := range s.Coordinators {
+		between := s.Replication[b]
+		between.Advertised = freeport.Address()
+		n := NewSidecar(b, nil)
+		delete(n.Settings, "listen")
+		n.Settings["listeners"] = "PLAINTEXT://" + b.Client.Advertised + ",REPLICATION://" + between.Advertised
+		n.Settings["listener.security.protocol.map"] = "REPLICATION:PLAINTEXT"
+		n.Settings["listener.name.replication.upstream"] = between.Address
+		maps.Copy(n.Settings, ofKcoord)
+		n.mayRelay = true
+		nodes = append(nodes, n)
+	}
+	if s.Kcoord = Alone(nodes[0]); coordinators > 1 {
+		s.Kcoord = QuorumOf(nodes...)
+	}
+	return s
+}
+
+// Start starts the brokers, places the internal topics, cordons the coordinator brokers, and starts the sidecars.
+func (s *Split) Start() {
+	s.Brokers.Start()
+	s.StartKcoord()
+	s.PlaceTopics()
+	s.Cordon()
+	s.AwaitLayout()
+}
+
+// StartKcoord starts the sidecars for the first time.
+func (s *Split) StartKcoord() {
+	if len(s.Kcoord.Nodes) > 1 {
+		s.Kcoord.Form()
+	}
+	s.Kcoord.Start()
+}
+
+// PlaceTopics creates the two internal topics on the coordinator brokers, which take turns as their leaders.
+func (s *Split) PlaceTopics() {
+	b := s.Data[0]
+	b.t.Helper()
+	for topic, count := range map[string]string{"__consumer_offsets": "offsets.topic.num.partitions", "__transaction_state": "transaction.state.log.num.partitions"} {
+		partitions, err := strconv.Atoi(b.Settings[count])
+		if err != nil {
+			partitions = 50
+		}
+		t := kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: -1, ReplicationFactor: -1, Configs: []kmsg.CreateTopicsRequestTopicConfig{
+			{Name: "cleanup.policy", Value: new("compact")}, {Name: "min.insync.replicas", Value: new(b.Settings["transaction.state.log.min.isr"])},
+		}}
+		for p := range partitions {
+			a := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(p)}
+			for i := range s.Coordinators {
+				a.Replicas = append(a.Replicas, int32(s.Coordinators[(p+i)%len(s.Coordinators)].ID))
+			}
+			t.ReplicaAssignment = append(t.ReplicaAssignment, a)
+		}
+		resp, err := Ask[*kmsg.CreateTopicsResponse](b.Direct, &kmsg.CreateTopicsRequest{Version: 5, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{t}})
+		Check(b.t, err)
+		Check(b.t, kerr.ErrorForCode(resp.Topics[0].ErrorCode))
+	}
+}
+
+// Cordon keeps new partitions away from the coordinator brokers.
+func (s *Split) Cordon() {
+	for _, b := range s.Coordinators {
+		Retry(b.t, "the cordon of "+b.String(), func() error {
+			resp, err := Ask[*kmsg.IncrementalAlterConfigsResponse](b.Direct, &kmsg.IncrementalAlterConfigsRequest{
+				Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+					ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(b.ID),
+					Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "cordoned.log.dirs", Value: new("*")}},
+				}},
+			})
+			if err != nil {
+				return err
+			}
+			return kerr.ErrorForCode(resp.Resources[0].ErrorCode)
+		})
+	}
+	b := s.Data[0]
+	Retry(b.t, "the controller to know the cordons", func() error {
+		resp, err := Ask[*kmsg.CreateTopicsResponse](b.Direct, &kmsg.CreateTopicsRequest{
+			Version: 5, TimeoutMillis: 60_000, ValidateOnly: true,
+			Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "too-wide", NumPartitions: 1, ReplicationFactor: int16(len(s.Data) + 1)}},
+		})
+		if err == nil && resp.Topics[0].ErrorCode != kerr.InvalidReplicationFactor.Code {
+			return errors.New("a new topic could have a replica on a coordinator broker")
+		}
+		return err
+	})
+}
+
+// AwaitLayout waits until all sidecars have recognized the layout.
+func (s *Split) AwaitLayout() {
+	for _, n := range s.Kcoord.Nodes {
+		Await(n.t, n.String()+" to recognize the layout", func() bool {
+			metrics, _ := n.Metrics()
+			_, err := n.Offset("nobody", "nothing")
+			return strings.Contains(metrics, "\nkcoord_replicas_without_sidecar 0\n") && strings.Contains(n.Log(), "some brokers have no sidecar") && err == nil
+		})
+	}
+}
+
+// Restart starts a coordinator broker, and waits until it leads its partitions again. Its sidecar must run.
+func (s *Split) Restart(b *Broker) {
+	b.t.Helper()
+	b.Start()
+	Retry(b.t, b.String()+" to lead its partitions", func() error {
+		direct := s.Data[0].Direct
+		if _, err := Ask[*kmsg.ElectLeadersResponse](direct, &kmsg.ElectLeadersRequest{Version: 2, TimeoutMillis: 10_000}); err != nil {
+			return err
+		}
+		resp, err := Ask[*kmsg.MetadataResponse](direct, &kmsg.MetadataRequest{Version: 7})
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				if slices.Contains(p.Replicas, int32(b.ID)) && (!slices.Contains(p.ISR, int32(b.ID)) || p.Replicas[0] == int32(b.ID) && p.Leader != int32(b.ID)) {
+					return fmt.Errorf("partition %d of %s has the leader %d and the ISR %v", p.Partition, *t.Topic, p.Leader, p.ISR)
+				}
+			}
+		}
+		return err
+	})
+	s.Kcoord.Nodes[slices.Index(s.Coordinators, b)].AwaitReady()
+}
+
+// Bootstrap returns the addresses of the data brokers for clients.
+func (s *Split) Bootstrap() (addresses []string) {
+	for _, b := range s.Data {
+		addresses = append(addresses, b.Client.Advertised)
+	}
+	return addresses
+}
