@@ -157,7 +157,6 @@ func (c *conn) sasl(k *call.Call, body []byte) error {
 		return err
 	}
 	c.forgetRights() // a new token may have other rights
-	c.relaying.logins++
 	resp, err := c.session.Handle(req)
 	if resp == nil {
 		return err

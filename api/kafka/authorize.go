@@ -34,8 +34,11 @@ func (c *conn) ignoresACLs() bool {
 	return !c.port.listener.Authorize && !c.port.listener.AuthorizeIfNeeded
 }
 
-// forgetRights empties the connection's cache of rights.
-func (c *conn) forgetRights() { c.rights = access.Cache{} }
+// forgetRights empties the connection's cache of rights, also at the leader.
+func (c *conn) forgetRights() {
+	c.rights = access.Cache{}
+	c.relaying.logins++
+}
 
 func (c *conn) freshness(now time.Time) access.Freshness {
 	limits := c.srv.limits.Load()

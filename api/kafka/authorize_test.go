@@ -59,7 +59,7 @@ func answerTestRequests(nc net.Conn, b accesstest.Broker) {
 func (s *testServer) clientWith(b accesstest.Broker) *client {
 	here, there := net.Pipe()
 	s.t.Cleanup(func() { here.Close() })
-	s.srv.start(newConn(s.srv, relayedConn{there, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}, authorizedBy(b)))
+	s.srv.start(newConn(s.srv, relayedSocket{there, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}, authorizedBy(b)))
 	return &client{t: s.t, nc: here}
 }
 

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -69,5 +70,41 @@ func TestBrokersTransactionWritesToATopicThatKcoordCannotSee(t *testing.T) {
 	}
 	if hidden := *w.latest.Load().Hidden; len(hidden) != 1 || hidden[0].Name != "hidden" {
 		t.Errorf("the shard has got the hidden topics %v", hidden)
+	}
+}
+
+// formerTxns refuses the producer of the id "broker-former", as after a give-back.
+type formerTxns struct {
+	Transactions
+	actions []txn.Action
+}
+
+func (f *formerTxns) Txn(req txn.Request, reply func(txn.Response, error)) {
+	pass := req.(txn.Pass)
+	f.actions = append(f.actions, pass.Action)
+	reply(txn.Passage{IsAnswered: pass.TransactionalID == "broker-former", Code: kerr.TransactionAbortable.Code}, nil)
+}
+
+func TestMoveAnswersTheVerificationOfADataBroker(t *testing.T) {
+	shard := &formerTxns{}
+	s := newPassServer(t, passOptions{versions: versionRanges{kmsg.AddPartitionsToTxn: {0, 5}}, change: func(o *Options) { o.Transactions = shard }})
+	var passed []string
+	s.answer(kmsg.AddPartitionsToTxn, func(req kmsg.Request) kmsg.Response {
+		resp := kmsg.NewPtrAddPartitionsToTxnResponse()
+		for _, asked := range req.(*kmsg.AddPartitionsToTxnRequest).Transactions {
+			passed = append(passed, asked.TransactionalID)
+			resp.Transactions = append(resp.Transactions, *txn.AnswerOnce(&asked, func(string, int32) int16 { return 0 }))
+		}
+		return resp
+	})
+	topics := []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: "t", Partitions: []int32{0}}}
+	resp := do[*kmsg.AddPartitionsToTxnResponse](s.client(), 5, &kmsg.AddPartitionsToTxnRequest{Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{
+		{TransactionalID: "broker-former", VerifyOnly: true, Topics: topics}, {TransactionalID: "broker-current", Topics: topics},
+	}})
+	if got := brief(resp); got != "broker t 120 broker t" || !slices.Equal(passed, []string{"broker-current"}) {
+		t.Errorf("the broker has got %q, and the client %q", passed, got)
+	}
+	if want := []txn.Action{txn.ActWrite, txn.ActAddImplicit}; !slices.Equal(shard.actions, want) {
+		t.Errorf("the shard has got the actions %v, want %v", shard.actions, want)
 	}
 }

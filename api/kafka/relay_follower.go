@@ -27,8 +27,8 @@ type layout interface {
 	HasSidecar(broker int32) bool
 }
 
-// relayingLeader is a Leader that handles the requests of a follower's clients.
-type relayingLeader interface{ Relay() relay.Leader }
+// relaySession is a Leader that handles the requests of a follower's clients.
+type relaySession interface{ Relay() relay.Leader }
 
 // relaying is the state of a connection that a follower may relay. The reader uses it.
 type relaying struct {
@@ -51,7 +51,7 @@ func (c *conn) relayLeader() relay.Leader {
 	if c.role == nil {
 		return nil
 	}
-	if leader, ok := c.role.Leader.(relayingLeader); ok && c.srv.dataBrokers() != nil {
+	if leader, ok := c.role.Leader.(relaySession); ok && c.srv.dataBrokers() != nil {
 		return leader.Relay()
 	}
 	return nil

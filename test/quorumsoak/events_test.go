@@ -54,11 +54,10 @@ func atFollower(f fault) func(*operations, string) func() {
 	}
 }
 
-// atBroker spares broker 1, because no partition gets a new leader without that controller.
 func atBroker(f func(*operations, *rig.Broker)) func(*operations, string) func() {
 	return func(o *operations, _ string) func() {
 		return func() {
-			f(o, o.brokers[1+o.random.IntN(len(o.brokers)-1)])
+			f(o, o.fallible[o.random.IntN(len(o.fallible))])
 			o.awaitPreferredLeaders()
 		}
 	}
@@ -70,7 +69,7 @@ func (o *operations) crashBroker(b *rig.Broker) {
 	b.Kill()
 	o.proxies[b].Close()
 	b.Start()
-	o.startProxy(b)
+	o.proxies[b] = lateproxy.StartAt(o.t, o.proxies[b].Addr(), b.Client.Address)
 }
 
 // pauseBroker often lasts longer than the broker's session, so that the broker wakes up as a deposed leader.

@@ -8,14 +8,48 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/kcoord/kcoord/test/freeport"
+	"github.com/kcoord/kcoord/test/lateproxy"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
 var (
 	operationCount = flag.Int("operations", 100, "number of operations for each seed of TestRandomOperations")
 	seedCount      = flag.Uint64("seeds", 1, "number of seeds of TestRandomOperations, beginning with -seed")
+	layoutName     = flag.String("layout", "gateways", "the layout of TestRandomOperations: gateways or coordinator-brokers")
 )
 
+var layouts = map[string]layout{"gateways": gateways, "coordinator-brokers": coordinatorBrokers}
+
+func TestOperationsBesideCoordinatorBrokers(t *testing.T) {
+	runOperations(t, *seed, coordinatorBrokers, readSchedule(t, *scheduleFile))
+}
+
+// coordinatorBrokers is the layout with two data brokers, and three coordinator brokers with sidecars.
+func coordinatorBrokers(t *testing.T, seed uint64) *operations {
+	ofBrokers, ofKcoord := operationSettings()
+	split := rig.NewSplit(t, 2, voterCount, ofBrokers, ofKcoord)
+	o := &operations{soak: newSoak(t, seed, split.Data, 0, nil), fallible: split.Coordinators, proxies: map[*rig.Broker]*lateproxy.Proxy{}}
+	o.nodes = split.Kcoord.Nodes
+	for _, b := range split.Data {
+		b.Client.Advertised = freeport.Address()
+		o.proxies[b] = lateproxy.StartAt(t, b.Client.Advertised, b.Client.Address)
+	}
+	for i, b := range split.Coordinators {
+		o.proxies[b] = lateproxy.StartAt(t, freeport.Address(), b.Client.Address)
+		o.nodes[i].Settings["upstream"] = o.proxies[b].Addr()
+	}
+	split.Brokers.Start()
+	split.PlaceTopics()
+	split.Cordon()
+	return o
+}
+
 func TestRandomOperations(t *testing.T) {
+	if layouts[*layoutName] == nil {
+		t.Fatalf("unknown layout %q", *layoutName)
+	}
 	weights := map[string]int{}
 	for name, c := range commands {
 		weights[name] = c.weight
@@ -30,7 +64,7 @@ func TestRandomOperations(t *testing.T) {
 	for i := range *seedCount {
 		t.Run(fmt.Sprint("seed=", *seed+i), func(t *testing.T) {
 			t.Parallel()
-			runOperations(t, *seed+i, randomSchedule(*seed+i, names, *operationCount))
+			runOperations(t, *seed+i, layouts[*layoutName], randomSchedule(*seed+i, names, *operationCount))
 		})
 	}
 }

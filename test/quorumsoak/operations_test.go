@@ -21,11 +21,12 @@ import (
 
 var scheduleFile = flag.String("schedule", "testdata/short.schedule", "file with the steps of TestOperations")
 
-func TestOperations(t *testing.T) { runOperations(t, *seed, readSchedule(t, *scheduleFile)) }
+func TestOperations(t *testing.T) { runOperations(t, *seed, gateways, readSchedule(t, *scheduleFile)) }
 
 // operations is a soak in which an operator works on running applications.
 type operations struct {
 	*soak
+	fallible      rig.Brokers                      // the brokers that events hit
 	proxies       map[*rig.Broker]*lateproxy.Proxy // between the nodes and each broker
 	front, direct *kgo.Client                      // through kcoord, and past it
 	groups        []*plainGroup
@@ -36,14 +37,14 @@ type operations struct {
 	lateUntil time.Time // when all delayed requests have arrived
 }
 
-func runOperations(t *testing.T, seed uint64, steps schedule) {
+func runOperations(t *testing.T, seed uint64, start layout, steps schedule) {
 	begun := 0
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("to replay, save these steps, and use -run TestOperations -seed %d -schedule FILE:\n%s", seed, steps[:begun])
+			t.Logf("to replay, save these steps, and use -run 'TestOperations$' or -run CoordinatorBrokers, with -seed %d -schedule FILE:\n%s", seed, steps[:begun])
 		}
 	})
-	o := startOperations(t, seed)
+	o := startOperations(t, seed, start)
 	for _, s := range steps {
 		begun++
 		o.logf("step %d: %s", begun, s)
@@ -53,37 +54,48 @@ func runOperations(t *testing.T, seed uint64, steps schedule) {
 	o.logf("%d operations have passed", steps.operationCount()-o.misses)
 }
 
-func startOperations(t *testing.T, seed uint64) *operations {
-	const heartbeat = 500 * time.Millisecond
-	brokers := rig.NewBrokers(t, 3, rig.Settings{
+const heartbeat = 500 * time.Millisecond
+
+func operationSettings() (ofBrokers, ofKcoord rig.Settings) {
+	return rig.Settings{
 		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3",
 		"min.insync.replicas": "2", "broker.session.timeout.ms": "4000", "broker.heartbeat.interval.ms": "500",
-	}.WithHeartbeats(heartbeat))
+	}.WithHeartbeats(heartbeat), rig.Settings{"group.initial.rebalance.delay.ms": "0"}.WithHeartbeats(heartbeat)
+}
+
+// layout starts the brokers with their proxies, and returns the nodes that are not started.
+type layout func(t *testing.T, seed uint64) *operations
+
+// gateways is the layout with three brokers behind a quorum of gateways.
+func gateways(t *testing.T, seed uint64) *operations {
+	ofBrokers, ofKcoord := operationSettings()
+	brokers := rig.NewBrokers(t, 3, ofBrokers)
 	for _, b := range brokers {
 		b.Client.Advertised = freeport.Address()
 	}
-	settings := rig.Settings{"group.initial.rebalance.delay.ms": "0"}.WithHeartbeats(heartbeat)
-	o := &operations{soak: newSoak(t, seed, brokers, voterCount, settings), proxies: map[*rig.Broker]*lateproxy.Proxy{}}
+	// No partition gets a new leader without the controller, which is broker 1.
+	o := &operations{soak: newSoak(t, seed, brokers, voterCount, ofKcoord), fallible: brokers[1:], proxies: map[*rig.Broker]*lateproxy.Proxy{}}
 	for _, b := range brokers {
-		o.startProxy(b)
+		o.proxies[b] = lateproxy.StartAt(t, b.Client.Advertised, b.Client.Address)
 	}
 	brokers.Start()
+	return o
+}
+
+func startOperations(t *testing.T, seed uint64, start layout) *operations {
+	o := start(t, seed)
 	o.awaitService = o.awaitAnyLeader
 	o.form(func() []kgo.Opt { return o.voters.FranzOptions() })
 
 	byName := kversion.Stable() // a client that has cached the id of a deleted topic would not see the offsets of its successor
 	byName.SetMaxKeyVersion(int16(kmsg.OffsetFetch), 9)
-	o.front, o.direct = o.voters.Franz(t, kgo.MaxVersions(byName)), brokers[0].Direct.Franz(t, kgo.MaxVersions(byName))
+	o.front, o.direct = o.voters.Franz(t, kgo.MaxVersions(byName)), o.brokers[0].Direct.Franz(t, kgo.MaxVersions(byName))
 	o.startGroups()
 	o.workers.maxOpen = 600 * time.Millisecond
 	o.workers.start(600 * time.Millisecond)
 	o.workers.forbid(o.workers.fatalError)
 	o.settle(step{})
 	return o
-}
-
-func (o *operations) startProxy(b *rig.Broker) {
-	o.proxies[b] = lateproxy.StartAt(o.t, b.Client.Advertised, b.Client.Address)
 }
 
 // run carries out a step, and checks the result.

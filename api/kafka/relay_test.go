@@ -1,0 +1,285 @@
+package kafka
+
+import (
+	"context"
+	"net"
+	"reflect"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
+	"github.com/kcoord/kcoord/api/leader"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+)
+
+// splitQuorum is a quorum in a cluster with data brokers.
+type splitQuorum struct {
+	fakeQuorum
+	hasNoDataBrokers, hasNoSidecars atomic.Bool
+}
+
+func (q *splitQuorum) HasDataBrokers() bool  { return !q.hasNoDataBrokers.Load() }
+func (q *splitQuorum) HasSidecar(int32) bool { return !q.hasNoSidecars.Load() }
+
+// leading makes a server the leader of a quorum.
+func leading(o *Options) {
+	q := &splitQuorum{}
+	node, isNode := o.Coordinator.(Node)
+	if owners, hasOwners := o.Coordinator.(*namedOwners); hasOwners {
+		node = struct {
+			*namedOwners
+			Transactions
+		}{owners, o.Transactions}
+	} else if !isNode {
+		node = termNode{o.Coordinator, o.Transactions}
+	}
+	q.role.Store(&Role{Node: node})
+	o.Quorum = q
+}
+
+func newLeadingServer(t *testing.T) *testServer {
+	var o *Options
+	s := newNodeServer(t, func(options *Options, _ *coordinator.Options) { o, options.Quorum = options, &splitQuorum{} })
+	o.Quorum.(*splitQuorum).role.Store(&Role{Node: o.Coordinator.(Node)})
+	return s
+}
+
+func newFollowingServer(t *testing.T) (*testServer, *splitQuorum) {
+	q := &splitQuorum{}
+	q.role.Store(&Role{})
+	return newTestServer(t, replyOK, func(o *Options) { o.Quorum = q }), q
+}
+
+// followServer begins a session with a leader. The returned function ends it, and waits until the leader has noticed.
+func (q *splitQuorum) followServer(t *testing.T, s *testServer) (end func()) {
+	near, far := net.Pipe()
+	served := make(chan struct{})
+	go func() {
+		defer close(served)
+		leader.Term{Relay: s.srv.Relay(s.srv.o.Quorum.Role()), TopicsChanged: func(bool) {}}.Serve(context.Background(), far)
+	}()
+	session, err := leader.Open(context.Background(), near)
+	if err != nil {
+		t.Fatal(err)
+	}
+	q.role.Store(&Role{Leader: session})
+	end = func() { near.Close(); <-served }
+	t.Cleanup(end)
+	return end
+}
+
+func followerOf(t *testing.T, s *testServer) *testServer {
+	f, q := newFollowingServer(t)
+	q.followServer(t, s)
+	return f
+}
+
+// greeted returns the client after its first response. Real clients ask for the versions before anything else.
+func greeted(c *client) *client {
+	do[*kmsg.ApiVersionsResponse](c, 0, kmsg.NewPtrApiVersionsRequest())
+	return c
+}
+
+// awaitRelayed waits until a leader has a number of relayed connections.
+func (s *testServer) awaitRelayed(want int) {
+	for len(slices.DeleteFunc(s.srv.connections(), func(c *conn) bool { return !c.isRelayed })) != want {
+		greeted(s.client()).nc.Close()
+	}
+}
+
+// TestRelayedResponsesAreTheLeaders sends all versions of all requests for the coordinator to a leader and to its follower.
+// The follower's own broker has no topics, and only the client's connection knows its rights.
+func TestRelayedResponsesAreTheLeaders(t *testing.T) {
+	s := newTestServer(t, func(req group.Request) (group.Response, error, bool) {
+		switch req.(type) {
+		case group.Join, group.ConsumerHeartbeat, group.ConsumerDescribe:
+			return nil, coordinator.ErrLoading, true
+		}
+		return replyOK(req)
+	}, leading)
+	f, requests := followerOf(t, s), s.namesWith("t", "secret").Requests()
+	for _, rights := range []accesstest.Broker{allowing(), allowing("g", "x", "t"), allowing("g", "x", "t", "secret", "kafka-cluster")} {
+		direct, relayed, compared := s.clientWith(rights), f.clientWith(rights), 0
+		for _, req := range requests {
+			a := s.srv.table[kmsg.Key(req.Key())]
+			for v := a.Min; a.IsForCoordinator && v <= a.Max; v++ {
+				compared++
+				if want, got := do[kmsg.Response](direct, v, req), do[kmsg.Response](relayed, v, req); !reflect.DeepEqual(got, want) {
+					t.Errorf("%s v%d:\n got %+v\nwant %+v", apiName(a.Key), v, got, want)
+				}
+			}
+		}
+		if compared == 0 || f.coordinator.count() != 0 {
+			t.Fatalf("%d requests were compared, and the follower's coordinator has got %d", compared, f.coordinator.count())
+		}
+	}
+	undecided := f.clientWith(accesstest.Failing(-1))
+	undecided.send(3, heartbeatOf("g"))
+	undecided.closed()
+}
+
+func TestFollowerRelaysOnlyBesideDataBrokers(t *testing.T) {
+	f, q := newFollowingServer(t)
+	beat := func() int16 { return do[*kmsg.HeartbeatResponse](f.client(), 3, heartbeatOf("g")).ErrorCode }
+	if code := beat(); code != kerr.NotCoordinator.Code {
+		t.Errorf("without a leader: error %d", code)
+	}
+	q.followServer(t, newTestServer(t, replyOK, leading))
+	if code := beat(); code != 0 {
+		t.Errorf("with data brokers: error %d", code)
+	}
+	q.hasNoDataBrokers.Store(true)
+	if code := beat(); code != kerr.NotCoordinator.Code {
+		t.Errorf("with a sidecar for each broker: error %d", code)
+	}
+}
+
+func TestSidecarNamesTheCoordinatorOfTheDataBrokers(t *testing.T) {
+	f, q := newFollowingServer(t)
+	q.followServer(t, newTestServer(t, replyOK, leading))
+	find := func() int32 {
+		return do[*kmsg.FindCoordinatorResponse](f.client(), 3, &kmsg.FindCoordinatorRequest{CoordinatorKey: "g"}).NodeID
+	}
+	if cluster, _ := f.up.Cluster(); find() != cluster.NodeID {
+		t.Errorf("the coordinator is node %d, but the broker names %d", find(), cluster.NodeID)
+	}
+	if q.hasNoSidecars.Store(true); find() != 5 {
+		t.Errorf("the client is sent to broker %d, which has no sidecar", find())
+	}
+}
+
+// TestLateRelayedRequest delivers an EndTxn as the first request of a connection that its producer has abandoned.
+func TestLateRelayedRequest(t *testing.T) {
+	s := newLeadingServer(t)
+	first, second := followerOf(t, s), followerOf(t, s)
+	for name, nodes := range map[string][2]*testServer{
+		"same follower": {first, first}, "two followers": {first, second}, "follower, then leader": {second, s}, "leader, then follower": {s, first},
+	} {
+		abandoned := greeted(nodes[0].client())
+		current := greeted(nodes[1].client())
+		p := begin(current, name)
+		add := &kmsg.AddOffsetsToTxnRequest{TransactionalID: name, Group: "g", ProducerID: p.ProducerID}
+		do[*kmsg.AddOffsetsToTxnResponse](current, 3, add)
+		end := &kmsg.EndTxnRequest{TransactionalID: name, ProducerID: p.ProducerID, Commit: true}
+		abandoned.send(3, end)
+		abandoned.closed()
+		if state := describe(current, name).State; state != "Ongoing" {
+			t.Errorf("%s: after a late EndTxn, the transaction is %s", name, state)
+		}
+		if code := do[*kmsg.EndTxnResponse](current, 3, end).ErrorCode; code != 0 {
+			t.Errorf("%s: over the current connection: error %d", name, code)
+		}
+	}
+}
+
+func TestRelayedConnectionEndsWithItsSession(t *testing.T) {
+	s := newTestServer(t, replyOK, leading)
+	f, q := newFollowingServer(t)
+	end := q.followServer(t, s)
+	waiting, idle := greeted(f.client()), greeted(f.client())
+	waiting.send(5, joinOf("g"))
+	<-s.coordinator.parked
+	end()
+	waiting.closed() // the leader may still handle the request, so no error code would be true
+
+	q.followServer(t, s)
+	before := s.coordinator.count()
+	idle.send(3, heartbeatOf("g"))
+	idle.closed()
+	if s.coordinator.count() != before {
+		t.Error("a connection from an earlier session has reached the coordinator")
+	}
+	if code := do[*kmsg.HeartbeatResponse](f.client(), 3, heartbeatOf("g")).ErrorCode; code != 0 {
+		t.Errorf("a new connection: error %d", code)
+	}
+}
+
+func TestRelayedConnectionsUseOnlyTheFollowersLimits(t *testing.T) {
+	s := newTestServer(t, replyOK, leading, func(o *Options) { o.MaxConnections = 1 })
+	f := followerOf(t, s)
+	clients := []*client{f.client(), f.client(), f.client()}
+	for _, c := range clients {
+		do[*kmsg.HeartbeatResponse](c, 3, heartbeatOf("g"))
+	}
+	if listed := s.srv.Clients(); len(listed) != 0 {
+		t.Errorf("the leader lists the follower's clients: %+v", listed)
+	}
+	s.srv.Limit(Limits{})
+	for _, c := range clients {
+		c.nc.Close()
+	}
+	s.awaitRelayed(0)
+}
+
+func TestShutdownEndsRelayedParkedRequest(t *testing.T) {
+	for _, stopped := range []string{"leader", "follower"} {
+		s := newTestServer(t, replyOK, leading)
+		f := followerOf(t, s)
+		c, join := f.client(), joinOf("g")
+		id := c.send(5, join)
+		<-s.coordinator.parked
+		if stopped == "follower" {
+			if err := f.srv.Shutdown(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			c.closed()
+			continue
+		}
+		if err := s.srv.Shutdown(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if code := recv[*kmsg.JoinGroupResponse](c, id, join).ErrorCode; code != kerr.NotCoordinator.Code {
+			t.Errorf("JoinGroup: error %d", code)
+		}
+	}
+}
+
+func TestRelayedRequestPassesThroughTheFollowersBroker(t *testing.T) {
+	q := &splitQuorum{}
+	q.role.Store(&Role{})
+	s := newPassServer(t, passOptions{change: leading})
+	f := newPassServer(t, passOptions{versions: kafka28, change: func(o *Options) { o.Quorum = q }})
+	q.followServer(t, s.testServer)
+	if code := do[*kmsg.OffsetCommitResponse](f.client(), 9, f.simpleCommit("broker", 5)).Topics[0].Partitions[0].ErrorCode; code != 0 {
+		t.Fatalf("error %d", code)
+	}
+	if seen := f.takeSeen(); len(seen) != 1 || seen[0].GetVersion() != 8 || len(s.takeSeen()) != 0 {
+		t.Errorf("the follower's broker has got %+v", seen)
+	}
+}
+
+func TestRelayedRegexUsesRightsOfMember(t *testing.T) {
+	s := newLeadingServer(t)
+	open := s.topic("a-open")
+	s.topic("a-secret")
+	m := joinConsumer(followerOf(t, s).clientWith(allowing("g", "a-open")), "g", "a-.*")
+	m.beatUntil("assigned", func() bool { return len(m.assigned) > 0 })
+	if len(m.assigned) != 1 || m.assigned[open] != 2 {
+		t.Errorf("assigned %v", m.assigned)
+	}
+}
+
+func TestLeaderForgetsRightsAfterAnotherLogin(t *testing.T) {
+	s := newTestServer(t, replyOK, leading, func(o *Options) { o.AllowFor = 1 << 60 })
+	f := followerOf(t, s)
+	var isRevoked atomic.Bool
+	c := f.clientWith(accesstest.Allowing(func(string) bool { return !isRevoked.Load() }))
+	beat := func() int16 { return do[*kmsg.HeartbeatResponse](c, 3, heartbeatOf("g")).ErrorCode }
+	beat()
+	if isRevoked.Store(true); beat() != 0 {
+		t.Error("the leader has not cached the right")
+	}
+	for _, conn := range f.srv.connections() {
+		conn.reading.Lock()
+		conn.forgetRights()
+		conn.reading.Unlock()
+	}
+	if code := beat(); code != kerr.GroupAuthorizationFailed.Code {
+		t.Errorf("error %d", code)
+	}
+}

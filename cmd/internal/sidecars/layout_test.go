@@ -1,0 +1,79 @@
+package sidecars
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// split returns a cluster with the data brokers 1 and 2, and the coordinator brokers 3 and 4.
+func split() Facts {
+	f := Facts{
+		Placement: Placement{Live: []int32{1, 2, 3, 4}, Replicas: map[string][]int32{OffsetsTopic: {3, 4}, TransactionsTopic: {3, 4}}},
+		Sidecars:  map[int32][]string{}, Settings: map[int32]map[string]string{},
+	}
+	for _, id := range []int32{3, 4} {
+		clients, brokers := fmt.Sprintf("k%d:9192", id), fmt.Sprintf("k%d:9191", id)
+		f.Sidecars[id] = []string{clients, brokers}
+		f.Settings[id] = map[string]string{advertisedKey: "CLIENT://" + clients + ", internal://" + brokers, interBrokerKey: "Internal", protocolKey: "PLAINTEXT"}
+	}
+	return f
+}
+
+func TestFacts(t *testing.T) {
+	for name, c := range map[string]struct {
+		change       func(*Facts)
+		without      []int32
+		verification string
+	}{
+		"complete":                   {func(*Facts) {}, nil, ""},
+		"offsets on a data broker":   {func(f *Facts) { f.Replicas[OffsetsTopic] = []int32{1, 3} }, []int32{1}, ""},
+		"a replica that is down":     {func(f *Facts) { f.Replicas[TransactionsTopic] = []int32{3, 9} }, []int32{9}, "broker 9 has a replica"},
+		"no topic of transactions":   {func(f *Facts) { delete(f.Replicas, TransactionsTopic) }, nil, "are unknown"},
+		"unknown settings":           {func(f *Facts) { delete(f.Settings, 4) }, nil, "listeners of broker 4 are unknown"},
+		"a sidecar is not announced": {func(f *Facts) { f.Settings[4] = map[string]string{listenersKey: "CLIENT://k4:9092"} }, []int32{4}, "broker 4 has a replica"},
+		"brokers bypass a sidecar": {func(f *Facts) {
+			f.Sidecars[3], f.Settings[3][advertisedKey] = []string{"k3:9192"}, "CLIENT://k3:9192,INTERNAL://k3:9091"
+		}, nil, "on the listener INTERNAL"},
+		"brokers use the clients' listener": {func(f *Facts) {
+			f.Sidecars[3], f.Settings[3] = []string{"k3:9192"}, map[string]string{advertisedKey: "SSL://k3:9192", protocolKey: "SSL"}
+		}, nil, ""},
+	} {
+		f := split()
+		c.change(&f)
+		if got := f.ReplicasWithoutSidecar(); !slices.Equal(got, c.without) {
+			t.Errorf("%s: the replicas without a sidecar are %v, want %v", name, got, c.without)
+		}
+		if err := f.CheckVerification(); (err == nil) != (c.verification == "") || err != nil && !strings.Contains(err.Error(), c.verification) {
+			t.Errorf("%s: got %v, want %q", name, err, c.verification)
+		}
+	}
+}
+
+func TestDetector(t *testing.T) {
+	everywhere := func(f *Facts) { f.Replicas[OffsetsTopic] = f.Live }
+	var d Detector
+	now := time.Unix(1e9, 0)
+	for i, step := range []struct {
+		after  time.Duration
+		change func(*Facts)
+		want   bool
+	}{
+		{0, func(f *Facts) { f.Replicas = nil }, false}, // the sidecars of a new cluster are starting
+		{startDelay - 1, everywhere, false},
+		{1, everywhere, true},
+		{1, func(f *Facts) { f.Sidecars[1], f.Sidecars[2] = nil, nil }, false},
+		{1, everywhere, false},
+		{1, func(f *Facts) { f.Live = f.Live[2:] }, false},
+		{1, func(*Facts) {}, true},
+		{1, everywhere, true}, // a wrong reassignment must not stop the other groups
+	} {
+		f := split()
+		step.change(&f)
+		if now = now.Add(step.after); d.HasDataBrokers(now, f) != step.want {
+			t.Errorf("step %d: want %v", i, step.want)
+		}
+	}
+}
