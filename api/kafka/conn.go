@@ -214,6 +214,11 @@ func (c *conn) request(n int) error {
 	if a.IsLocal() {
 		return c.own(a, &h, n)
 	}
+	if is, err := c.isBrokersOnly(a, &h, n); err != nil {
+		return err
+	} else if is {
+		return c.own(brokersOnly, &h, n)
+	}
 	err := c.dispatch(a, &h, n)
 	if key == kmsg.Produce && errors.Is(err, proxy.ErrBroker) {
 		c.pauseProducer()

@@ -217,14 +217,13 @@ func (c *conn) locateCoordinators(typ int8) (code int16, locate func(key string)
 // agreeWithDataBrokers changes locate to name the sidecars that brokers without a sidecar name. A producer that alternates
 // between two coordinators would be fenced. A key keeps its address if the brokers name none, or a broker without a sidecar.
 func (c *conn) agreeWithDataBrokers(k *call.Call, typ int8, keys []string, locate func(string) nodeAddress) func(string) nodeAddress {
-	brokers := c.srv.dataBrokers()
-	if brokers == nil || len(keys) == 0 {
+	if c.srv.o.Quorum == nil || !c.srv.hasDataBrokers() || len(keys) == 0 {
 		return locate
 	}
 	named := map[string]nodeAddress{}
 	found, _ := c.findAtBroker(k, typ, keys) // after an error, no key is found
 	for _, f := range found {
-		if f.ErrorCode == 0 && brokers.HasSidecar(f.NodeID) {
+		if f.ErrorCode == 0 && c.srv.o.Layout.HasSidecar(f.NodeID) {
 			named[f.Key] = nodeAddress{f.NodeID, f.Host, f.Port}
 		}
 	}

@@ -20,13 +20,6 @@ var (
 	errNotRelayed   = errors.New("the leader of the quorum has not answered, or has closed the connection")
 )
 
-// layout is a Quorum of sidecars that knows the brokers of its cluster.
-type layout interface {
-	// HasDataBrokers reports whether some brokers have no sidecar. These send clients to followers.
-	HasDataBrokers() bool
-	HasSidecar(broker int32) bool
-}
-
 // relaySession is a Leader that handles the requests of a follower's clients.
 type relaySession interface{ Relay() relay.Leader }
 
@@ -38,20 +31,14 @@ type relaying struct {
 	logins int
 }
 
-// dataBrokers returns nil unless some brokers have no sidecar.
-func (s *Server) dataBrokers() layout {
-	if l, ok := s.o.Quorum.(layout); ok && l.HasDataBrokers() {
-		return l
-	}
-	return nil
-}
+func (s *Server) hasDataBrokers() bool { return s.o.Layout != nil && s.o.Layout.HasDataBrokers() }
 
 // relayLeader returns nil unless this node relays requests for the coordinator.
 func (c *conn) relayLeader() relay.Leader {
 	if c.role == nil {
 		return nil
 	}
-	if leader, ok := c.role.Leader.(relaySession); ok && c.srv.dataBrokers() != nil {
+	if leader, ok := c.role.Leader.(relaySession); ok && c.srv.hasDataBrokers() {
 		return leader.Relay()
 	}
 	return nil

@@ -26,6 +26,8 @@ type splitQuorum struct {
 func (q *splitQuorum) HasDataBrokers() bool  { return !q.hasNoDataBrokers.Load() }
 func (q *splitQuorum) HasSidecar(int32) bool { return !q.hasNoSidecars.Load() }
 
+func (q *splitQuorum) follows(o *Options) { o.Quorum, o.Layout = q, q }
+
 // leading makes a server the leader of a quorum.
 func leading(o *Options) {
 	q := &splitQuorum{}
@@ -52,7 +54,7 @@ func newLeadingServer(t *testing.T) *testServer {
 func newFollowingServer(t *testing.T) (*testServer, *splitQuorum) {
 	q := &splitQuorum{}
 	q.role.Store(&Role{})
-	return newTestServer(t, replyOK, func(o *Options) { o.Quorum = q }), q
+	return newTestServer(t, replyOK, q.follows), q
 }
 
 // followServer begins a session with a leader. The returned function ends it, and waits until the leader has noticed.
@@ -153,6 +155,30 @@ func TestSidecarNamesTheCoordinatorOfTheDataBrokers(t *testing.T) {
 	}
 }
 
+func TestSidecarNamesItsBrokerAsTheController(t *testing.T) {
+	q := &splitQuorum{}
+	q.role.Store(&Role{})
+	s := newPassServer(t, passOptions{change: q.follows})
+	own, _ := s.up.Cluster()
+	s.fake.ControlKey(kmsg.Metadata.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		s.fake.KeepControl()
+		r := req.(*kmsg.MetadataRequest)
+		brokers := []kmsg.MetadataResponseBroker{{NodeID: own.NodeID}, {NodeID: 7}}
+		return &kmsg.MetadataResponse{Version: r.Version, Brokers: brokers, ControllerID: 7}, nil, r.AllowAutoTopicCreation
+	})
+	controller := func(version int16, topics []kmsg.MetadataRequestTopic) int32 {
+		return do[*kmsg.MetadataResponse](s.client(), version, &kmsg.MetadataRequest{Topics: topics, AllowAutoTopicCreation: true}).ControllerID
+	}
+	for _, version := range []int16{4, 8, 9, 12} {
+		if none, all := controller(version, []kmsg.MetadataRequestTopic{}), controller(version, nil); none != own.NodeID || all != 7 {
+			t.Errorf("v%d: the controller is %d without topics, and %d with all topics", version, none, all)
+		}
+	}
+	if q.hasNoDataBrokers.Store(true); controller(12, []kmsg.MetadataRequestTopic{}) != 7 {
+		t.Error("the controller was replaced, although all brokers have a sidecar")
+	}
+}
+
 // TestLateRelayedRequest delivers an EndTxn as the first request of a connection that its producer has abandoned.
 func TestLateRelayedRequest(t *testing.T) {
 	s := newLeadingServer(t)
@@ -243,7 +269,7 @@ func TestRelayedRequestPassesThroughTheFollowersBroker(t *testing.T) {
 	q := &splitQuorum{}
 	q.role.Store(&Role{})
 	s := newPassServer(t, passOptions{change: leading})
-	f := newPassServer(t, passOptions{versions: kafka28, change: func(o *Options) { o.Quorum = q }})
+	f := newPassServer(t, passOptions{versions: kafka28, change: q.follows})
 	q.followServer(t, s.testServer)
 	if code := do[*kmsg.OffsetCommitResponse](f.client(), 9, f.simpleCommit("broker", 5)).Topics[0].Partitions[0].ErrorCode; code != 0 {
 		t.Fatalf("error %d", code)

@@ -22,6 +22,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/internal/relay"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -34,6 +35,8 @@ type Options struct {
 	Features features.Guard
 	// Quorum replaces Coordinator and Transactions. It is nil if kcoord runs alone.
 	Quorum Quorum
+	// Layout is nil unless kcoord is a sidecar.
+	Layout relay.Layout
 	// OffsetsPartitions is the number of partitions of __consumer_offsets.
 	OffsetsPartitions int32
 	// TransactionVersion limits the transaction.version that clients see: 2, or 1 without KIP-890. 0 means 2.

@@ -20,6 +20,14 @@ package relay
 
 import "context"
 
+// Layout tells a sidecar about the other brokers.
+type Layout interface {
+	// HasDataBrokers reports whether some brokers have no sidecar. Followers relay only then.
+	HasDataBrokers() bool
+	// HasSidecar reports whether clients reach kcoord at a broker's address.
+	HasSidecar(broker int32) bool
+}
+
 // Request is a client's request, with what the follower knows about its connection.
 type Request struct {
 	Conn       uint64 // from Leader.NumberConn

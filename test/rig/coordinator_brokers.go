@@ -136,9 +136,14 @@ func (s *Split) AwaitLayout() {
 		Await(n.t, n.String()+" to recognize the layout", func() bool {
 			metrics, _ := n.Metrics()
 			_, err := n.Offset("nobody", "nothing")
-			return strings.Contains(metrics, "\nkcoord_replicas_without_sidecar 0\n") && strings.Contains(n.Log(), "some brokers have no sidecar") && err == nil
+			return strings.Contains(metrics, "\nkcoord_replicas_without_sidecar 0\n") && n.HasDataBrokers() && err == nil
 		})
 	}
+}
+
+// HasDataBrokers reports whether a sidecar has noticed brokers without one since its latest start.
+func (n *Node) HasDataBrokers() bool {
+	return strings.Contains(n.Log(), "some brokers have no sidecar")
 }
 
 // Restart starts a coordinator broker, and waits until it leads its partitions again. Its sidecar must run.

@@ -28,9 +28,9 @@ func TestThreeBrokers(t *testing.T) {
 }
 
 // startQuorum starts a kcoord for each broker. The nodes use mutual TLS among each other.
-func (k *cluster) startQuorum(t *testing.T, settingsFor func(*rig.Broker) rig.Settings) (nodes []*node) {
+func startQuorum(t *testing.T, brokers rig.Brokers, settingsFor func(*rig.Broker) rig.Settings) (nodes []*node) {
 	var voters []string
-	for _, b := range k.Brokers {
+	for _, b := range brokers {
 		n := newNode(t, settingsFor(b), rig.Settings{
 			"quorum.node.id": fmt.Sprint(b.ID), "quorum.listen": freeport.Address(),
 			"quorum.ssl.keystore.type": "PEM", "quorum.ssl.keystore.location": rig.SecuredFile("kcoord.pem"),
@@ -101,7 +101,7 @@ func (k *cluster) checkRightsApply(t *testing.T, n *node, identities []identity)
 
 // testQuorumOfGateways tells the clients only about a follower. Later it kills the leader.
 func (k *cluster) testQuorumOfGateways(t *testing.T) {
-	nodes := k.startQuorum(t, func(*rig.Broker) rig.Settings { return k.gatewaySettings() })
+	nodes := startQuorum(t, k.Brokers, func(*rig.Broker) rig.Settings { return k.gatewaySettings() })
 	w := workload{cluster: k, libraries: allLibraries(t), identities: []identity{withSCRAM.on("SECURE"), withOAuth, withCertificate}}
 	rig.Check(t, w.run(t, nodes[(awaitLeader(t, nodes)+1)%len(nodes)]))
 
@@ -115,7 +115,7 @@ func (k *cluster) testQuorumOfGateways(t *testing.T) {
 
 // testQuorumOfSidecars kills the leader, and starts it again after the election. The markers pass through all sidecars.
 func (k *cluster) testQuorumOfSidecars(t *testing.T) {
-	nodes := k.startQuorum(t, sidecarSettings)
+	nodes := startQuorum(t, k.Brokers, sidecarSettings)
 	w := workload{cluster: k, libraries: allLibraries(t), identities: sidecarIdentities}
 	rig.Check(t, w.run(t, nodes[(awaitLeader(t, nodes)+1)%len(nodes)]))
 

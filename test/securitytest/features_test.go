@@ -26,7 +26,7 @@ func TestLifeOfACluster(t *testing.T) {
 	k := newCluster(t, 3, rig.Settings{"broker.session.timeout.ms": "60000"})
 	k.Brokers[0].FormatFlags = append(k.Brokers[0].FormatFlags, "--release-version", "3.9")
 	k.start(t)
-	l := &life{t: t, cluster: k, nodes: k.startQuorum(t, func(b *rig.Broker) rig.Settings {
+	l := &life{t: t, cluster: k, nodes: startQuorum(t, k.Brokers, func(b *rig.Broker) rig.Settings {
 		return merge(sidecarSettings(b), rig.Settings{"broker.groups": "at-broker", "broker.transactional.ids": "at-broker"})
 	})}
 	l.input = l.newTopic("input")

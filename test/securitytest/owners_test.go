@@ -42,7 +42,7 @@ func TestOwnersInAQuorumOfSidecars(t *testing.T) {
 	k.createTopics(t, 1, commitTopic)
 	output := unique("output")
 	k.createTopics(t, outputPartitions, output)
-	nodes, alice := k.startQuorum(t, sidecarSettings), withPlain.on("SIDECAR")
+	nodes, alice := startQuorum(t, k.Brokers, sidecarSettings), withPlain.on("SIDECAR")
 	leader := nodes[awaitLeader(t, nodes)]
 	follower := nodes[(awaitLeader(t, nodes)+1)%len(nodes)]
 	cl := alice.client(t, follower.at)

@@ -20,6 +20,7 @@ import (
 
 // layout is a sidecar's view of which brokers have a sidecar. It stays empty in a gateway.
 type layout struct {
+	quorum         *quorumNode                    // nil if kcoord runs alone
 	facts          atomic.Pointer[sidecars.Facts] // nil until the broker has answered
 	hasDataBrokers atomic.Bool
 }
@@ -30,11 +31,14 @@ const (
 	layoutPause = 30 * time.Second
 )
 
+func (s *server) isSidecar() bool { return !s.isEmbedded && !s.isGateway() && !s.config.WatchesOnly }
+
 // watchLayout keeps the layout up to date until the shutdown.
 func (s *server) watchLayout() {
-	if s.isEmbedded || s.isGateway() || s.config.WatchesOnly {
+	if !s.isSidecar() {
 		return
 	}
+	s.layout.quorum = s.quorum
 	ctx, cancel := context.WithCancel(context.Background())
 	sender, disconnect := s.upstream.Sender()
 	ended := make(chan struct{})
@@ -106,19 +110,19 @@ func (s *server) brokerValues() map[int32]map[string]string {
 	return s.brokers.Values
 }
 
-// HasDataBrokers tells package kafka whether followers relay. All nodes follow the leader's view, so that they name the same
-// coordinators. A leader of an older release cannot handle relayed requests.
-func (q *quorumNode) HasDataBrokers() bool {
-	if q.Role().Node != nil {
-		return q.s.layout.hasDataBrokers.Load()
+// HasDataBrokers implements relay.Layout. A follower has the leader's view, so that all nodes name the same coordinators. A
+// leader of an older release reports none, and could not handle relayed requests.
+func (l *layout) HasDataBrokers() bool {
+	if l.quorum == nil || l.quorum.Role().Node != nil {
+		return l.hasDataBrokers.Load()
 	}
-	i, _, ok := q.leadersInfo()
+	i, _, ok := l.quorum.leadersInfo()
 	return ok && i.HasDataBrokers
 }
 
-// HasSidecar tells package kafka whether clients may be sent to a broker's address.
-func (q *quorumNode) HasSidecar(broker int32) bool {
-	f := q.s.layout.facts.Load()
+// HasSidecar implements relay.Layout.
+func (l *layout) HasSidecar(broker int32) bool {
+	f := l.facts.Load()
 	return f != nil && f.HasSidecar(broker)
 }
 

@@ -207,6 +207,9 @@ func (s *server) newKafka() *kafka.Server {
 	if !s.isEmbedded {
 		o.Features = leadersGuard{s}
 	}
+	if s.isSidecar() {
+		o.Layout = &s.layout
+	}
 	if s.quorum != nil {
 		o.Quorum, o.Versions = s.quorum, s.quorum
 	} else {

@@ -1,0 +1,52 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+)
+
+// Admin clients send UpdateFeatures to the controller in Metadata, which is a random broker. Most brokers have no sidecar
+// beside coordinator brokers, so the request would miss kcoord's guard against downgrades. Therefore a sidecar names its
+// own broker to a client that asks only for the brokers.
+
+// brokersOnly replaces the line of Metadata in the dispatch table for such a request.
+var brokersOnly = &call.API{Key: kmsg.Metadata, Max: 13, Flexible: 9, Handle: onConn((*conn).nameOwnBrokerAsController)}
+
+// maxBrokersOnlyBytes is enough for the fields of a Metadata request without topics.
+const maxBrokersOnlyBytes = 16
+
+// isBrokersOnly reports whether a request of n bytes is for brokersOnly.
+func (c *conn) isBrokersOnly(a *call.API, h *wire.Header, n int) (bool, error) {
+	if a.Key != kmsg.Metadata || h.Version < 4 || n > min(h.Size+maxBrokersOnlyBytes, freeElements) || !c.srv.hasDataBrokers() {
+		return false, nil
+	}
+	header := *h
+	b, err := c.gather(a, &header, n)
+	if err != nil {
+		return false, err
+	}
+	req := &kmsg.MetadataRequest{Version: h.Version}
+	return req.ReadFrom(b[header.Size:n]) == nil && req.Topics != nil && len(req.Topics) == 0, nil
+}
+
+func (c *conn) nameOwnBrokerAsController(k *call.Call, body []byte) error {
+	req := &kmsg.MetadataRequest{Version: k.Version}
+	if req.ReadFrom(body) != nil {
+		return wire.ErrMalformed
+	}
+	answer, err := c.AskBroker().Ask(req)
+	if err != nil {
+		return err
+	}
+	resp := answer.(*kmsg.MetadataResponse)
+	own, _ := c.srv.o.Upstream.Cluster()
+	for _, b := range resp.Brokers {
+		if b.NodeID == own.NodeID && resp.ControllerID >= 0 {
+			resp.ControllerID = own.NodeID
+		}
+	}
+	k.CompleteWith(resp)
+	return nil
+}

@@ -1,0 +1,60 @@
+//go:build kafka && full
+
+package securitytest
+
+import (
+	"testing"
+
+	"github.com/kcoord/kcoord/test/freeport"
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+// TestCoordinatorBrokers lets the brokers log in to each other through the sidecars, which also serve the clients.
+func TestCoordinatorBrokers(t *testing.T) {
+	for name, between := range map[string]rig.Settings{
+		"SASL between brokers": {
+			"inter.broker.listener.name": "SECURE", "sasl.mechanism.inter.broker.protocol": "OAUTHBEARER", // as the user admin
+		},
+		"mutual TLS between brokers": {"inter.broker.listener.name": "TLS", "super.users": "User:admin;User:ANONYMOUS;User:server"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			k, data, nodes := startCoordinatorBrokers(t, between)
+			identities := []identity{withSCRAM.on("SECURE"), withCertificate}
+			w := workload{cluster: k, libraries: []library{java(t), librdkafka(t), franz}, identities: identities}
+			rig.Check(t, w.run(t, data))
+			w = workload{cluster: k, libraries: []library{franz}, identities: identities, protocol: rig.Consumer}
+			rig.Check(t, w.run(t, data))
+
+			leader := nodes[awaitLeader(t, nodes)]
+			k.transactAround(t, data, identities, func() {
+				leader.Kill()
+				leader.Start()
+			})
+			for _, n := range nodes {
+				k.checkRightsApply(t, n, identities)
+			}
+		})
+	}
+}
+
+// startCoordinatorBrokers starts a data broker and two coordinator brokers. The result data has the addresses of the data
+// broker, and the admin API of a sidecar.
+func startCoordinatorBrokers(t *testing.T, settings rig.Settings) (k *cluster, data *node, nodes []*node) {
+	k = newCluster(t, 3, merge(settings, rig.Settings{"transaction.partition.verification.enable": "true", "broker.session.timeout.ms": "60000"}))
+	split := &rig.Split{Brokers: k.Brokers, Data: k.Brokers[:1], Coordinators: k.Brokers[1:]}
+	for _, b := range split.Coordinators {
+		b.Listeners()["SECURE"].Advertised, b.Listeners()["TLS"].Advertised = freeport.Address(), freeport.Address()
+	}
+	k.start(t)
+	k.Grant(t, "kcoord", moveRights...)
+	nodes = startQuorum(t, split.Coordinators, func(b *rig.Broker) rig.Settings {
+		at := addresses{"SECURE": b.Listeners()["SECURE"].Advertised, "TLS": b.Listeners()["TLS"].Advertised}
+		return merge(account(addressesOf(b), withSCRAM.on("SECURE").as("kcoord")), listeners(addressesOf(b), at))
+	})
+	split.PlaceTopics()
+	split.Cordon()
+	for _, n := range nodes {
+		rig.Await(t, n.String()+" to recognize the layout", n.HasDataBrokers)
+	}
+	return k, &node{Node: nodes[0].Node, at: k.at}, nodes
+}
