@@ -129,7 +129,6 @@ func (c *conn) Abort(err error) { c.close(err) }
 
 // serve reads requests until the connection ends.
 func (c *conn) serve() error {
-	c.srv.m.connected()
 	c.numberAtLeader()
 	defer c.relaying.close()
 	if err := c.secure(); err != nil {

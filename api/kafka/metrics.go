@@ -127,7 +127,6 @@ func (m *metrics) connected() { m.accepted.Inc(); m.open.Inc() }
 func (m *metrics) refused()   { m.over.Inc() }
 
 func (m *metrics) disconnected(err error) {
-	m.open.Dec()
 	for _, r := range []struct {
 		err    error
 		reason string
@@ -135,6 +134,7 @@ func (m *metrics) disconnected(err error) {
 		{wire.ErrMalformed, "malformed"}, {wire.ErrNegativeSize, "malformed"}, {wire.ErrTooLarge, "too_large"}, {wire.ErrMemory, "too_large"}, {errUnknownAPI, "unsupported"},
 		{errVersion, "unsupported"}, {errIdle, "idle"}, {proxy.ErrBroker, "upstream"}, {wire.ErrMismatch, "upstream"},
 		{panics.ErrRecovered, "panic"}, {errStale, "stale"}, {errRefused, "malformed"}, {errDenied, "denied"}, {errMisdirected, "misdirected"},
+		{errOtherSession, "relay"}, {errNotRelayed, "relay"},
 		{access.ErrAuthentication, "authentication"}, {access.ErrExpired, "expired"}, {access.ErrUndecided, "upstream"},
 	} {
 		if errors.Is(err, r.err) {

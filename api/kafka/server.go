@@ -232,6 +232,7 @@ func (s *Server) takeSocket(c *conn) error {
 	if !s.sockets.take() {
 		return errSockets
 	}
+	s.m.connected()
 	s.limited++
 	s.perIP[c.host]++
 	s.perListener[c.port.listener]++
@@ -240,6 +241,7 @@ func (s *Server) takeSocket(c *conn) error {
 
 // giveSockets undoes takeSocket, and releases the socket to the broker. REQUIRES mu.
 func (s *Server) giveSockets(c *conn) {
+	s.m.open.Dec()
 	s.limited--
 	if s.perListener[c.port.listener]--; s.perListener[c.port.listener] <= 0 {
 		delete(s.perListener, c.port.listener)

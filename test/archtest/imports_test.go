@@ -78,7 +78,7 @@ var rules = []rule{
 	},
 	{of: []string{"api/controller"}, only: []string{"api/audit", "api/internal/exchange", "api/kafka/access", "api/kafka/wire", "api/ssl", "internal/panics", "storage/quorum"}, why: "the quorum port works without a coordinator"},
 	{of: []string{"api/ssl"}, only: []string{"internal/nowait", "internal/strangers", "internal/textfile"}, why: "all listeners and clients share it"},
-	{of: []string{"api/leader"}, only: []string{"coordinator", "coordinator/group", "coordinator/txn", "internal/features", "internal/ownership", "internal/panics", "internal/wait"}, std: true, why: "a session needs only a connection and the coordinator's requests"},
+	{of: []string{"api/leader"}, only: []string{"coordinator", "coordinator/group", "coordinator/txn", "internal/features", "internal/ownership", "internal/panics", "internal/relay", "internal/wait"}, std: true, why: "a session needs only a connection and the coordinator's requests"},
 	{of: []string{"api/kafka/...", "coordinator/..."}, never: []string{"storage/quorum/...", "storage/raftlog", "api/controller", "api/leader"}, why: "only cmd/internal/server connects them to a quorum"},
 	{of: []string{"api/...", "coordinator/...", "storage/...", "cmd/internal/config", "cmd/internal/datafolder"}, never: []string{"cmd/internal/server"}, why: "the server puts the parts together"},
 	{of: []string{"api/clients"}, only: []string{}, std: true, why: "the Kafka listener and the admin API share it"},

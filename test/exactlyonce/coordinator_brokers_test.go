@@ -47,8 +47,8 @@ func TestCoordinatorBrokers(t *testing.T) {
 	step := func(name string, do func()) {
 		began := time.Now()
 		do()
+		t.Logf("%s (%s)", name, time.Since(began).Round(time.Second))
 		r.awaitCommits()
-		t.Logf("%s: all workers have committed after %s", name, time.Since(began).Round(time.Second))
 	}
 	r.copyDuring(strings.Split("java4,java3,franz,librdkafka", ","), "", func() {
 		plain := startPlainProducer(r)
@@ -99,8 +99,10 @@ func (r *run) awaitCommits() {
 	for _, w := range r.workers {
 		before = append(before, w.commits())
 	}
+	began := time.Now()
 	for i, w := range r.workers {
 		rig.Await(r.t, "two transactions of "+w.String(), func() bool { return w.commits() > before[i]+1 })
+		r.t.Logf("  %s has committed within %s", w, time.Since(began).Round(time.Second))
 	}
 }
 

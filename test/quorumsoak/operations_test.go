@@ -5,6 +5,7 @@ package quorumsoak
 import (
 	"context"
 	"flag"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -144,14 +145,15 @@ func (o *operations) admin(args ...string) (out string) {
 	return out
 }
 
-// awaitAnyLeader asks all nodes at once, because a paused one does not answer.
+// awaitAnyLeader asks all nodes at once, because a paused one does not answer. It tries several groups, because the leader
+// cannot look up a group at a broker whose sidecar is down.
 func (o *operations) awaitAnyLeader() {
 	ctx, found := context.WithCancel(o.t.Context())
 	defer found()
 	for _, p := range o.pools {
 		o.running.Go(func() {
-			for sleep(ctx, 50*time.Millisecond) {
-				if _, err := p.fetch("unknown", 1); err == nil {
+			for i := 0; sleep(ctx, 50*time.Millisecond); i++ {
+				if _, err := p.fetch(fmt.Sprint("unknown-", i%3), 1); err == nil {
 					found()
 				}
 			}
