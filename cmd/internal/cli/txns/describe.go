@@ -74,9 +74,9 @@ func describeTransaction(a *cli.AdminFlags, x *adminpb.DescribedTransaction) err
 		line("producer", formatProducer(x.GetProducerId(), x.GetProducerEpoch()))
 	}
 	if x.OwnerClientId != nil {
-		line("owner", fmt.Sprintf("client %s at %s, last request %s", x.GetOwnerClientId(), x.GetOwnerHost(), cli.FormatTime(x.GetHeardMs())))
+		line("used by", fmt.Sprintf("client %s at %s, last request %s", x.GetOwnerClientId(), x.GetOwnerHost(), cli.FormatTime(x.GetHeardMs())))
 	} else {
-		line("owner", "no request since kcoord started")
+		line("used by", "no request since kcoord started")
 	}
 	if x.StartedMs != nil {
 		line("since", cli.FormatTime(x.GetStartedMs()))

@@ -56,7 +56,7 @@ func otherSide(ev *adminpb.TransactionEvent) string {
 	}
 	role := "fenced"
 	if ev.GetRule() == "refused" {
-		role = "owner"
+		role = "used by"
 	}
 	return fmt.Sprintf("%s: %s", role, txn.Client{ID: ev.GetOtherClientId(), Host: ev.GetOtherClientHost(), Principal: ev.GetOtherPrincipal()}.Words())
 }
