@@ -47,6 +47,15 @@ groups:
           summary: "{{ $value }} groups of {{ $labels.instance }} are also used directly at the broker."
           description: Records may be processed twice, and these groups are not mirrored. `kcoord groups list` marks them and says what to do. Point their clients at kcoord.
 
+      - alert: KcoordReplicasWithoutSidecar
+        expr: kcoord_replicas_without_sidecar > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} sees {{ $value }} brokers that have a replica of __consumer_offsets or __transaction_state, but no sidecar."
+          description: Such a broker can become the coordinator, with older offsets and without kcoord's transactions. `kcoord check` names the brokers, and prints the commands that move the replicas. See https://github.com/kcoord/kcoord/blob/main/docs/sidecar.md
+
       - alert: KcoordMirrorOld
         expr: kcoord_mirror_age_seconds > 60
         for: 5m
