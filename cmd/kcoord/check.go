@@ -47,8 +47,8 @@ func (c *checkCommand) Run(ctx context.Context) error {
 	fails := 0
 	for _, f := range found {
 		lines := strings.Split(cli.WrapText(table.Plain(f.Text), 74), "\n")
-		if f.Command != "" { // on one line, so that it can be copied
-			lines = append(lines, "  "+table.Plain(f.Command))
+		for line := range strings.Lines(f.Settings + f.Command) { // not wrapped, so that it can be copied
+			lines = append(lines, "  "+table.Plain(strings.TrimSuffix(line, "\n")))
 		}
 		fmt.Printf("%s  %s\n", style.Paint(levelColors[f.Level], fmt.Sprintf("%-4s", f.Level)), strings.Join(lines, "\n      "))
 		if f.Level == check.Fail {

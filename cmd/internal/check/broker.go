@@ -38,7 +38,8 @@ func (c *checker) settings(ctx context.Context) {
 	}
 	if err != nil {
 		c.add(Warn, "The broker's settings cannot be read (%s), so kcoord cannot tell whether its limits and retention times are stricter than the broker's. "+
-			"Pass the broker's server.properties to kcoord serve with --properties. Make sure yourself that transaction.partition.verification.enable is false. This check needs DescribeConfigs on the cluster.", ShortError(err))
+			"Pass the broker's server.properties to kcoord serve with --properties. Make sure yourself that %s is %s. This check needs DescribeConfigs on the cluster.",
+			ShortError(err), verificationKey, c.layout.verification())
 		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			c.mayAllowEveryone = true
 			c.addGrant("DescribeConfigs", onCluster)
@@ -52,11 +53,14 @@ func (c *checker) settings(ctx context.Context) {
 		}
 	}
 	c.hasAuthorizer = values["authorizer.class.name"] != ""
-	switch v, has := values["transaction.partition.verification.enable"]; {
+	switch v, has := values[verificationKey]; {
+	case c.layout == coordinatorBrokers: // it has a check for all brokers
 	case !has:
 		c.add(OK, "The broker does not verify the partitions of transactions (Kafka before 3.6).")
 	case v == "false":
 		c.add(OK, "transaction.partition.verification.enable is false.")
+	case c.layout == undecided:
+		c.add(Warn, "%s is %s. Before transactions go through kcoord, it must be %s.", verificationKey, v, c.layout.verification())
 	default:
 		c.add(Warn, "transaction.partition.verification.enable is %s: the broker would ask its own coordinator about transactions that kcoord coordinates, and refuse their records. Set it to false before transactions go through kcoord.", v)
 	}
@@ -106,7 +110,10 @@ func (c *checker) differences(ctx context.Context, own map[string]string) {
 	}
 }
 
-const shardsKey = "offsets.topic.num.partitions"
+const (
+	shardsKey       = "offsets.topic.num.partitions"
+	verificationKey = "transaction.partition.verification.enable"
+)
 
 // valuesOf returns the settings that a broker does not hide.
 func valuesOf(of kadm.ResourceConfig) map[string]string {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -32,7 +33,10 @@ const (
 type Finding struct {
 	Level   Level
 	Text    string
-	Command string // a shell command that fixes the problem, or empty
+	Command string // the shell commands that fix the problem, one on each line, or empty
+	// Settings has lines for settings files that fix the problem, or is empty. A comment names each file, and each line
+	// ends with a newline.
+	Settings string
 }
 
 // checker collects findings.
@@ -50,6 +54,9 @@ type checker struct {
 	hasAuthorizer bool
 	// mayAllowEveryone is false if the broker's settings rule out allow.everyone.if.no.acl.found=true.
 	mayAllowEveryone bool
+
+	fronts []front // the listeners of a sidecar at whose upstream the check could log in
+	layout layout
 }
 
 // add adds a finding, unless another listener with the same settings has already caused it.
@@ -57,6 +64,11 @@ func (c *checker) add(l Level, format string, args ...any) {
 	if f := (Finding{Level: l, Text: fmt.Sprintf(format, args...)}); !slices.Contains(c.found, f) {
 		c.found = append(c.found, f)
 	}
+}
+
+// addCommands adds commands to the latest finding.
+func (c *checker) addCommands(commands ...string) {
+	c.found[len(c.found)-1].Command = strings.Join(commands, "\n")
 }
 
 // All runs all checks for the planned settings. Their order is the order in which failures should be fixed. The
@@ -84,6 +96,7 @@ func All(ctx context.Context, planned config.Config, cluster string) []Finding {
 	for _, l := range planned.Listeners {
 		c.listener(ctx, l)
 	}
+	c.sidecars(ctx)
 	c.run(ctx, c.nodeID, c.settings, c.limits, c.rights, c.owners, c.polls, c.groupSettings, c.groups, c.authorizer, c.clock)
 	return c.found
 }

@@ -35,6 +35,11 @@ func startBroker(t *testing.T, opts ...kfake.Opt) *kfake.Cluster {
 // run runs all checks with settings of the form KEY=VALUE.
 func run(t *testing.T, settings ...string) []Finding {
 	t.Helper()
+	return All(t.Context(), load(t, settings...), "")
+}
+
+func load(t *testing.T, settings ...string) config.Config {
+	t.Helper()
 	var sources config.Sources
 	for _, s := range settings {
 		key, value, _ := strings.Cut(s, "=")
@@ -44,7 +49,7 @@ func run(t *testing.T, settings ...string) []Finding {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return All(t.Context(), planned, "")
+	return planned
 }
 
 // expect checks that one of the findings has this level and contains this text.

@@ -58,25 +58,37 @@ func (c *checker) adminAPI() {
 
 // instanceAt returns the instance of the kcoord on an address, or "" if there is none.
 func instanceAt(ctx context.Context, address string, u config.Upstream) string {
+	return probe(ctx, address, u).instance
+}
+
+// answer tells who responds on an address.
+type answer struct {
+	instance string // empty unless it is a kcoord
+	err      error  // nil if a broker or a kcoord responds
+}
+
+func (a answer) isKcoord() bool { return a.instance != "" }
+
+func probe(ctx context.Context, address string, u config.Upstream) (a answer) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	nc, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
 	if err != nil {
-		return ""
+		return answer{err: err}
 	}
 	defer nc.Close()
 	if u.Protocol.HasTLS() {
 		stores, err := ssl.Open(u.SSL)
 		if err != nil {
-			return ""
+			return answer{err: err}
 		}
 		// The certificate need not name the address on which kcoord listens. No secret is sent.
 		unverified := stores.ClientConfig(address)
 		unverified.InsecureSkipVerify, unverified.VerifyConnection = true, nil
 		nc = tls.Client(nc, unverified)
 	}
-	instance, _ := upstream.Instance(ctx, nc) // empty after an error
-	return instance
+	a.instance, a.err = upstream.Instance(ctx, nc)
+	return a
 }
 
 // listener checks the brokers' listener behind one of kcoord's.
@@ -98,7 +110,7 @@ func (c *checker) listener(ctx context.Context, l config.Listener) {
 		c.clientCertificates(ctx, l, conn.Addr, a)
 	}
 	if l.GatewayListen.Empty() {
-		c.advertised(ctx, l, conn.Metadata.Brokers)
+		c.fronts = append(c.fronts, front{l, conn.Metadata.Brokers})
 	}
 }
 
@@ -134,6 +146,8 @@ func (c *checker) advertised(ctx context.Context, l config.Listener, brokers []k
 		strings.Join(at, ", "), advertisedBy(l))
 }
 
+const notOneQuorum = "The sidecars of the brokers are not nodes of one quorum, so each has its own groups. Format their data folders with kcoord storage format and the same --cluster-id."
+
 // otherSidecars checks that all other brokers have a sidecar, and that the sidecars are one quorum.
 func (c *checker) otherSidecars(ctx context.Context, l config.Listener, brokers []kmsg.MetadataResponseBroker) {
 	if len(brokers) == 1 {
@@ -152,7 +166,9 @@ func (c *checker) otherSidecars(ctx context.Context, l config.Listener, brokers 
 	}
 	switch {
 	case !isOneQuorum:
-		c.add(Fail, "The sidecars of the brokers are not nodes of one quorum, so each has its own groups. Format their data folders with kcoord storage format and the same --cluster-id.")
+		c.add(Fail, notOneQuorum)
+	case len(without) > 0 && c.layout == undecided:
+		c.add(Warn, "No kcoord responds at the addresses of these brokers: %s. %s", firstNames(without), twoLayouts)
 	case len(without) > 0:
 		c.add(Warn, "No kcoord responds at the addresses of these brokers: %s. Give each broker a sidecar of the same quorum before clients connect.", firstNames(without))
 	default:
@@ -165,18 +181,23 @@ func (c *checker) markersThrough(ctx context.Context, l config.Listener, sidecar
 	if shared, ok := account.SharedListener(c.config); !ok || shared.Name != l.Name {
 		return
 	}
-	const advice = "Set upstream.bootstrap.servers to a listener on which the brokers advertise their own addresses"
+	const ownAddresses = "Set upstream.bootstrap.servers to a listener on which the brokers advertise their own addresses"
+	toConnect, toKeepPrincipal := ownAddresses+", or correct upstream.ssl.*", ownAddresses
+	if c.layout == coordinatorBrokers {
+		toConnect = "Let upstream.ssl.truststore.* trust the sidecars, and let the sidecars trust the account's certificate"
+		toKeepPrincipal = "Give each sidecar ssl.client.auth=required and upstream.issuer.ssl.keystore.location"
+	}
 	var conn *upstream.Conn
 	a, err := account.Open(account.ThroughSidecar(c.config.Account, l), ssl.Open)
 	if err == nil {
 		conn, err = upstream.Connect(ctx, sidecar, a)
 	}
 	if err != nil {
-		c.add(Fail, "kcoord cannot send transaction markers through the sidecar on %s: %s. %s, or correct upstream.ssl.*.", sidecar, ShortError(err), advice)
+		c.add(Fail, "kcoord cannot send transaction markers through the sidecar on %s: %s. %s.", sidecar, ShortError(err), toConnect)
 		return
 	}
 	defer conn.Close()
 	if principal := principalOf(conn); principal != c.principal {
-		c.add(Warn, "Through the sidecar on %s, kcoord's account is %s instead of %s, so its transaction markers may be refused. %s.", sidecar, principal, c.principal, advice)
+		c.add(Warn, "Through the sidecar on %s, kcoord's account is %s instead of %s, so its transaction markers may be refused. %s.", sidecar, principal, c.principal, toKeepPrincipal)
 	}
 }

@@ -1,0 +1,133 @@
+package check
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+)
+
+// coordinatorBrokers checks the layout in which only a few brokers have a sidecar.
+func (c *checker) coordinatorBrokers(ctx context.Context, s *survey) {
+	coordinators := s.brokers.where(hasSidecar)
+	c.add(OK, "The cluster has coordinator brokers (%s). Only they need a sidecar.", coordinators)
+	before := len(c.found)
+	c.ownListeners(ctx, s.own)
+	areRunning := c.sidecarsRun(s)
+	c.oneQuorum(s.own, coordinators)
+	c.brokerListeners(ctx, s)
+	// The groups and transactions would stop, or have two coordinators, if the topics moved to unfinished sidecars.
+	isReady := areRunning && !slices.ContainsFunc(c.found[before:], func(f Finding) bool { return f.Level == Fail })
+	c.run(ctx, func(ctx context.Context) { c.placement(ctx, s, isReady) })
+	c.userPartitions(s)
+	c.verification(s.brokers.except(isDown))
+	if both := coordinators.where(isController); both != nil {
+		c.add(Warn, "These coordinator brokers are also controllers: %s. A coordinator broker is stopped when its sidecar stays down, "+
+			"and the cluster then loses a controller. Use brokers with process.roles=broker.", both)
+	}
+}
+
+func isController(b *broker) bool { return strings.Contains(b.settings["process.roles"], "controller") }
+
+// ownListeners checks that the broker advertises each listener of this sidecar.
+func (c *checker) ownListeners(ctx context.Context, own *broker) {
+	for _, l := range c.config.Listeners {
+		isAdvertised := false
+		if i := slices.IndexFunc(c.fronts, func(f front) bool { return f.Name == l.Name }); i >= 0 {
+			id, ok := c.fronts[i].own()
+			isAdvertised = ok && id == own.id
+			c.markersThroughAll(ctx, c.fronts[i])
+		} else if !hasSettings(own) {
+			continue // brokerListeners reports this
+		} else {
+			for _, address := range own.listeners().Advertised {
+				isAdvertised = isAdvertised || address == advertisedBy(l)
+			}
+		}
+		if isAdvertised {
+			c.add(OK, "Broker %d advertises kcoord's address, %s.", own.id, advertisedBy(l))
+		} else {
+			c.add(Fail, "Broker %d does not advertise kcoord's listener %s. In the broker's advertised.listeners, give its listener on %s the address %s, and restart the broker.",
+				own.id, l.Name, l.Upstream.Servers[0], advertisedBy(l))
+		}
+	}
+}
+
+func (c *checker) markersThroughAll(ctx context.Context, f front) {
+	for i, a := range f.probeAll(ctx) {
+		if a.isKcoord() {
+			c.markersThrough(ctx, f.Listener, addressOf(f.brokers[i]))
+		}
+	}
+}
+
+// sidecarsRun reports whether the sidecars of all brokers that may be coordinator brokers respond.
+func (c *checker) sidecarsRun(s *survey) bool {
+	if !s.own.answer.isKcoord() {
+		c.add(Warn, "This sidecar does not respond at the addresses that broker %d advertises, so clients and brokers cannot reach that broker. Start it with kcoord serve.", s.own.id)
+	}
+	silent := s.brokers.where(isSilent)
+	if silent != nil {
+		c.add(Warn, "Nothing responds at the addresses of these brokers, so kcoord cannot tell whether they are coordinator brokers: %s. "+
+			"Start their sidecars, or let this machine reach them.", silent)
+	}
+	return s.own.answer.isKcoord() && silent.except(hasUserPartitions) == nil
+}
+
+func (c *checker) oneQuorum(own *broker, coordinators brokers) {
+	if len(coordinators) == 1 {
+		return
+	}
+	running := coordinators.where(func(b *broker) bool { return b.answer.isKcoord() })
+	first := running[0].answer.instance
+	switch {
+	case !strings.HasPrefix(first, upstream.QuorumPrefix), running.any(func(b *broker) bool { return b.answer.instance != first }):
+		c.add(Fail, notOneQuorum)
+	case own.answer.isKcoord():
+		c.add(OK, "The sidecars of the coordinator brokers are nodes of one quorum.")
+	case c.config.Quorum.Listen == "":
+		c.add(Fail, "The other sidecars are a quorum, but this one would run alone, with its own groups. Set quorum.listen, and format its data folder with their --cluster-id.")
+	}
+}
+
+func (c *checker) userPartitions(s *survey) {
+	if with := s.brokers.where(hasSidecar).where(hasUserPartitions); with != nil {
+		var topics []string
+		for _, b := range with {
+			topics = append(topics, b.userTopics...)
+		}
+		slices.Sort(topics)
+		c.add(Warn, "Some coordinator brokers (%s) have partitions of other topics: %s. Their records pass through kcoord, and stop with it. Reassign them to the data brokers.",
+			with, firstNames(slices.Compact(topics)))
+		return
+	}
+	const unknown = "kcoord cannot tell whether the coordinator brokers have user partitions"
+	switch sees, err := DescribeTopics.cover(c.conn); {
+	case s.topicsErr != nil:
+		c.add(Warn, "%s: %s. Run this check again.", unknown, ShortError(s.topicsErr))
+	case err != nil || !sees.HasDefault || sees.Exceptions != nil:
+		c.add(Warn, "%s. This check needs Describe on all topics.", unknown)
+	default:
+		c.add(OK, "The coordinator brokers have no user partitions that kcoord's account sees.")
+	}
+}
+
+// verification checks that the brokers ask kcoord about transactions. kcoord does not see their records.
+func (c *checker) verification(live brokers) {
+	known := live.where(hasSettings)
+	off := known.where(func(b *broker) bool { return b.settings[verificationKey] == "false" })
+	old := known.where(func(b *broker) bool { return b.settings[verificationKey] == "" })
+	const risk = "so a late record can leave a hanging transaction"
+	if off != nil {
+		c.add(Warn, "%s is false on some brokers (%s), %s. With coordinator brokers, set it to true on all brokers.", verificationKey, off, risk)
+	}
+	if old != nil {
+		c.add(Warn, "Some brokers (%s) cannot verify the partitions of transactions, %s. Upgrade them to Kafka 3.6 or later.", old, risk)
+	}
+	if unknown := live.except(hasSettings); unknown != nil {
+		c.add(Warn, "kcoord cannot tell whether %s is true on some brokers (%s), because their settings cannot be read.", verificationKey, unknown)
+	} else if off == nil && old == nil {
+		c.add(OK, "%s is true on all brokers, as coordinator brokers need.", verificationKey)
+	}
+}

@@ -1,0 +1,203 @@
+package check
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/sidecars"
+	"github.com/kcoord/kcoord/metadataversion"
+	"github.com/kcoord/kcoord/test/freeport"
+)
+
+// What responds at an advertised address. Any other value is the instance of a sidecar.
+const (
+	itself  = ""
+	nothing = "nothing"
+)
+
+const inQuorum = upstream.QuorumPrefix + "a"
+
+// fakeBroker has the listeners PLAINTEXT, for clients, and BROKERS.
+type fakeBroker struct {
+	client, between string            // what responds on these listeners
+	settings        map[string]string // nil if the broker refuses to show them
+}
+
+// fakeCluster describes a cluster. The checked sidecar belongs to broker 3.
+type fakeCluster struct {
+	brokers  map[int32]*fakeBroker // those that are up
+	topics   map[string][][]int32  // the replicas of each partition
+	hidden   string                // a topic that the account may not describe
+	removing []int32               // the brokers from which reassignments remove replicas
+	minISR   string                // of all topics; empty if the account may not read it
+	version  metadataversion.Version
+
+	kcoord          []string // more settings
+	lacksOwnBetween bool     // kcoord's settings have no listener BROKERS
+
+	advertised map[string]map[int32]string // by listener
+}
+
+// finishedCluster has the data brokers 1 and 2, and the coordinator brokers 3 and 4.
+func finishedCluster() *fakeCluster {
+	f := &fakeCluster{
+		brokers: map[int32]*fakeBroker{1: {}, 2: {}, 3: {client: inQuorum, between: inQuorum}, 4: {client: inQuorum, between: inQuorum}},
+		topics:  map[string][][]int32{"orders": {{1, 2}}},
+		minISR:  "1", version: metadataversion.V4_3_IV0,
+	}
+	f.place([]int32{3, 4}, []int32{4, 3})
+	for _, b := range f.brokers {
+		b.settings = map[string]string{
+			"inter.broker.listener.name": "BROKERS", "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "process.roles": "broker",
+			verificationKey: "true", "broker.heartbeat.interval.ms": "2000", "log.dirs": "/a,/b", minISRKey: "1",
+			"offsets.topic.num.partitions": "3", "offsets.topic.replication.factor": "2", "offsets.topic.segment.bytes": "1000",
+			"transaction.state.log.num.partitions": "2", "transaction.state.log.replication.factor": "3", "transaction.state.log.segment.bytes": "2000",
+			"transaction.state.log.min.isr": "2",
+		}
+	}
+	f.set(cordonKey, "*", 3, 4)
+	return f
+}
+
+// place gives both internal topics the same replicas.
+func (f *fakeCluster) place(partitions ...[]int32) {
+	f.topics[sidecars.OffsetsTopic], f.topics[sidecars.TransactionsTopic] = partitions, partitions
+}
+
+func (f *fakeCluster) set(key, value string, ids ...int32) {
+	for _, id := range ids {
+		f.brokers[id].settings[key] = value
+	}
+}
+
+// check starts the cluster and runs all checks.
+func (f *fakeCluster) check(t *testing.T) []Finding {
+	t.Helper()
+	servers := map[*kfake.Cluster][2]string{} // the listener and the instance
+	listen := func(listener, instance string) string {
+		if instance == nothing {
+			return freeport.Address()
+		}
+		server := startBroker(t)
+		servers[server] = [2]string{listener, instance}
+		return server.ListenAddrs()[0]
+	}
+	f.advertised = map[string]map[int32]string{"PLAINTEXT": {}, "BROKERS": {}}
+	for id, b := range f.brokers {
+		f.advertised["PLAINTEXT"][id], f.advertised["BROKERS"][id] = listen("PLAINTEXT", b.client), listen("BROKERS", b.between)
+	}
+	client, between := f.advertised["PLAINTEXT"][3], f.advertised["BROKERS"][3]
+	if f.brokers[3].client == itself {
+		client = freeport.Address()
+	}
+	if f.brokers[3].between == itself {
+		between = freeport.Address()
+	}
+	settings := []string{"upstream=" + listen("PLAINTEXT", itself), "listeners=PLAINTEXT://" + client}
+	if !f.lacksOwnBetween {
+		settings[1] += ",BROKERS://" + between
+		settings = append(settings, "listener.security.protocol.map=BROKERS:PLAINTEXT", "listener.name.brokers.upstream="+listen("BROKERS", itself))
+	}
+	for server, as := range servers {
+		f.serve(t, server, as[0], as[1])
+	}
+	return run(t, append(settings, f.kcoord...)...)
+}
+
+func (f *fakeCluster) serve(t *testing.T, server *kfake.Cluster, listener, instance string) {
+	conn, err := upstream.Connect(t.Context(), server.ListenAddrs()[0], upstream.Account{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn.Close()
+	server.Control(func(r kmsg.Request) (kmsg.Response, error, bool) {
+		server.KeepControl()
+		switch resp := r.ResponseKind().(type) {
+		case *kmsg.ApiVersionsResponse:
+			resp.ApiKeys = conn.Versions.ApiKeys
+			resp.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{{Name: "metadata.version", MaxVersionLevel: f.version.Level()}}
+			upstream.SetInstance(resp, instance)
+			return resp, nil, true
+		case *kmsg.MetadataResponse:
+			return resp, nil, f.metadata(r.(*kmsg.MetadataRequest), resp, listener)
+		case *kmsg.DescribeConfigsResponse:
+			for _, of := range r.(*kmsg.DescribeConfigsRequest).Resources {
+				resp.Resources = append(resp.Resources, f.configs(of))
+			}
+			return resp, nil, true
+		case *kmsg.ListPartitionReassignmentsResponse:
+			topic := kmsg.ListPartitionReassignmentsResponseTopic{Topic: r.(*kmsg.ListPartitionReassignmentsRequest).Topics[0].Topic}
+			for p, replicas := range f.topics[topic.Topic] {
+				topic.Partitions = append(topic.Partitions, kmsg.ListPartitionReassignmentsResponseTopicPartition{Partition: int32(p), Replicas: replicas, RemovingReplicas: f.removing})
+			}
+			resp.Topics = append(resp.Topics, topic)
+			return resp, nil, true
+		}
+		return nil, nil, false
+	})
+}
+
+func (f *fakeCluster) metadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse, listener string) bool {
+	resp.ClusterID, resp.ControllerID = new("fake"), 3
+	for _, id := range slices.Sorted(maps.Keys(f.brokers)) {
+		at := netip.MustParseAddrPort(f.advertised[listener][id])
+		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: id, Host: at.Addr().String(), Port: int32(at.Port())})
+	}
+	var names []string
+	for _, t := range req.Topics {
+		names = append(names, *t.Topic)
+	}
+	if req.Topics == nil {
+		names = slices.DeleteFunc(slices.Collect(maps.Keys(f.topics)), func(name string) bool { return name == f.hidden })
+	}
+	for _, name := range names {
+		t := kmsg.MetadataResponseTopic{Topic: &name}
+		switch {
+		case name == f.hidden:
+			t.ErrorCode = kerr.TopicAuthorizationFailed.Code
+		case f.topics[name] == nil:
+			t.ErrorCode = kerr.UnknownTopicOrPartition.Code
+		default:
+			for p, replicas := range f.topics[name] {
+				t.Partitions = append(t.Partitions, kmsg.MetadataResponseTopicPartition{Partition: int32(p), Leader: replicas[0], Replicas: replicas})
+			}
+		}
+		resp.Topics = append(resp.Topics, t)
+	}
+	return true
+}
+
+func (f *fakeCluster) configs(of kmsg.DescribeConfigsRequestResource) kmsg.DescribeConfigsResponseResource {
+	one := kmsg.DescribeConfigsResponseResource{ResourceType: of.ResourceType, ResourceName: of.ResourceName}
+	values := map[string]string{}
+	switch id, _ := strconv.Atoi(of.ResourceName); {
+	case of.ResourceType == kmsg.ConfigResourceTypeTopic && f.minISR == "":
+		one.ErrorCode = kerr.TopicAuthorizationFailed.Code
+	case of.ResourceType != kmsg.ConfigResourceTypeBroker:
+		values[minISRKey] = f.minISR
+	case f.brokers[int32(id)].settings == nil:
+		one.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+	default:
+		values["advertised.listeners"] = fmt.Sprintf("PLAINTEXT://%s,BROKERS://%s", f.advertised["PLAINTEXT"][int32(id)], f.advertised["BROKERS"][int32(id)])
+		for key, value := range f.brokers[int32(id)].settings {
+			if strings.HasPrefix(value, "+") { // more entries for a list
+				value = values[key] + "," + value[1:]
+			}
+			values[key] = value
+		}
+	}
+	for key, value := range values {
+		one.Configs = append(one.Configs, kmsg.DescribeConfigsResponseResourceConfig{Name: key, Value: &value})
+	}
+	return one
+}
