@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -13,7 +14,8 @@ func (c *checker) coordinatorBrokers(ctx context.Context, s *survey) {
 	coordinators := s.brokers.where(hasSidecar)
 	c.add(OK, "The cluster has coordinator brokers (%s). Only they need a sidecar.", coordinators)
 	before := len(c.found)
-	c.ownListeners(ctx, s.own)
+	c.ownListeners(s.own)
+	c.markersThroughSidecars(ctx)
 	areRunning := c.sidecarsRun(s)
 	c.oneQuorum(s.own, coordinators)
 	c.brokerListeners(ctx, s)
@@ -31,19 +33,14 @@ func (c *checker) coordinatorBrokers(ctx context.Context, s *survey) {
 func isController(b *broker) bool { return strings.Contains(b.settings["process.roles"], "controller") }
 
 // ownListeners checks that the broker advertises each listener of this sidecar.
-func (c *checker) ownListeners(ctx context.Context, own *broker) {
+func (c *checker) ownListeners(own *broker) {
 	for _, l := range c.config.Listeners {
-		isAdvertised := false
+		isAdvertised := slices.Contains(slices.Collect(maps.Values(own.listeners().Advertised)), advertisedBy(l))
 		if i := slices.IndexFunc(c.fronts, func(f front) bool { return f.Name == l.Name }); i >= 0 {
-			id, ok := c.fronts[i].own()
+			id, ok := c.fronts[i].own() // this also shows that the upstream is the right listener
 			isAdvertised = ok && id == own.id
-			c.markersThroughAll(ctx, c.fronts[i])
 		} else if !hasSettings(own) {
 			continue // brokerListeners reports this
-		} else {
-			for _, address := range own.listeners().Advertised {
-				isAdvertised = isAdvertised || address == advertisedBy(l)
-			}
 		}
 		if isAdvertised {
 			c.add(OK, "Broker %d advertises kcoord's address, %s.", own.id, advertisedBy(l))
@@ -54,10 +51,13 @@ func (c *checker) ownListeners(ctx context.Context, own *broker) {
 	}
 }
 
-func (c *checker) markersThroughAll(ctx context.Context, f front) {
-	for i, a := range f.probeAll(ctx) {
-		if a.isKcoord() {
-			c.markersThrough(ctx, f.Listener, addressOf(f.brokers[i]))
+// markersThroughSidecars calls markersThrough for each sidecar that runs.
+func (c *checker) markersThroughSidecars(ctx context.Context) {
+	for _, f := range c.fronts {
+		for i, a := range f.probeAll(ctx) {
+			if a.isKcoord() {
+				c.markersThrough(ctx, f.Listener, addressOf(f.brokers[i]))
+			}
 		}
 	}
 }

@@ -145,7 +145,8 @@ func (c *checker) interBrokerSecurity(s *survey, l config.Listener, name string)
 	clientAuth := cmp.Or(peer.settings["listener.name."+strings.ToLower(name)+".ssl.client.auth"], peer.settings["ssl.client.auth"], "none")
 	switch {
 	case protocol != l.Protocol:
-		c.add(Fail, "The brokers use %s among themselves, but kcoord's listener %s has %s. Set %[2]s:%[1]s in kcoord's listener.security.protocol.map.", protocol, l.Name, l.Protocol)
+		c.add(Fail, "The brokers use %s among themselves, but kcoord's listener %s has %s. "+
+			"Set %[2]s:%[1]s in kcoord's listener.security.protocol.map, and %[4]supstream.security.protocol=%[1]s.", protocol, l.Name, l.Protocol, l.Prefix())
 		return
 	case protocol == config.SSL && !strings.EqualFold(clientAuth, "none") && (!l.SSL.ChecksClients() || !l.Upstream.Issuer.HasKeystore()):
 		c.add(Fail, "The brokers identify each other by certificates, but kcoord's listener %s does not pass their subjects on. "+

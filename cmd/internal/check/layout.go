@@ -38,8 +38,11 @@ func (c *checker) sidecars(ctx context.Context) {
 		c.layout, c.node = coordinatorBrokers, s.own.id
 		c.coordinatorBrokers(ctx, s)
 		return
-	case s != nil && s.brokers.any(isDataBroker), s == nil && c.fronts != nil && len(c.conn.Metadata.Brokers) > 1:
+	case s != nil && s.brokers.any(isDataBroker), s == nil && c.config.GatewayListen.Empty() && len(c.conn.Metadata.Brokers) > 1:
 		c.layout = undecided
+	}
+	if c.layout == undecided && c.fronts == nil {
+		c.add(Warn, "kcoord cannot tell which brokers have a sidecar, and whether all replicas of %s have one. This check needs a login at the upstream of a listener.", bothTopics)
 	}
 	for _, f := range c.fronts {
 		c.advertised(ctx, f.Listener, f.brokers)
@@ -48,7 +51,7 @@ func (c *checker) sidecars(ctx context.Context) {
 		return
 	}
 	if down := s.brokers.where(isDown).where(hasInternalReplica); down != nil {
-		c.add(Warn, "These brokers are down, so kcoord cannot tell whether they have a sidecar: %s. They have replicas of %s. Run this check again when they are up.", down, bothTopics)
+		c.add(Warn, "These brokers are down, so kcoord cannot tell whether they have a sidecar: %s. All replicas of %s need one. Run this check again when they are up.", down, bothTopics)
 	}
 }
 

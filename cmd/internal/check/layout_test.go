@@ -180,6 +180,9 @@ func TestSidecarForEachBroker(t *testing.T) {
 			f.brokers[1].client = inQuorum
 			f.place([]int32{1, 3, 4})
 		}, []string{"WARN No kcoord responds .*: 2 at ADDR"}, "FAIL"},
+		"no login for the clients' listener": {func(f *fakeCluster) {
+			f.kcoord = []string{"listener.name.plaintext.upstream=" + freeport.Address()}
+		}, []string{"WARN kcoord cannot tell which brokers have a sidecar"}, ""},
 		"not begun": {func(f *fakeCluster) {
 			f.brokers[3].client = itself
 			f.set(verificationKey, "true", 1, 2, 3, 4)

@@ -43,7 +43,7 @@ type survey struct {
 
 var internalTopics = []string{sidecars.OffsetsTopic, sidecars.TransactionsTopic}
 
-const bothTopics = sidecars.OffsetsTopic + " or " + sidecars.TransactionsTopic
+const bothTopics = sidecars.OffsetsTopic + " and " + sidecars.TransactionsTopic
 
 type internalTopic struct {
 	name     string
@@ -62,6 +62,12 @@ type broker struct {
 }
 
 func (b *broker) listeners() sidecars.Listeners { return sidecars.ListenersOf(b.settings) }
+
+// number returns a setting, or 0 if it is unknown.
+func (b *broker) number(key string) int {
+	n, _ := strconv.Atoi(b.settings[key]) // 0 after an error
+	return n
+}
 
 // Each broker has exactly one of these four properties. The checked sidecar counts before it runs. A silent broker
 // advertises a sidecar that does not run, or this machine cannot reach it.
