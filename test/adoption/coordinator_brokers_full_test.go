@@ -1,0 +1,271 @@
+//go:build kafka && full
+
+package adoption
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+const (
+	offsetsTopic      = "__consumer_offsets"
+	transactionsTopic = "__transaction_state"
+)
+
+// TestCheckAddsTwoCoordinatorBrokers begins with brokers whose settings files cordon them. The cluster has had no
+// transaction yet.
+func TestCheckAddsTwoCoordinatorBrokers(t *testing.T) {
+	s := startDataBrokers(t, 1, 2)
+	for _, b := range s.Coordinators {
+		b.Settings["cordoned.log.dirs"] = "*"
+	}
+	s.Coordinators.Start()
+	out, err := s.check()
+	if commands := commandsIn(out); err == nil || commands != nil {
+		t.Errorf("before the sidecars run, the check passes or prints commands:\n%s", out)
+	}
+	rig.Expect(t, unwrapped(out), `The cluster has coordinator brokers \(2\)`, "whether they are coordinator brokers: 3", "This sidecar does not respond")
+
+	s.StartKcoord()
+	rig.Expect(t, s.followCheck(), `(?s)cordoned.log.dirs=\n.*kafka-reassign-partitions.sh.*--create --topic __transaction_state.*cordoned.log.dirs=\*`)
+	s.expectPreferredLeaders(offsetsTopic, map[int32]int{2: 3, 3: 3})
+	s.expectPreferredLeaders(transactionsTopic, map[int32]int{2: 2, 3: 2})
+	s.takeGroups()
+	s.transact()
+
+	// A replica moves back to the data broker.
+	var back kadm.AlterPartitionAssignmentsReq
+	back.Assign(offsetsTopic, 0, []int32{1})
+	moved, err := s.admin.AlterPartitionAssignments(t.Context(), back)
+	rig.Check(t, errors.Join(err, moved.Error()))
+	s.awaitMetric("kcoord_replicas_without_sidecar 1")
+	out, err = s.check()
+	if err == nil {
+		t.Errorf("the check passes:\n%s", out)
+	}
+	rig.Expect(t, unwrapped(out), "FAIL  __consumer_offsets has replicas on brokers without a sidecar: 1")
+	s.followCheck()
+	s.awaitMetric("kcoord_replicas_without_sidecar 0")
+	s.awaitMetric("kcoord_data_brokers 1")
+}
+
+// TestCheckAddsOneCoordinatorBroker begins with a sidecar that serves only the clients' listener. Both topics exist, and
+// have more replicas than there are coordinator brokers.
+func TestCheckAddsOneCoordinatorBroker(t *testing.T) {
+	s := startDataBrokers(t, 2, 1)
+	s.transact()
+	b, n := s.Coordinators[0], s.Kcoord.Nodes[0]
+	between := s.Replication[b]
+	port := between.Advertised[strings.LastIndex(between.Advertised, ":")+1:]
+	between.Advertised = between.Address
+	n.Settings["listeners"] = "PLAINTEXT://" + b.Client.Advertised
+	delete(n.Settings, "listener.security.protocol.map")
+	delete(n.Settings, "listener.name.replication.upstream")
+	b.Start()
+
+	out, _ := s.check()
+	rig.Expect(t, unwrapped(out), "FAIL  The inter-broker listener REPLICATION of broker 3 does not lead through its sidecar")
+	for _, m := range regexp.MustCompile(`(?m)^ {8}([\w.]+)(: |=)(.*)`).FindAllStringSubmatch(out, -1) {
+		settings := n.Settings
+		if m[2] == "=" {
+			settings = b.Settings
+		}
+		settings[m[1]] = strings.ReplaceAll(m[3], "PORT", port)
+	}
+	b.Stop()
+	b.Start()
+	s.StartKcoord()
+
+	rig.Expect(t, s.followCheck(), "--entity-name __transaction_state --add-config min.insync.replicas=1")
+	s.expectPreferredLeaders(offsetsTopic, map[int32]int{3: 6})
+	s.takeGroups()
+	s.transact()
+}
+
+// setUp is a cluster on its way to coordinator brokers.
+type setUp struct {
+	*rig.Split
+	t       *testing.T
+	admin   *kadm.Client // of a client that knows only a data broker
+	tools   string       // a folder with Kafka's scripts
+	offsets map[string]int64
+	records int
+}
+
+// startDataBrokers returns a cluster with a topic and some groups. Its coordinator brokers are not started.
+func startDataBrokers(t *testing.T, data, coordinators int) *setUp {
+	factor, partitions := fmt.Sprint(data), rig.Settings{"offsets.topic.num.partitions": "6", "transaction.state.log.num.partitions": "4"}
+	ofBrokers := rig.Settings{"offsets.topic.replication.factor": factor, "transaction.state.log.replication.factor": factor, "transaction.state.log.min.isr": factor}
+	// The rig finds kcoord's leader by asking for the group "nobody", so that name must not be left to the broker.
+	ofKcoord := rig.Settings{"broker.groups": "[^n].*", "broker.transactional.ids": ".*"}
+	maps.Copy(ofBrokers, partitions)
+	maps.Copy(ofKcoord, partitions)
+	s := &setUp{Split: rig.NewSplit(t, data, coordinators, ofBrokers, ofKcoord), t: t, tools: kafkaScripts(t), offsets: map[string]int64{}}
+	s.Data.Start()
+	rig.Check(t, s.Data[0].Direct.CreateTopic("orders"))
+	s.admin = kadm.NewClient(s.client())
+	for i := range int64(8) {
+		s.commit(fmt.Sprint("group-", i), 100+i)
+	}
+	return s
+}
+
+func (s *setUp) client(options ...kgo.Opt) *kgo.Client {
+	return rig.Address(s.Bootstrap()[0]).Franz(s.t, append(rig.FranzRetries(), options...)...)
+}
+
+func (s *setUp) commit(group string, offset int64) {
+	s.t.Helper()
+	s.offsets[group] = offset
+	rig.Retry(s.t, "a commit of "+group, func() error {
+		return s.admin.CommitAllOffsets(s.t.Context(), group, kadm.Offsets{"orders": {0: {Topic: "orders", At: offset, LeaderEpoch: -1}}})
+	})
+}
+
+// kafkaScripts returns a folder with the scripts of Kafka's distribution, which its jars lack.
+func kafkaScripts(t *testing.T) string {
+	dir := t.TempDir()
+	for name, class := range map[string]string{
+		"kafka-configs.sh": "org.apache.kafka.tools.ConfigCommand", "kafka-topics.sh": "org.apache.kafka.tools.TopicCommand",
+		"kafka-reassign-partitions.sh": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
+	} {
+		script := shell.Command("#!/bin/sh\nexec %s \"$@\"\n", rig.Java(t.Context(), rig.Jars(t, rig.KafkaVersion), class).Args)
+		rig.Check(t, os.WriteFile(filepath.Join(dir, name), []byte(script), 0o700))
+	}
+	return dir
+}
+
+func (s *setUp) check() (string, error) {
+	return rig.Run(s.t, s.Kcoord.Nodes[0].WithSettings("check")...)
+}
+
+func unwrapped(out string) string { return strings.ReplaceAll(out, "\n      ", " ") }
+
+func commandsIn(out string) (commands []string) {
+	for _, m := range regexp.MustCompile(`(?m)^ {8}(.*)`).FindAllStringSubmatch(out, -1) {
+		commands = append(commands, m[1])
+	}
+	return commands
+}
+
+// followCheck runs the printed commands until the check passes and prints none. It returns the commands.
+func (s *setUp) followCheck() (ran string) {
+	s.t.Helper()
+	for {
+		var commands []string
+		rig.Retry(s.t, "the check to pass or to print commands", func() error {
+			out, err := s.check()
+			if commands = commandsIn(out); err != nil && commands == nil {
+				return err
+			}
+			s.t.Log(out)
+			if strings.Contains(unwrapped(out), "Set it to false") {
+				s.t.Errorf("the check advises against verification")
+			}
+			return nil
+		})
+		if commands == nil {
+			return ran
+		}
+		if strings.Count(ran, commands[len(commands)-1]) > 2 {
+			s.t.Fatalf("these commands have had no effect:\n%s", ran)
+		}
+		for _, command := range commands {
+			s.paste(command)
+			ran += command + "\n"
+		}
+	}
+}
+
+// paste runs a command. It repeats one that Kafka refuses because of a cordon, as the check advises.
+func (s *setUp) paste(command string) {
+	s.t.Helper()
+	rig.Retry(s.t, command, func() error {
+		cmd := exec.CommandContext(s.t.Context(), "sh", "-c", command)
+		cmd.Dir, cmd.Env = s.tools, append(os.Environ(), "PATH="+s.tools+string(os.PathListSeparator)+os.Getenv("PATH"))
+		out, err := cmd.CombinedOutput()
+		if err == nil {
+			return nil
+		}
+		if err = fmt.Errorf("%s: %w: %s", command, err, out); !strings.Contains(string(out), "cordoned") {
+			s.t.Fatal(err)
+		}
+		return err
+	})
+}
+
+func (s *setUp) expectPreferredLeaders(topic string, want map[int32]int) {
+	s.t.Helper()
+	rig.Retry(s.t, "the replicas of "+topic, func() error {
+		m, err := kadm.NewClient(s.Data[0].Direct.Franz(s.t)).Metadata(s.t.Context(), topic)
+		got := map[int32]int{}
+		for _, p := range m.Topics[topic].Partitions {
+			got[p.Replicas[0]]++
+		}
+		if !maps.Equal(got, want) {
+			return fmt.Errorf("the brokers are preferred for %v partitions, want %v (%w)", got, want, err)
+		}
+		return nil
+	})
+}
+
+// takeGroups moves all names to kcoord, and checks that a client finds its offsets there.
+func (s *setUp) takeGroups() {
+	s.t.Helper()
+	s.Kcoord.Kill()
+	for _, n := range s.Kcoord.Nodes {
+		delete(n.Settings, "broker.groups")
+		delete(n.Settings, "broker.transactional.ids")
+	}
+	s.Kcoord.Start()
+	s.AwaitLayout()
+	s.Kcoord.Admin("groups", "take", ".*", "--yes")
+	owned, err := s.Kcoord.Leader().Admin("groups", "list", "--owner", "kcoord")
+	rig.Check(s.t, err)
+	for _, group := range slices.Sorted(maps.Keys(s.offsets)) {
+		rig.Expect(s.t, owned, group)
+		got, err := s.admin.FetchOffsets(s.t.Context(), group)
+		if want := s.offsets[group]; err != nil || got["orders"][0].At != want {
+			s.t.Errorf("%s has the offsets %v (%v), want %d", group, got, err, want)
+		}
+		s.commit(group, s.offsets[group]+1)
+		if got := s.Kcoord.Offset(group, "orders"); got != s.offsets[group] {
+			s.t.Errorf("after a commit of %d, kcoord has the offset %d for %s", s.offsets[group], got, group)
+		}
+	}
+}
+
+// transact commits a record with a new transactional id. The data broker accepts it only if its coordinator knows the id.
+func (s *setUp) transact() {
+	s.t.Helper()
+	s.records++
+	producer := s.client(kgo.TransactionalID(fmt.Sprint("producer-", s.records)))
+	rig.Check(s.t, producer.BeginTransaction())
+	rig.Check(s.t, producer.ProduceSync(s.t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+	rig.Check(s.t, producer.EndTransaction(s.t.Context(), kgo.TryCommit))
+	producer.Close()
+}
+
+func (s *setUp) awaitMetric(sample string) {
+	s.t.Helper()
+	for _, n := range s.Kcoord.Nodes {
+		rig.Await(s.t, sample+" on "+n.String(), func() bool {
+			metrics, _ := n.Metrics()
+			return strings.Contains(metrics, "\n"+sample+"\n")
+		})
+	}
+}
