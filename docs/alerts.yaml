@@ -54,7 +54,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} sees {{ $value }} brokers that have a replica of __consumer_offsets or __transaction_state, but no sidecar."
-          description: Such a broker can become the coordinator, with older offsets and without kcoord's transactions. `kcoord check` names the brokers, and prints the commands that move the replicas. See https://github.com/kcoord/kcoord/blob/main/docs/sidecar.md
+          description: Such a broker can become the coordinator, with older offsets and without kcoord's transactions. `kcoord check` names the brokers, and prints the commands that move the replicas. See https://github.com/kcoord/kcoord/blob/main/docs/coordinator-brokers.md
 
       - alert: KcoordMirrorOld
         expr: kcoord_mirror_age_seconds > 60

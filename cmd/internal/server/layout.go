@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -54,6 +53,7 @@ func (s *server) followLayout(ctx context.Context, broker cluster.RequestorFunc)
 	var detector sidecars.Detector
 	var placement sidecars.Placement
 	var warned []int32
+	brokerOf := map[int32]int32{}
 	for next := time.Now(); ; {
 		if !time.Now().Before(next) {
 			if p, err := sidecars.ReadPlacement(ctx, broker); err != nil {
@@ -63,11 +63,11 @@ func (s *server) followLayout(ctx context.Context, broker cluster.RequestorFunc)
 			}
 		}
 		if placement.Live != nil {
-			f := &sidecars.Facts{Placement: placement, Sidecars: s.sidecarAddresses(), Settings: s.brokerValues()}
+			f := &sidecars.Facts{Placement: placement, Sidecars: s.sidecarAddresses(brokerOf), Settings: s.brokerValues()}
 			s.layout.facts.Store(f)
 			has := detector.HasDataBrokers(time.Now(), *f)
 			if s.layout.hasDataBrokers.Swap(has) != has && has {
-				s.log.Info().Ints32("coordinatorBrokers", slices.Sorted(maps.Keys(f.Sidecars))).Msg("some brokers have no sidecar, and their records do not pass through kcoord")
+				s.log.Info().Msg("some brokers have no sidecar, and their records do not pass through kcoord")
 			}
 			if without := f.ReplicasWithoutSidecar(); has && !slices.Equal(without, warned) {
 				if warned = without; len(without) > 0 {
@@ -81,8 +81,9 @@ func (s *server) followLayout(ctx context.Context, broker cluster.RequestorFunc)
 	}
 }
 
-// sidecarAddresses returns the addresses of the sidecars that have identified their broker.
-func (s *server) sidecarAddresses() map[int32][]string {
+// sidecarAddresses returns the addresses of the sidecars that have identified their broker. It keeps the broker of each node
+// in brokerOf, because a node that restarts while its broker is down cannot name it.
+func (s *server) sidecarAddresses(brokerOf map[int32]int32) map[int32][]string {
 	all := map[int32][]string{}
 	if s.quorum == nil {
 		if c, ok := s.upstream.Cluster(); ok && c.NodeID >= 0 {
@@ -94,10 +95,14 @@ func (s *server) sidecarAddresses() map[int32][]string {
 	}
 	status := s.quorum.replica.Status()
 	for _, m := range slices.Concat(status.Observers, status.Voters) {
-		if i := infoOf(m); i.Port != 0 && i.Broker >= 0 {
-			all[i.Broker] = nil
+		i := infoOf(m)
+		if i.Port != 0 && i.Broker >= 0 {
+			brokerOf[m.Node] = i.Broker
+		}
+		if broker, isKnown := brokerOf[m.Node]; isKnown {
+			all[broker] = nil
 			for _, at := range i.Listeners {
-				all[i.Broker] = append(all[i.Broker], net.JoinHostPort(at.Host, strconv.Itoa(at.Port)))
+				all[broker] = append(all[broker], net.JoinHostPort(at.Host, strconv.Itoa(at.Port)))
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -22,8 +23,15 @@ type Facts struct {
 func (f Facts) HasSidecar(broker int32) bool {
 	addresses, exists := f.Sidecars[broker]
 	advertised := slices.Collect(maps.Values(ListenersOf(f.Settings[broker]).Advertised))
-	isMissing := func(address string) bool { return !slices.Contains(advertised, address) }
+	isMissing := func(address string) bool {
+		return !slices.ContainsFunc(advertised, func(a string) bool { return leadsTo(a, address) })
+	}
 	return exists && (len(advertised) == 0 || !slices.ContainsFunc(addresses, isMissing))
+}
+
+// leadsTo reports whether a broker's advertised address is that of a sidecar. For ":9192", a broker advertises its host name.
+func leadsTo(advertised, sidecar string) bool {
+	return advertised == sidecar || strings.HasPrefix(advertised, ":") && strings.HasSuffix(sidecar, advertised)
 }
 
 // ReplicasWithoutSidecar returns the brokers that could become a coordinator in kcoord's place.
@@ -43,7 +51,7 @@ func (f Facts) CheckVerification() error {
 			return fmt.Errorf("broker %d has a replica of %s, but no sidecar: run kcoord check", broker, TransactionsTopic)
 		case len(l.Advertised) == 0:
 			return fmt.Errorf("the listeners of broker %d are unknown: start it, and grant kcoord's account DescribeConfigs on the cluster", broker)
-		case !slices.Contains(f.Sidecars[broker], l.Advertised[l.InterBroker]):
+		case !slices.ContainsFunc(f.Sidecars[broker], func(address string) bool { return leadsTo(l.Advertised[l.InterBroker], address) }):
 			return fmt.Errorf("broker %d does not advertise its sidecar on the listener %s, on which the other brokers verify transactions: run kcoord check", broker, l.InterBroker)
 		}
 	}
@@ -55,24 +63,21 @@ const startDelay = 10 * time.Second
 
 // Detector notices data brokers. The zero value has seen none.
 type Detector struct {
-	since map[int32]time.Time // of the brokers without a sidecar
+	since time.Time // from when some live broker has had no sidecar; zero if all have one
+	has   bool
 }
 
-// HasDataBrokers reports whether a live broker has no sidecar. A broker that is or may become a replica of the two topics
-// counts only after a delay, because its sidecar may be starting.
-func (d *Detector) HasDataBrokers(now time.Time, f Facts) (has bool) {
-	before, coordinators := d.since, f.Coordinators()
-	d.since = map[int32]time.Time{}
-	for _, broker := range f.Live {
-		if _, exists := f.Sidecars[broker]; exists {
-			continue
-		}
-		since := cmp.Or(before[broker], now)
-		if len(coordinators) > 0 && !slices.Contains(coordinators, broker) {
-			since = now.Add(-startDelay) // a later reassignment must not start the delay again
-		}
-		d.since[broker] = since
-		has = has || now.Sub(since) >= startDelay
+// HasDataBrokers reports whether a live broker has no sidecar. If all such brokers are or may become replicas of the two
+// topics, it first waits for a while, because their sidecars may be starting.
+func (d *Detector) HasDataBrokers(now time.Time, f Facts) bool {
+	without := slices.DeleteFunc(slices.Clone(f.Live), func(broker int32) bool { _, exists := f.Sidecars[broker]; return exists })
+	if len(without) == 0 {
+		*d = Detector{}
+		return false
 	}
-	return has
+	coordinators := f.Coordinators()
+	hasNoReplica := func(broker int32) bool { return len(coordinators) > 0 && !slices.Contains(coordinators, broker) }
+	d.since = cmp.Or(d.since, now)
+	d.has = d.has || now.Sub(d.since) >= startDelay || slices.ContainsFunc(without, hasNoReplica)
+	return d.has
 }

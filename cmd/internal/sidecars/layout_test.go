@@ -34,6 +34,7 @@ func TestFacts(t *testing.T) {
 		"no topic of transactions":   {func(f *Facts) { delete(f.Replicas, TransactionsTopic) }, nil, "are unknown"},
 		"unknown settings":           {func(f *Facts) { delete(f.Settings, 4) }, nil, "listeners of broker 4 are unknown"},
 		"a sidecar is not announced": {func(f *Facts) { f.Settings[4] = map[string]string{listenersKey: "CLIENT://k4:9092"} }, []int32{4}, "broker 4 has a replica"},
+		"the default host":           {func(f *Facts) { f.Settings[4][advertisedKey] = "CLIENT://:9192,INTERNAL://:9191" }, nil, ""},
 		"brokers bypass a sidecar": {func(f *Facts) {
 			f.Sidecars[3], f.Settings[3][advertisedKey] = []string{"k3:9192"}, "CLIENT://k3:9192,INTERNAL://k3:9091"
 		}, nil, "on the listener INTERNAL"},
