@@ -135,10 +135,12 @@ func (p *pod) run(t *testing.T, c container, args ...string) string {
 // TestKcoordStarts checks the rendered settings as they are. Then it starts kcoord with loopback addresses instead of
 // the rendered ones, and without brokers or other nodes.
 func TestKcoordStarts(t *testing.T) {
-	for _, name := range []string{"sasl", "mtls", "everything", "sidecar"} {
+	for _, name := range []string{"sasl", "mtls", "everything", "sidecar.yaml", "coordinator-brokers.yaml"} {
 		t.Run(name, func(t *testing.T) {
-			objects := rig.ParseManifests(t, read(t, examples+"sidecar.yaml"))
-			if name != "sidecar" {
+			var objects []rig.Manifest
+			if strings.HasSuffix(name, ".yaml") {
+				objects = rig.ParseManifests(t, read(t, examples+name))
+			} else {
 				objects = render(t, name)
 			}
 			p := newPod(t, objects)
@@ -155,6 +157,8 @@ func TestKcoordStarts(t *testing.T) {
 			}
 			if protocol := map[string]string{"sasl": "SASL_SSL", "mtls": "SSL", "everything": "SASL_PLAINTEXT"}[name]; protocol != "" {
 				args = append(args, "--set=listeners="+protocol+"://127.0.0.1:0", "--set=gateway.listen=*=127.0.0.1:0")
+			} else if name == "coordinator-brokers.yaml" {
+				args = append(args, "--set=listeners=CLIENT://127.0.0.1:0,INTERNAL://127.0.0.1:0", "--set=listener.name.internal.upstream="+freeport.Address())
 			} else {
 				args = append(args, "--listen=127.0.0.1:0")
 			}

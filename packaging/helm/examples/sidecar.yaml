@@ -4,6 +4,9 @@
 # Adapt the images and the broker's settings. The brokers get the ids 0 to 2, so the controllers, which run elsewhere,
 # need other ids. Create the Secret kcoord-quorum with tls.crt, tls.key and ca.crt for *.kafka.kafka.svc.cluster.local.
 #
+# A broker stops if its sidecar is down for about 8 s. The kubelet restarts both, but after repeated failures it waits up
+# to five minutes for each. Delete the pod to end that wait.
+#
 # This file is for new brokers. A rolling update cannot add these sidecars to running brokers, because the first start of
 # the quorum needs all pods. For those, see "A sidecar for each broker" in docs/sidecar.md, or use the Helm chart.
 apiVersion: v1
@@ -12,6 +15,7 @@ metadata: {name: kcoord, namespace: kafka}
 data:
   kcoord.yaml: |
     upstream: 127.0.0.1:19092
+    shutdown.timeout.ms: 2000 # /livez answers during this time, although kcoord accepts no clients
     quorum.listen: 0.0.0.0:9096
     quorum.bootstrap.servers: kafka-0.kafka.kafka.svc.cluster.local:9096,kafka-1.kafka.kafka.svc.cluster.local:9096,kafka-2.kafka.kafka.svc.cluster.local:9096
     quorum.auto.join.enable: true
@@ -87,7 +91,14 @@ spec:
           securityContext: *security
           resources: {requests: {cpu: 500m, memory: 1Gi}, limits: {memory: 1Gi}}
           startupProbe: {httpGet: {path: /livez, port: 9095}, periodSeconds: 2, failureThreshold: 300}
-          livenessProbe: {httpGet: {path: /livez, port: 9095}, timeoutSeconds: 5}
+          # Clients wait for a hanging sidecar until it is killed. This probe must fail before the broker's, because the
+          # kubelet stops the containers of a pod one after the other.
+          livenessProbe:
+            httpGet: {path: /livez, port: 9095}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 3
+            terminationGracePeriodSeconds: 2
           readinessProbe: {httpGet: {path: /readyz, port: 9095}, periodSeconds: 2}
       containers:
         - name: broker
@@ -110,6 +121,16 @@ spec:
             - {name: KAFKA_TRANSACTION_PARTITION_VERIFICATION_ENABLE, value: "false"}
           volumeMounts: [{name: kafka, mountPath: /var/lib/kafka/data}]
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          # Kafka does not notice a dead sidecar, but it moves the leaders away from a broker that shuts down. So this probe
+          # asks the sidecar. A startup probe would suspend it. /readyz would cause a loop, because it needs the broker.
+          livenessProbe:
+            httpGet: {path: /livez, port: 9095}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 4
+          # Gives a restarted broker 30 s to rejoin the in-sync replicas, before an update or an eviction stops the next
+          # one. Raise successThreshold if your brokers need longer.
+          readinessProbe: {httpGet: {path: /readyz, port: 9095}, periodSeconds: 2, timeoutSeconds: 2, successThreshold: 16}
       volumes:
         - {name: config, configMap: {name: kcoord}}
         - {name: quorum, secret: {secretName: kcoord-quorum, defaultMode: 288}} # 0440
