@@ -2,6 +2,8 @@ package server
 
 import (
 	"cmp"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 )
 
@@ -23,6 +25,16 @@ func TestPageOfAFollower(t *testing.T) {
 	})
 	leader.Kill()
 	eventually(t, func() error { return follower.serves("/", "cannot reach a leader of its quorum") })
+}
+
+func TestLivenessAsksTheCoordinator(t *testing.T) {
+	for isAlive, want := range map[bool]int{true: http.StatusOK, false: http.StatusServiceUnavailable} {
+		got := httptest.NewRecorder()
+		monitoringRoutes(http.NotFoundHandler(), func() bool { return isAlive }, nil, nil).ServeHTTP(got, httptest.NewRequestWithContext(t.Context(), "GET", "/livez", nil))
+		if got.Code != want {
+			t.Errorf("isAlive is %v, and the status %d", isAlive, got.Code)
+		}
+	}
 }
 
 func TestPageCanBeOff(t *testing.T) {

@@ -3,8 +3,7 @@
 #
 # Adapt the images and the broker's settings. The brokers get the ids 100 to 102, and their listeners need the same names
 # as those of the data brokers. Create the Secret kcoord-quorum with tls.crt, tls.key and ca.crt for
-# *.coordinator.kafka.svc.cluster.local. When the pods are ready, assign __consumer_offsets and __transaction_state to these
-# brokers, and then cordon them (see docs/sidecar.md).
+# *.coordinator.kafka.svc.cluster.local. When the pods are ready, go on with step 4 of docs/coordinator-brokers.md.
 #
 # A broker stops if its sidecar is down for about 8 s. The kubelet restarts both, but after repeated failures it waits up
 # to five minutes for each. Delete the pod to end that wait.
@@ -18,6 +17,9 @@ data:
     listeners: CLIENT://0.0.0.0:9092,INTERNAL://0.0.0.0:9091
     listener.security.protocol.map: CLIENT:PLAINTEXT,INTERNAL:PLAINTEXT
     listener.name.internal.upstream: 127.0.0.1:19091
+    # Remove these two lines when kcoord check passes. Until then, a new group could get two coordinators.
+    broker.groups: .*
+    broker.transactional.ids: .*
     shutdown.timeout.ms: 2000 # /livez answers during this time, although kcoord accepts no clients
     quorum.listen: 0.0.0.0:9096
     quorum.bootstrap.servers: coordinator-0.coordinator.kafka.svc.cluster.local:9096,coordinator-1.coordinator.kafka.svc.cluster.local:9096,coordinator-2.coordinator.kafka.svc.cluster.local:9096
