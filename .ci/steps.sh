@@ -72,12 +72,15 @@ conda_install() {
 }
 
 # apt_unpack PROGRAM PACKAGE is like apt_install for a package that would start a service. It only unpacks the package,
-# and adds its programs to PATH.
+# and adds its programs to PATH. If the program lacks a library, it installs the package's dependencies.
 apt_unpack() {
   local prefix=$tools/$2
   if [ "${CI:-}" != true ] || hash "$1" 2>/dev/null; then return 0; fi
-  [ -x "$prefix/usr/bin/$1" ] || (mkdir -p "$prefix" && cd "$tmp" && flock apt apt-get -qq update && apt-get -qq download "$2" && dpkg -x "$2"_*.deb "$prefix")
-  PATH=$prefix/usr/bin:$PATH
+  PATH=$prefix/usr/bin:$prefix/usr/sbin:$PATH
+  hash "$1" 2>/dev/null || (mkdir -p "$prefix" && cd "$tmp" && flock apt apt-get -qq update && apt-get -qq download "$2" &&
+    dpkg -f "$2"_*.deb Depends >"$prefix/depends" && dpkg -x "$2"_*.deb "$prefix")
+  [[ $(ldd "$(command -v "$1")" 2>&1) != *'not found'* ]] ||
+    flock "$tmp/apt" sh -c "apt-get -qq update && apt-get -qq satisfy -y '$(<"$prefix/depends")'"
 }
 
 # with_kafka ARGS... runs go_test on packages that start Kafka and its clients. Without their programs the step is

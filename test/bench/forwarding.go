@@ -4,7 +4,10 @@ package main
 
 import (
 	"bytes"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
+	"os"
 	"strings"
 	"time"
 
@@ -16,48 +19,107 @@ import (
 )
 
 const (
-	batchRecords = 1000 // of about 1,000 bytes each
-	fetchBatches = 64   // more than the CPU's caches hold
-	streams      = 4    // connections; more of them would only queue
+	fetchBatches = 64 // of 1 MB, they are more than the CPU's caches hold
+	streams      = 4  // connections; more of them would only queue
 )
 
-// forwarding sends uncompressed batches to one partition. The clients neither build nor decode them.
+// forwarding sends uncompressed batches to one partition. The clients neither build nor decode them. The CPU time is
+// that of the proxy alone.
 func (b *bench) forwarding() {
-	kafka := b.sharedKafka()
-	gateway := b.startKcoord(kafka.For(b.t), 1, "").Nodes[0]
-	_, port, _ := strings.Cut(gateway.Settings["gateway.listen"], "=")
-	direct := kafkaServer(kafka)
-	direct.name = "direct"
-	through := &server{name: "through kcoord", address: rig.Address(port), processes: []process{kafka, gateway}}
+	haproxy := b.findHAProxy()
+	kafka := rig.NewBrokers(b.t, 1, rig.Settings{
+		"log.segment.delete.delay.ms": "1000", // the loads delete gigabytes
+		"ssl.keystore.type":           "PEM", "ssl.keystore.location": rig.SecuredFile("server.pem"),
+	})[0]
+	kafka.JVM = rig.ProductionJVM
+	encrypted := kafka.Listen("TLS", "SSL")
+	kafka.Start()
+	loads := append(b.recordLoads(kafka, "1 MB", 1000), b.recordLoads(kafka, "16 kB", 16)...)
 
-	batch := newBatch()
-	written, read := kafka.For(b.t).NewTopic(), kafka.For(b.t).NewTopic()
-	fill := producer(b.connect(direct), read, batch)
+	b.report(append([]*server{b.startSpliceProxy(kafka.Client)}, b.routesTo(kafka, kafka.Client, haproxy)...), loads...)
+
+	servers, encrypt := b.routesTo(kafka, encrypted, haproxy), b.encrypt()
+	for _, s := range servers {
+		s.logIn = func(conn *rawclient.Conn) (*rawclient.Conn, error) { return encrypt(conn), nil }
+	}
+	for i := range loads {
+		loads[i].name += " with TLS"
+	}
+	b.report(servers, loads...)
+}
+
+// routesTo returns the ways to a listener of the broker: through haproxy if its path is not empty, through kcoord, and
+// directly.
+func (b *bench) routesTo(kafka *rig.Broker, l *rig.Listener, haproxy string) (all []*server) {
+	if haproxy != "" {
+		all = append(all, b.startHAProxy(haproxy, l))
+	}
+	if b.against != "" {
+		all = append(all, b.startGateway("other kcoord", b.against, kafka, l))
+	}
+	return append(all, b.startGateway("kcoord", "", kafka, l), &server{name: "no proxy", address: rig.Address(l.Address), isKafka: true})
+}
+
+// startGateway returns the broker's port of a new gateway. An empty executable is the current build.
+func (b *bench) startGateway(name, executable string, kafka *rig.Broker, l *rig.Listener) *server {
+	n := b.newKcoord(kafka)
+	n.Executable, n.Settings["upstream"], n.Settings["upstream.security.protocol"] = executable, l.Address, l.Protocol
+	if l.Protocol == "SSL" {
+		n.Settings["ssl.keystore.location"], n.Settings["upstream.ssl.truststore.location"] = rig.SecuredFile("server.pem"), rig.SecuredFile("ca.crt")
+	}
+	n.Start()
+	n.AwaitReady()
+	_, port, _ := strings.Cut(n.Settings["gateway.listen"], "=")
+	return &server{name: name, address: rig.Address(port), processes: []process{n}}
+}
+
+// encrypt returns a function that adds TLS to a connection.
+func (b *bench) encrypt() func(*rawclient.Conn) *rawclient.Conn {
+	authority, err := os.ReadFile(rig.SecuredFile("ca.crt"))
+	b.check(err)
+	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}
+	config.RootCAs.AppendCertsFromPEM(authority)
+	return func(conn *rawclient.Conn) *rawclient.Conn { return rawclient.New(tls.Client(conn.Conn, config)) }
+}
+
+// recordLoads returns the Fetch and the Produce of batches with a number of records.
+func (b *bench) recordLoads(kafka *rig.Broker, size string, records int) []load {
+	batch, written, read := newBatch(records), kafka.NewTopic(), kafka.NewTopic()
+	direct := b.connect(kafkaServer(kafka))
+	fill := producer(direct, read, batch)
 	for range fetchBatches {
 		b.check(fill())
 	}
-	stream := func(name, topic string, client func(*rawclient.Conn, string, []byte) operation) load {
-		return load{name: name, warmup: b.minorWarmup, prepare: func(s *server) (all []operation, _ func() error) {
+	metadata, err := ask(direct, &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: &read}}},
+		func(r *kmsg.MetadataResponse) int16 { return r.Topics[0].ErrorCode })
+	b.check(err)
+	stream := func(name string, client func(*rawclient.Conn) operation) load {
+		warmup := b.minorWarmup / 4 // the loads of a table warm up the same code
+		return load{name: name + " of " + size, warmup: warmup, prepare: func(s *server) (all []operation, _ func() error) {
 			for range min(streams, b.connections) {
-				all = append(all, client(b.connect(s), topic, batch))
+				all = append(all, client(b.connect(s)))
 			}
 			return all, nil
 		}}
 	}
-	produce := stream("Produce of 1 MB", written, producer)
-	produce.reset = func() { kafka.For(b.t).RecreateTopic(written) } // otherwise the disk would set the speed
-	b.report([]*server{direct, through}, stream("Fetch of 1 MB", read, consumer), produce)
+	fetch := stream("Fetch", func(conn *rawclient.Conn) operation {
+		return consumer(conn, metadata.Topics[0].TopicID, batch, records)
+	})
+	produce := stream("Produce", func(conn *rawclient.Conn) operation { return producer(conn, written, batch) })
+	produce.reset = func() { kafka.RecreateTopic(written) } // otherwise the disk would set the speed
+	return []load{fetch, produce}
 }
 
-func newBatch() []byte {
+// newBatch returns a batch whose records have about 1,000 bytes each.
+func newBatch(count int) []byte {
 	now := time.Now().UnixMilli()
-	records := make([]recordbatch.Record, batchRecords)
+	records := make([]recordbatch.Record, count)
 	for i := range records {
 		records[i] = recordbatch.Record{Offset: int64(i), Timestamp: now, Value: bytes.Repeat([]byte{byte(i)}, 991), Headers: []byte{0}}
 	}
 	return recordbatch.Encode(nil, recordbatch.Header{
-		LeaderEpoch: -1, LastOffsetDelta: batchRecords - 1, BaseTimestamp: now, MaxTimestamp: now,
-		ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1, Count: batchRecords,
+		LeaderEpoch: -1, LastOffsetDelta: int32(count) - 1, BaseTimestamp: now, MaxTimestamp: now,
+		ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1, Count: int32(count),
 	}, records)
 }
 
@@ -71,13 +133,14 @@ func producer(conn *rawclient.Conn, topic string, batch []byte) operation {
 	}
 }
 
-func consumer(conn *rawclient.Conn, topic string, batch []byte) operation {
+// consumer uses a version whose responses end with the brokers' addresses, because a gateway must walk through those.
+func consumer(conn *rawclient.Conn, topic [16]byte, batch []byte, records int) operation {
 	partitions := []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}
 	partitions[0].PartitionMaxBytes = int32(len(batch))
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.Topics = 12, []kmsg.FetchRequestTopic{{Topic: topic, Partitions: partitions}}
+	req.Version, req.Topics = 17, []kmsg.FetchRequestTopic{{TopicID: topic, Partitions: partitions}}
 	return func() error {
-		partitions[0].FetchOffset = (partitions[0].FetchOffset + batchRecords) % (fetchBatches * batchRecords)
+		partitions[0].FetchOffset = (partitions[0].FetchOffset + int64(records)) % int64(fetchBatches*records)
 		resp, err := ask(conn, req, func(r *kmsg.FetchResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
 		const setByBroker = 16 // base offset, length and leader epoch
 		if err == nil && !bytes.HasSuffix(resp.Topics[0].Partitions[0].RecordBatches, batch[setByBroker:]) {

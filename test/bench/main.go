@@ -40,7 +40,7 @@ var modes = slices.Concat(scaleModes, []mode{
 	{"commits", "OffsetCommit by number of partitions, beside Kafka", (*bench).commits, true},
 	{"fetches", "OffsetFetch, beside Kafka", (*bench).fetches, true},
 	{"groups", "heartbeats and rebalances, beside Kafka", (*bench).membership, true},
-	{"forwarding", "Produce and Fetch, directly and through kcoord", (*bench).forwarding, true},
+	{"forwarding", "Produce and Fetch through kcoord and plain proxies, without and with TLS", (*bench).forwarding, false},
 	{"consumers", "consumer groups of KIP-848, beside Kafka", (*bench).consumers, false},
 	{"backup", "save and restore, and commits during a save", (*bench).backup, false},
 	{"mirror", "OffsetCommit without and with the mirror", (*bench).mirror, false},
@@ -98,6 +98,7 @@ type bench struct {
 }
 
 func main() {
+	serveSplicesIfAsked()
 	o, err := parseOptions(os.Args[1:])
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
@@ -131,7 +132,7 @@ func parseOptions(args []string) (options, error) {
 	flags.DurationVar(&o.turn, "turn", time.Second, "duration of the load on one server in a round; twice as long in the modes node and quorum")
 	flags.DurationVar(&o.warmup, "warmup", time.Minute, "warm-up of Kafka with each load; kcoord gets a twentieth")
 	flags.DurationVar(&o.simulate, "simulate", 30*24*time.Hour, "for how long the groups commit in the simulation of the mode history")
-	flags.StringVar(&o.against, "against", "", "another kcoord `executable` that replaces Kafka in the modes that say \"beside\"")
+	flags.StringVar(&o.against, "against", "", "another kcoord `executable` that replaces Kafka in the modes that say \"beside\", and joins the mode forwarding")
 	flags.Func("set", "a setting for all kcoords, as `KEY=VALUE`; can be repeated", func(pair string) error {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok {

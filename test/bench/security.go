@@ -3,12 +3,9 @@
 package main
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,10 +25,6 @@ func (b *bench) security() {
 	kafka.Grant(b.t, "kcoord", rig.AccountRights...)
 	kafka.Grant(b.t, user, rig.OnTopic(topic, kmsg.ACLOperationRead), rig.OnGroup("*", kmsg.ACLOperationRead))
 
-	authority, err := os.ReadFile(kafka.File("ca.crt"))
-	b.check(err)
-	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}
-	config.RootCAs.AppendCertsFromPEM(authority)
 	sasl := rig.Settings{
 		"upstream.sasl.mechanism": "PLAIN", "upstream.sasl.username": "kcoord", "upstream.sasl.password": "kcoord",
 		"authorization.cache.allow.ms": "3600000",
@@ -42,9 +35,8 @@ func (b *bench) security() {
 	withSASL := b.startInFrontOf(broker.Listeners()["CLIENT"], sasl)
 	withSASL.logIn = func(conn *rawclient.Conn) (*rawclient.Conn, error) { return conn, logIn(conn) }
 	withTLS := b.startInFrontOf(broker.Listeners()["SECURE"], sasl, ssl)
-	withTLS.logIn = func(conn *rawclient.Conn) (*rawclient.Conn, error) {
-		return withSASL.logIn(rawclient.New(tls.Client(conn.Conn, config)))
-	}
+	encrypt := b.encrypt()
+	withTLS.logIn = func(conn *rawclient.Conn) (*rawclient.Conn, error) { return withSASL.logIn(encrypt(conn)) }
 
 	short := *b // differences of a few percent need many short turns
 	short.rounds, short.turn = 10*b.rounds, b.turn/10

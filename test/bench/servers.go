@@ -95,10 +95,7 @@ func memoryMiB(p process, field string) float64 {
 
 // startKafka starts brokers with the JVM options and the settings of a production system.
 func (b *bench) startKafka(t rig.T, count int) rig.Brokers {
-	brokers := rig.NewBrokers(t, count, rig.Settings{
-		"group.initial.rebalance.delay.ms": "0",
-		"log.segment.delete.delay.ms":      "1000", // the mode forwarding deletes gigabytes
-	})
+	brokers := rig.NewBrokers(t, count, rig.Settings{"group.initial.rebalance.delay.ms": "0"})
 	for _, broker := range brokers {
 		broker.JVM = rig.ProductionJVM
 		maps.Copy(broker.Settings, b.common)

@@ -12,6 +12,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	serveSplicesIfAsked()
 	rig.ProductionJVM = []string{"-Xmx1g", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"} // these tests measure nothing
 	rig.Main(m)
 }
