@@ -31,7 +31,8 @@ import (
 //
 //   - The reader (serve) reads the requests and passes them to their handlers.
 //   - The writer (write) sends the responses in the order of the requests. It runs only while responses are ready.
-//   - BrokerConn.ReadResponses reads the broker's responses. It starts when the first request is forwarded.
+//   - BrokerConn.ReadResponses reads the broker's responses. It starts when the first request is forwarded. If
+//     no earlier response is pending, it runs the writer itself.
 type conn struct {
 	srv      *Server
 	nc       net.Conn

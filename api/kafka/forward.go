@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/relay"
 )
 
@@ -228,11 +229,25 @@ func (c *conn) Arrived(size, correlationID int32) bool {
 	if k.alteredGroups != nil {
 		c.srv.groupSettingsChanged(k.alteredGroups)
 	}
+	if c.markArrived(k) {
+		defer panics.Exit() // the connection cannot end unless runWriter returns
+		c.runWriter()
+	}
+	return true
+}
+
+// markArrived marks the broker's response to k as ready. It reports whether the caller must run the writer. The
+// goroutine that reads the broker has to wait for this response anyway, and waking another one would cost more than a
+// short response.
+func (c *conn) markArrived(k *slot) (writeNow bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.forwarded--
+	if writeNow = c.closeErr == nil && !c.writing && c.calls[0] == k; writeNow {
+		c.writing = true
+	}
 	c.markReady(k)
-	return true
+	return writeNow
 }
 
 // markAnswered finds the first forwarded call without a response, and marks it as answered. If that call has another

@@ -27,7 +27,7 @@ func brokerError(err error) error { return fmt.Errorf("%w: %w", ErrBroker, err) 
 type Responses interface {
 	// Arrived reports that the broker has begun to send the next response. The argument size is the length of its frame
 	// without the first four bytes. Arrived returns false if the next response must have another correlation id. The
-	// connection calls Relay when it is the turn of this response.
+	// connection calls Relay when it is the turn of this response, and may do so before Arrived returns.
 	Arrived(size, correlationID int32) bool
 	// BrokerLost reports that the broker sends no more responses.
 	BrokerLost(err error)
@@ -50,7 +50,7 @@ type BrokerConn struct {
 	nc      net.Conn
 	in      wire.Reader
 	gateway *Gateway      // nil: the client may see the brokers' own addresses
-	relayed chan struct{} // signals that a response has been relayed
+	relayed chan struct{} // signals that a response has been relayed; buffered, because Arrived may call Relay
 	stop    chan struct{} // closed when the client's connection ends
 	stopped chan struct{} // closed when ReadResponses has returned
 
@@ -65,7 +65,7 @@ type BrokerConn struct {
 // NewBrokerConn returns a BrokerConn that uses the connection nc. It increases the counter activity with each read. The
 // caller must close the channel stop when the client's connection ends.
 func NewBrokerConn(nc net.Conn, gateway *Gateway, activity *atomic.Uint64, stop chan struct{}) *BrokerConn {
-	b := &BrokerConn{nc: nc, gateway: gateway, relayed: make(chan struct{}), stop: stop, stopped: make(chan struct{})}
+	b := &BrokerConn{nc: nc, gateway: gateway, relayed: make(chan struct{}, 1), stop: stop, stopped: make(chan struct{})}
 	b.answers = make(chan responseHead, 1)
 	b.witness = noWitness{}
 	if w, ok := nc.(witness); ok {
