@@ -11,69 +11,92 @@ import (
 	"net"
 	"os"
 	"syscall"
+
+	"github.com/kcoord/kcoord/internal/nowait"
 )
 
 // maxShort limits the bytes of a raw system call, because the garbage collector must wait for it.
-const maxShort = 16 << 10
+const maxShort = 128 << 10
 
-// Socket reads from one source, or writes to one destination. The zero value is ready for use. It is not safe for
-// concurrent use, and must not be copied after its first use.
+// Socket either reads or writes. It is fastest if all calls pass the same connection. The zero value is ready for use.
+// It is not safe for concurrent use, and must not be copied after its first use.
 type Socket struct {
+	nc      *net.TCPConn // the connection of raw
 	raw     syscall.RawConn
 	attempt func(fd uintptr) bool // kept between calls, because creating it allocates
-	rest    []byte                // the part of the buffer that is not transferred yet
+	op      operation
+	rest    []byte // the part of the buffer that is not transferred yet
 	errno   syscall.Errno
+	arrived nowait.Socket
 }
 
-// Read is like src.Read. All calls must pass the same src.
+type operation uint8
+
+const (
+	write operation = iota
+	read
+	readArrived
+)
+
+// Read is like src.Read.
 func (s *Socket) Read(src io.Reader, b []byte) (int, error) {
-	nc, ok := src.(*net.TCPConn)
-	if !ok || !s.prepare(nc, b, true) {
+	if !s.prepare(src, b, read) {
 		return src.Read(b)
 	}
-	n, err := s.finish(nc, "read", b, s.raw.Read(s.attempt))
+	n, err := s.finish("read", b, s.raw.Read(s.attempt))
 	if n == 0 && err == nil {
 		return 0, io.EOF
 	}
 	return n, err
 }
 
-// Write is like dst.Write. All calls must pass the same dst.
+// ReadArrived is like nowait.Socket.Read. All calls must read from the same socket.
+func (s *Socket) ReadArrived(src io.Reader, b []byte) int {
+	if !s.prepare(src, b, readArrived) {
+		return s.arrived.Read(src, b)
+	}
+	_ = s.raw.Read(s.attempt) // the next ordinary read fails too
+	n := len(b) - len(s.rest)
+	s.rest = nil
+	return n
+}
+
+// Write is like dst.Write.
 func (s *Socket) Write(dst io.Writer, b []byte) (int, error) {
-	nc, ok := dst.(*net.TCPConn)
-	if !ok || !s.prepare(nc, b, false) {
+	if !s.prepare(dst, b, write) {
 		return dst.Write(b)
 	}
-	return s.finish(nc, "write", b, s.raw.Write(s.attempt))
+	return s.finish("write", b, s.raw.Write(s.attempt))
 }
 
 // prepare reports whether raw system calls can transfer a buffer.
-func (s *Socket) prepare(nc *net.TCPConn, b []byte, isRead bool) bool {
-	if !hasRawCalls || len(b) == 0 || len(b) > maxShort {
+func (s *Socket) prepare(conn any, b []byte, op operation) bool {
+	nc, isSocket := conn.(*net.TCPConn)
+	if !hasRawCalls || !isSocket || len(b) == 0 || len(b) > maxShort {
 		return false
 	}
-	if s.raw == nil {
+	if s.nc != nc {
 		raw, err := nc.SyscallConn()
 		if err != nil {
 			return false
 		}
-		s.raw, s.attempt = raw, func(fd uintptr) bool { return s.transfer(fd, isRead) }
+		s.nc, s.raw, s.attempt = nc, raw, s.transfer
 	}
-	s.rest, s.errno = b, 0
+	s.op, s.rest, s.errno = op, b, 0
 	return true
 }
 
 // transfer returns false if it must wait for the socket.
-func (s *Socket) transfer(fd uintptr, isRead bool) (isDone bool) {
+func (s *Socket) transfer(fd uintptr) (isDone bool) {
 	for {
-		switch n, errno := rawCall(fd, s.rest, isRead); errno {
+		switch n, errno := rawCall(fd, s.rest, s.op != write); errno {
 		case 0:
-			if s.rest = s.rest[n:]; isRead || len(s.rest) == 0 {
+			if s.rest = s.rest[n:]; s.op != write || len(s.rest) == 0 {
 				return true
 			}
 		case syscall.EINTR:
 		case syscall.EAGAIN:
-			return false
+			return s.op == readArrived
 		default:
 			s.errno = errno
 			return true
@@ -82,7 +105,7 @@ func (s *Socket) transfer(fd uintptr, isRead bool) (isDone bool) {
 }
 
 // finish returns the number of transferred bytes, and the error in the form of package net.
-func (s *Socket) finish(nc *net.TCPConn, op string, b []byte, err error) (int, error) {
+func (s *Socket) finish(op string, b []byte, err error) (int, error) {
 	n := len(b) - len(s.rest)
 	s.rest = nil
 	if s.errno != 0 {
@@ -92,5 +115,5 @@ func (s *Socket) finish(nc *net.TCPConn, op string, b []byte, err error) (int, e
 	} else if raw, ok := errors.AsType[*net.OpError](err); ok {
 		err = raw.Err
 	}
-	return n, &net.OpError{Op: op, Net: "tcp", Source: nc.LocalAddr(), Addr: nc.RemoteAddr(), Err: err}
+	return n, &net.OpError{Op: op, Net: "tcp", Source: s.nc.LocalAddr(), Addr: s.nc.RemoteAddr(), Err: err}
 }

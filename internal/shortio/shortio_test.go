@@ -71,3 +71,31 @@ func TestErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestReadArrivedDoesNotWait(t *testing.T) {
+	near, far := pair(t)
+	var in Socket
+	b := make([]byte, 10)
+	if n := in.ReadArrived(near, b); n != 0 {
+		t.Errorf("read %d bytes before any were sent", n)
+	}
+	far.Write([]byte("ab"))
+	if _, err := in.Read(near, b[:1]); err != nil {
+		t.Fatal(err)
+	}
+	if n := in.ReadArrived(near, b[1:]); string(b[:1+n]) != "ab" {
+		t.Errorf("read %q", b[:1+n])
+	}
+}
+
+func TestWriteFollowsTheDestination(t *testing.T) {
+	var out Socket
+	for _, want := range []string{"first", "second"} {
+		near, far := pair(t)
+		_, err := out.Write(near, []byte(want))
+		near.Close()
+		if got, _ := io.ReadAll(far); string(got) != want {
+			t.Errorf("got %q, want %q: %v", got, want, err)
+		}
+	}
+}

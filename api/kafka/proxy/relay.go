@@ -142,9 +142,7 @@ func (b *BrokerConn) streamEndpoints(r Response, client net.Conn, out *[]byte, s
 	if !t.isEmpty() {
 		end = t.fit(w.Left)
 	}
+	*out = append(*out, end...)
 	b.in.Discard(w.Left)
-	if _, err := client.Write(end); err != nil {
-		return &wire.WriteError{Err: err}
-	}
 	return nil
 }

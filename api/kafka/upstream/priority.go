@@ -261,5 +261,6 @@ type gatedSocket struct {
 func (s *gatedSocket) Read(b []byte) (int, error) { return s.gated.Read(b) }
 func (s *gatedSocket) Close() error               { return s.gated.Close() }
 
-// Socket lets a wire.Reader splice the rest of a long response. The gate only needs to see the first read.
+// Socket lets a wire.Reader splice and make raw system calls. The gate only needs to see the reads until the first
+// bytes have arrived.
 func (s *gatedSocket) Socket() *net.TCPConn { return s.TCPConn }

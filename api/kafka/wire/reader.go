@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/kcoord/kcoord/internal/nowait"
 	"github.com/kcoord/kcoord/internal/shortio"
+	"github.com/kcoord/kcoord/internal/splice"
 )
 
 // Sizes of a connection's read buffer.
@@ -31,8 +31,8 @@ type Reader struct {
 	Activity *atomic.Uint64      // counts reads, so that idle connections can be found
 	Memory   *semaphore.Weighted // limits the large buffers of all connections; nil: no limit
 
-	socket   nowait.Socket
-	short    shortio.Socket
+	in, out  shortio.Socket // for Src, and for the destination of StreamTo
+	hasRead  bool           // Src has returned bytes
 	buf      []byte
 	start    int // index of the first byte in buf that is not consumed
 	end      int
@@ -68,9 +68,10 @@ func (r *Reader) fill(n int) error {
 			return err
 		}
 	}
-	got, err := r.short.Read(r.Src, r.buf[r.end:])
+	got, err := r.in.Read(r.source(), r.buf[r.end:])
 	r.end += got
 	if got > 0 {
+		r.hasRead = true
 		r.Activity.Add(1)
 		return nil
 	}
@@ -78,6 +79,14 @@ func (r *Reader) fill(n int) error {
 		err = io.ErrNoProgress
 	}
 	return err
+}
+
+// source returns Src, or its bare socket. A wrapper sees all reads until the first bytes have arrived.
+func (r *Reader) source() io.Reader {
+	if socket := bareSocket(r.Src); socket != nil && r.hasRead {
+		return socket
+	}
+	return r.Src
 }
 
 // makeRoom moves the bytes to the start of the buffer, or to a larger one if they fill more than half of it.
@@ -114,7 +123,7 @@ func (r *Reader) readArrived(b []byte) (n int) {
 	if tls, ok := r.Src.(interface{ ReadArrived([]byte) int }); ok {
 		n = tls.ReadArrived(b)
 	} else {
-		n = r.socket.Read(r.Src, b)
+		n = r.in.ReadArrived(r.source(), b)
 	}
 	if n > 0 {
 		r.Activity.Add(1)
@@ -192,45 +201,46 @@ func (r *Reader) StreamTo(dst io.Writer, prefix []byte, n int) error {
 	return nil
 }
 
-// maxSplices limits the concurrent uses of splice(2) in the process. Each holds a pipe while it waits for a slow peer,
-// and a pipe takes two file descriptors and up to 1 MiB of the kernel's memory.
-const maxSplices = 32
-
-var splices = semaphore.NewWeighted(maxSplices)
-
-// bareSocket returns the socket of a plaintext connection, or nil. Package net cannot splice from a wrapper.
-func bareSocket(src io.Reader) *net.TCPConn {
-	switch src := src.(type) {
+// bareSocket returns the socket of a plaintext connection, or nil.
+func bareSocket(conn any) *net.TCPConn {
+	switch conn := conn.(type) {
 	case *net.TCPConn:
-		return src
+		return conn
 	case interface{ Socket() *net.TCPConn }:
-		return src.Socket()
+		return conn.Socket()
 	}
 	return nil
 }
 
-// copyTo copies up to n bytes from the source to dst. Between two sockets, Linux does this with splice(2).
+// copyTo copies up to n bytes from the source to dst. Between two sockets it splices them, if a pipe is free.
 func (r *Reader) copyTo(dst io.Writer, n int) (int, error) {
-	var src io.Reader
-	socket := bareSocket(r.Src)
-	_, isToSocket := dst.(syscall.Conn)
-	maySplice := socket != nil && isToSocket && splices.TryAcquire(1)
-	if maySplice {
-		defer splices.Release(1)
-		src = socket
-	} else {
-		src = struct{ io.Reader }{r.Src} // hides a socket from package net
+	defer r.Activity.Add(1)
+	from, isSocket := r.source().(*net.TCPConn)
+	if to := bareSocket(dst); isSocket && to != nil {
+		pipe, err := splice.From(from, n)
+		if err != nil {
+			return 0, err
+		}
+		if pipe != nil {
+			if n, err = pipe.To(to); err != nil {
+				err = &WriteError{Err: err}
+			}
+			return n, err
+		}
 	}
-	got, err := io.CopyN(dst, src, int64(min(n, maxCopy)))
-	r.Activity.Add(1)
+	// The struct hides the socket from package net, which would splice with pipes that nobody counts.
+	got, err := io.CopyN(dst, struct{ io.Reader }{r.Src}, int64(min(n, maxCopy)))
 	if err != nil && !errors.Is(err, io.EOF) {
 		err = &WriteError{Err: err}
 	}
 	return int(got), err
 }
 
-// arrivedBuffers contains buffers for the end of a frame, if the read buffer has no room for it.
-var arrivedBuffers = sync.Pool{New: func() any { return new([largeBuffer]byte) }}
+// gatherSize leaves room for a prefix before the longest frame that is not spliced.
+const gatherSize = largeBuffer + usedBuffer
+
+// gatherBuffers contains buffers that join a prefix, the buffered start of a frame, and its end.
+var gatherBuffers = sync.Pool{New: func() any { return new([gatherSize]byte) }}
 
 // writeArrived writes prefix, and as many of the next n bytes as have already arrived. It uses a single write, so that
 // the receiver wakes up once for a frame and not once for each buffer.
@@ -240,13 +250,20 @@ func (r *Reader) writeArrived(dst io.Writer, prefix []byte, n int) (int, error) 
 		b = b[:n]
 	}
 	r.Discard(len(b))
-	if rest := n - len(b); rest > 0 && rest <= largeBuffer {
-		more := arrivedBuffers.Get().(*[largeBuffer]byte)
-		defer arrivedBuffers.Put(more)
-		got := r.readArrived(more[:rest])
-		return len(b) + got, writeAll(dst, prefix, b, more[:got])
+	if len(prefix)+len(b) > gatherSize {
+		return len(b), writeAll(dst, prefix, b)
 	}
-	return len(b), writeAll(dst, prefix, b)
+	buf := gatherBuffers.Get().(*[gatherSize]byte)
+	defer gatherBuffers.Put(buf)
+	end := len(append(append(buf[:0], prefix...), b...))
+	if rest := n - len(b); rest > 0 && rest <= largeBuffer {
+		end += r.readArrived(buf[end:min(end+rest, gatherSize)])
+	}
+	if socket := bareSocket(dst); socket != nil {
+		dst = socket
+	}
+	_, err := r.out.Write(dst, buf[:end])
+	return end - len(prefix), err
 }
 
 // writeAll writes several buffers, with as few system calls as possible.

@@ -1,9 +1,12 @@
 package server
 
+import "github.com/kcoord/kcoord/internal/splice"
+
 // fileLimits divides the process's limit of open files. Clients get most of it, but never the part that the log needs.
-// 0 means no limit.
+// 0 means no limit, except for pipes.
 type fileLimits struct {
 	sockets int // connections of Kafka clients, and connections to the broker for them
+	pipes   int // pipes that splice long requests and responses; without one, kcoord copies them
 	tables  int // files of the coordinator's log
 	admin   int // connections to the admin API
 	http    int // connections to the HTTP port
@@ -15,10 +18,15 @@ const (
 	maxReserved = 2000 // twice as many as pebble opens
 )
 
+// filesPerPipe gives pipes at most a sixteenth of the clients' part, because each takes two files.
+const filesPerPipe = 32
+
 func divideFileLimit(limit int) fileLimits {
 	if limit <= 0 {
-		return fileLimits{}
+		return fileLimits{pipes: splice.MaxPipes}
 	}
 	reserved := min(max(limit/4, minReserved), maxReserved)
-	return fileLimits{sockets: max(limit-reserved, 1), tables: reserved / 2, admin: reserved / 4, http: reserved / 8}
+	clients := max(limit-reserved, 1)
+	pipes := min(clients/filesPerPipe, splice.MaxPipes)
+	return fileLimits{sockets: clients - 2*pipes, pipes: pipes, tables: reserved / 2, admin: reserved / 4, http: reserved / 8}
 }

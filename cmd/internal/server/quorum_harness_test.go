@@ -107,7 +107,15 @@ func addNode(t *testing.T, all []*testNode, settings string) *testNode {
 }
 
 func startNode(t *testing.T, settings string) *testNode {
-	cmd := exec.Command(must(os.Executable()))
+	return startCommand(t, exec.Command(must(os.Executable())), settings)
+}
+
+// nodeAfter returns a command that runs a line of shell code, and then becomes a node.
+func nodeAfter(line string) *exec.Cmd {
+	return exec.Command("sh", "-c", line+` && exec "$0"`, must(os.Executable()))
+}
+
+func startCommand(t *testing.T, cmd *exec.Cmd, settings string) *testNode {
 	cmd.Env = append(os.Environ(), "TEST_NODE_SETTINGS=listen=127.0.0.1:0 admin=127.0.0.1:0 http=127.0.0.1:0 quorum.listen=127.0.0.1:0 "+
 		"quorum.fetch.timeout.ms=2000 "+ // with the default, a busy machine causes elections
 		"offsets.topic.num.partitions=2 transaction.state.log.num.partitions=2 group.initial.rebalance.delay.ms=0 metrics.group.lag=off "+settings)

@@ -30,6 +30,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/memory"
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/splice"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
@@ -103,6 +104,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		metrics: registry{prometheus.NewRegistry()}, failed: make(chan error, 3), instance: rand.Text(), isEmbedded: o.StartBroker != nil,
 		fatal: log.StorageFailed, idleMemory: cmp.Or(int64(c.IdleMemory), memory.Setup().Idle()),
 	}
+	splice.Limit(s.fileLimits.pipes)
 	s.brokerSettings, s.brokers.IsPending = brokersettings.New(s.log), !s.isEmbedded
 	s.current = c.Follow(s.brokers)
 	s.metrics.MustRegister(log, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

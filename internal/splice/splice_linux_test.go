@@ -1,0 +1,124 @@
+package splice
+
+import (
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+)
+
+func pair(t *testing.T) (near, far *net.TCPConn) {
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	if near, err = net.DialTCP("tcp", nil, l.Addr().(*net.TCPAddr)); err == nil {
+		far, err = l.AcceptTCP()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { near.Close(); far.Close() })
+	return near, far
+}
+
+// limitToOne makes a test fail if it loses a pipe.
+func limitToOne(t *testing.T) {
+	Limit(1)
+	t.Cleanup(func() {
+		if Limit(MaxPipes); pool.open != 0 {
+			t.Errorf("%d pipes are still open", pool.open)
+		}
+	})
+}
+
+// filled returns a pipe that holds one byte.
+func filled(t *testing.T, b byte) *Pipe {
+	t.Helper()
+	sender, src := pair(t)
+	sender.Write([]byte{b})
+	p, err := From(src, 1)
+	if p == nil {
+		t.Fatalf("no pipe: %v", err)
+	}
+	return p
+}
+
+// TestStream sends more than the sockets' buffers hold, so both sides must wait.
+func TestStream(t *testing.T) {
+	limitToOne(t)
+	sender, src := pair(t)
+	dst, receiver := pair(t)
+	sent := make([]byte, 16<<20)
+	rand.Read(sent)
+	go sender.Write(append(sent, "next"...))
+	received := make(chan []byte, 1)
+	go func() {
+		all, _ := io.ReadAll(receiver)
+		received <- all
+	}()
+	for left := len(sent); left > 0; {
+		p, err := From(src, left)
+		if p == nil {
+			t.Fatalf("no pipe: %v", err)
+		}
+		n, err := p.To(dst)
+		if left -= n; err != nil {
+			t.Fatal(err)
+		}
+	}
+	if dst.Close(); !bytes.Equal(<-received, sent) {
+		t.Error("the bytes have changed")
+	}
+}
+
+func TestNoPipeBeyondTheLimit(t *testing.T) {
+	limitToOne(t)
+	defer filled(t, 'a').release()
+	sender, src := pair(t)
+	sender.Write([]byte("b"))
+	if p, err := From(src, 1); p != nil || err != nil {
+		t.Fatalf("got %v, %v", p, err)
+	}
+	if n, err := src.Read(make([]byte, 1)); n != 1 {
+		t.Errorf("the byte is lost: %v", err)
+	}
+}
+
+func TestErrorsOfTheSource(t *testing.T) {
+	limitToOne(t)
+	for want, cause := range map[error]func(sender, src *net.TCPConn){
+		io.EOF:                 func(sender, _ *net.TCPConn) { sender.Close() },
+		syscall.ECONNRESET:     func(sender, _ *net.TCPConn) { sender.SetLinger(0); sender.Close() },
+		net.ErrClosed:          func(_, src *net.TCPConn) { src.Close() },
+		os.ErrDeadlineExceeded: func(_, src *net.TCPConn) { src.SetDeadline(time.Now().Add(time.Millisecond)) },
+	} {
+		sender, src := pair(t)
+		cause(sender, src)
+		if p, err := From(src, 1); p != nil || !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+}
+
+// TestBytesOfAFailedWriteAreDropped checks that they never reach the next user of a pipe.
+func TestBytesOfAFailedWriteAreDropped(t *testing.T) {
+	limitToOne(t)
+	broken, _ := pair(t)
+	broken.CloseWrite()
+	if n, err := filled(t, 'a').To(broken); n != 0 || !errors.Is(err, syscall.EPIPE) {
+		t.Errorf("wrote %d bytes: %v", n, err)
+	}
+	dst, receiver := pair(t)
+	_, err := filled(t, 'b').To(dst)
+	dst.Close()
+	if got, _ := io.ReadAll(receiver); string(got) != "b" {
+		t.Errorf("got %q: %v", got, err)
+	}
+}
