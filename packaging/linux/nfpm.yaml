@@ -17,6 +17,7 @@ description: |-
 contents:
   - {src: kcoord, dst: /usr/bin/kcoord, file_info: {mode: 0755}}
   - {src: kcoord.service, dst: /usr/lib/systemd/system/kcoord.service, file_info: {mode: 0644}}
+  - {src: kcoord.socket, dst: /usr/lib/systemd/system/kcoord.socket, file_info: {mode: 0644}}
   - {dst: /etc/kcoord, type: dir, file_info: {mode: 0750, group: kcoord}}
   - {src: kcoord.yaml, dst: /etc/kcoord/kcoord.yaml, type: config|noreplace, file_info: {mode: 0640, group: kcoord}}
   - {src: completion.bash, dst: /usr/share/bash-completion/completions/kcoord, file_info: {mode: 0644}}

@@ -94,7 +94,7 @@ func TestMessagesLinkToPages(t *testing.T) {
 // installed without the docs folder, so they need URLs.
 func TestOtherFilesNamePages(t *testing.T) {
 	all, root := pages(t), os.DirFS(repository)
-	isText := regexp.MustCompile(`^\.ci/|\.(go|proto|ya?ml|tpl|txt|txtar|sh|service|py|html)$`)
+	isText := regexp.MustCompile(`^\.ci/|\.(go|proto|ya?ml|tpl|txt|txtar|sh|service|socket|py|html)$`)
 	err := fs.WalkDir(root, ".", func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -106,7 +106,7 @@ func TestOtherFilesNamePages(t *testing.T) {
 		}
 		text, err := fs.ReadFile(root, path)
 		needsURL := path == "docs/alerts.yaml" || strings.HasPrefix(path, "packaging/helm/kcoord/") ||
-			strings.HasPrefix(path, "packaging/linux/") || path == "packaging/kcoord.service"
+			strings.HasPrefix(path, "packaging/linux/") || strings.HasPrefix(path, "packaging/kcoord.")
 		for _, m := range pageReference.FindAllStringSubmatch(string(text), -1) {
 			if all[m[2]] == "" || m[3] != "" && !slices.Contains(anchors(all[m[2]]), m[3]) {
 				t.Errorf("%s names %s, which does not exist", path, m[0])

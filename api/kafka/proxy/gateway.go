@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/internal/heldsocket"
 )
 
 // Address is a host and a port.
@@ -148,7 +150,7 @@ func (g *Gateway) openNew(id int32) *Port {
 
 func (g *Gateway) open(id int32) (*Port, error) {
 	listen, _ := g.listen.address(id)
-	l, err := net.Listen("tcp", listen.String())
+	l, err := heldsocket.Listen(listen.String())
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,8 @@ package proxy
 import (
 	"net"
 	"sync"
+
+	"github.com/kcoord/kcoord/internal/heldsocket"
 )
 
 // portSocket is the listener of a broker's port. It can stop listening for a while without failing Accept.
@@ -41,29 +43,28 @@ func (s *portSocket) Accept() (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
-func (s *portSocket) Close() error {
+// Close does not refuse connections at a held socket, because they wait for the next process.
+func (s *portSocket) Close() (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.isClosed = true
-	return s.refuse(true)
-}
-
-// refuse stops listening, or listens again. REQUIRES mu.
-func (s *portSocket) refuse(refuses bool) (err error) {
 	defer s.changed.Broadcast()
-	switch {
-	case refuses && s.l != nil:
+	if s.isClosed = true; s.l != nil {
 		err, s.l = s.l.Close(), nil
-	case !refuses && s.l == nil && !s.isClosed:
-		s.l, err = net.Listen("tcp", s.addr.String())
 	}
 	return err
 }
 
 // Refuse makes the port refuse new connections, or accept them again. Open connections are not affected.
-func (p *Port) Refuse(refuses bool) error {
+func (p *Port) Refuse(refuses bool) (err error) {
 	s := p.Listener.(*portSocket)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.refuse(refuses)
+	defer s.changed.Broadcast()
+	switch {
+	case refuses && s.l != nil:
+		err, s.l = heldsocket.Refuse(s.l), nil
+	case !refuses && s.l == nil && !s.isClosed:
+		s.l, err = heldsocket.Listen(s.addr.String())
+	}
+	return err
 }

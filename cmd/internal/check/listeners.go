@@ -33,7 +33,7 @@ func (c *checker) port(ctx context.Context, l config.Listener) {
 		if op, ok := errors.AsType[*net.OpError](err); ok {
 			err = op.Err
 		}
-		c.add(Fail, "kcoord cannot listen on %s: %v. Choose another port with --listen, or stop the process that uses it.", l.Listen, err)
+		c.add(Fail, "kcoord cannot listen on %s: %v. Choose another port with --listen, or stop the process or the systemd socket that uses it.", l.Listen, err)
 	}
 	if host, _, err := net.SplitHostPort(advertisedBy(l)); l.GatewayListen.Empty() && (err != nil || host == "" || net.ParseIP(host).IsUnspecified()) {
 		c.add(Fail, "Clients cannot connect to %s. Set the address at which they reach this machine with --advertise HOST:PORT.", advertisedBy(l))

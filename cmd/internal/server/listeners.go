@@ -8,6 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/accept"
+	"github.com/kcoord/kcoord/internal/heldsocket"
 )
 
 // listeners are the open ports. All may be nil. kafka belongs to the first client listener. kcoord dev and kcoord watch
@@ -15,6 +16,9 @@ import (
 type listeners struct{ kafka, admin, http, page net.Listener }
 
 func (s *server) openListeners() (l listeners, err error) {
+	if err := adoptSockets(s.config); err != nil {
+		return l, err
+	}
 	for _, c := range s.config.Listeners {
 		if err := s.openClientListener(c); err != nil {
 			return l, err
@@ -67,7 +71,7 @@ func addressOf(l net.Listener, off string) string {
 
 // listen opens a port. If that fails, the error names the flag with which the user can choose another address.
 func listen(address, flag string) (net.Listener, error) {
-	l, err := net.Listen("tcp", address)
+	l, err := heldsocket.Listen(address)
 	switch {
 	case err == nil:
 		return l, nil

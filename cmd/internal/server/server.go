@@ -125,6 +125,9 @@ func Run(ctx context.Context, o Options) (err error) {
 	if c.Upstream != "" {
 		go s.logUpstream(ctx)
 	}
+	if s.isGateway() {
+		go s.refuseUnknownBrokers(ctx)
+	}
 	return s.wait(ctx, hangup)
 }
 

@@ -1,0 +1,69 @@
+package server
+
+import (
+	"context"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/activation"
+
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/heldsocket"
+)
+
+// adoptSockets takes the listening sockets that systemd has passed (see sd_listen_fds(3)).
+func adoptSockets(c config.Config) error {
+	sockets, err := heldsocket.Adopt(activation.Files(true))
+	if err != nil {
+		return usererror.Errorf("kcoord cannot use a socket from systemd: %w: use only ListenStream=HOST:PORT in the socket unit", err)
+	}
+	return checkSockets(c, sockets)
+}
+
+// checkSockets returns an error if kcoord would not listen on a socket, because its clients would wait forever.
+func checkSockets(c config.Config, sockets []*net.TCPAddr) error {
+	addresses := []string{c.Admin, c.HTTP}
+	for _, l := range c.Listeners {
+		addresses = append(addresses, l.Listen)
+		for _, port := range l.GatewayListen.Nodes {
+			addresses = append(addresses, port.String())
+		}
+	}
+	for _, socket := range sockets {
+		if heldsocket.Matches(socket, c.Quorum.Listen) {
+			return usererror.Errorf("systemd holds the quorum port %s, which would hide a stopped node from the others: remove it from the socket unit", socket)
+		}
+		i := slices.IndexFunc(addresses, func(address string) bool { return heldsocket.Matches(socket, address) })
+		if i >= 0 {
+			addresses = slices.Delete(addresses, i, i+1) // a listener uses only one socket
+		} else if !mayBeBrokerPort(c, socket) {
+			return usererror.Errorf("systemd holds a socket on %s, but kcoord has no listener for it: use the same address in kcoord's settings and in ListenStream= of the socket unit", socket)
+		}
+	}
+	return nil
+}
+
+// mayBeBrokerPort reports whether the entry * of gateway.listen gives a socket's address to some node id.
+func mayBeBrokerPort(c config.Config, socket *net.TCPAddr) bool {
+	return slices.ContainsFunc(c.Listeners, func(l config.Listener) bool {
+		rest := l.GatewayListen.Rest
+		return rest != nil && socket.Port >= rest.Port && heldsocket.Matches(socket, net.JoinHostPort(rest.Host, strconv.Itoa(socket.Port)))
+	})
+}
+
+// refuseUnknownBrokers makes a gateway's held ports refuse connections until their brokers appear. It first waits for
+// the list of brokers, because clients of live brokers have been waiting at their ports during the restart.
+func (s *server) refuseUnknownBrokers(ctx context.Context) {
+	select {
+	case <-s.upstream.Ready():
+	case <-time.After(upstreamTimeout):
+	case <-ctx.Done():
+		return
+	}
+	if err := heldsocket.RefuseUnused(); err != nil {
+		s.log.Warn().Err(err).Msg("clients wait at the port of an unknown broker: restart kcoord")
+	}
+}
