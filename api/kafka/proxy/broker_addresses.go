@@ -55,8 +55,10 @@ type ExtraBroker struct {
 }
 
 func (b *BrokerConn) addresses(client net.Conn) addresses {
-	host, _, _ := net.SplitHostPort(client.LocalAddr().String())
-	return addresses{gateway: b.gateway, host: host}
+	if b.host == "" {
+		b.host, _, _ = net.SplitHostPort(client.LocalAddr().String())
+	}
+	return addresses{gateway: b.gateway, host: b.host}
 }
 
 // brokerList describes how a list of brokers is encoded.
