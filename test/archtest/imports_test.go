@@ -71,9 +71,9 @@ var rules = []rule{
 		never: []string{"net", "api/kafka/proxy", "api/kafka/internal/groups", "api/kafka/internal/offsets", "api/kafka/internal/txns"},
 		why:   "handlers see a connection only through package call, and do not know each other",
 	},
-	{of: []string{"api/kafka/wire"}, only: []string{"internal/nowait", "internal/recordbin", "internal/shortio"}, why: "the protocol's encoding knows neither connections nor the coordinator"},
+	{of: []string{"api/kafka/wire"}, only: []string{"internal/recordbin", "internal/shortio", "internal/splice"}, why: "the protocol's encoding knows neither connections nor the coordinator"},
 	{
-		of: []string{"api/kafka/proxy"}, only: []string{"api/kafka/access", "api/kafka/wire", "api/kafka/upstream", "coordinator/txn", "storage/recordbatch", "internal/entity", "internal/ownership"},
+		of: []string{"api/kafka/proxy"}, only: []string{"api/kafka/access", "api/kafka/wire", "api/kafka/upstream", "coordinator/txn", "storage/recordbatch", "internal/entity", "internal/heldsocket", "internal/ownership"},
 		why: "the proxy gets a reader and a writer from the client's connection, which owns the order of responses",
 	},
 	{of: []string{"api/controller"}, only: []string{"api/audit", "api/internal/exchange", "api/kafka/access", "api/kafka/wire", "api/ssl", "internal/panics", "storage/quorum"}, why: "the quorum port works without a coordinator"},
