@@ -22,8 +22,7 @@ func openPipe() *Pipe {
 }
 
 func (p *Pipe) close() {
-	unix.Close(p.readEnd)
-	unix.Close(p.writeEnd)
+	_, _ = unix.Close(p.readEnd), unix.Close(p.writeEnd) // Linux frees the descriptors even after an error
 }
 
 // From moves up to n bytes from a socket into a pipe, and waits for the first of them. The caller must pass them on with
