@@ -5,7 +5,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"log"
 	"net"
 	"os"
 	"os/exec"
@@ -23,21 +22,25 @@ const spliceVariable = "KCOORD_BENCH_SPLICE"
 // serveSplicesIfAsked does not return if spliceVariable is set.
 func serveSplicesIfAsked() {
 	address, broker, isAsked := strings.Cut(os.Getenv(spliceVariable), " ")
-	if !isAsked {
-		return
+	if isAsked {
+		fmt.Fprintln(os.Stderr, "bench:", serveSplices(address, broker))
+		os.Exit(1)
 	}
+}
+
+func serveSplices(address, broker string) error {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
 	for {
 		client, err := l.Accept()
 		if err != nil {
-			log.Fatal(err)
+			return err
 		}
 		upstream, err := net.Dial("tcp", broker)
 		if err != nil {
-			log.Fatal(err)
+			return err
 		}
 		go spliceAll(upstream, client)
 		go spliceAll(client, upstream)
