@@ -66,7 +66,7 @@ build() {
 # stage_packages collects the files that the packages of all architectures share.
 stage_packages() {
   cp -r packaging/linux "$stage"
-  cp LICENSE packaging/kcoord.socket "$stage"
+  cp -r LICENSE packaging/kcoord.socket packaging/sidecar "$stage"
   sed -f packaging/linux/unit.sed packaging/kcoord.service >"$stage/kcoord.service"
   go build -trimpath -o "$tmp/kcoord" ./cmd/kcoord # PLATFORMS need not include this machine
   "$tmp/kcoord" completion bash >"$stage/completion.bash"

@@ -102,6 +102,7 @@ func (s *site) variables(h *host, c containerSpec) map[string]string {
 
 func (s *site) prepareSidecar(h *host) {
 	dir := s.t.TempDir()
+	delete(s.config, "broker.groups") // as after the set-up
 	config, err := yaml.Marshal(s.config)
 	rig.Check(s.t, err)
 	h.configFile = filepath.Join(dir, "kcoord.yaml")
