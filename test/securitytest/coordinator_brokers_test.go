@@ -22,7 +22,7 @@ func TestCoordinatorBrokers(t *testing.T) {
 			identities := []identity{withSCRAM.on("SECURE"), withCertificate}
 			w := workload{cluster: k, libraries: []library{java(t), librdkafka(t), franz}, identities: identities}
 			rig.Check(t, w.run(t, data))
-			w = workload{cluster: k, libraries: []library{franz}, identities: identities, protocol: rig.Consumer}
+			w = workload{cluster: k, libraries: []library{franz}, identities: identities, protocol: rig.Consumer, hasCopies: true}
 			rig.Check(t, w.run(t, data))
 
 			leader := nodes[awaitLeader(t, nodes)]

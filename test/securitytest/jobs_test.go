@@ -58,6 +58,8 @@ type workload struct {
 	identities []identity
 	protocol   rig.Protocol
 	pause      time.Duration // between the jobs' first and last record
+	// hasCopies is true if the mirror copies consumer groups. Such copies look like groups of the brokers.
+	hasCopies bool
 
 	input, output string
 	jobs          []job
@@ -218,7 +220,7 @@ func (w *workload) checkResults(t *testing.T, n *node) {
 		if strings.Contains(groups, j.name) != isAllowed || strings.Contains(transactions, j.name) != hasWritten {
 			t.Fatalf("kcoord's lists are wrong about %s:\n%s%s", j.name, groups, transactions)
 		}
-		if strings.Contains(atBrokers, j.name) {
+		if strings.Contains(atBrokers, j.name) && !w.hasCopies {
 			t.Errorf("a broker coordinates %s", j.name)
 		}
 		if isAllowed {
