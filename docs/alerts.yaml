@@ -63,7 +63,7 @@ groups:
           severity: warning
         annotations:
           summary: "Offsets of {{ $labels.instance }} have not reached the broker for {{ $value | humanizeDuration }}."
-          description: Tools at the broker show false lag, and losing kcoord would repeat more records. `kcoord groups list` shows the mirror's errors. If there are none, raise offsets.mirror.groups.per.second.
+          description: Tools at the broker show false lag, and losing kcoord would repeat more records. `kcoord groups list` shows the mirror's errors. If there are none, check the broker's load and quotas, and unset offsets.mirror.groups.per.second.
 
       - alert: KcoordMoveStuck
         expr: kcoord_moves_age_seconds > 120

@@ -186,6 +186,7 @@ func newConfig(settings map[string]Setting, watchesOnly bool) (Config, error) {
 		}
 	}
 	c.setPrefixes()
+	c.Mirror.RateMayRise = c.IsDefault("offsets.mirror.groups.per.second")
 	if watchesOnly {
 		return c, cmp.Or(c.checkPorts(), c.checkAdminSSL())
 	}
@@ -296,6 +297,8 @@ type Mirror struct {
 	Enabled  bool
 	Interval time.Duration
 	Rate     int // groups per second
+
+	RateMayRise bool // the rate is not set
 }
 
 // History contains the settings history.*. It converts to a coordinator.HistoryConfig.

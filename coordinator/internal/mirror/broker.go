@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -48,6 +49,15 @@ type broker struct {
 	sender    cluster.Sender
 	node      int32
 	retention time.Duration // the shorter one of the broker's and kcoord's
+
+	mu       sync.Mutex
+	throttle time.Duration // the longest one in a response
+}
+
+func (b *broker) longestThrottle() time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.throttle
 }
 
 // Request implements kmsg.Requestor. It returns an empty response after an error.
@@ -55,6 +65,12 @@ func (b *broker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 	resp, err := cluster.Broker(b.sender, b.node).WithTimeout(requestTimeout).Request(ctx, req)
 	switch {
 	case err == nil:
+		if r, ok := resp.(kmsg.ThrottleResponse); ok {
+			millis, _ := r.Throttle()
+			b.mu.Lock()
+			b.throttle = max(b.throttle, time.Duration(millis)*time.Millisecond)
+			b.mu.Unlock()
+		}
 		return resp, nil
 	case errors.Is(err, cluster.ErrUnsupported):
 		return req.ResponseKind(), err

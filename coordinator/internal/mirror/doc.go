@@ -43,6 +43,12 @@
 // A shard reports a group's first change after each round. Changed groups wait in a list, the oldest first. Resets and
 // deletions have their own list and do not wait, because the broker's older offsets would skip records. Groups that failed or are
 // bypassed wait in a third list, so that a slow broker does not delay the groups of other brokers. A sweep compares all
-// other groups, at the start and then periodically. It finds the changes that a crash has removed from the lists. All
-// rounds share one rate.
+// other groups, at the start and then periodically. It finds the changes that a crash has removed from the lists.
+//
+// # The rate
+//
+// All rounds share the configured rate. With Config.RateMayRise, a list exceeds it as far as its groups need to get their
+// rounds within 20 s. A round follows at least one commit, so the brokers get no more commits than without kcoord. A batch
+// that is slow, is throttled or mostly fails halves the raised rate. Except for resets, the mirror also pauses for the
+// broker's throttle time.
 package mirror

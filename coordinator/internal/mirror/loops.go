@@ -3,7 +3,6 @@ package mirror
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/kcoord/kcoord/internal/wait"
@@ -18,41 +17,35 @@ const (
 	sweepCost  = 0.2 // of a comparison, as a part of a write; comparisons are batched
 )
 
-// pacer limits the rate of rounds. A caller pays after its batch, when it knows the cost.
-type pacer struct {
-	mu   sync.Mutex
-	next time.Time // when all batches so far are paid
-}
-
-// pay returns how long to wait after a batch that began at the given time.
-func (p *pacer) pay(began time.Time, cost float64, rate int) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.next.Before(began) {
-		p.next = began
-	}
-	p.next = p.next.Add(time.Duration(cost / float64(max(rate, 1)) * float64(time.Second)))
-	return time.Until(p.next)
-}
-
-// batchSize keeps a batch below a second of the rate.
-func (m *Mirror) batchSize() int { return min(max(m.config.Load().Rate, 1), maxBatch) }
-
-// runBatch runs rounds, and returns the pause until the caller's next batch. The argument quietCost is the cost of a
-// round without a write.
-func (m *Mirror) runBatch(ctx context.Context, groups []string, p purpose, quietCost float64) time.Duration {
-	began, cost, failed := time.Now(), 0.0, 0
+// runBatch runs rounds. The argument quietCost is the cost of a round without a write.
+func (m *Mirror) runBatch(ctx context.Context, groups []string, p purpose, quietCost float64) outcome {
+	o := outcome{began: time.Now(), groups: len(groups)}
 	for _, r := range m.run(ctx, groups, p) {
 		size := max(float64(len(r.Offsets))/100, 1)
 		if !r.hasWritten {
 			size *= quietCost
 		}
-		if cost += size; r.hasFailed() && !r.hasWritten {
-			failed++
+		o.cost += size
+		if r.isDone {
+			o.done++
+		} else if r.hasFailed() && !r.hasWritten {
+			o.failed++
+		}
+		if r.broker != nil {
+			o.throttle = max(o.throttle, r.broker.longestThrottle())
 		}
 	}
-	pause := m.pacer.pay(began, cost, m.config.Load().Rate)
-	if failed > 0 && failed == len(groups) && !p.isChange() {
+	o.took = time.Since(o.began)
+	return o
+}
+
+// pauseAfter returns the pause until the caller's next batch. For the deadline, see pacer.pay.
+func (m *Mirror) pauseAfter(o outcome, p purpose, deadline time.Time) time.Duration {
+	pause := time.Until(m.pacer.pay(o, m.config.Load().Rate, deadline))
+	if p != reset {
+		pause = max(pause, min(o.throttle, maxThrottle))
+	}
+	if o.failed > 0 && o.failed == o.groups && !p.isChange() {
 		return max(pause, minBackoff) // the brokers may be down
 	}
 	return pause
@@ -60,17 +53,27 @@ func (m *Mirror) runBatch(ctx context.Context, groups []string, p purpose, quiet
 
 // drain runs the rounds of a list until the context ends.
 func (m *Mirror) drain(ctx context.Context, l *list, p purpose) {
+	var d demand
 	for pause := poll; wait.Sleep(ctx, pause) == nil; {
-		c, size := m.config.Load(), m.batchSize()
+		c := m.config.Load()
 		if !m.isOn() {
 			m.queue.clear()
 			m.missed.Store(time.Now().UnixMilli())
-			pause = time.Second
+			d, pause = demand{}, time.Second
 			continue
 		}
-		groups := m.queue.take(l, size)
-		if pause = m.runBatch(ctx, groups, p, 1); len(groups) < size {
-			pause = max(pause, min(poll, c.Interval))
+		if !c.RateMayRise {
+			d = demand{}
+		}
+		size := batchSize(c.Rate, d.rate())
+		groups, waiting := m.queue.take(l, size)
+		o := m.runBatch(ctx, groups, p, 1)
+		var deadline time.Time
+		if c.RateMayRise {
+			deadline = d.update(o, waiting)
+		}
+		if pause = m.pauseAfter(o, p, deadline); len(groups) < size {
+			d.need, pause = 0, max(pause, min(poll, c.Interval))
 		}
 	}
 }
@@ -87,6 +90,10 @@ func (m *Mirror) runSweeps(ctx context.Context) {
 			pause = min(max(m.store.Retention()/8, sweepPause), 24*time.Hour)
 		}
 		if isUrgent := isOn && m.mustSweep.Swap(false); isUrgent || m.store.IsActive() && time.Since(last) >= pause {
+			if since := m.overflowed.Load(); isUrgent && since != nil {
+				m.unswept.CompareAndSwap(nil, since) // this sweep finds the changes so far
+				m.overflowed.Store(nil)
+			}
 			if isComplete := m.sweep(ctx, isOn, isUrgent); isUrgent && isComplete {
 				m.unswept.Store(nil)
 			} else if isUrgent {
@@ -107,11 +114,11 @@ func (m *Mirror) sweep(ctx context.Context, isOn, isUrgent bool) bool {
 	if !isOn {
 		p = expire
 	}
-	for groups := range slices.Chunk(all, m.batchSize()) {
+	for groups := range slices.Chunk(all, batchSize(m.config.Load().Rate, 0)) {
 		if m.isOn() != isOn {
 			return false
 		}
-		pause := m.runBatch(ctx, m.queue.takeQuiet(groups), p, sweepCost)
+		pause := m.pauseAfter(m.runBatch(ctx, m.queue.takeQuiet(groups), p, sweepCost), p, time.Time{})
 		if !isUrgent {
 			pause = max(pause, time.Duration(len(groups))*time.Second/sweepRate)
 		}

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,6 +25,9 @@ type Config struct {
 	Enabled  bool
 	Interval time.Duration // how long a change waits for later changes of its group
 	Rate     int           // groups per second; a large group counts once for each 100 offsets
+
+	// RateMayRise lets the mirror exceed Rate if groups would otherwise wait for long.
+	RateMayRise bool
 }
 
 // Group is the durable state of a group in kcoord.
@@ -101,14 +105,17 @@ type Mirror struct {
 	log     zerolog.Logger
 	config  atomic.Pointer[Config]
 
-	queue queue
-	pacer pacer
-	slow  sync.Map // by node id: whether the broker's latest batch was slow
+	queue    queue
+	pacer    pacer
+	commands wait.Batcher[string, commandBatch]
+	slow     sync.Map // by node id: whether the broker's latest batch was slow
 
 	retentions sync.Map // of brokerRetention, by node id
 
 	// unswept is when the mirror started or was last off. It is nil after the next complete sweep.
 	unswept atomic.Pointer[time.Time]
+	// overflowed is the time of the first change that the full queue has refused since the latest sweep began, or nil.
+	overflowed atomic.Pointer[time.Time]
 	// missed is the latest time, in Unix milliseconds, at which the queue may have missed a reset.
 	missed atomic.Int64
 
@@ -149,6 +156,9 @@ func (m *Mirror) Changed(group string, isUrgent bool) {
 		if isUrgent {
 			m.missed.Store(time.Now().UnixMilli())
 		}
+		if c.Enabled && m.overflowed.Load() == nil {
+			m.overflowed.CompareAndSwap(nil, new(time.Now()))
+		}
 		m.mustSweep.Store(true)
 	}
 }
@@ -162,13 +172,35 @@ func (m *Mirror) Await(ctx context.Context, group string) error {
 	ctx, cancel := context.WithTimeout(ctx, maxAwait)
 	defer cancel()
 	for {
-		switch err := m.runNow(ctx, group, command); {
+		switch err := m.runCommand(ctx, group); {
 		case !m.isOn():
 			return nil
 		case !kerr.IsRetriable(err) || wait.Sleep(ctx, poll) != nil:
 			return err
 		}
 	}
+}
+
+// commandBatch is the result of the rounds that concurrent commands have shared.
+type commandBatch struct {
+	rounds         []*round
+	wasInterrupted bool // by the context of its first command
+}
+
+// runCommand is like runNow, but shares a batch with concurrent commands.
+func (m *Mirror) runCommand(ctx context.Context, group string) error {
+	if err := m.queue.await(ctx, group); err != nil {
+		return err
+	}
+	b, _ := m.commands.Do(group, func(groups []string) commandBatch {
+		rounds := m.run(ctx, groups, command)
+		return commandBatch{rounds, ctx.Err() != nil}
+	})
+	err := b.rounds[slices.IndexFunc(b.rounds, func(r *round) bool { return r.id == group })].err
+	if err != nil && b.wasInterrupted && ctx.Err() == nil {
+		return m.runNow(ctx, group, command)
+	}
+	return err
 }
 
 // Flush makes the broker's offsets of a group equal to kcoord's, and reads them back. It works even if the mirror is off or
@@ -215,8 +247,10 @@ func (m *Mirror) Stats() Stats {
 	if m.isOn() {
 		s = m.queue.stats()
 		s.Enabled = true
-		if since := m.unswept.Load(); since != nil {
-			s.Age = max(s.Age, time.Since(*since))
+		for _, since := range []*time.Time{m.overflowed.Load(), m.unswept.Load()} { // a sweep moves the first to the second
+			if since != nil {
+				s.Age = max(s.Age, time.Since(*since))
+			}
 		}
 	}
 	s.Writes, s.Errors = m.writes.Load(), m.errors.Load()

@@ -10,7 +10,6 @@ import (
 
 const (
 	maxEntries = 200_000 // about 30 MB; the sweep finds the changes of further groups
-	maxBatch   = 50      // groups in one OffsetFetch
 	minBackoff = time.Second
 	maxBackoff = 10 * time.Second
 
@@ -91,28 +90,27 @@ func (q *queue) hasReset(group string) bool {
 	return e != nil && e.hasReset
 }
 
-// take starts the rounds of the first groups of a list that are due.
-func (q *queue) take(l *list, most int) (groups []string) {
+// take starts the rounds of the first groups of a list that are due. It also returns the list's new length.
+func (q *queue) take(l *list, most int) (groups []string, waiting int) {
 	now := time.Now()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	kept := (*l)[:0]
-	for i, e := range *l {
-		if len(groups) == most {
-			kept = append(kept, (*l)[i:]...)
-			break
-		}
-		switch {
+	all, seen, kept := *l, 0, 0
+	for ; seen < len(all) && len(groups) < most; seen++ {
+		switch e := all[seen]; {
 		case e.list != l:
 		case !e.due.After(now) && q.begin(e.group):
 			groups = append(groups, e.group)
 		default:
-			kept = append(kept, e)
+			all[kept] = e
+			kept++
 		}
 	}
-	clear((*l)[len(kept):])
-	*l = kept
-	return groups
+	// The kept entries move, because the rest of the list may be long.
+	copy(all[seen-kept:], all[:kept])
+	clear(all[:seen-kept])
+	*l = all[seen-kept:]
+	return groups, len(*l)
 }
 
 // takeQuiet starts the rounds of those groups that do not wait for one.

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const retention = 4 * time.Hour
@@ -51,6 +52,7 @@ type world struct {
 	topicID      [16]byte // at the broker; kcoord knows firstID
 	output       bytes.Buffer
 	commits      int
+	fetches      int
 	committed    time.Time // of all offsets in kcoord
 
 	crashIn   int                // the durable steps until a crash; negative: none
@@ -59,6 +61,9 @@ type world struct {
 	lose      kmsg.Key           // the next request of this API times out, and stays in late
 	late      kmsg.Request
 	oldBroker bool // it has neither topic ids in commits, nor consumer groups
+
+	latency  time.Duration // of a commit
+	throttle time.Duration // in the response to a commit
 
 	brokerRetention string // in minutes
 	metadataLimit   string // empty: hidden
@@ -250,6 +255,13 @@ func (b brokers) Locate(_ context.Context, _ entity.Kind, ids []string) (all []k
 
 func (b brokers) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
 	b.mu.Lock()
+	if latency := b.latency; latency > 0 && req.Key() == kmsg.OffsetCommit.Int16() {
+		b.mu.Unlock()
+		if err := wait.Sleep(ctx, latency); err != nil {
+			return nil, err
+		}
+		b.mu.Lock()
+	}
 	if b.hangs && node == 2 {
 		b.mu.Unlock()
 		<-ctx.Done()
@@ -275,6 +287,7 @@ func (w *world) handle(req kmsg.Request) kmsg.Response {
 	refusal := w.refusals[kmsg.Key(req.Key())]
 	switch r := req.(type) {
 	case *kmsg.OffsetFetchRequest:
+		w.fetches++
 		return w.fetch(r)
 	case *kmsg.OffsetCommitRequest:
 		return w.write(r, refusal)
@@ -426,5 +439,5 @@ func (w *world) write(r *kmsg.OffsetCommitRequest, refusal int16) *kmsg.OffsetCo
 		}
 		t.Partitions = append(t.Partitions, kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code})
 	}
-	return &kmsg.OffsetCommitResponse{Topics: []kmsg.OffsetCommitResponseTopic{t}}
+	return &kmsg.OffsetCommitResponse{ThrottleMillis: int32(w.throttle.Milliseconds()), Topics: []kmsg.OffsetCommitResponseTopic{t}}
 }

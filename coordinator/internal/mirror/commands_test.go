@@ -1,0 +1,54 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// awaitAll calls Await for groups that arrive one after the other. The second call has the given context.
+func (w *world) awaitAll(second context.Context, groups int) []error {
+	errs := make([]error, groups)
+	var commands sync.WaitGroup
+	for i := range errs {
+		ctx := w.t.Context()
+		if i == 1 {
+			ctx = second
+		}
+		w.put(w.kcoord, fmt.Sprint("g", i), 1)
+		commands.Go(func() { errs[i] = w.Await(ctx, fmt.Sprint("g", i)) })
+		synctest.Wait()
+	}
+	commands.Wait()
+	return errs
+}
+
+func TestCommandsShareBatches(t *testing.T) {
+	run(t, "each gets its own result", func(w *world) {
+		w.do(func() { w.latency = 10 * time.Millisecond })
+		w.put(w.copy, "g5", 99)
+		for i, err := range w.awaitAll(w.t.Context(), 10) {
+			if i == 5 && errors.Is(err, ErrBypassed) {
+				continue
+			}
+			w.expectError(err, "")
+			w.expect(fmt.Sprint("g", i), "", 1)
+		}
+		if w.fetches != 2 {
+			w.t.Errorf("%d fetches, want one for the first group and one for the others", w.fetches)
+		}
+	})
+	run(t, "the command that runs the batch is cancelled", func(w *world) {
+		w.do(func() { w.latency = 10 * time.Millisecond })
+		ctx, cancel := context.WithTimeout(w.t.Context(), 15*time.Millisecond)
+		defer cancel()
+		errs := w.awaitAll(ctx, 3)
+		w.expectError(errs[1], "deadline")
+		w.expectError(errs[2], "")
+		w.expect("g2", "", 1)
+	})
+}
