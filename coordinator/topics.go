@@ -17,7 +17,7 @@ type Topics interface {
 	Confirm(ctx context.Context, ids map[string][16]byte) (map[string][16]byte, error)
 }
 
-// DeleteTopicOffsets deletes the offsets of deleted topics in every group. For the argument
+// DeleteTopicOffsets deletes the offsets of deleted topics in every group that has some. For the argument
 // topics, see group.DeleteTopicOffsets. It returns the number of deleted offsets once the deletions are durable.
 func (n *Node) DeleteTopicOffsets(topics map[string][16]byte) (offsets int, err error) {
 	return n.topics.DeleteOffsets(topics)

@@ -1,6 +1,39 @@
 package group
 
-import "github.com/kcoord/kcoord/coordinator/group/state"
+import (
+	"slices"
+
+	"github.com/kcoord/kcoord/coordinator/group/state"
+)
+
+func (m *Machine) findTopics(r FindTopics) (found TopicsFound) {
+	for e := range m.dir.Unsorted() {
+		switch {
+		case !e.Stored:
+		case e.hasPending, e.hadPending && !e.wasLoaded: // the second could not be read when the shard opened
+			found.Candidates = append(found.Candidates, e.id)
+		case !e.InMemory:
+			found.OnDisk = append(found.OnDisk, e.id)
+		case hasTopic(m.hard.Group(e.id), r.Topics):
+			found.Candidates = append(found.Candidates, e.id)
+		}
+	}
+	slices.Sort(found.Candidates)
+	slices.Sort(found.OnDisk)
+	return found
+}
+
+func hasTopic(g *state.Group, topics map[string][16]byte) (has bool) {
+	if g == nil {
+		return false
+	}
+	g.EachOffset(func(topic string, _ int32, _ state.Offset) {
+		if !has {
+			_, has = topics[topic]
+		}
+	})
+	return has
+}
 
 // deleteTopicOffsets deletes a group's offsets of deleted topics, including pending offsets. It works for groups of all
 // kinds and in all states.

@@ -25,6 +25,7 @@ type entry struct {
 	reported    change // since the latest Copy
 	isUnsampled bool   // the group is in Machine.unsampled
 	wasLoaded   bool   // since the shard opened
+	hadPending  bool   // when the shard opened
 
 	quarantined bool
 	hasPending  bool // the group has pending offsets, so it stays in memory until their marker arrives
@@ -70,7 +71,7 @@ func (m *Machine) Has(id string) bool { return m.dir.Has(id) }
 // them.
 func (m *Machine) Known(id string, headers []state.Record, pending bool) (load bool) {
 	e := m.dir.Entry(id)
-	e.Stored = true
+	e.Stored, e.hadPending = true, pending
 	load = pending
 	for _, h := range headers {
 		switch {

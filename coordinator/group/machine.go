@@ -156,6 +156,8 @@ func (m *Machine) handleAll(req Request, out *output) Response {
 		return m.overview(r.List)
 	case IDs:
 		return m.ids()
+	case FindTopics:
+		return m.findTopics(r)
 	case Quarantined:
 		return m.quarantined()
 	case PendingOf:

@@ -107,6 +107,15 @@ type DeleteTopicOffsets struct {
 // DeletedOffsets contains the number of deleted offsets.
 type DeletedOffsets struct{ Offsets int }
 
+// FindTopics asks which groups of the shard have offsets of some topics. It loads no group. The response is a TopicsFound.
+type FindTopics struct{ Topics map[string][16]byte }
+
+// TopicsFound contains sorted ids. Groups that are in neither list have no offsets of the topics.
+type TopicsFound struct {
+	Candidates []string // have committed offsets of the topics, or pending offsets of any topic
+	OnDisk     []string // are not in memory and have no pending offsets, so their durable records decide
+}
+
 // IDs asks for the ids of all groups of the shard. The response is a sorted []string.
 type IDs struct{}
 
@@ -139,5 +148,6 @@ func (r Delete) Entity() (string, bool)             { return r.Group, true }
 func (r DeleteTopicOffsets) Entity() (string, bool) { return r.Group, true }
 func (r List) Entity() (string, bool)               { return "", false }
 func (r IDs) Entity() (string, bool)                { return "", false }
+func (r FindTopics) Entity() (string, bool)         { return "", false }
 func (r PendingOf) Entity() (string, bool)          { return "", false }
 func (r Quarantined) Entity() (string, bool)        { return "", false }

@@ -195,7 +195,7 @@ func (c *Checker) deleteTopicOffsets(topics map[string][16]byte, until map[strin
 		return 0, nil
 	}
 	for _, s := range c.o.Shards {
-		ids, err := shards.Ask[[]string](s, group.Request(group.IDs{}))
+		ids, err := groupsWith(s, topics)
 		if err != nil {
 			return offsets, err
 		}
