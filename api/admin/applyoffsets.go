@@ -134,7 +134,7 @@ func (o *offsets) checkPartitions(ctx context.Context, changes []*adminpb.Offset
 	if len(names) == 0 {
 		return nil
 	}
-	topics, err := o.broker.topics(ctx, names)
+	topics, err := o.broker.sharedTopics.do(ctx, names, o.broker.currentTopics)
 	if err != nil {
 		return status.Error(codes.Unavailable, err.Error())
 	}

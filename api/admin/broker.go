@@ -16,6 +16,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/admin/internal/lags"
+	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
 
@@ -28,6 +29,9 @@ type Broker struct {
 	raw     *kgo.Client
 	client  *kadm.Client
 	timeout time.Duration // limits each call of a method
+
+	sharedRanges sharedRequest[lag.Ranges]
+	sharedTopics sharedRequest[kadm.TopicDetails]
 
 	// A broker answers the requests of a connection in order, so slow searches have their own client.
 	searches *kgo.Client

@@ -121,7 +121,7 @@ func (o *offsets) newPlanner(ctx context.Context, req *adminpb.PlanOffsetsReques
 	if isDeletion(req) || len(topics) == 0 {
 		return p, nil
 	}
-	p.logs, p.logsErr = o.broker.logRanges(ctx, topics)
+	p.logs, p.logsErr = o.broker.sharedRanges.do(ctx, topics, o.broker.logRanges)
 	if t, ok := req.GetTarget().(*adminpb.PlanOffsetsRequest_Timestamp); ok {
 		if t.Timestamp < 0 { // for brokers, negative times stand for the start and the end of a partition
 			return nil, status.Error(codes.InvalidArgument, "the time is before 1970: use earliest instead")

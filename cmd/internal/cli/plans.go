@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -15,6 +16,10 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
 )
+
+// smallPlan is the size in bytes above which a plan is checked alone. A read-only API closes a connection whose
+// overlapping requests are large together.
+const smallPlan = 8 << 10
 
 var errEmptyPlan = usererror.Mark(errors.New("the plan is empty: nothing was changed"))
 
@@ -43,15 +48,22 @@ func ApplyIfConfirmed(ctx context.Context, a *AdminFlags, f *ChangeFlags, plans 
 // be running, so members and their newer offsets only get warnings.
 func CheckPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan, isDryRun bool) error {
 	return a.StreamAPI(ctx, func(ctx context.Context, api API) error {
-		for _, plan := range plans {
-			resp, err := api.Check(ctx, &adminpb.CheckOffsetsRequest{Plan: plan, AllowMembers: isDryRun, AllowDifferences: isDryRun}, isDryRun)
-			if err != nil {
-				return err
+		var sending sync.RWMutex
+		return Each(plans, func(plan *adminpb.OffsetsPlan) (*adminpb.CheckOffsetsResponse, error) {
+			lock := sending.RLocker()
+			if proto.Size(plan) > smallPlan {
+				lock = &sending
 			}
-			PrintWarnings(resp.GetWarnings())
-			warnOfNewGroup(plan)
-		}
-		return nil
+			lock.Lock()
+			defer lock.Unlock()
+			return api.Check(ctx, &adminpb.CheckOffsetsRequest{Plan: plan, AllowMembers: isDryRun, AllowDifferences: isDryRun}, isDryRun)
+		}, func(plan *adminpb.OffsetsPlan, resp *adminpb.CheckOffsetsResponse, err error) error {
+			if err == nil {
+				PrintWarnings(resp.GetWarnings())
+				warnOfNewGroup(plan)
+			}
+			return err
+		})
 	})
 }
 
@@ -140,34 +152,57 @@ func describePlans(plans []*adminpb.OffsetsPlan) string {
 	return fmt.Sprintf("create the new groups %s and %s", table.FirstNames(created, 10), change)
 }
 
-// ApplyPlans applies plans until one fails. Each plan is atomic, but groups cannot change together.
+// ApplyPlans applies plans until one fails. Each plan is atomic, but groups cannot change together. With hundreds of plans,
+// later ones may be in flight by then. Each of these gets a warning with its outcome.
 func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan, report func(string) error) error {
 	return a.StreamAPI(ctx, func(ctx context.Context, api API) error {
-		for i, plan := range plans {
-			if err := api.Apply(ctx, plan); err != nil && i > 0 {
-				return fmt.Errorf("applied %d of %d plans, and stopped at group %q: %w", i, len(plans), plan.GetGroup(), a.ConvertError(err))
-			} else if err != nil {
+		var failed *adminpb.OffsetsPlan
+		applied := 0
+		err := Each(plans, func(plan *adminpb.OffsetsPlan) (string, error) {
+			return api.apply(ctx, plan)
+		}, func(plan *adminpb.OffsetsPlan, mirrorProblem string, err error) error {
+			switch {
+			case failed != nil && err != nil:
+				PrintWarnings([]string{fmt.Sprintf("the plan for group %q was already in flight, and failed too: %v", plan.GetGroup(), a.ConvertError(err))})
+			case failed != nil:
+				PrintWarnings([]string{fmt.Sprintf("the plan for group %q was already in flight, and was applied", plan.GetGroup())})
+			case err != nil:
+				failed = plan
+			}
+			if err != nil {
 				return err
 			}
-			text := fmt.Sprintf("Applied to group %s.", table.Plain(plan.GetGroup()))
-			if plan.GetCreatesGroup() {
-				text = fmt.Sprintf("Created group %s.\n%s", table.Plain(plan.GetGroup()), text)
-			}
-			if err := report(text); err != nil {
-				return err
-			}
+			applied++
+			WarnOfMirror(plan.GetGroup(), mirrorProblem)
+			return report(describeApplied(plan))
+		})
+		if failed != nil && applied > 0 {
+			return fmt.Errorf("applied %d of %d plans, and stopped at group %q: %w", applied, len(plans), failed.GetGroup(), a.ConvertError(err))
 		}
-		return nil
+		return err
 	})
+}
+
+func describeApplied(plan *adminpb.OffsetsPlan) string {
+	text := fmt.Sprintf("Applied to group %s.", table.Plain(plan.GetGroup()))
+	if plan.GetCreatesGroup() {
+		return fmt.Sprintf("Created group %s.\n%s", table.Plain(plan.GetGroup()), text)
+	}
+	return text
 }
 
 // Apply applies a plan, and warns if the mirror has not followed.
 func (a API) Apply(ctx context.Context, plan *adminpb.OffsetsPlan) error {
+	mirrorProblem, err := a.apply(ctx, plan)
+	WarnOfMirror(plan.GetGroup(), mirrorProblem)
+	return err
+}
+
+func (a API) apply(ctx context.Context, plan *adminpb.OffsetsPlan) (mirrorProblem string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
 	resp, err := a.ApplyOffsets(ctx, plan)
-	WarnOfMirror(plan.GetGroup(), resp.GetMirrorProblem())
-	return err
+	return resp.GetMirrorProblem(), err
 }
 
 // WarnOfMirror prints a warning unless the problem is empty.

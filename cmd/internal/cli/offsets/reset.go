@@ -13,6 +13,7 @@ import (
 	"github.com/mattn/go-isatty"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -107,12 +108,16 @@ func (r *resetCommand) planFromFlags(ctx context.Context, a *cli.AdminFlags, api
 			return nil, err
 		}
 	}
-	for _, req.Group = range groups {
-		plan, err := askPlan(ctx, api, req)
-		if err != nil {
-			return nil, err
-		}
+	err = cli.Each(groups, func(group string) (*adminpb.OffsetsPlan, error) {
+		own := proto.CloneOf(req)
+		own.Group = group
+		return askPlan(ctx, api, own)
+	}, func(_ string, plan *adminpb.OffsetsPlan, err error) error {
 		plans = append(plans, plan)
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
 	if r.ToCurrent {
 		return r.keepCurrent(plans)
