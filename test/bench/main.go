@@ -44,6 +44,8 @@ var modes = slices.Concat(scaleModes, []mode{
 	{"consumers", "consumer groups of KIP-848, beside Kafka", (*bench).consumers, false},
 	{"backup", "save and restore, and commits during a save", (*bench).backup, false},
 	{"mirror", "OffsetCommit without and with the mirror", (*bench).mirror, false},
+	{"age", "age of the mirror while all groups are busy", (*bench).mirrorAge, false},
+	{"bulk", "a reset of all groups, and the deletion of a topic", (*bench).bulk, false},
 	{"history", "OffsetCommit, start and disk space with the history, and the views of the page", (*bench).history, false},
 	{"watch", "the first read, CPU time and memory of kcoord watch, and its views", (*bench).watch, false},
 	{"security", "OffsetCommit with PLAINTEXT, SASL and TLS", (*bench).security, false},
@@ -114,8 +116,8 @@ func parseOptions(args []string) (options, error) {
 		storedGroups: numbers{100_000, 1_000_000}, storedIDs: numbers{10_000, 100_000}, settings: rig.Settings{},
 	}
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
-	flags.IntVar(&o.groups, "groups", 1000, "groups that commit or fetch, except in the mode scale")
-	flags.Var(&o.sizes, "sizes", "ascending `numbers` of groups that commit in the modes node and quorum; the mode history uses the first and the last, and watch the last")
+	flags.IntVar(&o.groups, "groups", 1000, "groups that commit or fetch, except in the mode scale; the mode bulk has 20 times as many")
+	flags.Var(&o.sizes, "sizes", "ascending `numbers` of groups that commit in the modes node and quorum; the mode history uses the first and the last, and watch and age the last")
 	flags.Var(&o.storedGroups, "stored-groups", "`numbers` of groups in the mode capped")
 	flags.Var(&o.storedIDs, "stored-ids", "`numbers` of transactional ids in the mode capped")
 	flags.IntVar(&o.cappedPartitions, "stored-partitions", 1, "offsets of each group in the mode capped")

@@ -215,6 +215,26 @@ func (b *bench) startKcoord(upstream *rig.Broker, nodes int, executable string) 
 	return c
 }
 
+// startKcoordWith starts a single node with additional settings.
+func (b *bench) startKcoordWith(upstream *rig.Broker, settings rig.Settings) *rig.Cluster {
+	n := b.newKcoord(upstream)
+	maps.Copy(n.Settings, settings)
+	c := rig.Alone(n)
+	c.Start()
+	return c
+}
+
+// metric returns the value of one of kcoord's metrics.
+func (b *bench) metric(s *server, name string) (value float64) {
+	metrics, err := s.kcoord.Metrics()
+	b.checkServer(s, err)
+	_, rest, _ := strings.Cut(metrics, "\n"+name+" ")
+	if _, err := fmt.Sscan(rest, &value); err != nil {
+		b.t.Fatalf("%s: reading the metric %s: %v", s.name, name, err)
+	}
+	return value
+}
+
 func kcoordServer(name string, c *rig.Cluster) *server {
 	leader := c.Leader()
 	s := &server{name: name, address: leader.Address, kcoord: leader, kill: leader.Kill, launch: leader.Start}

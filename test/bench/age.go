@@ -1,0 +1,62 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"time"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+const (
+	busyInterval = 10 * time.Second // between two commits of a busy group
+	ageTurns     = 90               // several times the age at which the mirror aims
+)
+
+// mirrorAge measures how old the copy at a real Kafka gets while all groups are busy. One more group commits the time
+// as its offset, so its copy shows an age that does not rely on kcoord's metric.
+func (b *bench) mirrorAge() {
+	broker := b.startKafka(b.t, 1)[0]
+	kafka, s := kafkaServer(broker), kcoordServer("kcoord", b.startKcoordWith(broker, rig.Settings{"metrics.group.lag": "off"}))
+	b.warmUp(kafka, b.newOffsetClients(kafka, b.connections, b.groups, b.partitions[0]).operations((*offsetClient).commit), load{warmup: b.minorWarmup / 3})
+	clients := b.newOffsetClients(s, b.connections, b.sizes[len(b.sizes)-1], b.partitions[0])
+	b.checkServer(s, clients.fill())
+
+	probe := b.newName()
+	var reported, seen float64
+	var commits []int64 // of the probe, from the oldest that the broker lacks
+	writes, brokerCPU, began := b.metric(s, "kcoord_mirror_writes_total"), b.cpuTime(kafka), time.Now()
+	rate := max(clients.size()/int(busyInterval.Seconds()), 100*len(clients))
+	busy := b.measure(s, paced(clients.operations((*offsetClient).commit), rate), func() {
+		for ; time.Since(began) < ageTurns*b.turn; time.Sleep(b.turn) {
+			now := time.Now().UnixMilli()
+			b.checkServer(s, retry(func() error { return s.address.Commit(probe, topic, now) }))
+			commits = append(commits, now)
+			var copied int64
+			b.checkServer(kafka, retry(func() (err error) {
+				copied, err = broker.Direct.Offset(probe, topic)
+				return err
+			}))
+			for len(commits) > 0 && commits[0] <= copied {
+				commits = commits[1:]
+			}
+			if len(commits) > 0 {
+				seen = max(seen, float64(now-commits[0])/1000)
+			}
+			reported = max(reported, b.metric(s, "kcoord_mirror_age_seconds"))
+		}
+	})
+	seconds := time.Since(began).Seconds()
+	results := &table{title: "Mirror, " + formatCount(clients.size()) + " busy groups", columns: []string{"result"}}
+	results.add("Commits per second", 0, busy.rate)
+	results.add("Mirrored groups per second", 0, (b.metric(s, "kcoord_mirror_writes_total")-writes)/seconds)
+	results.add("Highest age that kcoord reports (s)", 0, reported)
+	results.add("Highest age of one group at the broker (s)", 0, seen)
+	results.add("kcoord's CPU for a commit (µs)", 0, busy.cpu)
+	results.add("Kafka's CPU for a commit at kcoord (µs)", 0, (b.cpuTime(kafka)-brokerCPU).Seconds()*1e6/busy.count)
+	results.print(b.out)
+	if seen > reported+2*max(b.turn, time.Second).Seconds() {
+		b.check(errors.New("the copy at the broker is older than kcoord reports"))
+	}
+}
