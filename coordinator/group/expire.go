@@ -9,6 +9,10 @@ import (
 // moveGrace is the time by which a move puts off a retention check of its group.
 const moveGrace = time.Minute
 
+// checkPatience is how long a Check may take before it is sent again, because its group could not be loaded. A Check that
+// is repeated too early loads the group that the first one has deleted, and that load must fold the shard's whole tail.
+const checkPatience = 30 * time.Second
+
 // Check is a request to delete the expired offsets of a group, and the group if it has expired. The response is a
 // Checked. Machine also returns a Check as an effect, if it is time to check a group that is not in memory.
 type Check struct{ Group string }
@@ -88,7 +92,8 @@ func (m *Machine) checkFirst(out *output) {
 		m.check(e, out)
 		return
 	}
-	m.expiry.Delegate(&e.check, m.now) // it fires again later if the group cannot be loaded
+	m.expiry.Delegate(&e.check, m.now)
+	m.expiry.Set(&e.check, m.now.Add(checkPatience))
 	out.Effect(Check{e.id})
 }
 
