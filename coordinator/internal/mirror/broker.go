@@ -50,27 +50,31 @@ type broker struct {
 	node      int32
 	retention time.Duration // the shorter one of the broker's and kcoord's
 
-	mu       sync.Mutex
-	throttle time.Duration // the longest one in a response
+	mu     sync.Mutex
+	strain strain
 }
 
-func (b *broker) longestThrottle() time.Duration {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.throttle
+// strain has the longest times of some requests.
+type strain struct{ latency, throttle time.Duration }
+
+func (s *strain) add(other strain) {
+	s.latency, s.throttle = max(s.latency, other.latency), max(s.throttle, other.throttle)
 }
 
 // Request implements kmsg.Requestor. It returns an empty response after an error.
 func (b *broker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	sent := time.Now()
 	resp, err := cluster.Broker(b.sender, b.node).WithTimeout(requestTimeout).Request(ctx, req)
+	s := strain{latency: time.Since(sent)}
+	if r, ok := resp.(kmsg.ThrottleResponse); ok && err == nil {
+		millis, _ := r.Throttle()
+		s.throttle = time.Duration(millis) * time.Millisecond
+	}
+	b.mu.Lock()
+	b.strain.add(s)
+	b.mu.Unlock()
 	switch {
 	case err == nil:
-		if r, ok := resp.(kmsg.ThrottleResponse); ok {
-			millis, _ := r.Throttle()
-			b.mu.Lock()
-			b.throttle = max(b.throttle, time.Duration(millis)*time.Millisecond)
-			b.mu.Unlock()
-		}
 		return resp, nil
 	case errors.Is(err, cluster.ErrUnsupported):
 		return req.ResponseKind(), err

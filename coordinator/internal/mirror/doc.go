@@ -49,6 +49,6 @@
 //
 // All rounds share the configured rate. With Config.RateMayRise, a list exceeds it as far as its groups need to get their
 // rounds within 20 s. A round follows at least one commit, so the brokers get no more commits than without kcoord. A batch
-// that is slow, is throttled or mostly fails halves the raised rate. Except for resets, the mirror also pauses for the
-// broker's throttle time.
+// halves the raised rate if a broker answers it slowly, throttles it, or fails most of it.
+// Except for resets, the mirror also pauses for the broker's throttle time.
 package mirror

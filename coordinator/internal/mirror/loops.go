@@ -32,10 +32,9 @@ func (m *Mirror) runBatch(ctx context.Context, groups []string, p purpose, quiet
 			o.failed++
 		}
 		if r.broker != nil {
-			o.throttle = max(o.throttle, r.broker.longestThrottle())
+			o.add(r.broker.strain) // all its requests have ended
 		}
 	}
-	o.took = time.Since(o.began)
 	return o
 }
 

@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	targetWait    = 20 * time.Second       // of a group in its list, if the rate may rise
-	strainedBatch = 500 * time.Millisecond // a slower batch halves a raised rate
-	recovery      = 5 * time.Second        // doubles it again
-	maxHalvings   = 5
+	targetWait   = 20 * time.Second       // of a group in its list, if the rate may rise
+	slowResponse = 500 * time.Millisecond // halves a raised rate
+	recovery     = 5 * time.Second        // doubles it again
+	maxHalvings  = 5
 
 	maxThrottle = slowBatch // limits the pause, which also delays the groups of other brokers
 
 	normalBatch = 50  // groups in one OffsetFetch
-	maxBatch    = 250 // at a raised rate
+	maxBatch    = 500 // at a raised rate
 )
 
 // pacer limits the rate of rounds. A caller pays after its batch, when it knows the cost.
@@ -44,8 +44,8 @@ func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Se
 
 // outcome describes a finished batch.
 type outcome struct {
+	strain
 	began                time.Time
-	took, throttle       time.Duration
 	cost                 float64 // in the unit of Config.Rate
 	groups, done, failed int
 }
@@ -64,8 +64,8 @@ func (d *demand) rate() float64 { return d.need / math.Exp2(d.halvings) }
 
 // update takes note of a batch and of the groups that still wait. It returns when the next batch must begin, or zero.
 func (d *demand) update(o outcome, waiting int) (deadline time.Time) {
-	now := o.began.Add(o.took)
-	if o.throttle > 0 || o.took > strainedBatch || 2*o.failed > o.groups {
+	now := time.Now()
+	if o.throttle > 0 || o.latency > slowResponse || 2*o.failed > o.groups {
 		d.halvings = min(d.halvings+1, maxHalvings)
 	} else {
 		d.halvings = max(d.halvings-now.Sub(d.updated).Seconds()/recovery.Seconds(), 0)
@@ -79,7 +79,7 @@ func (d *demand) update(o outcome, waiting int) (deadline time.Time) {
 	return o.began.Add(seconds(float64(o.groups) / d.rate()))
 }
 
-// batchSize keeps a batch below a second of the configured rate, or below a twentieth of a second of a raised one.
+// batchSize keeps a batch below a second of the configured rate, or below a tenth of a second of a raised one.
 func batchSize(configured int, raised float64) int {
-	return max(min(configured, normalBatch), min(int(raised/20), maxBatch), 1)
+	return max(min(configured, normalBatch), min(int(raised/10), maxBatch), 1)
 }

@@ -74,7 +74,7 @@ func TestRateFollowsTheNeed(t *testing.T) {
 func TestRateBacksOff(t *testing.T) {
 	const groups, need = 3000, 150
 	for name, strain := range map[string]func(*world){
-		"slow":      func(w *world) { w.latency = strainedBatch + 100*time.Millisecond },
+		"slow":      func(w *world) { w.latency = slowResponse + 100*time.Millisecond },
 		"throttled": func(w *world) { w.throttle = 10 * time.Millisecond },
 		"failing":   func(w *world) { w.refusals[kmsg.OffsetCommit] = kerr.CoordinatorNotAvailable.Code },
 	} {
