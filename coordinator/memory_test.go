@@ -184,6 +184,30 @@ func TestSlowRetentionCheck(t *testing.T) {
 	})
 }
 
+// TestExpiryLoadsEachGroupOnce has checks that wait for several intervals.
+func TestExpiryLoadsEachGroupOnce(t *testing.T) {
+	const groups = 200
+	synctest.Test(t, func(t *testing.T) {
+		b := memlog.New(Index)
+		n, _ := openWith(t, b, 1<<20)
+		for i := range groups {
+			do[*kmsg.OffsetCommitResponse](t, n, commit(fmt.Sprint("g", i), "t", 1))
+		}
+		n.Close()
+		b = b.Crash()
+		defer b.Close()
+		time.Sleep(25 * time.Hour)
+		n, _ = openWith(t, b, 1<<20)
+		defer n.Close()
+		b.OnLoad(func(string, int) error { time.Sleep(5 * time.Millisecond); return nil })
+		n.Configure(group.Config{Retention: 24 * time.Hour, RetentionCheckInterval: 100 * time.Millisecond})
+		time.Sleep(2 * time.Minute)
+		if s := n.Stats(); s.Counters.GroupsExpired != groups || s.Misses != groups {
+			t.Errorf("%d groups have expired after %d loads", s.Counters.GroupsExpired, s.Misses)
+		}
+	})
+}
+
 // TestScansKeepGroupsInUse fills the limit with groups that are in use, and then reads ten times as many other groups for
 // each kind of background work.
 func TestScansKeepGroupsInUse(t *testing.T) {
