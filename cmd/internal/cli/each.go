@@ -4,11 +4,16 @@ import (
 	"cmp"
 	"sync"
 	"sync/atomic"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
 
 const (
 	itemsPerCall = 100 // for each call in flight; so a command with few groups is sequential
 	maxInFlight  = 64
+	smallPlan    = 8 << 10 // bytes
 )
 
 // Each makes one call for each item, and passes the outcomes to use in the order of the items. With many items, several
@@ -44,4 +49,19 @@ func Each[Item, Result any](items []Item, call func(Item) (Result, error), use f
 			hasFailed.Store(true)
 		}
 	}
+}
+
+// eachPlan is like Each, but sends a large plan alone. That limits kcoord's memory, and a read-only API closes a connection
+// whose overlapping requests are large.
+func eachPlan[Result any](plans []*adminpb.OffsetsPlan, call func(*adminpb.OffsetsPlan) (Result, error), use func(*adminpb.OffsetsPlan, Result, error) error) error {
+	var sending sync.RWMutex
+	return Each(plans, func(plan *adminpb.OffsetsPlan) (Result, error) {
+		lock := sending.RLocker()
+		if proto.Size(plan) > smallPlan {
+			lock = &sending
+		}
+		lock.Lock()
+		defer lock.Unlock()
+		return call(plan)
+	}, use)
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"sync"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -16,10 +15,6 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
 )
-
-// smallPlan is the size in bytes above which a plan is checked alone. A read-only API closes a connection whose
-// overlapping requests are large together.
-const smallPlan = 8 << 10
 
 var errEmptyPlan = usererror.Mark(errors.New("the plan is empty: nothing was changed"))
 
@@ -48,14 +43,7 @@ func ApplyIfConfirmed(ctx context.Context, a *AdminFlags, f *ChangeFlags, plans 
 // be running, so members and their newer offsets only get warnings.
 func CheckPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan, isDryRun bool) error {
 	return a.StreamAPI(ctx, func(ctx context.Context, api API) error {
-		var sending sync.RWMutex
-		return Each(plans, func(plan *adminpb.OffsetsPlan) (*adminpb.CheckOffsetsResponse, error) {
-			lock := sending.RLocker()
-			if proto.Size(plan) > smallPlan {
-				lock = &sending
-			}
-			lock.Lock()
-			defer lock.Unlock()
+		return eachPlan(plans, func(plan *adminpb.OffsetsPlan) (*adminpb.CheckOffsetsResponse, error) {
 			return api.Check(ctx, &adminpb.CheckOffsetsRequest{Plan: plan, AllowMembers: isDryRun, AllowDifferences: isDryRun}, isDryRun)
 		}, func(plan *adminpb.OffsetsPlan, resp *adminpb.CheckOffsetsResponse, err error) error {
 			if err == nil {
@@ -158,7 +146,7 @@ func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan
 	return a.StreamAPI(ctx, func(ctx context.Context, api API) error {
 		var failed *adminpb.OffsetsPlan
 		applied := 0
-		err := Each(plans, func(plan *adminpb.OffsetsPlan) (string, error) {
+		err := eachPlan(plans, func(plan *adminpb.OffsetsPlan) (string, error) {
 			return api.apply(ctx, plan)
 		}, func(plan *adminpb.OffsetsPlan, mirrorProblem string, err error) error {
 			switch {
