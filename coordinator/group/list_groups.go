@@ -38,11 +38,13 @@ func validate(filter []string, what string, names []string, trim func(string) st
 
 // list returns the groups of the shard that match the request's filters, sorted by id.
 func (m *Machine) list(r List) []kmsg.ListGroupsResponseGroup {
-	out := []kmsg.ListGroupsResponseGroup{}
-	for _, l := range m.overview(r) {
-		out = append(out, kmsg.ListGroupsResponseGroup{Group: l.ID, ProtocolType: l.ProtocolType, GroupState: l.State, GroupType: l.Type})
+	entries := m.matching(r)
+	slices.SortFunc(entries, func(a, b *entry) int { return strings.Compare(a.id, b.id) })
+	out := make([]kmsg.ListGroupsResponseGroup, len(entries))
+	for i, e := range entries {
+		l := e.listed()
+		out[i] = kmsg.ListGroupsResponseGroup{Group: l.ID, ProtocolType: l.ProtocolType, GroupState: l.State, GroupType: l.Type}
 	}
-	slices.SortFunc(out, func(a, b kmsg.ListGroupsResponseGroup) int { return strings.Compare(a.Group, b.Group) })
 	return out
 }
 
@@ -58,22 +60,33 @@ type Listed struct {
 	Members                       int
 }
 
-func (m *Machine) overview(r List) (out []Listed) {
+func (m *Machine) overview(r List) []Listed {
+	entries := m.matching(r)
+	out := slices.Grow([]Listed(nil), len(entries))
+	for _, e := range entries {
+		out = append(out, e.listed())
+	}
+	return out
+}
+
+// matching returns the groups that match the filters of a request, in any order.
+func (m *Machine) matching(r List) (entries []*entry) {
 	r.States = reduce(r.States, stateNames, trimmed)
 	r.Types = reduce(r.Types, kindNames[:], untrimmed)
 	for e := range m.dir.Unsorted() {
-		if !e.exists() {
-			continue
-		}
-		l := Listed{ID: e.id, ProtocolType: e.protocolType, State: e.state(), Type: kindNames[e.kind]}
-		if e.members != nil {
-			l.ProtocolType, l.Members = e.members.ProtocolType(), e.members.MemberCount()
-		}
-		if matches(r.States, l.State, trimmed) && matches(r.Types, l.Type, untrimmed) {
-			out = append(out, l)
+		if e.exists() && (len(r.States) == 0 || matches(r.States, e.state(), trimmed)) && matches(r.Types, kindNames[e.kind], untrimmed) {
+			entries = append(entries, e)
 		}
 	}
-	return out
+	return entries
+}
+
+func (e *entry) listed() Listed {
+	l := Listed{ID: e.id, ProtocolType: e.protocolType, State: e.state(), Type: kindNames[e.kind]}
+	if e.members != nil {
+		l.ProtocolType, l.Members = e.members.ProtocolType(), e.members.MemberCount()
+	}
+	return l
 }
 
 func (e *entry) exists() bool { return e.Stored || e.members != nil }

@@ -1,8 +1,6 @@
 package call
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/internal/entity"
@@ -17,11 +15,7 @@ func AddBrokersNames[T any](k *Call, kind entity.Kind, own *[]T, list func() ([]
 	if err != nil {
 		code = kerr.CoordinatorNotAvailable.Code
 	}
-	isOwn := make(map[string]bool, len(*own))
-	for i := range *own {
-		isOwn[name(&(*own)[i])] = true
-	}
-	listed = slices.DeleteFunc(listed, func(item T) bool { return isOwn[name(&item)] })
+	listed = without(listed, *own, name)
 	questions := make([]Question, len(listed))
 	for i := range listed {
 		questions[i] = Question{Name: entity.Name{Kind: kind, ID: name(&listed[i])}, IsListed: true}
@@ -38,4 +32,22 @@ func AddBrokersNames[T any](k *Call, kind entity.Kind, own *[]T, list func() ([]
 		*own = nil
 	}
 	return code
+}
+
+// without removes the items whose names are among some others.
+func without[T any](items, others []T, name func(*T) string) []T {
+	if len(items) == 0 {
+		return nil
+	}
+	isOther := make(map[string]bool, len(others))
+	for i := range others {
+		isOther[name(&others[i])] = true
+	}
+	kept := items[:0]
+	for i := range items { // with slices.DeleteFunc, each item would move to the heap
+		if !isOther[name(&items[i])] {
+			kept = append(kept, items[i])
+		}
+	}
+	return kept
 }

@@ -65,9 +65,11 @@ func listGroupsResponse(unlisted func(string) bool) func(*call.Call, group.Respo
 		if err != nil {
 			return out
 		}
+		var shards [][]kmsg.ListGroupsResponseGroup
 		for _, r := range resp.([]group.Response) {
-			out.Groups = append(out.Groups, r.([]kmsg.ListGroupsResponseGroup)...)
+			shards = append(shards, r.([]kmsg.ListGroupsResponseGroup))
 		}
+		out.Groups = slices.Concat(shards...)
 		// A damaged log may contain a name that is too long. It must not make the response unreadable.
 		out.Groups = slices.DeleteFunc(out.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return len(g.Group) > math.MaxInt16 || unlisted(g.Group) })
 		return out
