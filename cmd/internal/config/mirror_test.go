@@ -3,14 +3,7 @@ package config
 import "testing"
 
 func TestMirrorRateRisesUnlessSet(t *testing.T) {
-	unset, err := Load(Sources{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	set, err := Load(Sources{Env: []string{"KCOORD_OFFSETS_MIRROR_GROUPS_PER_SECOND=250"}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	unset, set := load(t, Sources{}), load(t, Sources{Env: []string{"KCOORD_OFFSETS_MIRROR_GROUPS_PER_SECOND=250"}})
 	reloaded, _ := unset.Reload(set)
 	if !unset.Mirror.RateMayRise || set.Mirror.RateMayRise || reloaded.Mirror.RateMayRise {
 		t.Errorf("not set: %+v; set to the default: %+v; after a reload: %+v", unset.Mirror, set.Mirror, reloaded.Mirror)
