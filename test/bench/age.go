@@ -27,7 +27,7 @@ func (b *bench) mirrorAge() {
 	var reported, seen float64
 	var commits []int64 // of the probe, from the oldest that the broker lacks
 	writes, brokerCPU, began := b.metric(s, "kcoord_mirror_writes_total"), b.cpuTime(kafka), time.Now()
-	rate := max(clients.size()/int(busyInterval.Seconds()), 100*len(clients))
+	rate := max(clients.size()/int(busyInterval.Seconds()), 10*len(clients))
 	busy := b.measure(s, paced(clients.operations((*offsetClient).commit), rate), func() {
 		for ; time.Since(began) < ageTurns*b.turn; time.Sleep(b.turn) {
 			now := time.Now().UnixMilli()

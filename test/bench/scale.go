@@ -56,8 +56,24 @@ func (b *bench) scale(title string, nodes int) {
 		}
 		b.list(results, i, s, groupKind, clients[s])
 	}
+	b.listAgain(results, servers)
 	for i, s := range servers {
 		results.add("Peak memory (MiB)", i, s.peakMiB())
+	}
+}
+
+// listAgain repeats ListGroups, because Kafka has not compiled its code for the first one. kcoord's time includes that of
+// its broker, which lists the mirror's copies.
+func (b *bench) listAgain(results *table, servers []*server) {
+	for round := -b.rounds; round < b.rounds; round++ { // the first half warms up
+		for i, s := range servers {
+			began, cpu := time.Now(), b.cpuTime(s)
+			_, err := groupKind.listAt(s)
+			if b.checkServer(s, err); round >= 0 {
+				results.add("ListGroups, warmed up (s)", i, time.Since(began).Seconds())
+				results.add("ListGroups, warmed up, CPU (s)", i, (b.cpuTime(s) - cpu).Seconds())
+			}
+		}
 	}
 }
 
