@@ -47,8 +47,7 @@
 //
 // # The rate
 //
-// All rounds share the configured rate. With Config.RateMayRise, a list exceeds it as far as its groups need to get their
-// rounds within 20 s. A round follows at least one commit, so the brokers get no more commits than without kcoord. A batch
-// halves the raised rate if a broker answers it slowly, throttles it, or fails most of it.
-// Except for resets, the mirror also pauses for the broker's throttle time.
+// All rounds share the configured rate. With Config.RateMayRise, each list exceeds it as far as needed to serve its groups
+// within 20 s. A batch halves the raised rate if a broker answers it slowly, throttles it, or fails most of it. Except for
+// resets, the mirror also pauses for the broker's throttle time. Sweeps keep the configured rate.
 package mirror
