@@ -14,8 +14,8 @@ const (
 	ageTurns     = 90               // several times the age at which the mirror aims
 )
 
-// mirrorAge measures how old the copy at a real Kafka gets while all groups are busy. One more group commits the time
-// as its offset, so its copy shows an age that does not rely on kcoord's metric.
+// mirrorAge measures how old the copy at a real Kafka gets while all groups are busy. One more group numbers its
+// commits, so its copy shows an age that does not rely on kcoord's metric.
 func (b *bench) mirrorAge() {
 	broker := b.startKafka(b.t, 1)[0]
 	kafka, s := kafkaServer(broker), kcoordServer("kcoord", b.startKcoordWith(broker, rig.Settings{"metrics.group.lag": "off"}))
@@ -25,26 +25,23 @@ func (b *bench) mirrorAge() {
 
 	probe := b.newName()
 	var reported, seen float64
-	var commits []int64 // of the probe, from the oldest that the broker lacks
+	var acknowledged []time.Time // by offset of the probe
 	writes, brokerCPU, began := b.metric(s, "kcoord_mirror_writes_total"), b.cpuTime(kafka), time.Now()
 	rate := max(clients.size()/int(busyInterval.Seconds()), 10*len(clients))
 	busy := b.measure(s, paced(clients.operations((*offsetClient).commit), rate), func() {
 		for ; time.Since(began) < ageTurns*b.turn; time.Sleep(b.turn) {
-			now := time.Now().UnixMilli()
-			b.checkServer(s, retry(func() error { return s.address.Commit(probe, topic, now) }))
-			commits = append(commits, now)
+			b.checkServer(s, retry(func() error { return s.address.Commit(probe, topic, int64(len(acknowledged))) }))
+			now := time.Now()
+			acknowledged = append(acknowledged, now)
+			reported = max(reported, b.metric(s, "kcoord_mirror_age_seconds")) // first, so it covers all that the broker lacks below
 			var copied int64
 			b.checkServer(kafka, retry(func() (err error) {
 				copied, err = broker.Direct.Offset(probe, topic)
 				return err
 			}))
-			for len(commits) > 0 && commits[0] <= copied {
-				commits = commits[1:]
+			if lacking := acknowledged[copied+1:]; len(lacking) > 0 {
+				seen = max(seen, now.Sub(lacking[0]).Seconds())
 			}
-			if len(commits) > 0 {
-				seen = max(seen, float64(now-commits[0])/1000)
-			}
-			reported = max(reported, b.metric(s, "kcoord_mirror_age_seconds"))
 		}
 	})
 	seconds := time.Since(began).Seconds()
@@ -56,7 +53,7 @@ func (b *bench) mirrorAge() {
 	results.add("kcoord's CPU for a commit (µs)", 0, busy.cpu)
 	results.add("Kafka's CPU for a commit at kcoord (µs)", 0, (b.cpuTime(kafka)-brokerCPU).Seconds()*1e6/busy.count)
 	results.print(b.out)
-	if seen > reported+2*max(b.turn, time.Second).Seconds() {
+	if seen > reported {
 		b.check(errors.New("the copy at the broker is older than kcoord reports"))
 	}
 }
