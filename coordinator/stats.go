@@ -98,8 +98,12 @@ func (n *Node) Stats() Stats {
 	return s
 }
 
-// Opened returns how many shards of groups were opened at least once.
+// Opened returns how many shards of groups were opened at least once. It waits while any shard hangs, also one of
+// transactional ids.
 func (n *Node) Opened() (opened, all int) {
+	for _, sh := range n.txns {
+		sh.Look(func(shards.TxnMachine) {})
+	}
 	for i, sh := range n.groups {
 		sh.Look(func(shards.GroupMachine) {
 			if n.groupTallies[i].loads.Count > 0 {

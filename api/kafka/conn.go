@@ -130,14 +130,14 @@ func (c *conn) Abort(err error) { c.close(err) }
 
 // serve reads requests until the connection ends.
 func (c *conn) serve() error {
-	c.numberAtLeader()
+	c.awaitNumber()
 	defer c.relaying.close()
 	if err := c.secure(); err != nil {
 		return err
 	}
 	c.in.Src, c.in.Activity, c.in.Memory = c.nc, &c.activity, c.srv.memory.buffers
 	for {
-		if err := cmp.Or(c.saslErr, c.endError()); err != nil {
+		if err := cmp.Or(c.saslErr, c.endError(), c.checkQueued()); err != nil {
 			return err
 		}
 		if err := c.readRawTokens(); err != nil {

@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,6 +19,7 @@ import (
 
 var (
 	errOtherSession = errors.New("the client must connect again, because the leader of the quorum does not know this connection")
+	errQueued       = fmt.Errorf("%w: a request has waited too long behind an earlier one", errNotRelayed)
 	errNotRelayed   = errors.New("the leader of the quorum has not answered, or has closed the connection")
 )
 
@@ -25,10 +28,13 @@ type relaySession interface{ Relay() relay.Leader }
 
 // relaying is the state of a connection that a follower may relay. The reader uses it.
 type relaying struct {
-	role   *Role // in which the leader has numbered the connection; nil: it has no number
-	leader relay.Leader
-	number uint64
-	logins int
+	role    *Role // in which the leader has numbered the connection; nil: it has no number
+	leader  relay.Leader
+	number  uint64
+	logins  int
+	wasSlow bool // the latest request was a pipelined one, and took more than maxQueuedTime
+
+	awaitNumber func(context.Context) (uint64, error)
 }
 
 func (s *Server) hasDataBrokers() bool { return s.o.Layout != nil && s.o.Layout.HasDataBrokers() }
@@ -44,15 +50,35 @@ func (c *conn) relayLeader() relay.Leader {
 	return nil
 }
 
-// numberAtLeader runs before the first request is read.
-func (c *conn) numberAtLeader() {
-	leader := c.relayLeader()
-	if leader == nil {
+// askForNumber runs in the order in which the connections are accepted.
+func (c *conn) askForNumber() {
+	if leader := c.relayLeader(); leader != nil {
+		c.relaying = relaying{leader: leader, awaitNumber: leader.NumberConn()}
+	}
+}
+
+// awaitNumber runs before the first request is read.
+func (c *conn) awaitNumber() {
+	r := &c.relaying
+	if r.leader == nil {
 		return
 	}
-	if number, err := leader.NumberConn(c.Context()); err == nil {
-		c.relaying = relaying{role: c.role, leader: leader, number: number}
+	if number, err := r.awaitNumber(c.Context()); err == nil {
+		r.role, r.number = c.role, number
 	}
+}
+
+// maxQueuedTime is how long a pipelined request may wait for the leader's response to the one before it. It is below the
+// timeouts of clients.
+const maxQueuedTime = time.Second
+
+// checkQueued fails if the next request has waited for too long. Its client may already use another connection.
+func (c *conn) checkQueued() error {
+	wasSlow := c.relaying.wasSlow
+	if c.relaying.wasSlow = false; wasSlow && c.in.HasArrived() {
+		return errQueued
+	}
+	return nil
 }
 
 func (r *relaying) close() {
@@ -88,6 +114,7 @@ func (c *conn) relayRequest(k *call.Call, frame []byte) error {
 	if err != nil {
 		return err
 	}
+	c.relaying.wasSlow = k.API.Pipelined && time.Since(k.Began) > maxQueuedTime
 	k.CompleteWith(&encodedResponse{k.API.Key.Response(), response[4:]})
 	return nil
 }

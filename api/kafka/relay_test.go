@@ -1,12 +1,14 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"reflect"
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -222,6 +224,47 @@ func TestRelayedConnectionEndsWithItsSession(t *testing.T) {
 	}
 	if code := do[*kmsg.HeartbeatResponse](f.client(), 3, heartbeatOf("g")).ErrorCode; code != 0 {
 		t.Errorf("a new connection: error %d", code)
+	}
+}
+
+func TestFollowerNumbersConnectionsInTheirOrder(t *testing.T) {
+	f := followerOf(t, newTestServer(t, replyOK, leading))
+	var clients []*client
+	for range 100 {
+		clients = append(clients, f.client())
+	}
+	for _, c := range clients {
+		greeted(c)
+	}
+	conns, latest := f.srv.connections(), uint64(0)
+	slices.SortFunc(conns, func(a, b *conn) int { return cmp.Compare(a.number, b.number) })
+	for _, c := range conns {
+		c.reading.Lock()
+		if c.relaying.number <= latest {
+			t.Errorf("connection %d has the leader's number %d, after %d", c.number, c.relaying.number, latest)
+		}
+		latest = c.relaying.number
+		c.reading.Unlock()
+	}
+}
+
+// TestQueuedCommitIsNotRelayedLate has a commit that waits at the follower until its client may have sent newer ones.
+func TestQueuedCommitIsNotRelayedLate(t *testing.T) {
+	s := newTestServer(t, func(group.Request) (group.Response, error, bool) { return nil, nil, false }, leading)
+	commit := commitOf(topicOf("t", s.topic("t"), 0))
+	commit.Version = 8
+	c := followerOf(t, s).client()
+	if _, err := c.nc.Write(append(frame(1, commit), frame(2, commit)...)); err != nil {
+		t.Fatal(err)
+	}
+	first := <-s.coordinator.parked
+	<-time.After(maxQueuedTime) // a longer wait has the same result
+	resp, _, _ := replyOK(first.req)
+	first.reply(resp, nil)
+	recv[*kmsg.OffsetCommitResponse](c, 1, commit)
+	c.closed()
+	if n := s.coordinator.count(); n != 1 {
+		t.Errorf("the coordinator has got %d commits", n)
 	}
 }
 

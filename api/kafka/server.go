@@ -200,6 +200,7 @@ func (s *Server) startNumbered(c *conn) {
 		s.warn(c, err)
 		return
 	}
+	c.askForNumber()
 	go c.runReader()
 }
 

@@ -9,8 +9,9 @@ type pending[T any] struct {
 	waiting map[uint64]chan<- T
 }
 
-// await sends a message and returns its reply. It returns false if the link ends or the channel stop is closed first.
-func (p *pending[T]) await(l *link, stop <-chan struct{}, message func(id uint64) any) (reply T, ok bool) {
+// send queues a message. The returned function waits for the reply. It returns false if the link ends or the channel stop is
+// closed first.
+func (p *pending[T]) send(l *link, message func(id uint64) any) (await func(stop <-chan struct{}) (T, bool)) {
 	arrived := make(chan T, 1)
 	p.mu.Lock()
 	if p.waiting == nil {
@@ -21,14 +22,16 @@ func (p *pending[T]) await(l *link, stop <-chan struct{}, message func(id uint64
 	p.waiting[id] = arrived
 	p.mu.Unlock()
 	l.send(message(id))
-	select {
-	case reply = <-arrived:
-		return reply, true
-	case <-l.ctx.Done():
-	case <-stop:
+	return func(stop <-chan struct{}) (reply T, ok bool) {
+		select {
+		case reply = <-arrived:
+			return reply, true
+		case <-l.ctx.Done():
+		case <-stop:
+		}
+		p.take(id)
+		return reply, false
 	}
-	p.take(id)
-	return reply, false
 }
 
 // deliver drops a reply that nobody waits for.

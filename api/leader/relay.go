@@ -22,9 +22,12 @@ func (s *Session) Relay() relay.Leader { return relaySession{s} }
 
 type relaySession struct{ *Session }
 
-func (s relaySession) NumberConn(ctx context.Context) (uint64, error) {
-	resp, err := s.callUntil(ctx.Done(), request{NumberConn: true})
-	return resp.Conn, err
+func (s relaySession) NumberConn() func(context.Context) (uint64, error) {
+	await := s.send(request{NumberConn: true})
+	return func(ctx context.Context) (uint64, error) {
+		resp, err := resultOf(await(ctx.Done()))
+		return resp.Conn, err
+	}
 }
 
 func (s relaySession) Relay(stop <-chan struct{}, r relay.Request, broker relay.Asker) ([]byte, error) {
@@ -98,7 +101,7 @@ func (f *follower) relay(id uint64, r relay.Request) {
 
 // ask is a relay.Asker.
 func (f *follower) ask(q relay.Question) relay.Answer {
-	a, ok := f.answers.await(f.link, nil, func(id uint64) any { return response{Question: &question{id, q}} })
+	a, ok := f.answers.send(f.link, func(id uint64) any { return response{Question: &question{id, q}} })(nil)
 	a.Failed = a.Failed || !ok
 	return a
 }

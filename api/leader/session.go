@@ -73,7 +73,14 @@ func (s *Session) call(req request) (response, error) { return s.callUntil(nil, 
 
 // callUntil sends a request and waits until its response arrives, the session ends or the channel stop is closed.
 func (s *Session) callUntil(stop <-chan struct{}, req request) (response, error) {
-	resp, ok := s.responses.await(s.link, stop, func(id uint64) any { req.ID = id; return req })
+	return resultOf(s.send(req)(stop))
+}
+
+func (s *Session) send(req request) (await func(stop <-chan struct{}) (response, bool)) {
+	return s.responses.send(s.link, func(id uint64) any { req.ID = id; return req })
+}
+
+func resultOf(resp response, ok bool) (response, error) {
 	switch {
 	case !ok:
 		return response{}, coordinator.ErrNotCoordinator

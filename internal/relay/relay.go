@@ -7,13 +7,17 @@
 //
 // # Late requests
 //
-// The guards of package coordinator/txn compare the numbers of connections. They stay valid because of three rules:
+// The guards of package coordinator/txn compare the numbers of connections. They stay valid because of these rules:
 //
-//   - A connection gets its number from the leader before its first response. So a producer's later connection has a
-//     higher number, whichever nodes it uses.
+//   - A follower asks the leader for the numbers in the order in which it accepts the connections, and before their first
+//     response. So a producer's later connection has a higher number. Between two nodes, that needs a client that waits for
+//     a response on each new connection, as those that send ApiVersions do.
 //   - A connection is relayed only in the session that has numbered it. In any other session, the follower closes it.
 //   - If the leader's response is lost, the follower closes the connection. An error code would tell the client that its
 //     request is over, although it may still take effect.
+//
+// A follower relays one request of a connection at a time. Pipelined commits could so fall behind those that their client
+// sends after a timeout, on its next connection. Therefore the follower closes the connection if they have waited for long.
 //
 // Package api/leader encodes the messages with gob. So fields can be added, but not renamed.
 package relay
@@ -70,8 +74,9 @@ type Asker func(Question) Answer
 
 // Leader is a follower's session with the leader.
 type Leader interface {
-	// NumberConn returns the number for a new connection.
-	NumberConn(ctx context.Context) (uint64, error)
+	// NumberConn asks for the number of a new connection, and does not block. Later calls get higher numbers. The caller must
+	// call the returned function, which waits for the number.
+	NumberConn() (await func(context.Context) (uint64, error))
 	// Relay returns the response to a request, from its correlation id on. It gives up when the channel stop is closed.
 	// The function broker answers the leader's questions until CloseConn.
 	Relay(stop <-chan struct{}, r Request, broker Asker) ([]byte, error)

@@ -128,6 +128,7 @@ func (s *site) prepareBroker(h *host, b *rig.Broker) {
 			settings[strings.ReplaceAll(strings.ToLower(name), "_", ".")] = value
 		}
 	}
+	delete(settings, "cordoned.log.dirs") // the set-up lifts the cordon to place the topics
 	for _, name := range []string{"log.dirs", "controller.quorum.bootstrap.servers", "log.cleaner.dedupe.buffer.size", "offsets.topic.num.partitions", "transaction.state.log.num.partitions"} {
 		settings[name] = b.Settings[name]
 	}

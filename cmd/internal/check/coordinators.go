@@ -18,6 +18,7 @@ func (c *checker) coordinatorBrokers(ctx context.Context, s *survey) {
 	c.markersThroughSidecars(ctx)
 	areRunning := c.sidecarsRun(s)
 	c.oneQuorum(s.own, coordinators)
+	c.allNodesFound(coordinators)
 	c.brokerListeners(ctx, s)
 	// The groups and transactions would stop, or have two coordinators, if the topics moved to unfinished sidecars.
 	isReady := areRunning && !slices.ContainsFunc(c.found[before:], func(f Finding) bool { return f.Level == Fail })
@@ -88,6 +89,13 @@ func (c *checker) oneQuorum(own *broker, coordinators brokers) {
 		c.add(OK, "The sidecars of the coordinator brokers are nodes of one quorum.")
 	case c.config.Quorum.Listen == "":
 		c.add(Fail, "The other sidecars are a quorum, but this one would run alone, with its own groups. Set quorum.listen, and format its data folder with their --cluster-id.")
+	}
+}
+
+// allNodesFound fails if the topics would move to fewer brokers than the quorum has nodes.
+func (c *checker) allNodesFound(coordinators brokers) {
+	if nodes := max(len(c.config.Quorum.BootstrapServers), len(c.config.Quorum.Voters)); len(coordinators) < nodes {
+		c.add(Fail, "kcoord's settings name %d nodes of its quorum, but only these brokers have a sidecar: %s. Start the other coordinator brokers with their sidecars.", nodes, coordinators)
 	}
 }
 

@@ -56,7 +56,8 @@ func (c *checker) sidecars(ctx context.Context) {
 }
 
 // hasCoordinatorBrokers reports whether the cluster has coordinator brokers, or is on its way there. No setting names the
-// layout. Each sign alone also occurs while each broker gets a sidecar, so it takes two.
+// layout. Each sign alone also occurs while each broker gets a sidecar, so it takes two. Kafka's defaults alone give two, which
+// is enough only in an empty cluster.
 func (c *checker) hasCoordinatorBrokers(s *survey) bool {
 	with, others := s.brokers.where(hasSidecar), s.brokers.except(hasSidecar)
 	hasOtherWithoutReplica := others.except(hasInternalReplica) != nil
@@ -69,5 +70,6 @@ func (c *checker) hasCoordinatorBrokers(s *survey) bool {
 	listeners := s.own.listeners()
 	_, servesBrokers := c.listenerAt(listeners.Advertised[listeners.InterBroker])
 	signs := []bool{areEmpty, areNew, haveTheTopics, servesBrokers, s.own.settings[verificationKey] == "true", isCordoned(s.own)}
-	return len(slices.DeleteFunc(signs, func(holds bool) bool { return !holds })) >= 2
+	isNew := !s.brokers.any(hasUserPartitions) && !s.brokers.any(hasInternalReplica)
+	return (areEmpty || haveTheTopics || isCordoned(s.own) || isNew) && len(slices.DeleteFunc(signs, func(holds bool) bool { return !holds })) >= 2
 }

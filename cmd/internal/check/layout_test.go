@@ -67,6 +67,11 @@ func TestCoordinatorBrokers(t *testing.T) {
 			q(`printf '{"topic":"__consumer_offsets","partition":%s,"replicas":[%s]}\n' 0 3,4 1 4,3 2 3,4 |`), "kafka-reassign-partitions.sh --bootstrap-server ADDR --execute",
 			"FAIL __transaction_state has", "kafka-reassign", q("3 --add-config 'cordoned.log.dirs=*'"), q("4 --add-config 'cordoned.log.dirs=*'"),
 		}, "shrink"},
+		"a single replica": {func(f *fakeCluster) { f.place([]int32{3}, []int32{4}) }, []string{"WARN __consumer_offsets has partitions with a single replica"}, "FAIL"},
+		"a coordinator broker has not started": {func(f *fakeCluster) {
+			onDataBrokers(f)
+			f.kcoord = []string{"quorum.listen=127.0.0.1:1", "quorum.bootstrap.servers=127.0.0.1:1,127.0.0.1:2,127.0.0.1:3"}
+		}, []string{"FAIL kcoord's settings name 3 nodes"}, anyCommand},
 		"new names are left to the broker": {func(f *fakeCluster) {
 			onDataBrokers(f)
 			f.kcoord = []string{"broker.groups=.*", "broker.transactional.ids=.*"}
@@ -227,4 +232,15 @@ func TestTLSBetweenBrokers(t *testing.T) {
 		c.interBrokerSecurity(&survey{own: own}, planned.Listeners[0], string(config.SSL))
 		expect(t, c.found, tc.level, tc.want)
 	}
+}
+
+func TestKafkasDefaultsAreNoSignOfCoordinatorBrokers(t *testing.T) {
+	layoutCase{change: func(f *fakeCluster) {
+		f.brokers[4].client, f.brokers[4].between = itself, itself
+		withoutInterBroker(f)
+		f.set("inter.broker.listener.name", "PLAINTEXT", 1, 2, 3, 4)
+		f.set(cordonKey, "", 3, 4)
+		f.place([]int32{1, 2, 3}, []int32{2, 3, 4})
+		f.topics["orders"] = [][]int32{{1, 2}, {3, 4}}
+	}, unwanted: anyCommand}.run(t, "cannot tell which of two layouts", "has coordinator brokers")
 }

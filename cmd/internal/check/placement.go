@@ -61,6 +61,9 @@ func (c *checker) replicas(ctx context.Context, s *survey, t internalTopic, isRe
 	targets := s.brokers.where(hasSidecar).ids()
 	without := s.brokers.except(hasSidecar).where(func(b *broker) bool { return hasReplicaOn(t.replicas, b.id) })
 	if without == nil {
+		if slices.ContainsFunc(slices.Collect(maps.Values(t.replicas)), func(replicas []int32) bool { return len(replicas) == 1 }) && len(targets) > 1 {
+			return Finding{Level: Warn, Text: fmt.Sprintf("%s has partitions with a single replica, whose clients wait while that broker is down. Add replicas on the other coordinator brokers.", t.name)}
+		}
 		return Finding{Level: OK, Text: fmt.Sprintf("All replicas of %s have a sidecar.", t.name)}
 	}
 	f := Finding{Level: Fail, Text: withoutSidecar(t.name, without)}

@@ -69,7 +69,7 @@ func (s *server) followLayout(ctx context.Context, broker cluster.RequestorFunc)
 			if s.layout.hasDataBrokers.Swap(has) != has && has {
 				s.log.Info().Msg("some brokers have no sidecar, and their records do not pass through kcoord")
 			}
-			if without := f.ReplicasWithoutSidecar(); has && !slices.Equal(without, warned) {
+			if without, _ := f.ReplicasWithoutSidecar(has); has && !slices.Equal(without, warned) {
 				if warned = without; len(without) > 0 {
 					s.log.Warn().Ints32("brokers", without).Msg("these brokers have a replica of an internal topic but no sidecar, so their clients may bypass kcoord: run kcoord check")
 				}
@@ -145,7 +145,7 @@ func (l *layout) checkVerification() (isKcoords bool, err error) {
 
 var (
 	descReplicasWithoutSidecar = desc("kcoord_replicas_without_sidecar",
-		"Brokers that have a replica of __consumer_offsets or __transaction_state, but no sidecar. Only on a sidecar that can describe these topics.")
+		"Brokers that have a replica of __consumer_offsets or __transaction_state, but no sidecar. Only on a sidecar. Missing if it cannot describe these topics or the brokers' settings.")
 	descDataBrokers = desc("kcoord_data_brokers", "Live brokers that have no sidecar. Only on a sidecar.")
 )
 
@@ -162,7 +162,7 @@ func (l *layout) Collect(ch chan<- prometheus.Metric) {
 		return
 	}
 	ch <- prometheus.MustNewConstMetric(descDataBrokers, prometheus.GaugeValue, float64(len(slices.DeleteFunc(slices.Clone(f.Live), f.HasSidecar))))
-	if f.Err == nil {
-		ch <- prometheus.MustNewConstMetric(descReplicasWithoutSidecar, prometheus.GaugeValue, float64(len(f.ReplicasWithoutSidecar())))
+	if without, isComplete := f.ReplicasWithoutSidecar(l.hasDataBrokers.Load()); isComplete || without != nil {
+		ch <- prometheus.MustNewConstMetric(descReplicasWithoutSidecar, prometheus.GaugeValue, float64(len(without)))
 	}
 }

@@ -34,9 +34,24 @@ func leadsTo(advertised, sidecar string) bool {
 	return advertised == sidecar || strings.HasPrefix(advertised, ":") && strings.HasSuffix(sidecar, advertised)
 }
 
-// ReplicasWithoutSidecar returns the brokers that could become a coordinator in kcoord's place.
-func (f Facts) ReplicasWithoutSidecar() []int32 {
-	return slices.DeleteFunc(f.Coordinators(), f.HasSidecar)
+// verifies reports whether the other brokers reach a broker's sidecar.
+func (f Facts) verifies(broker int32) bool {
+	l := ListenersOf(f.Settings[broker])
+	return slices.ContainsFunc(f.Sidecars[broker], func(address string) bool { return leadsTo(l.Advertised[l.InterBroker], address) })
+}
+
+// ReplicasWithoutSidecar returns the brokers that could become a coordinator in kcoord's place. Beside data brokers, these
+// include a broker whose listener between brokers bypasses its sidecar. If isComplete is false, there may be more.
+func (f Facts) ReplicasWithoutSidecar(hasDataBrokers bool) (without []int32, isComplete bool) {
+	isComplete = f.Err == nil
+	for _, broker := range f.Coordinators() {
+		isKnown := len(ListenersOf(f.Settings[broker]).Advertised) > 0
+		isComplete = isComplete && isKnown
+		if !f.HasSidecar(broker) || isKnown && hasDataBrokers && !f.verifies(broker) {
+			without = append(without, broker)
+		}
+	}
+	return without, isComplete
 }
 
 // CheckVerification fails unless the brokers' questions about transactions reach kcoord.
@@ -51,7 +66,7 @@ func (f Facts) CheckVerification() error {
 			return fmt.Errorf("broker %d has a replica of %s, but no sidecar: run kcoord check", broker, TransactionsTopic)
 		case len(l.Advertised) == 0:
 			return fmt.Errorf("the listeners of broker %d are unknown: start it, and grant kcoord's account DescribeConfigs on the cluster", broker)
-		case !slices.ContainsFunc(f.Sidecars[broker], func(address string) bool { return leadsTo(l.Advertised[l.InterBroker], address) }):
+		case !f.verifies(broker):
 			return fmt.Errorf("broker %d does not advertise its sidecar on the listener %s, on which the other brokers verify transactions: run kcoord check", broker, l.InterBroker)
 		}
 	}

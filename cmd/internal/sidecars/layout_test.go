@@ -37,15 +37,16 @@ func TestFacts(t *testing.T) {
 		"the default host":           {func(f *Facts) { f.Settings[4][advertisedKey] = "CLIENT://:9192,INTERNAL://:9191" }, nil, ""},
 		"brokers bypass a sidecar": {func(f *Facts) {
 			f.Sidecars[3], f.Settings[3][advertisedKey] = []string{"k3:9192"}, "CLIENT://k3:9192,INTERNAL://k3:9091"
-		}, nil, "on the listener INTERNAL"},
+		}, []int32{3}, "on the listener INTERNAL"},
 		"brokers use the clients' listener": {func(f *Facts) {
 			f.Sidecars[3], f.Settings[3] = []string{"k3:9192"}, map[string]string{advertisedKey: "SSL://k3:9192", protocolKey: "SSL"}
 		}, nil, ""},
 	} {
 		f := split()
 		c.change(&f)
-		if got := f.ReplicasWithoutSidecar(); !slices.Equal(got, c.without) {
-			t.Errorf("%s: the replicas without a sidecar are %v, want %v", name, got, c.without)
+		got, isComplete := f.ReplicasWithoutSidecar(true)
+		if !slices.Equal(got, c.without) || got == nil && isComplete != (name != "unknown settings") {
+			t.Errorf("%s: the replicas without a sidecar are %v (complete: %v), want %v", name, got, isComplete, c.without)
 		}
 		if err := f.CheckVerification(); (err == nil) != (c.verification == "") || err != nil && !strings.Contains(err.Error(), c.verification) {
 			t.Errorf("%s: got %v, want %q", name, err, c.verification)

@@ -119,6 +119,7 @@ spec:
             - {name: KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS, value: "controllers:9093"}
             - {name: KAFKA_CONTROLLER_LISTENER_NAMES, value: CONTROLLER}
             - {name: KAFKA_LOG_DIRS, value: /var/lib/kafka/data/log}
+            - {name: KAFKA_CORDONED_LOG_DIRS, value: "*"} # keeps the partitions of new topics away
             - {name: KAFKA_LISTENER_SECURITY_PROTOCOL_MAP, value: "CLIENT:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT"}
             - {name: KAFKA_INTER_BROKER_LISTENER_NAME, value: INTERNAL}
             # Only the sidecar reaches these listeners, and the broker advertises the sidecar's ports for both.
