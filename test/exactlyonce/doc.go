@@ -25,5 +25,8 @@
 //
 //	go test -tags kafka,full -v ./test/exactlyonce -run RandomFaults/^gateway$ -seed 7 -duration 5m -faults cut,zombie
 //
+// TestCoordinatorBrokers runs the workers beside two data brokers and three coordinator brokers. It kills and restarts
+// sidecars and brokers in a fixed order, and a plain producer must see no error.
+//
 // faults_test.go lists the faults. The fault "lose-data" tests the checks: it deletes kcoord's data, so the run must fail.
 package exactlyonce

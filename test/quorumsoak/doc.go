@@ -45,6 +45,8 @@
 //
 //	go test -tags kafka,full -timeout 3h ./test/quorumsoak -run RandomOperations -seeds 4 -operations 270
 //
+// TestOperationsBesideCoordinatorBrokers and the flag -layout do the same with two data brokers and three coordinator brokers.
+//
 // The workers' output is checked at the end, and everything else after each step. These are failures:
 //
 //   - A consumer skips a record, or the offsets at kcoord or in the mirror would make it skip one.
