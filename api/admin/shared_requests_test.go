@@ -39,7 +39,8 @@ func TestSharedRequest(t *testing.T) {
 				synctest.Wait()
 			}
 			callers.Wait()
-			if slices.Sort(asked); strings.Join(asked, ", ") != want {
+			slices.Sort(asked)
+			if strings.Join(asked, ", ") != want {
 				t.Errorf("the requests were %q, want %s", asked, want)
 			}
 		})

@@ -68,14 +68,14 @@ func (c *conn) awaitNumber() {
 	}
 }
 
-// maxQueuedTime is how long a pipelined request may wait for the leader's response to the one before it. It is below the
-// timeouts of clients.
+// maxQueuedTime limits the wait of a pipelined request behind an earlier one. It is below the timeouts of clients.
 const maxQueuedTime = time.Second
 
 // checkQueued fails if the next request has waited for too long. Its client may already use another connection.
 func (c *conn) checkQueued() error {
 	wasSlow := c.relaying.wasSlow
-	if c.relaying.wasSlow = false; wasSlow && c.in.HasArrived() {
+	c.relaying.wasSlow = false
+	if wasSlow && c.in.HasArrived() {
 		return errQueued
 	}
 	return nil
@@ -172,7 +172,8 @@ func (c *conn) askForLeader(q relay.Question) relay.Answer {
 	if req == nil {
 		return relay.Answer{Failed: true}
 	}
-	if req.SetVersion(q.Version); req.ReadFrom(q.Body) != nil {
+	req.SetVersion(q.Version)
+	if req.ReadFrom(q.Body) != nil {
 		return relay.Answer{Failed: true}
 	}
 	send := c.AskBroker().Ask

@@ -99,7 +99,8 @@ func (o *origin) Close() { o.near.Close() }
 // followOrigin adopts the client's identity before a relayed request.
 func (c *conn) followOrigin() {
 	r := c.origin.latest.Load()
-	if c.principal = r.Principal; r.Logins != c.origin.logins {
+	c.principal = r.Principal
+	if r.Logins != c.origin.logins {
 		c.origin.logins = r.Logins
 		c.forgetRights()
 	}

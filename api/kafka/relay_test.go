@@ -152,7 +152,8 @@ func TestSidecarNamesTheCoordinatorOfTheDataBrokers(t *testing.T) {
 	if cluster, _ := f.up.Cluster(); find() != cluster.NodeID {
 		t.Errorf("the coordinator is node %d, but the broker names %d", find(), cluster.NodeID)
 	}
-	if q.hasNoSidecars.Store(true); find() != 5 {
+	q.hasNoSidecars.Store(true)
+	if find() != 5 {
 		t.Errorf("the client is sent to broker %d, which has no sidecar", find())
 	}
 }
@@ -176,7 +177,8 @@ func TestSidecarNamesItsBrokerAsTheController(t *testing.T) {
 			t.Errorf("v%d: the controller is %d without topics, and %d with all topics", version, none, all)
 		}
 	}
-	if q.hasNoDataBrokers.Store(true); controller(12, []kmsg.MetadataRequestTopic{}) != 7 {
+	q.hasNoDataBrokers.Store(true)
+	if controller(12, []kmsg.MetadataRequestTopic{}) != 7 {
 		t.Error("the controller was replaced, although all brokers have a sidecar")
 	}
 }
@@ -340,7 +342,8 @@ func TestLeaderForgetsRightsAfterAnotherLogin(t *testing.T) {
 	c := f.clientWith(accesstest.Allowing(func(string) bool { return !isRevoked.Load() }))
 	beat := func() int16 { return do[*kmsg.HeartbeatResponse](c, 3, heartbeatOf("g")).ErrorCode }
 	beat()
-	if isRevoked.Store(true); beat() != 0 {
+	isRevoked.Store(true)
+	if beat() != 0 {
 		t.Error("the leader has not cached the right")
 	}
 	for _, conn := range f.srv.connections() {

@@ -34,7 +34,7 @@ func (p *pending[T]) send(l *link, message func(id uint64) any) (await func(stop
 	}
 }
 
-// deliver drops a reply that nobody waits for.
+// deliver drops the reply if its sender has stopped waiting.
 func (p *pending[T]) deliver(id uint64, reply T) {
 	if caller := p.take(id); caller != nil {
 		caller <- reply

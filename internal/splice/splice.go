@@ -1,7 +1,7 @@
 // Package splice moves bytes between TCP sockets without copying them into the process. It works only on Linux.
 //
 // splice(2) needs a pipe, which takes two file descriptors. Package net splices too, but keeps its idle pipes until the
-// garbage collector closes them, so nobody can limit their number. This package limits all of its pipes, idle or not.
+// garbage collector closes them, so their number has no limit. This package limits all of its pipes, idle or not.
 // It also holds no pipe while it waits for the source, so silent senders cannot use them up.
 package splice
 

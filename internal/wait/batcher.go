@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// batchPatience is how long a batch waits for the one before it, which may hang.
+// batchPatience limits the wait for the previous batch, which may hang.
 const batchPatience = 50 * time.Millisecond
 
 // Batcher lets concurrent callers share one run of a function. A run begins after all of its callers have arrived, so its

@@ -228,7 +228,7 @@ func (r *Reader) copyTo(dst io.Writer, n int) (int, error) {
 			return n, err
 		}
 	}
-	// The struct hides the socket from package net, which would splice with pipes that nobody counts.
+	// The struct hides the socket from package net, which would splice with pipes beyond the limit.
 	got, err := io.CopyN(dst, struct{ io.Reader }{r.Src}, int64(min(n, maxCopy)))
 	if err != nil && !errors.Is(err, io.EOF) {
 		err = &WriteError{Err: err}

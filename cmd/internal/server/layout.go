@@ -17,7 +17,7 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// layout is a sidecar's view of which brokers have a sidecar. It stays empty in a gateway.
+// layout tells a sidecar which other brokers have one. It stays empty in a gateway.
 type layout struct {
 	quorum         *quorumNode                    // nil if kcoord runs alone
 	facts          atomic.Pointer[sidecars.Facts] // nil until the broker has answered
@@ -52,32 +52,41 @@ func (s *server) watchLayout() {
 func (s *server) followLayout(ctx context.Context, broker cluster.RequestorFunc) {
 	var detector sidecars.Detector
 	var placement sidecars.Placement
-	var warned []int32
+	var askedAt time.Time
 	brokerOf := map[int32]int32{}
-	for next := time.Now(); ; {
-		if !time.Now().Before(next) {
-			if p, err := sidecars.ReadPlacement(ctx, broker); err != nil {
+	for {
+		if !errors.Is(placement.Err, kerr.TopicAuthorizationFailed) || time.Since(askedAt) >= layoutPause {
+			askedAt = time.Now()
+			if p, err := sidecars.ReadPlacement(ctx, broker); err == nil {
+				placement = p
+			} else {
 				placement.Err = err // followers keep relaying, but the metrics must not look current
-			} else if placement = p; errors.Is(p.Err, kerr.TopicAuthorizationFailed) {
-				next = time.Now().Add(layoutPause)
 			}
 		}
 		if placement.Live != nil {
-			f := &sidecars.Facts{Placement: placement, Sidecars: s.sidecarAddresses(brokerOf), Settings: s.brokerValues()}
-			s.layout.facts.Store(f)
-			has := detector.HasDataBrokers(time.Now(), *f)
-			if s.layout.hasDataBrokers.Swap(has) != has && has {
-				s.log.Info().Msg("some brokers have no sidecar, and their records do not pass through kcoord")
-			}
-			if without, _ := f.ReplicasWithoutSidecar(has); has && !slices.Equal(without, warned) {
-				if warned = without; len(without) > 0 {
-					s.log.Warn().Ints32("brokers", without).Msg("these brokers have a replica of an internal topic but no sidecar, so their clients may bypass kcoord: run kcoord check")
-				}
-			}
+			f := sidecars.Facts{Placement: placement, Sidecars: s.sidecarAddresses(brokerOf), Settings: s.brokerValues()}
+			s.setLayout(&f, detector.HasDataBrokers(time.Now(), f))
 		}
 		if wait.Sleep(ctx, layoutInterval) != nil {
 			return
 		}
+	}
+}
+
+// setLayout stores the facts, and logs what has changed.
+func (s *server) setLayout(f *sidecars.Facts, hasDataBrokers bool) {
+	before, hadDataBrokers := s.layout.facts.Swap(f), s.layout.hasDataBrokers.Swap(hasDataBrokers)
+	if !hasDataBrokers {
+		return
+	}
+	var warned []int32
+	if hadDataBrokers {
+		warned, _ = before.ReplicasWithoutSidecar(true)
+	} else {
+		s.log.Info().Msg("some brokers have no sidecar, and their records do not pass through kcoord")
+	}
+	if without, _ := f.ReplicasWithoutSidecar(true); without != nil && !slices.Equal(without, warned) {
+		s.log.Warn().Ints32("brokers", without).Msg("these brokers have a replica of an internal topic but no sidecar, so their clients may bypass kcoord: run kcoord check")
 	}
 }
 
