@@ -82,9 +82,7 @@ func (m *Machine) addPartitions(e *entry, r AddPartitions, out *output) Response
 		}
 	}
 	code := m.add(e, "AddPartitionsToTxn", r.Client, p, topicsOf(r.Topics), version, out)
-	if r.Broker && code == none { // as after addImplicit
-		e.usesVersion2, e.writes.uncounted = true, true
-	}
+	e.usesVersion2 = e.usesVersion2 || r.Broker && code == none
 	return AnswerPartitions(r.AddPartitionsToTxnRequestTransaction, func(string, int32) int16 { return code })
 }
 

@@ -17,6 +17,8 @@ import (
 //     also send Produce 12 and then such an abort. Its writes are not counted, so the abort assumes that they may arrive.
 //   - A commit of version 1 keeps its epoch. All of its records were acknowledged, so a late copy is a duplicate, which
 //     partitions recognise by its sequence number. The markers wait for writes in flight.
+//
+// kcoord does not see the Produce requests for a broker without a sidecar. That broker's verification guards them, as in Kafka.
 type writes struct {
 	inFlight int
 	// unanswered reports that some records may still be written: their connection broke, or kcoord was restarted.

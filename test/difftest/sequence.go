@@ -311,10 +311,6 @@ func (s *sequence) abortEndedEpoch(n int) bool {
 			if r.Version >= 12 && r.TransactionID != nil {
 				hasWritten[*r.TransactionID] = true
 			}
-		case *kmsg.AddPartitionsToTxnRequest: // a broker sends it for such a Produce
-			for _, t := range r.Transactions {
-				hasWritten[t.TransactionalID] = hasWritten[t.TransactionalID] || !t.VerifyOnly
-			}
 		case *kmsg.EndTxnRequest:
 			if resp, _ := s.got[0][i].resp.(*kmsg.EndTxnResponse); resp == nil || resp.ErrorCode != 0 {
 				continue
