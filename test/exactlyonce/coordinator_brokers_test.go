@@ -57,16 +57,16 @@ func TestCoordinatorBrokers(t *testing.T) {
 		}
 		step("the leader is killed, and restarts", func() {
 			n := split.Kcoord.Leader()
-			n.Kill()
-			n.Start()
+			r.stopSidecar(n, n.Kill)
+			r.startSidecar(n)
 			n.AwaitReady()
 		})
 		follower := split.Kcoord.Others(split.Kcoord.Leader())[0]
 		step("a follower stays dead, and its broker is stopped", func() {
-			follower.Kill()
+			r.stopSidecar(follower, follower.Kill)
 			brokerOf(follower).Stop()
 		})
-		follower.Start()
+		r.startSidecar(follower)
 		split.Restart(brokerOf(follower))
 		leader := split.Kcoord.Leader()
 		step("the leader's broker is killed", brokerOf(leader).Kill)
@@ -74,23 +74,40 @@ func TestCoordinatorBrokers(t *testing.T) {
 		for _, n := range nodes {
 			step("a rolling restart stops "+n.String()+" and its broker", func() {
 				brokerOf(n).Stop()
-				n.Stop()
+				r.stopSidecar(n, n.Stop)
 			})
-			n.Start()
+			r.startSidecar(n)
 			split.Restart(brokerOf(n))
 		}
 		step("all sidecars are dead for a while", func() {
-			split.Kcoord.Kill()
+			for _, n := range nodes {
+				r.stopSidecar(n, n.Kill)
+			}
 			plain.awaitRecords(300)
 			startPlainProducer(r).awaitRecords(10) // it needs a producer id
-			split.Kcoord.Start()
+			for _, n := range nodes {
+				r.startSidecar(n)
+			}
 		})
 		plain.awaitRecords(10)
+		split.Kcoord.Start()
 		r.injectFaults([]string{"late-control", "late-marker", "cut", "zombie"})
 		for _, n := range nodes {
 			n.ExpectNothingPassed(t)
 		}
 	})
+}
+
+// stopSidecar also closes the sidecar's proxy, so that its address refuses connections. franz-go gives up if a proxy accepts
+// a connection and closes it.
+func (s *site) stopSidecar(n *rig.Node, stop func()) {
+	stop()
+	s.fronts[n.ID-1].Close()
+}
+
+func (s *site) startSidecar(n *rig.Node) {
+	n.Start()
+	s.fronts[n.ID-1] = lateproxy.StartAt(s.t, s.fronts[n.ID-1].Addr(), string(n.Address))
 }
 
 // awaitCommits waits until each worker has committed a transaction that it has begun after the call.
