@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -19,14 +20,19 @@ const (
 // Each makes one call for each item, and passes the outcomes to use in the order of the items. With many items, several
 // calls are in flight. After an error of call or use, Each starts no more calls, but still passes on the outcomes of those in
 // flight. It returns the first error.
-func Each[Item, Result any](items []Item, call func(Item) (Result, error), use func(Item, Result, error) error) (first error) {
+func Each[Item, Result any](items []Item, call func(Item) (Result, error), use func(Item, Result, error) error) error {
+	return each(items, widthFor(len(items)), call, use)
+}
+
+func widthFor(items int) int { return min(max(items/itemsPerCall, 1), maxInFlight) }
+
+func each[Item, Result any](items []Item, width int, call func(Item) (Result, error), use func(Item, Result, error) error) (first error) {
 	type pending struct {
 		item   Item
 		result Result
 		err    error
 		done   sync.WaitGroup
 	}
-	width := min(max(len(items)/itemsPerCall, 1), maxInFlight)
 	var window []*pending
 	var hasFailed atomic.Bool
 	for {
@@ -54,14 +60,16 @@ func Each[Item, Result any](items []Item, call func(Item) (Result, error), use f
 // eachPlan is like Each, but sends a large plan alone. That limits kcoord's memory, and a read-only API closes a connection
 // whose overlapping requests are large.
 func eachPlan[Result any](plans []*adminpb.OffsetsPlan, call func(*adminpb.OffsetsPlan) (Result, error), use func(*adminpb.OffsetsPlan, Result, error) error) error {
-	var sending sync.RWMutex
-	return Each(plans, func(plan *adminpb.OffsetsPlan) (Result, error) {
-		lock := sending.RLocker()
-		if proto.Size(plan) > smallPlan {
-			lock = &sending
+	for width := widthFor(len(plans)); len(plans) > 0; {
+		n := slices.IndexFunc(plans, func(plan *adminpb.OffsetsPlan) bool { return proto.Size(plan) > smallPlan })
+		if n < 0 {
+			n = len(plans)
 		}
-		lock.Lock()
-		defer lock.Unlock()
-		return call(plan)
-	}, use)
+		n = max(n, 1)
+		if err := each(plans[:n], width, call, use); err != nil {
+			return err
+		}
+		plans = plans[n:]
+	}
+	return nil
 }

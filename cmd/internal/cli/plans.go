@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"google.golang.org/grpc/codes"
@@ -140,35 +142,59 @@ func describePlans(plans []*adminpb.OffsetsPlan) string {
 	return fmt.Sprintf("create the new groups %s and %s", table.FirstNames(created, 10), change)
 }
 
+var errNotSent = errors.New("the command was interrupted")
+
 // ApplyPlans applies plans until one fails. Each plan is atomic, but groups cannot change together. With hundreds of plans,
-// later ones may be in flight by then. Each of these gets a warning with its outcome.
+// later ones may be in flight by then. Each of these gets a warning with its outcome. After an interrupt, ApplyPlans waits
+// for the plans in flight, because kcoord applies them anyway.
 func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan, report func(string) error) error {
 	return a.StreamAPI(ctx, func(ctx context.Context, api API) error {
 		var failed *adminpb.OffsetsPlan
 		applied := 0
 		err := eachPlan(plans, func(plan *adminpb.OffsetsPlan) (string, error) {
-			return api.apply(ctx, plan)
+			if ctx.Err() != nil {
+				return "", errNotSent
+			}
+			return api.apply(context.WithoutCancel(ctx), plan)
 		}, func(plan *adminpb.OffsetsPlan, mirrorProblem string, err error) error {
-			switch {
-			case failed != nil && err != nil:
-				PrintWarnings([]string{fmt.Sprintf("the plan for group %q was already in flight, and failed too: %v", plan.GetGroup(), a.ConvertError(err))})
-			case failed != nil:
-				PrintWarnings([]string{fmt.Sprintf("the plan for group %q was already in flight, and was applied", plan.GetGroup())})
-			case err != nil:
-				failed = plan
+			if failed != nil && !errors.Is(err, errNotSent) {
+				PrintWarnings([]string{fmt.Sprintf("the plan for group %q was already in flight, and %s", plan.GetGroup(), describeOutcome(err))})
 			}
 			if err != nil {
+				failed = cmp.Or(failed, plan)
 				return err
 			}
 			applied++
 			WarnOfMirror(plan.GetGroup(), mirrorProblem)
 			return report(describeApplied(plan))
 		})
-		if failed != nil && applied > 0 {
+		switch {
+		case failed == nil || len(plans) == 1:
+			return err
+		case mayBeApplied(err):
+			return fmt.Errorf("applied at least %d of %d plans, and stopped at group %q, whose plan may have been applied too: %w", applied, len(plans), failed.GetGroup(), a.ConvertError(err))
+		case applied > 0:
 			return fmt.Errorf("applied %d of %d plans, and stopped at group %q: %w", applied, len(plans), failed.GetGroup(), a.ConvertError(err))
 		}
 		return err
 	})
+}
+
+// describeOutcome returns the end of a sentence about a plan.
+func describeOutcome(err error) string {
+	switch {
+	case err == nil:
+		return "was applied"
+	case mayBeApplied(err):
+		return "may have been applied: check it with kcoord offsets list"
+	}
+	return "failed too: " + status.Convert(err).Message()
+}
+
+// mayBeApplied reports whether an error of ApplyOffsets leaves its outcome open.
+func mayBeApplied(err error) bool {
+	s, isFromCall := status.FromError(err)
+	return isFromCall && slices.Contains([]codes.Code{codes.Canceled, codes.DeadlineExceeded, codes.Aborted, codes.Unavailable, codes.Internal, codes.Unknown}, s.Code())
 }
 
 func describeApplied(plan *adminpb.OffsetsPlan) string {
