@@ -50,14 +50,30 @@ func (c *checker) sidecars(ctx context.Context) {
 	if s == nil {
 		return
 	}
+	if without := s.brokers.where(isDataBroker).where(hasInternalReplica); without != nil && c.verifiesForBrokers(s.own) && !leavesNewNames(c.config) {
+		c.add(Fail, "These brokers have replicas of %s, but no sidecar: %s. Each of them can coordinate groups in kcoord's place. Give them sidecars, or move these replicas to coordinator brokers.",
+			bothTopics, without)
+	}
 	if down := s.brokers.where(isDown).where(hasInternalReplica); down != nil {
 		c.add(Warn, "These brokers are down, so kcoord cannot tell whether they have a sidecar: %s. All replicas of %s need one. Run this check again when they are up.", down, bothTopics)
 	}
 }
 
+// verifiesForBrokers reports whether the other brokers ask this running sidecar about transactions.
+func (c *checker) verifiesForBrokers(own *broker) bool {
+	return own.answer.isKcoord() && c.servesBrokers(own) && own.settings[verificationKey] == "true"
+}
+
+// servesBrokers reports whether this sidecar is in front of the inter-broker listener.
+func (c *checker) servesBrokers(own *broker) bool {
+	listeners := own.listeners()
+	_, ok := c.listenerAt(listeners.Advertised[listeners.InterBroker])
+	return ok
+}
+
 // hasCoordinatorBrokers reports whether the cluster has coordinator brokers, or is on its way there. No setting names the
-// layout. Each sign alone also occurs while each broker gets a sidecar, so it takes two. Kafka's defaults alone give two, which
-// is enough only in an empty cluster.
+// layout. Each sign alone also occurs while each broker gets a sidecar, so it takes two. One of them must be strong, because
+// a broker with Kafka's defaults shows both weak signs. An empty cluster can show no other signs.
 func (c *checker) hasCoordinatorBrokers(s *survey) bool {
 	with, others := s.brokers.where(hasSidecar), s.brokers.except(hasSidecar)
 	hasOtherWithoutReplica := others.except(hasInternalReplica) != nil
@@ -67,9 +83,13 @@ func (c *checker) hasCoordinatorBrokers(s *survey) bool {
 	areEmpty := !with.any(hasUserPartitions) && others.any(hasUserPartitions)
 	areNew := areEmpty && !with.any(hasInternalReplica)
 	haveTheTopics := with.any(hasInternalReplica) && hasOtherWithoutReplica && !others.where(isDataBroker).any(hasInternalReplica)
-	listeners := s.own.listeners()
-	_, servesBrokers := c.listenerAt(listeners.Advertised[listeners.InterBroker])
-	signs := []bool{areEmpty, areNew, haveTheTopics, servesBrokers, s.own.settings[verificationKey] == "true", isCordoned(s.own)}
-	isNew := !s.brokers.any(hasUserPartitions) && !s.brokers.any(hasInternalReplica)
-	return (areEmpty || haveTheTopics || isCordoned(s.own) || isNew) && len(slices.DeleteFunc(signs, func(holds bool) bool { return !holds })) >= 2
+	hasListenerForBrokers := c.verifiesForBrokers(s.own) && len(c.config.Listeners) > 1
+	strong := count(areEmpty, areNew, haveTheTopics, isCordoned(s.own), hasListenerForBrokers)
+	weak := count(c.servesBrokers(s.own), s.own.settings[verificationKey] == "true")
+	isEmptyCluster := !s.brokers.any(hasUserPartitions) && !s.brokers.any(hasInternalReplica)
+	return (strong > 0 || isEmptyCluster) && strong+weak >= 2
+}
+
+func count(signs ...bool) int {
+	return len(slices.DeleteFunc(signs, func(holds bool) bool { return !holds }))
 }

@@ -12,9 +12,10 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 )
 
-const offsetsTopic = "__consumer_offsets"
+const offsetsTopic = sidecars.OffsetsTopic
 
 // Watch is like All, but checks only what kcoord watch needs.
 func Watch(ctx context.Context, planned config.Config, cluster string) []Finding {
