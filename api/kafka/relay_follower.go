@@ -28,11 +28,11 @@ type relaySession interface{ Relay() relay.Leader }
 
 // relaying is the state of a connection that a follower may relay. The reader uses it.
 type relaying struct {
-	role    *Role // in which the leader has numbered the connection; nil: it has no number
-	leader  relay.Leader
-	number  uint64
-	logins  int
-	wasSlow bool // the latest request was a pipelined one, and took more than maxQueuedTime
+	role   *Role // in which the leader has numbered the connection; nil: it has no number
+	leader relay.Leader
+	number uint64
+	logins int
+	queued time.Duration // how long the next request may have waited behind slow ones
 
 	awaitNumber func(context.Context) (uint64, error)
 }
@@ -68,14 +68,21 @@ func (c *conn) awaitNumber() {
 	}
 }
 
-// maxQueuedTime limits the wait of a pipelined request behind an earlier one. It is below the timeouts of clients.
-const maxQueuedTime = time.Second
+const (
+	// maxQueuedTime limits the wait of a pipelined request behind earlier ones. It is below the timeouts of clients.
+	maxQueuedTime = time.Second
+	// Only a response slower than slowRelay counts as a wait. Otherwise a client that commits without a pause would reach the
+	// limit too.
+	slowRelay = 100 * time.Millisecond
+)
 
 // checkQueued fails if the next request has waited for too long. Its client may already use another connection.
 func (c *conn) checkQueued() error {
-	wasSlow := c.relaying.wasSlow
-	c.relaying.wasSlow = false
-	if wasSlow && c.in.HasArrived() {
+	r := &c.relaying
+	if r.queued > 0 && !c.in.HasArrived() {
+		r.queued = 0
+	}
+	if r.queued > maxQueuedTime {
 		return errQueued
 	}
 	return nil
@@ -114,7 +121,11 @@ func (c *conn) relayRequest(k *call.Call, frame []byte) error {
 	if err != nil {
 		return err
 	}
-	c.relaying.wasSlow = k.API.Pipelined && time.Since(k.Began) > maxQueuedTime
+	if took := time.Since(k.Began); k.API.Pipelined && took > slowRelay {
+		c.relaying.queued += took
+	} else {
+		c.relaying.queued = 0
+	}
 	k.CompleteWith(&encodedResponse{k.API.Key.Response(), response[4:]})
 	return nil
 }

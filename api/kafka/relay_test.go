@@ -3,7 +3,10 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io"
 	"net"
+	"os"
 	"reflect"
 	"slices"
 	"sync/atomic"
@@ -252,21 +255,30 @@ func TestFollowerNumbersConnectionsInTheirOrder(t *testing.T) {
 
 // TestQueuedCommitIsNotRelayedLate has a commit that waits at the follower until its client may have sent newer ones.
 func TestQueuedCommitIsNotRelayedLate(t *testing.T) {
-	s := newTestServer(t, func(group.Request) (group.Response, error, bool) { return nil, nil, false }, leading)
-	commit := commitOf(topicOf("t", s.topic("t"), 0))
-	commit.Version = 8
-	c := followerOf(t, s).client()
-	if _, err := c.nc.Write(append(frame(1, commit), frame(2, commit)...)); err != nil {
-		t.Fatal(err)
-	}
-	first := <-s.coordinator.parked
-	<-time.After(maxQueuedTime) // a longer wait has the same result
-	resp, _, _ := replyOK(first.req)
-	first.reply(resp, nil)
-	recv[*kmsg.OffsetCommitResponse](c, 1, commit)
-	c.closed()
-	if n := s.coordinator.count(); n != 1 {
-		t.Errorf("the coordinator has got %d commits", n)
+	for _, ahead := range []int{1, 3} {
+		s := newTestServer(t, func(group.Request) (group.Response, error, bool) { return nil, nil, false }, leading)
+		commit := commitOf(topicOf("t", s.topic("t"), 0))
+		commit.Version = 8
+		c := followerOf(t, s).client()
+		if _, err := c.nc.Write(slices.Repeat(frame(1, commit), ahead+1)); err != nil {
+			t.Fatal(err)
+		}
+		go func() {
+			for {
+				select {
+				case p := <-s.coordinator.parked:
+					<-time.After(maxQueuedTime/time.Duration(ahead) + time.Millisecond) // a longer wait only ends the connection sooner
+					resp, _, _ := replyOK(p.req)
+					p.reply(resp, nil)
+				case <-t.Context().Done():
+					return
+				}
+			}
+		}()
+		recv[*kmsg.OffsetCommitResponse](c, 1, commit)
+		if _, err := io.Copy(io.Discard, c.nc); errors.Is(err, os.ErrDeadlineExceeded) || s.coordinator.count() > ahead {
+			t.Errorf("the coordinator has got %d commits, want at most %d: %v", s.coordinator.count(), ahead, err)
+		}
 	}
 }
 

@@ -16,8 +16,8 @@
 //   - If the leader's response is lost, the follower closes the connection. An error code would tell the client that its
 //     request is over, although it may still take effect.
 //
-// A follower relays one request of a connection at a time. Pipelined commits could so fall behind those that their client
-// sends after a timeout, on its next connection. Therefore the follower closes the connection if they have waited for long.
+// A follower relays one request of a connection at a time, so pipelined commits wait there. Their client may time out, and
+// send newer commits on its next connection. The follower closes the old connection before its commits can overwrite these.
 //
 // Package api/leader encodes the messages with gob. So fields can be added, but not renamed.
 package relay
