@@ -15,8 +15,11 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// maxLinks limits the connections of a sender to one broker. A connection has one request in flight.
-const maxLinks = 8
+// These limit the connections of a sender to one broker. A connection has one request in flight.
+const (
+	maxLinks       = 8
+	maxCommitLinks = 64 // in addition; a commit has only one group, and waits for the broker's replicas
+)
 
 // sender implements cluster.Sender. It opens a connection only if all others to the broker are busy.
 type sender struct {
@@ -29,8 +32,15 @@ type sender struct {
 }
 
 type pool struct {
-	busy chan struct{} // has an element for each link in use
-	idle []*link
+	asking, committing chan struct{} // have an element for each link in use
+	idle               []*link
+}
+
+func (p *pool) busyWith(req kmsg.Request) chan struct{} {
+	if req.Key() == kmsg.OffsetCommit.Int16() {
+		return p.committing
+	}
+	return p.asking
 }
 
 // Sender returns a sender of requests with kcoord's account, and the function that closes its connections.
@@ -41,11 +51,11 @@ func (b *Broker) Sender() (_ cluster.Sender, closeAll func()) {
 }
 
 func (s *sender) Send(ctx context.Context, node int32, req kmsg.Request) (resp kmsg.Response, err error) {
-	l, p, err := s.take(ctx, node)
+	l, p, err := s.take(ctx, node, req)
 	if err != nil {
 		return nil, err
 	}
-	defer s.put(l, p)
+	defer s.put(l, p, req)
 	if bug := panics.Catch(func() { resp, err = s.sendOrRetry(ctx, l, req) }); bug != nil {
 		l.close() // a response may be unread, or the broker's identity unchecked
 		return nil, bug
@@ -93,16 +103,16 @@ func (s *sender) send(ctx context.Context, l *link, req kmsg.Request) (kmsg.Resp
 }
 
 // take returns a link for the caller's sole use.
-func (s *sender) take(ctx context.Context, node int32) (*link, *pool, error) {
+func (s *sender) take(ctx context.Context, node int32, req kmsg.Request) (*link, *pool, error) {
 	s.mu.Lock()
 	p := s.pools[node]
 	if p == nil {
-		p = &pool{busy: make(chan struct{}, maxLinks)}
+		p = &pool{asking: make(chan struct{}, maxLinks), committing: make(chan struct{}, maxCommitLinks)}
 		s.pools[node] = p
 	}
 	s.mu.Unlock()
 	select {
-	case p.busy <- struct{}{}:
+	case p.busyWith(req) <- struct{}{}:
 	case <-ctx.Done():
 		return nil, nil, fmt.Errorf("%w: %w", ErrUnavailable, ctx.Err())
 	}
@@ -116,14 +126,14 @@ func (s *sender) take(ctx context.Context, node int32) (*link, *pool, error) {
 	return s.newLink(node), p, nil
 }
 
-func (s *sender) put(l *link, p *pool) {
+func (s *sender) put(l *link, p *pool, req kmsg.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		l.close()
 	}
 	p.idle = append(p.idle, l)
-	<-p.busy
+	<-p.busyWith(req)
 }
 
 func (s *sender) newLink(node int32) *link {

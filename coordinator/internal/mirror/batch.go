@@ -80,8 +80,7 @@ func (m *Mirror) runAt(ctx context.Context, node int32, rounds []*round, p purpo
 		m.finish(ctx, rounds)
 		return
 	}
-	began := time.Now()
-	b := &broker{sender: m.brokers, node: node}
+	b := &broker{sender: m.brokers, node: node, inFlight: make(chan struct{}, requestsInFlight(len(rounds), p))}
 	b.fetch(ctx, rounds)
 	var fetched []*round
 	for _, r := range rounds {
@@ -94,7 +93,7 @@ func (m *Mirror) runAt(ctx context.Context, node int32, rounds []*round, p purpo
 		b.retention = m.retentionAt(ctx, b)
 	}
 	m.finish(ctx, rounds)
-	m.slow.Store(node, time.Since(began) > slowBatch)
+	m.slow.Store(node, b.strain.latency > slowBatch) // all its requests have ended
 }
 
 func (m *Mirror) finish(ctx context.Context, rounds []*round) {

@@ -49,6 +49,7 @@ type broker struct {
 	sender    cluster.Sender
 	node      int32
 	retention time.Duration // the shorter one of the broker's and kcoord's
+	inFlight  chan struct{} // has an element for each request; each needs its own connection
 
 	mu     sync.Mutex
 	strain strain
@@ -64,7 +65,7 @@ func (s *strain) add(other strain) {
 // Request implements kmsg.Requestor. It returns an empty response after an error.
 func (b *broker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	sent := time.Now()
-	resp, err := cluster.Broker(b.sender, b.node).WithTimeout(requestTimeout).Request(ctx, req)
+	resp, err := b.send(ctx, req)
 	s := strain{latency: time.Since(sent)}
 	if r, ok := resp.(kmsg.ThrottleResponse); ok && err == nil {
 		millis, _ := r.Throttle()
@@ -80,6 +81,18 @@ func (b *broker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 		return req.ResponseKind(), err
 	}
 	return req.ResponseKind(), unanswered{err}
+}
+
+func (b *broker) send(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	select {
+	case b.inFlight <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	defer func() { <-b.inFlight }()
+	return cluster.Broker(b.sender, b.node).Request(ctx, req)
 }
 
 // failure names the request of an error.

@@ -46,9 +46,8 @@ func TestCommandsShareBatches(t *testing.T) {
 		w.do(func() { w.latency = 10 * time.Millisecond })
 		ctx, cancel := context.WithTimeout(w.t.Context(), 15*time.Millisecond)
 		defer cancel()
-		errs := w.awaitAll(ctx, 3)
-		w.expectError(errs[1], "deadline")
-		w.expectError(errs[2], "")
+		w.expectError(w.awaitAll(ctx, 3)[2], "")
 		w.expect("g2", "", 1)
+		w.expectError(w.Flush(w.t.Context(), "g2"), "") // no write is left without a response
 	})
 }

@@ -107,7 +107,7 @@ type Mirror struct {
 
 	queue    queue
 	pacer    pacer
-	commands wait.Batcher[string, commandBatch]
+	commands wait.Batcher[string, []*round]
 	slow     sync.Map // by node id: whether the broker's latest batch was slow
 
 	retentions sync.Map // of brokerRetention, by node id
@@ -181,26 +181,22 @@ func (m *Mirror) Await(ctx context.Context, group string) error {
 	}
 }
 
-// commandBatch is the result of the rounds that concurrent commands have shared.
-type commandBatch struct {
-	rounds         []*round
-	wasInterrupted bool // by the context of its first command
-}
+var errBatchPanicked = errors.New("a round of the mirror has panicked: see kcoord's log")
 
-// runCommand is like runNow, but shares a batch with concurrent commands.
+// runCommand is like runNow, but shares a batch with concurrent commands. So a canceled command does not cancel the batch.
 func (m *Mirror) runCommand(ctx context.Context, group string) error {
 	if err := m.queue.await(ctx, group); err != nil {
 		return err
 	}
-	b, _ := m.commands.Do(group, func(groups []string) commandBatch {
-		rounds := m.run(ctx, groups, command)
-		return commandBatch{rounds, ctx.Err() != nil}
+	rounds, ok := m.commands.Do(group, func(groups []string) []*round {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxAwait)
+		defer cancel()
+		return m.run(ctx, groups, command)
 	})
-	err := b.rounds[slices.IndexFunc(b.rounds, func(r *round) bool { return r.id == group })].err
-	if err != nil && b.wasInterrupted && ctx.Err() == nil {
-		return m.runNow(ctx, group, command)
+	if !ok {
+		return errBatchPanicked
 	}
-	return err
+	return rounds[slices.IndexFunc(rounds, func(r *round) bool { return r.id == group })].err
 }
 
 // Flush makes the broker's offsets of a group equal to kcoord's, and reads them back. It works even if the mirror is off or

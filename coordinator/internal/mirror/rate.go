@@ -8,8 +8,8 @@ import (
 
 const (
 	targetWait   = 20 * time.Second       // of a group in its list, if the rate may rise
-	slowResponse = 500 * time.Millisecond // halves a raised rate
-	recovery     = 5 * time.Second        // doubles it again
+	slowResponse = 500 * time.Millisecond // a slower response of the broker halves a raised rate
+	recovery     = 5 * time.Second        // a halved rate doubles in this time
 	maxHalvings  = 5
 
 	maxThrottle = slowBatch // limits the pause, which also delays the groups of other brokers
@@ -82,4 +82,13 @@ func (d *demand) update(o outcome, waiting int) (deadline time.Time) {
 // batchSize keeps a batch below a second of the configured rate, or below a tenth of a second of a raised one.
 func batchSize(configured int, raised float64) int {
 	return max(min(configured, normalBatch), min(int(raised/10), maxBatch), 1)
+}
+
+// requestsInFlight returns the limit for a batch at one broker. Only commands and a raised rate get many connections.
+func requestsInFlight(groups int, p purpose) int {
+	const fewest, groupsPerConnection = 8, 8
+	if p == command {
+		return groups
+	}
+	return max(groups/groupsPerConnection, fewest)
 }

@@ -71,6 +71,33 @@ func TestRateFollowsTheNeed(t *testing.T) {
 	})
 }
 
+func TestConnectionsFollowTheRate(t *testing.T) {
+	for groups, want := range map[int]int{500: 8, 20_000: 12} {
+		run(t, fmt.Sprint(groups, " changed groups"), func(w *world) {
+			w.pass(swept)
+			w.Configure(rising)
+			w.do(func() { w.latency = 10 * time.Millisecond }) // the broker waits for its replicas
+			w.keepBusy(groups, time.Second)
+			w.pass(targetWait + time.Second)
+			w.expectCommits(groups)
+			w.do(func() {
+				if w.mostInFlight != want {
+					w.t.Errorf("%d commits were in flight, want %d", w.mostInFlight, want)
+				}
+			})
+		})
+	}
+}
+
+func TestFailuresBackOff(t *testing.T) {
+	var d demand
+	o := outcome{groups: 100, done: 40, failed: 60}
+	d.update(o, 1900)
+	if d.rate() != d.need/2 || d.need != 100 {
+		t.Errorf("after a batch that mostly fails, the rate is %.0f, and the need %.0f", d.rate(), d.need)
+	}
+}
+
 func TestRateBacksOff(t *testing.T) {
 	const groups, need = 3000, 150
 	for name, strain := range map[string]func(*world){
@@ -116,12 +143,14 @@ func TestAgeCoversChangesBeyondTheQueue(t *testing.T) {
 		w.queue.clear() // as if these groups had got their rounds
 		for _, step := range []time.Duration{time.Millisecond, 5 * time.Second} {
 			w.pass(step)
-			if w.expect("g9", ""); w.Stats().Age < step {
+			w.expect("g9", "")
+			if w.Stats().Age < step {
 				w.t.Errorf("after %s: %+v", step, w.Stats())
 			}
 		}
 		w.pass(later)
-		if w.expect("g9", "", 1); w.Stats().Age != 0 {
+		w.expect("g9", "", 1)
+		if w.Stats().Age != 0 {
 			w.t.Errorf("after the sweep: %+v", w.Stats())
 		}
 	})

@@ -65,6 +65,8 @@ type world struct {
 	latency  time.Duration // of a commit
 	throttle time.Duration // in the response to a commit
 
+	inFlight, mostInFlight int // commits with a latency
+
 	brokerRetention string // in minutes
 	metadataLimit   string // empty: hidden
 	ownRetentions   int    // commits that have requested one
@@ -256,11 +258,14 @@ func (b brokers) Locate(_ context.Context, _ entity.Kind, ids []string) (all []k
 func (b brokers) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
 	b.mu.Lock()
 	if latency := b.latency; latency > 0 && req.Key() == kmsg.OffsetCommit.Int16() {
+		b.inFlight++
+		b.mostInFlight = max(b.mostInFlight, b.inFlight)
 		b.mu.Unlock()
 		if err := wait.Sleep(ctx, latency); err != nil {
 			return nil, err
 		}
 		b.mu.Lock()
+		b.inFlight--
 	}
 	if b.hangs && node == 2 {
 		b.mu.Unlock()
