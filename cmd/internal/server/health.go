@@ -146,9 +146,5 @@ func (s *server) reachWarning() string {
 	return ""
 }
 
-// isAlive reports whether the coordinator still works. It takes the lock of every shard, so it does not return if a
-// shard hangs.
-func (s *server) isAlive() bool {
-	opened, _ := s.nodes.opened()
-	return opened >= 0
-}
+// awaitShards takes the lock of every shard, so it does not return while a shard hangs.
+func (s *server) awaitShards() { s.nodes.opened() }

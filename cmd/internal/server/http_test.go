@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 )
 
 // TestPageOfAFollower also ends the leader, so that the other voter has no majority.
@@ -27,14 +28,18 @@ func TestPageOfAFollower(t *testing.T) {
 	eventually(t, func() error { return follower.serves("/", "cannot reach a leader of its quorum") })
 }
 
-func TestLivenessAsksTheCoordinator(t *testing.T) {
-	for isAlive, want := range map[bool]int{true: http.StatusOK, false: http.StatusServiceUnavailable} {
-		got := httptest.NewRecorder()
-		monitoringRoutes(http.NotFoundHandler(), func() bool { return isAlive }, nil, nil).ServeHTTP(got, httptest.NewRequestWithContext(t.Context(), "GET", "/livez", nil))
-		if got.Code != want {
-			t.Errorf("isAlive is %v, and the status %d", isAlive, got.Code)
+func TestLivenessWaitsForTheShards(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		got, hang := httptest.NewRecorder(), make(chan struct{})
+		go monitoringRoutes(http.NotFoundHandler(), func() { <-hang }, nil, nil).ServeHTTP(got, httptest.NewRequestWithContext(t.Context(), "GET", "/livez", nil))
+		synctest.Wait()
+		during := got.Body.String()
+		close(hang)
+		synctest.Wait()
+		if after := got.Body.String(); during != "" || after != "ok\n" {
+			t.Errorf("got %q while a shard hangs, and then %q", during, after)
 		}
-	}
+	})
 }
 
 func TestPageCanBeOff(t *testing.T) {

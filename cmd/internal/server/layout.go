@@ -73,7 +73,6 @@ func (s *server) followLayout(ctx context.Context, broker cluster.RequestorFunc)
 	}
 }
 
-// setLayout stores the facts, and logs what has changed.
 func (s *server) setLayout(f *sidecars.Facts, hasDataBrokers bool) {
 	before, hadDataBrokers := s.layout.facts.Swap(f), s.layout.hasDataBrokers.Swap(hasDataBrokers)
 	if !hasDataBrokers {

@@ -137,7 +137,7 @@ func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 	s.systemd.ready()
 	ended := make(chan struct{})
 	defer close(ended)
-	go s.systemd.runWatchdog(ended, s.isAlive)
+	go s.systemd.runWatchdog(ended, s.awaitShards)
 	go s.watchDisk(ended)
 	tick := time.NewTicker(reloadInterval)
 	defer tick.Stop()

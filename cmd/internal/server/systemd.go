@@ -58,9 +58,9 @@ func (n *systemdNotifier) reloading() {
 	n.send(daemon.SdNotifyReloading + "\n" + daemon.SdNotifyMonotonicUsec())
 }
 
-// runWatchdog regularly reports to systemd that the process is alive, as long as isAlive returns true. It returns when
+// runWatchdog regularly reports to systemd that the process is alive, as long as awaitShards returns. It returns when
 // stop is closed.
-func (n *systemdNotifier) runWatchdog(stop <-chan struct{}, isAlive func() bool) {
+func (n *systemdNotifier) runWatchdog(stop <-chan struct{}, awaitShards func()) {
 	if n.socket == nil || n.watchdog <= 0 {
 		return
 	}
@@ -69,9 +69,8 @@ func (n *systemdNotifier) runWatchdog(stop <-chan struct{}, isAlive func() bool)
 	for {
 		select {
 		case <-tick.C:
-			if isAlive() {
-				n.send(daemon.SdNotifyWatchdog)
-			}
+			awaitShards()
+			n.send(daemon.SdNotifyWatchdog)
 		case <-stop:
 			return
 		}

@@ -10,7 +10,7 @@ func TestNoSystemd(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", "")
 	n := newSystemdNotifier()
 	n.ready()
-	n.runWatchdog(nil, func() bool { t.Error("the watchdog runs without systemd"); return true })
+	n.runWatchdog(nil, func() { t.Error("the watchdog runs without systemd") })
 	t.Setenv("NOTIFY_SOCKET", t.TempDir()+"/none")
 	newSystemdNotifier().ready()
 }
@@ -53,7 +53,7 @@ func TestNotifyDoesNotBlock(t *testing.T) {
 	n.watchdog = time.Millisecond
 	stop := make(chan struct{})
 	defer close(stop)
-	go n.runWatchdog(stop, func() bool { return true })
+	go n.runWatchdog(stop, func() {})
 	sent := make(chan struct{})
 	go func() {
 		n.ready()
