@@ -28,7 +28,7 @@ func (b *bench) mirrorAge() {
 	var acknowledged []time.Time // by offset of the probe
 	writes, brokerCPU, began := b.metric(s, "kcoord_mirror_writes_total"), b.cpuTime(kafka), time.Now()
 	rate := max(clients.size()/int(busyInterval.Seconds()), 10*len(clients))
-	busy := b.measure(s, paced(clients.operations((*offsetClient).commit), rate), func() {
+	busy := b.measureAt(rate, s, clients.operations((*offsetClient).commit), func() {
 		for ; time.Since(began) < ageTurns*b.turn; time.Sleep(b.turn) {
 			b.checkServer(s, retry(func() error { return s.address.Commit(probe, topic, int64(len(acknowledged))) }))
 			now := time.Now()

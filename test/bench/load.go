@@ -29,6 +29,9 @@ type load struct {
 	// The result is a mean, because a median would leave out rare work such as a compaction.
 	countsBackground bool
 	batch            int // requests in one operation, if the results count requests; the latency is that of the whole batch
+	// hasEqualRate adds the latency at half of the first server's rate. Without a limit, the faster server gets more requests,
+	// and its latency includes the queue in the busier client.
+	hasEqualRate bool
 
 	// prepare connects the clients. The optional function verify checks the server's state after the last round.
 	prepare func(*server) (clients []operation, verify func() error)
@@ -87,9 +90,24 @@ func (b *bench) compare(results *table, servers []*server, l load) {
 	for i, count := range b.allocations(servers) {
 		results.add(l.name+", allocations", i, (count-allocated[i])/operations[i]/float64(max(l.batch, 1)))
 	}
+	if l.hasEqualRate {
+		b.compareAtEqualRate(results, servers, clients, l.name)
+	}
 	for i, verify := range verifiers {
 		if verify != nil {
 			b.checkServer(servers[i], verify())
+		}
+	}
+}
+
+func (b *bench) compareAtEqualRate(results *table, servers []*server, clients [][]operation, name string) {
+	rate := max(int(results.median(name+", per second", 0)/2), 1)
+	for round := range b.rounds {
+		for position := range servers {
+			i := (round + position) % len(servers)
+			b.alone(servers[i], func() {
+				results.add(name+", p99 at half of Kafka's rate (ms)", i, b.measureAt(rate, servers[i], clients[i], func() { time.Sleep(b.turn) }).p99)
+			})
 		}
 	}
 }
@@ -162,8 +180,15 @@ func (b *bench) takeTurn(s *server, clients []operation) sample {
 
 // measure loads a server while a function runs.
 func (b *bench) measure(s *server, clients []operation, meanwhile func()) sample {
+	return b.measureAt(unlimited, s, clients, meanwhile)
+}
+
+const unlimited = 0
+
+// measureAt is like measure, but limits the operations per second of all clients together.
+func (b *bench) measureAt(rate int, s *server, clients []operation, meanwhile func()) sample {
 	began, cpu := time.Now(), b.cpuTime(s)
-	latencies, err := repeat(clients, meanwhile)
+	latencies, err := repeat(clients, rate, meanwhile)
 	b.checkServer(s, err)
 	count := float64(len(latencies))
 	return sample{
@@ -174,15 +199,20 @@ func (b *bench) measure(s *server, clients []operation, meanwhile func()) sample
 	}
 }
 
-// repeat runs each client at least once, and then without a pause until a function returns.
-func repeat(clients []operation, meanwhile func()) ([]time.Duration, error) {
+// repeat runs each client at least once, and then until a function returns. With a limited rate, a client catches up after a
+// delay.
+func repeat(clients []operation, rate int, meanwhile func()) ([]time.Duration, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop() // the function may call Fatal
 	latencies := make([][]time.Duration, len(clients))
 	var running errgroup.Group
+	first := time.Now()
 	for i, operate := range clients {
 		running.Go(func() error {
-			for len(latencies[i]) == 0 || ctx.Err() == nil {
+			for n := i; len(latencies[i]) == 0 || ctx.Err() == nil; n += len(clients) {
+				if rate != unlimited {
+					time.Sleep(time.Until(first.Add(time.Duration(n) * time.Second / time.Duration(rate))))
+				}
 				began := time.Now()
 				if err := operate(); err != nil {
 					return err

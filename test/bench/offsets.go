@@ -205,5 +205,7 @@ func (b *bench) commits() {
 }
 
 func (b *bench) fetches() {
-	b.report(b.pairWithSharedKafka(), b.offsetLoad("Fetch", (*offsetClient).fetch, b.partitions[0], b.minorWarmup))
+	l := b.offsetLoad("Fetch", (*offsetClient).fetch, b.partitions[0], b.minorWarmup)
+	l.hasEqualRate = true
+	b.report(b.pairWithSharedKafka(), l)
 }

@@ -46,7 +46,7 @@ func (b *bench) start() {
 
 // killUnderLoad keeps the load short, because each commit makes Kafka's log longer.
 func (b *bench) killUnderLoad(s *server, clients []operation) {
-	_, _ = repeat(clients, func() { time.Sleep(b.turn / 10); s.kill() }) // the kill makes the load fail
+	_, _ = repeat(clients, unlimited, func() { time.Sleep(b.turn / 10); s.kill() }) // the kill makes the load fail
 }
 
 // relaunch starts a killed server, and waits until it responds. It returns the time of the launch.

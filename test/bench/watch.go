@@ -42,7 +42,7 @@ func (b *bench) watch() {
 	results.add("First read (s)", 0, time.Since(began).Seconds())
 
 	own, brokers := b.cpuTime(watch), b.cpuTime(kafka)
-	load := b.measure(kafka, paced(clients.operations((*offsetClient).commit), watchedRate), func() { time.Sleep(15 * time.Duration(b.rounds) * b.turn) })
+	load := b.measureAt(watchedRate, kafka, clients.operations((*offsetClient).commit), func() { time.Sleep(15 * time.Duration(b.rounds) * b.turn) })
 	own, brokers = b.cpuTime(watch)-own, b.cpuTime(kafka)-brokers
 	results.add("Commits per second", 0, load.rate)
 	results.add("Kafka's CPU for a commit (µs)", 0, load.cpu)
@@ -60,20 +60,6 @@ func (b *bench) watch() {
 	}
 	b.openViews(n, clients)
 	results.add("Peak memory with the list and the page (MiB)", 0, watch.peakMiB())
-}
-
-// paced limits the total rate of some operations. Each catches up after a delay.
-func paced(operations []operation, perSecond int) []operation {
-	interval := time.Second * time.Duration(len(operations)) / time.Duration(perSecond)
-	for i, operate := range operations {
-		next := time.Now().Add(interval * time.Duration(i) / time.Duration(len(operations)))
-		operations[i] = func() error {
-			time.Sleep(time.Until(next))
-			next = next.Add(interval)
-			return operate()
-		}
-	}
-	return operations
 }
 
 func (b *bench) offsetsLogMB(broker *rig.Broker) (mb float64) {
