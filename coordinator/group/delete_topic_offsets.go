@@ -10,7 +10,7 @@ func (m *Machine) findTopics(r FindTopics) (found TopicsFound) {
 	for e := range m.dir.Unsorted() {
 		switch {
 		case !e.Stored:
-		case e.hasPending, e.hadPending && !e.wasLoaded: // the second could not be read when the shard opened
+		case e.hasPending, e.hadPending && !e.wasLoaded: // a group stays unloaded only if reading it has failed
 			found.Candidates = append(found.Candidates, e.id)
 		case !e.InMemory:
 			found.OnDisk = append(found.OnDisk, e.id)

@@ -18,7 +18,8 @@ import (
 //   - A commit of version 1 keeps its epoch. All of its records were acknowledged, so a late copy is a duplicate, which
 //     partitions recognise by its sequence number. The markers wait for writes in flight.
 //
-// kcoord does not see the Produce requests for a broker without a sidecar. That broker's verification guards them, as in Kafka.
+// kcoord does not see the Produce requests for a broker without a sidecar, so an abort of version 1 keeps the epoch there. As in
+// Kafka, a late record can then join the producer's next transaction. Ending the epoch after each abort would stop old clients.
 type writes struct {
 	inFlight int
 	// unanswered reports that some records may still be written: their connection broke, or kcoord was restarted.

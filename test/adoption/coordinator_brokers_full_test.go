@@ -110,7 +110,7 @@ type setUp struct {
 func startDataBrokers(t *testing.T, data, coordinators int) *setUp {
 	factor, partitions := fmt.Sprint(data), rig.Settings{"offsets.topic.num.partitions": "6", "transaction.state.log.num.partitions": "4"}
 	ofBrokers := rig.Settings{"offsets.topic.replication.factor": factor, "transaction.state.log.replication.factor": factor, "transaction.state.log.min.isr": factor}
-	// The rig finds kcoord's leader by asking for the group "nobody", so that name must not be left to the broker.
+	// Names that begin with "n" stay with kcoord, because the rig uses such a group to find kcoord's leader.
 	ofKcoord := rig.Settings{"broker.groups": "[^n].*", "broker.transactional.ids": ".*"}
 	maps.Copy(ofBrokers, partitions)
 	maps.Copy(ofKcoord, partitions)
