@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,6 +15,9 @@ import (
 )
 
 const (
+	// maxRunning limits the rounds of a batch that run at once. Clients' requests queue behind them for the CPU and the log.
+	maxRunning = 64
+
 	slowBatch = 2 * time.Second
 	warnAfter = 5 * time.Second
 	warnAgain = 5 * time.Minute // a failure is logged again only after this time without failures
@@ -93,21 +97,29 @@ func (m *Mirror) runAt(ctx context.Context, node int32, rounds []*round, p purpo
 		b.retention = m.retentionAt(ctx, b)
 	}
 	m.finish(ctx, rounds)
-	m.slow.Store(node, b.strain.latency > slowBatch) // all its requests have ended
+	m.slow.Store(node, b.isSlow())
 }
 
 func (m *Mirror) finish(ctx context.Context, rounds []*round) {
 	each(rounds, func(r *round) {
+		if len(rounds) > maxRunning && r.purpose < command && r.broker != nil && r.broker.isSlow() {
+			r.broker = nil // leaves the group to the retries; otherwise the timeouts of its rounds would add up
+		}
 		r.finish(ctx)
 		m.report(ctx, r, m.queue.end(r, m.config.Load().Interval))
 	})
 }
 
-// each runs a function for all rounds at once, so that they share the syncs of the log.
+// each runs a function for many rounds at once, so that they share the syncs of the log.
 func each(rounds []*round, f func(*round)) {
 	var running sync.WaitGroup
-	for _, r := range rounds {
-		running.Go(func() { f(r) })
+	var started atomic.Int64
+	for range min(len(rounds), maxRunning) {
+		running.Go(func() {
+			for i := int(started.Add(1)); i <= len(rounds); i = int(started.Add(1)) {
+				f(rounds[i-1])
+			}
+		})
 	}
 	running.Wait()
 }

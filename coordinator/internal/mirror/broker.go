@@ -55,6 +55,12 @@ type broker struct {
 	strain strain
 }
 
+func (b *broker) isSlow() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.strain.latency > slowBatch
+}
+
 // strain has the longest times of some requests.
 type strain struct{ latency, throttle time.Duration }
 

@@ -89,6 +89,26 @@ func TestConnectionsFollowTheRate(t *testing.T) {
 	}
 }
 
+func TestLargeBatchAtSlowBroker(t *testing.T) {
+	run(t, "leaves the rest to the retries", func(w *world) {
+		w.pass(swept)
+		w.do(func() { w.latency = slowBatch + time.Second })
+		var groups []string
+		for i := range maxBatch {
+			groups = append(groups, fmt.Sprint("g", i))
+			w.put(w.kcoord, groups[i], 1)
+		}
+		began := time.Now()
+		w.run(w.t.Context(), w.queue.takeQuiet(groups), update)
+		if took := time.Since(began); took > requestTimeout {
+			w.t.Errorf("the batch has taken %s", took)
+		}
+		w.do(func() { w.latency = 0 })
+		w.pass(later)
+		w.expect(groups[maxBatch-1], "", 1)
+	})
+}
+
 func TestFailuresBackOff(t *testing.T) {
 	var d demand
 	o := outcome{groups: 100, done: 40, failed: 60}
