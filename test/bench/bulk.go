@@ -33,7 +33,7 @@ func (b *bench) bulk() {
 
 // resetAll moves all offsets back. Afterwards both kcoord and the broker must have the new ones.
 func (b *bench) resetAll(results *table, s, kafka *server, clients offsetClients) {
-	rig.Await(b.t, "the mirror", func() bool { return b.metric(s, "kcoord_mirror_waiting_groups") == 0 })
+	b.awaitMirror(s)
 	began, cpu := time.Now(), b.cpuTime(s)
 	out, err := s.kcoord.Admin("offsets", "reset", "--all-groups", "--all-topics", "--to-earliest", "--yes")
 	results.add("`kcoord offsets reset --all-groups` (s)", 0, time.Since(began).Seconds())

@@ -37,6 +37,7 @@ var scaleModes = []mode{
 var modes = slices.Concat(scaleModes, []mode{
 	{"start", "start after SIGKILL, beside Kafka", (*bench).start, false},
 	{"failover", "time without a leader in a quorum", (*bench).failover, false},
+	{"relay", "OffsetCommit beside coordinator brokers, at kcoord's leader and at a follower", (*bench).relay, false},
 	{"commits", "OffsetCommit by number of partitions, beside Kafka", (*bench).commits, true},
 	{"fetches", "OffsetFetch, beside Kafka", (*bench).fetches, true},
 	{"groups", "heartbeats and rebalances, beside Kafka", (*bench).membership, true},

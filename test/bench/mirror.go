@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/kcoord/kcoord/test/rig"
 )
@@ -34,4 +35,17 @@ func (b *bench) mirror() {
 		}
 		return err
 	})
+}
+
+// awaitMirror waits until the broker has all commits, as long as the mirror makes progress.
+func (b *bench) awaitMirror(s *server) {
+	const metric = "kcoord_mirror_waiting_groups"
+	for waiting := b.metric(s, metric); waiting > 0; {
+		before := waiting
+		rig.Await(b.t, "the mirror", func() bool {
+			time.Sleep(b.turn / 2) // scrapes take CPU
+			waiting = b.metric(s, metric)
+			return waiting < before
+		})
+	}
 }

@@ -51,6 +51,7 @@ func (b *bench) scale(title string, nodes int) {
 	}
 	for i, s := range slices.Backward(servers) { // kcoord has all rows, and so sets their order
 		if !s.isKafka {
+			b.awaitMirror(s)
 			// The list must not profit from the scrapes. kcoord reuses the lag for nine times as long as it took.
 			time.Sleep(9 * b.scrape(results, i, s, clients[s]))
 		}
