@@ -7,7 +7,7 @@ test: ## Run the tests that need only Go
 	go test ./...
 
 race: ## Run the core's tests with the race detector
-	STEPS=race .ci/run
+	STEPS=race .ci/full
 
 lint: ## Run gofmt, go vet and golangci-lint
 	STEPS='gofmt|vet|lint' .ci/run
