@@ -29,6 +29,7 @@ func (n *Node) newGroupMover() *moves.Groups {
 		Owners: n.owners, Mirror: n.mirror, Watcher: n.watcher, Log: n.o.Log, Space: n.o.Space, Context: n.ctx, Ask: n.groups.Ask,
 		Writes:                func() metadataversion.RecordVersions { return n.Versions.Finalized().Writes() },
 		RequireConsumerGroups: func() error { return n.Versions.Require(upgrade.ConsumerGroups) },
+		CheckOffsetsReplicas:  n.o.CheckOffsetsReplicas,
 	})
 }
 

@@ -77,6 +77,8 @@ type Options struct {
 	// CheckVerification reports whether the brokers verify transactions with kcoord. It fails if they must, but cannot. It
 	// may be nil.
 	CheckVerification func() (isKcoords bool, err error)
+	// CheckOffsetsReplicas fails if the brokers could send a group's clients past kcoord. No group is taken then. It may be nil.
+	CheckOffsetsReplicas func() error
 	// Watch gives the broker's groups a history and a lag, too. It needs Cluster.
 	Watch bool
 	// WatchOnly implies Watch. It leaves all names to the broker, and turns the mirror off. Open then refuses a log that has

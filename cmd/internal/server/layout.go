@@ -151,6 +151,14 @@ func (l *layout) checkVerification() (isKcoords bool, err error) {
 	return err == nil, err
 }
 
+// checkOffsetsReplicas is coordinator.Options.CheckOffsetsReplicas.
+func (l *layout) checkOffsetsReplicas() error {
+	if !l.hasDataBrokers.Load() {
+		return nil
+	}
+	return l.facts.Load().CheckReplicas(sidecars.OffsetsTopic)
+}
+
 var (
 	descReplicasWithoutSidecar = desc("kcoord_replicas_without_sidecar",
 		"Brokers that have a replica of __consumer_offsets or __transaction_state, but no sidecar. Only on a sidecar. Missing if it cannot describe these topics or the brokers' settings.")

@@ -54,16 +54,26 @@ func (f Facts) ReplicasWithoutSidecar(hasDataBrokers bool) (without []int32, isC
 	return without, isComplete
 }
 
+// CheckReplicas fails unless all replicas of an internal topic are known to have a sidecar.
+func (f Facts) CheckReplicas(topic string) error {
+	if len(f.Replicas[topic]) == 0 {
+		return fmt.Errorf("the replicas of %s are unknown: run kcoord check", topic)
+	}
+	for _, broker := range f.Replicas[topic] {
+		if !f.HasSidecar(broker) {
+			return fmt.Errorf("broker %d has a replica of %s, but no sidecar: run kcoord check", broker, topic)
+		}
+	}
+	return nil
+}
+
 // CheckVerification fails unless the brokers' questions about transactions reach kcoord.
 func (f Facts) CheckVerification() error {
-	replicas := f.Replicas[TransactionsTopic]
-	if len(replicas) == 0 {
-		return fmt.Errorf("the replicas of %s are unknown: run kcoord check", TransactionsTopic)
+	if err := f.CheckReplicas(TransactionsTopic); err != nil {
+		return err
 	}
-	for _, broker := range replicas {
+	for _, broker := range f.Replicas[TransactionsTopic] {
 		switch l := ListenersOf(f.Settings[broker]); {
-		case !f.HasSidecar(broker):
-			return fmt.Errorf("broker %d has a replica of %s, but no sidecar: run kcoord check", broker, TransactionsTopic)
 		case len(l.Advertised) == 0:
 			return fmt.Errorf("the listeners of broker %d are unknown: start it, and grant kcoord's account DescribeConfigs on the cluster", broker)
 		case !f.verifies(broker):

@@ -27,6 +27,11 @@ var errNotAtBroker = errors.New("the broker does not have this group")
 // obstacles. Newer ones probably end in a moment.
 func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Report, error) {
 	rep := Report{Name: id}
+	if t.CheckOffsetsReplicas != nil {
+		if err := t.CheckOffsetsReplicas(); err != nil {
+			return rep, err
+		}
+	}
 	askers, err := t.askers(ctx, id)
 	if err != nil {
 		return rep, err

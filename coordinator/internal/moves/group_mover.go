@@ -53,6 +53,8 @@ type GroupOptions struct {
 	Writes func() metadataversion.RecordVersions
 	// RequireConsumerGroups must succeed before a consumer group is stored.
 	RequireConsumerGroups func() error
+	// CheckOffsetsReplicas is that of coordinator.Options.
+	CheckOffsetsReplicas func() error
 	// Context ends when the node closes.
 	Context context.Context
 	Log     zerolog.Logger

@@ -2,9 +2,11 @@ package moves_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -142,4 +144,21 @@ func TestLateLeaveGroup(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTakeChecksReplicas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.must(outsider("g").commit(w.broker, 1))
+		w.kcoord.Close()
+		w.kcoord = w.open(coordinator.Options{
+			Backend: w.disk, Cluster: func() (cluster.Sender, func()) { return w, func() {} },
+			CheckOffsetsReplicas: func() error { return errors.New("no sidecar") },
+		})
+		var last coordinator.MoveReport
+		err := w.kcoord.TakeGroups(t.Context(), []string{"g"}, false, func(r coordinator.MoveReport) { last = r })
+		if err != nil || last.Status != coordinator.MoveRefused || last.Detail != "no sidecar" || w.kcoord.HasGroup("g") {
+			t.Errorf("got %+v, %v", last, err)
+		}
+	})
 }
