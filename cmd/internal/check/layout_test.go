@@ -67,7 +67,10 @@ func TestCoordinatorBrokers(t *testing.T) {
 			q(`printf '{"topic":"__consumer_offsets","partition":%s,"replicas":[%s]}\n' 0 3,4 1 4,3 2 3,4 |`), "kafka-reassign-partitions.sh --bootstrap-server ADDR --execute",
 			"FAIL __transaction_state has", "kafka-reassign", q("3 --add-config 'cordoned.log.dirs=*'"), q("4 --add-config 'cordoned.log.dirs=*'"),
 		}, "shrink"},
-		"a single replica": {func(f *fakeCluster) { f.place([]int32{3}, []int32{4}) }, []string{"WARN __consumer_offsets has partitions with a single replica"}, "FAIL"},
+		"a single replica": {func(f *fakeCluster) { f.place([]int32{3}, []int32{4}) }, []string{
+			"lift the cordon", "WARN __consumer_offsets has partitions with a single replica", `\\n' 0 3,4 1 4,3 \|`, q("cordoned.log.dirs=*"),
+		}, "FAIL"},
+		"a single replica on a data broker": {func(f *fakeCluster) { f.place([]int32{1}) }, []string{"FAIL __consumer_offsets", `\\n' 0 3,4 \|`}, ""},
 		"a coordinator broker has not started": {func(f *fakeCluster) {
 			onDataBrokers(f)
 			f.kcoord = []string{"quorum.listen=127.0.0.1:1", "quorum.bootstrap.servers=127.0.0.1:1,127.0.0.1:2,127.0.0.1:3"}

@@ -56,23 +56,25 @@ func leavesNewNames(c config.Config) bool {
 
 const notReady = " Fix the findings above about the sidecars. Then this check prints the commands."
 
+const usualReplicas = 3 // Kafka's default for both topics
+
 // replicas checks a topic that exists.
 func (c *checker) replicas(ctx context.Context, s *survey, t internalTopic, isReady bool) Finding {
 	targets := s.brokers.where(hasSidecar).ids()
 	without := s.brokers.except(hasSidecar).where(func(b *broker) bool { return hasReplicaOn(t.replicas, b.id) })
-	if without == nil {
-		if slices.ContainsFunc(slices.Collect(maps.Values(t.replicas)), func(replicas []int32) bool { return len(replicas) == 1 }) && len(targets) > 1 {
-			return Finding{Level: Warn, Text: fmt.Sprintf("%s has partitions with a single replica, whose clients wait while that broker is down. Add replicas on the other coordinator brokers.", t.name)}
-		}
-		return Finding{Level: OK, Text: fmt.Sprintf("All replicas of %s have a sidecar.", t.name)}
-	}
-	f := Finding{Level: Fail, Text: withoutSidecar(t.name, without)}
 	planned := c.afterReassignments(t)
+	isSingle := func(replicas []int32) bool { return len(replicas) == 1 && len(targets) > 1 }
+	f := Finding{Level: Fail, Text: withoutSidecar(t.name, without)}
 	switch {
+	case without == nil && !slices.ContainsFunc(slices.Collect(maps.Values(planned)), isSingle):
+		return Finding{Level: OK, Text: fmt.Sprintf("All replicas of %s have a sidecar.", t.name)}
+	case without == nil:
+		f = Finding{Level: Warn, Text: t.name + " has partitions with a single replica, whose clients wait while that broker is down."}
 	case !without.any(func(b *broker) bool { return hasReplicaOn(planned, b.id) }):
 		f.Text += " A reassignment is moving these replicas. Run this check again when it has finished."
 		return f
-	case !isReady:
+	}
+	if !isReady {
 		f.Text += notReady
 		return f
 	}
@@ -80,7 +82,11 @@ func (c *checker) replicas(ctx context.Context, s *survey, t internalTopic, isRe
 	factor := 0
 	for _, p := range slices.Sorted(maps.Keys(planned)) {
 		factor = max(factor, len(planned[p]))
-		if to := spread(targets, int(p), len(planned[p])); !slices.Equal(to, planned[p]) {
+		wanted := len(planned[p])
+		if isSingle(planned[p]) {
+			wanted = usualReplicas
+		}
+		if to := spread(targets, int(p), wanted); !slices.Equal(to, planned[p]) {
 			changes = append(changes, strconv.Itoa(int(p)), strings.Join(numbers(to), ","))
 		}
 	}
@@ -94,9 +100,12 @@ func (c *checker) replicas(ctx context.Context, s *survey, t internalTopic, isRe
 			commands = append(commands, c.tool("kafka-configs.sh", "--alter --entity-type topics --entity-name %s --add-config %s", t.name, minISRSetting(len(targets))))
 		}
 	}
-	if without.except(isDataBroker) != nil {
+	switch {
+	case without == nil:
+		f.Text += " Add replicas on the other coordinator brokers:"
+	case without.except(isDataBroker) != nil:
 		f.Text += " Only if none of these brokers is a coordinator broker, move the replicas:"
-	} else {
+	default:
 		f.Text += " Move the replicas to the coordinator brokers:"
 	}
 	// printf repeats its format for each partition. The JSON itself would fill a screen.
