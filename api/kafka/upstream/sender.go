@@ -118,12 +118,15 @@ func (s *sender) take(ctx context.Context, node int32, req kmsg.Request) (*link,
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	var l *link
 	if n := len(p.idle); n > 0 {
-		l := p.idle[n-1]
-		p.idle = p.idle[:n-1]
-		return l, p, nil
+		l, p.idle = p.idle[n-1], p.idle[:n-1]
+	} else {
+		l = s.newLink(node)
 	}
-	return s.newLink(node), p, nil
+	// At a broker's limit of connections, no client must make room for the additional links.
+	l.isEssential = len(p.busyWith(req)) <= maxLinks
+	return l, p, nil
 }
 
 func (s *sender) put(l *link, p *pool, req kmsg.Request) {
@@ -140,7 +143,7 @@ func (s *sender) newLink(node int32) *link {
 	l := s.b.link()
 	if node != cluster.AnyBroker {
 		l = s.b.expecting(node, s.b.newLink(func(ctx context.Context) (net.Conn, error) { return s.dial(ctx, node) }))
-		l.isEssential, l.await = true, s.b.awaitCluster
+		l.await = s.b.awaitCluster
 	}
 	l.timeout = markerTimeout // writes wait for replicas; callers set shorter deadlines
 	l.clientID = new(cluster.ClientID)

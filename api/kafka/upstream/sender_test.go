@@ -20,8 +20,12 @@ func TestCommitsHaveTheirOwnLinks(t *testing.T) {
 			defer cancel()
 			taken := 0
 			for ; taken <= want; taken++ {
-				if _, _, err := s.(*sender).take(ctx, 4, req); err != nil {
+				l, _, err := s.(*sender).take(ctx, 4, req)
+				if err != nil {
 					break
+				}
+				if l.isEssential != (taken < maxLinks) {
+					t.Errorf("%T: link %d has priority over clients: %v", req, taken, l.isEssential)
 				}
 			}
 			if taken != want {
