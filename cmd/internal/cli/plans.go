@@ -142,13 +142,14 @@ func describePlans(plans []*adminpb.OffsetsPlan) string {
 	return fmt.Sprintf("create the new groups %s and %s", table.FirstNames(created, 10), change)
 }
 
-var errNotSent = errors.New("the command was interrupted")
+var errNotSent = errors.New("the command was interrupted: if you repeat a shift, leave out the changed groups")
 
 // ApplyPlans applies plans until one fails. Each plan is atomic, but groups cannot change together. With hundreds of plans,
 // later ones may be in flight by then. Each of these gets a warning with its outcome. After an interrupt, ApplyPlans waits
 // for the plans in flight, because kcoord applies them anyway.
 func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan, report func(string) error) error {
 	return a.StreamAPI(ctx, func(ctx context.Context, api API) error {
+		defer warnAtInterrupt(ctx, "waiting for the plans in flight: a second interrupt leaves their outcomes unknown")()
 		var failed *adminpb.OffsetsPlan
 		applied := 0
 		err := eachPlan(plans, func(plan *adminpb.OffsetsPlan) (string, error) {
@@ -178,6 +179,20 @@ func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan
 		}
 		return err
 	})
+}
+
+// warnAtInterrupt prints a warning if the context ends before stop returns.
+func warnAtInterrupt(ctx context.Context, warning string) (stop func()) {
+	printed := make(chan struct{})
+	prevent := context.AfterFunc(ctx, func() {
+		defer close(printed)
+		PrintWarnings([]string{warning})
+	})
+	return func() {
+		if !prevent() {
+			<-printed
+		}
+	}
 }
 
 // describeOutcome returns the end of a sentence about a plan.

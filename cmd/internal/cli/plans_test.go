@@ -79,7 +79,8 @@ func TestApplyPlansTellsEachOutcome(t *testing.T) {
 			`group "1" was already in flight, and may have been applied`, `at least 0 of 300 plans, and stopped at group "0", whose plan may have been applied too: lost`,
 		}},
 		"an interrupt": {answers: map[string]error{"0": nil, "1": nil, "2": nil}, interrupts: true, want: []string{
-			"[Applied to group 0. Applied to group 1. Applied to group 2.]", `applied 3 of 300 plans, and stopped at group "3": the command was interrupted`,
+			"[Applied to group 0. Applied to group 1. Applied to group 2.]", "waiting for the plans in flight",
+			`applied 3 of 300 plans, and stopped at group "3": the command was interrupted`,
 		}},
 		"large plans": {answers: map[string]error{"0": refused}, size: smallPlan, want: []string{"[]\nrefused"}},
 	} {
