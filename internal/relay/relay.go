@@ -17,7 +17,8 @@
 //     request is over, although it may still take effect.
 //
 // A follower relays one request of a connection at a time, so pipelined commits wait there. Their client may time out, and
-// send newer commits on its next connection. The follower closes the old connection before its commits can overwrite these.
+// send newer commits on its next connection. So the follower closes a connection whose requests wait behind slow ones. If the
+// leader is fast, a write soon shows that the client is gone. Until then, an old commit can overwrite a newer one, as in Kafka.
 //
 // Package api/leader encodes the messages with gob. So fields can be added, but not renamed.
 package relay

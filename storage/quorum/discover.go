@@ -64,7 +64,7 @@ func (o *Options) firstVoters(addresses []string, replies []*hello, errs []error
 		case o.addressOf(h.Member) != addresses[i]:
 			return nil, fmt.Errorf("%s: the node there has the quorum.advertise %s", addresses[i], o.addressOf(h.Member))
 		case h.Settings != o.Settings:
-			return nil, fmt.Errorf("%s: it has the settings %q, and this node has %q", addresses[i], h.Settings, o.Settings)
+			return nil, fmt.Errorf("%s: it has the settings %q, and this node has %q: they must be equal on all nodes, for both kcoord storage format and kcoord serve", addresses[i], h.Settings, o.Settings)
 		case slices.ContainsFunc(voters, func(m Member) bool { return m.Node == h.Member.Node }):
 			return nil, fmt.Errorf("%s: another node also has the quorum.node.id %d", addresses[i], h.Member.Node)
 		}

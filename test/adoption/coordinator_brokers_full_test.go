@@ -41,6 +41,11 @@ func TestCheckAddsTwoCoordinatorBrokers(t *testing.T) {
 	rig.Expect(t, unwrapped(out), `The cluster has coordinator brokers \(2\)`, "whether they are coordinator brokers: 3", "This sidecar does not respond")
 
 	s.StartKcoord()
+	for _, n := range s.Kcoord.Nodes {
+		rig.Await(t, n.String()+" to notice the data broker", n.HasDataBrokers)
+	}
+	out, err = s.Kcoord.Leader().Admin("groups", "take", "group-0", "--yes")
+	rig.Expect(t, fmt.Sprint(out, err), "exit status 3", "broker 1 has a replica of __consumer_offsets, but no sidecar")
 	rig.Expect(t, s.followCheck(), `(?s)cordoned.log.dirs=\n.*kafka-reassign-partitions.sh.*--create --topic __transaction_state.*cordoned.log.dirs=\*`)
 	s.expectPreferredLeaders(offsetsTopic, map[int32]int{2: 3, 3: 3})
 	s.expectPreferredLeaders(transactionsTopic, map[int32]int{2: 2, 3: 2})
@@ -61,6 +66,7 @@ func TestCheckAddsTwoCoordinatorBrokers(t *testing.T) {
 	s.followCheck()
 	s.awaitMetric("kcoord_replicas_without_sidecar 0")
 	s.awaitMetric("kcoord_data_brokers 1")
+	s.remove()
 }
 
 // TestCheckAddsOneCoordinatorBroker begins with a sidecar that serves only the clients' listener. Both topics exist, and
@@ -96,6 +102,9 @@ func TestCheckAddsOneCoordinatorBroker(t *testing.T) {
 	s.transact()
 }
 
+// leftToBrokers spares the names that begin with "n", because the rig uses such a group to find kcoord's leader.
+var leftToBrokers = rig.Settings{"broker.groups": "[^n].*", "broker.transactional.ids": ".*"}
+
 // setUp is a cluster on its way to coordinator brokers.
 type setUp struct {
 	*rig.Split
@@ -110,8 +119,7 @@ type setUp struct {
 func startDataBrokers(t *testing.T, data, coordinators int) *setUp {
 	factor, partitions := fmt.Sprint(data), rig.Settings{"offsets.topic.num.partitions": "6", "transaction.state.log.num.partitions": "4"}
 	ofBrokers := rig.Settings{"offsets.topic.replication.factor": factor, "transaction.state.log.replication.factor": factor, "transaction.state.log.min.isr": factor}
-	// Names that begin with "n" stay with kcoord, because the rig uses such a group to find kcoord's leader.
-	ofKcoord := rig.Settings{"broker.groups": "[^n].*", "broker.transactional.ids": ".*"}
+	ofKcoord := maps.Clone(leftToBrokers)
 	maps.Copy(ofBrokers, partitions)
 	maps.Copy(ofKcoord, partitions)
 	s := &setUp{Split: rig.NewSplit(t, data, coordinators, ofBrokers, ofKcoord), t: t, tools: kafkaScripts(t), offsets: map[string]int64{}}
@@ -247,6 +255,43 @@ func (s *setUp) takeGroups() {
 			s.t.Errorf("after a commit of %d, kcoord has the offset %d for %s", s.offsets[group], got, group)
 		}
 	}
+}
+
+// remove follows the steps that take the coordinator brokers out of the cluster.
+func (s *setUp) remove() {
+	s.t.Helper()
+	s.Kcoord.Kill()
+	for _, n := range s.Kcoord.Nodes {
+		maps.Copy(n.Settings, leftToBrokers)
+	}
+	s.Kcoord.Start()
+	s.AwaitLayout()
+	s.Kcoord.Admin("groups", "give-back", ".*", "--yes")
+	s.Kcoord.Admin("txns", "give-back", ".*", "--now", "--yes")
+	var back kadm.AlterPartitionAssignmentsReq
+	for topic, partitions := range map[string]int32{offsetsTopic: 6, transactionsTopic: 4} {
+		for p := range partitions {
+			back.Assign(topic, p, []int32{1})
+		}
+	}
+	moved, err := s.admin.AlterPartitionAssignments(s.t.Context(), back)
+	rig.Check(s.t, errors.Join(err, moved.Error()))
+	s.expectPreferredLeaders(offsetsTopic, map[int32]int{1: 6})
+	s.expectPreferredLeaders(transactionsTopic, map[int32]int{1: 4})
+	for _, b := range s.Coordinators {
+		b.Stop()
+	}
+	s.Kcoord.Kill()
+	for group, want := range s.offsets {
+		rig.Retry(s.t, "the offset of "+group, func() error {
+			got, err := s.Data[0].Direct.Offset(group, "orders")
+			if err == nil && got != want {
+				s.t.Errorf("without kcoord, %s has the offset %d, want %d", group, got, want)
+			}
+			return err
+		})
+	}
+	s.transact()
 }
 
 // transact commits a record with a new transactional id. The data broker accepts it only if its coordinator knows the id.

@@ -17,7 +17,7 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// maxAwait limits how long a command waits for the mirror.
+// maxAwait limits how long a command starts rounds, and also the time of each round.
 const maxAwait = 5 * time.Second
 
 // Config contains the settings of the mirror. The zero value turns it off.
