@@ -83,8 +83,7 @@ func (c *checker) hasCoordinatorBrokers(s *survey) bool {
 	areEmpty := !with.any(hasUserPartitions) && others.any(hasUserPartitions)
 	areNew := areEmpty && !with.any(hasInternalReplica)
 	haveTheTopics := with.any(hasInternalReplica) && hasOtherWithoutReplica && !others.where(isDataBroker).any(hasInternalReplica)
-	hasListenerForBrokers := c.verifiesForBrokers(s.own) && len(c.config.Listeners) > 1
-	strong := count(areEmpty, areNew, haveTheTopics, isCordoned(s.own), hasListenerForBrokers)
+	strong := count(areEmpty, areNew, haveTheTopics, isCordoned(s.own))
 	weak := count(c.servesBrokers(s.own), s.own.settings[verificationKey] == "true")
 	isEmptyCluster := !s.brokers.any(hasUserPartitions) && !s.brokers.any(hasInternalReplica)
 	return (strong > 0 || isEmptyCluster) && strong+weak >= 2

@@ -84,11 +84,6 @@ func TestCoordinatorBrokers(t *testing.T) {
 			f.set(cordonKey, "/a", 3)
 			f.set(cordonKey, "/b, /a", 4)
 		}, []string{"lift the cordon of these coordinator brokers: 4\\.", "OK All replicas of __consumer_offsets", "FAIL __transaction_state .* sidecar: 2\\.", `\\n' 1 4,3 \|`}, ""},
-		"a balancer has mixed the brokers": {func(f *fakeCluster) {
-			f.set(cordonKey, "", 3, 4)
-			f.place([]int32{3, 4}, []int32{4, 2})
-			f.topics["orders"] = [][]int32{{1, 2}, {1, 3}}
-		}, []string{"FAIL __consumer_offsets has replicas on brokers without a sidecar: 2", "kafka-reassign"}, ""},
 		"a replica on a broker that is down": {func(f *fakeCluster) {
 			f.place([]int32{3, 4}, []int32{4, 5})
 		}, []string{"FAIL __consumer_offsets has replicas on brokers that are down or do not respond: 5. kcoord cannot tell.* Only if", "kafka-reassign"}, ""},
@@ -251,4 +246,14 @@ func TestKafkasDefaultsAreNoSignOfCoordinatorBrokers(t *testing.T) {
 		f.place([]int32{1, 2, 3}, []int32{2, 3, 4})
 		f.topics["orders"] = [][]int32{{1, 2}, {3, 4}}
 	}, want: []string{"FAIL These brokers have replicas .* but no sidecar: 1, 2, 4\\."}, unwanted: anyCommand}.run(t, "cannot tell which of two layouts", "has coordinator brokers")
+}
+
+// TestMixedBrokersFail has coordinator brokers after a balancer has moved partitions in both directions. They look like a
+// half-finished set-up with a sidecar for each broker.
+func TestMixedBrokersFail(t *testing.T) {
+	layoutCase{change: func(f *fakeCluster) {
+		f.set(cordonKey, "", 3, 4)
+		f.place([]int32{3, 4}, []int32{4, 2})
+		f.topics["orders"] = [][]int32{{1, 2}, {1, 3}}
+	}, want: []string{"FAIL These brokers have replicas .* but no sidecar: 2\\."}}.run(t, "cannot tell which of two layouts", anyCommand)
 }

@@ -183,7 +183,7 @@ func (m *Mirror) Await(ctx context.Context, group string) error {
 
 var errBatchPanicked = errors.New("a round of the mirror has panicked: see kcoord's log")
 
-// runCommand is like runNow, but shares a batch with concurrent commands. So a canceled command does not cancel the batch.
+// runCommand is like runNow, but shares a batch with concurrent commands. The batch goes on if one of them is canceled.
 func (m *Mirror) runCommand(ctx context.Context, group string) error {
 	if err := m.queue.await(ctx, group); err != nil {
 		return err
