@@ -77,15 +77,10 @@ func (o Options) node() *coordinator.Node {
 	return n
 }
 
-// streamWorkers keep their stacks between calls. Growing a new stack takes a tenth of a short call's time. Further calls get
-// their own goroutines.
-const streamWorkers = 64
-
 // New returns a server that reports itself as healthy until Drain is called.
 func New(o Options) *Server {
 	options := []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(MaxMessage), grpc.MaxSendMsgSize(MaxMessage),
-		grpc.NumStreamWorkers(streamWorkers),
 		// Detect clients that disappear without closing their connection. Otherwise their streams would stay open.
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second}),
 	}
