@@ -60,7 +60,7 @@ func (s *server) followLayout(ctx context.Context, broker cluster.RequestorFunc)
 			if p, err := sidecars.ReadPlacement(ctx, broker); err == nil {
 				placement = p
 			} else {
-				placement.Err = err // followers keep relaying, but the metrics must not look current
+				placement.Err, placement.IsStale = err, true // followers keep relaying, but the metrics must not look current
 			}
 		}
 		if placement.Live != nil {
@@ -152,11 +152,15 @@ func (l *layout) checkVerification() (isKcoords bool, err error) {
 }
 
 // checkOffsetsReplicas is coordinator.Options.CheckOffsetsReplicas.
-func (l *layout) checkOffsetsReplicas() error {
-	if !l.hasDataBrokers.Load() {
+func (s *server) checkOffsetsReplicas() error {
+	switch f := s.layout.facts.Load(); {
+	case !s.isSidecar():
 		return nil
+	case f == nil:
+		return errors.New("kcoord does not know the cluster's brokers yet: repeat the command")
+	default:
+		return f.CheckGroups()
 	}
-	return l.facts.Load().CheckReplicas(sidecars.OffsetsTopic)
 }
 
 var (

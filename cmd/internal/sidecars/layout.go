@@ -54,14 +54,29 @@ func (f Facts) ReplicasWithoutSidecar(hasDataBrokers bool) (without []int32, isC
 	return without, isComplete
 }
 
-// CheckReplicas fails unless all replicas of an internal topic are known to have a sidecar.
-func (f Facts) CheckReplicas(topic string) error {
+// CheckGroups fails if the brokers could send a group's clients past kcoord. A single broker passes even if it does not
+// advertise its sidecar, because its clients may have the sidecar in their settings.
+func (f Facts) CheckGroups() error {
+	brokers := distinct(slices.Concat(f.Live, f.Replicas[OffsetsTopic]))
+	switch {
+	case len(brokers) == 1, len(slices.DeleteFunc(brokers, f.HasSidecar)) == 0:
+		return nil
+	case f.IsStale:
+		return fmt.Errorf("the replicas of %s are unknown: %w", OffsetsTopic, f.Err)
+	}
+	return f.checkReplicas(OffsetsTopic)
+}
+
+// checkReplicas fails unless all replicas of an internal topic are known to have a sidecar.
+func (f Facts) checkReplicas(topic string) error {
 	if len(f.Replicas[topic]) == 0 {
 		return fmt.Errorf("the replicas of %s are unknown: run kcoord check", topic)
 	}
 	for _, broker := range f.Replicas[topic] {
-		if !f.HasSidecar(broker) {
+		if _, exists := f.Sidecars[broker]; !exists {
 			return fmt.Errorf("broker %d has a replica of %s, but no sidecar: run kcoord check", broker, topic)
+		} else if !f.HasSidecar(broker) {
+			return fmt.Errorf("broker %d has a replica of %s, but does not advertise its sidecar: run kcoord check, or wait a moment if the broker has just restarted", broker, topic)
 		}
 	}
 	return nil
@@ -69,7 +84,7 @@ func (f Facts) CheckReplicas(topic string) error {
 
 // CheckVerification fails unless the brokers' questions about transactions reach kcoord.
 func (f Facts) CheckVerification() error {
-	if err := f.CheckReplicas(TransactionsTopic); err != nil {
+	if err := f.checkReplicas(TransactionsTopic); err != nil {
 		return err
 	}
 	for _, broker := range f.Replicas[TransactionsTopic] {

@@ -1,6 +1,7 @@
 package sidecars
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -50,6 +51,33 @@ func TestFacts(t *testing.T) {
 		}
 		if err := f.CheckVerification(); (err == nil) != (c.verification == "") || err != nil && !strings.Contains(err.Error(), c.verification) {
 			t.Errorf("%s: got %v, want %q", name, err, c.verification)
+		}
+	}
+}
+
+func TestCheckGroups(t *testing.T) {
+	everywhere := func(f *Facts) { f.Live = []int32{3, 4} }
+	unadvertised := map[string]string{advertisedKey: "CLIENT://k4:9092"}
+	for name, c := range map[string]struct {
+		change func(*Facts)
+		want   string
+	}{
+		"coordinator brokers":       {func(*Facts) {}, "<nil>"},
+		"a replica on each broker":  {func(f *Facts) { f.Replicas[OffsetsTopic] = f.Live }, "broker 1 has a replica of __consumer_offsets, but no sidecar"},
+		"a replica that is down":    {func(f *Facts) { everywhere(f); f.Replicas[OffsetsTopic] = []int32{3, 9} }, "broker 9 has a replica"},
+		"an unadvertised sidecar":   {func(f *Facts) { everywhere(f); f.Settings[4] = unadvertised }, "does not advertise its sidecar"},
+		"the other topic is hidden": {func(f *Facts) { f.Err = errors.New("denied"); delete(f.Replicas, TransactionsTopic) }, "<nil>"},
+		"the topic is hidden":       {func(f *Facts) { f.Replicas = nil }, "are unknown"},
+		"a failed read":             {func(f *Facts) { f.Err, f.IsStale = errors.New("timeout"), true }, "are unknown: timeout"},
+		"a sidecar for each broker": {func(f *Facts) { everywhere(f); f.Replicas = nil }, "<nil>"},
+		"a single broker": {func(f *Facts) {
+			f.Live, f.Replicas[OffsetsTopic], f.Settings[4] = []int32{4}, []int32{4}, unadvertised
+		}, "<nil>"},
+	} {
+		f := split()
+		c.change(&f)
+		if got := fmt.Sprint(f.CheckGroups()); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 	}
 }

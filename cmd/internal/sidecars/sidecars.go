@@ -30,6 +30,8 @@ type Placement struct {
 	Replicas map[string][]int32
 	// Err tells why Replicas is incomplete, or is nil.
 	Err error
+	// IsStale means that the latest read has failed, so Live and Replicas are those of an earlier one.
+	IsStale bool
 }
 
 // ReadPlacement asks a broker. It does not create the topics.

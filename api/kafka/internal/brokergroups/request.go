@@ -166,7 +166,12 @@ func (r request) replaceOwnGroup() {
 func (r request) takeBack(node giver) {
 	ctx, cancel := context.WithTimeout(r.k.Conn.Context(), maxWait)
 	defer cancel()
-	if err := node.TakeGroups(ctx, []string{strings.Clone(r.group)}, false, func(coordinator.MoveReport) {}); err != nil {
+	report := func(m coordinator.MoveReport) {
+		if m.Status == coordinator.MoveRefused {
+			r.k.Server.Log.Info().Str("group", m.Name).Str("reason", m.Detail).Msg("a group that was given back for a refused member stays with the broker")
+		}
+	}
+	if err := node.TakeGroups(ctx, []string{strings.Clone(r.group)}, false, report); err != nil {
 		r.k.Server.Log.Warn().Err(err).Str("group", r.group).Msg("the broker has refused a member of a group that was given back for it: run kcoord groups take")
 	}
 	r.k.Recheck(call.OfGroup(r.group, "").Name) // a deleted group has left nothing to take
