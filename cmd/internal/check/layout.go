@@ -50,9 +50,13 @@ func (c *checker) sidecars(ctx context.Context) {
 	if s == nil {
 		return
 	}
-	if without := s.brokers.where(isDataBroker).where(hasInternalReplica); without != nil && c.verifiesForBrokers(s.own) && !leavesNewNames(c.config) {
-		c.add(Fail, "These brokers have replicas of %s, but no sidecar: %s. Each of them can coordinate groups in kcoord's place. Give them sidecars, or move these replicas to coordinator brokers.",
-			bothTopics, without)
+	if without := s.brokers.where(isDataBroker).where(hasInternalReplica); without != nil && c.verifiesForBrokers(s.own) {
+		level := Fail
+		if leavesNewNames(c.config) { // each broker may be about to get a sidecar
+			level = Warn
+		}
+		c.add(level, "These brokers have replicas of %s, but no sidecar: %s. Each of them can coordinate groups in kcoord's place. Give them sidecars. "+
+			"If you have coordinator brokers instead, set %s=* on those, and this check prints the commands that move the replicas.", bothTopics, without, cordonKey)
 	}
 	if down := s.brokers.where(isDown).where(hasInternalReplica); down != nil {
 		c.add(Warn, "These brokers are down, so kcoord cannot tell whether they have a sidecar: %s. All replicas of %s need one. Run this check again when they are up.", down, bothTopics)

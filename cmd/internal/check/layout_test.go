@@ -70,6 +70,10 @@ func TestCoordinatorBrokers(t *testing.T) {
 		"a single replica": {func(f *fakeCluster) { f.place([]int32{3}, []int32{4}) }, []string{
 			"lift the cordon", "WARN __consumer_offsets has partitions with a single replica", `\\n' 0 3,4 1 4,3 \|`, q("cordoned.log.dirs=*"),
 		}, "FAIL"},
+		"a second replica that must be in sync": {func(f *fakeCluster) {
+			f.place([]int32{3}, []int32{4})
+			f.minISR = "2"
+		}, []string{"drops from 2 to 1", "--add-config min.insync.replicas=1\nprintf"}, "shrink"},
 		"a single replica on a data broker": {func(f *fakeCluster) { f.place([]int32{1}) }, []string{"FAIL __consumer_offsets", `\\n' 0 3,4 \|`}, ""},
 		"a coordinator broker has not started": {func(f *fakeCluster) {
 			onDataBrokers(f)
@@ -251,9 +255,15 @@ func TestKafkasDefaultsAreNoSignOfCoordinatorBrokers(t *testing.T) {
 // TestMixedBrokersFail has coordinator brokers after a balancer has moved partitions in both directions. They look like a
 // half-finished set-up with a sidecar for each broker.
 func TestMixedBrokersFail(t *testing.T) {
-	layoutCase{change: func(f *fakeCluster) {
-		f.set(cordonKey, "", 3, 4)
-		f.place([]int32{3, 4}, []int32{4, 2})
-		f.topics["orders"] = [][]int32{{1, 2}, {1, 3}}
-	}, want: []string{"FAIL These brokers have replicas .* but no sidecar: 2\\."}}.run(t, "cannot tell which of two layouts", anyCommand)
+	mix := func(cordon string, settings ...string) func(*fakeCluster) {
+		return func(f *fakeCluster) {
+			f.set(cordonKey, cordon, 3, 4)
+			f.place([]int32{3, 4}, []int32{4, 2})
+			f.topics["orders"], f.kcoord = [][]int32{{1, 2}, {1, 3}}, settings
+		}
+	}
+	const undecided, finding = "cannot tell which of two layouts", ` These brokers have replicas .* but no sidecar: 2\..* set cordoned.log.dirs=\*`
+	layoutCase{change: mix(""), want: []string{"FAIL" + finding}}.run(t, undecided, anyCommand)
+	layoutCase{change: mix("", "broker.groups=.*", "broker.transactional.ids=.*"), want: []string{"WARN" + finding}}.run(t, undecided, anyCommand)
+	layoutCase{change: mix("*"), want: []string{"kafka-reassign-partitions.sh"}}.run(t, "FAIL __consumer_offsets", undecided)
 }

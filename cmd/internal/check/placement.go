@@ -79,25 +79,29 @@ func (c *checker) replicas(ctx context.Context, s *survey, t internalTopic, isRe
 		return f
 	}
 	var commands, changes []string
-	factor := 0
+	factor, newFactor := 0, 0
 	for _, p := range slices.Sorted(maps.Keys(planned)) {
 		factor = max(factor, len(planned[p]))
 		wanted := len(planned[p])
 		if isSingle(planned[p]) {
 			wanted = usualReplicas
 		}
-		if to := spread(targets, int(p), wanted); !slices.Equal(to, planned[p]) {
+		to := spread(targets, int(p), wanted)
+		newFactor = max(newFactor, len(to))
+		if !slices.Equal(to, planned[p]) {
 			changes = append(changes, strconv.Itoa(int(p)), strings.Join(numbers(to), ","))
 		}
 	}
-	if factor > len(targets) {
-		f.Text += shrinks(factor, len(targets))
+	if newFactor < factor {
+		f.Text += shrinks(factor, newFactor)
+	}
+	if newFactor != factor { // Kafka caps the setting at the number of replicas, so more replicas can raise it
 		switch has, err := c.minISR(ctx, t.name); {
 		case err != nil:
-			f.Text += fmt.Sprintf(" kcoord cannot read the topic's %s (%s). Make sure that it is at most %d.", minISRKey, ShortError(err), maxMinISR(len(targets)))
-		case has > maxMinISR(len(targets)):
-			f.Text += lowersMinISR(has, len(targets))
-			commands = append(commands, c.tool("kafka-configs.sh", "--alter --entity-type topics --entity-name %s --add-config %s", t.name, minISRSetting(len(targets))))
+			f.Text += fmt.Sprintf(" kcoord cannot read the topic's %s (%s). Make sure that it is at most %d.", minISRKey, ShortError(err), maxMinISR(newFactor))
+		case has > maxMinISR(newFactor):
+			f.Text += lowersMinISR(has, newFactor)
+			commands = append(commands, c.tool("kafka-configs.sh", "--alter --entity-type topics --entity-name %s --add-config %s", t.name, minISRSetting(newFactor)))
 		}
 	}
 	switch {
