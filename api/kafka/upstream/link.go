@@ -216,9 +216,7 @@ func (l *link) renew(ctx context.Context) error {
 }
 
 func (l *link) connect(ctx context.Context) error {
-	if l.isEssential {
-		ctx = context.WithValue(ctx, ownKey{}, true)
-	}
+	ctx = context.WithValue(ctx, ownKey{}, l.isEssential)
 	nc, err := l.dial(ctx)
 	if err != nil {
 		return connectError{err}

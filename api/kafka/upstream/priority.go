@@ -30,9 +30,10 @@ const (
 	maxWitnesses = 16
 )
 
-// The context of a dial has one of these keys if the connection is essential: it has priority over those of clients.
+// The context of a dial has one of these keys unless the connection is a client's. The value tells whether the connection is
+// essential: then it has priority over those of clients.
 type (
-	ownKey     struct{} // for an essential link of this kcoord
+	ownKey     struct{} // for a link of this kcoord
 	sidecarKey struct{} // for the forwarded requests of another sidecar
 )
 
@@ -80,7 +81,7 @@ type gate struct {
 }
 
 func (g *gate) dial(ctx context.Context, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
-	c := &gatedConn{gate: g, isEssential: ctx.Value(ownKey{}) != nil || ctx.Value(sidecarKey{}) != nil}
+	c := &gatedConn{gate: g, isEssential: ctx.Value(ownKey{}) == true || ctx.Value(sidecarKey{}) == true}
 	c.OnAnswer = g.answered
 	if c.isEssential {
 		c.wasSuspected = g.suspectsLimit()

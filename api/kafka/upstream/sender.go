@@ -124,7 +124,7 @@ func (s *sender) take(ctx context.Context, node int32, req kmsg.Request) (*link,
 	} else {
 		l = s.newLink(node)
 	}
-	// At a broker's limit of connections, no client must make room for the additional links.
+	// At a broker's limit of connections, only the first maxLinks links may close a client's connection.
 	l.isEssential = len(p.busyWith(req)) <= maxLinks
 	return l, p, nil
 }
@@ -135,7 +135,11 @@ func (s *sender) put(l *link, p *pool, req kmsg.Request) {
 	if s.closed {
 		l.close()
 	}
-	p.idle = append(p.idle, l)
+	if l.nc != nil {
+		p.idle = append(p.idle, l)
+	} else { // take prefers the open links, because a new connection may close a client's
+		p.idle = slices.Insert(p.idle, 0, l)
+	}
 	<-p.busyWith(req)
 }
 

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 func TestCommitsHaveTheirOwnLinks(t *testing.T) {
@@ -33,4 +35,31 @@ func TestCommitsHaveTheirOwnLinks(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestOpenLinksComeFirst(t *testing.T) {
+	up := Open(Options{Dial: newBroker().dial})
+	defer up.Close()
+	untyped, closeAll := up.Sender()
+	defer closeAll()
+	s, req := untyped.(*sender), kmsg.NewPtrOffsetCommitRequest()
+	take := func() (*link, *pool) {
+		l, p, err := s.take(t.Context(), cluster.AnyBroker, req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return l, p
+	}
+	open, p := take()
+	closed, _ := take()
+	if err := open.open(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	s.put(open, p, req)
+	s.put(closed, p, req)
+	next, _ := take()
+	defer s.put(next, p, req)
+	if next != open {
+		t.Error("the next request would connect, although a link is open")
+	}
 }
