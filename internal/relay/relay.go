@@ -18,7 +18,8 @@
 //
 // A follower relays one request of a connection at a time, so pipelined commits wait there. Their client may time out, and
 // send newer commits on its next connection. So the follower closes a connection whose requests wait behind slow ones. If the
-// leader is fast, a write soon shows that the client is gone. Until then, an old commit can overwrite a newer one, as in Kafka.
+// leader is fast, writing a response soon shows that the client is gone. Until then, an old commit can overwrite a newer one, as
+// in Kafka.
 //
 // Package api/leader encodes the messages with gob. So fields can be added, but not renamed.
 package relay

@@ -142,7 +142,7 @@ func describePlans(plans []*adminpb.OffsetsPlan) string {
 	return fmt.Sprintf("create the new groups %s and %s", table.FirstNames(created, 10), change)
 }
 
-var errNotSent = errors.New("the command was interrupted: if you repeat a shift, leave out the changed groups")
+var errNotSent = errors.New("the command was interrupted: before you repeat --shift-by, leave out any groups that have changed")
 
 // ApplyPlans applies plans until one fails. Each plan is atomic, but groups cannot change together. With hundreds of plans,
 // later ones may be in flight by then. Each of these gets a warning with its outcome. After an interrupt, ApplyPlans waits

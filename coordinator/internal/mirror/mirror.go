@@ -17,7 +17,7 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// maxAwait limits how long a command starts rounds, and also the time of each round.
+// maxAwait is the time after which a command starts no further round. It also limits each round.
 const maxAwait = 5 * time.Second
 
 // Config contains the settings of the mirror. The zero value turns it off.
