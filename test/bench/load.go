@@ -4,8 +4,6 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"os"
 	"slices"
 	"syscall"
 	"time"
@@ -22,9 +20,8 @@ type operation func() error
 type load struct {
 	name   string
 	warmup time.Duration
-	// warmupCount extends Kafka's warm-up until it has done so many operations, to at most maxWarmups times its length. The
-	// JVM compiles a method after a number of calls, so a slow operation needs more time.
-	warmupCount float64
+	// awaitsCompilers extends Kafka's warm-up until its JIT compilers are idle, and reports their work during the rounds.
+	awaitsCompilers bool
 	// countsBackground charges a server for all of its CPU time from the first round to the last, also between its turns.
 	// The result is a mean, because a median would leave out rare work such as a compaction.
 	countsBackground bool
@@ -38,8 +35,6 @@ type load struct {
 	// reset deletes the data of the previous turn. It is optional.
 	reset func()
 }
-
-const maxWarmups = 4
 
 func (l load) cpuLabel() string { return l.name + ", CPU (µs)" }
 
@@ -57,8 +52,11 @@ func (b *bench) compare(results *table, servers []*server, l load) {
 		}
 	}
 	allocated := b.allocations(servers)
+	compiling := map[int]func() float64{}
 	for i, s := range servers {
-		spent[i] = b.cpuTime(s)
+		if spent[i] = b.cpuTime(s); s.isKafka && l.awaitsCompilers {
+			compiling[i] = b.compilersShare(s)
+		}
 	}
 	for round := range b.rounds {
 		for position := range servers {
@@ -86,6 +84,9 @@ func (b *bench) compare(results *table, servers []*server, l load) {
 		for i, s := range servers {
 			results.add(l.cpuLabel(), i, (b.cpuTime(s)-spent[i]).Seconds()*1e6/operations[i])
 		}
+	}
+	for i, share := range compiling {
+		results.add(l.name+", JIT compilers (% of CPU)", i, share())
 	}
 	for i, count := range b.allocations(servers) {
 		results.add(l.name+", allocations", i, (count-allocated[i])/operations[i]/float64(max(l.batch, 1)))
@@ -121,22 +122,6 @@ func (b *bench) allocations(servers []*server) (counts []float64) {
 		counts = append(counts, s.kcoord.Allocations())
 	}
 	return counts
-}
-
-func (b *bench) warmUp(s *server, clients []operation, l load) {
-	if !s.isKafka {
-		l.warmup, l.warmupCount = b.warmup/20, 0 // there is no compiler to wait for
-	}
-	missing := l.warmupCount
-	for loaded := time.Duration(0); loaded < l.warmup || missing > 0 && loaded < maxWarmups*l.warmup; loaded += b.turn {
-		if l.reset != nil {
-			l.reset()
-		}
-		missing -= b.takeTurn(s, clients).count
-	}
-	if missing > 0 {
-		fmt.Fprintf(os.Stderr, "bench: %s has done only %.0f of %.0f operations %q in its warm-up; raise -warmup\n", s.name, l.warmupCount-missing, l.warmupCount, l.name)
-	}
 }
 
 // awaitIdle lets a server finish its background work, which would slow the next server down. It waits for at most two

@@ -133,7 +133,7 @@ func parseOptions(args []string) (options, error) {
 	flags.IntVar(&o.repeats, "repeats", 3, "restarts, saves, dumps, later scrapes, and failovers in the mode capped")
 	flags.IntVar(&o.failovers, "failovers", 20, "failovers with each signal")
 	flags.DurationVar(&o.turn, "turn", time.Second, "duration of the load on one server in a round; twice as long in the modes node and quorum")
-	flags.DurationVar(&o.warmup, "warmup", time.Minute, "warm-up of Kafka with each load; kcoord gets a twentieth")
+	flags.DurationVar(&o.warmup, "warmup", time.Minute, "shortest warm-up of Kafka with each load; kcoord gets a twentieth")
 	flags.DurationVar(&o.simulate, "simulate", 30*24*time.Hour, "for how long the groups commit in the simulation of the mode history")
 	flags.StringVar(&o.against, "against", "", "another kcoord `executable` that replaces Kafka in the modes that say \"beside\", and joins the mode forwarding")
 	flags.Func("set", "a setting for all kcoords, as `KEY=VALUE`; can be repeated", func(pair string) error {

@@ -28,7 +28,7 @@ type member struct {
 }
 
 func (b *bench) membership() {
-	heartbeats := load{name: "Heartbeat", warmup: b.minorWarmup, hasEqualRate: true}
+	heartbeats := load{name: "Heartbeat", warmup: b.minorWarmup, awaitsCompilers: true, hasEqualRate: true}
 	heartbeats.prepare = func(s *server) (all []operation, _ func() error) {
 		for _, m := range slices.Concat(b.formGroups(s)...) {
 			all = append(all, m.heartbeat)

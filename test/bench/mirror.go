@@ -49,3 +49,13 @@ func (b *bench) awaitMirror(s *server) {
 		})
 	}
 }
+
+// limitMirror restarts a single kcoord with a mirror whose rate does not rise.
+func (b *bench) limitMirror(s *server) {
+	if !s.isKafka {
+		s.kcoord.Stop()
+		s.kcoord.Settings["offsets.mirror.groups.per.second"] = "250"
+		s.kcoord.Start()
+		s.kcoord.AwaitReady()
+	}
+}

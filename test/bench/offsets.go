@@ -185,7 +185,7 @@ func (clients offsetClients) reconnect(s *server) error {
 
 // offsetLoad commits for all groups once, and then repeats a request.
 func (b *bench) offsetLoad(verb string, request groupRequest, partitions int, warmup time.Duration) load {
-	return load{name: fmt.Sprint(verb, " of ", partitions), warmup: warmup, prepare: func(s *server) ([]operation, func() error) {
+	return load{name: fmt.Sprint(verb, " of ", partitions), warmup: warmup, awaitsCompilers: true, prepare: func(s *server) ([]operation, func() error) {
 		clients := b.newOffsetClients(s, b.connections, b.groups, partitions)
 		b.checkServer(s, clients.fill())
 		return clients.operations(request), clients.verify

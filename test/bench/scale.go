@@ -21,7 +21,7 @@ func (b *bench) scale(title string, nodes int) {
 	defer func(turn time.Duration) { b.turn = turn }(b.turn)
 	b.turn *= 2 // so a server does most of its background work in its own turn
 	compare := func(l load) string {
-		l.countsBackground = true
+		l.countsBackground, l.awaitsCompilers = true, true
 		b.compare(results, servers, l)
 		return l.cpuLabel()
 	}
@@ -60,6 +60,15 @@ func (b *bench) scale(title string, nodes int) {
 	b.listAgain(results, servers)
 	for i, s := range servers {
 		results.add("Peak memory (MiB)", i, s.peakMiB())
+	}
+	if nodes == 1 {
+		for _, s := range servers {
+			b.limitMirror(s)
+			b.check(clients[s].reconnect(s))
+		}
+		l := commits(b.sizes[len(b.sizes)-1], b.warmup/6)
+		l.name += ", limited mirror"
+		compare(l)
 	}
 }
 

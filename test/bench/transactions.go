@@ -23,7 +23,7 @@ type producerID struct {
 
 // transactionLoad gives each connection its own group and transactional id.
 func (b *bench) transactionLoad() load {
-	return load{name: "Transaction", warmup: b.warmup, warmupCount: 250_000, prepare: func(s *server) ([]operation, func() error) {
+	return load{name: "Transaction", warmup: b.warmup, prepare: func(s *server) ([]operation, func() error) {
 		if s.isKafka {
 			b.create(s.broker, coordinatorTopic("__transaction_state", len(s.processes)))
 		}

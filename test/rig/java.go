@@ -20,6 +20,7 @@ const KafkaVersion = "4.4.0"
 var ProductionJVM = []string{
 	"-server", "-Xmx1g", "-Xms1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
 	"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true",
+	"-XX:-UseDynamicNumberOfCompilerThreads", // not one of Kafka's options; the CPU time of an ended thread could not be read
 }
 
 // quickJVM returns options that need little CPU. Java's optimizing compiler would take one of two cores.
