@@ -26,13 +26,10 @@ const (
 	transactionsTopic = "__transaction_state"
 )
 
-// TestCheckAddsTwoCoordinatorBrokers begins with brokers whose settings files cordon them. The cluster has had no
-// transaction yet.
+// TestCheckAddsTwoCoordinatorBrokers follows docs/coordinator-brokers.md. The cluster has had no transaction yet.
 func TestCheckAddsTwoCoordinatorBrokers(t *testing.T) {
 	s := startDataBrokers(t, 1, 2)
-	for _, b := range s.Coordinators {
-		b.Settings["cordoned.log.dirs"] = "*"
-	}
+	s.useSettingsOfManual()
 	s.Coordinators.Start()
 	out, err := s.check()
 	if commands := commandsIn(out); err == nil || commands != nil {
@@ -41,9 +38,7 @@ func TestCheckAddsTwoCoordinatorBrokers(t *testing.T) {
 	rig.Expect(t, unwrapped(out), `The cluster has coordinator brokers \(2\)`, "whether they are coordinator brokers: 3", "This sidecar does not respond")
 
 	s.StartKcoord()
-	for _, n := range s.Kcoord.Nodes {
-		rig.Await(t, n.String()+" to notice the data broker", n.HasDataBrokers)
-	}
+	s.awaitMetric("kcoord_replicas_without_sidecar 1")
 	out, err = s.Kcoord.Leader().Admin("groups", "take", "group-0", "--yes")
 	rig.Expect(t, fmt.Sprint(out, err), "exit status 3", "broker 1 has a replica of __consumer_offsets, but no sidecar")
 	rig.Expect(t, s.followCheck(), `(?s)cordoned.log.dirs=\n.*kafka-reassign-partitions.sh.*--create --topic __transaction_state.*cordoned.log.dirs=\*`)
@@ -132,6 +127,30 @@ func startDataBrokers(t *testing.T, data, coordinators int) *setUp {
 	return s
 }
 
+var neededByRig = regexp.MustCompile(`^(quorum\.|broker\.|data$|admin$|http$)`)
+
+// useSettingsOfManual replaces the rig's settings with the page's, under the rig's names of listeners and its addresses.
+func (s *setUp) useSettingsOfManual() {
+	examples := rig.Examples(s.t, "docs/coordinator-brokers.md", "Set up", 2)
+	for i, b := range s.Coordinators {
+		n, between := s.Kcoord.Nodes[i], s.Replication[b]
+		local := strings.NewReplacer(
+			"CLIENT", b.Client.Name, "INTERNAL", between.Name, "internal", strings.ToLower(between.Name),
+			"127.0.0.1:9092", b.Client.Address, "kc1:9192", b.Client.Advertised, "0.0.0.0:9192", b.Client.Advertised,
+			"127.0.0.1:9091", between.Address, "kc1:9191", between.Advertised, "0.0.0.0:9191", between.Advertised,
+			"broker.groups", "# broker.groups", "broker.transactional", "# broker.transactional", // the test changes them in Settings
+		)
+		maps.Copy(b.Settings, rig.SettingsIn(local.Replace(examples[0])))
+		for _, name := range []string{"listeners", "advertised.listeners"} {
+			b.Settings[name] += ",INTERNAL://" + string(b.Direct) // for the rig's own requests
+		}
+		file := filepath.Join(s.t.TempDir(), "node.yaml")
+		rig.Check(s.t, os.WriteFile(file, []byte(strings.Replace(local.Replace(examples[1]), "/etc/kafka/server.properties", b.PropertiesFile(), 1)), 0o600))
+		n.Flags = []string{"--config", file}
+		maps.DeleteFunc(n.Settings, func(name, _ string) bool { return !neededByRig.MatchString(name) })
+	}
+}
+
 func (s *setUp) client(options ...kgo.Opt) *kgo.Client {
 	return rig.Address(s.Bootstrap()[0]).Franz(s.t, append(rig.FranzRetries(), options...)...)
 }
@@ -149,7 +168,7 @@ func kafkaScripts(t *testing.T) string {
 	dir := t.TempDir()
 	for name, class := range map[string]string{
 		"kafka-configs.sh": "org.apache.kafka.tools.ConfigCommand", "kafka-topics.sh": "org.apache.kafka.tools.TopicCommand",
-		"kafka-reassign-partitions.sh": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
+		"kafka-reassign-partitions.sh": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand", "kafka-cluster.sh": "org.apache.kafka.tools.ClusterTool",
 	} {
 		script := shell.Command("#!/bin/sh\nexec %s \"$@\"\n", rig.Java(t.Context(), rig.Jars(t, rig.KafkaVersion), class).Args)
 		rig.Check(t, os.WriteFile(filepath.Join(dir, name), []byte(script), 0o700))
@@ -282,6 +301,9 @@ func (s *setUp) remove() {
 		b.Stop()
 	}
 	s.Kcoord.Kill()
+	for _, b := range s.Coordinators {
+		s.paste(fmt.Sprint("kafka-cluster.sh unregister --bootstrap-server ", s.Bootstrap()[0], " --id ", b.ID))
+	}
 	for group, want := range s.offsets {
 		rig.Retry(s.t, "the offset of "+group, func() error {
 			got, err := s.Data[0].Direct.Offset(group, "orders")

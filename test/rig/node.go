@@ -27,7 +27,7 @@ type Node struct {
 	Address    // for Kafka's clients
 	ID         int
 	Settings   Settings // changes take effect at the next start
-	Flags      []string // more arguments for a start, such as --properties
+	Flags      []string // more arguments for commands with settings, such as --properties
 	Env        []string // more variables for a start
 	Executable string   // empty for the current build
 	ClusterID  string   // for Format
@@ -106,9 +106,9 @@ func (n *Node) Data() string { return n.Settings["data"] }
 // QuorumPort returns the address for other nodes and for Kafka's quorum APIs.
 func (n *Node) QuorumPort() Address { return Address(n.Settings["quorum.listen"]) }
 
-// WithSettings returns the arguments of a command, followed by the node's settings as flags.
+// WithSettings returns the arguments of a command, followed by the node's flags and settings.
 func (n *Node) WithSettings(args ...string) []string {
-	args = slices.Clip(args)
+	args = slices.Concat(args, n.Flags)
 	for _, name := range slices.Sorted(maps.Keys(n.Settings)) {
 		args = append(args, "--set="+name+"="+n.Settings[name])
 	}
@@ -153,7 +153,7 @@ func (n *Node) Start() {
 // TryStart is like Start, but returns an error if the node exits.
 func (n *Node) TryStart() (err error) {
 	n.t.Helper()
-	file, args := n.wrap(append(n.WithSettings(n.verb), n.Flags...))
+	file, args := n.wrap(n.WithSettings(n.verb))
 	cmd := command(context.Background(), n.t, file, args)
 	cmd.Env = append(cmd.Env, n.Env...)
 	ctx, cancel := context.WithTimeout(n.t.Context(), patience)

@@ -1,0 +1,70 @@
+//go:build kafka && full
+
+package compat
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+// TestGoBack follows docs/upgrade.md with data that the current build has written from the first start on. A transaction
+// stays open across each change of the release.
+func TestGoBack(t *testing.T) {
+	release := rig.BuildRelease(t, latestRelease)
+	settings := rig.Settings{"transaction.offset.commit.legacy": "allow"}
+	t.Run("alone", func(t *testing.T) {
+		b := rig.Kafka(t)
+		goBack(t, b, rig.Alone(rig.NewGateway(b, settings)), release)
+	})
+	t.Run("quorum", func(t *testing.T) {
+		b := rig.Kafka(t)
+		goBack(t, b, rig.StartQuorum(b, settings), release)
+	})
+}
+
+func goBack(t *testing.T, b *rig.Broker, c *rig.Cluster, release string) {
+	topic := b.NewTopic()
+	watched, taken, own := topic+"-watched", topic+"-taken", topic+"-own"
+	rig.WithoutKcoord(b).Commit(watched, topic, 7)
+	rig.WithoutKcoord(b).Commit(taken, topic, 8)
+	c.Start()
+	awaitOutput(t, c, "7", "offsets", "history", watched)
+	c.Admin("groups", "take", taken, "--yes")
+	c.Admin("offsets", "reset", taken, "--all-topics", "--to-earliest", "--yes")
+
+	p, written := c.NewProducer(topic+"-producer", rig.V2), []string{"back", "forward"}
+	for i, executable := range []string{release, ""} {
+		offset := int64(100 + i)
+		p.Write(topic, written[i])
+		p.SendOffset(own, topic, offset)
+		for _, n := range c.Nodes {
+			n.Stop()
+			n.Executable = executable
+			c.Start()
+		}
+		p.Commit()
+		if got := []int64{c.Offset(own, topic), c.Offset(taken, topic)}; !slices.Equal(got, []int64{offset, int64(i)}) {
+			t.Errorf("after going %s, the groups have the offsets %v, want %d and %d", written[i], got, offset, i)
+		}
+		awaitOutput(t, c, "reset", "offsets", "history", taken)
+		awaitOutput(t, c, watched, "groups", "list", "--owner", "broker")
+		awaitOutput(t, c, taken, "groups", "list", "--owner", "kcoord")
+		c.Commit(taken, topic, int64(i+1))
+	}
+	awaitOutput(t, c, "7", "offsets", "history", watched)
+	if got := b.Committed(topic); !slices.Equal(got, written) {
+		t.Errorf("committed records: %v, want %v", got, written)
+	}
+}
+
+// awaitOutput repeats a command until it prints a word.
+func awaitOutput(t *testing.T, c *rig.Cluster, word string, args ...string) {
+	t.Helper()
+	rig.Await(t, word+" in the output of "+strings.Join(args, " "), func() bool {
+		out, err := c.Leader().Admin(args...)
+		return err == nil && slices.Contains(strings.Fields(out), word)
+	})
+}
