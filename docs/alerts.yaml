@@ -18,7 +18,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $value }} groups or transactional ids on {{ $labels.instance }} have records that cannot be read."
-          description: Their clients get errors. See `kcoord groups quarantined` and `kcoord txns quarantined`.
+          description: Their clients get errors. See `kcoord groups quarantined`, `kcoord txns quarantined`, and https://github.com/kcoord/kcoord/blob/main/docs/troubleshoot.md#a-name-is-in-quarantine
 
       - alert: KcoordPanics
         expr: increase(kcoord_recovered_panics_total[15m]) > 0

@@ -12,8 +12,8 @@ import (
 
 // Command of scripts for documentation:
 //
-//	docs FILE  run the commands in the code blocks of a Markdown file ("    $ COMMAND"), and compare their output with
-//	           the lines that follow. With -update, write the output into the file
+//	docs FILE [REGEXP]  run the commands in the code blocks of a Markdown file ("    $ COMMAND"), and compare their output
+//	                    with the lines that follow. Leave out the lines that match. With -update, write the output into the file
 
 func runDocumented(ts *testscript.TestScript, _ bool, args []string) {
 	raw, err := os.ReadFile(args[0])
@@ -29,7 +29,11 @@ func runDocumented(ts *testscript.TestScript, _ bool, args []string) {
 		}
 		n := outputLines(lines[i+1:])
 		documented := strings.Join(lines[i+1:i+1+n], "\n")
-		got := indent(runInShell(ts, command))
+		got := runInShell(ts, command)
+		for _, pattern := range args[1:] {
+			got = regexp.MustCompile("(?m)^.*"+pattern+".*\n").ReplaceAllString(got, "")
+		}
+		got = indent(got)
 		if withoutVariables(got) != withoutVariables(documented) {
 			wrong += "$ " + command + "\n" + got + "\n"
 		}
@@ -93,7 +97,7 @@ func runInShell(ts *testscript.TestScript, command string) string {
 }
 
 // The pattern changing matches all text that differs in each run: times, durations, random ids, ports, and the width of
-// their columns.
+// their columns. A page may replace such values with more typical ones.
 var changing = regexp.MustCompile(strings.Join([]string{
 	`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`, `\b(\d+m)?\d+(\.\d+)?(ms|µs|s)\b`, `[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`,
 	`\b\d{12,19}\b`, `127\.0\.0\.1:\d+`, ` {2,}`,

@@ -133,7 +133,7 @@ func TestEachExampleIsRun(t *testing.T) {
 		scripts = append(scripts, text...)
 	}
 	for page, text := range pages(t) {
-		if strings.Contains(text, "\n    $ ") && !strings.Contains(string(scripts), "\ndocs $DOCS/"+strings.TrimPrefix(page, "docs/")+"\n") {
+		if strings.Contains(text, "\n    $ ") && !strings.Contains(string(scripts), "\ndocs $DOCS/"+strings.TrimPrefix(page, "docs/")) {
 			t.Errorf("no script in cmd/kcoord/testdata/script runs the examples of %s", page)
 		}
 	}
