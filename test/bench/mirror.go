@@ -4,6 +4,9 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/kcoord/kcoord/test/rig"
@@ -50,12 +53,12 @@ func (b *bench) awaitMirror(s *server) {
 	}
 }
 
-// limitMirror restarts a single kcoord with a mirror whose rate does not rise.
+// limitMirror keeps the mirror's rate from rising. It does not restart kcoord, which would forget the pace of the groups.
 func (b *bench) limitMirror(s *server) {
-	if !s.isKafka {
-		s.kcoord.Stop()
-		s.kcoord.Settings["offsets.mirror.groups.per.second"] = "250"
-		s.kcoord.Start()
-		s.kcoord.AwaitReady()
+	if s.isKafka {
+		return
 	}
+	b.check(os.WriteFile(s.kcoord.Flags[1], []byte("offsets.mirror.groups.per.second=250\n"), 0o600))
+	b.check(s.kcoord.Signal(syscall.SIGHUP))
+	rig.Await(b.t, "the reload of "+s.name, func() bool { return strings.Contains(s.kcoord.Log(), "SIGHUP: ") })
 }

@@ -29,10 +29,16 @@ func (b *bench) scale(title string, nodes int) {
 	for _, s := range servers {
 		clients[s] = b.newOffsetClients(s, b.connections, 0, b.partitions[0])
 	}
+	largest := b.sizes[len(b.sizes)-1]
 	commits := func(groups int, warmup time.Duration) load {
-		return load{name: "Commit, " + formatCount(groups) + " groups", warmup: warmup, prepare: func(s *server) ([]operation, func() error) {
-			clients[s].grow(groups)
-			b.checkServer(s, clients[s].fill())
+		name := "Commit, " + formatCount(groups) + " groups"
+		return load{name: name, warmup: warmup, prepare: func(s *server) ([]operation, func() error) {
+			if clients[s].size() < groups {
+				clients[s].grow(groups)
+				if rate := b.commitFirst(s, clients[s]); groups == largest && len(b.sizes) > 1 { // with one size, Kafka is still cold
+					results.add(name+", first commits, per second", slices.Index(servers, s), rate)
+				}
+			}
 			return clients[s].operations((*offsetClient).commit), clients[s].verify
 		}}
 	}
@@ -64,12 +70,24 @@ func (b *bench) scale(title string, nodes int) {
 	if nodes == 1 {
 		for _, s := range servers {
 			b.limitMirror(s)
-			b.check(clients[s].reconnect(s))
+			b.check(clients[s].reconnect(s)) // Kafka closes idle connections
 		}
-		l := commits(b.sizes[len(b.sizes)-1], b.warmup/6)
+		l := commits(largest, b.warmup/6)
 		l.name += ", limited mirror"
 		compare(l)
 	}
+}
+
+// firstCommits is the number of a group's commits that get an event in kcoord's history, because their pace is still unknown.
+const firstCommits = 3
+
+// commitFirst returns the rate of the groups' first commits.
+func (b *bench) commitFirst(s *server, clients offsetClients) float64 {
+	began := time.Now()
+	for range firstCommits {
+		b.checkServer(s, clients.fill())
+	}
+	return float64(firstCommits*clients.size()) / time.Since(began).Seconds()
 }
 
 // listAgain repeats ListGroups, because Kafka has not compiled its code for the first one. kcoord's time includes that of

@@ -204,7 +204,7 @@ func (b *bench) startKcoord(upstream *rig.Broker, nodes int, executable string) 
 	all := make([]*rig.Node, nodes)
 	for i := range all {
 		all[i] = b.newKcoord(upstream)
-		all[i].Executable = executable
+		all[i].Executable, all[i].Flags = executable, []string{"--properties", rig.WriteProperties(b.t, nil)} // for limitMirror
 	}
 	c := rig.Alone(all[0])
 	if nodes > 1 {
