@@ -186,7 +186,7 @@ func newConfig(settings map[string]Setting, watchesOnly bool) (Config, error) {
 		}
 	}
 	c.setPrefixes()
-	c.Mirror.RateMayRise = c.IsDefault("offsets.mirror.groups.per.second")
+	c.Mirror.RateMayRise = c.IsDefault(mirrorRateKey)
 	if watchesOnly {
 		return c, cmp.Or(c.checkPorts(), c.checkAdminSSL())
 	}

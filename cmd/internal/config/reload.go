@@ -5,12 +5,16 @@ import (
 	"slices"
 )
 
+const mirrorRateKey = "offsets.mirror.groups.per.second"
+
 // Change is a setting whose value has changed.
 type Change struct {
 	Key       string
 	Old, New  string // secrets are hidden
 	Source    string // where the new value was set; "" if it is the default
 	Effective bool   // false if the change needs a restart
+
+	adapts bool // see Key.adapts
 }
 
 // String describes the change for the log.
@@ -20,6 +24,12 @@ func (c Change) String() string {
 		source = "by default"
 	}
 	s := fmt.Sprintf("%s = %q %s, was %q", c.Key, c.New, source, c.Old)
+	if c.New == c.Old && c.adapts {
+		s = fmt.Sprintf("%s = %q %s, was not set", c.Key, c.New, source)
+		if c.Source == "" {
+			s = fmt.Sprintf("%s is no longer set, was %q", c.Key, c.Old)
+		}
+	}
 	if !c.Effective {
 		s += ": takes effect after a restart"
 	}
@@ -39,8 +49,9 @@ func (c Config) Reload(next Config) (Config, []Change) {
 	}
 	for _, key := range keys {
 		k, _ := findKey(key)
-		if was, is := c.setting(key), next.setting(key); k.canonical(was.Value) != k.canonical(is.Value) {
-			changes = append(changes, Change{key, k.shown(was.Value), k.shown(is.Value), is.Source, k.Reloads})
+		was, is := c.setting(key), next.setting(key)
+		if k.canonical(was.Value) != k.canonical(is.Value) || k.Reloads && k.adapts() && c.IsDefault(key) != next.IsDefault(key) {
+			changes = append(changes, Change{key, k.shown(was.Value), k.shown(is.Value), is.Source, k.Reloads, k.adapts()})
 		}
 		from := c.settings
 		if k.Reloads {
@@ -57,6 +68,9 @@ func (c Config) Reload(next Config) (Config, []Change) {
 	running.Ignored, running.Unsupported, running.Warnings = next.Ignored, next.Unsupported, next.Warnings
 	return running, changes
 }
+
+// adapts reports whether kcoord chooses the value of a key that is not set. Setting it to its default is then a change.
+func (k *Key) adapts() bool { return k.canFollow() || k.Name == mirrorRateKey }
 
 // setting returns the effective setting of a key.
 func (c Config) setting(key string) Setting { return effective(c.settings, key) }

@@ -63,3 +63,15 @@ func TestExplain(t *testing.T) {
 		}
 	}
 }
+
+func TestReloadReportsFixedDefaults(t *testing.T) {
+	file := write(t, t.TempDir(), "a.properties", "offsets.mirror.groups.per.second=250\noffsets.retention.minutes=10080\nlog.level=info\n")
+	current, changes := load(t, Sources{}).Reload(load(t, Sources{Properties: file}))
+	if len(changes) != 2 || changes[0].Key != mirrorRateKey || changes[1].Key != "offsets.retention.minutes" || current.Mirror.RateMayRise {
+		t.Errorf("got %v, want the two settings that no longer adapt", changes)
+	}
+	_, back := current.Reload(load(t, Sources{}))
+	if got := fmt.Sprint(changes, back); !strings.Contains(got, "line 1, was not set") || !strings.Contains(got, `second is no longer set, was "250"`) {
+		t.Errorf("got %s", got)
+	}
+}
