@@ -55,8 +55,12 @@ func (c *checker) sidecars(ctx context.Context) {
 		if leavesNewNames(c.config) { // each broker may be about to get a sidecar
 			level = Warn
 		}
+		advice := "move these replicas to those."
+		if c.obeysCordons() {
+			advice = "set " + cordonKey + "=* on those, and this check prints the commands that move the replicas."
+		}
 		c.add(level, "These brokers have replicas of %s, but no sidecar: %s. Each of them can coordinate groups in kcoord's place. Give them sidecars. "+
-			"If you have coordinator brokers instead, set %s=* on those, and this check prints the commands that move the replicas.", bothTopics, without, cordonKey)
+			"If you have coordinator brokers instead, %s", bothTopics, without, advice)
 	}
 	if down := s.brokers.where(isDown).where(hasInternalReplica); down != nil {
 		c.add(Warn, "These brokers are down, so kcoord cannot tell whether they have a sidecar: %s. All replicas of %s need one. Run this check again when they are up.", down, bothTopics)

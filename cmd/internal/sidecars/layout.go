@@ -73,10 +73,15 @@ func (f Facts) checkReplicas(topic string) error {
 		return fmt.Errorf("the replicas of %s are unknown: run kcoord check", topic)
 	}
 	for _, broker := range f.Replicas[topic] {
-		if _, exists := f.Sidecars[broker]; !exists {
+		switch addresses, exists := f.Sidecars[broker]; {
+		case f.HasSidecar(broker):
+		case exists:
+			return fmt.Errorf("broker %d has a replica of %s, but does not advertise its sidecar (%s): run kcoord check, or wait a moment if the broker has just restarted",
+				broker, topic, strings.Join(addresses, ", "))
+		case slices.Contains(f.Live, broker):
 			return fmt.Errorf("broker %d has a replica of %s, but no sidecar: run kcoord check", broker, topic)
-		} else if !f.HasSidecar(broker) {
-			return fmt.Errorf("broker %d has a replica of %s, but does not advertise its sidecar: run kcoord check, or wait a moment if the broker has just restarted", broker, topic)
+		default:
+			return fmt.Errorf("broker %d has a replica of %s and is down, so kcoord cannot tell whether it has a sidecar: start it", broker, topic)
 		}
 	}
 	return nil

@@ -64,8 +64,8 @@ func TestCheckGroups(t *testing.T) {
 	}{
 		"coordinator brokers":       {func(*Facts) {}, "<nil>"},
 		"a replica on each broker":  {func(f *Facts) { f.Replicas[OffsetsTopic] = f.Live }, "broker 1 has a replica of __consumer_offsets, but no sidecar"},
-		"a replica that is down":    {func(f *Facts) { everywhere(f); f.Replicas[OffsetsTopic] = []int32{3, 9} }, "broker 9 has a replica"},
-		"an unadvertised sidecar":   {func(f *Facts) { everywhere(f); f.Settings[4] = unadvertised }, "does not advertise its sidecar"},
+		"a replica that is down":    {func(f *Facts) { everywhere(f); f.Replicas[OffsetsTopic] = []int32{3, 9} }, "and is down"},
+		"an unadvertised sidecar":   {func(f *Facts) { everywhere(f); f.Settings[4] = unadvertised }, "does not advertise its sidecar (k4:9192, k4:9191)"},
 		"the other topic is hidden": {func(f *Facts) { f.Err = errors.New("denied"); delete(f.Replicas, TransactionsTopic) }, "<nil>"},
 		"the topic is hidden":       {func(f *Facts) { f.Replicas = nil }, "are unknown"},
 		"a failed read":             {func(f *Facts) { f.Err, f.IsStale = errors.New("timeout"), true }, "are unknown: timeout"},
