@@ -54,7 +54,8 @@ func (b *bench) compare(results *table, servers []*server, l load) {
 	allocated := b.allocations(servers)
 	compiling := map[int]func() float64{}
 	for i, s := range servers {
-		if spent[i] = b.cpuTime(s); s.isKafka && l.awaitsCompilers {
+		spent[i] = b.cpuTime(s)
+		if s.isKafka && l.awaitsCompilers {
 			compiling[i] = b.compilersShare(s)
 		}
 	}

@@ -53,12 +53,14 @@ func (b *bench) awaitMirror(s *server) {
 	}
 }
 
+const mirrorRateKey = "offsets.mirror.groups.per.second"
+
 // limitMirror keeps the mirror's rate from rising. It does not restart kcoord, which would forget the pace of the groups.
 func (b *bench) limitMirror(s *server) {
 	if s.isKafka {
 		return
 	}
-	b.check(os.WriteFile(s.kcoord.Flags[1], []byte("offsets.mirror.groups.per.second=250\n"), 0o600))
+	b.check(os.WriteFile(s.kcoord.Flags[1], []byte(mirrorRateKey+"=250\n"), 0o600))
 	b.check(s.kcoord.Signal(syscall.SIGHUP))
-	rig.Await(b.t, "the reload of "+s.name, func() bool { return strings.Contains(s.kcoord.Log(), "SIGHUP: ") })
+	rig.Await(b.t, "the reload of "+s.name, func() bool { return strings.Contains(s.kcoord.Log(), "SIGHUP: "+mirrorRateKey) })
 }

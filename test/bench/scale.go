@@ -67,7 +67,7 @@ func (b *bench) scale(title string, nodes int) {
 	for i, s := range servers {
 		results.add("Peak memory (MiB)", i, s.peakMiB())
 	}
-	if nodes == 1 {
+	if nodes == 1 && b.against == "" && b.settings[mirrorRateKey] == "" {
 		for _, s := range servers {
 			b.limitMirror(s)
 			b.check(clients[s].reconnect(s)) // Kafka closes idle connections

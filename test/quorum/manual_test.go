@@ -49,7 +49,8 @@ func TestManualStartsQuorum(t *testing.T) {
 		settings := m.quorumSettings(n)
 		settings["quorum.bootstrap.servers"] += "," + m.ports[3]
 		settings["quorum.node.principals"] += ";User:CN=kc4"
-		if m.configure(n, settings); n.Runs() {
+		m.configure(n, settings)
+		if n.Runs() {
 			rig.Check(t, n.Signal(syscall.SIGHUP))
 		}
 	}
