@@ -216,7 +216,8 @@ func (l *link) renew(ctx context.Context) error {
 }
 
 func (l *link) connect(ctx context.Context) error {
-	ctx = context.WithValue(ctx, ownKey{}, l.isEssential)
+	// The dial of an essential link may need another link to find its address.
+	ctx = context.WithValue(ctx, ownKey{}, l.isEssential || ctx.Value(ownKey{}) == true)
 	nc, err := l.dial(ctx)
 	if err != nil {
 		return connectError{err}
