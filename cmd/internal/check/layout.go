@@ -55,7 +55,7 @@ func (c *checker) sidecars(ctx context.Context) {
 		if leavesNewNames(c.config) { // each broker may be about to get a sidecar
 			level = Warn
 		}
-		advice := "move these replicas to those."
+		advice := "move the replicas there."
 		if c.obeysCordons() {
 			advice = "set " + cordonKey + "=* on those, and this check prints the commands that move the replicas."
 		}

@@ -21,6 +21,7 @@ import (
 type layout struct {
 	quorum         *quorumNode                    // nil if kcoord runs alone
 	facts          atomic.Pointer[sidecars.Facts] // nil until the broker has answered
+	hasFacts       chan struct{}                  // closed when facts is no longer nil
 	hasDataBrokers atomic.Bool
 }
 
@@ -75,6 +76,9 @@ func (s *server) followLayout(ctx context.Context, broker cluster.RequestorFunc)
 
 func (s *server) setLayout(f *sidecars.Facts, hasDataBrokers bool) {
 	before, hadDataBrokers := s.layout.facts.Swap(f), s.layout.hasDataBrokers.Swap(hasDataBrokers)
+	if before == nil {
+		close(s.layout.hasFacts)
+	}
 	if !hasDataBrokers {
 		return
 	}
@@ -153,13 +157,14 @@ func (l *layout) checkVerification() (isKcoords bool, err error) {
 
 // checkOffsetsReplicas is coordinator.Options.CheckOffsetsReplicas.
 func (s *server) checkOffsetsReplicas() error {
-	switch f := s.layout.facts.Load(); {
-	case !s.isSidecar():
+	if !s.isSidecar() {
 		return nil
-	case f == nil:
+	}
+	select {
+	case <-s.layout.hasFacts:
+		return s.layout.facts.Load().CheckGroups()
+	case <-time.After(layoutInterval + upstreamTimeout): // the broker may have just begun to respond
 		return errors.New("kcoord does not know the cluster's brokers yet: repeat the command")
-	default:
-		return f.CheckGroups()
 	}
 }
 
