@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/kcoord/kcoord/test/rig"
 )
 
@@ -28,8 +30,12 @@ func TestGoBack(t *testing.T) {
 func goBack(t *testing.T, b *rig.Broker, c *rig.Cluster, release string) {
 	topic := b.NewTopic()
 	watched, taken, own := topic+"-watched", topic+"-taken", topic+"-own"
-	rig.WithoutKcoord(b).Commit(watched, topic, 7)
-	rig.WithoutKcoord(b).Commit(taken, topic, 8)
+	direct := kadm.NewClient(b.Direct.Franz(t, rig.FranzRetries()...))
+	for _, group := range []string{watched, taken} {
+		rig.Retry(t, "a commit at the broker", func() error {
+			return direct.CommitAllOffsets(t.Context(), group, kadm.Offsets{topic: {0: {Topic: topic, At: 7, LeaderEpoch: -1}}})
+		})
+	}
 	c.Start()
 	awaitOutput(t, c, "7", "offsets", "history", watched)
 	c.Admin("groups", "take", taken, "--yes")
