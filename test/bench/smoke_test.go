@@ -45,7 +45,7 @@ func TestAllModes(t *testing.T) {
 	}
 	published, err := os.ReadFile("../../" + page)
 	rig.Check(t, err)
-	sizes := regexp.MustCompile(`\d[\d,]*( groups| to)`)
+	sizes := regexp.MustCompile(`\d[\d,]*( groups| busy| to)`)
 	for _, label := range regexp.MustCompile(`(?m)^\| [^|]+ \|`).FindAllString(string(published), -1) {
 		if !strings.Contains(sizes.ReplaceAllString(out, "N"), sizes.ReplaceAllString(label, "N")) {
 			t.Errorf("%s has the row %s, which no mode prints", page, label)
