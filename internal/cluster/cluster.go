@@ -260,7 +260,7 @@ func (c *Client) find(ctx context.Context, node int32, kind entity.Kind, ids []s
 // send sends a request once. It fails if the response contains one of the given errors.
 func (c *Client) send(ctx context.Context, node int32, req kmsg.Request, failures ...*kerr.Error) (kmsg.Response, error) {
 	resp, err := c.Send(ctx, node, req)
-	if err != nil && req.Key() == kmsg.LeaveGroup.Int16() {
+	if MayArrive(err) && req.Key() == kmsg.LeaveGroup.Int16() {
 		return nil, fmt.Errorf("%w: %w", ErrUnanswered, err)
 	} else if err != nil {
 		return nil, err

@@ -19,7 +19,8 @@ const ClientID = "kcoord-to-broker"
 // Sender sends requests to the brokers with kcoord's account. It is safe for concurrent use.
 type Sender interface {
 	// Send sends a request once. It sets the highest version that the broker supports. A version above 0 in the request
-	// is an upper limit. If the broker lacks the API, the error wraps ErrUnsupported.
+	// is an upper limit. If the broker lacks the API, the error wraps ErrUnsupported. After any other error but a
+	// NotSent, the broker may still handle the request.
 	Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error)
 }
 
@@ -33,3 +34,15 @@ type Brokers interface {
 
 // ErrUnsupported means that a broker does not have an API.
 var ErrUnsupported = errors.New("the broker does not support the request")
+
+// NotSent is the error of a request that has not left kcoord, for example because no connection could be made.
+type NotSent struct{ Cause error }
+
+func (e NotSent) Error() string { return e.Cause.Error() }
+func (e NotSent) Unwrap() error { return e.Cause }
+
+// MayArrive reports whether the broker may still handle a request for which Send has returned err.
+func MayArrive(err error) bool {
+	_, isNotSent := errors.AsType[NotSent](err)
+	return err != nil && !isNotSent && !errors.Is(err, ErrUnsupported)
+}

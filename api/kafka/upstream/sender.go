@@ -53,7 +53,7 @@ func (b *Broker) Sender() (_ cluster.Sender, closeAll func()) {
 func (s *sender) Send(ctx context.Context, node int32, req kmsg.Request) (resp kmsg.Response, err error) {
 	l, p, err := s.take(ctx, node, req)
 	if err != nil {
-		return nil, err
+		return nil, cluster.NotSent{Cause: err}
 	}
 	defer s.put(l, p, req)
 	if bug := panics.Catch(func() { resp, err = s.sendOrRetry(ctx, l, req) }); bug != nil {
@@ -82,7 +82,7 @@ func isRead(req kmsg.Request) bool {
 
 func (s *sender) send(ctx context.Context, l *link, req kmsg.Request) (kmsg.Response, error) {
 	if err := l.open(ctx); err != nil {
-		return nil, err
+		return nil, cluster.NotSent{Cause: err}
 	}
 	version := min(req.MaxVersion(), cluster.MaxVersion(l.versions, kmsg.Key(req.Key())))
 	if own := s.b.Versions(); s.b.o.HasSidecars && own != nil {

@@ -2,6 +2,8 @@ package upstream
 
 import (
 	"context"
+	"errors"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -61,5 +63,42 @@ func TestOpenLinksComeFirst(t *testing.T) {
 	defer s.put(next, p, req)
 	if next != open {
 		t.Error("the next request would connect, although a link is open")
+	}
+}
+
+func TestOnlySentRequestsMayArrive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker()
+		up := b.open(t, Options{})
+		<-up.Ready()
+		s, closeAll := up.Sender()
+		defer closeAll()
+		send := func() error {
+			_, err := s.Send(t.Context(), cluster.AnyBroker, kmsg.NewPtrWriteTxnMarkersRequest())
+			return err
+		}
+		if err := send(); err != nil {
+			t.Fatal(err)
+		}
+		b.with(func() { b.hangs = true })
+		if err := send(); !cluster.MayArrive(err) {
+			t.Errorf("the broker hangs: %v", err)
+		}
+		b.with(func() { b.down = true })
+		if err := send(); err == nil || cluster.MayArrive(err) {
+			t.Errorf("the broker is down: %v", err)
+		}
+	})
+}
+
+// TestLookupOfAddressKeepsPriority: a sidecar's link to a broker needs another link to find the address.
+func TestLookupOfAddressKeepsPriority(t *testing.T) {
+	for _, isEssential := range []bool{false, true} {
+		var got any
+		inner := &link{dial: func(ctx context.Context) (net.Conn, error) { got = ctx.Value(ownKey{}); return nil, net.ErrClosed }}
+		outer := &link{isEssential: isEssential, dial: func(ctx context.Context) (net.Conn, error) { return nil, inner.open(ctx) }}
+		if err := outer.open(t.Context()); !errors.Is(err, net.ErrClosed) || got != isEssential {
+			t.Errorf("the lookup has priority: %v, want %v (%v)", got, isEssential, err)
+		}
 	}
 }

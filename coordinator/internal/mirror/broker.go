@@ -30,7 +30,7 @@ const (
 
 var errNoAnswer = errors.New("the response lacks the group")
 
-// unanswered is the error of a request that got no response. The broker may still handle the request.
+// unanswered is the error of a request that got no response. See cluster.MayArrive.
 type unanswered struct{ error }
 
 func (u unanswered) Unwrap() error { return u.error }
@@ -95,7 +95,7 @@ func (b *broker) send(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 	select {
 	case b.inFlight <- struct{}{}:
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return nil, cluster.NotSent{Cause: ctx.Err()}
 	}
 	defer func() { <-b.inFlight }()
 	return cluster.Broker(b.sender, b.node).Request(ctx, req)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -260,14 +261,15 @@ func (r *round) write(ctx context.Context, now time.Time) error {
 	var first error
 	for _, step := range steps {
 		err := step(ctx)
-		if _, isUnanswered := errors.AsType[unanswered](err); isUnanswered {
+		_, isUnanswered := errors.AsType[unanswered](err)
+		if isUnanswered && cluster.MayArrive(err) {
 			r.note.unanswered = time.Now().UnixMilli()
-		} else if !errors.Is(err, ErrBypassed) {
-			first = cmp.Or(first, err)
-			continue
 		}
-		first = err
-		break
+		if isUnanswered || errors.Is(err, ErrBypassed) {
+			first = err
+			break
+		}
+		first = cmp.Or(first, err)
 	}
 	hasNoCopies := len(r.Offsets) == 0 || r.note.isBlank() // the broker may have refused all offsets
 	if hasNoCopies && (r.form > missing || r.hasWritten || len(r.atBroker) > 0) {

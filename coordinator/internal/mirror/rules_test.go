@@ -244,6 +244,21 @@ func TestFlushIsFinal(t *testing.T) {
 			w.expectError(w.Flush(w.t.Context(), "g"), "")
 			w.expect("g", "", 100, 6)
 		})
+		run(t, "after "+key.Name()+" without a connection", func(w *world) {
+			w.mirrored(500, 5)
+			w.do(func() { w.unsent = key })
+			w.commit("g", change...)
+			if change == nil {
+				w.delete("g")
+			}
+			w.pass(1500 * time.Millisecond)
+			if w.unsent == key {
+				w.t.Fatal("the mirror has not tried the request")
+			}
+			w.commit("g", 100, 6)
+			w.expectError(w.Flush(w.t.Context(), "g"), "")
+			w.expect("g", "", 100, 6)
+		})
 	}
 	for _, isOld := range []bool{false, true} {
 		run(t, fmt.Sprint("a topic was created again, old broker=", isOld), func(w *world) {

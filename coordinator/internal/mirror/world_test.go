@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/wait"
 )
@@ -60,7 +61,8 @@ type world struct {
 	hangs     bool               // broker 2 does not answer
 	lose      kmsg.Key           // the next request of this API times out, and stays in late
 	late      kmsg.Request
-	oldBroker bool // it has neither topic ids in commits, nor consumer groups
+	unsent    kmsg.Key // the next request of this API gets no connection
+	oldBroker bool     // it has neither topic ids in commits, nor consumer groups
 
 	latency  time.Duration // of a commit
 	throttle time.Duration // in the response to a commit
@@ -279,6 +281,10 @@ func (b brokers) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.R
 	if req.Key() == b.lose.Int16() {
 		b.lose, b.late = kmsg.Produce, req
 		return nil, context.DeadlineExceeded
+	}
+	if req.Key() == b.unsent.Int16() {
+		b.unsent = kmsg.Produce
+		return nil, cluster.NotSent{Cause: errors.New("connection refused")}
 	}
 	resp := b.handle(req)
 	if !b.survives() {

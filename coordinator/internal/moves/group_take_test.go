@@ -146,6 +146,26 @@ func TestLateLeaveGroup(t *testing.T) {
 	}
 }
 
+func TestUnsentLeaveGroupDelaysNoGiveBack(t *testing.T) {
+	inWorld(t, "no connection", func(w *world) {
+		m := w.runningAtBroker(true)
+		w.failWith(func(req kmsg.Request) error {
+			if req.Key() != kmsg.LeaveGroup.Int16() {
+				return nil
+			}
+			w.failWith(nil)
+			return cluster.NotSent{Cause: errDown}
+		})
+		w.expect(take, "moved")
+		do[any](w.kcoord, group.Leave{LeaveGroupRequest: &kmsg.LeaveGroupRequest{Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id}}}})
+		began := time.Now()
+		w.expect(giveBack, "moved")
+		if took := time.Since(began); took > 10*time.Second {
+			w.t.Errorf("the give-back has waited %s", took)
+		}
+	})
+}
+
 func TestTakeChecksReplicas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
