@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,7 +22,7 @@ import (
 type layout struct {
 	quorum         *quorumNode                    // nil if kcoord runs alone
 	facts          atomic.Pointer[sidecars.Facts] // nil until the broker has answered
-	hasFacts       chan struct{}                  // closed when facts is no longer nil
+	firstLook      sync.Once                      // see awaitFacts
 	hasDataBrokers atomic.Bool
 }
 
@@ -76,9 +77,6 @@ func (s *server) followLayout(ctx context.Context, broker cluster.RequestorFunc)
 
 func (s *server) setLayout(f *sidecars.Facts, hasDataBrokers bool) {
 	before, hadDataBrokers := s.layout.facts.Swap(f), s.layout.hasDataBrokers.Swap(hasDataBrokers)
-	if before == nil {
-		close(s.layout.hasFacts)
-	}
 	if !hasDataBrokers {
 		return
 	}
@@ -160,12 +158,22 @@ func (s *server) checkOffsetsReplicas() error {
 	if !s.isSidecar() {
 		return nil
 	}
-	select {
-	case <-s.layout.hasFacts:
-		return s.layout.facts.Load().CheckGroups()
-	case <-time.After(layoutInterval + upstreamTimeout): // the broker may have just begun to respond
+	f := s.layout.awaitFacts()
+	if f == nil {
 		return errors.New("kcoord does not know the cluster's brokers yet: repeat the command")
 	}
+	return f.CheckGroups()
+}
+
+// awaitFacts returns the facts, or nil. The broker may have just begun to respond, so the first call waits briefly. Later
+// calls do not, because a take makes one for each group.
+func (l *layout) awaitFacts() *sidecars.Facts {
+	l.firstLook.Do(func() {
+		for began := time.Now(); l.facts.Load() == nil && time.Since(began) < layoutInterval+upstreamTimeout; {
+			time.Sleep(layoutInterval / 20)
+		}
+	})
+	return l.facts.Load()
 }
 
 var (

@@ -105,7 +105,6 @@ func Run(ctx context.Context, o Options) (err error) {
 		fatal: log.StorageFailed, idleMemory: cmp.Or(int64(c.IdleMemory), memory.Setup().Idle()),
 	}
 	splice.Limit(s.fileLimits.pipes)
-	s.layout.hasFacts = make(chan struct{})
 	s.brokerSettings, s.brokers.IsPending = brokersettings.New(s.log), !s.isEmbedded
 	s.current = c.Follow(s.brokers)
 	s.metrics.MustRegister(log, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
