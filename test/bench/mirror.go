@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -60,7 +61,8 @@ func (b *bench) limitMirror(s *server) {
 	if s.isKafka {
 		return
 	}
-	b.check(os.WriteFile(s.kcoord.Flags[1], []byte(mirrorRateKey+"=250\n"), 0o600))
+	file := s.kcoord.Flags[slices.Index(s.kcoord.Flags, "--properties")+1]
+	b.check(os.WriteFile(file, []byte(mirrorRateKey+"=250\n"), 0o600))
 	b.check(s.kcoord.Signal(syscall.SIGHUP))
 	rig.Await(b.t, "the reload of "+s.name, func() bool { return strings.Contains(s.kcoord.Log(), "SIGHUP: "+mirrorRateKey) })
 }

@@ -29,6 +29,7 @@ type Key struct {
 	Secret         bool // the value is never shown
 
 	isPattern bool
+	adapts    bool  // if the key is not set, kcoord chooses its value; so setting it to its default is a change
 	limit     limit // zero if no value is more generous than another
 	parse     func(*Config, string) error
 }

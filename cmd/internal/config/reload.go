@@ -5,8 +5,6 @@ import (
 	"slices"
 )
 
-const mirrorRateKey = "offsets.mirror.groups.per.second"
-
 // Change is a setting whose value has changed.
 type Change struct {
 	Key       string
@@ -50,8 +48,8 @@ func (c Config) Reload(next Config) (Config, []Change) {
 	for _, key := range keys {
 		k, _ := findKey(key)
 		was, is := c.setting(key), next.setting(key)
-		if k.canonical(was.Value) != k.canonical(is.Value) || k.Reloads && k.adapts() && c.IsDefault(key) != next.IsDefault(key) {
-			changes = append(changes, Change{key, k.shown(was.Value), k.shown(is.Value), is.Source, k.Reloads, k.adapts()})
+		if k.canonical(was.Value) != k.canonical(is.Value) || k.Reloads && k.adapts && c.IsDefault(key) != next.IsDefault(key) {
+			changes = append(changes, Change{key, k.shown(was.Value), k.shown(is.Value), is.Source, k.Reloads, k.adapts})
 		}
 		from := c.settings
 		if k.Reloads {
@@ -68,9 +66,6 @@ func (c Config) Reload(next Config) (Config, []Change) {
 	running.Ignored, running.Unsupported, running.Warnings = next.Ignored, next.Unsupported, next.Warnings
 	return running, changes
 }
-
-// adapts reports whether kcoord chooses the value of a key that is not set. Setting it to its default is then a change.
-func (k *Key) adapts() bool { return k.canFollow() || k.Name == mirrorRateKey }
 
 // setting returns the effective setting of a key.
 func (c Config) setting(key string) Setting { return effective(c.settings, key) }
