@@ -20,7 +20,7 @@ type operation func() error
 type load struct {
 	name   string
 	warmup time.Duration
-	// awaitsCompilers extends Kafka's warm-up until its JIT compilers are idle, and reports their work during the rounds.
+	// awaitsCompilers extends Kafka's warm-up until its JIT compilers are idle, and repeats the rounds if they start again.
 	awaitsCompilers bool
 	// countsBackground charges a server for all of its CPU time from the first round to the last, also between its turns.
 	// The result is a mean, because a median would leave out rare work such as a compaction.
@@ -45,6 +45,27 @@ func (b *bench) compare(results *table, servers []*server, l load) {
 		clients[i], verifiers[i] = l.prepare(s)
 		b.warmUp(s, clients[i], l)
 	}
+	for attempt := 1; ; attempt++ {
+		rounds := comparisonOf(servers)
+		compiling := b.takeRounds(rounds, servers, clients, l)
+		if compiling < warmShare || attempt == maxAttempts {
+			results.addAll(rounds)
+			break
+		}
+		b.t.Logf("Kafka's compilers took %.1f %% of its CPU time for %q, so these rounds count as warm-up", compiling, l.name)
+	}
+	if l.hasEqualRate {
+		b.compareAtEqualRate(results, servers, clients, l.name)
+	}
+	for i, verify := range verifiers {
+		if verify != nil {
+			b.checkServer(servers[i], verify())
+		}
+	}
+}
+
+// takeRounds measures the servers in turns. It returns the share of Kafka's JIT compilers in percent, if the load awaits them.
+func (b *bench) takeRounds(results *table, servers []*server, clients [][]operation, l load) (compilers float64) {
 	spent, operations := make([]time.Duration, len(servers)), make([]float64, len(servers))
 	if l.countsBackground {
 		for _, s := range servers {
@@ -87,19 +108,13 @@ func (b *bench) compare(results *table, servers []*server, l load) {
 		}
 	}
 	for i, share := range compiling {
-		results.add(l.name+", JIT compilers (% of CPU)", i, share())
+		compilers = share()
+		results.add(l.name+", JIT compilers (% of CPU)", i, compilers)
 	}
 	for i, count := range b.allocations(servers) {
 		results.add(l.name+", allocations", i, (count-allocated[i])/operations[i]/float64(max(l.batch, 1)))
 	}
-	if l.hasEqualRate {
-		b.compareAtEqualRate(results, servers, clients, l.name)
-	}
-	for i, verify := range verifiers {
-		if verify != nil {
-			b.checkServer(servers[i], verify())
-		}
-	}
+	return compilers
 }
 
 func (b *bench) compareAtEqualRate(results *table, servers []*server, clients [][]operation, name string) {

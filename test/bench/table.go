@@ -43,6 +43,17 @@ func (t *table) add(label string, column int, value float64) {
 	t.rows[i].values[column] = append(t.rows[i].values[column], value)
 }
 
+// addAll adds the values of a table with the same columns.
+func (t *table) addAll(other *table) {
+	for _, r := range other.rows {
+		for column, values := range r.values {
+			for _, value := range values {
+				t.add(r.label, column, value)
+			}
+		}
+	}
+}
+
 // median returns the value of a cell.
 func (t *table) median(label string, column int) float64 {
 	return quantile.Median(t.rows[slices.IndexFunc(t.rows, func(r row) bool { return r.label == label })].values[column])

@@ -15,6 +15,8 @@ const (
 	warmShare = 2
 	// maxWarmups limits the wait for the compilers, as a multiple of -warmup.
 	maxWarmups = 6
+	// maxAttempts limits how often a load's rounds are measured, if the compilers work during them.
+	maxAttempts = 4
 )
 
 // warmUp gives a server a load before it is measured.
