@@ -59,7 +59,7 @@ type API struct {
 
 // WatchesOnly reports whether the server is known to be a kcoord watch.
 func (a API) WatchesOnly(ctx context.Context) bool {
-	node, _ := a.DescribeNode(ctx, &adminpb.DescribeNodeRequest{})
+	node, _ := Call(ctx, a.DescribeNode, &adminpb.DescribeNodeRequest{})
 	return node.GetWatchesOnly()
 }
 
@@ -68,6 +68,13 @@ func (a *AdminFlags) CallAPI(ctx context.Context, f func(context.Context, API) e
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
 	return a.StreamAPI(ctx, f)
+}
+
+// Call makes one call within CallTimeout. It is for commands whose number of calls grows with the data.
+func Call[Req, Resp any](ctx context.Context, method func(context.Context, Req, ...grpc.CallOption) (Resp, error), req Req, options ...grpc.CallOption) (Resp, error) {
+	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
+	defer cancel()
+	return method(ctx, req, options...)
 }
 
 // StreamAPI is like CallAPI, but has no time limit.

@@ -15,16 +15,17 @@ import (
 )
 
 // ListGroups asks for all pages, and returns them as one response. It warns if the offsets of some groups are unknown.
+// Each page has its own CallTimeout, so ctx needs no deadline.
 func (a API) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest, options ...grpc.CallOption) (*adminpb.ListGroupsResponse, error) {
 	req = proto.CloneOf(req)
 	req.Paged = true
-	all, err := a.GroupsClient.ListGroups(ctx, req, options...)
+	all, err := Call(ctx, a.GroupsClient.ListGroups, req, options...)
 	if err != nil {
 		return nil, err
 	}
 	for all.NextPage != nil { // older releases send all groups at once
 		req.Page = all.GetNextPage()
-		page, err := a.GroupsClient.ListGroups(ctx, req, options...)
+		page, err := Call(ctx, a.GroupsClient.ListGroups, req, options...)
 		if err != nil {
 			return nil, err
 		}

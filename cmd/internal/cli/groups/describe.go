@@ -76,14 +76,12 @@ const brokerGroupsAtOnce = 200
 func (d *describeCommand) describe(ctx context.Context, api cli.API) (*adminpb.DescribeGroupsResponse, error) {
 	own, brokers := d.Groups, []string(nil)
 	if d.All {
-		listCtx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
-		defer cancel()
 		// The server looks for groups that ACLs hide only in a list with the lag.
-		listed, err := api.ListGroups(listCtx, &adminpb.ListGroupsRequest{Broker: true, Lag: true, RecentLag: true})
+		listed, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Broker: true, Lag: true, RecentLag: true})
 		if err != nil {
 			return nil, err
 		}
-		if err := checkWatchedList(listCtx, api, listed); err != nil {
+		if err := checkWatchedList(ctx, api, listed); err != nil {
 			return nil, err
 		}
 		if err := (cli.OwnerFlag{}).WarnOfBroker("groups", listed.GetBrokerUnknown()); err != nil {
@@ -93,9 +91,7 @@ func (d *describeCommand) describe(ctx context.Context, api cli.API) (*adminpb.D
 	}
 	all := &adminpb.DescribeGroupsResponse{}
 	for _, ids := range slices.AppendSeq([][]string{own}, slices.Chunk(brokers, brokerGroupsAtOnce)) {
-		callCtx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
-		resp, err := api.DescribeGroups(callCtx, &adminpb.DescribeGroupsRequest{Groups: ids, Offsets: true, Broker: true, Findings: true})
-		cancel()
+		resp, err := cli.Call(ctx, api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: ids, Offsets: true, Broker: true, Findings: true})
 		if err != nil {
 			return nil, err
 		}

@@ -27,7 +27,7 @@ type listCommand struct {
 
 // Run lists groups with their members and lag.
 func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
-	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+	return a.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{States: l.State, Types: l.Type, Pattern: l.Pattern, Lag: true, RecentLag: true, Broker: l.WantsBroker()})
 		if err != nil {
 			return err

@@ -20,7 +20,7 @@ func (r *resumeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		return err
 	}
 	var resp *adminpb.ListGroupsResponse
-	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+	err = a.StreamAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 		resp, err = api.ListGroups(ctx, &adminpb.ListGroupsRequest{Pattern: selector.ListPattern()})
 		return err
 	})

@@ -39,7 +39,7 @@ type Txns struct{ now bool }
 func (Txns) noun() string { return "transactional id" }
 
 func (Txns) list(ctx context.Context, api cli.API, pattern string) (names []string, brokerUnknown string, err error) {
-	resp, err := api.ListTransactions(ctx, &adminpb.ListTransactionsRequest{Pattern: pattern, Broker: true})
+	resp, err := cli.Call(ctx, api.ListTransactions, &adminpb.ListTransactionsRequest{Pattern: pattern, Broker: true})
 	for _, x := range slices.Concat(resp.GetTransactions(), resp.GetBrokerTransactions()) {
 		names = append(names, x.GetTransactionalId())
 	}

@@ -151,9 +151,7 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 	if err != nil {
 		return nil, err
 	}
-	listCtx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
-	defer cancel()
-	names, brokerUnknown, err := m.kind.list(listCtx, api, selector.ListPattern())
+	names, brokerUnknown, err := m.kind.list(ctx, api, selector.ListPattern())
 	switch {
 	case err != nil:
 		return nil, err

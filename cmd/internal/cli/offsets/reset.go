@@ -180,9 +180,7 @@ func namePartitions(plan *adminpb.OffsetsPlan, topic string, partitions []int32)
 // groupsWithOffsets returns the groups that have offsets in partitions that may exist. Those of the broker count only for
 // kcoord watch, because scripts rely on kcoord serve to leave them alone.
 func groupsWithOffsets(ctx context.Context, api cli.API) (groups []string, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
-	defer cancel()
-	node, err := api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{})
+	node, err := cli.Call(ctx, api.DescribeNode, &adminpb.DescribeNodeRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -196,7 +194,7 @@ func groupsWithOffsets(ctx context.Context, api cli.API) (groups []string, _ err
 	for _, g := range slices.Concat(resp.GetGroups(), resp.GetBrokerGroups()) {
 		hasOffsets := g.Lag != nil
 		if !hasOffsets { // its partitions may be offline
-			listed, err := api.ListOffsets(ctx, &adminpb.ListOffsetsRequest{Group: g.GetGroup(), Broker: node.GetWatchesOnly()})
+			listed, err := cli.Call(ctx, api.ListOffsets, &adminpb.ListOffsetsRequest{Group: g.GetGroup(), Broker: node.GetWatchesOnly()})
 			if err != nil && status.Code(err) != codes.NotFound {
 				return nil, err
 			}
