@@ -136,7 +136,5 @@ func (n *Node) Partitions() int32 { return int32(len(n.groups)) }
 // Configure changes the settings of groups from the next request on.
 func (n *Node) Configure(c group.Config) {
 	n.groupConfig.Store(&c)
-	for i, s := range n.groups {
-		s.Adjust(func(m shards.GroupMachine) { n.configureGroups(i, m) })
-	}
+	n.groups.AdjustAll(n.configureGroups)
 }

@@ -242,13 +242,11 @@ func (n *Node) LimitTxns(maxTimeout, expiration time.Duration) {
 	c := n.o.Txn
 	c.MaxTimeout, c.Expiration = maxTimeout, expiration
 	n.txnConfig.Store(&c)
-	for _, s := range n.txns {
-		s.Adjust(func(m shards.TxnMachine) {
-			if open, is := m.(*txn.Machine); is {
-				open.SetLimits(maxTimeout, expiration)
-			}
-		})
-	}
+	n.txns.AdjustAll(func(_ int, m shards.TxnMachine) {
+		if open, is := m.(*txn.Machine); is {
+			open.SetLimits(maxTimeout, expiration)
+		}
+	})
 }
 
 // fire waits while the disk is blocked, because most timers write: see package room. Afterwards, clients get time to

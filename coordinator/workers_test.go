@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/storage/memlog"
 )
@@ -50,5 +51,25 @@ func TestSlowLoadDelaysOnlyItsGroup(t *testing.T) {
 			t.Errorf("its offset is %d after %v", got, time.Since(began))
 		}
 		<-done
+	})
+}
+
+// TestSettingsPassABusyShard: if Configure went from shard to shard, it would follow the start through all of them.
+func TestSettingsPassABusyShard(t *testing.T) {
+	b := memlog.New(Index)
+	n := openTxns(t, b, &fakeCluster{given: map[txn.ProducerID]bool{}})
+	defer func() { n.Close(); b.Close() }()
+	reachedLast := make(chan struct{})
+	n.groups.AdjustAll(func(partition int, _ shards.GroupMachine) {
+		switch partition {
+		case 0:
+			select {
+			case <-reachedLast:
+			case <-time.After(time.Minute):
+				t.Error("the last shard waits for the first")
+			}
+		case len(n.groups) - 1:
+			close(reachedLast)
+		}
 	})
 }

@@ -4,6 +4,7 @@ package shards
 import (
 	"cmp"
 	"context"
+	"sync"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
@@ -62,6 +63,16 @@ func (s Set[Req, Rec, Resp, Eff]) DoAll(req Req, reply func([]Resp, error)) {
 // AskAll is like DoAll, but waits.
 func (s Set[Req, Rec, Resp, Eff]) AskAll(req Req) ([]Resp, error) {
 	return wait.Reply(context.Background(), func(reply func([]Resp, error)) { s.DoAll(req, reply) })
+}
+
+// AdjustAll calls Adjust of all shards at once. One after the other, each call would wait for the shard that is being opened,
+// and so for the whole start.
+func (s Set[Req, Rec, Resp, Eff]) AdjustAll(change func(partition int, m machine.Machine[Req, Rec, Resp, Eff])) {
+	var adjusting sync.WaitGroup
+	for i, one := range s {
+		adjusting.Go(func() { one.Adjust(func(m machine.Machine[Req, Rec, Resp, Eff]) { change(i, m) }) })
+	}
+	adjusting.Wait()
 }
 
 // PrivateKeys calls that method of all shards. It returns only the first error, because they usually fail for one reason.
