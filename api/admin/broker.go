@@ -48,6 +48,7 @@ func NewBroker(options ...kgo.Opt) (*Broker, error) {
 	client, err := kgo.NewClient(append([]kgo.Opt{
 		kgo.ClientID("kcoord-admin"), kgo.RequestRetries(2), kgo.RetryTimeout(brokerTimeout),
 		kgo.MetadataMinAge(100 * time.Millisecond), // operators ask for topics that they have just created
+		kgo.AlwaysRetryEOF(),                       // a sidecar without its broker closes new connections, and another broker can answer
 	}, options...)...)
 	if err != nil {
 		return nil, fmt.Errorf("admin: a client for the broker: %w", err)
@@ -224,6 +225,9 @@ func brokerError(err error) error {
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return errors.New("the broker does not answer")
+	}
+	if _, is := errors.AsType[*kgo.ErrFirstReadEOF](err); is { // its text blames TLS
+		return errors.New("the broker closes new connections: check that it runs, and then run kcoord check")
 	}
 	if some, is := errors.AsType[*kadm.ShardErrors](err); is && !some.AllFailed && len(some.Errs) > 0 {
 		return fmt.Errorf("the request failed for some partitions: %w", some.Errs[0].Err)

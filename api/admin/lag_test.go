@@ -180,6 +180,33 @@ func TestSurveyGroups(t *testing.T) {
 	}
 }
 
+// TestRangesWhileOneBrokerHangsUp: the sidecar of a dead broker accepts connections, and closes them.
+func TestRangesWhileOneBrokerHangsUp(t *testing.T) {
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(1, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	if err := cluster.MoveTopicPartition("orders", 0, 0); err != nil {
+		t.Fatal(err)
+	}
+	cluster.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		return nil, errors.New("closes the connection"), cluster.CurrentNode() == 1
+	})
+	for _, seeds := range [][]string{cluster.ListenAddrs(), {cluster.ListenAddrs()[1], cluster.ListenAddrs()[0]}} {
+		b, err := NewBroker(kgo.SeedBrokers(seeds...))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer b.Close()
+		b.timeout = time.Minute
+		if ranges, err := b.logRanges(t.Context(), []string{"orders"}); err != nil || len(ranges["orders"]) != 1 {
+			t.Errorf("%v, %v", ranges, err)
+		}
+	}
+}
+
 // TestAgesWhileOneBrokerFails checks that the other broker's partition keeps its lag in seconds.
 func TestAgesWhileOneBrokerFails(t *testing.T) {
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(2, "orders"))

@@ -23,7 +23,7 @@ import (
 // futureAfter is how far a caller's clock may be ahead.
 const futureAfter = 5 * time.Second
 
-const offlineNote = "the partition is offline, so its log is unknown"
+const offlineNote = "the log is unknown: the partition is offline, or its broker does not answer"
 
 // offsetsPlanner has the facts that a plan needs.
 type offsetsPlanner struct {
