@@ -115,6 +115,10 @@ func TestCoordinatorBrokers(t *testing.T) {
 			"FAIL __transaction_state does not exist.* from 3 to 2", "--replica-assignment 3:4,4:3 --config cleanup.policy=compact --config compression.type=uncompressed " +
 				"--config unclean.leader.election.enable=false --config segment.bytes=2000 --config min.insync.replicas=1\n", q("cordoned.log.dirs=*"),
 		}, "lift the cordon"},
+		"no topics, and one replica in the settings": {func(f *fakeCluster) {
+			f.place()
+			f.set("offsets.topic.replication.factor", "1", 3, 4)
+		}, []string{"--topic __consumer_offsets --replica-assignment 3:4,4:3,3:4 "}, ""},
 		"an empty cluster": {func(f *fakeCluster) {
 			clear(f.topics)
 			f.set(cordonKey, "", 3, 4)

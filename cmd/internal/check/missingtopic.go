@@ -26,18 +26,22 @@ func (c *checker) missingTopic(s *survey, topic string, isReady bool) Finding {
 		return f
 	}
 	configs = append(configs, "segment.bytes="+settings[prefix+"segment.bytes"])
-	if factor > len(targets) {
-		f.Text += shrinks(factor, len(targets))
+	newFactor := min(factor, len(targets))
+	if factor == 1 { // otherwise the next check would ask for more replicas
+		newFactor = min(usualReplicas, len(targets))
 	}
-	if factor > len(targets) && minISR > maxMinISR(len(targets)) {
-		f.Text += lowersMinISR(minISR, len(targets))
-		configs = append(configs, minISRSetting(len(targets)))
+	if newFactor < factor {
+		f.Text += shrinks(factor, newFactor)
+	}
+	if newFactor != factor && minISR > maxMinISR(newFactor) {
+		f.Text += lowersMinISR(minISR, newFactor)
+		configs = append(configs, minISRSetting(newFactor))
 	} else if topic == sidecars.TransactionsTopic {
 		configs = append(configs, fmt.Sprint(minISRKey, "=", minISR))
 	}
 	var assignment, flags []string
 	for p := range partitions {
-		assignment = append(assignment, strings.Join(numbers(spread(targets, p, factor)), ":"))
+		assignment = append(assignment, strings.Join(numbers(spread(targets, p, newFactor)), ":"))
 	}
 	for _, setting := range configs {
 		flags = append(flags, "--config", setting)
