@@ -12,7 +12,7 @@ type Change struct {
 	Source    string // where the new value was set; "" if it is the default
 	Effective bool   // false if the change needs a restart
 
-	adapts bool // see Key.adapts
+	adapted, adapts bool // before and after the change: see Key.adapts
 }
 
 // String describes the change for the log.
@@ -22,11 +22,11 @@ func (c Change) String() string {
 		source = "by default"
 	}
 	s := fmt.Sprintf("%s = %q %s, was %q", c.Key, c.New, source, c.Old)
-	if c.New == c.Old && c.adapts {
+	switch {
+	case c.adapts:
+		s = fmt.Sprintf("%s is no longer set, was %q", c.Key, c.Old)
+	case c.adapted:
 		s = fmt.Sprintf("%s = %q %s, was not set", c.Key, c.New, source)
-		if c.Source == "" {
-			s = fmt.Sprintf("%s is no longer set, was %q", c.Key, c.Old)
-		}
 	}
 	if !c.Effective {
 		s += ": takes effect after a restart"
@@ -48,8 +48,9 @@ func (c Config) Reload(next Config) (Config, []Change) {
 	for _, key := range keys {
 		k, _ := findKey(key)
 		was, is := c.setting(key), next.setting(key)
-		if k.canonical(was.Value) != k.canonical(is.Value) || k.Reloads && k.adapts && c.IsDefault(key) != next.IsDefault(key) {
-			changes = append(changes, Change{key, k.shown(was.Value), k.shown(is.Value), is.Source, k.Reloads, k.adapts})
+		adapted, adapts := k.adapts && c.IsDefault(key), k.adapts && next.IsDefault(key)
+		if k.canonical(was.Value) != k.canonical(is.Value) || k.Reloads && adapted != adapts {
+			changes = append(changes, Change{key, k.shown(was.Value), k.shown(is.Value), is.Source, k.Reloads, adapted, adapts})
 		}
 		from := c.settings
 		if k.Reloads {

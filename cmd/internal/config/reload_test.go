@@ -23,7 +23,7 @@ func TestReload(t *testing.T) {
 	}
 	want := []string{
 		`group.max.size = "2" in FILE line 1, was "1"`,
-		`offsets.retention.minutes = "3" in FILE line 4, was "10080"`,
+		`offsets.retention.minutes = "3" in FILE line 4, was not set`,
 		`offsets.topic.num.partitions = "8" in FILE line 2, was "7": takes effect after a restart`,
 	}
 	if fmt.Sprint(got) != fmt.Sprint(want) {
@@ -61,6 +61,15 @@ func TestExplain(t *testing.T) {
 		if k := byName[name]; k == nil || k.Unsupported {
 			t.Errorf("%s is unknown or unsupported, so it cannot be reloaded", name)
 		}
+	}
+}
+
+func TestReloadNamesNoValueThatWasNotInEffect(t *testing.T) {
+	file := write(t, t.TempDir(), "a.properties", "offsets.mirror.groups.per.second=10\n")
+	current, changes := load(t, Sources{}).Reload(load(t, Sources{Properties: file}))
+	_, back := current.Reload(load(t, Sources{}))
+	if got := fmt.Sprint(changes, back); !strings.Contains(got, "line 1, was not set") || !strings.Contains(got, `second is no longer set, was "10"`) {
+		t.Errorf("got %s", got)
 	}
 }
 
