@@ -153,7 +153,7 @@ func (w *Watcher) askAll(ctx context.Context, s cluster.Sender) (refusal, err er
 			delete(w.listed, node)
 		}
 	}
-	w.known = config.Brokers{Values: all, IsPending: w.known.IsPending && !isComplete}
+	w.known = config.Brokers{Values: all, IsPending: w.known.IsPending && !isComplete, IsRefused: refusal != nil}
 	return refusal, err
 }
 

@@ -91,6 +91,9 @@ func runSteps(t *testing.T, steps ...step) *fakeCluster {
 			if got := strings.ReplaceAll(fmt.Sprint(latest.IsPending, latest.Values), "map", ""); got != s.want {
 				t.Errorf("%+v: got %s", s, got)
 			}
+			if denies := strings.Contains(s.brokers, "denies"); s.brokers != "" && latest.IsRefused != denies {
+				t.Errorf("%+v: refused: %t", s, latest.IsRefused)
+			}
 		}
 	})
 	return c

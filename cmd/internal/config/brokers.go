@@ -87,6 +87,7 @@ func numberOrZero(value string) int64 {
 type Brokers struct {
 	Values    map[int32]map[string]string // by node id and key
 	IsPending bool                        // not all brokers have answered since the start
+	IsRefused bool                        // a broker does not show its settings to kcoord's account
 }
 
 // SharedKeys returns the keys that mean the same to kcoord and to a broker.

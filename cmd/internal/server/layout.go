@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/wait"
@@ -66,7 +67,8 @@ func (s *server) followLayout(ctx context.Context, broker cluster.RequestorFunc)
 			}
 		}
 		if placement.Live != nil {
-			f := sidecars.Facts{Placement: placement, Sidecars: s.sidecarAddresses(brokerOf), Settings: s.brokerValues()}
+			brokers := s.currentBrokers()
+			f := sidecars.Facts{Placement: placement, Sidecars: s.sidecarAddresses(brokerOf), Settings: brokers.Values, HidesSettings: brokers.IsRefused}
 			s.setLayout(&f, detector.HasDataBrokers(time.Now(), f))
 		}
 		if wait.Sleep(ctx, layoutInterval) != nil {
@@ -77,6 +79,9 @@ func (s *server) followLayout(ctx context.Context, broker cluster.RequestorFunc)
 
 func (s *server) setLayout(f *sidecars.Facts, hasDataBrokers bool) {
 	before, hadDataBrokers := s.layout.facts.Swap(f), s.layout.hasDataBrokers.Swap(hasDataBrokers)
+	if before != nil && slices.ContainsFunc(f.Live, func(broker int32) bool { return !slices.Contains(before.Live, broker) }) {
+		s.brokerSettings.Wake() // a broker that has restarted may advertise other addresses
+	}
 	if !hasDataBrokers {
 		return
 	}
@@ -114,15 +119,16 @@ func (s *server) sidecarAddresses(brokerOf map[int32]int32) map[int32][]string {
 			for _, at := range i.Listeners {
 				all[broker] = append(all[broker], net.JoinHostPort(at.Host, strconv.Itoa(at.Port)))
 			}
+			slices.Sort(all[broker])
 		}
 	}
 	return all
 }
 
-func (s *server) brokerValues() map[int32]map[string]string {
+func (s *server) currentBrokers() config.Brokers {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.brokers.Values
+	return s.brokers
 }
 
 // HasDataBrokers implements relay.Layout. A follower has the leader's view, so that all nodes name the same coordinators. A

@@ -16,6 +16,8 @@ type Facts struct {
 	Sidecars map[int32][]string
 	// Settings has the Keys of the brokers that have answered, by id.
 	Settings map[int32]map[string]string
+	// HidesSettings is true if kcoord's account may not read them.
+	HidesSettings bool
 }
 
 // HasSidecar reports whether a broker sends its clients to a sidecar. If the broker's settings are unknown, it is enough that
@@ -59,12 +61,18 @@ func (f Facts) ReplicasWithoutSidecar(hasDataBrokers bool) (without []int32, isC
 func (f Facts) CheckGroups() error {
 	brokers := distinct(slices.Concat(f.Live, f.Replicas[OffsetsTopic]))
 	switch {
-	case len(brokers) == 1, len(slices.DeleteFunc(brokers, f.HasSidecar)) == 0:
+	case len(brokers) == 1, len(slices.DeleteFunc(brokers, f.reachesSidecar)) == 0:
 		return nil
 	case f.IsStale:
 		return fmt.Errorf("the replicas of %s are unknown: %w", OffsetsTopic, f.Err)
 	}
 	return f.checkReplicas(OffsetsTopic)
+}
+
+// reachesSidecar is like HasSidecar, but is false for a broker that has been down since kcoord started. A live broker needs no
+// such care: if it advertised itself, it would have answered.
+func (f Facts) reachesSidecar(broker int32) bool {
+	return f.HasSidecar(broker) && (f.Settings[broker] != nil || f.HidesSettings || slices.Contains(f.Live, broker))
 }
 
 // checkReplicas fails unless all replicas of an internal topic are known to have a sidecar.
@@ -74,7 +82,9 @@ func (f Facts) checkReplicas(topic string) error {
 	}
 	for _, broker := range f.Replicas[topic] {
 		switch addresses, exists := f.Sidecars[broker]; {
+		case f.reachesSidecar(broker):
 		case f.HasSidecar(broker):
+			return fmt.Errorf("broker %d has a replica of %s and is down, so kcoord cannot tell whether it advertises its sidecar: start it", broker, topic)
 		case exists:
 			return fmt.Errorf("broker %d has a replica of %s, but does not advertise its sidecar (%s): run kcoord check, or wait a moment if the broker has just restarted",
 				broker, topic, strings.Join(addresses, ", "))
