@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/user"
+	"regexp"
 	"strings"
 	"time"
 
@@ -114,6 +115,9 @@ func userName() string {
 	return fmt.Sprintf("uid %d", os.Getuid())
 }
 
+// silentServer matches gRPC's errors after its time to set up a connection has passed.
+var silentServer = regexp.MustCompile(`^connection error: .*(server preface|handshake failed): .*(use of closed network connection|deadline exceeded|i/o timeout)`)
+
 // ConvertError converts a gRPC error to an error with a message for users and the right exit code. Other errors are
 // returned unchanged.
 func (a *AdminFlags) ConvertError(err error) error {
@@ -124,6 +128,9 @@ func (a *AdminFlags) ConvertError(err error) error {
 	message := errors.New(s.Message())
 	switch s.Code() {
 	case codes.Unavailable: // in the cases below, the message comes from gRPC; otherwise it comes from kcoord
+		if silentServer.MatchString(s.Message()) {
+			return fmt.Errorf("%s accepts connections but does not respond: check that kcoord listens there, and that it is not frozen or overloaded", a.Admin)
+		}
 		if err := a.handshakeError(s.Message()); err != nil {
 			return err
 		}
