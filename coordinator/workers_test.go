@@ -54,8 +54,7 @@ func TestSlowLoadDelaysOnlyItsGroup(t *testing.T) {
 	})
 }
 
-// TestSettingsPassABusyShard: if Configure went from shard to shard, it would follow the start through all of them.
-func TestSettingsPassABusyShard(t *testing.T) {
+func TestAdjustAllPassesABusyShard(t *testing.T) {
 	b := memlog.New(Index)
 	n := openTxns(t, b, &fakeCluster{given: map[txn.ProducerID]bool{}})
 	defer func() { n.Close(); b.Close() }()

@@ -69,10 +69,20 @@ func (f Facts) CheckGroups() error {
 	return f.checkReplicas(OffsetsTopic)
 }
 
-// reachesSidecar is like HasSidecar, but is false for a broker that has been down since kcoord started. A live broker needs no
-// such care: if it advertised itself, it would have answered.
+// reachesSidecar is like HasSidecar, but needs evidence, unless the settings are hidden. The settings of a broker that has just
+// restarted may be outdated, so they must fit its current address.
 func (f Facts) reachesSidecar(broker int32) bool {
-	return f.HasSidecar(broker) && (f.Settings[broker] != nil || f.HidesSettings || slices.Contains(f.Live, broker))
+	advertised := slices.Collect(maps.Values(ListenersOf(f.Settings[broker]).Advertised))
+	current, isLive := f.Addresses[broker]
+	switch {
+	case !f.HasSidecar(broker):
+		return false
+	case isLive && slices.Contains(f.Sidecars[broker], current):
+		return true
+	case len(advertised) == 0:
+		return f.HidesSettings || f.Settings[broker] != nil
+	}
+	return !isLive || slices.ContainsFunc(advertised, func(a string) bool { return leadsTo(a, current) })
 }
 
 // checkReplicas fails unless all replicas of an internal topic are known to have a sidecar.
@@ -83,7 +93,7 @@ func (f Facts) checkReplicas(topic string) error {
 	for _, broker := range f.Replicas[topic] {
 		switch addresses, exists := f.Sidecars[broker]; {
 		case f.reachesSidecar(broker):
-		case f.HasSidecar(broker):
+		case f.HasSidecar(broker) && !slices.Contains(f.Live, broker):
 			return fmt.Errorf("broker %d has a replica of %s and is down, so kcoord cannot tell whether it advertises its sidecar: start it", broker, topic)
 		case exists:
 			return fmt.Errorf("broker %d has a replica of %s, but does not advertise its sidecar (%s): run kcoord check, or wait a moment if the broker has just restarted",

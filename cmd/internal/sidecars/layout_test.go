@@ -15,6 +15,7 @@ func split() Facts {
 		Placement: Placement{Live: []int32{1, 2, 3, 4}, Replicas: map[string][]int32{OffsetsTopic: {3, 4}, TransactionsTopic: {3, 4}}},
 		Sidecars:  map[int32][]string{}, Settings: map[int32]map[string]string{},
 	}
+	f.Addresses = map[int32]string{1: "k1:9092", 2: "k2:9092", 3: "k3:9192", 4: "k4:9192"}
 	for _, id := range []int32{3, 4} {
 		clients, brokers := fmt.Sprintf("k%d:9192", id), fmt.Sprintf("k%d:9191", id)
 		f.Sidecars[id] = []string{clients, brokers}
@@ -57,18 +58,25 @@ func TestFacts(t *testing.T) {
 
 func TestCheckGroups(t *testing.T) {
 	everywhere := func(f *Facts) { f.Live = []int32{3, 4} }
+	down := func(f *Facts) { f.Live = []int32{3}; delete(f.Addresses, 4) }
 	unadvertised := map[string]string{advertisedKey: "CLIENT://k4:9092"}
 	for name, c := range map[string]struct {
 		change func(*Facts)
 		want   string
 	}{
-		"coordinator brokers":       {func(*Facts) {}, "<nil>"},
-		"a replica on each broker":  {func(f *Facts) { f.Replicas[OffsetsTopic] = f.Live }, "broker 1 has a replica of __consumer_offsets, but no sidecar"},
-		"a replica that is down":    {func(f *Facts) { everywhere(f); f.Replicas[OffsetsTopic] = []int32{3, 9} }, "and is down"},
-		"an unadvertised sidecar":   {func(f *Facts) { everywhere(f); f.Settings[4] = unadvertised }, "does not advertise its sidecar (k4:9192, k4:9191)"},
-		"an unseen replica":         {func(f *Facts) { f.Live = []int32{3}; delete(f.Settings, 4) }, "cannot tell whether it advertises"},
-		"a replica that was seen":   {func(f *Facts) { f.Live = []int32{3} }, "<nil>"},
-		"hidden settings":           {func(f *Facts) { f.Live, f.Settings, f.HidesSettings = []int32{3}, nil, true }, "<nil>"},
+		"coordinator brokers":        {func(*Facts) {}, "<nil>"},
+		"a replica on each broker":   {func(f *Facts) { f.Replicas[OffsetsTopic] = f.Live }, "broker 1 has a replica of __consumer_offsets, but no sidecar"},
+		"a replica that is down":     {func(f *Facts) { everywhere(f); f.Replicas[OffsetsTopic] = []int32{3, 9} }, "and is down"},
+		"an unadvertised sidecar":    {func(f *Facts) { everywhere(f); f.Settings[4] = unadvertised }, "does not advertise its sidecar (k4:9192, k4:9191)"},
+		"down, and never seen":       {func(f *Facts) { down(f); delete(f.Settings, 4) }, "cannot tell whether it advertises"},
+		"down, and seen before":      {down, "<nil>"},
+		"down, with hidden settings": {func(f *Facts) { down(f); f.Settings, f.HidesSettings = nil, true }, "<nil>"},
+		"back with its sidecar":      {func(f *Facts) { delete(f.Settings, 4) }, "<nil>"},
+		"back with its own address":  {func(f *Facts) { delete(f.Settings, 4); f.Addresses[4] = "k4:9092" }, "does not advertise"},
+		"outdated settings":          {func(f *Facts) { f.Addresses[4] = "k4:9092" }, "does not advertise"},
+		"an address without a host": {func(f *Facts) {
+			f.Settings[4][advertisedKey], f.Addresses[4] = "CLIENT://:9192,INTERNAL://:9191", "k4.example.com:9192"
+		}, "<nil>"},
 		"the other topic is hidden": {func(f *Facts) { f.Err = errors.New("denied"); delete(f.Replicas, TransactionsTopic) }, "<nil>"},
 		"the topic is hidden":       {func(f *Facts) { f.Replicas = nil }, "are unknown"},
 		"a failed read":             {func(f *Facts) { f.Err, f.IsStale = errors.New("timeout"), true }, "are unknown: timeout"},

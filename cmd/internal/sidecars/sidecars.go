@@ -10,7 +10,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,6 +28,8 @@ const (
 // Placement has the brokers of a cluster, and the replicas of the two topics. All ids are sorted.
 type Placement struct {
 	Live []int32
+	// Addresses has what each live broker advertises on the listener that was asked.
+	Addresses map[int32]string
 	// Replicas has the brokers with any replica, also those that are down. It lacks a topic that does not exist.
 	Replicas map[string][]int32
 	// Err tells why Replicas is incomplete, or is nil.
@@ -45,9 +49,9 @@ func ReadPlacement(ctx context.Context, broker kmsg.Requestor) (Placement, error
 	if len(resp.Brokers) == 0 || len(resp.Topics) != len(req.Topics) {
 		return Placement{}, errors.New("the broker's metadata is incomplete")
 	}
-	p := Placement{Replicas: map[string][]int32{}}
+	p := Placement{Addresses: map[int32]string{}, Replicas: map[string][]int32{}}
 	for _, b := range resp.Brokers {
-		p.Live = append(p.Live, b.NodeID)
+		p.Live, p.Addresses[b.NodeID] = append(p.Live, b.NodeID), net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	}
 	slices.Sort(p.Live)
 	for _, t := range resp.Topics {
