@@ -58,7 +58,8 @@ func TestSettingsAreReadWhenABrokerReturns(t *testing.T) {
 			reads int32
 		}{{[]int32{1, 2}, 1}, {[]int32{1, 2}, 1}, {[]int32{1}, 1}, {[]int32{1, 2}, 2}} {
 			s.setLayout(&sidecars.Facts{Placement: sidecars.Placement{Live: step.live}}, false)
-			if synctest.Wait(); reads.Load() != step.reads {
+			synctest.Wait()
+			if reads.Load() != step.reads {
 				t.Errorf("with the brokers %v, the settings were read %d times, want %d", step.live, reads.Load(), step.reads)
 			}
 		}
