@@ -199,7 +199,7 @@ func (p *population) expire() {
 	s.kcoord.AwaitReady()
 	left, err := s.kcoord.Admin(p.command, "list", "--owner=kcoord") // the broker may still have the mirror's copies
 	p.checkServer(s, err)
-	if count := strings.Count(left, p.clients.prefix()); count > 0 {
+	if count := strings.Count("\n"+left, "\n"+p.clients.prefix()); count > 0 { // a warning may name one of the broker's copies
 		p.t.Fatalf("%d expired %s are still listed", count, p.plural)
 	}
 	s.kill()
