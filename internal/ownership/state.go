@@ -3,6 +3,7 @@ package ownership
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,6 +18,9 @@ const (
 	// A hidden name also counts as new for this time, because its client may have to get from the broker that has
 	// answered to the leader of the quorum.
 	idleAfter = 15 * time.Second
+	// handledWithin is the time that a handler may take between its question and its request. A hidden name stays new
+	// that much longer for the request, because only the question can be passed on to the client's connection.
+	handledWithin = 5 * time.Second
 
 	// maxAskerBytes limits the memory for the askers of a name. It is enough for groups of 10,000 members.
 	maxAskerBytes = 2 << 20
@@ -157,6 +161,9 @@ func (s *State) Admit(now time.Time, has bool) error {
 	if a.Owner == Broker {
 		s.remember(now, a)
 		return ErrAtBroker
+	}
+	if o := s.outside; errors.Is(err, ErrUnknown) && o != nil && o.Owner == Kcoord && o.IsHidden && now.Sub(o.at).Abs() < idleAfter+handledWithin {
+		return nil
 	}
 	return err
 }

@@ -63,6 +63,8 @@ func TestAdmit(t *testing.T) {
 		"new":                 {newName(foundNew).after(newFor - 1), nil},
 		"no longer new":       {newName(foundNew).after(newFor), ErrUnknown},
 		"hidden":              {newName(foundHidden).after(idleAfter - 1), nil},
+		"hidden, just asked":  {newName(foundHidden).after(idleAfter + handledWithin - 1), nil},
+		"hidden for too long": {newName(foundHidden).after(idleAfter + handledWithin), ErrUnknown},
 		"no owner found":      {newName(Learn{}), ErrUnknown},
 		"taken, then deleted": {newName(foundAtBroker, Log{Move: Move{Phase: Done, Serves: Kcoord}}), ErrUnknown},
 	} {
@@ -70,6 +72,13 @@ func TestAdmit(t *testing.T) {
 		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", name, err, tc.want)
 		}
+	}
+}
+
+func TestHiddenNameIsAskedAgainBeforeItsRequestsFail(t *testing.T) {
+	n := newName(foundHidden).after(idleAfter)
+	if err := n.AdmitQuestion(n.now, n.has, Question{}); !errors.Is(err, ErrUnknown) {
+		t.Errorf("got %v, want %v", err, ErrUnknown)
 	}
 }
 
