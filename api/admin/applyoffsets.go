@@ -30,6 +30,7 @@ func (o *offsets) ApplyOffsets(ctx context.Context, plan *adminpb.OffsetsPlan) (
 		message = "imported a group of the broker"
 	}
 	audit.Offsets(o.log, auditCaller(ctx), s.Group, s.Changes, message)
+	o.noteRenewal(s.SetOffsets)
 	resp := &adminpb.ApplyOffsetsResponse{}
 	if s.atBroker != nil {
 		return resp, nil

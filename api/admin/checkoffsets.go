@@ -2,19 +2,12 @@ package admin
 
 import (
 	"context"
-	"fmt"
-	"slices"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/history/restore"
-	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 )
 
 // CheckOffsets runs ApplyOffsets without its changes.
@@ -48,47 +41,12 @@ func (o *offsets) CheckOffsets(ctx context.Context, req *adminpb.CheckOffsetsReq
 		return nil, err
 	}
 	if observed.DescribeGroupsResponseGroup != nil && len(observed.Members) == 0 {
-		resp.Warnings = append(resp.Warnings, warnOfOutsider(ctx, o.node(), plan.GetGroup(), observed.LastCommit)...)
+		resp.Warnings = append(resp.Warnings, o.warnOfOutsider(ctx, plan.GetGroup(), observed.LastCommit)...)
 	}
 	if req.GetNotes() {
 		resp.Notes = o.notesOn(ctx, plan.GetChanges())
 	}
 	return resp, nil
-}
-
-// warnOfOutsider warns if a consumer that uses assign() seems to run. Such a consumer is no member, so only its commits show
-// it. The node may be nil.
-func warnOfOutsider(ctx context.Context, n *coordinator.Node, id string, committed time.Time) []string {
-	if n == nil || !n.HasHistory() {
-		return nil
-	}
-	if found, isWatched := n.Watcher().Find(id); isWatched && !n.HasGroup(id) {
-		committed = found.Committed
-	}
-	age := max(time.Since(committed), 0)
-	if age >= diagnosis.Late || syncWatcher(ctx, n, id, syncTimeout) != nil {
-		return nil
-	}
-	events, err := readHistory(ctx, n, id, history.Query{Kinds: append([]history.Kind{history.Rebalanced}, restore.Evidence...), WithCurrent: true})
-	if err != nil || len(events) == 0 || !isOutsiders(committed, events[:len(events)-1], events[len(events)-1]) {
-		return nil
-	}
-	return []string{fmt.Sprintf("a consumer outside group %q seems to have committed %s ago: stop it if it still runs, or it will overwrite the plan's offsets",
-		id, age.Round(time.Second))}
-}
-
-// isOutsiders reports whether a consumer outside the group has made the latest commit.
-func isOutsiders(committed time.Time, events []history.Event, current history.Event) bool {
-	committed = committed.Truncate(time.Millisecond) // as in the history
-	isSince := func(e history.Event) bool {
-		// The changes have the broker's own time, which may be ahead of the event's.
-		return !e.At.Before(committed) || slices.ContainsFunc(e.Changes, func(c history.Change) bool { return !c.After.Committed.Before(committed) })
-	}
-	isFirst := len(events) == 1 && isSince(events[0])
-	judged := restore.Judge(events, current, func([]string) map[restore.Partition]history.Position { return nil })
-	return !isFirst && !slices.ContainsFunc(judged, func(e history.Event) bool {
-		return isSince(e) && !slices.Contains([]history.Kind{history.Committed, history.Rewind, history.Jump}, e.Kind)
-	})
 }
 
 // detailOf returns the detail of an error's status, if it has this type.

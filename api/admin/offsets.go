@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,6 +26,7 @@ type offsets struct {
 	broker      *Broker
 	log         zerolog.Logger
 	watchesOnly bool
+	renewals    sync.Map // by group: a time.Time, see noteRenewal
 }
 
 type topicPartition struct {

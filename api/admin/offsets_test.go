@@ -391,6 +391,13 @@ func TestCheckWarnsOfConsumerWithoutMembership(t *testing.T) {
 	if got := warnings(plan(2, 6)); got != "" {
 		t.Errorf("after a reset, the warnings are %q", got)
 	}
+	time.Sleep(5 * time.Millisecond)
+	if _, err := offsets.ApplyOffsets(t.Context(), plan(2, 2)); err != nil {
+		t.Fatal(err)
+	}
+	if got := warnings(plan(2, 6)); got != "" {
+		t.Errorf("after a reset that moves nothing, the warnings are %q", got)
+	}
 	for offset := int64(7); offset < 10; offset++ {
 		time.Sleep(5 * time.Millisecond)
 		w.commit("g", 0, offset)
