@@ -26,10 +26,7 @@ func (c *checker) missingTopic(s *survey, topic string, isReady bool) Finding {
 		return f
 	}
 	configs = append(configs, "segment.bytes="+settings[prefix+"segment.bytes"])
-	newFactor := min(factor, len(targets))
-	if factor == 1 { // otherwise the next check would ask for more replicas
-		newFactor = min(usualReplicas, len(targets))
-	}
+	newFactor := advisedReplicas(factor, len(targets))
 	if newFactor < factor {
 		f.Text += shrinks(factor, newFactor)
 	}

@@ -82,11 +82,7 @@ func (c *checker) replicas(ctx context.Context, s *survey, t internalTopic, isRe
 	factor, newFactor := 0, 0
 	for _, p := range slices.Sorted(maps.Keys(planned)) {
 		factor = max(factor, len(planned[p]))
-		wanted := len(planned[p])
-		if isSingle(planned[p]) {
-			wanted = usualReplicas
-		}
-		to := spread(targets, int(p), wanted)
+		to := spread(targets, int(p), advisedReplicas(len(planned[p]), len(targets)))
 		newFactor = max(newFactor, len(to))
 		if !slices.Equal(to, planned[p]) {
 			changes = append(changes, strconv.Itoa(int(p)), strings.Join(numbers(to), ","))
@@ -209,4 +205,12 @@ func (c *checker) tool(name, format string, values ...any) string {
 		command += "--command-config admin.properties "
 	}
 	return command + shell.Command(format, values...)
+}
+
+// advisedReplicas returns the number of replicas for a partition on the coordinator brokers. A single replica grows.
+func advisedReplicas(replicas, brokers int) int {
+	if replicas == 1 {
+		replicas = usualReplicas
+	}
+	return min(replicas, brokers)
 }

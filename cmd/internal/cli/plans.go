@@ -94,9 +94,7 @@ func (a API) Check(ctx context.Context, req *adminpb.CheckOffsetsRequest, warns 
 	if proto.Size(req) > admin.MaxMessage {
 		return nil, usererror.Errorf("the plan for group %q is larger than %d MiB: change fewer topics or partitions at a time", req.GetPlan().GetGroup(), admin.MaxMessage>>20)
 	}
-	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
-	defer cancel()
-	resp, err := a.CheckOffsets(ctx, req)
+	resp, err := Call(ctx, a.CheckOffsets, req)
 	cause := map[codes.Code]string{codes.Unimplemented: "kcoord runs an older release", codes.ResourceExhausted: "the plan is too large"}[status.Code(err)]
 	if cause == "" {
 		return resp, err
@@ -228,9 +226,7 @@ func (a API) Apply(ctx context.Context, plan *adminpb.OffsetsPlan) error {
 }
 
 func (a API) apply(ctx context.Context, plan *adminpb.OffsetsPlan) (mirrorProblem string, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
-	defer cancel()
-	resp, err := a.ApplyOffsets(ctx, plan)
+	resp, err := Call(ctx, a.ApplyOffsets, plan)
 	return resp.GetMirrorProblem(), err
 }
 

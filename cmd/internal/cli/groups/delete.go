@@ -77,9 +77,7 @@ func (d *deleteCommand) delete(ctx context.Context, a *cli.AdminFlags) error {
 		var errs []error
 		var deleted []string
 		for _, g := range d.Groups {
-			limited, cancel := context.WithTimeout(ctx, cli.CallTimeout)
-			resp, err := api.DeleteGroup(limited, &adminpb.DeleteGroupRequest{Group: g})
-			cancel()
+			resp, err := cli.Call(ctx, api.DeleteGroup, &adminpb.DeleteGroupRequest{Group: g})
 			cli.WarnOfMirror(g, resp.GetMirrorProblem())
 			if err != nil {
 				errs = append(errs, a.ConvertError(err))
