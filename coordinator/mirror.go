@@ -1,13 +1,16 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"slices"
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
@@ -73,21 +76,30 @@ var errQuarantined = errors.New("the group is in quarantine, because one of its 
 func (s mirrorStore) IsActive() bool           { return s.n.owners.Check() == nil }
 func (s mirrorStore) Retention() time.Duration { return s.n.groupConfig.Load().Retention }
 
-func (s mirrorStore) Groups() (all []string, err error) {
-	for _, shard := range s.n.groups {
-		ids, err := shards.Ask[[]string](shard, group.Request(group.IDs{}))
-		if err != nil {
-			return nil, err
+func (s mirrorStore) Groups() iter.Seq2[[]string, error] { return s.parts(20_000) }
+
+// parts joins the lists of small shards, so that the mirror's batches are full and reach all brokers.
+func (s mirrorStore) parts(enough int) iter.Seq2[[]string, error] {
+	return func(yield func([]string, error) bool) {
+		var part []string
+		for i, shard := range s.n.groups {
+			ids, err := shards.Ask[[]string](shard, group.Request(group.IDs{}))
+			part = append(part, ids...)
+			err = cmp.Or(err, owners.Keys(shard.PrivateKeys).Parse(ownership.RecordPrefix, func(id, label string) {
+				if label == mirror.Label {
+					part = append(part, id)
+				}
+			}))
+			if err == nil && len(part) < enough && i < len(s.n.groups)-1 {
+				continue
+			}
+			slices.Sort(part)
+			if !yield(slices.Compact(part), err) {
+				return
+			}
+			part = nil
 		}
-		all = append(all, ids...)
 	}
-	err = s.n.owners.EachRecord(entity.Group, func(id, label string) {
-		if label == mirror.Label {
-			all = append(all, id)
-		}
-	})
-	slices.Sort(all)
-	return slices.Compact(all), err
 }
 
 func (s mirrorStore) Read(id string) (mirror.Group, error) {

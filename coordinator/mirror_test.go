@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -118,8 +119,38 @@ func TestMirrorFollowsTheShards(t *testing.T) {
 		}
 		n.ConfigureMirror(MirrorConfig{Enabled: true, Interval: time.Second, Rate: 250})
 		expect(2*time.Second, -1, "a deletion before the start")
-		if left, err := (mirrorStore{n}).Groups(); len(left) > 0 || err != nil {
-			t.Errorf("records of %q are left: %v", left, err)
+		for left, err := range (mirrorStore{n}).Groups() {
+			if len(left) > 0 || err != nil {
+				t.Errorf("records of %q are left: %v", left, err)
+			}
+		}
+	})
+}
+
+func TestMirrorListsEachGroupInOnePart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := openTest(t, newDisk(t))
+		defer broker.Close()
+		n := openMirrored(t, newDisk(t), broker, true)
+		defer n.Close()
+		var want []string
+		for i := range 40 {
+			want = append(want, fmt.Sprintf("g%02d", i))
+			do[any](t, n, commit(want[i], "t", 1))
+		}
+		time.Sleep(time.Minute) // for the notes
+		for _, enough := range []int{1, 50, 1000} {
+			var got []string
+			parts := 0
+			for part, err := range (mirrorStore{n}).parts(enough) {
+				if err != nil {
+					t.Fatal(err)
+				}
+				got, parts = append(got, part...), parts+1
+			}
+			if slices.Sort(got); !slices.Equal(got, want) || (parts == 1) != (enough == 1000) {
+				t.Errorf("%d parts of %d have %q", parts, enough, got)
+			}
 		}
 	})
 }

@@ -121,9 +121,15 @@ func (o ownedShards) Offer(name entity.Name, req ownership.Request, reply func(a
 	return o.n.groups.Of(name.ID).Offer(req, reply)
 }
 
-func (o ownedShards) Keys(kind entity.Kind, prefix string, visit func(key []byte)) error {
+func (o ownedShards) Keys(kind entity.Kind) (all []owners.Keys) {
 	if kind == entity.Txn {
-		return o.n.txns.PrivateKeys(prefix, visit)
+		for _, s := range o.n.txns {
+			all = append(all, s.PrivateKeys)
+		}
+		return all
 	}
-	return o.n.groups.PrivateKeys(prefix, visit)
+	for _, s := range o.n.groups {
+		all = append(all, s.PrivateKeys)
+	}
+	return all
 }

@@ -105,15 +105,20 @@ func (m *Mirror) runSweeps(ctx context.Context) {
 
 // sweep runs a round for each group that does not wait for one. It returns false if it could not finish.
 func (m *Mirror) sweep(ctx context.Context, isOn, isUrgent bool) bool {
-	all, err := m.store.Groups()
-	if err != nil {
-		return false
+	for part, err := range m.store.Groups() {
+		if err != nil || !m.sweepPart(ctx, part, isOn, isUrgent) {
+			return false
+		}
 	}
+	return true
+}
+
+func (m *Mirror) sweepPart(ctx context.Context, part []string, isOn, isUrgent bool) bool {
 	p := verify
 	if !isOn {
 		p = expire
 	}
-	for groups := range slices.Chunk(all, batchSize(m.config.Load().Rate, 0)) {
+	for groups := range slices.Chunk(part, batchSize(m.config.Load().Rate, 0)) {
 		if m.isOn() != isOn {
 			return false
 		}

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"errors"
+	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -54,8 +55,8 @@ type Commit struct {
 type Store interface {
 	// IsActive reports whether the node may store notes.
 	IsActive() bool
-	// Groups returns the ids of all stored groups, including those that have only a note.
-	Groups() ([]string, error)
+	// Groups returns the ids of all stored groups, including those that have only a note. They come in parts, to save memory.
+	Groups() iter.Seq2[[]string, error]
 	// Read returns a group. Afterwards, the next change of the group calls Mirror.Changed.
 	Read(group string) (Group, error)
 	// Note replaces the note of a group; nil deletes it. It fails if kcoord no longer has the name.

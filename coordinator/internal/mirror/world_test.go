@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -210,10 +211,17 @@ type store struct{ *world }
 func (store) IsActive() bool           { return true }
 func (store) Retention() time.Duration { return retention }
 
-func (s store) Groups() (all []string, _ error) {
+func (s store) Groups() iter.Seq2[[]string, error] {
+	var all []string
 	s.do(func() { all = slices.AppendSeq(slices.Collect(maps.Keys(s.kcoord)), maps.Keys(s.notes)) })
 	slices.Sort(all)
-	return slices.Compact(all), nil
+	return func(yield func([]string, error) bool) {
+		for part := range slices.Chunk(slices.Compact(all), 100) {
+			if !yield(part, nil) {
+				return
+			}
+		}
+	}
 }
 
 func (s store) Read(id string) (g Group, _ error) {

@@ -43,7 +43,7 @@ type driver struct {
 
 	mu      sync.Mutex
 	running map[entity.Name]*run
-	logged  chan struct{} // closed and replaced after each logged phase
+	logged  [1024]chan struct{} // by the hash of an id: closed and removed after each logged phase
 }
 
 // run is a move that the driver is working on.
@@ -58,11 +58,19 @@ type run struct {
 // must not block, and may be called after Move has returned.
 type Progress func(m ownership.Move, err error)
 
-// nextPhase returns a channel that is closed when any move has logged a phase.
-func (d *driver) nextPhase() <-chan struct{} {
+// nextPhase returns a channel that is closed when the move of a name has logged a phase. A few names share a channel.
+func (d *driver) nextPhase(name entity.Name) <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.logged
+	logged := d.loggedOf(name)
+	if *logged == nil {
+		*logged = make(chan struct{})
+	}
+	return *logged
+}
+
+func (d *driver) loggedOf(name entity.Name) *chan struct{} {
+	return &d.logged[entity.Partition(name.ID, len(d.logged))]
 }
 
 func (d *driver) count() int {
@@ -79,9 +87,23 @@ func (w *Owners) Prefer(name entity.Name) {
 	}
 }
 
-// resume drives the logged moves of some names, unless they are running. It returns when the last one has begun.
-func (w *Owners) resume(names []entity.Name) {
+// resumeAll drives the logged moves that are not running. It returns when the last one has begun. It lists one shard at a
+// time, because a restore logs a move for each name.
+func (w *Owners) resumeAll() (hasMoves bool, err error) {
 	slots := make(chan struct{}, restoredAtOnce)
+	for _, kind := range []entity.Kind{entity.Txn, entity.Group} {
+		for _, keys := range w.o.Shards.Keys(kind) {
+			var names []entity.Name
+			err = cmp.Or(err, keys.Parse(ownership.MovePrefix, func(id, _ string) { names = append(names, entity.Name{Kind: kind, ID: id}) }))
+			hasMoves = hasMoves || len(names) > 0
+			w.resume(names, slots)
+		}
+	}
+	return hasMoves, err
+}
+
+// resume drives the logged moves of some names. Each restored name takes a slot.
+func (w *Owners) resume(names []entity.Name, slots chan struct{}) {
 	for _, name := range names {
 		select {
 		case slots <- struct{}{}:
@@ -250,7 +272,9 @@ func (w *Owners) log(name entity.Name, m *ownership.Move, isFirst bool) error {
 	d := &w.driver
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	close(d.logged)
-	d.logged = make(chan struct{})
+	if logged := d.loggedOf(name); *logged != nil {
+		close(*logged)
+		*logged = nil
+	}
 	return err
 }

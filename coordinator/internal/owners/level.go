@@ -1,12 +1,9 @@
 package owners
 
 import (
-	"errors"
 	"sync"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
@@ -48,15 +45,8 @@ func (w *Owners) resumeOrRemoveLevel() {
 	u.mu.Lock()
 	ever, isNeeded := u.ever, u.active > 0 || time.Now().Before(u.until) || w.driver.count() > 0
 	u.mu.Unlock()
-	var names []entity.Name
-	var err error
-	for _, kind := range []entity.Kind{entity.Txn, entity.Group} {
-		err = errors.Join(err, w.eachKey(kind, ownership.MovePrefix, func(id, _ string) {
-			names = append(names, entity.Name{Kind: kind, ID: id})
-		}))
-	}
-	if len(names) > 0 {
-		w.resume(names)
+	hasMoves, err := w.resumeAll()
+	if hasMoves {
 		return
 	}
 	if err == nil && w.driver.hasBacklog.Swap(false) && w.driver.hasRestored.Load() {

@@ -3,6 +3,7 @@
 package owners
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,9 +34,12 @@ const (
 type Shards interface {
 	// Offer is shard.Shard.Offer at the shard of a name.
 	Offer(name entity.Name, req ownership.Request, reply func(any, error)) error
-	// Keys visits the keys of durable private records with a prefix, in all shards of a kind.
-	Keys(kind entity.Kind, prefix string, visit func(key []byte)) error
+	// Keys returns shard.Shard.PrivateKeys of each shard of a kind.
+	Keys(kind entity.Kind) []Keys
 }
+
+// Keys visits the keys of a shard's durable private records that have a prefix.
+type Keys func(prefix string, visit func(key []byte)) error
 
 // Level is the level of package upgrade that owners need.
 type Level interface {
@@ -78,7 +82,7 @@ func New(o Options) *Owners {
 	w := &Owners{o: o}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.stamps.Store(rand.Uint64() >> 1) // so that the stamps of two terms differ
-	w.driver.running, w.driver.logged = map[entity.Name]*run{}, make(chan struct{})
+	w.driver.running = map[entity.Name]*run{}
 	w.Leave(nil, nil)
 	if o.Connect != nil {
 		connect := func() *cluster.Client {
@@ -155,7 +159,7 @@ func (w *Owners) Await(ctx context.Context, name entity.Name, why error, offer f
 		if err != nil {
 			return retriable{err}
 		}
-		logged = w.driver.nextPhase()
+		logged = w.driver.nextPhase(name)
 		why = offer()
 	}
 	return nil
@@ -287,13 +291,18 @@ func (w *Owners) Write(ctx context.Context, name entity.Name, records ...ownersh
 	return err
 }
 
-// EachRecord visits the id and the label of all private records of a kind, except moves. It reads them from the disk.
-func (w *Owners) EachRecord(kind entity.Kind, visit func(id, label string)) error {
-	return w.eachKey(kind, ownership.RecordPrefix, visit)
+// EachRecord visits the id and the label of all private records of a kind, except moves. It reads them from the disk. It
+// returns only the first error, because shards usually fail for one reason.
+func (w *Owners) EachRecord(kind entity.Kind, visit func(id, label string)) (err error) {
+	for _, keys := range w.o.Shards.Keys(kind) {
+		err = cmp.Or(err, keys.Parse(ownership.RecordPrefix, visit))
+	}
+	return err
 }
 
-func (w *Owners) eachKey(kind entity.Kind, prefix string, visit func(id, label string)) error {
-	return w.o.Shards.Keys(kind, prefix, func(key []byte) {
+// Parse visits the id and the label of each key with a prefix.
+func (k Keys) Parse(prefix string, visit func(id, label string)) error {
+	return k(prefix, func(key []byte) {
 		if id, label, ok := ownership.ParseKey(key); ok {
 			visit(id, label)
 		}

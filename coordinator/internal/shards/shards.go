@@ -2,7 +2,6 @@
 package shards
 
 import (
-	"cmp"
 	"context"
 	"sync"
 
@@ -73,14 +72,6 @@ func (s Set[Req, Rec, Resp, Eff]) AdjustAll(change func(partition int, m machine
 		adjusting.Go(func() { one.Adjust(func(m machine.Machine[Req, Rec, Resp, Eff]) { change(i, m) }) })
 	}
 	adjusting.Wait()
-}
-
-// PrivateKeys calls that method of all shards. It returns only the first error, because they usually fail for one reason.
-func (s Set[Req, Rec, Resp, Eff]) PrivateKeys(prefix string, visit func(key []byte)) (err error) {
-	for _, one := range s {
-		err = cmp.Or(err, one.PrivateKeys(prefix, visit))
-	}
-	return err
 }
 
 // Look calls see between two steps of a shard of groups. It returns shard.ErrLoading if the shard is not open.
