@@ -169,7 +169,9 @@ func (p *population) failOver() {
 	for range p.repeats {
 		p.add("Failover (s)", p.replaceLeader(c, p.clients, p.write, func(leader *rig.Node) { notePeak(); leader.Kill() }).Seconds())
 	}
-	p.verifyAtLeader(c, p.clients, p.read)
+	began := time.Now()
+	p.add("Quorum, interruptions while all were read", float64(p.verifyAtLeader(c, p.clients, p.read)))
+	p.addTime("Quorum, all were read", began)
 	notePeak()
 	p.add(peakLabel("a node of the quorum"), peak)
 	c.Kill()

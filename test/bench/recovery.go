@@ -111,19 +111,40 @@ func (b *bench) useDefaultTimeout(c *rig.Cluster) {
 	}
 }
 
-// verifyAtLeader reads all groups. It begins again if the leader changes.
-func (b *bench) verifyAtLeader(c *rig.Cluster, clients offsetClients, read groupRequest) {
-	c.Start()
-	c.Do("all stored groups", func(leader *rig.Node) error {
-		if err := clients.reconnect(&server{address: leader.Address}); err != nil {
-			return err
+// verifyAtLeader reads all groups, and returns how often that was interrupted. On busy cores, healthy nodes can hold an election.
+func (b *bench) verifyAtLeader(c *rig.Cluster, clients offsetClients, read groupRequest) (interruptions int) {
+	const maxInterruptions = 10
+	type reader struct {
+		*offsetClient
+		unread []*group
+		err    error
+	}
+	var readers []*reader
+	for _, client := range clients {
+		readers = append(readers, &reader{offsetClient: client, unread: client.groups})
+	}
+	for c.Start(); ; interruptions++ {
+		c.Do("connections to the leader", func(leader *rig.Node) error { return clients.reconnect(&server{address: leader.Address}) })
+		err := each(readers, func(r *reader) error {
+			for ; len(r.unread) > 0; r.unread = r.unread[1:] {
+				if r.err = retry(func() error { return read(r.offsetClient, r.unread[0]) }); r.err != nil {
+					return r.err
+				}
+			}
+			return nil
+		})
+		if err == nil {
+			return interruptions
 		}
-		err := clients.forAllGroups(read)
-		if errors.Is(err, errWrongOffset) || errors.Is(err, errWrongProducer) {
-			b.t.Fatal(err)
+		for _, r := range readers {
+			if errors.Is(r.err, errWrongOffset) || errors.Is(r.err, errWrongProducer) {
+				b.t.Fatal(r.err)
+			}
 		}
-		return err
-	})
+		if b.t.Logf("reading at the leader was interrupted: %v", err); interruptions == maxInterruptions {
+			b.t.Fatal("the quorum keeps losing its leader")
+		}
+	}
 }
 
 // replaceLeader returns the time from the end of the leader until a follower acknowledges a write.
