@@ -33,8 +33,9 @@ func runDocumented(ts *testscript.TestScript, _ bool, args []string) {
 		for _, pattern := range args[1:] {
 			got = regexp.MustCompile("(?m)^.*"+pattern+".*\n").ReplaceAllString(got, "")
 		}
-		got = indent(got)
-		if withoutVariables(got) != withoutVariables(documented) {
+		if got = indent(got); matches(documented, got) {
+			got = documented
+		} else {
 			wrong += "$ " + command + "\n" + got + "\n"
 		}
 		if got != "" {
@@ -49,6 +50,15 @@ func runDocumented(ts *testscript.TestScript, _ bool, args []string) {
 	default:
 		ts.Fatalf("%s is out of date (go test ./cmd/kcoord -run TestScripts/docs -update). These commands print something else:\n%s", args[0], wrong)
 	}
+}
+
+// matches compares a command's output with its page. There, a line with only "…" stands for one or more lines.
+func matches(documented, got string) bool {
+	parts := strings.Split(documented+"\n", "    …\n")
+	for i, part := range parts {
+		parts[i] = regexp.QuoteMeta(withoutVariables(part))
+	}
+	return regexp.MustCompile("^" + strings.Join(parts, `(.*\n)+`) + "$").MatchString(withoutVariables(got + "\n"))
 }
 
 // outputLines returns how many lines belong to the output of a command: up to the next command or the end of the block.
@@ -96,11 +106,11 @@ func runInShell(ts *testscript.TestScript, command string) string {
 	return string(bytes.TrimSpace(first[:n]))
 }
 
-// The pattern changing matches all text that differs in each run: times, durations, random ids, ports, and the width of
+// The pattern changing matches all text that differs in each run: times, durations, random ids, addresses, and the width of
 // their columns. A page may replace such values with more typical ones.
 var changing = regexp.MustCompile(strings.Join([]string{
 	`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`, `\b(\d+m)?\d+(\.\d+)?(ms|µs|s)\b`, `[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`,
-	`\b\d{12,19}\b`, `127\.0\.0\.1:\d+`, ` {2,}`,
+	`\b\d{12,19}\b`, `127\.0\.0\.1:\d+`, `/\d+\.0\.\d+\.\d+\b`, ` {2,}`,
 	`\b[0-9a-f]{64}\b`, `(new quorum|--cluster-id) [\w-]{22}`, `Size +\S+ \w+`, `term \d+, index \d+`, `Unconfirmed +\d+`,
 	`\b\d+d\d\dh\b`, `<1s`,
 }, "|"))
