@@ -41,7 +41,7 @@ func (d *demo) downgrade(ctx context.Context) error {
 
 func (d *demo) refused(ctx context.Context) error {
 	d.print("\nA downgrade to an older release: refused, forced, and undone.\n")
-	d.title("Downgrade to Kafka %s: kcoord downgrade --to %s.", older, older)
+	d.title("Rewrite kcoord's records for Kafka %s: kcoord downgrade --to %s.", older, older)
 	out, code, err := d.server.run(ctx, "downgrade", "--to", older, "--admin", d.server.admin, "-o", "json")
 	if err != nil {
 		return err
