@@ -169,9 +169,7 @@ func (p *population) failOver() {
 	for range p.repeats {
 		p.add("Failover (s)", p.replaceLeader(c, p.clients, p.write, func(leader *rig.Node) { notePeak(); leader.Kill() }).Seconds())
 	}
-	began := time.Now()
-	p.add("Quorum, interruptions while all were read", float64(p.verifyAtLeader(c, p.clients, p.read)))
-	p.addTime("Quorum, all were read", began)
+	p.add("Quorum, interrupted reads", float64(p.verifyAtLeader(c, p.clients, p.read)))
 	notePeak()
 	p.add(peakLabel("a node of the quorum"), peak)
 	c.Kill()

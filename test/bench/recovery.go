@@ -111,7 +111,11 @@ func (b *bench) useDefaultTimeout(c *rig.Cluster) {
 	}
 }
 
-// verifyAtLeader reads all groups, and returns how often that was interrupted. On busy cores, healthy nodes can hold an election.
+// mostVerified limits the groups that are read in a quorum. They are more than its memory for idle groups holds in the mode capped.
+const mostVerified = 200_000
+
+// verifyAtLeader reads the groups that were written last. It returns how often that was interrupted, because healthy nodes can
+// hold an election on busy cores.
 func (b *bench) verifyAtLeader(c *rig.Cluster, clients offsetClients, read groupRequest) (interruptions int) {
 	const maxInterruptions = 10
 	type reader struct {
@@ -121,7 +125,8 @@ func (b *bench) verifyAtLeader(c *rig.Cluster, clients offsetClients, read group
 	}
 	var readers []*reader
 	for _, client := range clients {
-		readers = append(readers, &reader{offsetClient: client, unread: client.groups})
+		byAge := slices.Concat(client.groups[client.next+1:], client.groups[:client.next+1])
+		readers = append(readers, &reader{offsetClient: client, unread: byAge[max(len(byAge)-mostVerified/len(clients)-1, 0):]})
 	}
 	for c.Start(); ; interruptions++ {
 		c.Do("connections to the leader", func(leader *rig.Node) error { return clients.reconnect(&server{address: leader.Address}) })
