@@ -17,7 +17,7 @@ import (
 // it.
 func (o *offsets) warnOfOutsider(ctx context.Context, id string, committed time.Time) []string {
 	n := o.node()
-	if n == nil || !n.HasHistory() {
+	if n == nil || !n.HasHistory() || syncWatcher(ctx, n, id, listPatience) != nil {
 		return nil
 	}
 	committed = latestCommit(n, id, committed)
@@ -25,7 +25,7 @@ func (o *offsets) warnOfOutsider(ctx context.Context, id string, committed time.
 		return nil
 	}
 	age := max(time.Since(committed), 0)
-	if age >= diagnosis.Late || syncWatcher(ctx, n, id, syncTimeout) != nil {
+	if age >= diagnosis.Late {
 		return nil
 	}
 	events, err := readHistory(ctx, n, id, history.Query{Kinds: append([]history.Kind{history.Rebalanced}, restore.Evidence...), WithCurrent: true})
@@ -50,8 +50,8 @@ func isOutsiders(committed time.Time, events []history.Event, current history.Ev
 	})
 }
 
-// noteRenewal notes the time that a plan has left if it has not moved any offset. The history has no event for such a plan,
-// so it would look like a consumer's commit.
+// noteRenewal remembers the commit time of a plan that moved no offset. The history has no event for such a plan, so it
+// would look like a consumer's commit. After a failover it does, for up to a minute.
 func (o *offsets) noteRenewal(r group.SetOffsets) {
 	n := o.node()
 	if n == nil || !n.HasHistory() || slices.ContainsFunc(r.Changes, func(c group.OffsetChange) bool { return c.New != c.Expected }) {

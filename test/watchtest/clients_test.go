@@ -102,6 +102,13 @@ func TestConsumersWithoutMembership(t *testing.T) {
 			g.undo(n, 400)
 			consume(g, 400, 500)
 			g.expectChanges(n, change, "reset 20>400 by kcoord")
+
+			run(t, n, "offsets", "set", g.id, g.id+":0=500", "--yes") // moves nothing
+			if out := run(t, n, "offsets", "set", g.id, g.id+":0=0", "--dry-run"); strings.Contains(out, "a consumer outside") {
+				t.Errorf("a plan was taken for a consumer:\n%s", out)
+			}
+			consume(g, 500, 530)
+			rig.Expect(t, run(t, n, "offsets", "set", g.id, g.id+":0=0", "--dry-run"), "warning: a consumer outside group")
 		})
 	}
 }
