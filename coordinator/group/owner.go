@@ -44,8 +44,7 @@ func (m *Machine) Admit(now time.Time, req Request) (err error) {
 	return err
 }
 
-// handleOwnership handles a request of package ownership. Another request can call it with an ownership.Log, to log a
-// phase of a move in the same step as its own records.
+// handleOwnership handles a request of package ownership.
 func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Response {
 	if restore, is := r.(ownership.Restore); is {
 		m.forgetMembers(e, out)

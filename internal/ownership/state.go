@@ -19,7 +19,7 @@ const (
 	// answered to the leader of the quorum.
 	idleAfter = 15 * time.Second
 	// handledWithin is the time that a handler may take between its question and its request. A hidden name stays new
-	// that much longer for the request, because only the question can be passed on to the client's connection.
+	// that much longer for the request, because only a question can make kcoord look it up on the client's connection.
 	handledWithin = 5 * time.Second
 
 	// maxAskerBytes limits the memory for the askers of a name. It is enough for groups of 10,000 members.

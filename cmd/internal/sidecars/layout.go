@@ -93,7 +93,7 @@ func (f Facts) checkReplicas(topic string) error {
 	for _, broker := range f.Replicas[topic] {
 		switch addresses, exists := f.Sidecars[broker]; {
 		case f.reachesSidecar(broker):
-		case f.HasSidecar(broker) && !slices.Contains(f.Live, broker):
+		case exists && !slices.Contains(f.Live, broker):
 			return fmt.Errorf("broker %d has a replica of %s and is down, so kcoord cannot tell whether it advertises its sidecar: start it", broker, topic)
 		case exists:
 			return fmt.Errorf("broker %d has a replica of %s, but does not advertise its sidecar (%s): run kcoord check, or wait a moment if the broker has just restarted",

@@ -69,6 +69,7 @@ func TestCheckGroups(t *testing.T) {
 		"a replica that is down":     {func(f *Facts) { everywhere(f); f.Replicas[OffsetsTopic] = []int32{3, 9} }, "and is down"},
 		"an unadvertised sidecar":    {func(f *Facts) { everywhere(f); f.Settings[4] = unadvertised }, "does not advertise its sidecar (k4:9192, k4:9191)"},
 		"down, and never seen":       {func(f *Facts) { down(f); delete(f.Settings, 4) }, "cannot tell whether it advertises"},
+		"down, and unadvertised":     {func(f *Facts) { down(f); f.Settings[4] = unadvertised }, "and is down"},
 		"down, and seen before":      {down, "<nil>"},
 		"down, with hidden settings": {func(f *Facts) { down(f); f.Settings, f.HidesSettings = nil, true }, "<nil>"},
 		"back with its sidecar":      {func(f *Facts) { delete(f.Settings, 4) }, "<nil>"},
