@@ -17,7 +17,13 @@ import (
 // it.
 func (o *offsets) warnOfOutsider(ctx context.Context, id string, committed time.Time) []string {
 	n := o.node()
-	if n == nil || !n.HasHistory() || syncWatcher(ctx, n, id, listPatience) != nil {
+	if n == nil || !n.HasHistory() {
+		return nil
+	}
+	if n.Watcher().Status().Problem != nil && time.Since(latestCommit(n, id, committed)) >= diagnosis.Late {
+		return nil // each of many plans would wait for the watcher in vain
+	}
+	if syncWatcher(ctx, n, id, listPatience) != nil {
 		return nil
 	}
 	committed = latestCommit(n, id, committed)
