@@ -148,7 +148,8 @@ func TestMirrorListsEachGroupInOnePart(t *testing.T) {
 				}
 				got, parts = append(got, part...), parts+1
 			}
-			if slices.Sort(got); !slices.Equal(got, want) || (parts == 1) != (enough == 1000) {
+			slices.Sort(got)
+			if !slices.Equal(got, want) || (parts == 1) != (enough == 1000) {
 				t.Errorf("%d parts of %d have %q", parts, enough, got)
 			}
 		}

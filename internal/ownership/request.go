@@ -38,8 +38,8 @@ type Write struct {
 	Records []Record
 }
 
-// Log logs a phase of a move. Only the driver sends it, because it must wake the waiting requests.
-// The response is nil or an error.
+// Log logs a phase of a move. Only the driver sends it, because it must wake the waiting requests. The response is nil or
+// an error.
 type Log struct {
 	entity.Name
 	Move    Move

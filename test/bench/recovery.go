@@ -146,7 +146,8 @@ func (b *bench) verifyAtLeader(c *rig.Cluster, clients offsetClients, read group
 				b.t.Fatal(r.err)
 			}
 		}
-		if b.t.Logf("reading at the leader was interrupted: %v", err); interruptions == maxInterruptions {
+		b.t.Logf("reading at the leader was interrupted: %v", err)
+		if interruptions == maxInterruptions {
 			b.t.Fatal("the quorum keeps losing its leader")
 		}
 	}
