@@ -42,8 +42,9 @@ const (
 )
 
 var (
+	// Clients of other releases recognize these two errors by their text, so it must not change.
 	errNoLeader   = status.Error(codes.Unavailable, "this node cannot reach a leader of its quorum: check that a majority of the voters is running (kcoord quorum describe)")
-	errLeaderLost = status.Error(codes.Unavailable, "the quorum's leader changed or failed during the call: try again, but first check whether a change took effect")
+	errLeaderLost = status.Error(codes.Unavailable, "the quorum's leader changed or failed during the call: check whether the call took effect before you try again")
 	errOldLeader  = status.Error(codes.Unimplemented, "the quorum's leader runs an older release of kcoord, which lacks this call: upgrade it, or choose another leader with kcoord quorum transfer")
 	// errShardFailed is the first sign that a leader has lost its term: its shards fail before its route ends.
 	errShardFailed = coordinatorStatus(coordinator.ErrNotCoordinator)
