@@ -102,6 +102,7 @@ const defaultTxnShards = 50
 // Node is the coordinator of all groups and transactional ids.
 type Node struct {
 	o                Options
+	openedAt         time.Time
 	unreadableGroups unreadableLog
 	unreadableTxns   unreadableLog
 	clock            *clock
@@ -168,7 +169,7 @@ func Open(o Options) (*Node, error) {
 		}
 	}
 	n := &Node{
-		o: o, clock: newClock(o.Shards + o.TxnShards), groups: make(shards.Groups, o.Shards), memory: shard.NewMemory(o.IdleMemory),
+		o: o, openedAt: time.Now(), clock: newClock(o.Shards + o.TxnShards), groups: make(shards.Groups, o.Shards), memory: shard.NewMemory(o.IdleMemory),
 		opened: make(chan struct{}, 1), checks: checks{added: make(chan struct{}, 1)},
 		rebalances: rebalances{queue: make(chan group.Rebalance, 1000)}, members: memberMemory{refusals: make(chan group.Refusal, 1)},
 		assignments: assignments{byGroup: map[string]group.Assign{}, added: make(chan struct{}, 1)},

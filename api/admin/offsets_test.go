@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
 // brokerIsDown matches a timeout and a refused connection. Either can come first.
@@ -377,7 +378,11 @@ func TestCheckWarnsOfConsumerWithoutMembership(t *testing.T) {
 		}
 		return strings.Join(resp.GetWarnings(), "\n")
 	}
+	const inDoubt = "from a tool or from a consumer without membership"
 	w.commit("g", 0, 3)
+	if got := warnings(plan(3, 2)); !strings.Contains(got, inDoubt) {
+		t.Errorf("after a first commit, the warnings are %q", got)
+	}
 	w.commit("g", 0, 4)
 	w.commit("g", 0, 5)
 	time.Sleep(5 * time.Millisecond) // events have whole milliseconds
@@ -403,6 +408,37 @@ func TestCheckWarnsOfConsumerWithoutMembership(t *testing.T) {
 		w.commit("g", 0, offset)
 		if !strings.Contains(warnings(plan(offset, 2)), "a consumer outside") {
 			t.Errorf("no warning after the consumer has replaced the reset with %d", offset)
+		}
+	}
+}
+
+func TestAuthorOfLatestCommit(t *testing.T) {
+	start := time.UnixMilli(1e12)
+	at := func(second int) time.Time { return start.Add(time.Duration(second) * time.Second) }
+	event := func(second int, from, to int64, by history.Actor) history.Event {
+		e := history.Event{At: at(second), Kind: history.Reset, By: by, IsCommit: by.User == "", Changes: []history.Change{{Topic: "orders"}}}
+		e.Changes[0].Before, e.Changes[0].After = history.Position{Offset: from}, history.Position{Offset: to, Committed: e.At}
+		return e
+	}
+	operator, tool, job := history.Actor{User: "root"}, history.Actor{ClientID: "adminclient-1"}, history.Actor{ClientID: "job"}
+	set := event(1, history.None, 100, operator)
+	for name, c := range map[string]struct {
+		events     []history.Event
+		offset     int64
+		knownSince time.Time
+		want       author
+	}{
+		"an operator's first offsets":    {[]history.Event{event(9, history.None, 100, operator)}, 100, start, toolOrMember},
+		"a tool's reset":                 {[]history.Event{set, event(9, 100, 5, tool)}, 5, start, toolOrMember},
+		"a client that came only once":   {[]history.Event{set, event(9, 100, 5000, job)}, 5000, start, outsiderOrTool},
+		"a commit without an event":      {[]history.Event{set}, 100, start, outsider},
+		"the same, before this term":     {[]history.Event{set}, 100, at(10), outsiderOrTool},
+		"a tool's reset before the term": {[]history.Event{set, event(9, 100, 5, tool)}, 5, at(10), toolOrMember},
+	} {
+		current := event(9, c.offset, c.offset, operator)
+		current.Kind, current.At = history.Progress, at(11)
+		if got := judgeLatestCommit(at(9), c.events, current, c.knownSince); got != c.want {
+			t.Errorf("%s: got the author %d, want %d", name, got, c.want)
 		}
 	}
 }

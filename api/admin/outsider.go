@@ -13,51 +13,77 @@ import (
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 )
 
-// warnOfOutsider warns if a consumer that uses assign() seems to run. Such a consumer is no member, so only its commits show
-// it.
+// warnOfOutsider warns if a consumer that uses assign() may be running. Such a consumer is no member, so only its commits
+// show it.
 func (o *offsets) warnOfOutsider(ctx context.Context, id string, committed time.Time) []string {
 	n := o.node()
-	if n == nil || !n.HasHistory() {
-		return nil
-	}
-	if n.Watcher().Status().Problem != nil && time.Since(latestCommit(n, id, committed)) >= diagnosis.Late {
-		return nil // each of many plans would wait for the watcher in vain
-	}
-	if syncWatcher(ctx, n, id, listPatience) != nil {
+	if n == nil || !n.HasHistory() || !n.HasGroup(id) && !catchUp(ctx, n, id, committed) {
 		return nil
 	}
 	committed = latestCommit(n, id, committed)
-	if renewed, ok := o.renewals.Load(id); ok && !committed.After(renewed.(time.Time)) {
-		return nil
-	}
 	age := max(time.Since(committed), 0)
-	if age >= diagnosis.Late {
+	if renewed, ok := o.renewals.Load(id); age >= diagnosis.Late || ok && !committed.After(renewed.(time.Time)) {
 		return nil
 	}
 	events, err := readHistory(ctx, n, id, history.Query{Kinds: append([]history.Kind{history.Rebalanced}, restore.Evidence...), WithCurrent: true})
-	if err != nil || len(events) == 0 || !isOutsiders(committed, events[:len(events)-1], events[len(events)-1]) {
+	if err != nil || len(events) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("a consumer outside group %q seems to have committed %s ago: stop it if it still runs, or it will overwrite the plan's offsets",
-		id, age.Round(time.Second))}
+	switch judgeLatestCommit(committed, events[:len(events)-1], events[len(events)-1], n.OpenedAt()) {
+	case outsider:
+		return []string{fmt.Sprintf("a consumer outside group %q seems to have committed %s ago: stop it if it still runs, or it will overwrite the plan's offsets",
+			id, age.Round(time.Second))}
+	case outsiderOrTool:
+		return []string{fmt.Sprintf("group %q got a commit %s ago, from a tool or from a consumer without membership: if such a consumer runs, stop it, or it will overwrite the plan's offsets",
+			id, age.Round(time.Second))}
+	}
+	return nil
 }
 
-// isOutsiders reports whether a consumer outside the group has made the latest commit.
-func isOutsiders(committed time.Time, events []history.Event, current history.Event) bool {
+// catchUp reports whether the watcher has a group's latest commit. It does not wait for a watcher in trouble unless the group
+// was active, because each of many plans would wait in vain.
+func catchUp(ctx context.Context, n *coordinator.Node, id string, committed time.Time) bool {
+	isInVain := n.Watcher().Status().Problem != nil && time.Since(latestCommit(n, id, committed)) >= diagnosis.Late
+	return !isInVain && syncWatcher(ctx, n, id, listPatience) == nil
+}
+
+// author says who has made a commit.
+type author int
+
+const (
+	toolOrMember author = iota
+	outsiderOrTool
+	outsider
+)
+
+// judgeLatestCommit is for a group without members. A commit without an event is a consumer's ordinary work, or a renewal.
+// Only the renewals after the time knownSince are known.
+func judgeLatestCommit(committed time.Time, events []history.Event, current history.Event, knownSince time.Time) author {
 	committed = committed.Truncate(time.Millisecond) // as in the history
 	isSince := func(e history.Event) bool {
 		// The changes have the broker's own time, which may be ahead of the event's.
 		return !e.At.Before(committed) || slices.ContainsFunc(e.Changes, func(c history.Change) bool { return !c.After.Committed.Before(committed) })
 	}
-	isFirst := len(events) == 1 && isSince(events[0])
-	judged := restore.Judge(events, current, func([]string) map[restore.Partition]history.Position { return nil })
-	return !isFirst && !slices.ContainsFunc(judged, func(e history.Event) bool {
-		return isSince(e) && !slices.Contains([]history.Kind{history.Committed, history.Rewind, history.Jump}, e.Kind)
-	})
+	found := outsider
+	if isFirst := len(events) == 1 && isSince(events[0]); isFirst || committed.Before(knownSince.Truncate(time.Millisecond)) {
+		found = outsiderOrTool
+	}
+	for _, e := range restore.Judge(events, current, func([]string) map[restore.Partition]history.Position { return nil }) {
+		// A consumer's first commit looks like a reset. The broker's log has no client ids, so only the history's doubt counts there.
+		isGuess := e.IsCommit && !e.Sender().HasToolID() && (e.Source == history.Coordinated || e.Doubt != history.Certain)
+		switch {
+		case !isSince(e), e.Kind == history.Rewind, e.Kind == history.Jump:
+		case isGuess:
+			found = outsiderOrTool
+		default:
+			return toolOrMember
+		}
+	}
+	return found
 }
 
 // noteRenewal remembers the commit time of a plan that moved no offset. The history has no event for such a plan, so it
-// would look like a consumer's commit. After a failover it does, for up to a minute.
+// would look like a consumer's commit.
 func (o *offsets) noteRenewal(r group.SetOffsets) {
 	n := o.node()
 	if n == nil || !n.HasHistory() || slices.ContainsFunc(r.Changes, func(c group.OffsetChange) bool { return c.New != c.Expected }) {
