@@ -57,7 +57,7 @@ func TestCheckAddsTwoCoordinatorBrokers(t *testing.T) {
 	if err == nil {
 		t.Errorf("the check passes:\n%s", out)
 	}
-	rig.Expect(t, unwrapped(out), "FAIL  __consumer_offsets has replicas on brokers without a sidecar: 1")
+	rig.Expect(t, unwrapped(out), "FAIL  __consumer_offsets has replicas on brokers that advertise no sidecar: 1")
 	s.followCheck()
 	s.awaitMetric("kcoord_replicas_without_sidecar 0")
 	s.awaitMetric("kcoord_data_brokers 1")

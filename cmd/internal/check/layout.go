@@ -59,7 +59,7 @@ func (c *checker) sidecars(ctx context.Context) {
 		if c.obeysCordons() {
 			advice = "set " + cordonKey + "=* on those, and this check prints the commands that move the replicas."
 		}
-		c.add(level, "These brokers have replicas of %s, but no sidecar: %s. Each of them can coordinate groups in kcoord's place. Give them sidecars. "+
+		c.add(level, "These brokers have replicas of %s, but advertise no sidecar: %s. Each of them can coordinate groups in kcoord's place. Give them sidecars, and name those in their advertised.listeners. "+
 			"If you have coordinator brokers instead, %s", bothTopics, without, advice)
 	}
 	if down := s.brokers.where(isDown).where(hasInternalReplica); down != nil {

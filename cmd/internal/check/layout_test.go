@@ -63,7 +63,7 @@ func TestCoordinatorBrokers(t *testing.T) {
 		}, "FAIL|cannot tell|" + anyCommand},
 		"topics on the data brokers": {onDataBrokers, []string{
 			`WARN .*Set broker.groups=\.\*`, "--entity-name 3 --add-config cordoned.log.dirs=\n", "--entity-name 4 --add-config cordoned.log.dirs=\nsleep 5\n",
-			"FAIL __consumer_offsets has replicas on brokers without a sidecar: 1, 2",
+			"FAIL __consumer_offsets has replicas on brokers that advertise no sidecar: 1, 2",
 			q(`printf '{"topic":"__consumer_offsets","partition":%s,"replicas":[%s]}\n' 0 3,4 1 4,3 2 3,4 |`), "kafka-reassign-partitions.sh --bootstrap-server ADDR --execute",
 			"FAIL __transaction_state has", "kafka-reassign", q("3 --add-config 'cordoned.log.dirs=*'"), q("4 --add-config 'cordoned.log.dirs=*'"),
 		}, "shrink"},
@@ -253,7 +253,7 @@ func TestKafkasDefaultsAreNoSignOfCoordinatorBrokers(t *testing.T) {
 		f.set(cordonKey, "", 3, 4)
 		f.place([]int32{1, 2, 3}, []int32{2, 3, 4})
 		f.topics["orders"] = [][]int32{{1, 2}, {3, 4}}
-	}, want: []string{"FAIL These brokers have replicas .* but no sidecar: 1, 2, 4\\."}, unwanted: anyCommand}.run(t, "cannot tell which of two layouts", "has coordinator brokers")
+	}, want: []string{"FAIL These brokers have replicas .* but advertise no sidecar: 1, 2, 4\\."}, unwanted: anyCommand}.run(t, "cannot tell which of two layouts", "has coordinator brokers")
 }
 
 // TestMixedBrokersFail has coordinator brokers after a balancer has moved partitions in both directions. They look like a
@@ -266,7 +266,7 @@ func TestMixedBrokersFail(t *testing.T) {
 			f.topics["orders"], f.kcoord = [][]int32{{1, 2}, {1, 3}}, settings
 		}
 	}
-	const undecided, finding = "cannot tell which of two layouts", ` These brokers have replicas .* but no sidecar: 2\..* set cordoned.log.dirs=\*`
+	const undecided, finding = "cannot tell which of two layouts", ` These brokers have replicas .* but advertise no sidecar: 2\..* set cordoned.log.dirs=\*`
 	layoutCase{change: mix(""), want: []string{"FAIL" + finding}}.run(t, undecided, anyCommand)
 	layoutCase{change: mix("", "broker.groups=.*", "broker.transactional.ids=.*"), want: []string{"WARN" + finding}}.run(t, undecided, anyCommand)
 	layoutCase{change: mix("*"), want: []string{"kafka-reassign-partitions.sh"}}.run(t, "FAIL __consumer_offsets", undecided)

@@ -120,7 +120,7 @@ func (c *checker) replicas(ctx context.Context, s *survey, t internalTopic, isRe
 func withoutSidecar(topic string, without brokers) string {
 	var where []string
 	if data := without.where(isDataBroker); data != nil {
-		where = append(where, fmt.Sprintf("%s has replicas on brokers without a sidecar: %s.", topic, data))
+		where = append(where, fmt.Sprintf("%s has replicas on brokers that advertise no sidecar: %s. If one of them has a sidecar, correct its advertised.listeners.", topic, data))
 	}
 	if unknown := without.except(isDataBroker); unknown != nil {
 		where = append(where, fmt.Sprintf("%s has replicas on brokers that are down or do not respond: %s. kcoord cannot tell whether they have a sidecar, so start them.", topic, unknown))

@@ -23,12 +23,17 @@ import (
 type layout struct {
 	quorum         *quorumNode                    // nil if kcoord runs alone
 	facts          atomic.Pointer[sidecars.Facts] // nil until the broker has answered
-	firstLook      sync.Once                      // see awaitFacts
 	hasDataBrokers atomic.Bool
+
+	looking  sync.Mutex
+	look     func()    // nil until watchLayout
+	lookedAt time.Time // when the latest look ended
 }
 
 const (
 	layoutInterval = time.Second
+	// layoutFreshness is how long a look is good for a take, which checks each of its names.
+	layoutFreshness = 50 * time.Millisecond
 	// layoutPause replaces the interval while the account may not describe the internal topics, because brokers log each denial.
 	layoutPause = 30 * time.Second
 )
@@ -46,18 +51,24 @@ func (s *server) watchLayout() {
 	ended := make(chan struct{})
 	s.onClose(func(context.Context) error { cancel(); <-ended; disconnect(); return nil })
 	s.metrics.MustRegister(&s.layout)
+	s.layout.looking.Lock()
+	s.layout.look = s.newLook(ctx, cluster.Broker(sender, cluster.AnyBroker).WithTimeout(upstreamTimeout))
+	s.layout.looking.Unlock()
 	go func() {
 		defer close(ended)
-		s.followLayout(ctx, cluster.Broker(sender, cluster.AnyBroker).WithTimeout(upstreamTimeout))
+		for s.layout.current(); wait.Sleep(ctx, layoutInterval) == nil; {
+			s.layout.current()
+		}
 	}()
 }
 
-func (s *server) followLayout(ctx context.Context, broker cluster.RequestorFunc) {
+// newLook returns a function that asks the broker, and updates the layout.
+func (s *server) newLook(ctx context.Context, broker cluster.RequestorFunc) func() {
 	var detector sidecars.Detector
 	var placement sidecars.Placement
 	var askedAt time.Time
 	brokerOf := map[int32]int32{}
-	for {
+	return func() {
 		if !errors.Is(placement.Err, kerr.TopicAuthorizationFailed) || time.Since(askedAt) >= layoutPause {
 			askedAt = time.Now()
 			if p, err := sidecars.ReadPlacement(ctx, broker); err == nil {
@@ -71,10 +82,18 @@ func (s *server) followLayout(ctx context.Context, broker cluster.RequestorFunc)
 			f := sidecars.Facts{Placement: placement, Sidecars: s.sidecarAddresses(brokerOf), Settings: brokers.Values, HidesSettings: brokers.IsRefused}
 			s.setLayout(&f, detector.HasDataBrokers(time.Now(), f))
 		}
-		if wait.Sleep(ctx, layoutInterval) != nil {
-			return
-		}
 	}
+}
+
+// current returns fresh facts, or nil if the broker has never answered.
+func (l *layout) current() *sidecars.Facts {
+	l.looking.Lock()
+	defer l.looking.Unlock()
+	if l.look != nil && time.Since(l.lookedAt) >= layoutFreshness {
+		l.look()
+		l.lookedAt = time.Now()
+	}
+	return l.facts.Load()
 }
 
 func (s *server) setLayout(f *sidecars.Facts, hasDataBrokers bool) {
@@ -149,7 +168,7 @@ func (l *layout) HasSidecar(broker int32) bool {
 
 // checkVerification is coordinator.Options.CheckVerification.
 func (l *layout) checkVerification() (isKcoords bool, err error) {
-	f := l.facts.Load()
+	f := l.current()
 	if f == nil {
 		return false, nil
 	}
@@ -164,22 +183,11 @@ func (s *server) checkOffsetsReplicas() error {
 	if !s.isSidecar() {
 		return nil
 	}
-	f := s.layout.awaitFacts()
+	f := s.layout.current()
 	if f == nil {
 		return errors.New("kcoord does not know the cluster's brokers yet: repeat the command")
 	}
 	return f.CheckGroups()
-}
-
-// awaitFacts returns the facts, or nil. The broker may have just begun to respond, so the first call waits briefly. Later
-// calls do not, because a take makes one for each group.
-func (l *layout) awaitFacts() *sidecars.Facts {
-	l.firstLook.Do(func() {
-		for began := time.Now(); l.facts.Load() == nil && time.Since(began) < layoutInterval+upstreamTimeout; {
-			time.Sleep(layoutInterval / 20)
-		}
-	})
-	return l.facts.Load()
 }
 
 var (

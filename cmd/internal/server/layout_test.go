@@ -14,12 +14,19 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 )
 
-func TestTakeWaitsForTheFirstLookAtTheBrokers(t *testing.T) {
+func TestTakeLooksAtTheBrokersItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &server{}
-		time.AfterFunc(layoutInterval, func() { s.setLayout(&sidecars.Facts{Placement: sidecars.Placement{Live: []int32{1}}}, false) })
+		s, live := &server{brokerSettings: brokersettings.New(zerolog.Nop())}, []int32{1}
+		s.layout.look = func() {
+			s.setLayout(&sidecars.Facts{Placement: sidecars.Placement{Live: live, Replicas: map[string][]int32{sidecars.OffsetsTopic: live}}}, false)
+		}
 		if err := s.checkOffsetsReplicas(); err != nil {
-			t.Errorf("the broker has answered after %s: %v", layoutInterval, err)
+			t.Errorf("with a single broker: %v", err)
+		}
+		live = []int32{1, 2}
+		time.Sleep(layoutInterval / 10)
+		if s.checkOffsetsReplicas() == nil {
+			t.Error("a group may be taken, although a broker without a sidecar has come")
 		}
 	})
 }
@@ -27,12 +34,13 @@ func TestTakeWaitsForTheFirstLookAtTheBrokers(t *testing.T) {
 func TestTakeOfManyGroupsWaitsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, began := &server{}, time.Now()
+		s.layout.look = func() { time.Sleep(upstreamTimeout) }
 		for range 100 {
 			if s.checkOffsetsReplicas() == nil {
 				t.Fatal("a group may be taken, although the brokers are unknown")
 			}
 		}
-		if waited := time.Since(began); waited > layoutInterval+upstreamTimeout {
+		if waited := time.Since(began); waited > upstreamTimeout {
 			t.Errorf("the refusals took %s", waited)
 		}
 	})

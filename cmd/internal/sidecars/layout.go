@@ -23,12 +23,16 @@ type Facts struct {
 // HasSidecar reports whether a broker sends its clients to a sidecar. If the broker's settings are unknown, it is enough that
 // the sidecar exists.
 func (f Facts) HasSidecar(broker int32) bool {
-	addresses, exists := f.Sidecars[broker]
+	_, exists := f.Sidecars[broker]
+	return exists && len(f.unadvertised(broker)) == 0
+}
+
+// unadvertised returns the addresses of a broker's sidecar that its settings are known to lack.
+func (f Facts) unadvertised(broker int32) []string {
 	advertised := slices.Collect(maps.Values(ListenersOf(f.Settings[broker]).Advertised))
-	isMissing := func(address string) bool {
-		return !slices.ContainsFunc(advertised, func(a string) bool { return leadsTo(a, address) })
-	}
-	return exists && (len(advertised) == 0 || !slices.ContainsFunc(addresses, isMissing))
+	return slices.DeleteFunc(slices.Clone(f.Sidecars[broker]), func(address string) bool {
+		return len(advertised) == 0 || slices.ContainsFunc(advertised, func(a string) bool { return leadsTo(a, address) })
+	})
 }
 
 // leadsTo reports whether a broker's advertised address is that of a sidecar. For ":9192", a broker advertises its host name.
@@ -95,9 +99,12 @@ func (f Facts) checkReplicas(topic string) error {
 		case f.reachesSidecar(broker):
 		case exists && !slices.Contains(f.Live, broker):
 			return fmt.Errorf("broker %d has a replica of %s and is down, so kcoord cannot tell whether it advertises its sidecar: start it", broker, topic)
+		case exists && !f.HasSidecar(broker):
+			return fmt.Errorf("broker %d has a replica of %s, but does not advertise its sidecar at %s: correct the broker's %s, or wait a moment if it has just restarted",
+				broker, topic, strings.Join(f.unadvertised(broker), " and "), advertisedKey)
 		case exists:
-			return fmt.Errorf("broker %d has a replica of %s, but does not advertise its sidecar (%s): run kcoord check, or wait a moment if the broker has just restarted",
-				broker, topic, strings.Join(addresses, ", "))
+			return fmt.Errorf("broker %d has a replica of %s, but advertises %s, while its sidecar is at %s: correct the broker's %s, or wait a moment if it has just restarted",
+				broker, topic, f.Addresses[broker], strings.Join(addresses, " and "), advertisedKey)
 		case slices.Contains(f.Live, broker):
 			return fmt.Errorf("broker %d has a replica of %s, but no sidecar: run kcoord check", broker, topic)
 		default:

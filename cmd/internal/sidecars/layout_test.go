@@ -67,14 +67,15 @@ func TestCheckGroups(t *testing.T) {
 		"coordinator brokers":        {func(*Facts) {}, "<nil>"},
 		"a replica on each broker":   {func(f *Facts) { f.Replicas[OffsetsTopic] = f.Live }, "broker 1 has a replica of __consumer_offsets, but no sidecar"},
 		"a replica that is down":     {func(f *Facts) { everywhere(f); f.Replicas[OffsetsTopic] = []int32{3, 9} }, "and is down"},
-		"an unadvertised sidecar":    {func(f *Facts) { everywhere(f); f.Settings[4] = unadvertised }, "does not advertise its sidecar (k4:9192, k4:9191)"},
+		"an unadvertised sidecar":    {func(f *Facts) { everywhere(f); f.Settings[4] = unadvertised }, "does not advertise its sidecar at k4:9192 and k4:9191:"},
+		"one unadvertised listener":  {func(f *Facts) { f.Settings[4][advertisedKey] = "CLIENT://k4:9192,INTERNAL://k4:9091" }, "its sidecar at k4:9191:"},
 		"down, and never seen":       {func(f *Facts) { down(f); delete(f.Settings, 4) }, "cannot tell whether it advertises"},
 		"down, and unadvertised":     {func(f *Facts) { down(f); f.Settings[4] = unadvertised }, "and is down"},
 		"down, and seen before":      {down, "<nil>"},
 		"down, with hidden settings": {func(f *Facts) { down(f); f.Settings, f.HidesSettings = nil, true }, "<nil>"},
 		"back with its sidecar":      {func(f *Facts) { delete(f.Settings, 4) }, "<nil>"},
-		"back with its own address":  {func(f *Facts) { delete(f.Settings, 4); f.Addresses[4] = "k4:9092" }, "does not advertise"},
-		"outdated settings":          {func(f *Facts) { f.Addresses[4] = "k4:9092" }, "does not advertise"},
+		"back with its own address":  {func(f *Facts) { delete(f.Settings, 4); f.Addresses[4] = "k4:9092" }, "advertises k4:9092, while its sidecar is at k4:9192"},
+		"outdated settings":          {func(f *Facts) { f.Addresses[4] = "k4:9092" }, "advertises k4:9092, while its sidecar is at k4:9192"},
 		"an address without a host": {func(f *Facts) {
 			f.Settings[4][advertisedKey], f.Addresses[4] = "CLIENT://:9192,INTERNAL://:9191", "k4.example.com:9192"
 		}, "<nil>"},
