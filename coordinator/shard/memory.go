@@ -10,10 +10,16 @@ import (
 // maxTransient limits the memory of transient entities, in bytes. Package directory defines them.
 const maxTransient = 32 << 20
 
-// Memory limits the memory of idle entities for all shards of a node.
+// minShare is the most by which a crowded heap divides the limit of idle entities.
+const minShare = 8
+
+// Memory limits the memory of idle entities for all shards of a node. It lowers the limit while the rest of the heap leaves
+// too little room below Go's memory limit.
 type Memory struct {
-	limit int64
-	full  chan struct{}
+	highest int64
+	limit   atomic.Int64
+	full    chan struct{}
+	heap    heapWatch
 
 	unused   atomic.Int64 // bytes of the entities that no request has used since they were loaded
 	used     atomic.Int64 // bytes of the other entities
@@ -23,13 +29,17 @@ type Memory struct {
 }
 
 // NewMemory returns a Memory with a limit in bytes.
-func NewMemory(limit int64) *Memory { return &Memory{limit: limit, full: make(chan struct{}, 1)} }
+func NewMemory(limit int64) *Memory {
+	m := &Memory{highest: limit, full: make(chan struct{}, 1), heap: heapWatch{read: readHeap}}
+	m.limit.Store(limit)
+	return m
+}
 
 // Used returns how many bytes the idle entities of all shards take.
 func (m *Memory) Used() int64 { return m.unused.Load() + m.used.Load() }
 
 func (m *Memory) isExceeded() bool {
-	return m.Used() > m.limit || m.unused.Load()+m.unstored.Load() > maxTransient
+	return m.Used() > m.limit.Load() || m.unused.Load()+m.unstored.Load() > maxTransient
 }
 
 // Misses returns how often an entity was read from a log, for a request or for background work.
@@ -68,7 +78,13 @@ func (m *Memory) update(was, now footprint) {
 	m.used.Add(int64(now.idle - now.unused - (was.idle - was.unused)))
 	m.unstored.Add(int64(now.unstored - was.unstored))
 	m.evictions.Add(max(now.evictions-was.evictions, 0)) // a new machine counts from 0
-	if now.idle > was.idle && m.isExceeded() {
+	if now.idle <= was.idle {
+		return
+	}
+	if room, isNew := m.heap.room(int64(now.idle-was.idle), m.Used()); isNew {
+		m.limit.Store(min(max(room, m.highest/minShare), m.highest))
+	}
+	if m.isExceeded() {
 		select {
 		case m.full <- struct{}{}:
 		default:
@@ -116,7 +132,7 @@ func (m *Memory) Evict(shards []Evicter) {
 		}
 	}
 	evictOldest(transient, &m.unstored, maxTransient)
-	evictOldest(shards, &m.used, m.limit)
+	evictOldest(shards, &m.used, m.limit.Load())
 }
 
 // evictOldest evicts the least recently used entities if a counter of their memory exceeds a limit.

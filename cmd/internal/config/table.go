@@ -136,7 +136,8 @@ func ownKeys() []Key {
 			"The memory for the metadata and assignments of all group members. Beyond it, members that need more get COORDINATOR_NOT_AVAILABLE and retry."),
 		integer("idle.memory.max.bytes", 0, 0, math.MaxInt, func(c *Config) *int { return &c.IdleMemory },
 			"The memory for groups without members and transactional ids without an open transaction. Beyond it, kcoord evicts the least recently used ones, "+
-				"and reads them from disk at their next use. 0 means a quarter of the memory that the process may use: the lowest of its cgroup's limit, `GOMEMLIMIT` and the machine's memory."),
+				"and reads them from disk at their next use. 0 means a quarter of the memory that the process may use: the lowest of its cgroup's limit, `GOMEMLIMIT` and the machine's memory. "+
+				"If memory is short, kcoord uses less."),
 		pattern("broker.groups", func(c *Config) **regexp.Regexp { return &c.BrokerGroups },
 			"New groups that kcoord leaves to the broker. The expression must match the whole name, and `.*` leaves all. Groups that kcoord has stored stay with kcoord, "+
 				"and groups that only the broker has always stay there. `dev` owns all groups."),

@@ -1,0 +1,38 @@
+package shard
+
+import (
+	"runtime/metrics"
+	"sync/atomic"
+)
+
+// heapState is the result of the garbage collector's latest cycle.
+type heapState struct {
+	cycle       uint64
+	live, limit int64 // bytes; the limit is math.MaxInt64 if there is none
+}
+
+func readHeap() heapState {
+	s := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
+	metrics.Read(s)
+	return heapState{s[0].Value.Uint64(), int64(s[1].Value.Uint64()), int64(s[2].Value.Uint64())}
+}
+
+// heapStep is how much idle entities may grow between two looks at the heap.
+const heapStep = 1 << 20
+
+// heapWatch tells how much of the heap is left for idle entities.
+type heapWatch struct {
+	read  func() heapState
+	grown atomic.Int64
+	cycle atomic.Uint64 // the latest one that room has reported
+}
+
+// room returns how many bytes idle entities may take, once for each cycle. The live heap should stay below two thirds of Go's
+// limit. Closer to it, the collector runs all the time, and then lets the heap exceed the limit.
+func (w *heapWatch) room(growth, idle int64) (bytes int64, isNew bool) {
+	if grown := w.grown.Add(growth); grown/heapStep == (grown-growth)/heapStep {
+		return 0, false
+	}
+	h := w.read()
+	return h.limit/3*2 - (h.live - idle), w.cycle.Swap(h.cycle) != h.cycle
+}
