@@ -11,14 +11,21 @@ import (
 )
 
 // ListGroups lists all groups.
-func ListGroups(ctx context.Context, b Brokers) (all []*Group, err error) {
+func ListGroups(ctx context.Context, b Brokers) ([]*Group, error) {
+	return ListGroupsExcept(ctx, b, func(string) bool { return false })
+}
+
+// ListGroupsExcept is like ListGroups, but spends no memory on the groups that it skips.
+func ListGroupsExcept(ctx context.Context, b Brokers, isSkipped func(id string) bool) (all []*Group, err error) {
 	responses, err := b.Each(ctx, kmsg.NewPtrListGroupsRequest())
 	for i, r := range responses {
 		resp := r.(*kmsg.ListGroupsResponse)
 		err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
 		for _, g := range resp.Groups {
-			g.GroupType = cmp.Or(g.GroupType, "classic")
-			all = append(all, &Group{ListGroupsResponseGroup: g, coordinator: i})
+			if !isSkipped(g.Group) {
+				g.GroupType = cmp.Or(g.GroupType, "classic")
+				all = append(all, &Group{ListGroupsResponseGroup: g, coordinator: i})
+			}
 		}
 	}
 	return all, err

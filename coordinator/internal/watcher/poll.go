@@ -48,9 +48,7 @@ func (s *session) pollIfDue(ctx context.Context) error {
 	var listErr error
 	began := time.Now()
 	if s.answered = ticket; isDue {
-		listing, cancel := context.WithTimeout(ctx, requestTimeout)
-		listed, listErr = cluster.ListGroups(listing, s.o.Brokers)
-		cancel()
+		listed, listErr = s.list(ctx)
 	}
 	if !isLasting(s.reason) || errors.Is(s.reason, errNoRecords) { // the log may have come with the first group, and has exact events
 		if err := s.refresh(ctx); err != nil || s.progress.source == sourceLog {
@@ -64,6 +62,19 @@ func (s *session) pollIfDue(ctx context.Context) error {
 		}
 	}
 	return s.pollWaiters(ctx, ticket)
+}
+
+// list returns the broker's groups. The mirror has put a copy of each of kcoord's groups there. Of these, list keeps those that
+// the watcher knows, and one more, which shows that the account sees groups.
+func (s *session) list(ctx context.Context) ([]*cluster.Group, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	count := 0
+	return cluster.ListGroupsExcept(ctx, s.o.Brokers, func(id string) bool {
+		count++
+		isOwn, isMoving, err := s.o.Owner(id)
+		return count > 1 && err == nil && isOwn && !isMoving && s.find(id) == nil
+	})
 }
 
 // pollWaiters polls the groups of the waiters up to a ticket.
