@@ -95,7 +95,7 @@ func (c *checker) oneQuorum(own *broker, coordinators brokers) {
 // allNodesFound fails if the topics would move to fewer brokers than the quorum has nodes.
 func (c *checker) allNodesFound(coordinators brokers) {
 	if nodes := max(len(c.config.Quorum.BootstrapServers), len(c.config.Quorum.Voters)); len(coordinators) < nodes {
-		c.add(Fail, "kcoord's settings name %d nodes of its quorum, but only these brokers have a sidecar: %s. "+
+		c.add(Fail, "kcoord's settings name %d nodes of its quorum, but only these brokers advertise a sidecar: %s. "+
 			"Start the other coordinator brokers with their sidecars, and put the sidecars' addresses into their advertised.listeners.", nodes, coordinators)
 	}
 }
