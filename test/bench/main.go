@@ -147,8 +147,8 @@ func parseOptions(args []string) (options, error) {
 	flags.Usage = func() {
 		fmt.Fprint(flags.Output(), "Usage: go run ./test/bench [FLAGS] MODE...\n\nModes:\n")
 		for _, m := range append(modes,
-			mode{name: "scale", help: "node, quorum and capped, in about 25 minutes"},
-			mode{name: "all", help: "all of these in about 50 minutes; minor loads get a third of the warm-up"},
+			mode{name: "scale", help: "node, quorum and capped, in over an hour on two cores"},
+			mode{name: "all", help: "all of these, which takes hours; minor loads get a third of the warm-up"},
 		) {
 			fmt.Fprintf(flags.Output(), "  %-14s%s\n", m.name, m.help)
 		}
