@@ -47,7 +47,7 @@ func catchUp(ctx context.Context, n *coordinator.Node, id string, committed time
 	return !isInVain && syncWatcher(ctx, n, id, listPatience) == nil
 }
 
-// author says who has made a commit.
+// author is the kind of client behind a commit.
 type author int
 
 const (
