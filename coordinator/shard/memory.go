@@ -19,7 +19,7 @@ type Memory struct {
 	highest int64
 	limit   atomic.Int64
 	full    chan struct{}
-	heap    heapWatch
+	heap    *heapWatch
 
 	unused   atomic.Int64 // bytes of the entities that no request has used since they were loaded
 	used     atomic.Int64 // bytes of the other entities
@@ -30,7 +30,7 @@ type Memory struct {
 
 // NewMemory returns a Memory with a limit in bytes.
 func NewMemory(limit int64) *Memory {
-	m := &Memory{highest: limit, full: make(chan struct{}, 1), heap: heapWatch{read: readHeap}}
+	m := &Memory{highest: limit, full: make(chan struct{}, 1), heap: &heapWatch{read: readHeap}}
 	m.limit.Store(limit)
 	return m
 }
