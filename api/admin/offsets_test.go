@@ -287,7 +287,8 @@ func TestCheckWhileConsumerCommits(t *testing.T) {
 	w := newHarness(t)
 	w.commit("g", 0, 4)
 	plan := w.call("Offsets/PlanOffsets", `{"group":"g","latest":true}`)
-	if got := w.call("Offsets/CheckOffsets", `{"plan":`+plan+`}`); strings.Contains(got, "stop its consumers") || w.offsets("g") != "orders-0=4 " {
+	onlyWarns := regexp.MustCompile(`^\{"warnings":\["group \\"g\\" got a commit \d+s ago, from a tool or from a consumer without membership: [^"]*"\]\}$`)
+	if got := w.call("Offsets/CheckOffsets", `{"plan":`+plan+`}`); !onlyWarns.MatchString(got) || w.offsets("g") != "orders-0=4 " {
 		t.Errorf("the check returns %s, and the offsets are %s", got, w.offsets("g"))
 	}
 	w.commit("g", 0, 5)
