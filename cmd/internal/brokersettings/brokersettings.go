@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -32,6 +33,8 @@ const (
 	// refusalPause replaces the interval after a refusal, because brokers log each denied request.
 	refusalPause = 5 * time.Minute
 	timeout      = 5 * time.Second
+	// rereadWait covers the time between a broker's return to Metadata and its first answer.
+	rereadWait = 2 * time.Second
 	// keepAbsent is how long the values of a broker count after it has left the cluster. So a restart changes no limit.
 	keepAbsent = time.Hour
 )
@@ -42,8 +45,11 @@ type Watcher struct {
 	wake    chan struct{}
 	updates chan config.Brokers
 
+	mu       sync.Mutex
+	known    config.Brokers // only Run writes it
+	outdated map[int32]int  // how often Reread has named each broker since its latest answer
+
 	// Only Run uses these fields.
-	known      config.Brokers
 	listed     map[int32]time.Time // when Metadata last contained each broker
 	hasWarned  bool                // of brokers that have not answered
 	wasRefused bool
@@ -53,7 +59,7 @@ type Watcher struct {
 func New(log zerolog.Logger) *Watcher {
 	return &Watcher{
 		log: log, wake: make(chan struct{}, 1), updates: make(chan config.Brokers, 1),
-		known: config.Brokers{IsPending: true}, listed: map[int32]time.Time{},
+		known: config.Brokers{IsPending: true}, outdated: map[int32]int{}, listed: map[int32]time.Time{},
 	}
 }
 
@@ -62,6 +68,44 @@ func (w *Watcher) Updates() <-chan config.Brokers { return w.updates }
 
 // Wake makes the Watcher ask again now. It does not wait.
 func (w *Watcher) Wake() { wait.Signal(w.wake) }
+
+// Reread marks the values of some brokers as outdated, and waits briefly for their answers.
+func (w *Watcher) Reread(ctx context.Context, nodes []int32) {
+	if len(nodes) == 0 {
+		return
+	}
+	w.mu.Lock()
+	for _, node := range nodes {
+		w.outdated[node]++
+	}
+	w.mu.Unlock()
+	w.Wake()
+	ctx, cancel := context.WithTimeout(ctx, rereadWait)
+	defer cancel()
+	for wait.Sleep(ctx, firstRetry/10) == nil {
+		if outdated := w.outdatedNow(); !slices.ContainsFunc(nodes, func(node int32) bool { return outdated[node] > 0 }) {
+			return
+		}
+	}
+}
+
+// Current returns the latest values, without the outdated ones.
+func (w *Watcher) Current() config.Brokers {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	current := w.known
+	current.Values = maps.Clone(current.Values)
+	for node := range w.outdated {
+		delete(current.Values, node)
+	}
+	return current
+}
+
+func (w *Watcher) outdatedNow() map[int32]int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return maps.Clone(w.outdated)
+}
 
 // Run asks the brokers until ctx ends.
 func (w *Watcher) Run(ctx context.Context, s cluster.Sender) {
@@ -83,7 +127,7 @@ func (w *Watcher) Run(ctx context.Context, s cluster.Sender) {
 		switch {
 		case refusal != nil && !w.known.IsPending:
 			pause, retry = refusalPause, firstRetry
-		case err != nil:
+		case err != nil || len(w.outdatedNow()) > 0:
 			pause, retry = retry, min(2*retry, interval)
 		default:
 			retry = firstRetry
@@ -117,6 +161,7 @@ func (w *Watcher) report(refusal, err error, isLasting bool) {
 // askAll asks all live brokers at once. A broker that fails or refuses keeps its earlier values. A refusal counts as an
 // answer, because otherwise nothing would ever expire.
 func (w *Watcher) askAll(ctx context.Context, s cluster.Sender) (refusal, err error) {
+	outdated := w.outdatedNow()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
 	resp, err := req.RequestWith(ctx, cluster.Broker(s, cluster.AnyBroker).WithTimeout(timeout))
@@ -133,11 +178,16 @@ func (w *Watcher) askAll(ctx context.Context, s cluster.Sender) (refusal, err er
 		asking.Go(func() { values[i], errs[i] = ask(ctx, s, brokers[i].NodeID) })
 	}
 	asking.Wait()
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	all, isComplete := map[int32]map[string]string{}, true
 	maps.Copy(all, w.known.Values) // the receiver of an update still uses the old map
 	for i := range brokers {
 		node := brokers[i].NodeID
 		w.listed[node] = time.Now()
+		if (errs[i] == nil || isRefusal(errs[i])) && w.outdated[node] == outdated[node] {
+			delete(w.outdated, node)
+		}
 		switch {
 		case errs[i] == nil:
 			all[node] = values[i]

@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/wait"
@@ -56,7 +55,7 @@ func (s *server) watchLayout() {
 	s.layout.looking.Unlock()
 	go func() {
 		defer close(ended)
-		for s.layout.current(); wait.Sleep(ctx, layoutInterval) == nil; {
+		for pause := time.Duration(0); wait.Sleep(ctx, pause) == nil; pause = layoutInterval {
 			s.layout.current()
 		}
 	}()
@@ -72,13 +71,14 @@ func (s *server) newLook(ctx context.Context, broker cluster.RequestorFunc) func
 		if !errors.Is(placement.Err, kerr.TopicAuthorizationFailed) || time.Since(askedAt) >= layoutPause {
 			askedAt = time.Now()
 			if p, err := sidecars.ReadPlacement(ctx, broker); err == nil {
+				s.brokerSettings.Reread(ctx, p.ReturnedSince(placement)) // they may advertise other addresses now
 				placement = p
 			} else {
 				placement.Err, placement.IsStale = err, true // followers keep relaying, but the metrics must not look current
 			}
 		}
 		if placement.Live != nil {
-			brokers := s.currentBrokers()
+			brokers := s.brokerSettings.Current()
 			f := sidecars.Facts{Placement: placement, Sidecars: s.sidecarAddresses(brokerOf), Settings: brokers.Values, HidesSettings: brokers.IsRefused}
 			s.setLayout(&f, detector.HasDataBrokers(time.Now(), f))
 		}
@@ -98,9 +98,6 @@ func (l *layout) current() *sidecars.Facts {
 
 func (s *server) setLayout(f *sidecars.Facts, hasDataBrokers bool) {
 	before, hadDataBrokers := s.layout.facts.Swap(f), s.layout.hasDataBrokers.Swap(hasDataBrokers)
-	if before != nil && slices.ContainsFunc(f.Live, func(broker int32) bool { return !slices.Contains(before.Live, broker) }) {
-		s.brokerSettings.Wake() // a broker that has restarted may advertise other addresses
-	}
 	if !hasDataBrokers {
 		return
 	}
@@ -142,12 +139,6 @@ func (s *server) sidecarAddresses(brokerOf map[int32]int32) map[int32][]string {
 		}
 	}
 	return all
-}
-
-func (s *server) currentBrokers() config.Brokers {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.brokers
 }
 
 // HasDataBrokers implements relay.Layout. A follower has the leader's view, so that all nodes name the same coordinators. A

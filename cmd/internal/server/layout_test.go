@@ -2,7 +2,8 @@ package server
 
 import (
 	"context"
-	"sync/atomic"
+	"errors"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,8 +11,10 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/brokersettings"
 	"github.com/kcoord/kcoord/cmd/internal/sidecars"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 func TestTakeLooksAtTheBrokersItself(t *testing.T) {
@@ -46,29 +49,58 @@ func TestTakeOfManyGroupsWaitsOnce(t *testing.T) {
 	})
 }
 
-// settingsCounter is a broker that counts how often its settings are read.
-type settingsCounter struct{ atomic.Int32 }
-
-func (c *settingsCounter) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
-	if req.Key() == kmsg.Metadata.Int16() {
-		return &kmsg.MetadataResponse{Brokers: make([]kmsg.MetadataResponseBroker, 1)}, nil
-	}
-	c.Add(1)
-	return &kmsg.DescribeConfigsResponse{Resources: make([]kmsg.DescribeConfigsResponseResource, 1)}, nil
+// restarting is a cluster whose broker 1 advertises an address, which it reports only from a time on.
+type restarting struct {
+	sync.Mutex
+	live       []int32 // nil: Metadata fails
+	advertised string
+	answersAt  time.Time
 }
 
-func TestSettingsAreReadWhenABrokerReturns(t *testing.T) {
+func (c *restarting) Send(_ context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
+	c.Lock()
+	defer c.Unlock()
+	if c.live == nil || node == 1 && time.Now().Before(c.answersAt) {
+		return nil, errors.New("connection refused")
+	}
+	if req, is := req.(*kmsg.MetadataRequest); is {
+		resp := &kmsg.MetadataResponse{Topics: make([]kmsg.MetadataResponseTopic, len(req.Topics))}
+		for _, id := range c.live {
+			resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: id})
+		}
+		return resp, nil
+	}
+	return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{
+		{Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: "advertised.listeners", Value: new(c.advertised)}}},
+	}}, nil
+}
+
+func TestTakeNeverSeesTheSettingsFromBeforeARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, reads := &server{brokerSettings: brokersettings.New(zerolog.Nop())}, &settingsCounter{}
-		go s.brokerSettings.Run(t.Context(), reads)
-		for _, step := range []struct {
-			live  []int32
-			reads int32
-		}{{[]int32{1, 2}, 1}, {[]int32{1, 2}, 1}, {[]int32{1}, 1}, {[]int32{1, 2}, 2}} {
-			s.setLayout(&sidecars.Facts{Placement: sidecars.Placement{Live: step.live}}, false)
+		c, s := &restarting{}, &server{brokerSettings: brokersettings.New(zerolog.Nop()), upstream: &upstream.Broker{}}
+		go s.brokerSettings.Run(t.Context(), c)
+		s.layout.look = s.newLook(t.Context(), cluster.Broker(c, cluster.AnyBroker))
+		both := []int32{1, 2}
+		for i, step := range []struct {
+			live             []int32
+			advertised, want string
+			silence          time.Duration
+		}{
+			{both, "a", "a", 0},
+			{[]int32{2}, "b", "a", 0},
+			{both, "b", "b", time.Second / 2},
+			{nil, "c", "b", 0},
+			{both, "c", "c", 0},
+			{[]int32{2}, "d", "c", 0},
+			{both, "d", "", time.Hour},
+		} {
+			time.Sleep(layoutFreshness)
 			synctest.Wait()
-			if reads.Load() != step.reads {
-				t.Errorf("with the brokers %v, the settings were read %d times, want %d", step.live, reads.Load(), step.reads)
+			c.Lock()
+			c.live, c.advertised, c.answersAt = step.live, step.advertised, time.Now().Add(step.silence)
+			c.Unlock()
+			if got := s.layout.current().Settings[1]["advertised.listeners"]; got != step.want {
+				t.Errorf("step %d: a take sees %q, want %q", i, got, step.want)
 			}
 		}
 	})

@@ -73,16 +73,14 @@ func (f Facts) CheckGroups() error {
 	return f.checkReplicas(OffsetsTopic)
 }
 
-// reachesSidecar is like HasSidecar, but needs evidence, unless the settings are hidden. The settings of a broker that has just
-// restarted may be outdated, so they must fit its current address.
+// reachesSidecar is like HasSidecar, but needs the broker's settings, unless they are hidden. They must fit its current address.
+// A broker that is down counts by its last settings: it may return with other ones, but so may any broker after a take.
 func (f Facts) reachesSidecar(broker int32) bool {
 	advertised := slices.Collect(maps.Values(ListenersOf(f.Settings[broker]).Advertised))
 	current, isLive := f.Addresses[broker]
 	switch {
 	case !f.HasSidecar(broker):
 		return false
-	case isLive && slices.Contains(f.Sidecars[broker], current):
-		return true
 	case len(advertised) == 0:
 		return f.HidesSettings || f.Settings[broker] != nil
 	}
@@ -99,11 +97,13 @@ func (f Facts) checkReplicas(topic string) error {
 		case f.reachesSidecar(broker):
 		case exists && !slices.Contains(f.Live, broker):
 			return fmt.Errorf("broker %d has a replica of %s and is down, so kcoord cannot tell whether it advertises its sidecar: start it", broker, topic)
+		case exists && f.Settings[broker] == nil:
+			return fmt.Errorf("broker %d has a replica of %s, but has not reported its settings yet: repeat the command", broker, topic)
 		case exists && !f.HasSidecar(broker):
-			return fmt.Errorf("broker %d has a replica of %s, but does not advertise its sidecar at %s: correct the broker's %s, or wait a moment if it has just restarted",
+			return fmt.Errorf("broker %d has a replica of %s, but does not advertise its sidecar at %s: correct the broker's %s",
 				broker, topic, strings.Join(f.unadvertised(broker), " and "), advertisedKey)
 		case exists:
-			return fmt.Errorf("broker %d has a replica of %s, but advertises %s, while its sidecar is at %s: correct the broker's %s, or wait a moment if it has just restarted",
+			return fmt.Errorf("broker %d has a replica of %s, but advertises %s, while its sidecar is at %s: correct the broker's %s",
 				broker, topic, f.Addresses[broker], strings.Join(addresses, " and "), advertisedKey)
 		case slices.Contains(f.Live, broker):
 			return fmt.Errorf("broker %d has a replica of %s, but no sidecar: run kcoord check", broker, topic)

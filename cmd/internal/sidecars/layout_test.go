@@ -34,7 +34,8 @@ func TestFacts(t *testing.T) {
 		"offsets on a data broker":   {func(f *Facts) { f.Replicas[OffsetsTopic] = []int32{1, 3} }, []int32{1}, ""},
 		"a replica that is down":     {func(f *Facts) { f.Replicas[TransactionsTopic] = []int32{3, 9} }, []int32{9}, "broker 9 has a replica"},
 		"no topic of transactions":   {func(f *Facts) { delete(f.Replicas, TransactionsTopic) }, nil, "are unknown"},
-		"unknown settings":           {func(f *Facts) { delete(f.Settings, 4) }, nil, "listeners of broker 4 are unknown"},
+		"unknown settings":           {func(f *Facts) { delete(f.Settings, 4) }, nil, "has not reported its settings yet"},
+		"hidden settings":            {func(f *Facts) { f.Settings, f.HidesSettings = nil, true }, nil, "listeners of broker 3 are unknown"},
 		"a sidecar is not announced": {func(f *Facts) { f.Settings[4] = map[string]string{listenersKey: "CLIENT://k4:9092"} }, []int32{4}, "broker 4 has a replica"},
 		"the default host":           {func(f *Facts) { f.Settings[4][advertisedKey] = "CLIENT://:9192,INTERNAL://:9191" }, nil, ""},
 		"brokers bypass a sidecar": {func(f *Facts) {
@@ -47,7 +48,7 @@ func TestFacts(t *testing.T) {
 		f := split()
 		c.change(&f)
 		got, isComplete := f.ReplicasWithoutSidecar(true)
-		if !slices.Equal(got, c.without) || got == nil && isComplete != (name != "unknown settings") {
+		if !slices.Equal(got, c.without) || got == nil && isComplete != !strings.HasSuffix(name, " settings") {
 			t.Errorf("%s: the replicas without a sidecar are %v (complete: %v), want %v", name, got, isComplete, c.without)
 		}
 		if err := f.CheckVerification(); (err == nil) != (c.verification == "") || err != nil && !strings.Contains(err.Error(), c.verification) {
@@ -73,8 +74,7 @@ func TestCheckGroups(t *testing.T) {
 		"down, and unadvertised":     {func(f *Facts) { down(f); f.Settings[4] = unadvertised }, "and is down"},
 		"down, and seen before":      {down, "<nil>"},
 		"down, with hidden settings": {func(f *Facts) { down(f); f.Settings, f.HidesSettings = nil, true }, "<nil>"},
-		"back with its sidecar":      {func(f *Facts) { delete(f.Settings, 4) }, "<nil>"},
-		"back with its own address":  {func(f *Facts) { delete(f.Settings, 4); f.Addresses[4] = "k4:9092" }, "advertises k4:9092, while its sidecar is at k4:9192"},
+		"back, and not asked yet":    {func(f *Facts) { delete(f.Settings, 4) }, "has not reported its settings yet"},
 		"outdated settings":          {func(f *Facts) { f.Addresses[4] = "k4:9092" }, "advertises k4:9092, while its sidecar is at k4:9192"},
 		"an address without a host": {func(f *Facts) {
 			f.Settings[4][advertisedKey], f.Addresses[4] = "CLIENT://:9192,INTERNAL://:9191", "k4.example.com:9192"

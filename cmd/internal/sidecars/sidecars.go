@@ -70,6 +70,11 @@ func ReadPlacement(ctx context.Context, broker kmsg.Requestor) (Placement, error
 	return p, nil
 }
 
+// ReturnedSince returns the live brokers that may have restarted since an earlier read.
+func (p Placement) ReturnedSince(earlier Placement) []int32 {
+	return slices.DeleteFunc(slices.Clone(p.Live), func(broker int32) bool { return !earlier.IsStale && slices.Contains(earlier.Live, broker) })
+}
+
 // Coordinators returns the brokers with a replica of either topic.
 func (p Placement) Coordinators() []int32 {
 	return distinct(slices.Concat(p.Replicas[OffsetsTopic], p.Replicas[TransactionsTopic]))
