@@ -44,11 +44,10 @@ func (s *session) pollIfDue(ctx context.Context) error {
 	if !isDue && len(waiters) == 0 {
 		return nil
 	}
-	var listed []*cluster.Group
-	var listErr error
+	var listed listing
 	began := time.Now()
 	if s.answered = ticket; isDue {
-		listed, listErr = s.list(ctx)
+		listed = s.list(ctx)
 	}
 	if !isLasting(s.reason) || errors.Is(s.reason, errNoRecords) { // the log may have come with the first group, and has exact events
 		if err := s.refresh(ctx); err != nil || s.progress.source == sourceLog {
@@ -57,24 +56,35 @@ func (s *session) pollIfDue(ctx context.Context) error {
 		}
 	}
 	if isDue {
-		if err := s.pollAll(ctx, began, listed, listErr); err != nil {
+		if err := s.pollAll(ctx, began, listed); err != nil {
 			return err
 		}
 	}
 	return s.pollWaiters(ctx, ticket)
 }
 
-// list returns the broker's groups. The mirror has put a copy of each of kcoord's groups there. Of these, list keeps those that
-// the watcher knows, and one more, which shows that the account sees groups.
-func (s *session) list(ctx context.Context) ([]*cluster.Group, error) {
+// listing is the broker's list of groups.
+type listing struct {
+	groups  []*cluster.Group // those to poll
+	taken   []string         // kcoord's groups that the watcher still takes for the broker's
+	isEmpty bool             // the broker has shown no group at all
+	err     error
+}
+
+// list lists the broker's groups. It drops the copies of kcoord's groups, which the mirror has put there.
+func (s *session) list(ctx context.Context) listing {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	count := 0
-	return cluster.ListGroupsExcept(ctx, s.o.Brokers, func(id string) bool {
-		count++
+	l := listing{isEmpty: true}
+	l.groups, l.err = cluster.ListGroupsExcept(ctx, s.o.Brokers, func(id string) bool {
 		isOwn, isMoving, err := s.o.Owner(id)
-		return count > 1 && err == nil && isOwn && !isMoving && s.find(id) == nil
+		s.fatal, l.isEmpty = cmp.Or(s.fatal, err), false
+		if known := s.find(id); isOwn && !isMoving && known != nil && known.exists() {
+			l.taken = append(l.taken, id)
+		}
+		return isOwn && !isMoving
 	})
+	return l
 }
 
 // pollWaiters polls the groups of the waiters up to a ticket.
@@ -89,19 +99,20 @@ func (s *session) pollWaiters(ctx context.Context, ticket uint64) error {
 	return s.release(ctx, func(one *waiter) bool { return isDone[one] })
 }
 
-func (s *session) pollAll(ctx context.Context, began time.Time, listed []*cluster.Group, listErr error) error {
-	isListed := make(map[string]bool, len(listed))
-	listed = slices.DeleteFunc(listed, func(g *cluster.Group) bool {
-		isOwn, isMoving, err := s.o.Owner(g.Group)
-		if known := s.find(g.Group); known != nil && isOwn && !isMoving && known.exists() {
+func (s *session) pollAll(ctx context.Context, began time.Time, l listing) error {
+	for _, id := range l.taken {
+		if known := s.find(id); known != nil {
 			s.locked(known.leaveToKcoord)
 		}
-		isSkipped := isOwn && !isMoving || g.GroupType == "share" || isListed[g.Group]
-		s.fatal, isListed[g.Group] = cmp.Or(s.fatal, err), true
+	}
+	isListed := make(map[string]bool, len(l.groups))
+	listed := slices.DeleteFunc(l.groups, func(g *cluster.Group) bool {
+		isSkipped := g.GroupType == "share" || isListed[g.Group]
+		isListed[g.Group] = true
 		return isSkipped
 	})
-	failure := listErr
-	if failure == nil && len(isListed) == 0 && errors.Is(s.reason, topiclog.ErrDenied) {
+	failure := l.err
+	if failure == nil && l.isEmpty && errors.Is(s.reason, topiclog.ErrDenied) {
 		failure = s.checkSeesGroups(ctx)
 	}
 	for some := range slices.Chunk(listed, groupsPerPoll) {
@@ -112,7 +123,7 @@ func (s *session) pollAll(ctx context.Context, began time.Time, listed []*cluste
 	}
 	for _, shard := range s.groups {
 		for id, g := range shard {
-			if listErr == nil && !isListed[id] && g.exists() { // a list can miss a group whose coordinator moves
+			if l.err == nil && !isListed[id] && g.exists() { // a list can miss a group whose coordinator moves
 				failure = cmp.Or(failure, s.pollOne(ctx, id))
 			}
 		}
@@ -124,7 +135,7 @@ func (s *session) pollAll(ctx context.Context, began time.Time, listed []*cluste
 		if s.failure = nil; failure != nil {
 			s.failure = fmt.Errorf("polling the broker's groups: %w", failure)
 		}
-		if s.pollTook, s.pollAt = time.Since(began), time.Now().Add(time.Second); listErr == nil {
+		if s.pollTook, s.pollAt = time.Since(began), time.Now().Add(time.Second); l.err == nil {
 			s.polledAt, s.pollAt = began, time.Now().Add(max(pollInterval, pollFactor*s.pollTook))
 		}
 	})

@@ -1,9 +1,10 @@
 package watcher
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"slices"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -25,22 +26,30 @@ func (l lister) Each(context.Context, kmsg.Request) ([]kmsg.Response, error) {
 }
 
 func TestListSkipsTheCopiesOfTheMirror(t *testing.T) {
-	kept := []string{"own-first", "own-watched", "own-moving", "own-failing", "other"}
-	s := &session{groups: []map[string]*group{{"own-watched": {}}}, Watcher: &Watcher{o: Options{
-		Shards: 1, Brokers: lister{ids: append(slices.Clone(kept), "own")},
-		Owner: func(id string) (isOwn, isMoving bool, err error) {
-			if id == "own-failing" {
-				err = errors.New("the shard has failed")
-			}
-			return strings.HasPrefix(id, "own"), id == "own-moving", err
-		},
-	}}}
-	listed, err := s.list(t.Context())
-	var got []string
-	for _, g := range listed {
-		got = append(got, g.Group)
-	}
-	if err != nil || !slices.Equal(got, kept) {
-		t.Errorf("got %v and %v, want %v", got, err, kept)
+	for ids, want := range map[string]string{
+		"":                                 "poll [], taken [], empty true, <nil>",
+		"own":                              "poll [], taken [], empty false, <nil>",
+		"own own-watched own-moving other": "poll [own-moving other], taken [own-watched], empty false, <nil>",
+		"own-failing":                      "poll [], taken [], empty false, the shard has failed",
+	} {
+		watched := &group{}
+		watched.kind = classicKind
+		s := &session{groups: []map[string]*group{{"own-watched": watched}}, Watcher: &Watcher{o: Options{
+			Shards: 1, Brokers: lister{ids: strings.Fields(ids)},
+			Owner: func(id string) (isOwn, isMoving bool, err error) {
+				if id == "own-failing" {
+					err = errors.New("the shard has failed")
+				}
+				return strings.HasPrefix(id, "own"), id == "own-moving", err
+			},
+		}}}
+		l := s.list(t.Context())
+		var polled []string
+		for _, g := range l.groups {
+			polled = append(polled, g.Group)
+		}
+		if got := fmt.Sprintf("poll %v, taken %v, empty %t, %v", polled, l.taken, l.isEmpty, cmp.Or(l.err, s.fatal)); got != want {
+			t.Errorf("%q: got %s, want %s", ids, got, want)
+		}
 	}
 }
