@@ -72,11 +72,11 @@ func (s *sender) sendOrRetry(ctx context.Context, l *link, req kmsg.Request) (km
 	return resp, err
 }
 
-// isRead reports whether a request is one of those that clients wait for. They change nothing.
+// isRead reports whether a request is one of those that clients or operators wait for. They change nothing.
 func isRead(req kmsg.Request) bool {
 	return slices.Contains([]kmsg.Key{
 		kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.DescribeTransactions, kmsg.ListGroups, kmsg.ListTransactions, kmsg.OffsetFetch,
-		kmsg.ListOffsets, kmsg.Fetch, kmsg.ApiVersions,
+		kmsg.ListOffsets, kmsg.Fetch, kmsg.ApiVersions, kmsg.DescribeConfigs,
 	}, kmsg.Key(req.Key()))
 }
 

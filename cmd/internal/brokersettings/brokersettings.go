@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -33,8 +32,6 @@ const (
 	// refusalPause replaces the interval after a refusal, because brokers log each denied request.
 	refusalPause = 5 * time.Minute
 	timeout      = 5 * time.Second
-	// rereadWait covers the time between a broker's return to Metadata and its first answer.
-	rereadWait = 2 * time.Second
 	// keepAbsent is how long the values of a broker count after it has left the cluster. So a restart changes no limit.
 	keepAbsent = time.Hour
 )
@@ -45,11 +42,8 @@ type Watcher struct {
 	wake    chan struct{}
 	updates chan config.Brokers
 
-	mu       sync.Mutex
-	known    config.Brokers // only Run writes it
-	outdated map[int32]int  // how often Reread has named each broker since its latest answer
-
 	// Only Run uses these fields.
+	known      config.Brokers
 	listed     map[int32]time.Time // when Metadata last contained each broker
 	hasWarned  bool                // of brokers that have not answered
 	wasRefused bool
@@ -59,7 +53,7 @@ type Watcher struct {
 func New(log zerolog.Logger) *Watcher {
 	return &Watcher{
 		log: log, wake: make(chan struct{}, 1), updates: make(chan config.Brokers, 1),
-		known: config.Brokers{IsPending: true}, outdated: map[int32]int{}, listed: map[int32]time.Time{},
+		known: config.Brokers{IsPending: true}, listed: map[int32]time.Time{},
 	}
 }
 
@@ -68,44 +62,6 @@ func (w *Watcher) Updates() <-chan config.Brokers { return w.updates }
 
 // Wake makes the Watcher ask again now. It does not wait.
 func (w *Watcher) Wake() { wait.Signal(w.wake) }
-
-// Reread marks the values of some brokers as outdated, and waits briefly for their answers.
-func (w *Watcher) Reread(ctx context.Context, nodes []int32) {
-	if len(nodes) == 0 {
-		return
-	}
-	w.mu.Lock()
-	for _, node := range nodes {
-		w.outdated[node]++
-	}
-	w.mu.Unlock()
-	w.Wake()
-	ctx, cancel := context.WithTimeout(ctx, rereadWait)
-	defer cancel()
-	for wait.Sleep(ctx, firstRetry/10) == nil {
-		if outdated := w.outdatedNow(); !slices.ContainsFunc(nodes, func(node int32) bool { return outdated[node] > 0 }) {
-			return
-		}
-	}
-}
-
-// Current returns the latest values, without the outdated ones.
-func (w *Watcher) Current() config.Brokers {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	current := w.known
-	current.Values = maps.Clone(current.Values)
-	for node := range w.outdated {
-		delete(current.Values, node)
-	}
-	return current
-}
-
-func (w *Watcher) outdatedNow() map[int32]int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return maps.Clone(w.outdated)
-}
 
 // Run asks the brokers until ctx ends.
 func (w *Watcher) Run(ctx context.Context, s cluster.Sender) {
@@ -127,7 +83,7 @@ func (w *Watcher) Run(ctx context.Context, s cluster.Sender) {
 		switch {
 		case refusal != nil && !w.known.IsPending:
 			pause, retry = refusalPause, firstRetry
-		case err != nil || len(w.outdatedNow()) > 0:
+		case err != nil:
 			pause, retry = retry, min(2*retry, interval)
 		default:
 			retry = firstRetry
@@ -161,37 +117,28 @@ func (w *Watcher) report(refusal, err error, isLasting bool) {
 // askAll asks all live brokers at once. A broker that fails or refuses keeps its earlier values. A refusal counts as an
 // answer, because otherwise nothing would ever expire.
 func (w *Watcher) askAll(ctx context.Context, s cluster.Sender) (refusal, err error) {
-	outdated := w.outdatedNow()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
 	resp, err := req.RequestWith(ctx, cluster.Broker(s, cluster.AnyBroker).WithTimeout(timeout))
 	if err != nil {
 		return nil, err
 	}
-	brokers := resp.Brokers
-	if len(brokers) == 0 {
+	if len(resp.Brokers) == 0 {
 		return nil, errors.New("the Metadata response contains no brokers")
 	}
-	values, errs := make([]map[string]string, len(brokers)), make([]error, len(brokers))
-	var asking sync.WaitGroup
-	for i := range brokers {
-		asking.Go(func() { values[i], errs[i] = ask(ctx, s, brokers[i].NodeID) })
+	var nodes []int32
+	for _, b := range resp.Brokers {
+		nodes = append(nodes, b.NodeID)
 	}
-	asking.Wait()
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	values, errs := Ask(ctx, s, nodes)
 	all, isComplete := map[int32]map[string]string{}, true
 	maps.Copy(all, w.known.Values) // the receiver of an update still uses the old map
-	for i := range brokers {
-		node := brokers[i].NodeID
+	for i, node := range nodes {
 		w.listed[node] = time.Now()
-		if (errs[i] == nil || isRefusal(errs[i])) && w.outdated[node] == outdated[node] {
-			delete(w.outdated, node)
-		}
 		switch {
 		case errs[i] == nil:
 			all[node] = values[i]
-		case isRefusal(errs[i]):
+		case IsRefusal(errs[i]):
 			refusal = cmp.Or(refusal, fmt.Errorf("broker %d: %w", node, errs[i]))
 		default:
 			err, isComplete = cmp.Or(err, fmt.Errorf("broker %d: %w", node, errs[i])), isComplete && all[node] != nil
@@ -207,8 +154,8 @@ func (w *Watcher) askAll(ctx context.Context, s cluster.Sender) (refusal, err er
 	return refusal, err
 }
 
-// isRefusal reports whether the broker would give the same error again.
-func isRefusal(err error) bool {
+// IsRefusal reports whether the broker would give the same error again.
+func IsRefusal(err error) bool {
 	if e, is := errors.AsType[*kerr.Error](err); is {
 		_, isResponse := errors.AsType[responseError](err) // a failed login has a Kafka error, too
 		return isResponse && !e.Retriable && e != kerr.UnknownServerError
@@ -220,6 +167,17 @@ func isRefusal(err error) bool {
 type responseError struct{ error }
 
 func (e responseError) Unwrap() error { return e.error }
+
+// Ask asks some brokers at once. The results have the order of nodes.
+func Ask(ctx context.Context, s cluster.Sender, nodes []int32) ([]map[string]string, []error) {
+	values, errs := make([]map[string]string, len(nodes)), make([]error, len(nodes))
+	var asking sync.WaitGroup
+	for i, node := range nodes {
+		asking.Go(func() { values[i], errs[i] = ask(ctx, s, node) })
+	}
+	asking.Wait()
+	return values, errs
+}
 
 func ask(ctx context.Context, s cluster.Sender, node int32) (map[string]string, error) {
 	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{

@@ -13,6 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kcoord/kcoord/cmd/internal/brokersettings"
+	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/wait"
@@ -27,6 +29,8 @@ type layout struct {
 	looking  sync.Mutex
 	look     func()    // nil until watchLayout
 	lookedAt time.Time // when the latest look ended
+
+	recent recentSettings
 }
 
 const (
@@ -51,6 +55,7 @@ func (s *server) watchLayout() {
 	s.onClose(func(context.Context) error { cancel(); <-ended; disconnect(); return nil })
 	s.metrics.MustRegister(&s.layout)
 	s.layout.looking.Lock()
+	s.layout.recent.ask = func(brokers []int32) ([]map[string]string, []error) { return brokersettings.Ask(ctx, sender, brokers) }
 	s.layout.look = s.newLook(ctx, cluster.Broker(sender, cluster.AnyBroker).WithTimeout(upstreamTimeout))
 	s.layout.looking.Unlock()
 	go func() {
@@ -71,14 +76,13 @@ func (s *server) newLook(ctx context.Context, broker cluster.RequestorFunc) func
 		if !errors.Is(placement.Err, kerr.TopicAuthorizationFailed) || time.Since(askedAt) >= layoutPause {
 			askedAt = time.Now()
 			if p, err := sidecars.ReadPlacement(ctx, broker); err == nil {
-				s.brokerSettings.Reread(ctx, p.ReturnedSince(placement)) // they may advertise other addresses now
 				placement = p
 			} else {
 				placement.Err, placement.IsStale = err, true // followers keep relaying, but the metrics must not look current
 			}
 		}
 		if placement.Live != nil {
-			brokers := s.brokerSettings.Current()
+			brokers := s.currentBrokers()
 			f := sidecars.Facts{Placement: placement, Sidecars: s.sidecarAddresses(brokerOf), Settings: brokers.Values, HidesSettings: brokers.IsRefused}
 			s.setLayout(&f, detector.HasDataBrokers(time.Now(), f))
 		}
@@ -98,6 +102,9 @@ func (l *layout) current() *sidecars.Facts {
 
 func (s *server) setLayout(f *sidecars.Facts, hasDataBrokers bool) {
 	before, hadDataBrokers := s.layout.facts.Swap(f), s.layout.hasDataBrokers.Swap(hasDataBrokers)
+	if before != nil && slices.ContainsFunc(f.Live, func(broker int32) bool { return !slices.Contains(before.Live, broker) }) {
+		s.brokerSettings.Wake() // a broker that has restarted may advertise other addresses
+	}
 	if !hasDataBrokers {
 		return
 	}
@@ -141,6 +148,12 @@ func (s *server) sidecarAddresses(brokerOf map[int32]int32) map[int32][]string {
 	return all
 }
 
+func (s *server) currentBrokers() config.Brokers {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.brokers
+}
+
 // HasDataBrokers implements relay.Layout. A follower has the leader's view, so that all nodes name the same coordinators. A
 // leader of an older release reports none, and could not handle relayed requests.
 func (l *layout) HasDataBrokers() bool {
@@ -155,30 +168,6 @@ func (l *layout) HasDataBrokers() bool {
 func (l *layout) HasSidecar(broker int32) bool {
 	f := l.facts.Load()
 	return f != nil && f.HasSidecar(broker)
-}
-
-// checkVerification is coordinator.Options.CheckVerification.
-func (l *layout) checkVerification() (isKcoords bool, err error) {
-	f := l.current()
-	if f == nil {
-		return false, nil
-	}
-	if err = f.CheckVerification(); err != nil && !l.hasDataBrokers.Load() {
-		return false, nil
-	}
-	return err == nil, err
-}
-
-// checkOffsetsReplicas is coordinator.Options.CheckOffsetsReplicas.
-func (s *server) checkOffsetsReplicas() error {
-	if !s.isSidecar() {
-		return nil
-	}
-	f := s.layout.current()
-	if f == nil {
-		return errors.New("kcoord does not know the cluster's brokers yet: repeat the command")
-	}
-	return f.CheckGroups()
 }
 
 var (

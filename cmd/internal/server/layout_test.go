@@ -3,7 +3,9 @@ package server
 import (
 	"context"
 	"errors"
-	"sync"
+	"fmt"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,7 +13,6 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/brokersettings"
 	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/cluster"
@@ -49,58 +50,73 @@ func TestTakeOfManyGroupsWaitsOnce(t *testing.T) {
 	})
 }
 
-// restarting is a cluster whose broker 1 advertises an address, which it reports only from a time on.
-type restarting struct {
-	sync.Mutex
-	live       []int32 // nil: Metadata fails
-	advertised string
-	answersAt  time.Time
-}
-
-func (c *restarting) Send(_ context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
-	c.Lock()
-	defer c.Unlock()
-	if c.live == nil || node == 1 && time.Now().Before(c.answersAt) {
-		return nil, errors.New("connection refused")
-	}
-	if req, is := req.(*kmsg.MetadataRequest); is {
-		resp := &kmsg.MetadataResponse{Topics: make([]kmsg.MetadataResponseTopic, len(req.Topics))}
-		for _, id := range c.live {
-			resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: id})
-		}
-		return resp, nil
-	}
-	return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{
-		{Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: "advertised.listeners", Value: new(c.advertised)}}},
-	}}, nil
-}
-
-func TestTakeNeverSeesTheSettingsFromBeforeARestart(t *testing.T) {
+func TestTakeReadsTheSettingsItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, s := &restarting{}, &server{brokerSettings: brokersettings.New(zerolog.Nop()), upstream: &upstream.Broker{}}
-		go s.brokerSettings.Run(t.Context(), c)
-		s.layout.look = s.newLook(t.Context(), cluster.Broker(c, cluster.AnyBroker))
-		both := []int32{1, 2}
-		for i, step := range []struct {
-			live             []int32
-			advertised, want string
-			silence          time.Duration
+		advertising := func(between string) map[string]string {
+			return map[string]string{"advertised.listeners": "CLIENT://k:9192,INTERNAL://" + between, "inter.broker.listener.name": "INTERNAL"}
+		}
+		right, wrong, both, sidecar := advertising("k:9191"), advertising("k:9091"), []int32{1, 2}, []string{"k:9191", "k:9192"}
+		for name, c := range map[string]struct {
+			live        []int32
+			before, now map[string]string
+			err         error
+			want        string
 		}{
-			{both, "a", "a", 0},
-			{[]int32{2}, "b", "a", 0},
-			{both, "b", "b", time.Second / 2},
-			{nil, "c", "b", 0},
-			{both, "c", "c", 0},
-			{[]int32{2}, "d", "c", 0},
-			{both, "d", "", time.Hour},
+			"back, and wrong":     {both, right, wrong, nil, "does not advertise its sidecar at k:9191"},
+			"back, and corrected": {both, wrong, right, nil, "<nil>"},
+			"silent":              {both, right, nil, errors.New("timeout"), "does not report its settings (timeout)"},
+			"hidden now":          {both, wrong, nil, cluster.ErrUnsupported, "<nil>"},
+			"down":                {[]int32{1}, right, nil, errors.New("timeout"), "<nil>"},
 		} {
-			time.Sleep(layoutFreshness)
+			s, reads := &server{}, 0
+			s.layout.hasDataBrokers.Store(name != "silent")
+			s.layout.facts.Store(&sidecars.Facts{
+				Placement: sidecars.Placement{Live: c.live, Replicas: map[string][]int32{sidecars.OffsetsTopic: both, sidecars.TransactionsTopic: both}},
+				Sidecars:  map[int32][]string{1: sidecar, 2: sidecar}, Settings: map[int32]map[string]string{1: right, 2: c.before},
+			})
+			s.layout.recent.ask = func(brokers []int32) ([]map[string]string, []error) {
+				reads++
+				return []map[string]string{right, c.now}[:len(brokers)], []error{nil, c.err}[:len(brokers)]
+			}
+			for range 2 {
+				if got := fmt.Sprint(s.checkOffsetsReplicas()); !strings.Contains(got, c.want) {
+					t.Errorf("%s, a group: got %s, want %s", name, got, c.want)
+				}
+				if _, err := s.layout.checkVerification(); name != "hidden now" && !strings.Contains(fmt.Sprint(err), c.want) {
+					t.Errorf("%s, a transactional id: got %v, want %s", name, err, c.want)
+				}
+				time.Sleep(settingsFreshness)
+			}
+			if reads != 2 {
+				t.Errorf("%s: the settings were read %d times, want once a second", name, reads)
+			}
+		}
+	})
+}
+
+// settingsCounter is a broker that counts how often its settings are read.
+type settingsCounter struct{ atomic.Int32 }
+
+func (c *settingsCounter) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
+	if req.Key() == kmsg.Metadata.Int16() {
+		return &kmsg.MetadataResponse{Brokers: make([]kmsg.MetadataResponseBroker, 1)}, nil
+	}
+	c.Add(1)
+	return &kmsg.DescribeConfigsResponse{Resources: make([]kmsg.DescribeConfigsResponseResource, 1)}, nil
+}
+
+func TestSettingsAreReadWhenABrokerReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, reads := &server{brokerSettings: brokersettings.New(zerolog.Nop())}, &settingsCounter{}
+		go s.brokerSettings.Run(t.Context(), reads)
+		for _, step := range []struct {
+			live  []int32
+			reads int32
+		}{{[]int32{1, 2}, 1}, {[]int32{1, 2}, 1}, {[]int32{1}, 1}, {[]int32{1, 2}, 2}} {
+			s.setLayout(&sidecars.Facts{Placement: sidecars.Placement{Live: step.live}}, false)
 			synctest.Wait()
-			c.Lock()
-			c.live, c.advertised, c.answersAt = step.live, step.advertised, time.Now().Add(step.silence)
-			c.Unlock()
-			if got := s.layout.current().Settings[1]["advertised.listeners"]; got != step.want {
-				t.Errorf("step %d: a take sees %q, want %q", i, got, step.want)
+			if reads.Load() != step.reads {
+				t.Errorf("with the brokers %v, the settings were read %d times, want %d", step.live, reads.Load(), step.reads)
 			}
 		}
 	})

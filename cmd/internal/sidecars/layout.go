@@ -18,6 +18,8 @@ type Facts struct {
 	Settings map[int32]map[string]string
 	// HidesSettings is true if kcoord's account may not read them.
 	HidesSettings bool
+	// Unanswered tells why live brokers have not reported their settings to a take.
+	Unanswered map[int32]error
 }
 
 // HasSidecar reports whether a broker sends its clients to a sidecar. If the broker's settings are unknown, it is enough that
@@ -73,18 +75,10 @@ func (f Facts) CheckGroups() error {
 	return f.checkReplicas(OffsetsTopic)
 }
 
-// reachesSidecar is like HasSidecar, but needs the broker's settings, unless they are hidden. They must fit its current address.
-// A broker that is down counts by its last settings: it may return with other ones, but so may any broker after a take.
+// reachesSidecar is like HasSidecar, but needs the broker's settings, unless they are hidden. A broker that is down counts by
+// its last settings. It may return with other ones, but so may any broker after a take.
 func (f Facts) reachesSidecar(broker int32) bool {
-	advertised := slices.Collect(maps.Values(ListenersOf(f.Settings[broker]).Advertised))
-	current, isLive := f.Addresses[broker]
-	switch {
-	case !f.HasSidecar(broker):
-		return false
-	case len(advertised) == 0:
-		return f.HidesSettings || f.Settings[broker] != nil
-	}
-	return !isLive || slices.ContainsFunc(advertised, func(a string) bool { return leadsTo(a, current) })
+	return f.HasSidecar(broker) && f.Unanswered[broker] == nil && (f.HidesSettings || f.Settings[broker] != nil)
 }
 
 // checkReplicas fails unless all replicas of an internal topic are known to have a sidecar.
@@ -93,18 +87,15 @@ func (f Facts) checkReplicas(topic string) error {
 		return fmt.Errorf("the replicas of %s are unknown: run kcoord check", topic)
 	}
 	for _, broker := range f.Replicas[topic] {
-		switch addresses, exists := f.Sidecars[broker]; {
+		switch _, exists := f.Sidecars[broker]; {
 		case f.reachesSidecar(broker):
 		case exists && !slices.Contains(f.Live, broker):
 			return fmt.Errorf("broker %d has a replica of %s and is down, so kcoord cannot tell whether it advertises its sidecar: start it", broker, topic)
-		case exists && f.Settings[broker] == nil:
-			return fmt.Errorf("broker %d has a replica of %s, but has not reported its settings yet: repeat the command", broker, topic)
-		case exists && !f.HasSidecar(broker):
+		case f.Unanswered[broker] != nil:
+			return fmt.Errorf("broker %d has a replica of %s, but does not report its settings (%w): repeat the command when it answers", broker, topic, f.Unanswered[broker])
+		case exists:
 			return fmt.Errorf("broker %d has a replica of %s, but does not advertise its sidecar at %s: correct the broker's %s",
 				broker, topic, strings.Join(f.unadvertised(broker), " and "), advertisedKey)
-		case exists:
-			return fmt.Errorf("broker %d has a replica of %s, but advertises %s, while its sidecar is at %s: correct the broker's %s",
-				broker, topic, f.Addresses[broker], strings.Join(addresses, " and "), advertisedKey)
 		case slices.Contains(f.Live, broker):
 			return fmt.Errorf("broker %d has a replica of %s, but no sidecar: run kcoord check", broker, topic)
 		default:

@@ -15,7 +15,6 @@ func split() Facts {
 		Placement: Placement{Live: []int32{1, 2, 3, 4}, Replicas: map[string][]int32{OffsetsTopic: {3, 4}, TransactionsTopic: {3, 4}}},
 		Sidecars:  map[int32][]string{}, Settings: map[int32]map[string]string{},
 	}
-	f.Addresses = map[int32]string{1: "k1:9092", 2: "k2:9092", 3: "k3:9192", 4: "k4:9192"}
 	for _, id := range []int32{3, 4} {
 		clients, brokers := fmt.Sprintf("k%d:9192", id), fmt.Sprintf("k%d:9191", id)
 		f.Sidecars[id] = []string{clients, brokers}
@@ -34,8 +33,7 @@ func TestFacts(t *testing.T) {
 		"offsets on a data broker":   {func(f *Facts) { f.Replicas[OffsetsTopic] = []int32{1, 3} }, []int32{1}, ""},
 		"a replica that is down":     {func(f *Facts) { f.Replicas[TransactionsTopic] = []int32{3, 9} }, []int32{9}, "broker 9 has a replica"},
 		"no topic of transactions":   {func(f *Facts) { delete(f.Replicas, TransactionsTopic) }, nil, "are unknown"},
-		"unknown settings":           {func(f *Facts) { delete(f.Settings, 4) }, nil, "has not reported its settings yet"},
-		"hidden settings":            {func(f *Facts) { f.Settings, f.HidesSettings = nil, true }, nil, "listeners of broker 3 are unknown"},
+		"unknown settings":           {func(f *Facts) { delete(f.Settings, 4); f.HidesSettings = true }, nil, "listeners of broker 4 are unknown"},
 		"a sidecar is not announced": {func(f *Facts) { f.Settings[4] = map[string]string{listenersKey: "CLIENT://k4:9092"} }, []int32{4}, "broker 4 has a replica"},
 		"the default host":           {func(f *Facts) { f.Settings[4][advertisedKey] = "CLIENT://:9192,INTERNAL://:9191" }, nil, ""},
 		"brokers bypass a sidecar": {func(f *Facts) {
@@ -48,7 +46,7 @@ func TestFacts(t *testing.T) {
 		f := split()
 		c.change(&f)
 		got, isComplete := f.ReplicasWithoutSidecar(true)
-		if !slices.Equal(got, c.without) || got == nil && isComplete != !strings.HasSuffix(name, " settings") {
+		if !slices.Equal(got, c.without) || got == nil && isComplete != (name != "unknown settings") {
 			t.Errorf("%s: the replicas without a sidecar are %v (complete: %v), want %v", name, got, isComplete, c.without)
 		}
 		if err := f.CheckVerification(); (err == nil) != (c.verification == "") || err != nil && !strings.Contains(err.Error(), c.verification) {
@@ -59,7 +57,7 @@ func TestFacts(t *testing.T) {
 
 func TestCheckGroups(t *testing.T) {
 	everywhere := func(f *Facts) { f.Live = []int32{3, 4} }
-	down := func(f *Facts) { f.Live = []int32{3}; delete(f.Addresses, 4) }
+	down := func(f *Facts) { f.Live = []int32{3} }
 	unadvertised := map[string]string{advertisedKey: "CLIENT://k4:9092"}
 	for name, c := range map[string]struct {
 		change func(*Facts)
@@ -74,15 +72,12 @@ func TestCheckGroups(t *testing.T) {
 		"down, and unadvertised":     {func(f *Facts) { down(f); f.Settings[4] = unadvertised }, "and is down"},
 		"down, and seen before":      {down, "<nil>"},
 		"down, with hidden settings": {func(f *Facts) { down(f); f.Settings, f.HidesSettings = nil, true }, "<nil>"},
-		"back, and not asked yet":    {func(f *Facts) { delete(f.Settings, 4) }, "has not reported its settings yet"},
-		"outdated settings":          {func(f *Facts) { f.Addresses[4] = "k4:9092" }, "advertises k4:9092, while its sidecar is at k4:9192"},
-		"an address without a host": {func(f *Facts) {
-			f.Settings[4][advertisedKey], f.Addresses[4] = "CLIENT://:9192,INTERNAL://:9191", "k4.example.com:9192"
-		}, "<nil>"},
-		"the other topic is hidden": {func(f *Facts) { f.Err = errors.New("denied"); delete(f.Replicas, TransactionsTopic) }, "<nil>"},
-		"the topic is hidden":       {func(f *Facts) { f.Replicas = nil }, "are unknown"},
-		"a failed read":             {func(f *Facts) { f.Err, f.IsStale = errors.New("timeout"), true }, "are unknown: timeout"},
-		"a sidecar for each broker": {func(f *Facts) { everywhere(f); f.Replicas = nil }, "<nil>"},
+		"live, and silent":           {func(f *Facts) { f.Settings[4], f.Unanswered = nil, map[int32]error{4: errors.New("timeout")} }, "its settings (timeout)"},
+		"an address without a host":  {func(f *Facts) { f.Settings[4][advertisedKey] = "CLIENT://:9192,INTERNAL://:9191" }, "<nil>"},
+		"the other topic is hidden":  {func(f *Facts) { f.Err = errors.New("denied"); delete(f.Replicas, TransactionsTopic) }, "<nil>"},
+		"the topic is hidden":        {func(f *Facts) { f.Replicas = nil }, "are unknown"},
+		"a failed read":              {func(f *Facts) { f.Err, f.IsStale = errors.New("timeout"), true }, "are unknown: timeout"},
+		"a sidecar for each broker":  {func(f *Facts) { everywhere(f); f.Replicas = nil }, "<nil>"},
 		"a single broker": {func(f *Facts) {
 			f.Live, f.Replicas[OffsetsTopic], f.Settings[4] = []int32{4}, []int32{4}, unadvertised
 		}, "<nil>"},

@@ -10,9 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -28,8 +26,6 @@ const (
 // Placement has the brokers of a cluster, and the replicas of the two topics. All ids are sorted.
 type Placement struct {
 	Live []int32
-	// Addresses has what each live broker advertises on the listener that was asked.
-	Addresses map[int32]string
 	// Replicas has the brokers with any replica, also those that are down. It lacks a topic that does not exist.
 	Replicas map[string][]int32
 	// Err tells why Replicas is incomplete, or is nil.
@@ -49,9 +45,9 @@ func ReadPlacement(ctx context.Context, broker kmsg.Requestor) (Placement, error
 	if len(resp.Brokers) == 0 || len(resp.Topics) != len(req.Topics) {
 		return Placement{}, errors.New("the broker's metadata is incomplete")
 	}
-	p := Placement{Addresses: map[int32]string{}, Replicas: map[string][]int32{}}
+	p := Placement{Replicas: map[string][]int32{}}
 	for _, b := range resp.Brokers {
-		p.Live, p.Addresses[b.NodeID] = append(p.Live, b.NodeID), net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+		p.Live = append(p.Live, b.NodeID)
 	}
 	slices.Sort(p.Live)
 	for _, t := range resp.Topics {
@@ -68,11 +64,6 @@ func ReadPlacement(ctx context.Context, broker kmsg.Requestor) (Placement, error
 		}
 	}
 	return p, nil
-}
-
-// ReturnedSince returns the live brokers that may have restarted since an earlier read.
-func (p Placement) ReturnedSince(earlier Placement) []int32 {
-	return slices.DeleteFunc(slices.Clone(p.Live), func(broker int32) bool { return !earlier.IsStale && slices.Contains(earlier.Live, broker) })
 }
 
 // Coordinators returns the brokers with a replica of either topic.
