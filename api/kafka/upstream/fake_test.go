@@ -168,6 +168,8 @@ func (b *broker) answer(req kmsg.Request) kmsg.Response {
 		k := kmsg.NewApiVersionsResponseApiKey()
 		k.ApiKey, k.MaxVersion = 3, 12
 		resp.(*kmsg.ApiVersionsResponse).ApiKeys = append(resp.(*kmsg.ApiVersionsResponse).ApiKeys, k)
+		k.ApiKey, k.MaxVersion = 32, 4
+		resp.(*kmsg.ApiVersionsResponse).ApiKeys = append(resp.(*kmsg.ApiVersionsResponse).ApiKeys, k)
 		k.ApiKey, k.MaxVersion = 27, b.markers
 		resp.(*kmsg.ApiVersionsResponse).ApiKeys = append(resp.(*kmsg.ApiVersionsResponse).ApiKeys, k)
 		if k.ApiKey = 61; b.producers != nil {

@@ -91,6 +91,22 @@ func TestOnlySentRequestsMayArrive(t *testing.T) {
 	})
 }
 
+func TestSettingsAreReadAfterAHangUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker()
+		up := b.open(t, Options{})
+		<-up.Ready()
+		s, closeAll := up.Sender()
+		defer closeAll()
+		for range 2 {
+			if _, err := s.Send(t.Context(), cluster.AnyBroker, kmsg.NewPtrDescribeConfigsRequest()); err != nil {
+				t.Error(err)
+			}
+			b.hangUp()
+		}
+	})
+}
+
 // TestLookupOfAddressKeepsPriority: a sidecar's link to a broker needs another link to find the address.
 func TestLookupOfAddressKeepsPriority(t *testing.T) {
 	for _, isEssential := range []bool{false, true} {
