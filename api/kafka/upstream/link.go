@@ -297,6 +297,9 @@ func (l *link) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Respons
 		if err != nil {
 			l.moveOn()
 			l.close()
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				err = fmt.Errorf("no answer in time: %w", err)
+			}
 			err = fmt.Errorf("upstream: %s request to %s: %w", kmsg.NameForKey(req.Key()), nc.RemoteAddr(), err)
 		}
 	}()

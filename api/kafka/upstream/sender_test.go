@@ -3,7 +3,9 @@ package upstream
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -83,6 +85,11 @@ func TestOnlySentRequestsMayArrive(t *testing.T) {
 		b.with(func() { b.hangs = true })
 		if err := send(); !cluster.MayArrive(err) {
 			t.Errorf("the broker hangs: %v", err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := s.Send(ctx, cluster.AnyBroker, kmsg.NewPtrWriteTxnMarkersRequest()); !strings.Contains(fmt.Sprint(err), "no answer in time") {
+			t.Errorf("the caller's time is over: %v", err)
 		}
 		b.with(func() { b.down = true })
 		if err := send(); err == nil || cluster.MayArrive(err) {
