@@ -94,6 +94,14 @@ func TestTakeReadsTheSettingsItself(t *testing.T) {
 	})
 }
 
+func TestTakeIgnoresSettingsThatAreHiddenNow(t *testing.T) {
+	var l layout
+	l.facts.Store(&sidecars.Facts{HidesSettings: true, Settings: map[int32]map[string]string{1: {"advertised.listeners": "CLIENT://k:9092"}}})
+	if f := l.forTake(); len(f.Settings) > 0 {
+		t.Errorf("a take sees %v", f.Settings)
+	}
+}
+
 // settingsCounter is a broker that counts how often its settings are read.
 type settingsCounter struct{ atomic.Int32 }
 

@@ -39,11 +39,14 @@ func (s *server) checkOffsetsReplicas() error {
 // before a broker's restart.
 func (l *layout) forTake() *sidecars.Facts {
 	current := l.current()
-	if current == nil || current.HidesSettings { // brokers log each denied request
-		return current
+	if current == nil {
+		return nil
 	}
 	f := *current
 	f.Settings, f.Unanswered = map[int32]map[string]string{}, map[int32]error{}
+	if f.HidesSettings { // brokers log each denied request
+		return &f
+	}
 	maps.Copy(f.Settings, current.Settings)
 	brokers := slices.DeleteFunc(slices.Clone(f.Live), func(broker int32) bool { _, exists := f.Sidecars[broker]; return !exists })
 	values, errs := l.recent.of(brokers)
