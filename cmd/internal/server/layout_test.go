@@ -66,6 +66,7 @@ func TestTakeReadsTheSettingsItself(t *testing.T) {
 			"back, and corrected": {both, wrong, right, nil, "<nil>"},
 			"silent":              {both, right, nil, errors.New("timeout"), "does not report its settings (timeout)"},
 			"hidden now":          {both, wrong, nil, cluster.ErrUnsupported, "<nil>"},
+			"hidden elsewhere":    {both, right, wrong, nil, "does not advertise its sidecar at k:9191"},
 			"down":                {[]int32{1}, right, nil, errors.New("timeout"), "<nil>"},
 		} {
 			s, reads := &server{}, 0
@@ -73,6 +74,7 @@ func TestTakeReadsTheSettingsItself(t *testing.T) {
 			s.layout.facts.Store(&sidecars.Facts{
 				Placement: sidecars.Placement{Live: c.live, Replicas: map[string][]int32{sidecars.OffsetsTopic: both, sidecars.TransactionsTopic: both}},
 				Sidecars:  map[int32][]string{1: sidecar, 2: sidecar}, Settings: map[int32]map[string]string{1: right, 2: c.before},
+				HidesSettings: name == "hidden elsewhere",
 			})
 			s.layout.recent.ask = func(brokers []int32) ([]map[string]string, []error) {
 				reads++
@@ -92,14 +94,6 @@ func TestTakeReadsTheSettingsItself(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestTakeIgnoresSettingsThatAreHiddenNow(t *testing.T) {
-	var l layout
-	l.facts.Store(&sidecars.Facts{HidesSettings: true, Settings: map[int32]map[string]string{1: {"advertised.listeners": "CLIENT://k:9092"}}})
-	if f := l.forTake(); len(f.Settings) > 0 {
-		t.Errorf("a take sees %v", f.Settings)
-	}
 }
 
 // settingsCounter is a broker that counts how often its settings are read.

@@ -44,9 +44,6 @@ func (l *layout) forTake() *sidecars.Facts {
 	}
 	f := *current
 	f.Settings, f.Unanswered = map[int32]map[string]string{}, map[int32]error{}
-	if f.HidesSettings { // brokers log each denied request
-		return &f
-	}
 	maps.Copy(f.Settings, current.Settings)
 	brokers := slices.DeleteFunc(slices.Clone(f.Live), func(broker int32) bool { _, exists := f.Sidecars[broker]; return !exists })
 	values, errs := l.recent.of(brokers)
