@@ -69,6 +69,14 @@ func setAllFields(v reflect.Value, count *int) {
 	case kind == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		setAllFields(v.Index(0), count)
+	case kind == reflect.Array:
+		setAllFields(v.Index(0), count)
+	case kind == reflect.Map:
+		key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		setAllFields(key, count)
+		setAllFields(value, count)
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(key, value)
 	case kind == reflect.Bool:
 		v.SetBool(true)
 	case kind == reflect.String:

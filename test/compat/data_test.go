@@ -40,6 +40,9 @@ func (s *site) archive(dir, file string) {
 	t := s.t
 	s.node.Kill()
 	s.broker.Stop()
+	for _, folder := range []string{s.node.Data(), s.broker.Data()} { // the reserve is large, and holds no data
+		rig.Check(t, os.RemoveAll(filepath.Join(folder, "reserve")))
+	}
 	var b bytes.Buffer
 	w := zip.NewWriter(&b)
 	rig.Check(t, errors.Join(w.AddFS(os.DirFS(dir)), w.Close()))

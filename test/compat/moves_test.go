@@ -94,7 +94,7 @@ func writeMoves(t *testing.T, file string) {
 	interrupted := make(chan struct{})
 	go func() {
 		defer close(interrupted)
-		s.node.Admin("groups", "give-back", "readers", "--yes")
+		t.Log(s.node.Admin("groups", "give-back", "readers", "--yes"))
 	}()
 	rig.Await(t, "the give-back to wait for the member", func() bool {
 		resp, err := rig.Ask[*kmsg.HeartbeatResponse](s.node.Address, &kmsg.HeartbeatRequest{Group: "readers", MemberID: m.ID, Generation: m.Generation})

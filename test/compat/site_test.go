@@ -113,9 +113,10 @@ func (s *site) commit(group string, m member, offset int64) {
 	}, func(r *kmsg.OffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
 }
 
+// join asks for the longest session that the embedded broker allows. A longer one would prevent a give-back.
 func (s *site) join() member {
 	joined := ask(s, &kmsg.JoinGroupRequest{
-		Version: 5, Group: "readers", InstanceID: new(instanceID), SessionTimeoutMillis: 1_800_000, RebalanceTimeoutMillis: 1_800_000,
+		Version: 5, Group: "readers", InstanceID: new(instanceID), SessionTimeoutMillis: 300_000, RebalanceTimeoutMillis: 1_800_000,
 		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription}},
 	}, func(r *kmsg.JoinGroupResponse) int16 { return r.ErrorCode })
 	ask(s, &kmsg.SyncGroupRequest{
