@@ -5,20 +5,44 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/signal"
+	"syscall"
 
 	"github.com/kcoord/kcoord/cmd/internal/demo"
 )
 
-type demoCommand struct{}
+type demoCommand struct {
+	Part *string `arg:"" optional:"" enum:"records,fence,downgrade,old-clients,quorum,undo" help:"Run only this part (default: all)."`
+}
+
+// Help lists the parts.
+func (demoCommand) Help() string {
+	text := "Each part starts real processes in a temporary folder, and checks what it shows. The parts are:\n"
+	for _, p := range demo.Parts {
+		text += fmt.Sprintf("\n  %-12s %s", p.Name, p.Summary)
+	}
+	return text
+}
 
 // Run runs the demo with this executable.
-func (demoCommand) Run(ctx context.Context) error {
+func (d demoCommand) Run(ctx context.Context) error {
 	self, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("demo: cannot find the kcoord executable: %w", err)
 	}
-	err = demo.Run(ctx, self, os.Stdout)
-	if errors.As(err, &interrupted{}) {
+	// By default, a closed pipe or terminal would end the demo before it has cleaned up.
+	signal.Ignore(syscall.SIGPIPE)
+	if !signal.Ignored(syscall.SIGHUP) {
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+	}
+	part := ""
+	if d.Part != nil {
+		part = *d.Part
+	}
+	err = demo.Run(ctx, self, part, os.Stdout)
+	if errors.Is(err, syscall.EPIPE) || err != nil && ctx.Err() != nil {
 		return errors.New("the demo was interrupted and has cleaned up")
 	}
 	return err

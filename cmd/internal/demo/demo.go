@@ -8,128 +8,119 @@ import (
 	"os"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
-const (
-	group      = "billing"
-	topic      = "orders"
-	partitions = 6
-	batchBytes = 1 << 10          // small, so that members read from all their partitions in turn
-	limit      = 60 * time.Second // time limit for the whole demo; only a demo that hangs reaches it
-)
+// stepLimit is so long that only a step that hangs reaches it.
+const stepLimit = 2 * time.Minute
 
-var memberNames = []string{"anna", "ben", "carla"}
+// Part is a part of the demo.
+type Part struct {
+	Name, Summary string
 
-// Run runs the demo with a kcoord executable. It returns an error if a check fails.
-func Run(ctx context.Context, kcoord string, out io.Writer) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	folder, err := os.MkdirTemp("", "kcoord-demo-")
-	if err != nil {
-		return fmt.Errorf("demo: creating a temporary folder: %w", err)
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
-	d := &demo{out: out, began: time.Now(), server: &server{executable: kcoord, folder: folder}}
-	defer d.server.kill()
-	defer d.close()
+	steps func(*demo) []step
+}
 
-	for _, step := range []func(context.Context) error{
-		d.watch, d.start, d.fill, d.join, d.consume, d.crash, d.restart, d.compare, d.resume, d.show, d.undo, d.exactlyOnce, d.downgrade,
-	} {
-		if err := step(ctx); err != nil {
-			if ctx.Err() != nil {
-				err = context.Cause(ctx)
-			}
-			return d.server.explain(err)
+// Parts lists the parts in the order in which they run.
+var Parts = []Part{
+	{"records", "Kafka's versioned records in pebble survive a crash (KIP-915)", recordsSteps},
+	{"fence", "Only a live member can add offsets to a transaction (KIP-447)", fenceSteps},
+	{"downgrade", "An incompatible downgrade is refused unless forced (KIP-915)", downgradeSteps},
+	{"old-clients", "Old clients write and read the formats 0 and 1 (KIP-31)", oldClientsSteps},
+	{"quorum", "Three nodes lose their leader, and replace it (KIP-853)", quorumSteps},
+	{"undo", "The history shows a reset of offsets, and kcoord undoes it", undoSteps},
+}
+
+// step is one action with its checks.
+type step struct {
+	title string
+	run   func(context.Context) error
+}
+
+// Run runs the named part with a kcoord executable, or all parts if the name is empty. It returns an error if a check
+// fails. It ends its processes and removes their folders before it returns.
+func Run(ctx context.Context, kcoord, name string, out io.Writer) error {
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	d := &demo{executable: kcoord, out: out, abort: abort}
+	began := time.Now()
+	for _, p := range Parts {
+		if name != "" && name != p.Name {
+			continue
+		}
+		if err := d.runPart(ctx, p); err != nil {
+			return fmt.Errorf("demo %s: %w", p.Name, err)
 		}
 	}
-	d.print("\nEverything shown was checked. It took %s.", time.Since(d.began).Round(100*time.Millisecond))
+	d.print("Everything shown was checked. It took %s.", time.Since(began).Round(100*time.Millisecond))
 	return nil
 }
 
 // demo is the state of one run.
 type demo struct {
-	out    io.Writer
-	began  time.Time
-	step   int
-	server *server
+	executable string
+	out        io.Writer
+	abort      context.CancelCauseFunc // makes the current step fail
 
-	client  *kgo.Client
-	admin   *kadm.Client
-	written int64 // number of records that were written and acknowledged
-	ledger  *ledger
-	members []*member
+	folder   string   // of the current part
+	cleanups []func() // run at the end of the current part
 }
 
-func (d *demo) print(format string, args ...any) { fmt.Fprintf(d.out, format+"\n", args...) }
-
-// title prints the heading of the next step. The method detail prints the results below it.
-func (d *demo) title(format string, args ...any) {
-	d.step++
-	fmt.Fprintf(d.out, "%d. %s\n", d.step, fmt.Sprintf(format, args...))
-}
-
-func (d *demo) detail(format string, args ...any) {
-	fmt.Fprintf(d.out, "   %s\n", fmt.Sprintf(format, args...))
-}
-
-func (d *demo) start(ctx context.Context) error {
-	d.print("\nCoordinate: a consumer group commits offsets while its coordinator is killed.\n")
-	d.title("Start kcoord with its embedded broker (kcoord dev).")
-	took, err := d.server.start(ctx)
+func (d *demo) runPart(ctx context.Context, p Part) (err error) {
+	d.folder, err = os.MkdirTemp("", "kcoord-demo-")
 	if err != nil {
-		return err
+		return fmt.Errorf("cannot create a temporary folder: %w: set TMPDIR to a writable folder", err)
 	}
-	d.detail("It accepted connections on %s after %s. Its folder is %s.", d.server.address, took, d.server.folder)
-	return d.connect()
-}
-
-// connect creates the demo's own client, which does not belong to the group.
-func (d *demo) connect() (err error) {
-	if d.client != nil {
-		d.client.Close()
+	defer func() { err = errors.Join(err, d.cleanUp()) }()
+	d.print("== %s: %s", p.Name, p.Summary)
+	for i, s := range p.steps(d) {
+		d.print("%d. %s.", i+1, s.title)
+		if err := d.runStep(ctx, s); err != nil {
+			return fmt.Errorf("step %d (%s): %w", i+1, s.title, err)
+		}
 	}
-	d.client, err = kgo.NewClient(kgo.SeedBrokers(d.server.address), kgo.ClientID("demo"),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(batchBytes))
-	if err != nil {
-		return fmt.Errorf("demo: %w", err)
-	}
-	d.admin = kadm.NewClient(d.client)
+	d.print("")
 	return nil
 }
 
-func (d *demo) fill(ctx context.Context) error {
-	d.title("Create the topic %s with %d partitions and write records.", topic, partitions)
-	if _, err := d.admin.CreateTopic(ctx, partitions, 1, nil, topic); err != nil {
-		return fmt.Errorf("demo: creating the topic: %w", err)
+func (d *demo) runStep(ctx context.Context, s step) error {
+	limited, cancel := context.WithTimeoutCause(ctx, stepLimit, fmt.Errorf("not done after %s", stepLimit))
+	defer cancel()
+	err := s.run(limited)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
 	}
-	if err := d.write(ctx, 3000); err != nil {
-		return err
+	timeout := context.Cause(limited)
+	if err != nil && timeout != nil && !errors.Is(err, timeout) {
+		return fmt.Errorf("%w: %w", timeout, err)
 	}
-	d.detail("The topic has %d records.", d.written)
-	return nil
+	return err
 }
 
-// write produces n records. Each partition gets the same number.
-func (d *demo) write(ctx context.Context, n int) error {
-	records := make([]*kgo.Record, n)
-	for i := range records {
-		records[i] = &kgo.Record{Topic: topic, Partition: int32(i % partitions), Value: fmt.Appendf(nil, "order %d", d.written+int64(i))}
+func (d *demo) cleanUp() error {
+	for _, cleanup := range d.cleanups {
+		cleanup()
 	}
-	if err := d.client.ProduceSync(ctx, records...).FirstErr(); err != nil {
-		return fmt.Errorf("demo: writing records: %w", err)
-	}
-	d.written += int64(n)
-	return nil
+	d.cleanups = nil
+	return os.RemoveAll(d.folder)
 }
 
-func (d *demo) close() {
-	for _, m := range d.members {
-		m.stop()
+func (d *demo) print(format string, args ...any) {
+	if _, err := fmt.Fprintf(d.out, format+"\n", args...); err != nil {
+		d.abort(err)
 	}
-	if d.client != nil {
-		d.client.Close()
+}
+
+// detail prints a result below the title of its step.
+func (d *demo) detail(format string, args ...any) { d.print("   "+format, args...) }
+
+// until repeats an attempt until it succeeds. If the context ends first, it returns the error of the last attempt.
+func until(ctx context.Context, attempt func() error) error {
+	backoff := wait.Backoff{Pause: 10 * time.Millisecond, Max: 100 * time.Millisecond}
+	for {
+		err := attempt()
+		if err == nil || backoff.Sleep(ctx) != nil {
+			return err
+		}
 	}
 }

@@ -1,20 +1,11 @@
-// Package demo shows a newcomer what kcoord does. It begins with kcoord watch (watch.go), which undoes a reset at a broker
-// whose clients never connect to kcoord.
+// Package demo shows a newcomer what kcoord does. Each part has its own file, processes and temporary folder, so it also
+// runs alone. The demo prints a result only after it has checked it.
 //
-// The second part runs a consumer group through kcoord, kills kcoord while commits are in flight, starts it again, and
-// checks that no acknowledged offset was lost.
+// No check depends on the speed of the machine:
 //
-// The demo prints only what it has measured. When kcoord is killed, the members stop committing. They continue only
-// after the demo has read the stored offsets. Otherwise they could commit a lost offset again, and it would look as if
-// it had never been lost. Each stored offset must be the last acknowledged one, or one that was sent after it.
-//
-// The third part (undo.go) resets the group by mistake, finds the reset in the history, and undoes it.
-//
-// The fourth part (exactly_once.go) copies records with transactions. One of two workers dies during a transaction, and
-// its late requests are refused.
-//
-// The fifth part (downgrade.go) downgrades kcoord. The downgrade is first refused, then forced, and then undone.
-//
-// kcoord runs as a child process with a port on the loopback interface and a temporary folder. Run ends the
-// process and removes the folder before it returns.
+//   - The demo builds Kafka's requests itself. A client library would join groups and end transactions on its own, and
+//     would not send the requests that kcoord must refuse.
+//   - Sessions and transactions time out much later than a step.
+//   - Each start listens on new ports, because another program may take a port while kcoord is down.
+//   - A quorum may hold an election at any time, so its steps repeat their requests until they see the result.
 package demo

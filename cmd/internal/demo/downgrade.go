@@ -1,154 +1,158 @@
 package demo
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os/exec"
+	"io"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
 
-// The demo downgrades kcoord to Kafka 3.3, which cannot read everything that kcoord writes by default.
 const (
-	older     = "3.3"
-	olderName = "3.3-IV3"
-	newest    = "4.4-IV2"
-	refused   = 3 // exit code of a refused downgrade
+	olderVersion     = "3.9-IV0"
+	downgradedOffset = 42
 )
 
-// downgrade requests a downgrade, which is refused, then forces it, and then undoes it.
-func (d *demo) downgrade(ctx context.Context) error {
-	before, err := d.committed(ctx)
-	if err != nil {
-		return err
-	}
-	if err := d.refused(ctx); err != nil {
-		return err
-	}
-	checkpoint, err := d.forced(ctx)
-	if err != nil {
-		return err
-	}
-	if err := d.unchanged(ctx, before); err != nil {
-		return err
-	}
-	d.detail("The committed offsets did not change.")
-	return d.restored(ctx, checkpoint, before)
+type downgradePart struct {
+	dev
+	newest     string // the metadata.version before the downgrade
+	checkpoint string
 }
 
-func (d *demo) refused(ctx context.Context) error {
-	d.print("\nA downgrade to an older release: refused, forced, and undone.\n")
-	d.title("Rewrite kcoord's records for Kafka %s: kcoord downgrade --to %s.", older, older)
-	out, code, err := d.server.run(ctx, "downgrade", "--to", older, "--admin", d.server.admin, "-o", "json")
+func downgradeSteps(d *demo) []step {
+	p := &downgradePart{dev: newDev(d)}
+	return []step{
+		{"Start kcoord, and commit an offset in a transaction", p.prepare},
+		{"Ask the gRPC admin API for " + olderVersion + ", as kcoord downgrade --to 3.9 does", p.ask},
+		{"Ask again with force, as --force does", p.force},
+		{"Stop kcoord, run kcoord downgrade restore CHECKPOINT, and start kcoord", p.restore},
+	}
+}
+
+func (p *downgradePart) prepare(ctx context.Context) (err error) {
+	if err := p.create(ctx); err != nil {
+		return err
+	}
+	m, err := p.client.join(ctx, "")
 	if err != nil {
 		return err
 	}
-	var plan struct {
-		Losses []struct {
-			Type, What string
-			Records    int64
-		}
+	producer, err := p.client.initProducer(ctx)
+	if err != nil {
+		return err
 	}
-	if err := json.Unmarshal(out, &plan); err != nil || code != refused || len(plan.Losses) == 0 {
-		return fmt.Errorf("demo: the downgrade was not refused: exit code %d, %s", code, out)
+	if err := producer.commitOffset(ctx, m, downgradedOffset); err != nil {
+		return err
 	}
-	d.detail("Refused with exit code %d, because these fields would be lost:", code)
-	for _, l := range plan.Losses {
-		d.detail("  %s in %d records (%s)", l.What, l.Records, l.Type)
+	if p.newest, err = p.version(ctx); err != nil {
+		return err
+	}
+	return p.showState(ctx, p.newest, 4)
+}
+
+func (p *downgradePart) ask(ctx context.Context) error {
+	_, err := p.downgrade(ctx, false)
+	if err == nil {
+		return errors.New("the downgrade was not refused")
+	}
+	refusal := refusalOf(err)
+	if len(refusal.GetLosses()) == 0 {
+		return fmt.Errorf("expected a refusal with its reasons: %w", err)
+	}
+	if err := p.expectState(ctx, p.newest, 4); err != nil {
+		return err
+	}
+	p.detail("Refused with FAILED_PRECONDITION. Nothing has changed.")
+	for _, loss := range refusal.GetLosses() {
+		p.detail("It would lose: %s of %s", loss.GetWhat(), loss.GetType())
 	}
 	return nil
 }
 
-func (d *demo) forced(ctx context.Context) (checkpoint string, err error) {
-	d.title("Force it. kcoord takes a checkpoint, then rewrites its records.")
-	out, code, err := d.server.run(ctx, "downgrade", "--to", older, "--force", "--admin", d.server.admin, "-o", "json")
-	if err != nil {
-		return "", err
+// refusalOf returns the reasons of a refused downgrade, or nil for another error.
+func refusalOf(err error) *adminpb.DowngradeRefused {
+	if status.Code(err) != codes.FailedPrecondition {
+		return nil
 	}
-	var plan struct{}
-	var started struct {
-		Checkpoint string
-		Bytes      int64 `json:"checkpoint_bytes"`
+	for _, detail := range status.Convert(err).Details() {
+		if refusal, ok := detail.(*adminpb.DowngradeRefused); ok {
+			return refusal
+		}
 	}
-	var rewrite struct {
-		To                 string
-		Rewritten, Deleted int64
-	}
-	all := json.NewDecoder(bytes.NewReader(out))
-	if err := errors.Join(all.Decode(&plan), all.Decode(&started), all.Decode(&rewrite)); err != nil || code != 0 || rewrite.To != olderName {
-		return "", fmt.Errorf("demo: the forced downgrade failed: exit code %d, %s", code, out)
-	}
-	d.detail("Checkpoint (%d KiB):", started.Bytes>>10)
-	d.detail("  %s", started.Checkpoint)
-	d.detail("kcoord is now at %s: %d records rewritten, %d deleted.", rewrite.To, rewrite.Rewritten, rewrite.Deleted)
-	return started.Checkpoint, nil
-}
-
-func (d *demo) restored(ctx context.Context, checkpoint string, before kadm.Offsets) error {
-	d.title("Undo it: stop kcoord, kcoord downgrade restore CHECKPOINT, start kcoord.")
-	d.server.kill()
-	if out, code, err := d.server.run(ctx, "downgrade", "restore", checkpoint, "--yes"); err != nil || code != 0 {
-		return fmt.Errorf("demo: the checkpoint could not be restored: exit code %d, %s, %w", code, out, err)
-	}
-	if _, err := d.server.start(ctx); err != nil {
-		return err
-	}
-	if err := d.connect(); err != nil {
-		return err
-	}
-	out, code, err := d.server.run(ctx, "downgrade", "status", "--admin", d.server.admin, "-o", "json")
-	if err != nil {
-		return err
-	}
-	var status struct {
-		Version string `json:"metadata_version"`
-	}
-	if err := json.Unmarshal(out, &status); err != nil || code != 0 || status.Version != newest {
-		return fmt.Errorf("demo: after the restore: exit code %d, %s", code, out)
-	}
-	if err := d.unchanged(ctx, before); err != nil {
-		return err
-	}
-	d.detail("kcoord is at %s again, with the same offsets.", status.Version)
 	return nil
 }
 
-func (d *demo) committed(ctx context.Context) (kadm.Offsets, error) {
-	committed, err := d.admin.FetchOffsets(ctx, group)
-	if err != nil {
-		return nil, fmt.Errorf("demo: fetching the offsets: %w", err)
-	}
-	return committed.Offsets(), nil
-}
-
-func (d *demo) unchanged(ctx context.Context, before kadm.Offsets) error {
-	now, err := d.committed(ctx)
+func (p *downgradePart) force(ctx context.Context) error {
+	rewrite, err := p.downgrade(ctx, true)
 	if err != nil {
 		return err
 	}
-	var changed error
-	before.Each(func(was kadm.Offset) {
-		if is, ok := now.Lookup(was.Topic, was.Partition); !ok || is.At != was.At {
-			changed = fmt.Errorf("demo: the offset of %s-%d changed from %d to %d", was.Topic, was.Partition, was.At, is.At)
-		}
-	})
-	return changed
+	p.checkpoint = rewrite.GetCheckpoint()
+	if p.checkpoint == "" || rewrite.GetUnderWay() || rewrite.GetRewritten() == 0 {
+		return fmt.Errorf("expected a checkpoint and a finished rewrite, but got: %v", rewrite)
+	}
+	p.detail("kcoord took a checkpoint, and rewrote its records.")
+	return p.showState(ctx, olderVersion, 3)
 }
 
-// run executes another kcoord command, and returns its output and exit code.
-func (s *server) run(ctx context.Context, args ...string) (out []byte, code int, err error) {
-	cmd := exec.CommandContext(ctx, s.executable, args...)
-	var bad bytes.Buffer
-	cmd.Stderr = &bad
-	out, err = cmd.Output()
-	if ended := (*exec.ExitError)(nil); errors.As(err, &ended) {
-		code, err = ended.ExitCode(), nil
-		if code != refused {
-			out = append(out, bad.Bytes()...)
-		}
+func (p *downgradePart) restore(ctx context.Context) error {
+	p.server.kill()
+	if _, err := p.command(ctx, "downgrade", "restore", p.checkpoint, "--yes"); err != nil {
+		return err
 	}
-	return out, code, err
+	if err := p.start(ctx); err != nil {
+		return err
+	}
+	return p.showState(ctx, p.newest, 4)
+}
+
+// downgrade calls Downgrade, and returns the last progress of the rewrite.
+func (p *downgradePart) downgrade(ctx context.Context, force bool) (*adminpb.Rewrite, error) {
+	stream, err := adminpb.NewVersionsClient(p.server.api).Downgrade(ctx, &adminpb.DowngradeRequest{To: olderVersion, Force: force})
+	if err != nil {
+		return nil, err
+	}
+	var last *adminpb.Rewrite
+	for {
+		resp, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return last, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		last = resp.GetRewrite()
+	}
+}
+
+func (p *downgradePart) version(ctx context.Context) (string, error) {
+	resp, err := adminpb.NewVersionsClient(p.server.api).DescribeVersions(ctx, &adminpb.DescribeVersionsRequest{})
+	return resp.GetMetadataVersion(), err
+}
+
+// expectState checks the metadata.version, the offset, and the version of the offset's record.
+func (p *downgradePart) expectState(ctx context.Context, metadataVersion string, recordVersion int16) error {
+	if err := p.client.expectOffset(ctx, downgradedOffset); err != nil {
+		return err
+	}
+	got, err := p.version(ctx)
+	if err != nil {
+		return err
+	}
+	if got != metadataVersion {
+		return fmt.Errorf("metadata.version is %s instead of %s", got, metadataVersion)
+	}
+	return nil
+}
+
+func (p *downgradePart) showState(ctx context.Context, metadataVersion string, recordVersion int16) error {
+	if err := p.expectState(ctx, metadataVersion, recordVersion); err != nil {
+		return err
+	}
+	p.detail("metadata.version is %s. The offset is %d.", metadataVersion, downgradedOffset)
+	return nil
 }

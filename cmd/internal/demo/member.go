@@ -2,112 +2,61 @@ package demo
 
 import (
 	"context"
-	"fmt"
-	"sync"
-	"time"
+	"errors"
 
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// member is a consumer of the group. It uses franz-go like any application.
+// member identifies a member of the group in a request.
 type member struct {
-	name   string
-	client *kgo.Client
-	ledger *ledger
-
-	mu              sync.Mutex
-	assigned        map[int32]bool
-	commitCtx       context.Context // context of the commit in flight
-	cancelCommitCtx context.CancelFunc
-
-	end  context.CancelFunc
-	done sync.WaitGroup
+	id         string
+	generation int32
 }
 
-// perPoll is the highest number of records that a member consumes before it commits. It is small, so that there are
-// many commits.
-const perPoll = 5
+// noMember is sent by tools, and by producers from before KIP-447.
+var noMember = member{generation: -1}
 
-func newMember(name, address string, l *ledger) (*member, error) {
-	m := &member{name: name, ledger: l, assigned: map[int32]bool{}}
-	change := func(owned bool) func(context.Context, *kgo.Client, map[string][]int32) {
-		return func(_ context.Context, _ *kgo.Client, which map[string][]int32) {
-			m.mu.Lock()
-			defer m.mu.Unlock()
-			for _, p := range which[topic] {
-				m.assigned[p] = owned
-			}
-		}
+// join joins the group as its only member, and takes the partition. The id is empty for a new member.
+func (c *client) join(ctx context.Context, id string) (member, error) {
+	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{topic}}
+	join := &kmsg.JoinGroupRequest{
+		Version: 5, Group: group, MemberID: id, SessionTimeoutMillis: timeoutMillis, RebalanceTimeoutMillis: timeoutMillis,
+		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}},
 	}
-	client, err := kgo.NewClient(
-		kgo.SeedBrokers(address), kgo.ClientID(name),
-		kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.Balancers(kgo.CooperativeStickyBalancer()),
-		kgo.FetchMaxPartitionBytes(batchBytes),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit(),
-		kgo.OnPartitionsAssigned(change(true)), kgo.OnPartitionsRevoked(change(false)), kgo.OnPartitionsLost(change(false)),
-	)
+	joined, err := ask(ctx, c, join, func(r *kmsg.JoinGroupResponse) int16 { return r.ErrorCode })
+	if errors.Is(err, kerr.MemberIDRequired) {
+		return c.join(ctx, joined.MemberID)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("demo: member %s: %w", name, err)
+		return member{}, err
 	}
-	ctx, end := context.WithCancel(context.Background())
-	m.client, m.end = client, end
-	m.allowCommits()
-	m.done.Go(func() { m.run(ctx) })
-	return m, nil
-}
-
-// run consumes records and commits them until the member is stopped. It does not start before commits are allowed:
-// until then, a partition could move to another member, which would consume the uncommitted records again. A failed
-// commit is not repeated, because later commits replace it.
-func (m *member) run(ctx context.Context) {
-	for m.ledger.waitOpen(ctx) {
-		records := m.client.PollRecords(ctx, perPoll).Records()
-		m.ledger.consumed(records)
-		if !m.ledger.waitOpen(ctx) {
-			return
-		}
-		if len(records) == 0 {
-			continue
-		}
-		m.mu.Lock()
-		commit := m.commitCtx
-		m.mu.Unlock()
-		m.ledger.send(records)
-		m.ledger.complete(records, m.client.CommitRecords(commit, records...))
+	m := member{joined.MemberID, joined.Generation}
+	assignment := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: topic, Partitions: []int32{0}}}}
+	sync := &kmsg.SyncGroupRequest{
+		Version: 3, Group: group, MemberID: m.id, Generation: m.generation,
+		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: m.id, MemberAssignment: assignment.AppendTo(nil)}},
 	}
+	_, err = ask(ctx, c, sync, func(r *kmsg.SyncGroupResponse) int16 { return r.ErrorCode })
+	return m, err
 }
 
-// cancelCommit cancels a commit in flight. Otherwise the client would retry the commit.
-func (m *member) cancelCommit() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.cancelCommitCtx()
+func (c *client) heartbeat(ctx context.Context, m member) error {
+	req := &kmsg.HeartbeatRequest{Version: 3, Group: group, MemberID: m.id, Generation: m.generation}
+	_, err := ask(ctx, c, req, func(r *kmsg.HeartbeatResponse) int16 { return r.ErrorCode })
+	return err
 }
 
-func (m *member) allowCommits() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.commitCtx, m.cancelCommitCtx = context.WithCancel(context.Background())
-}
-
-// owned returns the number of partitions that are assigned to the member.
-func (m *member) owned() (n int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, yes := range m.assigned {
-		if yes {
-			n++
-		}
+// commitAndLeave lets a new member commit an offset, and leave the group.
+func (c *client) commitAndLeave(ctx context.Context, offset int64) (member, error) {
+	m, err := c.join(ctx, "")
+	if err != nil {
+		return m, err
 	}
-	return n
-}
-
-func (m *member) stop() {
-	m.end()
-	m.cancelCommit()
-	m.done.Wait()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // kcoord may not be running
-	defer cancel()
-	_ = m.client.LeaveGroupContext(ctx) // an error does not matter: the group is no longer needed
-	m.client.CloseAllowingRebalance()
+	if err := c.commit(ctx, m, offset); err != nil {
+		return m, err
+	}
+	req := &kmsg.LeaveGroupRequest{Version: 2, Group: group, MemberID: m.id}
+	_, err = ask(ctx, c, req, func(r *kmsg.LeaveGroupResponse) int16 { return r.ErrorCode })
+	return m, err
 }

@@ -1,82 +1,139 @@
 package demo
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
+	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+	"google.golang.org/grpc"
+
+	adminclient "github.com/kcoord/kcoord/api/client"
 	"github.com/kcoord/kcoord/internal/launch"
 )
 
-// server is the kcoord process that the demo kills and restarts.
+const anyPort = "127.0.0.1:0"
+
+// server is a kcoord process.
 type server struct {
-	executable string
-	folder     string
-	address    string // chosen at the first start and then kept, because clients know it
-	admin      string // address of the admin API; changes with each start
+	*launch.Process
+	api        *grpc.ClientConn
+	quorumPort string // empty outside a quorum
 
-	process *launch.Process // nil while kcoord is not running
-
-	mu   sync.Mutex
-	last string // last logged warning or error
+	isKilled atomic.Bool
+	failure  string // the first line on stderr that is no log line; read it only after the process has exited
 }
 
-// start starts kcoord and waits until it accepts connections.
-func (s *server) start(ctx context.Context) (took time.Duration, err error) {
-	listen := s.address
-	if listen == "" {
-		listen = "127.0.0.1:0"
+// startServer starts kcoord, and waits until it accepts connections. The demo fails if the process exits by itself.
+func (d *demo) startServer(ctx context.Context, args ...string) (*server, error) {
+	cmd := exec.Command(d.executable, append(args, "--admin", anyPort, "--http=")...)
+	cmd.Env = environment()
+	s := &server{}
+	var err error
+	s.Process, err = launch.Start(ctx, cmd, s.readLogLine)
+	if err != nil {
+		return nil, s.withFailure(err)
 	}
-	args := []string{"dev", "--listen", listen, "--admin", "127.0.0.1:0", "--data", filepath.Join(s.folder, "data")}
-	for _, faster := range []string{ // short times, which would not be useful in a real network
-		"group.initial.rebalance.delay.ms=500", "group.min.session.timeout.ms=1000",
-		"transaction.abort.timed.out.transaction.cleanup.interval.ms=500",
-	} {
-		args = append(args, "--set", faster)
+	s.api, err = adminclient.Dial(s.Admin, adminclient.Credentials{}, grpc.WithDefaultCallOptions(grpc.WaitForReady(true)))
+	if err != nil {
+		s.Kill()
+		return nil, err
 	}
-	began := time.Now()
-	if s.process, err = launch.Start(ctx, exec.Command(s.executable, args...), s.logged); err != nil {
-		return 0, fmt.Errorf("demo: %w", err)
-	}
-	s.address, s.admin = s.process.Kafka, s.process.Admin
-	return time.Since(began).Round(time.Millisecond), nil
+	d.cleanups = append(d.cleanups, s.kill)
+	go func() {
+		<-s.Exited
+		if !s.isKilled.Load() {
+			d.abort(s.withFailure(fmt.Errorf("kcoord %s has exited: %s", args[0], s.Status())))
+		}
+	}()
+	return s, nil
 }
 
-// logged remembers a line of kcoord's log if it is a warning or an error.
-func (s *server) logged(b []byte) {
-	var line struct{ Level, Message, Error string }
-	if json.Unmarshal(b, &line) != nil {
-		line.Level, line.Message = "error", string(b)
+func (s *server) readLogLine(text []byte) {
+	if s.failure == "" && !json.Valid(text) {
+		s.failure = strings.TrimPrefix(string(text), "kcoord: ")
 	}
-	if line.Level == "info" || line.Level == "debug" {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.last = line.Message
-	if line.Error != "" {
-		s.last += ": " + line.Error
+	var line struct{ Admin, Quorum string }
+	if json.Unmarshal(text, &line) == nil && line.Admin != "" && line.Quorum != "" {
+		s.quorumPort = line.Quorum
 	}
 }
 
-// kill kills kcoord if it is running.
-func (s *server) kill() {
-	if s.process != nil {
-		s.process.Kill()
-		s.process = nil
-	}
-}
-
-// explain adds kcoord's last warning or error to err.
-func (s *server) explain(err error) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.last == "" {
+func (s *server) withFailure(err error) error {
+	if s.failure == "" {
 		return err
 	}
-	return fmt.Errorf("%w (kcoord logged: %s)", err, s.last)
+	return fmt.Errorf("%w: %s", err, s.failure)
+}
+
+// kill sends SIGKILL, and waits until the process has exited.
+func (s *server) kill() {
+	s.isKilled.Store(true)
+	s.Kill()
+	s.api.Close()
+}
+
+// command runs a command of kcoord, and returns its output.
+func (d *demo) command(ctx context.Context, args ...string) ([]byte, error) {
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, d.executable, args...)
+	cmd.Env, cmd.Stderr = environment(), &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("kcoord %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(stderr.Bytes()))
+	}
+	return out, nil
+}
+
+// environment returns the demo's environment without the variables that are meant for the user's own kcoord.
+func environment() []string {
+	return slices.DeleteFunc(os.Environ(), func(variable string) bool {
+		return strings.HasPrefix(variable, "KCOORD_") || strings.HasPrefix(variable, "NOTIFY_SOCKET=")
+	})
+}
+
+// startBroker starts a broker with the topic in the demo's own process, and returns its address. Its node id is 0.
+func (d *demo) startBroker() (string, error) {
+	broker, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, topic), kfake.GroupMaxSessionTimeout(timeoutMillis*time.Millisecond))
+	if err != nil {
+		return "", fmt.Errorf("starting a broker: %w", err)
+	}
+	d.cleanups = append(d.cleanups, broker.Close)
+	return broker.ListenAddrs()[0], nil
+}
+
+// dev is a kcoord with its embedded broker, and a client that follows it through restarts.
+type dev struct {
+	*demo
+	server *server
+	client *client
+}
+
+func newDev(d *demo) dev { return dev{demo: d, client: newClient("demo")} }
+
+func (d *dev) dataFolder() string { return filepath.Join(d.folder, "data") }
+
+// create starts kcoord for the first time, and creates the topic.
+func (d *dev) create(ctx context.Context) error {
+	if err := d.start(ctx); err != nil {
+		return err
+	}
+	return d.client.createTopic(ctx)
+}
+
+func (d *dev) start(ctx context.Context) error {
+	s, err := d.startServer(ctx, "dev", "--listen", anyPort, "--data", d.dataFolder())
+	if err != nil {
+		return err
+	}
+	d.server, d.client.addresses = s, []string{s.Kafka}
+	return nil
 }

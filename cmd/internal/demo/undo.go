@@ -1,101 +1,170 @@
 package demo
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
+	"path/filepath"
+	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// culprit is the client that resets the wrong group.
-const culprit = "replay-script"
+const (
+	orders  = 600             // the number of records in the topic
+	culprit = "replay-script" // the client that resets the wrong group
+)
 
-// undo resets the group by mistake, finds out who did it, and undoes it.
-func (d *demo) undo(ctx context.Context) error {
-	d.print("\nAs the coordinator, kcoord also knows who has reset a group.\n")
-	before, err := d.committed(ctx)
+type undoPart struct{ dev }
+
+// event is an event in the output of kcoord offsets history.
+type event struct {
+	Kind string
+	By   struct {
+		ID   string `json:"client_id"`
+		Host string `json:"client_host"`
+	}
+	Changes []struct{ Before, After int64 }
+}
+
+func undoSteps(d *demo) []step {
+	p := &undoPart{newDev(d)}
+	return []step{
+		{"The group " + group + " commits all orders, and stops. A script resets it", p.resetByMistake},
+		{"Find out who did it: kcoord offsets history " + group, p.blame},
+		{"Undo it: kcoord offsets undo " + group + " --yes", p.undoAsCoordinator},
+		{"Repeat this with kcoord watch, at a broker that coordinates the group itself", p.undoAsWatch},
+	}
+}
+
+func (p *undoPart) resetByMistake(ctx context.Context) error {
+	if err := p.create(ctx); err != nil {
+		return err
+	}
+	if err := commitAllOrders(ctx, p.server.Kafka); err != nil {
+		return err
+	}
+	if err := resetToEarliest(ctx, p.server.Kafka); err != nil {
+		return err
+	}
+	p.detail("The offset is 0, so the group would bill all %d orders again.", orders)
+	return nil
+}
+
+func (p *undoPart) blame(ctx context.Context) error {
+	e, err := p.awaitReset(ctx, p.server)
 	if err != nil {
 		return err
 	}
-	if err := d.resetByMistake(ctx); err != nil {
-		return err
+	if e.By.ID != culprit {
+		return fmt.Errorf("the history names the client %q instead of %q", e.By.ID, culprit)
 	}
-	if err := d.blame(ctx, before); err != nil {
-		return err
-	}
-	d.title("Undo it: kcoord offsets undo %s --yes.", group)
-	if out, code, err := d.server.run(ctx, "offsets", "undo", group, "--yes", "--admin", d.server.admin); err != nil || code != 0 {
-		return fmt.Errorf("demo: the undo failed: exit code %d, %s, %w", code, out, err)
-	}
-	if err := d.unchanged(ctx, before); err != nil {
-		return err
-	}
-	d.detail("All %d partitions have their offsets back. No order is billed twice.", partitions)
+	p.detail("A %s from %d to 0, by the client %s at %s.", e.Kind, orders, e.By.ID, strings.TrimPrefix(e.By.Host, "/"))
 	return nil
+}
+
+func (p *undoPart) undoAsCoordinator(ctx context.Context) error {
+	if err := p.undo(ctx, p.server, p.client); err != nil {
+		return err
+	}
+	p.detail("The offset is %d again.", orders)
+	return nil
+}
+
+func (p *undoPart) undoAsWatch(ctx context.Context) error {
+	broker, err := p.startBroker()
+	if err != nil {
+		return err
+	}
+	if err := commitAllOrders(ctx, broker); err != nil {
+		return err
+	}
+	watch, err := p.startServer(ctx, "watch", "--upstream", broker, "--data", filepath.Join(p.folder, "watch"))
+	if err != nil {
+		return err
+	}
+	if err := p.awaitFirstPoll(ctx, watch); err != nil {
+		return err
+	}
+	if err := resetToEarliest(ctx, broker); err != nil {
+		return err
+	}
+	if _, err := p.awaitReset(ctx, watch); err != nil {
+		return err
+	}
+	if err := p.undo(ctx, watch, newClient("demo", broker)); err != nil {
+		return err
+	}
+	p.detail("The broker has offset %d again. Its clients never connected to kcoord.", orders)
+	return nil
+}
+
+// awaitFirstPoll waits until a watch knows the group's offset. The demo's broker has no __consumer_offsets, so the
+// watch cannot find earlier offsets.
+func (p *undoPart) awaitFirstPoll(ctx context.Context, watch *server) error {
+	return until(ctx, func() error {
+		out, err := p.command(ctx, "groups", "history", group, "--admin", watch.Admin, "-o", "json")
+		if bytes.Contains(out, []byte("may lack changes")) {
+			return fmt.Errorf("the watch has not polled the broker: %s", out)
+		}
+		return err
+	})
+}
+
+// awaitReset waits until the reset is the latest event of the history.
+func (p *undoPart) awaitReset(ctx context.Context, s *server) (reset event, err error) {
+	err = until(ctx, func() error {
+		out, err := p.command(ctx, "offsets", "history", group, "--no-progress", "--limit", "1", "--admin", s.Admin, "-o", "json")
+		if err != nil {
+			return err
+		}
+		var history struct{ Events []event }
+		if err := json.Unmarshal(out, &history); err != nil {
+			return err
+		}
+		for _, e := range history.Events {
+			if len(e.Changes) == 1 && e.Changes[0].Before == orders && e.Changes[0].After == 0 {
+				reset = e
+				return nil
+			}
+		}
+		return fmt.Errorf("the history lacks the reset: %s", out)
+	})
+	return reset, err
+}
+
+// undo lets a kcoord undo the reset, and checks the result with a client of the group's coordinator.
+func (p *undoPart) undo(ctx context.Context, s *server, c *client) error {
+	if _, err := p.command(ctx, "offsets", "undo", group, "--yes", "--admin", s.Admin); err != nil {
+		return err
+	}
+	return c.expectOffset(ctx, orders)
+}
+
+// commitAllOrders fills the topic, and commits its end as a member of the group.
+func commitAllOrders(ctx context.Context, address string) error {
+	writer, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.WithContext(ctx))
+	if err != nil {
+		return err
+	}
+	defer writer.Close()
+	records := make([]*kgo.Record, orders)
+	for i := range records {
+		records[i] = &kgo.Record{Topic: topic, Value: fmt.Append(nil, "order ", i)}
+	}
+	if err := writer.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		return fmt.Errorf("writing the orders: %w", err)
+	}
+	_, err = newClient("worker-1", address).commitAndLeave(ctx, orders)
+	return err
 }
 
 // resetToEarliest sends the same request as kafka-consumer-groups --reset-offsets --to-earliest.
 func resetToEarliest(ctx context.Context, address string) error {
-	script, err := kadm.NewOptClient(kgo.SeedBrokers(address), kgo.ClientID(culprit))
-	if err != nil {
-		return fmt.Errorf("demo: %w", err)
-	}
-	defer script.Close()
-	earliest := kadm.Offsets{}
-	for p := range int32(partitions) {
-		earliest.AddOffset(topic, p, 0, -1)
-	}
-	if err := script.CommitAllOffsets(ctx, group, earliest); err != nil {
-		return fmt.Errorf("demo: resetting the group: %w", err)
-	}
-	return nil
-}
-
-func (d *demo) resetByMistake(ctx context.Context) error {
-	d.title("The members stop. A script resets %s to the beginning.", group)
-	for _, m := range d.members {
-		m.stop()
-	}
-	d.members = nil
-	if err := resetToEarliest(ctx, d.server.address); err != nil {
+	script := newClient(culprit, address)
+	if err := script.commit(ctx, noMember, 0); err != nil {
 		return err
 	}
-	d.detail("The group would now bill all %d orders again.", d.written)
-	return nil
-}
-
-func (d *demo) blame(ctx context.Context, before kadm.Offsets) error {
-	d.title("Who did it? kcoord offsets history %s.", group)
-	out, code, err := d.server.run(ctx, "offsets", "history", group, "--no-progress", "--limit", "1", "--admin", d.server.admin, "-o", "json")
-	if err != nil {
-		return err
-	}
-	var history struct {
-		Events []struct {
-			Kind string
-			By   struct {
-				ID   string `json:"client_id"`
-				Host string `json:"client_host"`
-			}
-			Changes []struct {
-				Partition     int32
-				Before, After int64
-			}
-		}
-	}
-	err = json.Unmarshal(out, &history)
-	if err != nil || code != 0 || len(history.Events) != 1 || history.Events[0].By.ID != culprit || len(history.Events[0].Changes) != partitions {
-		return fmt.Errorf("demo: the history lacks the reset: exit code %d, %s", code, out)
-	}
-	e := history.Events[0]
-	d.detail("A %s by the client %s at %s:", e.Kind, e.By.ID, e.By.Host)
-	for _, c := range e.Changes {
-		if was, _ := before.Lookup(topic, c.Partition); c.Before != was.At {
-			return fmt.Errorf("demo: the history says that partition %d was at %d, but it was at %d", c.Partition, c.Before, was.At)
-		}
-		d.detail("  %s-%d from %d to %d", topic, c.Partition, c.Before, c.After)
-	}
-	return nil
+	return script.expectOffset(ctx, 0)
 }
