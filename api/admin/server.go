@@ -92,6 +92,7 @@ func New(o Options) *Server {
 	lagService := newLags(o, lags)
 	watching := make(chan struct{}, maxWatching)
 	saving := make(chan struct{}, maxSaving)
+	recordService := &records{node: o.node, watchesOnly: o.Node.GetWatchesOnly(), draining: s.draining, listing: make(chan struct{}, maxListing)}
 	refusals := o.Log.Sample(&zerolog.BurstSampler{Burst: 10, Period: time.Minute})
 	for _, g := range []guard{
 		{Server: s.Server, inProcess: s.inProcess, authenticate: o.Access.authenticate, onReceive: o.Access.OnReceive},
@@ -112,6 +113,7 @@ func New(o Options) *Server {
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})
 		adminpb.RegisterQuorumServer(g, &quorumService{replica: o.Quorum, log: o.Log})
 		adminpb.RegisterBackupsServer(g, &backups{source: o.Backups, coordinator: o.Coordinator, log: o.Log, draining: s.draining, saving: saving})
+		adminpb.RegisterRecordsServer(g, recordService)
 		adminpb.RegisterNodeServer(g, &node{description: o.Node})
 		grpc_health_v1.RegisterHealthServer(g, s.health)
 		reflection.Register(g)

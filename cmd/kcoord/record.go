@@ -15,6 +15,7 @@ import (
 )
 
 type recordCommand struct {
+	List   recordListCommand   `cmd:"" set:"only_output=json" help:"Print the stored records of a group or transactional id as JSON."`
 	Decode recordDecodeCommand `cmd:"" help:"Decode records. Input and output have one JSON object per line."`
 }
 

@@ -22,6 +22,8 @@ import (
 var commands = []string{
 	"config explain -o json",
 	"record decode -",
+	"record list --group readers",
+	"record list --transactional-id open",
 	"groups list -o json",
 	"groups describe readers -o json",
 	"groups describe nobody",

@@ -27,10 +27,11 @@ import (
 // DefaultAdmin is where commands expect the admin API, and where kcoord dev opens it.
 const DefaultAdmin = "127.0.0.1:9094"
 
-// AdminFlags are the flags of all commands that call the admin API of a running kcoord.
+// AdminFlags are the flags of all commands that call the admin API of a running kcoord. A command with one output
+// format names it in the variable only_output.
 type AdminFlags struct {
 	Admin  string `placeholder:"HOST:PORT" env:"KCOORD_ADMIN" default:"${admin}" help:"Address of kcoord's admin API. If it needs a token, put that into KCOORD_TOKEN. Default address: ${default}."`
-	Output string `short:"o" enum:"table,wide,json,yaml" default:"table" help:"Output format: table (as wide as the terminal), wide, json or yaml."`
+	Output string `short:"o" enum:"${only_output=table,wide,json,yaml}" default:"${only_output=table}" help:"Output format: ${only_output=table (as wide as the terminal), wide, json or yaml}."`
 	tlsFlags
 }
 
@@ -56,6 +57,7 @@ type API struct {
 	adminpb.BackupsClient
 	adminpb.MovesClient
 	adminpb.HistoryClient
+	adminpb.RecordsClient
 }
 
 // WatchesOnly reports whether the server is known to be a kcoord watch.
@@ -100,7 +102,7 @@ func (a *AdminFlags) StreamAPI(ctx context.Context, f func(context.Context, API)
 	return a.ConvertError(f(ctx, API{
 		adminpb.NewGroupsClient(conn), adminpb.NewOffsetsClient(conn), adminpb.NewNodeClient(conn), adminpb.NewTransactionsClient(conn),
 		adminpb.NewVersionsClient(conn), adminpb.NewClientsClient(conn), adminpb.NewQuorumClient(conn), adminpb.NewBackupsClient(conn),
-		adminpb.NewMovesClient(conn), adminpb.NewHistoryClient(conn),
+		adminpb.NewMovesClient(conn), adminpb.NewHistoryClient(conn), adminpb.NewRecordsClient(conn),
 	}))
 }
 
