@@ -76,16 +76,26 @@ func (s *shard) foldUpTo(to storage.Offset) error {
 	s.mu.Lock()
 	size := s.tail.sizeBelow(to)
 	s.mu.Unlock()
-	return s.foldTail(to, size)
+	return s.foldTail(to, storage.Offset(s.durable.Load()), size)
 }
 
-// foldTail is foldUpTo for batches that have about tailBytes bytes.
+// foldEntity folds the tail up to the last durable record of an entity, which may be in use.
+func (s *shard) foldEntity(entity []byte) error {
+	s.folding.Lock()
+	defer s.folding.Unlock()
+	durable := storage.Offset(s.durable.Load()) // first, so that the fold includes each of the entity's steps below it
+	s.mu.Lock()
+	to := s.tail.endOfEntity(string(entity))
+	size := s.tail.sizeBelow(to)
+	s.mu.Unlock()
+	return s.foldTail(to, durable, size)
+}
+
+// foldTail is foldUpTo for batches that have about tailBytes bytes. Only steps below the offset durable count as
+// superseding. Otherwise a fold of the whole tail could skip a step, and end before the step that replaces it.
 //
 // REQUIRES: shard.folding held.
-func (s *shard) foldTail(to storage.Offset, tailBytes int64) error {
-	// Later steps do not count as superseding. Otherwise a fold of the whole tail could skip a step, and end before the
-	// step that replaces it.
-	durable := storage.Offset(s.durable.Load())
+func (s *shard) foldTail(to, durable storage.Offset, tailBytes int64) error {
 	to = min(to, durable)
 	for s.meta.folded < to {
 		began := time.Now()

@@ -39,7 +39,7 @@ func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) err
 	end, controlInTail := s.tail.endOfEntity(string(entity)), s.tail.control >= 0
 	s.mu.Unlock()
 	if end > 0 {
-		if err := s.foldUpTo(end); err != nil {
+		if err := s.foldEntity(entity); err != nil {
 			return fmt.Errorf("load: %w", err)
 		}
 	}

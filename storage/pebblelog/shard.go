@@ -108,7 +108,7 @@ func (s *shard) load() error {
 	defer s.folding.Unlock()
 	// This tail is not added to Backend.allTailBytes. Otherwise the fold loop would fold this shard too, and end the
 	// process if the shard is unreadable.
-	if err := s.foldTail(end, tailBytes); err != nil {
+	if err := s.foldTail(end, end, tailBytes); err != nil {
 		return err
 	}
 	s.loaded.Store(true)
