@@ -61,16 +61,16 @@ func (b *Backend) err() error {
 
 // withAdvice adds the operator's next step to an error.
 func (b *Backend) withAdvice(cause error) error {
-	const damaged = "%w: stored data is damaged: check the disk, move the whole data folder (--data) away, and %s (https://github.com/kcoord/kcoord/blob/main/docs/backup.md#a-damaged-disk)"
+	const damaged = "%w: stored data is damaged: check the disk, and keep the whole data folder (--data), which may be the only copy; %s (https://github.com/kcoord/kcoord/blob/main/docs/backup.md#a-damaged-disk)"
 	switch {
 	case !isCorruption(cause):
 		return fmt.Errorf("%w: %s", cause, advice(cause))
 	case strings.HasSuffix(b.dir, restoringSuffix): // only the caller knows the source of a staged folder
 		return cause
 	case b.opts.Replicated:
-		return fmt.Errorf(damaged, cause, "follow the steps to replace this node's disk, so that it gets the data from the other voters")
+		return fmt.Errorf(damaged, cause, "replace this node's disk only if the quorum has a leader without it")
 	default:
-		return fmt.Errorf(damaged, cause, "restore it from a backup with `kcoord backup restore`, or start with an empty one")
+		return fmt.Errorf(damaged, cause, "restore a backup beside it with `kcoord backup restore`")
 	}
 }
 

@@ -207,6 +207,8 @@ func checkFormat(fs vfs.FS, dir string) error {
 			switch {
 			case name == lockFile, name == formatTemp, name == dbFolder && interrupted: // an interrupted first start
 			case name == "lost+found": // exists on new volumes
+			case slices.Contains(names, dbFolder):
+				return fmt.Errorf("%w: %s has no file %s, but holds %q: restore the file, or correct --data", storage.ErrFormat, dir, formatFile, dbFolder)
 			default:
 				return fmt.Errorf("%w: %s has no file %s, but holds %q: give kcoord a folder of its own", storage.ErrFormat, dir, formatFile, name)
 			}
@@ -231,7 +233,7 @@ func readFormat(fs vfs.FS, dir string) (int, error) {
 	number, ok := strings.CutPrefix(first, formatPrefix)
 	version, err := strconv.Atoi(strings.TrimSpace(number))
 	if !ok || err != nil {
-		return 0, fmt.Errorf("%w: %s contains %q, this build knows %q: restore the file, or give kcoord a folder of its own", storage.ErrFormat, path, first, formatPrefix+"1")
+		return 0, fmt.Errorf("%w: %s contains %q, this build knows %q: restore the file, or correct --data", storage.ErrFormat, path, first, formatPrefix+"1")
 	}
 	if version != formatAlone && version != formatReplica {
 		return 0, fmt.Errorf("%w: %s has format %d, this build knows formats up to %d: start the release of kcoord that wrote it, or a newer one", storage.ErrFormat, dir, version, formatReplica)

@@ -27,7 +27,7 @@ const (
 var (
 	errSelf      = errors.New("the address now leads to this node, or to a copy of it")
 	errDuplicate = errors.New("two processes with one identity can lose data: " +
-		"stop the newer one, and format an empty folder for it with its own quorum.node.id")
+		"stop the one that runs on a copy of the data folder; an additional node needs its own quorum.node.id and directory id")
 )
 
 // hello is the first frame in each direction of a connection.
@@ -286,7 +286,8 @@ func (r *Replica) checkHello(h *hello) error {
 		return fmt.Errorf("it speaks the quorum protocols %d to %d, and this node %d to %d: upgrade one release at a time",
 			h.Protocol.Min, h.Protocol.Max, protocol.Min, protocol.Max)
 	case h.ClusterID != r.o.ClusterID:
-		return fmt.Errorf("it has the cluster id %s, and this node has %s: give the new node an empty folder, and format it with the quorum's --cluster-id", h.ClusterID, r.o.ClusterID)
+		return fmt.Errorf("it has the cluster id %s, and this node has %s: keep both data folders, and check the addresses and --cluster-id of both nodes; "+
+			"after a recovery or a restore, follow https://github.com/kcoord/kcoord/blob/main/docs/backup.md#start-the-new-quorum", h.ClusterID, r.o.ClusterID)
 	case h.Settings != r.o.Settings:
 		return fmt.Errorf("it has the settings %q, and this node has %q: they must be equal on all nodes", h.Settings, r.o.Settings)
 	case h.Member.Node < 0 || r.addressOf(h.Member) == "" || h.ID != raftID(h.Member, false) && h.ID != raftID(h.Member, true):

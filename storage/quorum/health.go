@@ -41,7 +41,7 @@ func (h Health) IsFull() bool { return h.space >= diskspace.Full }
 // Warnings returns one sentence for each problem.
 func (h Health) Warnings() (all []string) {
 	if h.Stalled && h.space < diskspace.Exhausted { // otherwise a write only waits for space
-		all = append(all, "its disk is stalled: check the disk, or replace it")
+		all = append(all, "its disk is stalled: check the disk")
 	}
 	if h.IsFull() {
 		all = append(all, "its disk is full: free some space there")

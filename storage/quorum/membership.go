@@ -111,7 +111,7 @@ func bootstrap(o *Options, self uint64) error {
 	case len(m.Voters) == 1 && m.isVoter(self):
 		m.Origin, m.Members[self] = newOrigin(), o.Self
 	case hasRecords:
-		return errors.New("the data folder has records that the other nodes do not have: format it with --standalone to keep them, or use an empty folder")
+		return errors.New("the data folder has records that the other nodes do not have: keep them with kcoord quorum recover, which makes this node the only voter of a new quorum")
 	case !m.isVoter(self):
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 var errDiverged = errors.New("this node's log contradicts the quorum's, probably because its data folder is from a backup: " +
-	"move the folder away, format an empty one with --no-initial-controllers, and add the node again")
+	"keep the folder under another name, because it may have commits that the quorum lacks; then join again with kcoord storage format --no-initial-controllers")
 
 // recovery is the state of a node that has lost entries which it had acknowledged. See doc.go.
 type recovery struct {

@@ -38,7 +38,7 @@ func recoverFolder(dir string) error {
 		return err
 	}
 	if meta.Version != layoutVersion {
-		return fmt.Errorf("embedded: the folder %s has version %d of kfake's layout, this build knows version %d: use the kcoord release that wrote it, or an empty folder", dir, meta.Version, layoutVersion)
+		return fmt.Errorf("embedded: the folder %s has version %d of kfake's layout, this build knows version %d: use the kcoord release that wrote it", dir, meta.Version, layoutVersion)
 	}
 	folders, err := os.ReadDir(filepath.Join(dir, "partitions"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

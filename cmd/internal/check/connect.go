@@ -34,7 +34,7 @@ func (c *checker) connect(ctx context.Context) bool {
 	cluster := clusterOf(c.conn)
 	c.add(OK, "The broker on %s responds. It belongs to cluster %s (brokers: %d).", c.conn.Addr, cluster, len(c.conn.Metadata.Brokers))
 	if c.cluster != "" && c.cluster != cluster && c.config.ClusterID != cluster {
-		c.add(Fail, "The data folder %s belongs to cluster %s. Choose another folder with --data, or keep its offsets for this cluster: start kcoord with --set cluster.id=%s.",
+		c.add(Fail, "The data folder %s belongs to cluster %s. Correct upstream or --data, or keep its offsets for this cluster: start kcoord with --set cluster.id=%s.",
 			c.config.Data, c.cluster, cluster)
 	}
 	if c.principal = principalOf(c.conn); c.principal != "" && (a.TLS != nil || a.SASL != nil) {

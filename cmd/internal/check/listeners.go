@@ -146,7 +146,7 @@ func (c *checker) advertised(ctx context.Context, l config.Listener, brokers []k
 		strings.Join(at, ", "), advertisedBy(l))
 }
 
-const notOneQuorum = "The sidecars of the brokers are not nodes of one quorum, so each has its own groups. Format their data folders with kcoord storage format and the same --cluster-id."
+const notOneQuorum = "The sidecars of the brokers are not nodes of one quorum, so each has its own groups. Keep their data folders, give their groups and transactional ids back to the brokers, and then form one quorum with one --cluster-id."
 
 // otherSidecars checks that all other brokers have a sidecar, and that the sidecars are one quorum.
 func (c *checker) otherSidecars(ctx context.Context, l config.Listener, brokers []kmsg.MetadataResponseBroker) {

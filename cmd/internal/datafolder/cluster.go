@@ -30,8 +30,11 @@ func ClaimCluster(folder, configured, cluster string, retireProducers func(reaso
 		return err
 	case configured != "" && configured != cluster:
 		return usererror.Errorf("%w: its cluster id is %s, but the setting cluster.id is %s: correct upstream or cluster.id", upstream.ErrOtherCluster, cluster, configured)
+	case configured == "" && owner != "" && owner != cluster && IsFormatted(folder):
+		return usererror.Errorf("%w: its cluster id is %s, but the data folder %s belongs to cluster %s: correct upstream or --data, or follow https://github.com/kcoord/kcoord/blob/main/docs/backup.md#rebuild-the-kafka-cluster",
+			upstream.ErrOtherCluster, cluster, folder, owner)
 	case configured == "" && owner != "" && owner != cluster:
-		return usererror.Errorf("%w: its cluster id is %s, but the data folder %s belongs to cluster %s: use another folder with --data, or keep these offsets for the new cluster with --set cluster.id=%s",
+		return usererror.Errorf("%w: its cluster id is %s, but the data folder %s belongs to cluster %s: correct upstream or --data, or keep these offsets for the new cluster with --set cluster.id=%s",
 			upstream.ErrOtherCluster, cluster, folder, owner, cluster)
 	case owner == cluster:
 		return nil

@@ -54,15 +54,15 @@ func ClaimShards(folder, name string, shards int) error {
 	existing, err := strconv.Atoi(strings.TrimSpace(text))
 	switch {
 	case err != nil:
-		return usererror.Errorf("%s contains %q instead of a number of shards: restore the file, or use another data folder", file, text)
+		return usererror.Errorf("%s contains %q instead of a number of shards: restore the file, or write the number into it (50, unless you changed this setting)", file, text)
 	case existing != shards:
-		return usererror.Errorf("the data folder %s was created with %s=%d, but the setting is now %d, and kcoord would not find its data: change the setting back, or use another data folder",
+		return usererror.Errorf("the data folder %s was created with %s=%d, but the setting is now %d, and kcoord would not find its data: set %[2]s=%[3]d",
 			folder, name, existing, shards)
 	}
 	if _, err := os.Stat(filepath.Join(folder, LogFolder)); errors.Is(err, os.ErrNotExist) {
-		advice := "restore it from a backup, or use another data folder"
+		advice := "put it back, or run kcoord backup restore"
 		if IsFormatted(folder) {
-			advice = "move the whole data folder away, and replace this node's disk (https://github.com/kcoord/kcoord/blob/main/docs/backup.md#a-damaged-disk)"
+			advice = "put it back; replace this node's disk only if the quorum has a leader without it (https://github.com/kcoord/kcoord/blob/main/docs/backup.md#a-damaged-disk)"
 		}
 		return usererror.Errorf("the data folder %s is not new, but its subfolder %q is missing: %s", folder, LogFolder, advice)
 	}
@@ -136,7 +136,7 @@ func LowestEpoch(folder string, now time.Time) (int32, error) {
 	}
 	next := max(latest+1, int64(now.Sub(firstEpoch)/time.Second), 0)
 	if next > math.MaxInt32 {
-		return 0, usererror.Errorf("%s contains the highest possible coordinator epoch: use another data folder", file)
+		return 0, usererror.Errorf("%s contains the highest possible coordinator epoch, or the clock is wrong: restore the file, or correct the clock", file)
 	}
 	return int32(next), nil
 }

@@ -53,7 +53,7 @@ func TestFolderErrors(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for folder, want := range map[string]string{file: "not a directory: choose another folder with --data", "/proc/kcoord": ": choose another folder with --data"} {
+	for folder, want := range map[string]string{file: "not a directory: check the mount, and the path in --data", "/proc/kcoord": ": check the mount, and the path in --data"} {
 		err := ClaimShards(folder, ShardsFile, 50)
 		if !usererror.Is(err) || !strings.HasPrefix(err.Error(), "the data folder: ") || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("%s: %v", folder, err)

@@ -19,7 +19,7 @@ func dataFolderError(err error) error {
 	case errors.Is(err, syscall.EROFS), errors.Is(err, os.ErrPermission):
 		advice = "kcoord needs write access: check the mount and the owner"
 	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, os.ErrNotExist):
-		advice = "choose another folder with --data"
+		advice = "check the mount, and the path in --data"
 	}
 	return usererror.Errorf("the data folder: %w: %s", err, advice)
 }
@@ -33,4 +33,9 @@ func OpenLogError(err error) error {
 		}
 	}
 	return err
+}
+
+// OtherNodeError is the error for a setting quorum.node.id that differs from the id in the data folder.
+func OtherNodeError(folder string, stored int32, configured int) error {
+	return usererror.Errorf("the data folder %s belongs to node %d, but quorum.node.id is %d: set quorum.node.id=%[2]d, or correct --data", folder, stored, configured)
 }

@@ -52,7 +52,7 @@ func ReadMembership(folder string) (*Membership, error) {
 	}
 	m, err := parseMembership(meta)
 	if err != nil {
-		return nil, usererror.Errorf("%s is damaged: %w: restore the file, or replace this node's disk (https://github.com/kcoord/kcoord/blob/main/docs/quorum.md)", filepath.Join(folder, metaFile), err)
+		return nil, usererror.Errorf("%s is damaged: %w: restore the file; replace this node's disk only if the quorum has a leader without it (https://github.com/kcoord/kcoord/blob/main/docs/quorum.md)", filepath.Join(folder, metaFile), err)
 	}
 	return m, nil
 }
@@ -90,7 +90,7 @@ func Format(folder string, m Membership) error {
 	}
 	if IsUsed(folder) {
 		if !m.Standalone {
-			return usererror.Errorf("the data folder %s contains data: format it with --standalone to keep the data, or use an empty folder", folder)
+			return usererror.Errorf("the data folder %s contains data: format it with --standalone to keep the data, and let the other nodes join this one", folder)
 		}
 		if err := pebblelog.CheckUnlocked(vfs.Default, filepath.Join(folder, LogFolder)); err != nil {
 			return OpenLogError(err)
@@ -112,7 +112,7 @@ func writeMembership(folder string, m Membership) error {
 		return err
 	}
 	if meta.belongsToKafka() {
-		return usererror.Errorf("%s belongs to a Kafka broker or controller: choose another folder with --data", filepath.Join(folder, metaFile))
+		return usererror.Errorf("%s belongs to a Kafka broker or controller: set --data to kcoord's own folder", filepath.Join(folder, metaFile))
 	}
 	meta[upstreamKey] = meta[meta.brokersKey()]
 	meta[clusterKey] = m.ClusterID

@@ -28,7 +28,7 @@ func CheckUnused(folder string) error {
 	hasLog := pebblelog.HasDatabase(vfs.Default, log) || slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "LOCK" })
 	isDescribed := slices.ContainsFunc(describingFiles, func(name string) bool { return !isMissing(filepath.Join(folder, name)) })
 	if hasLog || isDescribed && !pebblelog.IsRestoring(vfs.Default, log) {
-		return usererror.Errorf("the data folder %s is already used or formatted: move it away, or choose a new folder with --data", folder)
+		return usererror.Errorf("the data folder %s is already used or formatted: keep it, because it may have newer data than the backup, and restore beside it with another --data", folder)
 	}
 	return nil
 }

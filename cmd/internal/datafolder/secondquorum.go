@@ -33,6 +33,6 @@ func CheckSecondQuorum(folder string, m *Membership) error {
 }
 
 func secondQuorumError(folder, cause string) error {
-	return usererror.Errorf("the data folder %s has begun a second quorum (%s): move it away, and format an empty one with --no-initial-controllers; "+
-		"if this folder has the right data, stop the other quorum and delete %s", folder, cause, filepath.Join(folder, secondQuorumFile))
+	return usererror.Errorf("the data folder %s has begun a second quorum (%s): if this folder has the right data, stop the other quorum and delete the file %s; "+
+		"if the other quorum has it, keep this folder under another name, and join with kcoord storage format --no-initial-controllers", folder, cause, filepath.Join(folder, secondQuorumFile))
 }

@@ -21,15 +21,18 @@ import (
 // Check checks that the settings fit the data folder. m is nil if the folder is not formatted.
 func Check(c config.Config, m *datafolder.Membership) error {
 	q := c.Quorum
+	wantsQuorum := q.Listen != "" || len(q.Voters) > 0 || len(q.BootstrapServers) > 0 || q.AutoJoin
 	switch {
-	case m == nil && (q.Listen != "" || len(q.Voters) > 0 || len(q.BootstrapServers) > 0 || q.AutoJoin):
+	case m == nil && wantsQuorum && datafolder.IsUsed(c.Data):
+		return usererror.Errorf("the data folder %s is not formatted for a quorum: run kcoord storage format --standalone, which keeps its data, or remove the settings quorum.* to run alone", c.Data)
+	case m == nil && wantsQuorum:
 		return usererror.Errorf("the data folder %s is not formatted for a quorum: run kcoord storage format, or remove the settings quorum.* to run alone", c.Data)
 	case m == nil:
 		return nil
 	case q.Listen == "":
 		return usererror.Errorf("the data folder %s belongs to node %d of a quorum: set the address of its quorum port with --set quorum.listen=HOST:PORT", c.Data, m.NodeID)
 	case q.NodeID >= 0 && q.NodeID != int(m.NodeID):
-		return usererror.Errorf("the data folder %s belongs to node %d, but quorum.node.id is %d: correct the setting, or use another folder", c.Data, m.NodeID, q.NodeID)
+		return datafolder.OtherNodeError(c.Data, m.NodeID, q.NodeID)
 	case m.Static && len(q.Voters) == 0:
 		return usererror.Errorf("the data folder %s belongs to a static quorum: set quorum.voters", c.Data)
 	case !m.Static && len(q.Voters) > 0:

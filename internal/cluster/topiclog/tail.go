@@ -79,7 +79,7 @@ func take(unanswered map[int32]*Part, partition int32) *Part {
 	return cmp.Or(unanswered[partition], new(Part))
 }
 
-var errOldLeader = errors.New("its leader epoch is lower than before: if the brokers were replaced, start kcoord with a new data folder")
+var errOldLeader = errors.New("its leader epoch is lower than before: check that upstream names the right brokers, and that they have their latest data")
 
 // verify asks how much the leader has of the earlier leaders' logs (KIP-320).
 func (t Topic) verify(ctx context.Context, leader kmsg.Requestor, unanswered map[int32]*Part, parts []*Part) error {

@@ -10,7 +10,6 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/backup"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
-	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -46,7 +45,7 @@ func (r *recoverCommand) Run(ctx context.Context, a *cli.AdminFlags) (err error)
 	defer func() { err = errors.Join(err, s.Close()) }()
 	old, last := s.Membership, s.State.Last
 	if id := c.Quorum.NodeID; id >= 0 && id != int(old.NodeID) {
-		return usererror.Errorf("the data folder %s belongs to node %d, but quorum.node.id is %d: correct the setting, or use another folder", c.Data, old.NodeID, id)
+		return datafolder.OtherNodeError(c.Data, old.NodeID, id)
 	}
 	if ctx.Err() != nil {
 		return fmt.Errorf("nothing was changed: %w", context.Cause(ctx))

@@ -45,11 +45,16 @@ func (f *storageFormatCommand) Run(ctx context.Context) error {
 		return err
 	}
 	if existing != nil && (f.IgnoreFormatted || f.Auto) {
-		if f.Auto && existing.ClusterID != f.ClusterID {
-			return usererror.Errorf("the data folder %s belongs to the quorum %s, but --cluster-id is %s: correct the id, or, if that quorum was replaced by a recovery or a restore, use an empty folder", c.Data, existing.ClusterID, f.ClusterID)
+		if f.ClusterID != "" && existing.ClusterID != f.ClusterID {
+			// The folder cannot tell which quorum is the newer one. Starting a replaced quorum would serve old offsets.
+			return usererror.Errorf("the data folder %[1]s is formatted for node %[2]d of cluster %[3]s, but --cluster-id is %[4]s: "+
+				"use --cluster-id %[3]s and keep the folder, which may have the only copy of the data; "+
+				"if you have since recovered or restored another node, follow https://github.com/kcoord/kcoord/blob/main/docs/backup.md#start-the-new-quorum instead",
+				c.Data, existing.NodeID, existing.ClusterID, f.ClusterID)
 		}
-		if existing.NodeID != m.NodeID || f.ClusterID != "" && existing.ClusterID != f.ClusterID {
-			return usererror.Errorf("the data folder %s is formatted for node %d of cluster %s: use these ids, or another folder", c.Data, existing.NodeID, existing.ClusterID)
+		if existing.NodeID != m.NodeID {
+			return usererror.Errorf("the data folder %[1]s is formatted for node %[2]d of cluster %[3]s, but this is node %[4]d: set quorum.node.id=%[2]d, or correct --data",
+				c.Data, existing.NodeID, existing.ClusterID, m.NodeID)
 		}
 		fmt.Printf("%s is already formatted.\n", c.Data)
 		return nil
