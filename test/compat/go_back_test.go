@@ -15,16 +15,18 @@ import (
 // TestGoBack follows docs/upgrade.md with data that the current build has written from the first start on. A transaction
 // stays open across each change of the release.
 func TestGoBack(t *testing.T) {
-	release := rig.BuildRelease(t, latestRelease)
 	settings := rig.Settings{"transaction.offset.commit.legacy": "allow"}
-	t.Run("alone", func(t *testing.T) {
-		b := rig.Kafka(t)
-		goBack(t, b, rig.Alone(rig.NewGateway(b, settings)), release)
-	})
-	t.Run("quorum", func(t *testing.T) {
-		b := rig.Kafka(t)
-		goBack(t, b, rig.StartQuorum(b, settings), release)
-	})
+	for _, commit := range []string{latestRelease, releaseWithoutWatch} {
+		release := rig.BuildRelease(t, commit)
+		t.Run(commit+"/alone", func(t *testing.T) {
+			b := rig.Kafka(t)
+			goBack(t, b, rig.Alone(rig.NewGateway(b, settings)), release)
+		})
+		t.Run(commit+"/quorum", func(t *testing.T) {
+			b := rig.Kafka(t)
+			goBack(t, b, rig.StartQuorum(b, settings), release)
+		})
+	}
 }
 
 func goBack(t *testing.T, b *rig.Broker, c *rig.Cluster, release string) {

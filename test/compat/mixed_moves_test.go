@@ -22,7 +22,7 @@ import (
 // The group's coordinator at the broker is behind that sidecar. The id's is behind the other one, because the release
 // does not report the responses that a waiting take needs.
 func TestMixedMoves(t *testing.T) {
-	release := rig.BuildRelease(t, latestRelease)
+	release := rig.BuildRelease(t, releaseWithoutWatch)
 	brokers := rig.NewBrokers(t, 2, rig.Settings{
 		"inter.broker.listener.name": "PLAINTEXT", "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2",
 		"broker.session.timeout.ms": "60000", "group.initial.rebalance.delay.ms": "0",

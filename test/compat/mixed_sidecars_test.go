@@ -19,7 +19,7 @@ import (
 // leader must reach both brokers. The release has only its client id to pass a sidecar.
 func TestMixedSidecars(t *testing.T) {
 	const topic, partitions = "t", 2
-	release := rig.BuildRelease(t, latestRelease)
+	release := rig.BuildRelease(t, releaseWithoutWatch)
 	brokers := rig.NewBrokers(t, partitions, rig.Settings{
 		"inter.broker.listener.name": "PLAINTEXT", "offsets.topic.num.partitions": strconv.Itoa(partitions), "broker.session.timeout.ms": "60000",
 	})

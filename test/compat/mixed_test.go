@@ -17,7 +17,8 @@ import (
 
 // These releases are commits in git's history.
 const (
-	latestRelease         = "e65fcdbe"
+	latestRelease         = "d29c39da"
+	releaseWithoutWatch   = "e65fcdbe"
 	releaseWithoutHistory = "3e8f25a"
 )
 
@@ -25,7 +26,7 @@ const (
 // A transaction stays open across each change, and writes through both followers, so the builds call each other.
 // Its offsets go back, so the leader writes history records if its build has them. The other build must keep these.
 func TestMixedQuorum(t *testing.T) {
-	for _, commit := range []string{latestRelease, releaseWithoutHistory} {
+	for _, commit := range []string{latestRelease, releaseWithoutWatch, releaseWithoutHistory} {
 		t.Run(commit, func(t *testing.T) { upgradeQuorum(t, rig.BuildRelease(t, commit), commit != releaseWithoutHistory) })
 	}
 }
